@@ -6,7 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // acks is the window of one connection's publishes that were not acknowledged yet. Owners answer in any order; answers are
@@ -51,8 +52,8 @@ type ack struct {
 	place
 	size    int // bytes of message data
 	done    bool
-	serials protocol.Ack
-	err     *protocol.ErrorInfo // nil for an ACK
+	serials wire.Ack
+	err     *errcode.Error // nil for an ACK
 }
 
 // wait returns when there is room for one more publish, false when the connection has ended. Only the read loop waits,
@@ -76,7 +77,7 @@ func (a *acks) wait(maxCount, maxBytes int) bool {
 }
 
 // add takes a publish into the window. It is false for one that is repeated and has its answer, or will get it.
-func (a *acks) add(pm *protocol.ProtocolMessage, size int) (at place, ok bool) {
+func (a *acks) add(pm *wire.ProtocolMessage, size int) (at place, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	at.msgSerial = pm.MsgSerial
@@ -109,7 +110,7 @@ func (a *acks) find(at place) (i int, found bool) {
 
 // done records the answer to a publish. It is true when something can be sent and the caller has to call emit, now or at
 // the end of its batch.
-func (a *acks) done(at place, serials protocol.Ack, err *protocol.ErrorInfo) bool {
+func (a *acks) done(at place, serials wire.Ack, err *errcode.Error) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	i, found := a.find(at)
@@ -150,7 +151,7 @@ func (c *conn) emit(f *flusher) appended {
 	a.ready = false
 	result := queued
 	n := 0
-	var one [16]protocol.Ack
+	var one [16]wire.Ack
 	for n < len(a.window) && a.window[n].done {
 		head := &a.window[n]
 		numbered, msgSerial := head.unnumbered == 0, head.msgSerial
@@ -167,14 +168,14 @@ func (c *conn) emit(f *flusher) appended {
 		}
 		f.encode = begin(f.encode)
 		if head.err != nil {
-			f.encode = protocol.AppendNack(f.encode, c.format, msgSerial, run, head.err)
+			f.encode = wire.AppendNack(f.encode, c.format, msgSerial, run, head.err)
 			c.g.count.nacks.Add(uint64(run))
 		} else {
 			list := one[:0]
 			for i := range run {
 				list = append(list, a.window[n+i].serials)
 			}
-			f.encode = protocol.AppendAck(f.encode, c.format, msgSerial, list...)
+			f.encode = wire.AppendAck(f.encode, c.format, msgSerial, list...)
 			c.g.count.acks.Add(uint64(run))
 		}
 		if numbered {

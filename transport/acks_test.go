@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // A publish that is repeated on its socket is published and answered once, whether the answer was sent already or not.
@@ -23,31 +23,31 @@ func TestRepeatedMsgSerialIsAnsweredOnce(t *testing.T) {
 		c := w.connect(format + "&clientId=alice")
 		defer c.close()
 		c.attach("room", nil)
-		answered := func(want int64, action protocol.Action) {
+		answered := func(want int64, action wire.Action) {
 			t.Helper()
 			if pm := c.expect(action); pm.MsgSerial != want || pm.Count != 1 {
 				t.Errorf("answered %d, %d, want %d", pm.MsgSerial, pm.Count, want)
 			}
 		}
 		confirm := w.slow("room")
-		c.asksToAttach("room", protocol.ModePublish|protocol.ModePresence) // so that the first ones wait
+		c.asksToAttach("room", wire.ModePublish|wire.ModePresence) // so that the first ones wait
 		c.publish("room", 0, "a")
 		c.publish("room", 0, "a")
 		synctest.Wait()
 		confirm()
-		c.expect(protocol.ActionAttached)
-		answered(0, protocol.ActionAck)
+		c.expect(wire.ActionAttached)
+		answered(0, wire.ActionAck)
 		c.publish("room", 0, "a")
 		c.says(frame.Enter, "room", 1, "")
-		c.expect(protocol.ActionPresence)
-		answered(1, protocol.ActionAck)
+		c.expect(wire.ActionPresence)
+		answered(1, wire.ActionAck)
 		c.says(frame.Enter, "room", 1, "")
 		c.says(frame.Enter, "elsewhere", 2, "")
 		c.says(frame.Enter, "elsewhere", 2, "")
-		answered(2, protocol.ActionNack)
+		answered(2, wire.ActionNack)
 		c.publish("room", 1, "b")
 		c.publish("room", 3, "c")
-		answered(3, protocol.ActionAck)
+		answered(3, wire.ActionAck)
 		c.quiet()
 		if got := w.told(); len(got) != 3 {
 			t.Errorf("the owners were told %d, want 0, 1, 3", got)
@@ -61,7 +61,7 @@ func TestResentPublishesBehindANewOne(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		w.warm("room")
 		first := w.open(format)
-		key := first.expect(protocol.ActionConnected).Details.ConnectionKey
+		key := first.expect(wire.ActionConnected).Details.ConnectionKey
 		w.owner.set(func(o *owner) { o.manual = true })
 		for i := range 3 {
 			first.publish("room", int64(i), "x")
@@ -73,7 +73,7 @@ func TestResentPublishesBehindANewOne(t *testing.T) {
 		defer c.close()
 		answered := func(from int64, n int) {
 			t.Helper()
-			if pm := c.expect(protocol.ActionAck); pm.MsgSerial != from || pm.Count != n {
+			if pm := c.expect(wire.ActionAck); pm.MsgSerial != from || pm.Count != n {
 				t.Errorf("answered %d, %d, want %d, %d", pm.MsgSerial, pm.Count, from, n)
 			}
 		}
@@ -126,13 +126,13 @@ func TestPublishesWithoutMsgSerial(t *testing.T) {
 		for i, frame := range frames {
 			c.send([]byte(frame))
 			if strings.Contains(frame, "presence") {
-				c.expect(protocol.ActionPresence)
+				c.expect(wire.ActionPresence)
 			}
 			want := int64(0)
 			if i == len(frames)-1 {
 				want = 1
 			}
-			if pm := c.expect(protocol.ActionAck); pm.MsgSerial != want || pm.Count != 1 {
+			if pm := c.expect(wire.ActionAck); pm.MsgSerial != want || pm.Count != 1 {
 				t.Errorf("%s is answered with %d, %d", frame, pm.MsgSerial, pm.Count)
 			}
 		}
@@ -157,13 +157,13 @@ func TestAcksOfRepeatedPublishes(t *testing.T) {
 		f := new(flusher)
 		came, open, bare := map[int64]bool{}, []place{}, 0
 		answer := func(i int) {
-			if c.acks.done(open[i], protocol.Ack{Serial: "s", Messages: 1}, nil) {
+			if c.acks.done(open[i], wire.Ack{Serial: "s", Messages: 1}, nil) {
 				c.emit(f)
 			}
 			open = append(open[:i], open[i+1:]...)
 		}
 		for _, serial := range rapid.SliceOfN(rapid.Int64Range(0, 12), 1, 40).Draw(t, "serials") {
-			if at, ok := c.acks.add(&protocol.ProtocolMessage{HasMsgSerial: serial > 0, MsgSerial: serial}, 1); ok {
+			if at, ok := c.acks.add(&wire.ProtocolMessage{HasMsgSerial: serial > 0, MsgSerial: serial}, 1); ok {
 				open = append(open, at)
 			} else if !came[serial] {
 				t.Fatalf("%d is taken for a repeated one", serial)
@@ -187,7 +187,7 @@ func TestAcksOfRepeatedPublishes(t *testing.T) {
 			if errors.Is(err, io.EOF) {
 				break
 			}
-			pm, err := protocol.Decode(protocol.JSON, b)
+			pm, err := wire.Decode(wire.JSON, b)
 			if err == nil && pm.MsgSerial == 0 && pm.Count == 1 {
 				bare--
 				continue
@@ -218,7 +218,7 @@ func TestNumber(t *testing.T) {
 	} {
 		last := int64(0)
 		for i := range 3 {
-			pm := &protocol.ProtocolMessage{}
+			pm := &wire.ProtocolMessage{}
 			c.of.number(pm)
 			if i == 0 && (pm.MsgSerial == 0) != c.zero || i > 0 && pm.MsgSerial <= last {
 				t.Errorf("resumed %v, version %d: frame %d is number %d, after %d", c.of.resumed, c.of.version, i, pm.MsgSerial, last)

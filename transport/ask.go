@@ -8,12 +8,13 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/protocol"
 )
 
 // Publish puts messages on a channel, for callers other than connections, and returns the channelSerial they got. The
-// gateway sets p's App, Name and Req, and its ID where it has none. An error is a *protocol.ErrorInfo or the context's;
+// gateway sets p's App, Name and Req, and its ID where it has none. An error is a *errcode.Error or the context's;
 // after one that is not a refusal it is unknown whether the messages were published.
 func (g *Gateway) Publish(ctx context.Context, app, name string, p frame.Publish) (serial string, err error) {
 	p.App, p.Name = app, name
@@ -33,11 +34,11 @@ func (g *Gateway) Publish(ctx context.Context, app, name string, p frame.Publish
 	m, err := g.ask(ctx, ring.Hash(app, name), p.Req, &p)
 	span.End(err)
 	if err != nil {
-		tally.fault(protocol.AsError(err), len(p.Messages), true)
+		tally.fault(errcode.From(err), len(p.Messages), true)
 		return "", err
 	}
 	g.count.messagesIn.Add(uint64(len(p.Messages)))
-	tally.rest.add(len(p.Messages), protocol.Size(p.Messages))
+	tally.rest.add(len(p.Messages), wire.Size(p.Messages))
 	return m.(*frame.Published).Serial, nil
 }
 
@@ -106,12 +107,12 @@ func (g *Gateway) send(hash, id uint64, m frame.ToOwner) question {
 }
 
 // tooLong refuses a question with a text of a client for which a frame has no room: its owner would end the link between the nodes.
-func tooLong(m frame.ToOwner) *protocol.ErrorInfo {
-	check := func(what, text string) *protocol.ErrorInfo {
+func tooLong(m frame.ToOwner) *errcode.Error {
+	check := func(what, text string) *errcode.Error {
 		if len(text) <= frame.TextMax {
 			return nil
 		}
-		return protocol.Errorf(protocol.CodeBadParamValue, "the %s %.40q… has %d bytes, the limit is %d", what, text, len(text), frame.TextMax)
+		return errcode.Errorf(errcode.BadParamValue, "the %s %.40q… has %d bytes, the limit is %d", what, text, len(text), frame.TextMax)
 	}
 	switch m := m.(type) {
 	case *frame.Publish:

@@ -8,7 +8,8 @@ import (
 	"testing/synctest"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // TestForgottenQuestionsAreNotAsked: what a caller has given up while no owner could be reached is not said when one can. The
@@ -68,11 +69,11 @@ func TestLongTextsStayHere(t *testing.T) {
 		serial := w.speak("room", "a", "b")[0]
 		c := w.connect(format)
 		defer c.close()
-		if pm := c.reattach("room", serial+long); !pm.Flags.Has(protocol.FlagResumed) {
+		if pm := c.reattach("room", serial+long); !pm.Flags.Has(wire.FlagResumed) {
 			t.Errorf("got %+v, error %v; want what the serial stands for", pm, pm.Error)
 		}
 		c.hears("b")
-		if pm := c.reattach("other", long); pm.Error == nil || pm.Error.Code != protocol.CodePositionExpired {
+		if pm := c.reattach("other", long); pm.Error == nil || pm.Error.Code != errcode.PositionExpired {
 			t.Errorf("got %+v, error %v; want to be told that nothing is known of the serial", pm, pm.Error)
 		}
 		ctx := t.Context()
@@ -87,7 +88,7 @@ func TestLongTextsStayHere(t *testing.T) {
 				return err
 			},
 		} {
-			if err := ask(); err == nil || protocol.AsError(err).Code != protocol.CodeBadParamValue || !strings.Contains(err.Error(), "65537 bytes, the limit is 65536") {
+			if err := ask(); err == nil || errcode.From(err).Code != errcode.BadParamValue || !strings.Contains(err.Error(), "65537 bytes, the limit is 65536") {
 				t.Errorf("%s: got %v", name, err)
 			}
 		}

@@ -4,15 +4,16 @@ import (
 	"strings"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // find is the connection's attachment of that name, nil if there is none.
 func (c *conn) find(name string) *attachment { return c.attachments.find(name) }
 
 // attach serves an ATTACH: it checks what the connection alone can check and leaves the rest to the channel's shard.
-func (c *conn) attach(pm *protocol.ProtocolMessage) {
+func (c *conn) attach(pm *wire.ProtocolMessage) {
 	order, err := c.checkAttach(pm)
 	if err != nil {
 		// The client takes the channel as failed, so what it held there before must not go on counting.
@@ -20,7 +21,7 @@ func (c *conn) attach(pm *protocol.ProtocolMessage) {
 			c.failChannel(a, err)
 			return
 		}
-		c.reply(func(dst []byte) []byte { return protocol.AppendChannelError(dst, c.format, pm.Channel, err) })
+		c.reply(func(dst []byte) []byte { return wire.AppendChannelError(dst, c.format, pm.Channel, err) })
 		return
 	}
 	a := order.a
@@ -32,20 +33,20 @@ func (c *conn) attach(pm *protocol.ProtocolMessage) {
 
 // failChannel ends an attachment with an error. The channel's shard tells the client, since the answers to what it asked
 // before come from there: the last word is what the client goes by.
-func (c *conn) failChannel(a *attachment, err *protocol.ErrorInfo) {
+func (c *conn) failChannel(a *attachment, err *errcode.Error) {
 	c.forget(a.name)
 	c.g.shardOf(a.hash).in.push(command{kind: doInspect, what: func(s *shard) { s.fail(a, err) }})
 }
 
 // fail ends an attachment, and its connection's members with it.
-func (s *shard) fail(a *attachment, err *protocol.ErrorInfo) {
+func (s *shard) fail(a *attachment, err *errcode.Error) {
 	s.leave(a, true)
-	s.sendNew(a.conn, func(dst []byte) []byte { return protocol.AppendChannelError(dst, a.conn.format, a.name, err) })
+	s.sendNew(a.conn, func(dst []byte) []byte { return wire.AppendChannelError(dst, a.conn.format, a.name, err) })
 }
 
 // demand is what a client's ATTACH asks for, whatever it may have: each AUTH is held against it again.
 type demand struct {
-	modes  protocol.Flags
+	modes  wire.Flags
 	params map[string]string // of the qualifier and the frame, those that are understood; not written to any more
 }
 
@@ -57,14 +58,14 @@ var understoodParams = []string{"modes", "occupancy", "rewind", "rewindLimit", "
 const paramBytes = 1024
 
 // understood is what to keep of an ATTACH's params, nil for none.
-func understood(params map[string]string) (kept map[string]string, err *protocol.ErrorInfo) {
+func understood(params map[string]string) (kept map[string]string, err *errcode.Error) {
 	for _, key := range understoodParams {
 		value, ok := params[key]
 		switch {
 		case !ok:
 			continue
 		case len(value) > paramBytes:
-			return nil, protocol.Errorf(protocol.CodeBadParamValue, "the channel param %s has %d bytes, the limit is %d", key, len(value), paramBytes)
+			return nil, errcode.Errorf(errcode.BadParamValue, "the channel param %s has %d bytes, the limit is %d", key, len(value), paramBytes)
 		case kept == nil:
 			kept = make(map[string]string, min(len(params), len(understoodParams)))
 		}
@@ -74,14 +75,14 @@ func understood(params map[string]string) (kept map[string]string, err *protocol
 }
 
 // order is what a demand comes to by what the connection may do now.
-func (c *conn) order(name protocol.Name, d demand) *attachOrder {
+func (c *conn) order(name wire.Name, d demand) *attachOrder {
 	ops := c.identity.Capability.Ops(name.Resource())
 	o := &attachOrder{
 		demand:  d,
 		granted: d.modes & ops.Modes(),
 		noEcho:  d.params["echo"] == "false" || c.noEcho && d.params["echo"] != "true",
 	}
-	if which, ok := protocol.ParseOccupancy(d.params["occupancy"]); ok && ops.Has(auth.ChannelMetadata) && o.granted.Has(protocol.ModeSubscribe) {
+	if which, ok := wire.ParseOccupancy(d.params["occupancy"]); ok && ops.Has(auth.ChannelMetadata) && o.granted.Has(wire.ModeSubscribe) {
 		o.watch = &watch{which: which}
 	}
 	o.wants = parseWishes(name, d.params, o.granted)
@@ -89,7 +90,7 @@ func (c *conn) order(name protocol.Name, d demand) *attachOrder {
 	return o
 }
 
-func (c *conn) checkAttach(pm *protocol.ProtocolMessage) (*attachOrder, *protocol.ErrorInfo) {
+func (c *conn) checkAttach(pm *wire.ProtocolMessage) (*attachOrder, *errcode.Error) {
 	name, err := c.attachName(pm.Channel)
 	if err != nil {
 		return nil, err
@@ -98,20 +99,20 @@ func (c *conn) checkAttach(pm *protocol.ProtocolMessage) (*attachOrder, *protoco
 	if d.params, err = understood(mergeParams(name.Params, pm.Params)); err != nil {
 		return nil, err
 	}
-	d.modes = protocol.RequestedModes(d.params, pm.Flags)
+	d.modes = wire.RequestedModes(d.params, pm.Flags)
 	d.narrow(name)
 	order := c.order(name, d)
 	order.serial = serialOf(pm)
 	if order.granted == 0 {
-		return nil, protocol.Errorf(protocol.CodeNoCapability, "the key's capability on %q grants none of the requested modes", name.Resource())
+		return nil, errcode.Errorf(errcode.NoCapability, "the key's capability on %q grants none of the requested modes", name.Resource())
 	}
 	if order.rewind, err = parseRewind(d.params); err != nil {
 		return nil, err
 	}
-	if order.serial != "" || pm.Flags.Has(protocol.FlagAttachResume) {
+	if order.serial != "" || pm.Flags.Has(wire.FlagAttachResume) {
 		order.rewind = nil // the client returns to the channel and has received its past before
 	}
-	if _, ok := protocol.ParseOccupancy(d.params["occupancy"]); ok && !c.identity.Capability.Allows(name.Resource(), auth.ChannelMetadata) {
+	if _, ok := wire.ParseOccupancy(d.params["occupancy"]); ok && !c.identity.Capability.Allows(name.Resource(), auth.ChannelMetadata) {
 		return nil, auth.Denied(auth.ChannelMetadata, name.Resource())
 	}
 	if order.a = c.find(pm.Channel); order.a == nil {
@@ -120,7 +121,7 @@ func (c *conn) checkAttach(pm *protocol.ProtocolMessage) (*attachOrder, *protoco
 			c.forgetFailed()
 		}
 		if c.attachments.len() >= most {
-			return nil, protocol.Errorf(protocol.CodeTooManyChannels,
+			return nil, errcode.Errorf(errcode.TooManyChannels,
 				"a connection may attach to %d channels at most (channels.per_connection); detach from some, or use another connection", most)
 		}
 		order.a = c.newAttachment(pm.Channel, name)
@@ -133,14 +134,14 @@ func (c *conn) checkAttach(pm *protocol.ProtocolMessage) (*attachOrder, *protoco
 const serialBytes = 256
 
 // serialOf is the channelSerial of an ATTACH.
-func serialOf(pm *protocol.ProtocolMessage) string {
+func serialOf(pm *wire.ProtocolMessage) string {
 	if len(pm.ChannelSerial) <= serialBytes {
 		return pm.ChannelSerial
 	}
 	return strings.Clone(pm.ChannelSerial[:serialBytes])
 }
 
-func (c *conn) newAttachment(written string, name protocol.Name) *attachment {
+func (c *conn) newAttachment(written string, name wire.Name) *attachment {
 	key := channelKey{c.identity.App, name.Channel()}
 	if key.name == written {
 		written = key.name
@@ -155,15 +156,15 @@ func (c *conn) newAttachment(written string, name protocol.Name) *attachment {
 }
 
 // channelName takes a name apart and refuses the views that are not served.
-func (c *conn) channelName(written string) (protocol.Name, *protocol.ErrorInfo) {
-	name, err := protocol.ParseName(written)
+func (c *conn) channelName(written string) (wire.Name, *errcode.Error) {
+	name, err := wire.ParseName(written)
 	switch {
 	case err != nil:
 		return name, err
 	case name.Meta():
 		return name, c.g.metachannel(c.identity.App, name)
-	case name.Qualifier == protocol.QualifierFilter:
-		return name, protocol.Errorf(protocol.CodeBadChannelName, "a filtered channel can only be subscribed to: use %q for this", name.Base)
+	case name.Qualifier == wire.QualifierFilter:
+		return name, errcode.Errorf(errcode.BadChannelName, "a filtered channel can only be subscribed to: use %q for this", name.Base)
 	}
 	return name, nil
 }
@@ -189,7 +190,7 @@ func recognised(params map[string]string, o *attachOrder) map[string]string {
 		out[key] = value
 	}
 	if _, ok := params["modes"]; ok {
-		put("modes", protocol.ModeNames(o.granted))
+		put("modes", wire.ModeNames(o.granted))
 	}
 	if o.watch != nil {
 		put("occupancy", params["occupancy"])
@@ -212,12 +213,12 @@ func recognised(params map[string]string, o *attachOrder) map[string]string {
 }
 
 // detach serves a DETACH. One that finds nothing is answered like any other.
-func (c *conn) detach(pm *protocol.ProtocolMessage) {
+func (c *conn) detach(pm *wire.ProtocolMessage) {
 	if a := c.forget(pm.Channel); a != nil {
 		c.g.shardOf(a.hash).in.push(command{kind: doDetach, what: a})
 		return
 	}
-	c.reply(func(dst []byte) []byte { return protocol.AppendDetached(dst, c.format, pm.Channel, nil) })
+	c.reply(func(dst []byte) []byte { return wire.AppendDetached(dst, c.format, pm.Channel, nil) })
 }
 
 // attachedBytes is the room in a connection's outbox for the answer to one ATTACH.

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // Whatever is attached and detached in whatever order, each name is found as long as it is there, and attachments to one
@@ -59,12 +59,12 @@ func TestThousandsOfChannelsOnOneConnection(t *testing.T) {
 	w.unroute()
 	c := w.connect("format=json")
 	for i := range channels {
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: fmt.Sprint("room", i)}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: fmt.Sprint("room", i)}))
 	}
 	eventually(t, "all are requested", func() bool { return w.g.Stats().Attachments == channels })
 	w.route(Route{Node: "n1", Epoch: 1, Session: 2})
 	for range channels {
-		c.expect(protocol.ActionAttached)
+		c.expect(wire.ActionAttached)
 	}
 	c.quiet()
 	c.close()

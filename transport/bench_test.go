@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // cpu is what this process has used so far, in nanoseconds.
@@ -35,7 +35,7 @@ func crowd(b testing.TB, w *world, n int, channelOf func(i int) string) []net.Co
 			b.Fatal(err)
 		}
 		br := upgrade(b, raw, testKey)
-		writeMasked(b, raw, protocol.AppendAttach(nil, protocol.JSON, &protocol.Attach{Channel: channelOf(i)}))
+		writeMasked(b, raw, wire.AppendAttach(nil, wire.JSON, &wire.Attach{Channel: channelOf(i)}))
 		attached(b, br)
 		clients[i] = raw
 	}
@@ -114,7 +114,7 @@ func BenchmarkFanout(b *testing.B) {
 			fds = fds[:0]
 			w.g.sweeper.each(func(c *conn) { c.rc.Control(func(fd uintptr) { fds = append(fds, int(fd)) }) })
 		}
-		frame := seal(protocol.AppendMessage(begin(nil), protocol.JSON, "room", delivery(i)), protocol.JSON)
+		frame := seal(wire.AppendMessage(begin(nil), wire.JSON, "room", delivery(i)), wire.JSON)
 		for _, fd := range fds {
 			for {
 				if _, err := syscall.Write(fd, frame); err != syscall.EAGAIN {
@@ -145,7 +145,7 @@ func BenchmarkPublish(b *testing.B) {
 			if err != nil {
 				return
 			}
-			if pm, _ := protocol.Decode(protocol.JSON, f); pm.Action == protocol.ActionAck {
+			if pm, _ := wire.Decode(wire.JSON, f); pm.Action == wire.ActionAck {
 				acked <- pm.Count
 			}
 		}
@@ -158,7 +158,7 @@ func BenchmarkPublish(b *testing.B) {
 		for inflight >= 200 {
 			inflight -= <-acked
 		}
-		writeMasked(b, raw, protocol.AppendPublish(nil, protocol.JSON, "room", int64(i), nil, m))
+		writeMasked(b, raw, wire.AppendPublish(nil, wire.JSON, "room", int64(i), nil, m))
 		inflight++
 		if i%256 == 0 {
 			w.owner.set(func(o *owner) { o.heard = o.heard[:0] })
@@ -241,7 +241,7 @@ func BenchmarkLeave(b *testing.B) {
 			w := newWorld(b, false, func(c *GatewayConfig) { c.Shards = 1 })
 			defer w.close()
 			s := w.g.shards[0]
-			name, err := protocol.ParseName("room")
+			name, err := wire.ParseName("room")
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -252,7 +252,7 @@ func BenchmarkLeave(b *testing.B) {
 					c := &conn{g: w.g, id: strconv.Itoa(i), resumed: true}
 					c.out.seal(nil, false) // it is sent nothing
 					clients[i] = c.newAttachment("room", name)
-					s.in.force(command{kind: doAttach, what: &attachOrder{a: clients[i], granted: protocol.DefaultModes}})
+					s.in.force(command{kind: doAttach, what: &attachOrder{a: clients[i], granted: wire.DefaultModes}})
 				}
 				settleShard(s)
 				done := make(chan struct{})

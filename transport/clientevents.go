@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // ClientEvent is the data of an event about a client's connection or request.
@@ -94,7 +94,7 @@ func NewClientEvent(r *http.Request, site string) *ClientEvent {
 }
 
 // Refused adds why.
-func (e *ClientEvent) Refused(err *protocol.ErrorInfo) *ClientEvent {
+func (e *ClientEvent) Refused(err *errcode.Error) *ClientEvent {
 	if err != nil {
 		e.Error = &EventError{Message: err.Message, Code: err.Code, StatusCode: err.StatusCode}
 	}
@@ -139,7 +139,7 @@ func (c *conn) eventOf(r *http.Request) *ClientEvent {
 }
 
 // announceGreeted tells of a connection that was greeted or refused.
-func (c *conn) announceGreeted(e *ClientEvent, refusal *protocol.ErrorInfo) {
+func (c *conn) announceGreeted(e *ClientEvent, refusal *errcode.Error) {
 	switch {
 	case e == nil:
 		return
@@ -177,7 +177,7 @@ func (c *conn) announceClosed() {
 }
 
 // AnnounceRequest tells of a REST request that was served; err is nil when it succeeded.
-func (g *Gateway) AnnounceRequest(r *http.Request, app string, err *protocol.ErrorInfo) {
+func (g *Gateway) AnnounceRequest(r *http.Request, app string, err *errcode.Error) {
 	if g.announcer.idle(app, MetaClientRequests) {
 		return
 	}

@@ -13,9 +13,10 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/protocol"
 )
 
 // conn is one client's connection: one WebSocket. It stays thin, since most connections are idle most of the time.
@@ -27,11 +28,11 @@ type conn struct {
 	records    *records        // nil without TLS
 	id         string
 	key        string // connection key, see resume.go
-	format     protocol.Format
+	format     wire.Format
 	noEcho     bool
-	heartbeats bool             // the client may not see pings
-	version    protocol.Version // 0 unless the client is an SDK
-	idle       int32            // ms: the silence that the client is promised not to see
+	heartbeats bool         // the client may not see pings
+	version    wire.Version // 0 unless the client is an SDK
+	idle       int32        // ms: the silence that the client is promised not to see
 	since      int64
 	resumed    bool         // another socket had the connection before
 	era        uint64       // grows whenever the connection is resumed
@@ -96,10 +97,10 @@ func (c *conn) open(raw net.Conn) {
 // connect is what a client asks for in the query of its upgrade.
 type connect struct {
 	resume  string // a connection key, of resume or recover
-	refusal *protocol.ErrorInfo
+	refusal *errcode.Error
 	fenced  bool // the node could not serve clients when it read this
 
-	notResumed *protocol.ErrorInfo // why the connection is a new one
+	notResumed *errcode.Error // why the connection is a new one
 }
 
 // setUp reads the query and fills the connection's static fields. Strings that are kept are copied, else they would
@@ -109,9 +110,9 @@ func (c *conn) setUp(r *http.Request) connect {
 	var k connect
 	var known bool
 	var identity auth.Identity
-	c.format, known = protocol.ParseFormat(query.Get("format"))
-	version, served := protocol.ParseVersion(query.Get("v"))
-	if protocol.NamesSDK(query, r.Header.Get("Ably-Agent")) {
+	c.format, known = wire.ParseFormat(query.Get("format"))
+	version, served := wire.ParseVersion(query.Get("v"))
+	if wire.NamesSDK(query, r.Header.Get("Ably-Agent")) {
 		c.version = version
 	}
 	c.noEcho = query.Get("echo") == "false"
@@ -121,17 +122,17 @@ func (c *conn) setUp(r *http.Request) connect {
 	if k.resume = query.Get("resume"); k.resume == "" {
 		k.resume = query.Get("recover")
 	}
-	var badRemain *protocol.ErrorInfo
+	var badRemain *errcode.Error
 	c.remainMs, badRemain = parseRemain(query.Get("remainPresentFor"))
 	switch {
 	case badRemain != nil:
 		k.refusal = badRemain
 	case err != nil:
-		k.refusal = protocol.Errorf(protocol.CodeBadRequest, "the query of the URL cannot be read")
+		k.refusal = errcode.Errorf(errcode.BadRequest, "the query of the URL cannot be read")
 	case !known:
-		k.refusal = protocol.Errorf(protocol.CodeBadParamValue, "unknown format %q (want json or msgpack)", query.Get("format"))
+		k.refusal = errcode.Errorf(errcode.BadParamValue, "unknown format %q (want json or msgpack)", query.Get("format"))
 	case !served:
-		k.refusal = protocol.Errorf(protocol.CodeBadVersion, "protocol version %q is not served (want 2 or newer)", query.Get("v"))
+		k.refusal = errcode.Errorf(errcode.BadVersion, "protocol version %q is not served (want 2 or newer)", query.Get("v"))
 	default:
 		var cred auth.Credentials
 		if cred, k.refusal = auth.FromUpgrade(r, query); k.refusal == nil {
@@ -156,7 +157,7 @@ func needsHeartbeats(query url.Values, header http.Header) bool {
 	if said := query.Get("heartbeats"); said != "" {
 		return said != "false"
 	}
-	return protocol.NamesSDK(query, header.Get("Ably-Agent"))
+	return wire.NamesSDK(query, header.Get("Ably-Agent"))
 }
 
 // run is the read loop. It ends when the connection does, and leaves nothing behind; or while the client is silent, and begins
@@ -191,7 +192,7 @@ const tryElsewhere = 503
 
 // greet sends CONNECTED, or why not, which it returns. The connection is in the sweeper already, so a fence that falls now is seen either
 // here or by those who end all connections.
-func (c *conn) greet(k connect) *protocol.ErrorInfo {
+func (c *conn) greet(k connect) *errcode.Error {
 	if k.refusal == nil {
 		if old := c.g.holders.hold(c); old != nil {
 			old.end(endSuperseded, 1000, nil)
@@ -221,12 +222,12 @@ func (c *conn) greet(k connect) *protocol.ErrorInfo {
 }
 
 // sendConnected tells the client who it is and what this server does, after connect and after each AUTH.
-func (c *conn) sendConnected(err *protocol.ErrorInfo) {
+func (c *conn) sendConnected(err *errcode.Error) {
 	cfg := &c.g.cfg
 	c.reply(func(dst []byte) []byte {
-		return protocol.AppendConnected(dst, c.format, &protocol.Connected{
+		return wire.AppendConnected(dst, c.format, &wire.Connected{
 			ConnectionID: c.id,
-			Details: protocol.ConnectionDetails{
+			Details: wire.ConnectionDetails{
 				ClientID:           c.identity.ClientID,
 				ConnectionKey:      c.key,
 				MaxMessageSize:     c.maxSize(),
@@ -284,43 +285,43 @@ func (c *conn) step() error {
 		c.answer(append([]byte{opClose, byte(2 + len(bad)), statusBad >> 8, statusBad & 0xff}, bad...))
 	}
 	if err == errFrameTooLarge {
-		c.fail(endProtocol, 1009, protocol.Errorf(protocol.CodeTooLarge, "a frame exceeds the limit of %d bytes", c.g.cfg.MaxFrameSize))
+		c.fail(endProtocol, 1009, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes", c.g.cfg.MaxFrameSize))
 	}
 	return err
 }
 
 // serve does what one frame asks for. Actions that no client sends, and those nobody knows, are ignored.
 func (c *conn) serve(frame []byte) {
-	pm, err := protocol.Decode(c.format, frame)
+	pm, err := wire.Decode(c.format, frame)
 	if err != nil {
-		info := protocol.AsError(err)
+		info := errcode.From(err)
 		c.g.log.Debug("unreadable frame", "connection", c.id, "error", info)
 		c.fail(endProtocol, 1007, info)
 		return
 	}
 	switch pm.Action {
-	case protocol.ActionHeartbeat:
+	case wire.ActionHeartbeat:
 		// A ping. Those of ably-java have no id.
-		c.reply(func(dst []byte) []byte { return protocol.AppendHeartbeat(dst, c.format, pm.ID) })
-	case protocol.ActionAttach:
+		c.reply(func(dst []byte) []byte { return wire.AppendHeartbeat(dst, c.format, pm.ID) })
+	case wire.ActionAttach:
 		c.attach(pm)
-	case protocol.ActionDetach:
+	case wire.ActionDetach:
 		c.detach(pm)
-	case protocol.ActionMessage:
+	case wire.ActionMessage:
 		c.publish(pm)
-	case protocol.ActionPresence:
+	case wire.ActionPresence:
 		c.presence(pm)
-	case protocol.ActionAnnotation:
+	case wire.ActionAnnotation:
 		c.annotate(pm)
-	case protocol.ActionObject:
-		c.nack(pm, protocol.Errorf(protocol.CodeBadRequest, "%s is not supported yet", pm.Action))
-	case protocol.ActionSync:
+	case wire.ActionObject:
+		c.nack(pm, errcode.Errorf(errcode.BadRequest, "%s is not supported yet", pm.Action))
+	case wire.ActionSync:
 		c.askSync(pm)
-	case protocol.ActionClose:
-		c.end(endClosed, 1000, protocol.AppendClosed(begin(nil), c.format))
-	case protocol.ActionDisconnect:
+	case wire.ActionClose:
+		c.end(endClosed, 1000, wire.AppendClosed(begin(nil), c.format))
+	case wire.ActionDisconnect:
 		c.end(endLeft, 1000, nil)
-	case protocol.ActionAuth:
+	case wire.ActionAuth:
 		c.reauth(pm)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // bubble runs a test under fake time on pipes, once per format.
@@ -38,7 +38,7 @@ func TestConnected(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		c := w.open(format)
 		defer c.close()
-		pm := c.expect(protocol.ActionConnected)
+		pm := c.expect(wire.ActionConnected)
 		d := pm.Details
 		if d == nil {
 			t.Fatal("no connectionDetails")
@@ -55,7 +55,7 @@ func TestConnected(t *testing.T) {
 
 		alice := w.open(format + "&clientId=alice")
 		defer alice.close()
-		if pm := alice.expect(protocol.ActionConnected); pm.Details.ClientID != "alice" {
+		if pm := alice.expect(wire.ActionConnected); pm.Details.ClientID != "alice" {
 			t.Errorf("clientId %q", pm.Details.ClientID)
 		}
 	})
@@ -66,8 +66,8 @@ func TestHeartbeatIsEchoed(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		for _, id := range []string{"", "ping-1"} {
-			c.send(protocol.AppendHeartbeat(nil, c.f, id))
-			if pm := c.expect(protocol.ActionHeartbeat); pm.ID != id {
+			c.send(wire.AppendHeartbeat(nil, c.f, id))
+			if pm := c.expect(wire.ActionHeartbeat); pm.ID != id {
 				t.Errorf("id %q, want %q", pm.ID, id)
 			}
 		}
@@ -94,7 +94,7 @@ func TestRefusedAtConnect(t *testing.T) {
 				w := newWorld(t, false, nil)
 				defer w.close()
 				c := w.open(tc.query)
-				pm := c.expect(protocol.ActionError)
+				pm := c.expect(wire.ActionError)
 				if pm.HasChannel || pm.Error == nil || pm.Error.Code != tc.code || pm.Error.StatusCode == 0 {
 					t.Errorf("got %+v, error %v, want code %d", pm, pm.Error, tc.code)
 				}
@@ -107,7 +107,7 @@ func TestRefusedAtConnect(t *testing.T) {
 func TestResumeFails(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		old := w.open(format + "&clientId=alice")
-		first := old.expect(protocol.ActionConnected)
+		first := old.expect(wire.ActionConnected)
 		key := first.Details.ConnectionKey
 		old.close()
 		for query, code := range map[string]int{
@@ -119,7 +119,7 @@ func TestResumeFails(t *testing.T) {
 			"clientId=bob&resume=" + key:                          80011,
 		} {
 			c := w.open(format + "&" + query)
-			pm := c.expect(protocol.ActionConnected)
+			pm := c.expect(wire.ActionConnected)
 			if pm.Error == nil || pm.Error.Code != code || pm.Details.ConnectionKey == key || pm.ConnectionID == first.ConnectionID {
 				t.Errorf("%s: got %+v, error %v, want %d", query, pm, pm.Error, code)
 			}
@@ -143,7 +143,7 @@ func TestResumeFromASilentNode(t *testing.T) {
 		elsewhere := newWorld(t, false, func(cfg *GatewayConfig) { cfg.NodeID, cfg.Boot, cfg.Peers = "n2", "b2", silent{} })
 		defer elsewhere.close()
 		a := w.open(format)
-		first := a.expect(protocol.ActionConnected)
+		first := a.expect(wire.ActionConnected)
 		defer a.close()
 		begun := time.Now()
 		b := elsewhere.open(format + "&resume=" + first.Details.ConnectionKey)
@@ -151,7 +151,7 @@ func TestResumeFromASilentNode(t *testing.T) {
 		if took := time.Since(begun); took >= 4*time.Second {
 			t.Errorf("the upgrade took %v", took)
 		}
-		if pm := b.expect(protocol.ActionConnected); pm.ConnectionID != first.ConnectionID || pm.Error != nil {
+		if pm := b.expect(wire.ActionConnected); pm.ConnectionID != first.ConnectionID || pm.Error != nil {
 			t.Errorf("got %+v, error %v", pm, pm.Error)
 		}
 		if took := time.Since(begun); took >= 10*time.Second {
@@ -166,11 +166,11 @@ func TestResume(t *testing.T) {
 		elsewhere := newWorld(t, false, func(cfg *GatewayConfig) { cfg.NodeID, cfg.Boot = "n2", "b2" })
 		defer elsewhere.close()
 		a := w.open(format + "&clientId=alice")
-		first := a.expect(protocol.ActionConnected)
+		first := a.expect(wire.ActionConnected)
 		for i, at := range []*world{w, elsewhere, w} {
 			for _, param := range []string{"resume", "recover"} {
 				b := at.open(format + "&clientId=alice&" + param + "=" + first.Details.ConnectionKey)
-				if pm := b.expect(protocol.ActionConnected); pm.Error != nil || pm.ConnectionID != first.ConnectionID {
+				if pm := b.expect(wire.ActionConnected); pm.Error != nil || pm.ConnectionID != first.ConnectionID {
 					t.Errorf("%d: %+v, error %v", i, pm, pm.Error)
 				}
 				if at == w {
@@ -198,8 +198,8 @@ func TestClose(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		c := w.connect(format)
 		c.attach("room", nil)
-		c.send(protocol.AppendClose(nil, c.f))
-		c.expect(protocol.ActionClosed)
+		c.send(wire.AppendClose(nil, c.f))
+		c.expect(wire.ActionClosed)
 		if status := c.ends(); status != 1000 {
 			t.Errorf("close status %d", status)
 		}
@@ -221,7 +221,7 @@ func TestMalformedFrames(t *testing.T) {
 				c := w.connect("")
 				c.attach("room", nil)
 				c.send([]byte(frame))
-				pm := c.expect(protocol.ActionError)
+				pm := c.expect(wire.ActionError)
 				if pm.HasChannel || pm.Error == nil || pm.Error.Code != 80013 && pm.Error.Code != 40000 {
 					t.Errorf("got %+v, error %v", pm, pm.Error)
 				}
@@ -237,7 +237,7 @@ func TestFrameTooLarge(t *testing.T) {
 		defer w.close()
 		c := w.connect("")
 		go c.send(make([]byte, 1001))
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 40009 {
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 40009 {
 			t.Errorf("error %v", pm.Error)
 		}
 		c.ends()
@@ -262,7 +262,7 @@ func TestWhatIsNotThereYet(t *testing.T) {
 		c.attach("room", nil)
 		for serial, action := range []int{19} {
 			c.send(fmt.Appendf(nil, `{"action":%d,"channel":"room","msgSerial":%d}`, action, serial))
-			if pm := c.expect(protocol.ActionNack); pm.MsgSerial != int64(serial) || pm.Count != 1 || pm.Error.Code != 40000 {
+			if pm := c.expect(wire.ActionNack); pm.MsgSerial != int64(serial) || pm.Count != 1 || pm.Error.Code != 40000 {
 				t.Errorf("got %+v, error %v", pm, pm.Error)
 			}
 		}
@@ -277,7 +277,7 @@ func TestIdleConnectionsAreKept(t *testing.T) {
 			c := w.connect(format + "&" + says)
 			last := time.Now()
 			for range 20 {
-				c.expect(protocol.ActionHeartbeat)
+				c.expect(wire.ActionHeartbeat)
 				if silence := time.Since(last); silence > maxIdleInterval {
 					t.Errorf("%s: silent for %v", says, silence)
 				}
@@ -355,7 +355,7 @@ func TestHalfOpenConnectionIsFound(t *testing.T) {
 				}
 				defer raw.Close()
 				upgrade(t, raw, testKey+tc.query)
-				writeMasked(t, raw, protocol.AppendAttach(nil, protocol.JSON, &protocol.Attach{Channel: "room"}))
+				writeMasked(t, raw, wire.AppendAttach(nil, wire.JSON, &wire.Attach{Channel: "room"}))
 				await1(t, w.owner, func(r *frame.Register) bool { return r.Counts[frame.Connections] == 1 })
 				text := []byte(strings.Repeat("x", 4000))
 				for i := range tc.backlog {
@@ -423,14 +423,14 @@ func TestFence(t *testing.T) {
 		a.attach("room", nil)
 		w.g.Fence(false)
 		for _, c := range []*client{a, b} {
-			pm := c.expect(protocol.ActionDisconnected)
+			pm := c.expect(wire.ActionDisconnected)
 			if pm.Error == nil || pm.Error.Code != 80003 || pm.Error.StatusCode > 500 {
 				t.Errorf("error %v", pm.Error)
 			}
 			c.ends()
 		}
 		late := w.open(format)
-		if pm := late.expect(protocol.ActionDisconnected); pm.Error.Code != 80003 || pm.Error.StatusCode != 503 {
+		if pm := late.expect(wire.ActionDisconnected); pm.Error.Code != 80003 || pm.Error.StatusCode != 503 {
 			t.Errorf("error %v", pm.Error)
 		}
 		late.ends()
@@ -449,7 +449,7 @@ func TestDrain(t *testing.T) {
 		}
 		for _, c := range clients {
 			go func() {
-				c.expect(protocol.ActionDisconnected)
+				c.expect(wire.ActionDisconnected)
 				c.ends()
 			}()
 		}
@@ -462,7 +462,7 @@ func TestDrain(t *testing.T) {
 			t.Errorf("%d connections left", n)
 		}
 		late := w.open(format)
-		late.expect(protocol.ActionDisconnected)
+		late.expect(wire.ActionDisconnected)
 		late.ends()
 	})
 }
@@ -479,7 +479,7 @@ func TestDrainIsSpread(t *testing.T) {
 		for range n {
 			c := w.connect("json")
 			go func() {
-				c.expect(protocol.ActionDisconnected)
+				c.expect(wire.ActionDisconnected)
 				mu.Lock()
 				told = append(told, time.Since(began))
 				mu.Unlock()
@@ -488,7 +488,7 @@ func TestDrainIsSpread(t *testing.T) {
 		}
 		w.g.Refuse()
 		late := w.open("json")
-		late.expect(protocol.ActionDisconnected)
+		late.expect(wire.ActionDisconnected)
 		late.ends()
 		began = time.Now()
 		if err := w.g.Drain(t.Context(), spread); err != nil {
@@ -516,7 +516,7 @@ func TestFewAreDrainedAtOnce(t *testing.T) {
 		defer w.close()
 		c := w.connect("json")
 		go func() {
-			c.expect(protocol.ActionDisconnected)
+			c.expect(wire.ActionDisconnected)
 			c.ends()
 		}()
 		began := time.Now()
@@ -554,7 +554,7 @@ func TestEarlyFrames(t *testing.T) {
 	var all []byte
 	all = append(all, upgradeRequest(testKey)...)
 	for i := range 20 {
-		all = append(all, masked(protocol.AppendAttach(nil, protocol.JSON, &protocol.Attach{Channel: fmt.Sprint("room", i)}))...)
+		all = append(all, masked(wire.AppendAttach(nil, wire.JSON, &wire.Attach{Channel: fmt.Sprint("room", i)}))...)
 	}
 	if _, err := raw.Write(all); err != nil {
 		t.Fatal(err)

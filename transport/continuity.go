@@ -7,8 +7,9 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/protocol"
 )
 
 // Continuity. Deliveries of a channel are chained: each names the position before it. A gateway that stands elsewhere has
@@ -51,7 +52,7 @@ func (s *shard) listen(a *attachment, from string) {
 
 // hears says whether deliveries are for the attachment. A member hears of itself.
 func (a *attachment) hears() bool {
-	return a.granted&(protocol.ModeSubscribe|protocol.ModePresenceSubscribe|protocol.ModePresence|protocol.ModeAnnotationSubscribe) != 0
+	return a.granted&(wire.ModeSubscribe|wire.ModePresenceSubscribe|wire.ModePresence|wire.ModeAnnotationSubscribe) != 0
 }
 
 // stands is the serial up to which the attachment has heard everything, or where it began if that is later.
@@ -166,7 +167,7 @@ func (ch *localChannel) goOnFrom(serial string) {
 
 // tellLost tells a channel's listeners that they may have missed messages before the place where they stand.
 func (s *shard) tellLost(ch *localChannel) {
-	err := protocol.Errorf(protocol.CodeContinuityLost, "the cluster lost messages of the channel; some may have been missed")
+	err := errcode.Errorf(errcode.ContinuityLost, "the cluster lost messages of the channel; some may have been missed")
 	for _, a := range ch.attachments {
 		if a.listening {
 			s.lost.Add(1)
@@ -196,7 +197,7 @@ func (s *shard) fanOut(ch *localChannel, d *frame.Delivery, mending bool) {
 
 // pass sends a publish to one attachment, unless its modes are others or it is the connection's own and not wanted back.
 func (s *shard) pass(a *attachment, d *frame.Delivery, out *outflow) bool {
-	if len(d.Messages) > 0 && (d.Messages[0].Edit != nil || a.wants != nil || a.granted&protocol.ModeAnnotationSubscribe != 0) {
+	if len(d.Messages) > 0 && (d.Messages[0].Edit != nil || a.wants != nil || a.granted&wire.ModeAnnotationSubscribe != 0) {
 		return s.passForm(a, d, out)
 	}
 	switch {
@@ -204,7 +205,7 @@ func (s *shard) pass(a *attachment, d *frame.Delivery, out *outflow) bool {
 		if d = a.members(d); d == nil {
 			return false
 		}
-	case !a.granted.Has(protocol.ModeSubscribe), d.ConnID == a.conn.id && a.deaf(d):
+	case !a.granted.Has(wire.ModeSubscribe), d.ConnID == a.conn.id && a.deaf(d):
 		return false
 	}
 	if !s.lets(a, d, out) {
@@ -217,10 +218,10 @@ func (s *shard) pass(a *attachment, d *frame.Delivery, out *outflow) bool {
 // members is what of a presence delivery is for the attachment, nil for nothing. Who does not watch members hears of its own
 // all the same: what the owner says of several connections may have some of them.
 func (a *attachment) members(d *frame.Delivery) *frame.Delivery {
-	if a.granted.Has(protocol.ModePresenceSubscribe) {
+	if a.granted.Has(wire.ModePresenceSubscribe) {
 		return d
 	}
-	if !a.granted.Has(protocol.ModePresence) {
+	if !a.granted.Has(wire.ModePresence) {
 		return nil
 	}
 	others := func(m frame.Member) bool { return m.ConnID != a.conn.id }
@@ -287,9 +288,9 @@ func (p *playback) resumed(r *frame.HistoryResult) {
 		p.expired(r)
 	} else if !p.greeted {
 		p.greeted = true
-		flags := protocol.FlagResumed
+		flags := wire.FlagResumed
 		if len(r.Deliveries) > 0 && a.hears() {
-			flags |= protocol.FlagHasBacklog
+			flags |= wire.FlagHasBacklog
 		}
 		p.sendAttached(a, p.serial, flags, nil) // where the client stands: it may be cut off before the rest arrives
 	}
@@ -310,15 +311,15 @@ func (p *playback) resumed(r *frame.HistoryResult) {
 // expired attaches a client whose serial has expired at the earliest message behind it that is still available. A rewind
 // that the client requests as well has no effect: all that it could add are messages that the client has received before.
 func (p *playback) expired(r *frame.HistoryResult) {
-	start, flags := r.Serial, protocol.Flags(0)
+	start, flags := r.Serial, wire.Flags(0)
 	if len(r.Deliveries) > 0 {
 		start = r.Deliveries[0].Prev
 		if p.a.hears() {
-			flags = protocol.FlagHasBacklog
+			flags = wire.FlagHasBacklog
 		}
 	}
 	p.greeted = true
-	p.sendAttached(p.a, start, flags, protocol.Errorf(protocol.CodePositionExpired,
+	p.sendAttached(p.a, start, flags, errcode.Errorf(errcode.PositionExpired,
 		"channelSerial %.60q has expired: messages published since then may have been missed", p.serial))
 	p.serial, p.a.serial = start, start
 	p.a.begin(start)

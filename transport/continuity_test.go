@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // speak has the owner keep a publish that this gateway is not told of.
@@ -27,16 +27,16 @@ func (w *world) speak(name string, texts ...string) (serials []string) {
 func (c *client) hears(names ...string) {
 	c.t.Helper()
 	for _, want := range names {
-		if pm := c.expect(protocol.ActionMessage); pm.Messages[0].Name != want {
+		if pm := c.expect(wire.ActionMessage); pm.Messages[0].Name != want {
 			c.t.Fatalf("heard %q, want %q", pm.Messages[0].Name, want)
 		}
 	}
 }
 
-func (c *client) reattach(name, serial string) *protocol.ProtocolMessage {
+func (c *client) reattach(name, serial string) *wire.ProtocolMessage {
 	c.t.Helper()
-	c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name, ChannelSerial: serial}))
-	return c.expect(protocol.ActionAttached)
+	c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name, ChannelSerial: serial}))
+	return c.expect(wire.ActionAttached)
 }
 
 func TestClientComesBackWithItsSerial(t *testing.T) {
@@ -47,18 +47,18 @@ func TestClientComesBackWithItsSerial(t *testing.T) {
 			c := w.connect(format)
 			defer c.close()
 			pm := c.reattach("room", serials[0])
-			if !pm.Flags.Has(protocol.FlagResumed|protocol.FlagHasBacklog) || pm.Error != nil || pm.ChannelSerial != serials[0] {
+			if !pm.Flags.Has(wire.FlagResumed|wire.FlagHasBacklog) || pm.Error != nil || pm.ChannelSerial != serials[0] {
 				t.Errorf("%+v, error %v: want resumed, where the client stands", pm, pm.Error)
 			}
 			c.hears("b", "c", "d", "e")
 			c.publish("room", 0, "x") // named m
 			c.hears("m")
-			c.expect(protocol.ActionAck)
+			c.expect(wire.ActionAck)
 
 			// Others on the channel hear nothing of it again.
 			d := w.connect(format)
 			defer d.close()
-			if pm := d.reattach("room", serials[4]); !pm.Flags.Has(protocol.FlagResumed | protocol.FlagHasBacklog) {
+			if pm := d.reattach("room", serials[4]); !pm.Flags.Has(wire.FlagResumed | wire.FlagHasBacklog) {
 				t.Errorf("%+v", pm)
 			}
 			d.hears("m")
@@ -89,7 +89,7 @@ func TestSlowReaderComesBackToMuch(t *testing.T) {
 			c := w.connect(format)
 			defer c.close()
 			for _, name := range rooms {
-				c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name, ChannelSerial: first[name]}))
+				c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name, ChannelSerial: first[name]}))
 			}
 			asked := func() int { return len(heardOf[*frame.History](w.owner)) }
 			time.Sleep(time.Second)
@@ -102,8 +102,8 @@ func TestSlowReaderComesBackToMuch(t *testing.T) {
 			for i := range len(rooms) * (missed + 1) {
 				pm := c.next()
 				switch n := heard[pm.Channel]; {
-				case n == 0 && (pm.Action != protocol.ActionAttached || !pm.Flags.Has(protocol.FlagResumed|protocol.FlagHasBacklog)),
-					n > 0 && (pm.Action != protocol.ActionMessage || pm.Messages[0].Name != text(n)):
+				case n == 0 && (pm.Action != wire.ActionAttached || !pm.Flags.Has(wire.FlagResumed|wire.FlagHasBacklog)),
+					n > 0 && (pm.Action != wire.ActionMessage || pm.Messages[0].Name != text(n)):
 					t.Fatalf("frame %d, %d of %q: %v, error %v", i, n, pm.Channel, pm.Action, pm.Error)
 				}
 				heard[pm.Channel]++
@@ -118,7 +118,7 @@ func TestSlowReaderComesBackToMuch(t *testing.T) {
 			for i, name := range rooms {
 				c.publish(name, int64(i), "live")
 				c.hears("m")
-				c.expect(protocol.ActionAck)
+				c.expect(wire.ActionAck)
 			}
 			c.quiet()
 		})
@@ -139,15 +139,15 @@ func TestRewindOfManyChannels(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		for i := range rooms {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: fmt.Sprint("room", i), Params: map[string]string{"rewind": "2"}}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: fmt.Sprint("room", i), Params: map[string]string{"rewind": "2"}}))
 		}
 		synctest.Wait() // all has been sent that there is room for
 		heard := map[string]int{}
 		for range rooms * len(texts) {
 			pm := c.next()
 			switch n := heard[pm.Channel]; {
-			case n == 0 && (pm.Action != protocol.ActionAttached || !pm.Flags.Has(protocol.FlagHasBacklog)),
-				n > 0 && (pm.Action != protocol.ActionMessage || pm.Messages[0].Name != texts[n]):
+			case n == 0 && (pm.Action != wire.ActionAttached || !pm.Flags.Has(wire.FlagHasBacklog)),
+				n > 0 && (pm.Action != wire.ActionMessage || pm.Messages[0].Name != texts[n]):
 				t.Fatalf("%d of %q: %v, error %v", n, pm.Channel, pm.Action, pm.Error)
 			}
 			heard[pm.Channel]++
@@ -162,7 +162,7 @@ func TestClientComesBackTooLate(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		pm := c.reattach("room", "01600000000000-000@old")
-		if pm.Flags.Has(protocol.FlagResumed) || !pm.Flags.Has(protocol.FlagHasBacklog) || pm.Error == nil || pm.Error.Code != 90003 || pm.ChannelSerial != "" {
+		if pm.Flags.Has(wire.FlagResumed) || !pm.Flags.Has(wire.FlagHasBacklog) || pm.Error == nil || pm.Error.Code != 90003 || pm.ChannelSerial != "" {
 			t.Errorf("%+v, error %v", pm, pm.Error)
 		}
 		c.hears("a", "b")
@@ -172,7 +172,7 @@ func TestClientComesBackTooLate(t *testing.T) {
 		c.quiet()
 		c.publish("room", 0, "x")
 		c.hears("m")
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 	})
 }
 
@@ -183,23 +183,23 @@ func TestNoRewindForAClientThatComesBack(t *testing.T) {
 		serials := w.speak("room", "a", "b", "c", "d")
 		w.owner.set(func(o *owner) { o.evicted = serials[1] })
 		for _, back := range []struct {
-			of    protocol.Attach
+			of    wire.Attach
 			heard []string
 		}{
-			{protocol.Attach{}, []string{"b", "c", "d"}},
-			{protocol.Attach{Flags: protocol.FlagAttachResume}, nil},
-			{protocol.Attach{Flags: protocol.FlagAttachResume | protocol.ModeSubscribe}, nil},
-			{protocol.Attach{ChannelSerial: serials[2]}, []string{"d"}},
-			{protocol.Attach{ChannelSerial: serials[2], Flags: protocol.FlagAttachResume}, []string{"d"}},
-			{protocol.Attach{ChannelSerial: serials[3]}, nil},
-			{protocol.Attach{ChannelSerial: serials[0]}, []string{"b", "c", "d"}}, // expired
-			{protocol.Attach{ChannelSerial: serials[0], Flags: protocol.ModePublish}, nil},
+			{wire.Attach{}, []string{"b", "c", "d"}},
+			{wire.Attach{Flags: wire.FlagAttachResume}, nil},
+			{wire.Attach{Flags: wire.FlagAttachResume | wire.ModeSubscribe}, nil},
+			{wire.Attach{ChannelSerial: serials[2]}, []string{"d"}},
+			{wire.Attach{ChannelSerial: serials[2], Flags: wire.FlagAttachResume}, []string{"d"}},
+			{wire.Attach{ChannelSerial: serials[3]}, nil},
+			{wire.Attach{ChannelSerial: serials[0]}, []string{"b", "c", "d"}}, // expired
+			{wire.Attach{ChannelSerial: serials[0], Flags: wire.ModePublish}, nil},
 		} {
 			c := w.connect(format)
 			back.of.Channel, back.of.Params = "room", map[string]string{"rewind": "3"}
-			c.send(protocol.AppendAttach(nil, c.f, &back.of))
-			pm := c.expect(protocol.ActionAttached)
-			if expired := back.of.ChannelSerial == serials[0]; expired != (pm.Error != nil && pm.Error.Code == 90003) || expired && pm.Flags.Has(protocol.FlagResumed) {
+			c.send(wire.AppendAttach(nil, c.f, &back.of))
+			pm := c.expect(wire.ActionAttached)
+			if expired := back.of.ChannelSerial == serials[0]; expired != (pm.Error != nil && pm.Error.Code == 90003) || expired && pm.Flags.Has(wire.FlagResumed) {
 				t.Errorf("%+v: %+v, error %v", back.of, pm, pm.Error)
 			}
 			c.hears(back.heard...)
@@ -208,8 +208,8 @@ func TestNoRewindForAClientThatComesBack(t *testing.T) {
 		}
 		c := w.connect(format)
 		defer c.close()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", ChannelSerial: serials[3], Params: map[string]string{"rewind": "x"}}))
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 40003 {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", ChannelSerial: serials[3], Params: map[string]string{"rewind": "x"}}))
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 40003 {
 			t.Errorf("error %v", pm.Error)
 		}
 	})
@@ -226,7 +226,7 @@ func TestHistoryIsGoneDuringAResume(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		w.owner.set(func(o *owner) { o.page, o.manual, o.heard = 2, true, nil })
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", ChannelSerial: serials[0]}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", ChannelSerial: serials[0]}))
 		r, _ := await1(t, w.owner, anyOf[*frame.Register])
 		answer := func() {
 			q, _ := await1(t, w.owner, anyOf[*frame.History])
@@ -234,37 +234,37 @@ func TestHistoryIsGoneDuringAResume(t *testing.T) {
 		}
 		w.owner.set(func(o *owner) { o.register(r, false, func(m frame.ToGateway) { w.g.FromOwner("n1", part, 1, m) }) })
 		answer()
-		if pm := c.expect(protocol.ActionAttached); !pm.Flags.Has(protocol.FlagResumed|protocol.FlagHasPresence) || pm.Error != nil {
+		if pm := c.expect(wire.ActionAttached); !pm.Flags.Has(wire.FlagResumed|wire.FlagHasPresence) || pm.Error != nil {
 			t.Errorf("%+v, error %v: want resumed", pm, pm.Error)
 		}
 		c.hears("b", "c")
 		w.owner.set(func(o *owner) { o.evicted, o.kept["room"] = serials[3], o.kept["room"][4:] })
 		answer()
-		pm := c.expect(protocol.ActionAttached)
-		if pm.Flags.Has(protocol.FlagResumed) || pm.Error == nil || pm.Error.Code != 90003 || pm.ChannelSerial != channel.SerialPosition(serials[3]) {
+		pm := c.expect(wire.ActionAttached)
+		if pm.Flags.Has(wire.FlagResumed) || pm.Error == nil || pm.Error.Code != 90003 || pm.ChannelSerial != channel.SerialPosition(serials[3]) {
 			t.Errorf("%+v, error %v: want to be told of the loss", pm, pm.Error)
 		}
 		c.hears("e")
-		if !pm.Flags.Has(protocol.FlagHasPresence) {
+		if !pm.Flags.Has(wire.FlagHasPresence) {
 			t.Error("it is not told of the members again")
 		}
 		q, _ := await1(t, w.owner, anyOf[*frame.PresenceQuery])
 		w.owner.set(func(o *owner) { w.g.FromOwner("n1", part, 1, o.present(q)) })
-		if pm := c.expect(protocol.ActionSync); len(pm.Presence) != 2 {
+		if pm := c.expect(wire.ActionSync); len(pm.Presence) != 2 {
 			t.Errorf("%d members, want 2", len(pm.Presence))
 		}
 		c.quiet()
 		w.owner.set(func(o *owner) { o.manual = false })
 		c.publish("room", 0, "x")
 		c.hears("m")
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 	})
 }
 
 // While the channel's listeners are brought what they missed, some of them have begun behind that. An ATTACH in place tells
 // each of them the place where it stands, never one before what it was told.
 func TestAttachInPlaceWhileAGapIsFilled(t *testing.T) {
-	for _, modes := range []protocol.Flags{protocol.ModeSubscribe, protocol.ModePublish} {
+	for _, modes := range []wire.Flags{wire.ModeSubscribe, wire.ModePublish} {
 		bubble(t, func(t *testing.T, w *world, format string) {
 			a, b := w.connect(format), w.connect(format)
 			defer a.close()
@@ -272,12 +272,12 @@ func TestAttachInPlaceWhileAGapIsFilled(t *testing.T) {
 			a.attach("room", nil)
 			a.publish("room", 0, "x")
 			a.hears("m")
-			a.expect(protocol.ActionAck)
+			a.expect(wire.ActionAck)
 			serials := w.speak("room", "one", "two") // lost on the way to here
 			part := w.g.partition("demo", "room")
 			w.owner.set(func(o *owner) { o.manual, o.heard = true, nil })
-			in := func(c *client, modes protocol.Flags) *protocol.ProtocolMessage {
-				c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: modes}))
+			in := func(c *client, modes wire.Flags) *wire.ProtocolMessage {
+				c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: modes}))
 				synctest.Wait()
 				w.owner.set(func(o *owner) {
 					for _, h := range o.heard {
@@ -286,15 +286,15 @@ func TestAttachInPlaceWhileAGapIsFilled(t *testing.T) {
 						}
 					}
 				})
-				return c.expect(protocol.ActionAttached)
+				return c.expect(wire.ActionAttached)
 			}
 			first := in(b, modes)
 			again := in(b, modes)
-			if first.ChannelSerial != serials[1] || again.ChannelSerial != first.ChannelSerial || !again.Flags.Has(protocol.FlagResumed) {
+			if first.ChannelSerial != serials[1] || again.ChannelSerial != first.ChannelSerial || !again.Flags.Has(wire.FlagResumed) {
 				t.Errorf("attached at %s, and in place at %s (%v), want %s", first.ChannelSerial, again.ChannelSerial, again.Flags, serials[1])
 			}
-			both := protocol.ModeSubscribe | protocol.ModePublish
-			for _, other := range []protocol.Flags{both, modes ^ both, both} {
+			both := wire.ModeSubscribe | wire.ModePublish
+			for _, other := range []wire.Flags{both, modes ^ both, both} {
 				if pm := in(b, other); pm.ChannelSerial != serials[1] {
 					t.Errorf("with modes %v it is attached at %s, want %s", other, pm.ChannelSerial, serials[1])
 				}
@@ -315,28 +315,28 @@ func TestAttachInPlaceWhileAGapIsFilled(t *testing.T) {
 // well.
 func TestOwnerIsBehindWhatWasSeen(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
-		for _, modes := range []protocol.Flags{protocol.ModeSubscribe, protocol.ModePublish} {
+		for _, modes := range []wire.Flags{wire.ModeSubscribe, wire.ModePublish} {
 			name := fmt.Sprint("room", modes)
 			a, b := w.connect(format), w.connect(format)
 			defer a.close()
 			defer b.close()
 			w.owner.set(func(o *owner) { o.last[name] = "98000000000000-000@odd" })
-			a.send(protocol.AppendAttach(nil, a.f, &protocol.Attach{Channel: name, Flags: modes}))
-			a.expect(protocol.ActionAttached)
+			a.send(wire.AppendAttach(nil, a.f, &wire.Attach{Channel: name, Flags: modes}))
+			a.expect(wire.ActionAttached)
 			behind := ""
 			w.owner.set(func(o *owner) { behind = o.next(name); o.lost = true })
 			epoch := w.g.partition("demo", name) // any number that was not used
 			w.route(Route{Node: "n1", Epoch: 1, Session: uint64(100 + epoch)})
-			if modes == protocol.ModeSubscribe {
-				if pm := a.expect(protocol.ActionAttached); pm.ChannelSerial != behind || pm.Error == nil || pm.Error.Code != 80020 {
+			if modes == wire.ModeSubscribe {
+				if pm := a.expect(wire.ActionAttached); pm.ChannelSerial != behind || pm.Error == nil || pm.Error.Code != 80020 {
 					t.Errorf("%+v, error %v", pm, pm.Error)
 				}
 			}
 			b.attach(name, nil)
 			b.publish(name, 0, "x")
 			b.hears("m")
-			b.expect(protocol.ActionAck)
-			if modes == protocol.ModeSubscribe {
+			b.expect(wire.ActionAck)
+			if modes == wire.ModeSubscribe {
 				a.hears("m")
 			}
 			a.quiet()
@@ -359,14 +359,14 @@ func TestOwnerDoesNotKnowWhereTheGapBegins(t *testing.T) {
 			})
 			o.last["room"] = "01700000000000-000@test"
 		})
-		pm := c.expect(protocol.ActionAttached)
+		pm := c.expect(wire.ActionAttached)
 		if pm.ChannelSerial != "01700000000000-000@test" || pm.Error == nil || pm.Error.Code != 80020 {
 			t.Errorf("%+v, error %v", pm, pm.Error)
 		}
-		c.expect(protocol.ActionSync) // there may be members that it does not know
+		c.expect(wire.ActionSync) // there may be members that it does not know
 		c.publish("room", 0, "x")
 		c.hears("m")
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 	})
 }
 
@@ -376,20 +376,20 @@ func TestRewind(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		pm := c.attach("room", map[string]string{"rewind": "2"})
-		if pm.Params["rewind"] != "2" || !pm.Flags.Has(protocol.FlagHasBacklog) || pm.Flags.Has(protocol.FlagResumed) || pm.ChannelSerial != channel.SerialPosition(serials[0]) {
+		if pm.Params["rewind"] != "2" || !pm.Flags.Has(wire.FlagHasBacklog) || pm.Flags.Has(wire.FlagResumed) || pm.ChannelSerial != channel.SerialPosition(serials[0]) {
 			t.Errorf("%+v", pm)
 		}
 		c.hears("b", "c")
 		c.publish("room", 0, "x")
 		c.hears("m")
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 		for i, bad := range []string{"", "x", "-1", "1h", "s"} {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: fmt.Sprint("bad", i), Params: map[string]string{"rewind": bad}}))
-			if pm := c.expect(protocol.ActionError); pm.Error.Code != 40003 {
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: fmt.Sprint("bad", i), Params: map[string]string{"rewind": bad}}))
+			if pm := c.expect(wire.ActionError); pm.Error.Code != 40003 {
 				t.Errorf("rewind %q: %v", bad, pm.Error)
 			}
 		}
-		if pm := c.attach("empty", map[string]string{"rewind": "2m"}); pm.Flags.Has(protocol.FlagHasBacklog) || pm.Error != nil {
+		if pm := c.attach("empty", map[string]string{"rewind": "2m"}); pm.Flags.Has(wire.FlagHasBacklog) || pm.Error != nil {
 			t.Errorf("%+v", pm)
 		}
 		c.quiet()
@@ -406,7 +406,7 @@ func TestClientContinuesBehindARewind(t *testing.T) {
 		defer c.close()
 		c.attach("room", map[string]string{"rewind": "2"})
 		for i, want := range []string{serials[0], changed} {
-			if pm := c.expect(protocol.ActionMessage); pm.ChannelSerial != want || pm.Messages[0].Serial != serials[i]+":000" {
+			if pm := c.expect(wire.ActionMessage); pm.ChannelSerial != want || pm.Messages[0].Serial != serials[i]+":000" {
 				t.Errorf("message %d: channelSerial %q, serial %q", i, pm.ChannelSerial, pm.Messages[0].Serial)
 			}
 		}
@@ -425,7 +425,7 @@ func TestGapIsFilledFromTheOwner(t *testing.T) {
 			a.attach("room", nil)
 			a.publish("room", 0, "x")
 			a.hears("m")
-			a.expect(protocol.ActionAck)
+			a.expect(wire.ActionAck)
 			w.speak("room", "one", "two") // lost on the way
 			part := w.g.partition("demo", "room")
 			b.attach("room", map[string]string{}) // begins behind them
@@ -461,7 +461,7 @@ func TestManyComeBackAtOnce(t *testing.T) {
 		}
 		w.owner.set(func(o *owner) { o.manual, o.heard = true, nil })
 		for _, c := range clients {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", ChannelSerial: serials[0]}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", ChannelSerial: serials[0]}))
 		}
 		synctest.Wait()
 		var last *frame.Register
@@ -479,7 +479,7 @@ func TestManyComeBackAtOnce(t *testing.T) {
 		again, _ := await1(t, w.owner, anyOf[*frame.History])
 		w.owner.set(func(o *owner) { w.g.FromOwner("n1", part, 1, o.recall(again)) })
 		for _, c := range clients {
-			if pm := c.expect(protocol.ActionAttached); !pm.Flags.Has(protocol.FlagResumed) {
+			if pm := c.expect(wire.ActionAttached); !pm.Flags.Has(wire.FlagResumed) {
 				t.Errorf("%+v", pm)
 			}
 			c.hears("b", "c")

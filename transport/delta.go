@@ -5,13 +5,13 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
-	"innkeeper/transport/vcdiff"
+	"innkeeper/transport/ably/vcdiff"
+	"innkeeper/transport/ably/wire"
 )
 
 // deltaOf is a delivery with its messages as deltas, each to the one before it, the first to the last one of base. Messages
 // whose delta would make the frame no smaller in this format stay whole; nil when they all do.
-func deltaOf(base, d *frame.Delivery, f protocol.Format) *frame.Delivery {
+func deltaOf(base, d *frame.Delivery, f wire.Format) *frame.Delivery {
 	out := (*frame.Delivery)(nil)
 	before, id := &base.Messages[len(base.Messages)-1], messageID(base, len(base.Messages)-1)
 	s := sizer{format: f, one: *d}
@@ -34,12 +34,12 @@ func messageID(d *frame.Delivery, i int) string {
 	if id := d.Messages[i].ID; id != "" {
 		return id
 	}
-	return protocol.MessageID(d.ID, i)
+	return wire.MessageID(d.ID, i)
 }
 
 // sizer measures messages by the frames that they would be sent in alone.
 type sizer struct {
-	format  protocol.Format
+	format  wire.Format
 	one     frame.Delivery
 	message [1]frame.Message
 	frame   []byte
@@ -48,7 +48,7 @@ type sizer struct {
 func (s *sizer) size(m *frame.Message) int {
 	s.message[0] = *m
 	s.one.Messages = s.message[:]
-	s.frame = protocol.AppendMessage(s.frame[:0], s.format, "", &s.one)
+	s.frame = wire.AppendMessage(s.frame[:0], s.format, "", &s.one)
 	return len(s.frame)
 }
 
@@ -63,7 +63,7 @@ func (s *sizer) delta(base *frame.Message, id string, m *frame.Message) (delta f
 		delta.Encoding = step(delta.Encoding, "utf-8") // what a delta makes is bytes
 	}
 	delta.Encoding = step(delta.Encoding, "vcdiff")
-	delta.Extras = protocol.WithDelta(m.Extras, id)
+	delta.Extras = wire.WithDelta(m.Extras, id)
 	whole := s.size(m)
 	if s.size(&delta) >= whole { // whatever the delta is: most short messages end here
 		return delta, false

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
-	"innkeeper/transport/vcdiff"
+	"innkeeper/transport/ably/vcdiff"
+	"innkeeper/transport/ably/wire"
 )
 
 // A message becomes a delta exactly when that makes its frame smaller, which depends on the format.
@@ -15,11 +15,11 @@ func TestDeltaWhereItsFrameIsSmaller(t *testing.T) {
 		return &frame.Delivery{App: "demo", Name: "room", Serial: "01700000000000-001@test", ID: "abcdefghijkl:0", ConnID: "abcdefghijkl", TimeMs: 1700000000000,
 			Messages: []frame.Message{m}}
 	}
-	size := func(f protocol.Format, d *frame.Delivery) int {
-		return len(protocol.AppendMessage(nil, f, "room", d))
+	size := func(f wire.Format, d *frame.Delivery) int {
+		return len(wire.AppendMessage(nil, f, "room", d))
 	}
-	shortest := map[protocol.Format]int{}
-	for _, f := range []protocol.Format{protocol.JSON, protocol.MsgPack} {
+	shortest := map[wire.Format]int{}
+	for _, f := range []wire.Format{wire.JSON, wire.MsgPack} {
 		for n := range 300 {
 			base, next := delivery(stringMessage(noise()[:n]+"a")), delivery(stringMessage(noise()[:n]+"b"))
 			forced := delivery(frame.Message{
@@ -35,12 +35,12 @@ func TestDeltaWhereItsFrameIsSmaller(t *testing.T) {
 			}
 		}
 	}
-	if shortest[protocol.MsgPack] == 0 || shortest[protocol.MsgPack] >= shortest[protocol.JSON] {
+	if shortest[wire.MsgPack] == 0 || shortest[wire.MsgPack] >= shortest[wire.JSON] {
 		t.Errorf("deltas begin at %v bytes: msgpack, which carries them as they are, should be first", shortest)
 	}
 	// JSON writes a control character in six bytes.
 	bells := strings.Repeat("\a", 40)
-	if deltaOf(delivery(stringMessage(bells)), delivery(stringMessage(bells+"!")), protocol.JSON) == nil {
+	if deltaOf(delivery(stringMessage(bells)), delivery(stringMessage(bells+"!")), wire.JSON) == nil {
 		t.Error("40 bytes that take 240 in JSON are sent whole")
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"os"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // ending says why a connection ended. Stats counts them by name.
@@ -105,16 +106,16 @@ func (c *conn) wake() {
 const goingAway = 1001
 
 // fail ends the connection with an ERROR, after which the client does not come back by itself, unless with another token.
-func (c *conn) fail(why ending, status uint16, err *protocol.ErrorInfo) {
-	if protocol.IsTokenError(err.Code) {
+func (c *conn) fail(why ending, status uint16, err *errcode.Error) {
+	if errcode.IsTokenError(err.Code) {
 		status = goingAway
 	}
-	c.end(why, status, protocol.AppendError(begin(nil), c.format, err))
+	c.end(why, status, wire.AppendError(begin(nil), c.format, err))
 }
 
 // dismiss ends the connection with a DISCONNECTED, after which the client comes back at once.
-func (c *conn) dismiss(why ending, err *protocol.ErrorInfo) {
-	c.end(why, goingAway, protocol.AppendDisconnected(begin(nil), c.format, err))
+func (c *conn) dismiss(why ending, err *errcode.Error) {
+	c.end(why, goingAway, wire.AppendDisconnected(begin(nil), c.format, err))
 }
 
 // overflow ends a connection that does not read what it is sent. What waits is dropped, which the client learns: it
@@ -123,7 +124,7 @@ func (c *conn) overflow() { c.tooSlow(c.g.cfg.OutboxBytes) }
 
 // tooSlow does the same where more than so many bytes are too much.
 func (c *conn) tooSlow(bytes int) {
-	c.dismiss(endOverflow, protocol.Errorf(protocol.CodeDisconnected,
+	c.dismiss(endOverflow, errcode.Errorf(errcode.Disconnected,
 		"the connection was not read fast enough: more than %d bytes waited to be sent; reconnect", bytes))
 }
 

@@ -5,8 +5,9 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/filter"
-	"innkeeper/transport/protocol"
 )
 
 // positionEvery is how long a filter may keep everything from a client before the client is sent its position. It is a
@@ -17,26 +18,26 @@ const positionEvery = 30 * time.Second
 var filteredParams = []string{"rewind", "rewindLimit", "delta"}
 
 // attachName takes the name of an ATTACH apart. Only there may a name have a filter.
-func (c *conn) attachName(written string) (protocol.Name, *protocol.ErrorInfo) {
-	if !strings.HasPrefix(written, "["+protocol.QualifierFilter) {
+func (c *conn) attachName(written string) (wire.Name, *errcode.Error) {
+	if !strings.HasPrefix(written, "["+wire.QualifierFilter) {
 		return c.channelName(written)
 	}
-	name, err := protocol.ParseName(written)
+	name, err := wire.ParseName(written)
 	if err != nil {
 		return name, err
 	}
 	if _, bad := filter.Decode(name.Filter); bad != nil {
-		return name, protocol.Errorf(protocol.CodeBadChannelName, "invalid subscription filter on %q: %v", name.Base, bad)
+		return name, errcode.Errorf(errcode.BadChannelName, "invalid subscription filter on %q: %v", name.Base, bad)
 	}
 	return name, nil
 }
 
 // narrow limits a demand to what its kind of channel offers: metachannels and filtered channels can only be subscribed to.
-func (d *demand) narrow(name protocol.Name) {
+func (d *demand) narrow(name wire.Name) {
 	if name.Qualifier != "" {
-		d.modes &= protocol.ModeSubscribe
+		d.modes &= wire.ModeSubscribe
 	}
-	if name.Qualifier == protocol.QualifierFilter {
+	if name.Qualifier == wire.QualifierFilter {
 		for _, key := range filteredParams {
 			delete(d.params, key)
 		}
@@ -99,7 +100,7 @@ func selected(d *frame.Delivery, keep func(i int) bool) *frame.Delivery {
 			m.ID = messageID(d, i)
 		}
 		if m.Edit == nil {
-			serial := protocol.MessageSerial(d.Serial, i)
+			serial := wire.MessageSerial(d.Serial, i)
 			m.Edit = &frame.Edit{Action: frame.MessageCreate, Serial: serial, CreatedMs: d.TimeMs, Version: serial, VersionMs: d.TimeMs}
 		}
 		list = append(list, m)

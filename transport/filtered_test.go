@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // filteredName is the name under which a client subscribes to a channel with a filter.
@@ -31,19 +32,19 @@ func TestFilteredAttachment(t *testing.T) {
 		defer c.close()
 		name := filteredName("name == 'ice' && headers.flavor != 'vanilla'", "room")
 		pm := c.attach(name, map[string]string{"rewind": "1", "delta": "vcdiff"})
-		if pm.Flags.Modes() != protocol.ModeSubscribe || len(pm.Params) != 0 {
-			t.Errorf("granted %s with params %v, want subscribe alone", protocol.ModeNames(pm.Flags), pm.Params)
+		if pm.Flags.Modes() != wire.ModeSubscribe || len(pm.Params) != 0 {
+			t.Errorf("granted %s with params %v, want subscribe alone", wire.ModeNames(pm.Flags), pm.Params)
 		}
 		w.deliver("room", "x", flavored("ice", "vanilla"))
 		w.deliver("room", "x", flavored("tea", "mint"))
 		w.deliver("room", "x", flavored("ice", "lemon"))
-		pm = c.expect(protocol.ActionMessage)
+		pm = c.expect(wire.ActionMessage)
 		if pm.Channel != name || len(pm.Messages) != 1 || string(pm.Messages[0].Data) != "lemon" {
 			t.Errorf("got %+v, want lemon on %s", pm, name)
 		}
 		// Of several messages those that match come, as what they are in the publish.
 		d := w.deliver("room", "x", flavored("ice", "vanilla"), flavored("ice", "mango"), flavored("tea", "mint"), flavored("ice", "plum"))
-		pm = c.expect(protocol.ActionMessage)
+		pm = c.expect(wire.ActionMessage)
 		var got []string
 		for _, m := range pm.Messages {
 			got = append(got, string(m.Data)+" "+m.ID+" "+m.Serial)
@@ -65,7 +66,7 @@ func TestFilteredAttachment(t *testing.T) {
 			want string
 		}{{c, "fig"}, {tea, "black"}, {all, "fig black"}} {
 			var got []string
-			for _, m := range one.c.expect(protocol.ActionMessage).Messages {
+			for _, m := range one.c.expect(wire.ActionMessage).Messages {
 				got = append(got, string(m.Data))
 			}
 			if strings.Join(got, " ") != one.want {
@@ -82,15 +83,15 @@ func TestFilteredAttachmentRefusals(t *testing.T) {
 		defer c.close()
 		for expression, want := range map[string]string{"name == ": "name == ", "data.x == '1'": "headers.NAME", "name | name": "pipes"} {
 			name := filteredName(expression, "room")
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name}))
-			if pm := c.expect(protocol.ActionError); pm.Channel != name || pm.Error.Code != protocol.CodeBadChannelName || !strings.Contains(pm.Error.Message, want) {
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name}))
+			if pm := c.expect(wire.ActionError); pm.Channel != name || pm.Error.Code != errcode.BadChannelName || !strings.Contains(pm.Error.Message, want) {
 				t.Errorf("%s: %+v", expression, pm.Error)
 			}
 		}
 		name := filteredName("name", "room")
 		c.attach(name, nil)
 		c.publish(name, 0, "x")
-		if pm := c.expect(protocol.ActionNack); pm.Error.Code != protocol.CodeBadChannelName || !strings.Contains(pm.Error.Message, `"room"`) {
+		if pm := c.expect(wire.ActionNack); pm.Error.Code != errcode.BadChannelName || !strings.Contains(pm.Error.Message, `"room"`) {
 			t.Errorf("publish: %+v", pm.Error)
 		}
 	})
@@ -108,18 +109,18 @@ func TestFilteredClientKeepsItsPosition(t *testing.T) {
 		w.deliver("room", "x", flavored("tea", "mint"))
 		last := w.deliver("room", "x", flavored("tea", "black"))
 		c.quiet()
-		within := func(d time.Duration) *protocol.ProtocolMessage {
+		within := func(d time.Duration) *wire.ProtocolMessage {
 			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
 			pm, _ := c.read(ctx) // answers pings meanwhile
 			return pm
 		}
-		if pm := within(2 * positionEvery); pm == nil || pm.Action != protocol.ActionAttached || pm.ChannelSerial != last.Serial || !pm.Flags.Has(protocol.FlagResumed) {
+		if pm := within(2 * positionEvery); pm == nil || pm.Action != wire.ActionAttached || pm.ChannelSerial != last.Serial || !pm.Flags.Has(wire.FlagResumed) {
 			t.Errorf("got %+v, want RESUMED at %s", pm, last.Serial)
 		}
 		w.deliver("room", "x", flavored("tea", "green"))
 		w.deliver("room", "x", flavored("ice", "lemon"))
-		c.expect(protocol.ActionMessage)
+		c.expect(wire.ActionMessage)
 		if pm := within(2 * positionEvery); pm != nil {
 			t.Errorf("got %+v behind a match, want nothing", pm)
 		}
@@ -146,7 +147,7 @@ func TestFilterLetsAGrowingMessageIn(t *testing.T) {
 		}
 		expect := func(want string) {
 			t.Helper()
-			m := c.expect(protocol.ActionMessage).Messages[0]
+			m := c.expect(wire.ActionMessage).Messages[0]
 			if got := fmt.Sprint(int(m.Action), " ", string(m.Data)); got != want {
 				t.Errorf("an append comes as %q, want %q", got, want)
 			}

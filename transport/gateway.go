@@ -14,8 +14,8 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/arrivals"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/protocol"
 	"innkeeper/transport/tracing"
 )
 
@@ -144,9 +144,9 @@ type Gateway struct {
 }
 
 var (
-	errClosed   = protocol.Errorf(protocol.CodeTimeout, "the node is being stopped").WithStatus(503)
-	errFenced   = protocol.Errorf(protocol.CodeDisconnected, "the node cannot reach the cluster; reconnect")
-	errDraining = protocol.Errorf(protocol.CodeDisconnected, "the node is being stopped; reconnect")
+	errClosed   = errcode.Errorf(errcode.Timeout, "the node is being stopped").WithStatus(503)
+	errFenced   = errcode.Errorf(errcode.Disconnected, "the node cannot reach the cluster; reconnect")
+	errDraining = errcode.Errorf(errcode.Disconnected, "the node is being stopped; reconnect")
 )
 
 // NewGateway starts a gateway. It panics when the configuration lacks something required: that is the caller's bug.

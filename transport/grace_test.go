@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/arrivals"
-	"innkeeper/transport/protocol"
 )
 
 // TestClientsStayForTheirGrace: while the lease is expected back nobody is sent away, and clients that come wait. When it is
@@ -38,14 +38,14 @@ func TestClientsStayForTheirGrace(t *testing.T) {
 				c.quiet() // answers the ping of a full second, which through a pipe would hold up what follows
 				tc.then(w.g)
 				if !tc.stay {
-					c.expect(protocol.ActionDisconnected)
+					c.expect(wire.ActionDisconnected)
 					if took := time.Since(began); took != tc.took {
 						t.Errorf("sent away after %v, want %v", took, tc.took)
 					}
 					c.ends()
 					return
 				}
-				late.expect(protocol.ActionConnected)
+				late.expect(wire.ActionConnected)
 				time.Sleep(time.Second)
 				c.quiet()
 				c.close()

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // A message that grows by appends may be older than an attachment, which then lacks its beginning. So the first append that the
@@ -38,7 +38,7 @@ func (a *attachment) grownIndex(serial string) int {
 // lacksBeginning says whether a delivery appends to a message of which the attachment was not sent all before, as far as is known. has is
 // true when it was sent what is appended, too: owners of the first release tell each missed append with the latest text.
 func (a *attachment) lacksBeginning(d *frame.Delivery) (lacks, has bool) {
-	if len(d.Messages) == 0 || !a.granted.Has(protocol.ModeSubscribe) {
+	if len(d.Messages) == 0 || !a.granted.Has(wire.ModeSubscribe) {
 		return false, false
 	}
 	m := &d.Messages[0]

@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // appends has a text appended to a message, which then is whole.
@@ -21,7 +21,7 @@ func (w *world) appends(name, serial, text, whole string) {
 // grows expects the action and the text of one message.
 func (c *client) grows(want string) {
 	c.t.Helper()
-	m := c.expect(protocol.ActionMessage).Messages[0]
+	m := c.expect(wire.ActionMessage).Messages[0]
 	if got := fmt.Sprint(int(m.Action), " ", string(m.Data)); got != want {
 		c.t.Errorf("an append comes as %q, want %q", got, want)
 	}
@@ -36,7 +36,7 @@ func TestAppendsBehindWhatWasLeftOut(t *testing.T) {
 		heard, missed := serials[0]+":000", serials[5]+":000"
 		w.appends("room", heard, "b", "0b")
 		time.Sleep(throttleFor + 2*tick)
-		c.expect(protocol.ActionAttached)
+		c.expect(wire.ActionAttached)
 		w.appends("room", heard, "c", "0bc")
 		c.grows("1 0bc")
 		w.appends("room", missed, "b", "5b")
@@ -51,13 +51,13 @@ func TestAppendsToWhoGainsMessages(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		c := w.connect(format)
 		defer c.close()
-		attach := func(modes protocol.Flags) {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: modes}))
-			c.expect(protocol.ActionAttached)
+		attach := func(modes wire.Flags) {
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: modes}))
+			c.expect(wire.ActionAttached)
 		}
-		attach(protocol.ModePresence)
+		attach(wire.ModePresence)
 		before := w.deliver("room", "x", stringMessage("a")).Serial + ":000"
-		attach(protocol.ModePresence | protocol.ModeSubscribe)
+		attach(wire.ModePresence | wire.ModeSubscribe)
 		w.appends("room", before, "b", "ab")
 		c.grows("1 ab")
 		after := w.deliver("room", "x", stringMessage("a")).Serial + ":000"
@@ -119,11 +119,11 @@ func TestMissedAppendsAddUp(t *testing.T) {
 				defer c.close()
 				c.reattach(name, created)
 				synctest.Wait() // what it missed is on its way
-				c.send(protocol.AppendHeartbeat(nil, c.f, "end"))
+				c.send(wire.AppendHeartbeat(nil, c.f, "end"))
 				text := ""
-				for pm := c.next(); pm.Action == protocol.ActionMessage; pm = c.next() {
+				for pm := c.next(); pm.Action == wire.ActionMessage; pm = c.next() {
 					m := pm.Messages[0]
-					if m.Action != protocol.MessageAppend {
+					if m.Action != wire.MessageAppend {
 						text = ""
 					}
 					text += string(m.Data)

@@ -19,8 +19,8 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
 )
 
 const (
@@ -346,7 +346,7 @@ func (w *world) close() {
 type client struct {
 	t  testing.TB
 	ws *websocket.Conn
-	f  protocol.Format
+	f  wire.Format
 	id string
 }
 
@@ -354,7 +354,7 @@ type client struct {
 func (w *world) connect(query string) *client {
 	w.t.Helper()
 	c := w.open(query)
-	pm := c.expect(protocol.ActionConnected)
+	pm := c.expect(wire.ActionConnected)
 	c.id = pm.ConnectionID
 	return c
 }
@@ -380,14 +380,14 @@ func (w *world) open(query string) *client {
 		w.t.Fatalf("dial: %v", err)
 	}
 	ws.SetReadLimit(-1)
-	f, _ := protocol.ParseFormat(values.Get("format"))
+	f, _ := wire.ParseFormat(values.Get("format"))
 	return &client{t: w.t, ws: ws, f: f}
 }
 
 func (c *client) send(frame []byte) {
 	c.t.Helper()
 	typ := websocket.MessageText
-	if c.f == protocol.MsgPack {
+	if c.f == wire.MsgPack {
 		typ = websocket.MessageBinary
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -398,22 +398,22 @@ func (c *client) send(frame []byte) {
 }
 
 // next reads one frame, nil when there is none within the time.
-func (c *client) read(ctx context.Context) (*protocol.ProtocolMessage, error) {
+func (c *client) read(ctx context.Context) (*wire.ProtocolMessage, error) {
 	typ, b, err := c.ws.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if (typ == websocket.MessageBinary) != (c.f == protocol.MsgPack) {
+	if (typ == websocket.MessageBinary) != (c.f == wire.MsgPack) {
 		return nil, fmt.Errorf("frame of WebSocket type %v on a %v connection", typ, c.f)
 	}
-	pm, err := protocol.Decode(c.f, b)
+	pm, err := wire.Decode(c.f, b)
 	if err != nil {
 		return nil, fmt.Errorf("frame %q: %w", b, err)
 	}
 	return pm, nil
 }
 
-func (c *client) next() *protocol.ProtocolMessage {
+func (c *client) next() *wire.ProtocolMessage {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -424,7 +424,7 @@ func (c *client) next() *protocol.ProtocolMessage {
 	return pm
 }
 
-func (c *client) expect(a protocol.Action) *protocol.ProtocolMessage {
+func (c *client) expect(a wire.Action) *wire.ProtocolMessage {
 	c.t.Helper()
 	pm := c.next()
 	if pm.Action != a {
@@ -436,8 +436,8 @@ func (c *client) expect(a protocol.Action) *protocol.ProtocolMessage {
 // quiet checks that nothing is on its way to the client: what it asks now is answered first.
 func (c *client) quiet() {
 	c.t.Helper()
-	c.send(protocol.AppendHeartbeat(nil, c.f, "quiet"))
-	if pm := c.next(); pm.Action != protocol.ActionHeartbeat || pm.ID != "quiet" {
+	c.send(wire.AppendHeartbeat(nil, c.f, "quiet"))
+	if pm := c.next(); pm.Action != wire.ActionHeartbeat || pm.ID != "quiet" {
 		c.t.Fatalf("got %v %+v, want nothing", pm.Action, pm)
 	}
 }
@@ -458,10 +458,10 @@ func (c *client) ends() websocket.StatusCode {
 	}
 }
 
-func (c *client) attach(name string, params map[string]string) *protocol.ProtocolMessage {
+func (c *client) attach(name string, params map[string]string) *wire.ProtocolMessage {
 	c.t.Helper()
-	c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name, Params: params}))
-	pm := c.expect(protocol.ActionAttached)
+	c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name, Params: params}))
+	pm := c.expect(wire.ActionAttached)
 	if pm.Channel != name {
 		c.t.Fatalf("attached %q, want %q", pm.Channel, name)
 	}
@@ -474,7 +474,7 @@ func (c *client) publish(name string, serial int64, texts ...string) {
 	for _, s := range texts {
 		list = append(list, frame.Message{Name: "m", Kind: frame.StringData, Data: []byte(s)})
 	}
-	c.send(protocol.AppendPublish(nil, c.f, name, serial, nil, list...))
+	c.send(wire.AppendPublish(nil, c.f, name, serial, nil, list...))
 }
 
 func (c *client) close() { c.ws.CloseNow() }

@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/tracing"
 )
 
@@ -372,25 +372,25 @@ type frameCache struct {
 
 // frameKey is what the bytes of an event's frame depend on.
 type frameKey struct {
-	format protocol.Format
+	format wire.Format
 	which  frame.Category
 	as     variant
 	base   *frame.Delivery // of a delta
 	name   string
-	v3     bool // for a client of a protocol version before protocol.VersionObject
+	v3     bool // for a client of a protocol version before wire.VersionObject
 }
 
 // frameKey is that of a frame in its plain form for the attachment.
 func (a *attachment) frameKey() frameKey {
-	return frameKey{format: a.conn.format, name: a.name, v3: a.conn.version.Before(protocol.VersionObject)}
+	return frameKey{format: a.conn.format, name: a.name, v3: a.conn.version.Before(wire.VersionObject)}
 }
 
 // message appends the MESSAGE frame of a delivery.
 func (k *frameKey) message(dst []byte, d *frame.Delivery) []byte {
 	if k.v3 {
-		return protocol.AppendMessageV3(dst, k.format, k.name, d)
+		return wire.AppendMessageV3(dst, k.format, k.name, d)
 	}
-	return protocol.AppendMessage(dst, k.format, k.name, d)
+	return wire.AppendMessage(dst, k.format, k.name, d)
 }
 
 // turn makes room for the frames of another event.
@@ -418,28 +418,28 @@ func (f *frameCache) message(fl *flusher, key frameKey, d *frame.Delivery) []byt
 		return frame
 	}
 	if d.Presence != nil {
-		fl.encode = protocol.AppendPresence(begin(fl.encode), key.format, key.name, d)
+		fl.encode = wire.AppendPresence(begin(fl.encode), key.format, key.name, d)
 	} else {
 		fl.encode = key.message(begin(fl.encode), d)
 	}
 	return f.keep(key, fl.encode)
 }
 
-func (f *frameCache) occupancy(fl *flusher, g *Gateway, format protocol.Format, name string, c *frame.Counts, which frame.Category) []byte {
+func (f *frameCache) occupancy(fl *flusher, g *Gateway, format wire.Format, name string, c *frame.Counts, which frame.Category) []byte {
 	key := frameKey{format: format, which: which, name: name}
 	if frame := f.find(c, key); frame != nil {
 		return frame
 	}
-	fl.encode = protocol.AppendOccupancy(begin(fl.encode), format, name, g.eventID(), time.Now().UnixMilli(), c, which)
+	fl.encode = wire.AppendOccupancy(begin(fl.encode), format, name, g.eventID(), time.Now().UnixMilli(), c, which)
 	return f.keep(key, fl.encode)
 }
 
-func (f *frameCache) sync(fl *flusher, format protocol.Format, name, position string, m *frame.PresencePage) []byte {
+func (f *frameCache) sync(fl *flusher, format wire.Format, name, position string, m *frame.PresencePage) []byte {
 	key := frameKey{format: format, name: name}
 	if frame := f.find(m, key); frame != nil {
 		return frame
 	}
-	fl.encode = protocol.AppendSync(begin(fl.encode), format, name, position, m.Members)
+	fl.encode = wire.AppendSync(begin(fl.encode), format, name, position, m.Members)
 	return f.keep(key, fl.encode)
 }
 

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 func TestAttachWaitsForTheOwner(t *testing.T) {
@@ -18,7 +19,7 @@ func TestAttachWaitsForTheOwner(t *testing.T) {
 		w.owner.set(func(o *owner) { o.manual = true })
 		c := w.connect(format)
 		defer c.close()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room"}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room"}))
 		r, h := await1(t, w.owner, anyOf[*frame.Register])
 		want := frame.Counts{frame.Connections: 1, frame.Publishers: 1, frame.Subscribers: 1, frame.PresenceConnections: 1, frame.PresenceSubscribers: 1}
 		if r.App != "demo" || r.Name != "room" || r.Counts != want || !r.Confirm || r.Watchers != 0 || h.part != w.g.partition("demo", "room") {
@@ -32,8 +33,8 @@ func TestAttachWaitsForTheOwner(t *testing.T) {
 		synctest.Wait()
 		c.quiet()
 		say(r.Version)
-		pm := c.expect(protocol.ActionAttached)
-		if pm.ChannelSerial != "5" || pm.Flags.Modes() != protocol.DefaultModes || pm.Flags.Has(protocol.FlagResumed) || pm.Error != nil || pm.Params != nil {
+		pm := c.expect(wire.ActionAttached)
+		if pm.ChannelSerial != "5" || pm.Flags.Modes() != wire.DefaultModes || pm.Flags.Has(wire.FlagResumed) || pm.Error != nil || pm.Params != nil {
 			t.Errorf("attached %+v", pm)
 		}
 	})
@@ -43,18 +44,18 @@ func TestAttachModesAndParams(t *testing.T) {
 	for name, tc := range map[string]struct {
 		key, channel string
 		params       map[string]string
-		flags        protocol.Flags
-		granted      protocol.Flags
+		flags        wire.Flags
+		granted      wire.Flags
 		echoed       map[string]string
 	}{
-		"default":     {testKey, "a", nil, 0, protocol.DefaultModes, nil},
-		"flags":       {testKey, "a", nil, protocol.ModeSubscribe, protocol.ModeSubscribe, nil},
-		"params win":  {testKey, "a", map[string]string{"modes": "publish"}, protocol.ModeSubscribe, protocol.ModePublish, map[string]string{"modes": "publish"}},
-		"unknown":     {testKey, "a", map[string]string{"frob": "1", "agent": "x"}, 0, protocol.DefaultModes, nil},
-		"qualifier":   {testKey, "[?modes=subscribe]a", nil, 0, protocol.ModeSubscribe, map[string]string{"modes": "subscribe"}},
-		"capability":  {limitedKey, "read", nil, 0, protocol.ModeSubscribe | protocol.ModePresenceSubscribe, nil},
-		"echo":        {testKey, "a", map[string]string{"echo": "false"}, 0, protocol.DefaultModes, map[string]string{"echo": "false"}},
-		"intersected": {limitedKey, "read", map[string]string{"modes": "publish,subscribe"}, 0, protocol.ModeSubscribe, map[string]string{"modes": "subscribe"}},
+		"default":     {testKey, "a", nil, 0, wire.DefaultModes, nil},
+		"flags":       {testKey, "a", nil, wire.ModeSubscribe, wire.ModeSubscribe, nil},
+		"params win":  {testKey, "a", map[string]string{"modes": "publish"}, wire.ModeSubscribe, wire.ModePublish, map[string]string{"modes": "publish"}},
+		"unknown":     {testKey, "a", map[string]string{"frob": "1", "agent": "x"}, 0, wire.DefaultModes, nil},
+		"qualifier":   {testKey, "[?modes=subscribe]a", nil, 0, wire.ModeSubscribe, map[string]string{"modes": "subscribe"}},
+		"capability":  {limitedKey, "read", nil, 0, wire.ModeSubscribe | wire.ModePresenceSubscribe, nil},
+		"echo":        {testKey, "a", map[string]string{"echo": "false"}, 0, wire.DefaultModes, map[string]string{"echo": "false"}},
+		"intersected": {limitedKey, "read", map[string]string{"modes": "publish,subscribe"}, 0, wire.ModeSubscribe, map[string]string{"modes": "subscribe"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -62,11 +63,11 @@ func TestAttachModesAndParams(t *testing.T) {
 				defer w.close()
 				c := w.connect("key=" + tc.key)
 				defer c.close()
-				c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: tc.channel, Params: tc.params, Flags: tc.flags}))
-				pm := c.expect(protocol.ActionAttached)
+				c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: tc.channel, Params: tc.params, Flags: tc.flags}))
+				pm := c.expect(wire.ActionAttached)
 				if pm.Channel != tc.channel || pm.Flags.Modes() != tc.granted || fmt.Sprint(pm.Params) != fmt.Sprint(tc.echoed) {
 					t.Errorf("got %q modes %s params %v, want modes %s params %v", pm.Channel,
-						protocol.ModeNames(pm.Flags), pm.Params, protocol.ModeNames(tc.granted), tc.echoed)
+						wire.ModeNames(pm.Flags), pm.Params, wire.ModeNames(tc.granted), tc.echoed)
 				}
 			})
 		})
@@ -97,7 +98,7 @@ func TestAttachIsRefused(t *testing.T) {
 				c := w.connect("key=" + tc.key)
 				defer c.close()
 				c.send(fmt.Appendf(nil, `{"action":10,"channel":%q,"params":%s}`, tc.channel, jsonMap(tc.params)))
-				pm := c.expect(protocol.ActionError)
+				pm := c.expect(wire.ActionError)
 				if !pm.HasChannel || pm.Channel != tc.channel || pm.Error.Code != tc.code {
 					t.Errorf("got %+v, error %v, want %d", pm, pm.Error, tc.code)
 				}
@@ -123,12 +124,12 @@ func TestChannelLimit(t *testing.T) {
 			c.attach(fmt.Sprint("room", i), nil)
 		}
 		c.attach("room1", nil) // no new one
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room3"}))
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 90010 || pm.Channel != "room3" {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room3"}))
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 90010 || pm.Channel != "room3" {
 			t.Errorf("got %+v, error %v", pm, pm.Error)
 		}
-		c.send(protocol.AppendDetach(nil, c.f, "room0"))
-		c.expect(protocol.ActionDetached)
+		c.send(wire.AppendDetach(nil, c.f, "room0"))
+		c.expect(wire.ActionDetached)
 		c.attach("room3", nil)
 	})
 }
@@ -140,21 +141,21 @@ func TestDetach(t *testing.T) {
 		defer b.close()
 		a.attach("room", nil)
 		b.attach("room", nil)
-		a.send(protocol.AppendDetach(nil, a.f, "room"))
-		if pm := a.expect(protocol.ActionDetached); pm.Channel != "room" || pm.Error != nil {
+		a.send(wire.AppendDetach(nil, a.f, "room"))
+		if pm := a.expect(wire.ActionDetached); pm.Channel != "room" || pm.Error != nil {
 			t.Errorf("got %+v", pm)
 		}
 		r, _ := await1(t, w.owner, func(r *frame.Register) bool { return !r.Confirm })
 		if r.Counts[frame.Connections] != 1 {
 			t.Errorf("registered %+v", r)
 		}
-		a.send(protocol.AppendDetach(nil, a.f, "never"))
-		if pm := a.expect(protocol.ActionDetached); pm.Channel != "never" {
+		a.send(wire.AppendDetach(nil, a.f, "never"))
+		if pm := a.expect(wire.ActionDetached); pm.Channel != "never" {
 			t.Errorf("got %+v", pm)
 		}
 		b.publish("room", 0, "x")
-		b.expect(protocol.ActionMessage)
-		b.expect(protocol.ActionAck)
+		b.expect(wire.ActionMessage)
+		b.expect(wire.ActionAck)
 		a.quiet()
 	})
 }
@@ -166,7 +167,7 @@ func TestAttachInPlace(t *testing.T) {
 		defer c.close()
 		c.attach("room", nil)
 		w.owner.set(func(o *owner) { o.heard = nil })
-		if pm := c.attach("room", nil); !pm.Flags.Has(protocol.FlagResumed) {
+		if pm := c.attach("room", nil); !pm.Flags.Has(wire.FlagResumed) {
 			t.Error("not resumed")
 		}
 		w.owner.set(func(o *owner) {
@@ -176,7 +177,7 @@ func TestAttachInPlace(t *testing.T) {
 				}
 			}
 		})
-		if pm := c.attach("room", map[string]string{"modes": "subscribe"}); !pm.Flags.Has(protocol.FlagResumed) || pm.Flags.Modes() != protocol.ModeSubscribe {
+		if pm := c.attach("room", map[string]string{"modes": "subscribe"}); !pm.Flags.Has(wire.FlagResumed) || pm.Flags.Modes() != wire.ModeSubscribe {
 			t.Errorf("flags %x", pm.Flags)
 		}
 		r, _ := await1(t, w.owner, anyOf[*frame.Register])
@@ -195,23 +196,23 @@ func TestAttachAgainWhileUnconfirmed(t *testing.T) {
 	const less = `{"*":["publish"]}`
 	tokenBubble(t, func(t *testing.T, w *world, format string, issue issuer) {
 		again := func(c *client) {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: protocol.ModePublish | protocol.ModeSubscribe}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: wire.ModePublish | wire.ModeSubscribe}))
 		}
 		for name, widen := range map[string]func(c *client){
 			"ATTACH": again,
 			"AUTH": func(c *client) {
 				c.auth(issue("demo.root", "", 0, ""))
-				c.expect(protocol.ActionConnected)
+				c.expect(wire.ActionConnected)
 			},
 		} {
-			first, capability := protocol.ModePublish, ""
+			first, capability := wire.ModePublish, ""
 			if name == "AUTH" {
-				first, capability = protocol.ModePublish|protocol.ModeSubscribe, less
+				first, capability = wire.ModePublish|wire.ModeSubscribe, less
 			}
 			w.owner.set(func(o *owner) { o.manual = false })
 			c := w.connect(withToken(format, issue("demo.root", "", 0, capability)))
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: first}))
-			if pm := c.expect(protocol.ActionAttached); pm.Flags.Modes() != protocol.ModePublish {
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: first}))
+			if pm := c.expect(wire.ActionAttached); pm.Flags.Modes() != wire.ModePublish {
 				t.Fatalf("%s: begins with modes %x", name, pm.Flags.Modes())
 			}
 			synctest.Wait()
@@ -224,14 +225,14 @@ func TestAttachAgainWhileUnconfirmed(t *testing.T) {
 			say(&frame.Registered{App: r.App, Name: r.Name, Version: was.Version})
 			c.quiet()
 			say(&frame.Registered{App: r.App, Name: r.Name, Version: r.Version})
-			pm := c.expect(protocol.ActionAttached)
-			if !pm.Flags.Has(protocol.FlagResumed) || pm.Flags.Modes() != protocol.ModePublish|protocol.ModeSubscribe {
+			pm := c.expect(wire.ActionAttached)
+			if !pm.Flags.Has(wire.FlagResumed) || pm.Flags.Modes() != wire.ModePublish|wire.ModeSubscribe {
 				t.Errorf("%s: flags %x", name, pm.Flags)
 			}
 			w.owner.set(func(o *owner) {
 				say(o.keep(&frame.Publish{App: "demo", Name: "room", ID: name, Messages: []frame.Message{{Name: "heard"}}}))
 			})
-			if pm := c.expect(protocol.ActionMessage); pm.Messages[0].Name != "heard" {
+			if pm := c.expect(wire.ActionMessage); pm.Messages[0].Name != "heard" {
 				t.Errorf("%s: got %+v", name, pm.Messages)
 			}
 			c.quiet()
@@ -246,8 +247,8 @@ func TestRefusedAttachInPlaceDetaches(t *testing.T) {
 		c := w.connect(format + "&key=" + limitedKey)
 		defer c.close()
 		c.attach("read", nil)
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "read", Params: map[string]string{"modes": "publish"}}))
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 40160 {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "read", Params: map[string]string{"modes": "publish"}}))
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 40160 {
 			t.Errorf("error %v", pm.Error)
 		}
 		await1(t, w.owner, func(r *frame.Register) bool { return r.Counts == frame.Counts{} })
@@ -263,11 +264,11 @@ func TestReattachAtTheSameSerialResumes(t *testing.T) {
 		a := w.connect(format)
 		a.attach("room", nil)
 		a.publish("room", 0, "x")
-		serial := a.expect(protocol.ActionMessage).ChannelSerial
+		serial := a.expect(wire.ActionMessage).ChannelSerial
 		a.close()
 		b := w.connect(format)
 		defer b.close()
-		if pm := b.reattach("room", serial); !pm.Flags.Has(protocol.FlagResumed) || pm.ChannelSerial != serial {
+		if pm := b.reattach("room", serial); !pm.Flags.Has(wire.FlagResumed) || pm.ChannelSerial != serial {
 			t.Errorf("%+v, want resumed at %s", pm, serial)
 		}
 		b.quiet()
@@ -290,13 +291,13 @@ func TestDelivery(t *testing.T) {
 		mute.attach("room", map[string]string{"modes": "publish"})
 		deaf.attach("room", nil)
 
-		p.send(protocol.AppendPublish(nil, p.f, "room", 0, nil, frame.Message{Name: "n", Kind: frame.BinaryData, Data: []byte{1, 2, 255}}))
-		ack := p.expect(protocol.ActionAck)
+		p.send(wire.AppendPublish(nil, p.f, "room", 0, nil, frame.Message{Name: "n", Kind: frame.BinaryData, Data: []byte{1, 2, 255}}))
+		ack := p.expect(wire.ActionAck)
 		if ack.MsgSerial != 0 || ack.Count != 1 || len(ack.Res) != 1 || len(ack.Res[0].Serials) != 1 {
 			t.Fatalf("ack %+v", ack)
 		}
 		for c, name := range map[*client]string{j: "room", m: "room", q: "[?modes=subscribe]room", deaf: "room"} {
-			pm := c.expect(protocol.ActionMessage)
+			pm := c.expect(wire.ActionMessage)
 			if pm.Channel != name || pm.ConnectionID != p.id || len(pm.Messages) != 1 || pm.ID != p.id+":0" {
 				t.Fatalf("got %+v", pm)
 			}
@@ -304,7 +305,7 @@ func TestDelivery(t *testing.T) {
 			if got.ClientID != "alice" || got.Name != "n" || got.Serial != ack.Res[0].Serials[0] {
 				t.Errorf("message %+v", got)
 			}
-			if canonical, _, err := protocol.Canonical(pm.Messages, protocol.CanonicalOptions{}); err != nil || string(canonical[0].Data) != "\x01\x02\xff" {
+			if canonical, _, err := wire.Canonical(pm.Messages, wire.CanonicalOptions{}); err != nil || string(canonical[0].Data) != "\x01\x02\xff" {
 				t.Errorf("data %v, %v", canonical, err)
 			}
 		}
@@ -312,9 +313,9 @@ func TestDelivery(t *testing.T) {
 		mute.quiet()
 
 		deaf.publish("room", 0, "mine")
-		deaf.expect(protocol.ActionAck)
+		deaf.expect(wire.ActionAck)
 		deaf.quiet()
-		j.expect(protocol.ActionMessage)
+		j.expect(wire.ActionMessage)
 		if st := w.g.Stats(); st.Deliveries != 4+4 || st.Acks != 2 || st.MessagesIn != 2 {
 			t.Errorf("stats %+v", st)
 		}
@@ -349,12 +350,12 @@ func TestPublishIsRefused(t *testing.T) {
 					c.attach("room", map[string]string{"modes": tc.attach})
 				}
 				c.send([]byte(`{"action":15,"msgSerial":0,` + tc.frame + `}`))
-				pm := c.expect(protocol.ActionNack)
+				pm := c.expect(wire.ActionNack)
 				if pm.MsgSerial != 0 || pm.Count != 1 || pm.Error.Code != tc.code {
 					t.Errorf("got %+v, error %v, want %d", pm, pm.Error, tc.code)
 				}
 				c.publish("both", 1, "fine")
-				c.expect(protocol.ActionAck)
+				c.expect(wire.ActionAck)
 			})
 		})
 	}
@@ -373,7 +374,7 @@ func TestAcksAreInOrder(t *testing.T) {
 			if i == 3 {
 				c.send(fmt.Appendf(nil, `{"action":14,"channel":"x","msgSerial":3}`))
 				pubs, parts = append(pubs, nil), append(parts, 0)
-				if c.f != protocol.JSON {
+				if c.f != wire.JSON {
 					t.Skip("the refused frame is written in JSON")
 				}
 				continue
@@ -394,19 +395,19 @@ func TestAcksAreInOrder(t *testing.T) {
 		answer(1, frame.Accepted)
 		c.quiet()
 		answer(0, frame.Accepted)
-		pm := c.expect(protocol.ActionAck)
+		pm := c.expect(wire.ActionAck)
 		if pm.MsgSerial != 0 || pm.Count != 3 || len(pm.Res) != 3 || pm.Res[2].Serials[0] != "s2:000" {
 			t.Errorf("got %+v", pm)
 		}
-		if pm := c.expect(protocol.ActionNack); pm.MsgSerial != 3 || pm.Count != 1 {
+		if pm := c.expect(wire.ActionNack); pm.MsgSerial != 3 || pm.Count != 1 {
 			t.Errorf("got %+v", pm)
 		}
 		c.quiet()
 		answer(4, frame.Accepted)
-		if pm := c.expect(protocol.ActionAck); pm.MsgSerial != 4 || pm.Count != 1 {
+		if pm := c.expect(wire.ActionAck); pm.MsgSerial != 4 || pm.Count != 1 {
 			t.Errorf("got %+v", pm)
 		}
-		if pm := c.expect(protocol.ActionNack); pm.MsgSerial != 5 || pm.Count != 1 || pm.Error.Code != 50004 {
+		if pm := c.expect(wire.ActionNack); pm.MsgSerial != 5 || pm.Count != 1 || pm.Error.Code != 50004 {
 			t.Errorf("got %+v, error %v", pm, pm.Error)
 		}
 	})
@@ -419,7 +420,7 @@ func TestUnansweredPublishIsRefused(t *testing.T) {
 		w.unroute()
 		before := time.Now()
 		c.publish("room", 0, "x")
-		pm := c.expect(protocol.ActionNack)
+		pm := c.expect(wire.ActionNack)
 		if pm.Error.Code != 50003 {
 			t.Errorf("error %v", pm.Error)
 		}
@@ -447,13 +448,13 @@ func TestLaterPublishesEndWithOneThatWaitedTooLong(t *testing.T) {
 		other.publish("room", 0, "of another")
 		time.Sleep(w.g.cfg.RequestTimeout/2 + time.Second)
 		for nacked := 0; nacked < 2; {
-			nacked += c.expect(protocol.ActionNack).Count
+			nacked += c.expect(wire.ActionNack).Count
 		}
 		w.owner.set(func(o *owner) { o.heard = nil })
 		w.route(Route{Node: "n2", Epoch: 2, Session: 2})
-		other.expect(protocol.ActionAck)
+		other.expect(wire.ActionAck)
 		c.publish("room", 2, "third")
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 		var said []string
 		for _, p := range heardOf[*frame.Publish](w.owner) {
 			said = append(said, string(p.Messages[0].Data))
@@ -480,12 +481,12 @@ func TestNotOwnerIsAskedAgainInOrder(t *testing.T) {
 		var messages, acked int
 		for acked < 5 {
 			switch pm := c.next(); pm.Action {
-			case protocol.ActionMessage:
+			case wire.ActionMessage:
 				if got := string(pm.Messages[0].Data); got != fmt.Sprint(messages) {
 					t.Errorf("message %d is %q", messages, got)
 				}
 				messages++
-			case protocol.ActionAck:
+			case wire.ActionAck:
 				acked += pm.Count
 			default:
 				t.Fatalf("got %+v", pm)
@@ -502,7 +503,7 @@ func TestAChannelHoldsUpNoOther(t *testing.T) {
 	for name, ask := range map[string]func(c *client, serial string){
 		"its publishes wait": func(c *client, _ string) { c.publish("room", 0, "x") },
 		"its past is refused": func(c *client, serial string) {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", ChannelSerial: serial}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", ChannelSerial: serial}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -532,7 +533,7 @@ func TestAChannelHoldsUpNoOther(t *testing.T) {
 				synctest.Wait()
 				before := time.Now()
 				other.publish(next, 0, "y")
-				other.expect(protocol.ActionAck)
+				other.expect(wire.ActionAck)
 				if took := time.Since(before); took > time.Second {
 					t.Errorf("acknowledged after %v", took)
 				}
@@ -576,7 +577,7 @@ func TestPublishesAreSentAgainOnANewRoute(t *testing.T) {
 			}
 		}
 		for acked := 0; acked < 3; {
-			acked += c.expect(protocol.ActionAck).Count
+			acked += c.expect(wire.ActionAck).Count
 		}
 	})
 }
@@ -599,13 +600,13 @@ func TestPublishesOfALostSocketAreNotSentAgain(t *testing.T) {
 		lost.publish("room", 3, "lost 3")
 		synctest.Wait()
 		lost.close()
-		closed.send(protocol.AppendClose(nil, closed.f))
-		closed.expect(protocol.ActionClosed)
+		closed.send(wire.AppendClose(nil, closed.f))
+		closed.expect(wire.ActionClosed)
 		closed.close()
 		synctest.Wait()
 		w.owner.set(func(o *owner) { o.heard = nil; o.manual = false })
 		w.route(Route{Node: "n2", Epoch: 2, Session: 2})
-		stays.expect(protocol.ActionAck)
+		stays.expect(wire.ActionAck)
 		var said []string
 		for _, p := range heardOf[*frame.Publish](w.owner) {
 			said = append(said, string(p.Messages[0].Data))
@@ -644,7 +645,7 @@ func TestWindowPushesBack(t *testing.T) {
 		}
 		part := w.g.partition("demo", "room")
 		w.g.FromOwner("n1", part, 1, &frame.Published{Req: pubs[0].Req, Serial: "s"})
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 		synctest.Wait()
 		w.owner.set(func(o *owner) {
 			if n := len(o.heard) - before; n != 1 {
@@ -662,8 +663,8 @@ func TestSessionsAndContinuity(t *testing.T) {
 		c.attach("room", nil)
 		c.attach("other", nil)
 		c.publish("room", 0, "x")
-		serial := c.expect(protocol.ActionMessage).ChannelSerial
-		c.expect(protocol.ActionAck)
+		serial := c.expect(wire.ActionMessage).ChannelSerial
+		c.expect(wire.ActionAck)
 		part := w.g.partition("demo", "room")
 
 		// A new session with an owner that stands where we stand is nothing clients hear of.
@@ -685,7 +686,7 @@ func TestSessionsAndContinuity(t *testing.T) {
 		}
 		missed("while away")
 		w.route(Route{Node: "n1", Epoch: 1, Session: 3})
-		if pm := c.expect(protocol.ActionMessage); pm.Messages[0].Name != "while away" {
+		if pm := c.expect(wire.ActionMessage); pm.Messages[0].Name != "while away" {
 			t.Errorf("got %+v", pm)
 		}
 		c.quiet()
@@ -695,10 +696,10 @@ func TestSessionsAndContinuity(t *testing.T) {
 		w.owner.set(func(o *owner) { o.lost = true; o.next("room") })
 		w.route(Route{Node: "n2", Epoch: 2, Session: 4})
 		for range 2 {
-			if pm := c.expect(protocol.ActionAttached); pm.Channel != "room" {
+			if pm := c.expect(wire.ActionAttached); pm.Channel != "room" {
 				continue
-			} else if pm.Flags.Has(protocol.FlagResumed) || pm.Error == nil || pm.Error.Code != 80020 || pm.ChannelSerial <= serial ||
-				pm.Flags.Modes() != protocol.DefaultModes {
+			} else if pm.Flags.Has(wire.FlagResumed) || pm.Error == nil || pm.Error.Code != 80020 || pm.ChannelSerial <= serial ||
+				pm.Flags.Modes() != wire.DefaultModes {
 				t.Errorf("got %+v, error %v", pm, pm.Error)
 			}
 		}
@@ -724,7 +725,7 @@ func TestSessionsAndContinuity(t *testing.T) {
 		q, _ := await1(t, w.owner, anyOf[*frame.History])
 		w.owner.set(func(o *owner) { w.g.FromOwner("n3", part, 3, o.recall(q)) })
 		for _, want := range []string{"one", "two"} {
-			if pm := c.expect(protocol.ActionMessage); pm.Messages[0].Name != want {
+			if pm := c.expect(wire.ActionMessage); pm.Messages[0].Name != want {
 				t.Errorf("got %q, want %q", pm.Messages[0].Name, want)
 			}
 		}
@@ -740,11 +741,11 @@ func TestBrokenSession(t *testing.T) {
 		defer b.close()
 		a.attach("room", nil)
 		w.owner.set(func(o *owner) { o.broken = true })
-		b.send(protocol.AppendAttach(nil, b.f, &protocol.Attach{Channel: "room"}))
+		b.send(wire.AppendAttach(nil, b.f, &wire.Attach{Channel: "room"}))
 		synctest.Wait()
 		b.quiet()
 		w.owner.set(func(o *owner) { o.broken, o.heard = false, nil })
-		a.send(protocol.AppendAttach(nil, a.f, &protocol.Attach{Channel: "room", Flags: protocol.ModeSubscribe}))
+		a.send(wire.AppendAttach(nil, a.f, &wire.Attach{Channel: "room", Flags: wire.ModeSubscribe}))
 		a.quiet()
 		synctest.Wait()
 		w.owner.set(func(o *owner) {
@@ -757,8 +758,8 @@ func TestBrokenSession(t *testing.T) {
 		if r := snap.Registers[0]; r.Counts[frame.Subscribers] != 2 || r.Counts[frame.Publishers] != 1 {
 			t.Errorf("registered %+v", r)
 		}
-		a.expect(protocol.ActionAttached)
-		b.expect(protocol.ActionAttached)
+		a.expect(wire.ActionAttached)
+		b.expect(wire.ActionAttached)
 	})
 }
 
@@ -772,10 +773,10 @@ func TestFullSyncIsSentAgain(t *testing.T) {
 		time.Sleep(syncAgain - time.Second)
 		c := w.connect(format)
 		defer c.close()
-		c.asksToAttach("room", protocol.ModeSubscribe)
+		c.asksToAttach("room", wire.ModeSubscribe)
 		c.quiet()
 		time.Sleep(time.Second)
-		c.expect(protocol.ActionAttached)
+		c.expect(wire.ActionAttached)
 		synctest.Wait()
 		if n := len(heardOf[*frame.Snapshot](w.owner)); n != testPartitions {
 			t.Errorf("%d full syncs of %d partitions", n, testPartitions)
@@ -796,7 +797,7 @@ func TestVersionsGrow(t *testing.T) {
 				w.route(Route{Node: "n1", Epoch: uint64(i), Session: uint64(i)})
 			}
 			if i%3 == 0 {
-				c.send(protocol.AppendDetach(nil, c.f, fmt.Sprint("room", i%7)))
+				c.send(wire.AppendDetach(nil, c.f, fmt.Sprint("room", i%7)))
 			}
 		}
 		synctest.Wait()
@@ -828,8 +829,8 @@ func TestAttachWithoutOwnerIsGivenUp(t *testing.T) {
 		defer c.close()
 		w.unroute()
 		before := time.Now()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room"}))
-		pm := c.expect(protocol.ActionDetached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room"}))
+		pm := c.expect(wire.ActionDetached)
 		if pm.Error == nil || pm.Error.Code != 50003 || pm.Channel != "room" {
 			t.Errorf("got %+v, error %v", pm, pm.Error)
 		}
@@ -840,10 +841,10 @@ func TestAttachWithoutOwnerIsGivenUp(t *testing.T) {
 			t.Errorf("stats %+v", st)
 		}
 		// One that waits is confirmed as soon as there is an owner.
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room"}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room"}))
 		c.quiet()
 		w.route(Route{Node: "n1", Epoch: 2, Session: 2})
-		c.expect(protocol.ActionAttached)
+		c.expect(wire.ActionAttached)
 		time.Sleep(12 * time.Second) // the first deadline does not hit the second attach
 		c.quiet()
 	})
@@ -855,7 +856,7 @@ func TestOccupancy(t *testing.T) {
 		defer c.close()
 		data := func() string {
 			t.Helper()
-			pm := c.expect(protocol.ActionMessage)
+			pm := c.expect(wire.ActionMessage)
 			m := pm.Messages[0]
 			if pm.Channel != "room" || m.Name != "[meta]occupancy" || m.Encoding != "json" || pm.ChannelSerial != "" || m.ClientID != "" || pm.ConnectionID != "" || pm.ID == "" {
 				t.Errorf("got %+v", pm)
@@ -887,8 +888,8 @@ func TestOccupancy(t *testing.T) {
 		data()
 		tell(5, 1)
 		c.quiet()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Params: map[string]string{"occupancy": "metrics.publishers"}}))
-		c.expect(protocol.ActionAttached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Params: map[string]string{"occupancy": "metrics.publishers"}}))
+		c.expect(wire.ActionAttached)
 		if got, want := data(), `{"metrics":{"publishers":2}}`; got != want {
 			t.Errorf("seed %s, want %s", got, want)
 		}
@@ -915,7 +916,7 @@ func TestQuery(t *testing.T) {
 		w.owner.set(func(o *owner) { o.refuse = frame.NotOwner })
 		before := time.Now()
 		_, err = w.g.Query(t.Context(), "demo", "room")
-		if info := protocol.AsError(err); info == nil || info.Code != 50003 || time.Since(before) < 9*time.Second {
+		if info := errcode.From(err); info == nil || info.Code != 50003 || time.Since(before) < 9*time.Second {
 			t.Errorf("got %v after %v", err, time.Since(before))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -934,13 +935,13 @@ func TestPublishForREST(t *testing.T) {
 		defer c.close()
 		c.attach("room", nil)
 		serial, err := w.g.Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "x"}}})
-		pm := c.expect(protocol.ActionMessage)
+		pm := c.expect(wire.ActionMessage)
 		if err != nil || pm.ChannelSerial != serial || pm.ID == "" || pm.ConnectionID != "" {
 			t.Errorf("serial %q, %v; message %+v", serial, err, pm)
 		}
 		w.owner.set(func(o *owner) { o.refuse = frame.Busy })
 		_, err = w.g.Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "x"}}})
-		if info := protocol.AsError(err); info == nil || info.Code != 50004 {
+		if info := errcode.From(err); info == nil || info.Code != 50004 {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // AttachmentInfo describes to an operator one connection's hold on a channel.
@@ -77,7 +77,7 @@ func (s *shard) attachmentsOf(key channelKey, after *AttachmentPlace, limit int)
 	}
 	for _, a := range first {
 		info := AttachmentInfo{
-			Connection: a.conn.id, Modes: protocol.ModeNames(a.granted), As: a.name, Attached: a.attached,
+			Connection: a.conn.id, Modes: wire.ModeNames(a.granted), As: a.name, Attached: a.attached,
 			Remote: a.conn.raw.RemoteAddr().String(), SinceMs: a.conn.since,
 		}
 		if who := a.conn.who.Load(); who != nil {

@@ -5,8 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // renewAhead is how long before its token ends a client is asked for another one, if the token has twice as long to live
@@ -174,8 +175,8 @@ func (l *lapses) run(stop <-chan struct{}) {
 }
 
 var authFrames = [2][]byte{
-	protocol.JSON:    seal(protocol.AppendAuth(begin(nil), protocol.JSON), protocol.JSON),
-	protocol.MsgPack: seal(protocol.AppendAuth(begin(nil), protocol.MsgPack), protocol.MsgPack),
+	wire.JSON:    seal(wire.AppendAuth(begin(nil), wire.JSON), wire.JSON),
+	wire.MsgPack: seal(wire.AppendAuth(begin(nil), wire.MsgPack), wire.MsgPack),
 }
 
 func (l *lapsed) act() {
@@ -183,9 +184,9 @@ func (l *lapsed) act() {
 	switch {
 	case c.who.Load() != l.id || c.ended.Load() != uint32(running):
 	case l.ends && l.revoked:
-		c.dismiss(endRevoked, protocol.NewError(protocol.CodeTokenRevoked))
+		c.dismiss(endRevoked, errcode.New(errcode.TokenRevoked))
 	case l.ends:
-		c.dismiss(endExpired, protocol.NewError(protocol.CodeTokenExpired))
+		c.dismiss(endExpired, errcode.New(errcode.TokenExpired))
 	default:
 		f := flushers.Get().(*flusher)
 		c.settle(f, c.out.append(authFrames[c.format], c.g.cfg.OutboxBytes))

@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 func TestShardCount(t *testing.T) {
@@ -100,9 +100,9 @@ func TestLayoutIsChanged(t *testing.T) {
 			}
 			for got := 0; got < len(names); {
 				switch pm := c.next(); pm.Action {
-				case protocol.ActionMessage:
+				case wire.ActionMessage:
 					got++
-				case protocol.ActionAck:
+				case wire.ActionAck:
 				default:
 					t.Errorf("the client heard %+v", pm)
 				}

@@ -10,7 +10,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 func TestWithoutReentries(t *testing.T) {
@@ -80,9 +80,9 @@ func TestLeavesOfInventedMembers(t *testing.T) {
 		taken := func(n int) {
 			t.Helper()
 			for acked := 0; acked < n; {
-				if pm := c.next(); pm.Action == protocol.ActionAck {
+				if pm := c.next(); pm.Action == wire.ActionAck {
 					acked += pm.Count
-				} else if pm.Action != protocol.ActionPresence {
+				} else if pm.Action != wire.ActionPresence {
 					t.Fatalf("got %v", pm.Action)
 				}
 			}

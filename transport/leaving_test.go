@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // TestUnansweredLeaveIsNotUndone: a client says that a member leaves, and its socket breaks before the answer. When it resumes,
@@ -12,12 +12,12 @@ import (
 func TestUnansweredLeaveIsNotUndone(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		first := w.open(format)
-		connected := first.expect(protocol.ActionConnected)
+		connected := first.expect(wire.ActionConnected)
 		first.attach("room", nil)
 		for serial, client := range []string{"alice", "bob"} {
 			first.says(frame.Enter, "room", int64(serial), client)
-			first.expect(protocol.ActionPresence)
-			first.expect(protocol.ActionAck)
+			first.expect(wire.ActionPresence)
+			first.expect(wire.ActionAck)
 		}
 		w.owner.set(func(o *owner) {
 			o.heard = nil

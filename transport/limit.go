@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/protocol"
 )
 
 // flood is how many times its rate a connection may try to publish before it is ended.
@@ -26,7 +27,7 @@ type rates struct {
 
 // admit says whether a client that is welcome may have its connection, nil if it may; a refused one was told. It may wait
 // for the leader's word. The caller calls settle with what makes the connection count.
-func (c *conn) admit() (settle func(count func()), refusal *protocol.ErrorInfo) {
+func (c *conn) admit() (settle func(count func()), refusal *errcode.Error) {
 	app := c.identity.App
 	c.gate = c.g.cfg.Gates.Of(app)
 	if r := c.gate.Spend(limits.ConnectionRate, 1); r != nil {
@@ -45,7 +46,7 @@ func (c *conn) admit() (settle func(count func()), refusal *protocol.ErrorInfo) 
 }
 
 // askLeave asks for leave to have one more connection.
-func (c *conn) askLeave(purse *limits.Purse) *protocol.ErrorInfo {
+func (c *conn) askLeave(purse *limits.Purse) *errcode.Error {
 	tries := 1
 	if c.resumed {
 		tries = comebackTries
@@ -72,7 +73,7 @@ func (c *conn) askLeave(purse *limits.Purse) *protocol.ErrorInfo {
 		}
 		return err
 	}
-	err := protocol.Errorf(protocol.CodeTimeout, "the connection limit check timed out; reconnect")
+	err := errcode.Errorf(errcode.Timeout, "the connection limit check timed out; reconnect")
 	c.dismiss(endLimited, err)
 	return err
 }
@@ -91,11 +92,11 @@ func waitForLeave(p *limits.Purse, n limits.Name, app string) (limits.Verdict, l
 
 // limitPublish says whether the connection, and its app, may publish n messages now. ended: it tried so often that it was
 // ended.
-func (c *conn) limitPublish(n int) (err *protocol.ErrorInfo, ended bool) { return c.limit(n, n, 0) }
+func (c *conn) limitPublish(n int) (err *errcode.Error, ended bool) { return c.limit(n, n, 0) }
 
 // limitPresence says the same of a change of members, each of which counts as a message. Nobody is kept from leaving, since
 // others would go on seeing him: who leaves has entered, which was limited.
-func (c *conn) limitPresence(change *frame.PresenceChange) (err *protocol.ErrorInfo, ended bool) {
+func (c *conn) limitPresence(change *frame.PresenceChange) (err *errcode.Error, ended bool) {
 	again := 0
 	for i := range change.Members {
 		if m := &change.Members[i]; m.Action != frame.Leave && m.ID != "" {
@@ -108,7 +109,7 @@ func (c *conn) limitPresence(change *frame.PresenceChange) (err *protocol.ErrorI
 // limit is about n of the messages that a client tries to send. Of these, again are members that it enters under the ids that
 // they had: SDKs do so with all of them at once whenever a channel is attached anew. They have a bucket of their own, and
 // count like others when it is empty.
-func (c *conn) limit(tried, n, again int) (err *protocol.ErrorInfo, ended bool) {
+func (c *conn) limit(tried, n, again int) (err *errcode.Error, ended bool) {
 	if hard := c.gate.Single(limits.ConnectionInRate); hard > 0 {
 		if c.rates == nil {
 			c.rates = &rates{}
@@ -121,7 +122,7 @@ func (c *conn) limit(tried, n, again int) (err *protocol.ErrorInfo, ended bool) 
 		}
 		if _, ok := c.rates.flood.Take(now, tried, flood*rate, flood*rate); !ok && tried > 0 {
 			c.gate.Refuse(limits.ConnectionInRate)
-			c.fail(endFlood, 1008, protocol.Errorf(protocol.CodeFlood,
+			c.fail(endFlood, 1008, errcode.Errorf(errcode.Flood,
 				"the connection published more than %d times the limit of %d messages per second and is ended", flood, hard))
 			return nil, true
 		}
@@ -214,8 +215,8 @@ func (s *shard) tellLeftOut(a *attachment, serial string) {
 	a.begin(serial)
 	s.lost.Add(1)
 	hard := a.conn.gate.Single(limits.ConnectionOutRate)
-	s.sendAttached(a, serial, 0, protocol.Errorf(protocol.CodeContinuityLost,
-		"more than the limit of %d messages per second came for the connection (%d); some of them were left out", hard, protocol.CodeRateOutbound))
+	s.sendAttached(a, serial, 0, errcode.Errorf(errcode.ContinuityLost,
+		"more than the limit of %d messages per second came for the connection (%d); some of them were left out", hard, errcode.RateOutbound))
 }
 
 // turnedAway refuses the attaches that a channel's owner did not open the channel for.
@@ -238,9 +239,9 @@ func (s *shard) turnedAway(p *partition, m *frame.Refused) {
 		failed := m.Why == frame.TooManyChannels || m.Why == frame.AccountChannels
 		s.sendNew(a.conn, func(dst []byte) []byte {
 			if failed {
-				return protocol.AppendChannelError(dst, a.conn.format, a.name, err)
+				return wire.AppendChannelError(dst, a.conn.format, a.name, err)
 			}
-			return protocol.AppendDetached(dst, a.conn.format, a.name, err) // tries again by itself
+			return wire.AppendDetached(dst, a.conn.format, a.name, err) // tries again by itself
 		})
 	}
 	if len(ch.attachments) > 0 {
@@ -249,8 +250,8 @@ func (s *shard) turnedAway(p *partition, m *frame.Refused) {
 }
 
 // opening says why a channel of an app was not opened, or nothing published there.
-func (g *Gateway) opening(app string, why frame.Refusal) *protocol.ErrorInfo {
-	hard := func(scope limits.Scope, n limits.Name) *protocol.ErrorInfo {
+func (g *Gateway) opening(app string, why frame.Refusal) *errcode.Error {
+	hard := func(scope limits.Scope, n limits.Name) *errcode.Error {
 		return (&limits.Refusal{Name: n, Scope: scope, Hard: g.cfg.Gates.Hard(scope, n)}).Info()
 	}
 	switch why {
@@ -261,16 +262,16 @@ func (g *Gateway) opening(app string, why frame.Refusal) *protocol.ErrorInfo {
 	case frame.TooFast:
 		g.cfg.Gates.Of(app).Refuse(limits.ChannelMessageRate)
 	}
-	return protocol.Refused(why)
+	return errcode.Refused(why)
 }
 
 // limited says whether an error means that a limit was met, and not that something was wrong.
-func limited(err *protocol.ErrorInfo) bool {
-	return err.StatusCode == 429 || err.Code == protocol.CodeChannelLimit
+func limited(err *errcode.Error) bool {
+	return err.StatusCode == 429 || err.Code == errcode.ChannelLimit
 }
 
 // fault counts messages that were not taken.
-func (t *tally) fault(err *protocol.ErrorInfo, n int, rest bool) {
+func (t *tally) fault(err *errcode.Error, n int, rest bool) {
 	if t == nil || err == nil || n == 0 {
 		return
 	}

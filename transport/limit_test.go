@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/protocol"
 )
 
 // outRate lets a connection of the app have n messages per second.
@@ -39,8 +40,8 @@ func (c *client) flooded(w *world) (serials []string) {
 // toldLeftOut takes an ATTACHED that says that messages were left out.
 func (c *client) toldLeftOut(serial string) {
 	c.t.Helper()
-	pm := c.expect(protocol.ActionAttached)
-	if pm.Flags.Has(protocol.FlagResumed) || pm.Error == nil || pm.Error.Code != 80020 || !strings.Contains(pm.Error.Message, "42915") || pm.ChannelSerial != serial {
+	pm := c.expect(wire.ActionAttached)
+	if pm.Flags.Has(wire.FlagResumed) || pm.Error == nil || pm.Error.Code != 80020 || !strings.Contains(pm.Error.Message, "42915") || pm.ChannelSerial != serial {
 		c.t.Fatalf("got %+v, error %v; want to be told that messages were left out before %s", pm, pm.Error, serial)
 	}
 }
@@ -61,8 +62,8 @@ func TestWhoIsLeftOutIsTold(t *testing.T) {
 
 // An ATTACH in place, meanwhile, is not answered as if nothing had been missed, and ends the wait.
 func TestWhoIsLeftOutIsToldWhenItAttachesAgain(t *testing.T) {
-	for name, modes := range map[string]protocol.Flags{
-		"as before": protocol.DefaultModes, "with other modes": protocol.ModeSubscribe, "to hear nothing": protocol.ModePublish,
+	for name, modes := range map[string]wire.Flags{
+		"as before": wire.DefaultModes, "with other modes": wire.ModeSubscribe, "to hear nothing": wire.ModePublish,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbleWith(t, outRate(3), func(t *testing.T, w *world, format string) {
@@ -70,10 +71,10 @@ func TestWhoIsLeftOutIsToldWhenItAttachesAgain(t *testing.T) {
 				defer c.close()
 				serials := c.flooded(w)
 				time.Sleep(throttleFor / 2)
-				c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: modes}))
+				c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: modes}))
 				c.toldLeftOut(serials[5])
 				w.deliver("room", "x", stringMessage("after"))
-				if modes != protocol.ModePublish {
+				if modes != wire.ModePublish {
 					c.hears("m")
 				}
 				time.Sleep(2 * throttleFor)
@@ -94,7 +95,7 @@ func TestWhoIsLeftOutIsToldWithTheOwnersWord(t *testing.T) {
 		defer c.close()
 		serials := c.flooded(w)
 		w.owner.set(func(o *owner) { o.manual, o.heard = true, nil })
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: protocol.ModeSubscribe}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: wire.ModeSubscribe}))
 		r, h := await1(t, w.owner, anyOf[*frame.Register])
 		time.Sleep(2 * throttleFor)
 		synctest.Wait()
@@ -121,8 +122,8 @@ func TestWhoIsLeftOutBeginsAnew(t *testing.T) {
 		}
 		c.hears("m", "m", "m")
 		time.Sleep(throttleFor / 2)
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", ChannelSerial: serials[1], Params: params}))
-		if pm := c.expect(protocol.ActionAttached); !pm.Flags.Has(protocol.FlagResumed) || pm.Error != nil {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", ChannelSerial: serials[1], Params: params}))
+		if pm := c.expect(wire.ActionAttached); !pm.Flags.Has(wire.FlagResumed) || pm.Error != nil {
 			t.Errorf("got %+v, error %v", pm, pm.Error)
 		}
 		c.hears("m", "m", "m", "m")
@@ -130,8 +131,8 @@ func TestWhoIsLeftOutBeginsAnew(t *testing.T) {
 		c.hears("m")
 		w.deliver("room", "x", stringMessage("and no more"))
 		synctest.Wait()
-		c.send(protocol.AppendDetach(nil, c.f, "room"))
-		c.expect(protocol.ActionDetached)
+		c.send(wire.AppendDetach(nil, c.f, "room"))
+		c.expect(wire.ActionDetached)
 		time.Sleep(throttleFor / 2)
 		c.attach("room", nil)
 		w.deliver("room", "x", stringMessage("of another attachment"))
@@ -150,14 +151,14 @@ func TestRefusedFramesOfAnyKindAreCounted(t *testing.T) {
 		c := w.connect(format + "&key=" + limitedKey)
 		defer c.close()
 		list := []frame.Member{{Action: frame.Enter, ClientID: "a"}, {Action: frame.Enter, ClientID: "b"}}
-		c.send(protocol.AppendClientPresence(nil, c.f, "read", 0, list...))
-		c.expect(protocol.ActionNack)
-		if c.f == protocol.JSON {
+		c.send(wire.AppendClientPresence(nil, c.f, "read", 0, list...))
+		c.expect(wire.ActionNack)
+		if c.f == wire.JSON {
 			c.send([]byte(`{"action":21,"channel":"read","msgSerial":1,"annotations":[{"action":0,"type":"a:total.v1","messageSerial":"x"}]}`))
-			c.expect(protocol.ActionNack)
+			c.expect(wire.ActionNack)
 		}
 		want := uint64(2)
-		if c.f == protocol.JSON {
+		if c.f == wire.JSON {
 			want++
 		}
 		if s := w.g.Metered()["demo"]; s.RealtimeFailed+s.RealtimeRefused != want {
@@ -177,8 +178,8 @@ func TestOnlyWhatIsSentCountsTowardsTheRate(t *testing.T) {
 		some.attach(filteredName("name == 'ice'", "room"), nil)
 		member := w.connect(format)
 		defer member.close()
-		member.send(protocol.AppendAttach(nil, member.f, &protocol.Attach{Channel: "room", Flags: protocol.ModePresence}))
-		member.expect(protocol.ActionAttached)
+		member.send(wire.AppendAttach(nil, member.f, &wire.Attach{Channel: "room", Flags: wire.ModePresence}))
+		member.expect(wire.ActionAttached)
 		for range 3 {
 			w.deliver("room", quiet.id, flavored("tea", "mint"), flavored("tea", "black"), flavored("tea", "green"))
 		}
@@ -196,11 +197,11 @@ func TestOnlyWhatIsSentCountsTowardsTheRate(t *testing.T) {
 		for _, c := range []*client{quiet, member} {
 			c.quiet()
 		}
-		if pm := some.expect(protocol.ActionAttached); pm.Error == nil {
+		if pm := some.expect(wire.ActionAttached); pm.Error == nil {
 			t.Errorf("got %+v, want to be told that a message was left out", pm)
 		}
 		fig := flavored("ice", "fig")
-		want := protocol.Size([]frame.Message{fig, fig, fig, fig, fig, last})
+		want := wire.Size([]frame.Message{fig, fig, fig, fig, fig, last})
 		if s := w.g.Metered()["demo"]; s.Out != 6 || s.OutBytes != uint64(want) {
 			t.Errorf("%d messages of %d bytes are counted as sent, want 6 of %d", s.Out, s.OutBytes, want)
 		}
@@ -231,7 +232,7 @@ func TestResumedConnectionRetriesAtTheLimit(t *testing.T) {
 	}
 	bubbleWith(t, full, func(t *testing.T, w *world, format string) {
 		c := w.open(format)
-		first := c.expect(protocol.ActionConnected)
+		first := c.expect(wire.ActionConnected)
 		c.close()
 		synctest.Wait()
 		resume := format + "&resume=" + url.QueryEscape(first.Details.ConnectionKey)
@@ -239,11 +240,11 @@ func TestResumedConnectionRetriesAtTheLimit(t *testing.T) {
 		limit(w.g.cfg.Gates, 1)
 		for _, try := range []struct {
 			query string
-			want  protocol.Action
-		}{{resume, protocol.ActionDisconnected}, {format, protocol.ActionError}} {
+			want  wire.Action
+		}{{resume, wire.ActionDisconnected}, {format, wire.ActionError}} {
 			c := w.open(try.query)
-			if pm := c.expect(try.want); pm.Error == nil || pm.Error.Code != protocol.CodeAppConnectionLimit {
-				t.Errorf("%v with error %v, want %d", pm.Action, pm.Error, protocol.CodeAppConnectionLimit)
+			if pm := c.expect(try.want); pm.Error == nil || pm.Error.Code != errcode.AppConnectionLimit {
+				t.Errorf("%v with error %v, want %d", pm.Action, pm.Error, errcode.AppConnectionLimit)
 			}
 			c.ends()
 		}
@@ -251,7 +252,7 @@ func TestResumedConnectionRetriesAtTheLimit(t *testing.T) {
 		limit(w.g.cfg.Gates, 0)
 		c = w.open(resume)
 		defer c.close()
-		if pm := c.expect(protocol.ActionConnected); pm.ConnectionID != first.ConnectionID || pm.Error != nil {
+		if pm := c.expect(wire.ActionConnected); pm.ConnectionID != first.ConnectionID || pm.Error != nil {
 			t.Errorf("got %+v, error %v; want connection %s", pm, pm.Error, first.ConnectionID)
 		}
 	})

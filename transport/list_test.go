@@ -13,7 +13,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // library is an owner that only lists.
@@ -117,7 +117,7 @@ func TestListIsNeverPartial(t *testing.T) {
 		defer l.g.Close()
 		l.silent[11] = true
 		items, _, err := l.g.List(t.Context(), "", frame.Position{}, "", 1000)
-		if info := protocol.AsError(err); info == nil || info.Code != 50003 || items != nil {
+		if info := errcode.From(err); info == nil || info.Code != 50003 || items != nil {
 			t.Errorf("%d items, %v", len(items), err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 type channelKey struct{ app, name string }
@@ -53,9 +54,9 @@ type attachment struct {
 	names *names
 
 	// Owned by the connection's read loop.
-	asked  protocol.Flags // modes granted at the last ATTACH or AUTH
-	demand demand         // of the last ATTACH
-	orders uint32         // ATTACHes handed to the shard
+	asked  wire.Flags // modes granted at the last ATTACH or AUTH
+	demand demand     // of the last ATTACH
+	orders uint32     // ATTACHes handed to the shard
 
 	failed atomic.Uint32 // number of the ATTACH that was refused or given up last; written by the shard
 
@@ -64,7 +65,7 @@ type attachment struct {
 	turn     uint32        // counts ATTACHes, so that an old deadline does not hit a new one
 	ch       *localChannel // nil while there is none
 	index    int           // in ch.attachments
-	granted  protocol.Flags
+	granted  wire.Flags
 	attached bool // ATTACHED was sent
 	noEcho   bool
 	inWait   bool // ATTACHED is owed
@@ -104,7 +105,7 @@ type attachOrder struct {
 	a       *attachment
 	number  uint32 // among those of a, from 1
 	demand  demand // whence the rest follows
-	granted protocol.Flags
+	granted wire.Flags
 	noEcho  bool
 	serial  string
 	params  map[string]string // what is recognised, as applied; nil when nothing is
@@ -140,10 +141,10 @@ func (w *watch) news(c *frame.Counts) bool {
 		return false
 	}
 	if w.told {
-		if w.which == protocol.AllCategories && w.last == *c {
+		if w.which == wire.AllCategories && w.last == *c {
 			return false
 		}
-		if w.which != protocol.AllCategories && w.last[w.which] == c[w.which] {
+		if w.which != wire.AllCategories && w.last[w.which] == c[w.which] {
 			return false
 		}
 	}
@@ -162,7 +163,7 @@ func (s *shard) attach(p *partition, o *attachOrder) {
 	if a.ch == nil {
 		s.admit(p, a)
 	} else {
-		before = protocol.ModeCounts(a.granted)
+		before = wire.ModeCounts(a.granted)
 	}
 	ch := a.ch
 	waited := a.inWait // for what this one asks for as well: it is not confirmed yet, and does not flow
@@ -174,7 +175,7 @@ func (s *shard) attach(p *partition, o *attachOrder) {
 		a.unlisten()
 		a.wake() // what it was left out of is behind its serial
 	}
-	if a.listening && o.granted.Has(protocol.ModeSubscribe) && !a.granted.Has(protocol.ModeSubscribe) {
+	if a.listening && o.granted.Has(wire.ModeSubscribe) && !a.granted.Has(wire.ModeSubscribe) {
 		a.begin(a.stands()) // it was sent events of members, and no messages
 	}
 	a.wants, a.taken = o.wants, o.number
@@ -183,7 +184,7 @@ func (s *shard) attach(p *partition, o *attachOrder) {
 		a.unlisten()
 	}
 	s.claim(a)
-	after := protocol.ModeCounts(a.granted)
+	after := wire.ModeCounts(a.granted)
 	for i := range after {
 		ch.counts[i] += after[i] - before[i]
 	}
@@ -229,7 +230,7 @@ func (s *shard) admit(p *partition, a *attachment) {
 func (s *shard) detach(a *attachment) {
 	s.leave(a, true)
 	s.sendNew(a.conn, func(dst []byte) []byte {
-		return protocol.AppendDetached(dst, a.conn.format, a.name, nil)
+		return wire.AppendDetached(dst, a.conn.format, a.name, nil)
 	})
 }
 
@@ -255,7 +256,7 @@ func (s *shard) remove(a *attachment) {
 	ch.attachments[a.index].index = a.index
 	ch.attachments[last] = nil
 	ch.attachments = ch.attachments[:last]
-	counts := protocol.ModeCounts(a.granted)
+	counts := wire.ModeCounts(a.granted)
 	for i, n := range counts {
 		ch.counts[i] -= n
 	}
@@ -424,18 +425,18 @@ func (s *shard) sendAttachedAgain(a *attachment, serial string) {
 		s.tellLeftOut(a, serial)
 		return
 	}
-	s.sendAttached(a, serial, protocol.FlagResumed, nil)
+	s.sendAttached(a, serial, wire.FlagResumed, nil)
 }
 
 // sendAttached tells a client that it is attached. Where it says that there are members, a sync has to follow.
-func (s *shard) sendAttached(a *attachment, serial string, flags protocol.Flags, err *protocol.ErrorInfo) {
+func (s *shard) sendAttached(a *attachment, serial string, flags wire.Flags, err *errcode.Error) {
 	if a.seesMembers() {
-		flags |= protocol.FlagHasPresence
+		flags |= wire.FlagHasPresence
 		a.promised = true
 	}
 	a.wants.anew()
 	s.sendNew(a.conn, func(dst []byte) []byte {
-		return protocol.AppendAttached(dst, a.conn.format, &protocol.Attached{
+		return wire.AppendAttached(dst, a.conn.format, &wire.Attached{
 			Channel: a.name, ChannelSerial: serial, Flags: a.granted | flags, Params: a.params, Error: err,
 		})
 	})
@@ -472,7 +473,7 @@ func (s *shard) giveUp(a *attachment) {
 	s.refused.Add(1)
 	a.fails()
 	s.sendNew(a.conn, func(dst []byte) []byte {
-		return protocol.AppendDetached(dst, a.conn.format, a.name, protocol.Errorf(protocol.CodeTimeout,
+		return wire.AppendDetached(dst, a.conn.format, a.name, errcode.Errorf(errcode.Timeout,
 			"the channel's owner did not confirm the attach in time; try again"))
 	})
 }

@@ -8,7 +8,8 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // The metachannels, without "[meta]". Each app has its own. Clients read them, only the nodes write to them.
@@ -27,24 +28,24 @@ var metachannels = []string{
 }
 
 // metaPrefix begins the names of the channels behind metachannels.
-const metaPrefix = "[" + protocol.QualifierMeta + "]"
+const metaPrefix = "[" + wire.QualifierMeta + "]"
 
 // IsMeta says whether the channel of that name is a metachannel.
 func IsMeta(channel string) bool { return strings.HasPrefix(channel, metaPrefix) }
 
 // metachannel says why an app has no such metachannel, nil if it has.
-func (g *Gateway) metachannel(app string, name protocol.Name) *protocol.ErrorInfo {
+func (g *Gateway) metachannel(app string, name wire.Name) *errcode.Error {
 	switch {
 	case !slices.Contains(metachannels, name.Base):
-		return protocol.Errorf(protocol.CodeBadChannelName, "there is no metachannel %q; known are %s", name.Channel(), strings.Join(metachannels, ", "))
+		return errcode.Errorf(errcode.BadChannelName, "there is no metachannel %q; known are %s", name.Channel(), strings.Join(metachannels, ", "))
 	case name.Base == MetaChannelLifecycle && g.cfg.Lifecycle != nil && !g.cfg.Lifecycle(app):
-		return protocol.Errorf(protocol.CodeBadChannelName, "nothing is announced on %q: lifecycle is off for the app %q; the operator turns it on in its configuration (apps: lifecycle: true)", name.Channel(), app)
+		return errcode.Errorf(errcode.BadChannelName, "nothing is announced on %q: lifecycle is off for the app %q; the operator turns it on in its configuration (apps: lifecycle: true)", name.Channel(), app)
 	}
 	return nil
 }
 
 // PublishMeta puts a server's message on a metachannel and returns when it is there. Messages of one id are one. An error
-// is a *protocol.ErrorInfo or the context's; the message may have been published all the same.
+// is a *errcode.Error or the context's; the message may have been published all the same.
 func (g *Gateway) PublishMeta(ctx context.Context, app, meta, event, id string, data any) error {
 	text, err := json.Marshal(data)
 	if err != nil {
@@ -78,6 +79,6 @@ type ChannelStatus struct {
 // DetailsOf describes a channel.
 func DetailsOf(name, cluster string, active bool, counts *frame.Counts) ChannelDetails {
 	d := ChannelDetails{ChannelID: name, Name: name, Region: cluster, Cluster: cluster, Status: ChannelStatus{IsActive: active}}
-	d.Status.Occupancy.Metrics = protocol.AppendMetrics(nil, counts)
+	d.Status.Occupancy.Metrics = wire.AppendMetrics(nil, counts)
 	return d
 }

@@ -12,13 +12,13 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // event takes one message and its data.
 func (c *client) event(name string) map[string]any {
 	c.t.Helper()
-	pm := c.expect(protocol.ActionMessage)
+	pm := c.expect(wire.ActionMessage)
 	if len(pm.Messages) != 1 || pm.Messages[0].Name != name || pm.Messages[0].Encoding != "json" || pm.Messages[0].ClientID != "" {
 		c.t.Fatalf("got %+v, want %s", pm.Messages, name)
 	}
@@ -32,8 +32,8 @@ func (c *client) event(name string) map[string]any {
 // drain takes what is there.
 func (c *client) drain() {
 	c.t.Helper()
-	c.send(protocol.AppendHeartbeat(nil, c.f, "drain"))
-	for c.next().Action != protocol.ActionHeartbeat {
+	c.send(wire.AppendHeartbeat(nil, c.f, "drain"))
+	for c.next().Action != wire.ActionHeartbeat {
 	}
 }
 
@@ -44,8 +44,8 @@ func TestMetachannelGrantsSubscribeOnly(t *testing.T) {
 		c := w.connect("")
 		defer c.close()
 		c.send([]byte(`{"action":10,"channel":"[meta?rewind=1]stats:minute"}`))
-		pm := c.expect(protocol.ActionAttached)
-		if got := pm.Flags & protocol.AllModes; got != protocol.ModeSubscribe {
+		pm := c.expect(wire.ActionAttached)
+		if got := pm.Flags & wire.AllModes; got != wire.ModeSubscribe {
 			t.Errorf("granted %v", got)
 		}
 		r, _ := await1(t, w.owner, func(r *frame.Register) bool { return r.Name == "[meta]stats:minute" })
@@ -62,7 +62,7 @@ func TestLifecycleThatIsOffIsRefused(t *testing.T) {
 		c := w.connect("")
 		defer c.close()
 		c.send([]byte(`{"action":10,"channel":"[meta]channel.lifecycle"}`))
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 40010 || !strings.Contains(pm.Error.Message, "lifecycle: true") {
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 40010 || !strings.Contains(pm.Error.Message, "lifecycle: true") {
 			t.Errorf("got %v", pm.Error)
 		}
 	})

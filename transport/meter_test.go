@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // TestPublishesCountWhenAccepted: a message counts as published when its channel has accepted it, also if its client has gone meanwhile, and as
@@ -20,13 +20,13 @@ func TestPublishesCountWhenAccepted(t *testing.T) {
 			}
 		}
 		c := w.open(format)
-		c.expect(protocol.ActionConnected)
+		c.expect(wire.ActionConnected)
 		c.publish("room", 0, "text", "text")
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 		counted(2, 0)
 		w.owner.set(func(o *owner) { o.refuse = frame.TooFast })
 		c.publish("room", 1, "text")
-		c.expect(protocol.ActionNack)
+		c.expect(wire.ActionNack)
 		counted(2, 1)
 
 		w.owner.set(func(o *owner) { o.refuse, o.manual, o.heard = frame.Accepted, true, nil })

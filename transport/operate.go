@@ -1,6 +1,6 @@
 package transport
 
-import "innkeeper/transport/protocol"
+import "innkeeper/transport/errcode"
 
 // EndConnection ends the connection with that id, if this gateway has it. The client is told to come back at once, or stays
 // away until its user connects again.
@@ -11,9 +11,9 @@ func (g *Gateway) EndConnection(id string, comeBack bool) (found bool) {
 		}
 		found = true
 		if comeBack {
-			c.dismiss(endRecalled, protocol.Errorf(protocol.CodeDisconnected, "an operator ended the connection; reconnect"))
+			c.dismiss(endRecalled, errcode.Errorf(errcode.Disconnected, "an operator ended the connection; reconnect"))
 		} else {
-			c.fail(endOperator, goingAway, protocol.Errorf(protocol.CodeConnectionFailed, "an operator ended the connection").WithStatus(403))
+			c.fail(endOperator, goingAway, errcode.Errorf(errcode.ConnectionFailed, "an operator ended the connection").WithStatus(403))
 		}
 	})
 	return found

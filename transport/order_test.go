@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // slow keeps the owners from confirming registrations of a channel until the returned function is called.
@@ -51,9 +51,9 @@ func (w *world) told() (serials []int64) {
 	return serials
 }
 
-func (c *client) asksToAttach(name string, flags protocol.Flags) {
+func (c *client) asksToAttach(name string, flags wire.Flags) {
 	c.t.Helper()
-	c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name, Flags: flags}))
+	c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name, Flags: flags}))
 }
 
 // A client that attaches and publishes without waiting hears what it published, whichever of the channel's names it uses.
@@ -73,18 +73,18 @@ func TestPublishBehindAnAttachIsHeard(t *testing.T) {
 			}
 			c.quiet()
 			confirm()
-			c.expect(protocol.ActionAttached)
+			c.expect(wire.ActionAttached)
 			if names[0] != "room" {
-				c.expect(protocol.ActionMessage)
-				c.expect(protocol.ActionMessage)
+				c.expect(wire.ActionMessage)
+				c.expect(wire.ActionMessage)
 			} else {
 				for _, want := range []string{"a", "b"} {
-					if pm := c.expect(protocol.ActionMessage); string(pm.Messages[0].Data) != want {
+					if pm := c.expect(wire.ActionMessage); string(pm.Messages[0].Data) != want {
 						t.Errorf("heard %s, want %s", pm.Messages[0].Data, want)
 					}
 				}
 			}
-			if pm := c.expect(protocol.ActionAck); pm.MsgSerial != 0 || pm.Count != 3 {
+			if pm := c.expect(wire.ActionAck); pm.MsgSerial != 0 || pm.Count != 3 {
 				t.Errorf("acknowledged %d, %d", pm.MsgSerial, pm.Count)
 			}
 			// Nothing waits where the channel is attached.
@@ -102,19 +102,19 @@ func TestPublishBehindOtherModes(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		c := w.connect(format)
 		defer c.close()
-		c.asksToAttach("room", protocol.ModePublish)
-		c.expect(protocol.ActionAttached)
-		c.asksToAttach("room", protocol.ModePublish|protocol.ModeSubscribe)
+		c.asksToAttach("room", wire.ModePublish)
+		c.expect(wire.ActionAttached)
+		c.asksToAttach("room", wire.ModePublish|wire.ModeSubscribe)
 		c.publish("room", 0, "heard")
-		c.asksToAttach("room", protocol.ModePublish)
+		c.asksToAttach("room", wire.ModePublish)
 		c.publish("room", 1, "not heard")
-		c.expect(protocol.ActionAttached)
+		c.expect(wire.ActionAttached)
 		for {
 			pm := c.next()
-			if pm.Action == protocol.ActionMessage && string(pm.Messages[0].Data) == "not heard" {
+			if pm.Action == wire.ActionMessage && string(pm.Messages[0].Data) == "not heard" {
 				t.Error("heard a message behind the ATTACH without the mode subscribe")
 			}
-			if pm.Action == protocol.ActionAck && pm.MsgSerial+int64(pm.Count) == 2 {
+			if pm.Action == wire.ActionAck && pm.MsgSerial+int64(pm.Count) == 2 {
 				return
 			}
 		}
@@ -130,20 +130,20 @@ func TestPresenceBehindAnAttach(t *testing.T) {
 		confirm := w.slow("room")
 		c.asksToAttach("room", 0)
 		c.says(frame.Enter, "room", 0, "")
-		c.send(protocol.AppendSync(nil, c.f, "room", "", nil))
-		c.send(protocol.AppendSync(nil, c.f, "room", "", nil))
+		c.send(wire.AppendSync(nil, c.f, "room", "", nil))
+		c.send(wire.AppendSync(nil, c.f, "room", "", nil))
 		if got := w.told(); len(got) > 0 {
 			t.Errorf("the owners were told %d before the attach was confirmed", got)
 		}
 		confirm()
-		c.expect(protocol.ActionAttached)
-		if pm := c.expect(protocol.ActionPresence); int(pm.Presence[0].Action) != int(frame.Enter) {
+		c.expect(wire.ActionAttached)
+		if pm := c.expect(wire.ActionPresence); int(pm.Presence[0].Action) != int(frame.Enter) {
 			t.Errorf("heard %+v", pm.Presence)
 		}
-		if pm := c.expect(protocol.ActionSync); len(pm.Presence) != 1 {
+		if pm := c.expect(wire.ActionSync); len(pm.Presence) != 1 {
 			t.Errorf("synced %+v", pm.Presence)
 		}
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 		c.quiet()
 	})
 }
@@ -158,19 +158,19 @@ func TestAttachEndsWhileAPublishWaits(t *testing.T) {
 	}
 	for what, tc := range map[string]struct {
 		then func(w *world, c *client)
-		ends protocol.Action // how the client is told, Heartbeat for nothing
+		ends wire.Action // how the client is told, Heartbeat for nothing
 	}{
-		"refused":       {refuse(frame.TooManyChannels), protocol.ActionError},
-		"too fast":      {refuse(frame.OpenedTooFast), protocol.ActionDetached},
-		"given up":      {func(w *world, c *client) { time.Sleep(w.g.cfg.AttachTimeout + tick) }, protocol.ActionDetached},
-		"detached":      {func(w *world, c *client) { c.send(protocol.AppendDetach(nil, c.f, "room")) }, protocol.ActionDetached},
-		"closed":        {func(w *world, c *client) { c.send(protocol.AppendClose(nil, c.f)) }, protocol.ActionClosed},
-		"gone":          {func(w *world, c *client) { c.close() }, protocol.ActionHeartbeat},
-		"another route": {func(w *world, c *client) { w.route(Route{Node: "n2", Epoch: 2, Session: 2}) }, protocol.ActionAttached},
+		"refused":       {refuse(frame.TooManyChannels), wire.ActionError},
+		"too fast":      {refuse(frame.OpenedTooFast), wire.ActionDetached},
+		"given up":      {func(w *world, c *client) { time.Sleep(w.g.cfg.AttachTimeout + tick) }, wire.ActionDetached},
+		"detached":      {func(w *world, c *client) { c.send(wire.AppendDetach(nil, c.f, "room")) }, wire.ActionDetached},
+		"closed":        {func(w *world, c *client) { c.send(wire.AppendClose(nil, c.f)) }, wire.ActionClosed},
+		"gone":          {func(w *world, c *client) { c.close() }, wire.ActionHeartbeat},
+		"another route": {func(w *world, c *client) { w.route(Route{Node: "n2", Epoch: 2, Session: 2}) }, wire.ActionAttached},
 		"another layout": {func(w *world, c *client) {
 			w.g.Layout(2 * testPartitions)
 			w.route(Route{Node: "n2", Epoch: 2, Session: 2})
-		}, protocol.ActionAttached},
+		}, wire.ActionAttached},
 	} {
 		t.Run(what, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world, format string) {
@@ -189,19 +189,19 @@ func TestAttachEndsWhileAPublishWaits(t *testing.T) {
 				if got := w.told(); !slices.Equal(got, []int64{0, 1, 2}) {
 					t.Errorf("the owners were told %d, want 0, 1, 2", got)
 				}
-				if tc.ends != protocol.ActionHeartbeat {
+				if tc.ends != wire.ActionHeartbeat {
 					c.expect(tc.ends)
 				}
-				if tc.ends != protocol.ActionClosed && tc.ends != protocol.ActionHeartbeat {
+				if tc.ends != wire.ActionClosed && tc.ends != wire.ActionHeartbeat {
 					messages := 0
 					for acked := 0; acked < 3; {
-						if pm := c.next(); pm.Action == protocol.ActionMessage {
+						if pm := c.next(); pm.Action == wire.ActionMessage {
 							messages++
 						} else {
 							acked += pm.Count
 						}
 					}
-					if want := 3 * btoi(tc.ends == protocol.ActionAttached); messages != want {
+					if want := 3 * btoi(tc.ends == wire.ActionAttached); messages != want {
 						t.Errorf("heard %d messages, want %d", messages, want)
 					}
 					c.quiet()
@@ -224,8 +224,8 @@ func TestPublishBehindAnAttachWithoutOwner(t *testing.T) {
 		c.asksToAttach("room", 0)
 		c.publish("room", 0, "a")
 		c.publish("room", 1, "b")
-		c.expect(protocol.ActionDetached)
-		if pm := c.expect(protocol.ActionNack); pm.Error.Code != 50003 || pm.Count != 2 {
+		c.expect(wire.ActionDetached)
+		if pm := c.expect(wire.ActionNack); pm.Error.Code != 50003 || pm.Count != 2 {
 			t.Errorf("%d are refused with %v", pm.Count, pm.Error)
 		}
 		if took := time.Since(began).Round(100 * time.Millisecond); took != w.g.cfg.RequestTimeout {
@@ -242,15 +242,15 @@ func TestPublishBehindADetach(t *testing.T) {
 		defer c.close()
 		c.attach("room", nil)
 		c.says(frame.Enter, "room", 0, "")
-		c.expect(protocol.ActionPresence)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionPresence)
+		c.expect(wire.ActionAck)
 		w.owner.set(func(o *owner) { o.heard = nil })
 		both := w.batch("room")
-		c.send(protocol.AppendDetach(nil, c.f, "room"))
+		c.send(wire.AppendDetach(nil, c.f, "room"))
 		c.publish("room", 1, "bye")
 		both()
-		c.expect(protocol.ActionDetached)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionDetached)
+		c.expect(wire.ActionAck)
 		var order []string
 		w.owner.set(func(o *owner) {
 			for _, h := range o.heard {

@@ -18,7 +18,8 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -40,7 +41,7 @@ func TestSlowConsumer(t *testing.T) {
 				}
 				defer raw.Close()
 				br := upgrade(t, raw, testKey)
-				writeMasked(t, raw, protocol.AppendAttach(nil, protocol.JSON, &protocol.Attach{Channel: "room"}))
+				writeMasked(t, raw, wire.AppendAttach(nil, wire.JSON, &wire.Attach{Channel: "room"}))
 				if b := readFrame(t, br); !bytes.Contains(b, []byte(`"action":11`)) {
 					t.Fatalf("got %q", b)
 				}
@@ -71,11 +72,11 @@ func TestSlowConsumer(t *testing.T) {
 						}
 						break // the goodbye is best effort: a socket that stays full never takes it
 					}
-					pm, err := protocol.Decode(protocol.JSON, b)
+					pm, err := wire.Decode(wire.JSON, b)
 					if err != nil {
 						t.Fatalf("broken frame %q: %v", b, err)
 					}
-					if pm.Action == protocol.ActionDisconnected {
+					if pm.Action == wire.ActionDisconnected {
 						if pm.Error.Code != 80003 || !strings.Contains(pm.Error.Message, fmt.Sprint(limit)) {
 							t.Errorf("error %v", pm.Error)
 						}
@@ -117,7 +118,7 @@ func testBacklog(t *testing.T, secured bool) {
 	}
 	defer raw.Close()
 	br := upgrade(t, raw, testKey)
-	writeMasked(t, raw, protocol.AppendAttach(nil, protocol.JSON, &protocol.Attach{Channel: "room"}))
+	writeMasked(t, raw, wire.AppendAttach(nil, wire.JSON, &wire.Attach{Channel: "room"}))
 	readFrame(t, br)
 	part := w.g.partition("demo", "room")
 	const n = 20_000
@@ -224,7 +225,7 @@ func TestOutboxLimitAndSeal(t *testing.T) {
 func TestSeal(t *testing.T) {
 	for _, n := range []int{0, 1, 125, 126, 65535, 65536, 100_000} {
 		payload := bytes.Repeat([]byte{7}, n)
-		for f, op := range map[protocol.Format]byte{protocol.JSON: 0x81, protocol.MsgPack: 0x82} {
+		for f, op := range map[wire.Format]byte{wire.JSON: 0x81, wire.MsgPack: 0x82} {
 			frame := seal(append(begin(nil), payload...), f)
 			got, err := nextFrame(bufio.NewReader(bytes.NewReader(frame)))
 			if err != nil || frame[0] != op || !bytes.Equal(got, payload) {
@@ -285,16 +286,16 @@ func TestAcksProperty(t *testing.T) {
 		emitAfter := rapid.SliceOfN(rapid.Bool(), n, n).Draw(t, "emit")
 		c := &conn{g: &Gateway{cfg: GatewayConfig{OutboxBytes: 1 << 20}}}
 		for i := range n {
-			c.acks.add(&protocol.ProtocolMessage{HasMsgSerial: true, MsgSerial: int64(i)}, 1)
+			c.acks.add(&wire.ProtocolMessage{HasMsgSerial: true, MsgSerial: int64(i)}, 1)
 		}
 		f := new(flusher)
 		promised := false
 		for step, i := range order {
-			var err *protocol.ErrorInfo
+			var err *errcode.Error
 			if refused[i] {
-				err = protocol.NewError(protocol.CodeBusy)
+				err = errcode.New(errcode.Busy)
 			}
-			promised = c.acks.done(place{msgSerial: int64(i)}, protocol.Ack{Serial: fmt.Sprint(i), Messages: 1}, err) || promised
+			promised = c.acks.done(place{msgSerial: int64(i)}, wire.Ack{Serial: fmt.Sprint(i), Messages: 1}, err) || promised
 			if promised && emitAfter[step] {
 				c.emit(f)
 				promised = false
@@ -310,16 +311,16 @@ func TestAcksProperty(t *testing.T) {
 			if errors.Is(err, io.EOF) {
 				break
 			}
-			pm, err := protocol.Decode(protocol.JSON, b)
+			pm, err := wire.Decode(wire.JSON, b)
 			if err != nil || pm.MsgSerial != next || pm.Count < 1 {
 				t.Fatalf("after %d: %q, %v", next, b, err)
 			}
 			for i := range pm.Count {
 				serial := int(pm.MsgSerial) + i
-				if (pm.Action == protocol.ActionNack) != refused[serial] {
+				if (pm.Action == wire.ActionNack) != refused[serial] {
 					t.Fatalf("serial %d: %v", serial, pm.Action)
 				}
-				if pm.Action == protocol.ActionAck && pm.Res[i].Serials[0] != fmt.Sprintf("%d:000", serial) {
+				if pm.Action == wire.ActionAck && pm.Res[i].Serials[0] != fmt.Sprintf("%d:000", serial) {
 					t.Fatalf("serial %d: res %v", serial, pm.Res)
 				}
 			}

@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/protocol"
 )
 
 // answer plays the owner's answer to a change that it only recorded.
@@ -47,13 +48,13 @@ func TestDetachWhileAChangeIsUnderWay(t *testing.T) {
 					defer c.close()
 					c.attach("room", nil)
 					c.says(frame.Enter, "room", 0, "alice")
-					c.expect(protocol.ActionPresence)
-					c.expect(protocol.ActionAck)
+					c.expect(wire.ActionPresence)
+					c.expect(wire.ActionAck)
 					w.owner.set(func(o *owner) { o.heard, o.manual = nil, true })
 					c.says(action, "room", 1, "alice")
 					m, h := await1(t, w.owner, anyOf[*frame.PresenceChange])
-					c.send(protocol.AppendDetach(nil, c.f, "room"))
-					c.expect(protocol.ActionDetached)
+					c.send(wire.AppendDetach(nil, c.f, "room"))
+					c.expect(wire.ActionDetached)
 					held(t, w, func(h frame.Hold) bool { return h.State == frame.HoldOver })
 					tc.then(w, m, h)
 					want := tc.entered
@@ -61,8 +62,8 @@ func TestDetachWhileAChangeIsUnderWay(t *testing.T) {
 						want = 0
 					}
 					pm := c.next()
-					if want == 0 && (pm.Action != protocol.ActionAck || pm.MsgSerial != 1) ||
-						want != 0 && (pm.Action != protocol.ActionNack || pm.Error.Code != want) {
+					if want == 0 && (pm.Action != wire.ActionAck || pm.MsgSerial != 1) ||
+						want != 0 && (pm.Action != wire.ActionNack || pm.Error.Code != want) {
 						t.Errorf("action %d: got %v %v, want code %d", action, pm.Action, pm.Error, want)
 					}
 					w.owner.set(func(o *owner) { o.heard, o.manual = nil, false })
@@ -85,16 +86,16 @@ func TestDetachWithoutAnOwner(t *testing.T) {
 		defer c.close()
 		c.attach("room", nil)
 		c.says(frame.Enter, "room", 0, "alice")
-		c.expect(protocol.ActionPresence)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionPresence)
+		c.expect(wire.ActionAck)
 		w.unroute()
 		begun := time.Now()
 		c.says(frame.Leave, "room", 1, "alice")
 		c.says(frame.Update, "room", 2, "bob")
 		c.says(frame.Leave, "room", 3, "carol")
-		c.send(protocol.AppendDetach(nil, c.f, "room"))
-		c.expect(protocol.ActionDetached)
-		for serial, action := range []protocol.Action{1: protocol.ActionAck, 2: protocol.ActionNack, 3: protocol.ActionAck} {
+		c.send(wire.AppendDetach(nil, c.f, "room"))
+		c.expect(wire.ActionDetached)
+		for serial, action := range []wire.Action{1: wire.ActionAck, 2: wire.ActionNack, 3: wire.ActionAck} {
 			if serial == 0 {
 				continue
 			}
@@ -121,23 +122,23 @@ func TestOtherNameWithoutPresence(t *testing.T) {
 		defer c.close()
 		const other = "[?echo=false]room"
 		c.attach("room", nil)
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: other, Flags: protocol.ModeSubscribe}))
-		c.expect(protocol.ActionAttached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: other, Flags: wire.ModeSubscribe}))
+		c.expect(wire.ActionAttached)
 		c.says(frame.Enter, "room", 0, "")
-		c.expect(protocol.ActionPresence)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionPresence)
+		c.expect(wire.ActionAck)
 		// The one without members goes and comes, and nobody leaves.
-		c.send(protocol.AppendDetach(nil, c.f, other))
-		c.expect(protocol.ActionDetached)
+		c.send(wire.AppendDetach(nil, c.f, other))
+		c.expect(wire.ActionDetached)
 		w.owner.set(func(o *owner) { o.heard = nil })
 		w.route(Route{Node: "n1", Epoch: 2, Session: 2})
 		if h := held(t, w, func(h frame.Hold) bool { return h.ConnID == c.id }); h.State != frame.HoldHere || len(h.Members) != 1 {
 			t.Errorf("%+v", h)
 		}
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: other, Flags: protocol.ModeSubscribe}))
-		c.expect(protocol.ActionAttached)
-		c.send(protocol.AppendDetach(nil, c.f, "room"))
-		c.expect(protocol.ActionDetached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: other, Flags: wire.ModeSubscribe}))
+		c.expect(wire.ActionAttached)
+		c.send(wire.AppendDetach(nil, c.f, "room"))
+		c.expect(wire.ActionDetached)
 		if h := held(t, w, func(h frame.Hold) bool { return h.State != frame.HoldHere }); h.ConnID != c.id || h.State != frame.HoldOver {
 			t.Errorf("%+v", h)
 		}
@@ -149,21 +150,21 @@ func TestOtherNameWithoutPresence(t *testing.T) {
 func TestMembersLeaveWithTheMode(t *testing.T) {
 	const other = "[?echo=false]room"
 	subscribe := func(c *client, name string) {
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name, Flags: protocol.ModeSubscribe}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name, Flags: wire.ModeSubscribe}))
 	}
 	for how, loses := range map[string]func(c *client, issue issuer){
 		"by ATTACH": func(c *client, _ issuer) {
 			subscribe(c, other)
-			c.expect(protocol.ActionAttached)
+			c.expect(wire.ActionAttached)
 			c.publish("room", 1, "the other one keeps it")
-			c.expect(protocol.ActionMessage)
-			c.expect(protocol.ActionAck)
+			c.expect(wire.ActionMessage)
+			c.expect(wire.ActionAck)
 			subscribe(c, "room")
 		},
 		"by AUTH": func(c *client, issue issuer) {
 			c.auth(issue("demo.root", "alice", 0, `{"*":["subscribe"]}`))
-			c.expect(protocol.ActionConnected)
-			c.expect(protocol.ActionAttached)
+			c.expect(wire.ActionConnected)
+			c.expect(wire.ActionAttached)
 		},
 	} {
 		t.Run(how, func(t *testing.T) {
@@ -173,15 +174,15 @@ func TestMembersLeaveWithTheMode(t *testing.T) {
 				c.attach("room", nil)
 				c.attach(other, nil)
 				c.says(frame.Enter, "room", 0, "")
-				c.expect(protocol.ActionPresence)
-				c.expect(protocol.ActionPresence)
-				c.expect(protocol.ActionAck)
+				c.expect(wire.ActionPresence)
+				c.expect(wire.ActionPresence)
+				c.expect(wire.ActionAck)
 				w.owner.set(func(o *owner) { o.heard = nil })
 				loses(c, issue)
 				if h := held(t, w, func(h frame.Hold) bool { return h.ConnID == c.id }); h.State != frame.HoldOver {
 					t.Errorf("%+v", h)
 				}
-				c.expect(protocol.ActionAttached)
+				c.expect(wire.ActionAttached)
 			})
 		})
 	}
@@ -193,13 +194,13 @@ func TestEnterThatWaitsWhileTheModeIsLost(t *testing.T) {
 		c := w.connect(format + "&clientId=alice")
 		defer c.close()
 		w.unroute()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room"}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room"}))
 		c.says(frame.Enter, "room", 0, "")
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: protocol.ModeSubscribe}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: wire.ModeSubscribe}))
 		synctest.Wait()
 		w.route(Route{Node: "n1", Epoch: 2, Session: 2})
-		c.expect(protocol.ActionAttached)
-		if pm := c.expect(protocol.ActionNack); pm.Error.Code != protocol.CodePresenceState {
+		c.expect(wire.ActionAttached)
+		if pm := c.expect(wire.ActionNack); pm.Error.Code != errcode.PresenceState {
 			t.Errorf("got %v", pm.Error)
 		}
 		for _, m := range heardOf[*frame.PresenceChange](w.owner) {
@@ -213,12 +214,12 @@ func TestTurnedAwayAfterAResume(t *testing.T) {
 	for _, why := range []frame.Refusal{frame.TooManyChannels, frame.OpenedTooFast} {
 		bubble(t, func(t *testing.T, w *world, format string) {
 			first := w.open(format)
-			key := first.expect(protocol.ActionConnected).Details.ConnectionKey
+			key := first.expect(wire.ActionConnected).Details.ConnectionKey
 			first.close()
 			w.owner.set(func(o *owner) { o.manual = true })
 			c := w.connect(format + "&resume=" + key)
 			defer c.close()
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room"}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room"}))
 			r, h := await1(t, w.owner, func(r *frame.Register) bool { return r.Name == "room" })
 			if len(r.Holds) != 1 || r.Holds[0].State != frame.HoldHere {
 				t.Fatalf("claimed %+v", r.Holds)
@@ -232,7 +233,7 @@ func TestTurnedAwayAfterAResume(t *testing.T) {
 			if h := held(t, w, func(h frame.Hold) bool { return h.State != frame.HoldHere }); h.State != frame.HoldOver || h.ConnID != c.id {
 				t.Errorf("%+v", h)
 			}
-			if pm := c.expect(protocol.ActionNack); pm.Error.Code != 91001 {
+			if pm := c.expect(wire.ActionNack); pm.Error.Code != 91001 {
 				t.Errorf("the enter: %v", pm.Error)
 			}
 			w.owner.set(func(o *owner) { o.heard, o.manual = nil, false })
@@ -271,11 +272,11 @@ func TestChangesOfMembersHaveRates(t *testing.T) {
 				for _, client := range clients {
 					list = append(list, frame.Member{Action: action, ClientID: client})
 				}
-				c.send(protocol.AppendClientPresence(nil, c.f, "room", serial, list...))
+				c.send(wire.AppendClientPresence(nil, c.f, "room", serial, list...))
 				if want == 0 {
-					c.expect(protocol.ActionPresence)
-					c.expect(protocol.ActionAck)
-				} else if pm := c.expect(protocol.ActionNack); pm.Error.Code != want || pm.MsgSerial != serial {
+					c.expect(wire.ActionPresence)
+					c.expect(wire.ActionAck)
+				} else if pm := c.expect(wire.ActionNack); pm.Error.Code != want || pm.MsgSerial != serial {
 					t.Errorf("%v: %d: %v", name, pm.MsgSerial, pm.Error)
 				}
 				serial++
@@ -286,7 +287,7 @@ func TestChangesOfMembersHaveRates(t *testing.T) {
 			say(code, frame.Enter, "d", "e")
 			say(0, frame.Leave, "b", "c")
 			c.publish("room", serial, "as a message")
-			c.expect(protocol.ActionNack)
+			c.expect(wire.ActionNack)
 			serial++
 			time.Sleep(time.Second)
 			say(0, frame.Enter, "f")
@@ -309,11 +310,11 @@ func TestFloodOfLeaves(t *testing.T) {
 		c.attach("room", nil)
 		for i := range int64(flood) {
 			c.says(frame.Leave, "room", i, "")
-			c.expect(protocol.ActionPresence) // this owner tells of everything
-			c.expect(protocol.ActionAck)
+			c.expect(wire.ActionPresence) // this owner tells of everything
+			c.expect(wire.ActionAck)
 		}
 		c.says(frame.Leave, "room", flood, "")
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 42920 {
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 42920 {
 			t.Errorf("%v", pm.Error)
 		}
 		c.ends()
@@ -334,11 +335,11 @@ func TestReentriesAreNotTooFast(t *testing.T) {
 			if serial < 12 {
 				m.ID = c.id + ":0:" + m.ClientID
 			}
-			c.send(protocol.AppendClientPresence(nil, c.f, "room", serial, m))
+			c.send(wire.AppendClientPresence(nil, c.f, "room", serial, m))
 			if serial < 16 {
-				c.expect(protocol.ActionPresence)
-				c.expect(protocol.ActionAck)
-			} else if pm := c.expect(protocol.ActionNack); pm.Error.Code != 42911 {
+				c.expect(wire.ActionPresence)
+				c.expect(wire.ActionAck)
+			} else if pm := c.expect(wire.ActionNack); pm.Error.Code != 42911 {
 				t.Errorf("got %v", pm.Error)
 			}
 		}

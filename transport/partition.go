@@ -5,7 +5,8 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/tracing"
 )
 
@@ -172,7 +173,7 @@ func (s *shard) request(p *partition, r *request) {
 // enlist gives a request its place and its deadline. It is false when there are too many, which is answered.
 func (s *shard) enlist(p *partition, r *request) bool {
 	if len(s.requests) >= s.g.cfg.RequestsMax {
-		s.complete(r, nil, protocol.Errorf(protocol.CodeBusy, "too many requests are waiting for channels; try again"))
+		s.complete(r, nil, errcode.Errorf(errcode.Busy, "too many requests are waiting for channels; try again"))
 		return false
 	}
 	r.deadline = time.Now().Add(s.g.cfg.RequestTimeout)
@@ -337,7 +338,7 @@ func (s *shard) expireRequests(p *partition, now time.Time) {
 func (s *shard) expire(p *partition, r *request) {
 	s.drop(p, r)
 	r.doubtful = true
-	s.complete(r, nil, protocol.Refused(frame.NotOwner))
+	s.complete(r, nil, errcode.Refused(frame.NotOwner))
 }
 
 // complete answers who asked.
@@ -363,14 +364,14 @@ func (s *shard) complete(r *request, m frame.ToGateway, err error) {
 		r.reply <- reply{message: m, err: err, last: s.lastOf(r)}
 		return
 	}
-	var serials protocol.Ack
+	var serials wire.Ack
 	if pub, ok := m.(*frame.Published); ok {
-		serials = protocol.Ack{Serial: pub.Serial, Messages: r.messages}
+		serials = wire.Ack{Serial: pub.Serial, Messages: r.messages}
 	}
 	if r.messages > 0 { // also where the client has gone: it may not come back to repeat it
 		s.countPublish(r, err)
 	}
-	if r.conn.acks.done(r.place, serials, protocol.AsError(err)) {
+	if r.conn.acks.done(r.place, serials, errcode.From(err)) {
 		s.acked = append(s.acked, r.conn)
 	}
 }
@@ -379,7 +380,7 @@ func (s *shard) complete(r *request, m frame.ToGateway, err error) {
 func (s *shard) countPublish(r *request, err error) {
 	t := s.g.tallies.of(r.app())
 	if err != nil {
-		t.fault(protocol.AsError(err), r.messages, false)
+		t.fault(errcode.From(err), r.messages, false)
 		return
 	}
 	s.g.count.messagesIn.Add(uint64(r.messages))

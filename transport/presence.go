@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // The bounds of remainPresentFor: how long members stay whose connection broke.
@@ -18,13 +19,13 @@ const (
 )
 
 // parseRemain reads the parameter remainPresentFor, in milliseconds; "" is remainMax.
-func parseRemain(text string) (ms int64, err *protocol.ErrorInfo) {
+func parseRemain(text string) (ms int64, err *errcode.Error) {
 	if text == "" {
 		return remainMax.Milliseconds(), nil
 	}
 	n, bad := strconv.ParseInt(text, 10, 64)
 	if bad != nil {
-		return 0, protocol.Errorf(protocol.CodeBadParamValue, "remainPresentFor is a number of milliseconds from %d to %d, this is %.40q",
+		return 0, errcode.Errorf(errcode.BadParamValue, "remainPresentFor is a number of milliseconds from %d to %d, this is %.40q",
 			remainMin.Milliseconds(), remainMax.Milliseconds(), text)
 	}
 	return min(max(n, remainMin.Milliseconds()), remainMax.Milliseconds()), nil
@@ -37,7 +38,7 @@ type presenceOrder struct {
 }
 
 // presence serves a PRESENCE: like a publish it takes its place in the window and is answered by the channel's owner.
-func (c *conn) presence(pm *protocol.ProtocolMessage) {
+func (c *conn) presence(pm *wire.ProtocolMessage) {
 	c.number(pm)
 	a, change, err := c.checkPresence(pm)
 	if err == nil {
@@ -65,7 +66,7 @@ func (c *conn) presence(pm *protocol.ProtocolMessage) {
 	c.g.shardOf(a.hash).in.push(command{kind: doPresence, what: &presenceOrder{a, r}})
 }
 
-func (c *conn) checkPresence(pm *protocol.ProtocolMessage) (*attachment, *frame.PresenceChange, *protocol.ErrorInfo) {
+func (c *conn) checkPresence(pm *wire.ProtocolMessage) (*attachment, *frame.PresenceChange, *errcode.Error) {
 	name, err := c.channelName(pm.Channel)
 	if err != nil {
 		return nil, nil, err
@@ -75,18 +76,18 @@ func (c *conn) checkPresence(pm *protocol.ProtocolMessage) (*attachment, *frame.
 	case !c.identity.Capability.Allows(name.Resource(), auth.Presence):
 		return nil, nil, auth.Denied(auth.Presence, name.Resource())
 	case a == nil:
-		return nil, nil, protocol.Errorf(protocol.CodePresenceState, "the connection is not attached to %q: presence needs an attached channel", pm.Channel)
-	case !a.asked.Has(protocol.ModePresence):
-		return nil, nil, protocol.Errorf(protocol.CodeModeNotRequested, "the attachment to %q was made without the mode presence", pm.Channel)
+		return nil, nil, errcode.Errorf(errcode.PresenceState, "the connection is not attached to %q: presence needs an attached channel", pm.Channel)
+	case !a.asked.Has(wire.ModePresence):
+		return nil, nil, errcode.Errorf(errcode.ModeNotRequested, "the attachment to %q was made without the mode presence", pm.Channel)
 	case pm.TooMany:
-		return nil, nil, protocol.Errorf(protocol.CodeTooManyMessages, "too many members in one frame: the limit is %d", protocol.MaxMessages)
+		return nil, nil, errcode.Errorf(errcode.TooManyMessages, "too many members in one frame: the limit is %d", wire.MaxMessages)
 	}
-	members, err := protocol.CanonicalPresence(pm.Presence, c.id, protocol.CanonicalOptions{MaxSize: c.maxSize()})
+	members, err := wire.CanonicalPresence(pm.Presence, c.id, wire.CanonicalOptions{MaxSize: c.maxSize()})
 	if err != nil {
 		return nil, nil, c.measured(err)
 	}
-	if size, most := protocol.MembersSize(members), c.g.cfg.MaxFrameSize; size > most { // msgpack may be shorter than what it says
-		return nil, nil, protocol.Errorf(protocol.CodeTooLarge,
+	if size, most := wire.MembersSize(members), c.g.cfg.MaxFrameSize; size > most { // msgpack may be shorter than what it says
+		return nil, nil, errcode.Errorf(errcode.TooLarge,
 			"the members of the frame have %d bytes together, the limit is %d; send them in several frames", size, most)
 	}
 	if err := c.identity.ClaimMembers(members); err != nil {
@@ -158,7 +159,7 @@ func (s *shard) holdFor(a *attachment) *hold {
 
 // claim tells the owner where a connection that was resumed is now, so that its members stay.
 func (s *shard) claim(a *attachment) {
-	if a.granted.Has(protocol.ModePresence) && (a.conn.resumed || a.ch.holds[a.conn.id] != nil) {
+	if a.granted.Has(wire.ModePresence) && (a.conn.resumed || a.ch.holds[a.conn.id] != nil) {
 		s.holdFor(a)
 	}
 }
@@ -259,7 +260,7 @@ func (s *shard) moot(r *request) {
 	s.complete(r, nil, errDetached)
 }
 
-var errDetached = protocol.Errorf(protocol.CodePresenceState, "the channel was detached, or attached again without the mode presence")
+var errDetached = errcode.Errorf(errcode.PresenceState, "the channel was detached, or attached again without the mode presence")
 
 // entering is how many members a change does not let leave.
 func entering(c *frame.PresenceChange) (n int) {

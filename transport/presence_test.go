@@ -14,7 +14,8 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // change takes a change of members as the owner of a channel does.
@@ -63,7 +64,7 @@ func (w *world) people(name string, n int) {
 // says sends a PRESENCE of one client.
 func (c *client) says(action frame.PresenceAction, name string, serial int64, clientID string) {
 	c.t.Helper()
-	c.send(protocol.AppendClientPresence(nil, c.f, name, serial, frame.Member{Action: action, ClientID: clientID}))
+	c.send(wire.AppendClientPresence(nil, c.f, name, serial, frame.Member{Action: action, ClientID: clientID}))
 }
 
 // held waits until the owner is told of a connection's part in a channel.
@@ -111,17 +112,17 @@ func TestPresenceIsEchoedAndAcknowledged(t *testing.T) {
 			t.Errorf("asked for %+v", m)
 		}
 		for _, c := range []*client{a, b} {
-			pm := c.expect(protocol.ActionPresence)
-			if len(pm.Presence) != 1 || pm.Presence[0].Action != protocol.MessageAction(frame.Enter) || pm.Presence[0].ClientID != "alice" {
+			pm := c.expect(wire.ActionPresence)
+			if len(pm.Presence) != 1 || pm.Presence[0].Action != wire.MessageAction(frame.Enter) || pm.Presence[0].ClientID != "alice" {
 				t.Errorf("%+v", pm)
 			}
 		}
-		a.expect(protocol.ActionAck)
+		a.expect(wire.ActionAck)
 		// One connection may stand for many, where its client id is not fixed.
 		b.says(frame.Enter, "room", 0, "bob")
-		b.expect(protocol.ActionPresence)
-		b.expect(protocol.ActionAck)
-		a.expect(protocol.ActionPresence)
+		b.expect(wire.ActionPresence)
+		b.expect(wire.ActionAck)
+		a.expect(wire.ActionPresence)
 		a.quiet()
 		b.quiet()
 	})
@@ -132,8 +133,8 @@ func TestPresenceThatIsRefused(t *testing.T) {
 		alice := w.connect(format + "&clientId=alice")
 		defer alice.close()
 		alice.attach("room", nil)
-		alice.send(protocol.AppendAttach(nil, alice.f, &protocol.Attach{Channel: "ears", Flags: protocol.ModeSubscribe}))
-		alice.expect(protocol.ActionAttached)
+		alice.send(wire.AppendAttach(nil, alice.f, &wire.Attach{Channel: "ears", Flags: wire.ModeSubscribe}))
+		alice.expect(wire.ActionAttached)
 		limited := w.connect(format + "&key=" + limitedKey)
 		defer limited.close()
 		limited.attach("read", nil)
@@ -148,7 +149,7 @@ func TestPresenceThatIsRefused(t *testing.T) {
 			{limited, "read", "carol", 40160},
 		} {
 			refused.c.says(frame.Enter, refused.name, int64(i), refused.clientID)
-			if pm := refused.c.expect(protocol.ActionNack); pm.Error == nil || pm.Error.Code != refused.code {
+			if pm := refused.c.expect(wire.ActionNack); pm.Error == nil || pm.Error.Code != refused.code {
 				t.Errorf("%q on %q: %v, want %d", refused.clientID, refused.name, pm.Error, refused.code)
 			}
 		}
@@ -158,7 +159,7 @@ func TestPresenceThatIsRefused(t *testing.T) {
 			w.owner.set(func(o *owner) { o.refuse = why })
 			serial++
 			alice.says(frame.Enter, "room", serial, "")
-			if pm := alice.expect(protocol.ActionNack); pm.Error.Code != code {
+			if pm := alice.expect(wire.ActionNack); pm.Error.Code != code {
 				t.Errorf("%v, want %d", pm.Error, code)
 			}
 		}
@@ -172,15 +173,15 @@ func TestMembersComeInPages(t *testing.T) {
 			name := fmt.Sprint("room-", n)
 			w.people(name, n)
 			c := w.connect(format)
-			if pm := c.attach(name, nil); !pm.Flags.Has(protocol.FlagHasPresence) {
+			if pm := c.attach(name, nil); !pm.Flags.Has(wire.FlagHasPresence) {
 				t.Errorf("%d members, and the flags are %v", n, pm.Flags)
 			}
 			for range 2 { // by itself, and when asked
 				seen := make(map[string]bool)
 				for pages := 1; ; pages++ {
-					pm := c.expect(protocol.ActionSync)
+					pm := c.expect(wire.ActionSync)
 					for _, m := range pm.Presence {
-						if seen[m.ConnectionID] || m.Action != protocol.MessageAction(frame.Present) {
+						if seen[m.ConnectionID] || m.Action != wire.MessageAction(frame.Present) {
 							t.Fatalf("%+v, seen before: %v", m, seen[m.ConnectionID])
 						}
 						seen[m.ConnectionID] = true
@@ -197,13 +198,13 @@ func TestMembersComeInPages(t *testing.T) {
 				if len(seen) != n {
 					t.Errorf("%d of %d members", len(seen), n)
 				}
-				c.send(protocol.AppendClientSync(nil, c.f, name))
+				c.send(wire.AppendClientSync(nil, c.f, name))
 			}
 			c.close()
 		}
 		c := w.connect(format)
 		defer c.close()
-		if pm := c.attach("nobody", nil); pm.Flags.Has(protocol.FlagHasPresence) {
+		if pm := c.attach("nobody", nil); pm.Flags.Has(wire.FlagHasPresence) {
 			t.Error("nobody is there, and members are announced")
 		}
 		c.quiet()
@@ -219,17 +220,17 @@ func TestWhatBecomesOfMembers(t *testing.T) {
 				defer c.close()
 				c.attach("room", nil)
 				c.says(frame.Enter, "room", 0, "")
-				c.expect(protocol.ActionPresence)
-				c.expect(protocol.ActionAck)
+				c.expect(wire.ActionPresence)
+				c.expect(wire.ActionAck)
 				state := frame.HoldOver
 				switch end {
 				case "breaks":
 					state = frame.HoldLost
 					c.ws.CloseNow()
 				case "closes":
-					c.send(protocol.AppendClose(nil, c.f))
+					c.send(wire.AppendClose(nil, c.f))
 				case "detaches":
-					c.send(protocol.AppendDetach(nil, c.f, "room"))
+					c.send(wire.AppendDetach(nil, c.f, "room"))
 				}
 				h := held(t, w, func(h frame.Hold) bool { return h.State != frame.HoldHere })
 				if h.State != state || h.ConnID != c.id {
@@ -270,8 +271,8 @@ func TestNewOwnerIsToldOfMembers(t *testing.T) {
 		c.attach("room", nil)
 		for i, clientID := range []string{"alice", "bob"} {
 			c.says(frame.Enter, "room", int64(i), clientID)
-			c.expect(protocol.ActionPresence)
-			c.expect(protocol.ActionAck)
+			c.expect(wire.ActionPresence)
+			c.expect(wire.ActionAck)
 		}
 		w.owner.set(func(o *owner) { o.manual = true })
 		c.says(frame.Leave, "room", 2, "bob")
@@ -285,8 +286,8 @@ func TestNewOwnerIsToldOfMembers(t *testing.T) {
 		}
 		// What was not answered is asked again, and then it is.
 		for range 2 {
-			c.expect(protocol.ActionPresence)
-			c.expect(protocol.ActionAck)
+			c.expect(wire.ActionPresence)
+			c.expect(wire.ActionAck)
 		}
 	})
 }
@@ -299,8 +300,8 @@ func TestRefusedChangesDoNotTellOfAllMembers(t *testing.T) {
 		defer c.close()
 		c.attach("room", nil)
 		c.says(frame.Enter, "room", 0, "alice")
-		c.expect(protocol.ActionPresence)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionPresence)
+		c.expect(wire.ActionAck)
 		synctest.Wait()
 		serial := int64(1)
 		refused := func(n int) {
@@ -310,7 +311,7 @@ func TestRefusedChangesDoNotTellOfAllMembers(t *testing.T) {
 				serial++
 			}
 			for got := 0; got < n; {
-				got += c.expect(protocol.ActionNack).Count
+				got += c.expect(wire.ActionNack).Count
 			}
 		}
 		w.owner.set(func(o *owner) { o.heard, o.refuse = nil, frame.TooManyMembers })
@@ -340,7 +341,7 @@ func TestRefusedChangesDoNotTellOfAllMembers(t *testing.T) {
 		await1(t, w.owner, anyOf[*frame.PresenceChange])
 		w.owner.set(func(o *owner) { o.silent = nil })
 		w.route(Route{Node: "n1", Epoch: 2, Session: 2})
-		c.expect(protocol.ActionNack)
+		c.expect(wire.ActionNack)
 		if h := held(t, w, func(h frame.Hold) bool { return h.ConnID == c.id }); len(h.Members) != 2 {
 			t.Errorf("a new owner is told %+v", h)
 		}
@@ -361,17 +362,17 @@ func TestTwoNamesOneConnection(t *testing.T) {
 		c.attach("[?rewind=1]room", nil)
 		c.says(frame.Enter, "room", 0, "")
 		for range 2 {
-			c.expect(protocol.ActionPresence)
+			c.expect(wire.ActionPresence)
 		}
-		c.expect(protocol.ActionAck)
-		c.send(protocol.AppendDetach(nil, c.f, "room"))
-		c.expect(protocol.ActionDetached)
+		c.expect(wire.ActionAck)
+		c.send(wire.AppendDetach(nil, c.f, "room"))
+		c.expect(wire.ActionDetached)
 		w.owner.set(func(o *owner) { o.heard = nil })
 		w.route(Route{Node: "n1", Epoch: 2, Session: 2})
 		if h := held(t, w, func(h frame.Hold) bool { return h.ConnID == c.id }); h.State != frame.HoldHere || len(h.Members) != 1 {
 			t.Errorf("%+v", h)
 		}
-		c.send(protocol.AppendDetach(nil, c.f, "[?rewind=1]room"))
+		c.send(wire.AppendDetach(nil, c.f, "[?rewind=1]room"))
 		if h := held(t, w, func(h frame.Hold) bool { return h.State != frame.HoldHere }); h.ConnID != c.id || h.State != frame.HoldOver {
 			t.Errorf("%+v", h)
 		}
@@ -402,11 +403,11 @@ func TestOccupancyComesBehindTheMembers(t *testing.T) {
 			c := w.connect(format)
 			defer c.close()
 			w.owner.set(func(o *owner) { o.manual, o.heard = true, nil })
-			at := protocol.Attach{Channel: "room", Params: map[string]string{"occupancy": "metrics.connections"}}
+			at := wire.Attach{Channel: "room", Params: map[string]string{"occupancy": "metrics.connections"}}
 			if resumes {
 				at.ChannelSerial = serials[0]
 			}
-			c.send(protocol.AppendAttach(nil, c.f, &at))
+			c.send(wire.AppendAttach(nil, c.f, &at))
 			r, _ := await1(t, w.owner, anyOf[*frame.Register])
 			counts := r.Counts
 			counts[frame.PresenceMembers] = int32(members)
@@ -416,7 +417,7 @@ func TestOccupancyComesBehindTheMembers(t *testing.T) {
 				count(2)
 				w.owner.set(func(o *owner) { tell(o.recall(q)) })
 			}
-			c.expect(protocol.ActionAttached)
+			c.expect(wire.ActionAttached)
 			if resumes {
 				c.hears("b")
 			}
@@ -425,12 +426,12 @@ func TestOccupancyComesBehindTheMembers(t *testing.T) {
 				count(int32(3 + page))
 				c.quiet()
 				w.owner.set(func(o *owner) { tell(o.present(q)) })
-				c.expect(protocol.ActionSync)
+				c.expect(wire.ActionSync)
 			}
 			event := func() {
 				t.Helper()
 				want := fmt.Sprint(latest)
-				pm := c.expect(protocol.ActionMessage)
+				pm := c.expect(wire.ActionMessage)
 				if got := pm.Messages[0]; got.Name != "[meta]occupancy" || !strings.Contains(string(got.Data), `"connections":`+want+"}") {
 					t.Errorf("heard %s %q, want %s connections", got.Name, got.Data, want)
 				}
@@ -458,22 +459,22 @@ func TestPresenceFrameIsMeasured(t *testing.T) {
 					Action: frame.Enter, ClientID: fmt.Sprint("client-", i), Kind: frame.StringData, Data: []byte(strings.Repeat("x", size)),
 				})
 			}
-			c.send(protocol.AppendClientPresence(nil, c.f, "room", serial, members...))
+			c.send(wire.AppendClientPresence(nil, c.f, "room", serial, members...))
 		}
 		refused := func(want string) {
 			t.Helper()
-			if pm := c.expect(protocol.ActionNack); pm.Error.Code != protocol.CodeTooLarge || !strings.Contains(pm.Error.Message, want) {
+			if pm := c.expect(wire.ActionNack); pm.Error.Code != errcode.TooLarge || !strings.Contains(pm.Error.Message, want) {
 				t.Errorf("got %v, want %q", pm.Error, want)
 			}
 		}
 		says(0, 1, 1000)
 		refused("1008 bytes, the limit is 1000")
 		says(1, 8, 300)
-		if pm := c.expect(protocol.ActionPresence); len(pm.Presence) != 8 {
+		if pm := c.expect(wire.ActionPresence); len(pm.Presence) != 8 {
 			t.Errorf("%d members entered", len(pm.Presence))
 		}
-		c.expect(protocol.ActionAck)
-		if c.f == protocol.MsgPack {
+		c.expect(wire.ActionAck)
+		if c.f == wire.MsgPack {
 			var members []map[string]any
 			for i := range 5 { // each is false 160 times: a byte in msgpack, six as JSON
 				members = append(members, map[string]any{"action": frame.Enter, "clientId": fmt.Sprint("client-", i), "data": make([]any, 160)})
@@ -481,7 +482,7 @@ func TestPresenceFrameIsMeasured(t *testing.T) {
 					members[i]["data"].([]any)[j] = false
 				}
 			}
-			b, err := msgpack.Marshal(map[string]any{"action": protocol.ActionPresence, "channel": "room", "msgSerial": 2, "presence": members})
+			b, err := msgpack.Marshal(map[string]any{"action": wire.ActionPresence, "channel": "room", "msgSerial": 2, "presence": members})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -505,9 +506,9 @@ func TestLargePageReachesWhoReads(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		c.ws.SetReadLimit(1 << 20)
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room"}))
-		c.expect(protocol.ActionAttached)
-		if pm := c.expect(protocol.ActionSync); len(pm.Presence) != 4 {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room"}))
+		c.expect(wire.ActionAttached)
+		if pm := c.expect(wire.ActionSync); len(pm.Presence) != 4 {
 			t.Errorf("%d members", len(pm.Presence))
 		}
 	})

@@ -6,15 +6,16 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // publish serves a MESSAGE: it checks it, takes its place in the window of un-acknowledged publishes and hands it to the
 // channel's shard. A full window or queue makes the read loop wait here, and with it the client.
-func (c *conn) publish(pm *protocol.ProtocolMessage) { c.put(pm, c.checkPublish) }
+func (c *conn) publish(pm *wire.ProtocolMessage) { c.put(pm, c.checkPublish) }
 
-func (c *conn) put(pm *protocol.ProtocolMessage, check func(*protocol.ProtocolMessage) (*frame.Publish, *protocol.ErrorInfo)) {
+func (c *conn) put(pm *wire.ProtocolMessage, check func(*wire.ProtocolMessage) (*frame.Publish, *errcode.Error)) {
 	c.number(pm)
 	p, err := check(pm)
 	if err != nil {
@@ -29,7 +30,7 @@ func (c *conn) put(pm *protocol.ProtocolMessage, check func(*protocol.ProtocolMe
 		c.nack(pm, err)
 		return
 	}
-	size := protocol.Size(p.Messages)
+	size := wire.Size(p.Messages)
 	at, ok := c.enter(pm, size)
 	if !ok {
 		return
@@ -52,7 +53,7 @@ func (c *conn) put(pm *protocol.ProtocolMessage, check func(*protocol.ProtocolMe
 // number gives a frame without msgSerial one that no client uses, and that rises: owners take a msgSerial that they know for a
 // repetition. The first frame of a socket keeps 0, since some clients number their frames and leave out 0. On a resumed socket only SDKs may
 // mean that: they repeat what was not answered.
-func (c *conn) number(pm *protocol.ProtocolMessage) {
+func (c *conn) number(pm *wire.ProtocolMessage) {
 	switch {
 	case pm.HasMsgSerial || c.numbered == 0 && (!c.resumed || c.version != 0):
 		c.numbered = max(c.numbered, 1)
@@ -64,7 +65,7 @@ func (c *conn) number(pm *protocol.ProtocolMessage) {
 
 // enter takes a frame into the window of un-acknowledged ones, and waits for room there. It is false for a repetition, and when the
 // connection has ended.
-func (c *conn) enter(pm *protocol.ProtocolMessage, size int) (at place, ok bool) {
+func (c *conn) enter(pm *wire.ProtocolMessage, size int) (at place, ok bool) {
 	if !c.acks.wait(c.g.cfg.MaxInflight, c.g.cfg.MaxInflightBytes) {
 		return at, false
 	}
@@ -85,14 +86,14 @@ func (c *conn) ask(r *request) {
 	in.push(ask)
 }
 
-func (c *conn) checkPublish(pm *protocol.ProtocolMessage) (*frame.Publish, *protocol.ErrorInfo) {
+func (c *conn) checkPublish(pm *wire.ProtocolMessage) (*frame.Publish, *errcode.Error) {
 	name, err := c.channelName(pm.Channel)
 	if err != nil {
 		return nil, err
 	}
-	changes := protocol.Changes(pm.Messages)
+	changes := wire.Changes(pm.Messages)
 	if !changes {
-		err = c.mayPublish(pm.Channel, name, protocol.ModePublish, auth.Publish)
+		err = c.mayPublish(pm.Channel, name, wire.ModePublish, auth.Publish)
 	} else if name.Qualifier != "" {
 		err = auth.Denied(auth.MessageUpdateOwn, name.Resource())
 	}
@@ -100,12 +101,12 @@ func (c *conn) checkPublish(pm *protocol.ProtocolMessage) (*frame.Publish, *prot
 		return nil, err
 	}
 	if pm.Params["_forceNack"] == "true" {
-		return nil, protocol.NewError(protocol.CodeForcedNack)
+		return nil, errcode.New(errcode.ForcedNack)
 	}
 	if pm.TooMany {
-		return nil, protocol.Errorf(protocol.CodeTooManyMessages, "too many messages in one publish: the limit is %d", protocol.MaxMessages)
+		return nil, errcode.Errorf(errcode.TooManyMessages, "too many messages in one publish: the limit is %d", wire.MaxMessages)
 	}
-	messages, base, err := protocol.Canonical(pm.Messages, protocol.CanonicalOptions{MaxSize: c.maxSize()})
+	messages, base, err := wire.Canonical(pm.Messages, wire.CanonicalOptions{MaxSize: c.maxSize()})
 	if err != nil {
 		return nil, c.measured(err)
 	}
@@ -124,7 +125,7 @@ func (c *conn) checkPublish(pm *protocol.ProtocolMessage) (*frame.Publish, *prot
 		p.OwnOnly, err = c.identity.Change(&messages[0], name.Resource())
 		return p, err
 	}
-	if p.Ephemeral, err = protocol.Ephemeral(messages); err != nil {
+	if p.Ephemeral, err = wire.Ephemeral(messages); err != nil {
 		return nil, err
 	}
 	p.Ephemeral = p.Ephemeral || pm.Params["ephemeral"] == "true"
@@ -132,20 +133,20 @@ func (c *conn) checkPublish(pm *protocol.ProtocolMessage) (*frame.Publish, *prot
 }
 
 // annotate serves an ANNOTATION: its annotations are published like messages.
-func (c *conn) annotate(pm *protocol.ProtocolMessage) { c.put(pm, c.checkAnnotations) }
+func (c *conn) annotate(pm *wire.ProtocolMessage) { c.put(pm, c.checkAnnotations) }
 
-func (c *conn) checkAnnotations(pm *protocol.ProtocolMessage) (*frame.Publish, *protocol.ErrorInfo) {
+func (c *conn) checkAnnotations(pm *wire.ProtocolMessage) (*frame.Publish, *errcode.Error) {
 	name, err := c.channelName(pm.Channel)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.mayPublish(pm.Channel, name, protocol.ModeAnnotationPublish, auth.AnnotationPublish); err != nil {
+	if err := c.mayPublish(pm.Channel, name, wire.ModeAnnotationPublish, auth.AnnotationPublish); err != nil {
 		return nil, err
 	}
 	if pm.TooMany {
-		return nil, protocol.Errorf(protocol.CodeTooManyMessages, "too many annotations in one publish: the limit is %d", protocol.MaxMessages)
+		return nil, errcode.Errorf(errcode.TooManyMessages, "too many annotations in one publish: the limit is %d", wire.MaxMessages)
 	}
-	messages, base, err := protocol.CanonicalAnnotations(pm.Annotations, protocol.CanonicalOptions{MaxSize: c.maxSize()})
+	messages, base, err := wire.CanonicalAnnotations(pm.Annotations, wire.CanonicalOptions{MaxSize: c.maxSize()})
 	if err != nil {
 		return nil, c.measured(err)
 	}
@@ -161,21 +162,21 @@ func (c *conn) checkAnnotations(pm *protocol.ProtocolMessage) (*frame.Publish, *
 	}, c.identity.ClaimAnnotations(messages)
 }
 
-// maxSize is how many bytes one publish of the connection's app may have, as protocol.Size counts them.
+// maxSize is how many bytes one publish of the connection's app may have, as wire.Size counts them.
 func (c *conn) maxSize() int { return c.gate.MaxMessageSize(c.g.cfg.MaxMessageSize) }
 
 // measured counts a publish that was larger than that, and is the error as it came.
-func (c *conn) measured(err *protocol.ErrorInfo) *protocol.ErrorInfo {
-	if err.Code == protocol.CodeTooLarge {
+func (c *conn) measured(err *errcode.Error) *errcode.Error {
+	if err.Code == errcode.TooLarge {
 		c.gate.TooLarge(c.g.cfg.MaxMessageSize)
 	}
 	return err
 }
 
 // mayPublish asks the attachment of that name, or the capability where there is none.
-func (c *conn) mayPublish(written string, name protocol.Name, mode protocol.Flags, op auth.OpSet) *protocol.ErrorInfo {
+func (c *conn) mayPublish(written string, name wire.Name, mode wire.Flags, op auth.OpSet) *errcode.Error {
 	if name.Meta() {
-		return protocol.Errorf(protocol.CodeNoCapability, "operation not permitted: nothing can be published on a metachannel, this is %q", written)
+		return errcode.Errorf(errcode.NoCapability, "operation not permitted: nothing can be published on a metachannel, this is %q", written)
 	}
 	a := c.find(written)
 	if a != nil && a.asked.Has(mode) {
@@ -185,16 +186,16 @@ func (c *conn) mayPublish(written string, name protocol.Name, mode protocol.Flag
 		return auth.Denied(op, name.Resource())
 	}
 	if a != nil {
-		return protocol.Errorf(protocol.CodeModeNotRequested, "the attachment to %q was made without the mode %s", written, protocol.ModeNames(mode))
+		return errcode.Errorf(errcode.ModeNotRequested, "the attachment to %q was made without the mode %s", written, wire.ModeNames(mode))
 	}
 	return nil
 }
 
 // nack refuses a frame that takes a msgSerial, in its turn.
-func (c *conn) nack(pm *protocol.ProtocolMessage, err *protocol.ErrorInfo) {
+func (c *conn) nack(pm *wire.ProtocolMessage, err *errcode.Error) {
 	c.tally.fault(err, len(pm.Messages)+len(pm.Annotations)+len(pm.Presence), false)
 	at, ok := c.enter(pm, 0)
-	if ok && c.acks.done(at, protocol.Ack{}, err) {
+	if ok && c.acks.done(at, wire.Ack{}, err) {
 		f := flushers.Get().(*flusher)
 		c.settle(f, c.emit(f))
 		flushers.Put(f)

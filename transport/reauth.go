@@ -1,8 +1,9 @@
 package transport
 
 import (
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // CredentialsChanged has all connections looked at again, after keys or revocations were replaced: those whose key is
@@ -24,11 +25,11 @@ func (g *Gateway) judge(c *conn) {
 
 // reauth serves an AUTH: the connection goes on under another token of the same client. Channels that the token does not
 // allow fail one by one.
-func (c *conn) reauth(pm *protocol.ProtocolMessage) {
+func (c *conn) reauth(pm *wire.ProtocolMessage) {
 	id, err := c.newIdentity(pm.AccessToken)
 	if err != nil {
 		why := endAuth
-		if protocol.IsTokenError(err.Code) || err.StatusCode == tryElsewhere {
+		if errcode.IsTokenError(err.Code) || err.StatusCode == tryElsewhere {
 			why = endRenew // the client comes back, and resumes
 		}
 		c.refuse(why, err)
@@ -42,7 +43,7 @@ func (c *conn) reauth(pm *protocol.ProtocolMessage) {
 }
 
 // refuse ends the connection for its credentials. Where the server cannot judge them at the moment, the client comes back by itself.
-func (c *conn) refuse(why ending, err *protocol.ErrorInfo) {
+func (c *conn) refuse(why ending, err *errcode.Error) {
 	if err.StatusCode == tryElsewhere {
 		c.dismiss(why, err)
 		return
@@ -50,9 +51,9 @@ func (c *conn) refuse(why ending, err *protocol.ErrorInfo) {
 	c.fail(why, 1008, err)
 }
 
-func (c *conn) newIdentity(token string) (auth.Identity, *protocol.ErrorInfo) {
+func (c *conn) newIdentity(token string) (auth.Identity, *errcode.Error) {
 	if token == "" {
-		return auth.Identity{}, protocol.Errorf(protocol.CodeUnauthorized, "AUTH without an accessToken")
+		return auth.Identity{}, errcode.Errorf(errcode.Unauthorized, "AUTH without an accessToken")
 	}
 	offer := auth.Credentials{Token: token}
 	if c.identity.Concrete() {
@@ -63,10 +64,10 @@ func (c *conn) newIdentity(token string) (auth.Identity, *protocol.ErrorInfo) {
 	case err != nil:
 		return id, err
 	case id.App != c.identity.App:
-		return id, protocol.Errorf(protocol.CodeIdentityMismatch, "the token belongs to another app than the connection")
+		return id, errcode.Errorf(errcode.IdentityMismatch, "the token belongs to another app than the connection")
 	case id.ClientID != c.identity.ClientID && c.identity.ClientID != auth.Wildcard:
 		// Who could be any client may become one; nobody else changes.
-		return id, protocol.Errorf(protocol.CodeIdentityMismatch, "the clientId of the token differs from that of the connection")
+		return id, errcode.Errorf(errcode.IdentityMismatch, "the clientId of the token differs from that of the connection")
 	}
 	return id, nil
 }
@@ -76,7 +77,7 @@ func (c *conn) newIdentity(token string) (auth.Identity, *protocol.ErrorInfo) {
 func (c *conn) recheckAttachments() {
 	for i := c.attachments.len() - 1; i >= 0; i-- {
 		a := c.attachments.list[i] // forget moves only those behind it
-		name, err := protocol.ParseName(a.name)
+		name, err := wire.ParseName(a.name)
 		if err != nil {
 			continue // it was attached under this name
 		}
@@ -88,7 +89,7 @@ func (c *conn) recheckAttachments() {
 			continue
 		}
 		if order.granted == 0 {
-			c.failChannel(a, protocol.Errorf(protocol.CodeNoCapability, "the new token allows none of the channel's modes on %q", name.Resource()))
+			c.failChannel(a, errcode.Errorf(errcode.NoCapability, "the new token allows none of the channel's modes on %q", name.Resource()))
 			continue
 		}
 		a.asked = order.granted

@@ -11,8 +11,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
 )
 
 var tokenKeys = []auth.Key{
@@ -48,7 +48,7 @@ func withToken(format, token string) string {
 }
 
 // awaits reads until a frame of the action comes, however long that takes.
-func (c *client) awaits(a protocol.Action) *protocol.ProtocolMessage {
+func (c *client) awaits(a wire.Action) *wire.ProtocolMessage {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 48*time.Hour)
 	defer cancel()
@@ -73,13 +73,13 @@ func TestConnectWithToken(t *testing.T) {
 		} {
 			client := w.open(withToken(format, issue("demo.root", c.token, 0, "")) + "&clientId=" + c.param)
 			if c.code != 0 {
-				if pm := client.expect(protocol.ActionError); pm.Error.Code != c.code || pm.Error.StatusCode != 401 || pm.HasChannel {
+				if pm := client.expect(wire.ActionError); pm.Error.Code != c.code || pm.Error.StatusCode != 401 || pm.HasChannel {
 					t.Errorf("token for %q as %q: %v", c.token, c.param, pm.Error)
 				}
 				client.ends()
 				continue
 			}
-			if pm := client.expect(protocol.ActionConnected); pm.Details.ClientID != c.want {
+			if pm := client.expect(wire.ActionConnected); pm.Details.ClientID != c.want {
 				t.Errorf("token for %q as %q: clientId %q, want %q", c.token, c.param, pm.Details.ClientID, c.want)
 			}
 			client.close()
@@ -91,9 +91,9 @@ func TestReauth(t *testing.T) {
 	tokenBubble(t, func(t *testing.T, w *world, format string, issue issuer) {
 		c := w.open(withToken(format, issue("demo.root", "alice", 0, "")))
 		defer c.close()
-		first := c.expect(protocol.ActionConnected)
-		c.send(protocol.AppendClientAuth(nil, c.f, issue("demo.root", "alice", 0, "")))
-		again := c.expect(protocol.ActionConnected)
+		first := c.expect(wire.ActionConnected)
+		c.send(wire.AppendClientAuth(nil, c.f, issue("demo.root", "alice", 0, "")))
+		again := c.expect(wire.ActionConnected)
 		if again.ConnectionID != first.ConnectionID || again.Details.ConnectionKey != first.Details.ConnectionKey || again.Details.ClientID != "alice" || again.Error != nil {
 			t.Errorf("first %+v %+v, then %+v %+v", first, first.Details, again, again.Details)
 		}
@@ -124,13 +124,13 @@ func TestReauthKeepsTheIdentity(t *testing.T) {
 			if c.key != "" {
 				c.token = issue(c.key, c.client, 0, "")
 			}
-			client.send(protocol.AppendClientAuth(nil, client.f, c.token))
+			client.send(wire.AppendClientAuth(nil, client.f, c.token))
 			if c.code == 0 {
-				client.expect(protocol.ActionConnected)
+				client.expect(wire.ActionConnected)
 				client.close()
 				continue
 			}
-			if pm := client.expect(protocol.ActionError); pm.Error.Code != c.code || pm.Error.StatusCode != 401 || pm.HasChannel {
+			if pm := client.expect(wire.ActionError); pm.Error.Code != c.code || pm.Error.StatusCode != 401 || pm.HasChannel {
 				t.Errorf("%s: %v, want %d", c.name, pm.Error, c.code)
 			}
 			client.ends()
@@ -142,19 +142,19 @@ func TestReauthKeepsTheIdentity(t *testing.T) {
 func TestResumeWithAnotherKey(t *testing.T) {
 	tokenBubble(t, func(t *testing.T, w *world, format string, issue issuer) {
 		c := w.open(withToken(format, issue("demo.root", "alice", 0, "")))
-		first := c.expect(protocol.ActionConnected)
+		first := c.expect(wire.ActionConnected)
 		key, other := first.Details.ConnectionKey, issue("demo.rev", "alice", 0, "")
-		c.send(protocol.AppendClientAuth(nil, c.f, other))
-		c.expect(protocol.ActionConnected)
+		c.send(wire.AppendClientAuth(nil, c.f, other))
+		c.expect(wire.ActionConnected)
 		c.close()
 		stranger := w.open(withToken(format, issue("other.root", "alice", 0, "")) + "&resume=" + key)
-		if pm := stranger.expect(protocol.ActionConnected); pm.ConnectionID == first.ConnectionID || pm.Error == nil || pm.Error.Code != 80011 {
+		if pm := stranger.expect(wire.ActionConnected); pm.ConnectionID == first.ConnectionID || pm.Error == nil || pm.Error.Code != 80011 {
 			t.Errorf("another app: %+v, error %v", pm, pm.Error)
 		}
 		stranger.close()
 		for _, token := range []string{other, issue("demo.root", "alice", 0, ""), other} {
 			c := w.open(withToken(format, token) + "&resume=" + key)
-			pm := c.expect(protocol.ActionConnected)
+			pm := c.expect(wire.ActionConnected)
 			if pm.ConnectionID != first.ConnectionID || pm.Error != nil {
 				t.Errorf("got %+v, error %v; want connection %s", pm, pm.Error, first.ConnectionID)
 			}
@@ -176,14 +176,14 @@ func TestResumeAfterARefusedToken(t *testing.T) {
 		} {
 			time.Sleep(time.Second)
 			c := w.open(good)
-			first := c.expect(protocol.ActionConnected)
+			first := c.expect(wire.ActionConnected)
 			c.auth(token)
-			c.expect(protocol.ActionError)
+			c.expect(wire.ActionError)
 			c.ends()
 			c.close()
 			synctest.Wait()
 			c = w.open(good + "&resume=" + url.QueryEscape(first.Details.ConnectionKey))
-			pm := c.expect(protocol.ActionConnected)
+			pm := c.expect(wire.ActionConnected)
 			if resumed := pm.ConnectionID == first.ConnectionID; resumed != resumes || resumed != (pm.Error == nil) {
 				t.Errorf("resumed: %v, want %v; error %v", resumed, resumes, pm.Error)
 			}
@@ -203,22 +203,22 @@ func TestReauthTakesCapabilitiesAway(t *testing.T) {
 		c.attach("seen", map[string]string{"occupancy": "metrics"})
 		for c.next().Channel != "seen" { // its first occupancy event
 		}
-		c.send(protocol.AppendClientAuth(nil, c.f, issue("demo.root", "", 0,
+		c.send(wire.AppendClientAuth(nil, c.f, issue("demo.root", "", 0,
 			`{"keep":["*"],"less":["publish","channel-metadata"],"seen":["subscribe"]}`)))
-		c.expect(protocol.ActionConnected)
-		failed, narrowed := map[string]int{}, map[string]protocol.Flags{}
+		c.expect(wire.ActionConnected)
+		failed, narrowed := map[string]int{}, map[string]wire.Flags{}
 		for len(failed) < 2 || len(narrowed) < 2 {
 			pm := c.next()
 			switch pm.Action {
-			case protocol.ActionError:
+			case wire.ActionError:
 				failed[pm.Channel] = pm.Error.Code
-			case protocol.ActionAttached:
-				if !pm.Flags.Has(protocol.FlagResumed) || pm.Channel == "seen" && pm.Params["occupancy"] != "" ||
+			case wire.ActionAttached:
+				if !pm.Flags.Has(wire.FlagResumed) || pm.Channel == "seen" && pm.Params["occupancy"] != "" ||
 					pm.Channel == "less" && pm.Params["modes"] != "publish" {
 					t.Errorf("attached %q: flags %x, params %v", pm.Channel, pm.Flags, pm.Params)
 				}
-				narrowed[pm.Channel] = pm.Flags & protocol.AllModes
-			case protocol.ActionMessage: // occupancy that was on its way
+				narrowed[pm.Channel] = pm.Flags & wire.AllModes
+			case wire.ActionMessage: // occupancy that was on its way
 			default:
 				t.Fatalf("got %v", pm.Action)
 			}
@@ -226,16 +226,16 @@ func TestReauthTakesCapabilitiesAway(t *testing.T) {
 		if failed["gone"] != 40160 || failed["also-gone"] != 40160 {
 			t.Errorf("failed: %v", failed)
 		}
-		if narrowed["less"] != protocol.ModePublish || narrowed["seen"] != protocol.ModeSubscribe|protocol.ModePresenceSubscribe {
+		if narrowed["less"] != wire.ModePublish || narrowed["seen"] != wire.ModeSubscribe|wire.ModePresenceSubscribe {
 			t.Errorf("narrowed: %v", narrowed)
 		}
 		c.publish("gone", 0, "x")
-		if pm := c.expect(protocol.ActionNack); pm.Error.Code != 40160 {
+		if pm := c.expect(wire.ActionNack); pm.Error.Code != 40160 {
 			t.Errorf("publish: %v", pm.Error)
 		}
 		c.publish("keep", 1, "x")
-		c.expect(protocol.ActionMessage)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionMessage)
+		c.expect(wire.ActionAck)
 		await1(t, w.owner, func(r *frame.Register) bool { return r.Name == "gone" && r.Counts == frame.Counts{} })
 	})
 }
@@ -244,8 +244,8 @@ func TestTokenEndsWithTheConnection(t *testing.T) {
 	tokenBubble(t, func(t *testing.T, w *world, format string, issue issuer) {
 		start := time.Now()
 		c := w.connect(withToken(format, issue("demo.root", "", 100*time.Millisecond, "")))
-		c.awaits(protocol.ActionAuth)
-		if pm := c.awaits(protocol.ActionDisconnected); pm.Error.Code != 40142 || pm.Error.StatusCode != 401 {
+		c.awaits(wire.ActionAuth)
+		if pm := c.awaits(wire.ActionDisconnected); pm.Error.Code != 40142 || pm.Error.StatusCode != 401 {
 			t.Errorf("error %v", pm.Error)
 		}
 		if took := time.Since(start); took != 100*time.Millisecond {
@@ -263,20 +263,20 @@ func TestServerAsksForRenewal(t *testing.T) {
 		start := time.Now()
 		token := issue("demo.root", "", 10*time.Minute, "")
 		c := w.connect(withToken(format, token))
-		c.awaits(protocol.ActionAuth)
+		c.awaits(wire.ActionAuth)
 		if took := time.Since(start); took != 10*time.Minute-30*time.Second {
 			t.Errorf("asked after %v", took)
 		}
-		c.send(protocol.AppendClientAuth(nil, c.f, token)) // the same once more: no reason to ask again
-		c.awaits(protocol.ActionConnected)
-		c.send(protocol.AppendClientAuth(nil, c.f, issue("demo.root", "", 10*time.Minute, "")))
-		c.awaits(protocol.ActionConnected)
+		c.send(wire.AppendClientAuth(nil, c.f, token)) // the same once more: no reason to ask again
+		c.awaits(wire.ActionConnected)
+		c.send(wire.AppendClientAuth(nil, c.f, issue("demo.root", "", 10*time.Minute, "")))
+		c.awaits(wire.ActionConnected)
 		renewed := time.Now()
-		c.awaits(protocol.ActionAuth)
+		c.awaits(wire.ActionAuth)
 		if took := time.Since(renewed); took != 10*time.Minute-30*time.Second {
 			t.Errorf("asked again after %v", took)
 		}
-		if pm := c.awaits(protocol.ActionDisconnected); pm.Error.Code != 40142 {
+		if pm := c.awaits(wire.ActionDisconnected); pm.Error.Code != 40142 {
 			t.Errorf("error %v", pm.Error)
 		}
 		if took := time.Since(renewed); took != 10*time.Minute {
@@ -295,15 +295,15 @@ func TestServerAsksForRenewalOfShortTokens(t *testing.T) {
 			if token := issue("demo.root", "", life, ""); c == nil {
 				c = w.connect(withToken(format, token))
 			} else {
-				c.send(protocol.AppendClientAuth(nil, c.f, token))
-				c.awaits(protocol.ActionConnected)
+				c.send(wire.AppendClientAuth(nil, c.f, token))
+				c.awaits(wire.ActionConnected)
 			}
-			c.awaits(protocol.ActionAuth)
+			c.awaits(wire.ActionAuth)
 			if took := time.Since(begun); took != life/2 {
 				t.Errorf("a token of %v: asked after %v", life, took)
 			}
 		}
-		if pm := c.awaits(protocol.ActionDisconnected); pm.Error.Code != 40142 {
+		if pm := c.awaits(wire.ActionDisconnected); pm.Error.Code != 40142 {
 			t.Errorf("error %v", pm.Error)
 		}
 		c.ends()
@@ -334,15 +334,15 @@ func TestRevocationEndsConnections(t *testing.T) {
 			{KeyName: "demo.rev", Target: "clientId:bob", IssuedBeforeMs: now, AppliesAtMs: now + 30_000},
 		})
 		w.g.CredentialsChanged()
-		if pm := alice.awaits(protocol.ActionDisconnected); pm.Error.Code != 40141 || pm.Error.StatusCode != 401 {
+		if pm := alice.awaits(wire.ActionDisconnected); pm.Error.Code != 40141 || pm.Error.StatusCode != 401 {
 			t.Errorf("error %v", pm.Error)
 		}
 		alice.ends()
 		basic.quiet()
 		basic.close()
-		bob.expect(protocol.ActionAuth)
+		bob.expect(wire.ActionAuth)
 		w.g.CredentialsChanged() // something else changed: bob is not asked again
-		if pm := bob.awaits(protocol.ActionDisconnected); pm.Error.Code != 40141 {
+		if pm := bob.awaits(wire.ActionDisconnected); pm.Error.Code != 40141 {
 			t.Errorf("error %v", pm.Error)
 		}
 		if at := time.Now().UnixMilli(); at != now+30_000 {
@@ -364,10 +364,10 @@ func TestRevokedInTimeToRenew(t *testing.T) {
 		now := time.Now().UnixMilli()
 		w.g.cfg.Auth.ReplaceRevocations([]auth.Revocation{{KeyName: "demo.rev", Target: "clientId:bob", IssuedBeforeMs: now, AppliesAtMs: now + 30_000}})
 		w.g.CredentialsChanged()
-		c.expect(protocol.ActionAuth)
-		c.send(protocol.AppendClientAuth(nil, c.f, issue("demo.rev", "bob", 0, "")))
-		c.expect(protocol.ActionConnected)
-		c.awaits(protocol.ActionAuth) // half a minute before the new one ends
+		c.expect(wire.ActionAuth)
+		c.send(wire.AppendClientAuth(nil, c.f, issue("demo.rev", "bob", 0, "")))
+		c.expect(wire.ActionConnected)
+		c.awaits(wire.ActionAuth) // half a minute before the new one ends
 		if got := time.Duration(time.Now().UnixMilli()-now) * time.Millisecond; got != time.Hour-30*time.Second {
 			t.Errorf("asked after %v", got)
 		}
@@ -399,19 +399,19 @@ func TestRenewalOfRevokedJWTs(t *testing.T) {
 		})
 		w.g.CredentialsChanged()
 
-		if pm := alice.awaits(protocol.ActionDisconnected); pm.Error.Code != 40141 {
+		if pm := alice.awaits(wire.ActionDisconnected); pm.Error.Code != 40141 {
 			t.Errorf("alice: %v", pm.Error)
 		}
 		alice.ends()
 		w.connect(withToken(format, issue("alice"))).close()
 
-		bob.awaits(protocol.ActionAuth)
+		bob.awaits(wire.ActionAuth)
 		if took := time.Since(second); took > 2*time.Second {
 			t.Errorf("bob was asked after %v", took)
 		}
-		bob.send(protocol.AppendClientAuth(nil, bob.f, issue("bob")))
-		bob.awaits(protocol.ActionConnected)
-		bob.awaits(protocol.ActionAuth) // half a minute before the new one ends
+		bob.send(wire.AppendClientAuth(nil, bob.f, issue("bob")))
+		bob.awaits(wire.ActionConnected)
+		bob.awaits(wire.ActionAuth) // half a minute before the new one ends
 		if took := time.Since(second); took < 59*time.Minute {
 			t.Errorf("bob was asked again after %v", took)
 		}
@@ -425,7 +425,7 @@ func TestKeyThatIsGoneEndsConnections(t *testing.T) {
 		w.g.cfg.Auth.Replace(tokenKeys[1:])
 		w.g.CredentialsChanged()
 		for _, c := range []*client{basic, token} {
-			if pm := c.expect(protocol.ActionError); pm.Error.Code != 40131 || pm.Error.StatusCode != 401 || pm.HasChannel {
+			if pm := c.expect(wire.ActionError); pm.Error.Code != 40131 || pm.Error.StatusCode != 401 || pm.HasChannel {
 				t.Errorf("error %v", pm.Error)
 			}
 			c.ends()

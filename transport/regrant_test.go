@@ -9,7 +9,8 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // busy keeps the shard of a channel from doing anything until it is called.
@@ -22,7 +23,7 @@ func (w *world) busy(name string) (done func()) {
 	}
 }
 
-func (c *client) auth(token string) { c.send(protocol.AppendClientAuth(nil, c.f, token)) }
+func (c *client) auth(token string) { c.send(wire.AppendClientAuth(nil, c.f, token)) }
 
 // The last that a client hears of a channel is what has become of it.
 func TestChannelErrorComesBehindAttached(t *testing.T) {
@@ -30,11 +31,11 @@ func TestChannelErrorComesBehindAttached(t *testing.T) {
 		c := w.connect(withToken(format, issue("demo.root", "", 0, "")))
 		defer c.close()
 		attach := func(params map[string]string) {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "x", Params: params}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "x", Params: params}))
 		}
 		gone := func(code int) {
 			t.Helper()
-			if pm := c.expect(protocol.ActionError); pm.Channel != "x" || pm.Error.Code != code {
+			if pm := c.expect(wire.ActionError); pm.Channel != "x" || pm.Error.Code != code {
 				t.Errorf("%q: %v, want %d", pm.Channel, pm.Error, code)
 			}
 			c.quiet()
@@ -45,16 +46,16 @@ func TestChannelErrorComesBehindAttached(t *testing.T) {
 		attach(nil)
 		attach(map[string]string{"rewind": "nonsense"})
 		done()
-		c.expect(protocol.ActionAttached)
+		c.expect(wire.ActionAttached)
 		gone(40003)
 
 		c.attach("x", nil)
 		done = w.busy("x")
 		attach(nil)
 		c.auth(issue("demo.root", "", 0, `{"y":["*"]}`))
-		c.expect(protocol.ActionConnected)
+		c.expect(wire.ActionConnected)
 		done()
-		c.expect(protocol.ActionAttached)
+		c.expect(wire.ActionAttached)
 		gone(40160)
 	})
 }
@@ -65,72 +66,72 @@ func TestReauthGivesModes(t *testing.T) {
 	tokenBubble(t, func(t *testing.T, w *world, format string, issue issuer) {
 		c := w.connect(withToken(format, issue("demo.root", "alice", 0, less)))
 		defer c.close()
-		heard := map[string]*protocol.ProtocolMessage{}
+		heard := map[string]*wire.ProtocolMessage{}
 		// auth takes what is said of channels, of which there are n.
 		auth := func(capability string, n int) {
 			clear(heard)
 			c.auth(issue("demo.root", "alice", 0, capability))
-			c.expect(protocol.ActionConnected)
+			c.expect(wire.ActionConnected)
 			for range n {
-				pm := c.expect(protocol.ActionAttached)
-				if !pm.Flags.Has(protocol.FlagResumed) || pm.Error != nil {
+				pm := c.expect(wire.ActionAttached)
+				if !pm.Flags.Has(wire.FlagResumed) || pm.Error != nil {
 					t.Errorf("%q: flags %x, error %v", pm.Channel, pm.Flags, pm.Error)
 				}
 				heard[pm.Channel] = pm
 			}
 			c.quiet()
 		}
-		is := func(name string, want protocol.Flags) {
+		is := func(name string, want wire.Flags) {
 			t.Helper()
 			if pm := heard[name]; pm == nil || pm.Flags.Modes() != want {
 				t.Errorf("%q: got %+v, want modes %x", name, pm, want)
 			}
 		}
-		const part = protocol.ModeSubscribe | protocol.ModePresenceSubscribe
+		const part = wire.ModeSubscribe | wire.ModePresenceSubscribe
 		for name, params := range map[string]map[string]string{
 			"any": nil, "modes": {"modes": "publish,subscribe", "delta": "vcdiff"}, "deaf": {"modes": "subscribe"},
 		} {
 			heard[name] = c.attach(name, params)
 		}
 		is("any", part)
-		is("modes", protocol.ModeSubscribe)
+		is("modes", wire.ModeSubscribe)
 		if got := fmt.Sprint(heard["modes"].Params); got != "map[delta:vcdiff modes:subscribe]" {
 			t.Errorf("params %v", got)
 		}
 		c.publish("any", 0, "x")
-		if pm := c.expect(protocol.ActionNack); pm.Error.Code != 40160 {
+		if pm := c.expect(wire.ActionNack); pm.Error.Code != 40160 {
 			t.Errorf("without the capability: %v", pm.Error)
 		}
 
 		auth(more, 2)
-		is("any", protocol.DefaultModes)
-		is("modes", protocol.ModePublish|protocol.ModeSubscribe)
+		is("any", wire.DefaultModes)
+		is("modes", wire.ModePublish|wire.ModeSubscribe)
 		if got := fmt.Sprint(heard["modes"].Params); got != "map[delta:vcdiff modes:publish,subscribe]" {
 			t.Errorf("params %v", got)
 		}
 		c.publish("any", 1, "x")
-		c.expect(protocol.ActionMessage)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionMessage)
+		c.expect(wire.ActionAck)
 		c.publish("deaf", 2, "x")
-		if pm := c.expect(protocol.ActionNack); pm.Error.Code != 40165 {
+		if pm := c.expect(wire.ActionNack); pm.Error.Code != 40165 {
 			t.Errorf("without having asked for the mode: %v", pm.Error)
 		}
 		auth(more, 0)
 
 		auth(`{"*":["publish"],"deaf":["subscribe"]}`, 2)
-		is("any", protocol.ModePublish)
-		is("modes", protocol.ModePublish)
+		is("any", wire.ModePublish)
+		is("modes", wire.ModePublish)
 		if got := fmt.Sprint(heard["modes"].Params); got != "map[modes:publish]" {
 			t.Errorf("params %v", got)
 		}
 		auth(more, 2)
-		is("any", protocol.DefaultModes)
+		is("any", wire.DefaultModes)
 		if got := fmt.Sprint(heard["modes"].Params); got != "map[delta:vcdiff modes:publish,subscribe]" {
 			t.Errorf("params %v", got)
 		}
 		c.publish("modes", 3, "heard")
-		c.expect(protocol.ActionMessage)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionMessage)
+		c.expect(wire.ActionAck)
 	})
 }
 
@@ -140,19 +141,19 @@ func TestReauthGivesOccupancyBack(t *testing.T) {
 		c := w.connect(withToken(format, issue("demo.root", "", 0, "")))
 		defer c.close()
 		c.attach("x", map[string]string{"occupancy": "metrics"})
-		c.expect(protocol.ActionMessage)
+		c.expect(wire.ActionMessage)
 		c.auth(issue("demo.root", "", 0, `{"*":["subscribe","publish","presence","annotation-publish"]}`))
-		c.expect(protocol.ActionConnected)
-		if pm := c.expect(protocol.ActionAttached); len(pm.Params) > 0 || pm.Flags.Modes() != protocol.DefaultModes {
+		c.expect(wire.ActionConnected)
+		if pm := c.expect(wire.ActionAttached); len(pm.Params) > 0 || pm.Flags.Modes() != wire.DefaultModes {
 			t.Errorf("params %v, flags %x", pm.Params, pm.Flags)
 		}
 		c.quiet()
 		c.auth(issue("demo.root", "", 0, ""))
-		c.expect(protocol.ActionConnected)
-		if pm := c.expect(protocol.ActionAttached); pm.Params["occupancy"] != "metrics" || !pm.Flags.Has(protocol.FlagResumed) {
+		c.expect(wire.ActionConnected)
+		if pm := c.expect(wire.ActionAttached); pm.Params["occupancy"] != "metrics" || !pm.Flags.Has(wire.FlagResumed) {
 			t.Errorf("params %v, flags %x", pm.Params, pm.Flags)
 		}
-		c.expect(protocol.ActionMessage)
+		c.expect(wire.ActionMessage)
 		c.quiet()
 	})
 }
@@ -163,16 +164,16 @@ func TestReauthKeepsARewind(t *testing.T) {
 		c := w.connect(withToken(format, issue("demo.root", "", 0, "")))
 		defer c.close()
 		c.publish("x", 0, "before")
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 		done := w.busy("x")
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "x", Params: map[string]string{"rewind": "1"}}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "x", Params: map[string]string{"rewind": "1"}}))
 		c.auth(issue("demo.root", "", 0, `{"*":["subscribe"]}`))
-		c.expect(protocol.ActionConnected)
+		c.expect(wire.ActionConnected)
 		done()
-		if pm := c.expect(protocol.ActionAttached); !pm.Flags.Has(protocol.FlagHasBacklog) || pm.Flags.Has(protocol.ModePublish) {
+		if pm := c.expect(wire.ActionAttached); !pm.Flags.Has(wire.FlagHasBacklog) || pm.Flags.Has(wire.ModePublish) {
 			t.Errorf("flags %x", pm.Flags)
 		}
-		if pm := c.expect(protocol.ActionMessage); string(pm.Messages[0].Data) != "before" {
+		if pm := c.expect(wire.ActionMessage); string(pm.Messages[0].Data) != "before" {
 			t.Errorf("heard %q", pm.Messages[0].Data)
 		}
 		c.quiet()
@@ -205,22 +206,22 @@ func TestReauthKeepsTheWayOfAResume(t *testing.T) {
 			t.Helper()
 			d := &frame.Delivery{App: "demo", Name: "x", Serial: serial(from + 1), ID: fmt.Sprint(from), Messages: []frame.Message{{Name: fmt.Sprint(from)}}}
 			say(h, &frame.HistoryResult{Req: q.Req, Deliveries: []*frame.Delivery{d}, Serial: serial(3), Complete: true, More: more})
-			if pm := c.next(); pm.Action == protocol.ActionAttached {
-				if !pm.Flags.Has(protocol.FlagResumed) || pm.ChannelSerial != serial(from) {
+			if pm := c.next(); pm.Action == wire.ActionAttached {
+				if !pm.Flags.Has(wire.FlagResumed) || pm.ChannelSerial != serial(from) {
 					t.Errorf("attached at %s, flags %x", pm.ChannelSerial, pm.Flags)
 				}
-				c.expect(protocol.ActionMessage)
-			} else if pm.Action != protocol.ActionMessage || pm.ChannelSerial != serial(from+1) {
+				c.expect(wire.ActionMessage)
+			} else if pm.Action != wire.ActionMessage || pm.ChannelSerial != serial(from+1) {
 				t.Errorf("got %v at %s", pm.Action, pm.ChannelSerial)
 			}
 		}
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "x", ChannelSerial: serial(0)}))
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "x", ChannelSerial: serial(0)}))
 		confirm()
 		q, h := asked(0)
 		page(q, h, 0, true)
 		q, h = asked(1)
 		c.auth(issue("demo.root", "", 0, `{"*":["subscribe"]}`))
-		c.expect(protocol.ActionConnected)
+		c.expect(wire.ActionConnected)
 		confirm()
 		synctest.Wait() // what was asked for before is what is asked for now
 		page(q, h, 1, true)
@@ -239,10 +240,10 @@ func TestRefusedChannelsDoNotCount(t *testing.T) {
 		refuse := func(name string) {
 			t.Helper()
 			w.owner.set(func(o *owner) { o.manual = true })
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name}))
 			r, h := await1(t, w.owner, func(r *frame.Register) bool { return r.Name == name && r.Confirm })
 			w.g.FromOwner(h.route.Node, h.part, h.route.Epoch, &frame.Refused{App: r.App, Name: r.Name, Version: r.Version, Why: frame.TooManyChannels})
-			if pm := c.expect(protocol.ActionError); pm.Channel != name || pm.Error.Code != 40114 {
+			if pm := c.expect(wire.ActionError); pm.Channel != name || pm.Error.Code != 40114 {
 				t.Fatalf("%q: %v", pm.Channel, pm.Error)
 			}
 			w.owner.set(func(o *owner) { o.manual = false })
@@ -253,8 +254,8 @@ func TestRefusedChannelsDoNotCount(t *testing.T) {
 		refuse("again")
 		c.attach("again", nil)
 		c.attach("third", nil)
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "fourth"}))
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 90010 {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "fourth"}))
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 90010 {
 			t.Errorf("beyond the limit: %v", pm.Error)
 		}
 		c.attach("again", nil) // the others are untouched
@@ -271,12 +272,12 @@ func TestSuspendedChannelsDoNotCount(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		attach := func(name string) {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: name}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: name}))
 		}
 		w.unroute()
 		for i := range 5 {
 			attach(fmt.Sprint("no owner", i))
-			if pm := c.expect(protocol.ActionDetached); pm.Error == nil || pm.Error.Code != 50003 {
+			if pm := c.expect(wire.ActionDetached); pm.Error == nil || pm.Error.Code != 50003 {
 				t.Fatalf("%q: %v", pm.Channel, pm.Error)
 			}
 		}
@@ -287,7 +288,7 @@ func TestSuspendedChannelsDoNotCount(t *testing.T) {
 			attach(name)
 			r, h := await1(t, w.owner, func(r *frame.Register) bool { return r.Name == name && r.Confirm })
 			w.g.FromOwner(h.route.Node, h.part, h.route.Epoch, &frame.Refused{App: r.App, Name: r.Name, Version: r.Version, Why: frame.OpenedTooFast})
-			if pm := c.expect(protocol.ActionDetached); pm.Error == nil || pm.Error.Code != 90021 {
+			if pm := c.expect(wire.ActionDetached); pm.Error == nil || pm.Error.Code != 90021 {
 				t.Fatalf("%q: %v", pm.Channel, pm.Error)
 			}
 		}
@@ -296,7 +297,7 @@ func TestSuspendedChannelsDoNotCount(t *testing.T) {
 			c.attach(fmt.Sprint("open", i), nil)
 		}
 		attach("fourth")
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != 90010 {
+		if pm := c.expect(wire.ActionError); pm.Error.Code != 90010 {
 			t.Errorf("beyond the limit: %v", pm.Error)
 		}
 	})
@@ -309,14 +310,14 @@ func TestReauthOfSuspendedChannels(t *testing.T) {
 		c := w.connect(withToken(format, issue("demo.root", "alice", 0, more)))
 		defer c.close()
 		w.unroute()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "x"}))
-		c.expect(protocol.ActionDetached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "x"}))
+		c.expect(wire.ActionDetached)
 		w.route(Route{Node: "n1", Epoch: 2, Session: 2})
 		for i, capability := range []string{less, more, `{"y":["*"]}`, more} {
 			c.auth(issue("demo.root", "alice", 0, capability))
-			c.expect(protocol.ActionConnected)
+			c.expect(wire.ActionConnected)
 			c.publish("x", int64(i), "x")
-			if pm := c.next(); (pm.Action == protocol.ActionAck) != (capability == more) {
+			if pm := c.next(); (pm.Action == wire.ActionAck) != (capability == more) {
 				t.Errorf("with %s: %v %v", capability, pm.Action, pm.Error)
 			}
 		}
@@ -343,8 +344,8 @@ func TestOnlyParamsWithAnEffectAreKept(t *testing.T) {
 		if found != 1 {
 			t.Errorf("%d attachments", found)
 		}
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "other", Params: map[string]string{"modes": strings.Repeat("publish,", 200)}}))
-		if pm := c.expect(protocol.ActionError); pm.Error.Code != protocol.CodeBadParamValue || !strings.Contains(pm.Error.Message, "modes has 1600 bytes, the limit is 1024") {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "other", Params: map[string]string{"modes": strings.Repeat("publish,", 200)}}))
+		if pm := c.expect(wire.ActionError); pm.Error.Code != errcode.BadParamValue || !strings.Contains(pm.Error.Message, "modes has 1600 bytes, the limit is 1024") {
 			t.Errorf("got %v", pm.Error)
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // A connection goes on under its id on any node, if its key proves that it is the client's and if it is not gone for good.
@@ -63,8 +63,8 @@ const ResendsFor = maxIdleInterval + clientPatience + 2*sweepSlots*sweepEvery + 
 
 // identify gives the connection its id and key: those of the connection to resume, where that can be, else new ones. The
 // error is for CONNECTED: why the client does not go on where it was.
-func (c *conn) identify(resume string) *protocol.ErrorInfo {
-	id, made, err := "", int64(0), (*protocol.ErrorInfo)(nil)
+func (c *conn) identify(resume string) *errcode.Error {
+	id, made, err := "", int64(0), (*errcode.Error)(nil)
 	if resume != "" {
 		id, made, err = c.resumable(resume)
 	}
@@ -80,13 +80,13 @@ func (c *conn) identify(resume string) *protocol.ErrorInfo {
 }
 
 // resumable reads a connection key: whose it is, and when it was made.
-func (c *conn) resumable(resume string) (id string, made int64, err *protocol.ErrorInfo) {
+func (c *conn) resumable(resume string) (id string, made int64, err *errcode.Error) {
 	key, err := c.g.cfg.Auth.ReadConnectionKey(c.identity.App, c.identity.KeyName, resume)
 	switch {
 	case err != nil:
 		return "", 0, err
 	case key.ClientID != c.identity.ClientID && key.ClientID != auth.Wildcard:
-		return "", 0, protocol.Errorf(protocol.CodeOtherCredentials, "the connection cannot be resumed: it is another client's")
+		return "", 0, errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it is another client's")
 	}
 	if err := c.g.fetch(key.ID, key.Boot); err != nil {
 		return "", 0, err
@@ -97,7 +97,7 @@ func (c *conn) resumable(resume string) (id string, made int64, err *protocol.Er
 // fetch has whoever holds a connection let go of it, beginning with the boot that gave its key; an error says why it
 // cannot go on. A node that cannot be asked does not keep a client from going on. The code is never 80008, which tells users
 // that their SDK is outdated.
-func (g *Gateway) fetch(id string, boot uint64) *protocol.ErrorInfo {
+func (g *Gateway) fetch(id string, boot uint64) *errcode.Error {
 	ttl := g.cfg.ConnectionStateTTL
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
@@ -117,20 +117,20 @@ func (g *Gateway) fetch(id string, boot uint64) *protocol.ErrorInfo {
 		switch w.Fate {
 		case Dropped:
 			if w.Ago > ttl {
-				return protocol.Errorf(protocol.CodeNoConnection, "the connection cannot be resumed: it was gone for longer than %v", ttl)
+				return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it was gone for longer than %v", ttl)
 			}
 			return nil
 		case Closed:
-			return protocol.Errorf(protocol.CodeConnectionClosed, "the connection cannot be resumed: it was closed")
+			return errcode.Errorf(errcode.ConnectionClosed, "the connection cannot be resumed: it was closed")
 		case Forgotten:
-			return protocol.Errorf(protocol.CodeNoConnection, "the connection cannot be resumed: it is unknown or has expired")
+			return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it is unknown or has expired")
 		}
 		if w.Boot == boot {
 			return nil
 		}
 		boot = w.Boot
 	}
-	return protocol.Errorf(protocol.CodeNoConnection, "the connection cannot be resumed: it kept moving between nodes")
+	return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it kept moving between nodes")
 }
 
 // Release lets go of a connection because another socket goes on with it, at the boot with the tag to, and says what

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // rewindMax is the most messages an attachment is given of what was before it.
@@ -21,7 +22,7 @@ type rewind struct {
 }
 
 // parseRewind reads the params rewind (N, Ns or Nm) and rewindLimit.
-func parseRewind(params map[string]string) (*rewind, *protocol.ErrorInfo) {
+func parseRewind(params map[string]string) (*rewind, *errcode.Error) {
 	text, ok := params["rewind"]
 	if !ok {
 		return nil, nil
@@ -36,7 +37,7 @@ func parseRewind(params map[string]string) (*rewind, *protocol.ErrorInfo) {
 	}
 	n, bad := strconv.ParseUint(digits, 10, 31)
 	if bad != nil {
-		return nil, protocol.Errorf(protocol.CodeBadParamValue, "rewind is a number of messages, or of seconds or minutes with s or m behind it; this is %.40q", text)
+		return nil, errcode.Errorf(errcode.BadParamValue, "rewind is a number of messages, or of seconds or minutes with s or m behind it; this is %.40q", text)
 	}
 	most := n
 	if unit > 0 {
@@ -44,7 +45,7 @@ func parseRewind(params map[string]string) (*rewind, *protocol.ErrorInfo) {
 		most = rewindMax + 1
 		if limit, ok := params["rewindLimit"]; ok {
 			if most, bad = strconv.ParseUint(limit, 10, 31); bad != nil {
-				return nil, protocol.Errorf(protocol.CodeBadParamValue, "rewindLimit is a number of messages; this is %.40q", limit)
+				return nil, errcode.Errorf(errcode.BadParamValue, "rewindLimit is a number of messages; this is %.40q", limit)
 			}
 		}
 	}
@@ -94,7 +95,7 @@ func lastMessages(d *frame.Delivery, n int) *frame.Delivery {
 			m.ID = messageID(d, first+i)
 		}
 		if m.Edit == nil {
-			serial := protocol.MessageSerial(d.Serial, first+i)
+			serial := wire.MessageSerial(d.Serial, first+i)
 			m.Edit = &frame.Edit{Action: frame.MessageCreate, Serial: serial, CreatedMs: d.TimeMs, Version: serial, VersionMs: d.TimeMs}
 		}
 	}
@@ -102,7 +103,7 @@ func lastMessages(d *frame.Delivery, n int) *frame.Delivery {
 }
 
 // rewinds says whether the attachment is to be given messages of before it.
-func (a *attachment) rewinds() bool { return a.rewind != nil && a.granted.Has(protocol.ModeSubscribe) }
+func (a *attachment) rewinds() bool { return a.rewind != nil && a.granted.Has(wire.ModeSubscribe) }
 
 // rewound begins with the last messages. They go out together, when the connection has room for them: clients attach to many
 // channels at once, and an outbox does not hold the past of all of them.
@@ -110,7 +111,7 @@ func (p *playback) rewound(r *frame.HistoryResult) {
 	list, messages, short := p.a.rewind.take(r)
 	size, out := 0, &p.a.conn.out
 	for _, d := range list {
-		size += protocol.Size(d.Messages)
+		size += wire.Size(d.Messages)
 	}
 	if len(list) > 0 {
 		if !out.claim(size, p.g.cfg.OutboxBytes) { // asked for again, like what a slow client missed
@@ -125,13 +126,13 @@ func (p *playback) rewound(r *frame.HistoryResult) {
 			list[i].Serial = r.Serial
 		}
 	}
-	start, flags := r.Serial, protocol.Flags(0)
+	start, flags := r.Serial, wire.Flags(0)
 	if len(list) > 0 {
-		start, flags = list[0].Prev, protocol.FlagHasBacklog
+		start, flags = list[0].Prev, wire.FlagHasBacklog
 	}
-	var err *protocol.ErrorInfo
+	var err *errcode.Error
 	if short {
-		err = protocol.Errorf(protocol.CodeBacklogTooLarge, "rewind was cut to %d messages", messages)
+		err = errcode.Errorf(errcode.BacklogTooLarge, "rewind was cut to %d messages", messages)
 	}
 	p.greeted = true
 	p.sendAttached(p.a, start, flags, err)

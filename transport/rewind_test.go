@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 func TestParseRewind(t *testing.T) {
@@ -60,7 +60,7 @@ func TestRewindTakesTheLastMessages(t *testing.T) {
 				case 0:
 					m.ID = "own" + strconv.Itoa(count)
 				case 1:
-					m.Edit = &frame.Edit{Action: frame.MessageUpdate, Serial: protocol.MessageSerial(d.Serial, j), Version: "v"}
+					m.Edit = &frame.Edit{Action: frame.MessageUpdate, Serial: wire.MessageSerial(d.Serial, j), Version: "v"}
 				}
 				d.Messages = append(d.Messages, m)
 				count++
@@ -97,5 +97,5 @@ func TestRewindTakesTheLastMessages(t *testing.T) {
 
 // entity is the frame of one message alone, which has its id, its serial and its version.
 func entity(d *frame.Delivery, i int) string {
-	return string(protocol.AppendHistory(nil, protocol.JSON, []protocol.Past{{Of: d, Index: i}}))
+	return string(wire.AppendHistory(nil, wire.JSON, []wire.Past{{Of: d, Index: i}}))
 }

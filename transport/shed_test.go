@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // TestShed: a node that is short of memory lets go of the clients for which most waits, and of no others.
@@ -25,7 +25,7 @@ func TestShed(t *testing.T) {
 				t.Fatal(err)
 			}
 			br := upgrade(t, raw, testKey)
-			writeMasked(t, raw, protocol.AppendAttach(nil, protocol.JSON, &protocol.Attach{Channel: "room"}))
+			writeMasked(t, raw, wire.AppendAttach(nil, wire.JSON, &wire.Attach{Channel: "room"}))
 			if b := readFrame(t, br); !bytes.Contains(b, []byte(`"action":11`)) {
 				t.Fatalf("got %q", b)
 			}

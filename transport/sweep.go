@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 const (
@@ -124,8 +124,8 @@ func (s *sweeper) run(stop <-chan struct{}) {
 }
 
 var heartbeatFrames = [2][]byte{
-	protocol.JSON:    seal(protocol.AppendHeartbeat(begin(nil), protocol.JSON, ""), protocol.JSON),
-	protocol.MsgPack: seal(protocol.AppendHeartbeat(begin(nil), protocol.MsgPack, ""), protocol.MsgPack),
+	wire.JSON:    seal(wire.AppendHeartbeat(begin(nil), wire.JSON, ""), wire.JSON),
+	wire.MsgPack: seal(wire.AppendHeartbeat(begin(nil), wire.MsgPack, ""), wire.MsgPack),
 }
 
 // takes reports whether the client has taken some of what waited for it at the last visit. The ping of that visit is behind

@@ -5,7 +5,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // syncMembers is how many members a SYNC frame has at most.
@@ -182,17 +182,17 @@ func (r *roll) listeners() []*attachment {
 
 // seesMembers says whether the attachment is to be told of members, as far as there may be some.
 func (a *attachment) seesMembers() bool {
-	return a.ch.peopled && a.granted.Has(protocol.ModePresenceSubscribe)
+	return a.ch.peopled && a.granted.Has(wire.ModePresenceSubscribe)
 }
 
 // askSync serves a SYNC of a client, which asks for the members again. Who may not see others is told of its own: it would
 // take those that are not named for gone.
-func (c *conn) askSync(pm *protocol.ProtocolMessage) {
-	if a := c.find(pm.Channel); a != nil && a.asked&(protocol.ModePresenceSubscribe|protocol.ModePresence) != 0 {
+func (c *conn) askSync(pm *wire.ProtocolMessage) {
+	if a := c.find(pm.Channel); a != nil && a.asked&(wire.ModePresenceSubscribe|wire.ModePresence) != 0 {
 		c.g.shardOf(a.hash).in.push(command{kind: doSync, what: a})
 		return
 	}
-	c.reply(func(dst []byte) []byte { return protocol.AppendSync(dst, c.format, pm.Channel, "", nil) })
+	c.reply(func(dst []byte) []byte { return wire.AppendSync(dst, c.format, pm.Channel, "", nil) })
 }
 
 // answerSync sends an attachment the members that it asked for.
@@ -201,7 +201,7 @@ func (s *shard) answerSync(a *attachment) {
 	case a.names.waits():
 		s.deferSync(a)
 	case a.ch == nil: // given up meanwhile, which the client was told
-	case a.granted.Has(protocol.ModePresenceSubscribe):
+	case a.granted.Has(wire.ModePresenceSubscribe):
 		s.syncAll(a)
 	default:
 		s.syncOwn(a)

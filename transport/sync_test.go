@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // busy is a gateway of one shard that may ask its owners for three things at a time.
@@ -33,7 +34,7 @@ func (w *world) fill() (wait func()) {
 		})
 	}
 	synctest.Wait()
-	if _, err := w.g.Query(context.Background(), "demo", "busy"); protocol.AsError(err).Code != protocol.CodeBusy {
+	if _, err := w.g.Query(context.Background(), "demo", "busy"); errcode.From(err).Code != errcode.Busy {
 		w.t.Errorf("one request too many: %v", err)
 	}
 	return asking.Wait
@@ -48,11 +49,11 @@ func (w *world) release() {
 // syncs takes SYNCs until they are complete, and returns who is present after it. Other frames are not expected.
 func (c *client) syncs() (conns []string) {
 	c.t.Helper()
-	return c.syncsAfter(c.expect(protocol.ActionSync), nil)
+	return c.syncsAfter(c.expect(wire.ActionSync), nil)
 }
 
 // syncsAfter takes what follows a first page. live is told of what comes between pages.
-func (c *client) syncsAfter(pm *protocol.ProtocolMessage, live func(*protocol.ProtocolMessage)) (conns []string) {
+func (c *client) syncsAfter(pm *wire.ProtocolMessage, live func(*wire.ProtocolMessage)) (conns []string) {
 	c.t.Helper()
 	seq, cursor, ok := strings.Cut(pm.ChannelSerial, ":")
 	for {
@@ -65,10 +66,10 @@ func (c *client) syncsAfter(pm *protocol.ProtocolMessage, live func(*protocol.Pr
 		if cursor == "" {
 			return conns
 		}
-		for pm = c.next(); pm.Action == protocol.ActionPresence && live != nil; pm = c.next() {
+		for pm = c.next(); pm.Action == wire.ActionPresence && live != nil; pm = c.next() {
 			live(pm)
 		}
-		if pm.Action != protocol.ActionSync {
+		if pm.Action != wire.ActionSync {
 			c.t.Fatalf("got %v within a sync", pm.Action)
 		}
 		was := seq
@@ -96,11 +97,11 @@ func TestSyncWaitsWhileTooMuchIsAsked(t *testing.T) {
 		defer a.close()
 		defer b.close()
 		for _, c := range []*client{a, b} {
-			if pm := c.attach("room", nil); !pm.Flags.Has(protocol.FlagHasPresence) {
+			if pm := c.attach("room", nil); !pm.Flags.Has(wire.FlagHasPresence) {
 				t.Error("members are there, and not announced")
 			}
 		}
-		before.send(protocol.AppendClientSync(nil, before.f, "room"))
+		before.send(wire.AppendClientSync(nil, before.f, "room"))
 		gone := w.connect(format)
 		gone.attach("room", nil)
 		gone.close() // and does not wait
@@ -150,7 +151,7 @@ func TestSyncOfNobody(t *testing.T) {
 		if n := w.owner.queries(); n != 0 {
 			t.Errorf("asked %d times for nobody", n)
 		}
-		stays.send(protocol.AppendClientSync(nil, stays.f, "room"))
+		stays.send(wire.AppendClientSync(nil, stays.f, "room"))
 		if got := stays.syncs(); len(got) != 3 {
 			t.Errorf("told of %v", got)
 		}
@@ -189,7 +190,7 @@ func TestSyncOfASlowClient(t *testing.T) {
 			if full {
 				wait = w.fill()
 			}
-			first := slow.expect(protocol.ActionSync)
+			first := slow.expect(wire.ActionSync)
 			time.Sleep(time.Second) // long enough to see that it was read
 			if full {
 				if n := w.owner.queries(); n != asked {
@@ -217,14 +218,14 @@ func TestSyncsOfManyChannels(t *testing.T) {
 		c := w.connect(format)
 		defer c.close()
 		for i := range rooms {
-			c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: fmt.Sprint("room", i)}))
+			c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: fmt.Sprint("room", i)}))
 		}
 		synctest.Wait() // all has been sent that there is room for
 		told := map[string]int{}
 		for complete := 0; complete < rooms; {
 			switch pm := c.next(); pm.Action {
-			case protocol.ActionAttached:
-			case protocol.ActionSync:
+			case wire.ActionAttached:
+			case wire.ActionSync:
 				told[pm.Channel] += len(pm.Presence)
 				if strings.HasSuffix(pm.ChannelSerial, ":") {
 					complete++
@@ -258,7 +259,7 @@ func TestMembersComeAndGoDuringASync(t *testing.T) {
 			q, h := await1(t, w.owner, anyOf[*frame.PresenceQuery])
 			answer := w.owner.present(q)
 			w.g.FromOwner(h.route.Node, h.part, h.route.Epoch, answer)
-			pm := c.expect(protocol.ActionSync)
+			pm := c.expect(wire.ActionSync)
 			if _, cursor, _ := strings.Cut(pm.ChannelSerial, ":"); (cursor == "") != (page == 2) {
 				t.Errorf("page %d is %q", page, pm.ChannelSerial)
 			}
@@ -276,7 +277,7 @@ func TestMembersComeAndGoDuringASync(t *testing.T) {
 					d = o.change(&frame.PresenceChange{App: "demo", Name: "room", ConnID: change.ConnID, ID: change.ConnID + ":9", Members: []frame.Member{change}})
 				})
 				w.g.FromOwner(h.route.Node, h.part, h.route.Epoch, d)
-				pm := c.expect(protocol.ActionPresence)
+				pm := c.expect(wire.ActionPresence)
 				if there[change.ConnID] = change.Action == frame.Enter; !there[change.ConnID] {
 					delete(there, change.ConnID)
 				}
@@ -311,14 +312,14 @@ func TestPastWhileTooMuchIsAsked(t *testing.T) {
 		c.attach("room", nil)
 		c.syncs()
 		c.publish("room", 0, "a")
-		at := c.expect(protocol.ActionMessage).ChannelSerial
-		c.expect(protocol.ActionAck)
+		at := c.expect(wire.ActionMessage).ChannelSerial
+		c.expect(wire.ActionAck)
 		wait := w.fill()
 		// Who comes back with a serial is sent away and tries again.
 		again := w.connect(format)
 		defer again.close()
-		again.send(protocol.AppendAttach(nil, again.f, &protocol.Attach{Channel: "room", ChannelSerial: at}))
-		if pm := again.expect(protocol.ActionDetached); pm.Error == nil {
+		again.send(wire.AppendAttach(nil, again.f, &wire.Attach{Channel: "room", ChannelSerial: at}))
+		if pm := again.expect(wire.ActionDetached); pm.Error == nil {
 			t.Error("no reason is given")
 		}
 		// Who listens is told of the gap, and goes on behind it.
@@ -332,11 +333,11 @@ func TestPastWhileTooMuchIsAsked(t *testing.T) {
 		}
 		publish("missed")
 		publish("shows it")
-		if pm := c.expect(protocol.ActionAttached); pm.Flags.Has(protocol.FlagResumed) || pm.Error == nil || pm.Error.Code != 80020 || !pm.Flags.Has(protocol.FlagHasPresence) {
+		if pm := c.expect(wire.ActionAttached); pm.Flags.Has(wire.FlagResumed) || pm.Error == nil || pm.Error.Code != 80020 || !pm.Flags.Has(wire.FlagHasPresence) {
 			t.Errorf("told of the gap: %+v", pm)
 		}
 		publish("after")
-		if pm := c.expect(protocol.ActionMessage); pm.Messages[0].ID != "after:0" && pm.ID != "after" {
+		if pm := c.expect(wire.ActionMessage); pm.Messages[0].ID != "after:0" && pm.ID != "after" {
 			t.Errorf("heard %+v", pm)
 		}
 		c.quiet()
@@ -345,8 +346,8 @@ func TestPastWhileTooMuchIsAsked(t *testing.T) {
 		if got := c.syncs(); len(got) != 1 { // as ATTACHED said
 			t.Errorf("told of %v", got)
 		}
-		again.send(protocol.AppendAttach(nil, again.f, &protocol.Attach{Channel: "room", ChannelSerial: at}))
-		if pm := again.expect(protocol.ActionAttached); !pm.Flags.Has(protocol.FlagResumed) {
+		again.send(wire.AppendAttach(nil, again.f, &wire.Attach{Channel: "room", ChannelSerial: at}))
+		if pm := again.expect(wire.ActionAttached); !pm.Flags.Has(wire.FlagResumed) {
 			t.Errorf("came back: %+v", pm)
 		}
 	})
@@ -358,12 +359,12 @@ func TestSyncOfOwnMembers(t *testing.T) {
 		w.people("room", 3)
 		c := w.connect(format)
 		defer c.close()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: protocol.ModePresence}))
-		if pm := c.expect(protocol.ActionAttached); pm.Flags.Has(protocol.FlagHasPresence) {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: wire.ModePresence}))
+		if pm := c.expect(wire.ActionAttached); pm.Flags.Has(wire.FlagHasPresence) {
 			t.Errorf("members are announced: %+v", pm)
 		}
 		ask := func(name string) []string {
-			c.send(protocol.AppendClientSync(nil, c.f, name))
+			c.send(wire.AppendClientSync(nil, c.f, name))
 			return c.syncs()
 		}
 		if got := ask("room"); len(got) != 0 {
@@ -371,19 +372,19 @@ func TestSyncOfOwnMembers(t *testing.T) {
 		}
 		for i, who := range []string{"alice", "bob"} {
 			c.says(frame.Enter, "room", int64(i), who)
-			c.expect(protocol.ActionPresence)
-			c.expect(protocol.ActionAck)
+			c.expect(wire.ActionPresence)
+			c.expect(wire.ActionAck)
 		}
 		if got := ask("room"); !slices.Equal(got, []string{c.id, c.id}) {
 			t.Errorf("told of %v, want two of its own", got)
 		}
 		// Without any mode of presence there is nobody to be told of.
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "ears", Flags: protocol.ModeSubscribe}))
-		c.expect(protocol.ActionAttached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "ears", Flags: wire.ModeSubscribe}))
+		c.expect(wire.ActionAttached)
 		w.people("ears", 3)
 		for _, name := range []string{"ears", "elsewhere"} {
-			c.send(protocol.AppendClientSync(nil, c.f, name))
-			if pm := c.expect(protocol.ActionSync); len(pm.Presence) != 0 {
+			c.send(wire.AppendClientSync(nil, c.f, name))
+			if pm := c.expect(wire.ActionSync); len(pm.Presence) != 0 {
 				t.Errorf("%s: told of %+v", name, pm)
 			}
 		}
@@ -396,15 +397,15 @@ func TestSyncOfOwnMembersIsAskedOnce(t *testing.T) {
 		w.warm("room")
 		c := w.connect(format)
 		defer c.close()
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", Flags: protocol.ModePresence}))
-		c.expect(protocol.ActionAttached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", Flags: wire.ModePresence}))
+		c.expect(wire.ActionAttached)
 		c.says(frame.Enter, "room", 0, "alice")
-		c.expect(protocol.ActionPresence)
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionPresence)
+		c.expect(wire.ActionAck)
 		w.owner.set(func(o *owner) { o.heard = nil })
 		w.unroute()
 		for range 100 {
-			c.send(protocol.AppendClientSync(nil, c.f, "room"))
+			c.send(wire.AppendClientSync(nil, c.f, "room"))
 		}
 		c.quiet()
 		synctest.Wait()
@@ -418,7 +419,7 @@ func TestSyncOfOwnMembersIsAskedOnce(t *testing.T) {
 			t.Errorf("the owner was asked %d times", n)
 		}
 		// And once more when it asks after that.
-		c.send(protocol.AppendClientSync(nil, c.f, "room"))
+		c.send(wire.AppendClientSync(nil, c.f, "room"))
 		if got := c.syncs(); len(got) != 1 {
 			t.Errorf("told of %v", got)
 		}

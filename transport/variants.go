@@ -4,8 +4,8 @@ import (
 	"maps"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/filter"
-	"innkeeper/transport/protocol"
 )
 
 // wishes is what an attachment wants other than whole messages, each as it was published.
@@ -18,12 +18,12 @@ type wishes struct {
 }
 
 // parseWishes reads the params delta and appendMode and the name's filter; nil when they ask for nothing.
-func parseWishes(name protocol.Name, params map[string]string, granted protocol.Flags) *wishes {
+func parseWishes(name wire.Name, params map[string]string, granted wire.Flags) *wishes {
 	w := wishes{wholeAppends: params["appendMode"] == "full", deltas: params["delta"] == "vcdiff"}
-	if name.Qualifier == protocol.QualifierFilter {
+	if name.Qualifier == wire.QualifierFilter {
 		w.filter, _ = filter.Decode(name.Filter) // attachName has checked it
 	}
-	if !granted.Has(protocol.ModeSubscribe) || w == (wishes{}) {
+	if !granted.Has(wire.ModeSubscribe) || w == (wishes{}) {
 		return nil
 	}
 	return &w
@@ -38,7 +38,7 @@ func (w *wishes) anew() {
 
 // wholeAppends says whether appended text comes as all of its message: the client wants it so, or does not know appends.
 func (a *attachment) wholeAppends() bool {
-	return a.wants != nil && a.wants.wholeAppends || a.conn.version.Before(protocol.VersionAppends)
+	return a.wants != nil && a.wants.wholeAppends || a.conn.version.Before(wire.VersionAppends)
 }
 
 // lostTrack says whether an ATTACH in place comes from a client that could not apply a delta: it changes nothing and
@@ -51,12 +51,12 @@ func (a *attachment) lostTrack(o *attachOrder) bool {
 // watches says whether the channel's owner counts the attachment as a watcher. One that hears annotations
 // and nothing else is counted, since owners send to gateways with watchers as well.
 func (a *attachment) watches() bool {
-	return a.watch != nil || a.granted&(protocol.ModeAnnotationSubscribe|protocol.ModeSubscribe|protocol.ModePresenceSubscribe|protocol.ModePresence) == protocol.ModeAnnotationSubscribe
+	return a.watch != nil || a.granted&(wire.ModeAnnotationSubscribe|wire.ModeSubscribe|wire.ModePresenceSubscribe|wire.ModePresence) == wire.ModeAnnotationSubscribe
 }
 
 // deaf says whether an attachment does not want its own connection's publish back.
 func (a *attachment) deaf(d *frame.Delivery) bool {
-	return a.noEcho || protocol.EchoUnwanted(d.Messages)
+	return a.noEcho || wire.EchoUnwanted(d.Messages)
 }
 
 // variant is a form of a delivery.
@@ -74,7 +74,7 @@ const (
 type form struct {
 	as     variant
 	base   *frame.Delivery // of a delta
-	format protocol.Format // of a delta: it may be smaller in one format only
+	format wire.Format     // of a delta: it may be smaller in one format only
 	filter *filter.Filter  // that messages have to pass
 }
 
@@ -87,8 +87,8 @@ func (s *shard) passForm(a *attachment, d *frame.Delivery, out *outflow) (sent b
 	switch {
 	case has:
 		return false
-	case protocol.Annotations(d):
-		if a.granted.Has(protocol.ModeAnnotationSubscribe) {
+	case wire.Annotations(d):
+		if a.granted.Has(wire.ModeAnnotationSubscribe) {
 			if !s.lets(a, d, out) {
 				return false
 			}
@@ -102,7 +102,7 @@ func (s *shard) passForm(a *attachment, d *frame.Delivery, out *outflow) (sent b
 		key.as = whole
 		as = s.frames.form(d, whole)
 	}
-	if !a.granted.Has(protocol.ModeSubscribe) || len(as.Messages) == 0 {
+	if !a.granted.Has(wire.ModeSubscribe) || len(as.Messages) == 0 {
 		return sent
 	}
 	if as.ConnID != "" && as.ConnID == a.conn.id && a.deaf(as) {
@@ -138,7 +138,7 @@ func (f *frameCache) encoded(fl *flusher, of *frame.Delivery, key frameKey, as *
 		return frame
 	}
 	if key.as == annotations {
-		fl.encode = protocol.AppendAnnotations(begin(fl.encode), key.format, key.name, as)
+		fl.encode = wire.AppendAnnotations(begin(fl.encode), key.format, key.name, as)
 	} else {
 		fl.encode = key.message(begin(fl.encode), as)
 	}
@@ -153,9 +153,9 @@ func (f *frameCache) form(d *frame.Delivery, as variant) *frame.Delivery {
 		return made
 	}
 	if as == whole {
-		made = protocol.Full(d)
+		made = wire.Full(d)
 	} else {
-		made = protocol.Summaries(d)
+		made = wire.Summaries(d)
 	}
 	f.forms.add(key, made)
 	return made

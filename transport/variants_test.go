@@ -11,8 +11,8 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/protocol"
-	"innkeeper/transport/vcdiff"
+	"innkeeper/transport/ably/vcdiff"
+	"innkeeper/transport/ably/wire"
 )
 
 // deliver has the owner tell of a publish on a channel.
@@ -30,9 +30,9 @@ func stringMessage(text string) frame.Message {
 }
 
 // applied decodes a message as a client does, with what it was sent before.
-func applied(t *testing.T, m *protocol.Message, before []byte) (data []byte, delta bool) {
+func applied(t *testing.T, m *wire.Message, before []byte) (data []byte, delta bool) {
 	t.Helper()
-	c, _, err := protocol.Canonical([]protocol.Message{{Shape: m.Shape, Data: m.Data, Encoding: m.Encoding}}, protocol.CanonicalOptions{})
+	c, _, err := wire.Canonical([]wire.Message{{Shape: m.Shape, Data: m.Data, Encoding: m.Encoding}}, wire.CanonicalOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestDeltas(t *testing.T) {
 			{frame.Message{Name: "m", Kind: frame.StringData, Data: []byte(text(8)), Extras: []byte(`{"headers":{"a":1}}`)}, true},
 		} {
 			w.deliver("room", "elsewhere", step.m)
-			m := &c.expect(protocol.ActionMessage).Messages[0]
+			m := &c.expect(wire.ActionMessage).Messages[0]
 			data, delta := applied(t, m, before)
 			if delta != step.delta || !bytes.Equal(data, step.m.Data) {
 				t.Errorf("%d: delta %v, want %v; %q", i, delta, step.delta, data)
@@ -93,7 +93,7 @@ func TestDeltas(t *testing.T) {
 			if step.m.Extras != nil && !strings.Contains(string(m.Extras), `"headers":{"a":1}`) {
 				t.Errorf("%d: extras %s", i, m.Extras)
 			}
-			if plain, _ := applied(t, &other.expect(protocol.ActionMessage).Messages[0], nil); !bytes.Equal(plain, step.m.Data) {
+			if plain, _ := applied(t, &other.expect(wire.ActionMessage).Messages[0], nil); !bytes.Equal(plain, step.m.Data) {
 				t.Errorf("%d: others get %q", i, plain)
 			}
 			before, id = data, m.ID
@@ -111,9 +111,9 @@ func TestDeltasWithinAPublish(t *testing.T) {
 		c.attach("room", map[string]string{"delta": "vcdiff"})
 		long := noise()
 		w.deliver("room", "x", stringMessage("first"))
-		c.expect(protocol.ActionMessage)
+		c.expect(wire.ActionMessage)
 		w.deliver("room", "x", stringMessage(long+"a"), stringMessage(long+"b"))
-		pm := c.expect(protocol.ActionMessage)
+		pm := c.expect(wire.ActionMessage)
 		first, one := applied(t, &pm.Messages[0], []byte("first"))
 		second, two := applied(t, &pm.Messages[1], first)
 		if one || !two || string(second) != long+"b" {
@@ -123,7 +123,7 @@ func TestDeltasWithinAPublish(t *testing.T) {
 		w.g.sweeper.each(func(c *conn) { own = c.id })
 		w.deliver("room", own, stringMessage(strings.Repeat("z", 300)))
 		w.deliver("room", "x", stringMessage(long+"c"))
-		pm = c.expect(protocol.ActionMessage)
+		pm = c.expect(wire.ActionMessage)
 		if third, delta := applied(t, &pm.Messages[0], second); !delta || string(third) != long+"c" {
 			t.Errorf("%v %q", delta, third)
 		}
@@ -143,15 +143,15 @@ func TestClientThatLostTrackIsToldAgain(t *testing.T) {
 		var serials []string
 		for i := range 3 {
 			serials = append(serials, w.deliver("room", "x", stringMessage(long+fmt.Sprint(i))).Serial)
-			c.expect(protocol.ActionMessage)
+			c.expect(wire.ActionMessage)
 		}
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", ChannelSerial: serials[0], Params: params}))
-		if pm := c.expect(protocol.ActionAttached); !pm.Flags.Has(protocol.FlagResumed) {
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", ChannelSerial: serials[0], Params: params}))
+		if pm := c.expect(wire.ActionAttached); !pm.Flags.Has(wire.FlagResumed) {
 			t.Errorf("%+v", pm)
 		}
 		var before []byte
 		for i := 1; i < 3; i++ {
-			m := &c.expect(protocol.ActionMessage).Messages[0]
+			m := &c.expect(wire.ActionMessage).Messages[0]
 			data, delta := applied(t, m, before)
 			if delta != (i > 1) || string(data) != long+fmt.Sprint(i) {
 				t.Errorf("%d: delta %v, %q", i, delta, data)
@@ -159,10 +159,10 @@ func TestClientThatLostTrackIsToldAgain(t *testing.T) {
 			before = data
 		}
 		// One that stands where it was sent to is not told anything again.
-		c.send(protocol.AppendAttach(nil, c.f, &protocol.Attach{Channel: "room", ChannelSerial: serials[2], Params: params}))
-		c.expect(protocol.ActionAttached)
+		c.send(wire.AppendAttach(nil, c.f, &wire.Attach{Channel: "room", ChannelSerial: serials[2], Params: params}))
+		c.expect(wire.ActionAttached)
 		w.deliver("room", "x", stringMessage(long+"3"))
-		if data, delta := applied(t, &c.expect(protocol.ActionMessage).Messages[0], nil); delta || string(data) != long+"3" {
+		if data, delta := applied(t, &c.expect(wire.ActionMessage).Messages[0], nil); delta || string(data) != long+"3" {
 			t.Errorf("delta %v, %q", delta, data)
 		}
 	})
@@ -184,7 +184,7 @@ func TestFormsOfEdits(t *testing.T) {
 			Action: frame.MessageAppend, Serial: serial, CreatedMs: 5, Version: "v", Whole: &frame.Message{Name: "m", Kind: frame.StringData, Data: []byte("hello!")},
 		}})
 		for c, want := range map[*client]string{plain: "5 !", both: "5 !", full: "1 hello!"} {
-			m := c.expect(protocol.ActionMessage).Messages[0]
+			m := c.expect(wire.ActionMessage).Messages[0]
 			if got := fmt.Sprint(int(m.Action), " ", string(m.Data)); got != want || m.Serial != serial || m.Timestamp != 5 {
 				t.Errorf("an append comes as %q, want %q; %+v", got, want, m)
 			}
@@ -193,19 +193,19 @@ func TestFormsOfEdits(t *testing.T) {
 			Action: frame.Annotate, Serial: serial, CreatedMs: 5, Version: "v", Type: "r:flag.v1", Summary: []byte(`{"r:flag.v1":{"total":1}}`),
 		}})
 		for _, c := range []*client{both, raw} {
-			pm := c.expect(protocol.ActionAnnotation)
+			pm := c.expect(wire.ActionAnnotation)
 			if a := pm.Annotations[0]; a.Type != "r:flag.v1" || a.MessageSerial != serial || a.ClientID != "bob" || a.Serial != "v" || pm.ChannelSerial == "" {
 				t.Errorf("%+v", pm)
 			}
 		}
 		for _, c := range []*client{both, plain, full} {
-			if m := c.expect(protocol.ActionMessage).Messages[0]; m.Action != protocol.MessageSummary || m.Serial != serial {
+			if m := c.expect(wire.ActionMessage).Messages[0]; m.Action != wire.MessageSummary || m.Serial != serial {
 				t.Errorf("%+v", m)
 			}
 		}
 		w.deliver("room", "x", stringMessage("after"))
 		for _, c := range []*client{both, plain, full} {
-			c.expect(protocol.ActionMessage)
+			c.expect(wire.ActionMessage)
 		}
 		raw.quiet()
 		if w.owner.watched["room"] != true {
@@ -231,7 +231,7 @@ func TestFormsForOlderVersions(t *testing.T) {
 			Whole: &frame.Message{Name: "m", Kind: frame.StringData, Data: []byte("hello!")},
 		}})
 		for v, c := range clients {
-			first, second := c.expect(protocol.ActionMessage).Messages[0], c.expect(protocol.ActionMessage).Messages[0]
+			first, second := c.expect(wire.ActionMessage).Messages[0], c.expect(wire.ActionMessage).Messages[0]
 			serials, created := []string{first.Serial, "later"}, int64(5)
 			if v != "" && v < "4" { // decoding skips a version that is a string
 				serials, created = []string{"", ""}, 6
@@ -258,7 +258,7 @@ func TestEchoUnwanted(t *testing.T) {
 		defer c.close()
 		c.attach("room", nil)
 		c.send([]byte(`{"action":15,"channel":"room","msgSerial":0,"messages":[{"name":"a","extras":{"echo":false}}]}`))
-		c.expect(protocol.ActionAck)
+		c.expect(wire.ActionAck)
 		c.send([]byte(`{"action":15,"channel":"room","msgSerial":1,"messages":[{"name":"b","extras":{"echo":true}}]}`))
 		c.hears("b")
 	})

@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // answered returns the first frame that a client gets, and how long that took.
-func answered(c *client) (*protocol.ProtocolMessage, time.Duration) {
+func answered(c *client) (*wire.ProtocolMessage, time.Duration) {
 	c.t.Helper()
 	begun := time.Now()
 	return c.next(), time.Since(begun)
@@ -22,7 +22,7 @@ func (w *world) refusedAfter(query string, want time.Duration) {
 	w.t.Helper()
 	c := w.open(query)
 	pm, took := answered(c)
-	if pm.Action != protocol.ActionDisconnected || pm.Error.Code != 80003 || pm.Error.StatusCode != 503 {
+	if pm.Action != wire.ActionDisconnected || pm.Error.Code != 80003 || pm.Error.StatusCode != 503 {
 		w.t.Errorf("got %v, error %v", pm.Action, pm.Error)
 	}
 	if took != want {
@@ -35,20 +35,20 @@ func (w *world) refusedAfter(query string, want time.Duration) {
 func TestConnectionWaitsForTheLease(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		a := w.open(format)
-		first := a.expect(protocol.ActionConnected)
+		first := a.expect(wire.ActionConnected)
 		w.g.Fence(false)
-		a.expect(protocol.ActionDisconnected)
+		a.expect(wire.ActionDisconnected)
 		a.ends()
 		back, fresh := w.open(format+"&resume="+first.Details.ConnectionKey), w.open(format)
 		wrong := w.open(format + "&key=demo.root:wrong")
 		time.Sleep(2 * time.Second)
 		w.g.Fence(true)
 		pm, took := answered(back)
-		if pm.Action != protocol.ActionConnected || pm.ConnectionID != first.ConnectionID || pm.Error != nil || took != 0 {
+		if pm.Action != wire.ActionConnected || pm.ConnectionID != first.ConnectionID || pm.Error != nil || took != 0 {
 			t.Errorf("got %v %q, error %v, after %v", pm.Action, pm.ConnectionID, pm.Error, took)
 		}
-		fresh.expect(protocol.ActionConnected)
-		wrong.expect(protocol.ActionError)
+		fresh.expect(wire.ActionConnected)
+		wrong.expect(wire.ActionError)
 		for _, c := range []*client{back, fresh} {
 			c.attach("room", nil)
 			time.Sleep(2 * fencePatience) // no deadline is left over
@@ -87,7 +87,7 @@ func TestStopEndsTheWaitForTheLease(t *testing.T) {
 				var stopped sync.WaitGroup
 				defer stopped.Wait()
 				stopped.Go(func() { stop(w.g) })
-				if pm, took := answered(c); pm.Action != protocol.ActionDisconnected || took != 0 {
+				if pm, took := answered(c); pm.Action != wire.ActionDisconnected || took != 0 {
 					t.Errorf("got %v after %v", pm.Action, took)
 				}
 				c.ends()
@@ -129,8 +129,8 @@ func TestClientThatClosesDoesNotWait(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		w.g.Fence(false)
 		c := w.open(format)
-		c.send(protocol.AppendHeartbeat(nil, c.f, "early"))
-		if pm, took := answered(c); pm.Action != protocol.ActionDisconnected || took != 0 {
+		c.send(wire.AppendHeartbeat(nil, c.f, "early"))
+		if pm, took := answered(c); pm.Action != wire.ActionDisconnected || took != 0 {
 			t.Errorf("got %v after %v", pm.Action, took)
 		}
 		c.ends()

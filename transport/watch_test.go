@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // connections is the number that the client's next frame tells as an occupancy event.
 func (c *client) connections() (n int) {
 	c.t.Helper()
-	pm := c.expect(protocol.ActionMessage)
+	pm := c.expect(wire.ActionMessage)
 	if _, err := fmt.Sscanf(string(pm.Messages[0].Data), `{"metrics":{"connections":%d}}`, &n); err != nil || pm.Messages[0].Name != "[meta]occupancy" {
 		c.t.Fatalf("got %+v, want an occupancy event", pm)
 	}
@@ -44,10 +44,10 @@ func TestOccupancyIsNoBaseOfADelta(t *testing.T) {
 			}
 			text := noise() + fmt.Sprint(i)
 			w.deliver("room", "x", stringMessage(text))
-			if data, delta := applied(t, &c.expect(protocol.ActionMessage).Messages[0], before); delta != step.delta || string(data) != text {
+			if data, delta := applied(t, &c.expect(wire.ActionMessage).Messages[0], before); delta != step.delta || string(data) != text {
 				t.Errorf("%d: delta %v, %q", i, delta, data)
 			}
-			if data, delta := applied(t, &other.expect(protocol.ActionMessage).Messages[0], before); delta != (i > 0) || string(data) != text {
+			if data, delta := applied(t, &other.expect(wire.ActionMessage).Messages[0], before); delta != (i > 0) || string(data) != text {
 				t.Errorf("%d without occupancy: delta %v, %q", i, delta, data)
 			}
 			before = []byte(text)
@@ -57,12 +57,12 @@ func TestOccupancyIsNoBaseOfADelta(t *testing.T) {
 
 // What the owner tells while a watcher is brought what it missed is not told again: its seed is the latest.
 func TestSeedBehindTheMissedIsTheLatest(t *testing.T) {
-	for name, attach := range map[string]func(serial string) *protocol.Attach{
-		"a serial": func(serial string) *protocol.Attach {
-			return &protocol.Attach{ChannelSerial: serial, Params: map[string]string{"occupancy": "metrics.connections"}}
+	for name, attach := range map[string]func(serial string) *wire.Attach{
+		"a serial": func(serial string) *wire.Attach {
+			return &wire.Attach{ChannelSerial: serial, Params: map[string]string{"occupancy": "metrics.connections"}}
 		},
-		"rewind": func(string) *protocol.Attach {
-			return &protocol.Attach{Params: map[string]string{"occupancy": "metrics.connections", "rewind": "1"}}
+		"rewind": func(string) *wire.Attach {
+			return &wire.Attach{Params: map[string]string{"occupancy": "metrics.connections", "rewind": "1"}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestSeedBehindTheMissedIsTheLatest(t *testing.T) {
 				w.owner.set(func(o *owner) { o.manual, o.heard = true, nil })
 				order := attach(serials[0])
 				order.Channel = "room"
-				c.send(protocol.AppendAttach(nil, c.f, order))
+				c.send(wire.AppendAttach(nil, c.f, order))
 				r, h := await1(t, w.owner, anyOf[*frame.Register])
 				w.g.FromOwner("n1", h.part, 1, &frame.Registered{App: "demo", Name: "room", Version: r.Version, Serial: serials[1], Counts: frame.Counts{frame.Connections: 2}})
 				q, _ := await1(t, w.owner, anyOf[*frame.History])
@@ -89,7 +89,7 @@ func TestSeedBehindTheMissedIsTheLatest(t *testing.T) {
 				synctest.Wait()
 				c.quiet()
 				w.owner.set(func(o *owner) { w.g.FromOwner("n1", h.part, 1, o.recall(q)) })
-				c.expect(protocol.ActionAttached)
+				c.expect(wire.ActionAttached)
 				c.hears("b")
 				if n := c.connections(); n != 5 {
 					t.Errorf("the seed is %d, want 5", n)

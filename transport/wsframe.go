@@ -3,7 +3,7 @@ package transport
 import (
 	"encoding/binary"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // Frames of the WebSocket protocol as a server sends them: final, unmasked, uncompressed.
@@ -31,9 +31,9 @@ func begin(b []byte) []byte {
 }
 
 // seal writes the header in front of the payload of a buffer that begin made. The result aliases b.
-func seal(b []byte, f protocol.Format) []byte {
+func seal(b []byte, f wire.Format) []byte {
 	op := byte(opText)
-	if f == protocol.MsgPack {
+	if f == wire.MsgPack {
 		op = opBinary
 	}
 	n := len(b) - headerRoom

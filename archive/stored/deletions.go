@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // Messages are deleted for good through a table of the partition log: each node applies its rows to what it has in memory and on disk, and one
@@ -39,7 +39,7 @@ func (m *Messages) Delete(ctx context.Context, app, name, clientID string) error
 	}
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
-	version, err := m.Log.Put(ctx, partlog.Put{Table: TableDeletions, Key: xid.New().String(), Value: value})
+	version, err := m.Log.Put(ctx, tables.Put{Table: TableDeletions, Key: xid.New().String(), Value: value})
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (m *Messages) Delete(ctx context.Context, app, name, clientID string) error
 }
 
 // ApplyDeletions has what the table says deleted: in memory at once, on disk beside, once for each row.
-func (m *Messages) ApplyDeletions(rows []partlog.Row) {
+func (m *Messages) ApplyDeletions(rows []tables.Row) {
 	for _, row := range rows {
 		var f channel.Forgotten
 		if err := json.Unmarshal(row.Value, &f); err != nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // deletes puts a deletion into the log. No node has applied it.
@@ -17,7 +17,7 @@ func (w *world) deletes(client string, until int) {
 	w.Helper()
 	value, err := json.Marshal(channel.Forgotten{App: "demo", ClientID: client, UntilMs: w.began + int64(until)})
 	if err == nil {
-		_, err = w.log.Put(w.Context(), partlog.Put{Table: TableDeletions, Key: client, Value: value})
+		_, err = w.log.Put(w.Context(), tables.Put{Table: TableDeletions, Key: client, Value: value})
 	}
 	if err != nil {
 		w.Fatal(err)

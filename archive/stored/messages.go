@@ -25,7 +25,7 @@ import (
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // Cluster is what Messages need of the other nodes.
@@ -44,8 +44,8 @@ type Cluster interface {
 
 // Log is what Messages need of the partition log.
 type Log interface {
-	Rows(table string) (rows []partlog.Row, version uint64)
-	Put(context.Context, partlog.Put) (version uint64, err error)
+	Rows(table string) (rows []tables.Row, version uint64)
+	Put(context.Context, tables.Put) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // The partition log is on the same disk, and must go on: messages leave the last part of it free, and say so before.
@@ -91,7 +91,7 @@ func (m *Messages) tellFull() error {
 	now := time.Now()
 	ctx, cancel := context.WithTimeout(m.life, roomEvery)
 	defer cancel()
-	_, err := m.Log.Put(ctx, partlog.Put{Table: tableFull, Key: m.Node, Value: []byte(now.UTC().Format(time.RFC3339)), ExpireMs: now.Add(fullFor).UnixMilli()})
+	_, err := m.Log.Put(ctx, tables.Put{Table: tableFull, Key: m.Node, Value: []byte(now.UTC().Format(time.RFC3339)), ExpireMs: now.Add(fullFor).UnixMilli()})
 	return err
 }
 

@@ -15,7 +15,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/partlog/partlogtest"
+	"innkeeper/cluster/tables/tablestest"
 )
 
 // patience bounds every wait of these tests.
@@ -31,7 +31,7 @@ var (
 type world struct {
 	*testing.T
 	dirs  map[string]string
-	log   *partlogtest.Log
+	log   *tablestest.Log
 	began int64        // Unix time in ms
 	most  atomic.Int64 // bytes of an app
 	waits atomic.Int64 // for nodes that are down, in ns
@@ -45,7 +45,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Parallel()
-	return &world{T: t, dirs: map[string]string{}, runs: map[string]*Messages{}, gone: map[string]bool{}, free: map[string]int{}, log: partlogtest.New(), began: time.Now().Add(-time.Minute).UnixMilli()}
+	return &world{T: t, dirs: map[string]string{}, runs: map[string]*Messages{}, gone: map[string]bool{}, free: map[string]int{}, log: tablestest.New(), began: time.Now().Add(-time.Minute).UnixMilli()}
 }
 
 // peers is the world as one node sees it.

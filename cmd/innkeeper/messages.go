@@ -14,8 +14,8 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cmd/internal/client"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/protocol"
 )
 
 type messagesCmd struct {
@@ -215,13 +215,13 @@ func importable(exported []byte) ([]byte, error) {
 	if err := json.Unmarshal(exported, &m); err != nil {
 		return nil, err
 	}
-	var action protocol.MessageAction
+	var action wire.MessageAction
 	if text := m["action"]; text != nil {
 		if err := json.Unmarshal(text, &action); err != nil {
 			return nil, fmt.Errorf("action: %w", err)
 		}
 	}
-	if action == protocol.MessageDelete {
+	if action == wire.MessageDelete {
 		return nil, nil
 	}
 	message := map[string]json.RawMessage{}

@@ -10,7 +10,8 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cmd/internal/client"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 type presenceCmd struct {
@@ -58,9 +59,9 @@ func (c presenceListCmd) Run(w world) error {
 		return err
 	}
 	for i := range list {
-		m := &protocol.Message{Encoding: list[i].Encoding}
+		m := &wire.Message{Encoding: list[i].Encoding}
 		if text := ""; len(list[i].Data) > 0 && json.Unmarshal(list[i].Data, &text) == nil {
-			m.Shape, m.Data = protocol.ShapeString, []byte(text)
+			m.Shape, m.Data = wire.ShapeString, []byte(text)
 			data, rest := decodeData(m)
 			list[i].Encoding = rest
 			if list[i].Data, err = json.Marshal(data); err != nil {
@@ -112,7 +113,7 @@ func (c presenceEnterCmd) Run(w world) error {
 		}
 	}
 	p.Lock()
-	p.Attach(c.Channel, protocol.ModePresence)
+	p.Attach(c.Channel, wire.ModePresence)
 	p.Announce(c.Channel, m)
 	p.Unlock()
 	return p.follow()
@@ -126,7 +127,7 @@ type entry struct {
 }
 
 // Answered implements client.Events.
-func (p *entry) Answered(_ *client.Publish, _ []string, refused *protocol.ErrorInfo) {
+func (p *entry) Answered(_ *client.Publish, _ []string, refused *errcode.Error) {
 	switch {
 	case refused != nil:
 		p.end(errors.New(refused.Message))

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	processes "innkeeper/cmd/internal/process"
+	processes "innkeeper/cmd/internal/testkit/process"
 )
 
 // beProgram makes the test binary behave as the program itself: what is tested here is a process.

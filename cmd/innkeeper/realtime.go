@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/client"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // realtime is a connection of a command that stays attached. It ends the command when the first attempt fails, or when the
@@ -39,7 +40,7 @@ const (
 // prepare makes the client; on receives what happens to it.
 func (r *realtime) prepare(w world, base remote, key string, on client.Events, o client.Options) {
 	r.world, r.base, r.key = w, base, key
-	o.Endpoint.HTTP, o.Endpoint.TLS, o.Endpoint.Key, o.Endpoint.Format = base.http, base.Scheme == "https", key, protocol.JSON
+	o.Endpoint.HTTP, o.Endpoint.TLS, o.Endpoint.Key, o.Endpoint.Format = base.http, base.Scheme == "https", key, wire.JSON
 	if !isKey(key) {
 		o.Endpoint.Key, o.Endpoint.Params = "", url.Values{"accessToken": {key}}
 	}
@@ -100,7 +101,7 @@ func (r *realtime) end(err error) {
 
 // refused implements client.Options.
 func (r *realtime) refused(err error) {
-	if said, ok := errors.AsType[*protocol.ErrorInfo](err); ok {
+	if said, ok := errors.AsType[*errcode.Error](err); ok {
 		if !r.connected || said.StatusCode < 500 {
 			r.end(r.explain(said))
 		}
@@ -110,7 +111,7 @@ func (r *realtime) refused(err error) {
 		return // it comes back, or need not
 	}
 	if rejected, ok := errors.AsType[*client.Rejection](err); ok {
-		var body struct{ Error protocol.ErrorInfo }
+		var body struct{ Error errcode.Error }
 		if json.Unmarshal(rejected.Body, &body) == nil && body.Error.Message != "" {
 			err = errors.New(body.Error.Message)
 		} else {
@@ -123,7 +124,7 @@ func (r *realtime) refused(err error) {
 }
 
 // explain adds a remedy to what the server refused.
-func (r *realtime) explain(said *protocol.ErrorInfo) error {
+func (r *realtime) explain(said *errcode.Error) error {
 	return explainKey(said.StatusCode, errors.New(said.Message), r.key)
 }
 
@@ -136,7 +137,7 @@ func explainKey(status int, err error, key string) error {
 }
 
 // Connected implements client.Events.
-func (r *realtime) Connected(_ *protocol.ProtocolMessage, resumed bool) {
+func (r *realtime) Connected(_ *wire.ProtocolMessage, resumed bool) {
 	if r.lost {
 		text := "connected again; nothing is missing"
 		if !resumed {

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	processes "innkeeper/cmd/internal/process"
+	processes "innkeeper/cmd/internal/testkit/process"
 )
 
 // serveUnder runs a node with a limit on its open files.

@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cmd/internal/client"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // helloChannel is what a newcomer tries first; innkeeper dev prints it too.
@@ -53,9 +53,9 @@ func (c subscribeCmd) Run(w world) error {
 	}
 	s := &subscription{cmd: c, attached: map[string]bool{}}
 	s.prepare(w, base, key, s, client.Options{Members: s.members})
-	modes, params := protocol.ModeSubscribe, map[string]string{}
+	modes, params := wire.ModeSubscribe, map[string]string{}
 	if c.Presence {
-		modes |= protocol.ModePresenceSubscribe
+		modes |= wire.ModePresenceSubscribe
 	}
 	if c.Rewind != "" {
 		params["rewind"] = c.Rewind
@@ -85,7 +85,7 @@ type subscription struct {
 }
 
 // Attached implements client.Events.
-func (s *subscription) Attached(ch *client.Channel, pm *protocol.ProtocolMessage, again bool) {
+func (s *subscription) Attached(ch *client.Channel, pm *wire.ProtocolMessage, again bool) {
 	if pm.Error != nil {
 		fmt.Fprintf(s.world.stderr, "innkeeper: %s: messages may be missing: %s\n", printable(ch.Name), pm.Error.Message)
 	}
@@ -97,7 +97,7 @@ func (s *subscription) Attached(ch *client.Channel, pm *protocol.ProtocolMessage
 }
 
 // Received implements client.Events.
-func (s *subscription) Received(ch *client.Channel, pm *protocol.ProtocolMessage) {
+func (s *subscription) Received(ch *client.Channel, pm *wire.ProtocolMessage) {
 	for i := range pm.Messages {
 		m := &pm.Messages[i]
 		event := newEvent(ch.Name, pm, m, i)
@@ -118,7 +118,7 @@ func (s *subscription) Received(ch *client.Channel, pm *protocol.ProtocolMessage
 }
 
 // members receives PRESENCE and SYNC.
-func (s *subscription) members(ch *client.Channel, pm *protocol.ProtocolMessage) {
+func (s *subscription) members(ch *client.Channel, pm *wire.ProtocolMessage) {
 	for i := range pm.Presence {
 		m := &pm.Presence[i]
 		event := newEvent(ch.Name, pm, m, i)
@@ -130,9 +130,9 @@ func (s *subscription) members(ch *client.Channel, pm *protocol.ProtocolMessage)
 }
 
 // messageKinds are the names of what happens to messages.
-var messageKinds = map[protocol.MessageAction]string{
-	protocol.MessageCreate: "message", protocol.MessageUpdate: "changed", protocol.MessageDelete: "deleted", protocol.MessageAppend: "appended",
-	protocol.MessageSummary: "summary", protocol.MessageMeta: "meta",
+var messageKinds = map[wire.MessageAction]string{
+	wire.MessageCreate: "message", wire.MessageUpdate: "changed", wire.MessageDelete: "deleted", wire.MessageAppend: "appended",
+	wire.MessageSummary: "summary", wire.MessageMeta: "meta",
 }
 
 func presenceName(a frame.PresenceAction) string {
@@ -178,27 +178,27 @@ type event struct {
 	Serial       string          `json:"serial,omitempty"`
 }
 
-func newEvent(channel string, pm *protocol.ProtocolMessage, m *protocol.Message, i int) event {
+func newEvent(channel string, pm *wire.ProtocolMessage, m *wire.Message, i int) event {
 	e := event{
 		Channel: channel, ID: m.ID, Timestamp: cmp.Or(m.Timestamp, pm.Timestamp), ClientID: m.ClientID, ConnectionID: cmp.Or(m.ConnectionID, pm.ConnectionID),
 		Name: m.Name, Extras: m.Extras, Serial: m.Serial,
 	}
 	if e.ID == "" && pm.ID != "" {
-		e.ID = protocol.MessageID(pm.ID, i)
+		e.ID = wire.MessageID(pm.ID, i)
 	}
 	e.Data, e.Encoding = decodeData(m)
 	return e
 }
 
 // decodeData undoes the encodings that it knows. Binary data stays base64.
-func decodeData(m *protocol.Message) (data any, encoding string) {
-	if m.Shape == protocol.ShapeNone {
+func decodeData(m *wire.Message) (data any, encoding string) {
+	if m.Shape == wire.ShapeNone {
 		return nil, ""
 	}
-	if m.Shape == protocol.ShapeJSON || m.Shape == protocol.ShapeScalar {
+	if m.Shape == wire.ShapeJSON || m.Shape == wire.ShapeScalar {
 		return json.RawMessage(m.Data), ""
 	}
-	b, binary := m.Data, m.Shape == protocol.ShapeBinary
+	b, binary := m.Data, m.Shape == wire.ShapeBinary
 	steps := strings.Split(m.Encoding, "/")
 	for ; len(steps) > 0; steps = steps[:len(steps)-1] {
 		switch steps[len(steps)-1] {

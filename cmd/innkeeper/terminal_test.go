@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // begin runs a command line beside the test, with real nodes. A test that uses it may run in parallel.
@@ -159,21 +159,21 @@ func TestSubscribeSurvivesARestart(t *testing.T) {
 func TestDecodeData(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		shape          protocol.Shape
+		shape          wire.Shape
 		data, encoding string
 		want, rest     string
 	}{
-		{protocol.ShapeNone, "", "", `null`, ""},
-		{protocol.ShapeString, "hi", "", `"hi"`, ""},
-		{protocol.ShapeString, `{"a":1}`, "json", `{"a":1}`, ""},
-		{protocol.ShapeString, "eyJhIjoxfQ==", "json/utf-8/base64", `{"a":1}`, ""},
-		{protocol.ShapeString, "aGk=", "utf-8/base64", `"hi"`, ""},
-		{protocol.ShapeString, "/wA=", "base64", `"/wA="`, "base64"},
-		{protocol.ShapeString, "/wA=", "json/utf-8/cipher+aes-256-cbc/base64", `"/wA="`, "json/utf-8/cipher+aes-256-cbc/base64"},
-		{protocol.ShapeString, "no", "json", `"no"`, "json"},
-		{protocol.ShapeBinary, "\xff", "", `"/w=="`, "base64"},
+		{wire.ShapeNone, "", "", `null`, ""},
+		{wire.ShapeString, "hi", "", `"hi"`, ""},
+		{wire.ShapeString, `{"a":1}`, "json", `{"a":1}`, ""},
+		{wire.ShapeString, "eyJhIjoxfQ==", "json/utf-8/base64", `{"a":1}`, ""},
+		{wire.ShapeString, "aGk=", "utf-8/base64", `"hi"`, ""},
+		{wire.ShapeString, "/wA=", "base64", `"/wA="`, "base64"},
+		{wire.ShapeString, "/wA=", "json/utf-8/cipher+aes-256-cbc/base64", `"/wA="`, "json/utf-8/cipher+aes-256-cbc/base64"},
+		{wire.ShapeString, "no", "json", `"no"`, "json"},
+		{wire.ShapeBinary, "\xff", "", `"/w=="`, "base64"},
 	} {
-		data, rest := decodeData(&protocol.Message{Shape: c.shape, Data: []byte(c.data), Encoding: c.encoding})
+		data, rest := decodeData(&wire.Message{Shape: c.shape, Data: []byte(c.data), Encoding: c.encoding})
 		if got, _ := json.Marshal(data); string(got) != c.want || rest != c.rest {
 			t.Errorf("%q in %q is %s in %q, want %s in %q", c.data, c.encoding, got, rest, c.want, c.rest)
 		}

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
 	"innkeeper/transport/control/applied"
-	"innkeeper/transport/partlog"
 )
 
 // configurationOps are the operations of the control API on the apps of configuration files.
@@ -105,7 +105,7 @@ func (b *boot) applyFile(r *control.Request, apply bool) (any, error) {
 		return nil, err
 	}
 	err = b.applied.Apply(r.Context(), applied.Apps{Digest: digest, By: r.Token, Apps: records})
-	if errors.Is(err, partlog.ErrInvalid) {
+	if errors.Is(err, tables.ErrInvalid) {
 		err = control.Invalid(control.Problem{Field: "apps", Message: "are too large for the partition log, even compressed; make some of the apps with innkeeper apps create instead"})
 	}
 	return out, err

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/control/applied"
-	"innkeeper/transport/partlog"
 )
 
 // newKeeper makes what has the cluster agree on the apps of configuration files.
@@ -53,7 +53,7 @@ func (b *boot) appsInForce(file []config.App) []config.App {
 }
 
 // applyConfiguration brings the apps into force that were applied to the whole cluster. It returns when keys and rules are.
-func (b *boot) applyConfiguration([]partlog.Row) {
+func (b *boot) applyConfiguration([]tables.Row) {
 	if b.replaceApps() {
 		b.useConfig()
 		b.reloadRules()

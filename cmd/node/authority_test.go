@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/terms"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // testApp is a provisioned app.
@@ -80,7 +81,7 @@ func TestAppsAreOfTheCluster(t *testing.T) {
 	if got := first.status(http.MethodDelete, "/apps/"+app.AppID, key); got != http.StatusNoContent {
 		t.Errorf("delete: %d", got)
 	}
-	if pm := c.expect(protocol.ActionError); pm.Error.Code != protocol.CodeKeyRevoked {
+	if pm := c.expect(wire.ActionError); pm.Error.Code != errcode.KeyRevoked {
 		t.Errorf("the app's connection got %v", pm.Error)
 	}
 	if got := second.status(http.MethodGet, "/channels/x", key); got != http.StatusUnauthorized {

@@ -12,7 +12,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"innkeeper/cmd/internal/socket"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // mp is a value in msgpack.
@@ -89,7 +90,7 @@ func TestUnreadableFrames(t *testing.T) {
 			victim := r.connect("format=" + c.format)
 			victim.attach("chat:victim")
 			victim.write(c.op, c.frame)
-			pm := victim.expect(protocol.ActionError)
+			pm := victim.expect(wire.ActionError)
 			if pm.HasChannel || pm.Error == nil || pm.Error.Code != c.code {
 				t.Fatalf("got %+v with error %v, want %d for the whole connection", pm, pm.Error, c.code)
 			}
@@ -131,7 +132,7 @@ func TestFramesThatDoNoHarm(t *testing.T) {
 			r.t = t
 			c := r.connect("format=" + format)
 			send := func(frame object) {
-				if c.format == protocol.JSON {
+				if c.format == wire.JSON {
 					c.send(jsonOf(t, frame))
 				} else {
 					c.send(mp(t, frame))
@@ -139,7 +140,7 @@ func TestFramesThatDoNoHarm(t *testing.T) {
 			}
 			for _, ping := range []object{{}, {"action": nil}, {"action": 0, "unknown": strings.Repeat("x", 10_000)}} {
 				send(ping)
-				c.expect(protocol.ActionHeartbeat)
+				c.expect(wire.ActionHeartbeat)
 			}
 			for _, frame := range []object{
 				{"action": 99}, {"action": -1}, {"action": 1 << 40}, {"action": 3}, {"action": 4}, {"action": 11, "channel": "x"},
@@ -182,12 +183,12 @@ func TestRefusedOnOneChannel(t *testing.T) {
 				cl := r.connect("format=" + format + "&key=" + url.QueryEscape(c.key))
 				cl.attach("chat:kept")
 
-				cl.send(protocol.AppendAttach(nil, cl.format, &protocol.Attach{Channel: c.channel}))
-				pm := cl.expect(protocol.ActionError)
+				cl.send(wire.AppendAttach(nil, cl.format, &wire.Attach{Channel: c.channel}))
+				pm := cl.expect(wire.ActionError)
 				if !pm.HasChannel || pm.Channel != c.channel {
 					t.Errorf("the error is of channel %.50q (%v), want %.50q", pm.Channel, pm.HasChannel, c.channel)
 				}
-				refusal := func(e *protocol.ErrorInfo) {
+				refusal := func(e *errcode.Error) {
 					t.Helper()
 					if e == nil || e.Code != c.code || !strings.Contains(e.Message, c.says) || len(e.Message) > 400 {
 						t.Errorf("error %v, want %d with %q", e, c.code, c.says)
@@ -195,16 +196,16 @@ func TestRefusedOnOneChannel(t *testing.T) {
 				}
 				refusal(pm.Error)
 
-				cl.send(protocol.AppendPublish(nil, cl.format, c.channel, 5, nil, message("x")))
-				pm = cl.expect(protocol.ActionNack)
+				cl.send(wire.AppendPublish(nil, cl.format, c.channel, 5, nil, message("x")))
+				pm = cl.expect(wire.ActionNack)
 				if pm.MsgSerial != 5 || pm.Count != 1 {
 					t.Errorf("NACK of %d from %d, want 1 from 5", pm.Count, pm.MsgSerial)
 				}
 				refusal(pm.Error)
 
 				cl.send([]byte(`{"action":0,"id":"still there"}`))
-				if cl.format == protocol.JSON {
-					if pm := cl.expect(protocol.ActionHeartbeat); pm.ID != "still there" {
+				if cl.format == wire.JSON {
+					if pm := cl.expect(wire.ActionHeartbeat); pm.ID != "still there" {
 						t.Errorf("heartbeat %q", pm.ID)
 					}
 				}
@@ -238,21 +239,21 @@ func TestOversizeMessage(t *testing.T) {
 			c := r.connect("format=" + format)
 			c.attach("chat:big")
 			fits := strings.Repeat("x", limit-len("m"))
-			c.send(protocol.AppendPublish(nil, c.format, "chat:big", 0, nil, message(fits+"x")))
-			pm := c.expect(protocol.ActionNack)
+			c.send(wire.AppendPublish(nil, c.format, "chat:big", 0, nil, message(fits+"x")))
+			pm := c.expect(wire.ActionNack)
 			if pm.Error == nil || pm.Error.Code != 40009 || !strings.Contains(pm.Error.Message, "65536") {
 				t.Errorf("error %v", pm.Error)
 			}
 			t.Log(pm.Error)
-			c.send(protocol.AppendPublish(nil, c.format, "chat:big", 1, nil, message(fits)))
-			got := map[protocol.Action]*protocol.ProtocolMessage{}
+			c.send(wire.AppendPublish(nil, c.format, "chat:big", 1, nil, message(fits)))
+			got := map[wire.Action]*wire.ProtocolMessage{}
 			for range 2 {
 				pm := c.next()
 				got[pm.Action] = pm
 			}
-			if got[protocol.ActionAck] == nil || got[protocol.ActionMessage] == nil {
+			if got[wire.ActionAck] == nil || got[wire.ActionMessage] == nil {
 				t.Errorf("got %v", got)
-			} else if data := got[protocol.ActionMessage].Messages[0].Data; len(data) != len(fits) {
+			} else if data := got[wire.ActionMessage].Messages[0].Data; len(data) != len(fits) {
 				t.Errorf("%d bytes came, want %d", len(data), len(fits))
 			}
 		})
@@ -280,7 +281,7 @@ func TestWrongKey(t *testing.T) {
 		for _, format := range []string{"json", "msgpack"} {
 			t.Run(name+" "+format, func(t *testing.T) {
 				cl := dial(t, node.ClientAddr(), "v=5&format="+format+"&key="+url.QueryEscape(c.key))
-				pm := cl.expect(protocol.ActionError)
+				pm := cl.expect(wire.ActionError)
 				if pm.HasChannel || pm.Error == nil || pm.Error.Code != c.code || pm.Error.StatusCode != 401 {
 					t.Errorf("got %+v, error %v, want %d", pm, pm.Error, c.code)
 				}

@@ -21,9 +21,11 @@ import (
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/arrivals"
@@ -36,9 +38,7 @@ import (
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/limits/peraddress"
 	"innkeeper/transport/meter/recorder"
-	"innkeeper/transport/partlog"
 	"innkeeper/transport/peers"
-	"innkeeper/transport/rest"
 	"innkeeper/transport/standing"
 	"innkeeper/transport/tracing/hops"
 )
@@ -62,7 +62,7 @@ type boot struct {
 	taps       *dispatch.Taps
 	keys       *auth.Keys
 	authority  *authority.Authority
-	tables     *partlog.Follower
+	tables     *tables.Follower
 	applied    *applied.Keeper
 	members    *membership
 	meter      *recorder.Recorder

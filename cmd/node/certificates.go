@@ -12,11 +12,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/certs"
 	"innkeeper/transport/certs/issuance"
-	"innkeeper/transport/partlog"
 )
 
 // certificates are those of the listeners that speak TLS; nil for one that does not.
@@ -233,7 +233,7 @@ func (b *boot) newOrderer() *issuance.Orderer {
 }
 
 // applyCertificates serves what the partition log has now.
-func (b *boot) applyCertificates(rows []partlog.Row) {
+func (b *boot) applyCertificates(rows []tables.Row) {
 	if b.orderer != nil {
 		b.node.certs.issued.Apply(rows)
 		b.orderer.Changed()

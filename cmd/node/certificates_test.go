@@ -21,10 +21,10 @@ import (
 
 	"innkeeper/cmd/internal/socket"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/certs/certstest"
 	"innkeeper/transport/limits/resources"
-	"innkeeper/transport/protocol"
 )
 
 // tlsClients is how many clients are connected while the certificate is replaced.
@@ -46,8 +46,8 @@ func (r *running) secure(cfg *tls.Config, first string) (c *client, certificate 
 	}
 	r.t.Cleanup(func() { below.Close() })
 	raw.SetDeadline(time.Now().Add(patience))
-	c = &client{t: r.t, raw: raw, r: buffered, format: protocol.JSON}
-	c.expect(protocol.ActionConnected)
+	c = &client{t: r.t, raw: raw, r: buffered, format: wire.JSON}
+	c.expect(wire.ActionConnected)
 	return c, over.ConnectionState().PeerCertificates[0].Subject.CommonName
 }
 
@@ -81,9 +81,9 @@ func TestCertificateIsReplacedUnderClients(t *testing.T) {
 	if _, seen := n.secure(root.Client(nil), ""); seen != "second" {
 		t.Errorf("behind a bad file a new client sees the certificate %s", seen)
 	}
-	clients[0].send(protocol.AppendPublish(nil, protocol.JSON, "chat:a", 0, nil, message("still there")))
+	clients[0].send(wire.AppendPublish(nil, wire.JSON, "chat:a", 0, nil, message("still there")))
 	for _, c := range clients { // a connection that had ended would fail here
-		for pm := c.next(); pm.Action != protocol.ActionMessage; {
+		for pm := c.next(); pm.Action != wire.ActionMessage; {
 			pm = c.next()
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/socket"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // client is a client below the level of any WebSocket library: it can say what no library would.
@@ -18,7 +18,7 @@ type client struct {
 	t      *testing.T
 	raw    net.Conn
 	r      *bufio.Reader
-	format protocol.Format
+	format wire.Format
 }
 
 // dial opens a connection, whatever the server makes of it.
@@ -35,7 +35,7 @@ func dial(t *testing.T, addr, query string) *client {
 	t.Cleanup(func() { raw.Close() })
 	raw.SetDeadline(time.Now().Add(patience))
 	c := &client{t: t, raw: raw, r: r}
-	c.format, _ = protocol.ParseFormat(values.Get("format"))
+	c.format, _ = wire.ParseFormat(values.Get("format"))
 	return c
 }
 
@@ -46,7 +46,7 @@ func (r *running) connect(query string) *client {
 		query += "&key=" + url.QueryEscape(rootKey)
 	}
 	c := dial(r.t, r.ClientAddr(), "v=5&"+query)
-	c.expect(protocol.ActionConnected)
+	c.expect(wire.ActionConnected)
 	return c
 }
 
@@ -58,7 +58,7 @@ func (c *client) write(op byte, payload []byte) {
 // send sends a frame of the connection's format.
 func (c *client) send(payload []byte) {
 	op := byte(socket.OpText)
-	if c.format == protocol.MsgPack {
+	if c.format == wire.MsgPack {
 		op = socket.OpBinary
 	}
 	c.write(op, payload)
@@ -70,7 +70,7 @@ func (c *client) read() (op byte, payload []byte, err error) {
 }
 
 // next is the next frame of the protocol, whatever it is but a heartbeat.
-func (c *client) next() *protocol.ProtocolMessage {
+func (c *client) next() *wire.ProtocolMessage {
 	c.t.Helper()
 	for {
 		op, payload, err := c.read()
@@ -83,7 +83,7 @@ func (c *client) next() *protocol.ProtocolMessage {
 		case socket.OpClose:
 			c.t.Fatalf("the server closed the connection: %q", payload)
 		}
-		pm, err := protocol.Decode(c.format, payload)
+		pm, err := wire.Decode(c.format, payload)
 		if err != nil {
 			c.t.Fatalf("the server sent what cannot be read: %v: %q", err, payload)
 		}
@@ -91,7 +91,7 @@ func (c *client) next() *protocol.ProtocolMessage {
 	}
 }
 
-func (c *client) expect(action protocol.Action) *protocol.ProtocolMessage {
+func (c *client) expect(action wire.Action) *wire.ProtocolMessage {
 	c.t.Helper()
 	pm := c.next()
 	if pm.Action != action {
@@ -103,8 +103,8 @@ func (c *client) expect(action protocol.Action) *protocol.ProtocolMessage {
 // attach attaches to a channel and waits until it is confirmed.
 func (c *client) attach(name string) {
 	c.t.Helper()
-	c.send(protocol.AppendAttach(nil, c.format, &protocol.Attach{Channel: name}))
-	if pm := c.expect(protocol.ActionAttached); pm.Channel != name {
+	c.send(wire.AppendAttach(nil, c.format, &wire.Attach{Channel: name}))
+	if pm := c.expect(wire.ActionAttached); pm.Channel != name {
 		c.t.Fatalf("attached to %q, want %q", pm.Channel, name)
 	}
 }
@@ -112,8 +112,8 @@ func (c *client) attach(name string) {
 // alive shows that the connection still works, by a publish that comes back.
 func (c *client) alive() {
 	c.t.Helper()
-	c.send(protocol.AppendPublish(nil, c.format, "alive", 7, nil, message("x")))
-	c.expect(protocol.ActionAck)
+	c.send(wire.AppendPublish(nil, c.format, "alive", 7, nil, message("x")))
+	c.expect(wire.ActionAck)
 }
 
 // ends reads a close frame and the end of the connection.

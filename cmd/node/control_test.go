@@ -15,9 +15,10 @@ import (
 	"time"
 
 	"innkeeper/raftstore"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // steer asks the control API and wants a status. The answer is decoded into into, unless that is nil.
@@ -38,9 +39,9 @@ func (r *running) steer(method, path, body string, status int, into any) {
 // refused attaches to a channel and wants to be refused. It returns the error's code.
 func (c *client) refused(name string) int {
 	c.t.Helper()
-	c.send(protocol.AppendAttach(nil, c.format, &protocol.Attach{Channel: name}))
+	c.send(wire.AppendAttach(nil, c.format, &wire.Attach{Channel: name}))
 	pm := c.next()
-	if pm.Action != protocol.ActionError && pm.Action != protocol.ActionDetached || pm.Channel != name || pm.Error == nil {
+	if pm.Action != wire.ActionError && pm.Action != wire.ActionDetached || pm.Channel != name || pm.Error == nil {
 		c.t.Fatalf("attach to %s: %v %v, want it refused", name, pm.Action, pm.Error)
 	}
 	return pm.Error.Code
@@ -238,7 +239,7 @@ func TestRulesAtRunTime(t *testing.T) {
 	n.says("POST", "/apps/demo/rules", rule("hook", first.URL), 409)
 	n.says("POST", "/apps/demo/rules", `{"source":"channel.stat","target":{"url":"ftp://x","timeout":"90s"}}`, 400, "source", `"channel.stat"`, "target.url", "ftp", "target.timeout")
 	n.says("POST", "/apps/demo/rules", `{"source":"channel.state","channels":"(","target":{"url":"http://127.0.0.1:1"}}`, 400, "channels", "RE2")
-	for channels, code := range map[string]int{"(": protocol.CodeBadRegexp, "a(?=b)": protocol.CodeBadRegexp, "a": protocol.CodeBadRequest} {
+	for channels, code := range map[string]int{"(": errcode.BadRegexp, "a(?=b)": errcode.BadRegexp, "a": errcode.BadRequest} {
 		var e refusal
 		n.steer("POST", "/apps/demo/rules", fmt.Sprintf(`{"source":"channel.state","channels":%q,"target":{"url":"ftp://x"}}`, channels), 400, &e)
 		if e.Error.Code != code {

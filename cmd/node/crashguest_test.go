@@ -7,7 +7,7 @@ import (
 	"time"
 
 	sdk "innkeeper/cmd/internal/client"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // guest is a client that comes back to its gateway whenever it is cut off.
@@ -40,7 +40,7 @@ func (w *world) newGuest(ip string, at *machine) *guest {
 }
 
 // Attached implements client.Events.
-func (g *guest) Attached(ch *sdk.Channel, _ *protocol.ProtocolMessage, _ bool) {
+func (g *guest) Attached(ch *sdk.Channel, _ *wire.ProtocolMessage, _ bool) {
 	if g.w.about(ch.Name) && !g.w.durable() {
 		g.w.t.Errorf("%s is confirmed, and no majority has on disk that it is occupied", ch.Name)
 	}

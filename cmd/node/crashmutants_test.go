@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"innkeeper/cmd/mutant"
+	"innkeeper/cmd/internal/testkit/mutant"
 )
 
 // TestPowerFailuresFindPlantedBugs shows that TestPowerFailsAtEveryStep can fail.

@@ -17,8 +17,8 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cluster/ring"
-	"innkeeper/cmd/checker"
-	"innkeeper/cmd/memnet"
+	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"

@@ -15,8 +15,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/protocol"
 )
 
 // token asks the node for a token of a key.
@@ -90,9 +90,9 @@ func (r *running) overWebSocket(query url.Values) answer {
 	c := dial(r.t, r.ClientAddr(), "v=5&format=json&"+query.Encode())
 	defer c.raw.Close()
 	switch pm := c.next(); {
-	case pm.Action == protocol.ActionConnected:
+	case pm.Action == wire.ActionConnected:
 		return answer{}
-	case pm.Action == protocol.ActionError && !pm.HasChannel:
+	case pm.Action == wire.ActionError && !pm.HasChannel:
 		return answer{pm.Error.Code, pm.Error.StatusCode}
 	default:
 		r.t.Fatalf("got %v %v", pm.Action, pm.Error)
@@ -197,13 +197,13 @@ func TestCapabilitiesAtAGlance(t *testing.T) {
 		}
 
 		ws := dial(t, n.ClientAddr(), "v=5&format=json&"+query.Encode())
-		ws.expect(protocol.ActionConnected)
-		ws.send(protocol.AppendPublish(nil, ws.format, c.channel, 0, nil, message("x")))
-		if pm := ws.next(); (pm.Action == protocol.ActionAck) != (c.publish == 0) || pm.Error != nil && (pm.Error.Code != c.publish || pm.Error.StatusCode != 401) {
+		ws.expect(wire.ActionConnected)
+		ws.send(wire.AppendPublish(nil, ws.format, c.channel, 0, nil, message("x")))
+		if pm := ws.next(); (pm.Action == wire.ActionAck) != (c.publish == 0) || pm.Error != nil && (pm.Error.Code != c.publish || pm.Error.StatusCode != 401) {
 			t.Errorf("%s: publish got %v %v, want %d", what, pm.Action, pm.Error, c.publish)
 		}
-		ws.send(protocol.AppendAttach(nil, ws.format, &protocol.Attach{Channel: c.channel}))
-		if pm := ws.next(); (pm.Action == protocol.ActionAttached) != (c.attach == 0) || pm.Error != nil && (pm.Error.Code != c.attach || pm.Error.StatusCode != 401 || !pm.HasChannel) {
+		ws.send(wire.AppendAttach(nil, ws.format, &wire.Attach{Channel: c.channel}))
+		if pm := ws.next(); (pm.Action == wire.ActionAttached) != (c.attach == 0) || pm.Error != nil && (pm.Error.Code != c.attach || pm.Error.StatusCode != 401 || !pm.HasChannel) {
 			t.Errorf("%s: attach got %v %v, want %d", what, pm.Action, pm.Error, c.attach)
 		}
 		ws.raw.Close()

@@ -10,7 +10,8 @@ import (
 
 	"innkeeper/cluster/ring"
 	"innkeeper/raftstore"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // TestDrain has a node hand over what it has: channels go on where they were, with their messages and without an event,
@@ -58,7 +59,7 @@ func TestDrain(t *testing.T) {
 	if id, err := first.boot.Load().drain(t.Context(), second.ID()); id != second.ID() || err != nil {
 		t.Fatalf("drains %q, %v", id, err)
 	}
-	if pm := guest.expect(protocol.ActionDisconnected); pm.Error == nil || pm.Error.Code != protocol.CodeDisconnected {
+	if pm := guest.expect(wire.ActionDisconnected); pm.Error == nil || pm.Error.Code != errcode.Disconnected {
 		t.Errorf("the guest was told %+v", pm.Error)
 	}
 	guest.ends(1001)
@@ -95,12 +96,12 @@ func TestDrain(t *testing.T) {
 // publish publishes to a channel that the client is attached to, and waits for the answer.
 func publish(c *client, channel string, serial int64) {
 	c.t.Helper()
-	c.send(protocol.AppendPublish(nil, c.format, channel, serial, nil, message(fmt.Sprint(serial))))
+	c.send(wire.AppendPublish(nil, c.format, channel, serial, nil, message(fmt.Sprint(serial))))
 	for echo, ack := false, false; !echo || !ack; {
 		switch pm := c.next(); pm.Action {
-		case protocol.ActionMessage:
+		case wire.ActionMessage:
 			echo = true
-		case protocol.ActionAck:
+		case wire.ActionAck:
 			ack = true
 		default:
 			c.t.Fatalf("got %v (%v)", pm.Action, pm.Error)

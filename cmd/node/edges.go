@@ -21,19 +21,19 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/raftstore"
 	"innkeeper/transport"
+	"innkeeper/transport/ably/eventstream"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/arrivals"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
 	"innkeeper/transport/dashboard"
-	"innkeeper/transport/eventstream"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/forwarded"
 	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/peraddress"
-	"innkeeper/transport/protocol"
 	"innkeeper/transport/pull"
-	"innkeeper/transport/rest"
 	"innkeeper/transport/standing"
 )
 
@@ -80,7 +80,7 @@ func (b *boot) newPerAddress(proxies forwarded.Trusted) *peraddress.Limiter {
 		Connects: func(r *http.Request) bool { return handshake.Asked(r) || eventstream.Serves(r.URL.Path) },
 		Wrong: func(key string) bool {
 			_, err := b.keys.Authenticate(auth.Credentials{Key: key})
-			return err != nil && err.Code == protocol.CodeUnauthorized && b.standing().Known() == nil // where keys may be missing, none is wrong
+			return err != nil && err.Code == errcode.Unauthorized && b.standing().Known() == nil // where keys may be missing, none is wrong
 		},
 	})
 }
@@ -166,7 +166,7 @@ func (b *boot) clientHandler() http.Handler {
 // mayRead authorizes a reader of events: the same right that lists an app's channels. lapsed reports whether its key or token
 // has ended since.
 func mayRead(api *rest.Handler, keys *auth.Keys, r *http.Request) (app string, lapsed func() bool, err error) {
-	id, refusal := api.Authorize(r, func(id auth.Identity) *protocol.ErrorInfo {
+	id, refusal := api.Authorize(r, func(id auth.Identity) *errcode.Error {
 		if !id.Capability.AllowsEverywhere(auth.ChannelMetadata) {
 			return auth.Denied(auth.ChannelMetadata, "*")
 		}

@@ -6,8 +6,10 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/cluster"
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/certs/issuance"
@@ -17,14 +19,12 @@ import (
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/meter/recorder"
-	"innkeeper/transport/partlog"
 	"innkeeper/transport/peers"
-	"innkeeper/transport/rest"
 )
 
 // The requests on links that belong to features. Numbers are never reused.
 const (
-	kindTable       = 10 // has this version of that table been applied? (partlog.Follower)
+	kindTable       = 10 // has this version of that table been applied? (tables.Follower)
 	kindMeter       = 12 // a meter.Report of the boot that sends it; no request
 	kindLimits      = 13 // a limits.Sync for the leader, as JSON
 	kindWhereabouts = 20 // release this connection, and say what became of it (peers.Directory)
@@ -39,9 +39,9 @@ func (b *boot) newFeatures(static []auth.Key) {
 	b.peers = b.newPeers()
 	b.orderer = b.newOrderer()
 	b.applied = b.newKeeper()
-	b.tables = partlog.NewFollower(partlog.FollowerConfig{
+	b.tables = tables.NewFollower(tables.FollowerConfig{
 		Tables: partitionLog{b.store}, Peers: clusterView{b}, Logger: b.log,
-		Handlers: []partlog.Handler{
+		Handlers: []tables.Handler{
 			{Table: applied.Table, Apply: b.applyConfiguration},
 			{Table: authority.TableApps, After: []string{applied.Table}, Apply: b.authority.ApplyApps},
 			{Table: authority.TableRevocations, Apply: b.authority.ApplyRevocations},
@@ -109,7 +109,7 @@ func (b *boot) newMeter() *recorder.Recorder {
 		},
 	})
 	b.cluster.Handle(kindMeter, func(from cluster.Peer, report []byte) {
-		r.OnReport(partlog.Member{Node: from.Node, Boot: from.Boot}, report)
+		r.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
 	})
 	return r
 }

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/cmd/checker"
-	"innkeeper/cmd/internal/process"
+	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/letsencrypt/pebble/v2/wfe"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/certs/certstest"
-	"innkeeper/transport/protocol"
 )
 
 const domain = "innkeeper.test"
@@ -178,8 +178,8 @@ func TestClusterObtainsCertificate(t *testing.T) {
 	}
 	c, _ := late.secure(a.client(), "")
 	c.attach("chat:a")
-	c.send(protocol.AppendPublish(nil, protocol.JSON, "chat:a", 0, nil, message("over wss")))
-	c.expect(protocol.ActionMessage)
+	c.send(wire.AppendPublish(nil, wire.JSON, "chat:a", 0, nil, message("over wss")))
+	c.expect(wire.ActionMessage)
 	late.cancel()
 	late.end()
 	if seen := a.served(run(t, cfgs[3])); seen != serial { // before it is ready

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // lifeHook is a backend of integration rules that keeps the names of events by channel.
@@ -80,7 +80,7 @@ func TestLifecycleIsTold(t *testing.T) {
 	want := []string{"channel.opened", "channel.closed"}
 	seen := map[string][]string{}
 	for len(seen["goes"]) < 2 || len(seen["posted"]) < 2 || len(seen["stays"]) < 1 {
-		pm := watcher.expect(protocol.ActionMessage)
+		pm := watcher.expect(wire.ActionMessage)
 		for _, m := range pm.Messages {
 			var d struct {
 				ChannelID string

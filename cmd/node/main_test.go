@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"innkeeper/cmd/internal/process"
+	"innkeeper/cmd/internal/testkit/process"
 )
 
 func TestMain(m *testing.M) {

@@ -7,8 +7,8 @@ import (
 	"innkeeper/channel/replication"
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
-	"innkeeper/transport/partlog"
 )
 
 // observer passes on what the cluster room says. All calls come from one goroutine, in order.
@@ -23,9 +23,9 @@ func (o *observer) Members(live []cluster.Peer) {
 	if o.refused {
 		return
 	}
-	ids, members := make([]frame.GatewayID, len(live)), make([]partlog.Member, len(live))
+	ids, members := make([]frame.GatewayID, len(live)), make([]tables.Member, len(live))
 	for i, p := range live {
-		ids[i], members[i] = frame.GatewayID{Node: p.Node, Boot: p.Boot}, partlog.Member{Node: p.Node, Boot: p.Boot}
+		ids[i], members[i] = frame.GatewayID{Node: p.Node, Boot: p.Boot}, tables.Member{Node: p.Node, Boot: p.Boot}
 	}
 	o.host.SetMembers(ids)
 	o.peers.Members(members)

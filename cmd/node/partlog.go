@@ -5,42 +5,42 @@ import (
 	"errors"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/provision"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter/recorder"
-	"innkeeper/transport/partlog"
 )
 
 // partitionLog is the partition log as the features of the edge see it.
 type partitionLog struct{ *raftstore.Store }
 
 // Row returns a row as applied here.
-func (l partitionLog) Row(table, key string) (partlog.Row, bool) {
+func (l partitionLog) Row(table, key string) (tables.Row, bool) {
 	r, ok := l.Store.Row(table, key)
-	return partlog.Row{Key: r.Key, Value: r.Value, Version: r.Version}, ok
+	return tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}, ok
 }
 
 // Rows returns all rows of a table as applied here, and the table's version.
-func (l partitionLog) Rows(table string) ([]partlog.Row, uint64) {
+func (l partitionLog) Rows(table string) ([]tables.Row, uint64) {
 	rows, version := l.Store.Rows(table)
-	list := make([]partlog.Row, len(rows))
+	list := make([]tables.Row, len(rows))
 	for i, r := range rows {
-		list[i] = partlog.Row{Key: r.Key, Value: r.Value, Version: r.Version}
+		list[i] = tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}
 	}
 	return list, version
 }
 
 // Put writes a row.
-func (l partitionLog) Put(ctx context.Context, p partlog.Put) (uint64, error) {
+func (l partitionLog) Put(ctx context.Context, p tables.Put) (uint64, error) {
 	version, err := l.Store.Put(ctx, raftstore.Put(p))
 	return version, writeError(err)
 }
 
 // Swap writes a row, or removes it, unless it has changed since version was.
-func (l partitionLog) Swap(ctx context.Context, p partlog.Put, was uint64, remove bool) (uint64, error) {
+func (l partitionLog) Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (uint64, error) {
 	version, err := l.Store.Swap(ctx, raftstore.Put(p), was, remove)
 	return version, writeError(err)
 }
@@ -67,15 +67,15 @@ func (l partitionLog) Announce(ctx context.Context, c enforcer.Change) error {
 	return l.Notify(ctx, n)
 }
 
-// writeError is an error of a write in the terms of package partlog. Its text stays.
+// writeError is an error of a write in the terms of package tables. Its text stays.
 func writeError(err error) error {
 	switch {
 	case errors.Is(err, raftstore.ErrExists):
-		return sameText{err, partlog.ErrExists}
+		return sameText{err, tables.ErrExists}
 	case errors.Is(err, raftstore.ErrInvalid):
-		return sameText{err, partlog.ErrInvalid}
+		return sameText{err, tables.ErrInvalid}
 	case errors.Is(err, raftstore.ErrUnknownOutcome), errors.Is(err, raftstore.ErrClosed):
-		return &partlog.Unavailable{Err: err}
+		return &tables.Unavailable{Err: err}
 	}
 	return err
 }
@@ -92,15 +92,15 @@ func (e sameText) Unwrap() []error { return []error{e.error, e.is} }
 type clusterView struct{ *boot }
 
 // Self is this boot.
-func (v clusterView) Self() partlog.Member {
-	return partlog.Member{Node: v.node.disk.NodeID(), Boot: v.id}
+func (v clusterView) Self() tables.Member {
+	return tables.Member{Node: v.node.disk.NodeID(), Boot: v.id}
 }
 
 // Members returns all members that are not dead.
-func (v clusterView) Members() (list []partlog.Member) {
+func (v clusterView) Members() (list []tables.Member) {
 	for _, x := range v.store.View().Members {
 		if x.State != raftstore.Dead {
-			list = append(list, partlog.Member{Node: x.Node, Boot: x.Boot})
+			list = append(list, tables.Member{Node: x.Node, Boot: x.Boot})
 		}
 	}
 	return list
@@ -147,7 +147,7 @@ var (
 	_ authority.Log    = partitionLog{}
 	_ provision.Log    = partitionLog{}
 	_ recorder.Log     = partitionLog{}
-	_ partlog.Tables   = partitionLog{}
-	_ partlog.Peers    = clusterView{}
+	_ tables.Tables    = partitionLog{}
+	_ tables.Peers     = clusterView{}
 	_ recorder.Cluster = clusterView{}
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // seqTarget is a backend that passes on the seq of each event.
@@ -84,7 +84,7 @@ func TestReloadInACluster(t *testing.T) {
 	watcher := second.connect("format=json")
 	watcher.attach("[meta]channel.lifecycle")
 	clients = append(clients, first.occupy("chat:g"))
-	if pm := watcher.expect(protocol.ActionMessage); pm.Messages[0].Name != "channel.opened" {
+	if pm := watcher.expect(wire.ActionMessage); pm.Messages[0].Name != "channel.opened" {
 		t.Errorf("the metachannel has %+v", pm.Messages[0])
 	}
 	for _, c := range clients {

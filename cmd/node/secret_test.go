@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/cluster/secure"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 const (
@@ -26,12 +26,12 @@ type talker struct {
 func (c *talker) talk() {
 	c.t.Helper()
 	c.raw.SetDeadline(time.Now().Add(patience))
-	c.send(protocol.AppendPublish(nil, c.format, c.channel, c.serial, nil, message(fmt.Sprint(c.serial))))
+	c.send(wire.AppendPublish(nil, c.format, c.channel, c.serial, nil, message(fmt.Sprint(c.serial))))
 	for echo, ack := false, false; !echo || !ack; {
 		switch pm := c.next(); {
-		case pm.Action == protocol.ActionMessage && !echo && string(pm.Messages[0].Data) == fmt.Sprint(c.serial):
+		case pm.Action == wire.ActionMessage && !echo && string(pm.Messages[0].Data) == fmt.Sprint(c.serial):
 			echo = true
-		case pm.Action == protocol.ActionAck && !ack:
+		case pm.Action == wire.ActionAck && !ack:
 			ack = true
 		default:
 			c.t.Fatalf("%s: message %d: got %v (%v) %+v", c.channel, c.serial, pm.Action, pm.Error, pm.Messages)

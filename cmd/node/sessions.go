@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/control"
-	"innkeeper/transport/partlog"
 )
 
 // tableSessions has a row for each session of the dashboard that somebody has signed out of, until it would have ended anyway.
@@ -35,6 +35,6 @@ func (s signedOut) Add(ctx context.Context, session string, until time.Time) err
 	}
 	ctx, cancel := context.WithTimeout(ctx, signOutPatience)
 	defer cancel()
-	_, err := s.log.Put(ctx, partlog.Put{Table: tableSessions, Key: session, Value: []byte("1"), ExpireMs: until.UnixMilli()})
+	_, err := s.log.Put(ctx, tables.Put{Table: tableSessions, Key: session, Value: []byte("1"), ExpireMs: until.UnixMilli()})
 	return err
 }

@@ -13,7 +13,7 @@ import (
 
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // messageHook is a backend of rules about messages that keeps their data by channel, each message once, and the last
@@ -199,8 +199,8 @@ func TestCountsAreToldThroughDeaths(t *testing.T) {
 	// No subscriber: the log knows of no obligation.
 	quiet := alone.connect("format=json")
 	for _, name := range publishing {
-		quiet.send(fmt.Appendf(nil, `{"action":10,"channel":%q,"flags":%d}`, name, protocol.ModePublish))
-		quiet.expect(protocol.ActionAttached)
+		quiet.send(fmt.Appendf(nil, `{"action":10,"channel":%q,"flags":%d}`, name, wire.ModePublish))
+		quiet.expect(wire.ActionAttached)
 	}
 	alone.occupy(seen...)
 	alone.until("the counts", told(1, append(publishing, seen...)))

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cmd/memnet"
+	"innkeeper/cmd/internal/testkit/memnet"
 )
 
 // TestBodiesHaveADeadline: a body that does not come ends its connection, whether the handler reads it or not. A request

@@ -1,5 +1,5 @@
 // The conformance checks with ably-js, unmodified: in Node and in headless Chromium, in both formats, on one node and on
-// three with the clients of each check spread over them. What SDKs hide is checked by cmd/conformance.
+// three with the clients of each check spread over them. What SDKs hide is checked by cmd/internal/testkit/conformance.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';

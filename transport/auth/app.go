@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // App is an app that was provisioned at run time. Its JSON is what nodes keep of it: fields are added, never renamed.
@@ -73,7 +73,7 @@ var namespaceForm = regexp.MustCompile(`^[^:\r\n]{1,256}$`)
 // NewApp makes an app from a JSON request: {keys: [{capability?, revocableTokens?}], namespaces: [{id, …}], channels,
 // limits}. Ids and secrets are drawn; keys and namespaces keep their order. A capability is JSON text or an object. What
 // cannot be is 40000, 40001 or 40003.
-func NewApp(request []byte, nowMs int64) (*App, *protocol.ErrorInfo) {
+func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 	var in struct {
 		Keys []struct {
 			Capability json.RawMessage `json:"capability"`
@@ -85,11 +85,11 @@ func NewApp(request []byte, nowMs int64) (*App, *protocol.ErrorInfo) {
 	}
 	if len(request) > 0 {
 		if err := json.Unmarshal(request, &in); err != nil {
-			return nil, protocol.Errorf(protocol.CodeBadBody, "the app cannot be read: %v", err)
+			return nil, errcode.Errorf(errcode.BadBody, "the app cannot be read: %v", err)
 		}
 	}
 	if len(in.Keys) > appKeysMax || len(in.Namespaces) > appNamespacesMax {
-		return nil, protocol.Errorf(protocol.CodeBadRequest, "an app has %d keys and %d namespaces at most", appKeysMax, appNamespacesMax)
+		return nil, errcode.Errorf(errcode.BadRequest, "an app has %d keys and %d namespaces at most", appKeysMax, appNamespacesMax)
 	}
 	app := &App{
 		ID: draw(9), AccountID: draw(9), CreatedMs: nowMs, Keys: []AppKey{}, Namespaces: in.Namespaces,
@@ -98,7 +98,7 @@ func NewApp(request []byte, nowMs int64) (*App, *protocol.ErrorInfo) {
 	for i, k := range in.Keys {
 		text, err := capabilityText(k.Capability)
 		if err != nil {
-			return nil, protocol.Errorf(protocol.CodeBadParamValue, "keys[%d]: %v", i, err)
+			return nil, errcode.Errorf(errcode.BadParamValue, "keys[%d]: %v", i, err)
 		}
 		app.Keys = append(app.Keys, AppKey{ID: draw(6), Secret: draw(24), Capability: text, Revocable: k.Revocable})
 	}
@@ -111,11 +111,11 @@ func NewApp(request []byte, nowMs int64) (*App, *protocol.ErrorInfo) {
 	for i, n := range in.Namespaces {
 		switch {
 		case !namespaceForm.MatchString(n.ID):
-			return nil, protocol.Errorf(protocol.CodeBadParamValue, "namespaces[%d]: %.100q is no id", i, n.ID)
+			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: %.100q is no id", i, n.ID)
 		case n.OccupiedBy != "" && n.OccupiedBy != "subscribers" && n.OccupiedBy != "connections":
-			return nil, protocol.Errorf(protocol.CodeBadParamValue, "namespaces[%d]: occupiedBy has to be subscribers or connections", i)
+			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: occupiedBy has to be subscribers or connections", i)
 		case n.VacatedDelayMs != nil && (*n.VacatedDelayMs < 0 || *n.VacatedDelayMs > 1<<40):
-			return nil, protocol.Errorf(protocol.CodeBadParamValue, "namespaces[%d]: vacatedDelay has to be a number of milliseconds, 0 or more", i)
+			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: vacatedDelay has to be a number of milliseconds, 0 or more", i)
 		}
 	}
 	return app, nil

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 func demoKeys() *Keys {
@@ -56,7 +56,7 @@ func TestAuthenticate(t *testing.T) {
 	} {
 		id, err := keys.Authenticate(c.offer)
 		if c.code != 0 {
-			if err == nil || err.Code != c.code || protocol.IsTokenError(err.Code) || !reflect.DeepEqual(id, Identity{}) {
+			if err == nil || err.Code != c.code || errcode.IsTokenError(err.Code) || !reflect.DeepEqual(id, Identity{}) {
 				t.Errorf("%s: %+v, %v; want code %d", c.name, id, err, c.code)
 			} else if c.code != 40012 && err.StatusCode != 401 {
 				t.Errorf("%s: status %d", c.name, err.StatusCode)

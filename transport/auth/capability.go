@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // OpSet is a set of operations.
@@ -63,19 +63,19 @@ func (s OpSet) String() string {
 }
 
 // Modes is the channel modes these operations allow.
-func (s OpSet) Modes() protocol.Flags {
-	var m protocol.Flags
+func (s OpSet) Modes() wire.Flags {
+	var m wire.Flags
 	for _, g := range [...]struct {
 		op    OpSet
-		modes protocol.Flags
+		modes wire.Flags
 	}{
-		{Publish, protocol.ModePublish},
-		{Subscribe, protocol.ModeSubscribe | protocol.ModePresenceSubscribe},
-		{Presence, protocol.ModePresence},
-		{AnnotationPublish, protocol.ModeAnnotationPublish},
-		{AnnotationSubscribe, protocol.ModeAnnotationSubscribe},
-		{ObjectPublish, protocol.ModeObjectPublish},
-		{ObjectSubscribe, protocol.ModeObjectSubscribe},
+		{Publish, wire.ModePublish},
+		{Subscribe, wire.ModeSubscribe | wire.ModePresenceSubscribe},
+		{Presence, wire.ModePresence},
+		{AnnotationPublish, wire.ModeAnnotationPublish},
+		{AnnotationSubscribe, wire.ModeAnnotationSubscribe},
+		{ObjectPublish, wire.ModeObjectPublish},
+		{ObjectSubscribe, wire.ModeObjectSubscribe},
 	} {
 		if s&g.op != 0 {
 			m |= g.modes
@@ -177,7 +177,7 @@ func parseResource(resource string) (rule, error) {
 	return r, nil
 }
 
-// Ops is the union of what all resources that match allow on a channel. The name is that of protocol.Name.Resource:
+// Ops is the union of what all resources that match allow on a channel. The name is that of wire.Name.Resource:
 // a metachannel begins with "[meta]", a filtered view with "[filter]". The name of a chat room stands for its channel, too.
 func (c Capability) Ops(name string) OpSet {
 	kind, rest := "", name
@@ -186,7 +186,7 @@ func (c Capability) Ops(name string) OpSet {
 			kind, rest = name[1:end], name[end+1:]
 		}
 	}
-	room, isRoom := protocol.Room(rest)
+	room, isRoom := wire.Room(rest)
 	isRoom = isRoom && kind == ""
 	var s OpSet
 	for i := range c.rules {

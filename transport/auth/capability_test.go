@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 func parse(t *testing.T, text string) Capability {
@@ -135,17 +135,17 @@ func TestCapabilityText(t *testing.T) {
 func TestModesOfOperations(t *testing.T) {
 	for _, c := range []struct {
 		ops  OpSet
-		want protocol.Flags
+		want wire.Flags
 	}{
 		{0, 0},
-		{Publish, protocol.ModePublish},
-		{Subscribe, protocol.ModeSubscribe | protocol.ModePresenceSubscribe},
-		{Presence | History, protocol.ModePresence},
-		{ObjectSubscribe | AnnotationPublish, protocol.ModeObjectSubscribe | protocol.ModeAnnotationPublish},
-		{AllOps, protocol.AllModes},
+		{Publish, wire.ModePublish},
+		{Subscribe, wire.ModeSubscribe | wire.ModePresenceSubscribe},
+		{Presence | History, wire.ModePresence},
+		{ObjectSubscribe | AnnotationPublish, wire.ModeObjectSubscribe | wire.ModeAnnotationPublish},
+		{AllOps, wire.AllModes},
 	} {
 		if got := c.ops.Modes(); got != c.want {
-			t.Errorf("%s allows %s, want %s", c.ops, protocol.ModeNames(got), protocol.ModeNames(c.want))
+			t.Errorf("%s allows %s, want %s", c.ops, wire.ModeNames(got), wire.ModeNames(c.want))
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/opaque"
-	"innkeeper/transport/protocol"
 )
 
 // ConnectionKey is what a client shows to go on with a connection: the connection's id and a proof that a node of this
@@ -76,13 +76,13 @@ func (c *ConnectionKey) Text(k *Keys, keyName string, now time.Time) string {
 
 // ReadConnectionKey reads a key that was given to a client of an app; the app's API key keyName is the first to be tried.
 // A key that is malformed, or that no API key of the app has proved, is 80018; one that says it is another app's is 80011.
-func (k *Keys) ReadConnectionKey(app, keyName, text string) (*ConnectionKey, *protocol.ErrorInfo) {
+func (k *Keys) ReadConnectionKey(app, keyName, text string) (*ConnectionKey, *errcode.Error) {
 	c, signed, mac, err := splitConnectionKey(text)
 	if err != nil {
 		return nil, err
 	}
 	if hint := appHint(app); !bytes.HasSuffix(signed, hint[:]) {
-		return nil, protocol.Errorf(protocol.CodeOtherCredentials, "the connection cannot be resumed: it is another app's")
+		return nil, errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it is another app's")
 	}
 	proves := func(key *Key) bool {
 		return key.App == app && hmac.Equal(mac, key.signConnection(c.ID, signed, c.ClientID))
@@ -95,25 +95,25 @@ func (k *Keys) ReadConnectionKey(app, keyName, text string) (*ConnectionKey, *pr
 			return c, nil
 		}
 	}
-	return nil, protocol.Errorf(protocol.CodeBadConnectionKey, "the connection cannot be resumed: its key was not issued by this cluster, or the API key behind it is gone")
+	return nil, errcode.Errorf(errcode.BadConnectionKey, "the connection cannot be resumed: its key was not issued by this cluster, or the API key behind it is gone")
 }
 
 // ReadConnectionKeyOf does the same where the connection is to be published for (40006).
-func (k *Keys) ReadConnectionKeyOf(app, text string) (*ConnectionKey, *protocol.ErrorInfo) {
+func (k *Keys) ReadConnectionKeyOf(app, text string) (*ConnectionKey, *errcode.Error) {
 	c, err := k.ReadConnectionKey(app, "", text)
 	if err != nil {
-		return nil, protocol.Errorf(protocol.CodeBadConnectionID, "connectionKey is not one of a connection of this app")
+		return nil, errcode.Errorf(errcode.BadConnectionID, "connectionKey is not one of a connection of this app")
 	}
 	return c, nil
 }
 
 // splitConnectionKey takes a key's text apart without believing it.
-func splitConnectionKey(text string) (c *ConnectionKey, signed, mac []byte, err *protocol.ErrorInfo) {
+func splitConnectionKey(text string) (c *ConnectionKey, signed, mac []byte, err *errcode.Error) {
 	id, rest, _ := strings.Cut(text, "!")
 	b, ok := opaque.Bytes(rest)
 	if !ok || len(id) != opaque.Len(connectionIDBytes) || strings.ContainsAny(id, ":\r\n") ||
 		len(b) < keyFixedBytes || len(b) > keyFixedBytes+clientIDBytesMax || !utf8.Valid(b[keyFixedBytes:]) {
-		return nil, nil, nil, protocol.Errorf(protocol.CodeBadConnectionKey, "the connection key is malformed")
+		return nil, nil, nil, errcode.Errorf(errcode.BadConnectionKey, "the connection key is malformed")
 	}
 	var when [8]byte
 	copy(when[8-keyWhenBytes:], b)

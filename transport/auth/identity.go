@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // Wildcard is the client id of a credential that may act as any client.
@@ -35,7 +35,7 @@ const clientIDBytesMax = 1024
 
 // FromUpgrade collects the credentials of a WebSocket upgrade: those of FromRequest, where the identity asked for may be
 // the parameter clientId instead.
-func FromUpgrade(r *http.Request, query url.Values) (Credentials, *protocol.ErrorInfo) {
+func FromUpgrade(r *http.Request, query url.Values) (Credentials, *errcode.Error) {
 	c, err := FromRequest(r, query)
 	if err == nil && c.ClientID == "" {
 		c.ClientID = query.Get("clientId")
@@ -47,7 +47,7 @@ func FromUpgrade(r *http.Request, query url.Values) (Credentials, *protocol.Erro
 // header Authorization (Basic, Bearer), and the header X-Ably-ClientId. Headers win over parameters. A parameter clientId
 // is what the request is about, as in a question for members, not who sends it. What cannot be read is an error (40005,
 // 40012), nothing offered is not.
-func FromRequest(r *http.Request, query url.Values) (Credentials, *protocol.ErrorInfo) {
+func FromRequest(r *http.Request, query url.Values) (Credentials, *errcode.Error) {
 	c := Credentials{Key: query.Get("key"), Token: query.Get("access_token")}
 	if c.Token == "" {
 		c.Token = query.Get("accessToken")
@@ -61,21 +61,21 @@ func FromRequest(r *http.Request, query url.Values) (Credentials, *protocol.Erro
 	if h := r.Header.Get("X-Ably-ClientId"); h != "" {
 		id, ok := decodeBase64(h)
 		if !ok {
-			return Credentials{}, protocol.Errorf(protocol.CodeBadClientID, "header X-Ably-ClientId is not base64")
+			return Credentials{}, errcode.Errorf(errcode.BadClientID, "header X-Ably-ClientId is not base64")
 		}
 		c.ClientID = id
 	}
 	return c, nil
 }
 
-func (c *Credentials) authorization(h string) *protocol.ErrorInfo {
+func (c *Credentials) authorization(h string) *errcode.Error {
 	scheme, value, _ := strings.Cut(strings.TrimSpace(h), " ")
 	value = strings.TrimSpace(value)
 	switch strings.ToLower(scheme) {
 	case "basic":
 		key, ok := decodeBase64(value)
 		if !ok {
-			return protocol.Errorf(protocol.CodeBadCredential, "header Authorization: the Basic credential is not base64").WithStatus(401)
+			return errcode.Errorf(errcode.BadCredential, "header Authorization: the Basic credential is not base64").WithStatus(401)
 		}
 		c.Key, c.Token = key, ""
 	case "bearer":
@@ -91,7 +91,7 @@ func (c *Credentials) authorization(h string) *protocol.ErrorInfo {
 			c.Key, c.Token = "", text
 		}
 	default:
-		return protocol.Errorf(protocol.CodeBadCredential, "header Authorization: the scheme has to be Basic or Bearer").WithStatus(401)
+		return errcode.Errorf(errcode.BadCredential, "header Authorization: the scheme has to be Basic or Bearer").WithStatus(401)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func decodeBase64(s string) (string, bool) {
 // (bad token). The others keep outside 40140–40149: 40101 for missing or wrong ones, 40005 for text that is neither key
 // nor token, 40012 for an impossible clientId, 40102 for one that the token does not allow, 40400 for a JWT of an unknown
 // key, 40131 for a revoked key and 40120 for one of a disabled app, and for tokens of such keys.
-func (k *Keys) Authenticate(c Credentials) (Identity, *protocol.ErrorInfo) {
+func (k *Keys) Authenticate(c Credentials) (Identity, *errcode.Error) {
 	if err := CheckClientID(c.ClientID); err != nil {
 		return Identity{}, err
 	}
@@ -124,16 +124,16 @@ func (k *Keys) Authenticate(c Credentials) (Identity, *protocol.ErrorInfo) {
 	case c.Token != "":
 		return k.authenticateToken(c, time.Now())
 	case c.Key == "":
-		return Identity{}, protocol.Errorf(protocol.CodeUnauthorized, "no credentials: give an API key or a token")
+		return Identity{}, errcode.Errorf(errcode.Unauthorized, "no credentials: give an API key or a token")
 	}
 	app, id, secret, err := ParseKey(c.Key)
 	if err != nil {
-		return Identity{}, protocol.Errorf(protocol.CodeBadCredential, "%s", err).WithStatus(401)
+		return Identity{}, errcode.Errorf(errcode.BadCredential, "%s", err).WithStatus(401)
 	}
 	key, known := k.find(app, id)
 	if !secretEqual(secret, key.Secret) || !known {
 		// One text for an unknown app, an unknown key and a wrong secret: it tells a guesser nothing.
-		return Identity{}, protocol.Errorf(protocol.CodeUnauthorized, "invalid credentials: unknown key or wrong secret")
+		return Identity{}, errcode.Errorf(errcode.Unauthorized, "invalid credentials: unknown key or wrong secret")
 	}
 	if err := key.refusal(); err != nil {
 		return Identity{}, err
@@ -146,7 +146,7 @@ func (k *Keys) Authenticate(c Credentials) (Identity, *protocol.ErrorInfo) {
 }
 
 // authenticateToken says who holds a token. What it may do is what both the token and its key, as it is now, allow.
-func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *protocol.ErrorInfo) {
+func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errcode.Error) {
 	t, key, err := k.readText(c.Token, now, false)
 	if err != nil {
 		return Identity{}, err
@@ -155,14 +155,14 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *proto
 		t.ExpiresMs = min(t.ExpiresMs, t.IssuedMs+RevocableTTLMax.Milliseconds())
 	}
 	if now.UnixMilli() >= t.ExpiresMs {
-		return Identity{}, protocol.NewError(protocol.CodeTokenExpired)
+		return Identity{}, errcode.New(errcode.TokenExpired)
 	}
 	id := Identity{App: key.App, KeyName: t.KeyName, ClientID: t.ClientID, Capability: key.Capability, Token: t}
 	if !t.Whole {
 		id.Capability = t.Capability.Intersect(key.Capability)
 	}
 	if r, found := k.Revoked(&id); found && r.AppliesAtMs <= now.UnixMilli() {
-		return Identity{}, protocol.NewError(protocol.CodeTokenRevoked)
+		return Identity{}, errcode.New(errcode.TokenRevoked)
 	}
 	if err := CheckClientID(t.ClientID); err != nil {
 		return Identity{}, err
@@ -172,34 +172,34 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *proto
 	case t.ClientID == Wildcard:
 		id.ClientID = c.ClientID
 	default:
-		return Identity{}, protocol.Errorf(protocol.CodeIdentityMismatch, "clientId %.100q is not that of the token", c.ClientID)
+		return Identity{}, errcode.Errorf(errcode.IdentityMismatch, "clientId %.100q is not that of the token", c.ClientID)
 	}
 	return id, nil
 }
 
 // readText reads a token of either form. inner says that it was carried by another.
-func (k *Keys) readText(text string, now time.Time, inner bool) (*Token, Key, *protocol.ErrorInfo) {
+func (k *Keys) readText(text string, now time.Time, inner bool) (*Token, Key, *errcode.Error) {
 	switch {
 	case looksLikeJWT(text):
 		return k.readJWT(text, now, inner)
 	case strings.Contains(text, "."):
 		return k.readToken(text)
 	}
-	return nil, Key{}, protocol.Errorf(protocol.CodeBadCredential, "the text is neither a token nor a JWT").WithStatus(401)
+	return nil, Key{}, errcode.Errorf(errcode.BadCredential, "the text is neither a token nor a JWT").WithStatus(401)
 }
 
 // AuthenticateREST is Authenticate with the two differences that REST clients expect: an unknown key of a known app is
 // 40400, still with status 401, and an expired token is 40140, since some clients renew on no other code.
-func (k *Keys) AuthenticateREST(c Credentials) (Identity, *protocol.ErrorInfo) {
+func (k *Keys) AuthenticateREST(c Credentials) (Identity, *errcode.Error) {
 	id, err := k.Authenticate(c)
 	switch {
 	case err == nil:
-	case err.Code == protocol.CodeTokenExpired:
-		err = protocol.Errorf(protocol.CodeTokenError, "%s", err.Message)
-	case err.Code == protocol.CodeUnauthorized && c.Token == "":
+	case err.Code == errcode.TokenExpired:
+		err = errcode.Errorf(errcode.TokenError, "%s", err.Message)
+	case err.Code == errcode.Unauthorized && c.Token == "":
 		if app, key, _, bad := ParseKey(c.Key); bad == nil && k.HasApp(app) {
 			if _, known := k.find(app, key); !known {
-				err = protocol.Errorf(protocol.CodeNotFound, "no key %q in this app", app+"."+key).WithStatus(401)
+				err = errcode.Errorf(errcode.NotFound, "no key %q in this app", app+"."+key).WithStatus(401)
 			}
 		}
 	}
@@ -207,12 +207,12 @@ func (k *Keys) AuthenticateREST(c Credentials) (Identity, *protocol.ErrorInfo) {
 }
 
 // CheckClientID says what is wrong with a client id asked for (40012): "" and Wildcard are fine.
-func CheckClientID(id string) *protocol.ErrorInfo {
+func CheckClientID(id string) *errcode.Error {
 	switch {
 	case !utf8.ValidString(id):
-		return protocol.Errorf(protocol.CodeBadClientID, "invalid clientId: not valid UTF-8")
+		return errcode.Errorf(errcode.BadClientID, "invalid clientId: not valid UTF-8")
 	case len(id) > clientIDBytesMax:
-		return protocol.Errorf(protocol.CodeBadClientID, "invalid clientId: longer than %d bytes", clientIDBytesMax)
+		return errcode.Errorf(errcode.BadClientID, "invalid clientId: longer than %d bytes", clientIDBytesMax)
 	}
 	return nil
 }
@@ -222,12 +222,12 @@ func (i Identity) Concrete() bool { return i.ClientID != "" && i.ClientID != Wil
 
 // Claim fills in and checks the client ids of messages this identity publishes, in place. A concrete identity gives its
 // id to messages without one; another id is refused (40012). Wildcard takes any id. An unidentified one may give none.
-func (i Identity) Claim(messages []frame.Message) *protocol.ErrorInfo {
+func (i Identity) Claim(messages []frame.Message) *errcode.Error {
 	for n := range messages {
 		m := &messages[n]
 		switch {
 		case m.ClientID == Wildcard:
-			return protocol.Errorf(protocol.CodeBadClientID, "message %d: clientId %q stands for any client and cannot publish", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "message %d: clientId %q stands for any client and cannot publish", n, m.ClientID)
 		case m.ClientID == "" && i.Concrete():
 			m.ClientID = i.ClientID
 		case m.ClientID == "" || m.ClientID == i.ClientID:
@@ -236,9 +236,9 @@ func (i Identity) Claim(messages []frame.Message) *protocol.ErrorInfo {
 				return err
 			}
 		case i.ClientID == "":
-			return protocol.Errorf(protocol.CodeBadClientID, "message %d: an unidentified client cannot publish as %.100q", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "message %d: an unidentified client cannot publish as %.100q", n, m.ClientID)
 		default:
-			return protocol.Errorf(protocol.CodeBadClientID, "message %d: clientId %.100q is not that of the publisher", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "message %d: clientId %.100q is not that of the publisher", n, m.ClientID)
 		}
 	}
 	return nil
@@ -246,20 +246,20 @@ func (i Identity) Claim(messages []frame.Message) *protocol.ErrorInfo {
 
 // ClaimMembers fills in and checks the client ids of members that this identity lets enter, update or leave, in place. A
 // concrete identity gives its id to those without one; any other has to name one (91000).
-func (i Identity) ClaimMembers(members []frame.Member) *protocol.ErrorInfo {
+func (i Identity) ClaimMembers(members []frame.Member) *errcode.Error {
 	for n := range members {
 		m := &members[n]
 		switch {
 		case m.ClientID == Wildcard:
-			return protocol.Errorf(protocol.CodeBadClientID, "member %d: clientId %q stands for any client and cannot be present", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "member %d: clientId %q stands for any client and cannot be present", n, m.ClientID)
 		case m.ClientID == "" && i.Concrete():
 			m.ClientID = i.ClientID
 		case m.ClientID == "":
-			return protocol.Errorf(protocol.CodePresence, "member %d has no clientId, and the connection is not identified", n)
+			return errcode.Errorf(errcode.Presence, "member %d has no clientId, and the connection is not identified", n)
 		case i.ClientID == "":
-			return protocol.Errorf(protocol.CodeBadClientID, "member %d: an unidentified client cannot be present as %.100q", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "member %d: an unidentified client cannot be present as %.100q", n, m.ClientID)
 		case i.ClientID != Wildcard && m.ClientID != i.ClientID:
-			return protocol.Errorf(protocol.CodeBadClientID, "member %d: clientId %.100q is not that of the connection", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "member %d: clientId %.100q is not that of the connection", n, m.ClientID)
 		}
 		if err := CheckClientID(m.ClientID); err != nil {
 			return err
@@ -269,6 +269,6 @@ func (i Identity) ClaimMembers(members []frame.Member) *protocol.ErrorInfo {
 }
 
 // Denied is the error for an operation the capability lacks (40160).
-func Denied(op OpSet, name string) *protocol.ErrorInfo {
-	return protocol.Errorf(protocol.CodeNoCapability, "operation not permitted with the provided capability: %s on %q", op, name)
+func Denied(op OpSet, name string) *errcode.Error {
+	return errcode.Errorf(errcode.NoCapability, "operation not permitted with the provided capability: %s on %q", op, name)
 }

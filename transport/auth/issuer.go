@@ -9,7 +9,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // Issuer signs JWTs with a private key of its own: an identity provider, or a backend of the app. Its tokens count as tokens of
@@ -40,7 +40,7 @@ func (k *Keys) ReplaceIssuers(list []Issuer) { k.issuers.Store(&list) }
 
 // readIssued reads a JWT that is signed with a private key. Until its signature is verified, its claims only choose the issuer whose
 // keys have to verify it.
-func (k *Keys) readIssued(parts []string, header, claims map[string]any, now time.Time) (*Token, Key, *protocol.ErrorInfo) {
+func (k *Keys) readIssued(parts []string, header, claims map[string]any, now time.Time) (*Token, Key, *errcode.Error) {
 	alg, _ := header["alg"].(string)
 	issuer, why := chooseIssuer(*k.issuers.Load(), claims)
 	if why != "" {
@@ -53,13 +53,13 @@ func (k *Keys) readIssued(parts []string, header, claims map[string]any, now tim
 	kid, _ := header["kid"].(string)
 	switch err := issuer.Keys.Verify(alg, kid, parts[0]+"."+parts[1], []byte(signature)); {
 	case errors.Is(err, ErrNoKeys):
-		return nil, Key{}, protocol.Errorf(protocol.CodeTimeout, "the public keys of the token issuer %.200q could not be fetched yet; try again", issuer.Name).WithStatus(503)
+		return nil, Key{}, errcode.Errorf(errcode.Timeout, "the public keys of the token issuer %.200q could not be fetched yet; try again", issuer.Name).WithStatus(503)
 	case err != nil:
 		return nil, Key{}, badJWT(fmt.Sprintf("%v (issuer %.200q, kid %.100q, %s)", err, issuer.Name, kid, alg))
 	}
 	key, known := k.find(issuer.App, issuer.Key)
 	if !known { // it was removed from the configuration together with its tokens
-		return nil, Key{}, protocol.NewError(protocol.CodeKeyRevoked)
+		return nil, Key{}, errcode.New(errcode.KeyRevoked)
 	}
 	if err := key.refusal(); err != nil {
 		return nil, Key{}, err

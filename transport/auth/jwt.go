@@ -10,7 +10,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"innkeeper/transport/auth/jwks"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 const (
@@ -28,8 +28,8 @@ const (
 
 // badJWT is one error for everything that is wrong with a JWT, its signature included: clients expect one code and these
 // words.
-func badJWT(why string) *protocol.ErrorInfo {
-	return protocol.Errorf(protocol.CodeBadJWT, "invalid JWT format: %s", why)
+func badJWT(why string) *errcode.Error {
+	return errcode.Errorf(errcode.BadJWT, "invalid JWT format: %s", why)
 }
 
 // The number of dots in the compact forms: signed is header.claims.signature, encrypted is header.key.iv.ciphertext.tag.
@@ -53,7 +53,7 @@ func looksLikeJWT(text string) bool {
 //     with a secret of somebody else. Neither its signature nor its encryption can be verified here, and they prove nothing
 //     about the client. The token inside counts, and is verified like any other. Of what is around it only exp is used, to
 //     end the token earlier.
-func (k *Keys) readJWT(text string, now time.Time, inner bool) (*Token, Key, *protocol.ErrorInfo) {
+func (k *Keys) readJWT(text string, now time.Time, inner bool) (*Token, Key, *errcode.Error) {
 	parts := strings.Split(text, ".")
 	header, ok := readPart(parts[0])
 	if !ok {
@@ -131,7 +131,7 @@ func readPart(text string) (map[string]any, bool) {
 }
 
 // signer finds the key that signed a JWT.
-func (k *Keys) signer(parts []string, header map[string]any) (Key, *protocol.ErrorInfo) {
+func (k *Keys) signer(parts []string, header map[string]any) (Key, *errcode.Error) {
 	kid, _ := header["kid"].(string)
 	app, id, ok := strings.Cut(kid, ".")
 	if !ok || app == "" || id == "" {
@@ -139,7 +139,7 @@ func (k *Keys) signer(parts []string, header map[string]any) (Key, *protocol.Err
 	}
 	key, known := k.find(app, id)
 	if !known {
-		return Key{}, protocol.Errorf(protocol.CodeNotFound, "no application or key found for the kid %.100q of the JWT", kid)
+		return Key{}, errcode.Errorf(errcode.NotFound, "no application or key found for the kid %.100q of the JWT", kid)
 	}
 	signature, ok := decodeBase64(parts[2])
 	if !ok || header["alg"] != "HS256" || jwt.SigningMethodHS256.Verify(parts[0]+"."+parts[1], []byte(signature), []byte(key.Secret)) != nil {
@@ -149,7 +149,7 @@ func (k *Keys) signer(parts []string, header map[string]any) (Key, *protocol.Err
 }
 
 // readCarrier reads the token that a JWT carries.
-func (k *Keys) readCarrier(carried string, claims map[string]any, now time.Time) (*Token, Key, *protocol.ErrorInfo) {
+func (k *Keys) readCarrier(carried string, claims map[string]any, now time.Time) (*Token, Key, *errcode.Error) {
 	if !strings.Contains(carried, ".") {
 		return nil, Key{}, badJWT(embeddedToken + " holds no Ably token")
 	}

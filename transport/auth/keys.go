@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // Key is one API key of an app.
@@ -34,12 +34,12 @@ const (
 
 // refusal is what who has proved to have the key is told: 40131, 40120, or nil when it opens something. No fresh token of
 // the key cures either.
-func (k *Key) refusal() *protocol.ErrorInfo {
+func (k *Key) refusal() *errcode.Error {
 	switch k.Shut {
 	case KeyRevoked:
-		return protocol.NewError(protocol.CodeKeyRevoked)
+		return errcode.New(errcode.KeyRevoked)
 	case AppDisabled:
-		return protocol.NewError(protocol.CodeAppDisabled)
+		return errcode.New(errcode.AppDisabled)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (k *Keys) LookupName(name string) (Key, bool) {
 }
 
 // Refusal is why the key of that name opens nothing any more, nil when it does. One that is gone counts as revoked.
-func (k *Keys) Refusal(name string) *protocol.ErrorInfo {
+func (k *Keys) Refusal(name string) *errcode.Error {
 	key, ok := k.set.Load().keys[name]
 	if !ok {
 		key.Shut = KeyRevoked

@@ -2,12 +2,13 @@ package auth
 
 import (
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // MayPrivilege refuses messages for a channel that ask for privileges, in extras.privileged, unless the capability has the
 // operation privileged-headers there (40160). Extras without that key cost a search of their bytes.
-func (i Identity) MayPrivilege(messages []frame.Message, resource string) *protocol.ErrorInfo {
+func (i Identity) MayPrivilege(messages []frame.Message, resource string) *errcode.Error {
 	for n := range messages {
 		if err := i.mayPrivilege(messages[n].Extras, resource); err != nil {
 			return err
@@ -17,7 +18,7 @@ func (i Identity) MayPrivilege(messages []frame.Message, resource string) *proto
 }
 
 // MayPrivilegeMembers is MayPrivilege for members of a presence set.
-func (i Identity) MayPrivilegeMembers(members []frame.Member, resource string) *protocol.ErrorInfo {
+func (i Identity) MayPrivilegeMembers(members []frame.Member, resource string) *errcode.Error {
 	for n := range members {
 		if err := i.mayPrivilege(members[n].Extras, resource); err != nil {
 			return err
@@ -26,8 +27,8 @@ func (i Identity) MayPrivilegeMembers(members []frame.Member, resource string) *
 	return nil
 }
 
-func (i Identity) mayPrivilege(extras []byte, resource string) *protocol.ErrorInfo {
-	if len(extras) == 0 || protocol.Privileged(extras) == nil || i.Capability.Allows(resource, PrivilegedHeaders) {
+func (i Identity) mayPrivilege(extras []byte, resource string) *errcode.Error {
+	if len(extras) == 0 || wire.Privileged(extras) == nil || i.Capability.Allows(resource, PrivilegedHeaders) {
 		return nil
 	}
 	return Denied(PrivilegedHeaders, resource)

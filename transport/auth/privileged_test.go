@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 func TestPrivilegesNeedTheirOperation(t *testing.T) {
@@ -19,12 +19,12 @@ func TestPrivilegesNeedTheirOperation(t *testing.T) {
 		extras   []byte
 		code     int
 	}{
-		{"room", nil, 0}, {"room", plain, 0}, {"room", asks, protocol.CodeNoCapability}, {"ops:x", asks, 0}, {"all", asks, 0},
-		{"room", []byte(`{"privileged":null}`), 0}, {"room", []byte(`{"privileged":{}}`), protocol.CodeNoCapability},
+		{"room", nil, 0}, {"room", plain, 0}, {"room", asks, errcode.NoCapability}, {"ops:x", asks, 0}, {"all", asks, 0},
+		{"room", []byte(`{"privileged":null}`), 0}, {"room", []byte(`{"privileged":{}}`), errcode.NoCapability},
 	} {
 		messages := []frame.Message{{Extras: plain}, {Extras: c.extras}}
 		members := []frame.Member{{}, {Extras: c.extras}}
-		for _, err := range []*protocol.ErrorInfo{id.MayPrivilege(messages, c.resource), id.MayPrivilegeMembers(members, c.resource)} {
+		for _, err := range []*errcode.Error{id.MayPrivilege(messages, c.resource), id.MayPrivilegeMembers(members, c.resource)} {
 			code := 0
 			if err != nil {
 				code = err.Code

@@ -6,7 +6,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // Who proves to have a key that opens nothing any more is told why, with codes that ask for no fresh token. Who does not
@@ -43,14 +43,14 @@ func TestShutKeys(t *testing.T) {
 		code              int
 	}{
 		{"open", false, false, 0},
-		{"revoked", true, false, protocol.CodeKeyRevoked},
-		{"of a disabled app", false, true, protocol.CodeAppDisabled},
-		{"revoked, of a disabled app", true, true, protocol.CodeKeyRevoked},
+		{"revoked", true, false, errcode.KeyRevoked},
+		{"of a disabled app", false, true, errcode.AppDisabled},
+		{"revoked, of a disabled app", true, true, errcode.KeyRevoked},
 		{"open again", false, false, 0},
 	} {
 		app.Keys[0].Revoked, app.Disabled = c.revoked, c.disabled
 		load()
-		is := func(what string, err *protocol.ErrorInfo, code int) {
+		is := func(what string, err *errcode.Error, code int) {
 			t.Helper()
 			if code == 0 && err != nil || code != 0 && (err == nil || err.Code != code) {
 				t.Errorf("%s, %s: %v, want %d", c.what, what, err, code)
@@ -63,17 +63,17 @@ func TestShutKeys(t *testing.T) {
 			is(what+" over REST", err, c.code)
 		}
 		_, err := keys.AuthenticateREST(Credentials{Key: "shop.k:wrong"})
-		is("a wrong secret", err, protocol.CodeUnauthorized)
+		is("a wrong secret", err, errcode.Unauthorized)
 		_, err = keys.Authenticate(Credentials{Token: d.Token[:len(d.Token)-4] + "AAAA"})
-		is("a forged token", err, protocol.CodeTokenUnknown)
+		is("a forged token", err, errcode.TokenUnknown)
 		_, err = keys.Authenticate(Credentials{Token: bad})
-		is("a forged JWT", err, protocol.CodeBadJWT)
+		is("a forged JWT", err, errcode.BadJWT)
 		_, err = keys.Issue("shop.k", signed(), nil, now)
 		is("a token request", err, c.code)
 		forged := signed()
 		forged.MAC = "AAAA"
 		_, err = keys.Issue("shop.k", forged, nil, now)
-		is("a forged token request", err, protocol.CodeUnauthorized)
+		is("a forged token request", err, errcode.Unauthorized)
 		is("a live connection", keys.Refusal("shop.k"), c.code)
 		if got := len(keys.OfApp("shop")) == 1; got != (c.code == 0) {
 			t.Errorf("%s: in OfApp: %v", c.what, got)
@@ -82,7 +82,7 @@ func TestShutKeys(t *testing.T) {
 			t.Errorf("%s: %+v, %v", c.what, key, known)
 		}
 	}
-	if err := keys.Refusal("shop.deleted"); err == nil || err.Code != protocol.CodeKeyRevoked {
+	if err := keys.Refusal("shop.deleted"); err == nil || err.Code != errcode.KeyRevoked {
 		t.Errorf("a key that is gone: %v", err)
 	}
 }

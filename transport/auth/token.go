@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/opaque"
-	"innkeeper/transport/protocol"
 )
 
 // How long tokens live.
@@ -99,32 +99,32 @@ func appendText(b []byte, s string) []byte {
 
 // readToken reads a token of ours: 40145 when it cannot be one, 40143 when its key is unknown or did not seal it, 40131 or
 // 40120 when its key is shut.
-func (k *Keys) readToken(text string) (*Token, Key, *protocol.ErrorInfo) {
+func (k *Keys) readToken(text string) (*Token, Key, *errcode.Error) {
 	app, rest, _ := strings.Cut(text, ".")
 	b, ok := opaque.Bytes(strings.TrimRight(rest, "="))
 	if !ok || len(b) < 2 || b[0] != tokenVersion {
-		return nil, Key{}, protocol.Errorf(protocol.CodeBadToken, "invalid token format: %s", errToken)
+		return nil, Key{}, errcode.Errorf(errcode.BadToken, "invalid token format: %s", errToken)
 	}
 	r := reader{rest: b[1:]}
 	id := r.text()
 	open := len(b) - len(r.rest)
 	if r.bad || id == "" || len(r.rest) < tokenNonce {
-		return nil, Key{}, protocol.Errorf(protocol.CodeBadToken, "invalid token format: %s", errToken)
+		return nil, Key{}, errcode.Errorf(errcode.BadToken, "invalid token format: %s", errToken)
 	}
 	key, known := k.find(app, id)
 	if !known {
-		return nil, Key{}, protocol.Errorf(protocol.CodeTokenUnknown, "token unrecognised: its key is not known")
+		return nil, Key{}, errcode.Errorf(errcode.TokenUnknown, "token unrecognised: its key is not known")
 	}
 	plain, err := sealer(&key).Open(nil, r.rest[:tokenNonce], r.rest[tokenNonce:], []byte(app+string(b[:open])))
 	if err != nil {
-		return nil, Key{}, protocol.Errorf(protocol.CodeTokenUnknown, "token unrecognised: it is not one of its key")
+		return nil, Key{}, errcode.Errorf(errcode.TokenUnknown, "token unrecognised: it is not one of its key")
 	}
 	if err := key.refusal(); err != nil {
 		return nil, Key{}, err
 	}
 	t := &Token{KeyName: key.Name()}
 	if !t.read(plain) {
-		return nil, Key{}, protocol.Errorf(protocol.CodeBadToken, "invalid token format: %s", errToken)
+		return nil, Key{}, errcode.Errorf(errcode.BadToken, "invalid token format: %s", errToken)
 	}
 	return t, key, nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 func tokenKeys(t testing.TB) *Keys {
@@ -105,7 +105,7 @@ func TestIssue(t *testing.T) {
 	} {
 		d, err := k.Issue(c.key, request(c.key, c.fields...), nil, now)
 		if c.code != 0 {
-			if err == nil || err.Code != c.code || protocol.IsTokenError(err.Code) {
+			if err == nil || err.Code != c.code || errcode.IsTokenError(err.Code) {
 				t.Errorf("%s: %+v, %v; want %d", c.name, d, err, c.code)
 			}
 			continue

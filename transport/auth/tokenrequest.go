@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 const (
@@ -26,14 +26,14 @@ type TokenRequest struct {
 
 // ParseTokenRequest reads a token request from JSON. Numbers may come as text. What has the wrong type is 40003, what is
 // no object 40001.
-func ParseTokenRequest(text []byte) (*TokenRequest, *protocol.ErrorInfo) {
+func ParseTokenRequest(text []byte) (*TokenRequest, *errcode.Error) {
 	r := &TokenRequest{}
 	if len(text) == 0 {
 		return r, nil
 	}
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(text, &fields); err != nil {
-		return nil, protocol.Errorf(protocol.CodeBadBody, "a token request has to be an object")
+		return nil, errcode.Errorf(errcode.BadBody, "a token request has to be an object")
 	}
 	for name, to := range map[string]*string{
 		"keyName": &r.KeyName, "capability": &r.Capability, "clientId": &r.ClientID, "nonce": &r.Nonce, "mac": &r.MAC,
@@ -47,7 +47,7 @@ func ParseTokenRequest(text []byte) (*TokenRequest, *protocol.ErrorInfo) {
 		case (name == "ttl" || name == "timestamp") && (v[0] == '-' || v[0] >= '0' && v[0] <= '9'):
 			*to = v
 		default:
-			return nil, protocol.Errorf(protocol.CodeBadParamValue, "%s of a token request has the wrong type", name)
+			return nil, errcode.Errorf(errcode.BadParamValue, "%s of a token request has the wrong type", name)
 		}
 	}
 	return r, nil
@@ -81,10 +81,10 @@ type TokenDetails struct {
 // Refusals: 40400 for an unknown key, 40101 for a wrong or missing signature, 40131 and 40120 for a key that is shut, 40104
 // for a clock that is off, 40003 for values that cannot be, 40012 for an impossible client id, 40160 when nothing of what is
 // asked for is allowed.
-func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Time) (*TokenDetails, *protocol.ErrorInfo) {
+func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Time) (*TokenDetails, *errcode.Error) {
 	key, known := k.set.Load().keys[keyName]
 	if !known {
-		return nil, protocol.Errorf(protocol.CodeNotFound, "no key %.200q", keyName)
+		return nil, errcode.Errorf(errcode.NotFound, "no key %.200q", keyName)
 	}
 	if err := r.proven(&key, by, now); err != nil {
 		return nil, err
@@ -104,10 +104,10 @@ func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Tim
 	if r.Capability != "" {
 		asked, bad := ParseCapabilityJSON(r.Capability)
 		if bad != nil {
-			return nil, protocol.Errorf(protocol.CodeBadParamValue, "%v", bad)
+			return nil, errcode.Errorf(errcode.BadParamValue, "%v", bad)
 		}
 		if t.Capability = asked.Intersect(key.Capability); t.Capability.Empty() {
-			return nil, protocol.Errorf(protocol.CodeNoCapability, "the key's capability allows nothing of what the token is to be capable of")
+			return nil, errcode.Errorf(errcode.NoCapability, "the key's capability allows nothing of what the token is to be capable of")
 		}
 		t.Whole, text = false, t.Capability.String()
 	}
@@ -117,37 +117,37 @@ func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Tim
 }
 
 // proven checks who asks, that the key is open, and that the request is a fresh one.
-func (r *TokenRequest) proven(key *Key, by *Identity, now time.Time) *protocol.ErrorInfo {
+func (r *TokenRequest) proven(key *Key, by *Identity, now time.Time) *errcode.Error {
 	if r.KeyName != "" && r.KeyName != key.Name() {
-		return protocol.Errorf(protocol.CodeUnauthorized, "the token request is for another key than its URL")
+		return errcode.Errorf(errcode.Unauthorized, "the token request is for another key than its URL")
 	}
 	if r.MAC == "" {
 		if by == nil || by.Token != nil || by.KeyName != key.Name() {
-			return protocol.Errorf(protocol.CodeUnauthorized, "a token request without a mac has to come with the key itself")
+			return errcode.Errorf(errcode.Unauthorized, "a token request without a mac has to come with the key itself")
 		}
 		return nil
 	}
 	if !secretEqual(strings.TrimRight(r.MAC, "="), strings.TrimRight(r.mac(key.Secret), "=")) {
-		return protocol.Errorf(protocol.CodeUnauthorized, "the mac of the token request is not that of the key")
+		return errcode.Errorf(errcode.Unauthorized, "the mac of the token request is not that of the key")
 	}
 	if err := key.refusal(); err != nil {
 		return err
 	}
 	at, bad := strconv.ParseInt(r.Timestamp, 10, 64)
 	if bad != nil {
-		return protocol.Errorf(protocol.CodeBadParamValue, "timestamp of a token request has to be a number of milliseconds")
+		return errcode.Errorf(errcode.BadParamValue, "timestamp of a token request has to be a number of milliseconds")
 	}
 	if off := now.UnixMilli() - at; off > TimestampWindow.Milliseconds() || off < -TimestampWindow.Milliseconds() {
-		return protocol.Errorf(protocol.CodeClockSkew, "timestamp of the token request is not current: it is off by %d ms", off)
+		return errcode.Errorf(errcode.ClockSkew, "timestamp of the token request is not current: it is off by %d ms", off)
 	}
 	if len(r.Nonce) < nonceMin || len(r.Nonce) > nonceMax {
-		return protocol.Errorf(protocol.CodeBadParamValue, "nonce of a token request has to be of %d to %d characters", nonceMin, nonceMax)
+		return errcode.Errorf(errcode.BadParamValue, "nonce of a token request has to be of %d to %d characters", nonceMin, nonceMax)
 	}
 	return nil
 }
 
 // life is how long the token is to live.
-func (r *TokenRequest) life(key *Key) (time.Duration, *protocol.ErrorInfo) {
+func (r *TokenRequest) life(key *Key) (time.Duration, *errcode.Error) {
 	longest := TTLMax
 	if key.Revocable {
 		longest = RevocableTTLMax
@@ -158,9 +158,9 @@ func (r *TokenRequest) life(key *Key) (time.Duration, *protocol.ErrorInfo) {
 	ms, bad := strconv.ParseInt(r.TTL, 10, 64)
 	switch {
 	case bad != nil:
-		return 0, protocol.Errorf(protocol.CodeBadParamValue, "ttl has to be a number of milliseconds")
+		return 0, errcode.Errorf(errcode.BadParamValue, "ttl has to be a number of milliseconds")
 	case ms < 0 || ms > longest.Milliseconds():
-		return 0, protocol.Errorf(protocol.CodeBadParamValue, "ttl has to be from 0 to %d ms for this key", longest.Milliseconds())
+		return 0, errcode.Errorf(errcode.BadParamValue, "ttl has to be from 0 to %d ms for this key", longest.Milliseconds())
 	case ms == 0:
 		return min(TTLDefault, longest), nil
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // AblyForm says which of the forms of an integration rule a rule has. The zero value is batched, in JSON.
@@ -17,14 +17,14 @@ type AblyForm struct {
 	Single bool // a request for each event instead of a batch
 	Plain  bool // with Single: the event alone, what is known about it in headers
 	// Encoding is that of bodies, those of plain requests excepted: they are what was published.
-	Encoding protocol.Format
+	Encoding wire.Format
 	// KeyName and KeySecret sign requests with X-Ably-Signature; "" signs none.
 	KeyName, KeySecret string
 }
 
 // Item is one event in the form of an integration rule.
 type Item struct {
-	protocol.RuleItem
+	wire.RuleItem
 	ID      string // stable
 	Channel string
 	Count   int          // messages or members in it, where there can be several
@@ -45,11 +45,11 @@ func AblyRequest(r *Rule, site string, items []Item) (body []byte, headers map[s
 	it := &items[0]
 	switch {
 	case !r.Ably.Single:
-		list := make([]protocol.RuleItem, len(items))
+		list := make([]wire.RuleItem, len(items))
 		for i := range items {
 			list[i] = items[i].RuleItem
 		}
-		body = protocol.AppendRuleBatch(nil, f, r.ID, list)
+		body = wire.AppendRuleBatch(nil, f, r.ID, list)
 	case r.Ably.Plain:
 		body, headers["Content-Type"] = it.Payload, it.Type
 		for name, value := range map[string]string{
@@ -61,7 +61,7 @@ func AblyRequest(r *Rule, site string, items []Item) (body []byte, headers map[s
 			headers["X-Ably-Message-"+name] = headerText(value)
 		}
 	default:
-		body = protocol.AppendRuleEnvelope(nil, f, &protocol.RuleEnvelope{
+		body = wire.AppendRuleEnvelope(nil, f, &wire.RuleEnvelope{
 			Source: it.Source, App: r.App, Channel: it.Channel, Site: site, Rule: r.ID, TimestampMs: it.TimestampMs, Field: it.Field, Value: it.Data,
 		})
 	}
@@ -74,7 +74,7 @@ func AblyRequest(r *Rule, site string, items []Item) (body []byte, headers map[s
 	return body, headers
 }
 
-var contentTypes = [...]string{protocol.JSON: "application/json", protocol.MsgPack: "application/x-msgpack"}
+var contentTypes = [...]string{wire.JSON: "application/json", wire.MsgPack: "application/x-msgpack"}
 
 // headerText is a value as a header can carry it: names of channels may hold anything.
 func headerText(s string) string {
@@ -98,9 +98,9 @@ func (s *httpSink) item(ctx context.Context, e *Event) (Item, error) {
 	}
 	name := "channel." + e.Kind.String()
 	return Item{
-		RuleItem: protocol.RuleItem{
+		RuleItem: wire.RuleItem{
 			Source: SourceChannelLifecycle, Name: name, Serial: serialOf(e), TimestampMs: e.TimeMs,
-			Data: protocol.AppendChannelDetails(nil, s.rule.Ably.Encoding, e.Channel, e.Kind == Opened, &counts),
+			Data: wire.AppendChannelDetails(nil, s.rule.Ably.Encoding, e.Channel, e.Kind == Opened, &counts),
 		},
 		ID: e.ID, Channel: e.Channel,
 		About: map[string]string{"Name": name, "Id": e.ID, "Timestamp": strconv.FormatInt(e.TimeMs, 10)},
@@ -109,7 +109,7 @@ func (s *httpSink) item(ctx context.Context, e *Event) (Item, error) {
 
 // details is an item that tells a document and no messages: plain requests have the document.
 func (it Item) details() Item {
-	it.Field, it.Payload, it.Type = "data", it.Data, contentTypes[protocol.JSON]
+	it.Field, it.Payload, it.Type = "data", it.Data, contentTypes[wire.JSON]
 	return it
 }
 

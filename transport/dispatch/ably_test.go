@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 var lives = []Event{
@@ -40,8 +40,8 @@ func ablySink(form AblyForm) *httpSink {
 func TestAblyBodies(t *testing.T) {
 	for name, form := range map[string]AblyForm{
 		"ably-batched": {KeyName: "demo.root", KeySecret: "secret"}, "ably-single": {Single: true}, "ably-plain": {Single: true, Plain: true},
-		"ably-batched-msgpack": {KeyName: "demo.root", KeySecret: "secret", Encoding: protocol.MsgPack},
-		"ably-single-msgpack":  {Single: true, Encoding: protocol.MsgPack},
+		"ably-batched-msgpack": {KeyName: "demo.root", KeySecret: "secret", Encoding: wire.MsgPack},
+		"ably-single-msgpack":  {Single: true, Encoding: wire.MsgPack},
 	} {
 		events := lives
 		if form.Single {
@@ -56,7 +56,7 @@ func TestAblyBodies(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := body
-		if form.Encoding == protocol.MsgPack {
+		if form.Encoding == wire.MsgPack {
 			text = bytes.TrimSpace([]byte(hex.Dump(body)))
 		}
 		golden(t, name+".txt", bytes.Join([][]byte{head, text}, []byte("\n")))

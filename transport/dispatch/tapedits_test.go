@@ -8,7 +8,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 func TestChangesAreToldWithAllOfTheirMessage(t *testing.T) {
@@ -69,7 +69,7 @@ func TestPlainHeadersTellChangesApart(t *testing.T) {
 func TestMsgpackCarriesBinaryData(t *testing.T) {
 	list := []*frame.Delivery{{Name: "a", Serial: "s", TimeMs: 5, Messages: []frame.Message{{Kind: frame.BinaryData, Data: []byte{0, 0xff}}}}}
 	for _, single := range []bool{false, true} {
-		r := Rule{ID: "all", App: "demo", Source: SourceChannelMessage, Ably: AblyForm{Single: single, Encoding: protocol.MsgPack}}
+		r := Rule{ID: "all", App: "demo", Source: SourceChannelMessage, Ably: AblyForm{Single: single, Encoding: wire.MsgPack}}
 		body, headers := AblyRequest(&r, "here", itemsOf(&r, "here", list, ""))
 		type message struct {
 			Data     any    `msgpack:"data"`

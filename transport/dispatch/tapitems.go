@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // itemsOf makes the items of publishes of one channel, for a rule with this source. Batched requests tell a publish in one
@@ -19,12 +19,12 @@ func itemsOf(r *Rule, site string, list []*frame.Delivery, split string) (items 
 		name, field = "presence.message", "presence"
 	}
 	for _, d := range list {
-		if protocol.Annotations(d) {
+		if wire.Annotations(d) {
 			continue
 		}
-		d = protocol.Full(d)
+		d = wire.Full(d)
 		it := Item{
-			RuleItem: protocol.RuleItem{Source: r.Source, Name: name, Serial: d.Serial, TimestampMs: d.TimeMs},
+			RuleItem: wire.RuleItem{Source: r.Source, Name: name, Serial: d.Serial, TimestampMs: d.TimeMs},
 			ID:       d.Serial, Channel: d.Name, Field: field, Trace: d.Trace,
 		}
 		told := toldOf(r, d)
@@ -40,7 +40,7 @@ func itemsOf(r *Rule, site string, list []*frame.Delivery, split string) (items 
 			if it.Count = len(part); most < len(told) {
 				it.ID = idOf(part)
 			}
-			it.Data = protocol.AppendRuleMessages(nil, r.Ably.Encoding, d.Name, site, field, part)
+			it.Data = wire.AppendRuleMessages(nil, r.Ably.Encoding, d.Name, site, field, part)
 			items = append(items, it)
 		}
 	}
@@ -48,14 +48,14 @@ func itemsOf(r *Rule, site string, list []*frame.Delivery, split string) (items 
 }
 
 // toldOf are the messages or members of a publish that a rule tells of.
-func toldOf(r *Rule, d *frame.Delivery) (told []protocol.Past) {
+func toldOf(r *Rule, d *frame.Delivery) (told []wire.Past) {
 	n := len(d.Messages)
 	if r.Source == SourceChannelPresence {
 		n = len(d.Presence)
 	}
 	for i := range n {
 		if d.Presence != nil || !skipsRule(d.Messages[i].Extras, r.ID) {
-			told = append(told, protocol.Past{Of: d, Index: i})
+			told = append(told, wire.Past{Of: d, Index: i})
 		}
 	}
 	return told
@@ -65,14 +65,14 @@ func toldOf(r *Rule, d *frame.Delivery) (told []protocol.Past) {
 var presenceWords = map[frame.PresenceAction]string{frame.Enter: "enter", frame.Leave: "leave", frame.Update: "update"}
 
 // idOf is the id of an item with one message of a publish.
-func idOf(one []protocol.Past) string { return one[0].Of.Serial + ":" + strconv.Itoa(one[0].Index) }
+func idOf(one []wire.Past) string { return one[0].Of.Serial + ":" + strconv.Itoa(one[0].Index) }
 
 // single is one message, or one member, for a request of its own; it is the item of the whole publish.
-func single(r *Rule, it Item, one []protocol.Past) Item {
+func single(r *Rule, it Item, one []wire.Past) Item {
 	d, i := one[0].Of, one[0].Index
 	it.ID, it.Count = idOf(one), 1
 	if !r.Ably.Plain {
-		it.Data = protocol.AppendHistory(nil, r.Ably.Encoding, one)
+		it.Data = wire.AppendHistory(nil, r.Ably.Encoding, one)
 		return it
 	}
 	m := &frame.Message{}
@@ -85,13 +85,13 @@ func single(r *Rule, it Item, one []protocol.Past) Item {
 	} else {
 		m = &d.Messages[i]
 		about["Name"] = m.Name
-		about["Action"], about["Serial"] = strconv.Itoa(int(protocol.MessageCreate)), protocol.MessageSerial(d.Serial, i)
+		about["Action"], about["Serial"] = strconv.Itoa(int(wire.MessageCreate)), wire.MessageSerial(d.Serial, i)
 		if e := m.Edit; e != nil {
 			about["Action"], about["Serial"], about["Version"] = strconv.Itoa(int(e.Action)), e.Serial, e.Version
 		}
 	}
 	if about["Id"] = m.ID; m.ID == "" && d.ID != "" {
-		about["Id"] = protocol.MessageID(d.ID, i)
+		about["Id"] = wire.MessageID(d.ID, i)
 	}
 	about["Client-Id"], about["Encoding"] = m.ClientID, m.Encoding
 	for name, value := range about {
@@ -113,7 +113,7 @@ func single(r *Rule, it Item, one []protocol.Past) Item {
 
 // skipsRule says whether a message asks not to be told: extras.privileged.skipRule names the rule, or "*" for all.
 func skipsRule(extras []byte, rule string) bool {
-	privileged := protocol.Privileged(extras)
+	privileged := wire.Privileged(extras)
 	if privileged == nil {
 		return false
 	}
@@ -138,8 +138,8 @@ const gapName = "channel.gap"
 // gapItem says that publishes behind a position are gone untold: the target was away for longer than they are kept, or there is another reason.
 func gapItem(r *Rule, name, after, reason string) Item {
 	return Item{
-		RuleItem: protocol.RuleItem{
-			Source: r.Source, Name: gapName, Serial: after, Data: protocol.AppendRuleGap(nil, r.Ably.Encoding, name, after, reason),
+		RuleItem: wire.RuleItem{
+			Source: r.Source, Name: gapName, Serial: after, Data: wire.AppendRuleGap(nil, r.Ably.Encoding, name, after, reason),
 		},
 		ID: "gap-" + after, Channel: name, About: map[string]string{"Name": gapName},
 	}.details()
@@ -149,9 +149,9 @@ func gapItem(r *Rule, name, after, reason string) Item {
 func occupancyItem(r *Rule, name string, nowMs int64, active bool, counts *frame.Counts) Item {
 	stamp := strconv.FormatInt(nowMs, 10)
 	return Item{
-		RuleItem: protocol.RuleItem{
+		RuleItem: wire.RuleItem{
 			Source: SourceChannelOccupancy, Name: SourceChannelOccupancy, Serial: "occupancy:" + stamp, TimestampMs: nowMs,
-			Data: protocol.AppendChannelDetails(nil, r.Ably.Encoding, name, active, counts),
+			Data: wire.AppendChannelDetails(nil, r.Ably.Encoding, name, active, counts),
 		},
 		ID: "occupancy-" + stamp, Channel: name, About: map[string]string{"Name": SourceChannelOccupancy, "Timestamp": stamp},
 	}.details()

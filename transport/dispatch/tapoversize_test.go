@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // TestMessageThatIsTooLarge publishes messages that the target never takes: it receives a gap in the place of each, in order.
@@ -191,7 +191,7 @@ func TestOversized(t *testing.T) {
 // TestVerdictOn tells what a smaller request helps from what it does not.
 func TestVerdictOn(t *testing.T) {
 	large := &failure{size: true}
-	one, many := Item{ID: "s:0", Count: 1}, Item{RuleItem: protocol.RuleItem{Serial: "s"}, ID: "s", Count: 2}
+	one, many := Item{ID: "s:0", Count: 1}, Item{RuleItem: wire.RuleItem{Serial: "s"}, ID: "s", Count: 2}
 	for _, c := range []struct {
 		it   Item
 		err  error

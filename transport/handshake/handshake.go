@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // hasToken reports whether a header that is a comma-separated list has a token, in any of its lines and in any case.
@@ -48,7 +48,7 @@ const remedy = `nginx needs proxy_http_version 1.1; proxy_set_header Upgrade $ht
 	`HAProxy needs mode http and no rule that deletes these headers`
 
 // RefuseBroken answers handshakes that a proxy has broken. Browsers hide the answer from pages, so the first one is logged as well.
-func RefuseBroken(next http.Handler, fail func(http.ResponseWriter, *http.Request, *protocol.ErrorInfo), log *slog.Logger) http.Handler {
+func RefuseBroken(next http.Handler, fail func(http.ResponseWriter, *http.Request, *errcode.Error), log *slog.Logger) http.Handler {
 	var first sync.Once
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		lost := lost(r)
@@ -61,7 +61,7 @@ func RefuseBroken(next http.Handler, fail func(http.ResponseWriter, *http.Reques
 		})
 		w.Header().Set("Connection", "Upgrade")
 		w.Header().Set("Upgrade", "websocket")
-		fail(w, r, protocol.Errorf(protocol.CodeBadHeader, "the WebSocket handshake arrived %s: a proxy in between drops it. %s", lost, remedy).
+		fail(w, r, errcode.Errorf(errcode.BadHeader, "the WebSocket handshake arrived %s: a proxy in between drops it. %s", lost, remedy).
 			WithStatus(http.StatusUpgradeRequired))
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 func TestWhoAsksForAWebSocket(t *testing.T) {
@@ -35,7 +35,7 @@ func TestWhoAsksForAWebSocket(t *testing.T) {
 func TestHandshakesThatAProxyBroke(t *testing.T) {
 	var log strings.Builder
 	served, refused := 0, ""
-	h := RefuseBroken(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served++ }), func(_ http.ResponseWriter, _ *http.Request, e *protocol.ErrorInfo) {
+	h := RefuseBroken(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served++ }), func(_ http.ResponseWriter, _ *http.Request, e *errcode.Error) {
 		refused = e.Message
 	}, slog.New(slog.NewTextHandler(&log, nil)))
 	const key = "AAAAAAAAAAAAAAAAAAAAAA=="

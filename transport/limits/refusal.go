@@ -1,10 +1,10 @@
 package limits
 
-import "innkeeper/transport/protocol"
+import "innkeeper/transport/errcode"
 
 // Info is what a client hears.
-func (r *Refusal) Info() *protocol.ErrorInfo {
-	return protocol.Errorf(refusalCode(r.Name, r.Scope), "the limit of %d (%s) of the %s %q is reached; try again later, or raise the limit %s",
+func (r *Refusal) Info() *errcode.Error {
+	return errcode.Errorf(refusalCode(r.Name, r.Scope), "the limit of %d (%s) of the %s %q is reached; try again later, or raise the limit %s",
 		r.Hard, r.Name.Unit(), r.Scope.Kind(), r.Scope.ID(), r.Name)
 }
 
@@ -12,28 +12,28 @@ func (r *Refusal) Info() *protocol.ErrorInfo {
 func refusalCode(n Name, s Scope) int {
 	switch n {
 	case Channels:
-		return protocol.CodeChannelLimit
+		return errcode.ChannelLimit
 	case ChannelRate:
-		return protocol.CodeChannelRate
+		return errcode.ChannelRate
 	case Connections:
 		if s.Kind() == "account" {
-			return protocol.CodeConnectionLimit
+			return errcode.ConnectionLimit
 		}
-		return protocol.CodeAppConnectionLimit
+		return errcode.AppConnectionLimit
 	case ConnectionRate:
-		return protocol.CodeConnectionRate
+		return errcode.ConnectionRate
 	case ChannelMessageRate:
-		return protocol.CodeRateChannel
+		return errcode.RateChannel
 	case ConnectionInRate:
-		return protocol.CodeRateConnection
+		return errcode.RateConnection
 	case ConnectionOutRate:
-		return protocol.CodeRateOutbound
+		return errcode.RateOutbound
 	case APIRequestRate:
-		return protocol.CodeRateRequests
+		return errcode.RateRequests
 	case MessageSize:
-		return protocol.CodeTooLarge
+		return errcode.TooLarge
 	case PresenceMembers:
-		return protocol.CodeTooManyMembers
+		return errcode.TooManyMembers
 	}
-	return protocol.CodeRateMessages
+	return errcode.RateMessages
 }

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/partlog"
 )
 
 // formerMax is how many former boots are remembered.
@@ -37,7 +37,7 @@ func New(boot string, ask Ask) *Directory {
 }
 
 // Members sets the live members.
-func (d *Directory) Members(live []partlog.Member) {
+func (d *Directory) Members(live []tables.Member) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()

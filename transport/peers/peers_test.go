@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/partlog"
 )
 
 func TestBootsThatAreOver(t *testing.T) {
 	d := New("self", nil)
 	d.began = time.Now().Add(-time.Hour)
-	peer := func(boot string) partlog.Member { return partlog.Member{Node: "n-" + boot, Boot: boot} }
+	peer := func(boot string) tables.Member { return tables.Member{Node: "n-" + boot, Boot: boot} }
 	ago := func(boot string) time.Duration {
 		w, err := d.Release(t.Context(), auth.BootTag(boot), "x")
 		if err != nil || w.Fate != transport.Dropped {
@@ -22,8 +22,8 @@ func TestBootsThatAreOver(t *testing.T) {
 		}
 		return w.Ago
 	}
-	d.Members([]partlog.Member{peer("a"), peer("b")})
-	d.Members([]partlog.Member{peer("b")})
+	d.Members([]tables.Member{peer("a"), peer("b")})
+	d.Members([]tables.Member{peer("b")})
 	if past := ago("a"); past > time.Minute {
 		t.Errorf("a boot that left just now is over for %v", past)
 	}
@@ -31,7 +31,7 @@ func TestBootsThatAreOver(t *testing.T) {
 		t.Errorf("a boot that nobody has seen is over for %v", past)
 	}
 	for i := range formerMax + 10 {
-		d.Members([]partlog.Member{peer(string(rune('a'+i%26)) + time.Duration(i).String())})
+		d.Members([]tables.Member{peer(string(rune('a'+i%26)) + time.Duration(i).String())})
 	}
 	if len(d.former) != formerMax {
 		t.Errorf("%d former boots are kept", len(d.former))
@@ -54,7 +54,7 @@ func TestReleaseOnAnotherNode(t *testing.T) {
 			return transport.Whereabouts{Fate: transport.Moved, Boot: 7}
 		})
 	})
-	a.Members([]partlog.Member{{Node: "b", Boot: "b-boot"}, {Node: "c", Boot: "c-boot"}})
+	a.Members([]tables.Member{{Node: "b", Boot: "b-boot"}, {Node: "c", Boot: "c-boot"}})
 	if w, err := a.Release(t.Context(), auth.BootTag("b-boot"), "x"); err != nil || w.Fate != transport.Moved || w.Boot != 7 {
 		t.Errorf("%+v, %v", w, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // scanChunk is how many events of the log are looked at in one go for those of an app.
@@ -76,7 +76,7 @@ func (h *Handler) scan(want func(*dispatch.Event) bool, after uint64, limit int)
 			first, last, events, err = h.source.Events(first-1, scanChunk)
 		}
 		if at > 0 && first > at+1 {
-			return answer, protocol.Errorf(protocol.CodeStalePage,
+			return answer, errcode.Errorf(errcode.StalePage,
 				"the events behind seq %d are no longer retained, the oldest is %d; "+
 					"start again: read /occupied and go on with after set to its as_of", at, first)
 		}

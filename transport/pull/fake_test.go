@@ -15,7 +15,7 @@ import (
 
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/standing"
 )
 
@@ -165,7 +165,7 @@ func as(r *http.Request) (string, func() bool, error) {
 	if app := r.Header.Get("App"); app != "" {
 		return app, func() bool { return false }, nil
 	}
-	return "", nil, protocol.NewError(protocol.CodeUnauthorized)
+	return "", nil, errcode.New(errcode.Unauthorized)
 }
 
 func handler(s *fakeSource) *Handler { return New(Config{Source: s, Authorize: as}) }

@@ -12,7 +12,7 @@ import (
 
 	"innkeeper/transport/cors"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/standing"
 )
 
@@ -27,7 +27,7 @@ const (
 // Config is what a Handler needs.
 type Config struct {
 	Source Source
-	// Authorize says which app's view the request may read. Its errors go out as protocol.AsError makes them. lapsed reports
+	// Authorize says which app's view the request may read. Its errors go out as errcode.From makes them. lapsed reports
 	// whether the credentials of the request have ended since; streams end then.
 	Authorize func(*http.Request) (app string, lapsed func() bool, err error)
 	// Rule returns what a rule of an app wants, for readers that ask for the events of a rule; ok is false if there is no
@@ -88,7 +88,7 @@ func (h *Handler) inTouch(r *http.Request) (ctx context.Context, done func()) {
 
 // explain is an error, or the cause that its context shows.
 func explain(ctx context.Context, err error) error {
-	info := protocol.AsError(err)
+	info := errcode.From(err)
 	if cause := standing.Explain(ctx, info); cause != info {
 		return cause
 	}
@@ -101,7 +101,7 @@ func readOnly(r *http.Request) bool { return r.Method == http.MethodGet || r.Met
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request, answer func(r *http.Request, app string) (any, error)) {
 	if !readOnly(r) {
 		w.Header().Set("Allow", "GET, HEAD")
-		refuse(w, protocol.Errorf(protocol.CodeMethodNotAllowed, "method %s is not allowed here; use GET", r.Method))
+		refuse(w, errcode.Errorf(errcode.MethodNotAllowed, "method %s is not allowed here; use GET", r.Method))
 		return
 	}
 	app, _, err := h.authorize(r)
@@ -125,7 +125,7 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() != nil {
 		return
 	}
-	e := protocol.AsError(err)
+	e := errcode.From(err)
 	if e.StatusCode >= 500 {
 		h.logger.Warn("cannot answer", "path", r.URL.Path, "err", err)
 	}
@@ -144,7 +144,7 @@ func (h *Handler) wanted(q url.Values, app string) (func(*dispatch.Event) bool, 
 	}
 	want, ok := h.rule(app, id)
 	if !ok {
-		return nil, protocol.Errorf(protocol.CodeBadParamValue, "parameter rule is %.100q; app %q has no rule of that id", id, app)
+		return nil, errcode.Errorf(errcode.BadParamValue, "parameter rule is %.100q; app %q has no rule of that id", id, app)
 	}
 	return func(e *dispatch.Event) bool { return e.App == app && want(e) }, nil
 }
@@ -159,7 +159,7 @@ func typesOf(q url.Values) (types uint, err error) {
 	for _, name := range strings.Split(q.Get("types"), ",") {
 		i := slices.IndexFunc(known, func(k dispatch.Kind) bool { return k.String() == name })
 		if i < 0 {
-			return 0, protocol.Errorf(protocol.CodeBadParamValue, "parameter types has %.100q; it must list some of occupied, vacated, opened, closed", name)
+			return 0, errcode.Errorf(errcode.BadParamValue, "parameter types has %.100q; it must list some of occupied, vacated, opened, closed", name)
 		}
 		types |= 1 << known[i]
 	}
@@ -197,13 +197,13 @@ func (h *Handler) fresh(ctx context.Context, q url.Values, otherwise string) err
 		err := h.source.ReadIndex(limited)
 		if err != nil && ctx.Err() == nil {
 			h.logger.Warn("cannot read what the leader has", "err", err)
-			return protocol.Errorf(protocol.CodeTimeout,
+			return errcode.Errorf(errcode.Timeout,
 				"the leader did not answer in time; retry, or ask another node").
 				WithStatus(http.StatusServiceUnavailable)
 		}
 		return err
 	default:
-		return protocol.Errorf(protocol.CodeBadParamValue, "parameter consistency is %.100q; it must be %s or %s", level, levelStale, levelLeader)
+		return errcode.Errorf(errcode.BadParamValue, "parameter consistency is %.100q; it must be %s or %s", level, levelStale, levelLeader)
 	}
 }
 
@@ -213,7 +213,7 @@ func (h *Handler) catchUp(ctx context.Context, seq uint64) error {
 	defer cancel()
 	err := h.source.WaitApplied(limited, seq)
 	if err != nil && ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded) {
-		return protocol.Errorf(protocol.CodeTimeout,
+		return errcode.Errorf(errcode.Timeout,
 			"this node has not reached seq %d yet; retry, or ask another node", seq).
 			WithStatus(http.StatusServiceUnavailable)
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/http"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // occupiedAnswer is one page of GET /occupied.
@@ -49,7 +49,7 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 	channels, next, err := h.source.OccupiedPage(c.asOf, app, prefix, after, int(limit))
 	switch {
 	case errors.Is(err, ErrCompacted):
-		return nil, protocol.Errorf(protocol.CodeStalePage,
+		return nil, errcode.Errorf(errcode.StalePage,
 			"this listing has expired: the log can no longer tell what was occupied as of seq %d; "+
 				"start again without a cursor", c.asOf)
 	case err != nil:
@@ -70,11 +70,11 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 func resume(text string, listing uint64) (cursor, error) {
 	c, err := parseCursor(text)
 	if err != nil {
-		return c, protocol.Errorf(protocol.CodeBadParamValue,
+		return c, errcode.Errorf(errcode.BadParamValue,
 			"parameter cursor is %.100q, which is not a cursor; it must be the \"next\" of the page before", text)
 	}
 	if c.listing != listing {
-		return c, protocol.Errorf(protocol.CodeBadParamValue,
+		return c, errcode.Errorf(errcode.BadParamValue,
 			"parameter cursor is of another listing; keep the prefix and the app the same from page to page")
 	}
 	return c, nil

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // respond writes an answer in JSON.
@@ -27,7 +27,7 @@ func respond(w http.ResponseWriter, status int, v any) {
 }
 
 // refuse writes an error the way the REST API does.
-func refuse(w http.ResponseWriter, e *protocol.ErrorInfo) {
+func refuse(w http.ResponseWriter, e *errcode.Error) {
 	w.Header().Set("X-Ably-Errorcode", strconv.Itoa(e.Code))
 	w.Header().Set("X-Ably-Errormessage", headerText(e.Message))
 	type info struct {
@@ -57,7 +57,7 @@ func number(q url.Values, name string, least, most, otherwise uint64) (uint64, e
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n < least || n > most {
-		return 0, protocol.Errorf(protocol.CodeBadParamValue,
+		return 0, errcode.Errorf(errcode.BadParamValue,
 			"parameter %s is %q; it must be a whole number from %d to %d", name, text, least, most)
 	}
 	return n, nil
@@ -71,7 +71,7 @@ func duration(q url.Values, name string, most time.Duration) (time.Duration, err
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 || d > most {
-		return 0, protocol.Errorf(protocol.CodeBadParamValue,
+		return 0, errcode.Errorf(errcode.BadParamValue,
 			"parameter %s is %q; it must be a duration from 0s to %v, such as 20s", name, text, most)
 	}
 	return d, nil

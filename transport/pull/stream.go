@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/standing"
 )
 
@@ -82,7 +82,7 @@ func streamAfter(r *http.Request, q url.Values) (after uint64, exact bool, err e
 	}
 	seq, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, false, protocol.Errorf(protocol.CodeBadParamValue, "header Last-Event-ID is %.100q; it must be the id of an event of this stream", text)
+		return 0, false, errcode.Errorf(errcode.BadParamValue, "header Last-Event-ID is %.100q; it must be the id of an event of this stream", text)
 	}
 	return seq, true, nil
 }

@@ -5,7 +5,7 @@ package standing
 import (
 	"net/http"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // Standing is how a node stands to its cluster. The zero value is that of a node that has just started.
@@ -22,7 +22,7 @@ const (
 )
 
 // Known is nil unless the node is behind: what it answers was true at some time since it started, if not now.
-func (s Standing) Known() *protocol.ErrorInfo {
+func (s Standing) Known() *errcode.Error {
 	if s == Behind {
 		return refuse("this node has just started and is still reading the state of the cluster; retry, or ask another node")
 	}
@@ -31,7 +31,7 @@ func (s Standing) Known() *protocol.ErrorInfo {
 
 // Current is nil while the node is in touch with the cluster: what it answers is seconds old at most, and mostly
 // milliseconds.
-func (s Standing) Current() *protocol.ErrorInfo {
+func (s Standing) Current() *errcode.Error {
 	if s == CutOff {
 		return refuse("this node is cut off from the majority of the cluster, so what it has may be old; ask another node")
 	}
@@ -39,6 +39,6 @@ func (s Standing) Current() *protocol.ErrorInfo {
 }
 
 // refuse has clients ask again: SDKs go to their next host at this status.
-func refuse(text string) *protocol.ErrorInfo {
-	return protocol.Errorf(protocol.CodeTimeout, "%s", text).WithStatus(http.StatusServiceUnavailable)
+func refuse(text string) *errcode.Error {
+	return errcode.Errorf(errcode.Timeout, "%s", text).WithStatus(http.StatusServiceUnavailable)
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // Patience is how long requests that wait for the cluster go on waiting after their node has lost its lease. A process that
@@ -48,7 +48,7 @@ func (w *Watch) Set(held bool) {
 var errCutOff = refuse("this node is cut off from the majority of the cluster and cannot serve this request; use another node")
 
 // Refusal is the answer to requests that need the cluster while the node is cut off from it, else nil.
-func (w *Watch) Refusal() *protocol.ErrorInfo {
+func (w *Watch) Refusal() *errcode.Error {
 	if w == nil {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (w *Watch) Refusal() *protocol.ErrorInfo {
 }
 
 // Ended is the answer to a request whose context a Watch has ended, nil for any other context.
-func Ended(ctx context.Context) *protocol.ErrorInfo {
+func Ended(ctx context.Context) *errcode.Error {
 	if context.Cause(ctx) != error(errCutOff) {
 		return nil
 	}
@@ -70,7 +70,7 @@ func Ended(ctx context.Context) *protocol.ErrorInfo {
 
 // Explain returns the error of a request, or the cause that its context shows: a failure of the server is a consequence when
 // the node is cut off.
-func Explain(ctx context.Context, err *protocol.ErrorInfo) *protocol.ErrorInfo {
+func Explain(ctx context.Context, err *errcode.Error) *errcode.Error {
 	if err != nil && err.StatusCode >= http.StatusInternalServerError {
 		if cut := Ended(ctx); cut != nil {
 			return cut

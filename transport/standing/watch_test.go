@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // ended reports whether a context has ended because the node is cut off.
@@ -66,7 +66,7 @@ func TestExplain(t *testing.T) {
 		w := NewWatch()
 		ctx, cancel := w.Context(t.Context())
 		defer cancel()
-		slow, bad := protocol.NewError(protocol.CodeTimeout), protocol.NewError(protocol.CodeBadBody)
+		slow, bad := errcode.New(errcode.Timeout), errcode.New(errcode.BadBody)
 		if Explain(ctx, slow) != slow || Explain(ctx, nil) != nil {
 			t.Error("an error is changed while the node is in touch")
 		}
@@ -74,7 +74,7 @@ func TestExplain(t *testing.T) {
 		w.Set(false)
 		time.Sleep(Patience)
 		synctest.Wait()
-		if got := Explain(ctx, slow); got.StatusCode != http.StatusServiceUnavailable || got.Code != protocol.CodeTimeout {
+		if got := Explain(ctx, slow); got.StatusCode != http.StatusServiceUnavailable || got.Code != errcode.Timeout {
 			t.Errorf("got %v", got)
 		}
 		if Explain(ctx, bad) != bad || Explain(ctx, nil) != nil {

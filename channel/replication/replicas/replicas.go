@@ -13,7 +13,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // Name is that of the table. Released nodes keep it like any other one.
@@ -28,9 +28,9 @@ const (
 
 // Log is what a Table needs of the partition log.
 type Log interface {
-	Row(table, key string) (partlog.Row, bool)
-	Rows(table string) (rows []partlog.Row, version uint64)
-	Swap(ctx context.Context, p partlog.Put, was uint64, remove bool) (version uint64, err error)
+	Row(table, key string) (tables.Row, bool)
+	Rows(table string) (rows []tables.Row, version uint64)
+	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }
 
@@ -69,7 +69,7 @@ func keyOf(layout uint64, part uint32) string {
 	return strconv.FormatUint(layout, 10) + "/" + strconv.FormatUint(uint64(part), 10)
 }
 
-func layoutOf(row partlog.Row) uint64 {
+func layoutOf(row tables.Row) uint64 {
 	layout, _, _ := strings.Cut(row.Key, "/")
 	n, _ := strconv.ParseUint(layout, 10, 64)
 	return n
@@ -99,7 +99,7 @@ func (t *Table) epoch(layout uint64, part uint32) uint64 {
 
 // Holders names those of some members that have all messages of a partition. After a stop of the whole cluster these are the ones whose
 // disks do.
-func (t *Table) Holders(part uint32, members []partlog.Member) (nodes []string) {
+func (t *Table) Holders(part uint32, members []tables.Member) (nodes []string) {
 	r := t.record(t.partitions().Began, part)
 	var restarted []string
 	for _, x := range members {
@@ -151,7 +151,7 @@ func (t *Table) Commit(layout uint64, part uint32, r replication.Record, done fu
 // write says whether the row was applied here while its epoch was in force. Only the partition's owner writes it, one after the other;
 // a former owner may, too, whose write then does not count for it, and is written over.
 func (t *Table) write(layout uint64, part uint32, r replication.Record) bool {
-	put := partlog.Put{Table: Name, Key: keyOf(layout, part), Value: r.Append(nil)}
+	put := tables.Put{Table: Name, Key: keyOf(layout, part), Value: r.Append(nil)}
 	for {
 		// In this order: a record that a later term has written is not written over by one that did not know of that term.
 		row, _ := t.log.Row(put.Table, put.Key)
@@ -162,7 +162,7 @@ func (t *Table) write(layout uint64, part uint32, r replication.Record) bool {
 		switch {
 		case err == nil:
 			return t.epoch(layout, part) == r.Epoch
-		case errors.Is(err, partlog.ErrExists):
+		case errors.Is(err, tables.ErrExists):
 			continue
 		}
 		select {

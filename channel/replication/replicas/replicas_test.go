@@ -12,19 +12,19 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/partlog/partlogtest"
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
 )
 
 // node has a log of its own, and the placement that it names.
 type node struct {
 	*Table
-	log    *partlogtest.Log
+	log    *tablestest.Log
 	placed atomic.Pointer[ring.Table]
 }
 
 func newNode() *node {
-	n := &node{log: partlogtest.New()}
+	n := &node{log: tablestest.New()}
 	n.places(1, 7)
 	n.Table = New(n.log, func() ring.Table { return *n.placed.Load() })
 	return n
@@ -76,7 +76,7 @@ func TestCommit(t *testing.T) {
 		}
 
 		// Others write at the same time, and there is no leader for a while. Meanwhile the epoch ends.
-		failures := []error{partlog.ErrExists, &partlog.Unavailable{Err: errors.New("no leader")}, partlog.ErrExists}
+		failures := []error{tables.ErrExists, &tables.Unavailable{Err: errors.New("no leader")}, tables.ErrExists}
 		n.log.Fail = func(string, string) error {
 			if len(failures) == 0 {
 				return nil
@@ -119,9 +119,9 @@ func TestHolders(t *testing.T) {
 		defer n.Close()
 		n.commit(1, 1, 7, "a", "b")
 		for boots, want := range map[string]string{"a1 b1 c1": "a b", "a2 b1 c1": "b", "a2 b2 c1": "a b", "b2": "b", "c1": ""} {
-			var members []partlog.Member
+			var members []tables.Member
 			for m := range strings.FieldsSeq(boots) {
-				members = append(members, partlog.Member{Node: m[:1], Boot: m[1:]})
+				members = append(members, tables.Member{Node: m[:1], Boot: m[1:]})
 			}
 			if got := strings.Join(n.Holders(1, members), " "); got != want {
 				t.Errorf("with %s they are %q, want %q", boots, got, want)

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cmd/sim"
+	"innkeeper/cmd/internal/testkit/sim"
 )
 
 // scene is a cluster under churn, a mirror, and the truth: every event there ever was.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // Timeouts of a Client. The official SDKs have longer ones, which would only make tests longer.
@@ -26,8 +26,8 @@ type Options struct {
 	Retry   func(connected bool) time.Duration // wait before the next attempt; connected: the last one got CONNECTED
 	On      Events
 	// Optional, and called with the lock held as On is.
-	Refused func(err error)                                 // a connection attempt failed; an answer of the server is a *protocol.ErrorInfo or a *Rejection
-	Members func(ch *Channel, pm *protocol.ProtocolMessage) // a PRESENCE or SYNC
+	Refused func(err error)                             // a connection attempt failed; an answer of the server is a *errcode.Error or a *Rejection
+	Members func(ch *Channel, pm *wire.ProtocolMessage) // a PRESENCE or SYNC
 }
 
 // Client keeps its channels attached through any number of connections, as the official SDKs do: it resumes, attaches from
@@ -52,7 +52,7 @@ type Client struct {
 // Channel is a channel that a client wants to be attached to.
 type Channel struct {
 	Name     string
-	Modes    protocol.Flags // asked for; 0 leaves the choice to the server
+	Modes    wire.Flags // asked for; 0 leaves the choice to the server
 	Params   map[string]string
 	Serial   string // where to continue, "" at the end
 	Presence Presence
@@ -117,7 +117,7 @@ func (c *Client) Close() {
 	c.online = false
 	if conn := c.conn; conn != nil {
 		c.leave(ByClient, "close") // before CLOSE is sent: from then on nothing is surely held
-		conn.Send(protocol.AppendClose(nil, c.Format))
+		conn.Send(wire.AppendClose(nil, c.Format))
 	}
 	c.Forget()
 }
@@ -132,7 +132,7 @@ func (c *Client) Forget() {
 }
 
 // Attach keeps a channel attached from now on. It does nothing for one that is wanted already.
-func (c *Client) Attach(name string, modes protocol.Flags) *Channel {
+func (c *Client) Attach(name string, modes wire.Flags) *Channel {
 	ch := c.channels[name]
 	if ch == nil {
 		ch = &Channel{Name: name}
@@ -156,7 +156,7 @@ func (c *Client) Detach(name string) {
 	ch.wanted, ch.Serial, ch.Presence = false, "", Presence{}
 	if asked {
 		ch.detaching++
-		c.send(protocol.AppendDetach(nil, c.Format, name))
+		c.send(wire.AppendDetach(nil, c.Format, name))
 	}
 	c.prune(ch)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/coder/websocket"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
 )
 
 // What has no answer is published again on the next connection: under its msgSerial where the connection is resumed, and
@@ -35,7 +36,7 @@ func TestPublishesAgain(t *testing.T) {
 				}
 				hear := func(serial int64) {
 					_, b, err := ws.Read(r.Context())
-					if pm, wrong := protocol.Decode(protocol.JSON, b); err != nil || wrong != nil || pm.Action != protocol.ActionMessage || pm.MsgSerial != serial {
+					if pm, wrong := wire.Decode(wire.JSON, b); err != nil || wrong != nil || pm.Action != wire.ActionMessage || pm.MsgSerial != serial {
 						t.Errorf("got %s (%v), want a publish with msgSerial %d", b, err, serial)
 					}
 				}
@@ -128,11 +129,11 @@ type answers struct {
 	resumed []bool
 }
 
-func (a *answers) Connected(_ *protocol.ProtocolMessage, resumed bool) {
+func (a *answers) Connected(_ *wire.ProtocolMessage, resumed bool) {
 	a.resumed = append(a.resumed, resumed)
 }
 
-func (a *answers) Answered(p *Publish, _ []string, err *protocol.ErrorInfo) {
+func (a *answers) Answered(p *Publish, _ []string, err *errcode.Error) {
 	if err == nil {
 		a.data = append(a.data, string(p.Messages[0].Data))
 	}

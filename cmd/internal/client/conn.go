@@ -11,7 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // Endpoint says how to reach a node and as whom.
@@ -19,13 +19,13 @@ type Endpoint struct {
 	HTTP   *http.Client // dials; nil uses real sockets
 	TLS    bool         // the node serves TLS, with a certificate that HTTP trusts
 	Key    string
-	Format protocol.Format
+	Format wire.Format
 	Params url.Values // query parameters besides v, format, key and heartbeats; may be nil
 }
 
 // Conn is a raw connection: it sends and receives frames and keeps no state.
 type Conn struct {
-	Format protocol.Format
+	Format wire.Format
 	ws     *websocket.Conn
 }
 
@@ -73,13 +73,13 @@ func (e Endpoint) scheme(name string) string {
 }
 
 // Connect opens a connection and returns it with its CONNECTED. Any other first frame is an error.
-func (e Endpoint) Connect(ctx context.Context, addr string) (*Conn, *protocol.ProtocolMessage, error) {
+func (e Endpoint) Connect(ctx context.Context, addr string) (*Conn, *wire.ProtocolMessage, error) {
 	c, err := e.Dial(ctx, addr)
 	if err != nil {
 		return nil, nil, err
 	}
 	first, err := c.Receive(ctx)
-	if err == nil && (first.Action != protocol.ActionConnected || first.Details == nil) {
+	if err == nil && (first.Action != wire.ActionConnected || first.Details == nil) {
 		err = fmt.Errorf("connect to %s: got %v (%v), want CONNECTED", addr, first.Action, first.Error)
 	}
 	if err != nil {
@@ -90,12 +90,12 @@ func (e Endpoint) Connect(ctx context.Context, addr string) (*Conn, *protocol.Pr
 }
 
 // Receive returns the next frame. The end of ctx closes the socket.
-func (c *Conn) Receive(ctx context.Context) (*protocol.ProtocolMessage, error) {
+func (c *Conn) Receive(ctx context.Context) (*wire.ProtocolMessage, error) {
 	_, b, err := c.ws.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	pm, err := protocol.Decode(c.Format, b)
+	pm, err := wire.Decode(c.Format, b)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFrame, err)
 	}
@@ -107,16 +107,16 @@ func (c *Conn) Attach(ctx context.Context, names ...string) error {
 	waiting := make(map[string]bool, len(names))
 	for _, name := range names {
 		waiting[name] = true
-		c.Send(protocol.AppendAttach(nil, c.Format, &protocol.Attach{Channel: name}))
+		c.Send(wire.AppendAttach(nil, c.Format, &wire.Attach{Channel: name}))
 	}
 	for len(waiting) > 0 {
 		pm, err := c.Receive(ctx)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%d channels are not attached: %w", len(waiting), err)
-		case pm.Action == protocol.ActionAttached:
+		case pm.Action == wire.ActionAttached:
 			delete(waiting, pm.Channel)
-		case pm.Action == protocol.ActionError, pm.Action == protocol.ActionDisconnected:
+		case pm.Action == wire.ActionError, pm.Action == wire.ActionDisconnected:
 			return fmt.Errorf("attach %q: %w", pm.Channel, pm.Error)
 		}
 	}
@@ -126,7 +126,7 @@ func (c *Conn) Attach(ctx context.Context, names ...string) error {
 // Send writes one encoded frame. A failed write closes the socket, which the reader notices.
 func (c *Conn) Send(frame []byte) {
 	kind := websocket.MessageText
-	if c.Format == protocol.MsgPack {
+	if c.Format == wire.MsgPack {
 		kind = websocket.MessageBinary
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // RemainTime is how long members stay present after their connection was lost.
@@ -135,11 +135,11 @@ func (c *Client) confirmMembers(p *Publish) {
 }
 
 // syncPresence begins a new set, and enters the client's own members again.
-func (c *Client) syncPresence(ch *Channel, pm *protocol.ProtocolMessage) {
+func (c *Client) syncPresence(ch *Channel, pm *wire.ProtocolMessage) {
 	p := &ch.Presence
 	p.init()
 	p.startSync(pm.Error != nil)
-	if !pm.Flags.Has(protocol.FlagHasPresence) {
+	if !pm.Flags.Has(wire.FlagHasPresence) {
 		c.endSync(ch)
 	}
 	var again []frame.Member
@@ -161,8 +161,8 @@ func (c *Client) syncPresence(ch *Channel, pm *protocol.ProtocolMessage) {
 	}
 }
 
-func (c *Client) takePresence(ch *Channel, pm *protocol.ProtocolMessage) {
-	sync := pm.Action == protocol.ActionSync
+func (c *Client) takePresence(ch *Channel, pm *wire.ProtocolMessage) {
+	sync := pm.Action == wire.ActionSync
 	if !sync {
 		ch.advance(pm)
 	} else if !ch.Presence.syncing {

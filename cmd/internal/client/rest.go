@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-
-	"innkeeper/cmd/checker"
 )
 
 // Call sends a request without a body to an address of a node and decodes the answer into into, unless that is nil. Any
@@ -44,25 +42,6 @@ func (e Endpoint) Call(ctx context.Context, method, addr, path string, into any)
 		return nil, fmt.Errorf("%s %s%s: %w in %.200s", method, addr, path, err, body)
 	}
 	return res.Header, nil
-}
-
-// Events reads all state events after a seq from a node.
-func (e Endpoint) Events(ctx context.Context, addr string, after uint64) (all []checker.Event, err error) {
-	for {
-		var page struct {
-			Last   uint64
-			Events []checker.Event
-		}
-		if _, err := e.Call(ctx, "GET", addr, fmt.Sprintf("/events?after=%d&limit=1000", after), &page); err != nil {
-			return nil, err
-		}
-		if all = append(all, page.Events...); len(page.Events) == 0 {
-			return all, nil
-		}
-		if after = page.Events[len(page.Events)-1].Seq; after >= page.Last {
-			return all, nil
-		}
-	}
 }
 
 // NextPage is the query of the next page of a list, nil when there is none.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/ably/wire"
 )
 
 // Run connects whenever the client is online, until ctx ends.
@@ -52,7 +52,7 @@ func (c *Client) session(ctx context.Context) bool {
 	if err != nil {
 		c.Lock()
 		defer c.Unlock()
-		if first != nil && first.Action == protocol.ActionError {
+		if first != nil && first.Action == wire.ActionError {
 			c.On.Failed("the connection was refused: %v", first.Error)
 		}
 		if first != nil && first.Error != nil {
@@ -156,7 +156,7 @@ func (c *Client) sorted() []*Channel {
 }
 
 // connected takes a new connection into use.
-func (c *Client) connected(conn *Conn, pm *protocol.ProtocolMessage) {
+func (c *Client) connected(conn *Conn, pm *wire.ProtocolMessage) {
 	resumed := c.id == pm.ConnectionID
 	if !resumed || c.Away() >= RemainTime {
 		for _, ch := range c.channels {
@@ -182,15 +182,15 @@ func (c *Client) connected(conn *Conn, pm *protocol.ProtocolMessage) {
 }
 
 // take handles one frame of the server.
-func (c *Client) take(pm *protocol.ProtocolMessage) {
+func (c *Client) take(pm *wire.ProtocolMessage) {
 	switch pm.Action {
-	case protocol.ActionAck, protocol.ActionNack:
+	case wire.ActionAck, wire.ActionNack:
 		c.answered(pm)
 		return
-	case protocol.ActionDisconnected, protocol.ActionClosed:
+	case wire.ActionDisconnected, wire.ActionClosed:
 		c.lose(ByDismissal, pm.Action.String()+": "+reason(pm))
 		return
-	case protocol.ActionError:
+	case wire.ActionError:
 		if pm.Channel == "" {
 			c.On.Failed("the connection failed: %v", pm.Error)
 			c.lose(ByDismissal, "ERROR: "+reason(pm))
@@ -202,12 +202,12 @@ func (c *Client) take(pm *protocol.ProtocolMessage) {
 		return
 	}
 	switch pm.Action {
-	case protocol.ActionAttached:
+	case wire.ActionAttached:
 		// While a DETACH has no answer, this is the answer to the ATTACH before it.
 		if ch.detaching == 0 && (ch.state == attaching || ch.state == attached) {
 			c.attached(ch, pm)
 		}
-	case protocol.ActionDetached:
+	case wire.ActionDetached:
 		switch {
 		case ch.detaching > 0:
 			ch.detaching--
@@ -216,17 +216,17 @@ func (c *Client) take(pm *protocol.ProtocolMessage) {
 			c.release(ch, ByServer, reason(pm))
 			c.ask(ch)
 		}
-	case protocol.ActionError:
+	case wire.ActionError:
 		if ch.state == attaching || ch.state == attached {
 			c.release(ch, ByRefusal, reason(pm))
 			ch.state, ch.since = refused, time.Now()
 		}
-	case protocol.ActionMessage:
+	case wire.ActionMessage:
 		if ch.state == attached && ch.detaching == 0 {
 			ch.advance(pm)
 			c.On.Received(ch, pm)
 		}
-	case protocol.ActionPresence, protocol.ActionSync:
+	case wire.ActionPresence, wire.ActionSync:
 		if ch.state == attached && ch.detaching == 0 {
 			c.takePresence(ch, pm)
 			if c.Members != nil {
@@ -236,32 +236,32 @@ func (c *Client) take(pm *protocol.ProtocolMessage) {
 	}
 }
 
-func reason(pm *protocol.ProtocolMessage) string {
+func reason(pm *wire.ProtocolMessage) string {
 	if pm.Error == nil {
 		return ""
 	}
 	return pm.Error.Error()
 }
 
-func (ch *Channel) advance(pm *protocol.ProtocolMessage) {
+func (ch *Channel) advance(pm *wire.ProtocolMessage) {
 	if pm.ChannelSerial != "" {
 		ch.Serial = pm.ChannelSerial
 	}
 }
 
-func (c *Client) attached(ch *Channel, pm *protocol.ProtocolMessage) {
+func (c *Client) attached(ch *Channel, pm *wire.ProtocolMessage) {
 	again := ch.state == attached
 	if !again {
 		ch.state, ch.since = attached, time.Now()
 	}
 	c.On.Attached(ch, pm, again)
 	ch.Serial = pm.ChannelSerial
-	if !again || !pm.Flags.Has(protocol.FlagResumed) {
+	if !again || !pm.Flags.Has(wire.FlagResumed) {
 		c.syncPresence(ch, pm)
 	}
 }
 
-func (c *Client) answered(pm *protocol.ProtocolMessage) {
+func (c *Client) answered(pm *wire.ProtocolMessage) {
 	for i := range pm.Count {
 		if len(c.pending) == 0 || c.pending[0].serial != pm.MsgSerial+int64(i) {
 			c.On.Failed("an answer to publish %d, which is not the next (%d wait)", pm.MsgSerial+int64(i), len(c.pending))
@@ -269,7 +269,7 @@ func (c *Client) answered(pm *protocol.ProtocolMessage) {
 		}
 		p := c.pending[0]
 		c.pending = c.pending[1:]
-		if pm.Action == protocol.ActionNack {
+		if pm.Action == wire.ActionNack {
 			c.On.Answered(p, nil, pm.Error)
 			continue
 		}
@@ -293,14 +293,14 @@ func (c *Client) ask(ch *Channel) {
 }
 
 func (c *Client) sendAttach(ch *Channel) {
-	c.send(protocol.AppendAttach(nil, c.Format, &protocol.Attach{Channel: ch.Name, ChannelSerial: ch.Serial, Flags: ch.Modes, Params: ch.Params}))
+	c.send(wire.AppendAttach(nil, c.Format, &wire.Attach{Channel: ch.Name, ChannelSerial: ch.Serial, Flags: ch.Modes, Params: ch.Params}))
 }
 
 func (c *Client) sendPublish(p *Publish) {
 	if p.Members != nil {
-		c.send(protocol.AppendClientPresence(nil, c.Format, p.Channel, p.serial, p.Members...))
+		c.send(wire.AppendClientPresence(nil, c.Format, p.Channel, p.serial, p.Members...))
 	} else {
-		c.send(protocol.AppendPublish(nil, c.Format, p.Channel, p.serial, nil, p.Messages...))
+		c.send(wire.AppendPublish(nil, c.Format, p.Channel, p.serial, nil, p.Messages...))
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // sources are what a rule can listen to.
@@ -33,7 +33,7 @@ func (c checker) rules(at string, app *App) {
 			if isGlob(rule.Channels) {
 				remedy = fmt.Sprintf("write {glob: %q} for what it means in a capability", rule.Channels)
 			}
-			c.coded(protocol.CodeBadRegexp, at+".channels", "%q is not a regular expression (%s); %s",
+			c.coded(errcode.BadRegexp, at+".channels", "%q is not a regular expression (%s); %s",
 				rule.Channels, strings.TrimPrefix(err.Error(), "error parsing regexp: "), remedy)
 		} else if text := doubt(rule.Channels); text != "" {
 			c.warn(at+".channels", "%s", text)

@@ -7,9 +7,9 @@ import (
 	"regexp"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/protocol"
 )
 
 // Rules are the dispatcher's rules. The configuration was validated: patterns compile. Files may have changed since, and apps that were
@@ -31,7 +31,7 @@ func Rules(apps []config.App, read func(config.TLS) (*tls.Config, error)) (rules
 			}
 			if out.Format == dispatch.Ably {
 				out.Ably = dispatch.AblyForm{Single: t.Mode == "single" || t.Mode == "plain", Plain: t.Mode == "plain"}
-				out.Ably.Encoding, _ = protocol.ParseFormat(t.Encoding)
+				out.Ably.Encoding, _ = wire.ParseFormat(t.Encoding)
 				out.Ably.KeyName, out.Ably.KeySecret = apps[a].SigningKey(&t)
 			}
 			if r.Channels != "" {

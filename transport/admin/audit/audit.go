@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/control"
-	"innkeeper/transport/partlog"
 )
 
 // What is kept.
@@ -50,8 +50,8 @@ type Entry struct {
 
 // Log is what a Trail needs of the partition log.
 type Log interface {
-	Rows(table string) ([]partlog.Row, uint64)
-	Put(context.Context, partlog.Put) (version uint64, err error)
+	Rows(table string) ([]tables.Row, uint64)
+	Put(context.Context, tables.Put) (version uint64, err error)
 }
 
 // Config is what a Trail is made of.
@@ -127,7 +127,7 @@ func (t *Trail) write(ctx context.Context, e Entry) {
 	e.Number = t.next()
 	value, err := json.Marshal(e)
 	if err == nil {
-		_, err = t.Log.Put(ctx, partlog.Put{
+		_, err = t.Log.Put(ctx, tables.Put{
 			Table: Table, Key: fmt.Sprintf("%s/%03d", t.Node, e.Number%Kept), Value: value, ExpireMs: e.TimeMs + Age.Milliseconds(),
 		})
 	}
@@ -147,7 +147,7 @@ func (t *Trail) next() uint64 {
 // newest is the number of this node's newest entry, 0 for none.
 func (t *Trail) newest() uint64 {
 	rows, _ := t.Log.Rows(Table)
-	var last partlog.Row
+	var last tables.Row
 	for _, row := range rows {
 		if strings.HasPrefix(row.Key, t.Node+"/") && row.Version > last.Version {
 			last = row

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/transport/partlog/partlogtest"
+	"innkeeper/cluster/tables/tablestest"
 )
 
 // trail is a Trail whose clock moves by a second with each entry.
@@ -51,7 +51,7 @@ func entries(t *testing.T, trail *Trail, query string) []Entry {
 
 func TestWhatIsRecorded(t *testing.T) {
 	var lines bytes.Buffer
-	log := partlogtest.New()
+	log := tablestest.New()
 	n1, n2 := trail(log, "n1", &lines), trail(log, "n2", &lines)
 	for _, r := range []struct {
 		method, target string
@@ -104,7 +104,7 @@ func TestWhatIsRecorded(t *testing.T) {
 
 // TestRing: a node keeps its newest entries, also after it started again, and leaves those of others alone.
 func TestRing(t *testing.T) {
-	log := partlogtest.New()
+	log := tablestest.New()
 	send(trail(log, "n2", io.Discard), "POST", "/other", 200, "")
 	for i := range 2 {
 		again := trail(log, "n1", io.Discard)
@@ -141,7 +141,7 @@ func TestRing(t *testing.T) {
 // TestNotWritten: the request is answered, and the node's log has the change.
 func TestNotWritten(t *testing.T) {
 	var lines bytes.Buffer
-	log := partlogtest.New()
+	log := tablestest.New()
 	log.Fail = func(string, string) error { return errors.New("no majority") }
 	send(trail(log, "n1", &lines), "POST", "/cluster/drain", 200, "")
 	if got := lines.String(); !strings.Contains(got, `change="POST /cluster/drain"`) || !strings.Contains(got, "no majority") {
@@ -150,7 +150,7 @@ func TestNotWritten(t *testing.T) {
 }
 
 func TestBrokenOff(t *testing.T) {
-	n := trail(partlogtest.New(), "n1", io.Discard)
+	n := trail(tablestest.New(), "n1", io.Discard)
 	h := n.Record(func(*http.Request) string { return "ops" }, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	func() {
 		defer func() {

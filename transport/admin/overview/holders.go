@@ -12,9 +12,9 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/partlog"
 )
 
 // attachmentsAsked and attachmentsTold are read by other versions: fields are added, never renamed.
@@ -61,7 +61,7 @@ func behind(list []transport.AttachmentInfo, after transport.AttachmentPlace) []
 }
 
 // askAttachments has a node, or this one, tell its attachments. nil: it did not answer.
-func (s *Service) askAttachments(ctx context.Context, m partlog.Member, q attachmentsAsked) *attachmentsTold {
+func (s *Service) askAttachments(ctx context.Context, m tables.Member, q attachmentsAsked) *attachmentsTold {
 	if m.Boot == s.c.Cluster.Self().Boot {
 		own := s.attachments(q)
 		return &own
@@ -89,7 +89,7 @@ func (s *Service) Holders(ctx context.Context, app, name string, q admin.Holders
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	members := slices.Clone(s.c.Cluster.Members())
-	slices.SortFunc(members, func(a, b partlog.Member) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(members, func(a, b tables.Member) int { return strings.Compare(a.Node, b.Node) })
 	answers := make([]*attachmentsTold, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {

@@ -18,13 +18,13 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
 )
 
 // timeout bounds how long a page waits for a node; a slower one is shown as silent.
@@ -47,8 +47,8 @@ type Status struct {
 
 // Cluster is what a Service needs of the other nodes.
 type Cluster interface {
-	Self() partlog.Member
-	Members() []partlog.Member // without those that are dead
+	Self() tables.Member
+	Members() []tables.Member // without those that are dead
 	Status() Status
 	LeaseAges() map[string]int64                                                      // since each boot asked for its lease, milliseconds; nil unless this node leads
 	AskFigures(ctx context.Context, node string) ([]byte, error)                      // calls Figures there

@@ -13,6 +13,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
@@ -20,7 +21,6 @@ import (
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
 )
 
 // nodes are those of a cluster; the first leads and sends.
@@ -43,11 +43,11 @@ type node struct {
 	lacks   int    // partitions of which others have messages that it has not
 }
 
-func (n *node) Self() partlog.Member {
-	return partlog.Member{Node: n.name, Boot: n.name + "-boot" + n.again}
+func (n *node) Self() tables.Member {
+	return tables.Member{Node: n.name, Boot: n.name + "-boot" + n.again}
 }
 
-func (n *node) Members() (list []partlog.Member) {
+func (n *node) Members() (list []tables.Member) {
 	for _, x := range n.of.list {
 		list = append(list, x.Self())
 	}

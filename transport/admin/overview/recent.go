@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
 )
 
 const (
@@ -95,7 +95,7 @@ func (s *Service) learn(ctx context.Context, now time.Time) {
 }
 
 // unmet are the other members that are to be asked now. Boots that are gone are forgotten.
-func (s *Service) unmet(now time.Time) (list []partlog.Member) {
+func (s *Service) unmet(now time.Time) (list []tables.Member) {
 	members, self, asked := s.c.Cluster.Members(), s.c.Cluster.Self(), map[string]time.Time{}
 	r := &s.recent
 	r.mu.Lock()

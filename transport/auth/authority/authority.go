@@ -18,9 +18,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/rest"
 )
 
 // The tables of the partition log that hold credentials.
@@ -38,8 +38,8 @@ const revocationLeeway = 5 * time.Minute
 
 // Log is what an Authority needs of the partition log.
 type Log interface {
-	Row(table, key string) (partlog.Row, bool)
-	Put(context.Context, partlog.Put) (version uint64, err error)
+	Row(table, key string) (tables.Row, bool)
+	Put(context.Context, tables.Put) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }
 
@@ -98,11 +98,11 @@ func (a *Authority) ClaimNonce(ctx context.Context, keyName, nonce string, until
 	hash := sha256.Sum256([]byte(nonce))
 	claim := make([]byte, 8) // distinguishes a retried claim from another one
 	rand.Read(claim)
-	_, err := a.c.Log.Put(ctx, partlog.Put{
+	_, err := a.c.Log.Put(ctx, tables.Put{
 		Table: tableNonces, Key: keyName + " " + string(hash[:16]), Value: claim, IfAbsent: true, ExpireMs: until.UnixMilli(),
 		NoWait: true, // the commit decides; nobody reads the row here
 	})
-	if errors.Is(err, partlog.ErrExists) {
+	if errors.Is(err, tables.ErrExists) {
 		return false, nil
 	}
 	return err == nil, err
@@ -119,7 +119,7 @@ func (a *Authority) Revoke(ctx context.Context, list []auth.Revocation) error {
 		// Each revocation has a row of its own, and of several for one token the earliest applies: to repeat one, with time to renew,
 		// must not extend tokens that have ended. Rows of earlier versions lack the time from which they apply in their key.
 		hash := sha256.Sum256([]byte(r.Target))
-		version, err := a.c.Log.Put(ctx, partlog.Put{
+		version, err := a.c.Log.Put(ctx, tables.Put{
 			Table: TableRevocations, Key: fmt.Sprintf("%s %s %d %d", r.KeyName, hex.EncodeToString(hash[:16]), r.IssuedBeforeMs, r.AppliesAtMs), Value: value,
 			ExpireMs: time.UnixMilli(r.IssuedBeforeMs).Add(auth.RevocableTTLMax + revocationLeeway).UnixMilli(),
 		})
@@ -137,7 +137,7 @@ func (a *Authority) CreateApp(ctx context.Context, app *auth.App) error {
 	if err != nil {
 		return err
 	}
-	version, err := a.c.Log.Put(ctx, partlog.Put{Table: TableApps, Key: app.ID, Value: value, IfAbsent: true})
+	version, err := a.c.Log.Put(ctx, tables.Put{Table: TableApps, Key: app.ID, Value: value, IfAbsent: true})
 	if err != nil {
 		return err
 	}

@@ -13,16 +13,16 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/partlog/partlogtest"
-	"innkeeper/transport/rest"
 )
 
 type world struct {
 	*authority.Authority
-	log     *partlogtest.Log
+	log     *tablestest.Log
 	keys    *auth.Keys
 	present []string // apps
 	limited []string // likewise
@@ -45,8 +45,8 @@ func (w *world) Presence(context.Context, string, string, frame.PresenceQuery) (
 
 // newWorld has an authority on a log in memory. The configuration has the app demo.
 func newWorld(t *testing.T) *world {
-	w := &world{log: partlogtest.New(), keys: auth.NewKeys(nil)}
-	var tables *partlog.Follower
+	w := &world{log: tablestest.New(), keys: auth.NewKeys(nil)}
+	var tables *tables.Follower
 	w.Authority = authority.New(authority.Config{
 		Log: w.log, Keys: w.keys, Static: []auth.Key{{App: "demo", ID: "root", Secret: "s"}}, Accounts: map[string]string{"demo": "acme"},
 		Spread: func(context.Context, string, uint64) error {
@@ -70,7 +70,7 @@ func newWorld(t *testing.T) *world {
 		Gateway: func() authority.Gateway { return w },
 		Changed: func(_, _ map[string]auth.App) {}, Logger: slog.New(slog.DiscardHandler),
 	})
-	tables = partlog.NewFollower(partlog.FollowerConfig{Tables: w.log, Changed: func() {}, Handlers: []partlog.Handler{
+	tables = tables.NewFollower(tables.FollowerConfig{Tables: w.log, Changed: func() {}, Handlers: []tables.Handler{
 		{Table: authority.TableApps, Apply: w.ApplyApps}, {Table: authority.TableRevocations, Apply: w.ApplyRevocations},
 	}})
 	return w
@@ -117,7 +117,7 @@ func TestAppsMadeAtRunTime(t *testing.T) {
 func TestRowsThatAreLeftOut(t *testing.T) {
 	w := newWorld(t)
 	twice, _ := json.Marshal(auth.App{ID: "demo", Keys: []auth.AppKey{{ID: "k", Secret: "s", Capability: `{"*":["*"]}`}}})
-	w.ApplyApps([]partlog.Row{{Key: "demo", Value: twice}, {Key: "junk", Value: []byte("{")}})
+	w.ApplyApps([]tables.Row{{Key: "demo", Value: twice}, {Key: "junk", Value: []byte("{")}})
 	if _, ok := w.keys.Lookup("demo", "k"); ok || len(w.Apps()) > 0 {
 		t.Errorf("applied %v", w.Apps())
 	}
@@ -146,7 +146,7 @@ func TestAppsThatFilesHaveAsWell(t *testing.T) {
 		}
 		w.Reload(nil, accounts, c.adopts)
 		row, _ := json.Marshal(auth.App{ID: "shop", Managed: c.managed, Extends: c.extends, Keys: []auth.AppKey{{ID: "web", Secret: "s", Capability: `{"*":["*"]}`}}})
-		w.ApplyApps([]partlog.Row{{Key: "shop", Value: row}})
+		w.ApplyApps([]tables.Row{{Key: "shop", Value: row}})
 		if _, got := w.keys.Lookup("shop", "web"); got != c.want {
 			t.Errorf("%s: its key opens %v, want %v", c.name, got, c.want)
 		}
@@ -159,7 +159,7 @@ func TestKeyThatCannotBeRead(t *testing.T) {
 	shop, _ := json.Marshal(auth.App{ID: "shop", Managed: true, Keys: []auth.AppKey{
 		{ID: "later", Secret: "s", Capability: `{"[later]*":["*"]}`}, {ID: "web", Secret: "s", Capability: `{"*":["*"]}`},
 	}})
-	w.ApplyApps([]partlog.Row{{Key: "shop", Value: shop}})
+	w.ApplyApps([]tables.Row{{Key: "shop", Value: shop}})
 	later, _ := w.keys.Lookup("shop", "later")
 	if web, ok := w.keys.Lookup("shop", "web"); !ok || web.Capability.Empty() || !later.Capability.Empty() {
 		t.Errorf("one key may do %v, the other %v", later.Capability, web.Capability)
@@ -174,7 +174,7 @@ func TestNonces(t *testing.T) {
 			t.Errorf("claim %d: %v %v, want %v", i, ok, err, want)
 		}
 	}
-	w.log.Fail = func(string, string) error { return &partlog.Unavailable{Err: errors.New("no leader")} }
+	w.log.Fail = func(string, string) error { return &tables.Unavailable{Err: errors.New("no leader")} }
 	if ok, err := w.ClaimNonce(t.Context(), "demo.root", "another", until); ok || err == nil {
 		t.Errorf("claimed without a log: %v %v", ok, err)
 	}
@@ -219,7 +219,7 @@ func TestRepeatedRevocation(t *testing.T) {
 	value, _ := json.Marshal(first)
 	hash := sha256.Sum256([]byte(first.Target))
 	key := fmt.Sprintf("%s %s %d", first.KeyName, hex.EncodeToString(hash[:16]), first.IssuedBeforeMs)
-	if _, err := w.log.Put(t.Context(), partlog.Put{Table: authority.TableRevocations, Key: key, Value: value}); err != nil {
+	if _, err := w.log.Put(t.Context(), tables.Put{Table: authority.TableRevocations, Key: key, Value: value}); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.Revoke(t.Context(), []auth.Revocation{again}); err != nil {

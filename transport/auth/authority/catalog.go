@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/partlog"
 )
 
 // catalog is what the log has about apps: those made at run time, and additions to apps of the configuration. It is
@@ -67,7 +67,7 @@ func (a *Authority) Accounts() func(app string) string {
 }
 
 // ApplyApps applies the rows of TableApps. A row that cannot be read is logged and left out.
-func (a *Authority) ApplyApps(rows []partlog.Row) {
+func (a *Authority) ApplyApps(rows []tables.Row) {
 	next := &catalog{apps: map[string]auth.App{}, namespaces: map[place]Namespace{}}
 	file := a.configured.Load()
 	keys, named := slices.Clone(file.keys), map[string]bool{}
@@ -131,7 +131,7 @@ func (a *Authority) addNamespaces(to *catalog, app *auth.App) {
 }
 
 // ApplyRevocations applies the rows of TableRevocations.
-func (a *Authority) ApplyRevocations(rows []partlog.Row) {
+func (a *Authority) ApplyRevocations(rows []tables.Row) {
 	list := make([]auth.Revocation, 0, len(rows))
 	for _, r := range rows {
 		var one auth.Revocation

@@ -18,7 +18,7 @@ import (
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
 
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 const (
@@ -52,7 +52,7 @@ func (o *Orderer) order(ctx context.Context, domain string) error {
 	chains, err := client.ObtainCertificateForSANs(ctx, own, key, []string{domain})
 	if p, refused := errors.AsType[acme.Problem](err); refused && p.Type == acme.ProblemTypeAccountDoesNotExist {
 		// The next order makes another account.
-		_, forget := o.Log.Swap(ctx, partlog.Put{Table: Table, Key: accountKey(o.CA, o.Email)}, version, true)
+		_, forget := o.Log.Swap(ctx, tables.Put{Table: Table, Key: accountKey(o.CA, o.Email)}, version, true)
 		return errors.Join(err, forget)
 	}
 	if err != nil {
@@ -81,7 +81,7 @@ func (o *Orderer) store(ctx context.Context, domain string, chain []byte, key cr
 	}
 	for {
 		_, err := o.Log.Put(ctx, p)
-		if _, silent := errors.AsType[*partlog.Unavailable](err); !silent || ctx.Err() != nil {
+		if _, silent := errors.AsType[*tables.Unavailable](err); !silent || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 const (
@@ -32,9 +32,9 @@ const (
 
 // Log is the partition log as an Orderer uses it.
 type Log interface {
-	Row(table, key string) (partlog.Row, bool)
-	Put(ctx context.Context, p partlog.Put) (uint64, error)
-	Swap(ctx context.Context, p partlog.Put, was uint64, remove bool) (uint64, error)
+	Row(table, key string) (tables.Row, bool)
+	Put(ctx context.Context, p tables.Put) (uint64, error)
+	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (uint64, error)
 	Delete(ctx context.Context, table, key string) (uint64, error)
 }
 
@@ -42,8 +42,8 @@ type Log interface {
 type Config struct {
 	Settings
 	Log     Log
-	Node    string                  // this node, as its leases name it
-	Members func() []partlog.Member // of the cluster
+	Node    string                 // this node, as its leases name it
+	Members func() []tables.Member // of the cluster
 	Spread  func(ctx context.Context, table string, version uint64) error
 	Dial    func(ctx context.Context, addr string) (net.Conn, error)
 	Logger  *slog.Logger
@@ -55,7 +55,7 @@ type Orderer struct {
 	changed chan struct{} // nudge
 
 	// Of Run.
-	members []partlog.Member
+	members []tables.Member
 	since   time.Time // when they last changed
 }
 
@@ -130,7 +130,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	pause := pauseAfter(was.Failures + 1)
 	next := time.Now().Add(pause)
 	o.Logger.Error("no certificate from the CA; the order will be repeated", "domain", domain, "ca", o.CA, "err", err, "remedy", remedy(err, domain), "failures", was.Failures+1, "next", next.UTC().Format(time.RFC3339))
-	if _, err := o.take(ctx, domain, lease{UntilMs: next.UnixMilli(), Failures: was.Failures + 1}, version); err != nil && !errors.Is(err, partlog.ErrExists) {
+	if _, err := o.take(ctx, domain, lease{UntilMs: next.UnixMilli(), Failures: was.Failures + 1}, version); err != nil && !errors.Is(err, tables.ErrExists) {
 		o.Logger.Warn("other nodes may repeat an order early: the partition log has not taken a failure", "domain", domain, "err", err)
 	}
 	return next
@@ -139,7 +139,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 // rested reports whether no node has joined or left for restFor.
 func (o *Orderer) rested(now time.Time) bool {
 	members := o.Members()
-	slices.SortFunc(members, func(a, b partlog.Member) int { return cmp.Compare(a.Boot, b.Boot) })
+	slices.SortFunc(members, func(a, b tables.Member) int { return cmp.Compare(a.Boot, b.Boot) })
 	if o.since.IsZero() || !slices.Equal(members, o.members) {
 		o.members, o.since = members, now
 	}
@@ -184,7 +184,7 @@ func (o *Orderer) take(ctx context.Context, domain string, l lease, was uint64) 
 
 // release ends this node's lease. If it cannot, the lease runs out.
 func (o *Orderer) release(ctx context.Context, domain string, version uint64) {
-	if _, err := o.Log.Swap(ctx, partlog.Put{Table: Table, Key: leaseKey(o.CA, domain)}, version, true); err != nil {
+	if _, err := o.Log.Swap(ctx, tables.Put{Table: Table, Key: leaseKey(o.CA, domain)}, version, true); err != nil {
 		o.Logger.Debug("the lease of a certificate was not released and runs out", "domain", domain, "err", err)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/partlog/partlogtest"
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
 )
 
 // unreachable is a CA that nobody reaches, and when nodes tried to.
@@ -30,14 +30,14 @@ func (u *unreachable) dial(context.Context, string) (net.Conn, error) {
 }
 
 // during runs the Orderers of three nodes for a time.
-func (u *unreachable) during(t *testing.T, log *partlogtest.Log, d time.Duration) {
+func (u *unreachable) during(t *testing.T, log *tablestest.Log, d time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	var running sync.WaitGroup
 	for _, node := range []string{"a", "b", "c"} {
 		o := New(Config{
 			Settings: Settings{Domains: []string{"innkeeper.test"}, CA: "https://ca.test/" + t.Name()}, Log: log, Node: node, Dial: u.dial,
-			Members: func() []partlog.Member { return nil }, Logger: slog.New(slog.DiscardHandler),
+			Members: func() []tables.Member { return nil }, Logger: slog.New(slog.DiscardHandler),
 		})
 		running.Go(func() { o.Run(ctx) })
 	}
@@ -48,7 +48,7 @@ func (u *unreachable) during(t *testing.T, log *partlogtest.Log, d time.Duration
 func TestFailuresArePaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ca unreachable
-		log := partlogtest.New()
+		log := tablestest.New()
 		for range 12 {
 			ca.during(t, log, 2*time.Hour)
 		}
@@ -67,7 +67,7 @@ func TestFailuresArePaced(t *testing.T) {
 func TestLeaseOfDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ca unreachable
-		log := partlogtest.New()
+		log := tablestest.New()
 		end := time.Now().Add(leaseFor)
 		row, err := encode(leaseKey("https://ca.test/"+t.Name(), "innkeeper.test"), lease{Node: "dead", UntilMs: end.UnixMilli()}, end)
 		if err == nil {

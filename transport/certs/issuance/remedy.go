@@ -7,7 +7,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 const (
@@ -47,7 +47,7 @@ func remedy(err error, domain string) string {
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
 		return "name the authority of the CA's own address in node.tls.acme.ca_file"
 	}
-	if _, silent := errors.AsType[*partlog.Unavailable](err); silent {
+	if _, silent := errors.AsType[*tables.Unavailable](err); silent {
 		return "wait until the cluster has a leader"
 	}
 	return "check node.tls.acme.ca, and that this node can connect to it"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // Table is the table of the partition log that holds all rows of this package. Their values are JSON.
@@ -44,7 +44,7 @@ type account struct {
 }
 
 // decode reads the value of a row. A row that is missing is the zero value.
-func decode[T any](row partlog.Row) (v T, err error) {
+func decode[T any](row tables.Row) (v T, err error) {
 	if len(row.Value) == 0 {
 		return v, nil
 	}
@@ -55,9 +55,9 @@ func decode[T any](row partlog.Row) (v T, err error) {
 }
 
 // encode makes a row, which the log drops at a time; the zero time is never.
-func encode(key string, value any, expires time.Time) (partlog.Put, error) {
+func encode(key string, value any, expires time.Time) (tables.Put, error) {
 	b, err := json.Marshal(value)
-	p := partlog.Put{Table: Table, Key: key, Value: b}
+	p := tables.Put{Table: Table, Key: key, Value: b}
 	if !expires.IsZero() {
 		p.ExpireMs = expires.UnixMilli()
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/certs"
-	"innkeeper/transport/partlog"
 )
 
 // Settings say which certificates to obtain, and from whom.
@@ -84,7 +84,7 @@ func selfSigned(domains []string) (tls.Certificate, error) {
 }
 
 // Apply serves what the rows of Table hold. Connections that exist continue.
-func (s *Served) Apply(rows []partlog.Row) {
+func (s *Served) Apply(rows []tables.Row) {
 	next := &force{expires: map[string]time.Time{}, challenges: map[string]*tls.Config{}}
 	was := s.now.Load()
 	var pairs []tls.Certificate
@@ -97,7 +97,7 @@ func (s *Served) Apply(rows []partlog.Row) {
 			}
 		}
 		at := challengeKey(s.settings.CA, domain)
-		if i := slices.IndexFunc(rows, func(r partlog.Row) bool { return r.Key == at }); i >= 0 {
+		if i := slices.IndexFunc(rows, func(r tables.Row) bool { return r.Key == at }); i >= 0 {
 			answer, err := answerOf(rows[i])
 			if err != nil {
 				s.log.Error("a challenge of the CA cannot be answered", "domain", domain, "err", err)
@@ -118,7 +118,7 @@ func (s *Served) Apply(rows []partlog.Row) {
 
 // certificate is the one of a domain. Until there is one from the CA of the settings, that of another CA serves, so that a change of the
 // CA goes unnoticed.
-func (s *Served) certificate(rows []partlog.Row, domain string) (best tls.Certificate) {
+func (s *Served) certificate(rows []tables.Row, domain string) (best tls.Certificate) {
 	for _, row := range rows {
 		if !strings.HasPrefix(row.Key, certificateKey("", domain)) {
 			continue
@@ -136,7 +136,7 @@ func (s *Served) certificate(rows []partlog.Row, domain string) (best tls.Certif
 	return best
 }
 
-func pairOf(row partlog.Row) (tls.Certificate, error) {
+func pairOf(row tables.Row) (tls.Certificate, error) {
 	c, err := decode[certificate](row)
 	if err != nil {
 		return tls.Certificate{}, err
@@ -144,7 +144,7 @@ func pairOf(row partlog.Row) (tls.Certificate, error) {
 	return c.pair()
 }
 
-func answerOf(row partlog.Row) (*tls.Certificate, error) {
+func answerOf(row tables.Row) (*tls.Certificate, error) {
 	challenge, err := decode[acme.Challenge](row)
 	if err != nil {
 		return nil, err

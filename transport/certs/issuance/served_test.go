@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/certs/certstest"
-	"innkeeper/transport/partlog"
 )
 
 const (
@@ -17,13 +17,13 @@ const (
 	none  = "innkeeper: no certificate issued yet"
 )
 
-func row(t *testing.T, ca string, c *certstest.Certificate) partlog.Row {
+func row(t *testing.T, ca string, c *certstest.Certificate) tables.Row {
 	t.Helper()
 	p, err := encode(certificateKey(ca, "a.test"), certificate{Chain: string(c.Chain()), Key: string(c.KeyPEM(t))}, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return partlog.Row{Key: p.Key, Value: p.Value}
+	return tables.Row{Key: p.Key, Value: p.Value}
 }
 
 func served(t *testing.T) *Served {
@@ -60,7 +60,7 @@ func TestOthersServe(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.CaughtUp()
-	for want, rows := range map[string][]partlog.Row{
+	for want, rows := range map[string][]tables.Row{
 		"files": {row(t, ownCA, root.Until(t, "expired", time.Now().Add(-time.Minute)))}, "issued": {row(t, ownCA, root.Issue(t, "issued"))},
 	} {
 		s.Apply(rows)
@@ -77,7 +77,7 @@ func TestValidity(t *testing.T) {
 		t.Fatal(err)
 	}
 	issued := certstest.Root(t, "root").Issue(t, "issued")
-	s.Apply([]partlog.Row{row(t, ownCA, issued)})
+	s.Apply([]tables.Row{row(t, ownCA, issued)})
 	if from, until := s.Validity(); !from.Equal(issued.NotBefore) || !until.Equal(issued.NotAfter) {
 		t.Errorf("valid from %v until %v, want %v and %v", from, until, issued.NotBefore, issued.NotAfter)
 	}
@@ -88,13 +88,13 @@ func TestChoice(t *testing.T) {
 	root, s := certstest.Root(t, "root"), served(t)
 	s.CaughtUp()
 	own, other := row(t, ownCA, root.Issue(t, "own")), row(t, "https://other.test/", root.Until(t, "other", time.Now().Add(48*time.Hour)))
-	damaged := partlog.Row{Key: own.Key, Value: []byte("{")}
+	damaged := tables.Row{Key: own.Key, Value: []byte("{")}
 	for _, c := range []struct {
-		rows []partlog.Row
+		rows []tables.Row
 		want string
 	}{
-		{nil, none}, {[]partlog.Row{other}, "other"}, {[]partlog.Row{other, own}, "own"}, {[]partlog.Row{own, other}, "own"},
-		{[]partlog.Row{damaged, other}, "other"}, {[]partlog.Row{damaged}, none},
+		{nil, none}, {[]tables.Row{other}, "other"}, {[]tables.Row{other, own}, "own"}, {[]tables.Row{own, other}, "own"},
+		{[]tables.Row{damaged, other}, "other"}, {[]tables.Row{damaged}, none},
 	} {
 		s.Apply(c.rows)
 		if got, err := s.shown("A.test", "http/1.1"); got != c.want {
@@ -122,7 +122,7 @@ func TestClientsWaitForTheLog(t *testing.T) {
 			seen <- got
 		}()
 		time.Sleep(time.Second)
-		s.Apply([]partlog.Row{row(t, ownCA, certstest.Root(t, "own"))})
+		s.Apply([]tables.Row{row(t, ownCA, certstest.Root(t, "own"))})
 		s.CaughtUp()
 		if got := <-seen; got != "own" {
 			t.Errorf("a client that waited sees %q", got)

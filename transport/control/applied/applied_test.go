@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/partlog/partlogtest"
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
 )
 
 // TestDecide: a file is applied when it has changed, and not because it is different.
@@ -98,13 +98,13 @@ func TestReplaced(t *testing.T) {
 func TestKeeper(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
-		log := partlogtest.New()
+		log := tablestest.New()
 		var digest atomic.Value
 		digest.Store("1")
 		var down atomic.Bool
 		log.Fail = func(string, string) error {
 			if down.Load() {
-				return &partlog.Unavailable{Err: context.DeadlineExceeded}
+				return &tables.Unavailable{Err: context.DeadlineExceeded}
 			}
 			return nil
 		}

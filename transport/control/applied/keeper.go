@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 const (
@@ -25,9 +25,9 @@ const (
 
 // Log is what a Keeper needs of the partition log.
 type Log interface {
-	Rows(table string) ([]partlog.Row, uint64)
-	Put(context.Context, partlog.Put) (version uint64, err error)
-	Swap(ctx context.Context, p partlog.Put, was uint64, remove bool) (version uint64, err error)
+	Rows(table string) ([]tables.Row, uint64)
+	Put(context.Context, tables.Put) (version uint64, err error)
+	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
 	ReadIndex(context.Context) error
 }
 
@@ -91,7 +91,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		note := cmp.Or(file.Digest, noApps)
 		if note != written {
 			err := k.takeUp(ctx, file)
-			if errors.Is(err, partlog.ErrInvalid) {
+			if errors.Is(err, tables.ErrInvalid) {
 				k.Logger.Error("the apps of this node's file are too many for the partition log; only this node has them", "err", err)
 				err = nil
 			} else if err != nil {
@@ -118,14 +118,14 @@ func (k *Keeper) takeUp(ctx context.Context, file File) error {
 				return err
 			}
 			err = k.write(ctx, s, Apps{Digest: file.Digest, By: "the file of node " + k.Name, Apps: apps})
-			if errors.Is(err, partlog.ErrExists) {
+			if errors.Is(err, tables.ErrExists) {
 				continue
 			}
 			if err != nil {
 				return err
 			}
 		}
-		_, err = k.Log.Put(ctx, partlog.Put{Table: Table, Key: keyFile + k.Node, Value: []byte(cmp.Or(file.Digest, noApps)), ExpireMs: time.Now().Add(fileKept).UnixMilli()})
+		_, err = k.Log.Put(ctx, tables.Put{Table: Table, Key: keyFile + k.Node, Value: []byte(cmp.Or(file.Digest, noApps)), ExpireMs: time.Now().Add(fileKept).UnixMilli()})
 		return err
 	}
 	return errors.New("others change the apps all the time")
@@ -138,7 +138,7 @@ func (k *Keeper) Apply(ctx context.Context, apps Apps) error {
 		if err != nil {
 			return err
 		}
-		if err := k.write(ctx, s, apps); !errors.Is(err, partlog.ErrExists) {
+		if err := k.write(ctx, s, apps); !errors.Is(err, tables.ErrExists) {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func (k *Keeper) write(ctx context.Context, s State, apps Apps) error {
 	if err != nil {
 		return err
 	}
-	version, err := k.Log.Swap(ctx, partlog.Put{Table: Table, Key: keyApps, Value: value}, s.version, false)
+	version, err := k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyApps, Value: value}, s.version, false)
 	if err != nil {
 		return err
 	}

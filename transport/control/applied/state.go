@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // Table is the table of the partition log.
@@ -29,11 +29,11 @@ const restored = "restored"
 // Restored has a node that is restored from a backup put the apps of its file in force at its first start: the applied ones are as old as
 // the backup, and may have keys that were removed since. They stay in force if the file has no apps. has reports whether the backup
 // has a row.
-func Restored(node string, has func(table, key string) bool) []partlog.Put {
+func Restored(node string, has func(table, key string) bool) []tables.Put {
 	if !has(Table, keyApps) {
 		return nil // each node goes by its own file
 	}
-	return []partlog.Put{{Table: Table, Key: keyFile + node, Value: []byte(restored)}}
+	return []tables.Put{{Table: Table, Key: keyFile + node, Value: []byte(restored)}}
 }
 
 // Apps are apps that are in force on all nodes.
@@ -78,7 +78,7 @@ type State struct {
 }
 
 // read reads the rows of Table. Apps that have not changed since before are taken from there.
-func read(rows []partlog.Row, before *State) (s State, err error) {
+func read(rows []tables.Row, before *State) (s State, err error) {
 	s.Files = map[string]string{}
 	for _, r := range rows {
 		if node, ok := strings.CutPrefix(r.Key, keyFile); ok {

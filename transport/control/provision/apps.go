@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
 )
 
 // me describes the caller, and the node that answers.
@@ -127,7 +127,7 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 		return nil, control.Conflict("there is an app %q in the configuration; choose another id", app.ID)
 	}
 	version, err := s.swap(r.Context(), authority.TableApps, app.ID, &app, 0)
-	if errors.Is(err, partlog.ErrExists) {
+	if errors.Is(err, tables.ErrExists) {
 		if _, _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
 			return nil, control.Conflict("%v", err)
 		}
@@ -200,8 +200,8 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 	case file != nil:
 		return nil, readOnly("app", id)
 	}
-	version, err := s.c.Log.Swap(r.Context(), partlog.Put{Table: authority.TableApps, Key: id}, was, true)
-	if errors.Is(err, partlog.ErrExists) {
+	version, err := s.c.Log.Swap(r.Context(), tables.Put{Table: authority.TableApps, Key: id}, was, true)
+	if errors.Is(err, tables.ErrExists) {
 		return nil, control.Conflict("app %q was changed meanwhile; look at it, and try again", id)
 	}
 	if err == nil {

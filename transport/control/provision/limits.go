@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/partlog"
 )
 
 func (s *Service) appScope(r *control.Request) (limits.Scope, error) {
@@ -94,7 +94,7 @@ func (s *Service) updateLimits(r *control.Request, of func(*control.Request) (li
 			return nil, err
 		}
 		version, err := s.swap(r.Context(), enforcer.Table, string(scope), set, was)
-		if errors.Is(err, partlog.ErrExists) {
+		if errors.Is(err, tables.ErrExists) {
 			continue
 		}
 		if err == nil {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"innkeeper/transport/partlog"
+	"innkeeper/cluster/tables"
 )
 
 // A limit that is removed takes with it how it stood, and leaves that of others.
@@ -13,7 +13,7 @@ func TestRemovedLimitForgetsItsLevel(t *testing.T) {
 	w := newWorld(t)
 	w.ask("PATCH", "/apps/demo/limits", `{"channels":{"hard":5},"connections":{"hard":5}}`, 200)
 	for _, key := range []string{"app/demo/channels", "app/demo/connections", "account/acme/channels"} {
-		if _, err := w.log.Put(t.Context(), partlog.Put{Table: table, Key: key, Value: []byte{2}}); err != nil {
+		if _, err := w.log.Put(t.Context(), tables.Put{Table: table, Key: key, Value: []byte{2}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -17,20 +17,20 @@ import (
 	"net/http"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
 )
 
 // Log is what a Service needs of the partition log.
 type Log interface {
-	Row(table, key string) (partlog.Row, bool)
+	Row(table, key string) (tables.Row, bool)
 	// Swap writes or removes a row that has not changed since version was; 0: that does not exist.
-	Swap(ctx context.Context, p partlog.Put, was uint64, remove bool) (version uint64, err error)
+	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 	ReadIndex(context.Context) error // returns when this node has applied what was committed before the call
 	LastSeq() uint64                 // of the events
@@ -210,7 +210,7 @@ func (s *Service) change(ctx context.Context, id string, do func(file *App, app 
 		}
 		app.ModifiedMs = time.Now().UnixMilli()
 		version, err := s.swap(ctx, authority.TableApps, id, &app, was)
-		if errors.Is(err, partlog.ErrExists) {
+		if errors.Is(err, tables.ErrExists) {
 			continue
 		}
 		if err != nil {
@@ -226,8 +226,8 @@ func (s *Service) swap(ctx context.Context, table, key string, v any, was uint64
 	if err != nil {
 		return 0, err
 	}
-	version, err := s.c.Log.Swap(ctx, partlog.Put{Table: table, Key: key, Value: value}, was, false)
-	if errors.Is(err, partlog.ErrInvalid) {
+	version, err := s.c.Log.Swap(ctx, tables.Put{Table: table, Key: key, Value: value}, was, false)
+	if errors.Is(err, tables.ErrInvalid) {
 		return 0, control.Invalid(control.Problem{Message: fmt.Sprintf("all of it together is %d bytes, which is too much for one app; remove something, or make another app", len(value))})
 	}
 	return version, err

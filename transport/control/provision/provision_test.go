@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
@@ -19,13 +21,11 @@ import (
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/partlog/partlogtest"
 )
 
 // eventful is a partition log with events of which rules have sent some.
 type eventful struct {
-	*partlogtest.Log
+	*tablestest.Log
 	last    uint64
 	cursors map[string]uint64
 }
@@ -124,7 +124,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	log, asked := &eventful{Log: partlogtest.New(), cursors: map[string]uint64{}}, new(int)
+	log, asked := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}, new(int)
 	s := provision.New(provision.Config{
 		Log: log, Apps: apps{log, asked}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{},
 		Configured: []provision.App{{
@@ -230,7 +230,7 @@ func TestAppThatTheConfigurationDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.log.Put(t.Context(), partlog.Put{Table: authority.TableApps, Key: "old", Value: row}); err != nil {
+		if _, err := w.log.Put(t.Context(), tables.Put{Table: authority.TableApps, Key: "old", Value: row}); err != nil {
 			t.Fatal(err)
 		}
 		w.ask("GET", "/apps/old/keys", "", 404)
@@ -270,7 +270,7 @@ func TestChangesThatMeet(t *testing.T) {
 	met := 0
 	w.log.Fail = func(table, _ string) error {
 		if met++; met == 1 {
-			return fmt.Errorf("%s: %w", table, partlog.ErrExists)
+			return fmt.Errorf("%s: %w", table, tables.ErrExists)
 		}
 		return nil
 	}
@@ -278,8 +278,8 @@ func TestChangesThatMeet(t *testing.T) {
 	if met != 2 || len(w.app("shop").Keys) != 1 {
 		t.Errorf("written %d times, keys are %+v", met, w.app("shop").Keys)
 	}
-	w.log.Fail = func(string, string) error { return partlog.ErrExists }
+	w.log.Fail = func(string, string) error { return tables.ErrExists }
 	w.ask("POST", "/apps/shop/keys", `{"id":"two"}`, 409)
-	w.log.Fail = func(string, string) error { return &partlog.Unavailable{Err: context.DeadlineExceeded} }
+	w.log.Fail = func(string, string) error { return &tables.Unavailable{Err: context.DeadlineExceeded} }
 	w.ask("POST", "/apps/shop/keys", `{"id":"two"}`, 503)
 }

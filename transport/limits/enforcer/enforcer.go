@@ -16,9 +16,9 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
 )
 
 // How a node talks to the leader about limits.
@@ -30,19 +30,19 @@ const (
 
 // Log is what an Enforcer needs of the partition log.
 type Log interface {
-	Row(table, key string) (partlog.Row, bool)
-	Rows(table string) (rows []partlog.Row, version uint64)
-	Put(context.Context, partlog.Put) (version uint64, err error)
+	Row(table, key string) (tables.Row, bool)
+	Rows(table string) (rows []tables.Row, version uint64)
+	Put(context.Context, tables.Put) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 	Announce(context.Context, Change) error
 }
 
 // Cluster is what an Enforcer needs to know about the members.
 type Cluster interface {
-	Self() partlog.Member
-	Members() []partlog.Member // without those that are dead
-	Leader() string            // a node id, "" while unknown
-	Leads() bool               // this node leads, and holds a lease
+	Self() tables.Member
+	Members() []tables.Member // without those that are dead
+	Leader() string           // a node id, "" while unknown
+	Leads() bool              // this node leads, and holds a lease
 	Term() uint64
 }
 

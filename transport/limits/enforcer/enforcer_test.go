@@ -13,16 +13,16 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/partlog/partlogtest"
 )
 
 // log is a partition log in memory that keeps the notifications as well.
 type log struct {
-	*partlogtest.Log
+	*tablestest.Log
 	mu      sync.Mutex
 	changes []enforcer.Change
 }
@@ -31,7 +31,7 @@ func (l *log) Announce(ctx context.Context, c enforcer.Change) error {
 	l.mu.Lock()
 	l.changes = append(l.changes, c)
 	l.mu.Unlock()
-	_, err := l.Put(ctx, partlog.Put{Table: c.Table, Key: c.Key, Value: append([]byte{byte(c.Level)}, c.About...)})
+	_, err := l.Put(ctx, tables.Put{Table: c.Table, Key: c.Key, Value: append([]byte{byte(c.Level)}, c.About...)})
 	return err
 }
 
@@ -44,16 +44,16 @@ type nodes struct {
 type node struct {
 	*enforcer.Enforcer
 	of     *nodes
-	self   partlog.Member
+	self   tables.Member
 	open   atomic.Int64 // channels of the app shop
 	spread []string     // tables
 }
 
-func (n *node) Self() partlog.Member { return n.self }
-func (n *node) Leader() string       { return n.of.list[0].self.Node }
-func (n *node) Leads() bool          { return n == n.of.list[0] }
-func (n *node) Term() uint64         { return 1 }
-func (n *node) Members() (list []partlog.Member) {
+func (n *node) Self() tables.Member { return n.self }
+func (n *node) Leader() string      { return n.of.list[0].self.Node }
+func (n *node) Leads() bool         { return n == n.of.list[0] }
+func (n *node) Term() uint64        { return 1 }
+func (n *node) Members() (list []tables.Member) {
 	for _, x := range n.of.list {
 		list = append(list, x.self)
 	}
@@ -62,10 +62,10 @@ func (n *node) Members() (list []partlog.Member) {
 
 // start makes count nodes on which each app belongs to the account acme.
 func start(count int, newApps string) *nodes {
-	all := &nodes{log: &log{Log: partlogtest.New()}}
+	all := &nodes{log: &log{Log: tablestest.New()}}
 	for i := range count {
 		name := string(rune('a' + i))
-		n := &node{of: all, self: partlog.Member{Node: name, Boot: name + "-boot"}}
+		n := &node{of: all, self: tables.Member{Node: name, Boot: name + "-boot"}}
 		n.Enforcer = enforcer.New(enforcer.Config{
 			Log: all.log, Cluster: n,
 			AskLeader: func(_ context.Context, leader string, request []byte) ([]byte, error) {
@@ -109,7 +109,7 @@ func start(count int, newApps string) *nodes {
 // set writes the limits of a scope and applies them everywhere.
 func (all *nodes) set(t *testing.T, scope limits.Scope, set string) {
 	t.Helper()
-	if _, err := all.log.Put(t.Context(), partlog.Put{Table: enforcer.Table, Key: string(scope), Value: []byte(set)}); err != nil {
+	if _, err := all.log.Put(t.Context(), tables.Put{Table: enforcer.Table, Key: string(scope), Value: []byte(set)}); err != nil {
 		t.Fatal(err)
 	}
 	rows, _ := all.log.Rows(enforcer.Table)
@@ -206,7 +206,7 @@ func TestLimitNewApp(t *testing.T) {
 	if err := all.list[0].UnlimitApp(t.Context(), "new"); err != nil || slices.Contains(all.list[0].Scopes(), limits.AppScope("new")) {
 		t.Errorf("an app that was deleted has limits, %v", err)
 	}
-	all.log.Fail = func(string, string) error { return &partlog.Unavailable{Err: errors.New("no leader")} }
+	all.log.Fail = func(string, string) error { return &tables.Unavailable{Err: errors.New("no leader")} }
 	if err := all.list[0].LimitNewApp(t.Context(), "third"); err == nil {
 		t.Error("a write that failed was reported as done")
 	}

@@ -5,15 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/partlog"
 )
 
 // Table is the table of the partition log that holds the limits of apps and accounts: scope → limits.Set as JSON.
 const Table = "limits"
 
 // Apply applies the rows of Table.
-func (e *Enforcer) Apply(rows []partlog.Row) {
+func (e *Enforcer) Apply(rows []tables.Row) {
 	sets := map[limits.Scope]limits.Set{}
 	for _, r := range rows {
 		var set limits.Set
@@ -56,8 +56,8 @@ func (e *Enforcer) LimitNewApp(ctx context.Context, app string) error {
 	if err != nil {
 		return err
 	}
-	version, err := e.Log.Put(ctx, partlog.Put{Table: Table, Key: string(limits.AppScope(app)), Value: value, IfAbsent: true})
-	if errors.Is(err, partlog.ErrExists) {
+	version, err := e.Log.Put(ctx, tables.Put{Table: Table, Key: string(limits.AppScope(app)), Value: value, IfAbsent: true})
+	if errors.Is(err, tables.ErrExists) {
 		return nil // an operator has set some already
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (e *Enforcer) UnlimitApp(ctx context.Context, app string) error {
 // ForgetLevels removes the levels of limits that a scope no longer has; set is what it has. Otherwise apps would not be notified when
 // such a limit is set again and exceeded.
 func ForgetLevels(ctx context.Context, log interface {
-	Row(table, key string) (partlog.Row, bool)
+	Row(table, key string) (tables.Row, bool)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }, scope limits.Scope, set limits.Set) error {
 	for n := range limits.NumNames {

@@ -12,7 +12,7 @@ import (
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // saved is for how many seconds a client address may save up what it is allowed per second.
@@ -73,7 +73,7 @@ func (l *Limiter) Stats() admin.AddressStats {
 }
 
 // Clients limits requests to the client listener.
-func (l *Limiter) Clients(next http.Handler, fail func(http.ResponseWriter, *http.Request, *protocol.ErrorInfo)) http.Handler {
+func (l *Limiter) Clients(next http.Handler, fail func(http.ResponseWriter, *http.Request, *errcode.Error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != l.Health {
 			if wait, info := l.judge(ClientOf(r.RemoteAddr), r); info != nil {
@@ -86,25 +86,25 @@ func (l *Limiter) Clients(next http.Handler, fail func(http.ResponseWriter, *htt
 	})
 }
 
-func (l *Limiter) judge(client Client, r *http.Request) (time.Duration, *protocol.ErrorInfo) {
+func (l *Limiter) judge(client Client, r *http.Request) (time.Duration, *errcode.Error) {
 	if !client.Known() || l.Trusted(r.RemoteAddr) {
 		return 0, nil
 	}
 	now := time.Now()
 	connections, perSecond := l.PerSecond()
-	limit, rate, code, what := ofRequests, l.requests, protocol.CodeRateRequests, "sends requests"
+	limit, rate, code, what := ofRequests, l.requests, errcode.RateRequests, "sends requests"
 	if l.Connects(r) {
-		limit, rate, perSecond, code, what = ofConnections, l.connections, connections, protocol.CodeConnectionRate, "opens connections"
+		limit, rate, perSecond, code, what = ofConnections, l.connections, connections, errcode.ConnectionRate, "opens connections"
 	}
 	if perSecond > 0 {
 		if wait := rate.Take(client, now, time.Second/time.Duration(perSecond), saved*perSecond); wait > 0 {
 			l.refuse(limit, client)
-			return wait, protocol.Errorf(code, "the address %v %s too fast; try again later", client, what)
+			return wait, errcode.Errorf(code, "the address %v %s too fast; try again later", client, what)
 		}
 	}
 	if wait := l.keyWait(client, r, now); wait > 0 {
 		l.refuse(ofSignIns, client)
-		return wait, protocol.Errorf(protocol.CodeRateSystem, "the address %v has tried too many wrong secrets for this key; try again later", client)
+		return wait, errcode.Errorf(errcode.RateSystem, "the address %v has tried too many wrong secrets for this key; try again later", client)
 	}
 	return 0, nil
 }
@@ -135,7 +135,7 @@ func (l *Limiter) Operators(access *control.Access, next http.Handler) http.Hand
 			if wait > 0 {
 				l.refuse(ofSignIns, client)
 				w.Header().Set("Retry-After", seconds(wait))
-				control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: protocol.CodeRateSystem,
+				control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: errcode.RateSystem,
 					Message: fmt.Sprintf("the address %v has tried too many wrong tokens; try again later", client)})
 				return
 			}

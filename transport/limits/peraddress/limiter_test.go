@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"innkeeper/transport/control"
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // TestRatesOfClients: each address may save up ten seconds, for connections and for requests alone. Load balancers that ask for the node's
@@ -27,7 +27,7 @@ func TestRatesOfClients(t *testing.T) {
 			Wrong:     func(string) bool { return true }, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		refused := 0
-		h := l.Clients(http.NotFoundHandler(), func(w http.ResponseWriter, _ *http.Request, e *protocol.ErrorInfo) { refused = e.Code })
+		h := l.Clients(http.NotFoundHandler(), func(w http.ResponseWriter, _ *http.Request, e *errcode.Error) { refused = e.Code })
 		get := func(remote, path string) (code int, retry string) {
 			r := httptest.NewRequest(http.MethodGet, path, nil)
 			r.RemoteAddr = remote
@@ -42,7 +42,7 @@ func TestRatesOfClients(t *testing.T) {
 			}
 		}
 		perSecond = 2
-		for path, want := range map[string]int{"/": protocol.CodeRateRequests, "/connect": protocol.CodeConnectionRate} {
+		for path, want := range map[string]int{"/": errcode.RateRequests, "/connect": errcode.ConnectionRate} {
 			for i := range 2 * saved {
 				if code, _ := get("192.0.2.1:5", path); code != 0 {
 					t.Fatalf("%s: the %dth gets %d", path, i+1, code)

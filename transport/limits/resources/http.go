@@ -3,11 +3,11 @@ package resources
 import (
 	"net/http"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 // Fail answers a request with an error.
-type Fail = func(http.ResponseWriter, *http.Request, *protocol.ErrorInfo)
+type Fail = func(http.ResponseWriter, *http.Request, *errcode.Error)
 
 // Clients answers requests for a realtime connection with status 503 while there is no memory for clients. The gateway's own refusals are
 // sent within the connection, which costs the node more than it has to spare.
@@ -39,5 +39,5 @@ func (g *Guard) Bodies(next http.Handler, fail Fail) http.HandlerFunc {
 
 func refuse(w http.ResponseWriter, r *http.Request, why *Refusal, fail Fail) {
 	w.Header().Set("Retry-After", why.Seconds())
-	fail(w, r, protocol.Errorf(protocol.CodeBusy, "%v", why))
+	fail(w, r, errcode.Errorf(errcode.Busy, "%v", why))
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/protocol"
+	"innkeeper/transport/errcode"
 )
 
 const (
@@ -100,10 +100,10 @@ func (l *Listener) refuse(c net.Conn, r *Refusal) {
 
 // answer says why the socket is refused.
 func answer(c net.Conn, r *Refusal) {
-	body := fmt.Sprintf(`{"error":{"message":%s,"code":%d,"statusCode":%d}}`, strconv.Quote(r.Error()), protocol.CodeBusy, http.StatusServiceUnavailable)
+	body := fmt.Sprintf(`{"error":{"message":%s,"code":%d,"statusCode":%d}}`, strconv.Quote(r.Error()), errcode.Busy, http.StatusServiceUnavailable)
 	fmt.Fprintf(c, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: %d\r\nRetry-After: %s\r\n"+
 		"Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nX-Ably-Errorcode: %d\r\nX-Ably-Errormessage: %s\r\nConnection: close\r\n\r\n%s",
-		len(body), r.Seconds(), protocol.CodeBusy, r.Error(), body)
+		len(body), r.Seconds(), errcode.Busy, r.Error(), body)
 }
 
 // linger reads what the client sends until it closes: a socket that is closed with unread data is reset, and its client may

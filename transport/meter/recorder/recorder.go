@@ -15,24 +15,24 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/rest"
 )
 
 // Log is what a Recorder needs of the partition log.
 type Log interface {
-	Rows(table string) (rows []partlog.Row, version uint64)
+	Rows(table string) (rows []tables.Row, version uint64)
 	TableVersion(table string) uint64
-	Put(context.Context, partlog.Put) (version uint64, err error)
+	Put(context.Context, tables.Put) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }
 
 // Cluster is what a Recorder needs to know about the members.
 type Cluster interface {
-	Self() partlog.Member
-	Members() []partlog.Member // without those that are dead
+	Self() tables.Member
+	Members() []tables.Member // without those that are dead
 	IsLeader() bool
 	Leads() bool // this node leads, and holds a lease
 	Term() uint64
@@ -168,7 +168,7 @@ func (r *Recorder) report() {
 }
 
 // OnReport takes the report of another node's boot. It does not block.
-func (r *Recorder) OnReport(from partlog.Member, payload []byte) {
+func (r *Recorder) OnReport(from tables.Member, payload []byte) {
 	report, err := meter.DecodeReport(payload)
 	if err != nil {
 		r.c.Logger.Error("unreadable meter report of a node ignored", "peer", from.Node, "err", err)

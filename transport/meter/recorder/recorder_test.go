@@ -12,17 +12,17 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/meter/recorder"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/partlog/partlogtest"
-	"innkeeper/transport/rest"
 )
 
 // nodes are those of a cluster with one partition each.
 type nodes struct {
-	log    *partlogtest.Log
+	log    *tablestest.Log
 	mu     sync.Mutex
 	leader int
 	term   uint64
@@ -44,12 +44,12 @@ func (n *node) lead() (is bool, term uint64) {
 	return n.of.leader == n.index, n.of.term
 }
 
-func (n *node) Self() partlog.Member {
+func (n *node) Self() tables.Member {
 	name := string(rune('a' + n.index))
-	return partlog.Member{Node: name, Boot: name + "-boot"}
+	return tables.Member{Node: name, Boot: name + "-boot"}
 }
 
-func (n *node) Members() (list []partlog.Member) {
+func (n *node) Members() (list []tables.Member) {
 	for _, x := range n.of.list {
 		list = append(list, x.Self())
 	}
@@ -88,7 +88,7 @@ func (n *node) Metered() map[string]transport.AppStats {
 func (n *node) AnnounceKept(_, _, _, id string, _ any) { n.announced = append(n.announced, id) }
 
 func start(count int) *nodes {
-	all := &nodes{log: partlogtest.New(), term: 1}
+	all := &nodes{log: tablestest.New(), term: 1}
 	for i := range count {
 		n := &node{of: all, index: i}
 		n.Recorder = recorder.New(recorder.Config{

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport"
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/partlog"
-	"innkeeper/transport/rest"
 )
 
 // write commits what is due, and takes over from the last leader, until ctx ends. A batch that has begun is finished.
@@ -75,7 +75,7 @@ func (r *Recorder) put(ctx context.Context, rows []meter.Put) error {
 		var all sync.WaitGroup
 		for i, p := range some {
 			all.Go(func() {
-				_, errs[i] = r.c.Log.Put(ctx, partlog.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: true})
+				_, errs[i] = r.c.Log.Put(ctx, tables.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: true})
 			})
 		}
 		all.Wait()
@@ -113,7 +113,7 @@ const tableTaken, keyTaken = "meter-taken", "by"
 
 // takeOver continues with what the log holds.
 func (r *Recorder) takeOver(ctx context.Context, term uint64) error {
-	if _, err := r.c.Log.Put(ctx, partlog.Put{Table: tableTaken, Key: keyTaken, Value: []byte(r.c.Cluster.Self().Boot)}); err != nil {
+	if _, err := r.c.Log.Put(ctx, tables.Put{Table: tableTaken, Key: keyTaken, Value: []byte(r.c.Cluster.Self().Boot)}); err != nil {
 		return err
 	}
 	r.c.CatchUp() // the first sample needs the account of each app
@@ -151,7 +151,7 @@ func (r *Recorder) AddStats(ctx context.Context, app string, minutes []meter.Ent
 	var last uint64
 	for i, p := range puts {
 		// The log keeps the order, so that waiting for the last waits for all.
-		put := partlog.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: i < len(puts)-1}
+		put := tables.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: i < len(puts)-1}
 		if last, err = r.c.Log.Put(ctx, put); err != nil {
 			return err
 		}

@@ -1,0 +1,164 @@
+package tables
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+)
+
+// spreadTimeout bounds how long a change waits for a member that does not answer. Such a member loses its lease soon, and
+// applies the change when it is back.
+const spreadTimeout = 2 * time.Second
+
+// Tables is the part of the partition log that a Follower reads.
+type Tables interface {
+	Rows(table string) (rows []Row, version uint64)
+	TableVersion(table string) uint64
+	WaitTable(ctx context.Context, table string, version uint64) error
+	TablesChanged() <-chan struct{} // a nudge; one reader
+}
+
+// Peers are the other members, as a Follower asks them.
+type Peers interface {
+	Others() []string // node ids of all members that are not dead, without this node
+	Applied(ctx context.Context, node string, question []byte) error
+}
+
+// Handler applies one table.
+type Handler struct {
+	Table string
+	After []string // tables that, when they change, have this one applied again; their handlers come first
+	Apply func(rows []Row)
+}
+
+// FollowerConfig is what a Follower is made of.
+type FollowerConfig struct {
+	Tables   Tables
+	Peers    Peers
+	Handlers []Handler // in the order in which they run
+	Changed  func()    // called after at least one table was applied
+	Logger   *slog.Logger
+}
+
+// Follower applies tables on this node when they change. Handlers run one at a time.
+type Follower struct {
+	FollowerConfig
+
+	applying sync.Mutex // held by Update
+
+	mu      sync.Mutex
+	seen    map[string]uint64 // by table: the version that was applied
+	again   map[string]bool   // by table: Reapply was called since
+	changed chan struct{}     // closed when seen changes
+	ended   chan struct{}     // closed by Run
+}
+
+// NewFollower makes one that has applied nothing.
+func NewFollower(c FollowerConfig) *Follower {
+	return &Follower{FollowerConfig: c, seen: map[string]uint64{}, again: map[string]bool{}, changed: make(chan struct{}), ended: make(chan struct{})}
+}
+
+// Run applies tables until ctx ends. It is called once.
+func (f *Follower) Run(ctx context.Context) {
+	defer close(f.ended)
+	for {
+		f.Update()
+		select {
+		case <-f.Tables.TablesChanged():
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Update applies what has changed until now.
+func (f *Follower) Update() {
+	f.applying.Lock()
+	defer f.applying.Unlock()
+	var applied []string
+	for _, h := range f.Handlers {
+		f.mu.Lock()
+		seen, again := f.seen[h.Table], f.again[h.Table]
+		delete(f.again, h.Table)
+		f.mu.Unlock()
+		changed := again || f.Tables.TableVersion(h.Table) != seen
+		if !changed && !slices.ContainsFunc(h.After, func(table string) bool { return slices.Contains(applied, table) }) {
+			continue
+		}
+		rows, version := f.Tables.Rows(h.Table)
+		h.Apply(rows)
+		f.mu.Lock()
+		f.seen[h.Table] = version
+		f.mu.Unlock()
+		applied = append(applied, h.Table)
+	}
+	if len(applied) == 0 {
+		return
+	}
+	f.Changed()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(f.changed)
+	f.changed = make(chan struct{})
+}
+
+// Reapply applies a table although it has not changed, for a handler that has.
+func (f *Follower) Reapply(table string) {
+	f.mu.Lock()
+	f.again[table] = true
+	f.mu.Unlock()
+	f.Update()
+}
+
+// Wait returns when this node has applied a version of a table. A table without a handler only has to be here.
+func (f *Follower) Wait(ctx context.Context, table string, version uint64) error {
+	if !slices.ContainsFunc(f.Handlers, func(h Handler) bool { return h.Table == table }) {
+		return f.Tables.WaitTable(ctx, table, version)
+	}
+	for {
+		f.mu.Lock()
+		seen, changed := f.seen[table], f.changed
+		f.mu.Unlock()
+		if seen >= version {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-f.ended:
+			return errors.New("the node is being stopped")
+		}
+	}
+}
+
+// Spread returns when all members have applied a version of a table, or did not answer in time.
+func (f *Follower) Spread(ctx context.Context, table string, version uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
+	defer cancel()
+	question := append(binary.AppendUvarint(nil, version), table...)
+	var all sync.WaitGroup
+	for _, node := range f.Peers.Others() {
+		all.Go(func() {
+			if err := f.Peers.Applied(ctx, node, question); err != nil {
+				f.Logger.Warn("a change is not in force on another node yet; it has to catch up first", "peer", node, "table", table, "err", err)
+			}
+		})
+	}
+	err := f.Wait(ctx, table, version)
+	all.Wait()
+	return err
+}
+
+// Answer is the other side of Spread: it returns when this node has applied what a member asks for.
+func (f *Follower) Answer(ctx context.Context, question []byte) error {
+	version, n := binary.Uvarint(question)
+	if n <= 0 {
+		return errors.New("bad request for a table")
+	}
+	return f.Wait(ctx, string(question[n:]), version)
+}

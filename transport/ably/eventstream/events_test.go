@@ -1,0 +1,209 @@
+package eventstream
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"innkeeper/transport/errcode"
+)
+
+// feed gives a stream frames as the gateway sends them.
+func feed(t *testing.T, s *stream, payloads ...string) {
+	t.Helper()
+	var b []byte
+	for _, payload := range payloads {
+		frame := appendFrame(nil, opText, []byte(payload))
+		// As servers do, without a mask.
+		head := len(frame) - len(payload) - 4
+		frame[1] &^= masked
+		b = append(append(b, frame[:head]...), payload...)
+	}
+	if _, err := s.write(b); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// begun is a stream that asked for a query and is attached to its channels, of which the first is called a.
+func begun(t *testing.T, path, query string, header ...string) (*stream, *httptest.ResponseRecorder) {
+	t.Helper()
+	r := httptest.NewRequest(http.MethodGet, path+"?"+query, nil)
+	for i := 0; i < len(header); i += 2 {
+		r.Header.Set(header[i], header[i+1])
+	}
+	q, _, bad := parseRequest(r)
+	if bad != nil {
+		t.Fatal(bad)
+	}
+	w := httptest.NewRecorder()
+	s := newStream(q, w)
+	s.refuse = func(err *errcode.Error) { w.WriteHeader(err.StatusCode) }
+	s.socket = newSocket(s, "", nil, 0)
+	feed(t, s, `{"action":4,"connectionDetails":{"connectionKey":"k"}}`)
+	for i := range q.channels {
+		serial := q.channels[i].attach.ChannelSerial
+		if serial == "" {
+			serial = "01700000000000-000@s"
+		}
+		feed(t, s, fmt.Sprintf(`{"action":11,"channel":%q,"channelSerial":%q}`, q.channels[i].attach.Channel, serial))
+	}
+	return s, w
+}
+
+// message is a publish of texts on channel a.
+func message(serial int, texts ...string) string {
+	var list []string
+	for _, text := range texts {
+		data, _ := json.Marshal(text)
+		list = append(list, fmt.Sprintf(`{"data":%s}`, data))
+	}
+	return fmt.Sprintf(`{"action":15,"channel":"a","channelSerial":"01700000000000-%03d@s","messages":[%s]}`, serial, strings.Join(list, ","))
+}
+
+// Text of publishers never becomes a field or an event of its own.
+func TestPayloadsStayPayloads(t *testing.T) {
+	const text = "one\r\nevent: error\rid: 7\n\ndata: \u2028two"
+	s, w := begun(t, "/sse", "channels=a&enveloped=false")
+	before := w.Body.Len()
+	feed(t, s, message(1, text), message(2, ""))
+	want := "event: message\ndata: one\ndata: event: error\ndata: id: 7\ndata: \ndata: data: \u2028two\n\n"
+	got := w.Body.String()[before:]
+	_, got, _ = strings.Cut(got, "\n") // its id
+	got, rest, _ := strings.Cut(got, "id: k")
+	if got != want || !strings.HasSuffix(rest, "\nevent: message\ndata: \n\n") {
+		t.Errorf("got %q and %q, want %q", got, rest, want)
+	}
+	s, w = begun(t, "/event-stream", "channels=a&enveloped=false")
+	before = w.Body.Len()
+	feed(t, s, message(1, text))
+	var line struct{ Event, Data string }
+	if err := json.Unmarshal(w.Body.Bytes()[before:], &line); err != nil || line.Data != text || strings.Count(w.Body.String()[before:], "\n") != 1 {
+		t.Errorf("got %+v of %q, %v", line, w.Body.String()[before:], err)
+	}
+}
+
+// ids are those of all events written so far.
+func ids(w *httptest.ResponseRecorder) (list []string) {
+	for line := range strings.Lines(w.Body.String()) {
+		if id, ok := strings.CutPrefix(line, "id: "); ok {
+			list = append(list, strings.TrimSpace(id))
+		}
+	}
+	return list
+}
+
+// Wherever a stream breaks off, the next one delivers what is behind the last event, once.
+func TestEveryIDIsAPlaceToGoOn(t *testing.T) {
+	publishes := []string{message(1, "1", "2", "3"), message(2, "4"), message(3, "5", "6")}
+	_, first := begun(t, "/sse", "channels=a,b&enveloped=false")
+	s, w := begun(t, "/sse", "channels=a,b&enveloped=false")
+	feed(t, s, publishes...)
+	all := ids(w)[len(ids(first))-1:] // from that of the beginning on
+	if len(all) != 7 {
+		t.Fatalf("%d ids", len(all))
+	}
+	for received, id := range all {
+		s, w := begun(t, "/sse", "channels=b,a&enveloped=false", "Last-Event-ID", id)
+		if s.request.resume != "k" {
+			t.Errorf("resumes the connection %q", s.request.resume)
+		}
+		// The gateway sends the publishes behind the serial that the stream attached with.
+		from := parseStamp(s.request.channels[1].attach.ChannelSerial)
+		broken := ids(w)
+		if again, _ := parsePosition(broken[len(broken)-1]); again.part.sent != s.request.from.part.sent {
+			t.Errorf("after %d messages a stream that broke off at once would go on elsewhere", received)
+		}
+		before := w.Body.Len()
+		for i, publish := range publishes {
+			if stamp(1700000000000000+i+1) > from {
+				feed(t, s, publish)
+			}
+		}
+		got := ""
+		for line := range strings.Lines(w.Body.String()[before:]) {
+			if text, ok := strings.CutPrefix(line, "data: "); ok {
+				got += strings.TrimSpace(text)
+			}
+		}
+		if want := "123456"[received:]; got != want {
+			t.Errorf("after %d messages: %q, want %q", received, got, want)
+		}
+	}
+}
+
+// What comes before all channels are attached waits: an id can only name positions that are known.
+func TestEventsWaitForAllChannels(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "/sse?channels=a,b&enveloped=false", nil)
+	q, _, _ := parseRequest(r)
+	w := httptest.NewRecorder()
+	s := newStream(q, w)
+	s.socket = newSocket(s, "", nil, 0)
+	feed(t, s, `{"action":11,"channel":"a","channelSerial":"01700000000000-000@s"}`, message(1, "early"))
+	if w.Body.Len() > 0 {
+		t.Fatalf("written: %q", w.Body)
+	}
+	feed(t, s, `{"action":11,"channel":"b","channelSerial":"01700000000000-005@s"}`)
+	if list := ids(w); len(list) != 2 || !strings.Contains(w.Body.String(), "data: early") {
+		t.Fatalf("written: %q", w.Body)
+	} else {
+		for i, id := range list {
+			p, _ := parsePosition(id)
+			if p.places[0].at != stamp(1700000000000000+i) || p.places[1].at != 1700000000000005 {
+				t.Errorf("id %d is %+v", i, p)
+			}
+		}
+	}
+}
+
+func TestRequestsAreRead(t *testing.T) {
+	parse := func(query string) (*request, *errcode.Error) {
+		q, _, err := parseRequest(httptest.NewRequest(http.MethodGet, "/event-stream?"+query, nil))
+		return q, err
+	}
+	for query, code := range map[string]int{
+		"":                              errcode.BadParamValue,
+		"channels=,":                    errcode.BadParamValue,
+		"channels=a&v=x":                errcode.BadVersion,
+		"channels=a&v=0.8":              errcode.BadVersion,
+		"channels=a&heartbeats=1":       errcode.BadParamValue,
+		"channels=[x]a":                 errcode.BadChannelName,
+		"channels=a&modes=publish":      errcode.BadParamValue,
+		"channels=[%3Fmodes=presence]a": errcode.BadParamValue,
+		"channels=a;b":                  errcode.BadParamValue,
+	} {
+		if _, err := parse(query); err == nil || err.Code != code {
+			t.Errorf("%q: %v, want %d", query, err, code)
+		}
+	}
+	q, err := parse("channel=a,b,a&rewind=1&delta=vcdiff&modes=subscribe,publish&channels=[%3Frewind=2]c")
+	if err != nil || q.sse || len(q.channels) != 3 {
+		t.Fatalf("%+v, %v", q, err)
+	}
+	for i, want := range []struct{ channel, rewind string }{{"c", "2"}, {"a", "1"}, {"b", "1"}} {
+		got := q.channels[i]
+		if got.channel != want.channel || got.attach.Params["rewind"] != want.rewind || got.attach.Params["delta"] != "vcdiff" || got.attach.Params["modes"] != "subscribe" {
+			t.Errorf("channel %d is %+v", i, got)
+		}
+	}
+}
+
+func FuzzFrames(f *testing.F) {
+	f.Add([]byte{0x81, 2, '{', '}'})
+	f.Add([]byte{0x89, 0, 0x81, 126, 0, 2, '{', '}'})
+	f.Add([]byte{0x81, 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		for len(b) > 0 {
+			_, _, rest, err := nextFrame(b)
+			if err != nil {
+				return
+			}
+			if len(rest) >= len(b) {
+				t.Fatal("a frame without bytes")
+			}
+			b = rest
+		}
+	})
+}

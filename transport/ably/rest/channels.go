@@ -1,0 +1,122 @@
+package rest
+
+import (
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+)
+
+const (
+	limitDefault = 100
+	limitMax     = 1000
+)
+
+// details serves GET /channels/{c}.
+func (c *call) details(given string, name wire.Name) *errcode.Error {
+	id, err := c.allowed(auth.ChannelMetadata, name.Resource())
+	if err != nil {
+		return err
+	}
+	result, failure := c.cfg.Backend.Query(c.r.Context(), id.App, name.Channel())
+	if failure != nil {
+		return c.backendError("query", failure)
+	}
+	if err := errcode.Refused(result.Refusal); err != nil {
+		return err
+	}
+	c.reply(http.StatusOK, wire.AppendChannelDetails(nil, c.format, given, result.Active, &result.Counts))
+	return nil
+}
+
+// page is the state of an enumeration, as its links carry it.
+type page struct {
+	limit  int
+	by     string // id or value
+	prefix string
+	after  frame.Position
+}
+
+// list serves GET /channels.
+func (c *call) list() *errcode.Error {
+	id, err := c.identify(c.r, c.query)
+	if err != nil {
+		return err
+	}
+	if !id.Capability.AllowsEverywhere(auth.ChannelMetadata) {
+		return auth.Denied(auth.ChannelMetadata, "*")
+	}
+	p, err := c.readPage(id.App)
+	if err != nil {
+		return err
+	}
+	items, next, failure := c.cfg.Backend.List(c.r.Context(), id.App, p.after, p.prefix, p.limit)
+	if failure != nil {
+		return c.backendError("list", failure)
+	}
+	c.pageLink("first", p, frame.Position{})
+	c.pageLink("current", p, p.after)
+	if next != nil {
+		c.pageLink("next", p, *next)
+	}
+	lent := bodies.Get().(*[]byte)
+	body := (*lent)[:0]
+	if p.by == "id" {
+		body = wire.AppendChannelNames(body, c.format, items)
+	} else {
+		body = wire.AppendChannels(body, c.format, items)
+	}
+	c.reply(http.StatusOK, body)
+	if cap(body) <= bodyKeep {
+		*lent = body
+		bodies.Put(lent)
+	}
+	return nil
+}
+
+// bodies are buffers for pages of channels, which are long and often many.
+var bodies = sync.Pool{New: func() any { return new([]byte) }}
+
+const bodyKeep = 1 << 20
+
+func (c *call) readPage(app string) (p page, err *errcode.Error) {
+	p = page{limit: limitDefault, by: c.query.Get("by"), prefix: c.query.Get("prefix")}
+	if text := c.query.Get("limit"); text != "" {
+		n, bad := strconv.Atoi(text)
+		if bad != nil || n < 1 || n > limitMax {
+			return p, errcode.Errorf(errcode.BadParamValue, "limit has to be a number from 1 to %d, this is %q", limitMax, text)
+		}
+		p.limit = n
+	}
+	switch p.by {
+	case "id", "value":
+	case "":
+		p.by = "id"
+		if c.version < 3 {
+			p.by = "value"
+		}
+	default:
+		return p, errcode.Errorf(errcode.BadParamValue, `by has to be "id" or "value", this is %q`, p.by)
+	}
+	if text := c.query.Get("cursor"); text != "" {
+		p.after, err = parseCursor(text, app)
+	}
+	return p, err
+}
+
+// pageLink adds the link to the part of an enumeration behind a position.
+func (c *call) pageLink(rel string, p page, after frame.Position) {
+	q := url.Values{"limit": {strconv.Itoa(p.limit)}, "by": {p.by}}
+	if p.prefix != "" {
+		q.Set("prefix", p.prefix)
+	}
+	if after != (frame.Position{}) {
+		q.Set("cursor", formatCursor(after))
+	}
+	c.link(rel, "channels", q)
+}

@@ -1,0 +1,306 @@
+package rest
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/rest/chat"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+)
+
+// The REST API of Ably Chat. A room's messages are published, changed and read as those of any channel; package chat
+// translates.
+
+// chatVersion is the version of that API in which messages are served. Occupancy is the same in all.
+const chatVersion = "4"
+
+// serveChat serves what is below /chat/v: {N}/rooms/{room}/….
+func (c *call) serveChat(path string) *errcode.Error {
+	get := c.r.Method == http.MethodGet || c.r.Method == http.MethodHead
+	version, rest, ok := strings.Cut(path, "/rooms/")
+	if !ok || version == "" || strings.Trim(version, "0123456789") != "" {
+		return c.notFound()
+	}
+	if room, ok := strings.CutSuffix(rest, "/occupancy"); ok && room != "" && get {
+		return c.inRoom(room, c.roomOccupancy)
+	}
+	room, below, ok := strings.Cut(rest, "/messages")
+	if !ok || room == "" || below != "" && below[0] != '/' {
+		return c.notFound()
+	}
+	if version != chatVersion {
+		return errcode.Errorf(errcode.NotFound, "messages of chat rooms are served in version %s of the Chat API, not in version %s: use an SDK that speaks it", chatVersion, version)
+	}
+	switch {
+	case below == "" && get:
+		return c.inRoom(room, c.roomHistory)
+	case below == "" && c.r.Method == http.MethodPost:
+		return c.inRoom(room, c.sendToRoom)
+	case below == "":
+		return c.notFound()
+	}
+	escaped, last, _ := strings.Cut(below[1:], "/")
+	serial, bad := url.PathUnescape(escaped)
+	if bad != nil || serial == "" {
+		return c.notFound()
+	}
+	serve := c.ofRoomMessage(last)
+	if serve == nil {
+		return c.notFound()
+	}
+	return c.inRoom(room, func(name wire.Name) *errcode.Error { return serve(serial, name) })
+}
+
+// ofRoomMessage is what serves a path below a message of a room, nil for nothing.
+func (c *call) ofRoomMessage(last string) func(serial string, name wire.Name) *errcode.Error {
+	method := c.r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	switch method + " " + last {
+	case "GET ":
+		return c.roomMessage
+	case "PUT ":
+		return func(serial string, name wire.Name) *errcode.Error {
+			return c.changeInRoom(serial, name, auth.MessageUpdateOwn|auth.MessageUpdateAny, chat.Update)
+		}
+	case "POST delete":
+		return func(serial string, name wire.Name) *errcode.Error {
+			return c.changeInRoom(serial, name, auth.MessageDeleteOwn|auth.MessageDeleteAny, chat.Delete)
+		}
+	case "GET versions":
+		return c.roomMessageVersions
+	case "POST reactions":
+		return c.react
+	case "DELETE reactions":
+		return c.unreact
+	case "GET client-reactions":
+		return c.reactionsOfClient
+	}
+	return nil
+}
+
+// inRoom runs do for the channel of a room with an escaped name.
+func (c *call) inRoom(escaped string, do func(wire.Name) *errcode.Error) *errcode.Error {
+	room, bad := url.PathUnescape(escaped)
+	if bad != nil {
+		return errcode.Errorf(errcode.BadRoomName, "invalid room name: %v", bad)
+	}
+	channel, err := wire.RoomChannel(room)
+	if err != nil {
+		return err
+	}
+	return do(wire.Name{Base: channel})
+}
+
+// roomOccupancy serves GET /chat/v{N}/rooms/{room}/occupancy, which Chat SDKs ask when a program wants the numbers without
+// attaching to the room.
+func (c *call) roomOccupancy(name wire.Name) *errcode.Error {
+	id, err := c.allowed(auth.ChannelMetadata, name.Resource())
+	if err != nil {
+		return err
+	}
+	result, failure := c.cfg.Backend.Query(c.r.Context(), id.App, name.Channel())
+	if failure != nil {
+		return c.backendError("query", failure)
+	}
+	if err := errcode.Refused(result.Refusal); err != nil {
+		return err
+	}
+	return c.replyDocument(http.StatusOK, map[string]any{
+		"connections":     result.Counts[frame.Connections],
+		"presenceMembers": result.Counts[frame.PresenceMembers],
+	})
+}
+
+// roomHistory serves GET /chat/v4/rooms/{room}/messages.
+func (c *call) roomHistory(name wire.Name) *errcode.Error {
+	items, err := c.pastPage("messages", name, frame.OnlyMessages, chat.Of)
+	if err != nil {
+		return err
+	}
+	list := make([]chat.Message, len(items))
+	for i, item := range items {
+		list[i] = chat.Read(item.Of, item.Index)
+	}
+	return c.replyDocument(http.StatusOK, list)
+}
+
+// sendToRoom serves POST /chat/v4/rooms/{room}/messages.
+func (c *call) sendToRoom(name wire.Name) *errcode.Error {
+	id, err := c.allowed(auth.Publish, name.Resource())
+	if err != nil {
+		return err
+	}
+	body, err := c.document()
+	if err != nil {
+		return err
+	}
+	m, err := chat.Send(body)
+	if err != nil {
+		return err
+	}
+	if key := c.query.Get("idempotencyKey"); key != "" {
+		m.ID = wire.MessageID(key, 0)
+	}
+	p, err := c.readPublish(id, name, []wire.Message{m}, false)
+	if err != nil {
+		return err
+	}
+	serial, err := c.put(id, name, p)
+	if err != nil {
+		return err
+	}
+	return c.replyDocument(http.StatusCreated, chat.Read(&frame.Delivery{Serial: serial, TimeMs: serialTime(serial), Messages: p.Messages}, 0))
+}
+
+// serialTime is the Unix time in ms with which a serial begins.
+func serialTime(serial string) int64 {
+	ms, _, _ := strings.Cut(serial, "-")
+	n, _ := strconv.ParseInt(ms, 10, 64) // the channel made it
+	return n
+}
+
+// changeInRoom serves PUT /chat/v4/rooms/{room}/messages/{serial} and POST …/delete, for clients with one of ops.
+func (c *call) changeInRoom(serial string, name wire.Name, ops auth.OpSet, read func(body []byte, serial string) (wire.Message, *errcode.Error)) *errcode.Error {
+	id, err := c.identify(c.r, c.query)
+	if err != nil {
+		return err
+	}
+	if id.Capability.Ops(name.Resource())&ops == 0 {
+		return auth.Denied(ops, name.Resource())
+	}
+	body, err := c.document()
+	if err != nil {
+		return err
+	}
+	m, err := read(body, serial)
+	if err != nil {
+		return err
+	}
+	p, err := c.readPublish(id, name, []wire.Message{m}, false)
+	if err != nil {
+		return err
+	}
+	if key := c.query.Get("idempotencyKey"); key != "" {
+		p.ID = key
+	}
+	// The reply has all of the message. What the change does not say is asked for before, so that nothing can fail behind it.
+	was, err := c.inRoomNow(id, serial, name)
+	if err != nil {
+		return err
+	}
+	change := &p.Messages[0]
+	if change.Edit.By != was.ClientID { // the claim is about the author
+		change.Extras = wire.WithUserClaim(change.Extras, was.UserClaim)
+	}
+	version, err := c.put(id, name, p)
+	if err != nil {
+		return err
+	}
+	return c.replyDocument(http.StatusOK, was.Changed(change, wire.MessageSerial(version, 0), serialTime(version)))
+}
+
+// inRoomNow is a message of a room as it is now.
+func (c *call) inRoomNow(id auth.Identity, serial string, name wire.Name) (chat.Message, *errcode.Error) {
+	r, failure := c.cfg.Backend.Lookup(c.r.Context(), id.App, name.Channel(), frame.Lookup{What: frame.LookupMessage, Serial: serial})
+	if failure != nil {
+		return chat.Message{}, c.backendError("look a message up", failure)
+	}
+	if err := errcode.Refused(r.Refusal); err != nil {
+		return chat.Message{}, err
+	}
+	if len(r.Deliveries) == 0 || !chat.Of(&r.Deliveries[0].Messages[0]) {
+		return chat.Message{}, errcode.Refused(frame.NotFound)
+	}
+	return chat.Read(r.Deliveries[0], 0), nil
+}
+
+// roomMessage serves GET /chat/v4/rooms/{room}/messages/{serial}.
+func (c *call) roomMessage(serial string, name wire.Name) *errcode.Error {
+	id, err := c.allowed(auth.History, name.Resource())
+	if err != nil {
+		return err
+	}
+	m, err := c.inRoomNow(id, serial, name)
+	if err != nil {
+		return err
+	}
+	return c.replyDocument(http.StatusOK, m)
+}
+
+// roomMessageVersions serves GET /chat/v4/rooms/{room}/messages/{serial}/versions.
+func (c *call) roomMessageVersions(serial string, name wire.Name) *errcode.Error {
+	r, err := c.listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
+	if err != nil {
+		return err
+	}
+	list := make([]chat.Message, len(r.Deliveries))
+	for i, d := range r.Deliveries {
+		list[i] = chat.Read(d, 0)
+	}
+	return c.replyDocument(http.StatusOK, list)
+}
+
+// react serves POST /chat/v4/rooms/{room}/messages/{serial}/reactions.
+func (c *call) react(serial string, name wire.Name) *errcode.Error {
+	id, err := c.allowed(auth.AnnotationPublish, name.Resource())
+	if err != nil {
+		return err
+	}
+	body, err := c.document()
+	if err != nil {
+		return err
+	}
+	m, err := chat.React(body, serial)
+	if err != nil {
+		return err
+	}
+	return c.putReaction(id, name, m, http.StatusCreated)
+}
+
+// unreact serves DELETE /chat/v4/rooms/{room}/messages/{serial}/reactions.
+func (c *call) unreact(serial string, name wire.Name) *errcode.Error {
+	id, err := c.allowed(auth.AnnotationPublish, name.Resource())
+	if err != nil {
+		return err
+	}
+	m, err := chat.Unreact(c.query, serial)
+	if err != nil {
+		return err
+	}
+	return c.putReaction(id, name, m, http.StatusOK)
+}
+
+func (c *call) putReaction(id auth.Identity, name wire.Name, m wire.Message, status int) *errcode.Error {
+	if key := c.query.Get("idempotencyKey"); key != "" {
+		m.ID = wire.MessageID(key, 0)
+	}
+	if err := checkText(&m); err != nil { // a removal is a query
+		return err
+	}
+	_, at, err := c.putAnnotations(id, name, []wire.Message{m})
+	if err != nil {
+		return err
+	}
+	return c.replyDocument(status, map[string]string{"serial": wire.MessageSerial(at, 0)})
+}
+
+// reactionsOfClient serves GET /chat/v4/rooms/{room}/messages/{serial}/client-reactions.
+func (c *call) reactionsOfClient(serial string, name wire.Name) *errcode.Error {
+	part, err := c.partOfClient(serial, name)
+	if err != nil {
+		return err
+	}
+	summary, bad := json.Marshal(part)
+	if bad != nil {
+		return c.backendError("encode a reply", bad)
+	}
+	return c.replyDocument(http.StatusOK, chat.Summarized(summary))
+}

@@ -1,0 +1,166 @@
+package rest
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"net/http"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+)
+
+// publish serves POST /channels/{c}/messages.
+func (c *call) publish(given string, name wire.Name) *errcode.Error {
+	id, err := c.identify(c.r, c.query)
+	if err != nil {
+		return err
+	}
+	// Nobody's body is read who may do nothing with it.
+	if !id.Capability.Allows(name.Resource(), auth.Publish) && !mayChange(id, name) {
+		return auth.Denied(auth.Publish, name.Resource())
+	}
+	if err := mayBePublishedOn(name); err != nil {
+		return err
+	}
+	in, tooMany, err := c.messages()
+	if err != nil {
+		return err
+	}
+	p, err := c.readPublish(id, name, in, tooMany)
+	if err != nil {
+		return err
+	}
+	serial, err := c.put(id, name, p)
+	if err != nil {
+		return err
+	}
+	c.reply(http.StatusCreated, wire.AppendPublished(nil, c.format, given, p.ID, serial, len(p.Messages)))
+	return nil
+}
+
+// mayBePublishedOn refuses metachannels.
+func mayBePublishedOn(name wire.Name) *errcode.Error {
+	if name.Qualifier != "" {
+		return errcode.Errorf(errcode.NoCapability, "operation not permitted: nothing can be published on [%s]", name.Qualifier)
+	}
+	return nil
+}
+
+// messages reads what is to be published: a message or several as JSON, msgpack or a form, or the data alone.
+func (c *call) messages() (in []wire.Message, tooMany bool, err *errcode.Error) {
+	if c.query.Get("enveloped") == "false" {
+		m, err := c.plain()
+		return []wire.Message{m}, false, err
+	}
+	body, err := c.body(c.cfg.MaxBodyBytes)
+	if err != nil {
+		return nil, false, err
+	}
+	contentType := c.r.Header.Get("Content-Type")
+	if isForm(contentType, body) {
+		m, err := fromForm(body)
+		return []wire.Message{m}, false, err
+	}
+	format, err := bodyFormat(contentType, body)
+	if err != nil {
+		return nil, false, err
+	}
+	return wire.DecodeMessages(format, body)
+}
+
+func mayChange(id auth.Identity, name wire.Name) bool {
+	for _, op := range []auth.OpSet{auth.MessageUpdateOwn, auth.MessageUpdateAny, auth.MessageDeleteOwn, auth.MessageDeleteAny} {
+		if id.Capability.Allows(name.Resource(), op) {
+			return true
+		}
+	}
+	return false
+}
+
+// readPublish makes a publish of messages that were read, for one channel. Messages without ids get a random base, so that
+// each has one.
+func (c *call) readPublish(id auth.Identity, name wire.Name, in []wire.Message, tooMany bool) (p frame.Publish, err *errcode.Error) {
+	if tooMany {
+		return p, errcode.Errorf(errcode.TooManyMessages, "too many messages in one publish: the limit is %d", wire.MaxMessages)
+	}
+	p.MsgSerial = frame.NoSerial
+	if id, p.ConnID, err = c.onBehalf(id, in); err != nil {
+		return p, err
+	}
+	p.Messages, p.ID, err = wire.Canonical(in, wire.CanonicalOptions{MaxSize: c.maxSize(id.App)})
+	if err != nil {
+		return p, c.measured(id.App, err)
+	}
+	if p.ID == "" {
+		p.ID = newIDBase()
+	}
+	if err = id.MayPrivilege(p.Messages, name.Resource()); err != nil {
+		return p, err
+	}
+	id.Vouch(p.Messages, name.Base)
+	if wire.Changes(in) {
+		p.MaxBytes = c.maxSize(id.App)
+		p.OwnOnly, err = id.Change(&p.Messages[0], name.Resource())
+		return p, err
+	}
+	if !id.Capability.Allows(name.Resource(), auth.Publish) {
+		return p, auth.Denied(auth.Publish, name.Resource())
+	}
+	if p.Ephemeral, err = wire.Ephemeral(p.Messages); err != nil {
+		return p, err
+	}
+	p.Ephemeral = p.Ephemeral || c.query.Get("ephemeral") == "true"
+	return p, id.Claim(p.Messages)
+}
+
+// maxSize is how many bytes one publish of an app may have, as wire.Size counts them.
+func (c *call) maxSize(app string) int {
+	return c.cfg.Gates.Of(app).MaxMessageSize(c.cfg.MaxMessageSize)
+}
+
+// measured counts a publish that was larger than that, and is the error as it came.
+func (c *call) measured(app string, err *errcode.Error) *errcode.Error {
+	if err.Code == errcode.TooLarge {
+		c.cfg.Gates.Of(app).TooLarge(c.cfg.MaxMessageSize)
+	}
+	return err
+}
+
+// onBehalf is the connection that a publish is for, "" where it is for none, and who publishes then: the client of that
+// connection. All messages name the same one, or none does; a connectionId beside the key is its.
+func (c *call) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, string, *errcode.Error) {
+	key := ""
+	for i := range in {
+		if i > 0 && in[i].ConnectionKey != key {
+			return id, "", errcode.Errorf(errcode.BadConnectionID, "message %d: all messages of a publish have to be for one connectionKey", i)
+		}
+		key = in[i].ConnectionKey
+	}
+	if key == "" {
+		return id, "", nil
+	}
+	of, err := c.cfg.Keys.ReadConnectionKeyOf(id.App, key)
+	if err != nil {
+		return id, "", err
+	}
+	for i := range in {
+		if in[i].ConnectionID != "" && in[i].ConnectionID != of.ID {
+			return id, "", errcode.Errorf(errcode.BadConnectionID, "message %d: connectionId %.60q is not that of the connection of connectionKey; leave it out", i, in[i].ConnectionID)
+		}
+	}
+	switch {
+	case id.ClientID == auth.Wildcard:
+		id.ClientID = of.ClientID
+	case of.ClientID != auth.Wildcard && of.ClientID != id.ClientID:
+		return id, "", errcode.Errorf(errcode.BadClientID, "the connection of connectionKey is another client's")
+	}
+	return id, of.ID, nil
+}
+
+func newIDBase() string {
+	var b [9]byte
+	rand.Read(b[:])
+	return base64.RawURLEncoding.EncodeToString(b[:])
+}

@@ -1,0 +1,156 @@
+package rest
+
+import (
+	"mime"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/cors"
+	"innkeeper/transport/errcode"
+)
+
+// replyFormat chooses the format of the reply: what Accept names with the greatest weight, the first of equals; if it
+// names neither format, the format parameter; else JSON.
+func replyFormat(accept []string, param string) wire.Format {
+	best, found := 0.0, false
+	format := wire.JSON
+	for _, item := range strings.Split(strings.Join(accept, ","), ",") {
+		media, params, err := mime.ParseMediaType(item)
+		if err != nil {
+			continue
+		}
+		f, ok := mediaFormat(media)
+		weight := 1.0
+		if q, set := params["q"]; set {
+			weight, err = strconv.ParseFloat(q, 64)
+			ok = ok && err == nil
+		}
+		if ok && weight > best {
+			best, format, found = weight, f, true
+		}
+	}
+	if !found {
+		format, _ = wire.ParseFormat(param)
+	}
+	return format
+}
+
+func mediaFormat(media string) (f wire.Format, ok bool) {
+	switch media {
+	case "application/json", "text/json":
+		return wire.JSON, true
+	case "application/x-msgpack", "application/msgpack", "application/vnd.msgpack":
+		return wire.MsgPack, true
+	}
+	return wire.JSON, false
+}
+
+// bodyFormat tells the format of a request's body. A form or text with JSON in it counts as JSON: that is what curl sends, and
+// what Ably documents for token requests.
+func bodyFormat(contentType string, body []byte) (wire.Format, *errcode.Error) {
+	if contentType == "" {
+		return wire.JSON, nil
+	}
+	media, _, err := mime.ParseMediaType(contentType)
+	if f, ok := mediaFormat(media); ok && err == nil {
+		return f, nil
+	}
+	text := strings.TrimLeft(strings.TrimPrefix(string(body[:min(len(body), 64)]), "\ufeff"), " \t\r\n") // without a byte order mark
+	if (media == mediaForm || media == "text/plain") && (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) {
+		return wire.JSON, nil
+	}
+	return 0, errcode.Errorf(errcode.BadHeader, "Content-Type %q is not supported: use application/json or application/x-msgpack", contentType)
+}
+
+// reply writes a body that is in the reply's format. The content type has no charset: clients compare it literally.
+func (c *call) reply(status int, body []byte) {
+	head := c.w.Header()
+	if status < 300 {
+		shaped, err := c.shaped(body)
+		if err != nil {
+			c.fail(err)
+			return
+		}
+		body = shaped
+	}
+	if c.wrapped {
+		status, body = http.StatusOK, wire.AppendEnvelope(nil, c.format, status, body, envelopeHeaders(head), relations(head))
+	}
+	head.Set("Content-Type", c.format.ContentType())
+	head.Set("Content-Length", strconv.Itoa(len(body)))
+	head.Set("Cache-Control", "no-store")
+	if c.cfg.ServerID != "" {
+		head.Set("X-Ably-ServerId", c.cfg.ServerID)
+	}
+	c.w.WriteHeader(status)
+	if c.r.Method != http.MethodHead {
+		c.w.Write(body) // a client that has gone needs no answer
+	}
+}
+
+// envelopeHeaders are those of a reply that mean something to a client that cannot read headers.
+func envelopeHeaders(head http.Header) map[string]string {
+	out := map[string]string{}
+	for _, name := range []string{"Link", "X-Ably-Errorcode", "X-Ably-Errormessage"} {
+		if values := head.Values(name); len(values) > 0 {
+			out[name] = strings.Join(values, ", ")
+		}
+	}
+	return out
+}
+
+// fail answers with an error, in the headers as well as in the body. Pages always get it as JSON: the SDK that runs in
+// browsers reads no msgpack there, and would not know a token error from any other.
+func (c *call) fail(err *errcode.Error) {
+	c.failWith(err, func(f wire.Format) []byte { return wire.AppendErrorBody(nil, f, err) })
+}
+
+// failWith does the same with a body that says more.
+func (c *call) failWith(err *errcode.Error, body func(wire.Format) []byte) {
+	if c.r.Header.Get("Origin") != "" {
+		c.format = wire.JSON
+	}
+	c.failed.Add(1)
+	head := c.w.Header()
+	head.Set("X-Ably-Errorcode", strconv.Itoa(err.Code))
+	head.Set("X-Ably-Errormessage", headerText(err.Message))
+	if err.StatusCode == http.StatusTooManyRequests && head.Get("Retry-After") == "" {
+		head.Set("Retry-After", "1") // limits are per second
+	}
+	if err.StatusCode == http.StatusUnauthorized {
+		c.challenge(err.Code)
+	}
+	c.reply(err.StatusCode, body(c.format))
+}
+
+// Fail answers a request with an error, for handlers that stand beside this one.
+func (h *Handler) Fail(w http.ResponseWriter, r *http.Request, err *errcode.Error) {
+	if cors.Serve(w, r) {
+		return
+	}
+	format := replyFormat(r.Header.Values("Accept"), r.URL.Query().Get("format"))
+	(&call{Handler: h, w: w, r: r, format: format}).fail(err)
+}
+
+// headerText is text as a header can hold it: short, printable, ASCII.
+func headerText(s string) string {
+	const bytesMax = 512
+	s = s[:min(len(s), bytesMax)]
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}, s)
+}
+
+// backendError turns an error of the Backend into what the client hears. Causes of internal errors go to the log.
+func (c *call) backendError(op string, err error) *errcode.Error {
+	info := errcode.From(err)
+	if info.Code == errcode.Internal {
+		c.cfg.Logger.Error("rest: "+op+" failed", "path", c.r.URL.Path, "err", err)
+	}
+	return info
+}

@@ -1,0 +1,117 @@
+// Package errcode defines the errors that clients receive, independent of their protocol.
+package errcode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
+)
+
+// Error is an error as clients see it. On the wire message, code and statusCode are always there: a client that
+// misses one of them drops the whole frame.
+//
+// Functions of this package that return *Error return a nil pointer for success; do not store such a result in a
+// variable of type error without looking at it first.
+type Error struct {
+	Message    string
+	Code       int
+	StatusCode int
+	Href       string            // where to read more; "" leaves it out
+	Detail     map[string]string // facts for programs; nil leaves it out
+}
+
+// Error is the text for logs.
+func (e *Error) Error() string {
+	return e.Message + " (" + strconv.Itoa(e.Code) + "/" + strconv.Itoa(e.StatusCode) + ")"
+}
+
+// Errorf makes an error of a code. The status is the table's; a code the table lacks gets code/100.
+func Errorf(code int, format string, args ...any) *Error {
+	msg := format
+	if len(args) > 0 {
+		msg = fmt.Sprintf(format, args...)
+	}
+	return &Error{Message: msg, Code: code, StatusCode: StatusOf(code)}
+}
+
+// New makes an error of a code with the table's own text.
+func New(code int) *Error {
+	return &Error{Message: TextOf(code), Code: code, StatusCode: StatusOf(code)}
+}
+
+// WithStatus is a copy of e with another HTTP status.
+func (e *Error) WithStatus(status int) *Error {
+	c := *e
+	c.StatusCode = status
+	return &c
+}
+
+// Refused is what a client hears when a channel's owner refused: nothing was done, so it may try again. It is nil for
+// frame.Accepted.
+func Refused(r frame.Refusal) *Error {
+	switch r {
+	case frame.Accepted:
+		return nil
+	case frame.NotOwner:
+		return Errorf(Timeout, "the channel is moving between nodes and could not be reached in time; try again")
+	case frame.Busy:
+		return Errorf(Busy, "the channel is overloaded; try again")
+	case frame.TooManyMembers:
+		return Errorf(TooManyMembers, "the presence set of the channel is full; wait until members leave, or raise channels.presence_members")
+	case frame.MembersTooLarge:
+		return New(MembersTooLarge)
+	case frame.Overtaken:
+		return Errorf(Presence, "refused earlier, while later changes of this connection were accepted; send it again as a new request")
+	case frame.OutOfTurn:
+		return Errorf(ContinuityLost, "outcome unknown: later publishes of this connection were accepted. Publish it again if it is needed")
+	case frame.NotMutable:
+		return New(NotMutable)
+	case frame.NotFound:
+		return Errorf(NotFound, "no such message: its serial is unknown, or it has expired")
+	case frame.NotOwn:
+		return Errorf(NoCapability, "operation not permitted with the provided capability: the message is another client's")
+	case frame.NotAppendable:
+		return Errorf(BadData, "text can be appended only to text of the same encoding")
+	case frame.TooLarge:
+		return Errorf(TooLarge, "the message would exceed the size limit")
+	}
+	switch r {
+	case frame.TooManyChannels, frame.AccountChannels:
+		return New(ChannelLimit)
+	case frame.OpenedTooFast:
+		return Errorf(ChannelRate, "channels are opened faster than the limit channelRate allows; try again later")
+	case frame.TooFast:
+		return Errorf(RateChannel, "the channel exceeds the limit channelMessageRate; try again later")
+	}
+	return Errorf(Internal, "the channel refused the request (%d)", r)
+}
+
+// From turns any error into what a client may hear of it. An *Error in the chain is taken as it is; an error
+// with a method Refusal() frame.Refusal goes through Refused; a timeout is 50003; everything else is a plain internal
+// error, whose cause belongs in the log. It is nil for nil.
+func From(err error) *Error {
+	if err == nil {
+		return nil
+	}
+	var info *Error
+	if errors.As(err, &info) && info != nil {
+		return info
+	}
+	var refusal interface{ Refusal() frame.Refusal }
+	if errors.As(err, &refusal) {
+		if e := Refused(refusal.Refusal()); e != nil {
+			return e
+		}
+	}
+	if _, ok := errors.AsType[*tables.Unavailable](err); ok {
+		return Refused(frame.NotOwner)
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		return Errorf(Timeout, "the request took too long")
+	}
+	return New(Internal)
+}
