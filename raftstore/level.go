@@ -20,8 +20,12 @@ type Level int
 const (
 	// LevelReleased is what nodes understand that announce no level: all up to commit 579bc3d.
 	LevelReleased Level = 1
-	// LevelNewest is what this version understands.
-	LevelNewest Level = 2
+	// Level2 is the level of the second release, commit 5716b61.
+	Level2 Level = 2
+	// Level3 adds the detection and repair of stale and damaged nodes.
+	Level3 Level = 3
+	// LevelNewest is what this version understands. Gate a feature on a numbered level, because this one changes with each release.
+	LevelNewest = Level3
 )
 
 // sinceLevel is the level that brought each command. A number that is missing here is no command. Released layouts never

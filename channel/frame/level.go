@@ -3,7 +3,9 @@ package frame
 // See raftstore.Level. levelReleased is what nodes understand up to commit 579bc3d.
 const (
 	levelReleased = 1
-	levelNext     = 2
+	levelNext     = 2 // commit 5716b61
+	// Level3 is raftstore.Level3.
+	Level3 = 3
 )
 
 // newerFrames has the level that brought each type of frame which came later. A frame goes only to nodes that understand its

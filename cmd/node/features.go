@@ -101,8 +101,8 @@ func (b *boot) newMeter() *recorder.Recorder {
 		Host: func() recorder.Host { return b.host }, Gateway: func() recorder.Gateway { return b.gateway },
 		Requests: func() map[string]rest.Requests { return b.requests() }, RefusedChannels: b.limits.RefusedChannels,
 		Account:    func(app string) string { return b.limits.Gates.Account(app).ID() },
-		Understood: func(what string) error { return b.store.Understood(what, raftstore.LevelNewest) },
-		Require:    func(ctx context.Context, what string) error { return b.store.Require(ctx, what, raftstore.LevelNewest) },
+		Understood: func(what string) error { return b.store.Understood(what, raftstore.Level2) },
+		Require:    func(ctx context.Context, what string) error { return b.store.Require(ctx, what, raftstore.Level2) },
 		Retention: meter.Retention{
 			cmp.Or(kept.Minutes, most[meter.Minute]), cmp.Or(kept.Hours, most[meter.Hour]),
 			cmp.Or(kept.Days, most[meter.Day]), cmp.Or(kept.Months, most[meter.Month]),

@@ -27,7 +27,7 @@ var kindLevels = map[byte]int{
 	kindLimits:      int(raftstore.LevelReleased),
 	kindWhereabouts: int(raftstore.LevelReleased),
 	kindAttachments: int(raftstore.LevelReleased),
-	kindStored:      int(raftstore.LevelNewest),
+	kindStored:      int(raftstore.Level2),
 }
 
 // planted starts a feature that no release has, for tests of upgrades; nil without the build tag planted. What it returns runs as
@@ -53,7 +53,7 @@ func (b *boot) legible(node string, payload []byte) (as []byte, ok bool) {
 		return payload, true
 	}
 	plain := frame.Untraced(payload[envelopeBytes:])
-	if frame.Level(plain) > int(raftstore.LevelReleased) {
+	if frame.Level(plain) > max(b.cluster.PeerLevel(node), int(raftstore.LevelReleased)) {
 		return payload, false
 	}
 	as = payload[len(payload)-len(plain)-envelopeBytes:]

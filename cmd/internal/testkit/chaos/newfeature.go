@@ -99,7 +99,7 @@ func (u *upgrade) plant(ctx context.Context, s *stage, crowd talkers) error {
 		if err := errors.Join(awaitLogged(ctx, p, newWay), awaitLogged(ctx, p, greeted)); err != nil {
 			return err
 		}
-		if err := awaitLevel(ctx, p, 2, ""); err != nil {
+		if err := awaitLevel(ctx, p, 3, ""); err != nil {
 			return err
 		}
 	}
