@@ -8,7 +8,6 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
 )
@@ -38,7 +37,7 @@ func (g *Gateway) Publish(ctx context.Context, app, name string, p frame.Publish
 		return "", err
 	}
 	g.count.messagesIn.Add(uint64(len(p.Messages)))
-	tally.rest.add(len(p.Messages), wire.Size(p.Messages))
+	tally.rest.add(len(p.Messages), frame.Size(p.Messages))
 	return m.(*frame.Published).Serial, nil
 }
 

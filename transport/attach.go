@@ -6,6 +6,7 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -75,11 +76,11 @@ func understood(params map[string]string) (kept map[string]string, err *errcode.
 }
 
 // order is what a demand comes to by what the connection may do now.
-func (c *conn) order(name wire.Name, d demand) *attachOrder {
+func (c *conn) order(name channelname.Name, d demand) *attachOrder {
 	ops := c.identity.Capability.Ops(name.Resource())
 	o := &attachOrder{
 		demand:  d,
-		granted: d.modes & ops.Modes(),
+		granted: d.modes & wire.FlagsOf(ops.Modes()),
 		noEcho:  d.params["echo"] == "false" || c.noEcho && d.params["echo"] != "true",
 	}
 	if which, ok := wire.ParseOccupancy(d.params["occupancy"]); ok && ops.Has(auth.ChannelMetadata) && o.granted.Has(wire.ModeSubscribe) {
@@ -141,7 +142,7 @@ func serialOf(pm *wire.ProtocolMessage) string {
 	return strings.Clone(pm.ChannelSerial[:serialBytes])
 }
 
-func (c *conn) newAttachment(written string, name wire.Name) *attachment {
+func (c *conn) newAttachment(written string, name channelname.Name) *attachment {
 	key := channelKey{c.identity.App, name.Channel()}
 	if key.name == written {
 		written = key.name
@@ -156,14 +157,14 @@ func (c *conn) newAttachment(written string, name wire.Name) *attachment {
 }
 
 // channelName takes a name apart and refuses the views that are not served.
-func (c *conn) channelName(written string) (wire.Name, *errcode.Error) {
-	name, err := wire.ParseName(written)
+func (c *conn) channelName(written string) (channelname.Name, *errcode.Error) {
+	name, err := channelname.Parse(written)
 	switch {
 	case err != nil:
 		return name, err
 	case name.Meta():
 		return name, c.g.metachannel(c.identity.App, name)
-	case name.Qualifier == wire.QualifierFilter:
+	case name.Qualifier == channelname.QualifierFilter:
 		return name, errcode.Errorf(errcode.BadChannelName, "a filtered channel can only be subscribed to: use %q for this", name.Base)
 	}
 	return name, nil

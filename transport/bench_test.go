@@ -16,6 +16,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
 )
 
 // cpu is what this process has used so far, in nanoseconds.
@@ -241,7 +242,7 @@ func BenchmarkLeave(b *testing.B) {
 			w := newWorld(b, false, func(c *GatewayConfig) { c.Shards = 1 })
 			defer w.close()
 			s := w.g.shards[0]
-			name, err := wire.ParseName("room")
+			name, err := channelname.Parse("room")
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -34,7 +34,7 @@ func messageID(d *frame.Delivery, i int) string {
 	if id := d.Messages[i].ID; id != "" {
 		return id
 	}
-	return wire.MessageID(d.ID, i)
+	return frame.MessageID(d.ID, i)
 }
 
 // sizer measures messages by the frames that they would be sent in alone.
@@ -63,7 +63,7 @@ func (s *sizer) delta(base *frame.Message, id string, m *frame.Message) (delta f
 		delta.Encoding = step(delta.Encoding, "utf-8") // what a delta makes is bytes
 	}
 	delta.Encoding = step(delta.Encoding, "vcdiff")
-	delta.Extras = wire.WithDelta(m.Extras, id)
+	delta.Extras = frame.WithDelta(m.Extras, id)
 	whole := s.size(m)
 	if s.size(&delta) >= whole { // whatever the delta is: most short messages end here
 		return delta, false

@@ -6,6 +6,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/filter"
 )
@@ -18,11 +19,11 @@ const positionEvery = 30 * time.Second
 var filteredParams = []string{"rewind", "rewindLimit", "delta"}
 
 // attachName takes the name of an ATTACH apart. Only there may a name have a filter.
-func (c *conn) attachName(written string) (wire.Name, *errcode.Error) {
-	if !strings.HasPrefix(written, "["+wire.QualifierFilter) {
+func (c *conn) attachName(written string) (channelname.Name, *errcode.Error) {
+	if !strings.HasPrefix(written, "["+channelname.QualifierFilter) {
 		return c.channelName(written)
 	}
-	name, err := wire.ParseName(written)
+	name, err := channelname.Parse(written)
 	if err != nil {
 		return name, err
 	}
@@ -33,11 +34,11 @@ func (c *conn) attachName(written string) (wire.Name, *errcode.Error) {
 }
 
 // narrow limits a demand to what its kind of channel offers: metachannels and filtered channels can only be subscribed to.
-func (d *demand) narrow(name wire.Name) {
+func (d *demand) narrow(name channelname.Name) {
 	if name.Qualifier != "" {
 		d.modes &= wire.ModeSubscribe
 	}
-	if name.Qualifier == wire.QualifierFilter {
+	if name.Qualifier == channelname.QualifierFilter {
 		for _, key := range filteredParams {
 			delete(d.params, key)
 		}

@@ -201,7 +201,7 @@ func TestOnlyWhatIsSentCountsTowardsTheRate(t *testing.T) {
 			t.Errorf("got %+v, want to be told that a message was left out", pm)
 		}
 		fig := flavored("ice", "fig")
-		want := wire.Size([]frame.Message{fig, fig, fig, fig, fig, last})
+		want := frame.Size([]frame.Message{fig, fig, fig, fig, fig, last})
 		if s := w.g.Metered()["demo"]; s.Out != 6 || s.OutBytes != uint64(want) {
 			t.Errorf("%d messages of %d bytes are counted as sent, want 6 of %d", s.Out, s.OutBytes, want)
 		}

@@ -163,7 +163,7 @@ func (s *shard) attach(p *partition, o *attachOrder) {
 	if a.ch == nil {
 		s.admit(p, a)
 	} else {
-		before = wire.ModeCounts(a.granted)
+		before = a.granted.ChannelModes().Counts()
 	}
 	ch := a.ch
 	waited := a.inWait // for what this one asks for as well: it is not confirmed yet, and does not flow
@@ -184,7 +184,7 @@ func (s *shard) attach(p *partition, o *attachOrder) {
 		a.unlisten()
 	}
 	s.claim(a)
-	after := wire.ModeCounts(a.granted)
+	after := a.granted.ChannelModes().Counts()
 	for i := range after {
 		ch.counts[i] += after[i] - before[i]
 	}
@@ -256,7 +256,7 @@ func (s *shard) remove(a *attachment) {
 	ch.attachments[a.index].index = a.index
 	ch.attachments[last] = nil
 	ch.attachments = ch.attachments[:last]
-	counts := wire.ModeCounts(a.granted)
+	counts := a.granted.ChannelModes().Counts()
 	for i, n := range counts {
 		ch.counts[i] -= n
 	}

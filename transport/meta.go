@@ -9,6 +9,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -28,13 +29,13 @@ var metachannels = []string{
 }
 
 // metaPrefix begins the names of the channels behind metachannels.
-const metaPrefix = "[" + wire.QualifierMeta + "]"
+const metaPrefix = "[" + channelname.QualifierMeta + "]"
 
 // IsMeta says whether the channel of that name is a metachannel.
 func IsMeta(channel string) bool { return strings.HasPrefix(channel, metaPrefix) }
 
 // metachannel says why an app has no such metachannel, nil if it has.
-func (g *Gateway) metachannel(app string, name wire.Name) *errcode.Error {
+func (g *Gateway) metachannel(app string, name channelname.Name) *errcode.Error {
 	switch {
 	case !slices.Contains(metachannels, name.Base):
 		return errcode.Errorf(errcode.BadChannelName, "there is no metachannel %q; known are %s", name.Channel(), strings.Join(metachannels, ", "))

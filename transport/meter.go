@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/ably/wire"
 )
 
 // AppStats is what a gateway holds of an app now, and has done for it since its start.
@@ -76,7 +75,7 @@ func (o *outflow) sum() {
 	if o.run == 0 {
 		return
 	}
-	size := wire.Size(o.last.Messages)
+	size := frame.Size(o.last.Messages)
 	for i := range o.last.Messages {
 		if e := o.last.Messages[i].Edit; e != nil && e.Action == frame.MessageSummary {
 			size += len(e.Summary)

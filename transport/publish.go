@@ -8,6 +8,7 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -30,7 +31,7 @@ func (c *conn) put(pm *wire.ProtocolMessage, check func(*wire.ProtocolMessage) (
 		c.nack(pm, err)
 		return
 	}
-	size := wire.Size(p.Messages)
+	size := frame.Size(p.Messages)
 	at, ok := c.enter(pm, size)
 	if !ok {
 		return
@@ -162,7 +163,7 @@ func (c *conn) checkAnnotations(pm *wire.ProtocolMessage) (*frame.Publish, *errc
 	}, c.identity.ClaimAnnotations(messages)
 }
 
-// maxSize is how many bytes one publish of the connection's app may have, as wire.Size counts them.
+// maxSize is how many bytes one publish of the connection's app may have, as frame.Size counts them.
 func (c *conn) maxSize() int { return c.gate.MaxMessageSize(c.g.cfg.MaxMessageSize) }
 
 // measured counts a publish that was larger than that, and is the error as it came.
@@ -174,7 +175,7 @@ func (c *conn) measured(err *errcode.Error) *errcode.Error {
 }
 
 // mayPublish asks the attachment of that name, or the capability where there is none.
-func (c *conn) mayPublish(written string, name wire.Name, mode wire.Flags, op auth.OpSet) *errcode.Error {
+func (c *conn) mayPublish(written string, name channelname.Name, mode wire.Flags, op auth.OpSet) *errcode.Error {
 	if name.Meta() {
 		return errcode.Errorf(errcode.NoCapability, "operation not permitted: nothing can be published on a metachannel, this is %q", written)
 	}

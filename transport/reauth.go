@@ -3,6 +3,7 @@ package transport
 import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -77,7 +78,7 @@ func (c *conn) newIdentity(token string) (auth.Identity, *errcode.Error) {
 func (c *conn) recheckAttachments() {
 	for i := c.attachments.len() - 1; i >= 0; i-- {
 		a := c.attachments.list[i] // forget moves only those behind it
-		name, err := wire.ParseName(a.name)
+		name, err := channelname.Parse(a.name)
 		if err != nil {
 			continue // it was attached under this name
 		}

@@ -111,7 +111,7 @@ func (p *playback) rewound(r *frame.HistoryResult) {
 	list, messages, short := p.a.rewind.take(r)
 	size, out := 0, &p.a.conn.out
 	for _, d := range list {
-		size += wire.Size(d.Messages)
+		size += frame.Size(d.Messages)
 	}
 	if len(list) > 0 {
 		if !out.claim(size, p.g.cfg.OutboxBytes) { // asked for again, like what a slow client missed

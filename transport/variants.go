@@ -3,8 +3,10 @@ package transport
 import (
 	"maps"
 
+	"innkeeper/channel/annotations"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/filter"
 )
 
@@ -18,9 +20,9 @@ type wishes struct {
 }
 
 // parseWishes reads the params delta and appendMode and the name's filter; nil when they ask for nothing.
-func parseWishes(name wire.Name, params map[string]string, granted wire.Flags) *wishes {
+func parseWishes(name channelname.Name, params map[string]string, granted wire.Flags) *wishes {
 	w := wishes{wholeAppends: params["appendMode"] == "full", deltas: params["delta"] == "vcdiff"}
-	if name.Qualifier == wire.QualifierFilter {
+	if name.Qualifier == channelname.QualifierFilter {
 		w.filter, _ = filter.Decode(name.Filter) // attachName has checked it
 	}
 	if !granted.Has(wire.ModeSubscribe) || w == (wishes{}) {
@@ -56,17 +58,17 @@ func (a *attachment) watches() bool {
 
 // deaf says whether an attachment does not want its own connection's publish back.
 func (a *attachment) deaf(d *frame.Delivery) bool {
-	return a.noEcho || wire.EchoUnwanted(d.Messages)
+	return a.noEcho || frame.EchoUnwanted(d.Messages)
 }
 
 // variant is a form of a delivery.
 type variant uint8
 
 const (
-	plain       variant = iota
-	whole               // all of the message in place of appended text
-	summaries           // of annotations
-	annotations         // themselves
+	plain           variant = iota
+	whole                   // all of the message in place of appended text
+	summaries               // of annotations
+	annotationsOnly         // themselves
 )
 
 // form is a form that a delivery can have beside its own. It is made once for all who want it, and nil where the delta would be no
@@ -87,12 +89,12 @@ func (s *shard) passForm(a *attachment, d *frame.Delivery, out *outflow) (sent b
 	switch {
 	case has:
 		return false
-	case wire.Annotations(d):
+	case frame.Annotations(d):
 		if a.granted.Has(wire.ModeAnnotationSubscribe) {
 			if !s.lets(a, d, out) {
 				return false
 			}
-			key.as = annotations
+			key.as = annotationsOnly
 			s.send(a.conn, s.frames.encoded(&s.out, d, key, d))
 			sent = true
 		}
@@ -137,7 +139,7 @@ func (f *frameCache) encoded(fl *flusher, of *frame.Delivery, key frameKey, as *
 	if frame := f.find(of, key); frame != nil {
 		return frame
 	}
-	if key.as == annotations {
+	if key.as == annotationsOnly {
 		fl.encode = wire.AppendAnnotations(begin(fl.encode), key.format, key.name, as)
 	} else {
 		fl.encode = key.message(begin(fl.encode), as)
@@ -153,9 +155,9 @@ func (f *frameCache) form(d *frame.Delivery, as variant) *frame.Delivery {
 		return made
 	}
 	if as == whole {
-		made = wire.Full(d)
+		made = frame.Full(d)
 	} else {
-		made = wire.Summaries(d)
+		made = annotations.Summaries(d)
 	}
 	f.forms.add(key, made)
 	return made

@@ -184,7 +184,7 @@ func newEvent(channel string, pm *wire.ProtocolMessage, m *wire.Message, i int) 
 		Name: m.Name, Extras: m.Extras, Serial: m.Serial,
 	}
 	if e.ID == "" && pm.ID != "" {
-		e.ID = wire.MessageID(pm.ID, i)
+		e.ID = frame.MessageID(pm.ID, i)
 	}
 	e.Data, e.Encoding = decodeData(m)
 	return e

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -102,9 +103,6 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 		}
 		app.Keys = append(app.Keys, AppKey{ID: draw(6), Secret: draw(24), Capability: text, Revocable: k.Revocable})
 	}
-	if _, err := app.Fixtures(); err != nil {
-		return nil, err
-	}
 	if _, err := app.PresenceMembers(); err != nil {
 		return nil, err
 	}
@@ -120,6 +118,9 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 	}
 	return app, nil
 }
+
+// ErrNotProvisioned reports that an app does not exist or is defined by the configuration.
+var ErrNotProvisioned = errors.New("the app was not provisioned at run time")
 
 // capabilityText is a capability as text, checked.
 func capabilityText(given json.RawMessage) (string, error) {

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/ably/wire"
+	"innkeeper/channel/frame"
+	"innkeeper/transport/channelname"
 )
 
 // OpSet is a set of operations.
@@ -63,19 +64,19 @@ func (s OpSet) String() string {
 }
 
 // Modes is the channel modes these operations allow.
-func (s OpSet) Modes() wire.Flags {
-	var m wire.Flags
+func (s OpSet) Modes() frame.Modes {
+	var m frame.Modes
 	for _, g := range [...]struct {
 		op    OpSet
-		modes wire.Flags
+		modes frame.Modes
 	}{
-		{Publish, wire.ModePublish},
-		{Subscribe, wire.ModeSubscribe | wire.ModePresenceSubscribe},
-		{Presence, wire.ModePresence},
-		{AnnotationPublish, wire.ModeAnnotationPublish},
-		{AnnotationSubscribe, wire.ModeAnnotationSubscribe},
-		{ObjectPublish, wire.ModeObjectPublish},
-		{ObjectSubscribe, wire.ModeObjectSubscribe},
+		{Publish, frame.ModePublish},
+		{Subscribe, frame.ModeSubscribe | frame.ModePresenceSubscribe},
+		{Presence, frame.ModePresence},
+		{AnnotationPublish, frame.ModeAnnotationPublish},
+		{AnnotationSubscribe, frame.ModeAnnotationSubscribe},
+		{ObjectPublish, frame.ModeObjectPublish},
+		{ObjectSubscribe, frame.ModeObjectSubscribe},
 	} {
 		if s&g.op != 0 {
 			m |= g.modes
@@ -177,7 +178,7 @@ func parseResource(resource string) (rule, error) {
 	return r, nil
 }
 
-// Ops is the union of what all resources that match allow on a channel. The name is that of wire.Name.Resource:
+// Ops is the union of what all resources that match allow on a channel. The name is that of channelname.Name.Resource:
 // a metachannel begins with "[meta]", a filtered view with "[filter]". The name of a chat room stands for its channel, too.
 func (c Capability) Ops(name string) OpSet {
 	kind, rest := "", name
@@ -186,7 +187,7 @@ func (c Capability) Ops(name string) OpSet {
 			kind, rest = name[1:end], name[end+1:]
 		}
 	}
-	room, isRoom := wire.Room(rest)
+	room, isRoom := channelname.Room(rest)
 	isRoom = isRoom && kind == ""
 	var s OpSet
 	for i := range c.rules {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"innkeeper/transport/ably/wire"
+	"innkeeper/channel/frame"
 )
 
 func parse(t *testing.T, text string) Capability {
@@ -135,17 +135,18 @@ func TestCapabilityText(t *testing.T) {
 func TestModesOfOperations(t *testing.T) {
 	for _, c := range []struct {
 		ops  OpSet
-		want wire.Flags
+		want frame.Modes
 	}{
 		{0, 0},
-		{Publish, wire.ModePublish},
-		{Subscribe, wire.ModeSubscribe | wire.ModePresenceSubscribe},
-		{Presence | History, wire.ModePresence},
-		{ObjectSubscribe | AnnotationPublish, wire.ModeObjectSubscribe | wire.ModeAnnotationPublish},
-		{AllOps, wire.AllModes},
+		{Publish, frame.ModePublish},
+		{Subscribe, frame.ModeSubscribe | frame.ModePresenceSubscribe},
+		{Presence | History, frame.ModePresence},
+		{ObjectSubscribe | AnnotationPublish, frame.ModeObjectSubscribe | frame.ModeAnnotationPublish},
+		{AllOps, frame.ModePublish | frame.ModeSubscribe | frame.ModePresence | frame.ModePresenceSubscribe |
+			frame.ModeAnnotationPublish | frame.ModeAnnotationSubscribe | frame.ModeObjectPublish | frame.ModeObjectSubscribe},
 	} {
 		if got := c.ops.Modes(); got != c.want {
-			t.Errorf("%s allows %s, want %s", c.ops, wire.ModeNames(got), wire.ModeNames(c.want))
+			t.Errorf("%s allows %b, want %b", c.ops, got, c.want)
 		}
 	}
 }

@@ -1,8 +1,8 @@
 package auth
 
 import (
+	"innkeeper/channel/annotations"
 	"innkeeper/channel/frame"
-	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
 )
 
@@ -45,7 +45,7 @@ func (i Identity) ClaimAnnotations(messages []frame.Message) *errcode.Error {
 		return err
 	}
 	for n := range messages {
-		if m := &messages[n]; m.ClientID == "" && wire.NeedsClient(m.Edit.Type) {
+		if m := &messages[n]; m.ClientID == "" && annotations.NeedsClient(m.Edit.Type) {
 			return errcode.Errorf(errcode.NeedsIdentity, "an annotation of type %.100q counts clients: give it a clientId, or send the header X-Ably-ClientId (base64)", m.Edit.Type)
 		}
 	}

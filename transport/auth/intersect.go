@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
 )
 
 // Intersect is what both capabilities allow, resource by resource: the operations that any two overlapping resources
@@ -88,7 +88,7 @@ func overlapSegments(a, b []string) (both []string, ok bool) {
 // rooms.
 func overlapRooms(a, b []string) (both []string, ok bool) {
 	for _, pair := range [][2][]string{{a, b}, {b, a}} {
-		room, isRoom := wire.Room(strings.Join(pair[0], ":"))
+		room, isRoom := channelname.Room(strings.Join(pair[0], ":"))
 		if !isRoom {
 			continue
 		}

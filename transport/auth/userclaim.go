@@ -9,7 +9,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
 )
 
 // claimUser begins the name of a claim of a JWT about its user on some channels: ably.channel.<pattern>, with patterns as
@@ -85,7 +85,7 @@ func (i Identity) userClaim(name string) string {
 	if i.Token == nil {
 		return ""
 	}
-	room, isRoom := wire.Room(name)
+	room, isRoom := channelname.Room(name)
 	for _, c := range i.Token.userClaims {
 		if c.room && isRoom && matchSegments(c.segments, room) || !c.room && matchSegments(c.segments, name) {
 			return c.text
@@ -100,7 +100,7 @@ func (i Identity) Vouch(messages []frame.Message, name string) {
 	text := i.userClaim(name)
 	for n := range messages {
 		if m := &messages[n]; m.Edit == nil || m.Edit.Type != "" || m.Extras != nil { // no change, an annotation, or with extras
-			m.Extras = wire.WithUserClaim(m.Extras, text)
+			m.Extras = frame.WithUserClaim(m.Extras, text)
 		}
 	}
 }
@@ -109,6 +109,6 @@ func (i Identity) Vouch(messages []frame.Message, name string) {
 func (i Identity) VouchMembers(members []frame.Member, name string) {
 	text := i.userClaim(name)
 	for n := range members {
-		members[n].Extras = wire.WithUserClaim(members[n].Extras, text)
+		members[n].Extras = frame.WithUserClaim(members[n].Extras, text)
 	}
 }

@@ -19,10 +19,10 @@ func itemsOf(r *Rule, site string, list []*frame.Delivery, split string) (items 
 		name, field = "presence.message", "presence"
 	}
 	for _, d := range list {
-		if wire.Annotations(d) {
+		if frame.Annotations(d) {
 			continue
 		}
-		d = wire.Full(d)
+		d = frame.Full(d)
 		it := Item{
 			RuleItem: wire.RuleItem{Source: r.Source, Name: name, Serial: d.Serial, TimestampMs: d.TimeMs},
 			ID:       d.Serial, Channel: d.Name, Field: field, Trace: d.Trace,
@@ -91,7 +91,7 @@ func single(r *Rule, it Item, one []wire.Past) Item {
 		}
 	}
 	if about["Id"] = m.ID; m.ID == "" && d.ID != "" {
-		about["Id"] = wire.MessageID(d.ID, i)
+		about["Id"] = frame.MessageID(d.ID, i)
 	}
 	about["Client-Id"], about["Encoding"] = m.ClientID, m.Encoding
 	for name, value := range about {
@@ -113,7 +113,7 @@ func single(r *Rule, it Item, one []wire.Past) Item {
 
 // skipsRule says whether a message asks not to be told: extras.privileged.skipRule names the rule, or "*" for all.
 func skipsRule(extras []byte, rule string) bool {
-	privileged := wire.Privileged(extras)
+	privileged := frame.Privileged(extras)
 	if privileged == nil {
 		return false
 	}

@@ -9,8 +9,8 @@ import (
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport"
-	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/channelname"
 )
 
 // Settings answers for each channel with its namespace's settings, or the general ones. provisioned knows the namespaces
@@ -61,7 +61,7 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 			return s
 		}
 		s := ordinary(app, name)
-		if _, isRoom := wire.Room(name); isRoom {
+		if _, isRoom := channelname.Room(name); isRoom {
 			s.Mutable = true // Chat SDKs edit, delete and react in any room
 		}
 		members, rate := limited(app)

@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"time"
 
-	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/standing"
@@ -66,7 +66,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // allowed says whether a client may subscribe to the channels.
 func (q *request) allowed(id auth.Identity) *errcode.Error {
 	for i := range q.channels {
-		name, err := wire.ParseName(q.channels[i].attach.Channel)
+		name, err := channelname.Parse(q.channels[i].attach.Channel)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -101,7 +102,7 @@ func (q *request) subscribe(query url.Values) *errcode.Error {
 		return errcode.Errorf(errcode.BadParamValue, "parameter channels is missing; it must name one or more channels, separated by commas")
 	}
 	for _, written := range names {
-		name, err := wire.ParseName(written)
+		name, err := channelname.Parse(written)
 		if err != nil {
 			return err
 		}

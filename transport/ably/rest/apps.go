@@ -56,7 +56,11 @@ func (c *call) createApp() *errcode.Error {
 	if err != nil {
 		return err
 	}
-	if failure := c.cfg.Authority.CreateApp(c.r.Context(), app); failure != nil {
+	fixtures, err := appFixtures(app)
+	if err != nil {
+		return err
+	}
+	if failure := c.cfg.Authority.CreateApp(c.r.Context(), app, fixtures); failure != nil {
 		return c.backendError("create an app", failure)
 	}
 	reply := appReply{
@@ -119,7 +123,7 @@ func (c *call) deleteApp(escaped string) *errcode.Error {
 	}
 	failure := c.cfg.Authority.DeleteApp(c.r.Context(), app)
 	switch {
-	case errors.Is(failure, ErrNotProvisioned):
+	case errors.Is(failure, auth.ErrNotProvisioned):
 		return errcode.Errorf(errcode.Forbidden, "app %s stands in the configuration and is not deleted by a request", app)
 	case failure != nil:
 		return c.backendError("delete an app", failure)

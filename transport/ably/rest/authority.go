@@ -2,7 +2,6 @@ package rest
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"innkeeper/transport/auth"
@@ -14,10 +13,7 @@ type Authority interface {
 	// ClaimNonce says whether nobody claimed the nonce of a key before, anywhere. The claim holds until a time at least.
 	ClaimNonce(ctx context.Context, keyName, nonce string, until time.Time) (bool, error)
 	Revoke(ctx context.Context, list []auth.Revocation) error
-	CreateApp(ctx context.Context, app *auth.App) error
-	// DeleteApp is ErrNotProvisioned for an app that does not come from CreateApp.
+	CreateApp(ctx context.Context, app *auth.App, fixtures []auth.ChannelFixture) error
+	// DeleteApp is auth.ErrNotProvisioned for an app that does not come from CreateApp.
 	DeleteApp(ctx context.Context, id string) error
 }
-
-// ErrNotProvisioned refuses to delete an app that stands in the configuration.
-var ErrNotProvisioned = errors.New("the app was not provisioned at run time")

@@ -6,6 +6,7 @@ import (
 
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/standing"
 )
@@ -105,7 +106,7 @@ func (c *call) publishBatch(id auth.Identity, specs []wire.BatchSpec) [][]wire.B
 
 func (c *call) publishOne(id auth.Identity, given string, spec *wire.BatchSpec) wire.BatchResult {
 	r := wire.BatchResult{Channel: given}
-	name, err := wire.ParseName(given)
+	name, err := channelname.Parse(given)
 	if err == nil {
 		err = mayBePublishedOn(name)
 	}

@@ -9,6 +9,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -18,7 +19,7 @@ const (
 )
 
 // details serves GET /channels/{c}.
-func (c *call) details(given string, name wire.Name) *errcode.Error {
+func (c *call) details(given string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.ChannelMetadata, name.Resource())
 	if err != nil {
 		return err

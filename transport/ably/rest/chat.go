@@ -11,6 +11,7 @@ import (
 	"innkeeper/transport/ably/rest/chat"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -54,11 +55,11 @@ func (c *call) serveChat(path string) *errcode.Error {
 	if serve == nil {
 		return c.notFound()
 	}
-	return c.inRoom(room, func(name wire.Name) *errcode.Error { return serve(serial, name) })
+	return c.inRoom(room, func(name channelname.Name) *errcode.Error { return serve(serial, name) })
 }
 
 // ofRoomMessage is what serves a path below a message of a room, nil for nothing.
-func (c *call) ofRoomMessage(last string) func(serial string, name wire.Name) *errcode.Error {
+func (c *call) ofRoomMessage(last string) func(serial string, name channelname.Name) *errcode.Error {
 	method := c.r.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -67,11 +68,11 @@ func (c *call) ofRoomMessage(last string) func(serial string, name wire.Name) *e
 	case "GET ":
 		return c.roomMessage
 	case "PUT ":
-		return func(serial string, name wire.Name) *errcode.Error {
+		return func(serial string, name channelname.Name) *errcode.Error {
 			return c.changeInRoom(serial, name, auth.MessageUpdateOwn|auth.MessageUpdateAny, chat.Update)
 		}
 	case "POST delete":
-		return func(serial string, name wire.Name) *errcode.Error {
+		return func(serial string, name channelname.Name) *errcode.Error {
 			return c.changeInRoom(serial, name, auth.MessageDeleteOwn|auth.MessageDeleteAny, chat.Delete)
 		}
 	case "GET versions":
@@ -87,21 +88,21 @@ func (c *call) ofRoomMessage(last string) func(serial string, name wire.Name) *e
 }
 
 // inRoom runs do for the channel of a room with an escaped name.
-func (c *call) inRoom(escaped string, do func(wire.Name) *errcode.Error) *errcode.Error {
+func (c *call) inRoom(escaped string, do func(channelname.Name) *errcode.Error) *errcode.Error {
 	room, bad := url.PathUnescape(escaped)
 	if bad != nil {
 		return errcode.Errorf(errcode.BadRoomName, "invalid room name: %v", bad)
 	}
-	channel, err := wire.RoomChannel(room)
+	channel, err := channelname.RoomChannel(room)
 	if err != nil {
 		return err
 	}
-	return do(wire.Name{Base: channel})
+	return do(channelname.Name{Base: channel})
 }
 
 // roomOccupancy serves GET /chat/v{N}/rooms/{room}/occupancy, which Chat SDKs ask when a program wants the numbers without
 // attaching to the room.
-func (c *call) roomOccupancy(name wire.Name) *errcode.Error {
+func (c *call) roomOccupancy(name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.ChannelMetadata, name.Resource())
 	if err != nil {
 		return err
@@ -120,7 +121,7 @@ func (c *call) roomOccupancy(name wire.Name) *errcode.Error {
 }
 
 // roomHistory serves GET /chat/v4/rooms/{room}/messages.
-func (c *call) roomHistory(name wire.Name) *errcode.Error {
+func (c *call) roomHistory(name channelname.Name) *errcode.Error {
 	items, err := c.pastPage("messages", name, frame.OnlyMessages, chat.Of)
 	if err != nil {
 		return err
@@ -133,7 +134,7 @@ func (c *call) roomHistory(name wire.Name) *errcode.Error {
 }
 
 // sendToRoom serves POST /chat/v4/rooms/{room}/messages.
-func (c *call) sendToRoom(name wire.Name) *errcode.Error {
+func (c *call) sendToRoom(name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.Publish, name.Resource())
 	if err != nil {
 		return err
@@ -147,7 +148,7 @@ func (c *call) sendToRoom(name wire.Name) *errcode.Error {
 		return err
 	}
 	if key := c.query.Get("idempotencyKey"); key != "" {
-		m.ID = wire.MessageID(key, 0)
+		m.ID = frame.MessageID(key, 0)
 	}
 	p, err := c.readPublish(id, name, []wire.Message{m}, false)
 	if err != nil {
@@ -168,7 +169,7 @@ func serialTime(serial string) int64 {
 }
 
 // changeInRoom serves PUT /chat/v4/rooms/{room}/messages/{serial} and POST …/delete, for clients with one of ops.
-func (c *call) changeInRoom(serial string, name wire.Name, ops auth.OpSet, read func(body []byte, serial string) (wire.Message, *errcode.Error)) *errcode.Error {
+func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet, read func(body []byte, serial string) (wire.Message, *errcode.Error)) *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -198,7 +199,7 @@ func (c *call) changeInRoom(serial string, name wire.Name, ops auth.OpSet, read 
 	}
 	change := &p.Messages[0]
 	if change.Edit.By != was.ClientID { // the claim is about the author
-		change.Extras = wire.WithUserClaim(change.Extras, was.UserClaim)
+		change.Extras = frame.WithUserClaim(change.Extras, was.UserClaim)
 	}
 	version, err := c.put(id, name, p)
 	if err != nil {
@@ -208,7 +209,7 @@ func (c *call) changeInRoom(serial string, name wire.Name, ops auth.OpSet, read 
 }
 
 // inRoomNow is a message of a room as it is now.
-func (c *call) inRoomNow(id auth.Identity, serial string, name wire.Name) (chat.Message, *errcode.Error) {
+func (c *call) inRoomNow(id auth.Identity, serial string, name channelname.Name) (chat.Message, *errcode.Error) {
 	r, failure := c.cfg.Backend.Lookup(c.r.Context(), id.App, name.Channel(), frame.Lookup{What: frame.LookupMessage, Serial: serial})
 	if failure != nil {
 		return chat.Message{}, c.backendError("look a message up", failure)
@@ -223,7 +224,7 @@ func (c *call) inRoomNow(id auth.Identity, serial string, name wire.Name) (chat.
 }
 
 // roomMessage serves GET /chat/v4/rooms/{room}/messages/{serial}.
-func (c *call) roomMessage(serial string, name wire.Name) *errcode.Error {
+func (c *call) roomMessage(serial string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.History, name.Resource())
 	if err != nil {
 		return err
@@ -236,7 +237,7 @@ func (c *call) roomMessage(serial string, name wire.Name) *errcode.Error {
 }
 
 // roomMessageVersions serves GET /chat/v4/rooms/{room}/messages/{serial}/versions.
-func (c *call) roomMessageVersions(serial string, name wire.Name) *errcode.Error {
+func (c *call) roomMessageVersions(serial string, name channelname.Name) *errcode.Error {
 	r, err := c.listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
 	if err != nil {
 		return err
@@ -249,7 +250,7 @@ func (c *call) roomMessageVersions(serial string, name wire.Name) *errcode.Error
 }
 
 // react serves POST /chat/v4/rooms/{room}/messages/{serial}/reactions.
-func (c *call) react(serial string, name wire.Name) *errcode.Error {
+func (c *call) react(serial string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.AnnotationPublish, name.Resource())
 	if err != nil {
 		return err
@@ -266,7 +267,7 @@ func (c *call) react(serial string, name wire.Name) *errcode.Error {
 }
 
 // unreact serves DELETE /chat/v4/rooms/{room}/messages/{serial}/reactions.
-func (c *call) unreact(serial string, name wire.Name) *errcode.Error {
+func (c *call) unreact(serial string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.AnnotationPublish, name.Resource())
 	if err != nil {
 		return err
@@ -278,9 +279,9 @@ func (c *call) unreact(serial string, name wire.Name) *errcode.Error {
 	return c.putReaction(id, name, m, http.StatusOK)
 }
 
-func (c *call) putReaction(id auth.Identity, name wire.Name, m wire.Message, status int) *errcode.Error {
+func (c *call) putReaction(id auth.Identity, name channelname.Name, m wire.Message, status int) *errcode.Error {
 	if key := c.query.Get("idempotencyKey"); key != "" {
-		m.ID = wire.MessageID(key, 0)
+		m.ID = frame.MessageID(key, 0)
 	}
 	if err := checkText(&m); err != nil { // a removal is a query
 		return err
@@ -293,7 +294,7 @@ func (c *call) putReaction(id auth.Identity, name wire.Name, m wire.Message, sta
 }
 
 // reactionsOfClient serves GET /chat/v4/rooms/{room}/messages/{serial}/client-reactions.
-func (c *call) reactionsOfClient(serial string, name wire.Name) *errcode.Error {
+func (c *call) reactionsOfClient(serial string, name channelname.Name) *errcode.Error {
 	part, err := c.partOfClient(serial, name)
 	if err != nil {
 		return err

@@ -12,12 +12,13 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
 // ofMessage serves what stands below a message: /channels/{c}/messages/{serial}, …/versions, …/annotations and
 // …/client-summary. rest is what follows /messages/.
-func (c *call) ofMessage(rest string) (serve func(given string, name wire.Name) *errcode.Error, ok bool) {
+func (c *call) ofMessage(rest string) (serve func(given string, name channelname.Name) *errcode.Error, ok bool) {
 	escaped, last, below := strings.Cut(rest, "/")
 	serial, bad := url.PathUnescape(escaped)
 	if bad != nil || serial == "" {
@@ -27,29 +28,29 @@ func (c *call) ofMessage(rest string) (serve func(given string, name wire.Name) 
 	post := c.r.Method == http.MethodPost
 	switch {
 	case !below && get:
-		return func(_ string, name wire.Name) *errcode.Error { return c.message(serial, name) }, true
+		return func(_ string, name channelname.Name) *errcode.Error { return c.message(serial, name) }, true
 	case !below && c.r.Method == http.MethodPatch:
-		return func(_ string, name wire.Name) *errcode.Error {
+		return func(_ string, name channelname.Name) *errcode.Error {
 			return c.change(serial, name, wire.MessageUpdate)
 		}, true
 	case last == "delete" && post:
-		return func(_ string, name wire.Name) *errcode.Error {
+		return func(_ string, name channelname.Name) *errcode.Error {
 			return c.change(serial, name, wire.MessageDelete)
 		}, true
 	case last == "versions" && get:
-		return func(_ string, name wire.Name) *errcode.Error { return c.versions(serial, name) }, true
+		return func(_ string, name channelname.Name) *errcode.Error { return c.versions(serial, name) }, true
 	case last == "annotations" && get:
-		return func(_ string, name wire.Name) *errcode.Error { return c.annotations(serial, name) }, true
+		return func(_ string, name channelname.Name) *errcode.Error { return c.annotations(serial, name) }, true
 	case last == "client-summary" && get:
-		return func(_ string, name wire.Name) *errcode.Error { return c.clientSummary(serial, name) }, true
+		return func(_ string, name channelname.Name) *errcode.Error { return c.clientSummary(serial, name) }, true
 	case last == "annotations" && post:
-		return func(_ string, name wire.Name) *errcode.Error { return c.annotate(serial, name) }, true
+		return func(_ string, name channelname.Name) *errcode.Error { return c.annotate(serial, name) }, true
 	}
 	return nil, false
 }
 
 // lookup asks for a message. op is what the capability has to allow.
-func (c *call) lookup(name wire.Name, q frame.Lookup, ops ...auth.OpSet) (frame.HistoryResult, *errcode.Error) {
+func (c *call) lookup(name channelname.Name, q frame.Lookup, ops ...auth.OpSet) (frame.HistoryResult, *errcode.Error) {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return frame.HistoryResult{}, err
@@ -69,7 +70,7 @@ func (c *call) lookup(name wire.Name, q frame.Lookup, ops ...auth.OpSet) (frame.
 }
 
 // message serves GET /channels/{c}/messages/{serial}.
-func (c *call) message(serial string, name wire.Name) *errcode.Error {
+func (c *call) message(serial string, name channelname.Name) *errcode.Error {
 	r, err := c.lookup(name, frame.Lookup{What: frame.LookupMessage, Serial: serial}, auth.History)
 	switch {
 	case err != nil:
@@ -86,7 +87,7 @@ func (c *call) message(serial string, name wire.Name) *errcode.Error {
 }
 
 // versions serves GET /channels/{c}/messages/{serial}/versions.
-func (c *call) versions(serial string, name wire.Name) *errcode.Error {
+func (c *call) versions(serial string, name channelname.Name) *errcode.Error {
 	r, err := c.listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
 	if err != nil {
 		return err
@@ -100,7 +101,7 @@ func (c *call) versions(serial string, name wire.Name) *errcode.Error {
 }
 
 // annotations serves GET /channels/{c}/messages/{serial}/annotations.
-func (c *call) annotations(serial string, name wire.Name) *errcode.Error {
+func (c *call) annotations(serial string, name channelname.Name) *errcode.Error {
 	q := frame.Lookup{What: frame.LookupAnnotations, Serial: serial}
 	r, err := c.listOf("annotations", name, q, auth.AnnotationSubscribe, auth.History)
 	if err != nil {
@@ -111,7 +112,7 @@ func (c *call) annotations(serial string, name wire.Name) *errcode.Error {
 }
 
 // listOf asks for a page of what belongs to a message, the oldest first, and sets the links.
-func (c *call) listOf(last string, name wire.Name, q frame.Lookup, ops ...auth.OpSet) (r frame.HistoryResult, err *errcode.Error) {
+func (c *call) listOf(last string, name channelname.Name, q frame.Lookup, ops ...auth.OpSet) (r frame.HistoryResult, err *errcode.Error) {
 	if q.Limit, err = c.number("limit", limitDefault, 1, limitMax); err != nil {
 		return r, err
 	}
@@ -143,7 +144,7 @@ func (c *call) listOf(last string, name wire.Name, q frame.Lookup, ops ...auth.O
 //
 // Up to 2.16, ably-js names no action but the serial: it sends updates there, and deletes as POST to …/delete. unnamed is the
 // action of such a message.
-func (c *call) change(serial string, name wire.Name, unnamed wire.MessageAction) *errcode.Error {
+func (c *call) change(serial string, name channelname.Name, unnamed wire.MessageAction) *errcode.Error {
 	id, body, format, err := c.toPublish(name)
 	if err != nil {
 		return err
@@ -183,7 +184,7 @@ func (c *call) change(serial string, name wire.Name, unnamed wire.MessageAction)
 }
 
 // publishChange publishes one change of a message and gives the channelSerial it got.
-func (c *call) publishChange(id auth.Identity, name wire.Name, p frame.Publish) (serial string, err *errcode.Error) {
+func (c *call) publishChange(id auth.Identity, name channelname.Name, p frame.Publish) (serial string, err *errcode.Error) {
 	if p.OwnOnly, err = id.Change(&p.Messages[0], name.Resource()); err != nil {
 		return "", err
 	}
@@ -192,7 +193,7 @@ func (c *call) publishChange(id auth.Identity, name wire.Name, p frame.Publish) 
 }
 
 // put publishes what passed all checks.
-func (c *call) put(id auth.Identity, name wire.Name, p frame.Publish) (serial string, err *errcode.Error) {
+func (c *call) put(id auth.Identity, name channelname.Name, p frame.Publish) (serial string, err *errcode.Error) {
 	if c.query.Get("_forceNack") == "true" {
 		return "", errcode.New(errcode.ForcedNack)
 	}
@@ -206,7 +207,7 @@ func (c *call) put(id auth.Identity, name wire.Name, p frame.Publish) (serial st
 }
 
 // annotate serves POST /channels/{c}/messages/{serial}/annotations: the body is an array of annotations.
-func (c *call) annotate(serial string, name wire.Name) *errcode.Error {
+func (c *call) annotate(serial string, name channelname.Name) *errcode.Error {
 	id, body, format, err := c.toPublish(name)
 	if err != nil {
 		return err
@@ -230,7 +231,7 @@ func (c *call) annotate(serial string, name wire.Name) *errcode.Error {
 }
 
 // putAnnotations publishes annotations of a client that may do so, and gives the channelSerial they got.
-func (c *call) putAnnotations(id auth.Identity, name wire.Name, in []wire.Message) (p frame.Publish, serial string, err *errcode.Error) {
+func (c *call) putAnnotations(id auth.Identity, name channelname.Name, in []wire.Message) (p frame.Publish, serial string, err *errcode.Error) {
 	p.Messages, p.ID, err = wire.CanonicalAnnotations(in, wire.CanonicalOptions{MaxSize: c.maxSize(id.App)})
 	if err != nil {
 		return p, "", c.measured(id.App, err)
@@ -268,7 +269,7 @@ func removalID(in []wire.Message, canonical []frame.Message) string {
 }
 
 // toPublish reads who sends something to be published, and the body.
-func (c *call) toPublish(name wire.Name) (id auth.Identity, body []byte, format wire.Format, err *errcode.Error) {
+func (c *call) toPublish(name channelname.Name) (id auth.Identity, body []byte, format wire.Format, err *errcode.Error) {
 	if id, err = c.identify(c.r, c.query); err != nil {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/filter"
 )
@@ -27,9 +28,9 @@ type past struct {
 }
 
 // history serves GET /channels/{c}/messages, /history and /presence/history; last is the last segment.
-func (c *call) history(last string, name wire.Name, of frame.Of) *errcode.Error {
+func (c *call) history(last string, name channelname.Name, of frame.Of) *errcode.Error {
 	var keep func(*frame.Message) bool
-	if name.Qualifier == wire.QualifierFilter && of == frame.OnlyMessages {
+	if name.Qualifier == channelname.QualifierFilter && of == frame.OnlyMessages {
 		f, bad := filter.Decode(name.Filter)
 		if bad != nil {
 			return errcode.Errorf(errcode.BadChannelName, "invalid subscription filter on %q: %v", name.Base, bad)
@@ -61,7 +62,7 @@ const selectRounds = 20
 
 // pastPage is the page of a channel's history that the query asks for, and sets its links. keep selects messages; nil takes
 // all.
-func (c *call) pastPage(last string, name wire.Name, of frame.Of, keep func(*frame.Message) bool) ([]wire.Past, *errcode.Error) {
+func (c *call) pastPage(last string, name channelname.Name, of frame.Of, keep func(*frame.Message) bool) ([]wire.Past, *errcode.Error) {
 	id, err := c.allowed(auth.History, name.Resource())
 	if err != nil {
 		return nil, err

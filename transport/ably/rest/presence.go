@@ -11,6 +11,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/opaque"
 	"innkeeper/transport/standing"
@@ -41,7 +42,7 @@ type roster struct {
 }
 
 // presence serves GET /channels/{c}/presence.
-func (c *call) presence(_ string, name wire.Name) *errcode.Error {
+func (c *call) presence(_ string, name channelname.Name) *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -181,7 +182,7 @@ func distinct(names []string) []string {
 // presenceOf is one channel's part of a batch: all of its members, if there is still room for them.
 func (c *call) presenceOf(id *auth.Identity, given string, room *int) (r wire.PresenceOf) {
 	r.Channel = given
-	name, err := wire.ParseName(given)
+	name, err := channelname.Parse(given)
 	if err == nil {
 		err = mayLook(id, name.Resource())
 	}

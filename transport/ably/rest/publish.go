@@ -8,11 +8,12 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
 // publish serves POST /channels/{c}/messages.
-func (c *call) publish(given string, name wire.Name) *errcode.Error {
+func (c *call) publish(given string, name channelname.Name) *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -41,7 +42,7 @@ func (c *call) publish(given string, name wire.Name) *errcode.Error {
 }
 
 // mayBePublishedOn refuses metachannels.
-func mayBePublishedOn(name wire.Name) *errcode.Error {
+func mayBePublishedOn(name channelname.Name) *errcode.Error {
 	if name.Qualifier != "" {
 		return errcode.Errorf(errcode.NoCapability, "operation not permitted: nothing can be published on [%s]", name.Qualifier)
 	}
@@ -70,7 +71,7 @@ func (c *call) messages() (in []wire.Message, tooMany bool, err *errcode.Error) 
 	return wire.DecodeMessages(format, body)
 }
 
-func mayChange(id auth.Identity, name wire.Name) bool {
+func mayChange(id auth.Identity, name channelname.Name) bool {
 	for _, op := range []auth.OpSet{auth.MessageUpdateOwn, auth.MessageUpdateAny, auth.MessageDeleteOwn, auth.MessageDeleteAny} {
 		if id.Capability.Allows(name.Resource(), op) {
 			return true
@@ -81,7 +82,7 @@ func mayChange(id auth.Identity, name wire.Name) bool {
 
 // readPublish makes a publish of messages that were read, for one channel. Messages without ids get a random base, so that
 // each has one.
-func (c *call) readPublish(id auth.Identity, name wire.Name, in []wire.Message, tooMany bool) (p frame.Publish, err *errcode.Error) {
+func (c *call) readPublish(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (p frame.Publish, err *errcode.Error) {
 	if tooMany {
 		return p, errcode.Errorf(errcode.TooManyMessages, "too many messages in one publish: the limit is %d", wire.MaxMessages)
 	}
@@ -115,7 +116,7 @@ func (c *call) readPublish(id auth.Identity, name wire.Name, in []wire.Message, 
 	return p, id.Claim(p.Messages)
 }
 
-// maxSize is how many bytes one publish of an app may have, as wire.Size counts them.
+// maxSize is how many bytes one publish of an app may have, as frame.Size counts them.
 func (c *call) maxSize(app string) int {
 	return c.cfg.Gates.Of(app).MaxMessageSize(c.cfg.MaxMessageSize)
 }

@@ -16,6 +16,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
@@ -72,7 +73,7 @@ type Config struct {
 	Tracer *tracing.Tracer
 
 	ServerID       string // sent as X-Ably-ServerId; "" sends none
-	MaxMessageSize int    // bytes of one publish as wire.Size counts them; 0 is 65536
+	MaxMessageSize int    // bytes of one publish as frame.Size counts them; 0 is 65536
 	MaxBodyBytes   int64  // bytes of a request body; 0 is 524288
 	Logger         *slog.Logger
 }
@@ -251,7 +252,7 @@ func (c *call) route() *errcode.Error {
 		return c.onChannel(name, c.publish)
 	}
 	if name, ok := strings.CutSuffix(rest, "/presence/history"); ok && get && !hasSubresource(name) {
-		return c.onChannel(name, func(_ string, name wire.Name) *errcode.Error {
+		return c.onChannel(name, func(_ string, name channelname.Name) *errcode.Error {
 			return c.history("history", name, frame.OnlyPresence)
 		})
 	}
@@ -266,7 +267,7 @@ func (c *call) route() *errcode.Error {
 	}
 	for _, last := range []string{"messages", "history"} {
 		if name, ok := strings.CutSuffix(rest, "/"+last); ok && get && !hasSubresource(name) {
-			return c.onChannel(name, func(_ string, name wire.Name) *errcode.Error {
+			return c.onChannel(name, func(_ string, name channelname.Name) *errcode.Error {
 				return c.history(last, name, frame.OnlyMessages)
 			})
 		}
@@ -293,12 +294,12 @@ func (c *call) notFound() *errcode.Error {
 }
 
 // onChannel runs do for the channel that an escaped name means.
-func (c *call) onChannel(escaped string, do func(given string, name wire.Name) *errcode.Error) *errcode.Error {
+func (c *call) onChannel(escaped string, do func(given string, name channelname.Name) *errcode.Error) *errcode.Error {
 	given, bad := url.PathUnescape(escaped)
 	if bad != nil {
 		return errcode.Errorf(errcode.BadChannelName, "invalid channel name: %v", bad)
 	}
-	name, err := wire.ParseName(given)
+	name, err := channelname.Parse(given)
 	if err != nil {
 		return err
 	}

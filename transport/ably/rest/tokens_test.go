@@ -45,7 +45,7 @@ func (a *fakeAuthority) Revoke(_ context.Context, list []auth.Revocation) error 
 	return a.err
 }
 
-func (a *fakeAuthority) CreateApp(_ context.Context, app *auth.App) error {
+func (a *fakeAuthority) CreateApp(_ context.Context, app *auth.App, _ []auth.ChannelFixture) error {
 	keys, err := app.AuthKeys()
 	if err == nil && a.err == nil {
 		a.apps[app.ID] = app
@@ -56,7 +56,7 @@ func (a *fakeAuthority) CreateApp(_ context.Context, app *auth.App) error {
 
 func (a *fakeAuthority) DeleteApp(_ context.Context, id string) error {
 	if a.apps[id] == nil {
-		return ErrNotProvisioned
+		return auth.ErrNotProvisioned
 	}
 	delete(a.apps, id)
 	a.keys.Replace(ourKeys)

@@ -116,11 +116,11 @@ func TestNoSummaryOfPlainAnnotations(t *testing.T) {
 		return frame.Message{Edit: &frame.Edit{Action: frame.Annotate, Serial: "s", Type: typ, Summary: []byte("{}")}}
 	}
 	d := &frame.Delivery{ID: "x", Messages: []frame.Message{note("com.ably.reactions")}}
-	if got := Summaries(d); len(got.Messages) != 0 {
+	if got := annotations.Summaries(d); len(got.Messages) != 0 {
 		t.Errorf("%d summaries", len(got.Messages))
 	}
 	d.Messages = append(d.Messages, note("likes:total.v1"))
-	if got := Summaries(d); len(got.Messages) != 1 {
+	if got := annotations.Summaries(d); len(got.Messages) != 1 {
 		t.Errorf("%d summaries, want 1", len(got.Messages))
 	}
 }

@@ -71,7 +71,7 @@ func (o *CanonicalOptions) check(in []Message, what string) *errcode.Error {
 
 // size looks at how large they are together.
 func (o *CanonicalOptions) size(messages []frame.Message) *errcode.Error {
-	if size := Size(messages); o.MaxSize > 0 && size > o.MaxSize {
+	if size := frame.Size(messages); o.MaxSize > 0 && size > o.MaxSize {
 		return errcode.Errorf(errcode.TooLarge, "the publish has %d bytes, the limit is %d", size, o.MaxSize)
 	}
 	return nil
@@ -83,7 +83,7 @@ func at(err *errcode.Error, i, n int) *errcode.Error {
 		return err
 	}
 	e := *err
-	e.Message = "message " + strings.TrimPrefix(MessageID("", i), ":") + ": " + e.Message
+	e.Message = "message " + strings.TrimPrefix(frame.MessageID("", i), ":") + ": " + e.Message
 	return &e
 }
 
@@ -98,7 +98,7 @@ func canonicalMessage(out *frame.Message, in *Message) *errcode.Error {
 	case len(in.Encoding) > encodingBytesMax:
 		return errcode.Errorf(errcode.BadData, "the encoding is longer than %d bytes", encodingBytesMax)
 	}
-	*out = frame.Message{ID: in.ID, Name: in.Name, ClientID: in.ClientID, Encoding: in.Encoding, Extras: withoutDelta(in.Extras)}
+	*out = frame.Message{ID: in.ID, Name: in.Name, ClientID: in.ClientID, Encoding: in.Encoding, Extras: frame.WithoutDelta(in.Extras)}
 	return canonicalData(out, in)
 }
 
@@ -151,17 +151,6 @@ func decodeBase64(text []byte) ([]byte, bool) {
 	return out[:n], err == nil
 }
 
-// Size is what counts towards the size limit of a publish, in bytes: names, client ids, data (decoded) and extras as
-// JSON.
-func Size(messages []frame.Message) int {
-	n := 0
-	for i := range messages {
-		m := &messages[i]
-		n += len(m.Name) + len(m.ClientID) + len(m.Data) + len(m.Extras)
-	}
-	return n
-}
-
 // splitIDs checks the ids of one publish. A single message may bear any; several bear none, or all of them
 // <base>:<index> in order.
 func splitIDs(messages []frame.Message) (base string, err *errcode.Error) {
@@ -179,7 +168,7 @@ func splitIDs(messages []frame.Message) (base string, err *errcode.Error) {
 	for i := range messages {
 		switch id := messages[i].ID; {
 		case first == "" && id == "":
-		case !indexed || id != MessageID(base, i):
+		case !indexed || id != frame.MessageID(base, i):
 			return "", errcode.Errorf(errcode.BadMessageID,
 				"invalid message id %q of message %d: several messages in one publish need ids of the form <base>:0, <base>:1, …", id, i)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
 )
 
@@ -209,7 +210,7 @@ func TestDecodeBoundsWhatItKeeps(t *testing.T) {
 	}
 	params := map[string]string{}
 	for i := range MaxParams + 1 {
-		params[MessageID("p", i)] = "v"
+		params[frame.MessageID("p", i)] = "v"
 	}
 	text, _ := json.Marshal(map[string]any{"params": params})
 	if _, err := Decode(JSON, text); err == nil || !strings.Contains(err.Error(), "more than 64 entries") {

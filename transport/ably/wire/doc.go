@@ -1,9 +1,9 @@
-// Package wire is the codec of the Ably protocol as a server needs it: frames, error codes, channel names, messages.
+// Package wire is the codec of the Ably protocol as a server needs it: frames and messages.
 // It does no I/O, starts no goroutine, reads no clock and keeps no state; sockets and requests are its callers' business.
 //
 // Types in reading order: Format and Action; ProtocolMessage, what Decode makes of a frame; Message, one message as it
-// stood on the wire; Canonical, which turns messages into frame.Message and checks them; errcode.Error and its table of
-// codes; Flags, which hold the channel modes; Name, a channel name with its qualifier. What the server says is laid out
+// stood on the wire; Canonical, which turns messages into frame.Message and checks them;
+// Flags, which hold the channel modes. What the server says is laid out
 // by the Append functions of serverframes.go and restbodies.go; clientframes.go has the frames of clients, for tests and
 // tools.
 //

@@ -1,8 +1,6 @@
 package wire
 
 import (
-	"bytes"
-	"encoding/json"
 	"regexp"
 	"strings"
 
@@ -129,188 +127,6 @@ func needsName(method string, action frame.Action) bool {
 		return action == frame.Annotate
 	}
 	return false
-}
-
-// NeedsClient says whether annotations of a type count clients, and so need to know theirs.
-func NeedsClient(typ string) bool {
-	switch annotations.Method(typ) {
-	case annotations.FlagV1, annotations.DistinctV1, annotations.UniqueV1:
-		return true
-	}
-	return false
-}
-
-// extrasMap reads extras if they have a key, else it is nil.
-func extrasMap(extras []byte, key string) map[string]json.RawMessage {
-	if !bytes.Contains(extras, []byte(`"`+key+`"`)) {
-		return nil
-	}
-	var m map[string]json.RawMessage
-	json.Unmarshal(extras, &m) // the decoder made it: an object it is
-	return m
-}
-
-// flag reads a boolean of extras.
-func extrasFlag(extras []byte, key string) (value, given bool, err *errcode.Error) {
-	raw, given := extrasMap(extras, key)[key]
-	switch {
-	case !given || string(raw) == "null":
-		return false, false, nil
-	case string(raw) == "true":
-		return true, true, nil
-	case string(raw) == "false":
-		return false, true, nil
-	}
-	return false, false, errcode.Errorf(errcode.BadExtras, "extras.%s has to be true or false, this is %.40s", key, raw)
-}
-
-// Ephemeral says whether a publish is to be delivered and not kept: extras.ephemeral of all its messages or of none.
-func Ephemeral(messages []frame.Message) (bool, *errcode.Error) {
-	all := false
-	for i := range messages {
-		is, _, err := extrasFlag(messages[i].Extras, "ephemeral")
-		if err != nil {
-			return false, at(err, i, len(messages))
-		}
-		if i > 0 && is != all {
-			return false, errcode.Errorf(errcode.BadExtras, "extras.ephemeral has to be the same for all messages of a publish")
-		}
-		all = is
-	}
-	return all, nil
-}
-
-// EchoUnwanted says whether a publish asks not to be told to its own connection: extras.echo is false in all of it.
-func EchoUnwanted(messages []frame.Message) bool {
-	for i := range messages {
-		echo, given, err := extrasFlag(messages[i].Extras, "echo")
-		if err != nil || !given || echo {
-			return false
-		}
-	}
-	return len(messages) > 0
-}
-
-// Privileged is extras.privileged, what a message asks for that not everybody may; nil when it asks for nothing.
-func Privileged(extras []byte) []byte {
-	asked := extrasMap(extras, "privileged")["privileged"]
-	if string(asked) == "null" {
-		return nil
-	}
-	return asked
-}
-
-// withoutDelta takes out of extras what this server put in: clients send back what they received.
-func withoutDelta(extras []byte) []byte {
-	m := extrasMap(extras, "delta")
-	if _, is := m["delta"]; !is {
-		return extras
-	}
-	delete(m, "delta")
-	if len(m) == 0 {
-		return nil
-	}
-	out, _ := json.Marshal(m)
-	return out
-}
-
-// WithDelta is extras that name the message a delta is to be applied to.
-func WithDelta(extras []byte, from string) []byte {
-	m := map[string]json.RawMessage{}
-	if len(extras) > 0 {
-		json.Unmarshal(extras, &m)
-	}
-	m["delta"], _ = json.Marshal(map[string]string{"from": from, "format": "vcdiff"})
-	out, _ := json.Marshal(m)
-	return out
-}
-
-// userClaimKey is where extras hold what a token says of its user.
-const userClaimKey = "userClaim"
-
-// WithUserClaim is extras with a text about the user in the place where servers put it, "" for none. What clients put there
-// does not stay. extras is a JSON object, or nil.
-func WithUserClaim(extras []byte, text string) []byte {
-	if text == "" && !bytes.Contains(extras, []byte(userClaimKey)) && !bytes.Contains(extras, []byte(`\`)) { // escapes may hide it
-		return extras
-	}
-	m := map[string]json.RawMessage{}
-	if len(extras) > 0 {
-		json.Unmarshal(extras, &m)
-	}
-	_, given := m[userClaimKey]
-	switch {
-	case text == "" && !given:
-		return extras
-	case text == "":
-		delete(m, userClaimKey)
-	default:
-		m[userClaimKey], _ = json.Marshal(text)
-	}
-	if len(m) == 0 {
-		return nil
-	}
-	out, _ := json.Marshal(m)
-	return out
-}
-
-// Full is a delivery with appended text in its place: the whole message instead. It is d where there is nothing to replace.
-func Full(d *frame.Delivery) *frame.Delivery {
-	full := d
-	for i := range d.Messages {
-		e := d.Messages[i].Edit
-		if e == nil || e.Whole == nil {
-			continue
-		}
-		if full == d {
-			c := *d
-			c.Messages = append([]frame.Message(nil), d.Messages...)
-			full = &c
-		}
-		edit := *e
-		edit.Action, edit.Whole = frame.MessageUpdate, nil
-		m := *e.Whole
-		m.Edit = &edit
-		m.ID = d.Messages[i].ID
-		full.Messages[i] = m
-	}
-	return full
-}
-
-// Annotations says whether a delivery has annotations, which are no messages to subscribers.
-func Annotations(d *frame.Delivery) bool {
-	if len(d.Messages) == 0 || d.Messages[0].Edit == nil {
-		return false
-	}
-	a := d.Messages[0].Edit.Action
-	return a == frame.Annotate || a == frame.Unannotate
-}
-
-// Summaries is what subscribers hear of annotations: for each message they are about, what all of its annotations come to
-// now. It has no messages when nothing is known of them any more.
-func Summaries(d *frame.Delivery) *frame.Delivery {
-	out := *d
-	out.ConnID, out.Messages = "", nil
-	for i := range d.Messages {
-		e := d.Messages[i].Edit
-		if e == nil || e.Summary == nil || annotations.Method(e.Type) == "" { // nothing changed in the last case
-			continue
-		}
-		m := frame.Message{
-			ID:   MessageID(d.ID, i),
-			Edit: &frame.Edit{Action: frame.MessageSummary, Serial: e.Serial, CreatedMs: e.CreatedMs, Summary: e.Summary},
-		}
-		again := false
-		for j := range out.Messages {
-			if out.Messages[j].Edit.Serial == e.Serial {
-				out.Messages[j], again = m, true
-			}
-		}
-		if !again {
-			out.Messages = append(out.Messages, m)
-		}
-	}
-	return &out
 }
 
 // edited writes the fields of a message that changes another, or was changed.
@@ -453,4 +269,13 @@ func DecodeAnnotations(f Format, b []byte, serial string) (list []Message, tooMa
 		}
 	}
 	return list, tooMany, nil
+}
+
+// Ephemeral is frame.Ephemeral with the error that clients receive.
+func Ephemeral(messages []frame.Message) (bool, *errcode.Error) {
+	ephemeral, err := frame.Ephemeral(messages)
+	if err != nil {
+		return false, errcode.Errorf(errcode.BadExtras, "%v", err)
+	}
+	return ephemeral, nil
 }

@@ -32,23 +32,23 @@ func FuzzBodies(f *testing.F) {
 			}
 			d := &frame.Delivery{Name: "c", Serial: "s", ID: "id", Messages: messages}
 			for _, to := range []Format{JSON, MsgPack} {
-				frame := AppendMessage(nil, to, "c", Full(d))
-				if Annotations(d) {
-					frame = AppendAnnotations(nil, to, "c", d)
+				encoded := AppendMessage(nil, to, "c", frame.Full(d))
+				if frame.Annotations(d) {
+					encoded = AppendAnnotations(nil, to, "c", d)
 				}
-				if to == JSON && !json.Valid(frame) {
-					t.Fatalf("%q gives %q", body, frame)
+				if to == JSON && !json.Valid(encoded) {
+					t.Fatalf("%q gives %q", body, encoded)
 				}
-				if _, err := Decode(to, frame); err != nil && len(frame) < MaxFrameBytes {
-					t.Fatalf("%q gives %q: %v", body, frame, err)
+				if _, err := Decode(to, encoded); err != nil && len(encoded) < MaxFrameBytes {
+					t.Fatalf("%q gives %q: %v", body, encoded, err)
 				}
 			}
-			EchoUnwanted(messages)
+			frame.EchoUnwanted(messages)
 			if _, err := Ephemeral(messages); err != nil && err.Code != errcode.BadExtras {
 				t.Fatal(err)
 			}
 			for i := range messages {
-				if extras := WithDelta(messages[i].Extras, "x"); !json.Valid(extras) || !bytes.Contains(extras, []byte(`"delta"`)) {
+				if extras := frame.WithDelta(messages[i].Extras, "x"); !json.Valid(extras) || !bytes.Contains(extras, []byte(`"delta"`)) {
 					t.Fatalf("extras %s", extras)
 				}
 			}

@@ -99,21 +99,11 @@ func RequestedModes(params map[string]string, flags Flags) Flags {
 	return DefaultModes
 }
 
-// ModeCounts is what one attachment that was granted these modes adds to a channel's occupancy. PresenceMembers stays
-// 0: members are not attachments.
-func ModeCounts(granted Flags) frame.Counts {
-	var c frame.Counts
-	c[frame.Connections] = 1
-	set := func(mode Flags, cat frame.Category) {
-		if granted&mode != 0 {
-			c[cat] = 1
-		}
-	}
-	set(ModePublish, frame.Publishers)
-	set(ModeSubscribe, frame.Subscribers)
-	set(ModePresence, frame.PresenceConnections)
-	set(ModePresenceSubscribe, frame.PresenceSubscribers)
-	set(ModeObjectPublish, frame.ObjectPublishers)
-	set(ModeObjectSubscribe, frame.ObjectSubscribers)
-	return c
-}
+// modeShift is the position of the first mode in Flags.
+const modeShift = 16
+
+// ChannelModes converts the mode bits of f to the protocol-neutral form.
+func (f Flags) ChannelModes() frame.Modes { return frame.Modes(f.Modes() >> modeShift) }
+
+// FlagsOf converts protocol-neutral modes to Ably's mode bits.
+func FlagsOf(m frame.Modes) Flags { return Flags(m) << modeShift }

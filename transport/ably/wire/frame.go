@@ -9,7 +9,6 @@ const (
 	MaxDepth      = 64      // nesting of objects and arrays
 	MaxMessages   = 1000    // messages of one publish; more make it an error of the publish (40034)
 	MaxParams     = 64      // entries of params
-	MaxNameBytes  = 2048    // channel name, qualifier included
 )
 
 // ProtocolMessage is one decoded frame, of either direction. Fields that were absent or null are zero; action is then 0.

@@ -9,10 +9,11 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"innkeeper/channel/frame"
-	"innkeeper/transport/errcode"
-
 	"github.com/vmihailenco/msgpack/v5"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/channelname"
+	"innkeeper/transport/errcode"
 )
 
 func seedFrames(f *testing.F, format Format) {
@@ -79,7 +80,7 @@ func checkDecoded(t *testing.T, pm *ProtocolMessage) {
 		}
 	}
 	RequestedModes(pm.Params, pm.Flags)
-	nameErr := ValidateName(pm.Channel)
+	nameErr := channelname.Validate(pm.Channel)
 	for _, f := range formats {
 		AppendChannelError(nil, f, pm.Channel, nameErr)
 	}
@@ -130,14 +131,14 @@ func FuzzParseName(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		n, err := ParseName(s)
+		n, err := channelname.Parse(s)
 		if err != nil {
 			if err.Code != errcode.BadChannelName || !utf8.ValidString(err.Message) {
 				t.Fatalf("%q: %v", s, err)
 			}
 			return
 		}
-		if again, err := ParseName(n.Channel()); err != nil || again.Channel() != n.Channel() || again.Params != nil {
+		if again, err := channelname.Parse(n.Channel()); err != nil || again.Channel() != n.Channel() || again.Params != nil {
 			t.Fatalf("the channel %q of %q is no plain name: %+v, %v", n.Channel(), s, again, err)
 		}
 	})

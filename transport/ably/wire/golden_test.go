@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/channel/annotations"
 	"innkeeper/channel/frame"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 )
 
@@ -91,8 +93,8 @@ var goldenFrames = map[string]func(Format) []byte{
 		return AppendError(nil, f, &errcode.Error{Message: "invalid credentials", Code: 40101, StatusCode: 401,
 			Href: "https://example.com/40101", Detail: map[string]string{"key": "demo.x", "hint": "look at the id"}})
 	},
-	"channel_error":        func(f Format) []byte { return AppendChannelError(nil, f, ":bad", ValidateName(":bad")) },
-	"channel_error_noname": func(f Format) []byte { return AppendChannelError(nil, f, "", ValidateName("")) },
+	"channel_error":        func(f Format) []byte { return AppendChannelError(nil, f, ":bad", channelname.Validate(":bad")) },
+	"channel_error_noname": func(f Format) []byte { return AppendChannelError(nil, f, "", channelname.Validate("")) },
 	"heartbeat":            func(f Format) []byte { return AppendHeartbeat(nil, f, "") },
 	"heartbeat_reply":      func(f Format) []byte { return AppendHeartbeat(nil, f, "ping-1") },
 	"disconnected":         func(f Format) []byte { return AppendDisconnected(nil, f, errcode.New(errcode.Disconnected)) },
@@ -108,11 +110,11 @@ var goldenFrames = map[string]func(Format) []byte{
 	"message":             func(f Format) []byte { return AppendMessage(nil, f, "room", &goldenDelivery) },
 	"message_update":      func(f Format) []byte { return AppendMessage(nil, f, "room", goldenUpdate) },
 	"message_append":      func(f Format) []byte { return AppendMessage(nil, f, "room", goldenAppend) },
-	"message_append_full": func(f Format) []byte { return AppendMessage(nil, f, "room", Full(goldenAppend)) },
-	"message_summary":     func(f Format) []byte { return AppendMessage(nil, f, "room", Summaries(goldenAnnotation)) },
+	"message_append_full": func(f Format) []byte { return AppendMessage(nil, f, "room", frame.Full(goldenAppend)) },
+	"message_summary":     func(f Format) []byte { return AppendMessage(nil, f, "room", annotations.Summaries(goldenAnnotation)) },
 	"message_v3":          func(f Format) []byte { return AppendMessageV3(nil, f, "room", &goldenDelivery) },
 	"message_update_v3":   func(f Format) []byte { return AppendMessageV3(nil, f, "room", goldenUpdate) },
-	"message_summary_v3":  func(f Format) []byte { return AppendMessageV3(nil, f, "room", Summaries(goldenAnnotation)) },
+	"message_summary_v3":  func(f Format) []byte { return AppendMessageV3(nil, f, "room", annotations.Summaries(goldenAnnotation)) },
 	"annotation":          func(f Format) []byte { return AppendAnnotations(nil, f, "room", goldenAnnotation) },
 	"rest_annotations": func(f Format) []byte {
 		return AppendAnnotationList(nil, f, []*frame.Delivery{goldenAnnotation, goldenEdit(frame.Unannotate, frame.Message{Name: "👍"})})

@@ -111,7 +111,7 @@ func TestMessagesSurviveBothFormats(t *testing.T) {
 			if d.Serial == "" {
 				serial = ""
 			}
-			if m.ID != MessageID(d.ID, i) || m.Serial != serial || m.VersionSerial != serial || m.Timestamp != d.TimeMs || m.Action != 0 {
+			if m.ID != frame.MessageID(d.ID, i) || m.Serial != serial || m.VersionSerial != serial || m.Timestamp != d.TimeMs || m.Action != 0 {
 				t.Fatalf("message %d: %+v", i, m)
 			}
 		}

@@ -283,11 +283,6 @@ func MessageSerial(channelSerial string, i int) string {
 	return string(appendIndex(append([]byte(channelSerial), ':'), i, 3))
 }
 
-// MessageID is the id of message i of a publish with this id base.
-func MessageID(base string, i int) string {
-	return base + ":" + strconv.Itoa(i)
-}
-
 // AllCategories asks AppendOccupancy for every category.
 const AllCategories frame.Category = frame.NumCategories
 

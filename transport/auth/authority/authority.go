@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 )
 
@@ -132,7 +131,7 @@ func (a *Authority) Revoke(ctx context.Context, list []auth.Revocation) error {
 }
 
 // CreateApp implements rest.Authority.
-func (a *Authority) CreateApp(ctx context.Context, app *auth.App) error {
+func (a *Authority) CreateApp(ctx context.Context, app *auth.App, fixtures []auth.ChannelFixture) error {
 	value, err := json.Marshal(app)
 	if err != nil {
 		return err
@@ -147,7 +146,6 @@ func (a *Authority) CreateApp(ctx context.Context, app *auth.App) error {
 	if err := a.c.Spread(ctx, TableApps, version); err != nil {
 		return err
 	}
-	fixtures, _ := app.Fixtures() // checked when the app was made
 	a.present(ctx, app.ID, fixtures)
 	return nil
 }
@@ -155,7 +153,7 @@ func (a *Authority) CreateApp(ctx context.Context, app *auth.App) error {
 // DeleteApp implements rest.Authority.
 func (a *Authority) DeleteApp(ctx context.Context, id string) error {
 	if _, ok := a.c.Log.Row(TableApps, id); !ok {
-		return rest.ErrNotProvisioned
+		return auth.ErrNotProvisioned
 	}
 	version, err := a.c.Log.Delete(ctx, TableApps, id)
 	if err != nil {
@@ -167,5 +165,3 @@ func (a *Authority) DeleteApp(ctx context.Context, id string) error {
 	}
 	return a.c.Spread(ctx, TableApps, version)
 }
-
-var _ rest.Authority = (*Authority)(nil)

@@ -15,7 +15,6 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 )
@@ -46,11 +45,11 @@ func (w *world) Presence(context.Context, string, string, frame.PresenceQuery) (
 // newWorld has an authority on a log in memory. The configuration has the app demo.
 func newWorld(t *testing.T) *world {
 	w := &world{log: tablestest.New(), keys: auth.NewKeys(nil)}
-	var tables *tables.Follower
+	var follower *tables.Follower
 	w.Authority = authority.New(authority.Config{
 		Log: w.log, Keys: w.keys, Static: []auth.Key{{App: "demo", ID: "root", Secret: "s"}}, Accounts: map[string]string{"demo": "acme"},
 		Spread: func(context.Context, string, uint64) error {
-			tables.Update()
+			follower.Update()
 			return nil
 		},
 		Namespace: func(n auth.Namespace) (authority.Namespace, error) {
@@ -70,7 +69,7 @@ func newWorld(t *testing.T) *world {
 		Gateway: func() authority.Gateway { return w },
 		Changed: func(_, _ map[string]auth.App) {}, Logger: slog.New(slog.DiscardHandler),
 	})
-	tables = tables.NewFollower(tables.FollowerConfig{Tables: w.log, Changed: func() {}, Handlers: []tables.Handler{
+	follower = tables.NewFollower(tables.FollowerConfig{Tables: w.log, Changed: func() {}, Handlers: []tables.Handler{
 		{Table: authority.TableApps, Apply: w.ApplyApps}, {Table: authority.TableRevocations, Apply: w.ApplyRevocations},
 	}})
 	return w
@@ -83,7 +82,7 @@ func TestAppsMadeAtRunTime(t *testing.T) {
 		Namespaces: []auth.Namespace{{ID: "chat", MutableMessages: true}, {ID: "bad"}},
 		Channels:   json.RawMessage(`[{"name":"lobby","presence":[{"clientId":"ada"}]}]`),
 	}
-	if err := w.CreateApp(t.Context(), app); err != nil {
+	if err := w.CreateApp(t.Context(), app, []auth.ChannelFixture{{Name: "lobby", Members: []frame.Member{{ClientID: "ann"}}}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, ok := w.keys.Lookup("shop", "k"); !ok || !w.keys.HasApp("demo") || !slices.Equal(w.present, []string{"shop"}) {
@@ -105,7 +104,7 @@ func TestAppsMadeAtRunTime(t *testing.T) {
 	if ids := w.IDs(); !slices.Equal(ids, []string{"demo", "shop"}) {
 		t.Errorf("apps are %q", ids)
 	}
-	if err := w.DeleteApp(t.Context(), "demo"); !errors.Is(err, rest.ErrNotProvisioned) {
+	if err := w.DeleteApp(t.Context(), "demo"); !errors.Is(err, auth.ErrNotProvisioned) {
 		t.Errorf("deleting an app of the configuration: %v", err)
 	}
 	if err := w.DeleteApp(t.Context(), "shop"); err != nil || w.keys.HasApp("shop") || len(w.present) > 0 || len(w.limited) > 0 {

@@ -1,4 +1,4 @@
-package wire
+package channelname
 
 import (
 	"strings"
@@ -20,7 +20,7 @@ func TestRoomsHaveAChannel(t *testing.T) {
 			t.Errorf("%q is taken for the channel of room %q", channel, room)
 		}
 	}
-	for _, room := range []string{"", ":a", ",a", " a", "[a", "[meta]a", "a::$chat", "a::$b", "a\nb", "\xff", strings.Repeat("a", MaxNameBytes)} {
+	for _, room := range []string{"", ":a", ",a", " a", "[a", "[meta]a", "a::$chat", "a::$b", "a\nb", "\xff", strings.Repeat("a", MaxBytes)} {
 		if channel, err := RoomChannel(room); err == nil || err.Code != 102000 || err.StatusCode != 400 || !strings.HasPrefix(err.Message, "invalid room name: ") {
 			t.Errorf("%q: %q, %v", room, channel, err)
 		}

@@ -1,4 +1,4 @@
-package wire
+package channelname
 
 import (
 	"strings"
@@ -26,7 +26,7 @@ func RoomChannel(room string) (string, *errcode.Error) {
 		return "", errcode.Errorf(errcode.BadRoomName, "invalid room name: %.200q begins with '['", room)
 	}
 	channel := room + roomSuffix
-	if err := ValidateName(channel); err != nil {
+	if err := Validate(channel); err != nil {
 		return "", errcode.Errorf(errcode.BadRoomName, "invalid room name: %s", strings.TrimPrefix(err.Message, badNamePrefix))
 	}
 	return channel, nil

@@ -1,4 +1,5 @@
-package wire
+// Package channelname parses and validates channel names, which every dialect shares.
+package channelname
 
 import (
 	"net/url"
@@ -7,6 +8,12 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/transport/errcode"
+)
+
+// Limits of a name.
+const (
+	MaxBytes  = 2048 // including the qualifier
+	MaxParams = 64   // parameters in the query
 )
 
 // Qualifiers that may stand in brackets before a channel's name.
@@ -43,20 +50,20 @@ func (n Name) Resource() string {
 // Meta says whether this is a metachannel.
 func (n Name) Meta() bool { return n.Qualifier == QualifierMeta }
 
-// ValidateName says what is wrong with a channel name, nil if nothing (40010).
-func ValidateName(name string) *errcode.Error {
-	_, err := ParseName(name)
+// Validate says what is wrong with a channel name, nil if nothing (40010).
+func Validate(name string) *errcode.Error {
+	_, err := Parse(name)
 	return err
 }
 
-// ParseName takes a channel name apart, or says what is wrong with it (40010). Names without a bracket cost no
+// Parse takes a channel name apart, or says what is wrong with it (40010). Names without a bracket cost no
 // allocation.
-func ParseName(name string) (Name, *errcode.Error) {
+func Parse(name string) (Name, *errcode.Error) {
 	switch {
 	case name == "":
 		return Name{}, badName("the name is empty")
-	case len(name) > MaxNameBytes:
-		return Name{}, badName("the name is longer than %d bytes", MaxNameBytes)
+	case len(name) > MaxBytes:
+		return Name{}, badName("the name is longer than %d bytes", MaxBytes)
 	case !utf8.ValidString(name):
 		return Name{}, badName("the name is not valid UTF-8")
 	case strings.ContainsAny(name, "\n\v\f\r\u0085\u2028\u2029"):
