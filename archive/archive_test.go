@@ -24,7 +24,7 @@ func (c *clock) now() int64 { return c.ms.Load() }
 
 func open(t testing.TB, fs vfs.FS, c *clock) *Store {
 	t.Helper()
-	s, err := Open(Options{Dir: "archive", Now: c.now, Every: time.Millisecond, fs: fs})
+	s, err := Open(Options{Dir: "archive", Now: c.now, Every: time.Millisecond, FS: fs})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestKeepsWhatWasConfirmed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewCrashableMem()
 		now := &clock{}
-		opt := Options{Dir: "archive", Now: now.now, Every: time.Hour, fs: fs}
+		opt := Options{Dir: "archive", Now: now.now, Every: time.Hour, FS: fs}
 		s, err := Open(opt)
 		if err != nil {
 			t.Fatal(err)
@@ -236,11 +236,11 @@ func TestKeepsWhatWasConfirmed(t *testing.T) {
 			m.check(t, s)
 			if rapid.Bool().Draw(t, "power fails") {
 				rng := rand.New(rand.NewPCG(1, uint64(writes)))
-				opt.fs = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rapid.SampledFrom([]int{0, 50, 100}).Draw(t, "kept"), RNG: rng})
+				opt.FS = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rapid.SampledFrom([]int{0, 50, 100}).Draw(t, "kept"), RNG: rng})
 				if err := s.Close(); err != nil {
 					t.Fatal(err)
 				}
-				fs = opt.fs.(*vfs.MemFS)
+				fs = opt.FS.(*vfs.MemFS)
 				if s, err = Open(opt); err != nil {
 					t.Fatal(err)
 				}
@@ -354,7 +354,7 @@ func TestTheNewestStaysLonger(t *testing.T) {
 func TestTheNewestIsFound(t *testing.T) {
 	now := &clock{}
 	now.ms.Store(1000)
-	s, err := Open(Options{Dir: "archive", Now: now.now, Every: time.Millisecond, fs: vfs.NewMem(), Kind: func(data []byte) Kind {
+	s, err := Open(Options{Dir: "archive", Now: now.now, Every: time.Millisecond, FS: vfs.NewMem(), Kind: func(data []byte) Kind {
 		switch string(data) {
 		case "edit":
 			return Change

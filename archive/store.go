@@ -30,9 +30,15 @@ type Options struct {
 	// Fatal is told of a failed disk. What was written last may be lost, and the archive must not be used any more: the
 	// process has to end. nil: panic.
 	Fatal func(error)
-
-	fs vfs.FS
+	// FS is the file system that holds Dir; nil is the operating system's.
+	FS FS
 }
+
+// FS is a file system that can hold an archive.
+type FS = vfs.FS
+
+// OSFS is the operating system's file system.
+var OSFS FS = vfs.Default
 
 // Store is the archive of one node. All methods may be called at any time and by any goroutine.
 type Store struct {
@@ -69,8 +75,8 @@ func Open(opt Options) (*Store, error) {
 	if opt.Every == 0 {
 		opt.Every = time.Second
 	}
-	if opt.fs == nil {
-		opt.fs = vfs.Default
+	if opt.FS == nil {
+		opt.FS = vfs.Default
 	}
 	if opt.Kind == nil {
 		opt.Kind = func([]byte) Kind { return Message }
@@ -81,7 +87,7 @@ func Open(opt Options) (*Store, error) {
 	if opt.Fatal == nil {
 		opt.Fatal = func(err error) { panic(err) }
 	}
-	err := opt.fs.MkdirAll(opt.Dir, 0o700) // Pebble would let other users read it
+	err := opt.FS.MkdirAll(opt.Dir, 0o700) // Pebble would let other users read it
 	var db *pebble.DB
 	if err == nil {
 		db, err = pebble.Open(opt.Dir, engine(&opt))
@@ -102,7 +108,7 @@ func Open(opt Options) (*Store, error) {
 // what is not written yet, since nodes of any size run this.
 func engine(opt *Options) *pebble.Options {
 	o := &pebble.Options{
-		FS:                          opt.fs,
+		FS:                          opt.FS,
 		CacheSize:                   opt.Cache,
 		MemTableSize:                16 << 20,
 		MemTableStopWritesThreshold: 4,
@@ -343,7 +349,7 @@ func (s *Store) state(number uint64) (st state, found bool, err error) {
 
 // Free is how much room is left on the disk, and how much it has.
 func (s *Store) Free() (free, total uint64, err error) {
-	u, err := s.opt.fs.GetDiskUsage(s.opt.Dir)
+	u, err := s.opt.FS.GetDiskUsage(s.opt.Dir)
 	return u.AvailBytes, u.TotalBytes, err
 }
 

@@ -74,7 +74,7 @@ var homes = []struct {
 }{
 	{"github.com/hashicorp/memberlist", []string{"cluster"}, "gossip suggests, the log decides: nobody else may act on gossip"},
 	{"github.com/hashicorp/raft", []string{"raftstore"}, "futures, timeouts and leadership have traps that one room knows"},
-	{"github.com/cockroachdb/pebble", []string{"archive"}, "what is stored of messages is the archive's"},
+	{"github.com/cockroachdb/pebble", []string{"archive", "cmd/internal/testkit/faultfs"}, "what is stored of messages is the archive's"},
 	{"go.etcd.io/bbolt", []string{"raftstore"}, "what is on disk is the log's"},
 	{"github.com/coder/websocket", []string{"transport", "cmd/internal/client"}, "sockets of a node are written to by one guarded writer; the tools are its clients"},
 	{"github.com/jmespath-community/go-jmespath", []string{"transport/filter"}, "expressions come from clients, so nothing may evaluate them without a bound on its cost"},

@@ -16,7 +16,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -51,8 +50,9 @@ type Log interface {
 
 // Config is what Messages are made of.
 type Config struct {
-	Node    string // the id of this one
-	Dir     string // made when a namespace keeps messages
+	Node    string     // the id of this one
+	Dir     string     // made when a namespace keeps messages
+	FS      archive.FS // holds Dir; nil is the operating system's
 	Cluster Cluster
 	Log     Log
 	// Spread returns when all nodes have applied a version of a table.
@@ -110,10 +110,13 @@ func Open(c Config) (*Messages, error) {
 	if m.free == nil {
 		m.free = (*archive.Store).Free
 	}
+	if m.FS == nil {
+		m.FS = archive.OSFS
+	}
 	if c.Dir == "" {
 		return m, nil
 	}
-	if _, err := os.Stat(c.Dir); errors.Is(err, fs.ErrNotExist) {
+	if _, err := m.FS.Stat(c.Dir); errors.Is(err, fs.ErrNotExist) {
 		return m, nil
 	}
 	return m, m.open()
@@ -137,10 +140,10 @@ func (m *Messages) openArchive() error {
 	if m.closed || m.store.Load() != nil {
 		return nil
 	}
-	if err := os.MkdirAll(m.Dir, 0o700); err != nil {
+	if err := m.FS.MkdirAll(m.Dir, 0o700); err != nil {
 		return fmt.Errorf("node.data_dir: no place for messages: %w", err)
 	}
-	s, err := archive.Open(archive.Options{Dir: m.Dir, Queue: 1 << 62, Kind: kindOf, Log: m.Logger, Fatal: m.onDiskFailure})
+	s, err := archive.Open(archive.Options{Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Log: m.Logger, Fatal: m.onDiskFailure})
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/archive"
 	"innkeeper/cluster"
 	"innkeeper/cluster/secure"
 	"innkeeper/cluster/stall"
@@ -32,6 +33,8 @@ type Options struct {
 	Net cluster.Net
 	// Disk is where the log lives; nil is Config.Node.DataDir.
 	Disk raftstore.Disk
+	// MessageFS holds the stored messages below Config.Node.DataDir; nil is the machine's file system. For simulations.
+	MessageFS archive.FS
 	// Boottime is a clock that goes on while the machine is suspended; nil is CLOCK_BOOTTIME.
 	Boottime func() time.Duration
 	// Logger takes what the node says about itself; nil drops it.
