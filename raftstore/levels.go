@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 )
@@ -46,23 +47,35 @@ func (s *Store) admit(ctx context.Context, b []byte) error {
 	return s.Require(ctx, "the command "+cmd.String(), sinceLevel[cmd])
 }
 
-// Require raises the level in force to need, if all nodes understand it. Features call it on the leader before they write rows that
-// an older node must not read.
+// Require raises the level in force to need, if all nodes understand it. Features call it, on any node, before they write rows or
+// files that an older node would mishandle.
 func (s *Store) Require(ctx context.Context, what string, need Level) error {
 	for need > s.Level() {
 		if err := s.Understood(what, need); err != nil {
 			return err
+		}
+		if s.View().ClusterID == "" { // the members are not known yet
+			return ErrNoCluster
 		}
 		was := uint64(0)
 		if row, there := s.Row(tableVersions, keyForce); there {
 			was = row.Version
 		}
 		value := inForce{need, s.config.Release}.append(nil)
-		if _, err := s.applyTable(ctx, &tableChange{Put: Put{Table: tableVersions, Key: keyForce, Value: value}, was: &was}); err != nil {
+		if _, err := s.writeTable(ctx, &tableChange{Put: Put{Table: tableVersions, Key: keyForce, Value: value}, was: &was}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkRaise repeats the check of Require on the leader, whose list of members is authoritative. Other changes pass.
+func (s *Store) checkRaise(c *tableChange) error {
+	if c.Table != tableVersions || c.Key != keyForce {
+		return nil
+	}
+	level := decodeInForce(c.Value).level
+	return s.Understood(fmt.Sprintf("feature level %d", level), level)
 }
 
 // levelApplied runs on raft's FSM goroutine when the level in force may have risen. From its return on nothing of this node

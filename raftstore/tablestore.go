@@ -196,6 +196,9 @@ func (s *Store) tryTable(ctx context.Context, c *tableChange) (tableVerdict, err
 // applyTable is the leader's side: it stamps the change, so that one clock counts. Where the log's clock is ahead, since an earlier
 // leader's was, the row gets that much more time: it would be dropped too early otherwise, or at once.
 func (s *Store) applyTable(ctx context.Context, c *tableChange) (tableVerdict, error) {
+	if err := s.checkRaise(c); err != nil {
+		return tableVerdict{}, err
+	}
 	for again := true; ; again = false {
 		now := time.Now()
 		change := *c
