@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // How long commands wait for a node that may hang. Tests wait less.
@@ -36,7 +36,7 @@ func baseURL(flag, text string) (*url.URL, error) {
 	}
 	u, err := url.Parse(full)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, &exitError{exitUsage, fmt.Errorf("--%s: %q is not an address; it must look like http://127.0.0.1:8180", flag, dispatch.ShownURL(text))}
+		return nil, &exitError{exitUsage, fmt.Errorf("--%s: %q is not an address; it must look like http://127.0.0.1:8180", flag, redact.URL(text))}
 	}
 	return u, nil
 }

@@ -19,7 +19,7 @@ var (
 var addressRefused = desc("address_refused_total", "Requests that this node refused because their client's address exceeded a limit: sign_ins, connections or requests.", "limit")
 
 // AddressStats are refused requests by the limit of client addresses that they exceeded.
-type AddressStats map[string]uint64
+type AddressStats = map[string]uint64
 
 // AddressCollector exports them, read at each scrape.
 type AddressCollector func() AddressStats

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"innkeeper/transport/redact"
 )
 
 // The sources of events.
@@ -197,7 +199,7 @@ func (r *Rule) validate() error {
 	case err != nil:
 		bad("url: %v", errors.Unwrap(err)) // what it wraps does not repeat the URL
 	case !slices.Contains([]string{"http", "https", "grpc", "grpcs"}, u.Scheme), u.Host == "":
-		bad("url %q is not an http, https, grpc or grpcs URL with a host", ShownURL(r.URL))
+		bad("url %q is not an http, https, grpc or grpcs URL with a host", redact.URL(r.URL))
 	case r.grpc():
 		errs = append(errs, r.validateGRPC(u)...)
 	}
@@ -225,7 +227,7 @@ func (r *Rule) validate() error {
 func (r *Rule) validateGRPC(u *url.URL) (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if u.Port() == "" || u.Path != "" || u.RawQuery != "" || u.User != nil {
-		bad("url %q is not of the form grpc://host:port", ShownURL(r.URL))
+		bad("url %q is not of the form grpc://host:port", redact.URL(r.URL))
 	}
 	if r.Format != Centrifugo {
 		bad("gRPC has no format but %q", Centrifugo)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"innkeeper/transport/control"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 const minTokenLength = 16
@@ -54,7 +54,7 @@ func (c checker) oidc() {
 	for _, address := range []struct{ key, value string }{{"issuer", o.Issuer}, {"url", o.URL}} {
 		u, err := url.Parse(address.value)
 		if err != nil || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil || u.Scheme != "https" && !(u.Scheme == "http" && hostKey(u.Hostname()) == "loopback") {
-			c.bad("admin.oidc."+address.key, "%q is not usable; it must look like https://ops.example.com/innkeeper, and http is for this machine only", dispatch.ShownURL(address.value))
+			c.bad("admin.oidc."+address.key, "%q is not usable; it must look like https://ops.example.com/innkeeper, and http is for this machine only", redact.URL(address.value))
 		}
 	}
 	for _, needed := range []struct{ key, value, is string }{

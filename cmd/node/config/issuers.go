@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/transport/auth/jwks"
 	"innkeeper/transport/certs"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // Keys reads KeysFile, nil if there is none.
@@ -29,7 +29,7 @@ func (i *Issuer) Keys() (*jwks.Set, error) {
 
 // source tells people where the public keys come from.
 func (i *Issuer) source() string {
-	return cmp.Or(i.KeysFile, dispatch.ShownURL(i.JWKSURL), "discovered")
+	return cmp.Or(i.KeysFile, redact.URL(i.JWKSURL), "discovered")
 }
 
 func (c checker) issuers(at string, app *App) {
@@ -78,7 +78,7 @@ func (c checker) issuerKeys(at string, i *Issuer) {
 		key = at + ".issuer"
 	}
 	if u, err := url.Parse(from); err != nil || !hasScheme(from, "http", "https") || u.Hostname() == "" {
-		c.bad(key, "%q is not an address; it must look like https://login.example.com/jwks.json", dispatch.ShownURL(from))
+		c.bad(key, "%q is not an address; it must look like https://login.example.com/jwks.json", redact.URL(from))
 		return
 	}
 	c.tls(at, &Target{URL: from, TLS: i.TLS})

@@ -14,7 +14,7 @@ import (
 
 	"innkeeper/transport/certs"
 	"innkeeper/transport/certs/issuance"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // Files are what the client listener uses for TLS.
@@ -109,7 +109,7 @@ func (c checker) acme() {
 		c.bad(at+".email", "%q is not an e-mail address such as admin@example.com", a.Email)
 	}
 	if u, err := url.Parse(a.CA); a.CA != "" && (err != nil || u.Scheme != "https" || u.Host == "" || len(a.CA) > maxCA) {
-		c.bad(at+".ca", "%q is not the URL of an ACME directory; it must begin with https:// and have %d characters at most", dispatch.ShownURL(a.CA), maxCA)
+		c.bad(at+".ca", "%q is not the URL of an ACME directory; it must begin with https:// and have %d characters at most", redact.URL(a.CA), maxCA)
 	}
 	if _, err := a.Settings(); err != nil {
 		c.bad(at+".ca_file", "%v", err)

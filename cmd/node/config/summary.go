@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // Summary writes the configuration in effect for people to read: a line a setting, those that are as by default marked,
@@ -29,7 +29,7 @@ func (cfg Config) Summary() string {
 		case isSecret(path):
 			text = "***"
 		case strings.Contains(text, "://"):
-			text = dispatch.ShownURL(text)
+			text = redact.URL(text)
 		}
 		if text == defaults[path] {
 			note = "  (default)"
@@ -119,7 +119,7 @@ func (a *App) parts() []part {
 		if r.Channels != "" {
 			channels = "channels " + r.Channels
 		}
-		list = append(list, part{"rule " + r.ID, fmt.Sprintf("%s of %s → %s (%s)", r.Source, channels, dispatch.ShownURL(r.Target.URL), r.Target.summary()), r})
+		list = append(list, part{"rule " + r.ID, fmt.Sprintf("%s of %s → %s (%s)", r.Source, channels, redact.URL(r.Target.URL), r.Target.summary()), r})
 	}
 	return list
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // Bounds of what a target can be sent at once.
@@ -102,14 +103,14 @@ func (c checker) url(at string, t *Target) {
 	u, err := url.Parse(t.URL)
 	switch {
 	case err != nil:
-		c.bad(at, "%q is not a URL; it must look like %s", dispatch.ShownURL(t.URL), example)
+		c.bad(at, "%q is not a URL; it must look like %s", redact.URL(t.URL), example)
 	case !slices.Contains([]string{"http", "https", "grpc", "grpcs"}, u.Scheme):
-		c.bad(at, "%q has the scheme %q; it must be http, https, grpc or grpcs", dispatch.ShownURL(t.URL), u.Scheme)
+		c.bad(at, "%q has the scheme %q; it must be http, https, grpc or grpcs", redact.URL(t.URL), u.Scheme)
 	case u.Hostname() == "":
-		c.bad(at, "%q names no host; it must look like %s", dispatch.ShownURL(t.URL), example)
+		c.bad(at, "%q names no host; it must look like %s", redact.URL(t.URL), example)
 	case t.grpc() && u.Port() == "":
-		c.bad(at, "%q names no port, and gRPC has no usual one; it must look like grpc://127.0.0.1:9000", dispatch.ShownURL(t.URL))
+		c.bad(at, "%q names no port, and gRPC has no usual one; it must look like grpc://127.0.0.1:9000", redact.URL(t.URL))
 	case t.grpc() && (u.Path != "" || u.RawQuery != "" || u.User != nil):
-		c.bad(at, "%q holds more than host and port, which is all that gRPC takes; it must look like grpc://127.0.0.1:9000", dispatch.ShownURL(t.URL))
+		c.bad(at, "%q holds more than host and port, which is all that gRPC takes; it must look like grpc://127.0.0.1:9000", redact.URL(t.URL))
 	}
 }

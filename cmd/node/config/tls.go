@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"innkeeper/transport/certs"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // fileKeyError is what is wrong with the file of one key.
@@ -94,7 +94,7 @@ func (c checker) tls(at string, target *Target) {
 	case *t == (TLS{}):
 		return
 	case hasScheme(target.URL, "http", "grpc"):
-		c.bad(at, "is set, but %q is not encrypted; write https or grpcs, or remove tls", dispatch.ShownURL(target.URL))
+		c.bad(at, "is set, but %q is not encrypted; write https or grpcs, or remove tls", redact.URL(target.URL))
 		return
 	case !target.encrypted():
 		return // the URL is the problem

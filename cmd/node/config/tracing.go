@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // TracingEndpointVariable is the standard variable that names the collector of all programs of a host.
@@ -100,7 +100,7 @@ func (t *Tracing) Resolve(variable func(string) string) (c Collector, err error)
 func checkCollector(endpoint string) error {
 	u, err := url.Parse(endpoint)
 	if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) || u.Hostname() == "" {
-		return fmt.Errorf("%q is not the address of a collector; it must look like %s", dispatch.ShownURL(endpoint), defaultCollector)
+		return fmt.Errorf("%q is not the address of a collector; it must look like %s", redact.URL(endpoint), defaultCollector)
 	}
 	if u.RawQuery != "" || u.Fragment != "" {
 		return errors.New("has a query, which collectors do not read; send a key in tracing.headers")

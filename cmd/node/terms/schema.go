@@ -14,7 +14,7 @@ import (
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
 	"innkeeper/transport/control/provision"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 // Schema has parts of apps that are made at run time read and checked as the configuration file is.
@@ -110,9 +110,9 @@ func (s Schema) Configured() []provision.App {
 
 // withoutCredentials is a target of the configuration as it is shown. Nobody changes it there, so nobody needs them.
 func withoutCredentials(t config.Target) config.Target {
-	t.URL, t.Headers = dispatch.ShownURL(t.URL), maps.Clone(t.Headers)
+	t.URL, t.Headers = redact.URL(t.URL), maps.Clone(t.Headers)
 	for name := range t.Headers {
-		t.Headers[name] = dispatch.Hidden
+		t.Headers[name] = redact.Hidden
 	}
 	return t
 }

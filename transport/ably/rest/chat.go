@@ -158,7 +158,23 @@ func (c *call) sendToRoom(name channelname.Name) *errcode.Error {
 	if err != nil {
 		return err
 	}
-	return c.replyDocument(http.StatusCreated, chat.Read(&frame.Delivery{Serial: serial, TimeMs: serialTime(serial), Messages: p.Messages}, 0))
+	sent := wire.MessageSerial(serial, 0)
+	at := c.versionTime(id, name, sent, sent)
+	return c.replyDocument(http.StatusCreated, chat.Read(&frame.Delivery{Serial: serial, TimeMs: at, Messages: p.Messages}, 0))
+}
+
+// versionTime returns the timestamp that subscribers and history see for a version of a message that was just published.
+// Serials only increase, so the time in a serial can be later than that timestamp. It serves as a fallback, because the
+// publish has succeeded and must not be reported as failed.
+func (c *call) versionTime(id auth.Identity, name channelname.Name, serial, version string) int64 {
+	stored, err := c.inRoomNow(id, serial, name)
+	switch {
+	case err == nil && version == serial:
+		return stored.Timestamp
+	case err == nil && version == stored.Version.Serial:
+		return stored.Version.Timestamp
+	}
+	return serialTime(version)
 }
 
 // serialTime is the Unix time in ms with which a serial begins.
@@ -198,14 +214,12 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 		return err
 	}
 	change := &p.Messages[0]
-	if change.Edit.By != was.ClientID { // the claim is about the author
-		change.Extras = frame.WithUserClaim(change.Extras, was.UserClaim)
-	}
 	version, err := c.put(id, name, p)
 	if err != nil {
 		return err
 	}
-	return c.replyDocument(http.StatusOK, was.Changed(change, wire.MessageSerial(version, 0), serialTime(version)))
+	version = wire.MessageSerial(version, 0)
+	return c.replyDocument(http.StatusOK, was.Changed(change, version, c.versionTime(id, name, serial, version)))
 }
 
 // inRoomNow is a message of a room as it is now.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"innkeeper/transport/auth/jwks"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/redact"
 )
 
 const (
@@ -61,7 +61,7 @@ func (s *source) fetch(ctx context.Context) (*jwks.Set, error) {
 	}
 	set, err := jwks.Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", dispatch.ShownURL(at), err)
+		return nil, fmt.Errorf("%s: %w", redact.URL(at), err)
 	}
 	return set, nil
 }
@@ -106,7 +106,7 @@ func (s *source) get(ctx context.Context, at string) ([]byte, error) {
 		err = e.Err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", dispatch.ShownURL(at), err)
+		return nil, fmt.Errorf("%s: %w", redact.URL(at), err)
 	}
 	return text, nil
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/transport/admin"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
 	"innkeeper/transport/errcode"
@@ -64,8 +63,8 @@ func NewLimiter(c Config) *Limiter {
 }
 
 // Stats are for the metrics.
-func (l *Limiter) Stats() admin.AddressStats {
-	s := admin.AddressStats{}
+func (l *Limiter) Stats() map[string]uint64 {
+	s := map[string]uint64{}
 	for limit, name := range limitNames {
 		s[name] = l.refused[limit].Load()
 	}

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"fmt"
 	"net/url"
 	"strings"
 )
@@ -191,6 +192,15 @@ func rooms() []check {
 			e.refuses(e.rest(1, "POST", roomPath(room+"2"), m{"text": "x"}, "Authorization: "+bearer(token)), 40160, 401)
 			e.connect(2, "access_token="+token).attach(room + "::$chat")
 		}},
+		{section: "4.10", name: "replies have the timestamps of history", run: func(e *env) {
+			for i := range 20 { // the first serial of a channel is usually, but not always, ahead of the clock
+				room := e.name(fmt.Sprint("room", i))
+				sent := send(e, 0, room, "alice", "x")
+				e.is("timestamp", sent["timestamp"], e.get(1, roomPath(room)).list()[0]["timestamp"])
+				edited := e.rest(1, "PUT", pathOf(room, sent.str("serial")), m{"message": m{"text": "y"}}).obj()
+				e.is("version", edited["version"], e.get(2, roomPath(room)).list()[0]["version"])
+			}
+		}},
 		{section: "4.10", name: "what a token claims of its user in a room", run: func(e *env) {
 			room := e.name("room")
 			user := func(who string, claims m) string {
@@ -201,8 +211,12 @@ func rooms() []check {
 			e.is("userClaim", sent["userClaim"], "host")
 			e.is("userClaim elsewhere", e.post(0, roomPath(room+"2"), m{"text": "x"}, host).obj()["userClaim"], "guest")
 			edited := e.rest(1, "PUT", pathOf(room, sent.str("serial")), m{"message": m{"text": "y"}}, user("bob", m{"ably.room.*": "moderator"})).obj()
-			e.is("userClaim after another's edit", edited["userClaim"], "host")
-			e.is("userClaim that is read", e.get(2, roomPath(room)).list()[0]["userClaim"], "host")
+			e.is("userClaim after another's edit", edited["userClaim"], "moderator")
+			e.is("userClaim that is read", e.get(2, roomPath(room)).list()[0]["userClaim"], "moderator")
+			deleted := e.rest(1, "POST", pathOf(room, sent.str("serial"))+"/delete", m{}, user("dave", m{"ably.room.*": "janitor"})).obj()
+			e.is("userClaim after another's deletion", deleted["userClaim"], "janitor")
+			unclaimed := e.rest(1, "PUT", pathOf(room, sent.str("serial")), m{"message": m{"text": "z"}}, user("erin", m{})).obj()
+			e.is("userClaim after an edit by a user without one", unclaimed["userClaim"], nil)
 			s := e.connect(1)
 			s.attach(room + "::$chat")
 			e.connect(2, "access_token="+e.jwt(keyAll, m{"x-ably-clientId": "carol", "ably.room.*": "guest"})).publish(room+"::$chat", text("typing.started", ""))

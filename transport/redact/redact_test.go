@@ -1,8 +1,8 @@
-package dispatch
+package redact
 
 import "testing"
 
-func TestShownURL(t *testing.T) {
+func TestURL(t *testing.T) {
 	for text, want := range map[string]string{
 		"https://example.org/events":                   "https://example.org/events",
 		"https://me:geheim@example.org/@a/events":      "https://me:xxxxx@example.org/@a/events",
@@ -16,7 +16,7 @@ func TestShownURL(t *testing.T) {
 		"127.0.0.1:9000/events":                        "127.0.0.1:9000/events",
 		"":                                             "",
 	} {
-		if got := ShownURL(text); got != want {
+		if got := URL(text); got != want {
 			t.Errorf("%s is shown as %s, want %s", text, got, want)
 		}
 	}
