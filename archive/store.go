@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -16,6 +17,10 @@ import (
 
 // format is that of the rows. An archive of another one is refused.
 const format = 1
+
+// pebbleFormat is the on-disk format of Pebble. Pebble upgrades a directory irreversibly, so raising it prevents a rollback to an
+// earlier release.
+const pebbleFormat = pebble.FormatValueSeparation
 
 // Options are what a Store is opened with.
 type Options struct {
@@ -46,6 +51,8 @@ type Store struct {
 	db    *pebble.DB
 	ended chan struct{} // closed when the writer has ended
 	wake  chan struct{} // holds one token when there is something for the writer
+
+	commitBegan atomic.Pointer[time.Time] // nil while the writer is idle
 
 	mu      sync.Mutex
 	queue   []op
@@ -114,7 +121,7 @@ func engine(opt *Options) *pebble.Options {
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       2,
 		MaxOpenFiles:                500,
-		FormatMajorVersion:          pebble.FormatNewest,
+		FormatMajorVersion:          pebbleFormat,
 		Logger:                      logger{opt},
 	}
 	for i := range o.Levels {
@@ -380,6 +387,14 @@ func (s *Store) Waiting() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.waiting
+}
+
+// Stalled returns the age of the commit in progress, or 0 if there is none. It includes Pebble's write stalls.
+func (s *Store) Stalled() time.Duration {
+	if began := s.commitBegan.Load(); began != nil {
+		return time.Since(*began)
+	}
+	return 0
 }
 
 // Checkpoint makes a copy of the archive in a directory that does not exist yet, of which most are hard links.

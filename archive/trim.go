@@ -117,7 +117,7 @@ func (w *writer) trim(r *row) error {
 			break
 		}
 		if gone.Count == trimMax {
-			if due = w.opt.Now(); r.keep.Age == 0 {
+			if due = max(w.opt.Now(), 1); r.keep.Age == 0 {
 				w.isOver(r)
 			}
 			break

@@ -127,7 +127,9 @@ func (w *writer) run() {
 			}
 			continue
 		}
+		w.commitBegan.Store(new(time.Now()))
 		err := w.commit(ops, late)
+		w.commitBegan.Store(nil)
 		for i := range ops {
 			if ops[i].done != nil {
 				ops[i].done(err)
@@ -342,7 +344,7 @@ func (w *writer) regroup(r *row, keep Keep) (err error) {
 		w.sum(r, r.Usage, 1)
 	}
 	if (r.keep.Age != keep.Age || r.keep.Last != keep.Last) && r.stored {
-		w.due(r, w.opt.Now())
+		w.due(r, max(w.opt.Now(), 1))
 	}
 	if r.keep.Last == 0 && keep.Last > 0 {
 		r.newest, err = w.newestBefore(r, last)

@@ -72,6 +72,8 @@ type Config struct {
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
+	// Now returns the time for expiry and trimming, in Unix milliseconds. Nothing expires while it returns 0. The default is the local clock.
+	Now func() int64
 
 	free func(*archive.Store) (free, total uint64, err error) // nil: as the disk says
 }
@@ -143,7 +145,7 @@ func (m *Messages) openArchive() error {
 	if err := m.FS.MkdirAll(m.Dir, 0o700); err != nil {
 		return fmt.Errorf("node.data_dir: no place for messages: %w", err)
 	}
-	s, err := archive.Open(archive.Options{Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Log: m.Logger, Fatal: m.onDiskFailure})
+	s, err := archive.Open(archive.Options{Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Log: m.Logger, Fatal: m.onDiskFailure, Now: m.Now})
 	if err != nil {
 		return err
 	}

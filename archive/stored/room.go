@@ -38,6 +38,25 @@ type room struct {
 	none  atomic.Bool                     // the disk is almost full
 	apps  atomic.Pointer[map[string]bool] // that have as much on disk as they may
 	nodes atomic.Pointer[map[string]bool] // whose disks are almost full
+
+	free, total atomic.Uint64 // bytes, as last measured
+}
+
+// Health describes the disk as the message store sees it.
+type Health struct {
+	Stalled     time.Duration // age of the commit in progress
+	Queued      int64         // bytes that wait to be written
+	Free, Total uint64        // bytes, measured once per second; Total is 0 before the first measurement
+	Full        bool          // the free space is below the reserve
+}
+
+// Health never accesses the disk. It returns the zero value while no namespace stores messages.
+func (m *Messages) Health() Health {
+	s := m.store.Load()
+	if s == nil {
+		return Health{}
+	}
+	return Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: m.room.free.Load(), Total: m.room.total.Load(), Full: m.room.none.Load()}
 }
 
 // Full implements channel.Archive.
@@ -74,6 +93,8 @@ func (m *Messages) watchDisk(s *archive.Store, warned bool) bool {
 	if err != nil || total == 0 {
 		return warned
 	}
+	m.room.free.Store(free)
+	m.room.total.Store(total)
 	full, little := free < share(total, roomLeft), free < share(total, roomWarned)
 	switch was := m.room.none.Swap(full); {
 	case full && !was:
