@@ -326,7 +326,7 @@ func (s *ship) told(from *ship, epoch uint64, m frame.ToGateway) {
 			return
 		}
 		p := s.asked[i]
-		if m.Refusal > frame.Busy {
+		if m.Refusal > frame.Busy && m.Refusal != frame.DiskFull {
 			s.sea.Errorf("%v: %s about %+v was refused: %d", s.id, p.ID, p.Messages[0].Edit, m.Refusal)
 			s.asked = slices.Delete(s.asked, i, i+1)
 			return

@@ -271,7 +271,10 @@ func (d *stored) waits() bool { return d.reads > 0 || d.busy || len(d.held) > 0 
 func (a *activation) withDisk(now *Moment, to *feeds, effects []Effect) []Effect {
 	d, t, archive := a.disk, a.tenure, a.tenure.partition.host.cfg.Archive
 	now.Copies = to.stored
-	now.Disk = &Disk{Since: archive.Since(t.partition.of.began, t.partition.id), Full: archive.Full(a.state.app) || to.full(archive)}
+	now.Disk = &Disk{Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.app)}
+	if to.full(archive) {
+		now.Disk.Refusal = frame.DiskFull
+	}
 	if since := now.Disk.Since; since != (Stamp{}) {
 		now.Age = max(now.Age, time.Duration(now.UnixMs-since.ms())*time.Millisecond)
 	}

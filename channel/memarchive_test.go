@@ -313,11 +313,14 @@ func (m *MemoryArchive) Flush(done func()) {
 	m.enqueue(memoryOp{done: done, apply: func(*memoryRows) {}})
 }
 
-// Full implements Archive.
-func (m *MemoryArchive) Full(string) bool {
+// Refusal implements Archive.
+func (m *MemoryArchive) Refusal(string) frame.Refusal {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.full
+	if m.full {
+		return frame.DiskFull
+	}
+	return frame.Accepted
 }
 
 // Forget deletes messages for good.

@@ -21,8 +21,8 @@ const olderKept = 10 * time.Second
 
 // Disk is what a State knows of the disk that keeps it.
 type Disk struct {
-	Since Stamp // it has all publishes behind it; zero: unknown
-	Full  bool  // it takes no new ones
+	Since   Stamp         // it has all publishes behind it; zero: unknown
+	Refusal frame.Refusal // why it takes no new ones; frame.Accepted if it does
 }
 
 // reading is what is to be read.

@@ -575,8 +575,8 @@ func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Ef
 	if !s.mayPublish(now, len(p.Messages)) {
 		return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Refusal: frame.TooFast}})
 	}
-	if now.Disk != nil && now.Disk.Full {
-		return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Refusal: frame.Busy}})
+	if now.Disk != nil && now.Disk.Refusal != frame.Accepted {
+		return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Refusal: now.Disk.Refusal}})
 	}
 	if frame.Edits(p.Messages) {
 		if refusal := s.checkEdits(p); refusal != frame.Accepted {

@@ -42,9 +42,9 @@ type Archive interface {
 	SetSince(layout uint64, part uint32, since Stamp, from []Holders, done func())
 	// Flush calls done when everything is on disk that was written before.
 	Flush(done func())
-	// Full says that no more of an app can be kept now: new publishes are refused. It is asked at each step of a channel.
-	Full(app string) bool
-	// FullAt says the same of another node's disk, for all apps. It is asked for each replica.
+	// Refusal says why new publishes of an app cannot be stored now, or is frame.Accepted. It is asked at each step of a channel.
+	Refusal(app string) frame.Refusal
+	// FullAt reports whether another node's disk is full. It is asked for each replica.
 	FullAt(node string) bool
 }
 

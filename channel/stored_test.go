@@ -84,7 +84,7 @@ func TestAcknowledgedIsOnDisk(t *testing.T) {
 			t.Fatalf("%+v", p)
 		}
 		disk.SetFull(true)
-		if p := h.put("b", frame.Message{Data: []byte("b")}); p == nil || p.Refusal != frame.Busy {
+		if p := h.put("b", frame.Message{Data: []byte("b")}); p == nil || p.Refusal != frame.DiskFull {
 			t.Fatalf("a full disk takes a message: %+v", p)
 		}
 	})

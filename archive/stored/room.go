@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
+	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 )
 
@@ -59,10 +60,20 @@ func (m *Messages) Health() Health {
 	return Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: m.room.free.Load(), Total: m.room.total.Load(), Full: m.room.none.Load()}
 }
 
-// Full implements channel.Archive.
-func (m *Messages) Full(app string) bool {
-	s, apps := m.store.Load(), m.room.apps.Load()
-	return s == nil || m.room.none.Load() || s.Waiting() > queueBytes || apps != nil && (*apps)[app]
+// Full reports whether new publishes of an app are refused.
+func (m *Messages) Full(app string) bool { return m.Refusal(app) != frame.Accepted }
+
+// Refusal implements channel.Archive.
+func (m *Messages) Refusal(app string) frame.Refusal {
+	switch s, apps := m.store.Load(), m.room.apps.Load(); {
+	case m.room.none.Load():
+		return frame.DiskFull
+	case apps != nil && (*apps)[app]:
+		return frame.StorageLimit
+	case s == nil || s.Waiting() > queueBytes:
+		return frame.DiskBehind
+	}
+	return frame.Accepted
 }
 
 // FullAt implements channel.Archive.

@@ -14,6 +14,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
+	"innkeeper/channel/frame"
 )
 
 // The owner dies while its new replica still fetches what is older, and all nodes are killed then. The replica owns the partition when they
@@ -207,7 +208,7 @@ func TestBytesOfAnApp(t *testing.T) {
 		t.Error("there is no room for a second message")
 	}
 	w.publish(2, 9, "a")
-	w.eventually("refusal", func() bool { return a.Full("demo") })
+	w.eventually("refusal", func() bool { return a.Refusal("demo") == frame.StorageLimit })
 	if a.Full("other") {
 		t.Error("another app is refused, too")
 	}
@@ -511,7 +512,7 @@ func TestFullDisksAreKnown(t *testing.T) {
 	a, b := w.start("a"), w.start("b")
 	w.eventually("room", func() bool { return !a.Full("demo") && !b.Full("demo") })
 	w.fill("b", 4)
-	w.eventually("refusal on b", func() bool { return b.Full("demo") })
+	w.eventually("refusal on b", func() bool { return b.Refusal("demo") == frame.DiskFull })
 	w.eventually("warning on a", func() bool { return a.FullAt("b") })
 	if a.Full("demo") || a.FullAt("a") {
 		t.Error("the disk of a has room")

@@ -203,6 +203,9 @@ const (
 	TooLarge                // the message would be larger than the publisher allows
 	Overtaken               // a change of members was refused before, and what its client said later was not
 	OutOfTurn               // what its connection published later was taken; whether this was, is not known any more
+	DiskFull                // the disk of the owner or of a replica has no room for stored messages
+	DiskBehind              // the owner's disk does not keep up with the writes
+	StorageLimit            // the app has reached its limit of stored messages
 )
 
 // DataKind says what a message's Data is.

@@ -108,6 +108,7 @@ func (g *gateways) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fr
 		g.b.cluster.ResetLink(g.self.Node)
 		return false
 	}
+	m = frame.WithKnownRefusal(m, func() int { return g.b.cluster.PeerLevel(to.Node) })
 	payload := frame.AppendToGateway(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
 	return g.b.send(to.Node, 0, kindToGateway, payload)
 }

@@ -226,7 +226,7 @@ func (w *hostWorld) Occupied(uint32, func(channel.Held) bool)                {}
 func (w *hostWorld) Opened(uint32, func(channel.Held) bool)                  {}
 func (w *hostWorld) Propose(uint32, uint64, channel.Transition, func(error)) {}
 func (w *hostWorld) Trimmed(frame.Position) channel.Stamp                    { return channel.Stamp{} }
-func (w *hostWorld) Full(string) bool                                        { return false }
+func (w *hostWorld) Refusal(string) frame.Refusal                            { return frame.Accepted }
 func (w *hostWorld) FullAt(string) bool                                      { return false }
 func (w *hostWorld) Flush(done func())                                       { go done() }
 func (w *hostWorld) Since(uint64, uint32) channel.Stamp {

@@ -60,6 +60,12 @@ func Refused(r frame.Refusal) *Error {
 		return Errorf(Timeout, "the channel is moving between nodes and could not be reached in time; try again")
 	case frame.Busy:
 		return Errorf(Busy, "the channel is overloaded; try again")
+	case frame.DiskFull:
+		return Errorf(Busy, "the message cannot be stored: the disk of a node that stores this channel is full; try again, and have the operator free disk space")
+	case frame.DiskBehind:
+		return Errorf(Busy, "the message cannot be stored: the disk of the channel's node does not keep up with the writes; try again later")
+	case frame.StorageLimit:
+		return Errorf(Busy, "the message cannot be stored: the app has reached channels.persist_app_bytes; delete stored messages, or raise the limit")
 	case frame.TooManyMembers:
 		return Errorf(TooManyMembers, "the presence set of the channel is full; wait until members leave, or raise channels.presence_members")
 	case frame.MembersTooLarge:

@@ -1,0 +1,20 @@
+package frame
+
+import "testing"
+
+func TestOlderNodesReceiveStorageRefusalsAsBusy(t *testing.T) {
+	for _, tc := range []struct {
+		refusal Refusal
+		level   int
+		want    Refusal
+	}{
+		{DiskFull, 2, Busy}, {DiskBehind, 1, Busy}, {StorageLimit, 2, Busy},
+		{DiskFull, Level3, DiskFull}, {TooFast, 1, TooFast}, {Accepted, 1, Accepted},
+	} {
+		sent := &Published{Req: 7, Refusal: tc.refusal}
+		got := WithKnownRefusal(sent, func() int { return tc.level }).(*Published)
+		if got.Refusal != tc.want || got.Req != 7 || sent.Refusal != tc.refusal {
+			t.Errorf("refusal %d at level %d: got %+v, want refusal %d and an unchanged original", tc.refusal, tc.level, got, tc.want)
+		}
+	}
+}
