@@ -41,7 +41,7 @@ func TestReleasedLanguage(t *testing.T) {
 			switch known := err == nil; {
 			case old && version == 1 && (!known || cmd.String() != name || sinceLevel[cmd] != LevelReleased):
 				t.Errorf("command %d must stay %s of level %d", n, name, LevelReleased)
-			case known && (!old || version != 1) && (sinceLevel[cmd] <= LevelReleased || sinceLevel[cmd] > LevelNewest):
+			case known && (!old || version != 1) && (sinceLevel[cmd] <= Level2 || sinceLevel[cmd] > LevelNewest): // level 2 added no command
 				t.Errorf("command %d version %d has level %d: %s", n, version, sinceLevel[cmd], remedy)
 			case known && old && version != 1:
 				t.Errorf("%v has a new version %d; it needs a number of its own: %s", cmd, version, remedy)

@@ -60,6 +60,7 @@ func (b *boot) applyConfiguration([]tables.Row) {
 		nudge(b.reload) // for the rest
 	}
 	b.applied.Look()
+	b.levelGate.Changed()
 }
 
 func (b *boot) replaceApps() (changed bool) {

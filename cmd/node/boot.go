@@ -22,6 +22,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/compat"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport"
@@ -65,6 +66,7 @@ type boot struct {
 	tables     *tables.Follower
 	applied    *applied.Keeper
 	members    *membership
+	levelGate  *compat.Gate
 	meter      *recorder.Recorder
 	requests   func() map[string]rest.Requests // of the REST API
 	limits     *enforcer.Enforcer
@@ -117,6 +119,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	}
 	b.hung, b.giveUp = context.WithCancelCause(context.Background())
 	b.alone.Store(new(time.Now()))
+	b.levelGate = compat.NewGate()
 	cfg := n.inForce.Load()
 	static, err := terms.Keys(cfg.Apps)
 	if err != nil {
@@ -164,6 +167,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	b.unrelieve = b.relieve()
 	b.waiting.Go(func() { b.followConfig(life, cfg) })
 	b.waiting.Go(func() { b.applied.Run(life) })
+	b.waiting.Go(func() { b.levelGate.Run(life, b.store, b.usage, b.log) })
 	b.waiting.Go(func() { b.meter.Run(life) })
 	b.waiting.Go(func() { b.limits.Run(life) })
 	b.waiting.Go(func() { b.overview.Run(life) })

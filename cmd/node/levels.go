@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster"
+	"innkeeper/cmd/node/compat"
 	"innkeeper/raftstore"
 )
 
@@ -88,6 +89,12 @@ func (b *boot) olderNode() string {
 		}
 	}
 	return ""
+}
+
+// usage is the configuration in force, for deciding which feature level the cluster needs.
+func (b *boot) usage() compat.Usage {
+	state, _ := b.applied.State() // unreadable apps are not in force
+	return compat.Usage{Apps: b.node.inForce.Load().Apps, RuntimeApps: b.authority.Apps(), Applied: state.Apps}
 }
 
 // status is what the links, gossip and the log say of the cluster, with the versions that nodes announced.

@@ -19,6 +19,8 @@ func TestReleasedKinds(t *testing.T) {
 		switch level := raftstore.Level(kindLevels[kind]); {
 		case slices.Contains(released, kind) != (level == raftstore.LevelReleased):
 			t.Errorf("kind %d has level %d: released nodes know %v", kind, level, released)
+		case (kind == kindStored) != (level == raftstore.Level2):
+			t.Errorf("kind %d has level %d: kindStored is the only kind that commit 5716b61 added", kind, level)
 		case level > raftstore.LevelNewest:
 			t.Errorf("kind %d has level %d, this version understands %d", kind, level, raftstore.LevelNewest)
 		}

@@ -87,6 +87,7 @@ func (b *boot) reconfigure() {
 
 // settingsChanged applies the settings of channels to those that are open, and to what is stored of all.
 func (b *boot) settingsChanged() {
+	b.levelGate.Changed()
 	b.host.Reconfigure()
 	b.trimMessages()
 }

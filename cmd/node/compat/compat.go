@@ -1,0 +1,150 @@
+// Package compat raises the cluster's feature level when a setting comes into use that an older release would mishandle. From then on
+// the cluster refuses nodes of that release.
+//
+// Log commands and frames carry their own level. This package covers features that an older node would not notice, because they are
+// only settings or table rows. audit_test.go records the decision for every such feature.
+package compat
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/terms"
+	"innkeeper/raftstore"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/control/applied"
+)
+
+// Usage is the configuration that is in force in a cluster.
+type Usage struct {
+	Apps        []config.App        // from configuration files
+	RuntimeApps map[string]auth.App // created or extended through an API
+	Applied     *applied.Apps       // nil if each node uses its own file
+}
+
+// Feature is something that nodes below Level would mishandle.
+type Feature struct {
+	Name  string
+	Level raftstore.Level
+	inUse func(Usage) bool
+}
+
+// features is ordered by descending level.
+var features = []Feature{
+	// An older owner or replica keeps messages in memory only, and acknowledges them all the same.
+	{"namespaces with persist", raftstore.Level2, usesPersist},
+	// An older node uses its own file, so it would accept keys that were removed.
+	{"apps applied with innkeeper config apply", raftstore.Level2, usesConfigApply},
+}
+
+// Required returns the feature in use that has the highest level. It returns false if every release can serve the cluster.
+func Required(u Usage) (Feature, bool) {
+	for _, f := range features {
+		if f.inUse(u) {
+			return f, true
+		}
+	}
+	return Feature{}, false
+}
+
+func usesPersist(u Usage) bool {
+	for _, app := range u.Apps {
+		if slices.ContainsFunc(app.Namespaces, persists) {
+			return true
+		}
+	}
+	for _, app := range u.RuntimeApps {
+		for _, stored := range app.Namespaces {
+			if n, err := terms.Namespace(stored); err == nil && persists(n) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func persists(n config.Namespace) bool {
+	o := terms.Overrides(n)
+	return o.PersistAge > 0 || o.PersistMessages > 0 || o.PersistBytes > 0 || o.PersistLast > 0
+}
+
+// usesConfigApply ignores apps that came from a changed file: editing the files is how an operator prepares a rollback.
+func usesConfigApply(u Usage) bool {
+	return u.Applied != nil && !strings.HasPrefix(u.Applied.By, "the file of node ")
+}
+
+// Log is the part of the partition log that a Gate uses.
+type Log interface {
+	Level() raftstore.Level
+	Require(ctx context.Context, what string, level raftstore.Level) error
+}
+
+const (
+	retryInterval = 100 * time.Millisecond // while the level is too low for a feature in use
+	warnAfter     = 10 * time.Second       // nodes that have just started need a moment to announce their level
+	warnInterval  = 10 * time.Minute
+)
+
+// Gate keeps the feature level at or above what the configuration in force requires. It looks at the current state and not at changes,
+// so it also covers features that an earlier release began to use without raising the level.
+type Gate struct {
+	changed chan struct{}
+}
+
+// NewGate returns a Gate that does nothing until Run is called.
+func NewGate() *Gate { return &Gate{changed: make(chan struct{}, 1)} }
+
+// Changed tells the gate that the usage may have changed. It never blocks.
+func (g *Gate) Changed() {
+	select {
+	case g.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Run raises the level whenever usage requires it, until ctx ends.
+func (g *Gate) Run(ctx context.Context, log Log, usage func() Usage, logger *slog.Logger) {
+	for log.Level() < features[0].Level {
+		if f, ok := Required(usage()); ok && f.Level > log.Level() {
+			g.raise(ctx, log, f, logger)
+			if ctx.Err() != nil {
+				return
+			}
+			continue
+		}
+		select {
+		case <-g.changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// raise retries until the level is high enough for f, the usage changes or ctx ends.
+func (g *Gate) raise(ctx context.Context, log Log, f Feature, logger *slog.Logger) {
+	retry := time.NewTicker(retryInterval)
+	defer retry.Stop()
+	for warnAt := time.Now().Add(warnAfter); ; {
+		err := log.Require(ctx, f.Name, f.Level)
+		if err == nil {
+			logger.Info("feature level raised; nodes of older releases are refused from now on", "feature_level", int(f.Level), "feature", f.Name)
+			return
+		}
+		if _, older := errors.AsType[*raftstore.OlderError](err); older && time.Now().After(warnAt) {
+			logger.Warn("a feature is in use that some nodes do not support; its guarantees do not hold until they are upgraded", "feature", f.Name, "err", err)
+			warnAt = time.Now().Add(warnInterval)
+		}
+		select {
+		case <-retry.C:
+		case <-g.changed:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
