@@ -27,6 +27,8 @@ type Config struct {
 	Level   Level  // what this node understands; default LevelNewest. Less or more for tests
 	// Linked is the level that a running process of another node said it understands, 0 while none is linked. Nil: nobody is.
 	Linked func(node string) Level
+	// Advertise has no effect, because nodes find each other by id. It remains so that existing programs compile.
+	Advertise string
 
 	Forward   Forwarder // carries proposals to the leader; nil: this node proposes only while it leads
 	ClusterID string    // refuse a disk of another cluster; default: accept any

@@ -1,0 +1,106 @@
+package api
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const root = "../.."
+
+var releases = []string{"579bc3d", "5716b61"}
+
+var public = Surface{
+	Module:   "innkeeper",
+	Packages: []string{"innkeeper/cmd/node", "innkeeper/cmd/node/config"},
+	Extra:    map[string][]string{"innkeeper/raftstore": {"OpenDir", "NewMemDisk"}},
+}
+
+// accepted are the reports of apidiff that are not treated as breaks, by prefix.
+var accepted = []string{
+	// The two releases differ: 5716b61 added a slice field. No later version can match both.
+	"innkeeper/cmd/node/config: Cluster: old is comparable",
+	// protocol.ErrorInfo is now an alias of errcode.Error, which apidiff does not follow. A test in transport/protocol covers it.
+	"innkeeper/transport/protocol: ErrorInfo: changed from ErrorInfo to innkeeper/transport/errcode.Error",
+	"innkeeper/transport/limits/resources: Fail: changed from func(net/http.ResponseWriter, *net/http.Request, *innkeeper/transport/protocol.ErrorInfo) to func(net/http.ResponseWriter, *net/http.Request, *innkeeper/transport/errcode.Error)",
+	"innkeeper/transport/limits/resources: (*Guard).Bodies: changed from func(net/http.Handler, Fail) net/http.HandlerFunc to func(net/http.Handler, Fail) net/http.HandlerFunc",
+	"innkeeper/transport/limits/resources: (*Guard).Clients: changed from func(net/http.HandlerFunc, Fail) net/http.HandlerFunc to func(net/http.HandlerFunc, Fail) net/http.HandlerFunc",
+}
+
+func load(t *testing.T, s Surface, dir string) Tree {
+	t.Helper()
+	tree, err := s.Load(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tree
+}
+
+func checkout(t *testing.T, commit string) string {
+	t.Helper()
+	dir := t.TempDir()
+	archive := filepath.Join(t.TempDir(), "source.tar")
+	for _, command := range [][]string{{"git", "-C", root, "archive", "-o", archive, commit}, {"tar", "-xf", archive, "-C", dir}} {
+		if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s\nin a shallow clone, run: git fetch --unshallow", command, err, out)
+		}
+	}
+	return dir
+}
+
+func TestReleasedAPIIsKept(t *testing.T) {
+	withAliases := public
+	withAliases.Packages = append(slices.Clone(public.Packages), "innkeeper/transport/protocol")
+	current := load(t, withAliases, root)
+	for _, commit := range releases {
+		for _, change := range public.Breaks(load(t, public, checkout(t, commit)), current) {
+			if !slices.ContainsFunc(accepted, func(prefix string) bool { return strings.HasPrefix(change, prefix) }) {
+				t.Errorf("incompatible with %s: %s", commit, change)
+			}
+		}
+	}
+
+	page, err := os.ReadFile(filepath.Join(root, "docs/reference/go-api.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, names := range public.Declarations(current) {
+		if !strings.Contains(string(page), "`"+path+"`") {
+			t.Errorf("docs/reference/go-api.md does not list %s, whose %s are public", path, slices.Sorted(maps.Keys(names)))
+		}
+	}
+}
+
+func TestPlantedBreaksAreFound(t *testing.T) {
+	surface := Surface{Module: "m", Packages: []string{"m/front"}}
+	const (
+		front = `package front; import "m/back"; func New(back.Options) error { return nil }`
+		back  = `package back; type Options struct{ Disk *Disk }; type Disk struct{ Size int }; func (*Disk) Close() {}; func Helper() {}`
+	)
+	tree := func(from, to string) Tree {
+		dir := t.TempDir()
+		for name, text := range map[string]string{"go.mod": "module m\ngo 1.26", "front/a.go": front, "back/a.go": back} {
+			os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700)
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.Replace(text, from, to, 1)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return load(t, surface, dir)
+	}
+	released := tree("", "")
+	for _, c := range []struct{ from, to, want string }{
+		{"func New", "func Open", "m/front: New: removed"},
+		{"Size int", "Size int64", "m/back: Disk.Size: changed from int to int64"},
+		{"Close()", "Stop()", "m/back: (*Disk).Close: removed"},
+		{"Helper", "Other", ""},
+		{"Size int", "Size, Free int", ""},
+	} {
+		if got := strings.Join(surface.Breaks(released, tree(c.from, c.to)), "\n"); got != c.want {
+			t.Errorf("%q to %q: got %q, want %q", c.from, c.to, got, c.want)
+		}
+	}
+}
