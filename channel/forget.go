@@ -178,7 +178,7 @@ const deletedKept = 3 * time.Hour
 func (h *Host) Forget(f Forgotten) {
 	h.mu.Lock()
 	h.deleted = append(slices.DeleteFunc(h.deleted, func(old Forgotten) bool {
-		return old == f || time.Since(time.UnixMilli(old.UntilMs)) > deletedKept
+		return old == f || h.cfg.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletedKept
 	}), f)
 	h.mu.Unlock()
 	for l := h.layout.Load(); l != nil; l = l.former.Load() {

@@ -272,7 +272,7 @@ func (h *Host) elapsed() time.Duration { return h.sys.At(time.Now()) }
 func (h *Host) moment() Moment {
 	t := time.Now()
 	leased := h.cfg.Lease.Held() // first: after an outage it comes back last
-	return Moment{Since: h.sys.At(t), UnixMs: t.UnixMilli(), Leased: leased, Outage: h.lastOutage()}
+	return Moment{Since: h.sys.At(t), UnixMs: h.cfg.Clock.Now().UnixMilli(), Leased: leased, Outage: h.lastOutage()}
 }
 
 // knownOutage is the last one, and when its grace ends.
@@ -312,13 +312,13 @@ func (h *Host) lastOutage() Outage {
 func (h *Host) now() Stamp {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return maxStamp(h.floor, StampOf(time.Now().UnixMilli(), 0))
+	return maxStamp(h.floor, StampOf(h.cfg.Clock.Now().UnixMilli(), 0))
 }
 
 // newState makes a channel's state. Names are copied, so that the frame they came in can go.
 func (h *Host) newState(app, name string, since Stamp) State {
 	settings := h.cfg.Settings(app, name)
-	unixMs := time.Now().UnixMilli()
+	unixMs := h.cfg.Clock.Now().UnixMilli()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	profile := h.profile(settings)

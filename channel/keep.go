@@ -1,8 +1,6 @@
 package channel
 
 import (
-	"time"
-
 	"innkeeper/channel/frame"
 )
 
@@ -59,7 +57,7 @@ func (p *partition) takeCopy(from frame.GatewayID, epoch uint64, m *frame.CopyPa
 		p.mu.Unlock()
 		return
 	}
-	c := r.add(m, settings, p.host.elapsed(), time.Now().UnixMilli())
+	c := r.add(m, settings, p.host.elapsed(), p.host.cfg.Clock.Now().UnixMilli())
 	sweep := !p.sweeping
 	p.sweeping = true
 	serial := m.Deliveries[len(m.Deliveries)-1].Serial

@@ -6,6 +6,7 @@ import (
 
 	"innkeeper/actor/turn"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 )
 
@@ -71,6 +72,7 @@ type HostConfig struct {
 	// Archive has the channels whose settings say Persist; nil: none are kept on disk.
 	Archive Archive
 	Lease   Lease
+	Clock   *clock.Clock // source of serials and timestamps; nil: the local clock
 	// Tap is told of news on channels whose settings want it; nil: nobody is.
 	Tap Tap
 	// Settings gives a channel's settings. It is asked when the channel's actor is made and must not block.

@@ -58,6 +58,8 @@ type Config struct {
 	TrustRefused bool
 	// Boottime is a clock that goes on while the machine sleeps. Default: CLOCK_BOOTTIME.
 	Boottime func() time.Duration
+	// MayJoin delays the first request for a lease while it returns false. Optional.
+	MayJoin func() bool
 	// Stalled says for how long of the last d this process got no CPU, and why. Nil: not known.
 	Stalled func(d time.Duration) (lost time.Duration, why string)
 	Logger  *slog.Logger // default: discard

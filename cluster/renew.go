@@ -174,7 +174,7 @@ func (r *renewer) ask(now time.Time) {
 		return
 	}
 	node := r.target()
-	if node == "" || r.asking[node] >= asksMax || c.mayHaveTwin() {
+	if node == "" || r.asking[node] >= asksMax || c.mayHaveTwin() || c.cfg.MayJoin != nil && !c.cfg.MayJoin() {
 		r.next = now.Add(retryEvery)
 		return
 	}

@@ -21,6 +21,8 @@ type Status struct {
 	Members   []MemberStatus `json:"members"`
 	Servers   []ServerStatus `json:"servers"`
 	Table     []SlotStatus   `json:"partitions"`
+
+	ClocksDisagree bool `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 }
 
 // MemberStatus is one node: a member, or one that gossip has heard of.
@@ -40,6 +42,8 @@ type MemberStatus struct {
 	Gossips    bool   `json:"seen_by_gossip"`
 	Version    string `json:"version,omitempty"` // of its program; "": it announces none
 	Level      int    `json:"level,omitempty"`   // what it understands; 0: it does not read the log
+
+	ClockOffsetMs *int64 `json:"clock_offset_ms,omitempty"` // of its wall clock from cluster time; nil if it was not measured
 }
 
 // ServerStatus is one server of the log.

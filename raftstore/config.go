@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/cluster/clock"
 )
 
 // Config says how a store runs. Fields without "default" are required.
@@ -37,7 +39,9 @@ type Config struct {
 	// What is kept at most, though a cursor be behind; beyond that events are folded for it. The leader's counts.
 	RetentionMax      int           // events; default four times Retention
 	RetentionMaxBytes int           // memory of the events; default 512 MiB
-	RetentionAge      time.Duration // by the leader's clock; 0: any
+	RetentionAge      time.Duration // by cluster time; 0: any
+
+	Clock *clock.Clock // by which rows and events expire; default: the local clock
 
 	// OnFatal is called once, from a goroutine of its own, when the store stops by itself with a *FatalError. The node
 	// is cut off from raft already. It may call Close.

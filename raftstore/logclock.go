@@ -37,18 +37,28 @@ func (c *logClock) advance(ms int64, now time.Time) {
 	}
 }
 
-// stamp is the time for a change that this node takes now, and by how many milliseconds the log's clock is ahead of this node's.
-func (c *logClock) stamp(now time.Time, log *slog.Logger) (ms, ahead int64) {
+// stamp returns the time for a change that this leader takes now, and by how many milliseconds the log's clock is ahead of it.
+// The time is 0, which expires no row, while cluster time is unknown.
+func (s *Store) stamp() (ms, ahead int64) {
+	wall := s.config.Clock.Earliest().UnixMilli()
+	if wall == 0 {
+		return 0, 0
+	}
+	return s.clock.stamp(wall, time.Now(), s.log)
+}
+
+// stamp is the time for a change that this node takes at wallMs, which is now on the monotonic clock, and by how many milliseconds the log's clock is ahead of this node's.
+func (c *logClock) stamp(wallMs int64, now time.Time, log *slog.Logger) (ms, ahead int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ms = now.UnixMilli()
+	ms = wallMs
 	expected := c.ms + now.Sub(c.at).Milliseconds() // the duration is monotonic
 	if leap := ms - expected; c.ms == 0 || leap <= clockLeap.Milliseconds() {
 		c.doubt = time.Time{}
 	} else {
 		if c.doubt.IsZero() {
 			c.doubt = now
-			log.Info("this node's clock is ahead of the partition log's: normal after a stop of all nodes; otherwise check its time synchronization",
+			log.Info("cluster time is ahead of the partition log's clock: normal after a stop of all nodes; otherwise check time synchronization",
 				"ahead", time.Duration(leap)*time.Millisecond, "followed_in", clockDoubt)
 		}
 		if now.Sub(c.doubt) < clockDoubt {
@@ -56,7 +66,7 @@ func (c *logClock) stamp(now time.Time, log *slog.Logger) (ms, ahead int64) {
 		}
 	}
 	c.advance(ms, now)
-	return ms, max(0, c.ms-now.UnixMilli())
+	return ms, max(0, c.ms-wallMs)
 }
 
 // resigned ends the doubt with this node's leadership: nobody has told it of other clocks since, so the next leadership begins a new one.

@@ -29,16 +29,16 @@ func TestStamps(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			var c logClock
 			c.saw(began.Add(tc.log).UnixMilli(), began)
-			c.stamp(began, slog.New(slog.DiscardHandler))
+			c.stamp(began.UnixMilli(), began, slog.New(slog.DiscardHandler))
 			now := began.Add(tc.after)
-			ms, ahead := c.stamp(now, slog.New(slog.DiscardHandler))
+			ms, ahead := c.stamp(now.UnixMilli(), now, slog.New(slog.DiscardHandler))
 			if want := now.Add(tc.want).UnixMilli(); ms != want || ahead != tc.ahead.Milliseconds() {
 				t.Errorf("stamped %d, %d ahead; want %d, %d ahead", ms, ahead, want, tc.ahead.Milliseconds())
 			}
 		})
 	}
 	var c logClock
-	if ms, ahead := c.stamp(began, nil); ms != began.UnixMilli() || ahead != 0 {
+	if ms, ahead := c.stamp(began.UnixMilli(), began, nil); ms != began.UnixMilli() || ahead != 0 {
 		t.Errorf("without a time in the log: stamped %d, %d ahead", ms, ahead)
 	}
 }
@@ -63,14 +63,14 @@ func TestClockInDoubt(t *testing.T) {
 			for after, want := range map[time.Duration]time.Duration{2 * time.Second: tc.soon, clockDoubt: tc.want} {
 				var c logClock
 				c.saw(began.Add(-behind).UnixMilli(), began)
-				c.stamp(began, slog.New(slog.DiscardHandler))
+				c.stamp(began.UnixMilli(), began, slog.New(slog.DiscardHandler))
 				if now := began.Add(time.Second); tc.witness == 1 {
 					c.witness(0, now)
 				} else {
 					c.witness(now.Add(tc.witness).UnixMilli(), now)
 				}
 				now := began.Add(after)
-				if ms, _ := c.stamp(now, slog.New(slog.DiscardHandler)); ms != now.Add(want).UnixMilli() {
+				if ms, _ := c.stamp(now.UnixMilli(), now, slog.New(slog.DiscardHandler)); ms != now.Add(want).UnixMilli() {
 					t.Errorf("after %v: stamped %v by this node's clock, want %v", after, time.Duration(ms-now.UnixMilli())*time.Millisecond, want)
 				}
 			}
@@ -95,7 +95,7 @@ func TestDoubtEndsWithLeadership(t *testing.T) {
 				s.clock.at = s.clock.at.Add(ahead) // what this node noted is ahead as well
 			}
 			s.clock.mu.Unlock()
-			ms, _ := s.clock.stamp(now.Add(ahead), slog.New(slog.DiscardHandler))
+			ms, _ := s.clock.stamp(now.Add(ahead).UnixMilli(), now.Add(ahead), slog.New(slog.DiscardHandler))
 			return time.UnixMilli(ms).Sub(now)
 		}
 		if d := wrong(); d > clockLeap {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"time"
 )
 
 // Notice notes in a row of a table how things stand, and if that is news it tells apps of it by an event.
@@ -24,7 +23,7 @@ const noticeAppsMax = 10_000
 // Notify commits a notice. Only a leader can; another node gets ErrNotLeader. It may be repeated after an unknown outcome.
 func (s *Store) Notify(ctx context.Context, n Notice) error {
 	if s.IsLeader() { // else it is refused
-		n.TimeMs, _ = s.clock.stamp(time.Now(), s.log)
+		n.TimeMs, _ = s.stamp()
 	}
 	b := n.append(nil)
 	if err := checkCommand(b); err != nil {

@@ -38,7 +38,7 @@ func (s *Store) excess(v eventView, bytes int) (upTo uint64) {
 		}
 	}
 	if age := s.config.RetentionAge; age > 0 {
-		upTo = max(upTo, olderThan(v, time.Now(), age))
+		upTo = max(upTo, olderThan(v, s.config.Clock.Earliest(), age))
 	}
 	return min(upTo, v.last)
 }

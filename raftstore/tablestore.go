@@ -79,7 +79,7 @@ func (s *Store) Row(table, key string) (Row, bool) {
 	s.fsm.mu.Lock()
 	defer s.fsm.mu.Unlock()
 	if tb := s.fsm.state.tables.byName[table]; tb != nil {
-		if r, there := tb.find(key); there && !expired(r.expireMs) {
+		if r, there := tb.find(key); there && !s.expired(r.expireMs) {
 			return Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version}, true
 		}
 	}
@@ -98,14 +98,14 @@ func (s *Store) Rows(table string) (rows []Row, version uint64) {
 	f := tb.freeze(table)
 	s.fsm.mu.Unlock()
 	for _, r := range f.list() {
-		if !expired(r.ExpireMs) {
+		if !s.expired(r.ExpireMs) {
 			rows = append(rows, r)
 		}
 	}
 	return rows, f.version
 }
 
-func expired(ms int64) bool { return ms != 0 && ms <= time.Now().UnixMilli() }
+func (s *Store) expired(ms int64) bool { return ms != 0 && ms <= s.config.Clock.Earliest().UnixMilli() }
 
 // TableVersion goes up with each change of a row; 0 for a table that nobody wrote to.
 func (s *Store) TableVersion(table string) uint64 {
@@ -185,7 +185,7 @@ func (s *Store) tryTable(ctx context.Context, c *tableChange) (tableVerdict, err
 	case leader == "" || s.config.Forward == nil:
 		return tableVerdict{}, &NotLeaderError{Leader: leader}
 	}
-	c.NowMs = time.Now().UnixMilli() // see logClock.witness; the leader stamps the change anew
+	c.NowMs = s.config.Clock.Earliest().UnixMilli() // see logClock.witness; the leader stamps the change anew
 	answer, err := s.config.Forward.Forward(ctx, leader, append([]byte{forwardTable, forwardVersion}, c.append(nil)...))
 	if err != nil {
 		return tableVerdict{}, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
@@ -200,10 +200,10 @@ func (s *Store) applyTable(ctx context.Context, c *tableChange) (tableVerdict, e
 		return tableVerdict{}, err
 	}
 	for again := true; ; again = false {
-		now := time.Now()
+		now := s.config.Clock.Now()
 		change := *c
 		var ahead int64
-		change.NowMs, ahead = s.clock.stamp(now, s.log)
+		change.NowMs, ahead = s.stamp()
 		if c.ExpireMs > now.UnixMilli() {
 			change.ExpireMs += ahead
 		}
@@ -216,7 +216,7 @@ func (s *Store) applyTable(ctx context.Context, c *tableChange) (tableVerdict, e
 			return tableVerdict{}, fmt.Errorf("%w: %v", ErrUnknownOutcome, r)
 		}
 		// A new leader may learn only now how far the log's clock is.
-		if again && c.ExpireMs > time.Now().UnixMilli() && s.clock.passed(change.ExpireMs) {
+		if again && c.ExpireMs > s.config.Clock.Now().UnixMilli() && s.clock.passed(change.ExpireMs) {
 			continue
 		}
 		return v, nil

@@ -100,7 +100,7 @@ func (m *Messages) backUpPart(ctx context.Context, w *dump.Writer, from remote.S
 
 // Restore fills the directory of a node that was never started with the messages of a backup.
 func Restore(from io.Reader, dir string) (n dump.Counts, err error) {
-	s, err := archive.Open(archive.Options{Dir: dir})
+	s, err := archive.Open(archive.Options{Dir: dir, Now: func() int64 { return timeUnknownMs }})
 	if err != nil {
 		return n, err
 	}

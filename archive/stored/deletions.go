@@ -33,7 +33,7 @@ const (
 // Delete has all nodes delete messages, and waits for those that can be reached: their memory has none of them then, and their disks follow.
 // An empty channel or client is any.
 func (m *Messages) Delete(ctx context.Context, app, name, clientID string) error {
-	value, err := json.Marshal(channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: time.Now().UnixMilli()})
+	value, err := json.Marshal(channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: m.Clock.Now().UnixMilli()})
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (m *Messages) Delete(ctx context.Context, app, name, clientID string) error
 	rows, _ := m.Log.Rows(TableDeletions)
 	for _, row := range rows {
 		var old channel.Forgotten
-		if json.Unmarshal(row.Value, &old) == nil && time.Since(time.UnixMilli(old.UntilMs)) > deletionsKept {
+		if json.Unmarshal(row.Value, &old) == nil && m.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletionsKept {
 			_, _ = m.Log.Delete(ctx, TableDeletions, row.Key) // the next deletion tries again
 		}
 	}
@@ -80,7 +80,7 @@ func (m *Messages) ApplyDeletions(rows []tables.Row) {
 
 // forgetInMemory deletes messages in memory, as long as that may have them.
 func (m *Messages) forgetInMemory(f channel.Forgotten) {
-	if time.Since(time.UnixMilli(f.UntilMs)) < m.Retention+time.Hour { // clocks differ
+	if m.Clock.Earliest().Sub(time.UnixMilli(f.UntilMs)) < m.Retention+time.Hour { // clocks differ
 		m.Forget(f)
 	}
 }

@@ -23,6 +23,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 )
@@ -72,8 +73,7 @@ type Config struct {
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
-	// Now returns the time for expiry and trimming, in Unix milliseconds. Nothing expires while it returns 0. The default is the local clock.
-	Now func() int64
+	Clock  *clock.Clock // nil: the local clock
 
 	free func(*archive.Store) (free, total uint64, err error) // nil: as the disk says
 }
@@ -145,7 +145,7 @@ func (m *Messages) openArchive() error {
 	if err := m.FS.MkdirAll(m.Dir, 0o700); err != nil {
 		return fmt.Errorf("node.data_dir: no place for messages: %w", err)
 	}
-	s, err := archive.Open(archive.Options{Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Log: m.Logger, Fatal: m.onDiskFailure, Now: m.Now})
+	s, err := archive.Open(archive.Options{Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure})
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (m *Messages) readMarks(s *archive.Store) error {
 	defer m.mu.Unlock()
 	for at, p := range m.parts { // served already, while nothing was kept here
 		if p.had = (archive.Serial{}); m.Known() || len(p.lacks) == 0 {
-			*p = part{since: archive.Serial{Ms: time.Now().UnixMilli()}}
+			*p = part{since: archive.Serial{Ms: m.Clock.Now().UnixMilli()}}
 		}
 		if err := s.SetMark(at.mark(), p.encode(), nil); err != nil {
 			return err

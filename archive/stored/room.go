@@ -120,7 +120,7 @@ func (m *Messages) watchDisk(s *archive.Store, warned bool) bool {
 
 // tellFull has the owners of partitions that this node replicates refuse messages for a while.
 func (m *Messages) tellFull() error {
-	now := time.Now()
+	now := m.Clock.Now()
 	ctx, cancel := context.WithTimeout(m.life, roomEvery)
 	defer cancel()
 	_, err := m.Log.Put(ctx, tables.Put{Table: tableFull, Key: m.Node, Value: []byte(now.UTC().Format(time.RFC3339)), ExpireMs: now.Add(fullFor).UnixMilli()})

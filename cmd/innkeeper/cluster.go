@@ -132,6 +132,7 @@ func (c clusterStatusCmd) Run(w world) error {
 		fmt.Fprintf(out, "members\t%s\n", counts(states, "alive", "leaving", "joining", "dead"))
 		fmt.Fprintf(out, "log\t%s\n", margin(s.Status))
 		fmt.Fprintf(out, "versions\t%s\n", versions(s.Status))
+		fmt.Fprintf(out, "clocks\t%s\n", describeClocks(s.Status))
 		if len(s.Differ) > 0 {
 			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; apply one file to all nodes with: innkeeper config apply FILE\n", strings.Join(s.Differ, ", "))
 		}

@@ -20,6 +20,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster"
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/compat"
@@ -52,6 +53,7 @@ type boot struct {
 
 	store      *raftstore.Store
 	cluster    *cluster.Cluster
+	clock      *clock.Clock
 	host       *channel.Host
 	replicas   *replicas.Table  // that are in sync
 	messages   *stored.Messages // on disk
@@ -130,6 +132,8 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	if err := b.newCluster(e); err != nil {
 		return nil, err
 	}
+	b.clock = b.newClock()
+	b.members.clock = b.clock
 	if err := b.openLog(); err != nil {
 		return nil, err
 	}
@@ -148,7 +152,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 		return nil, err
 	}
 	b.overview = b.newOverview()
-	b.audit = audit.New(audit.Config{Log: partitionLog{b.store}, Node: n.disk.NodeID(), Stale: b.stale, Logger: b.log})
+	b.audit = audit.New(audit.Config{Log: partitionLog{b.store}, Node: n.disk.NodeID(), Stale: b.stale, Now: b.clock.Now, Logger: b.log})
 	if planted != nil {
 		run := planted(b)
 		b.waiting.Go(func() { run(life) })
@@ -161,6 +165,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 		b.unsettled.Store(new("it is new"))
 		b.waiting.Go(func() { b.settle(life) })
 	}
+	b.waiting.Go(func() { b.clock.Run(life) })
 	b.waiting.Go(func() { b.follow(life) })
 	b.waiting.Go(func() { b.tables.Run(life) })
 	b.serve(e)
@@ -201,7 +206,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 		Join:   c.Node.Join, BootstrapExpect: c.Node.BootstrapExpect, Partitions: c.Cluster.Partitions,
 		TrustRefused: c.Cluster.TrustRefused == nil || *c.Cluster.TrustRefused,
 		Boottime:     n.opts.Boottime, Logger: b.log,
-		Stalled: b.stalled, Turns: &b.turns,
+		Stalled: b.stalled, Turns: &b.turns, MayJoin: func() bool { return b.clock.Settled() },
 	})
 	if err != nil {
 		return n.awaitsGossip(err)
@@ -223,8 +228,8 @@ func (b *boot) openLog() (err error) {
 		Forward: forwarder{b}, Logger: b.log, ClusterID: c.Cluster.ID,
 		Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax,
 		RetentionMaxBytes: b.retained(c.StateEvents.RetentionMaxBytes), RetentionAge: c.StateEvents.RetentionAge,
-		OnFatal: b.fail,
-		Boot:    b.id, Release: n.release(),
+		OnFatal: b.fail, Clock: b.clock,
+		Boot: b.id, Release: n.release(),
 		Linked: func(node string) raftstore.Level { return raftstore.Level(b.cluster.PeerLevel(node)) },
 	}
 	if n.opts.Log != nil {
@@ -255,7 +260,7 @@ func (b *boot) newChannels() {
 	b.hops = hops.New(n.tracer)
 	log := joined[channel.Log](n.opts.joints.log, obligations{b.store})
 	b.host = channel.NewHost(channel.HostConfig{
-		Tap: b.taps,
+		Tap: b.taps, Clock: b.clock,
 		Log: b.hops.Log(log), Gateways: b.hops.Gateways(&gateways{b, self}), Hosts: hosts{b}, Self: self, Lease: lease{b.cluster},
 		Archive: b.archive(), Records: b.replicas, Replicas: *c.Channels.Replicas,
 		Settings: func(app, name string) channel.Settings { return (*b.settings.Load())(app, name) }, Admission: openings{b.limits, n.opts.Resources}, Room: b.room, Partitions: c.Cluster.Partitions,

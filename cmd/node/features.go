@@ -97,7 +97,7 @@ func (b *boot) newLimits() *enforcer.Enforcer {
 func (b *boot) newMeter() *recorder.Recorder {
 	kept, most := b.node.cfg.Meter, meter.DefaultRetention
 	r := recorder.New(recorder.Config{
-		Log: partitionLog{b.store}, Cluster: clusterView{b}, Spread: b.spread, CatchUp: func() { b.tables.Update() }, Logger: b.log,
+		Log: partitionLog{b.store}, Cluster: clusterView{b}, Spread: b.spread, CatchUp: func() { b.tables.Update() }, Logger: b.log, Clock: b.clock,
 		Host: func() recorder.Host { return b.host }, Gateway: func() recorder.Gateway { return b.gateway },
 		Requests: func() map[string]rest.Requests { return b.requests() }, RefusedChannels: b.limits.RefusedChannels,
 		Account:    func(app string) string { return b.limits.Gates.Account(app).ID() },

@@ -29,6 +29,7 @@ var kindLevels = map[byte]int{
 	kindWhereabouts: int(raftstore.LevelReleased),
 	kindAttachments: int(raftstore.LevelReleased),
 	kindStored:      int(raftstore.Level2),
+	kindClock:       int(raftstore.Level3),
 }
 
 // planted starts a feature that no release has, for tests of upgrades; nil without the build tag planted. What it returns runs as
@@ -100,6 +101,7 @@ func (b *boot) usage() compat.Usage {
 // status is what the links, gossip and the log say of the cluster, with the versions that nodes announced.
 func (b *boot) status() cluster.Status {
 	s := b.cluster.Status()
+	b.addClocks(&s)
 	s.Level, s.Differ = int(b.store.Level()), b.filesDiffer()
 	readers, newest := map[string]raftstore.Reader{}, raftstore.LevelReleased
 	for _, r := range b.store.Readers() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/clock"
 	"innkeeper/raftstore"
 )
 
@@ -17,6 +18,7 @@ type membership struct {
 	leading chan struct{} // nudge: leadership may have changed
 	last    atomic.Pointer[seenView]
 	cold    coldStart
+	clock   *clock.Clock
 }
 
 // seenView keeps the translation of the newest view, so that asking again costs nothing.
@@ -93,7 +95,7 @@ func (m *membership) View() *cluster.View {
 func (m *membership) Changed() <-chan struct{} { return m.store.Changed() }
 
 func (m *membership) Commit(ctx context.Context, c cluster.MembershipChange) error {
-	out := raftstore.MembershipChange{IfVersion: c.IfVersion, Forget: c.Forget, Cold: c.Cold, TimeMs: c.TimeMs}
+	out := raftstore.MembershipChange{IfVersion: c.IfVersion, Forget: c.Forget, Cold: c.Cold, TimeMs: m.clock.Now().UnixMilli()}
 	for _, x := range c.Members {
 		out.Members = append(out.Members, raftstore.Member{
 			Node: x.Node, Boot: x.Boot, State: raftstore.MemberState(x.State),
@@ -111,7 +113,7 @@ func (m *membership) Commit(ctx context.Context, c cluster.MembershipChange) err
 }
 
 func (m *membership) Repartition(ctx context.Context, c cluster.Layout) error {
-	out := raftstore.Repartition{IfVersion: c.IfVersion, TimeMs: c.TimeMs}
+	out := raftstore.Repartition{IfVersion: c.IfVersion, TimeMs: m.clock.Now().UnixMilli()}
 	for _, s := range c.Slots {
 		out.Slots = append(out.Slots, raftstore.Placement{Owner: s.Owner, Follower: s.Follower})
 	}

@@ -27,7 +27,7 @@ func (b *boot) openMessages() (err error) {
 		AppBytes: func() int64 { return int64(b.node.inForce.Load().Channels.PersistAppBytes) },
 		Patience: func() time.Duration { return b.node.inForce.Load().Channels.PersistWait },
 		Forget:   func(f channel.Forgotten) { b.host.Forget(f) }, Retention: b.node.cfg.Channels.Retention,
-		Fail: b.fail, Logger: b.log, FS: b.node.opts.MessageFS,
+		Fail: b.fail, Logger: b.log, Clock: b.clock, FS: b.node.opts.MessageFS,
 	}
 	if n.cfg.Node.DataDir != "" {
 		c.Dir = messagesDir(n.cfg.Node.DataDir)

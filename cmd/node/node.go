@@ -37,6 +37,8 @@ type Options struct {
 	MessageFS archive.FS
 	// Boottime is a clock that goes on while the machine is suspended; nil is CLOCK_BOOTTIME.
 	Boottime func() time.Duration
+	// ClockSkew is added to the wall clock on every read, to inject clock faults in simulations; nil is no skew.
+	ClockSkew func() time.Duration
 	// Logger takes what the node says about itself; nil drops it.
 	Logger *slog.Logger
 	// Release is the version of this program, for people; "" is the module's, as the Go toolchain recorded it.

@@ -124,6 +124,7 @@ type Sources struct {
 	Stored func() *StoredStats
 	// Certificates are those of the listeners that speak TLS.
 	Certificates func() []CertificateStats
+	Clock        func() ClockStats
 }
 
 // Collector turns a node's own counters into Prometheus metrics. Register it with a registry.
@@ -193,6 +194,9 @@ func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	if c.sources.Node != nil {
 		collectNode(out, c.sources.Node())
+	}
+	if c.sources.Clock != nil {
+		collectClock(out, c.sources.Clock())
 	}
 	if c.sources.Log != nil {
 		collectLog(out, c.sources.Log())

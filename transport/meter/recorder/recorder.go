@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport"
@@ -75,6 +76,7 @@ type Config struct {
 
 	Retention meter.Retention
 	Logger    *slog.Logger
+	Clock     *clock.Clock // nil: the local clock
 }
 
 // Recorder is safe for concurrent use. Run has to be called once.
@@ -131,7 +133,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(ctx) })
 	defer writing.Wait()
-	timer := time.NewTimer(untilSecond(time.Now()))
+	timer := time.NewTimer(untilSecond(r.c.Clock.Earliest()))
 	defer timer.Stop()
 	for {
 		select {
@@ -139,7 +141,7 @@ func (r *Recorder) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		at := time.Now()
+		at := r.c.Clock.Earliest()
 		r.report()
 		timer.Reset(hearing)
 		select {
@@ -148,7 +150,7 @@ func (r *Recorder) Run(ctx context.Context) {
 			return
 		}
 		r.sample(at.Truncate(time.Second).UnixMilli())
-		timer.Reset(untilSecond(time.Now()))
+		timer.Reset(untilSecond(r.c.Clock.Earliest()))
 	}
 }
 

@@ -39,7 +39,7 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	packs := r.packs()
 	r.mu.Lock()
 	leading.Pack(packs)
-	batch := leading.Due(time.Now().UnixMilli(), false)
+	batch := leading.Due(r.c.Clock.Earliest().UnixMilli(), false)
 	r.mu.Unlock()
 	if err := r.put(ctx, batch.Puts[:batch.Rows]); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (r *Recorder) takeOver(ctx context.Context, term uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.c.Cluster.IsLeader() && r.c.Cluster.Term() == term {
-		r.meter, r.term, r.sinceMs = next, term, time.Now().UnixMilli()
+		r.meter, r.term, r.sinceMs = next, term, r.c.Clock.Earliest().UnixMilli()
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (r *Recorder) announce(batch *meter.Batch) {
 
 // AddStats implements rest.Fixtures. Whichever node is asked next has the intervals, and adds to them.
 func (r *Recorder) AddStats(ctx context.Context, app string, minutes []meter.Entry) error {
-	puts, err := r.Fixtures(meter.AppSeries(app), minutes, time.Now().UnixMilli())
+	puts, err := r.Fixtures(meter.AppSeries(app), minutes, r.c.Clock.Earliest().UnixMilli())
 	if err != nil {
 		return err
 	}
