@@ -15,6 +15,7 @@ const (
 	frameMessage                       // for the handler of its kind
 	frameRequest                       // an id and a timeout before the payload
 	frameResponse                      // an id before the payload; the kind is a status
+	frameChunk                         // part of a large message; see levelChunks
 )
 
 // A frame is the length of its payload (4 bytes, little-endian), its type, its kind, the payload.
@@ -57,7 +58,7 @@ func readFrame(br *bufio.Reader, max int) (frame, error) {
 	switch f.typ {
 	case framePing:
 		max = 0
-	case frameMessage:
+	case frameMessage, frameChunk:
 	case frameRequest:
 		low = requestPrefix
 	case frameResponse:

@@ -37,10 +37,18 @@ func (p *peerLink) receive(ctx context.Context, in *inbound) error {
 		return ctx.Err()
 	}
 	br := bufio.NewReaderSize(&heardReader{in: in, now: p.links.now, timeout: p.links.timeout}, bufferSize)
+	chunks := assembler{limit: chunkedRoom * p.links.queueBytes}
 	for {
 		f, err := readFrame(br, largeFrames*p.links.frameMax)
 		if err != nil {
 			return err
+		}
+		f, complete, err := chunks.add(f)
+		if err != nil {
+			return err
+		}
+		if !complete {
+			continue
 		}
 		if f.typ == framePing {
 			in.conn.SetWriteDeadline(time.Now().Add(pongTimeout))

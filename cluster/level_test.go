@@ -21,8 +21,8 @@ func TestReleasedFrames(t *testing.T) {
 			types = append(types, byte(n))
 		}
 	}
-	if want := []byte{1, 2, 3, 4}; !slices.Equal(types, want) {
-		t.Errorf("links know frames %v, released ones %v: send a new type only to peers whose level has it", types, want)
+	if want := []byte{1, 2, 3, 4, byte(frameChunk)}; !slices.Equal(types, want) {
+		t.Errorf("links know frames %v, want %v: send a new type only to peers whose level has it", types, want)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

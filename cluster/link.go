@@ -123,7 +123,11 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 	large := out.large + out.carried
 	waits, room := len(out.queue)+out.taken-large, p.links.queueBytes
 	isLarge := len(payload) > p.links.frameMax
-	if isLarge {
+	chunked := isLarge && typ == frameMessage && p.in != nil && p.in.level >= levelChunks
+	switch {
+	case chunked:
+		waits, room = large, chunkedRoom*room
+	case isLarge:
 		waits, room = large, largeRoom*room
 	}
 	if waits+frameHeader+n > room {
@@ -137,12 +141,17 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 		out.fail(errLinkOverflow)
 		return false
 	}
-	if isLarge {
-		out.large += frameHeader + n
+	queued := len(out.queue)
+	if chunked {
+		out.queue = appendChunks(out.queue, kind, payload, p.links.frameMax)
+	} else {
+		out.queue = appendFrameHeader(out.queue, typ, kind, n)
+		out.queue = append(out.queue, prefix...)
+		out.queue = append(out.queue, payload...)
 	}
-	out.queue = appendFrameHeader(out.queue, typ, kind, n)
-	out.queue = append(out.queue, prefix...)
-	out.queue = append(out.queue, payload...)
+	if isLarge {
+		out.large += len(out.queue) - queued
+	}
 	out.frames++
 	wake := out.idle && !(typ == frameMessage && out.leave(p.links)) // requests and responses never wait for a turn
 	if wake {

@@ -372,16 +372,16 @@ func (l *links) send(node string, session uint64, typ frameType, kind byte, pref
 	if p == nil {
 		return false
 	}
-	if len(payload) > l.frameMax && len(payload) > l.limitOf(p) {
+	if len(payload) > l.frameMax && len(payload) > l.limitOf(p, typ) {
 		l.log.Error("a frame is too large to be sent; if it was the full sync of a partition, that partition is closed until a smaller one is sent, which is tried every 30 s: move clients of this node to others",
-			"peer", node, "kind", kind, "bytes", len(payload), "limit", l.limitOf(p))
+			"peer", node, "kind", kind, "bytes", len(payload), "limit", l.limitOf(p, typ))
 		return false
 	}
 	return p.send(session, typ, kind, prefix, payload)
 }
 
 // largeFrames is how many times Config.FrameMax a frame may have. Nodes of the first release take FrameMax and end the link otherwise.
-// A gateway's full sync of a partition is one frame, with all presence members of its clients.
+// Larger messages are sent in chunks to peers that understand them.
 const largeFrames = 3
 
 // largeRoom is how many times Config.LinkQueueBytes may wait for a peer in frames above Config.FrameMax. They do not count as part of
@@ -390,8 +390,11 @@ const largeFrames = 3
 const largeRoom = 2
 
 // limitOf is the largest payload that a peer takes.
-func (l *links) limitOf(p *peerLink) int {
-	if p.level() > levelReleased {
+func (l *links) limitOf(p *peerLink, typ frameType) int {
+	switch level := p.level(); {
+	case level >= levelChunks && typ == frameMessage:
+		return chunkedRoom * l.queueBytes
+	case level > levelReleased:
 		return largeFrames * l.frameMax
 	}
 	return l.frameMax

@@ -16,6 +16,7 @@ type selfLink struct {
 	mu    sync.Mutex
 	queue []selfMessage
 	bytes int
+	large int // bytes of messages above Config.FrameMax, which do not count in bytes
 }
 
 type selfMessage struct {
@@ -38,14 +39,22 @@ func (s *selfLink) send(session uint64, kind byte, payload []byte) bool {
 		s.mu.Unlock()
 		return false
 	}
-	if s.bytes+len(payload)+selfMessageCost > s.links.queueBytes {
+	switch limit := chunkedRoom * s.links.queueBytes; {
+	case len(payload) > s.links.frameMax && s.large+len(payload) > limit:
+		s.mu.Unlock()
+		s.links.log.Error("large message to this node dropped; if it was a full sync, it is retried in 30 s", "kind", kind, "bytes", len(payload), "limit", limit)
+		return false
+	case len(payload) > s.links.frameMax:
+		s.large += len(payload)
+	case s.bytes+len(payload)+selfMessageCost > s.links.queueBytes:
 		s.renew()
 		s.mu.Unlock()
 		s.links.count.queueOverflows.Add(1)
 		s.links.changed()
 		return false
+	default:
+		s.bytes += len(payload) + selfMessageCost
 	}
-	s.bytes += len(payload) + selfMessageCost
 	s.queue = append(s.queue, selfMessage{kind, payload})
 	first := len(s.queue) == 1
 	s.mu.Unlock()
@@ -65,7 +74,7 @@ func (s *selfLink) reset() {
 
 // renew is reset with mu held.
 func (s *selfLink) renew() {
-	s.queue, s.bytes = nil, 0
+	s.queue, s.bytes, s.large = nil, 0, 0
 	s.session.Store(s.links.session.Add(1))
 }
 
@@ -79,7 +88,7 @@ func (s *selfLink) run(ctx context.Context) {
 		}
 		s.mu.Lock()
 		batch := s.queue
-		s.queue, s.bytes = spare[:0], 0
+		s.queue, s.bytes, s.large = spare[:0], 0, 0
 		s.mu.Unlock()
 		for i, m := range batch {
 			if fn := s.links.handlers[m.kind]; fn != nil {
