@@ -1,0 +1,148 @@
+package ws
+
+import (
+	"bufio"
+	"bytes"
+	"os"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// However the writes are split, the bytes come out complete and in order, and the byte count returns to zero.
+func TestQueueKeepsOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var q frameQueue
+		var b Batch
+		var want, got []byte
+		write := func() {
+			for buf := q.pop(&b); buf != nil; buf = q.pop(&b) {
+				n := rapid.IntRange(1, len(buf)).Draw(t, "written")
+				got = append(got, buf[:n]...)
+				if q.bytes -= n; n < len(buf) {
+					q.unpop(&b, buf[n:])
+					clear(b.scratch[:cap(b.scratch)]) // the batch goes on to other connections
+				}
+			}
+		}
+		for i, size := range rapid.SliceOfN(rapid.IntRange(1, 100_000), 1, 40).Draw(t, "sizes") {
+			frame := bytes.Repeat([]byte{byte(i + 1)}, size)
+			want = append(want, frame...)
+			q.push(frame)
+			if rapid.Bool().Draw(t, "write") {
+				write()
+			}
+		}
+		write()
+		if !bytes.Equal(got, want) || q.bytes != 0 || len(q.frames) != 0 {
+			t.Fatalf("%d of %d bytes, %d counted, %d frames left", len(got), len(want), q.bytes, len(q.frames))
+		}
+	})
+}
+
+func TestOutboxLimit(t *testing.T) {
+	group := &Group{Limit: 10}
+	for name, steps := range map[string][]struct {
+		size int
+		want Outcome
+	}{
+		"small frames":    {{0, handled}, {5, flushSoon}, {5, handled}, {1, overflow}},
+		"one large frame": {{161, overflow}, {160, flushSoon}, {1, overflow}},
+	} {
+		o := Outbox{group: group}
+		for i, step := range steps {
+			if got := o.Append(make([]byte, step.size)); got != step.want {
+				t.Errorf("%s, frame %d: outcome %d, want %d", name, i, got, step.want)
+			}
+		}
+	}
+	o := Outbox{group: group}
+	if _, accepted := o.Offer([]byte("123")); !accepted {
+		t.Error("an empty outbox declined an offer")
+	}
+	if _, accepted := o.Offer([]byte("4")); accepted {
+		t.Error("an offer was accepted above a quarter of the limit")
+	}
+}
+
+func TestSealIgnoresTheLimitAndEndsTheQueue(t *testing.T) {
+	o := Outbox{group: &Group{Limit: 10}, writing: true}
+	o.Append([]byte("dropped"))
+	o.Seal([]byte("the last frame, above the limit"), true)
+	o.Append([]byte("1"))
+	if got := o.queue.pop(new(Batch)); string(got) != "the last frame, above the limit" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestFrame(t *testing.T) {
+	var b Batch
+	for _, n := range []int{1, 125, 126, 65535, 65536, 100_000} {
+		payload := bytes.Repeat([]byte{7}, n)
+		for framing, want := range map[Framing]Opcode{Text: OpText, Binary: OpBinary} {
+			frame := b.Frame(append(b.Buffer(), payload...), framing)
+			op, got, err := readServerFrame(bufio.NewReader(bytes.NewReader(frame)))
+			if err != nil || op != want || frame[0]&finalBit == 0 || !bytes.Equal(got, payload) {
+				t.Errorf("%d bytes: first byte %x, %d bytes, %v", n, frame[0], len(got), err)
+			}
+		}
+		if got := b.Frame(append(b.Buffer(), payload...), Unframed); !bytes.Equal(got, payload) {
+			t.Errorf("%d bytes unframed: got %d", n, len(got))
+		}
+	}
+	if got := b.Frame(b.Buffer(), Text); got != nil {
+		t.Errorf("an empty message became %x", got)
+	}
+}
+
+// steppedSocket blocks each write until the test closes the channel that it receives from writes.
+type steppedSocket struct {
+	file   *os.File
+	writes chan chan struct{}
+}
+
+func (s *steppedSocket) Write(func(fd uintptr) bool) error { return nil }
+func (s *steppedSocket) Read(func(fd uintptr) bool) error  { return nil }
+func (s *steppedSocket) Control(fn func(fd uintptr)) error {
+	proceed := make(chan struct{})
+	s.writes <- proceed
+	<-proceed
+	fn(s.file.Fd())
+	return nil
+}
+
+// If the outbox is sealed during another goroutine's write, Drain must also wait for the last frame. Otherwise the socket would be
+// closed before the client learns why.
+func TestDrainWaitsForTheLastFrame(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	defer w.Close()
+	socket := &steppedSocket{w, make(chan chan struct{})}
+	o := &Outbox{group: &Group{Limit: 1000}, rc: socket}
+	sent := make(chan struct{})
+	go func() {
+		defer close(sent)
+		o.Send([]byte("delivery,"))
+	}()
+	proceed := <-socket.writes
+	o.Seal([]byte("goodbye"), false)
+	idle := o.whenIdle()
+	close(proceed)
+	proceed = <-socket.writes
+	select {
+	case <-idle:
+		t.Error("idle while the last frame is being written")
+	default:
+	}
+	close(proceed)
+	<-idle
+	<-sent
+	b := make([]byte, 100)
+	n, _ := r.Read(b)
+	if got := string(b[:n]); got != "delivery,goodbye" {
+		t.Errorf("sent %q", got)
+	}
+}

@@ -1,0 +1,86 @@
+package ws
+
+import (
+	"bufio"
+	"io"
+	"slices"
+	"testing"
+)
+
+func (p *echoPeer) parked() bool {
+	poller := &p.server.poller
+	poller.mu.Lock()
+	defer poller.mu.Unlock()
+	return slices.Contains(poller.sockets, &p.Socket)
+}
+
+func TestIdleSocketHasNoReadLoop(t *testing.T) {
+	client, p := connectPeer(t)
+	p.Start()
+	replies := bufio.NewReader(client)
+	for range 3 { // from the second message on, the client counts as busy and only a ping parks it
+		eventually(t, "the socket is parked", func() bool {
+			p.Ping(new(Batch))
+			return p.parked()
+		})
+		p.outbox.flush(new(Batch))
+		client.Write(clientFrame(OpText, "hello"))
+		op, payload, err := OpPing, []byte(nil), error(nil)
+		for op == OpPing {
+			op, payload, err = readServerFrame(replies)
+		}
+		if err != nil || string(payload) != "hello" {
+			t.Fatalf("got %q, %v", payload, err)
+		}
+	}
+	client.Close()
+	<-p.ended
+}
+
+func TestStopWakesAParkedSocket(t *testing.T) {
+	_, p := connectPeer(t)
+	p.Start()
+	if !p.parked() {
+		t.Fatal("a socket without input is not parked")
+	}
+	p.Stop()
+	<-p.ended
+}
+
+func TestPongsDoNotRestartTheReadLoop(t *testing.T) {
+	client, p := connectPeer(t)
+	p.Start()
+	for range 3 {
+		client.Write(append(clientFrame(OpPong, ""), clientFrame(OpPong, "x")...))
+		eventually(t, "the pongs are read", p.Received)
+	}
+	if poller := &p.server.poller; p.idleSince != 0 || !poller.remove(&p.Socket) || poller.remove(&p.Socket) {
+		t.Error("the socket did not stay parked, or was parked twice")
+	}
+}
+
+// A backlog can be entirely in the kernel, where the outbox cannot see whether the client reads.
+func TestAcknowledged(t *testing.T) {
+	client, p := connectPeer(t)
+	if _, unsent := p.Acknowledged(); unsent {
+		t.Error("unsent bytes before anything was written")
+	}
+	b, chunk := new(Batch), make([]byte, maxWriteBytes)
+	for full := false; !full; {
+		n, err := b.raw.Write(p.outbox.rc, chunk)
+		if err != nil {
+			t.Fatal(err)
+		}
+		full = n < len(chunk)
+	}
+	var before uint32
+	eventually(t, "the kernel has unsent bytes", func() (unsent bool) {
+		before, unsent = p.Acknowledged()
+		return unsent
+	})
+	go io.Copy(io.Discard, client)
+	eventually(t, "the client has read everything", func() bool {
+		now, unsent := p.Acknowledged()
+		return now != before && !unsent
+	})
+}

@@ -1,0 +1,237 @@
+package ws
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"innkeeper/transport/arrivals"
+)
+
+const (
+	// busyWithin is how soon after going idle a client must send again for its read loop to stay.
+	busyWithin = 5 * time.Second
+	// LingerTimeout bounds each step of a graceful close: writing the last frames, and waiting for the peer to close. A longer wait
+	// would tie up two goroutines for each client that does not read, just when there are many of them.
+	LingerTimeout = time.Second
+	// lingerBytes bounds the input that is discarded during a graceful close.
+	lingerBytes = 16 << 20
+	// maxPooledMessage is the capacity above which a message buffer is not reused.
+	maxPooledMessage = 64 << 10
+)
+
+var messagePool = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); return &b }}
+
+// Server holds what the sockets of one server share. Set its fields before the first upgrade.
+type Server struct {
+	MaxMessageSize int             // bytes of one message from a client
+	Brake          *arrivals.Brake // delays reading while the node is overloaded; may be nil
+
+	poller poller
+}
+
+// Close stops the idle poller and waits for it. All sockets must have been closed.
+func (s *Server) Close() { s.poller.close() }
+
+// Handler receives the events of one socket. Its methods run on the read loop.
+type Handler interface {
+	// HandleMessage must not keep message. While it blocks, the socket is not read, which applies backpressure.
+	HandleMessage(message []byte)
+	// HandleEnd is called once, when reading has ended. It must call Socket.Close. After a close frame or a protocol error, the
+	// reply is already in the outbox.
+	HandleEnd(err error)
+}
+
+// Socket is one WebSocket connection. It is meant to be embedded by value, and must not be copied after Upgrade.
+type Socket struct {
+	server  *Server
+	handler Handler
+	conn    net.Conn
+	out     *Outbox
+
+	// Owned by the read loop.
+	reader    Reader
+	idleSince int64 // Unix milliseconds; 0 before the read loop first went idle
+	violated  bool  // reading ended with a protocol error
+
+	sentMessage atomic.Bool // the client has sent a message since the last Ping
+}
+
+// bind connects the socket and its outbox to an upgraded connection.
+func (s *Socket) bind(conn net.Conn) {
+	s.conn, s.reader.in.src = conn, conn
+	var rc syscall.RawConn
+	if sc, ok := conn.(syscall.Conn); ok {
+		if raw, err := sc.SyscallConn(); err == nil {
+			rc = raw
+		}
+	}
+	s.out.sink, s.out.rc = conn, rc
+	if rc == nil {
+		s.out.tls = divertTLS(conn)
+		return
+	}
+	_, layered := conn.(interface{ NetConn() net.Conn }) // a layer above the socket may have read ahead
+	if d, ok := conn.(interface{ Direct() bool }); !layered || ok && d.Direct() {
+		s.reader.in.readDirectly(rc)
+	}
+}
+
+// RemoteAddr returns the client's address.
+func (s *Socket) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
+
+// HasBufferedInput reports whether the client has already sent more than the current message. Only the read loop may call it.
+func (s *Socket) HasBufferedInput() bool { return len(s.reader.in.buffered) > 0 }
+
+// AwaitInput blocks until ctx ends or the client sends something. It returns false if the client has disconnected. It may be called
+// only before Start.
+func (s *Socket) AwaitInput(ctx context.Context) bool {
+	if s.HasBufferedInput() {
+		return true
+	}
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		s.conn.SetReadDeadline(pastDeadline)
+		close(interrupted)
+	})
+	var early [waitBufferBytes]byte
+	n, err := s.conn.Read(early[:])
+	if !stop() {
+		<-interrupted
+		s.conn.SetReadDeadline(time.Time{})
+	}
+	if n > 0 {
+		s.reader.in.buffered = bytes.Clone(early[:n])
+	}
+	return n > 0 || errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// Start begins to deliver messages to the handler. It does not block.
+func (s *Socket) Start() {
+	if !s.park() {
+		go s.readLoop()
+	}
+}
+
+// Stop ends reading, so that the handler's HandleEnd is called. It does not block, and any goroutine may call it.
+func (s *Socket) Stop() {
+	s.reader.in.stopped.Store(true)
+	s.conn.SetReadDeadline(pastDeadline)
+	if s.server.poller.remove(s) {
+		go s.resume()
+	}
+}
+
+// readLoop runs until reading ends or the socket is parked.
+func (s *Socket) readLoop() {
+	in := &s.reader.in
+	var err error
+	for err == nil && !in.stopped.Load() {
+		if err = s.handleNext(); err == errIdle {
+			s.idleSince = time.Now().UnixMilli()
+			if s.park() {
+				return
+			}
+			in.busy.Store(true)
+			err = nil
+		}
+	}
+	s.replyTo(err)
+	s.handler.HandleEnd(err)
+}
+
+func (s *Socket) handleNext() error {
+	first, err := s.reader.nextDataFrame(true, s.pong)
+	if err != nil {
+		return err
+	}
+	s.server.Brake.Wait()
+	buf := messagePool.Get().(*[]byte)
+	message, err := s.reader.readMessage((*buf)[:0], first, s.server.MaxMessageSize, s.pong)
+	if err == nil && !s.reader.in.stopped.Load() {
+		if !s.sentMessage.Load() {
+			s.sentMessage.Store(true)
+		}
+		s.handler.HandleMessage(message)
+	}
+	if cap(message) <= maxPooledMessage {
+		*buf = message
+		messagePool.Put(buf)
+	}
+	return err
+}
+
+func (s *Socket) pong(payload []byte) { s.out.Send(appendControl(nil, OpPong, payload)) }
+
+// replyTo sends the close frame that RFC 6455 requires after a close frame or a protocol error.
+func (s *Socket) replyTo(err error) {
+	switch err := err.(type) {
+	case *CloseError:
+		if err.Status == 0 {
+			s.out.Seal(appendControl(nil, OpClose, nil), false)
+		} else {
+			s.out.Seal(AppendClose(nil, err.Status, err.Reason), false)
+		}
+	case *ProtocolError:
+		s.violated = true
+		s.out.Seal(AppendClose(nil, err.Status, err.Reason), false)
+	}
+}
+
+// park hands the socket to the poller. If it returns true, the caller must exit: another read loop may already be running.
+func (s *Socket) park() bool {
+	in := &s.reader.in
+	if in.rc == nil || len(in.buffered) > 0 || in.stopped.Load() || !s.server.poller.add(s) {
+		return false
+	}
+	// Stop sets the flag before it looks for the socket in the poller, so at least one side sees the other.
+	return !in.stopped.Load() || !s.server.poller.remove(s)
+}
+
+// resume restarts the read loop of a parked socket.
+func (s *Socket) resume() {
+	s.reader.in.busy.Store(time.Now().UnixMilli()-s.idleSince < busyWithin.Milliseconds())
+	s.readLoop()
+}
+
+// Received reports whether any bytes have arrived since the previous call.
+func (s *Socket) Received() bool { return s.reader.in.received.Swap(false) }
+
+// Ping queues a ping, which every client answers by itself. It also lets the read loop go idle if the client has sent no message since
+// the previous call.
+func (s *Socket) Ping(b *Batch) {
+	if in := &s.reader.in; in.busy.Load() && !s.sentMessage.Swap(false) && in.rc != nil {
+		s.conn.SetReadDeadline(pastDeadline)
+	}
+	b.Send(s.out, pingFrame)
+}
+
+// Close closes the connection. With linger, and after a protocol error, it first shuts down the sending side and waits briefly for
+// the peer to close: closing a socket with unread input resets it, which can destroy the last frames in transit.
+func (s *Socket) Close(linger bool) {
+	if linger || s.violated {
+		if half, ok := s.conn.(interface{ CloseWrite() error }); ok {
+			half.CloseWrite()
+		}
+		s.discardInput()
+	}
+	s.conn.Close()
+}
+
+func (s *Socket) discardInput() {
+	rest := &io.LimitedReader{R: s.conn, N: lingerBytes}
+	for until := time.Now().Add(LingerTimeout); time.Now().Before(until); {
+		s.conn.SetReadDeadline(until)
+		// A concurrent Ping or Stop may move the deadline into the past.
+		if _, err := io.Copy(io.Discard, rest); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
+	}
+}
