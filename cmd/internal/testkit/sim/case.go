@@ -9,12 +9,13 @@ import (
 
 // Case is what decides a run: a seed, or what is left of it after faults and clients were taken away.
 type Case struct {
-	Seed    uint64  `json:"seed"`
-	Nodes   int     `json:"nodes"`             // 0: three to seven, by the seed
-	Minutes float64 `json:"minutes"`           // simulated, from the start of the cluster until it is judged
-	Without []int   `json:"without,omitempty"` // faults of the seed's schedule that do not take place
-	Idle    []int   `json:"idle,omitempty"`    // clients that do nothing
-	Log     bool    `json:"log,omitempty"`     // the nodes say what they do, on stderr
+	Seed       uint64      `json:"seed"`
+	Nodes      int         `json:"nodes"`                 // 0: three to seven, by the seed
+	Minutes    float64     `json:"minutes"`               // simulated, from the start of the cluster until it is judged
+	NodeFaults []NodeFault `json:"node_faults,omitempty"` // mixed into the schedule; with any, nodes store messages
+	Without    []int       `json:"without,omitempty"`     // faults of the seed's schedule that do not take place
+	Idle       []int       `json:"idle,omitempty"`        // clients that do nothing
+	Log        bool        `json:"log,omitempty"`         // the nodes say what they do, on stderr
 }
 
 // Outcome is what became of a Case.
@@ -31,6 +32,9 @@ type Outcome struct {
 // Tally counts what a run consisted of.
 type Tally struct {
 	Faults, Attaches, Events, Requests, Gaps, Snapshots, Messages, Heard, Resumes, Lost int
+
+	NodeFaults, Stored int           // Stored counts acknowledged messages that were looked up in history
+	LongestOutage      time.Duration // of a channel during a fault with a time limit
 }
 
 // calm is how long before its end a run is left alone: to heal, to settle, to vacate, and to be told of it.
@@ -44,6 +48,9 @@ func (c Case) Options() Options {
 	}
 	// Chosen by digits of the seed that have nothing to do with each other.
 	o.Hasty = c.Seed%4 == 3
+	if len(c.NodeFaults) > 0 {
+		o.Persist, o.Hasty, o.Clients, o.Channels = true, true, 6, 12 // G10's time limit assumes real election timeouts
+	}
 	if c.Seed/4%3 == 1 {
 		o.EventsMax = 40
 	}
@@ -57,7 +64,11 @@ func (c Case) Schedule() (Schedule, []int) {
 	span := time.Duration(c.Minutes*float64(time.Minute)) - calm
 	var out Schedule
 	var places []int
-	for i, f := range Random(random(c.Seed, 1), span, c.Options()) {
+	all := Random(random(c.Seed, 1), span, c.Options())
+	if len(c.NodeFaults) > 0 {
+		all = Mixed(random(c.Seed, 1), span, c.Options(), c.NodeFaults)
+	}
+	for i, f := range all {
 		if !slices.Contains(c.Without, i) {
 			out, places = append(out, f), append(places, i)
 		}
@@ -99,6 +110,7 @@ func (c Case) Conclude(h *History, found []Violation, timeline bool) Outcome {
 
 func tallyOf(h *History, schedule Schedule) Tally {
 	t := Tally{Faults: len(schedule), Attaches: len(h.Attachments), Events: len(h.Log()), Requests: len(h.Receipts), Snapshots: len(h.Snapshots)}
+	t.countContainment(h.Containment, schedule)
 	for _, r := range h.Receipts {
 		for _, e := range r.Events {
 			if e.Type == Gap && r.Accepted {
@@ -124,6 +136,9 @@ func tallyOf(h *History, schedule Schedule) Tally {
 // Add adds the counts of another run.
 func (t *Tally) Add(o Tally) {
 	t.Faults += o.Faults
+	t.NodeFaults += o.NodeFaults
+	t.Stored += o.Stored
+	t.LongestOutage = max(t.LongestOutage, o.LongestOutage)
 	t.Attaches += o.Attaches
 	t.Events += o.Events
 	t.Requests += o.Requests
@@ -136,6 +151,10 @@ func (t *Tally) Add(o Tally) {
 }
 
 func (t Tally) String() string {
-	return fmt.Sprintf("%d faults, %d attaches, %d events, %d webhook requests, %d gaps told, %d snapshots, %d messages, heard %d times, %d resumptions, %d told of a gap",
+	text := fmt.Sprintf("%d faults, %d attaches, %d events, %d webhook requests, %d gaps told, %d snapshots, %d messages, heard %d times, %d resumptions, %d told of a gap",
 		t.Faults, t.Attaches, t.Events, t.Requests, t.Gaps, t.Snapshots, t.Messages, t.Heard, t.Resumes, t.Lost)
+	if t.NodeFaults > 0 {
+		text += fmt.Sprintf("; %d node faults, %d stored messages checked, longest publish outage %v", t.NodeFaults, t.Stored, t.LongestOutage.Round(time.Millisecond))
+	}
+	return text
 }

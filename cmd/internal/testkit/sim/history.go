@@ -147,9 +147,10 @@ type History struct {
 	Claims      []Claim
 	Burials     []Burial
 	Notes       []Note
-	Logs        [][]Event       // the event log as each node told it at the end
-	Wanted      map[int][]Want  // per client, what it wants attached at the end
-	Rules       map[string]Rule // by id
+	Containment *checker.Containment // nil unless Options.Persist is set
+	Logs        [][]Event            // the event log as each node told it at the end
+	Wanted      map[int][]Want       // per client, what it wants attached at the end
+	Rules       map[string]Rule      // by id
 	Delay       func(channel string) time.Duration
 	Holds       func(channel string, m Mode) bool // whether an attachment with these modes occupies the channel
 	Partitions  int

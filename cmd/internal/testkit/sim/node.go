@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/writers"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
@@ -38,6 +39,8 @@ type Node struct {
 	away  atomic.Bool  // it left, and nobody is to start it meanwhile
 	skew  atomic.Int64 // added to the clock that leases count, in nanoseconds
 
+	hardware
+
 	turn    chan struct{}           // held by whoever starts or ends a process; a mutex would stop fake time meanwhile
 	process atomic.Pointer[process] // nil while it is down
 
@@ -56,9 +59,22 @@ func nodeIP(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
 
 func newNode(s *Sim, i int) *Node {
 	n := &Node{Index: i, IP: nodeIP(i), sim: s, turn: make(chan struct{}, 1), outages: make(map[OutageKind]int)}
-	n.disk.Store(raftstore.NewMemDisk())
+	n.format()
 	return n
 }
+
+// format gives the node an empty disk, and with it a new id.
+func (n *Node) format() {
+	n.disk.Store(raftstore.NewMemDisk())
+	if n.sim.Options.Persist {
+		if err := n.installDisk(); err != nil {
+			panic(err) // creating a directory in memory cannot fail
+		}
+	}
+}
+
+// name identifies the node in reports.
+func (n *Node) name() string { return fmt.Sprintf("node %d", n.Index) }
 
 // config is what the node is started with.
 func (n *Node) config() config.Config {
@@ -81,6 +97,11 @@ func (n *Node) config() config.Config {
 	}
 	for _, ns := range namespaces {
 		app.Namespaces = append(app.Namespaces, config.Namespace{ID: ns.id, VacatedDelay: ns.delay, OccupiedBy: ns.by})
+	}
+	if o.Persist {
+		cfg.Node.DataDir = dataDir
+		app.Namespaces[len(app.Namespaces)-1].Persist = new(writers.Retention) // so that G7 is checked on stored channels too
+		app.Namespaces = append(app.Namespaces, config.Namespace{ID: writers.Namespace, Persist: new(writers.Retention)})
 	}
 	for _, r := range o.rules() {
 		app.Rules = append(app.Rules, config.Rule{
@@ -118,10 +139,16 @@ func (n *Node) Start() {
 		return
 	}
 	host := n.sim.Net.Revive(n.IP)
-	built, err := node.New(node.Options{
+	opts := node.Options{
 		Config: n.config(), Net: host, Disk: n.disk.Load(), Boottime: n.boottime, Logger: n.sim.logger(n.Index),
 		Log: n.sim.Options.tune, TrustAdmin: true,
-	})
+	}
+	if n.files != nil {
+		n.files.Crash(false) // releases the lock of a process that exited without closing its store
+		opts.MessageFS = n.files.FS()
+		n.disk.Load().OnWrite(n.beforeLogWrite)
+	}
+	built, err := node.New(opts)
 	if err != nil {
 		n.trouble("cannot start", err)
 		return
@@ -153,6 +180,7 @@ func (n *Node) trouble(what string, err error) {
 func (n *Node) fell(p *process) {
 	if n.process.CompareAndSwap(p, nil) {
 		n.begin(Dead)
+		n.disk.Load().Kill()
 		n.sim.Net.Exit(n.IP)
 	}
 }
@@ -170,6 +198,9 @@ func (n *Node) Kill(reset bool) {
 		n.sim.Net.Kill(n.IP)
 	} else {
 		n.sim.Net.Exit(n.IP)
+	}
+	if n.files != nil {
+		n.files.Crash(reset) // after the network, so that no later write is confirmed to a peer
 	}
 	p.node.Kill()
 	p.stop()
@@ -206,6 +237,18 @@ func (n *Node) Up() bool { return n.process.Load() != nil }
 func (n *Node) Ready() bool {
 	p := n.process.Load()
 	return p != nil && p.node.Ready() == nil
+}
+
+// whyNotReady is for reports.
+func (n *Node) whyNotReady() string {
+	p := n.process.Load()
+	if p == nil {
+		return "down"
+	}
+	if err := p.node.Ready(); err != nil {
+		return err.Error()
+	}
+	return "ready"
 }
 
 // ID is the node id in the cluster.

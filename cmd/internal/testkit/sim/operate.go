@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"innkeeper/raftstore"
 )
 
 const (
@@ -68,6 +66,6 @@ func (n *Node) renew() {
 	n.turn <- struct{}{}
 	defer func() { <-n.turn }()
 	if !n.Up() {
-		n.disk.Store(raftstore.NewMemDisk())
+		n.format()
 	}
 }

@@ -11,7 +11,14 @@ func (s *Sim) Play(schedule Schedule) {
 	var wg sync.WaitGroup
 	for _, f := range schedule {
 		time.Sleep(time.Until(began.Add(f.At)))
-		wg.Go(func() { s.hurt(f) })
+		if f.Kind != Faulty {
+			wg.Go(func() { s.hurt(f) })
+			continue
+		}
+		// A node fault runs alone, and the rest of the schedule waits for it.
+		wg.Wait()
+		s.injectNodeFault(f)
+		began = time.Now().Add(-f.At - f.For)
 	}
 	wg.Wait()
 }

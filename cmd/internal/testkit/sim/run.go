@@ -52,13 +52,17 @@ func (s *Sim) Run(schedule Schedule) (*History, []Violation) {
 		wg.Go(func() { s.script(churn, c, rng) })
 	}
 	s.Follow()
+	s.startWriters()
 	s.Play(schedule)
 	s.note("all faults are over")
-	time.Sleep(healWait)
+	healed := time.Now().Add(healWait)
+	s.stopWriters()
+	time.Sleep(time.Until(healed))
 	stop()
 	wg.Wait()
 	s.note("clients are left alone")
-	return s.Finish()
+	h, found := s.Finish()
+	return h, append(found, s.audit(h, s.Nodes()[s.Seed%uint64(s.Options.Nodes)])...)
 }
 
 // begin waits until every client holds what it wants, and follows the cluster from then on.

@@ -35,6 +35,9 @@ const (
 	Replace                      // a node leaves for good, and one with an empty disk comes in its place
 	Repartition                  // another number of partitions
 	numFaults
+
+	// Faulty is the kind of all node faults; Fault.Name says which one. Random does not draw it, Mixed does.
+	Faulty
 )
 
 var faultNames = [numFaults]string{
@@ -42,7 +45,12 @@ var faultNames = [numFaults]string{
 	"bad disk", "full disk", "slow wire", "reject", "transfer", "replace", "repartition",
 }
 
-func (k FaultKind) String() string { return faultNames[k] }
+func (k FaultKind) String() string {
+	if k == Faulty {
+		return "node fault"
+	}
+	return faultNames[k]
+}
 
 // Fault is one entry of a schedule.
 type Fault struct {
@@ -58,6 +66,14 @@ type Fault struct {
 	Delay   time.Duration // SlowDisk: of each write; SlowWire: of each packet
 	Share   float64       // BadDisk: how much of the write is there all the same
 	Number  int           // Repartition: of partitions
+
+	// Node faults only; see NodeFault.
+	Name     NodeFault
+	Leader   bool // hit the current leader instead of Node
+	Follower bool // hit the next node if Node is the leader
+	Offset   time.Duration
+	File     string // a pattern from messageFiles
+	Stopped  bool
 }
 
 func (f Fault) String() string {
@@ -65,6 +81,8 @@ func (f Fault) String() string {
 	fmt.Fprintf(&b, "%8.3fs %-11s", f.At.Seconds(), f.Kind)
 	switch f.Kind {
 	case KillLeader, KillAll, Join, Transfer:
+	case Faulty:
+		fmt.Fprintf(&b, " %s on node %d (leader instead: %v)", f.describeNodeFault(), f.Node, f.Leader)
 	case Repartition:
 		fmt.Fprintf(&b, " to %d", f.Number)
 	case CutPair:

@@ -9,9 +9,11 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cmd/internal/testkit/writers"
 	"innkeeper/raftstore"
 )
 
@@ -29,6 +31,7 @@ type Options struct {
 	NoHooks      bool          // no webhook rules
 	Retention    int           // events kept for readers; as nodes do by default
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
+	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 }
 
@@ -124,6 +127,9 @@ type Sim struct {
 	slow     map[route]int // how many slow each pair down
 
 	unfollow func() // ends Follow; set by it
+
+	writers *writers.Group // the G10 workload; nil until startWriters
+	damaged atomic.Int64   // files that were damaged
 }
 
 // New builds a cluster and starts all of it. It must be called in the bubble that it is to run in.
@@ -211,6 +217,9 @@ const lingering = time.Minute
 // Close ends everything and waits for it.
 func (s *Sim) Close() {
 	s.end()
+	if s.writers != nil {
+		s.writers.Stop()
+	}
 	s.Hooks.Close()
 	for _, n := range s.Nodes() {
 		n.Kill(true)

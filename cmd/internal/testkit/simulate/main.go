@@ -15,6 +15,8 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -23,24 +25,25 @@ import (
 )
 
 type flags struct {
-	Seeds     int           `help:"How many seeds to play." default:"150"`
-	First     uint64        `help:"The first of them."`
-	Seed      *uint64       `help:"Play this seed alone and print its timeline."`
-	Nodes     int           `help:"How many nodes found the cluster; more may join. 0: three to seven, by the seed." default:"5"`
-	Minutes   float64       `help:"Simulated minutes of each run." default:"10"`
-	Jobs      int           `short:"j" help:"How many run at once. 0: as many as there are CPUs."`
-	ShrinkFor time.Duration `help:"How long to look for a smaller schedule that fails." default:"5m"`
-	Tries     int           `help:"How often a smaller schedule may pass before it counts as passing: goroutines are not part of a seed." default:"2"`
-	Without   []int         `help:"With --seed: faults of its schedule that shall not take place."`
-	Idle      []int         `help:"With --seed: clients that shall do nothing."`
-	Log       bool          `help:"With --seed: print what the nodes say."`
-	Reports   string        `help:"Directory for the reports of failures." default:"${reports}"`
+	Seeds      int           `help:"How many seeds to play." default:"150"`
+	First      uint64        `help:"The first of them."`
+	Seed       *uint64       `help:"Play this seed alone and print its timeline."`
+	Nodes      int           `help:"How many nodes found the cluster; more may join. 0: three to seven, by the seed." default:"5"`
+	Minutes    float64       `help:"Simulated minutes of each run." default:"10"`
+	NodeFaults []string      `help:"Node faults to mix in, with stored messages and the G10 check: all, or some of ${faults}." enum:"all,${faults}" placeholder:"NAME"`
+	Jobs       int           `short:"j" help:"How many run at once. 0: as many as there are CPUs."`
+	ShrinkFor  time.Duration `help:"How long to look for a smaller schedule that fails." default:"5m"`
+	Tries      int           `help:"How often a smaller schedule may pass before it counts as passing: goroutines are not part of a seed." default:"2"`
+	Without    []int         `help:"With --seed: faults of its schedule that shall not take place."`
+	Idle       []int         `help:"With --seed: clients that shall do nothing."`
+	Log        bool          `help:"With --seed: print what the nodes say."`
+	Reports    string        `help:"Directory for the reports of failures." default:"${reports}"`
 }
 
 func main() {
 	var f flags
 	kong.Parse(&f, kong.Description("Plays schedules of faults on simulated clusters and judges what everybody saw."),
-		kong.Vars{"reports": filepath.Join(os.TempDir(), "innkeeper-simulate")})
+		kong.Vars{"faults": joined(sim.NodeFaults), "reports": filepath.Join(os.TempDir(), "innkeeper-simulate")})
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	ok, err := f.run(ctx)
@@ -84,7 +87,22 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 }
 
 func (f *flags) of(seed uint64) sim.Case {
-	return sim.Case{Seed: seed, Nodes: f.Nodes, Minutes: f.Minutes}
+	c := sim.Case{Seed: seed, Nodes: f.Nodes, Minutes: f.Minutes}
+	for _, name := range sim.NodeFaults {
+		if slices.Contains(f.NodeFaults, "all") || slices.Contains(f.NodeFaults, string(name)) {
+			c.NodeFaults = append(c.NodeFaults, name)
+		}
+	}
+	return c
+}
+
+// joined formats node faults as the value of --node-faults.
+func joined(faults []sim.NodeFault) string {
+	var names []string
+	for _, name := range faults {
+		names = append(names, string(name))
+	}
+	return strings.Join(names, ",")
 }
 
 // replay plays one seed.
@@ -147,6 +165,9 @@ func (f *flags) shrink(p *pool, out sim.Outcome) {
 // replayLine is how to play a case again.
 func replayLine(c sim.Case) string {
 	line := fmt.Sprintf("again: scripts/simulate --seed %d --nodes %d --minutes %v", c.Seed, c.Nodes, c.Minutes)
+	if len(c.NodeFaults) > 0 {
+		line += " --node-faults " + joined(c.NodeFaults)
+	}
 	for _, list := range []struct {
 		flag  string
 		items []int

@@ -1,0 +1,124 @@
+package sim
+
+import (
+	"context"
+	"time"
+
+	"innkeeper/cmd/internal/client"
+	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/writers"
+)
+
+const (
+	writersIP      = "10.4.0.1"
+	writerChannels = 12
+	// historyWait bounds one attempt to read the history of all channels.
+	historyWait = 15 * time.Second
+)
+
+// startWriters starts the G10 workload if the nodes store messages.
+func (s *Sim) startWriters() {
+	if !s.Options.Persist {
+		return
+	}
+	cfg := writers.Config{
+		Endpoint: client.Endpoint{HTTP: httpClient(s.Net.Host(writersIP), true), Key: Key}, Channels: writerChannels, Every: time.Second,
+	}
+	for i, addr := range s.Addresses() {
+		cfg.Nodes = append(cfg.Nodes, writers.Node{Name: s.Nodes()[i].name(), Addr: addr})
+	}
+	s.writers = writers.Start(s.ctx, cfg)
+}
+
+// stopWriters ends the workload once the cluster is healthy and every channel has accepted another publish.
+func (s *Sim) stopWriters() {
+	if s.writers == nil {
+		return
+	}
+	s.awaitHealthy()
+	since := time.Now()
+	if !await(settleWait, 250*time.Millisecond, func() bool { return s.writers.Accepting(since) }) {
+		s.fail("some channels accept no publishes %v after the cluster became healthy", settleWait)
+	}
+	s.writers.Stop()
+}
+
+// audit checks G10 and adds its observations to h. It reads the history from the running cluster, again after a power loss has
+// emptied all memory, and once more without each of the absent nodes, which shows that the remaining copies are complete.
+func (s *Sim) audit(h *History, absent ...*Node) []Violation {
+	if s.writers == nil {
+		return nil
+	}
+	reported := len(s.Failures())
+	for _, c := range s.Clients() {
+		c.Drop(false)
+	}
+	s.readHistory("at the end")
+	s.killAndRestart(s.Nodes(), func() {})
+	s.readHistory("after a restart of all nodes")
+	for _, n := range absent {
+		s.Ready()
+		time.Sleep(replicateWait)
+		s.note("node %d is killed", n.Index)
+		n.Kill(false)
+		s.readHistory("without " + n.name())
+		s.up(n)
+	}
+	h.Containment, h.Notes = s.writers.Observed(), s.rec.History().Notes
+	return append(h.Containment.Check(), s.Failures()[reported:]...)
+}
+
+// readHistory reads all channels of the workload through any ready node.
+func (s *Sim) readHistory(name string) {
+	var err error
+	if !await(recoverWait, 500*time.Millisecond, func() bool {
+		for i, n := range s.Nodes() {
+			if n.Ready() {
+				ctx, cancel := context.WithTimeout(s.ctx, historyWait)
+				defer cancel()
+				err = s.writers.ReadHistory(ctx, s.Addresses()[i], name)
+				return err == nil
+			}
+		}
+		return false
+	}) {
+		s.fail("history cannot be read %s for %v: %v", name, recoverWait, err)
+		s.diagnose("")
+	}
+}
+
+// Contain plays node faults under the G10 workload alone and checks G10. Options.Persist and Options.Hasty must be set.
+func (s *Sim) Contain(faults ...Fault) (*History, []Violation) {
+	if !s.Ready() {
+		s.fail("the new cluster does not get ready")
+	}
+	s.startWriters()
+	time.Sleep(replicateWait)
+	for _, f := range faults {
+		s.injectNodeFault(f)
+	}
+	s.stopWriters()
+	h, found := s.rec.History(), s.Failures()
+	return h, append(found, s.audit(h, s.Nodes()...)...)
+}
+
+func (t *Tally) countContainment(c *checker.Containment, schedule Schedule) {
+	if c == nil {
+		return
+	}
+	for _, f := range schedule {
+		if f.Kind == Faulty {
+			t.NodeFaults++
+		}
+	}
+	for _, p := range c.Publishes {
+		if !p.Acked.IsZero() {
+			t.Stored++
+		}
+	}
+	for _, f := range c.Faults {
+		if f.ResumeWithin > 0 {
+			t.LongestOutage = max(t.LongestOutage, c.LongestOutage(f))
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package sim
+
+import (
+	"flag"
+	"slices"
+	"testing"
+	"time"
+)
+
+var pending = flag.Bool("pending", false, "also run the scenarios of TestContainment that the product does not pass yet")
+
+// containmentScenario is a fixed series of node faults on three nodes.
+type containmentScenario struct {
+	name    string
+	pending bool
+	faults  []Fault
+}
+
+func containmentScenarios() []containmentScenario {
+	one := func(name string, pending bool, f Fault) containmentScenario {
+		return containmentScenario{name, pending, []Fault{f}}
+	}
+	var powerLosses []Fault
+	for step := range 6 {
+		powerLosses = append(powerLosses, Fault{Name: PowerLoss, Delay: time.Duration(step+1) * 500 * time.Microsecond})
+	}
+	all := []containmentScenario{
+		one("clock-ahead", true, Fault{Name: ClockOffset, Offset: 2 * time.Hour, For: 9 * time.Second}),
+		one("clock-behind", true, Fault{Name: ClockOffset, Offset: -2 * time.Hour, For: 9 * time.Second}),
+		one("clock-step-forward", true, Fault{Name: ClockStep, Leader: true, Offset: 2 * time.Hour, For: 8 * time.Second}),
+		one("clock-step-back", true, Fault{Name: ClockStep, Leader: true, Offset: -2 * time.Hour, For: 8 * time.Second}),
+		one("restore-all", true, Fault{Name: RestoreAll, For: 4 * time.Second}),
+		one("restore-leader", true, Fault{Name: Restore, Leader: true, For: 4 * time.Second}),
+		{"power-loss", true, powerLosses},
+	}
+	for _, name := range []NodeFault{DiskSlow, DiskHang, DiskLow, DiskFull} {
+		f := Fault{Name: name, For: 12 * time.Second, Delay: time.Second}
+		leader, follower := f, f
+		leader.Leader, follower.Follower = true, true
+		all = append(all, one(string(name)+"-leader", true, leader), one(string(name)+"-follower", true, follower))
+	}
+	for i, kind := range []string{"sst", "wal", "manifest", "options"} {
+		for _, name := range []NodeFault{BitFlip, Truncation} {
+			all = append(all, one(string(name)+"-"+kind, true, Fault{Name: name, File: messageFiles[i], Share: 0.3, Stopped: true, For: time.Second}))
+		}
+	}
+	return append(all, one("flip-sst-running", true, Fault{Name: BitFlip, File: messageFiles[0], Share: 0.1, For: time.Second}))
+}
+
+// TestContainment checks G10 for each kind of node fault. The flag -seed selects another seed, and -simlog prints the nodes' logs.
+func TestContainment(t *testing.T) {
+	t.Parallel()
+	seed := uint64(2)
+	if *oneSeed >= 0 {
+		seed = uint64(*oneSeed)
+	}
+	for _, sc := range containmentScenarios() {
+		t.Run(sc.name, func(t *testing.T) {
+			if sc.pending && !*pending {
+				t.Skip("run with -pending")
+			}
+			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true}, func(s *Sim) (*History, []Violation) {
+				h, found := s.Contain(sc.faults...)
+				if slices.ContainsFunc(sc.faults, func(f Fault) bool { return f.File != "" }) && s.damaged.Load() == 0 {
+					t.Error("no file was damaged")
+				}
+				tally := tallyOf(h, nil)
+				t.Logf("%d messages acknowledged, longest outage %v", tally.Stored, tally.LongestOutage)
+				return h, found
+			})
+		})
+	}
+}

@@ -1,0 +1,257 @@
+package sim
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/faultfs"
+)
+
+// NodeFault is a fault that leaves a node running, or lets it return, in a bad state. G10 promises that it stays on that node.
+type NodeFault string
+
+// The node faults. The comments name the fields of Fault that each one uses besides Node, Leader, Follower and For.
+const (
+	ClockOffset NodeFault = "clock-offset" // the node restarts with its clock off by Offset, then the others restart in turn
+	ClockStep   NodeFault = "clock-step"   // the clock of the running node steps by Offset, and back
+	DiskSlow    NodeFault = "slow"         // every sync takes Delay
+	DiskHang    NodeFault = "hang"         // no write returns
+	DiskLow     NodeFault = "low-space"    // 1% of the disk is free
+	DiskFull    NodeFault = "full"         // writes fail with ENOSPC
+	BitFlip     NodeFault = "flip"         // one bit at Share of File flips, while the node runs or, if Stopped, while it is down
+	Truncation  NodeFault = "truncate"     // File is cut to Share of its size while the node is down
+	Restore     NodeFault = "restore"      // the node is killed and returns with a copy of its disk that is For old
+	RestoreAll  NodeFault = "restore-all"  // the same, but all nodes are killed
+	PowerLoss   NodeFault = "power-loss"   // all nodes lose power Delay after the writers have published
+)
+
+// NodeFaults lists all node faults.
+var NodeFaults = []NodeFault{
+	ClockOffset, ClockStep, DiskSlow, DiskHang, DiskLow, DiskFull, BitFlip, Truncation, Restore, RestoreAll, PowerLoss,
+}
+
+// messageFiles are the kinds of file in the message store, as patterns.
+var messageFiles = []string{"*.sst", "*.log", "MANIFEST-*", "OPTIONS-*"}
+
+const (
+	// recoverWait is how long the cluster may take to become healthy after a fault.
+	recoverWait = 90 * time.Second
+	// restartDelay is how long the supervisor waits before it restarts a process that has exited.
+	restartDelay = 2 * time.Second
+	// replicateWait lets new replicas fetch older messages, so that a disk is not lost while it has the only copy.
+	replicateWait = 5 * time.Second
+)
+
+// injectNodeFault waits until the cluster is healthy, applies one node fault, and waits until the node has recovered.
+func (s *Sim) injectNodeFault(f Fault) {
+	s.resetClocks()
+	if !s.awaitHealthy() {
+		return
+	}
+	if f.Name.destroysData() {
+		time.Sleep(replicateWait)
+	}
+	n := s.Nodes()[f.Node]
+	if f.Leader {
+		n = cmp.Or(s.Leader(), n)
+	} else if f.Follower && n == s.Leader() {
+		n = s.Nodes()[(n.Index+1)%s.Options.Nodes]
+	}
+	s.note("%s on node %d (leader: %v)", f.describeNodeFault(), n.Index, n == s.Leader())
+	n.ill.Store(true)
+	defer n.ill.Store(false)
+	switch f.Name {
+	case ClockOffset:
+		s.restartWithOffset(n, f)
+	case RestoreAll:
+		s.restoreDisk(n, s.Nodes(), f.For)
+	case PowerLoss:
+		s.writers.Burst()
+		time.Sleep(f.Delay)
+		s.killAndRestart(s.Nodes(), func() {})
+	default:
+		defer s.writers.BeginFault(n.name(), string(f.Name), f.Name.resumeLimit())()
+		s.injectOnOneNode(n, f)
+	}
+	s.awaitRecovery(n)
+}
+
+// injectOnOneNode applies the faults during which all other nodes keep running.
+func (s *Sim) injectOnOneNode(n *Node, f Fault) {
+	switch f.Name {
+	case ClockStep:
+		n.clockSkew.Store(int64(f.Offset))
+		s.supervise(n, f.For)
+		s.resetClocks()
+	case DiskSlow:
+		s.degradeDisk(n, diskCondition{syncDelay: f.Delay}, faultfs.Capacity, f.For)
+	case DiskHang:
+		s.degradeDisk(n, diskCondition{hungUntil: time.Now().Add(f.For)}, faultfs.Capacity, f.For)
+	case DiskLow:
+		s.degradeDisk(n, diskCondition{}, faultfs.Capacity/100, f.For)
+	case DiskFull:
+		s.degradeDisk(n, diskCondition{full: true}, 0, f.For)
+	case BitFlip, Truncation:
+		s.damage(n, f)
+	case Restore:
+		s.restoreDisk(n, []*Node{n}, f.For)
+	default:
+		s.fail("unknown node fault %q", f.Name)
+	}
+}
+
+// destroysData reports whether the fault can destroy the node's copy of acknowledged messages.
+func (f NodeFault) destroysData() bool {
+	return slices.Contains([]NodeFault{BitFlip, Truncation, Restore, RestoreAll}, f)
+}
+
+// resumeLimit is how long channels may be unavailable during the fault, or zero if there is no such promise.
+func (f NodeFault) resumeLimit() time.Duration {
+	if slices.Contains([]NodeFault{ClockStep, DiskHang, DiskLow, DiskFull}, f) {
+		return checker.ResumeLimit
+	}
+	return 0
+}
+
+func (s *Sim) resetClocks() {
+	for _, n := range s.Nodes() {
+		if n.clockSkew.Swap(0) != 0 {
+			s.note("the clock of node %d is corrected", n.Index)
+		}
+	}
+}
+
+// restartWithOffset leaves the clock wrong until the next node fault, so that it is also wrong during the crashes in between.
+func (s *Sim) restartWithOffset(n *Node, f Fault) {
+	nodes := s.Nodes()
+	for i := range nodes {
+		next := nodes[(n.Index+i)%len(nodes)]
+		s.note("node %d stops gracefully", next.Index)
+		next.Stop()
+		if next == n {
+			n.clockSkew.Store(int64(f.Offset))
+		}
+		s.up(next)
+		s.awaitRecovery(next)
+		time.Sleep(f.For / time.Duration(len(nodes)))
+	}
+}
+
+func (s *Sim) degradeDisk(n *Node, c diskCondition, free uint64, d time.Duration) {
+	n.condition.Store(&c)
+	n.files.SetFree(free)
+	s.supervise(n, d)
+	n.condition.Store(&diskCondition{})
+	n.files.SetFree(faultfs.Capacity)
+	s.note("the disk of node %d works again", n.Index)
+}
+
+// restoreDisk copies the disk of n, waits for age, kills the given nodes, and restarts them with n on the copy.
+func (s *Sim) restoreDisk(n *Node, killed []*Node, age time.Duration) {
+	image := n.copyDisk()
+	time.Sleep(age)
+	s.killAndRestart(killed, func() {
+		s.note("node %d gets the copy of its disk", n.Index)
+		n.restoreDisk(image)
+	})
+}
+
+// killAndRestart cuts the power of nodes at the same instant, calls meanwhile, and starts them again.
+func (s *Sim) killAndRestart(nodes []*Node, meanwhile func()) {
+	var killing sync.WaitGroup
+	for _, n := range nodes {
+		s.note("node %d loses power", n.Index)
+		killing.Go(func() { n.Kill(true) })
+	}
+	killing.Wait()
+	meanwhile()
+	time.Sleep(time.Second)
+	for _, n := range nodes {
+		s.up(n)
+	}
+}
+
+// damage flips a bit in a file of the message store or truncates it.
+func (s *Sim) damage(n *Node, f Fault) {
+	if file, _ := n.largestFile(f.File); file == "" {
+		// Pebble writes its first table when it replays the write-ahead log.
+		s.killAndRestart([]*Node{n}, func() {})
+		s.awaitRecovery(n)
+		time.Sleep(replicateWait)
+	}
+	apply := func() {
+		file, size := n.largestFile(f.File)
+		if file == "" {
+			s.note("node %d has no file %s to damage", n.Index, f.File)
+			return
+		}
+		change, offset := n.files.FlipBit, int64(f.Share*float64(size))
+		if f.Name == Truncation {
+			change = n.files.Truncate
+		}
+		s.note("node %d: %s of %s at byte %d of %d", n.Index, f.Name, file, offset, size)
+		if err := change(file, offset); err != nil {
+			s.fail("cannot damage %s on node %d: %v", file, n.Index, err)
+		}
+		s.damaged.Add(1)
+	}
+	if f.Stopped || f.Name == Truncation {
+		s.killAndRestart([]*Node{n}, apply)
+	} else {
+		apply()
+	}
+	s.supervise(n, f.For)
+}
+
+// largestFile returns the largest nonempty file of the message store that matches a pattern, or "".
+func (n *Node) largestFile(pattern string) (file string, size int64) {
+	sizes, _ := n.files.Sizes(messagesDir) // a store that does not exist yet has no files
+	for _, name := range sorted(sizes) {
+		if ok, _ := path.Match(pattern, path.Base(name)); ok && sizes[name] > size {
+			file, size = name, sizes[name]
+		}
+	}
+	return file, size
+}
+
+// supervise waits for d and meanwhile restarts the node whenever its process has exited, as systemd or Kubernetes would.
+func (s *Sim) supervise(n *Node, d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		time.Sleep(min(restartDelay, time.Until(end)))
+		s.up(n)
+	}
+}
+
+// awaitRecovery supervises the node until it is ready.
+func (s *Sim) awaitRecovery(n *Node) {
+	if !await(recoverWait, 250*time.Millisecond, func() bool {
+		if !n.Up() {
+			s.supervise(n, restartDelay)
+		}
+		return n.Ready()
+	}) {
+		s.fail("node %d is not ready %v after the fault: %s", n.Index, recoverWait, n.whyNotReady())
+		s.diagnose("")
+	}
+}
+
+// awaitHealthy waits until all nodes are ready, the partitions are balanced, and each writer is served by its own node.
+func (s *Sim) awaitHealthy() bool {
+	if await(recoverWait, 250*time.Millisecond, func() bool {
+		return !slices.ContainsFunc(s.Nodes(), func(n *Node) bool { return !n.Ready() }) && s.Even() && s.writers.Rebalance()
+	}) {
+		return true
+	}
+	var reasons []string
+	for _, n := range s.Nodes() {
+		reasons = append(reasons, n.name()+": "+n.whyNotReady())
+	}
+	s.fail("the cluster is not healthy %v after the last fault (balanced: %v; %s)", recoverWait, s.Even(), strings.Join(reasons, "; "))
+	s.diagnose("")
+	return false
+}
