@@ -37,6 +37,7 @@ func (s *Sim) stopWriters() {
 	}
 	s.awaitHealthy()
 	since := time.Now()
+	s.writers.Burst()
 	if !await(settleWait, 250*time.Millisecond, func() bool { return s.writers.Accepting(since) }) {
 		s.fail("some channels accept no publishes %v after the cluster became healthy", settleWait)
 	}

@@ -25,13 +25,14 @@ func containmentScenarios() []containmentScenario {
 		powerLosses = append(powerLosses, Fault{Name: PowerLoss, Delay: time.Duration(step+1) * 500 * time.Microsecond})
 	}
 	all := []containmentScenario{
-		one("clock-ahead", true, Fault{Name: ClockOffset, Offset: 2 * time.Hour, For: 9 * time.Second}),
-		one("clock-behind", true, Fault{Name: ClockOffset, Offset: -2 * time.Hour, For: 9 * time.Second}),
-		one("clock-step-forward", true, Fault{Name: ClockStep, Leader: true, Offset: 2 * time.Hour, For: 8 * time.Second}),
-		one("clock-step-back", true, Fault{Name: ClockStep, Leader: true, Offset: -2 * time.Hour, For: 8 * time.Second}),
+		one("clock-ahead", false, Fault{Name: ClockOffset, Offset: 2 * time.Hour, For: 9 * time.Second}),
+		one("clock-behind", false, Fault{Name: ClockOffset, Offset: -2 * time.Hour, For: 9 * time.Second}),
+		one("clock-step-forward", false, Fault{Name: ClockStep, Leader: true, Offset: 2 * time.Hour, For: 8 * time.Second}),
+		one("clock-step-back", false, Fault{Name: ClockStep, Leader: true, Offset: -2 * time.Hour, For: 8 * time.Second}),
 		one("restore-all", true, Fault{Name: RestoreAll, For: 4 * time.Second}),
 		one("restore-leader", true, Fault{Name: Restore, Leader: true, For: 4 * time.Second}),
-		{"power-loss", true, powerLosses},
+		one("downgrade", false, Fault{Name: Downgrade, For: 8 * time.Second}),
+		{"power-loss", false, powerLosses},
 	}
 	for _, name := range []NodeFault{DiskSlow, DiskHang, DiskLow, DiskFull} {
 		f := Fault{Name: name, For: 12 * time.Second, Delay: time.Second}

@@ -40,6 +40,7 @@ type Node struct {
 	skew  atomic.Int64 // added to the clock that leases count, in nanoseconds
 
 	hardware
+	downgraded atomic.Bool // the next process acts as the first release
 
 	turn    chan struct{}           // held by whoever starts or ends a process; a mutex would stop fake time meanwhile
 	process atomic.Pointer[process] // nil while it is down
@@ -141,12 +142,15 @@ func (n *Node) Start() {
 	host := n.sim.Net.Revive(n.IP)
 	opts := node.Options{
 		Config: n.config(), Net: host, Disk: n.disk.Load(), Boottime: n.boottime, Logger: n.sim.logger(n.Index),
-		Log: n.sim.Options.tune, TrustAdmin: true,
+		Log: n.sim.Options.tune, TrustAdmin: true, ClockSkew: n.wallSkew,
 	}
 	if n.files != nil {
 		n.files.Crash(false) // releases the lock of a process that exited without closing its store
 		opts.MessageFS = n.files.FS()
 		n.disk.Load().OnWrite(n.beforeLogWrite)
+	}
+	if n.downgraded.Load() {
+		downgrade(&opts)
 	}
 	built, err := node.New(opts)
 	if err != nil {
