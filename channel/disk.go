@@ -28,6 +28,8 @@ type stored struct {
 	reads  int           // questions that wait for a page
 	// given is up to where what is in memory was given to the archive. Effects of the last step may be dropped when the tenure ends.
 	given Stamp
+	// recovered is Disk.Recovered.
+	recovered Stamp
 	// late counts writes under way of what may be seen before it is on disk: that was inherited.
 	late atomic.Int32
 }
@@ -271,7 +273,7 @@ func (d *stored) waits() bool { return d.reads > 0 || d.busy || len(d.held) > 0 
 func (a *activation) withDisk(now *Moment, to *feeds, effects []Effect) []Effect {
 	d, t, archive := a.disk, a.tenure, a.tenure.partition.host.cfg.Archive
 	now.Copies = to.stored
-	now.Disk = &Disk{Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.app)}
+	now.Disk = &Disk{Recovered: d.recovered, Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.app)}
 	if to.full(archive) {
 		now.Disk.Refusal = frame.DiskFull
 	}
@@ -280,7 +282,7 @@ func (a *activation) withDisk(now *Moment, to *feeds, effects []Effect) []Effect
 	}
 	if d.loaded {
 		effects = a.state.recollect(*now, d.recent, effects)
-		d.loaded, d.recent = false, nil
+		d.loaded, d.recent, d.recovered = false, nil, now.Disk.Recovered
 		if d.given = (Stamp{}); a.state.joined(diskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Copy&(1<<len(to.list)) != 0 }) {
 			d.given = a.state.last // else the disk lacks some, which are among the effects
 		}
@@ -410,7 +412,7 @@ func (a *activation) read(e *Effect) {
 }
 
 // holders says who has on disk what was acknowledged in the partition before this term, and whether this node is among them: replicas confirm
-// what is on disk, so the log proves it by the node's id, whatever its boot. since is from when on this node has it.
+// what is on disk, so the log names it by the node's id. The archive verifies a disk that an earlier boot wrote. since is from when on this node has it.
 func (p *partition) holders(k *takeover) (list []Holders, mine bool, since Stamp) {
 	archive, self, n := p.host.cfg.Archive, p.host.cfg.Self.Node, len(p.of.parts)
 	add := func(layout uint64, part uint32, first, last uint64, in []replication.Replica) {
@@ -461,6 +463,7 @@ func (p *partition) markDisk(k *takeover) bool {
 	switch {
 	case mine && archive.Since(p.of.began, p.id) != (Stamp{}): // but for what is on its way there
 		k.marking = true
+		archive.Verify(p.of.began, p.id)
 		archive.Flush(marked)
 		return false
 	case mine: // of the layout before

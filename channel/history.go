@@ -316,7 +316,7 @@ func (s *State) recall(now Moment, in *Input) Effect {
 			break
 		}
 	}
-	if now.Disk != nil && (pick.lacks || s.isBefore(q, after, r.More)) {
+	if now.Disk != nil && (pick.lacks || s.isBefore(q, after, r.More) || s.missesRecovered(now.Disk, after)) {
 		return Effect{To: in.From, Read: s.readHistory(now, q)}
 	}
 	return Effect{To: in.From, Message: r}

@@ -308,6 +308,9 @@ func (m *MemoryArchive) copied() *memoryRows {
 	return rows
 }
 
+// Verify implements Archive. These disks are never stale.
+func (m *MemoryArchive) Verify(uint64, uint32) {}
+
 // Flush implements Archive.
 func (m *MemoryArchive) Flush(done func()) {
 	m.enqueue(memoryOp{done: done, apply: func(*memoryRows) {}})

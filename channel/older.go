@@ -23,6 +23,8 @@ const olderKept = 10 * time.Second
 type Disk struct {
 	Since   Stamp         // it has all publishes behind it; zero: unknown
 	Refusal frame.Refusal // why it takes no new ones; frame.Accepted if it does
+	// Recovered is the latest publish that the disk has and memory skips, because it was merged from another node.
+	Recovered Stamp
 }
 
 // reading is what is to be read.
@@ -379,6 +381,8 @@ func (s *State) align(now Moment, had []entry, list []*frame.Delivery, effects [
 			effects = append(effects, Effect{Copy: disk, Gone: true, Message: list[0]})
 		case i == len(had):
 			newer = append(newer, list[0])
+		default:
+			now.Disk.Recovered = maxStamp(now.Disk.Recovered, at)
 		}
 		list = list[1:]
 	}

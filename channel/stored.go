@@ -40,6 +40,9 @@ type Archive interface {
 	// SetSince says that the disk gets all that is acknowledged behind a stamp, and that others have what was before, as far as it is kept. done, unless it is nil, is called from another goroutine when that can be read here, be it from those nodes. It is on disk
 	// before anything that is written later.
 	SetSince(layout uint64, part uint32, since Stamp, from []Holders, done func())
+	// Verify says that this node takes over a partition with the messages on its own disk. If an earlier process wrote them, the disk may be
+	// stale: the archive then merges the partition from the other nodes, and includes them in reads until it has. It never blocks.
+	Verify(layout uint64, part uint32)
 	// Flush calls done when everything is on disk that was written before.
 	Flush(done func())
 	// Refusal says why new publishes of an app cannot be stored now, or is frame.Accepted. It is asked at each step of a channel.

@@ -1,9 +1,11 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"innkeeper/archive"
@@ -20,6 +22,11 @@ type Plan struct {
 	Keep  func(archive.Channel) (archive.Keep, bool)
 	Pause func(ctx context.Context, bytes int) error // bounds the bandwidth
 	Done  func(channels, bytes int64)                // progress
+	// Merge makes Fetch a set union: it removes nothing, ignores Whole, and skips what only this archive has.
+	Merge bool
+	// Disputed, if set, is called after a channel has been written, with the sorted serials that only one side had: those that a merge copied,
+	// or those that another fetch kept although the source lacks them.
+	Disputed func(archive.Channel, archive.Keep, []archive.Serial) error
 }
 
 // Fetch copies what another archive has up to Plan.Until, and removes what that one does not have behind Plan.Whole. It ends with ctx.
@@ -29,6 +36,9 @@ func Fetch(ctx context.Context, into *archive.Store, from Source, p Plan) error 
 		return err
 	}
 	for _, c := range differ {
+		if p.Merge && c.theirs.Count == 0 {
+			continue
+		}
 		keep, ok := p.Keep(c.Channel)
 		plan := p
 		if !ok {
@@ -88,7 +98,7 @@ func differing(ctx context.Context, into *archive.Store, from Source, first, las
 func fetchChannel(ctx context.Context, into *archive.Store, from Source, d difference, keep archive.Keep, p *Plan) (total int64, err error) {
 	var pieces []archive.Range
 	if !d.same {
-		pieces, err = differingPieces(ctx, into, from, d.Channel, p.Until)
+		pieces, err = differingPieces(ctx, into, from, d.Channel, p)
 	}
 	t := transfer{ctx: ctx, plan: p, into: into, channel: d.Channel, keep: keep}
 	for i := 0; i < len(pieces) && err == nil; i++ {
@@ -98,11 +108,15 @@ func fetchChannel(ctx context.Context, into *archive.Store, from Source, d diffe
 	if err == nil {
 		err = t.flush()
 	}
+	if len(t.disputed) > 0 && p.Disputed != nil { // also after a failure: the next attempt does not copy the same publishes again
+		slices.SortFunc(t.disputed, func(a, b archive.Serial) int { return cmp.Or(cmp.Compare(a.Ms, b.Ms), cmp.Compare(a.N, b.N)) })
+		err = errors.Join(err, p.Disputed(d.Channel, keep, t.disputed))
+	}
 	return t.total, err
 }
 
-func differingPieces(ctx context.Context, into *archive.Store, from Source, c archive.Channel, until archive.Serial) (pieces []archive.Range, err error) {
-	rest := archive.Range{Until: until}
+func differingPieces(ctx context.Context, into *archive.Store, from Source, c archive.Channel, p *Plan) (pieces []archive.Range, err error) {
+	rest := archive.Range{Until: p.Until}
 	var failed error
 	compare := func(theirs archive.Digest) bool {
 		piece := archive.Range{After: rest.After, Until: theirs.Last}
@@ -117,6 +131,9 @@ func differingPieces(ctx context.Context, into *archive.Store, from Source, c ar
 		return []archive.Range{rest}, nil
 	} else if err := errors.Join(err, failed, ctx.Err()); err != nil {
 		return nil, err
+	}
+	if p.Merge {
+		return pieces, nil
 	}
 	mine, err := into.Digest(c, rest) // behind all that the other one has
 	if mine.Count > 0 {
@@ -136,6 +153,8 @@ type transfer struct {
 	batch []archive.Entry
 	bytes int // in batch
 	total int64
+
+	disputed []archive.Serial
 }
 
 // batchBytes is how much is written at a time.
@@ -156,6 +175,9 @@ func (t *transfer) piece(from Source, r archive.Range) error {
 		}
 		var e archive.Entry
 		if e, failed = t.plan.Entry(t.channel, at, append([]byte(nil), data...)); failed == nil {
+			if t.plan.Merge && !has && e.Data != nil {
+				t.disputed = append(t.disputed, at)
+			}
 			t.batch = append(t.batch, e)
 			if t.bytes += len(data); t.bytes >= batchBytes {
 				failed = t.flush()
@@ -163,12 +185,14 @@ func (t *transfer) piece(from Source, r archive.Range) error {
 		}
 		return failed == nil
 	})
-	if err := errors.Join(err, failed); err != nil {
+	if err := errors.Join(err, failed); err != nil || t.plan.Merge {
 		return err
 	}
 	for at := range extra {
 		if t.plan.Whole.Less(at) {
 			t.batch = append(t.batch, archive.Entry{At: at})
+		} else if t.plan.Disputed != nil {
+			t.disputed = append(t.disputed, at)
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"innkeeper/archive"
@@ -16,9 +18,16 @@ const askTimeout = 5 * time.Second
 
 // The first byte of a request between nodes.
 const (
-	askSince   = iota + 1 // what do you have of a partition? Then a question
-	askArchive            // a request of package remote
+	askSince    = iota + 1 // what do you have of a partition? Then a question
+	askArchive             // a request of package remote
+	askVerified            // askSince, with an answer that includes the verification state (level 3)
+	askFenced              // a session and then a request of package remote, refused if that session is over (level 3)
 )
+
+// errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text, which released versions send too.
+var errNoStore = errors.New("no messages are kept on disk here")
+
+func hasNoStore(err error) bool { return strings.HasSuffix(err.Error(), errNoStore.Error()) }
 
 // question asks what a node has of a partition up to a serial.
 type question struct {
@@ -28,8 +37,8 @@ type question struct {
 
 const questionBytes = 1 + 8 + 4 + serialBytes
 
-func (q question) encode() []byte {
-	b := binary.BigEndian.AppendUint64([]byte{askSince}, q.layout)
+func (q question) encode(kind byte) []byte {
+	b := binary.BigEndian.AppendUint64([]byte{kind}, q.layout)
 	return appendSerial(binary.BigEndian.AppendUint32(b, q.part), q.until)
 }
 
@@ -45,14 +54,17 @@ func (m *Messages) Answer(ctx context.Context, asker string, request []byte) ([]
 		return nil, errors.New("empty request")
 	case request[0] == askArchive && s != nil:
 		return remote.Serve(s, request[1:])
-	case request[0] != askSince || len(request) != questionBytes:
-		return nil, errors.New("no messages are kept on disk here")
+	case request[0] == askFenced && s != nil && len(request) > 8:
+		return m.serveFenced(s, binary.BigEndian.Uint64(request[1:]), request[9:])
+	case request[0] != askSince && request[0] != askVerified || len(request) != questionBytes:
+		return nil, errNoStore
 	case s == nil:
-		return answer{}.encode(), nil
+		return answer{}.encode(request[0]), nil
 	}
 	q := readQuestion(request)
 	m.mu.RLock()
 	a, err := m.parts[q.place].upTo(q.until, asker)
+	a.verified, a.session = m.verified(q.place), m.session
 	m.mu.RUnlock()
 	if err != nil {
 		return nil, err
@@ -61,33 +73,73 @@ func (m *Messages) Answer(ctx context.Context, asker string, request []byte) ([]
 	m.Flush(func() { close(written) }) // what was sent to the other node as it came is not all that was published before
 	select {
 	case <-written:
-		return a.encode(), nil
+		return a.encode(request[0]), nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-func (a answer) encode() []byte { return append(appendSerial(nil, a.since), byte(a.older)) }
+// serveFenced answers a node that removes messages which are missing from the answer. The session is a fencing token: it changes when this
+// node restarts or loses data, so an answer never comes from a disk other than the one that was reported as verified.
+func (m *Messages) serveFenced(s *archive.Store, session uint64, request []byte) ([]byte, error) {
+	b, err := remote.Serve(s, request)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if session != m.session {
+		return nil, errors.New("the node restarted or lost data during the transfer")
+	}
+	return b, err
+}
+
+// encode returns the answer to askSince or askVerified.
+func (a answer) encode(kind byte) []byte {
+	b := append(appendSerial(nil, a.since), byte(a.older))
+	if kind == askSince {
+		return b
+	}
+	verified := byte(0)
+	if a.verified {
+		verified = 1
+	}
+	return binary.BigEndian.AppendUint64(append(b, verified), a.session)
+}
 
 // ask asks another node what it has.
 func (m *Messages) ask(ctx context.Context, node string, q question) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	b, err := m.Cluster.Ask(ctx, node, q.encode())
-	if err == nil && len(b) != serialBytes+1 {
-		err = fmt.Errorf("it answers with %d bytes, want %d", len(b), serialBytes+1)
+	kind := byte(askSince)
+	if m.Cluster.VerifiesMessages(node) {
+		kind = askVerified
+	}
+	b, err := m.Cluster.Ask(ctx, node, q.encode(kind))
+	if want := len(answer{}.encode(kind)); err == nil && len(b) != want {
+		err = fmt.Errorf("it answers with %d bytes, want %d", len(b), want)
 	}
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{readSerial(b), whose(b[serialBytes])}, nil
+	a := answer{since: readSerial(b), older: whose(b[serialBytes])}
+	if kind == askVerified {
+		a.verified, a.session = b[serialBytes+1] == 1, binary.BigEndian.Uint64(b[serialBytes+2:])
+	}
+	return a, nil
 }
 
 // archiveOf is the archive of another node.
 func (m *Messages) archiveOf(node string) remote.Archive {
+	return m.remoteArchive(node, []byte{askArchive})
+}
+
+// fencedArchiveOf is the archive of another node for as long as a session of that node lasts.
+func (m *Messages) fencedArchiveOf(node string, session uint64) remote.Archive {
+	return m.remoteArchive(node, binary.BigEndian.AppendUint64([]byte{askFenced}, session))
+}
+
+func (m *Messages) remoteArchive(node string, header []byte) remote.Archive {
 	return remote.Archive{Ask: func(request []byte) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(m.life, askTimeout)
 		defer cancel()
-		return m.Cluster.Ask(ctx, node, append([]byte{askArchive}, request...))
+		return m.Cluster.Ask(ctx, node, slices.Concat(header, request))
 	}}
 }

@@ -77,11 +77,11 @@ func (m *Messages) Write(c frame.Position, keep channel.Persist, list []channel.
 	for i, one := range list {
 		entries[i] = entryOf(one)
 	}
-	m.check(s.Write(channelOf(c), keepOf(c.Name, keep), entries, m.answer(done)))
+	m.check(s.Write(channelOf(c), keepOf(c.Name, keep), m.replaceRetried(channelOf(c), entries), m.answer(done)))
 }
 
-// Read implements channel.Archive. What this node's disk lacks is read from another one.
-func (m *Messages) Read(c frame.Position, r channel.StoredRange, yield func(channel.Stamp, []byte) bool) error {
+// readSpans reads from this node's disk, and from another node what has not been fetched yet.
+func (m *Messages) readSpans(c frame.Position, r channel.StoredRange, yield func(channel.Stamp, []byte) bool) error {
 	s := m.store.Load()
 	if s == nil {
 		return nil
@@ -132,8 +132,8 @@ func (m *Messages) usage(c frame.Position) archive.Usage {
 	return u
 }
 
-// Changes implements channel.Archive.
-func (m *Messages) Changes(c frame.Position, from, to channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
+// readChanges is readSpans for the changes of messages.
+func (m *Messages) readChanges(c frame.Position, from, to channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
 	s := m.store.Load()
 	if s == nil {
 		return nil
@@ -201,7 +201,8 @@ func (m *Messages) SetSince(layout uint64, number uint32, since channel.Stamp, f
 		from = nil // no node keeps anything yet
 	}
 	p := m.parts[at].next(serialOf(since), from)
-	m.parts[at] = p
+	v := &verification{merging: len(p.lacks) == 0}
+	m.parts[at], m.verifications[at] = p, v
 	m.mu.Unlock()
 	if s == nil {
 		if done != nil {
@@ -210,9 +211,7 @@ func (m *Messages) SetSince(layout uint64, number uint32, since channel.Stamp, f
 		return
 	}
 	m.check(s.SetMark(at.mark(), p.encode(), m.answer(done)))
-	if len(p.lacks) > 0 {
-		m.running.Go(func() { m.fetch(s, at, p) })
-	}
+	m.running.Go(func() { m.catchUp(s, at, p, v) })
 }
 
 // Flush implements channel.Archive.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -25,7 +26,7 @@ const (
 )
 
 // fetch brings this disk in line with those of the nodes that have what p lacks.
-func (m *Messages) fetch(s *archive.Store, at place, p *part) {
+func (m *Messages) fetch(s *archive.Store, at place, p *part, v *verification) {
 	for !m.Cluster.Joined() { // who is a member is not known before
 		if !m.pause(fetchAgain) {
 			return
@@ -50,6 +51,7 @@ func (m *Messages) fetch(s *archive.Store, at place, p *part) {
 	if m.parts[at] != p || m.life.Err() != nil {
 		return
 	}
+	v.fetchedFrom(p.lacks)
 	next := &part{since: p.readable()}
 	m.parts[at] = next
 	m.check(s.SetMark(at.mark(), next.encode(), nil))
@@ -132,11 +134,13 @@ func (m *Messages) arriving() (n int, why error) {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	for _, p := range m.parts {
+	for at, p := range m.parts {
 		i := slices.IndexFunc(p.lacks, func(s *source) bool { return !s.none && slices.ContainsFunc(s.Nodes, m.Cluster.IsLive) })
 		if i >= 0 {
 			n++
 			why = cmp.Or(why, p.lacks[i].err)
+		} else if slices.ContainsFunc(m.unmerged(at), m.Cluster.IsLive) {
+			n++
 		}
 	}
 	return n, why
@@ -147,8 +151,9 @@ func (m *Messages) arriving() (n int, why error) {
 func (m *Messages) find(s *source, giveUp bool) (found bool, err error) {
 	q, left := question{place{s.Layout, s.Part}, s.until}, false
 	var removed []string
+	best, bestNode := answer{}, ""
 	for _, node := range s.Nodes {
-		if !m.Cluster.KeepsMessages(node) {
+		if !m.Cluster.KeepsMessages(node) || bestNode != "" && (best.older == withNobody || !m.Cluster.IsLive(node)) {
 			continue
 		}
 		a, failure := m.ask(m.life, node, q)
@@ -161,12 +166,16 @@ func (m *Messages) find(s *source, giveUp bool) (found bool, err error) {
 			err = errors.Join(err, fmt.Errorf("node %s: %w", node, failure))
 			continue
 		}
-		if a.since != (archive.Serial{}) {
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			s.found(node, a)
-			return true, nil
+		// A node whose store was wiped has only recent messages, so prefer one that has all of them.
+		if a.since != (archive.Serial{}) && (bestNode == "" || a.older == withNobody) {
+			best, bestNode = a, node
 		}
+	}
+	if bestNode != "" {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		s.found(bestNode, best)
+		return true, nil
 	}
 	if left && !giveUp {
 		return false, err
@@ -218,8 +227,21 @@ func (m *Messages) fetchFrom(s *archive.Store, at place, p *part, from *source) 
 	if err := m.awaitRoom(s, at, p, from); err != nil {
 		return err
 	}
-	return remote.Fetch(m.life, s, m.archiveOf(from.node), remote.Plan{
-		First: from.First, Last: from.Last, Until: from.until, Whole: from.since,
+	plan := m.plan(s, at, p, from)
+	if from.verified {
+		plan.Whole = from.since
+		return remote.Fetch(m.life, s, m.fencedArchiveOf(from.node, from.session), plan)
+	}
+	plan.Disputed = func(c archive.Channel, keep archive.Keep, kept []archive.Serial) error {
+		return m.removeRetried(s, c, keep, kept)
+	}
+	return remote.Fetch(m.life, s, m.archiveOf(from.node), plan)
+}
+
+// plan describes a transfer from a source that removes nothing from this disk.
+func (m *Messages) plan(s *archive.Store, at place, p *part, from *source) remote.Plan {
+	return remote.Plan{
+		First: from.First, Last: from.Last, Until: from.until, Whole: archive.Serial{Ms: math.MaxInt64},
 		Entry: m.withoutDeleted(),
 		Keep: func(c archive.Channel) (archive.Keep, bool) {
 			keep := m.Persist(c.App, c.Name)
@@ -232,5 +254,5 @@ func (m *Messages) fetchFrom(s *archive.Store, at place, p *part, from *source) 
 			}
 			return m.awaitRoom(s, at, p, from)
 		},
-	})
+	}
 }

@@ -5,6 +5,7 @@
 //   - channel.go: what channels write and read: channel.Archive.
 //   - part.go: what a disk has of a partition, and which nodes have the rest. Pure.
 //   - ask.go, fetch.go: what nodes ask one another, and how a disk gets what it lacks.
+//   - verify.go, union.go, retries.go: how a disk that may be stale is verified, and read in the meantime.
 //   - room.go: when no more can be kept.
 //   - deletions.go: messages that are deleted for good, on all nodes.
 //   - backup.go: the messages of the whole cluster in one file.
@@ -16,6 +17,8 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -35,6 +38,10 @@ type Cluster interface {
 	// Joined reports whether the members are known here up to when this process became one.
 	Joined() bool
 	IsMember(node string) bool
+	// Nodes lists the members, including those that are down. The caller may modify the slice.
+	Nodes() []string
+	// VerifiesMessages reports whether a node is known to run a version that reports its verification state (level 3).
+	VerifiesMessages(node string) bool
 	IsLive(node string) bool
 	// KeepsMessages is false for a node of a version that has none on disk.
 	KeepsMessages(node string) bool
@@ -70,6 +77,10 @@ type Config struct {
 	// Forget deletes messages in this node's memory, which keeps them for Retention.
 	Forget    func(channel.Forgotten)
 	Retention time.Duration
+	// IDRetention is how long the publish ids of connections are recognized, if that is longer than Retention.
+	IDRetention time.Duration
+	// Recovered, if set, is called when publishes of a channel were merged from another node; upTo is the latest of them.
+	Recovered func(app, name string, upTo channel.Stamp)
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
@@ -95,6 +106,12 @@ type Messages struct {
 	parts     map[place]*part
 	deletions map[string]bool // keys in the log of those that this process has applied
 
+	verifications map[place]*verification // guarded by mu
+	session       uint64                  // guarded by mu; see serveFenced
+	outages       outages
+	watched       watchList
+	recovered     atomic.Int64 // publishes merged from other nodes
+
 	life    context.Context
 	end     context.CancelFunc
 	running sync.WaitGroup
@@ -107,6 +124,7 @@ type Messages struct {
 // Open opens the archive if there is one, and continues to fetch what it lacks.
 func Open(c Config) (*Messages, error) {
 	m := &Messages{Config: c, parts: map[place]*part{}, deletions: map[string]bool{}, changed: make(chan struct{}, 1), slots: make(chan struct{}, fetchesMax)}
+	m.verifications, m.session = map[place]*verification{}, rand.Uint64()
 	m.life, m.end = context.WithCancel(context.Background())
 	m.disk, m.diskFail = context.WithCancelCause(context.Background())
 	if m.free == nil {
@@ -154,12 +172,14 @@ func (m *Messages) openArchive() error {
 	}
 	m.running.Go(func() { m.watchRoom(s) })
 	m.running.Go(func() { m.followBounds(s) })
-	m.mu.RLock()
-	defer m.mu.RUnlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for at, p := range m.parts {
-		if len(p.lacks) > 0 {
-			m.running.Go(func() { m.fetch(s, at, p) })
+		v := m.verifications[at]
+		if v != nil && len(p.lacks) == 0 {
+			v.merging = true
 		}
+		m.running.Go(func() { m.catchUp(s, at, p, v) })
 	}
 	return nil
 }
@@ -263,6 +283,9 @@ type Stats struct {
 	Fetching  int   // see Messages.Fetching
 	Fetched   int64 // bytes, from other nodes
 	Refuses   bool  // there is no room for more
+
+	Unverified int   // partitions that are waiting to be merged from another member
+	Recovered  int64 // publishes that were missing from this disk and were merged from another member
 }
 
 // Stats are nil when nothing is kept.
@@ -271,15 +294,15 @@ func (m *Messages) Stats() *Stats {
 	if s == nil || m.disk.Err() != nil || m.life.Err() != nil {
 		return nil
 	}
-	return &Stats{Sums: s.Sums(), DiskBytes: s.DiskBytes(), Fetching: m.Fetching(), Fetched: m.fetched.Load(), Refuses: m.Full("")}
+	return &Stats{Unverified: m.unverified(), Recovered: m.recovered.Load(), Sums: s.Sums(), DiskBytes: s.DiskBytes(), Fetching: m.Fetching(), Fetched: m.fetched.Load(), Refuses: m.Full("")}
 }
 
 // Fetching counts the partitions of which other nodes have messages that this disk lacks.
 func (m *Messages) Fetching() (n int) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	for _, p := range m.parts {
-		if len(p.lacks) > 0 {
+	for at, p := range m.parts {
+		if len(p.lacks) > 0 || slices.ContainsFunc(m.unmerged(at), m.Cluster.IsLive) {
 			n++
 		}
 	}

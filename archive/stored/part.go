@@ -44,6 +44,9 @@ type source struct {
 type answer struct {
 	since archive.Serial // it has everything behind it; zero: nothing
 	older whose          // who has what is older
+	// verified is set if the node is known to have every acknowledged message since then; see verify.go. That holds only within session.
+	verified bool
+	session  uint64
 }
 
 // whose says who has the messages that are older than a node has all of.
@@ -118,11 +121,11 @@ func (p *part) upTo(until archive.Serial, asker string) (answer, error) {
 		return answer{since: p.since}, nil
 	case p.had != (archive.Serial{}) && !until.Less(p.had) && !p.since.Less(until): // it was in sync then
 		if slices.ContainsFunc(p.lacks, func(s *source) bool { return !p.had.Less(s.until) }) {
-			return answer{p.had, withAnother}, nil
+			return answer{since: p.had, older: withAnother}, nil
 		}
 		return answer{since: p.had}, nil
 	case slices.ContainsFunc(p.lacks, func(s *source) bool { return slices.Contains(s.Nodes, asker) }):
-		return answer{p.since, withAsker}, nil
+		return answer{since: p.since, older: withAsker}, nil
 	}
 	var nodes []string
 	for _, s := range p.lacks {
@@ -266,7 +269,7 @@ func readPart(b []byte) *part {
 			return nil
 		}
 		one := newSource(s.Holders, readSerial(s.Until))
-		one.answer = answer{readSerial(s.Since), s.Older}
+		one.answer = answer{since: readSerial(s.Since), older: s.Older}
 		p.lacks = append(p.lacks, one)
 	}
 	return p

@@ -58,10 +58,10 @@ func TestSpansOfTheirPast(t *testing.T) {
 		{"only what is here is asked for", &part{since: at(100), lacks: []*source{newSource(everything("a"), at(100))}}, 100, "0-0@here", 100},
 		{"who has it is not known yet", &part{since: at(100), lacks: []*source{newSource(everything("a"), at(100))}}, 0, "100-0@here 0-100@?", 100},
 		{"another one has all", &part{since: at(100), lacks: []*source{from(100, "a", answer{since: at(20)})}}, 0, "100-0@here 0-100@a", 20},
-		{"it lacks what is here", &part{since: at(100), had: at(5), lacks: []*source{from(100, "a", answer{at(20), withAsker})}}, 0, "100-0@here 20-100@a 0-20@here", 5},
-		{"it is about to fetch the rest", &part{since: at(100), lacks: []*source{from(100, "a", answer{at(20), withAnother})}}, 0, "100-0@here 20-100@a 0-20@?", 20},
+		{"it lacks what is here", &part{since: at(100), had: at(5), lacks: []*source{from(100, "a", answer{since: at(20), older: withAsker})}}, 0, "100-0@here 20-100@a 0-20@here", 5},
+		{"it is about to fetch the rest", &part{since: at(100), lacks: []*source{from(100, "a", answer{since: at(20), older: withAnother})}}, 0, "100-0@here 20-100@a 0-20@?", 20},
 		{
-			"two have a part each", &part{since: at(100), lacks: []*source{from(100, "a", answer{at(60), withAsker}), from(40, "b", answer{since: at(1)})}}, 0,
+			"two have a part each", &part{since: at(100), lacks: []*source{from(100, "a", answer{since: at(60), older: withAsker}), from(40, "b", answer{since: at(1)})}}, 0,
 			"100-0@here 60-100@a 40-60@here 0-40@b", 1,
 		},
 		{"the channel was in another partition", &part{since: at(100), lacks: []*source{low}}, 0, "0-0@here", 10},
@@ -105,8 +105,8 @@ func TestWhatAnotherNodeIsTold(t *testing.T) {
 		{"everything is", &part{since: at(30)}, answer{since: at(30)}, nil},
 		{"everything is, since before the last time", &part{since: at(30), had: at(5)}, answer{since: at(5)}, nil},
 		{"it was in sync then", &part{since: at(80), had: at(5), lacks: lacks}, answer{since: at(5)}, nil},
-		{"it was, and fetches what is older", &part{since: at(80), had: at(5), lacks: append([]*source{newSource(everything("c"), at(4))}, lacks...)}, answer{at(5), withAnother}, nil},
-		{"who asks has the rest", &part{since: at(40), lacks: lacks}, answer{at(40), withAsker}, nil},
+		{"it was, and fetches what is older", &part{since: at(80), had: at(5), lacks: append([]*source{newSource(everything("c"), at(4))}, lacks...)}, answer{since: at(5), older: withAnother}, nil},
+		{"who asks has the rest", &part{since: at(40), lacks: lacks}, answer{since: at(40), older: withAsker}, nil},
 		{"a third node has it", &part{since: at(40), lacks: []*source{newSource(everything("c"), at(40))}}, answer{}, errFetching},
 	} {
 		if got, err := c.p.upTo(at(50), "asker"); got != c.want || !errors.Is(err, c.err) {
@@ -136,7 +136,7 @@ func TestMarks(t *testing.T) {
 	if got := hex.EncodeToString(p.encode()); got != "00000000000001000000"+"00000000000000010002" {
 		t.Errorf("a mark is %s", got)
 	}
-	p.lacks = []*source{from(256, "a", answer{at(3), withAsker})}
+	p.lacks = []*source{from(256, "a", answer{since: at(3), older: withAsker})}
 	const want = `[{"Layout":1,"Part":0,"First":0,"Last":18446744073709551615,"Nodes":["a"],"Until":"AAAAAAAAAQAAAA==","Since":"AAAAAAAAAAMAAA==","Older":1}]`
 	if got := string(p.encode()[2*serialBytes:]); got != want {
 		t.Errorf("sources are %s\nwant %s", got, want)

@@ -119,26 +119,26 @@ func TestChangedSettingsApplyToQuietChannels(t *testing.T) {
 	w.stop("a")
 }
 
-// A node may become a replica before it knows of the first namespace with persist. Messages of that are on other nodes all the same, unless
-// the namespace is new to all.
+// A node may become a replica before it knows of the first namespace with persist. Messages of that are on other nodes all the same. A node
+// that takes the namespace for new does not wait for them, as after its store was wiped, but merges them.
 func TestReplicaLearnsOfPersistLate(t *testing.T) {
 	w := newWorld(t)
 	w.start("a")
 	w.joins("a", 0)
 	w.publish(1, 3, "a")
-	for node, want := range map[string]string{"late": "1 2 3", "known": ""} {
+	for _, node := range []string{"late", "known"} {
 		c := w.config(node)
 		c.Dir = filepath.Join(c.Dir, "messages")
 		c.Known = func() bool { return node == "known" }
 		m := w.open(c)
 		w.joins(node, 10, "a")
-		if n, _ := m.arriving(); (n == 0) != (want == "") {
+		if n, _ := m.arriving(); (n == 0) != (node == "known") {
 			t.Errorf("%s: messages of %d partitions are to come", node, n)
 		}
 		m.Prepare(hour)
 		w.eventually(node+" that has everything", func() bool { return m.Stats().Fetching == 0 })
-		if got := w.read(node, channel.StoredRange{}, 0); got != want {
-			t.Errorf("%s has %q, want %q", node, got, want)
+		if got := w.read(node, channel.StoredRange{}, 0); got != "1 2 3" {
+			t.Errorf("%s has %q, want 1 2 3", node, got)
 		}
 	}
 	w.stop("a", "late", "known")
@@ -427,12 +427,12 @@ func TestBadRequests(t *testing.T) {
 	w := newWorld(t)
 	m := w.start("a")
 	defer w.stop("a")
-	for _, request := range [][]byte{nil, {0}, {askSince}, {askArchive}, {askArchive, 0xff}, make([]byte, questionBytes), append(question{}.encode(), 0)} {
+	for _, request := range [][]byte{nil, {0}, {askSince}, {askArchive}, {askArchive, 0xff}, make([]byte, questionBytes), append(question{}.encode(askSince), 0)} {
 		if a, err := m.Answer(context.Background(), "b", request); err == nil {
 			t.Errorf("%v is answered with %v", request, a)
 		}
 	}
-	if a, err := m.Answer(context.Background(), "b", question{place{1, 0}, serialOf(w.at(1))}.encode()); err != nil || len(a) != serialBytes+1 {
+	if a, err := m.Answer(context.Background(), "b", question{place{1, 0}, serialOf(w.at(1))}.encode(askSince)); err != nil || len(a) != serialBytes+1 {
 		t.Errorf("of a partition that is not here: %v, %v", a, err)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -36,16 +38,17 @@ type world struct {
 	most  atomic.Int64 // bytes of an app
 	waits atomic.Int64 // for nodes that are down, in ns
 
-	mu    sync.Mutex
-	runs  map[string]*Messages
-	owner string
-	gone  map[string]bool // are cut off, but run
-	free  map[string]int  // percent of disks; 100 where nothing is said
+	mu      sync.Mutex
+	runs    map[string]*Messages
+	owner   string
+	members map[string]bool // have been started
+	gone    map[string]bool // are cut off, but run
+	free    map[string]int  // percent of disks; 100 where nothing is said
 }
 
 func newWorld(t *testing.T) *world {
 	t.Parallel()
-	return &world{T: t, dirs: map[string]string{}, runs: map[string]*Messages{}, gone: map[string]bool{}, free: map[string]int{}, log: tablestest.New(), began: time.Now().Add(-time.Minute).UnixMilli()}
+	return &world{T: t, members: map[string]bool{}, dirs: map[string]string{}, runs: map[string]*Messages{}, gone: map[string]bool{}, free: map[string]int{}, log: tablestest.New(), began: time.Now().Add(-time.Minute).UnixMilli()}
 }
 
 // peers is the world as one node sees it.
@@ -62,6 +65,14 @@ func (p peers) Table() ring.Table {
 func (peers) Joined() bool                   { return true }
 func (peers) IsMember(string) bool           { return true }
 func (peers) KeepsMessages(node string) bool { return node != "old" }
+
+func (peers) VerifiesMessages(node string) bool { return node != "level2" }
+
+func (p peers) Nodes() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Sorted(maps.Keys(p.members))
+}
 
 func (p peers) IsLive(node string) bool {
 	p.mu.Lock()
@@ -92,7 +103,8 @@ func (w *world) config(node string) Config {
 		Known:    func() bool { return true },
 		Persist:  func(string, string) channel.Persist { return hour },
 		AppBytes: w.most.Load, Patience: func() time.Duration { return time.Duration(w.waits.Load()) },
-		Forget: func(channel.Forgotten) {}, Fail: func(err error) { w.Error(err) },
+		Retention: 2 * time.Minute,
+		Forget:    func(channel.Forgotten) {}, Fail: func(err error) { w.Error(err) },
 		free: func(*archive.Store) (free, total uint64, err error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -127,7 +139,7 @@ func (w *world) open(c Config) *Messages {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.runs[c.Node] = m
+	w.runs[c.Node], w.members[c.Node] = m, true
 	return m
 }
 

@@ -12,6 +12,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
+	"innkeeper/transport"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/authority"
 )
@@ -28,6 +29,7 @@ func (b *boot) openMessages() (err error) {
 		Patience: func() time.Duration { return b.node.inForce.Load().Channels.PersistWait },
 		Forget:   func(f channel.Forgotten) { b.host.Forget(f) }, Retention: b.node.cfg.Channels.Retention,
 		Fail: b.fail, Logger: b.log, Clock: b.clock, FS: b.node.opts.MessageFS,
+		Recovered: func(app, name string, upTo channel.Stamp) { b.host.Recovered(app, name, upTo) }, IDRetention: transport.ResendsFor,
 	}
 	if n.cfg.Node.DataDir != "" {
 		c.Dir = messagesDir(n.cfg.Node.DataDir)
@@ -88,6 +90,22 @@ func (h holders) IsMember(node string) bool {
 	return slices.ContainsFunc(h.store.View().Members, func(x raftstore.Member) bool { return x.Node == node })
 }
 
+// Nodes implements stored.Cluster. A dead member that is no longer a Raft server has been replaced.
+func (h holders) Nodes() (nodes []string) {
+	servers := h.store.Servers()
+	for _, x := range h.store.View().Members {
+		if x.State != raftstore.Dead || servers == nil || slices.ContainsFunc(servers, func(s raftstore.ServerInfo) bool { return s.ID == x.Node }) {
+			nodes = append(nodes, x.Node)
+		}
+	}
+	return nodes
+}
+
+// VerifiesMessages implements stored.Cluster.
+func (h holders) VerifiesMessages(node string) bool {
+	return h.cluster.PeerLevel(node) >= int(raftstore.Level3)
+}
+
 // IsLive implements stored.Cluster.
 func (h holders) IsLive(node string) bool { return slices.Contains(h.Others(), node) }
 
@@ -126,6 +144,7 @@ func (b *boot) storedStats() *admin.StoredStats {
 	}
 	out := &admin.StoredStats{
 		DiskBytes: s.DiskBytes, Fetching: s.Fetching, Fetched: s.Fetched, Refuses: s.Refuses,
+		Unverified: s.Unverified, Recovered: s.Recovered,
 		Copying: copying(b.host.Stats().Uncopied, len(clusterView{b}.Others()), *b.node.cfg.Channels.Replicas),
 	}
 	for _, sum := range s.Sums {

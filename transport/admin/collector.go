@@ -92,12 +92,14 @@ type LimitStats struct {
 
 // StoredStats is about the messages that a node has on disk.
 type StoredStats struct {
-	Sums      []StoredSum
-	DiskBytes uint64
-	Fetching  int   // partitions of which other nodes have messages that this one lacks
-	Fetched   int64 // bytes, from other nodes
-	Copying   int   // partitions of which other nodes are yet to become replicas
-	Refuses   bool  // there is no room for more
+	Sums       []StoredSum
+	DiskBytes  uint64
+	Fetching   int   // partitions of which other nodes have messages that this one lacks
+	Fetched    int64 // bytes, from other nodes
+	Unverified int   // partitions that are waiting to be merged from another member
+	Recovered  int64 // publishes that were merged from other members
+	Copying    int   // partitions of which other nodes are yet to become replicas
+	Refuses    bool  // there is no room for more
 }
 
 // StoredSum is how much there is of one namespace, before it is compressed.
@@ -139,52 +141,54 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // The metrics. Names end in their unit where they have one.
 var (
-	connections   = desc("connections", "Client connections held by this node.")
-	attachments   = desc("attachments", "Attachments of this node's connections to channels.")
-	channels      = desc("channels_open", "Channels that are active on this node as their owner.")
-	occupied      = desc("channels_occupied", "Occupied channels that this node owns.")
-	partitions    = desc("partitions", "Partitions that this node owns, by state: open (served) or rebuilding.", "state")
-	uncopied      = desc("partitions_uncopied", "Partitions that this node serves with fewer in-sync replicas than channels.replicas: the next deaths may take messages along.")
-	leaseHeld     = desc("lease_held", "1 while this node holds its lease and may act for the cluster, else 0.")
-	messages      = desc("messages_total", "Messages published through this node (in) and delivered to its connections (out).", "direction")
-	mailboxFull   = desc("mailbox_full_total", "Commands refused because a channel's mailbox was full.")
-	outboxFull    = desc("outbox_full_total", "Connections ended because their outbox was full.")
-	stalled       = desc("cpu_stalled_seconds_total", "Time in which this process got no CPU, in seconds, by cause: suspended, throttled, busy, crowded or stopped.", "cause")
-	lostLogLines  = desc("lost_log_lines_total", "Log lines of this process that were dropped because their reader was gone or too slow.")
-	spans         = desc("trace_spans_total", "Spans of traces by outcome: sent to the collector, or dropped because too many waited or it refused them.", "outcome")
-	leader        = desc("leader", "1 while this node is the Raft leader, else 0.")
-	term          = desc("log_term", "Raft term that this node is in.")
-	index         = desc("log_index", "Raft log index that this node has stored, seen committed, and applied.", "reached")
-	commitSeconds = desc("log_commit_seconds", "Time from proposing to the commit of this node's proposals, in seconds.")
-	transitions   = desc("log_transitions_total", "Occupied and vacated transitions that this node proposed and saw committed.")
-	firstSeq      = desc("events_first_seq", "Seq of the oldest event that the log retains.")
-	lastSeq       = desc("events_last_seq", "Seq of the newest event of the log.")
-	occupiedAll   = desc("log_channels_occupied", "Occupied channels of the whole cluster, as of this node's copy of the log.")
-	ruleLag       = desc("rule_lag_events", "Events that the rule has not processed yet.", "app", "rule")
-	ruleLagTime   = desc("rule_lag_seconds", "Age of the oldest event that the rule's target has not accepted, in seconds; only from the node that sends.", "app", "rule")
-	ruleLast      = desc("rule_last_sent_seq", "Highest seq that the rule's target accepted from this node.", "app", "rule")
-	ruleSent      = desc("rule_sent_events_total", "Events that the rule's target accepted from this node.", "app", "rule")
-	ruleAttempts  = desc("rule_attempts_total", "Requests that this node made to the rule's target.", "app", "rule")
-	ruleFailures  = desc("rule_failures_total", "Requests to the rule's target that were not accepted, by kind: connect, timeout, broken, status or answer.", "app", "rule", "kind")
-	ruleSkipped   = desc("rule_skipped_events_total", "Events that expired before this node could send them.", "app", "rule")
-	ruleGaps      = desc("rule_gaps_total", "Gaps in the events that the rule's target received.", "app", "rule")
-	ruleBackoff   = desc("rule_in_backoff", "1 while requests to the rule's target wait for a retry, else 0.", "app", "rule")
-	rulePaused    = desc("rule_paused", "1 while the rule is paused because its target answered 410 Gone, else 0.", "app", "rule")
-	linkUp        = desc("link_up", "1 while the link to the other node is up, else 0.", "node")
-	linkBytes     = desc("link_bytes_total", "Bytes sent to (out) and received from (in) other nodes.", "direction")
-	linkBroken    = desc("link_breaks_total", "Links to other nodes that ended.")
-	limitSet      = desc("limit", "Threshold of a limit of an app or account: soft (reported) or hard (refused).", "scope", "id", "limit", "threshold")
-	limitValue    = desc("limit_value", "Current value of a limited quantity in the whole cluster, as of the last second.", "scope", "id", "limit")
-	limitLevel    = desc("limit_level", "Level of the limit: 0 calm, 1 approaching, 2 exceeded.", "scope", "id", "limit")
-	limitRefused  = desc("limit_refused_total", "Requests, messages and connections that this node refused because of the limit.", "scope", "id", "limit")
-	certExpires   = desc("certificate_expires_timestamp_seconds", "When the certificate of a listener (clients or admin) expires, in seconds since 1970.", "listener")
-	storedCount   = desc("stored_publishes", "Publishes on this node's disk, those of replicas included.", "app", "namespace")
-	storedBytes   = desc("stored_bytes", "Size of the publishes on this node's disk, before compression.", "app", "namespace")
-	storedDisk    = desc("stored_disk_bytes", "What stored messages take on this node's disk.")
-	storedLacks   = desc("stored_partitions_lacking", "Partitions of which this node still fetches stored messages from other nodes.")
-	storedFetched = desc("stored_fetched_bytes_total", "Stored messages that this node fetched from other nodes, in bytes.")
-	storedRefuses = desc("stored_refusing", "1 while this node refuses messages of namespaces with persist because its disk is almost full or too slow, else 0.")
-	linkOverflows = desc("link_overflows_total", "Links to other nodes that were reset because their queue was full.")
+	connections      = desc("connections", "Client connections held by this node.")
+	attachments      = desc("attachments", "Attachments of this node's connections to channels.")
+	channels         = desc("channels_open", "Channels that are active on this node as their owner.")
+	occupied         = desc("channels_occupied", "Occupied channels that this node owns.")
+	partitions       = desc("partitions", "Partitions that this node owns, by state: open (served) or rebuilding.", "state")
+	uncopied         = desc("partitions_uncopied", "Partitions that this node serves with fewer in-sync replicas than channels.replicas: the next deaths may take messages along.")
+	leaseHeld        = desc("lease_held", "1 while this node holds its lease and may act for the cluster, else 0.")
+	messages         = desc("messages_total", "Messages published through this node (in) and delivered to its connections (out).", "direction")
+	mailboxFull      = desc("mailbox_full_total", "Commands refused because a channel's mailbox was full.")
+	outboxFull       = desc("outbox_full_total", "Connections ended because their outbox was full.")
+	stalled          = desc("cpu_stalled_seconds_total", "Time in which this process got no CPU, in seconds, by cause: suspended, throttled, busy, crowded or stopped.", "cause")
+	lostLogLines     = desc("lost_log_lines_total", "Log lines of this process that were dropped because their reader was gone or too slow.")
+	spans            = desc("trace_spans_total", "Spans of traces by outcome: sent to the collector, or dropped because too many waited or it refused them.", "outcome")
+	leader           = desc("leader", "1 while this node is the Raft leader, else 0.")
+	term             = desc("log_term", "Raft term that this node is in.")
+	index            = desc("log_index", "Raft log index that this node has stored, seen committed, and applied.", "reached")
+	commitSeconds    = desc("log_commit_seconds", "Time from proposing to the commit of this node's proposals, in seconds.")
+	transitions      = desc("log_transitions_total", "Occupied and vacated transitions that this node proposed and saw committed.")
+	firstSeq         = desc("events_first_seq", "Seq of the oldest event that the log retains.")
+	lastSeq          = desc("events_last_seq", "Seq of the newest event of the log.")
+	occupiedAll      = desc("log_channels_occupied", "Occupied channels of the whole cluster, as of this node's copy of the log.")
+	ruleLag          = desc("rule_lag_events", "Events that the rule has not processed yet.", "app", "rule")
+	ruleLagTime      = desc("rule_lag_seconds", "Age of the oldest event that the rule's target has not accepted, in seconds; only from the node that sends.", "app", "rule")
+	ruleLast         = desc("rule_last_sent_seq", "Highest seq that the rule's target accepted from this node.", "app", "rule")
+	ruleSent         = desc("rule_sent_events_total", "Events that the rule's target accepted from this node.", "app", "rule")
+	ruleAttempts     = desc("rule_attempts_total", "Requests that this node made to the rule's target.", "app", "rule")
+	ruleFailures     = desc("rule_failures_total", "Requests to the rule's target that were not accepted, by kind: connect, timeout, broken, status or answer.", "app", "rule", "kind")
+	ruleSkipped      = desc("rule_skipped_events_total", "Events that expired before this node could send them.", "app", "rule")
+	ruleGaps         = desc("rule_gaps_total", "Gaps in the events that the rule's target received.", "app", "rule")
+	ruleBackoff      = desc("rule_in_backoff", "1 while requests to the rule's target wait for a retry, else 0.", "app", "rule")
+	rulePaused       = desc("rule_paused", "1 while the rule is paused because its target answered 410 Gone, else 0.", "app", "rule")
+	linkUp           = desc("link_up", "1 while the link to the other node is up, else 0.", "node")
+	linkBytes        = desc("link_bytes_total", "Bytes sent to (out) and received from (in) other nodes.", "direction")
+	linkBroken       = desc("link_breaks_total", "Links to other nodes that ended.")
+	limitSet         = desc("limit", "Threshold of a limit of an app or account: soft (reported) or hard (refused).", "scope", "id", "limit", "threshold")
+	limitValue       = desc("limit_value", "Current value of a limited quantity in the whole cluster, as of the last second.", "scope", "id", "limit")
+	limitLevel       = desc("limit_level", "Level of the limit: 0 calm, 1 approaching, 2 exceeded.", "scope", "id", "limit")
+	limitRefused     = desc("limit_refused_total", "Requests, messages and connections that this node refused because of the limit.", "scope", "id", "limit")
+	certExpires      = desc("certificate_expires_timestamp_seconds", "When the certificate of a listener (clients or admin) expires, in seconds since 1970.", "listener")
+	storedCount      = desc("stored_publishes", "Publishes on this node's disk, those of replicas included.", "app", "namespace")
+	storedBytes      = desc("stored_bytes", "Size of the publishes on this node's disk, before compression.", "app", "namespace")
+	storedDisk       = desc("stored_disk_bytes", "What stored messages take on this node's disk.")
+	storedLacks      = desc("stored_partitions_lacking", "Partitions of which this node still fetches stored messages from other nodes.")
+	storedFetched    = desc("stored_fetched_bytes_total", "Stored messages that this node fetched from other nodes, in bytes.")
+	storedUnverified = desc("stored_partitions_unverified", "Partitions whose stored messages this node has not yet compared with every other member. Stays above 0 while such a member is down.")
+	storedRecovered  = desc("stored_recovered_publishes_total", "Publishes that were missing from this node's disk and were recovered from another member.")
+	storedRefuses    = desc("stored_refusing", "1 while this node refuses messages of namespaces with persist because its disk is almost full or too slow, else 0.")
+	linkOverflows    = desc("link_overflows_total", "Links to other nodes that were reset because their queue was full.")
 )
 
 // Describe sends nothing: which metrics there are depends on the sources that are given.
@@ -306,6 +310,8 @@ func collectStored(out chan<- prometheus.Metric, s *StoredStats) {
 	gauge(out, storedDisk, s.DiskBytes)
 	gauge(out, storedLacks, s.Fetching)
 	counter(out, storedFetched, uint64(s.Fetched))
+	gauge(out, storedUnverified, s.Unverified)
+	counter(out, storedRecovered, uint64(s.Recovered))
 	gauge(out, storedRefuses, one(s.Refuses))
 }
 

@@ -246,6 +246,8 @@ func (w *hostWorld) Sent(frame.Position) channel.Stamp {
 }
 
 // SetSince implements channel.Archive. What was there before is there still.
+func (w *hostWorld) Verify(uint64, uint32) {}
+
 func (w *hostWorld) SetSince(_ uint64, _ uint32, since channel.Stamp, _ []channel.Holders, done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

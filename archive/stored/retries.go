@@ -1,0 +1,195 @@
+package stored
+
+import (
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/archive"
+	"innkeeper/channel"
+)
+
+// When power fails during a publish, the message may have reached only one disk. If that node is slow to return, the next owner accepts the
+// client's retry under a new serial, and merging the two disks would store the message twice. Every node applies the same rule to such a pair:
+// it keeps the later publish, which is the one that was acknowledged.
+
+// retryWindow is the longest time for which an owner recognizes a retry.
+func (m *Messages) retryWindow() time.Duration { return max(m.Retention, m.IDRetention) }
+
+// isRetry reports whether a publish at second repeats one with the same id at first.
+func (m *Messages) isRetry(id channel.PublishID, first, second archive.Serial) bool {
+	window := m.Retention
+	if id.FromConnection() {
+		window = m.retryWindow()
+	}
+	return first.Less(second) && second.Ms-first.Ms < window.Milliseconds()
+}
+
+// around is the range from one serial to another, widened on both sides.
+func around(first, last archive.Serial, by time.Duration) archive.Range {
+	return archive.Range{After: archive.Serial{Ms: max(first.Ms-by.Milliseconds()-1, 0)}, Until: archive.Serial{Ms: last.Ms + by.Milliseconds() + 1}}
+}
+
+// removeRetried removes the earlier publish of each retried pair in which at least one is disputed, that is, was found on only one of two
+// disks. disputed is sorted.
+func (m *Messages) removeRetried(s *archive.Store, c archive.Channel, keep archive.Keep, disputed []archive.Serial) error {
+	isDisputed := make(map[archive.Serial]bool, len(disputed))
+	for _, at := range disputed {
+		isDisputed[at] = true
+	}
+	// A retry that is written after this point is caught by the watch list, and one that was written before it by the scan.
+	newest := disputed[max(len(disputed)-watchedPerChannel, 0):]
+	err := s.Read(c, around(newest[0], newest[len(newest)-1], 0), func(at archive.Serial, data []byte) bool {
+		if id, ok := channel.PublishIDOf(data); ok && isDisputed[at] {
+			m.watched.add(c, id, at, m.retryWindow())
+		}
+		return true
+	})
+	if err := errors.Join(err, writeAndWait(s, c, keep, nil)); err != nil {
+		return err
+	}
+	var removals []archive.Entry
+	seen, pruneAt := map[channel.PublishID]archive.Serial{}, watchedPerChannel
+	err = s.Read(c, around(disputed[0], disputed[len(disputed)-1], m.retryWindow()), func(at archive.Serial, data []byte) bool {
+		id, ok := channel.PublishIDOf(data)
+		if !ok {
+			return true
+		}
+		if first, ok := seen[id]; ok && m.isRetry(id, first, at) && (isDisputed[first] || isDisputed[at]) {
+			removals = append(removals, archive.Entry{At: first})
+		}
+		if seen[id] = at; len(seen) > pruneAt {
+			maps.DeleteFunc(seen, func(_ channel.PublishID, old archive.Serial) bool {
+				return at.Ms-old.Ms > m.retryWindow().Milliseconds()
+			})
+			pruneAt = 2*len(seen) + watchedPerChannel
+		}
+		return m.life.Err() == nil
+	})
+	if err != nil || len(removals) == 0 {
+		return err
+	}
+	return writeAndWait(s, c, keep, removals)
+}
+
+// writeAndWait returns when the entries and all earlier writes are on disk.
+func writeAndWait(s *archive.Store, c archive.Channel, keep archive.Keep, entries []archive.Entry) error {
+	done := make(chan error, 1)
+	if err := s.Write(c, keep, entries, func(err error) { done <- err }); err != nil {
+		return err
+	}
+	return <-done
+}
+
+// The bounds of the watch list. Unacknowledged publishes are the newest ones of a channel, and a gateway has few of them in flight.
+const (
+	watchedPerChannel = 1024
+	watchedMax        = 1 << 17
+)
+
+// watchList holds the ids of disputed publishes whose retry may still arrive.
+type watchList struct {
+	active atomic.Bool // keeps the lock out of the write path while the list is empty
+
+	mu       sync.Mutex
+	channels map[archive.Channel]map[channel.PublishID]archive.Serial
+	size     int
+	expires  time.Time
+}
+
+func (w *watchList) add(c archive.Channel, id channel.PublishID, at archive.Serial, window time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.size >= watchedMax {
+		return
+	}
+	if w.channels == nil {
+		w.channels = map[archive.Channel]map[channel.PublishID]archive.Serial{}
+	}
+	if w.channels[c] == nil {
+		w.channels[c] = map[channel.PublishID]archive.Serial{}
+	}
+	w.channels[c][id] = at
+	w.size++
+	w.expires = time.Now().Add(window)
+	w.active.Store(true)
+}
+
+// replaceRetried appends to a write the removal of each watched publish that one of the entries repeats.
+func (m *Messages) replaceRetried(c archive.Channel, entries []archive.Entry) []archive.Entry {
+	w := &m.watched
+	if !w.active.Load() {
+		return entries
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Now().After(w.expires) {
+		w.channels, w.size = nil, 0
+		w.active.Store(false)
+	}
+	watched := w.channels[c]
+	if len(watched) == 0 {
+		return entries
+	}
+	for _, e := range entries {
+		id, _ := channel.PublishIDOf(e.Data)
+		if first, ok := watched[id]; ok && m.isRetry(id, first, e.At) {
+			entries = append(entries, archive.Entry{At: first})
+			delete(watched, id)
+		}
+	}
+	return entries
+}
+
+// importer decides which publishes of an unverified source belong on this disk.
+type importer struct {
+	m       *Messages
+	store   *archive.Store
+	rewrite func(archive.Channel, archive.Serial, []byte) (archive.Entry, error)
+
+	channel archive.Channel
+	trimmed archive.Serial                       // of channel
+	ids     map[channel.PublishID]archive.Serial // the latest local publish with each id, for at least one window after covers
+	covers  archive.Range
+}
+
+func (m *Messages) newImporter(s *archive.Store) *importer {
+	return &importer{m: m, store: s, rewrite: m.withoutDeleted()}
+}
+
+// entry returns a publish as it is stored here. Its Data is nil if it was deleted, trimmed or replaced by a retry.
+func (i *importer) entry(c archive.Channel, at archive.Serial, data []byte) (archive.Entry, error) {
+	if c != i.channel {
+		u, err := i.store.Usage(c)
+		if err != nil {
+			return archive.Entry{}, err
+		}
+		i.channel, i.trimmed, i.ids = c, u.Trimmed, nil
+	}
+	if !i.trimmed.Less(at) {
+		return archive.Entry{At: at}, nil
+	}
+	if id, ok := channel.PublishIDOf(data); ok {
+		if err := i.loadIDs(at); err != nil || i.m.isRetry(id, at, i.ids[id]) {
+			return archive.Entry{At: at}, err
+		}
+	}
+	return i.rewrite(c, at, data)
+}
+
+// loadIDs reads the ids of the local publishes that could be retries of a publish at a serial.
+func (i *importer) loadIDs(at archive.Serial) error {
+	if i.ids != nil && i.covers.After.Less(at) && at.Less(i.covers.Until) {
+		return nil
+	}
+	window := i.m.retryWindow()
+	i.ids, i.covers = map[channel.PublishID]archive.Serial{}, around(at, at, window)
+	return i.store.Read(i.channel, around(i.covers.After, i.covers.Until, window), func(at archive.Serial, data []byte) bool {
+		if id, ok := channel.PublishIDOf(data); ok {
+			i.ids[id] = at
+		}
+		return true
+	})
+}
