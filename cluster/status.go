@@ -22,7 +22,8 @@ type Status struct {
 	Servers   []ServerStatus `json:"servers"`
 	Table     []SlotStatus   `json:"partitions"`
 
-	ClocksDisagree bool `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
+	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
+	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 }
 
 // MemberStatus is one node: a member, or one that gossip has heard of.

@@ -44,7 +44,7 @@ type Config struct {
 type Clock struct {
 	cfg     Config
 	state   atomic.Pointer[state] // nil until the first measurement
-	settled atomic.Bool
+	settled chan struct{}         // closed by Run
 	offsets atomic.Pointer[map[string]time.Duration]
 
 	// Owned by Run.
@@ -67,7 +67,7 @@ type instant struct {
 
 // New returns a Clock that has not measured anything yet. The caller must call Run.
 func New(cfg Config) *Clock {
-	return &Clock{cfg: cfg, reporter: reporter{log: cfg.Logger, node: cfg.Node}}
+	return &Clock{cfg: cfg, settled: make(chan struct{}), reporter: reporter{log: cfg.Logger, node: cfg.Node}}
 }
 
 // Now returns cluster time. While the clocks disagree and no majority has ever resolved that, it follows the latest clock,
@@ -97,7 +97,27 @@ func (c *Clock) Earliest() time.Time {
 }
 
 // Settled reports whether Now is as reliable as it can currently be. A node must not write timestamps before that.
-func (c *Clock) Settled() bool { return c.settled.Load() }
+func (c *Clock) Settled() bool {
+	select {
+	case <-c.settled:
+		return true
+	default:
+		return false
+	}
+}
+
+// WaitSettled blocks until the clock has settled or ctx ends. A nil Clock is settled.
+func (c *Clock) WaitSettled(ctx context.Context) error {
+	if c == nil {
+		return nil
+	}
+	select {
+	case <-c.settled:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
 
 // Synchronized reports whether cluster time derives from an agreement of a majority of the clocks.
 func (c *Clock) Synchronized() bool {

@@ -78,7 +78,7 @@ func (c *Clock) measure(ctx context.Context) {
 	} else if c.heardSince.IsZero() {
 		c.heardSince = start.monotonic
 	} else if time.Since(c.heardSince) >= settleTimeout {
-		c.settled.Store(true)
+		c.settle()
 	}
 	if c.Settled() {
 		offsets := make(map[string]time.Duration, len(samples))
@@ -107,7 +107,13 @@ func (c *Clock) rebase(to instant) estimate {
 func (c *Clock) publish(e estimate, at instant) {
 	c.state.Store(&state{e, at})
 	if e.synchronized {
-		c.settled.Store(true)
+		c.settle()
+	}
+}
+
+func (c *Clock) settle() {
+	if !c.Settled() {
+		close(c.settled)
 	}
 }
 

@@ -16,11 +16,20 @@ import (
 func (b *boot) newKeeper() *applied.Keeper {
 	return applied.New(applied.Config{
 		Log: partitionLog{b.store}, Node: b.node.disk.NodeID(), Name: b.node.name(), Members: b.nodes, Older: b.olderNode, Spread: b.spread, Logger: b.log,
-		File: func() applied.File {
-			apps := *b.node.file.Load()
-			return applied.File{Digest: config.AppsDigest(apps), Apps: func() (json.RawMessage, error) { return json.Marshal(config.AppRecords(apps)) }}
-		},
+		AllNodes: b.allNodes, Clock: b.clock, File: func() applied.File { return fileOf(*b.node.file.Load()) },
 	})
+}
+
+func fileOf(apps []config.App) applied.File {
+	return applied.File{Digest: config.AppsDigest(apps), Apps: func() (json.RawMessage, error) { return json.Marshal(config.AppRecords(apps)) }}
+}
+
+// allNodes returns the ids of all members, including dead ones.
+func (b *boot) allNodes() (list []string) {
+	for _, m := range b.store.View().Members {
+		list = append(list, m.Node)
+	}
+	return list
 }
 
 // nodes are the ids of all members that are not dead.
@@ -34,11 +43,11 @@ func (b *boot) nodes() (list []string) {
 // appsInForce are the apps that were applied to the whole cluster, or those of this node's file.
 func (b *boot) appsInForce(file []config.App) []config.App {
 	s, err := b.applied.State()
-	self, digest := b.node.disk.NodeID(), config.AppsDigest(file)
+	self, own := b.node.disk.NodeID(), fileOf(file)
 	if err == nil {
-		b.adopts.Store(s.Apps != nil || s.Changed(self, digest))
+		b.adopts.Store(s.Apps != nil || s.Changed(self, own.Digest))
 	}
-	if err == nil && s.Own(self, digest) {
+	if err == nil && s.Own(self, own.Digest) && !b.applied.Rejects(s, own) {
 		return file
 	}
 	var apps []config.App
@@ -84,4 +93,14 @@ func (b *boot) filesDiffer() []string {
 		return nil
 	}
 	return slices.Clip(s.Differ(b.nodes()))
+}
+
+func (b *boot) fileStale() bool { return slices.Contains(b.staleFiles(), b.node.disk.NodeID()) }
+
+// staleFiles returns the nodes whose configuration files are ignored because other apps are in force in the whole cluster.
+func (b *boot) staleFiles() []string {
+	if s, err := b.applied.State(); err == nil && s.Apps != nil {
+		return s.Differ(b.nodes())
+	}
+	return nil
 }

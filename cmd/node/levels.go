@@ -102,6 +102,7 @@ func (b *boot) usage() compat.Usage {
 func (b *boot) status() cluster.Status {
 	s := b.cluster.Status()
 	b.addClocks(&s)
+	s.StaleFiles = b.staleFiles()
 	s.Level, s.Differ = int(b.store.Level()), b.filesDiffer()
 	readers, newest := map[string]raftstore.Reader{}, raftstore.LevelReleased
 	for _, r := range b.store.Readers() {

@@ -57,7 +57,7 @@ func (n *Node) Reload(next config.Config) (changed, restart []string, err error)
 	}
 	if b != nil {
 		nudge(b.reload)
-		b.applied.Look()
+		b.applied.Reloaded()
 	}
 	return config.Changes(*was, now), config.Changes(now, next), nil
 }

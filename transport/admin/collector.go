@@ -127,6 +127,7 @@ type Sources struct {
 	// Certificates are those of the listeners that speak TLS.
 	Certificates func() []CertificateStats
 	Clock        func() ClockStats
+	FileStale    func() bool
 }
 
 // Collector turns a node's own counters into Prometheus metrics. Register it with a registry.
@@ -188,6 +189,7 @@ var (
 	storedUnverified = desc("stored_partitions_unverified", "Partitions whose stored messages this node has not yet compared with every other member. Stays above 0 while such a member is down.")
 	storedRecovered  = desc("stored_recovered_publishes_total", "Publishes that were missing from this node's disk and were recovered from another member.")
 	storedRefuses    = desc("stored_refusing", "1 while this node refuses messages of namespaces with persist because its disk is almost full or too slow, else 0.")
+	fileStale        = desc("config_file_stale", "1 while the apps in this node's configuration file are ignored because other apps are in force, else 0.")
 	linkOverflows    = desc("link_overflows_total", "Links to other nodes that were reset because their queue was full.")
 )
 
@@ -201,6 +203,9 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if c.sources.Clock != nil {
 		collectClock(out, c.sources.Clock())
+	}
+	if c.sources.FileStale != nil {
+		gauge(out, fileStale, one(c.sources.FileStale()))
 	}
 	if c.sources.Log != nil {
 		collectLog(out, c.sources.Log())

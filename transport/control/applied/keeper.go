@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 )
 
@@ -37,6 +38,12 @@ type File struct {
 	Apps   func() (json.RawMessage, error)
 }
 
+// entries returns nil if the apps cannot be encoded.
+func (f File) entries() entries {
+	apps, _ := f.Apps()
+	return entriesOf(apps)
+}
+
 // Config is what a Keeper is made of.
 type Config struct {
 	Log     Log
@@ -44,10 +51,13 @@ type Config struct {
 	Name    string // of this node, for people
 	File    func() File
 	Members func() []string // node ids of all members that are not dead
+	// AllNodes lists the ids of all members, including dead ones. The default is Members.
+	AllNodes func() []string
 	// Older names a node that reads the log and not Table; "" if there is none.
 	Older  func() string
 	Spread func(ctx context.Context, table string, version uint64) error
 	Logger *slog.Logger
+	Clock  *clock.Clock // nil: the local clock
 }
 
 // Keeper takes up the file of this node. It is safe for concurrent use.
@@ -56,6 +66,9 @@ type Keeper struct {
 	look  chan struct{}
 	first string // digest of the file at the start, which it is compared with until the log has one
 	last  atomic.Pointer[State]
+
+	reloads  atomic.Uint64
+	previous atomic.Pointer[entries] // of the file that this process took up last
 }
 
 // New makes a Keeper.
@@ -71,13 +84,22 @@ func (k *Keeper) Look() {
 	}
 }
 
+// Reloaded tells the Keeper that the operator had the file read again. File must return the new file by then.
+func (k *Keeper) Reloaded() {
+	k.reloads.Add(1)
+	k.Look()
+}
+
 // Run takes up the file, now and whenever Look is called, and warns when files of nodes differ. It returns when ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
+	if k.Clock.WaitSettled(ctx) != nil {
+		return
+	}
 	renew := time.NewTicker(renewed)
 	defer renew.Stop()
 	retry := time.NewTimer(0)
 	defer retry.Stop()
-	written, differ := "", []string(nil)
+	written, differ, handled := "", []string(nil), uint64(0)
 	for {
 		select {
 		case <-ctx.Done():
@@ -87,10 +109,12 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-k.look:
 		case <-retry.C:
 		}
+		reloads := k.reloads.Load()
 		file := k.File()
 		note := cmp.Or(file.Digest, noApps)
-		if note != written {
-			err := k.takeUp(ctx, file)
+		local, _ := k.State() // warn logs the error
+		if note != written || reloads != handled || k.nowDeployed(local, file) {
+			err := k.takeUp(ctx, file, reloads != handled)
 			if errors.Is(err, tables.ErrInvalid) {
 				k.Logger.Error("the apps of this node's file are too many for the partition log; only this node has them", "err", err)
 				err = nil
@@ -99,36 +123,75 @@ func (k *Keeper) Run(ctx context.Context) {
 				retry.Reset(again)
 				continue
 			}
-			written = note
+			written, handled = note, reloads
+			k.previous.Store(new(file.entries()))
 		}
 		differ = k.warn(differ)
 	}
 }
 
-// takeUp applies the apps of the file if it has changed, and notes which file it was.
-func (k *Keeper) takeUp(ctx context.Context, file File) error {
+// Rejects reports whether this node's file has changed but must not be applied, because that would undo a newer change.
+func (k *Keeper) Rejects(s State, file File) bool {
+	if s.Apps == nil || !s.Own(k.Node, file.Digest) {
+		return false
+	}
+	atStartup := file.Digest == k.first && k.reloads.Load() == 0
+	return s.outdated(k.Node, file.Digest, file.entries(), atStartup) && !s.deployed(k.Node, file.Digest, k.allNodes())
+}
+
+// nowDeployed reports whether this node rejected its file earlier, and all other nodes have changed to the same file since.
+func (k *Keeper) nowDeployed(s State, file File) bool {
+	return s.Files[k.Node] == file.Digest && s.rejected[k.Node] == s.rejection(file.Digest) && s.deployed(k.Node, file.Digest, k.allNodes())
+}
+
+func (k *Keeper) allNodes() []string {
+	if k.AllNodes == nil {
+		return k.Members()
+	}
+	return k.AllNodes()
+}
+
+// takeUp applies the apps of the file if they are newer than those in force, and records which file it was.
+func (k *Keeper) takeUp(ctx context.Context, file File, reloaded bool) error {
 	for range tries {
 		s, err := k.state(ctx)
 		if err != nil {
 			return err
 		}
-		if s.decide(k.Node, file.Digest, k.Members(), k.Older()) {
-			apps, err := file.Apps()
-			if err != nil {
-				return err
-			}
-			err = k.write(ctx, s, Apps{Digest: file.Digest, By: "the file of node " + k.Name, Apps: apps})
-			if errors.Is(err, tables.ErrExists) {
-				continue
-			}
-			if err != nil {
-				return err
-			}
+		switch {
+		case k.Rejects(s, file):
+			k.Logger.Warn("this node's changed configuration file is stale and was not applied, because it would undo newer changes; "+
+				"update the file, or override with: innkeeper config apply FILE", "in_force", s.Apps.By)
+			err = k.note(ctx, keyRejected, s.rejection(file.Digest))
+		case s.decide(k.Node, file.Digest, k.Members(), k.Older()), k.nowDeployed(s, file):
+			err = k.applyFile(ctx, s, file)
+		case reloaded && s.repairs(file.Digest, file.entries()):
+			k.Logger.Warn("applying this node's configuration file again, because an older file had replaced it", "replaced_by", s.Apps.By)
+			err = k.applyFile(ctx, s, file)
 		}
-		_, err = k.Log.Put(ctx, tables.Put{Table: Table, Key: keyFile + k.Node, Value: []byte(cmp.Or(file.Digest, noApps)), ExpireMs: time.Now().Add(fileKept).UnixMilli()})
-		return err
+		if errors.Is(err, tables.ErrExists) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		return k.note(ctx, keyFile, cmp.Or(file.Digest, noApps))
 	}
 	return errors.New("others change the apps all the time")
+}
+
+// note writes one of this node's own rows.
+func (k *Keeper) note(ctx context.Context, prefix, value string) error {
+	_, err := k.Log.Put(ctx, tables.Put{Table: Table, Key: prefix + k.Node, Value: []byte(value), ExpireMs: k.Clock.Now().Add(fileKept).UnixMilli()})
+	return err
+}
+
+func (k *Keeper) applyFile(ctx context.Context, s State, file File) error {
+	apps, err := file.Apps()
+	if err != nil {
+		return err
+	}
+	return k.write(ctx, s, Apps{Digest: file.Digest, By: byFile + k.Name, Apps: apps})
 }
 
 // Apply puts apps in force on all nodes, and returns when they are.
@@ -161,7 +224,7 @@ func (k *Keeper) State() (State, error) {
 		return s, err
 	}
 	if s.Apps != nil {
-		k.last.Store(&State{Apps: s.Apps, version: s.version})
+		k.last.Store(&State{Apps: s.Apps, version: s.version, history: s.history, historyVersion: s.historyVersion})
 	}
 	if s.Files[k.Node] == "" {
 		s.Files[k.Node] = k.first
@@ -171,7 +234,7 @@ func (k *Keeper) State() (State, error) {
 
 // write replaces the row that s was read from. It is ErrExists if that has changed.
 func (k *Keeper) write(ctx context.Context, s State, apps Apps) error {
-	apps.TimeMs = time.Now().UnixMilli()
+	apps.TimeMs = k.Clock.Now().UnixMilli()
 	value, err := apps.encode()
 	if err != nil {
 		return err
@@ -180,7 +243,28 @@ func (k *Keeper) write(ctx context.Context, s State, apps Apps) error {
 	if err != nil {
 		return err
 	}
+	if err := k.record(ctx, s, apps); err != nil {
+		k.Logger.Warn("the configuration history was not updated; files that predate this change count as stale", "err", err)
+	}
 	return k.Spread(ctx, Table, version)
+}
+
+// record appends apps to the history in s. The history is a separate row, so that nodes of older versions preserve it.
+func (k *Keeper) record(ctx context.Context, s State, apps Apps) error {
+	var before entries
+	if s.Apps != nil {
+		before = entriesOf(s.Apps.Apps)
+	} else {
+		s.history = history{{Digest: s.Files[k.Node]}}
+		if previous := k.previous.Load(); previous != nil {
+			before = *previous
+		}
+	}
+	value, err := json.Marshal(s.history.with(newRevision(apps.Digest, before, entriesOf(apps.Apps))))
+	if err == nil {
+		_, err = k.Log.Put(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value})
+	}
+	return err
 }
 
 // warn logs which nodes have other apps in their files, unless it is those that it was told of, and returns them.
@@ -198,7 +282,7 @@ func (k *Keeper) warn(told []string) []string {
 	case s.Apps == nil:
 		k.Logger.Warn("configuration files have different apps, and each node goes by its own; apply one of them to all nodes with: innkeeper config apply FILE", "nodes", differ)
 	case slices.Contains(differ, k.Node) && !slices.Contains(told, k.Node):
-		k.Logger.Warn("the apps in this node's configuration file are not those in force; apply them with: innkeeper config apply FILE, or update the file", "in_force", s.Apps.By)
+		k.Logger.Warn("this node's configuration file is stale: its apps are not those in force and are ignored; update the file, or apply it with: innkeeper config apply FILE", "in_force", s.Apps.By)
 	}
 	return differ
 }

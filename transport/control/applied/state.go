@@ -15,9 +15,11 @@ import (
 
 // Table is the table of the partition log.
 const (
-	Table   = "configuration"
-	keyApps = "apps"
-	keyFile = "file/" // and the node id
+	Table       = "configuration"
+	keyApps     = "apps"
+	keyFile     = "file/" // and the node id
+	keyHistory  = "history"
+	keyRejected = "rejected/" // and the node id
 )
 
 // noApps is the digest that is written for a file without apps: it says nothing about them.
@@ -43,6 +45,11 @@ type Apps struct {
 	TimeMs int64           `json:"time_ms"`
 	Apps   json.RawMessage `json:"apps"`
 }
+
+// byFile begins Apps.By for apps that a node applied from its file.
+const byFile = "the file of node "
+
+func (a *Apps) fromFile() bool { return strings.HasPrefix(a.By, byFile) }
 
 // encode compresses a row, whose size the log bounds.
 func (a *Apps) encode() ([]byte, error) {
@@ -75,14 +82,23 @@ type State struct {
 	Apps    *Apps             // nil: each node goes by its own file
 	Files   map[string]string // by node: the digest of the apps in its file when that was taken up last
 	version uint64            // of the row of Apps
+
+	history        history           // ends with Apps; empty if that is nil
+	historyVersion uint64            // of the row of history
+	rejected       map[string]string // by node: see rejection
 }
 
 // read reads the rows of Table. Apps that have not changed since before are taken from there.
 func read(rows []tables.Row, before *State) (s State, err error) {
-	s.Files = map[string]string{}
+	s.Files, s.rejected = map[string]string{}, map[string]string{}
+	var stored tables.Row
 	for _, r := range rows {
 		if node, ok := strings.CutPrefix(r.Key, keyFile); ok {
 			s.Files[node] = string(r.Value)
+		} else if node, ok := strings.CutPrefix(r.Key, keyRejected); ok {
+			s.rejected[node] = string(r.Value)
+		} else if r.Key == keyHistory {
+			stored = r
 		} else if r.Key == keyApps {
 			if s.version = r.Version; before != nil && before.version == r.Version {
 				s.Apps = before.Apps
@@ -90,6 +106,19 @@ func read(rows []tables.Row, before *State) (s State, err error) {
 				return State{}, fmt.Errorf("the applied apps cannot be read: %w", err)
 			}
 		}
+	}
+	if s.Apps == nil {
+		return s, nil
+	}
+	if s.historyVersion = stored.Version; before != nil && before.version == s.version && before.historyVersion == stored.Version {
+		s.history = before.history
+		return s, nil
+	}
+	if json.Unmarshal(stored.Value, &s.history) != nil {
+		s.history = nil // without a history, every file that is not based on the apps in force counts as outdated
+	}
+	if n := len(s.history); n == 0 || s.history[n-1].Digest != s.Apps.Digest {
+		s.history = append(s.history, revision{Digest: s.Apps.Digest, Unknown: true, unrecorded: true})
 	}
 	return s, nil
 }
