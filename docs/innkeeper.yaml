@@ -234,6 +234,7 @@ admin:
   #   url: https://ops.example.com/innkeeper      # this address as browsers reach it; the redirect URI is URL/signed-on
   #   claim: groups                               # of the identity token
   #   values: [sre]                               # a person needs one of these
+  #   scopes: [profile, email, groups]            # optional; groups is requested by default if the provider offers it
 
 # What an app may have and do that is made while the cluster runs (innkeeper apps create, POST /apps), under the names of the
 # control API: channels, channelRate, connections, connectionRate, messageRate, apiRequestRate with soft and hard;

@@ -30,7 +30,7 @@ func (b *boot) signOn(c config.AdminOIDC, access *control.Access) *signon.Provid
 	at := strings.TrimSuffix(c.URL, "/")
 	access.People, access.SignOn = c.ClientSecret, at+control.SignOnPath
 	return signon.New(signon.Config{
-		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: c.ClientSecret, URL: at + "/", Claim: c.Claim, Values: c.Values, Logger: b.log,
+		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: c.ClientSecret, URL: at + "/", Claim: c.Claim, Values: c.Values, Scopes: c.Scopes, Logger: b.log,
 		Session: access.SignInPerson,
 	})
 }

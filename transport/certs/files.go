@@ -44,8 +44,10 @@ func wrong(setting, format string, args ...any) error {
 // Set is what was read from Files.
 type Set struct {
 	pair    tls.Certificate
-	clients *x509.CertPool // nil: clients are not asked for certificates
-	text    []byte         // of all files
+	path    []*x509.Certificate // see servedPath
+	broken  error               // set if a signature in the chain does not match
+	clients *x509.CertPool      // nil: clients are not asked for certificates
+	text    []byte              // of all files
 	files   Files
 }
 
@@ -66,6 +68,8 @@ func (f Files) Load() (*Set, error) {
 	if s.pair, err = f.pair(cert, key); err != nil {
 		return nil, err
 	}
+	chain, _ := x509.ParseCertificates(slices.Concat(s.pair.Certificate...)) // pair has parsed each of them
+	s.path, s.broken = f.servedPath(chain)
 	if f.ClientCA == "" {
 		return s, nil
 	}
@@ -186,18 +190,6 @@ func der(text []byte, command, path string) string {
 		return fmt.Sprintf("; it seems to be in DER form: convert it with %s -inform der -in %s -out NEWFILE", command, path)
 	}
 	return ""
-}
-
-// Valid says why clients refuse the certificate at a time.
-func (s *Set) Valid(now time.Time) error {
-	leaf := s.Leaf()
-	switch {
-	case now.After(leaf.NotAfter):
-		return wrong(certFile, "the certificate in %s expired on %s; renew it", s.files.Cert, day(leaf.NotAfter))
-	case now.Before(leaf.NotBefore):
-		return wrong(certFile, "the certificate in %s is valid only from %s on; correct this machine's clock, or wait", s.files.Cert, day(leaf.NotBefore)) // a Keeper logs the same text once
-	}
-	return nil
 }
 
 func day(t time.Time) string { return t.UTC().Format(time.RFC3339) }

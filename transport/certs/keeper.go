@@ -74,16 +74,16 @@ func (k *Keeper) use(s *Set) {
 	}
 	k.now.Store(&force{s, c})
 	k.warned = time.Time{}
-	k.log.Info("certificate in force", "file", s.files.Cert, "names", strings.Join(s.names(), ","), "until", day(s.Leaf().NotAfter))
+	k.log.Info("certificate in force", "file", s.files.Cert, "names", strings.Join(s.names(), ","), "until", day(s.expiresFirst().NotAfter))
 	if len(s.names()) == 0 {
 		k.log.Warn("the certificate names no host, and clients refuse it; issue one with a subjectAltName", "file", s.files.Cert)
 	}
 }
 
-// Validity is from when until when the certificate in force is valid.
+// Validity is from when until when the served certificate is valid, or the intermediate that expires before it.
 func (k *Keeper) Validity() (from, until time.Time) {
-	leaf := k.now.Load().Leaf()
-	return leaf.NotBefore, leaf.NotAfter
+	first := k.now.Load().expiresFirst()
+	return first.NotBefore, first.NotAfter
 }
 
 // Listener serves TLS on the connections of another listener. Connections are of the type *tls.Conn.
@@ -137,9 +137,9 @@ func (k *Keeper) fail(text string) {
 
 // remind logs that the certificate in force ends soon: in the last quarter of its time, and never earlier than warnBefore.
 func (k *Keeper) remind(now time.Time) {
-	leaf, file := k.now.Load().Leaf(), k.now.Load().files.Cert
-	left := leaf.NotAfter.Sub(now)
-	if left > min(warnBefore, leaf.NotAfter.Sub(leaf.NotBefore)/4) {
+	first, file := k.now.Load().expiresFirst(), k.now.Load().files.Cert
+	left := first.NotAfter.Sub(now)
+	if left > min(warnBefore, first.NotAfter.Sub(first.NotBefore)/4) {
 		return
 	}
 	if again := k.warned.Add(remindEvery); now.Before(again) && k.expired == (left <= 0) {
@@ -147,8 +147,8 @@ func (k *Keeper) remind(now time.Time) {
 	}
 	k.warned, k.expired = now, left <= 0
 	if k.expired {
-		k.log.Error("the certificate has expired, and clients refuse it; renew it", "file", file, "expired", day(leaf.NotAfter))
+		k.log.Error("the certificate has expired, and clients refuse it; renew it", "file", file, "subject", first.Subject.String(), "expired", day(first.NotAfter))
 		return
 	}
-	k.log.Warn("the certificate ends soon; renew it", "file", file, "until", day(leaf.NotAfter), "left", left.Round(time.Minute).String())
+	k.log.Warn("the certificate ends soon; renew it", "file", file, "subject", first.Subject.String(), "until", day(first.NotAfter), "left", left.Round(time.Minute).String())
 }

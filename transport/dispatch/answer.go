@@ -2,16 +2,16 @@ package dispatch
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"html"
 	"io"
 	"net/http"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
+
+	"innkeeper/transport/retryafter"
 )
 
 const (
@@ -71,7 +71,7 @@ func refusal(r *Rule, resp *http.Response, answer []byte) error {
 		f.size = status == http.StatusRequestEntityTooLarge
 		asked := ""
 		if status >= 400 {
-			if f.wait = retryAfter(resp.Header, time.Now()); f.wait > 0 {
+			if f.wait = retryafter.Parse(resp.Header, time.Now()); f.wait > 0 {
 				asked = fmt.Sprintf(" with Retry-After %v", f.wait.Round(time.Second))
 			}
 		}
@@ -95,26 +95,6 @@ func destination(r *Rule, location string) string {
 		to.RawQuery = "…"
 	}
 	return to.String()
-}
-
-// retryAfter is how long the target asks to wait, 0 if it does not. A date is compared with the answer's own, since the target's clock
-// may differ from ours.
-func retryAfter(h http.Header, now time.Time) time.Duration {
-	text := strings.TrimSpace(h.Get("Retry-After"))
-	if seconds, err := strconv.ParseFloat(text, 64); err == nil || errors.Is(err, strconv.ErrRange) {
-		if seconds > 0 { // NaN is not
-			return time.Duration(min(seconds, 1e9) * float64(time.Second))
-		}
-		return 0
-	}
-	until, err := http.ParseTime(text)
-	if err != nil {
-		return 0
-	}
-	if date, err := http.ParseTime(h.Get("Date")); err == nil {
-		now = date
-	}
-	return max(until.Sub(now), 0)
 }
 
 var (

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/transport/retryafter"
 )
 
 // answerWith is a sink's answer with headers.
@@ -75,7 +77,7 @@ func TestRetryAfter(t *testing.T) {
 		if test.date != "" {
 			h.Set("Date", test.date)
 		}
-		if got := retryAfter(h, now); got != test.want {
+		if got := retryafter.Parse(h, now); got != test.want {
 			t.Errorf("Retry-After %q, Date %q: %v, want %v", test.text, test.date, got, test.want)
 		}
 	}

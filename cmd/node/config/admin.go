@@ -46,7 +46,7 @@ func (c checker) admin() {
 func (c checker) oidc() {
 	o := &c.cfg.Admin.OIDC
 	if o.Issuer == "" {
-		if o.ClientID+o.ClientSecret+o.URL+o.Claim != "" || len(o.Values) > 0 {
+		if o.ClientID+o.ClientSecret+o.URL+o.Claim != "" || len(o.Values)+len(o.Scopes) > 0 {
 			c.bad("admin.oidc.issuer", "is missing; it must be the address of the identity provider, such as https://login.example.com/realms/ops")
 		}
 		return

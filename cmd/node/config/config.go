@@ -195,6 +195,7 @@ type AdminOIDC struct {
 	URL          string   `koanf:"url" help:"Admin address as browsers reach it. The identity provider must allow URL/signed-on as a redirect URI." example:"https://ops.example.com/innkeeper" reload:"yes"`
 	Claim        string   `koanf:"claim" help:"Claim of the identity token that says who may read the dashboard, such as groups or email." example:"groups" reload:"yes"`
 	Values       []string `koanf:"values" help:"Values of admin.oidc.claim, one of which a person needs." example:"[sre]" reload:"yes"`
+	Scopes       []string `koanf:"scopes" help:"Scopes to request in addition to openid. By default these are profile, email, and the scope named like admin.oidc.claim if the provider offers it." example:"[profile, email, groups]" reload:"yes"`
 }
 
 // AdminAccess is a token for the admin address.

@@ -71,7 +71,7 @@ apps:
 state_events: {vacated_delay: 6s, restart_grace: 31s, retention: 5000, retention_max: 6000, retention_max_bytes: 7000000, retention_age: 8h}
 channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_connection: 5000, retention: 3m, replicas: 2}
 admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics,
-  oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre]}}
+  oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre], scopes: [groups]}}
 limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, address_connections: 50, address_requests: 500}
 meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h}
 tracing: {enabled: false, endpoint: "https://collector:4318", sample: 2.5%, service_name: chat, headers: {X-Key: abc}, tls: {server_name: c}}
@@ -110,7 +110,7 @@ log: {level: debug, format: json}
 		StateEvents: StateEvents{VacatedDelay: 6 * time.Second, RestartGrace: 31 * time.Second, Retention: 5000, RetentionMax: 6000, RetentionMaxBytes: 7_000_000, RetentionAge: 8 * time.Hour},
 		Channels:    Channels{IdleClose: 61 * time.Second, OccupancyInterval: 2 * time.Second, PresenceMembers: 300, PerConnection: 5000, Retention: 3 * time.Minute, Replicas: new(2)},
 		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OIDC: AdminOIDC{
-			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"},
+			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
 		}},
 		Limits: Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, AddressConnections: 50, AddressRequests: 500},
 		Meter:  Meter{Minutes: 48 * time.Hour, Hours: 72 * time.Hour, Days: 96 * time.Hour, Months: 120 * time.Hour},
@@ -316,11 +316,11 @@ func TestRefused(t *testing.T) {
 		{"a list of tokens with roles", "admin: {access: [a-token-that-is-long]}" + app, []string{"admin.access[0]: is text"}},
 		{"anonymous", "admin: {anonymous: everybody}" + app, []string{"admin.anonymous: \"everybody\" is not known; it must be viewer, metrics or none"}},
 		{"half an identity provider", "admin: {oidc: {client_id: x}}" + app, []string{"admin.oidc.issuer: is missing"}},
-		{"an identity provider that anybody could pose as", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'http://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client, values: [sre]}}" + app, []string{"admin.oidc.issuer: \"http://login.example\" is not usable"}},
-		{"a short secret of an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: short, values: [sre]}}" + app, []string{"admin.oidc.client_secret: has 5 characters"}},
+		{"an identity provider that anybody could pose as", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'http://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc.issuer: \"http://login.example\" is not usable"}},
+		{"a short secret of an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: short, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc.client_secret: has 5 characters"}},
 		{"everybody at an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client}}" + app, []string{"admin.oidc.values: is missing"}},
-		{"no claim of an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, client_secret: a-secret-of-the-client, values: [sre]}}" + app, []string{"admin.oidc.claim: is missing"}},
-		{"an identity provider without tokens", "admin: {oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client, values: [sre]}}" + app, []string{"admin.oidc: needs admin.tokens or admin.access"}},
+		{"no claim of an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, client_secret: a-secret-of-the-client, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc.claim: is missing"}},
+		{"an identity provider without tokens", "admin: {oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc: needs admin.tokens or admin.access"}},
 		{"a token with a space", "admin: {tokens: ['a token that is long']}" + app, []string{"admin.tokens[0]: holds white space"}},
 		{"a short cluster secret", "cluster: {secrets: [plaintext, short]}" + app, []string{"cluster.secrets[1]: has 5 characters; it must have 32 at least", "innkeeper secret"}},
 		{"ACME without domains", "node: {tls: {acme: {email: a@b.example}}}" + app, []string{"node.tls.acme.domains: is empty", "remove the other settings"}},

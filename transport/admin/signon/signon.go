@@ -2,7 +2,7 @@
 //
 // [Provider.Start] sends a browser to the identity provider, [Provider.Finish] takes what it brings back, and has the session made by
 // whoever made the Provider. Between the two the browser keeps the state in a cookie, so that any node can finish what another one
-// began. The provider's addresses and keys are fetched when the first person signs in.
+// began. The provider's addresses and keys are fetched on demand and cached briefly.
 package signon
 
 import (
@@ -25,10 +25,11 @@ import (
 )
 
 const (
-	stateCookie = "innkeeper_sign_on"
-	stateLength = 10 * time.Minute // for a person to sign in at the provider
-	patience    = 10 * time.Second // for each answer of the provider
-	reasonMax   = 1000             // bytes
+	stateCookie  = "innkeeper_sign_on"
+	stateLength  = 10 * time.Minute // for a person to sign in at the provider
+	patience     = 10 * time.Second // for each answer of the provider
+	discoveryTTL = time.Minute      // a signing key that the provider withdrew is trusted for this long at most
+	reasonMax    = 1000             // bytes
 )
 
 // Config is what a Provider is made of.
@@ -39,6 +40,8 @@ type Config struct {
 	// Claim of the identity token must be, or hold, one of Values.
 	Claim  string
 	Values []string
+	// Scopes are requested in addition to openid. If empty, they are profile, email, and Claim if the provider offers such a scope.
+	Scopes []string
 	// Session signs a person in; secure: its cookies are for HTTPS only.
 	Session func(w http.ResponseWriter, name string, secure bool)
 	Logger  *slog.Logger // nil discards
@@ -48,7 +51,13 @@ type Config struct {
 type Provider struct {
 	Config
 	client *http.Client
-	found  atomic.Pointer[oidc.Provider] // nil until it has answered
+	found  atomic.Pointer[discovery] // nil until it has answered
+}
+
+// discovery caches the provider's endpoints and signing keys.
+type discovery struct {
+	provider *oidc.Provider
+	at       time.Time
 }
 
 // New returns a Provider. It asks the identity provider nothing yet.
@@ -61,12 +70,12 @@ func New(c Config) *Provider {
 
 // discover returns the provider with its addresses and keys.
 func (p *Provider) discover() (*oidc.Provider, error) {
-	if found := p.found.Load(); found != nil {
-		return found, nil
+	if found := p.found.Load(); found != nil && time.Since(found.at) < discoveryTTL {
+		return found.provider, nil
 	}
 	found, err := oidc.NewProvider(oidc.ClientContext(context.Background(), p.client), p.Issuer) // the context serves later requests for keys
 	if err == nil {
-		p.found.Store(found)
+		p.found.Store(&discovery{found, time.Now()})
 	}
 	return found, err
 }
@@ -74,8 +83,30 @@ func (p *Provider) discover() (*oidc.Provider, error) {
 func (p *Provider) flow(found *oidc.Provider) *oauth2.Config {
 	return &oauth2.Config{
 		ClientID: p.ClientID, ClientSecret: p.ClientSecret, Endpoint: found.Endpoint(),
-		RedirectURL: strings.TrimSuffix(p.URL, "/") + control.SignedOnPath, Scopes: []string{oidc.ScopeOpenID, "profile", "email"},
+		RedirectURL: strings.TrimSuffix(p.URL, "/") + control.SignedOnPath, Scopes: p.scopes(found),
 	}
+}
+
+// scopes returns the scopes to request. Okta and Dex include the groups claim only if the scope of that name is requested,
+// while other providers reject scopes that they do not know.
+func (p *Provider) scopes(found *oidc.Provider) []string {
+	wanted := p.Scopes
+	if len(wanted) == 0 {
+		wanted = []string{"profile", "email"}
+		var metadata struct {
+			Scopes []string `json:"scopes_supported"`
+		}
+		if found.Claims(&metadata) == nil && slices.Contains(metadata.Scopes, p.Claim) {
+			wanted = append(wanted, p.Claim)
+		}
+	}
+	scopes := []string{oidc.ScopeOpenID}
+	for scope := range strings.FieldsSeq(strings.Join(wanted, " ")) {
+		if !slices.Contains(scopes, scope) {
+			scopes = append(scopes, scope)
+		}
+	}
+	return scopes
 }
 
 // cookie keeps state between Start and Finish. Lax, since the way back begins at the provider. Without a path it is sent to both,
@@ -149,9 +180,25 @@ func (p *Provider) person(r *http.Request) (name string, status int, err error) 
 	if err := token.Claims(&claims); err != nil {
 		return "", http.StatusBadGateway, fmt.Errorf("the identity token cannot be read: %w", err)
 	}
+	if claims[p.Claim] == nil && found.UserInfoEndpoint() != "" { // some providers keep identity tokens small
+		info, err := found.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
+		if err == nil && info.Subject != token.Subject {
+			err = fmt.Errorf("it describes another user, %.100q", info.Subject)
+		}
+		if err == nil {
+			err = info.Claims(&claims)
+		}
+		if err != nil {
+			return "", http.StatusBadGateway, fmt.Errorf("the identity token has no claim %q, and the userinfo request failed: %w", p.Claim, err)
+		}
+	}
 	user, _ := claims["preferred_username"].(string)
 	email, _ := claims["email"].(string)
 	name = cmp.Or(user, email, token.Subject)
+	if claims[p.Claim] == nil {
+		return "", http.StatusForbidden, fmt.Errorf("%.200q may not read the dashboard: the identity provider sent no claim %q for the scopes %s; add the scope that provides it to admin.oidc.scopes",
+			name, p.Claim, strings.Join(p.scopes(found), ", "))
+	}
 	if !p.allows(claims) {
 		return "", http.StatusForbidden, fmt.Errorf("%.200q may not read the dashboard: the claim %q has none of the values in admin.oidc.values", name, p.Claim)
 	}

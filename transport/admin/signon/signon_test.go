@@ -29,6 +29,10 @@ type idp struct {
 	refuse    bool
 	challenge string
 	nonce     string
+	scope     string         // as requested
+	metadata  map[string]any // added to the discovery document
+	userinfo  map[string]any
+	keyID     string // under which the key is published
 }
 
 func newIDP(t *testing.T) *idp {
@@ -36,18 +40,21 @@ func newIDP(t *testing.T) *idp {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &idp{key: key, claims: jwt.MapClaims{"sub": "7", "preferred_username": "ann", "groups": []string{"staff", "sre"}}}
+	p := &idp{key: key, keyID: "1", claims: jwt.MapClaims{"sub": "7", "preferred_username": "ann", "groups": []string{"staff", "sre"}}}
 	mux := http.NewServeMux()
 	say := func(w http.ResponseWriter, v any) {
 		w.Header().Set("Content-Type", "application/json")
 		json.NewEncoder(w).Encode(v)
 	}
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
-		say(w, map[string]any{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
-			"jwks_uri": p.URL + "/keys", "id_token_signing_alg_values_supported": []string{"RS256"}})
+		metadata := map[string]any{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
+			"jwks_uri": p.URL + "/keys", "id_token_signing_alg_values_supported": []string{"RS256"}}
+		maps.Copy(metadata, p.metadata)
+		say(w, metadata)
 	})
+	mux.HandleFunc("/userinfo", func(w http.ResponseWriter, _ *http.Request) { say(w, p.userinfo) })
 	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
-		say(w, map[string]any{"keys": []any{map[string]string{"kty": "RSA", "kid": "1", "alg": "RS256", "use": "sig",
+		say(w, map[string]any{"keys": []any{map[string]string{"kty": "RSA", "kid": p.keyID, "alg": "RS256", "use": "sig",
 			"n": base64.RawURLEncoding.EncodeToString(key.N.Bytes()), "e": base64.RawURLEncoding.EncodeToString(big.NewInt(int64(key.E)).Bytes())}}})
 	})
 	mux.HandleFunc("/authorize", func(w http.ResponseWriter, r *http.Request) {
@@ -55,7 +62,7 @@ func newIDP(t *testing.T) *idp {
 		if q.Get("client_id") != "innkeeper" || q.Get("response_type") != "code" || q.Get("code_challenge_method") != "S256" || !strings.Contains(q.Get("scope"), "openid") {
 			t.Errorf("asked for %v", q)
 		}
-		p.challenge, p.nonce = q.Get("code_challenge"), q.Get("nonce")
+		p.challenge, p.nonce, p.scope = q.Get("code_challenge"), q.Get("nonce"), q.Get("scope")
 		back := url.Values{"state": {q.Get("state")}, "code": {"a-code"}}
 		if p.refuse {
 			back = url.Values{"state": {q.Get("state")}, "error": {"access_denied"}, "error_description": {"<b>no"}}
@@ -89,7 +96,7 @@ func newIDP(t *testing.T) *idp {
 }
 
 // dashboard is a node below a path, whose sessions are noted.
-func dashboard(t *testing.T, c Config) (at string, signedIn *string) {
+func dashboard(t *testing.T, c Config, inspect ...func(*Provider)) (at string, signedIn *string) {
 	signedIn = new(string)
 	mux := http.NewServeMux()
 	server := httptest.NewServer(http.StripPrefix("/ops", mux))
@@ -97,6 +104,9 @@ func dashboard(t *testing.T, c Config) (at string, signedIn *string) {
 	c.URL, c.ClientID, c.ClientSecret = server.URL+"/ops/", "innkeeper", "a-secret-of-the-client"
 	c.Session = func(_ http.ResponseWriter, name string, _ bool) { *signedIn = name }
 	p := New(c)
+	for _, f := range inspect {
+		f(p)
+	}
 	mux.HandleFunc("/sign-on", p.Start)
 	mux.HandleFunc("/signed-on", p.Finish)
 	mux.HandleFunc("/dashboard/sign-in.html", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "the page") })

@@ -34,6 +34,11 @@ func (c *Certificate) Authority(t testing.TB, name string) *Certificate {
 	return issue(t, c, name, true, time.Now().Add(24*time.Hour))
 }
 
+// AuthorityUntil is Authority with another expiry. On a nil Certificate it makes a root.
+func (c *Certificate) AuthorityUntil(t testing.TB, name string, end time.Time) *Certificate {
+	return issue(t, c, name, true, end)
+}
+
 // Issue makes a certificate for a server at localhost and 127.0.0.1, and for a client.
 func (c *Certificate) Issue(t testing.TB, name string) *Certificate {
 	return c.Until(t, name, time.Now().Add(24*time.Hour))

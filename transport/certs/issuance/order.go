@@ -29,7 +29,7 @@ const (
 )
 
 // order obtains a certificate and writes it to the log.
-func (o *Orderer) order(ctx context.Context, domain string) error {
+func (o *Orderer) order(ctx context.Context, domain string, limits *rateLimits) error {
 	ctx, cancel := context.WithTimeout(ctx, orderFor)
 	defer cancel()
 	transport := &http.Transport{ // no Proxy, as for webhooks
@@ -37,8 +37,9 @@ func (o *Orderer) order(ctx context.Context, domain string) error {
 		TLSClientConfig: &tls.Config{RootCAs: o.Roots}, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
 	}
 	defer transport.CloseIdleConnections()
+	limits.next = transport
 	client := acmez.Client{
-		Client:           &acme.Client{Directory: o.CA, HTTPClient: &http.Client{Transport: transport, Timeout: answerTimeout}, UserAgent: "innkeeper", PollTimeout: orderFor},
+		Client:           &acme.Client{Directory: o.CA, HTTPClient: &http.Client{Transport: limits, Timeout: answerTimeout}, UserAgent: "innkeeper", PollTimeout: orderFor},
 		ChallengeSolvers: map[string]acmez.Solver{acme.ChallengeTypeTLSALPN01: solver{o, domain}},
 	}
 	own, version, err := o.account(ctx, client.Client)

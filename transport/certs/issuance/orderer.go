@@ -116,7 +116,8 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 		return due
 	}
 	o.Logger.Info("ordering a certificate", "domain", domain, "ca", o.CA)
-	err = o.order(ctx, domain)
+	var limits rateLimits
+	err = o.order(ctx, domain, &limits)
 	if err == nil && !o.due(domain).After(time.Now()) {
 		err = errDue
 	}
@@ -127,7 +128,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	case ctx.Err() != nil: // this node stops; its lease runs out, or its next boot takes it over
 		return now
 	}
-	pause := pauseAfter(was.Failures + 1)
+	pause := max(pauseAfter(was.Failures+1), limits.remaining())
 	next := time.Now().Add(pause)
 	o.Logger.Error("no certificate from the CA; the order will be repeated", "domain", domain, "ca", o.CA, "err", err, "remedy", remedy(err, domain), "failures", was.Failures+1, "next", next.UTC().Format(time.RFC3339))
 	if _, err := o.take(ctx, domain, lease{UntilMs: next.UnixMilli(), Failures: was.Failures + 1}, version); err != nil && !errors.Is(err, tables.ErrExists) {

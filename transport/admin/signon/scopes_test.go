@@ -1,0 +1,59 @@
+package signon
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+func TestGroupsScope(t *testing.T) {
+	p := newIDP(t)
+	p.bend = func(claims jwt.MapClaims) { // as Okta and Dex do
+		if !strings.Contains(p.scope, "groups") {
+			delete(claims, "groups")
+		}
+	}
+	for name, c := range map[string]struct {
+		offered, configured []string
+		scope, page         string
+	}{
+		"offered":     {[]string{"openid", "groups"}, nil, "openid profile email groups", "the page"},
+		"not offered": {[]string{"openid"}, nil, "openid profile email", "admin.oidc.scopes"},
+		"configured":  {nil, []string{"openid profile", "groups"}, "openid profile groups", "the page"},
+	} {
+		p.metadata = map[string]any{"scopes_supported": c.offered}
+		at, _ := dashboard(t, Config{Issuer: p.URL, Claim: "groups", Values: []string{"sre"}, Scopes: c.configured})
+		if _, page := open(t, newBrowser(), at+"/sign-on"); p.scope != c.scope || !strings.Contains(page, c.page) {
+			t.Errorf("%s: requested %q and showed %q", name, p.scope, page)
+		}
+	}
+}
+
+func TestClaimFromUserinfo(t *testing.T) {
+	p := newIDP(t)
+	delete(p.claims, "groups")
+	p.metadata = map[string]any{"userinfo_endpoint": p.URL + "/userinfo"}
+	for subject, want := range map[string]string{"7": "ann", "8": ""} {
+		p.userinfo = map[string]any{"sub": subject, "groups": []string{"sre"}}
+		at, signedIn := dashboard(t, Config{Issuer: p.URL, Claim: "groups", Values: []string{"sre"}})
+		if _, page := open(t, newBrowser(), at+"/sign-on"); *signedIn != want {
+			t.Errorf("userinfo of subject %s signed in %q, want %q: %s", subject, *signedIn, want, page)
+		}
+	}
+}
+
+func TestWithdrawnKeyIsNotTrustedForLong(t *testing.T) {
+	p := newIDP(t)
+	var provider *Provider
+	at, signedIn := dashboard(t, Config{Issuer: p.URL, Claim: "groups", Values: []string{"sre"}}, func(p *Provider) { provider = p })
+	if _, page := open(t, newBrowser(), at+"/sign-on"); *signedIn != "ann" {
+		t.Fatal(page)
+	}
+	*signedIn, p.keyID = "", "2"
+	provider.found.Store(&discovery{provider.found.Load().provider, time.Now().Add(-discoveryTTL)})
+	if _, page := open(t, newBrowser(), at+"/sign-on"); *signedIn != "" || !strings.Contains(page, "not valid") {
+		t.Errorf("a token of a withdrawn key signed in %q: %s", *signedIn, page)
+	}
+}
