@@ -26,6 +26,8 @@ type plan struct {
 	length, gap     time.Duration
 	network         bool // run in the hub's namespace
 	secrets         bool // the nodes have a secret, which is changed all the time
+	nodeFaults      bool // node faults are injected and G10 is checked; bin has a clock that can be skewed
+	volumes         bool // each node has a file system of its own
 	dir             string
 }
 
@@ -55,6 +57,7 @@ type campaign struct {
 	log      []checker.Event
 	receipts []event
 	history  *checker.History
+	stored   *checker.Containment // nil without node faults
 	found    []checker.Violation
 	unjudged int      // channels for which the search for an order took too long
 	broken   []string // what is no promise to users and still must not be
@@ -63,7 +66,28 @@ type campaign struct {
 // perform runs a campaign to its end and judges it.
 func perform(ctx context.Context, pl plan) (*campaign, error) {
 	c := &campaign{plan: pl, witness: &witness{}, pulse: &pulse{}}
+	if pl.nodeFaults {
+		if err := c.buildForNodeFaults(ctx); err != nil {
+			return c, err
+		}
+	}
 	return c, c.stage(ctx, c.play)
+}
+
+// buildForNodeFaults builds all binaries before the cluster starts, so that compiling does not starve it.
+func (c *campaign) buildForNodeFaults(ctx context.Context) (err error) {
+	if why := volumesPossible(); why != nil {
+		c.say("no slow, hung or full disks: cannot mount a file system: %v", why)
+	} else {
+		c.volumes = true
+	}
+	for _, r := range releases {
+		if _, err := r.binary(ctx); err != nil {
+			return err
+		}
+	}
+	c.bin, err = buildSkewed(ctx, c.dir)
+	return err
 }
 
 // stage runs a story on a new cluster, and ends that.
@@ -110,6 +134,9 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 
 // smallDisks gives the last two nodes a file system that can be filled.
 func (c *campaign) smallDisks() (unmount func(), err error) {
+	if c.nodeFaults {
+		return equip(c.ps.procs, c.volumes)
+	}
 	var mounted []string
 	unmount = func() {
 		for _, d := range mounted {
@@ -169,7 +196,16 @@ func (c *campaign) play(ctx context.Context) error {
 	if c.rotation != nil {
 		endRotation = c.rotation.start(ctx)
 	}
-	c.striker.run(ctx, draw(c.seed, c.length, c.gap, c.network))
+	faults := draw(c.seed, c.length, c.gap, c.network)
+	if c.nodeFaults {
+		if err := c.striker.startInjector(ctx, c.seed); err != nil {
+			return errors.Join(err, endRotation())
+		}
+		defer c.striker.injector.load.Stop()
+		faults = slices.DeleteFunc(faults, func(f fault) bool { return f.kind == diskFull }) // node faults fill disks instead
+		faults = mixNodeFaults(faults, c.seed, c.length, c.volumes)
+	}
+	c.striker.run(ctx, faults)
 	if err := endRotation(); err != nil {
 		c.broken = append(c.broken, err.Error())
 	}
@@ -185,7 +221,16 @@ func (c *campaign) play(ctx context.Context) error {
 	if err := c.settle(ctx); err != nil {
 		return err
 	}
-	return c.judge()
+	if err := c.judge(); err != nil || !c.nodeFaults {
+		return err
+	}
+	var err error
+	if c.stored, err = c.striker.injector.audit(ctx, c.ps.procs...); err != nil {
+		c.broken = append(c.broken, err.Error())
+	}
+	c.found = append(c.found, c.stored.Check()...)
+	c.say("%s", summarize(c.stored))
+	return ctx.Err()
 }
 
 // say prints a line of progress.

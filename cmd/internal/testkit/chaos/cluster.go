@@ -22,9 +22,10 @@ var (
 // proc is one node of a cluster.
 type proc struct {
 	*process.Node
-	index int
-	small bool   // its data lie on a small file system
-	id    string // node id, known once it serves
+	index  int
+	small  bool    // its data lie on a small file system
+	volume *volume // holds its data directory; nil if that is on the machine's file system
+	id     string  // node id, known once it serves
 }
 
 // processes is a cluster of real processes.

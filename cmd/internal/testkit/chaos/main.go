@@ -7,6 +7,7 @@
 //	chaos freeze             all nodes stand still at once, with little CPU, and their clients come back together
 //	chaos upgrade            every node replaced by one of another version, and back, under the same
 //	chaos campaign           a seeded schedule of faults under clients that come and go
+//	chaos faults             one scenario per fault of a clock, a disk or a file; checks that the fault stays on its node (G10)
 //	chaos capture            all that nodes, clients, an operator and a receiver send each other is recorded: with TLS and a secret
 //	                         nothing in it can be read
 //	chaos continuity         nodes are killed one after the other while messages flow and members come and go: all acknowledged
@@ -28,6 +29,9 @@
 // stay), and reopen.go (data directories and backups). For pods package statefulset (what Kubernetes does when), podplan.go (the steps),
 // podround.go (the course), podset.go (the life of a pod) and podnet.go (namespaces and DNS). For secrets rotation.go (they
 // change during a campaign), capture.go (what is planted where) and wiretap.go (how it is recorded and searched).
+//
+// Node faults are defined in nodefault.go and applied by injector.go, with volume.go and damage.go. storedload.go runs the workload
+// that checks G10, and faults.go and upkeep.go contain the scenarios.
 package main
 
 import (
@@ -81,6 +85,9 @@ func main() {
 	if flag.Arg(0) == "repartition" {
 		os.Exit(recutMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "faults" {
+		os.Exit(faultsMain(flag.Args()[1:]))
+	}
 	if flag.Arg(0) == "freeze" {
 		os.Exit(freezeMain(*bin, flag.Args()[1:]))
 	}
@@ -91,7 +98,7 @@ func main() {
 		os.Exit(upgradeMain(*bin, flag.Args()[1:]))
 	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"freeze\", \"isolation\", \"pods\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"isolation\", \"pods\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000
@@ -163,6 +170,7 @@ func campaignMain(bin string, args []string) int {
 	quick := flags.Bool("quick", false, "one minute, a fault every 4 s")
 	loop := flags.Bool("loopback", false, "use loopback addresses even where network namespaces are possible")
 	flags.BoolVar(&pl.secrets, "secrets", false, "give the nodes a cluster secret and change it, in two rounds, again and again while faults go on")
+	flags.BoolVar(&pl.nodeFaults, "node-faults", false, "mix in faults of clocks, disks and files, restored copies and downgrades, and check G10")
 	file := flags.String("report", "", "`file` for the report in Markdown; the timeline goes beside it as .svg")
 	keep := flags.Bool("keep", false, "keep the directory with configurations, logs and all that was seen")
 	flags.Parse(args)

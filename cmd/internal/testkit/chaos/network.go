@@ -143,7 +143,7 @@ func tidy(pid int) error {
 		}
 		pids, _ := exec.Command("ip", "netns", "pids", ns).Output()
 		for _, p := range strings.Fields(string(pids)) {
-			if n, err := strconv.Atoi(p); err == nil && n != os.Getpid() {
+			if n, err := strconv.Atoi(p); err == nil && n != os.Getpid() && !isGuard(n) {
 				syscall.Kill(n, syscall.SIGKILL)
 			}
 		}

@@ -35,7 +35,7 @@ var inks = []struct {
 	{"refused", "#e6a100", []kind{refuse, refusePair}},
 	{"cable out", "#2c3e50", []kind{dark}},
 	{"lossy or slow", "#16a085", []kind{loss, slow}},
-	{"disk full", "#6d4c41", []kind{diskFull}},
+	{"node fault", "#6d4c41", append([]kind{diskFull}, nodeFaultKinds...)},
 	{"webhook down", "#2980b9", []kind{hookFails, hookHangs, hookCuts}},
 }
 

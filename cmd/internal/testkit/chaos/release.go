@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,35 @@ import (
 
 // released is the commit whose nodes, data directories and backups every later version works with.
 const released = "579bc3d"
+
+// release is a released version and its feature level.
+type release struct {
+	commit string
+	level  int
+}
+
+var releases = []release{{released, 1}, {"5716b61", 2}}
+
+// binary returns the release's program. It is built on first use and kept in bin/.
+func (r release) binary(ctx context.Context) (string, error) {
+	path, err := filepath.Abs(filepath.Join("bin", "innkeeper-"+r.commit))
+	if err != nil {
+		return "", err
+	}
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	dir, err := os.MkdirTemp("", "innkeeper-release-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(dir)
+	built, err := buildRelease(ctx, ".", r.commit, dir)
+	if err != nil {
+		return "", err
+	}
+	return path, errors.Join(command("install", "-D", built, path+".new"), os.Rename(path+".new", path))
+}
 
 // missingHistory says that the clone lacks the released commit, and how to get it.
 type missingHistory struct{ reason string }

@@ -60,6 +60,9 @@ func (c *campaign) report(picture string) string {
 		}
 		p("| %s | %s | %d |", pr.name, pr.by, n)
 	}
+	if c.stored != nil {
+		p("| G10 | %s | %d |", summarize(c.stored), len(c.stored.Check()))
+	}
 	p("| G1–G3 | per channel, attaches and events are linearizable (porcupine); %d channels took too long to search | as above |", c.unjudged)
 	p("")
 	for i, v := range c.found {

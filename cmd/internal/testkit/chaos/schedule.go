@@ -68,6 +68,8 @@ type fault struct {
 	lead  bool    // hit the leader if possible
 	pick  int     // which of the others
 	share float64 // of packets lost
+
+	nodeFaultParams
 }
 
 // draw makes the schedule of a seed: about one fault per gap. Each kind that is possible comes at least once if there is

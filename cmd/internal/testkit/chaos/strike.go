@@ -32,12 +32,13 @@ const (
 
 // striker carries out a schedule.
 type striker struct {
-	ps      *processes
-	recv    *receiver
-	network bool
-	minor   int // how many may be hurt at once
-	began   time.Time
-	say     func(format string, args ...any)
+	ps       *processes
+	recv     *receiver
+	network  bool
+	minor    int // how many may be hurt at once
+	began    time.Time
+	injector *injector // nil without node faults
+	say      func(format string, args ...any)
 
 	mu      sync.Mutex
 	hurt    map[int]bool
@@ -69,6 +70,12 @@ func (s *striker) run(ctx context.Context, faults []fault) {
 		case <-ctx.Done():
 			return
 		}
+		if f.kind.isNodeFault() {
+			under.Wait()
+			if err := s.injector.prepare(ctx, f.kind); err != nil && ctx.Err() == nil {
+				s.broke("before %s: %v", f.title(), err)
+			}
+		}
 		b, ok := s.reserve(ctx, f)
 		if !ok {
 			return
@@ -78,6 +85,9 @@ func (s *striker) run(ctx context.Context, faults []fault) {
 			s.release(b)
 			s.say("%s", b.line(s.began))
 		})
+		if f.kind.isNodeFault() {
+			under.Wait() // it runs alone
+		}
 	}
 }
 
@@ -196,9 +206,15 @@ func (s *striker) strike(ctx context.Context, b *blow) {
 	case diskFull:
 		err = s.fill(ctx, b)
 	default:
-		err = s.disconnect(ctx, b)
+		if b.kind.isNodeFault() {
+			err = s.injector.inject(ctx, b)
+		} else {
+			err = s.disconnect(ctx, b)
+		}
 	}
-	b.to = time.Now()
+	if b.to.IsZero() {
+		b.to = time.Now()
+	}
 	for _, i := range b.nodes {
 		err = errors.Join(err, s.serving(ctx, s.ps.procs[i]))
 	}
@@ -450,7 +466,7 @@ func (b *blow) line(began time.Time) string {
 	if b.wasLead {
 		whom += " (leader)"
 	}
-	text := fmt.Sprintf("%6.1f s  %-13s %s for %.1f s", b.from.Sub(began).Seconds(), b.kind, whom, b.to.Sub(b.from).Seconds())
+	text := fmt.Sprintf("%6.1f s  %-13s %s for %.1f s", b.from.Sub(began).Seconds(), b.title(), whom, b.to.Sub(b.from).Seconds())
 	if len(b.nodes) > 0 {
 		text += fmt.Sprintf(", ready %.1f s later", b.ready.Sub(b.to).Seconds())
 	}
