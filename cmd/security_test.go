@@ -37,10 +37,11 @@ func tableBelow(t *testing.T, page, line string) (rows [][]string) {
 	return rows[2:]
 }
 
-// TestConnectionsHaveTests: docs/security.md names a test for each cell of its table of connections.
+// TestConnectionsHaveTests requires a test for each cell of the connection table in docs/security.md.
 func TestConnectionsHaveTests(t *testing.T) {
-	page := texts(t)["docs/security.md"]
-	connections, tests := tableBelow(t, page, "# Security"), tableBelow(t, page, "## Tests of each connection")
+	files := texts(t)
+	connections := tableBelow(t, files["docs/security.md"], "## Connections")
+	tests := tableBelow(t, files["cmd/internal/testkit/security-tests.md"], "## Connections")
 	if len(connections) != len(tests) {
 		t.Fatalf("%d connections, and tests of %d", len(connections), len(tests))
 	}

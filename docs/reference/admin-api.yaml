@@ -1,0 +1,648 @@
+openapi: 3.1.0
+info:
+  title: Innkeeper admin API
+  version: '1'
+  description: The API on node.admin_listen. Operations that must run on another node respond with a redirect. The control API under /v1 is described
+    by /openapi.json. GET requests under /client/ are passed to the client API for the dashboard.
+servers:
+- url: http://127.0.0.1:8180
+security:
+- token: []
+- {}
+paths:
+  /:
+    get:
+      operationId: listRoutes
+      summary: List the routes of the admin listener
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /healthz:
+    get:
+      operationId: getHealth
+      summary: Check that the process responds
+      security: []
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /readyz:
+    get:
+      operationId: getReadiness
+      summary: Check that the node is ready
+      description: Returns 503 with the reasons if it is not.
+      security: []
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /metrics:
+    get:
+      operationId: getMetrics
+      summary: Get Prometheus metrics
+      responses:
+        '200':
+          description: Success.
+          content:
+            text/plain:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /cluster:
+    get:
+      operationId: getCluster
+      summary: Show the leader, members and partitions
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /cluster/repartition:
+    get:
+      operationId: getPartitioning
+      summary: Show the number of partitions and how many are open
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+    post:
+      operationId: repartition
+      summary: Change the number of partitions
+      parameters:
+      - name: partitions
+        in: query
+        required: true
+        description: A power of two from 8 to 4096.
+        schema:
+          type: integer
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /cluster/leader/transfer:
+    post:
+      operationId: transferLeadership
+      summary: Transfer leadership to another node
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /cluster/drain:
+    post:
+      operationId: drainSelf
+      summary: Drain and stop this node
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /cluster/members/{node}/drain:
+    parameters:
+    - $ref: '#/components/parameters/node'
+    post:
+      operationId: drainNode
+      summary: Drain and stop a node
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /cluster/members/{node}/remove:
+    parameters:
+    - $ref: '#/components/parameters/node'
+    post:
+      operationId: removeNode
+      summary: Remove a dead node from the cluster
+      parameters:
+      - name: force
+        in: query
+        description: Remove the node even if it appears to be running.
+        schema:
+          type: boolean
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /channels:
+    get:
+      operationId: listChannels
+      summary: List the open channels of the cluster
+      parameters:
+      - name: app
+        in: query
+        description: App ID.
+        schema:
+          type: string
+      - name: prefix
+        in: query
+        description: Include only names with this prefix.
+        schema:
+          type: string
+      - name: contains
+        in: query
+        description: Include only names that contain this text.
+        schema:
+          type: string
+      - name: sort
+        in: query
+        description: name, or an occupancy count such as subscribers, highest first.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: Page size.
+        schema:
+          type: integer
+      - name: cursor
+        in: query
+        description: The next value of the previous page.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                - channels
+                properties:
+                  channels:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        app:
+                          type: string
+                        channel:
+                          type: string
+                        occupancy:
+                          type: object
+                  next:
+                    type: string
+                  total:
+                    type: integer
+        default:
+          $ref: '#/components/responses/Error'
+  /channel:
+    get:
+      operationId: getChannel
+      summary: Show a channel's counts, attachments, presence members and events
+      parameters:
+      - name: app
+        in: query
+        required: true
+        description: App ID.
+        schema:
+          type: string
+        example: demo
+      - name: channel
+        in: query
+        required: true
+        description: Channel name.
+        schema:
+          type: string
+        example: chat:a
+      - name: attached
+        in: query
+        description: Cursor for the next page of attachments.
+        schema:
+          type: string
+      - name: present
+        in: query
+        description: Cursor for the next page of presence members.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /connections:
+    get:
+      operationId: listConnections
+      summary: List this node's connections, slowest readers first
+      parameters:
+      - name: app
+        in: query
+        description: App ID.
+        schema:
+          type: string
+      - name: client_id
+        in: query
+        description: Include only this client.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: Maximum number of connections.
+        schema:
+          type: integer
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /connections/{id}/end:
+    parameters:
+    - $ref: '#/components/parameters/id'
+    post:
+      operationId: endConnection
+      summary: Close a connection on this node
+      parameters:
+      - name: reconnect
+        in: query
+        description: Let the client reconnect immediately.
+        schema:
+          type: boolean
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /rules:
+    get:
+      operationId: listRules
+      summary: Show each rule's lag and last error
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /rules/{app}/{rule}/replay:
+    parameters:
+    - $ref: '#/components/parameters/app'
+    - $ref: '#/components/parameters/rule'
+    post:
+      operationId: replay
+      summary: Resend events to a target
+      parameters:
+      - name: from
+        in: query
+        required: true
+        description: The seq of the first event.
+        schema:
+          type: integer
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /messages:
+    get:
+      operationId: getStoredUsage
+      summary: Show this node's stored messages by namespace
+      parameters:
+      - name: channels
+        in: query
+        description: Also list this many of the largest channels.
+        schema:
+          type: integer
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /messages/delete:
+    post:
+      operationId: deleteMessages
+      summary: Permanently delete stored messages on all nodes
+      description: Specify channel, client_id or both.
+      parameters:
+      - name: app
+        in: query
+        required: true
+        description: App ID.
+        schema:
+          type: string
+      - name: channel
+        in: query
+        description: Channel name.
+        schema:
+          type: string
+      - name: client_id
+        in: query
+        description: Client ID of the publisher.
+        schema:
+          type: string
+      responses:
+        2XX:
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /backup:
+    get:
+      operationId: backup
+      summary: Download a backup of the partition log
+      parameters:
+      - name: consistency
+        in: query
+        description: stale returns this node's state even without a quorum.
+        schema:
+          type: string
+          enum:
+          - leader
+          - stale
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/octet-stream:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /backup/messages:
+    get:
+      operationId: backupMessages
+      summary: Download a backup of the stored messages
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/octet-stream:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /audit:
+    get:
+      operationId: getAudit
+      summary: Read the audit log, newest first
+      parameters:
+      - name: limit
+        in: query
+        description: Maximum number of entries.
+        schema:
+          type: integer
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /live:
+    get:
+      operationId: streamSummary
+      summary: Stream events and a cluster summary every second
+      parameters:
+      - name: after
+        in: query
+        description: Start with the events after this seq.
+        schema:
+          type: integer
+      responses:
+        '200':
+          description: Success.
+          content:
+            text/event-stream:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /recent:
+    get:
+      operationId: getRecent
+      summary: Show channels, connections and message rates for the last ten minutes
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /meter:
+    get:
+      operationId: getMeter
+      summary: Show usage in the latest intervals
+      parameters:
+      - name: unit
+        in: query
+        description: Length of an interval.
+        schema:
+          type: string
+          enum:
+          - minute
+          - hour
+          - day
+          - month
+        example: minute
+      - name: app
+        in: query
+        description: App ID.
+        schema:
+          type: string
+      - name: consistency
+        in: query
+        description: stale returns this node's state even without a quorum.
+        schema:
+          type: string
+          enum:
+          - leader
+          - stale
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /session:
+    get:
+      operationId: getSession
+      summary: Show the browser's dashboard session
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+    post:
+      operationId: signIn
+      summary: Start a dashboard session with the bearer token
+      responses:
+        2XX:
+          description: Success.
+        default:
+          $ref: '#/components/responses/Error'
+    delete:
+      operationId: signOut
+      summary: End the dashboard session on all nodes
+      responses:
+        2XX:
+          description: Success.
+        default:
+          $ref: '#/components/responses/Error'
+  /dashboard/:
+    get:
+      operationId: getDashboard
+      summary: Open the dashboard
+      responses:
+        '200':
+          description: Success.
+          content:
+            text/html:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /openapi.json:
+    get:
+      operationId: getControlDescription
+      summary: Get the OpenAPI description of the control API
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /debug/pprof/:
+    get:
+      operationId: listProfiles
+      summary: List the Go runtime profiles
+      responses:
+        '200':
+          description: Success.
+          content:
+            text/html:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+components:
+  securitySchemes:
+    token:
+      type: http
+      scheme: bearer
+      description: A token from admin.tokens or admin.access.
+  parameters:
+    node:
+      name: node
+      in: path
+      required: true
+      description: Node ID.
+      schema:
+        type: string
+      example: unknown
+    id:
+      name: id
+      in: path
+      required: true
+      description: Connection ID.
+      schema:
+        type: string
+      example: unknown
+    app:
+      name: app
+      in: path
+      required: true
+      description: App ID.
+      schema:
+        type: string
+      example: demo
+    rule:
+      name: rule
+      in: path
+      required: true
+      description: Rule ID.
+      schema:
+        type: string
+      example: state
+  responses:
+    Error:
+      description: The request failed. The body gives the reason.
+      content:
+        application/json:
+          schema:
+            type: object

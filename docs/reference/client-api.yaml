@@ -1,0 +1,1351 @@
+openapi: 3.1.0
+info:
+  title: Innkeeper client API
+  version: '1'
+  description: The REST API on node.listen. Bodies can also be MessagePack. Paginated responses have a Link header unless they contain a cursor.
+    The WebSocket protocol at / and the sandbox routes of auth.apps_api are not described here.
+servers:
+- url: http://127.0.0.1:8080
+security:
+- key: []
+- token: []
+paths:
+  /time:
+    get:
+      operationId: getTime
+      summary: Get the server time in Unix milliseconds
+      security: []
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: integer
+        default:
+          $ref: '#/components/responses/Error'
+  /innkeeper/ready:
+    get:
+      operationId: getReadiness
+      summary: Check whether the node can serve clients
+      description: Returns 503 while the node is starting, draining or isolated.
+      security: []
+      responses:
+        '200':
+          description: Success.
+          content:
+            text/plain:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /sse:
+    get:
+      operationId: subscribeSSE
+      summary: Subscribe with server-sent events
+      parameters:
+      - name: channels
+        in: query
+        required: true
+        description: Comma-separated channel names.
+        schema:
+          type: string
+        example: chat:a
+      - name: separator
+        in: query
+        description: Separator to use instead of a comma.
+        schema:
+          type: string
+      - name: v
+        in: query
+        description: Protocol version.
+        schema:
+          type: string
+      - name: lastEvent
+        in: query
+        description: Resume after the event with this ID.
+        schema:
+          type: string
+      - name: rewind
+        in: query
+        description: Start with recent messages, by count (5) or age (2m).
+        schema:
+          type: string
+      - name: enveloped
+        in: query
+        description: If false, send only the payload.
+        schema:
+          type: boolean
+      - name: heartbeats
+        in: query
+        description: Send keepalives as heartbeat events.
+        schema:
+          type: boolean
+      - name: Last-Event-ID
+        in: header
+        description: Resume after this event, and replace the previous connection.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            text/event-stream:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /event-stream:
+    get:
+      operationId: subscribeStream
+      summary: Subscribe with one JSON object per line
+      description: 'Sends server-sent events if the request has Accept: text/event-stream.'
+      parameters:
+      - name: channels
+        in: query
+        required: true
+        description: Comma-separated channel names.
+        schema:
+          type: string
+        example: chat:a
+      - name: separator
+        in: query
+        description: Separator to use instead of a comma.
+        schema:
+          type: string
+      - name: v
+        in: query
+        description: Protocol version.
+        schema:
+          type: string
+      - name: lastEvent
+        in: query
+        description: Resume after the event with this ID.
+        schema:
+          type: string
+      - name: rewind
+        in: query
+        description: Start with recent messages, by count (5) or age (2m).
+        schema:
+          type: string
+      - name: enveloped
+        in: query
+        description: If false, send only the payload.
+        schema:
+          type: boolean
+      - name: heartbeats
+        in: query
+        description: Send keepalives as heartbeat events.
+        schema:
+          type: boolean
+      - name: Last-Event-ID
+        in: header
+        description: Resume after this event, and replace the previous connection.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/messages:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    post:
+      operationId: publish
+      summary: Publish one or more messages
+      description: The body can be up to 512 KiB.
+      parameters:
+      - name: enveloped
+        in: query
+        description: If false, the body is the data of one message.
+        schema:
+          type: boolean
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              oneOf:
+              - $ref: '#/components/schemas/Message'
+              - type: array
+                items:
+                  $ref: '#/components/schemas/Message'
+            example:
+              name: greeting
+              data: hello
+      responses:
+        '201':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  channel:
+                    type: string
+                  messageId:
+                    type: string
+                  serials:
+                    type: array
+                    items:
+                      type: string
+        default:
+          $ref: '#/components/responses/Error'
+    get:
+      operationId: getHistory
+      summary: Read message history
+      parameters:
+      - $ref: '#/components/parameters/limit'
+      - $ref: '#/components/parameters/direction'
+      - $ref: '#/components/parameters/start'
+      - $ref: '#/components/parameters/end'
+      - name: fromSerial
+        in: query
+        description: Read only messages up to this serial.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/Message'
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/history:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    get:
+      operationId: getHistoryAlias
+      summary: Read message history (alias of /messages)
+      parameters:
+      - $ref: '#/components/parameters/limit'
+      - $ref: '#/components/parameters/direction'
+      - $ref: '#/components/parameters/start'
+      - $ref: '#/components/parameters/end'
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/Message'
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/messages/{serial}:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    - $ref: '#/components/parameters/serial'
+    get:
+      operationId: getMessage
+      summary: Read the latest version of a message
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Message'
+        default:
+          $ref: '#/components/responses/Error'
+    patch:
+      operationId: changeMessage
+      summary: Update, delete or append to a message
+      description: Requires a namespace with mutable_messages.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Message'
+            example:
+              action: 1
+              data: edited
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/messages/{serial}/versions:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    - $ref: '#/components/parameters/serial'
+    get:
+      operationId: getVersions
+      summary: List the versions of a message
+      parameters:
+      - $ref: '#/components/parameters/limit'
+      - $ref: '#/components/parameters/direction'
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/Message'
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/messages/{serial}/annotations:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    - $ref: '#/components/parameters/serial'
+    post:
+      operationId: annotate
+      summary: Add or remove annotations
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: array
+              items:
+                $ref: '#/components/schemas/Annotation'
+            example:
+            - action: 0
+              type: reaction:distinct.v1
+              name: like
+              clientId: ada
+      responses:
+        '201':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+    get:
+      operationId: getAnnotations
+      summary: List the annotations of a message
+      parameters:
+      - $ref: '#/components/parameters/limit'
+      - $ref: '#/components/parameters/direction'
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/Annotation'
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/messages/{serial}/client-summary:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    - $ref: '#/components/parameters/serial'
+    get:
+      operationId: getClientSummary
+      summary: Summarize one client's annotations of a message
+      parameters:
+      - name: forClientId
+        in: query
+        description: The client. Defaults to the token's client ID.
+        schema:
+          type: string
+        example: ada
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/messages/{serial}/delete:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    - $ref: '#/components/parameters/serial'
+    post:
+      operationId: deleteMessage
+      summary: Delete a message (the form that older SDKs use)
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+            example: {}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /messages:
+    post:
+      operationId: publishBatch
+      summary: Publish to several channels
+      description: A batch can have 100 specs, 100 distinct channels and 2 MiB. Each channel has its own result.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              oneOf:
+              - $ref: '#/components/schemas/BatchSpec'
+              - type: array
+                items:
+                  $ref: '#/components/schemas/BatchSpec'
+            example:
+              channels:
+              - chat:a
+              - chat:b
+              messages:
+              - data: hello
+      responses:
+        '201':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type:
+                - array
+                - object
+        default:
+          $ref: '#/components/responses/Error'
+  /channels:
+    get:
+      operationId: listChannels
+      summary: List open channels
+      parameters:
+      - name: prefix
+        in: query
+        description: Include only names with this prefix.
+        schema:
+          type: string
+      - name: by
+        in: query
+        description: id returns names. value returns occupancy as well.
+        schema:
+          type: string
+          enum:
+          - id
+          - value
+      - $ref: '#/components/parameters/limit'
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  oneOf:
+                  - type: string
+                  - $ref: '#/components/schemas/Channel'
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    get:
+      operationId: getChannel
+      summary: Read a channel's occupancy
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Channel'
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/presence:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    get:
+      operationId: getPresence
+      summary: List presence members
+      parameters:
+      - $ref: '#/components/parameters/limit'
+      - name: clientId
+        in: query
+        description: Include only this client.
+        schema:
+          type: string
+      - name: connectionId
+        in: query
+        description: Include only this connection.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/PresenceMessage'
+        default:
+          $ref: '#/components/responses/Error'
+  /channels/{channel}/presence/history:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    get:
+      operationId: getPresenceHistory
+      summary: Read presence history
+      parameters:
+      - $ref: '#/components/parameters/limit'
+      - $ref: '#/components/parameters/direction'
+      - $ref: '#/components/parameters/start'
+      - $ref: '#/components/parameters/end'
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/PresenceMessage'
+        default:
+          $ref: '#/components/responses/Error'
+  /presence:
+    get:
+      operationId: getPresenceBatch
+      summary: List the presence members of several channels
+      parameters:
+      - name: channels
+        in: query
+        required: true
+        description: Comma-separated channel names.
+        schema:
+          type: string
+        example: chat:a
+      - name: separator
+        in: query
+        description: Separator to use instead of a comma.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type:
+                - array
+                - object
+        default:
+          $ref: '#/components/responses/Error'
+  /occupied:
+    get:
+      operationId: listOccupied
+      summary: List occupied channels as of one seq
+      parameters:
+      - name: prefix
+        in: query
+        description: Include only names with this prefix.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: Page size.
+        schema:
+          type: integer
+      - name: cursor
+        in: query
+        description: The next value of the previous page.
+        schema:
+          type: string
+      - name: consistency
+        in: query
+        description: leader includes everything committed before the request. stale allows an isolated node to respond.
+        schema:
+          type: string
+          enum:
+          - leader
+          - stale
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                - as_of
+                - channels
+                properties:
+                  as_of:
+                    type: integer
+                    description: The seq for which all pages are exact.
+                  channels:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        channel:
+                          type: string
+                        since_ms:
+                          type: integer
+                        seq:
+                          type: integer
+                  next:
+                    type: string
+                    description: Cursor of the next page. Absent on the last page.
+        default:
+          $ref: '#/components/responses/Error'
+  /events:
+    get:
+      operationId: getEvents
+      summary: Read state events after a seq
+      description: 'With Accept: text/event-stream, the response is a stream that starts after Last-Event-ID.'
+      parameters:
+      - name: after
+        in: query
+        description: Return events after this seq. 0 starts at the oldest retained event.
+        schema:
+          type: integer
+        example: 0
+      - name: limit
+        in: query
+        description: Maximum number of events.
+        schema:
+          type: integer
+      - name: wait
+        in: query
+        description: How long to wait for an event, such as 20s.
+        schema:
+          type: string
+      - name: rule
+        in: query
+        description: Include only the events that this rule selects.
+        schema:
+          type: string
+      - name: types
+        in: query
+        description: Comma-separated event types to include.
+        schema:
+          type: string
+      - name: consistency
+        in: query
+        description: leader includes everything committed before the request. stale allows an isolated node to respond.
+        schema:
+          type: string
+          enum:
+          - leader
+          - stale
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                - first
+                - last
+                - events
+                properties:
+                  first:
+                    type: integer
+                    description: The oldest retained seq.
+                  last:
+                    type: integer
+                    description: The newest seq.
+                  events:
+                    type: array
+                    items:
+                      $ref: '#/components/schemas/Event'
+        default:
+          $ref: '#/components/responses/Error'
+  /stats:
+    get:
+      operationId: getStats
+      summary: Read the app's usage statistics
+      parameters:
+      - name: unit
+        in: query
+        description: Length of an interval.
+        schema:
+          type: string
+          enum:
+          - minute
+          - hour
+          - day
+          - month
+      - $ref: '#/components/parameters/limit'
+      - $ref: '#/components/parameters/direction'
+      - name: start
+        in: query
+        description: First interval, as Unix milliseconds or like 2026-01-31:15:04.
+        schema:
+          type: string
+      - name: end
+        in: query
+        description: Last interval.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /keys/{key}/requestToken:
+    parameters:
+    - $ref: '#/components/parameters/key'
+    post:
+      operationId: requestToken
+      summary: Issue a token
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                keyName:
+                  type: string
+                clientId:
+                  type: string
+                capability:
+                  type: string
+                  description: A capability as JSON text.
+                ttl:
+                  type: integer
+                  description: Lifetime in milliseconds.
+                timestamp:
+                  type: integer
+                nonce:
+                  type: string
+                mac:
+                  type: string
+                  description: Signature. Not needed if the request is authenticated with the key.
+            example:
+              keyName: demo.root
+              clientId: ada
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                - token
+                properties:
+                  token:
+                    type: string
+                  keyName:
+                    type: string
+                  issued:
+                    type: integer
+                  expires:
+                    type: integer
+                  capability:
+                    type: string
+                  clientId:
+                    type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /keys/{key}/revokeTokens:
+    parameters:
+    - $ref: '#/components/parameters/key'
+    post:
+      operationId: revokeTokens
+      summary: Revoke tokens
+      description: Requires a key with revocable_tokens.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required:
+              - targets
+              properties:
+                targets:
+                  type: array
+                  items:
+                    type: string
+                issuedBefore:
+                  type: integer
+                allowReauthMargin:
+                  type: boolean
+            example:
+              targets:
+              - clientId:alice
+      responses:
+        '201':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type:
+                - array
+                - object
+        default:
+          $ref: '#/components/responses/Error'
+  /chat/v4/rooms/{room}/messages:
+    parameters:
+    - $ref: '#/components/parameters/room'
+    post:
+      operationId: sendChatMessage
+      summary: Send a chat message
+      parameters:
+      - name: idempotencyKey
+        in: query
+        description: Requests with the same key are applied once.
+        schema:
+          type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                text:
+                  type: string
+                metadata:
+                  type: object
+                headers:
+                  type: object
+                clientId:
+                  type: string
+            example:
+              text: Hello
+      responses:
+        '201':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ChatMessage'
+        default:
+          $ref: '#/components/responses/Error'
+    get:
+      operationId: getChatHistory
+      summary: Read the history of a room
+      parameters:
+      - $ref: '#/components/parameters/limit'
+      - $ref: '#/components/parameters/direction'
+      - $ref: '#/components/parameters/start'
+      - $ref: '#/components/parameters/end'
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/ChatMessage'
+        default:
+          $ref: '#/components/responses/Error'
+  /chat/v4/rooms/{room}/messages/{serial}:
+    parameters:
+    - $ref: '#/components/parameters/room'
+    - $ref: '#/components/parameters/serial'
+    get:
+      operationId: getChatMessage
+      summary: Read a chat message
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ChatMessage'
+        default:
+          $ref: '#/components/responses/Error'
+    put:
+      operationId: updateChatMessage
+      summary: Replace a chat message
+      parameters:
+      - name: idempotencyKey
+        in: query
+        description: Requests with the same key are applied once.
+        schema:
+          type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required:
+              - message
+              properties:
+                message:
+                  type: object
+                  properties:
+                    text:
+                      type: string
+                    metadata:
+                      type: object
+                    headers:
+                      type: object
+                description:
+                  type: string
+                metadata:
+                  type: object
+                clientId:
+                  type: string
+            example:
+              message:
+                text: Edited
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ChatMessage'
+        default:
+          $ref: '#/components/responses/Error'
+  /chat/v4/rooms/{room}/messages/{serial}/versions:
+    parameters:
+    - $ref: '#/components/parameters/room'
+    - $ref: '#/components/parameters/serial'
+    get:
+      operationId: getChatVersions
+      summary: List the versions of a chat message
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/ChatMessage'
+        default:
+          $ref: '#/components/responses/Error'
+  /chat/v4/rooms/{room}/messages/{serial}/reactions:
+    parameters:
+    - $ref: '#/components/parameters/room'
+    - $ref: '#/components/parameters/serial'
+    post:
+      operationId: addReaction
+      summary: Add a reaction
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required:
+              - type
+              - name
+              properties:
+                type:
+                  type: string
+                  enum:
+                  - unique
+                  - distinct
+                  - multiple
+                name:
+                  type: string
+                count:
+                  type: integer
+                clientId:
+                  type: string
+            example:
+              type: distinct
+              name: like
+              clientId: ada
+      responses:
+        '201':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+    delete:
+      operationId: removeReaction
+      summary: Remove a reaction
+      parameters:
+      - name: type
+        in: query
+        required: true
+        description: Reaction type.
+        schema:
+          type: string
+          enum:
+          - unique
+          - distinct
+          - multiple
+        example: distinct
+      - name: name
+        in: query
+        description: Reaction name.
+        schema:
+          type: string
+        example: like
+      - name: clientId
+        in: query
+        description: The user, if the request uses an API key.
+        schema:
+          type: string
+        example: ada
+      responses:
+        '204':
+          description: Success.
+        default:
+          $ref: '#/components/responses/Error'
+  /chat/v4/rooms/{room}/messages/{serial}/client-reactions:
+    parameters:
+    - $ref: '#/components/parameters/room'
+    - $ref: '#/components/parameters/serial'
+    get:
+      operationId: getClientReactions
+      summary: Summarize one client's reactions
+      parameters:
+      - name: forClientId
+        in: query
+        description: The client. Defaults to the token's client ID.
+        schema:
+          type: string
+        example: ada
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /chat/v4/rooms/{room}/messages/{serial}/delete:
+    parameters:
+    - $ref: '#/components/parameters/room'
+    - $ref: '#/components/parameters/serial'
+    post:
+      operationId: deleteChatMessage
+      summary: Delete a chat message
+      parameters:
+      - name: idempotencyKey
+        in: query
+        description: Requests with the same key are applied once.
+        schema:
+          type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                description:
+                  type: string
+                metadata:
+                  type: object
+                clientId:
+                  type: string
+            example: {}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ChatMessage'
+        default:
+          $ref: '#/components/responses/Error'
+  /chat/v4/rooms/{room}/occupancy:
+    parameters:
+    - $ref: '#/components/parameters/room'
+    get:
+      operationId: getRoomOccupancy
+      summary: Read a room's occupancy
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  connections:
+                    type: integer
+                  presenceMembers:
+                    type: integer
+        default:
+          $ref: '#/components/responses/Error'
+components:
+  securitySchemes:
+    key:
+      type: http
+      scheme: basic
+      description: An API key. The user name is APP.KEY, and the password is the secret.
+    token:
+      type: http
+      scheme: bearer
+  parameters:
+    channel:
+      name: channel
+      in: path
+      required: true
+      description: The URL-encoded channel name.
+      schema:
+        type: string
+      example: chat:a
+    room:
+      name: room
+      in: path
+      required: true
+      description: The URL-encoded room name.
+      schema:
+        type: string
+      example: lobby
+    serial:
+      name: serial
+      in: path
+      required: true
+      description: The serial of a message.
+      schema:
+        type: string
+    key:
+      name: key
+      in: path
+      required: true
+      description: The key name, APP.KEY.
+      schema:
+        type: string
+      example: demo.root
+    limit:
+      name: limit
+      in: query
+      description: Page size.
+      schema:
+        type: integer
+        minimum: 1
+        maximum: 1000
+        default: 100
+    direction:
+      name: direction
+      in: query
+      description: Sort order.
+      schema:
+        type: string
+        enum:
+        - backwards
+        - forwards
+    start:
+      name: start
+      in: query
+      description: Start of the time range, in Unix milliseconds.
+      schema:
+        type: integer
+    end:
+      name: end
+      in: query
+      description: End of the time range, in Unix milliseconds.
+      schema:
+        type: integer
+  responses:
+    Error:
+      description: The request failed.
+      content:
+        application/json:
+          schema:
+            type: object
+            properties:
+              error:
+                type: object
+                properties:
+                  code:
+                    type: integer
+                  statusCode:
+                    type: integer
+                  message:
+                    type: string
+  schemas:
+    Message:
+      type: object
+      properties:
+        id:
+          type: string
+          description: Publishes with the same ID are applied once.
+        name:
+          type: string
+        data:
+          description: The payload.
+        encoding:
+          type: string
+        clientId:
+          type: string
+        connectionId:
+          type: string
+        extras:
+          type: object
+        timestamp:
+          type: integer
+        serial:
+          type: string
+        action:
+          type: integer
+          description: 0 create, 1 update, 2 delete, 5 append.
+        version:
+          type: object
+    PresenceMessage:
+      type: object
+      properties:
+        id:
+          type: string
+        action:
+          type: integer
+          description: 1 present, 2 enter, 3 leave, 4 update.
+        clientId:
+          type: string
+        connectionId:
+          type: string
+        data:
+          description: The member's data.
+        encoding:
+          type: string
+        timestamp:
+          type: integer
+    Annotation:
+      type: object
+      required:
+      - type
+      properties:
+        action:
+          type: integer
+          description: 0 create, 1 delete.
+        type:
+          type: string
+        name:
+          type: string
+        count:
+          type: integer
+        clientId:
+          type: string
+        serial:
+          type: string
+        messageSerial:
+          type: string
+        timestamp:
+          type: integer
+    BatchSpec:
+      type: object
+      required:
+      - channels
+      - messages
+      properties:
+        channels:
+          oneOf:
+          - type: string
+          - type: array
+            items:
+              type: string
+        messages:
+          oneOf:
+          - $ref: '#/components/schemas/Message'
+          - type: array
+            items:
+              $ref: '#/components/schemas/Message'
+    Channel:
+      type: object
+      required:
+      - channelId
+      - status
+      properties:
+        channelId:
+          type: string
+        status:
+          type: object
+          properties:
+            isActive:
+              type: boolean
+            occupancy:
+              type: object
+              properties:
+                metrics:
+                  type: object
+                  properties:
+                    connections:
+                      type: integer
+                    publishers:
+                      type: integer
+                    subscribers:
+                      type: integer
+                    presenceConnections:
+                      type: integer
+                    presenceMembers:
+                      type: integer
+                    presenceSubscribers:
+                      type: integer
+    Event:
+      type: object
+      required:
+      - id
+      - seq
+      - type
+      properties:
+        id:
+          type: string
+          description: Stable across redeliveries.
+        seq:
+          type: integer
+        app:
+          type: string
+        channel:
+          type: string
+        type:
+          type: string
+          description: occupied, vacated or another type. Ignore unknown types.
+        time_ms:
+          type: integer
+        ends:
+          type: integer
+          description: In a vacated event, the seq of the matching occupied event.
+    ChatMessage:
+      type: object
+      required:
+      - serial
+      properties:
+        serial:
+          type: string
+        clientId:
+          type: string
+        text:
+          type: string
+        metadata:
+          type: object
+        headers:
+          type: object
+        action:
+          type: string
+        timestamp:
+          type: integer
+        version:
+          type: object
+        reactions:
+          type: object
