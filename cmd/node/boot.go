@@ -133,7 +133,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 		return nil, err
 	}
 	b.clock = b.newClock()
-	b.members.clock = b.clock
+	b.members.clock, b.keys.Clock = b.clock, b.clock
 	if err := b.openLog(); err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ type coldStart struct {
 
 // look takes in a view of the log, as this boot's cluster sees it. A boot becomes a member only after its cluster has seen all that was
 // committed before. So if it is a member when a new cold start appears, that was committed just now.
-func (c *coldStart) look(v *raftstore.View, boot string, now time.Time) {
+func (c *coldStart) look(v *raftstore.View, boot string, now, clusterNow time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if v.Table.Version <= c.version {
@@ -32,7 +32,7 @@ func (c *coldStart) look(v *raftstore.View, boot string, now time.Time) {
 	}
 	c.ms = v.ColdMs
 	member := slices.ContainsFunc(v.Members, func(m raftstore.Member) bool { return m.Boot == boot })
-	if age := now.Sub(time.UnixMilli(v.ColdMs)); !member && age > 0 {
+	if age := clusterNow.Sub(time.UnixMilli(v.ColdMs)); !member && age > 0 {
 		now = now.Add(-age)
 	}
 	c.at.Store(&now)

@@ -37,7 +37,7 @@ func TestColdStartOnWrongClocks(t *testing.T) {
 			t.Error("there is a grace without a stop")
 		}
 		for _, v := range tc.views {
-			c.look(v, "me", now)
+			c.look(v, "me", now, now)
 		}
 		if left := max(0, c.until(grace).Sub(now)).Round(time.Second); left != tc.left {
 			t.Errorf("%s: %v are left, want %v", tc.name, left, tc.left)

@@ -26,7 +26,7 @@ func (b *boot) newRules() {
 	}
 	b.taps = dispatch.NewTaps(dispatch.TapsConfig{
 		Source: channels{b}, Dial: b.node.net.Dial, Site: b.site, Keeps: b.keepsMessages, Debounce: b.node.cfg.Channels.OccupancyInterval, Logger: b.log, Complain: b.lifecycle.Complain,
-		Tracer: b.node.tracer,
+		Tracer: b.node.tracer, Clock: b.clock,
 	})
 	b.rules = rules.New(rules.Config{
 		Dispatcher: func() rules.Dispatcher { return b.dispatcher }, Taps: b.taps, Lifecycle: b.lifecycle, Logger: b.log,
@@ -78,7 +78,7 @@ func (b *boot) newDispatcher() (*dispatch.Dispatcher, error) {
 	return dispatch.New(dispatch.Config{
 		Log:   joined[dispatch.EventLog](b.node.opts.joints.events, eventLog{b.store}),
 		Rules: events, Settled: b.rulesSettled, Unserved: b.unserved, Dial: b.node.net.Dial, Logger: b.log,
-		Counts: b.occupancyOf, Site: b.site, Complain: b.lifecycle.Complain, Holds: b.cluster.LeaseHeld, Tracer: b.node.tracer,
+		Counts: b.occupancyOf, Site: b.site, Complain: b.lifecycle.Complain, Holds: b.cluster.LeaseHeld, Tracer: b.node.tracer, Clock: b.clock,
 	})
 }
 

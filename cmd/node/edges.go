@@ -177,7 +177,7 @@ func mayRead(api *rest.Handler, keys *auth.Keys, r *http.Request) (app string, l
 	}
 	return id.App, func() bool {
 		ends, _ := keys.Ends(&id)
-		return keys.Refusal(id.KeyName) != nil || !ends.IsZero() && !time.Now().Before(ends)
+		return keys.Refusal(id.KeyName) != nil || !ends.IsZero() && !keys.Clock.Now().Before(ends)
 	}, nil
 }
 
@@ -252,6 +252,7 @@ func (b *boot) adminHandler() http.Handler {
 	mux.Handle("/recent", live)
 	mux.Handle("GET "+clientsAt, http.StripPrefix(strings.TrimSuffix(clientsAt, "/"), b.clients))
 	access := accessOf(cfg)
+	access.Clock = b.clock
 	access.SignedOut = signedOut{partitionLog{b.store}}
 	access.Trusted = b.node.opts.TrustAdmin || b.node.cfg.Node.AdminTLS.ClientCAFile != ""
 	ops := b.newControl().Ops()

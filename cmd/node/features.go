@@ -128,6 +128,6 @@ func (b *boot) newControl() *provision.Service {
 	s := terms.Schema{Apps: b.node.inForce.Load().Apps, Older: b.olderNode}
 	return provision.New(provision.Config{
 		Log: partitionLog{b.store}, Apps: b.authority, Limits: b.limits, Stats: b.meter, Schema: s, Configured: s.Configured(), Adopts: b.adopts.Load(),
-		Spread: b.spread, Node: b.node.disk.NodeID(), Cluster: func() string { return b.store.View().ClusterID },
+		Spread: b.spread, Clock: b.clock, Node: b.node.disk.NodeID(), Cluster: func() string { return b.store.View().ClusterID },
 	})
 }

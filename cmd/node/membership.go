@@ -74,10 +74,12 @@ func (m *membership) Transfer(ctx context.Context, to string) error {
 
 func (m *membership) View() *cluster.View {
 	v := m.store.View()
+	if m.clock.Settled() { // this boot does not ask to become a member before that
+		m.cold.look(v, m.boot, time.Now(), m.clock.Now())
+	}
 	if seen := m.last.Load(); seen != nil && seen.of == v {
 		return seen.is
 	}
-	m.cold.look(v, m.boot, time.Now())
 	is := &cluster.View{
 		ClusterID: v.ClusterID, Table: v.Table, ColdMs: v.ColdMs, Version: v.Table.Version,
 		Level: int(m.store.Level()), LevelRelease: v.LevelRelease,

@@ -14,13 +14,20 @@ groups:
     annotations:
       summary: "{{ $labels.job }}: no leader. Clients are disconnected, and no channel becomes occupied or vacated"
       action: "Start the nodes that are down, on their own disks. docs/operations.md, The majority is lost"
+  # The first line is for a target that does not answer. The rest is for a node that service discovery has dropped, as Kubernetes
+  # does with a pod that has no address: the job has lost a target, and no remaining node has a link to that member.
   - alert: InnkeeperNodeDown
-    expr: up == 0 and on (job, instance) max_over_time(innkeeper_lease_held[7d]) == 1
+    expr: |
+      (up == 0 and on (job, instance) max_over_time(innkeeper_lease_held[7d]) == 1)
+      or (
+        max by (job, node) (innkeeper_link_up) == 0
+        and on (job) count by (job) (up) < max_over_time(count by (job) (innkeeper_lease_held)[7d:1m])
+      )
     for: 2m
     labels: {severity: ticket}
     annotations:
-      summary: "{{ $labels.instance }} does not answer. The others have its channels"
-      action: "Start it again, or replace it. docs/operations.md, Replace a dead node"
+      summary: "Node {{ or $labels.instance $labels.node }} is down. The other nodes serve its channels"
+      action: "Start it again or replace it. After a scale-down, run innkeeper cluster remove NODE. docs/operations.md, Replace a dead node"
   - alert: InnkeeperNodeServesNobody
     expr: innkeeper_lease_held == 0
     for: 1m
@@ -100,3 +107,31 @@ groups:
     annotations:
       summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} is missing, has expired, or expires soon"
       action: "Renew it. docs/security.md, Certificates"
+  - alert: InnkeeperClockOffset
+    expr: abs(innkeeper_clock_offset_seconds) > 1
+    for: 5m
+    labels: {severity: ticket}
+    annotations:
+      summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} away from cluster time"
+      action: "Repair time synchronization (NTP) on that machine. The node uses cluster time meanwhile"
+  - alert: InnkeeperClocksDisagree
+    expr: innkeeper_clock_synchronized == 0 and innkeeper_lease_held == 1
+    for: 5m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} finds no majority of agreeing clocks, so expiry and usage statistics are delayed"
+      action: "Repair time synchronization (NTP) on all machines, and start the nodes that are down"
+  - alert: InnkeeperConfigFileStale
+    expr: innkeeper_config_file_stale == 1
+    for: 1h
+    labels: {severity: ticket}
+    annotations:
+      summary: "The apps in the configuration file of {{ $labels.instance }} are stale and ignored"
+      action: "Update the file and send SIGHUP. If the file is correct, run innkeeper config apply FILE"
+  - alert: InnkeeperMessagesRefused
+    expr: innkeeper_stored_refusing == 1
+    for: 1m
+    labels: {severity: page}
+    annotations:
+      summary: "{{ $labels.instance }} refuses persistent messages because its disk is almost full or too slow"
+      action: "Enlarge the disk, shorten persist, or delete messages"

@@ -122,7 +122,7 @@ func (k *Keys) Authenticate(c Credentials) (Identity, *errcode.Error) {
 	}
 	switch {
 	case c.Token != "":
-		return k.authenticateToken(c, time.Now())
+		return k.authenticateToken(c, k.Clock.Now())
 	case c.Key == "":
 		return Identity{}, errcode.Errorf(errcode.Unauthorized, "no credentials: give an API key or a token")
 	}

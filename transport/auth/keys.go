@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"innkeeper/cluster/clock"
 	"innkeeper/transport/errcode"
 )
 
@@ -76,6 +77,9 @@ func ParseKey(text string) (app, id, secret string, err error) {
 // Keys is what a node knows to judge credentials by: keys, what was revoked, and the issuers of JWTs. It is safe for concurrent
 // use; Replace, ReplaceRevocations and ReplaceIssuers exchange all of it at once.
 type Keys struct {
+	// Clock is the time by which tokens are issued, revoked and expired; nil is the local clock. Set it before the first use.
+	Clock *clock.Clock
+
 	set     atomic.Pointer[keySet]
 	revoked atomic.Pointer[revocations]
 	issuers atomic.Pointer[[]Issuer]

@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"innkeeper/cluster/clock"
 )
 
 // Access says who may do what on the admin listener.
@@ -28,6 +30,8 @@ type Access struct {
 	SignedOut SignedOut
 	// Trusted lets everybody in where there are no tokens: whoever gets here has shown a certificate. For simulations as well.
 	Trusted bool
+	// Clock is the time by which sessions expire; nil is the local clock.
+	Clock *clock.Clock
 }
 
 // Credential is a token with a name and a role.
@@ -82,7 +86,7 @@ func (a *Access) Check(r *http.Request) (Identity, error) {
 	}
 	token := TokenOf(r)
 	if token == "" {
-		if id, ok := a.session(r, time.Now()); ok {
+		if id, ok := a.session(r, a.Clock.Now()); ok {
 			return id, nil
 		}
 		return Identity{}, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "no token: send one of admin.tokens or admin.access of the node's configuration, as Authorization: Bearer TOKEN"}

@@ -118,7 +118,7 @@ func (a *Access) Session() http.Handler {
 		value, age := "", -time.Second
 		switch r.Method {
 		case http.MethodGet, http.MethodHead:
-			who, _ := a.session(r, time.Now())
+			who, _ := a.session(r, a.Clock.Now())
 			reply(w, http.StatusOK, map[string]any{"name": who.Name, "reads": a.MayRead(r), "signOn": a.SignOn})
 			return
 		case http.MethodPost:
@@ -132,10 +132,10 @@ func (a *Access) Session() http.Handler {
 				h.fail(w, &Error{Status: http.StatusBadRequest, Code: 40000, Message: "there is no need to sign in: " + who.Name + " may read the dashboard"})
 				return
 			}
-			value, age = newSession(token, "", time.Now().Add(sessionLength)), sessionLength
+			value, age = newSession(token, "", a.Clock.Now().Add(sessionLength)), sessionLength
 		case http.MethodDelete:
 			// The browser forgets the session in any case. Another copy of the cookie is of no use any more, either.
-			if who, ok := a.session(r, time.Now()); ok && a.SignedOut != nil {
+			if who, ok := a.session(r, a.Clock.Now()); ok && a.SignedOut != nil {
 				if err := a.SignedOut.Add(r.Context(), who.session, who.Until); err != nil {
 					setSession(w, "", age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://"))
 					h.fail(w, &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf(
@@ -161,7 +161,7 @@ func setSession(w http.ResponseWriter, value string, age time.Duration, secure b
 
 // SignInPerson signs in a person whom an identity provider has named. The request must be next to SessionPath.
 func (a *Access) SignInPerson(w http.ResponseWriter, name string, secure bool) {
-	setSession(w, newSession(a.People, name, time.Now().Add(sessionLength)), sessionLength, secure)
+	setSession(w, newSession(a.People, name, a.Clock.Now().Add(sessionLength)), sessionLength, secure)
 }
 
 // Limit bounds what is read of requests to sign in. It belongs before whatever asks for their token.

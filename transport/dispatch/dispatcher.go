@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
 	"innkeeper/transport/tracing"
 )
 
@@ -58,6 +59,8 @@ type Config struct {
 
 	// Tracer traces requests with events that are traced; nil: none.
 	Tracer *tracing.Tracer
+	// Clock dates signatures, which targets reject if they are not current; nil: the local clock.
+	Clock *clock.Clock
 
 	// For rules that do not say otherwise.
 	Lanes  int           // requests in flight per rule at most; 8 when zero

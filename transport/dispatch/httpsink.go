@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
 	"innkeeper/transport/tracing"
 )
 
@@ -26,6 +27,7 @@ type httpSink struct {
 	site       func() string // nil: unnamed
 	counts     func(ctx context.Context, app, channel string) (frame.Counts, error)
 	tracer     *tracing.Tracer
+	clock      *clock.Clock
 }
 
 // send makes one request. It ends within the rule's timeout, or soon after ctx.
@@ -68,7 +70,7 @@ func (s *httpSink) request(ctx context.Context, payload []byte, form map[string]
 	}
 	req.Host = req.Header.Get("Host") // "" is the URL's
 	trace.inject(req.Header)
-	s.signer.sign(req.Header, time.Now(), ids, payload)
+	s.signer.sign(req.Header, s.clock.Now(), ids, payload)
 	s.unanswered.Add(1)
 	resp, err := s.client.Do(req) // which closes the connection before it returns, if ctx ends
 	s.unanswered.Add(-1)

@@ -26,7 +26,7 @@ func openSink(c *Config, r *Rule) (sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &httpSink{rule: r, signer: signer, site: c.Site, counts: c.Counts, tracer: c.Tracer}
+	s := &httpSink{rule: r, signer: signer, site: c.Site, counts: c.Counts, tracer: c.Tracer, clock: c.Clock}
 	s.client = httpClient(c, r, &s.unanswered)
 	return s, nil
 }

@@ -50,7 +50,7 @@ func (d *Dispatcher) Status() Status {
 	d.mu.Lock()
 	out := Status{Leading: d.term != nil, Rules: []RuleStatus{}}
 	d.mu.Unlock()
-	cursors, now := d.config.Log.Cursors(), time.Now()
+	cursors, now := d.config.Log.Cursors(), d.config.Clock.Now()
 	for _, s := range d.senders() {
 		if s.rule.Deliver != nil {
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
 	"innkeeper/transport/tracing"
 )
 
@@ -45,6 +46,7 @@ type TapsConfig struct {
 	Rand     func() float64
 	Logger   *slog.Logger
 	Complain func(app, rule string, failure error) // as in Config
+	Clock    *clock.Clock                          // as in Config
 	Tracer   *tracing.Tracer                       // as in Config
 }
 
@@ -117,7 +119,7 @@ var tapsOf = map[string]channel.Taps{
 // Set replaces the rules. One that stays, by app and id, goes on with what waits for it; one in which nothing has changed does
 // not notice. It gives up the requests of the others and waits until they have ended. No two calls at the same time.
 func (t *Taps) Set(rules []Rule) error {
-	c := Config{Dial: t.cfg.Dial, Client: t.cfg.Client, LeaseTTL: t.cfg.LeaseTTL, Lanes: defaultLanes, Batch: defaultBatch, Site: t.cfg.Site, Tracer: t.cfg.Tracer}
+	c := Config{Dial: t.cfg.Dial, Client: t.cfg.Client, LeaseTTL: t.cfg.LeaseTTL, Lanes: defaultLanes, Batch: defaultBatch, Site: t.cfg.Site, Tracer: t.cfg.Tracer, Clock: t.cfg.Clock}
 	t.mu.Lock()
 	before := t.tappers
 	t.mu.Unlock()
@@ -324,7 +326,7 @@ func (k *tapper) news(turn *tapTurn, d *tapDone) (items []Item) {
 			return nil
 		}
 		d.ok, d.counts = true, r.Counts
-		return []Item{occupancyItem(&k.rule, turn.channel, time.Now().UnixMilli(), r.Active, &r.Counts)}
+		return []Item{occupancyItem(&k.rule, turn.channel, k.taps.cfg.Clock.Now().UnixMilli(), r.Active, &r.Counts)}
 	}
 	of := frame.OnlyMessages
 	if k.rule.Source == SourceChannelPresence {

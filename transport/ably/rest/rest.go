@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
@@ -210,7 +209,7 @@ func (c *call) time() bool {
 	if c.r.URL.EscapedPath() != "/time" || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
 		return false
 	}
-	c.reply(http.StatusOK, wire.AppendTime(nil, c.format, time.Now().UnixMilli()))
+	c.reply(http.StatusOK, wire.AppendTime(nil, c.format, c.cfg.Keys.Clock.Now().UnixMilli()))
 	return true
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
@@ -149,7 +148,7 @@ func (c *call) stats() *errcode.Error {
 }
 
 func (c *call) readStatsQuery() (q meter.Query, err *errcode.Error) {
-	q = meter.Query{Limit: limitDefault, ToMs: time.Now().UnixMilli()}
+	q = meter.Query{Limit: limitDefault, ToMs: c.cfg.Keys.Clock.Now().UnixMilli()}
 	if bad := q.Read(c.query); bad != nil {
 		return q, errcode.Errorf(errcode.BadParamValue, "%v", bad)
 	}

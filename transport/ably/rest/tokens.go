@@ -72,7 +72,7 @@ func (c *call) requestToken(keyName string) *errcode.Error {
 		}
 		by = &id
 	}
-	now := time.Now()
+	now := c.cfg.Keys.Clock.Now()
 	details, err := c.cfg.Keys.Issue(keyName, request, by, now)
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (c *call) revokeTokens(keyName string) *errcode.Error {
 	if bad := json.Unmarshal(text, &request); bad != nil {
 		return errcode.Errorf(errcode.BadBody, "the revocation cannot be read: %v", bad)
 	}
-	now := time.Now()
+	now := c.cfg.Keys.Clock.Now()
 	if n := len(request.Targets); n < 1 || n > revokeTargetsMax {
 		return errcode.Errorf(errcode.BadParamValue, "targets has to list 1 to %d targets, these are %d", revokeTargetsMax, n)
 	}

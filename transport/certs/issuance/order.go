@@ -135,7 +135,7 @@ type solver struct {
 
 // Present implements acmez.Solver.
 func (s solver) Present(ctx context.Context, c acme.Challenge) error {
-	p, err := encode(challengeKey(s.CA, s.domain), c, time.Now().Add(leaseFor))
+	p, err := encode(challengeKey(s.CA, s.domain), c, s.Clock.Now().Add(leaseFor))
 	if err != nil {
 		return err
 	}

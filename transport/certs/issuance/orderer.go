@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 )
 
@@ -47,6 +48,7 @@ type Config struct {
 	Spread  func(ctx context.Context, table string, version uint64) error
 	Dial    func(ctx context.Context, addr string) (net.Conn, error)
 	Logger  *slog.Logger
+	Clock   *clock.Clock // by which leases expire and certificates are due; nil: the local clock
 }
 
 // Orderer orders certificates that are missing or due for renewal, one after the other.
@@ -72,14 +74,17 @@ func (o *Orderer) Changed() {
 
 // Run orders until ctx ends. It is called once.
 func (o *Orderer) Run(ctx context.Context) {
+	if o.Clock.WaitSettled(ctx) != nil {
+		return
+	}
 	for ctx.Err() == nil {
-		next := time.Now().Add(lookEvery)
+		next := o.Clock.Now().Add(lookEvery)
 		for _, domain := range o.Domains {
 			if at := o.tend(ctx, domain); at.Before(next) {
 				next = at
 			}
 		}
-		timer := time.NewTimer(time.Until(next))
+		timer := time.NewTimer(next.Sub(o.Clock.Now()))
 		select {
 		case <-ctx.Done():
 		case <-o.changed:
@@ -91,7 +96,7 @@ func (o *Orderer) Run(ctx context.Context) {
 
 // tend orders the certificate of a domain if it is due and no other node does, and returns when to look again.
 func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
-	now := time.Now()
+	now := o.Clock.Now()
 	if due := o.due(domain); due.After(now) {
 		return due
 	}
@@ -118,7 +123,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	o.Logger.Info("ordering a certificate", "domain", domain, "ca", o.CA)
 	var limits rateLimits
 	err = o.order(ctx, domain, &limits)
-	if err == nil && !o.due(domain).After(time.Now()) {
+	if err == nil && !o.due(domain).After(o.Clock.Now()) {
 		err = errDue
 	}
 	switch {
@@ -129,7 +134,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 		return now
 	}
 	pause := max(pauseAfter(was.Failures+1), limits.remaining())
-	next := time.Now().Add(pause)
+	next := o.Clock.Now().Add(pause)
 	o.Logger.Error("no certificate from the CA; the order will be repeated", "domain", domain, "ca", o.CA, "err", err, "remedy", remedy(err, domain), "failures", was.Failures+1, "next", next.UTC().Format(time.RFC3339))
 	if _, err := o.take(ctx, domain, lease{UntilMs: next.UnixMilli(), Failures: was.Failures + 1}, version); err != nil && !errors.Is(err, tables.ErrExists) {
 		o.Logger.Warn("other nodes may repeat an order early: the partition log has not taken a failure", "domain", domain, "err", err)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
@@ -111,7 +110,7 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 	if text := s.c.Schema.CheckID(account); text != "" {
 		return nil, control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is no account; %s", account, text)})
 	}
-	now := time.Now().UnixMilli()
+	now := s.c.Clock.Now().UnixMilli()
 	app := auth.App{AccountID: account, Managed: true, CreatedMs: now, ModifiedMs: now, Keys: []auth.AppKey{}, Namespaces: []auth.Namespace{}}
 	app.ID = randomText(6)
 	if in.ID != nil {
@@ -225,7 +224,7 @@ func (s *Service) accountStats(r *control.Request) (any, error) {
 }
 
 func (s *Service) stats(r *control.Request, series, app string) (any, error) {
-	q := meter.Query{Series: series, Limit: 100, ToMs: time.Now().UnixMilli()}
+	q := meter.Query{Series: series, Limit: 100, ToMs: s.c.Clock.Now().UnixMilli()}
 	if err := q.Read(r.Query()); err != nil {
 		return nil, control.Invalid(control.Problem{Field: err.Field, Message: err.Text})
 	}

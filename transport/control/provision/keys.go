@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
@@ -110,7 +109,7 @@ func (s *Service) createKey(r *control.Request) (any, error) {
 	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
-	k := auth.AppKey{ID: randomText(6), Secret: randomText(24), Capability: `{"*":["*"]}`, CreatedMs: time.Now().UnixMilli()}
+	k := auth.AppKey{ID: randomText(6), Secret: randomText(24), Capability: `{"*":["*"]}`, CreatedMs: s.c.Clock.Now().UnixMilli()}
 	if in.ID != nil {
 		if text := s.c.Schema.CheckID(*in.ID); text != "" {
 			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is no id; %s", *in.ID, text)})
@@ -167,7 +166,7 @@ func (s *Service) changeKey(r *control.Request, do func(app *auth.App, k *auth.A
 		if k == nil {
 			return control.NotFound("key", id)
 		}
-		k.ModifiedMs = time.Now().UnixMilli()
+		k.ModifiedMs = s.c.Clock.Now().UnixMilli()
 		return do(app, k)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"time"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
@@ -129,7 +128,7 @@ func (s *Service) createNamespace(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.CreatedMs = time.Now().UnixMilli()
+	n.CreatedMs = s.c.Clock.Now().UnixMilli()
 	_, err = s.change(r.Context(), r.Path("app"), func(file *App, app *auth.App) error {
 		if findPart(fileNamespaces(file), n.ID) != nil || findNamespace(app, n.ID) != nil {
 			return control.Conflict("there is a namespace %q already; change that one", n.ID)
@@ -188,7 +187,7 @@ func (s *Service) updateNamespace(r *control.Request) (any, error) {
 		if err != nil {
 			return err
 		}
-		next.CreatedMs, next.ModifiedMs = n.CreatedMs, time.Now().UnixMilli()
+		next.CreatedMs, next.ModifiedMs = n.CreatedMs, s.c.Clock.Now().UnixMilli()
 		*n = next
 		out, err = s.showNamespace(n)
 		return err

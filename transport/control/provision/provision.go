@@ -15,8 +15,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
@@ -86,6 +86,7 @@ type Key struct {
 
 // Config is what a Service is made of.
 type Config struct {
+	Clock  *clock.Clock // nil: the local clock
 	Log    Log
 	Apps   Apps
 	Limits Limits
@@ -208,7 +209,7 @@ func (s *Service) change(ctx context.Context, id string, do func(file *App, app 
 		if err := do(file, &app); err != nil {
 			return app, err
 		}
-		app.ModifiedMs = time.Now().UnixMilli()
+		app.ModifiedMs = s.c.Clock.Now().UnixMilli()
 		version, err := s.swap(ctx, authority.TableApps, id, &app, was)
 		if errors.Is(err, tables.ErrExists) {
 			continue

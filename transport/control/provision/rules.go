@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
@@ -144,7 +143,7 @@ func (s *Service) createRule(r *control.Request) (any, error) {
 		if len(app.Rules) >= rulesMax {
 			return control.Conflict("the app has %d rules, which is the most; delete one", len(app.Rules))
 		}
-		next.CreatedMs, next.After = time.Now().UnixMilli(), s.c.Log.LastSeq()
+		next.CreatedMs, next.After = s.c.Clock.Now().UnixMilli(), s.c.Log.LastSeq()
 		app.Rules = append(app.Rules, next)
 		out = s.showRule(app, &next)
 		return nil
@@ -179,7 +178,7 @@ func (s *Service) updateRule(r *control.Request) (any, error) {
 		if err != nil {
 			return err
 		}
-		next.CreatedMs, next.ModifiedMs = one.CreatedMs, time.Now().UnixMilli()
+		next.CreatedMs, next.ModifiedMs = one.CreatedMs, s.c.Clock.Now().UnixMilli()
 		s.followOn(app.ID, one, &next)
 		*one = next
 		out = s.showRule(app, one)

@@ -1,0 +1,121 @@
+# Unit tests of alerts.yaml. Run them with scripts/alerts.
+rule_files: [alerts.yaml]
+evaluation_interval: 1m
+tests:
+- name: a target stops answering
+  interval: 1m
+  input_series:
+  - {series: 'up{job="j", instance="a"}', values: 1x90}
+  - {series: 'innkeeper_lease_held{job="j", instance="a"}', values: 1x90}
+  - {series: 'up{job="j", instance="b"}', values: 1x10 0x80}
+  - {series: 'innkeeper_lease_held{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'innkeeper_link_up{job="j", instance="a", node="node-b"}', values: 1x10 0x80}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 10m
+    exp_samples: []
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 15m
+    exp_samples: [{labels: '{instance="b"}', value: 1}]
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 90m
+    exp_samples: [{labels: '{instance="b"}', value: 1}]
+- name: service discovery drops a pod
+  interval: 1m
+  input_series:
+  - {series: 'up{job="j", instance="a"}', values: 1x90}
+  - {series: 'innkeeper_lease_held{job="j", instance="a"}', values: 1x90}
+  - {series: 'up{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'innkeeper_lease_held{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'innkeeper_link_up{job="j", instance="a", node="node-b"}', values: 1x10 0x80}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 10m
+    exp_samples: []
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 15m
+    exp_samples: [{labels: '{node="node-b"}', value: 1}]
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 90m
+    exp_samples: [{labels: '{node="node-b"}', value: 1}]
+- name: a pod returns at another address
+  interval: 1m
+  input_series:
+  - {series: 'up{job="j", instance="a"}', values: 1x90}
+  - {series: 'innkeeper_lease_held{job="j", instance="a"}', values: 1x90}
+  - {series: 'up{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'innkeeper_lease_held{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'up{job="j", instance="b2"}', values: _x16 1x70}
+  - {series: 'innkeeper_lease_held{job="j", instance="b2"}', values: _x16 1x70}
+  - {series: 'innkeeper_link_up{job="j", instance="a", node="node-b"}', values: 1x10 0x4 1x70}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 15m
+    exp_samples: [{labels: '{node="node-b"}', value: 1}]
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 17m
+    exp_samples: []
+- name: a pod is replaced by a new node
+  interval: 1m
+  input_series:
+  - {series: 'up{job="j", instance="a"}', values: 1x90}
+  - {series: 'innkeeper_lease_held{job="j", instance="a"}', values: 1x90}
+  - {series: 'up{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'innkeeper_lease_held{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'up{job="j", instance="c"}', values: _x12 1x70}
+  - {series: 'innkeeper_lease_held{job="j", instance="c"}', values: _x12 1x70}
+  - {series: 'innkeeper_link_up{job="j", instance="a", node="node-b"}', values: 1x10 0x80}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 15m
+    exp_samples: []
+- name: a node is removed after a scale-down
+  interval: 1m
+  input_series:
+  - {series: 'up{job="j", instance="a"}', values: 1x90}
+  - {series: 'innkeeper_lease_held{job="j", instance="a"}', values: 1x90}
+  - {series: 'up{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'innkeeper_lease_held{job="j", instance="b"}', values: 1x10 stale}
+  - {series: 'innkeeper_link_up{job="j", instance="a", node="node-b"}', values: 1x10 0 stale}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeDown", alertstate="firing"})
+    eval_time: 15m
+    exp_samples: []
+- name: InnkeeperClockOffset
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_clock_offset_seconds{job="j", instance="bad"}', values: -7200x60}
+  - {series: 'innkeeper_clock_offset_seconds{job="j", instance="good"}', values: 0.3x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperClockOffset", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperClocksDisagree
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_clock_synchronized{job="j", instance="bad"}', values: 0x60}
+  - {series: 'innkeeper_clock_synchronized{job="j", instance="good"}', values: 0x60}
+  - {series: 'innkeeper_lease_held{job="j", instance="bad"}', values: 1x60}
+  - {series: 'innkeeper_lease_held{job="j", instance="good"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperClocksDisagree", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperConfigFileStale
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_config_file_stale{job="j", instance="bad"}', values: 1x90}
+  - {series: 'innkeeper_config_file_stale{job="j", instance="good"}', values: 1x20 0x70}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperConfigFileStale", alertstate="firing"})
+    eval_time: 70m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperMessagesRefused
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_stored_refusing{job="j", instance="bad"}', values: 1x60}
+  - {series: 'innkeeper_stored_refusing{job="j", instance="good"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperMessagesRefused", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
