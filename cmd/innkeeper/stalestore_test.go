@@ -61,7 +61,8 @@ func TestStaleMessageStoreIsRepaired(t *testing.T) {
 	}
 
 	kill = start()
-	publish("after") // a retry is recognized although the owner's own disk may lack the original
+	check("[{before} {after}]")
+	publish("after") // a retry
 	check("[{before} {after}]")
 	kill()
 	start()
