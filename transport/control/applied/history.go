@@ -61,7 +61,7 @@ func (s entries) difference(other entries) []entry {
 	return list
 }
 
-// revision is a configuration that was in force.
+// revision is a configuration that was in effect.
 type revision struct {
 	Digest  string  `json:"digest"`
 	Changes []entry `json:"changes,omitempty"` // added or removed by this revision
@@ -93,7 +93,7 @@ func (h history) with(r revision) history {
 	return h[first:]
 }
 
-// index returns the position at which a configuration was first in force, or -1.
+// index returns the position at which a configuration was first in effect, or -1.
 func (h history) index(digest string) int {
 	return slices.IndexFunc(h, func(r revision) bool { return r.Digest == digest })
 }

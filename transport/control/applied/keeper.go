@@ -282,7 +282,7 @@ func (k *Keeper) warn(told []string) []string {
 	case s.Apps == nil:
 		k.Logger.Warn("configuration files have different apps, and each node goes by its own; apply one of them to all nodes with: innkeeper config apply FILE", "nodes", differ)
 	case slices.Contains(differ, k.Node) && !slices.Contains(told, k.Node):
-		k.Logger.Warn("this node's configuration file is stale: its apps are not those in force and are ignored; update the file, or apply it with: innkeeper config apply FILE", "in_force", s.Apps.By)
+		k.Logger.Warn("this node's configuration file is stale: its apps differ from those in effect and are ignored; update the file, or apply it with: innkeeper config apply FILE", "in_force", s.Apps.By)
 	}
 	return differ
 }

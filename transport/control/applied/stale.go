@@ -3,7 +3,7 @@ package applied
 import "fmt"
 
 // outdated reports whether applying a node's changed file would undo a newer change. It is a three-way comparison of the file, the
-// apps in force, and the node's previous file as their common base.
+// apps in effect, and the node's previous file as their common base.
 //
 // A file that was found at startup may come from a restored disk or an interrupted deployment, so it is also outdated if it goes
 // back to an earlier revision or brings back a removed entry. On a reload, the same file is a deliberate rollback.
@@ -12,18 +12,18 @@ func (s State) outdated(node, digest string, file entries, atStartup bool) bool 
 	if s.Apps == nil || base == restored {
 		return false
 	}
-	inForce := entriesOf(s.Apps.Apps)
-	if missed := s.history.after(base); !missed.complete() || missed.changed(file.difference(inForce)) {
+	current := entriesOf(s.Apps.Apps)
+	if missed := s.history.after(base); !missed.complete() || missed.changed(file.difference(current)) {
 		return true
 	}
-	return atStartup && (s.history.index(digest) >= 0 || s.history.changed(file.without(inForce)))
+	return atStartup && (s.history.index(digest) >= 0 || s.history.changed(file.without(current)))
 }
 
-// rejection is the value of the row in which a node records that its file was outdated. It refers to the apps in force, so it
-// lapses when they change.
+// rejection is the value of the row in which a node records that its file was outdated. It refers to the apps in effect, so it
+// no longer counts when they change.
 func (s State) rejection(digest string) string { return fmt.Sprint(digest, " ", s.version) }
 
-// deployed reports whether all nodes changed to a file after the apps in force were applied. Such a file is the newer
+// deployed reports whether all nodes changed to a file after the apps in effect were applied. Such a file is the newer
 // configuration whatever it contains, as after a rollback by rolling restart. node has just changed to it. Nodes whose files have no
 // apps do not count, as long as they are a minority.
 func (s State) deployed(node, digest string, nodes []string) bool {
@@ -39,7 +39,7 @@ func (s State) deployed(node, digest string, nodes []string) bool {
 	return have > len(nodes)/2
 }
 
-// repairs reports whether a file is newer than the apps in force: it was in force until another node's file replaced it with an
+// repairs reports whether a file is newer than the apps in effect: it was in effect until another node's file replaced it with an
 // earlier revision, or until a node of an older version brought back removed entries.
 func (s State) repairs(digest string, file entries) bool {
 	last := len(s.history) - 1

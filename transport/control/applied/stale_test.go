@@ -95,7 +95,7 @@ func (f *fleet) applyAsOlderNode(keys string) {
 func (f *fleet) want(keys string) {
 	f.t.Helper()
 	if s, err := f.nodes["a"].State(); err != nil || s.Apps == nil || s.Apps.Digest != keys {
-		f.t.Fatalf("in force: %+v (%v), want %q", s.Apps, err, keys)
+		f.t.Fatalf("in effect: %+v (%v), want %q", s.Apps, err, keys)
 	}
 }
 
