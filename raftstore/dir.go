@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base32"
 	"errors"
@@ -33,12 +34,17 @@ var (
 	keyFormat    = []byte("format")
 )
 
-const dirFormat = 1
+const (
+	dirFormat = 1
+	// dirFormatDiscarded replaces dirFormat while keyDiscarded is set. It keeps out older releases, which would vote with an empty log.
+	dirFormatDiscarded = 2
+)
 
-// dir is a Disk in a directory: log.db, snapshots/, node.id and lock.
+// dir is a Disk in a directory: log.db, snapshots/, node.id, manifest and lock.
 type dir struct {
-	path string
-	node string
+	path  string
+	node  string
+	newID string // the node id for a new log; "" draws one
 
 	cluster atomic.Pointer[string] // id of the cluster; nil while unknown
 
@@ -50,6 +56,7 @@ type dir struct {
 
 // OpenDir opens a data dir, making it if it is not there. It holds a lock until closed: a second process gets ErrInUse. Its
 // files are for this user alone, as far as the file system has modes (Restrict).
+// Damaged Raft state is discarded where that is safe: see DiscardDamaged.
 // A dir whose restore has not ended is ErrRestoring. Other errors are TruncatedError, CorruptError or the operating system's.
 func OpenDir(path string) (Disk, error) {
 	if err := os.MkdirAll(path, privateDir); err != nil {
@@ -59,9 +66,18 @@ func OpenDir(path string) (Disk, error) {
 		return nil, fmt.Errorf("data dir %s: %w", path, ErrRestoring)
 	}
 	d := &dir{path: path}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err := d.open(); err != nil {
+	open := func() error {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return d.open()
+	}
+	err := open()
+	if err != nil {
+		if err = DiscardDamaged(d, err); err == nil {
+			err = open()
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
 	return d, nil
@@ -149,9 +165,16 @@ func (d *dir) open() (err error) {
 	if d.lock, err = lockDir(d.path); err != nil {
 		return err
 	}
+	if err := finishReplacement(d.path); err != nil {
+		return fmt.Errorf("data dir %s: finish repair: %w", d.path, err)
+	}
 	_ = Restrict(d.path) // where it fails, the node warns
+	m := readManifest(d.path)
 	known, err := readNodeFile(filepath.Join(d.path, nodeFile))
-	if err != nil {
+	emptied := isDamage(err) && m.node != ""
+	if emptied {
+		known = m.node
+	} else if err != nil {
 		return err
 	}
 	// A missing or empty file is a new one to bbolt. A node that lost its log must not start as if it never voted.
@@ -169,9 +192,9 @@ func (d *dir) open() (err error) {
 	if d.node == "" {
 		d.node = known
 	}
-	err = guard(d.logPath(), func() error { return d.identify(known) })
-	if err == nil && known == "" {
-		err = writeNodeFile(d.path, d.node)
+	err = guard(d.logPath(), func() error { return d.identify(known, m) })
+	if err == nil && (emptied || known != d.node) {
+		err = writeFileAtomic(d.path, nodeFile, []byte(d.node+"\n"))
 	}
 	return err
 }
@@ -232,9 +255,13 @@ func (d *dir) openDB() (err error) {
 }
 
 // identify reads the node's id from the file, or draws one for a new file.
-func (d *dir) identify(known string) error {
+func (d *dir) identify(known string, m manifest) error {
 	return d.db.Update(func(tx *bbolt.Tx) error {
+		first, _ := tx.Cursor().First()
 		for _, name := range [][]byte{bucketLogs, bucketStable, bucketMeta} {
+			if first != nil && tx.Bucket(name) == nil {
+				return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("bucket %q is missing", name)}
+			}
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -245,23 +272,41 @@ func (d *dir) identify(known string) error {
 		case node == "" && known != "":
 			return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("it is empty, but %s names node %s", nodeFile, known)}
 		case node == "":
-			node = newNodeID()
+			node = cmp.Or(d.newID, newNodeID())
 			if err := meta.Put(keyNode, []byte(node)); err != nil {
 				return err
 			}
 			if err := meta.Put(keyFormat, []byte{dirFormat}); err != nil {
 				return err
 			}
-		case known != "" && node != known:
+		case known != "" && node != known && node != m.node: // two of the three places that name the node outvote the third
 			return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("it belongs to node %s, but %s names %s", node, nodeFile, known)}
 		}
-		if f := meta.Get(keyFormat); len(f) != 1 || f[0] != dirFormat {
+		if f := meta.Get(keyFormat); len(f) != 1 || f[0] != dirFormat && f[0] != dirFormatDiscarded {
 			return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("unknown format %v", f)}
+		}
+		if node == m.node && m.writer <= LevelNewest {
+			if err := correctStable(tx.Bucket(bucketStable), m); err != nil {
+				return err
+			}
 		}
 		d.node = node
 		d.noteCluster(tx.Bucket(bucketStable).Get(keyCluster))
 		return nil
 	})
+}
+
+// correctStable repairs values of the stable store, which has no checksums, from the manifest.
+func correctStable(stable *bbolt.Bucket, m manifest) error {
+	if decodeInForce(stable.Get(keyLevel)).level > LevelNewest { // no version that ran here knew it; the log has the right one
+		if err := stable.Delete(keyLevel); err != nil {
+			return err
+		}
+	}
+	if m.cluster == "" || string(stable.Get(keyCluster)) == m.cluster {
+		return nil
+	}
+	return stable.Put(keyCluster, []byte(m.cluster))
 }
 
 // noteCluster takes note of the cluster's id, as it is on the disk.
@@ -293,14 +338,14 @@ func readNodeFile(path string) (string, error) {
 	return id, nil
 }
 
-// writeNodeFile makes the file whole or not at all.
-func writeNodeFile(dir, id string) error {
-	path := filepath.Join(dir, nodeFile)
+// writeFileAtomic writes a file of a directory completely or not at all.
+func writeFileAtomic(dir, name string, content []byte) error {
+	path := filepath.Join(dir, name)
 	f, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, privateFile)
 	if err != nil {
 		return fmt.Errorf("data dir: %w", err)
 	}
-	_, err = f.WriteString(id + "\n")
+	_, err = f.Write(content)
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
 		err = os.Rename(path+".tmp", path)

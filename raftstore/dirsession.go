@@ -26,6 +26,7 @@ type dirSession struct {
 	killed atomic.Bool
 
 	leftovers leftovers
+	manifest  atomic.Pointer[[]byte] // the content of manifestFile
 
 	writing sync.Mutex // held for a whole change of the log, disk included
 
@@ -48,6 +49,10 @@ func newDirSession(d *dir) (*dirSession, error) {
 	if err := guard(s.file(), s.measure); err != nil {
 		return nil, err
 	}
+	if err := s.verify(); err != nil {
+		return nil, err
+	}
+	s.manifest.Store(new(readManifest(d.path).encode()))
 	return s, nil
 }
 
@@ -186,14 +191,45 @@ func (s *dirSession) deleteSome(lo, hi uint64) (done bool, err error) {
 }
 
 func (s *dirSession) Set(key, val []byte) error {
-	err := s.update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketStable).Put(key, val) })
+	if bytes.Equal(key, keyManifest) {
+		return s.setManifest(val)
+	}
+	err := s.update(func(tx *bbolt.Tx) error {
+		if bytes.Equal(key, keyDiscarded) {
+			format := byte(dirFormat)
+			if len(val) > 0 {
+				format = dirFormatDiscarded
+			}
+			if err := tx.Bucket(bucketMeta).Put(keyFormat, []byte{format}); err != nil {
+				return err
+			}
+		}
+		return tx.Bucket(bucketStable).Put(key, val)
+	})
 	if err == nil && bytes.Equal(key, keyCluster) {
 		s.dir.noteCluster(val)
 	}
 	return err
 }
 
+// setManifest skips the write during a shortage of file descriptors; Get then returns the old value, and the Store tries again.
+func (s *dirSession) setManifest(val []byte) error {
+	if s.killed.Load() {
+		return errKilled
+	}
+	err := writeFileAtomic(s.dir.path, manifestFile, val)
+	if err == nil {
+		s.manifest.Store(&val)
+	} else if isShortage(err) {
+		return nil
+	}
+	return err
+}
+
 func (s *dirSession) Get(key []byte) (val []byte, err error) {
+	if bytes.Equal(key, keyManifest) {
+		return *s.manifest.Load(), nil
+	}
 	err = s.view(func(tx *bbolt.Tx) error {
 		if v := tx.Bucket(bucketStable).Get(key); v != nil {
 			val = append([]byte{}, v...)

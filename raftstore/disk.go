@@ -19,6 +19,8 @@ type Disk interface {
 
 	// start begins a session. It fails while another one lasts.
 	start() (session, error)
+	// discard replaces the Raft state with an empty log, between sessions. It returns false if the manifest does not allow that.
+	discard(cause string) (done bool, err error)
 }
 
 // session is a disk in use by one Store. Writes are synced when they return. Methods may be called from any goroutine.

@@ -259,10 +259,9 @@ func TestDamagedEntryIsNoticed(t *testing.T) {
 	must(t, os.WriteFile(file, bytes.ReplaceAll(b, []byte("marker!!"), []byte("marker!?")), 0o640))
 	d, err := OpenDir(dir)
 	must(t, err)
-	s := startSession(t, d)
-	defer s.close()
+	defer d.Close()
 	var corrupt *CorruptError
-	if err := s.GetLog(50, &raft.Log{}); !errors.As(err, &corrupt) || !strings.Contains(err.Error(), file) {
+	if _, err := d.start(); !errors.As(err, &corrupt) || !strings.Contains(err.Error(), file) {
 		t.Fatalf("got %v, want a CorruptError that names %s", err, file)
 	}
 }

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 )
 
 // Errors of this room. They are wrapped with the operation that met them; use errors.Is.
@@ -65,8 +66,17 @@ type TruncatedError struct {
 }
 
 func (e *TruncatedError) Error() string {
-	return fmt.Sprintf("log file %s is truncated: %d bytes found, %d needed; put a complete copy back, or move the whole "+
-		"data dir away so that this node joins again as a new one", e.File, e.Size, e.Needed)
+	return e.problem() + repairRemedy(e.File)
+}
+
+func (e *TruncatedError) problem() string {
+	return fmt.Sprintf("log file %s is truncated: %d bytes found, %d needed", e.File, e.Size, e.Needed)
+}
+
+// repairRemedy is the advice for a damaged file of a data directory.
+func repairRemedy(file string) string {
+	return fmt.Sprintf("; to repair it, run: innkeeper repair --data-dir %s (or put an intact copy back, or move the whole data dir away to join as a new node)",
+		filepath.Dir(file))
 }
 
 // CorruptError says that a file of the data dir cannot be understood.
@@ -76,13 +86,14 @@ type CorruptError struct {
 	Cause     error
 }
 
-func (e *CorruptError) Error() string {
+func (e *CorruptError) Error() string { return e.problem() + repairRemedy(e.File) }
+
+func (e *CorruptError) problem() string {
 	what := "log file"
 	if e.Snapshots {
 		what = "snapshot directory"
 	}
-	return fmt.Sprintf("%s %s is damaged: %v; put an intact copy back, or move the whole data dir away so that "+
-		"this node joins again as a new one", what, e.File, e.Cause)
+	return fmt.Sprintf("%s %s is damaged: %v", what, e.File, e.Cause)
 }
 
 func (e *CorruptError) Unwrap() error { return e.Cause }

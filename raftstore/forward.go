@@ -12,6 +12,7 @@ import (
 //	init      the init command of a bootstrapped cluster, as it will stand in the log
 //	newest    nothing more
 //	table     a table command, as it stands in the log but for the time
+//	report    the id of the node that asks. Any server of Level3 answers it, not only the leader
 //
 // An answer is a status byte and
 //
@@ -21,11 +22,13 @@ import (
 //	newest      uvarint seq of an event that is no older than any committed before the question
 //	table       uvarint version of the table, whether the row was there and is another
 //	older       a text: some node would not understand what was asked, which was not done. Only for commands above LevelReleased
+//	report      see peerReport.append
 const (
 	forwardRecords byte = 1
 	forwardInit    byte = 2
 	forwardNewest  byte = 3
 	forwardTable   byte = 4
+	forwardReport  byte = 5
 	forwardVersion      = 1
 
 	statusAnswered  byte = 1
@@ -34,13 +37,14 @@ const (
 	statusNewest    byte = 4
 	statusTable     byte = 5
 	statusOlder     byte = 6
+	statusReport    byte = 7
 )
 
 func splitForward(b []byte) (kind byte, body []byte, err error) {
 	if len(b) < 2 {
 		return 0, nil, errShort
 	}
-	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardTable {
+	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardReport {
 		return 0, nil, fmt.Errorf("unknown kind %d version %d", b[0], b[1])
 	}
 	return b[0], b[2:], nil

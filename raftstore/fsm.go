@@ -27,6 +27,7 @@ type fsm struct {
 type notes struct {
 	index     uint64 // of the last entry
 	placement bool   // members, table or cluster id
+	servers   bool   // the Raft configuration
 	tables    bool   // a row of a table
 	events    uint64 // came
 	entries   uint64
@@ -76,6 +77,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			n.entries++
 			n.bytes += uint64(len(l.Data))
 		}
+		n.servers = n.servers || l.Type == raft.LogConfiguration
 		f.state.index, n.index = l.Index, l.Index
 	}
 	n.events = f.state.events.last - before

@@ -73,8 +73,11 @@ func (s *Store) Servers() []ServerInfo {
 	if f.Error() != nil {
 		return nil
 	}
-	var infos []ServerInfo
-	for _, server := range f.Configuration().Servers {
+	return serverInfos(f.Configuration())
+}
+
+func serverInfos(c raft.Configuration) (infos []ServerInfo) {
+	for _, server := range c.Servers {
 		infos = append(infos, ServerInfo{ID: string(server.ID), Addr: string(server.Address), Voter: server.Suffrage == raft.Voter})
 	}
 	return infos
@@ -151,7 +154,11 @@ func (s *Store) TransferTo(ctx context.Context, id string) error {
 // longer than ctx allows goes on until it is done or the store is closed, which does not wait for it.
 func (s *Store) Snapshot(ctx context.Context) error {
 	result := make(chan error, 1)
-	s.spawnLoop(func() { result <- s.raft.Snapshot().Error() })
+	s.spawnLoop(func() {
+		err := s.raft.Snapshot().Error()
+		s.saveWitness() // so that the next start knows how far the snapshot has applied the log
+		result <- err
+	})
 	select {
 	case err := <-result:
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) {

@@ -21,7 +21,7 @@ const (
 // keeps the mode that its operator gave it, and so does everything else in it.
 func Restrict(path string) error {
 	var errs []error
-	for _, name := range []string{lockFile, logFile, nodeFile, nodeFile + ".tmp"} {
+	for _, name := range []string{lockFile, logFile, nodeFile, nodeFile + ".tmp", manifestFile} {
 		errs = append(errs, restrict(filepath.Join(path, name)))
 	}
 	return errors.Join(append(errs, restrictTree(filepath.Join(path, snapshotDir)))...)

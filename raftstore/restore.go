@@ -206,7 +206,7 @@ func (s *state) store(disk Disk, term uint64) error {
 		}
 	}
 	if err == nil {
-		err = session.SetUint64([]byte("CurrentTerm"), term) // raft's own key
+		err = session.SetUint64(keyCurrentTerm, term)
 	}
 	if err == nil {
 		err = session.Set(keyCluster, []byte(s.clusterID))

@@ -90,11 +90,12 @@ type dirSink struct {
 }
 
 func (k *dirSink) Close() error {
-	err := k.SnapshotSink.Close()
-	if err != nil {
+	if err := k.SnapshotSink.Close(); err != nil {
 		k.leftovers.add(k.ID())
+		return err
 	}
-	return err
+	writeMetaChecksum(filepath.Join(k.leftovers.dir, k.ID()))
+	return nil
 }
 
 func (k *dirSink) Cancel() error {

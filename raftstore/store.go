@@ -36,15 +36,18 @@ type Store struct {
 	reads     reads
 	clock     logClock
 	stats     counters
+	votes     *voteGuard
+	witness   *witness
 
-	leaderChanged chan struct{} // cap 1, for LeaderChanged
-	changed       chan struct{} // cap 1, for Changed
-	leaderMoved   chan struct{} // cap 1, from raft's observer to watch
-	placed        chan struct{} // cap 1, from the FSM to watch
-	applied       signal        // fired after each batch with events
-	tabled        signal        // fired after each batch with table commands
-	tablesChanged chan struct{} // cap 1, for TablesChanged
-	leveled       chan struct{} // cap 1, from the FSM to keepLevels: members or the level in force changed
+	leaderChanged  chan struct{} // cap 1, for LeaderChanged
+	changed        chan struct{} // cap 1, for Changed
+	membersChanged chan struct{} // cap 1, from the FSM to saveRepairState
+	leaderMoved    chan struct{} // cap 1, from raft's observer to watch
+	placed         chan struct{} // cap 1, from the FSM to watch
+	applied        signal        // fired after each batch with events
+	tabled         signal        // fired after each batch with table commands
+	tablesChanged  chan struct{} // cap 1, for TablesChanged
+	leveled        chan struct{} // cap 1, from the FSM to keepLevels: members or the level in force changed
 
 	knownLevel Level // in force as the disk had it; static after start
 	seenLevel  Level // in force as levelApplied saw it; of raft's FSM goroutine
@@ -76,7 +79,7 @@ func Open(config Config) (*Store, error) {
 	s := &Store{
 		config: config, log: config.Logger,
 		leaderChanged: make(chan struct{}, 1), changed: make(chan struct{}, 1),
-		leaderMoved: make(chan struct{}, 1), placed: make(chan struct{}, 1),
+		leaderMoved: make(chan struct{}, 1), placed: make(chan struct{}, 1), membersChanged: make(chan struct{}, 1),
 		tablesChanged: make(chan struct{}, 1), leveled: make(chan struct{}, 1), stopped: make(chan struct{}),
 		calls: newQuietTransport(config.CommitTimeout),
 	}
@@ -129,9 +132,15 @@ func (s *Store) start() error {
 		return fmt.Errorf("%s: %w", s.disk.file(), err)
 	}
 	s.knownLevel = known.level
+	discarded, err := s.guardVotes()
+	if err != nil {
+		return err
+	}
 	if err := s.startRaft(); err != nil {
 		return err
 	}
+	s.loops.Go(func() { survey{s, discarded}.run(s.ctx) })
+	s.loops.Go(s.saveRepairState)
 	s.collector = collector{apply: s.applyFuture, spawn: s.spawn, stats: &s.stats}
 	s.proposer = proposer{
 		send: s.send, leader: s.Leader, current: s.epoch, taken: s.taken, spawn: s.spawnLoop, stats: &s.stats,
@@ -150,7 +159,7 @@ func (s *Store) start() error {
 // startRaft makes raft run. What is damaged on the disk shows here, as an error or as a panic of raft.
 func (s *Store) startRaft() error {
 	logger := newRaftLogger(s.log)
-	s.calls.caller = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                s.stream,
 		ServerAddressProvider: byNodeID{},
 		MaxPool:               3,
@@ -158,13 +167,15 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	log, err := newCachedLog(cachedEntries, s.disk, s.calls.storing)
+	s.calls.caller = newGuardedTransport(network, s.votes, s.witness)
+	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
+	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.storing)
 	if err == nil {
 		err = checkSnapshots(s.disk)
 	}
 	if err == nil {
 		err = snapshotError(s.disk.file(), guard(s.disk.file(), func() error {
-			s.raft, err = raft.NewRaft(s.config.raft(logger), s.fsm, log, s.disk, s.disk, s.calls)
+			s.raft, err = raft.NewRaft(s.config.raft(logger), s.fsm, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, s.calls)
 			return err
 		}))
 	}

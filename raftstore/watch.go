@@ -35,11 +35,15 @@ func (s *signal) fire() {
 // onApplied runs on raft's FSM goroutine after each batch: it only counts and wakes others.
 func (s *Store) onApplied(n notes) {
 	s.calls.committed(n.index)
+	s.witness.saw(s.config.NodeID, n.index)
 	s.stats.entries.Add(n.entries)
 	s.stats.bytes.Add(n.bytes)
 	if n.placement {
 		nudge(s.placed)
 		nudge(s.leveled)
+	}
+	if n.placement || n.servers {
+		nudge(s.membersChanged)
 	}
 	if n.tables {
 		s.clock.saw(s.fsm.tablesClock(), time.Now())

@@ -75,7 +75,7 @@ func (l lived) check(t *testing.T, cfg config.Config, lost int) error {
 		}
 	}
 	says(t, err, cfg.Node.DataDir)
-	for _, remedy := range []string{"copy back", "move the whole data dir away"} {
+	for _, remedy := range []string{"innkeeper repair --data-dir " + cfg.Node.DataDir, "copy back", "move the whole data dir away"} {
 		if !strings.Contains(err.Error(), remedy) {
 			t.Errorf("no remedy (%q) in: %v", remedy, err)
 		}
@@ -198,10 +198,10 @@ func TestMissingFiles(t *testing.T) {
 			return os.WriteFile(filepath.Join(dir, logName), []byte(strings.Repeat("hello ", 10_000)), 0o640)
 		}, "header"},
 		{"node id", func(dir string) error { return os.Remove(filepath.Join(dir, "node.id")) }, ""},
-		{"node id is empty", func(dir string) error { return os.Truncate(filepath.Join(dir, "node.id"), 0) }, "empty"},
+		{"node id is empty", func(dir string) error { return os.Truncate(filepath.Join(dir, "node.id"), 0) }, ""}, // restored from the manifest
 		{"node id of another", func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, "node.id"), []byte("anothernodesid22\n"), 0o640)
-		}, "anothernodesid22"},
+		}, ""},
 		{"lock", func(dir string) error { return os.Remove(filepath.Join(dir, "lock")) }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"time"
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
@@ -34,6 +35,23 @@ func openDir(cfg *config.Config, log *slog.Logger) (raftstore.Disk, error) {
 			"data_dir", path, "err", err)
 	}
 	return d, nil
+}
+
+// repairInterval is the least time between two automatic repairs in one process. A disk that damages data faster needs an operator.
+const repairInterval = time.Minute
+
+// repairs limits how often a node discards damaged Raft state.
+type repairs struct{ last time.Time }
+
+// try returns nil if err was damage to the Raft state and another boot can repair it. The boot that failed must have stopped.
+func (r *repairs) try(disk raftstore.Disk, err error) error {
+	if !r.last.IsZero() && time.Since(r.last) < repairInterval {
+		return err
+	}
+	if err = raftstore.DiscardDamaged(disk, err); err == nil {
+		r.last = time.Now()
+	}
+	return err
 }
 
 // foundsAnother refuses a new directory in which this node alone would found a cluster, where a certain one is expected: a

@@ -1,0 +1,177 @@
+package raftstore
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
+)
+
+// The files of a snapshot. Raft writes the first two, and verifies only the state.
+const (
+	snapshotStateFile    = "state.bin"
+	snapshotMetaFile     = "meta.json"
+	snapshotChecksumFile = "meta.crc" // missing from snapshots of earlier releases
+)
+
+// snapshotFiles is the directory of one snapshot, with the position that its name gives.
+type snapshotFiles struct {
+	path string
+	logPosition
+}
+
+// listSnapshotDirs lists the finished snapshots of a data directory, newest first, whether or not they are readable.
+func listSnapshotDirs(path string) (list []snapshotFiles, err error) {
+	entries, err := os.ReadDir(filepath.Join(path, snapshotDir))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range entries {
+		s := snapshotFiles{path: filepath.Join(path, snapshotDir, e.Name())}
+		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &s.term, &s.index); err == nil && e.IsDir() && filepath.Ext(e.Name()) == "" {
+			list = append(list, s)
+		}
+	}
+	slices.SortFunc(list, func(a, b snapshotFiles) int {
+		return cmp.Or(cmp.Compare(b.index, a.index), cmp.Compare(b.path, a.path))
+	})
+	return list, nil
+}
+
+var errSnapshotMeta = errors.New("its metadata is damaged")
+
+// readMeta reads and verifies the metadata, which includes the Raft configuration. Damage is errSnapshotMeta.
+func (s snapshotFiles) readMeta() (meta raft.SnapshotMeta, err error) {
+	text, err := os.ReadFile(filepath.Join(s.path, snapshotMetaFile))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return meta, err
+	}
+	sum, _ := os.ReadFile(filepath.Join(s.path, snapshotChecksumFile))
+	if json.Unmarshal(text, &meta) != nil || meta.ID != filepath.Base(s.path) || meta.Term != s.term || meta.Index != s.index ||
+		len(sum) > 0 && !bytes.Equal(sum, metaChecksum(text)) {
+		return meta, fmt.Errorf("snapshot %s: %w", filepath.Base(s.path), errSnapshotMeta)
+	}
+	return meta, nil
+}
+
+func metaChecksum(text []byte) []byte { return appendChecksum(slices.Clip(text))[len(text):] }
+
+// writeMetaChecksum adds the checksum file to a finished snapshot. The snapshot is valid without it, so errors are ignored.
+func writeMetaChecksum(path string) {
+	if text, err := os.ReadFile(filepath.Join(path, snapshotMetaFile)); err == nil {
+		_ = writeFileAtomic(path, snapshotChecksumFile, metaChecksum(text))
+	}
+}
+
+// Open verifies a snapshot's metadata before Raft restores the snapshot or sends it to a follower.
+func (s *dirSession) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	list, err := listSnapshotDirs(s.dir.path)
+	if i := slices.IndexFunc(list, func(f snapshotFiles) bool { return filepath.Base(f.path) == id }); i >= 0 {
+		_, err = list[i].readMeta()
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.SnapshotStore.Open(id)
+}
+
+// verify looks for damage that Raft would not notice, or only much later. It removes damaged data that is redundant on this disk.
+func (s *dirSession) verify() error {
+	snapshot, err := s.verifySnapshots()
+	if err != nil {
+		return err
+	}
+	var damaged, lastTerm uint64
+	var damage error
+	err = s.view(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketLogs).ForEach(func(key, value []byte) error {
+			var entry raft.Log
+			index := binary.BigEndian.Uint64(key)
+			if err := decodeLogEntry(value, index, &entry); err != nil {
+				damaged, damage = index, err
+			}
+			lastTerm = max(lastTerm, entry.Term)
+			return nil
+		})
+	})
+	switch {
+	case err != nil:
+		return err
+	case damaged > snapshot.index:
+		return &CorruptError{File: s.file(), Cause: damage}
+	case damaged > 0: // the snapshot covers the entry
+		if err := s.DeleteRange(s.first, damaged); err != nil {
+			return err
+		}
+	}
+	// The term has no checksum, but it cannot be lower than that of an entry.
+	term, err := s.GetUint64(keyCurrentTerm)
+	if least := max(lastTerm, snapshot.term); err == nil && term < least {
+		return s.SetUint64(keyCurrentTerm, least)
+	}
+	return err
+}
+
+// verifySnapshots removes snapshots with damaged metadata if the log makes up for them, and returns the newest one that is left.
+func (s *dirSession) verifySnapshots() (newest logPosition, err error) {
+	list, err := listSnapshotDirs(s.dir.path)
+	if err != nil {
+		return newest, err
+	}
+	var damaged []snapshotFiles
+	for _, snapshot := range list {
+		// Raft would report a file that it may not open as a damaged snapshot.
+		if f, err := os.Open(filepath.Join(snapshot.path, snapshotStateFile)); err == nil {
+			f.Close()
+		} else if !errors.Is(err, os.ErrNotExist) {
+			return newest, err
+		}
+		switch _, err := snapshot.readMeta(); {
+		case errors.Is(err, errSnapshotMeta):
+			damaged = append(damaged, snapshot)
+		case err != nil:
+			return newest, err
+		case snapshot.index > newest.index:
+			newest = snapshot.logPosition
+		}
+	}
+	for _, snapshot := range damaged {
+		if snapshot.index > newest.index && (s.first > newest.index+1 || s.last < snapshot.index) {
+			return newest, lostSnapshot(s.file(), fmt.Sprintf("snapshot %s: %v", filepath.Base(snapshot.path), errSnapshotMeta))
+		}
+		if err := os.RemoveAll(snapshot.path); err != nil {
+			return newest, err
+		}
+	}
+	return newest, nil
+}
+
+// renewingSnapshots has a leader take a new snapshot when it cannot read the one that a follower needs. Raft would retry the damaged one
+// until the next regular snapshot, which may be hours away.
+type renewingSnapshots struct {
+	raft.SnapshotStore
+	store    *Store
+	renewing atomic.Bool
+}
+
+func (r *renewingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, data, err := r.SnapshotStore.Open(id)
+	if s := r.store; err != nil && !isShortage(err) && s.started.Load() && !r.renewing.Swap(true) {
+		s.log.Warn("snapshot of the partition log cannot be read; writing a new one", "snapshot", id, "error", err)
+		s.spawnLoop(func() {
+			defer r.renewing.Store(false)
+			_ = s.Snapshot(s.ctx) // after a failure, the next Open tries again
+		})
+	}
+	return meta, data, err
+}

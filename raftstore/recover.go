@@ -1,0 +1,251 @@
+package raftstore
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
+)
+
+// RecoverOptions are the options of Recover.
+type RecoverOptions struct {
+	// Keep names other surviving nodes. They remain members, so the cluster waits for the stored messages that only they have.
+	Keep []string
+	// AcceptLoss allows the recovery of a damaged directory, from the part of the log that precedes the damage.
+	AcceptLoss bool
+	// DryRun only reads the directory.
+	DryRun bool
+}
+
+// Recovered describes the state that Recover found.
+type Recovered struct {
+	NodeID          string
+	FormerClusterID string
+	ClusterID       string // "" after a dry run
+	// Term and Index identify the last entry. Of two nodes, the one with the higher term, or else the higher index, is more up to date.
+	Term, Index uint64
+	LastSeq     uint64
+	Occupied    int
+	Damage      error // why later entries may be missing; nil if the directory is intact
+}
+
+// ErrWouldLose is returned for a damaged directory unless the caller accepts the loss.
+var ErrWouldLose = errors.New("committed changes may be lost")
+
+// Recover turns the data directory of a stopped node into the only voter of a new cluster, for when the quorum is permanently lost.
+// The new state includes every entry of the node's log, because the node cannot know which of the last ones were committed. The node
+// keeps its id and its stored messages. The cluster gets a new id, so nodes of the old cluster cannot interfere if they return.
+func Recover(path string, o RecoverOptions) (Recovered, error) {
+	if IsNew(path) && !exists(filepath.Join(path, snapshotDir)) {
+		return Recovered{}, fmt.Errorf("%s is not the data directory of a node", path)
+	}
+	source, unlock, err := openStopped(path)
+	if err != nil {
+		return Recovered{}, err
+	}
+	defer unlock()
+	return source.recoverInto(path, o)
+}
+
+// salvage is the state that can be read from the Raft files in a directory, even if they are damaged.
+type salvage struct {
+	manifest  manifest // node is always set; the other fields only if the directory has a manifest
+	state     *state
+	last      logPosition  // of the last entry in state
+	term      uint64       // the current term
+	servers   []ServerInfo // nil if unknown
+	discarded bool         // the node has not caught up since its state was discarded
+	damage    error
+}
+
+// openStopped locks a data directory and reads it.
+func openStopped(path string) (s *salvage, unlock func() error, err error) {
+	lock, err := lockDir(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err = finishReplacement(path); err == nil {
+		s, err = readSalvage(path)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, lock.Close())
+	}
+	return s, lock.Close, nil
+}
+
+func readSalvage(path string) (*salvage, error) {
+	s := &salvage{state: newState(), manifest: readManifest(path)}
+	if s.manifest.writer > LevelNewest {
+		return nil, fmt.Errorf("data dir %s was written by a newer version; use that version", path)
+	}
+	snapshots, err := listSnapshotDirs(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, snapshot := range snapshots {
+		if s.loadSnapshot(snapshot) {
+			break
+		}
+	}
+	file := filepath.Join(path, logFile)
+	if err := checkLogFile(file, true); isDamage(err) {
+		s.damage = errors.New(damageReason(err))
+	} else if err != nil {
+		return nil, err
+	}
+	stored := ""
+	if err := guard(file, func() (err error) { stored, err = s.replayLog(file); return err }); err != nil {
+		s.damage = cmp.Or(s.damage, errors.New(damageReason(err)))
+	}
+	if len(snapshots) > 0 && s.last.index < snapshots[0].index {
+		s.damage = cmp.Or(s.damage, fmt.Errorf("snapshot %s cannot be read", snapshots[0].path))
+	}
+	known, _ := readNodeFile(filepath.Join(path, nodeFile))
+	if m := s.manifest.node; m == "" || known != "" && known == stored && known != m { // left by an earlier node
+		s.manifest = manifest{node: cmp.Or(known, stored, newNodeID())}
+	}
+	return s, s.state.inForce().beyond(LevelNewest)
+}
+
+// loadSnapshot relies on the checksums inside the state, so it also works if the snapshot's metadata is damaged.
+func (s *salvage) loadSnapshot(snapshot snapshotFiles) bool {
+	f, err := os.Open(filepath.Join(snapshot.path, snapshotStateFile))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	loaded, err := readState(f)
+	if err != nil {
+		return false
+	}
+	s.state, s.last = loaded, snapshot.logPosition
+	if meta, err := snapshot.readMeta(); err == nil {
+		s.servers = serverInfos(meta.Configuration)
+	}
+	return true
+}
+
+// replayLog applies the entries after the snapshot, up to the first one that is missing or damaged. It returns the node id in the file.
+func (s *salvage) replayLog(file string) (node string, err error) {
+	db, err := bbolt.Open(file, privateFile, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
+	if err != nil {
+		return "", err
+	}
+	defer db.Close()
+	err = db.View(func(tx *bbolt.Tx) error {
+		if meta := tx.Bucket(bucketMeta); meta != nil {
+			node = string(meta.Get(keyNode))
+		}
+		if stable := tx.Bucket(bucketStable); stable != nil {
+			s.discarded = len(stable.Get(keyDiscarded)) > 0
+			if term := stable.Get(keyCurrentTerm); len(term) == 8 {
+				s.term = binary.BigEndian.Uint64(term)
+			}
+		}
+		logs := tx.Bucket(bucketLogs)
+		if logs == nil {
+			return errors.New("the log has no entries bucket")
+		}
+		return s.applyEntries(logs.Cursor())
+	})
+	return node, err
+}
+
+func (s *salvage) applyEntries(c *bbolt.Cursor) error {
+	for key, value := c.Seek(indexKey(s.last.index + 1)); key != nil; key, value = c.Next() {
+		index := s.last.index + 1
+		if string(key) != string(indexKey(index)) {
+			return fmt.Errorf("entry %d is missing", index)
+		}
+		var entry raft.Log
+		if err := decodeLogEntry(slices.Clone(value), index, &entry); err != nil {
+			return err
+		}
+		if entry.Term < s.last.term {
+			return nil // left over from before a snapshot was installed, and never committed
+		}
+		switch entry.Type {
+		case raft.LogCommand:
+			if _, _, err := s.state.apply(entry.Data); err != nil {
+				return fmt.Errorf("entry %d: %w", index, err)
+			}
+		case raft.LogConfiguration:
+			s.servers = serverInfos(raft.DecodeConfiguration(entry.Data))
+		}
+		s.last = logPosition{entry.Term, index}
+	}
+	return nil
+}
+
+// indispensable reports whether the other voters are known to have no quorum without this node.
+func (s *salvage) indispensable() bool {
+	if s.manifest.redundant || quorumWithout(s.servers, s.manifest.node) {
+		return false // in doubt, discard: that can be undone, and does not start a second cluster
+	}
+	return s.manifest.writer != 0 || s.servers != nil
+}
+
+// best is s, or the state that was set aside in path if the node has not caught up with that yet.
+func (s *salvage) best(path string) *salvage {
+	if !s.discarded {
+		return s
+	}
+	old, err := readSalvage(filepath.Join(path, replacedDir))
+	if err != nil || !s.last.before(old.last) {
+		s.damage = cmp.Or(s.damage, errors.New("the node's Raft state was discarded, and it has not received the whole log since"))
+		return s
+	}
+	old.manifest, old.term = s.manifest, max(old.term, s.term)
+	return old
+}
+
+// recoverInto replaces the Raft state in the locked data directory path.
+func (s *salvage) recoverInto(path string, o RecoverOptions) (Recovered, error) {
+	s = s.best(path)
+	state, node := s.state, s.manifest.node
+	r := Recovered{
+		NodeID: node, FormerClusterID: state.clusterID, Term: s.last.term, Index: s.last.index,
+		LastSeq: state.events.last, Occupied: state.occupied, Damage: s.damage,
+	}
+	if state.clusterID == "" {
+		return r, fmt.Errorf("data dir %s has no readable cluster state (%w); use another node's directory, or restore a backup with innkeeper restore",
+			path, cmp.Or(s.damage, ErrNoCluster))
+	}
+	kept, err := keptMembers(state.members, node, o.Keep)
+	switch {
+	case err != nil || o.DryRun:
+		return r, err
+	case s.damage != nil && !o.AcceptLoss:
+		return r, fmt.Errorf("%w: data dir %s is readable up to entry %d (event seq %d): %w", ErrWouldLose, path, r.Index, r.LastSeq, s.damage)
+	}
+	state.reincarnate(node)
+	state.members, state.index = changeMembers(state.members, kept, nil), s.last.index
+	r.ClusterID = state.clusterID
+	m := manifest{node: node, cluster: r.ClusterID, writer: LevelNewest}
+	return r, replaceState(path, m, func(disk Disk) error { return state.store(disk, max(s.term, s.last.term, 1)) })
+}
+
+// keptMembers returns the members named in keep, marked as dead.
+func keptMembers(members []Member, self string, keep []string) (kept []Member, err error) {
+	for _, node := range keep {
+		i, found := findMember(members, node)
+		if !found {
+			var ids []string
+			for _, m := range members {
+				ids = append(ids, m.Node)
+			}
+			return nil, fmt.Errorf("node %q is not a member; the members are %q", node, ids)
+		}
+		if m := members[i]; node != self {
+			m.State = Dead
+			kept = append(kept, m)
+		}
+	}
+	return kept, nil
+}

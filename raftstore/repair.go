@@ -1,0 +1,251 @@
+package raftstore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// keyDiscarded of the stable store holds the reason why the Raft state was discarded, until the node has caught up with a leader.
+var keyDiscarded = []byte("innkeeper.discarded")
+
+// Directories in a data directory that are used to replace its Raft state.
+const (
+	stagingDir  = "raft.new.tmp" // the new files, while they are written
+	pendingDir  = "raft.new"     // the new files, complete; whoever locks the data directory next moves them into place
+	replacedDir = "raft.old"     // the files that were replaced last
+	olderDir    = "raft.old.1"   // the files that were replaced before those
+)
+
+// isDamage reports whether err means that stored Raft state is unusable, rather than inaccessible.
+func isDamage(err error) bool {
+	_, corrupt := errors.AsType[*CorruptError](err)
+	_, truncated := errors.AsType[*TruncatedError](err)
+	fatal, stopped := errors.AsType[*FatalError](err)
+	return corrupt || truncated || stopped && fatal.Kind == FatalCorrupt
+}
+
+// DiscardDamaged handles an error of Open or Config.OnFatal, after the Store has been closed. If the error is damage and the other voters
+// form a quorum, it sets the Raft state aside and returns nil. The next Store on the disk keeps the node id, receives the log from
+// the leader, and does not vote until then. In every other case it returns an error that wraps cause.
+func DiscardDamaged(d Disk, cause error) error {
+	if !isDamage(cause) {
+		return cause
+	}
+	switch done, err := d.discard(damageReason(cause)); {
+	case err != nil:
+		return fmt.Errorf("%w\nthe automatic repair failed: %w", cause, err)
+	case !done:
+		return cause
+	}
+	return nil
+}
+
+// damageReason is the part of an error that describes the damage, without the remedy.
+func damageReason(err error) string {
+	if e, ok := errors.AsType[*CorruptError](err); ok {
+		return e.problem()
+	}
+	if e, ok := errors.AsType[*TruncatedError](err); ok {
+		return e.problem()
+	}
+	return err.Error()
+}
+
+func (d *MemDisk) discard(cause string) (bool, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	saved := d.stable[string(keyManifest)]
+	m := decodeManifest(saved)
+	if d.session != nil || !m.allowsDiscard() {
+		return false, nil
+	}
+	clear(d.logs)
+	d.first, d.last, d.snaps = 0, 0, nil
+	d.numbers = map[string]uint64{string(keyCurrentTerm): 1}
+	d.stable = map[string][]byte{string(keyManifest): saved, string(keyCluster): []byte(m.cluster), string(keyDiscarded): []byte(cause)}
+	return true, nil
+}
+
+func (d *dir) discard(cause string) (bool, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.inUse {
+		return false, nil
+	}
+	_ = d.closeDB() // the file is about to be set aside
+	lock, err := lockDir(d.path)
+	if err != nil {
+		return false, err
+	}
+	defer lock.Close()
+	m := readManifest(d.path)
+	if known, _ := readNodeFile(filepath.Join(d.path, nodeFile)); !m.allowsDiscard() || known != "" && known != m.node {
+		return false, nil
+	}
+	return true, discardState(d.path, m, cause)
+}
+
+// discardState replaces the Raft state in a locked data directory with an empty log.
+func discardState(path string, m manifest, cause string) error {
+	m.writer, m.redundant = LevelNewest, true
+	return replaceState(path, m, func(disk Disk) error {
+		s, err := disk.start()
+		if err != nil {
+			return err
+		}
+		// With a term the node counts as having state, so it founds no cluster.
+		return errors.Join(s.SetUint64(keyCurrentTerm, 1), s.Set(keyCluster, []byte(m.cluster)), s.Set(keyDiscarded, []byte(cause)), s.close())
+	})
+}
+
+// replaceState replaces the Raft state in a locked data directory with what fill writes to an empty disk. The replacement is atomic
+// across crashes. Other files, such as stored messages, are not touched.
+func replaceState(path string, m manifest, fill func(Disk) error) error {
+	staging := filepath.Join(path, stagingDir)
+	if err := stageState(staging, m, fill); err != nil {
+		return errors.Join(err, os.RemoveAll(staging))
+	}
+	if err := os.Rename(staging, filepath.Join(path, pendingDir)); err != nil {
+		return err
+	}
+	if err := syncDir(path); err != nil {
+		return err
+	}
+	return finishReplacement(path)
+}
+
+func stageState(staging string, m manifest, fill func(Disk) error) error {
+	if err := os.RemoveAll(staging); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(staging, replacedDir), privateDir); err != nil {
+		return err
+	}
+	disk := &dir{path: staging, newID: m.node}
+	if err := errors.Join(fill(disk), disk.Close()); err != nil {
+		return err
+	}
+	return writeFileAtomic(staging, manifestFile, m.encode())
+}
+
+// finishReplacement moves pending files into place in a locked data directory, if there are any. It can be repeated after a crash.
+func finishReplacement(path string) error {
+	pending := filepath.Join(path, pendingDir)
+	old := filepath.Join(pending, replacedDir)
+	if !exists(pending) {
+		return nil
+	}
+	// The log goes first: an older release refuses a directory without a log, and one with a discarded log.
+	for _, name := range []string{logFile, snapshotDir, nodeFile, manifestFile} {
+		if !exists(filepath.Join(pending, name)) {
+			continue
+		}
+		if err := renameIfExists(filepath.Join(path, name), filepath.Join(old, name)); err != nil {
+			return err
+		}
+		if err := os.Rename(filepath.Join(pending, name), filepath.Join(path, name)); err != nil {
+			return err
+		}
+	}
+	if exists(old) {
+		replaced, older := filepath.Join(path, replacedDir), filepath.Join(path, olderDir)
+		if err := errors.Join(syncDir(old), os.RemoveAll(older), renameIfExists(replaced, older), os.Rename(old, replaced)); err != nil {
+			return err
+		}
+	}
+	if err := syncDir(path); err != nil {
+		return err
+	}
+	return os.RemoveAll(pending)
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+func renameIfExists(from, to string) error {
+	if !exists(from) {
+		return nil
+	}
+	return os.Rename(from, to)
+}
+
+// readManifest returns the zero manifest if the data directory has no valid one.
+func readManifest(path string) manifest {
+	b, _ := os.ReadFile(filepath.Join(path, manifestFile))
+	return decodeManifest(b)
+}
+
+// RepairOptions are the options of Repair.
+type RepairOptions struct {
+	// Rejoin discards the Raft state even if it is intact, along with the cluster id, so that the node can join a recovered cluster.
+	Rejoin bool
+	// AcceptLoss is RecoverOptions.AcceptLoss, for a node without which the cluster has no quorum.
+	AcceptLoss bool
+}
+
+// Repaired describes what Repair did. At most one of Discarded and Recovered is set; neither means that no damage is left.
+type Repaired struct {
+	NodeID    string
+	Discarded bool       // the node will receive the log from the leader
+	Recovered *Recovered // the node now forms a new cluster
+}
+
+// Repair makes the data directory of a stopped node usable again. It discards damaged Raft state, unless the node is known to be
+// indispensable for a quorum; then it does what Recover does.
+func Repair(path string, o RepairOptions) (Repaired, error) {
+	if IsNew(path) && !exists(filepath.Join(path, snapshotDir)) {
+		return Repaired{}, fmt.Errorf("%s is not the data directory of a node", path)
+	}
+	cause := "innkeeper repair --rejoin"
+	if !o.Rejoin {
+		node, err := checkDir(path)
+		if !isDamage(err) {
+			return Repaired{NodeID: node}, err
+		}
+		cause = damageReason(err)
+	}
+	source, unlock, err := openStopped(path)
+	if err != nil {
+		return Repaired{}, err
+	}
+	defer unlock()
+	m := source.manifest
+	if o.Rejoin {
+		m.cluster = ""
+	} else if source.indispensable() {
+		r, err := source.recoverInto(path, RecoverOptions{AcceptLoss: o.AcceptLoss})
+		return Repaired{NodeID: m.node, Recovered: &r}, err
+	} else {
+		m.cluster = cmp.Or(m.cluster, source.state.clusterID)
+	}
+	return Repaired{NodeID: m.node, Discarded: true}, discardState(path, m, cause)
+}
+
+// checkDir runs the checks and the lossless repairs of a start.
+func checkDir(path string) (node string, err error) {
+	if interrupted(path) {
+		return "", fmt.Errorf("data dir %s: %w", path, ErrRestoring)
+	}
+	d := &dir{path: path}
+	s, err := d.start()
+	if err != nil {
+		return "", errors.Join(err, d.Close())
+	}
+	if err := s.close(); err != nil {
+		return "", err
+	}
+	source, unlock, err := openStopped(path)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	if source.damage != nil && !source.discarded {
+		return "", &CorruptError{File: d.logPath(), Cause: source.damage}
+	}
+	return d.node, nil
+}
