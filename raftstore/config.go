@@ -54,6 +54,9 @@ type Config struct {
 	RPCTimeout    time.Duration // for raft's calls between nodes; default 3s
 	ApplyTimeout  time.Duration // for a command to be committed, before its outcome is called unknown; default 5s
 	DiskTimeout   time.Duration // a leader whose write takes longer stops, and a follower whose write takes twice as long while there is a leader; default 10s
+	// VoterWait is how long a node that has just started waits for all other voters before it votes without them. A node restored from
+	// an old copy of its disk is harmless if the others return within this time. Default 5s.
+	VoterWait time.Duration
 
 	// A snapshot is taken when this many entries came since the last one, looked at every one to two intervals; this
 	// many entries before it stay for followers that lag. Full entries have 64 KB. Defaults 4096, 30s, 1024.
@@ -105,6 +108,7 @@ func (c *Config) complete() error {
 	setDefault(&c.RPCTimeout, 3*time.Second)
 	setDefault(&c.ApplyTimeout, 5*time.Second)
 	setDefault(&c.DiskTimeout, 10*time.Second)
+	setDefault(&c.VoterWait, 5*time.Second)
 	setDefault(&c.SnapshotEntries, 4096)
 	setDefault(&c.SnapshotInterval, 30*time.Second)
 	setDefault(&c.TrailingEntries, 1024)

@@ -68,8 +68,14 @@
 // fails, or hangs while there is a leader, cuts the node off from the others at once, is reported through OnFatal as a FatalError
 // and stops the Store; nothing is retried, since nobody knows what a failed sync has left behind. The same goes for an
 // entry that cannot be decoded and a log of another cluster. A data dir that is truncated, damaged or in use is an
-// error of OpenDir or Open that names the file. A lost log makes a node unable to start, not a new one under the old
-// id, which could vote twice.
+// error of OpenDir or Open that names the file.
+//
+// # Stale and damaged state
+//
+// After a start, votePolicy restricts a node's votes until it has caught up, because its disk may be an old copy. survey.go collects
+// what the policy needs, voteguard.go enforces it, and witness.go keeps the evidence that proves a node stale. dirverify.go finds damage,
+// and repair.go discards damaged state where the manifest says that the other voters have a quorum. Recover makes a new cluster from
+// the directory of a stopped node.
 //
 // # Backups
 //

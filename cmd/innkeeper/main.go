@@ -64,6 +64,8 @@ type commands struct {
 
 	Backup  backupCmd  `cmd:"" group:"operate" help:"Back up a running cluster to a file."`
 	Restore restoreCmd `cmd:"" group:"run" help:"Create the data directory of a new cluster from a backup."`
+	Repair  repairCmd  `cmd:"" group:"run" help:"Repair the damaged data directory of a stopped node."`
+	Recover recoverCmd `cmd:"" group:"run" help:"Continue from one stopped node after the quorum is permanently lost."`
 
 	Secret secretCmd `cmd:"" group:"run" help:"Print a new secret, for cluster.secrets or admin.tokens."`
 

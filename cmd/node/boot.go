@@ -201,7 +201,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 		ClusterListener: e.cluster, GossipListener: e.gossip, GossipPacket: e.packet, Net: n.net, Keys: n.keys,
 		Log: b.members, Observer: (*observer)(b), InSync: func(part uint32) []string { return b.replicas.Holders(part, clusterView{b}.Members()) },
 		Needed: func(ctx context.Context) error { return b.overview.Whole(ctx) },
-		Level:  int(raftstore.LevelNewest), Kinds: kindLevels,
+		Level:  int(cmp.Or(n.opts.Level, raftstore.LevelNewest)), Kinds: kindLevels,
 		OnTwin: func(err *cluster.TwinError) { b.fail(err) },
 		Join:   c.Node.Join, BootstrapExpect: c.Node.BootstrapExpect, Partitions: c.Cluster.Partitions,
 		TrustRefused: c.Cluster.TrustRefused == nil || *c.Cluster.TrustRefused,
@@ -229,7 +229,7 @@ func (b *boot) openLog() (err error) {
 		Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax,
 		RetentionMaxBytes: b.retained(c.StateEvents.RetentionMaxBytes), RetentionAge: c.StateEvents.RetentionAge,
 		OnFatal: b.fail, Clock: b.clock,
-		Boot: b.id, Release: n.release(),
+		Boot: b.id, Release: n.release(), Level: n.opts.Level,
 		Linked: func(node string) raftstore.Level { return raftstore.Level(b.cluster.PeerLevel(node)) },
 	}
 	if n.opts.Log != nil {

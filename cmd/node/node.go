@@ -53,6 +53,8 @@ type Options struct {
 	// Log may change how the log runs before it is opened, where its own defaults do not fit; nil leaves them. For
 	// simulations.
 	Log func(*raftstore.Config)
+	// Level is the feature level that the node announces; 0 is the newest. For simulations of downgrades.
+	Level raftstore.Level
 
 	// TrustAdmin lets everybody use the control API where there are no tokens, from whatever address. For simulations, whose
 	// networks have no loopback.
@@ -72,6 +74,7 @@ type Node struct {
 	keys     *secure.Keys    // of the cluster
 	issuers  *issuers.Keeper // outlives boots, so that keys are there while their address is not
 	ownsDisk bool
+	repairs  repairs // of Run's goroutine
 	certs    certificates
 	tracer   *tracing.Tracer                // nil: tracing is off
 	addr     atomic.Pointer[addresses]      // as bound: port 0 and names are resolved when they are
@@ -280,6 +283,9 @@ func (n *Node) Run(ctx context.Context) error {
 			if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 				return nil // told to stop before it had started
 			}
+			if err = n.repairs.try(n.disk, err); err == nil {
+				continue
+			}
 			if n.boot.Load() == nil {
 				err = &StartError{err}
 			}
@@ -292,7 +298,6 @@ func (n *Node) Run(ctx context.Context) error {
 		if !again {
 			return err
 		}
-		n.log.Warn("this node was declared dead by the cluster; starting again under a new boot id", "node", n.disk.NodeID(), "boot", b.id)
 	}
 }
 
@@ -323,9 +328,11 @@ func (n *Node) watch(ctx context.Context, b *boot) (again bool, err error) {
 		return false, errKilled
 	case err := <-b.fatal:
 		b.stop(false)
-		return false, n.broke(err)
+		err = n.repairs.try(n.disk, err)
+		return err == nil, n.broke(err)
 	case <-b.dead:
 		b.stop(false)
+		n.log.Warn("this node was declared dead by the cluster; starting again under a new boot id", "node", n.disk.NodeID(), "boot", b.id)
 		return true, nil
 	}
 }
