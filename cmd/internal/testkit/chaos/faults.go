@@ -22,7 +22,7 @@ type faultScenario struct {
 }
 
 // quickFaults selects the scenarios that -quick runs.
-const quickFaults = "^(restore-all|hang-leader)$"
+const quickFaults = "^hang-leader$"
 
 // injecting returns a scenario that applies node faults in turn: to the leader if a fault says so, and otherwise to a follower.
 func injecting(name string, faults ...fault) faultScenario {

@@ -139,6 +139,8 @@ func main() {
 		code = max(code, rollingMain(*bin, smallest))
 		fmt.Println("an upgrade, and back:")
 		code = max(code, upgradeMain(*bin, []string{"-quick"}))
+		fmt.Println("the same from the latest release, with stored messages:")
+		code = max(code, upgradeMain(*bin, []string{"-quick", "-no-new-feature", "-from", releases[len(releases)-1].commit}))
 		fmt.Println("another number of partitions, and back:")
 		code = max(code, recutMain(*bin, recutShortest))
 		fmt.Println("messages while nodes are killed:")

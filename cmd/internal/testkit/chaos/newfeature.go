@@ -23,7 +23,8 @@ const (
 	greeted = `msg="planted frame"`
 	refused = "refused a node: its version does not know what the cluster uses"
 
-	refusedRaft = "refused Raft of a node whose version does not know what the cluster uses"
+	refusesItself = "the cluster uses what this version does not know"
+	refusedRaft   = "refused Raft of a node whose version does not know what the cluster uses"
 )
 
 // buildPlanted builds this version with the planted feature from the sources in dir.
@@ -124,6 +125,14 @@ func (u *upgrade) comeTooLate(ctx context.Context, s *stage, crowd talkers) erro
 	}
 	if err := late.Start(u.older); err != nil {
 		return err
+	}
+	if u.modern {
+		// A release that knows feature levels finds the higher level in its own log, names the remedy and exits.
+		if err := awaitLogged(ctx, late, refusesItself); err != nil {
+			return err
+		}
+		s.ps.kill9(late)
+		return errors.Join(s.ps.start(late), s.ps.ready(ctx, late))
 	}
 	if err := awaitLogged(ctx, lead, refused); err != nil {
 		return err

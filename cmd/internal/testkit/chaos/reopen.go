@@ -56,6 +56,9 @@ func (u *upgrade) reopen(ctx context.Context, s *stage, before, after archive) e
 	if err := s.ps.startAll(ctx); err != nil {
 		return err
 	}
+	if err := u.checkStored(ctx, "after all nodes restarted as the newer version"); err != nil {
+		return err
+	}
 	whole := archive{by: u.older, events: events, settings: before.settings}
 	for _, p := range s.ps.procs {
 		if err := u.check(ctx, p, whole); err != nil {

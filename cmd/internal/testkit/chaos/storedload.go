@@ -56,19 +56,25 @@ func buildSkewed(ctx context.Context, into string) (string, error) {
 	return bin, err
 }
 
-// startInjector creates the namespace, starts the workload, and attaches an injector to the striker. The namespace is created
-// through the control API, because the first release does not accept persist in its configuration file.
-func (s *striker) startInjector(ctx context.Context, seed uint64) error {
+// startStoredLoad creates the namespace and starts the workload. The namespace is created through the control API, because the
+// first release does not accept persist in its configuration file.
+func startStoredLoad(ctx context.Context, ps *processes) (*storedLoad, error) {
 	namespace := map[string]any{"id": writers.Namespace, "persist": writers.Retention.String()}
-	if _, err := s.ps.procs[0].control(ctx, "POST", "/apps/demo/namespaces", namespace); err != nil {
-		return err
+	if _, err := ps.procs[0].control(ctx, "POST", "/apps/demo/namespaces", namespace); err != nil {
+		return nil, err
 	}
 	cfg := writers.Config{Endpoint: guest, Channels: storedChannels, Every: storedEvery}
-	for _, p := range s.ps.procs {
+	for _, p := range ps.procs {
 		cfg.Nodes = append(cfg.Nodes, writers.Node{Name: p.Name, Addr: p.Client})
 	}
-	s.injector = &injector{striker: s, load: &storedLoad{writers.Start(ctx, cfg), s.ps}, rng: rand.New(rand.NewPCG(seed, 3))}
-	return nil
+	return &storedLoad{writers.Start(ctx, cfg), ps}, nil
+}
+
+// startInjector starts the workload and lets the striker apply node faults.
+func (s *striker) startInjector(ctx context.Context, seed uint64) error {
+	load, err := startStoredLoad(ctx, s.ps)
+	s.injector = &injector{striker: s, load: load, rng: rand.New(rand.NewPCG(seed, 3))}
+	return err
 }
 
 // awaitHealthy waits until all nodes are ready and own partitions, all channels accept publishes, and each writer is at its

@@ -25,10 +25,15 @@ type upgrade struct {
 	older, newer string // binaries
 	planted      string // the newer one with a feature that no release has
 
-	runs  map[*proc]string // the binary of each node
-	due   []string         // channels that came and went
-	party *assembly
-	book  *book
+	// modern is set if the older version knows feature levels and stores messages, as all releases after the first do.
+	modern    bool
+	noFeature bool // skip the second cluster, in which a new feature begins
+
+	runs   map[*proc]string // the binary of each node
+	due    []string         // channels that came and went
+	party  *assembly
+	book   *book
+	stored *storedLoad // nil unless modern
 }
 
 // upgradeMain runs `chaos upgrade` and returns the exit code.
@@ -37,12 +42,13 @@ func upgradeMain(bin string, args []string) int {
 	from := flags.String("from", released, "`commit` to upgrade from; it is built from git history")
 	quick := flags.Bool("quick", false, "60 clients instead of 2,000")
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
+	noFeature := flags.Bool("no-new-feature", false, "skip the second cluster, in which a feature begins that the release does not know")
 	flags.Parse(args)
 	if flags.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; upgrade takes flags only\n", flags.Arg(0))
 		return 2
 	}
-	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200}, newer: bin}
+	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200}, newer: bin, noFeature: *noFeature}
 	if *quick {
 		u.clients, u.channels, u.rate = 60, 20, 100
 	}
@@ -78,13 +84,17 @@ func (u *upgrade) build(ctx context.Context, commit string, keep bool) error {
 	if u.older, err = buildRelease(ctx, ".", commit, dir); err != nil {
 		return err
 	}
-	if u.planted, err = buildPlanted(ctx, ".", dir); err != nil {
-		return err
+	stories := []func(context.Context, *stage) error{u.run}
+	if !u.noFeature {
+		if u.planted, err = buildPlanted(ctx, ".", dir); err != nil {
+			return err
+		}
+		stories = append(stories, u.begin)
 	}
 	if u.newer, err = closing(dir, u.newer); err != nil {
 		return err
 	}
-	for _, story := range []func(context.Context, *stage) error{u.run, u.begin} {
+	for _, story := range stories {
 		if _, err = play(ctx, u.older, 0, keep, rollingDelay, func(ctx context.Context, s *stage) (string, error) { return "", story(ctx, s) }); err != nil {
 			return err
 		}
@@ -104,6 +114,16 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	}
 	if u.book, err = newBook(ctx, s.ps.procs[0]); err != nil {
 		return err
+	}
+	st, err := s.ps.procs[0].status()
+	if err != nil {
+		return err
+	}
+	if u.modern = st.Level > 0; u.modern {
+		if u.stored, err = startStoredLoad(ctx, s.ps); err != nil {
+			return err
+		}
+		defer u.stored.Stop()
 	}
 	crowd := u.gather(s.ps.procs)
 	leave, err := crowd.listen(ctx)
@@ -125,12 +145,18 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	if err := u.replaceAll(ctx, s, crowd, u.newer); err != nil {
 		return err
 	}
+	if err := u.checkStored(ctx, "after the upgrade"); err != nil {
+		return err
+	}
 	after, err := backup(ctx, s.ps.procs[0], u.newer)
 	if err != nil {
 		return err
 	}
 	fmt.Println("      and back:")
 	if err := u.replaceAll(ctx, s, crowd, u.older); err != nil {
+		return err
+	}
+	if err := u.checkStored(ctx, "after the rollback"); err != nil {
 		return err
 	}
 	before, err := backup(ctx, s.ps.procs[0], u.older)
@@ -159,6 +185,22 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	fmt.Printf("ok    rolling upgrade and back: only the %d state events due; %d messages acknowledged, each heard once and in order by all subscribers\n",
 		len(held)+2*len(u.due), acks)
 	return u.reopen(ctx, s, before, after)
+}
+
+// checkStored requires every acknowledged message of the namespace with persist to be in history exactly once.
+func (u *upgrade) checkStored(ctx context.Context, when string) error {
+	if u.stored == nil {
+		return nil
+	}
+	if err := errors.Join(u.stored.awaitHealthy(ctx), u.stored.readThrough(ctx, nil, when)); err != nil {
+		return err
+	}
+	seen := u.stored.Observed()
+	if found := seen.Check(); len(found) > 0 {
+		return fmt.Errorf("%d violations, the first: %v", len(found), found[0])
+	}
+	fmt.Printf("      stored messages %s: %s\n", when, summarize(seen))
+	return nil
 }
 
 // replaceAll replaces each node by one of another version. The leader comes last, so that either version leads the other.

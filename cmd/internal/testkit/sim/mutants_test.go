@@ -202,6 +202,27 @@ var mutants = []bug{
 		run: "TestBadDisks", want: "run|panic", // raft may miss entries at once
 	},
 	{
+		name: "each node trusts its own clock",
+		file: "cluster/clock/measure.go",
+		old:  `electors := c.cfg.Electors()`,
+		new:  `electors := []string{c.cfg.Node}`,
+		run:  "TestContainment/clock-ahead", want: `G10: kept:\d+: lost`,
+	},
+	{
+		name: "an owner trusts its disk after a restart",
+		file: "archive/stored/verify.go",
+		old:  `v := &verification{merging: true}`,
+		new:  `v := &verification{verified: true}`,
+		run:  "TestContainment/restore-all", want: `G10: kept:\d+: lost`,
+	},
+	{
+		name: "persist does not raise the feature level",
+		file: "cmd/node/compat/compat.go",
+		old:  `if f.inUse(u) {`,
+		new:  `if false {`,
+		run:  "TestContainment/downgrade", want: `G10: kept:\d+: lost`,
+	},
+	{
 		// Here a leader always has something to tell, and notices by that.
 		name: "an idle leader answers in the place of its followers",
 		file: "raftstore/quiet.go",
@@ -233,6 +254,14 @@ var mutants = []bug{
 
 func (b bug) edits() []edit { return append([]edit{{File: b.file, Old: b.old, New: b.new}}, b.also...) }
 
+// pattern is the value of -run. Go does not split a pattern at a slash inside parentheses, so a single subtest gets none.
+func (b bug) pattern() string {
+	if test, sub, ok := strings.Cut(b.run, "/"); ok && !strings.Contains(b.run, "|") {
+		return "^" + test + "$/^" + sub + "$"
+	}
+	return "^(" + b.run + ")$"
+}
+
 // TestBugsCanBePlanted fails soon after the source has changed where a bug is planted.
 func TestBugsCanBePlanted(t *testing.T) {
 	for _, m := range mutants {
@@ -262,7 +291,7 @@ func TestPlantedBugs(t *testing.T) {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel() // as many as there are CPUs
 			began := time.Now()
-			out, passed, err := mutant.Test(t.Context(), root, t.TempDir(), cmp.Or(m.in, "./cmd/internal/testkit/sim"), "^("+m.run+")$", m.edits()...)
+			out, passed, err := mutant.Test(t.Context(), root, t.TempDir(), cmp.Or(m.in, "./cmd/internal/testkit/sim"), m.pattern(), m.edits()...)
 			if err != nil {
 				t.Fatal(err)
 			}
