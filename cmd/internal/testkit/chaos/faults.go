@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/damage"
 )
 
 // faultScenario is one test of G10 on a new cluster of three nodes under the stored workload.
@@ -70,13 +72,13 @@ func faultScenarios() []faultScenario {
 			injecting(disk.name+"-leader", fault{kind: disk.kind, lasts: 8 * time.Second, lead: true}),
 			injecting(disk.name+"-follower", fault{kind: disk.kind, lasts: 8 * time.Second}))
 	}
-	for _, file := range fileKinds {
+	for _, file := range damage.Kinds {
 		all = append(all,
-			injecting("flip-"+file.name, fault{kind: bitFlip, nodeFaultParams: nodeFaultParams{file: file}}),
-			injecting("truncate-"+file.name, fault{kind: truncation, nodeFaultParams: nodeFaultParams{file: file}}))
+			injecting("flip-"+file.Name, fault{kind: bitFlip, nodeFaultParams: nodeFaultParams{file: file}}),
+			injecting("truncate-"+file.Name, fault{kind: truncation, nodeFaultParams: nodeFaultParams{file: file}}))
 	}
 	return append(all,
-		injecting("flip-sst-running", fault{kind: bitFlip, lasts: time.Second, nodeFaultParams: nodeFaultParams{file: fileKinds[0], running: true}}),
+		injecting("flip-sst-running", fault{kind: bitFlip, lasts: time.Second, nodeFaultParams: nodeFaultParams{file: damage.Kinds[0], running: true}}),
 		faultScenario{name: "file-kinds", run: coversAllFiles},
 		faultScenario{name: "stale-config", run: staleConfig},
 		faultScenario{name: "delete-frees-space", volumes: true, run: deleteFreesSpace},
@@ -91,9 +93,9 @@ func coversAllFiles(ctx context.Context, in *injector) error {
 	if err := errors.Join(in.prepare(ctx, ""), in.stop(ctx, p)); err != nil {
 		return err
 	}
-	names, err := unknownFiles(p.dataDir())
+	names, err := damage.Unknown(p.dataDir())
 	if len(names) > 0 {
-		err = fmt.Errorf("no scenario damages %s; add them to fileKinds", strings.Join(names, ", "))
+		err = fmt.Errorf("no scenario damages %s; add them to damage.Kinds", strings.Join(names, ", "))
 	}
 	return errors.Join(err, in.striker.restart(p))
 }

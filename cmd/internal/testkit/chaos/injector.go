@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/damage"
 )
 
 const (
@@ -73,7 +74,7 @@ func (in *injector) inject(ctx context.Context, b *blow) error {
 			return err
 		}
 		defer in.load.BeginFault(p.Name, b.title(), 0)()
-		err = in.damage(ctx, b, p)
+		err = in.corrupt(ctx, b, p)
 	case restoreOne:
 		defer in.load.BeginFault(p.Name, b.title(), 0)()
 		err = in.restore(ctx, b, p, []*proc{p})
@@ -196,36 +197,36 @@ func (in *injector) restore(ctx context.Context, b *blow, p *proc, killed []*pro
 	resumed := in.striker.note(b, checker.Paused)
 	// The process is paused so that the copy is of one instant, like a snapshot of its disk.
 	err := p.Signal(syscall.SIGSTOP)
-	err = errors.Join(err, replaceContents(saved, p.dataDir()), p.Signal(syscall.SIGCONT))
+	err = errors.Join(err, damage.ReplaceContents(saved, p.dataDir()), p.Signal(syscall.SIGCONT))
 	resumed()
 	if err != nil {
 		return err
 	}
 	pass(ctx, b.lasts)
-	return in.killAndRestart(killed, func() error { return replaceContents(p.dataDir(), saved) })
+	return in.killAndRestart(killed, func() error { return damage.ReplaceContents(p.dataDir(), saved) })
 }
 
 // ensureFile restarts the node if it has no file of the kind yet. Pebble writes its first table when it replays its log.
 func (in *injector) ensureFile(ctx context.Context, b *blow, p *proc) error {
-	if b.file.afterStop || b.file.newest(p.dataDir()) != "" {
+	if b.file.AfterStop || b.file.Newest(p.dataDir()) != "" {
 		return nil
 	}
 	return errors.Join(in.killAndRestart([]*proc{p}, nil), in.striker.serving(ctx, p), in.prepare(ctx, b.kind))
 }
 
-// damage flips bits in one file or truncates it.
-func (in *injector) damage(ctx context.Context, b *blow, p *proc) error {
+// corrupt flips bits in one file or truncates it.
+func (in *injector) corrupt(ctx context.Context, b *blow, p *proc) error {
 	apply := func() error {
-		file := b.file.newest(p.dataDir())
+		file := b.file.Newest(p.dataDir())
 		switch {
 		case file == "":
-			return fmt.Errorf("%s has no file %s to damage", p.Name, b.file.pattern)
+			return fmt.Errorf("%s has no file %s to damage", p.Name, b.file.Pattern)
 		case b.kind == truncation:
-			return truncateFile(file, in.rng)
+			return damage.Truncate(file, in.rng)
 		}
-		return flipBits(file, in.rng)
+		return damage.FlipBits(file, in.rng)
 	}
-	if b.file.afterStop {
+	if b.file.AfterStop {
 		if err := in.stop(ctx, p); err != nil {
 			return err
 		}

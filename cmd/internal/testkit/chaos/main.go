@@ -30,7 +30,7 @@
 // podround.go (the course), podset.go (the life of a pod) and podnet.go (namespaces and DNS). For secrets rotation.go (they
 // change during a campaign), capture.go (what is planted where) and wiretap.go (how it is recorded and searched).
 //
-// Node faults are defined in nodefault.go and applied by injector.go, with volume.go and damage.go. storedload.go runs the workload
+// Node faults are defined in nodefault.go and applied by injector.go, with volume.go and package damage. storedload.go runs the workload
 // that checks G10, and faults.go and upkeep.go contain the scenarios.
 package main
 

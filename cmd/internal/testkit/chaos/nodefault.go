@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/damage"
 )
 
 // Node faults leave a node running, or let it return, in a bad state. G10 promises that they stay on that node.
@@ -42,7 +44,7 @@ func (k kind) destroysData() bool {
 // nodeFaultParams are the parameters of a node fault besides its kind and duration.
 type nodeFaultParams struct {
 	offset  time.Duration // clockOffset, clockStep
-	file    fileKind      // bitFlip, truncation
+	file    damage.Kind   // bitFlip, truncation
 	running bool          // bitFlip: the node keeps running
 	release string        // downgrade: the commit
 }
@@ -53,9 +55,9 @@ func (p nodeFaultParams) detail() string {
 	case p.offset != 0:
 		return p.offset.String()
 	case p.running:
-		return p.file.name + ", running"
+		return p.file.Name + ", running"
 	}
-	return p.file.name + p.release
+	return p.file.Name + p.release
 }
 
 // clockOffsets lie on either side of a lease, the in-memory retention and the persist time.
@@ -102,8 +104,8 @@ func drawNodeFault(rng *rand.Rand, k kind) fault {
 	case k.needsVolume():
 		f.lasts *= 3
 	case k == bitFlip || k == truncation:
-		f.file = fileKinds[rng.IntN(len(fileKinds))]
-		f.running = k == bitFlip && !f.file.afterStop && rng.IntN(2) == 0
+		f.file = damage.Kinds[rng.IntN(len(damage.Kinds))]
+		f.running = k == bitFlip && !f.file.AfterStop && rng.IntN(2) == 0
 	case k == downgrade:
 		f.release = releases[rng.IntN(len(releases))].commit
 	}

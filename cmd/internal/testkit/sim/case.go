@@ -78,12 +78,13 @@ func (c Case) Schedule() (Schedule, []int) {
 
 // Play runs the case in the bubble it is called in.
 func (c Case) Play(o Options) (h *History, found []Violation, err error) {
+	schedule, _ := c.Schedule()
+	o.LogFiles = schedule.damagesLog()
 	s, err := New(c.Seed, o)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer s.Close()
-	schedule, _ := c.Schedule()
 	h, found = s.Run(schedule)
 	return h, found, nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/damage"
 )
 
 var pending = flag.Bool("pending", false, "also run the scenarios of TestContainment that the product does not pass yet")
@@ -40,12 +42,12 @@ func containmentScenarios() []containmentScenario {
 		leader.Leader, follower.Follower = true, true
 		all = append(all, one(string(name)+"-leader", true, leader), one(string(name)+"-follower", true, follower))
 	}
-	for i, kind := range []string{"sst", "wal", "manifest", "options"} {
+	for _, kind := range damage.Kinds {
 		for _, name := range []NodeFault{BitFlip, Truncation} {
-			all = append(all, one(string(name)+"-"+kind, true, Fault{Name: name, File: messageFiles[i], Share: 0.3, Stopped: true, For: time.Second}))
+			all = append(all, one(string(name)+"-"+kind.Name, true, Fault{Name: name, File: kind, Share: 0.3, Stopped: true, For: time.Second}))
 		}
 	}
-	return append(all, one("flip-sst-running", true, Fault{Name: BitFlip, File: messageFiles[0], Share: 0.1, For: time.Second}))
+	return append(all, one("flip-sst-running", true, Fault{Name: BitFlip, File: damage.Kinds[0], Share: 0.1, For: time.Second}))
 }
 
 // TestContainment checks G10 for each kind of node fault. The flag -seed selects another seed, and -simlog prints the nodes' logs.
@@ -60,9 +62,9 @@ func TestContainment(t *testing.T) {
 			if sc.pending && !*pending {
 				t.Skip("run with -pending")
 			}
-			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true}, func(s *Sim) (*History, []Violation) {
+			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true, LogFiles: Schedule(sc.faults).damagesLog()}, func(s *Sim) (*History, []Violation) {
 				h, found := s.Contain(sc.faults...)
-				if slices.ContainsFunc(sc.faults, func(f Fault) bool { return f.File != "" }) && s.damaged.Load() == 0 {
+				if slices.ContainsFunc(sc.faults, func(f Fault) bool { return f.File.Name != "" }) && s.damaged.Load() == 0 {
 					t.Error("no file was damaged")
 				}
 				tally := tallyOf(h, nil)

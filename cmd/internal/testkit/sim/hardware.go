@@ -6,14 +6,9 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/damage"
 	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/raftstore"
-)
-
-// Paths on the disk of a node that stores messages.
-const (
-	dataDir     = "/data"
-	messagesDir = dataDir + "/messages"
 )
 
 // diskCondition is what is wrong with a node's disk. It applies to the partition log and the message store alike. The zero
@@ -26,13 +21,15 @@ type diskCondition struct {
 
 // hardware is the part of a machine that node faults act on, apart from the partition log.
 type hardware struct {
+	dataDir   string        // in files; with Options.LogFiles the partition log is at the same path on the real file system
 	files     *faultfs.Disk // holds the message store; nil unless Options.Persist is set
 	condition atomic.Pointer[diskCondition]
 	clockSkew atomic.Int64 // added to the wall clock, in nanoseconds
 }
 
 // installDisk gives the machine an empty, healthy disk for messages.
-func (h *hardware) installDisk() (err error) {
+func (h *hardware) installDisk(dataDir string) (err error) {
+	h.dataDir = dataDir
 	h.condition.Store(&diskCondition{})
 	h.files, err = faultfs.New(dataDir, h.beforeWrite)
 	return err
@@ -45,7 +42,7 @@ func (h *hardware) beforeWrite(op faultfs.Op) (delay time.Duration, err error) {
 		delay = c.syncDelay
 	}
 	if op == faultfs.Grow && c.full {
-		err = &fs.PathError{Op: "write", Path: dataDir, Err: syscall.ENOSPC}
+		err = &fs.PathError{Op: "write", Path: h.dataDir, Err: syscall.ENOSPC}
 	}
 	return max(delay, time.Until(c.hungUntil)), err
 }
@@ -59,18 +56,24 @@ func (h *hardware) beforeLogWrite(raftstore.Write) (time.Duration, error) {
 
 func (h *hardware) wallSkew() time.Duration { return time.Duration(h.clockSkew.Load()) }
 
-// diskImage is a copy of a node's whole disk.
-type diskImage struct {
-	log      *raftstore.MemDisk
-	messages faultfs.Image
+// copyDisk copies the node's whole disk. The returned function restores the copy while the node is down.
+func (n *Node) copyDisk() (restore func()) {
+	time.Sleep(time.Nanosecond) // fake time advances only when all goroutines are blocked, so no write is in progress
+	log, messages := n.disk.Load().Clone(), n.files.Snapshot()
+	saved := n.dataDir + ".copy"
+	n.copyLogFiles(saved, n.dataDir)
+	return func() {
+		n.disk.Store(log)
+		n.files.Restore(messages)
+		n.copyLogFiles(n.dataDir, saved)
+	}
 }
 
-func (n *Node) copyDisk() diskImage {
-	return diskImage{n.disk.Load().Clone(), n.files.Snapshot()}
-}
-
-// restoreDisk replaces the disk of a stopped node with a copy.
-func (n *Node) restoreDisk(image diskImage) {
-	n.disk.Store(image.log)
-	n.files.Restore(image.messages)
+func (n *Node) copyLogFiles(to, from string) {
+	if !n.sim.Options.LogFiles {
+		return
+	}
+	if err := damage.ReplaceContents(to, from); err != nil {
+		n.sim.fail("cannot copy the partition log of node %d: %v", n.Index, err)
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/damage"
 )
 
 // crashSpan is the length of a series of crashes and network faults between two node faults.
@@ -48,7 +50,7 @@ func drawNodeFault(rng *rand.Rand, name NodeFault) Fault {
 	case DiskHang, DiskLow, DiskFull:
 		f.For = between(rng, 500*time.Millisecond, 25*time.Second)
 	case BitFlip, Truncation:
-		f.File, f.Share, f.Stopped = messageFiles[rng.IntN(len(messageFiles))], rng.Float64(), rng.IntN(2) == 0
+		f.File, f.Share, f.Stopped = damage.Kinds[rng.IntN(len(damage.Kinds))], rng.Float64(), rng.IntN(2) == 0
 	case PowerLoss:
 		f.Delay = time.Duration(rng.Int64N(int64(4 * time.Millisecond))) // a publish takes about that long
 	}
@@ -63,7 +65,7 @@ func (f Fault) describeNodeFault() string {
 	case DiskSlow, PowerLoss:
 		return fmt.Sprintf("%s (%v)", f.Name, f.Delay)
 	case BitFlip, Truncation:
-		return fmt.Sprintf("%s of %s at %.0f%% (stopped: %v)", f.Name, f.File, 100*f.Share, f.Stopped || f.Name == Truncation)
+		return fmt.Sprintf("%s of %s (stopped: %v)", f.Name, f.File.Name, f.needsStop())
 	}
 	return string(f.Name)
 }

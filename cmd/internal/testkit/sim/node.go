@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -35,9 +36,10 @@ type Node struct {
 	IP    string
 	sim   *Sim
 	disk  atomic.Pointer[raftstore.MemDisk]
-	ill   atomic.Bool  // its disk fails: processes may end by themselves
-	away  atomic.Bool  // it left, and nobody is to start it meanwhile
-	skew  atomic.Int64 // added to the clock that leases count, in nanoseconds
+	id    atomic.Pointer[string] // of the last process; nil before the first
+	ill   atomic.Bool            // its disk fails: processes may end by themselves
+	away  atomic.Bool            // it left, and nobody is to start it meanwhile
+	skew  atomic.Int64           // added to the clock that leases count, in nanoseconds
 
 	hardware
 	downgraded atomic.Bool // the next process acts as the first release
@@ -68,7 +70,7 @@ func newNode(s *Sim, i int) *Node {
 func (n *Node) format() {
 	n.disk.Store(raftstore.NewMemDisk())
 	if n.sim.Options.Persist {
-		if err := n.installDisk(); err != nil {
+		if err := n.installDisk(filepath.Join(n.sim.dir, fmt.Sprint("node", n.Index))); err != nil {
 			panic(err) // creating a directory in memory cannot fail
 		}
 	}
@@ -100,7 +102,7 @@ func (n *Node) config() config.Config {
 		app.Namespaces = append(app.Namespaces, config.Namespace{ID: ns.id, VacatedDelay: ns.delay, OccupiedBy: ns.by})
 	}
 	if o.Persist {
-		cfg.Node.DataDir = dataDir
+		cfg.Node.DataDir = n.dataDir
 		app.Namespaces[len(app.Namespaces)-1].Persist = new(writers.Retention) // so that G7 is checked on stored channels too
 		app.Namespaces = append(app.Namespaces, config.Namespace{ID: writers.Namespace, Persist: new(writers.Retention)})
 	}
@@ -149,6 +151,9 @@ func (n *Node) Start() {
 		opts.MessageFS = n.files.FS()
 		n.disk.Load().OnWrite(n.beforeLogWrite)
 	}
+	if n.sim.Options.LogFiles {
+		opts.Disk = nil
+	}
 	if n.downgraded.Load() {
 		downgrade(&opts)
 	}
@@ -157,6 +162,7 @@ func (n *Node) Start() {
 		n.trouble("cannot start", err)
 		return
 	}
+	n.id.Store(new(built.ID()))
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{node: built, stop: stop, done: make(chan struct{})}
 	n.process.Store(p)
@@ -256,7 +262,12 @@ func (n *Node) whyNotReady() string {
 }
 
 // ID is the node id in the cluster.
-func (n *Node) ID() string { return n.disk.Load().NodeID() }
+func (n *Node) ID() string {
+	if id := n.id.Load(); id != nil {
+		return *id
+	}
+	return n.disk.Load().NodeID()
+}
 
 // begin notes the start of an outage, unless one of the kind lasts already.
 func (n *Node) begin(k OutageKind) {

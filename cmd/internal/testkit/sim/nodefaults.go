@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -25,8 +24,8 @@ const (
 	DiskHang    NodeFault = "hang"         // no write returns
 	DiskLow     NodeFault = "low-space"    // 1% of the disk is free
 	DiskFull    NodeFault = "full"         // writes fail with ENOSPC
-	BitFlip     NodeFault = "flip"         // one bit at Share of File flips, while the node runs or, if Stopped, while it is down
-	Truncation  NodeFault = "truncate"     // File is cut to Share of its size while the node is down
+	BitFlip     NodeFault = "flip"         // bits of File flip, while the node runs or, if Stopped, while it is down
+	Truncation  NodeFault = "truncate"     // File is cut short while the node is down
 	Restore     NodeFault = "restore"      // the node is killed and returns with a copy of its disk that is For old
 	RestoreAll  NodeFault = "restore-all"  // the same, but all nodes are killed
 	Downgrade   NodeFault = "downgrade"    // the node runs as the first release, which stores no messages; then all nodes are killed
@@ -37,9 +36,6 @@ const (
 var NodeFaults = []NodeFault{
 	ClockOffset, ClockStep, DiskSlow, DiskHang, DiskLow, DiskFull, BitFlip, Truncation, Restore, RestoreAll, Downgrade, PowerLoss,
 }
-
-// messageFiles are the kinds of file in the message store, as patterns.
-var messageFiles = []string{"*.sst", "*.log", "MANIFEST-*", "OPTIONS-*"}
 
 const (
 	// recoverWait is how long the cluster may take to become healthy after a fault.
@@ -102,7 +98,7 @@ func (s *Sim) injectOnOneNode(n *Node, f Fault) {
 	case DiskFull:
 		s.degradeDisk(n, diskCondition{full: true}, 0, f.For)
 	case BitFlip, Truncation:
-		s.damage(n, f)
+		s.corrupt(n, f)
 	case Restore:
 		s.restoreDisk(n, []*Node{n}, f.For)
 	default:
@@ -158,11 +154,11 @@ func (s *Sim) degradeDisk(n *Node, c diskCondition, free uint64, d time.Duration
 
 // restoreDisk copies the disk of n, waits for age, kills the given nodes, and restarts them with n on the copy.
 func (s *Sim) restoreDisk(n *Node, killed []*Node, age time.Duration) {
-	image := n.copyDisk()
+	restore := n.copyDisk()
 	time.Sleep(age)
 	s.killAndRestart(killed, func() {
 		s.note("node %d gets the copy of its disk", n.Index)
-		n.restoreDisk(image)
+		restore()
 	})
 }
 
@@ -184,7 +180,9 @@ func (s *Sim) runDowngraded(n *Node, d time.Duration) {
 // downgrade approximates the first release with the current code: it has the first feature level and no message store.
 // scripts/chaos runs the real binaries.
 func downgrade(o *node.Options) {
-	o.Config.Node.DataDir = ""
+	if o.Disk != nil {
+		o.Config.Node.DataDir = ""
+	}
 	tune := o.Log
 	o.Log = func(c *raftstore.Config) {
 		tune(c)
@@ -205,49 +203,6 @@ func (s *Sim) killAndRestart(nodes []*Node, meanwhile func()) {
 	for _, n := range nodes {
 		s.up(n)
 	}
-}
-
-// damage flips a bit in a file of the message store or truncates it.
-func (s *Sim) damage(n *Node, f Fault) {
-	if file, _ := n.largestFile(f.File); file == "" {
-		// Pebble writes its first table when it replays the write-ahead log.
-		s.killAndRestart([]*Node{n}, func() {})
-		s.awaitRecovery(n)
-		time.Sleep(replicateWait)
-	}
-	apply := func() {
-		file, size := n.largestFile(f.File)
-		if file == "" {
-			s.note("node %d has no file %s to damage", n.Index, f.File)
-			return
-		}
-		change, offset := n.files.FlipBit, int64(f.Share*float64(size))
-		if f.Name == Truncation {
-			change = n.files.Truncate
-		}
-		s.note("node %d: %s of %s at byte %d of %d", n.Index, f.Name, file, offset, size)
-		if err := change(file, offset); err != nil {
-			s.fail("cannot damage %s on node %d: %v", file, n.Index, err)
-		}
-		s.damaged.Add(1)
-	}
-	if f.Stopped || f.Name == Truncation {
-		s.killAndRestart([]*Node{n}, apply)
-	} else {
-		apply()
-	}
-	s.supervise(n, f.For)
-}
-
-// largestFile returns the largest nonempty file of the message store that matches a pattern, or "".
-func (n *Node) largestFile(pattern string) (file string, size int64) {
-	sizes, _ := n.files.Sizes(messagesDir) // a store that does not exist yet has no files
-	for _, name := range sorted(sizes) {
-		if ok, _ := path.Match(pattern, path.Base(name)); ok && sizes[name] > size {
-			file, size = name, sizes[name]
-		}
-	}
-	return file, size
 }
 
 // supervise waits for d and meanwhile restarts the node whenever its process has exited, as systemd or Kubernetes would.

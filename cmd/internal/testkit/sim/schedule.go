@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/damage"
 )
 
 // FaultKind is one way to hurt a cluster.
@@ -72,7 +74,7 @@ type Fault struct {
 	Leader   bool // hit the current leader instead of Node
 	Follower bool // hit the next node if Node is the leader
 	Offset   time.Duration
-	File     string // a pattern from messageFiles
+	File     damage.Kind
 	Stopped  bool
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -32,6 +33,7 @@ type Options struct {
 	Retention    int           // events kept for readers; as nodes do by default
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
 	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
+	LogFiles     bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 }
 
@@ -112,6 +114,7 @@ type Sim struct {
 	Hooks   *Receiver
 	Reader  *Reader
 
+	dir   string // contains the data directories; it exists on the real file system only with Options.LogFiles
 	began time.Time
 	rec   Recorder
 	ctx   context.Context
@@ -144,6 +147,11 @@ func New(seed uint64, o Options) (*Sim, error) {
 	}
 	s.Hooks = hooks
 	s.Reader = &Reader{sim: s, web: httpClient(s.Net.Host(readerIP), true)}
+	if s.dir = "/data"; o.LogFiles {
+		if s.dir, err = os.MkdirTemp("", "innkeeper-sim-"); err != nil {
+			return nil, err
+		}
+	}
 	s.rec.h.Began = s.began
 	s.rec.h.Rules = make(map[string]Rule)
 	for _, r := range s.Options.rules() {
@@ -228,6 +236,9 @@ func (s *Sim) Close() {
 	s.Reader.web.CloseIdleConnections()
 	s.wg.Wait()
 	time.Sleep(lingering)
+	if s.Options.LogFiles {
+		os.RemoveAll(s.dir)
+	}
 }
 
 // note writes a line into the timeline.

@@ -1,4 +1,5 @@
-package main
+// Package damage corrupts, truncates and replaces the files in a node's data directory.
+package damage
 
 import (
 	"errors"
@@ -8,31 +9,36 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
-// fileKind is a kind of file in a data directory.
-type fileKind struct {
-	name    string
-	pattern string // relative to the data directory
-	// afterStop is set for files that a node writes when it stops gracefully.
-	afterStop bool
+// Kind is a kind of file in a data directory.
+type Kind struct {
+	Name    string
+	Pattern string // relative to the data directory
+	// AfterStop is set for files that a node writes when it stops gracefully.
+	AfterStop bool
 }
 
-var fileKinds = []fileKind{
-	{name: "sst", pattern: "messages/*.sst"},
-	{name: "wal", pattern: "messages/*.log"},
-	{name: "manifest", pattern: "messages/MANIFEST-*"},
-	{name: "options", pattern: "messages/OPTIONS-*"},
-	{name: "raft-log", pattern: "log.db"},
-	{name: "node-id", pattern: "node.id"},
-	{name: "snapshot", pattern: "snapshots/*/state.bin", afterStop: true},
-	{name: "snapshot-meta", pattern: "snapshots/*/meta.json", afterStop: true},
+// Kinds lists every kind of file that has content.
+var Kinds = []Kind{
+	{Name: "sst", Pattern: "messages/*.sst"},
+	{Name: "wal", Pattern: "messages/*.log"},
+	{Name: "manifest", Pattern: "messages/MANIFEST-*"},
+	{Name: "options", Pattern: "messages/OPTIONS-*"},
+	{Name: "raft-log", Pattern: "log.db"},
+	{Name: "node-id", Pattern: "node.id"},
+	{Name: "snapshot", Pattern: "snapshots/*/state.bin", AfterStop: true},
+	{Name: "snapshot-meta", Pattern: "snapshots/*/meta.json", AfterStop: true},
 }
 
-// newest returns the most recently modified nonempty file of this kind, or "" if there is none.
-func (k fileKind) newest(dataDir string) (file string) {
+// InMessageStore reports whether files of this kind belong to the message store, as opposed to the partition log.
+func (k Kind) InMessageStore() bool { return strings.HasPrefix(k.Pattern, "messages/") }
+
+// Newest returns the most recently modified nonempty file of this kind, or "" if there is none.
+func (k Kind) Newest(dataDir string) (file string) {
 	var latest fs.FileInfo
-	names, _ := fs.Glob(os.DirFS(dataDir), k.pattern) // the patterns are valid
+	names, _ := fs.Glob(os.DirFS(dataDir), k.Pattern) // the patterns are valid
 	for _, name := range names {
 		name = filepath.Join(dataDir, name)
 		if info, err := os.Stat(name); err == nil && info.Size() > 0 && (latest == nil || info.ModTime().After(latest.ModTime())) {
@@ -42,15 +48,15 @@ func (k fileKind) newest(dataDir string) (file string) {
 	return file
 }
 
-// unknownFiles lists the files with content that belong to no kind, so that a new kind of file cannot go untested.
-func unknownFiles(dataDir string) (names []string, err error) {
+// Unknown lists the files with content that belong to no kind, so that a new kind of file cannot go untested.
+func Unknown(dataDir string) (names []string, err error) {
 	err = fs.WalkDir(os.DirFS(dataDir), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		info, err := d.Info()
-		if err == nil && info.Size() > 0 && !slices.ContainsFunc(fileKinds, func(k fileKind) bool {
-			matches, _ := path.Match(k.pattern, name)
+		if err == nil && info.Size() > 0 && !slices.ContainsFunc(Kinds, func(k Kind) bool {
+			matches, _ := path.Match(k.Pattern, name)
 			return matches
 		}) {
 			names = append(names, name)
@@ -79,8 +85,8 @@ func usedOffsets(file string) (offsets []int, content []byte, err error) {
 // flipSpacing is the number of used bytes per flipped bit. A single flip in a large file would often hit a stale page.
 const flipSpacing = 8 << 10
 
-// flipBits inverts bits of a file in place: at least one, and about one per flipSpacing.
-func flipBits(file string, rng *rand.Rand) error {
+// FlipBits inverts bits of a file in place: at least one, and about one per flipSpacing.
+func FlipBits(file string, rng *rand.Rand) error {
 	offsets, content, err := usedOffsets(file)
 	if err != nil {
 		return err
@@ -98,8 +104,8 @@ func flipBits(file string, rng *rand.Rand) error {
 	return errors.Join(err, f.Close())
 }
 
-// truncateFile cuts a file at a random used byte.
-func truncateFile(file string, rng *rand.Rand) error {
+// Truncate cuts a file at a random used byte.
+func Truncate(file string, rng *rand.Rand) error {
 	offsets, _, err := usedOffsets(file)
 	if err != nil {
 		return err
@@ -107,8 +113,8 @@ func truncateFile(file string, rng *rand.Rand) error {
 	return os.Truncate(file, int64(offsets[rng.IntN(len(offsets))]))
 }
 
-// replaceContents makes dir a copy of from. It keeps dir itself, which may be a mount point.
-func replaceContents(dir, from string) error {
+// ReplaceContents makes dir a copy of from. It keeps dir itself, which may be a mount point.
+func ReplaceContents(dir, from string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -119,5 +125,5 @@ func replaceContents(dir, from string) error {
 	if err != nil {
 		return err
 	}
-	return command("cp", "-a", from+"/.", dir)
+	return os.CopyFS(dir, os.DirFS(from))
 }
