@@ -50,6 +50,10 @@ func (s *Sim) audit(h *History, absent ...*Node) []Violation {
 	if s.writers == nil {
 		return nil
 	}
+	if s.unhealthy.Load() {
+		h.Containment = s.writers.Observed()
+		return h.Containment.Check() // history would be unreadable too, and trying takes long
+	}
 	reported := len(s.Failures())
 	for _, c := range s.Clients() {
 		c.Drop(false)

@@ -32,7 +32,7 @@ func containmentScenarios() []containmentScenario {
 		one("clock-step-forward", false, Fault{Name: ClockStep, Leader: true, Offset: 2 * time.Hour, For: 8 * time.Second}),
 		one("clock-step-back", false, Fault{Name: ClockStep, Leader: true, Offset: -2 * time.Hour, For: 8 * time.Second}),
 		one("restore-all", false, Fault{Name: RestoreAll, For: 4 * time.Second}),
-		one("restore-leader", true, Fault{Name: Restore, Leader: true, For: 4 * time.Second}),
+		one("restore-leader", false, Fault{Name: Restore, Leader: true, For: 4 * time.Second}),
 		one("downgrade", false, Fault{Name: Downgrade, For: 8 * time.Second}),
 		{"power-loss", false, powerLosses},
 	}

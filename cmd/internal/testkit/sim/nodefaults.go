@@ -221,6 +221,7 @@ func (s *Sim) awaitRecovery(n *Node) {
 		}
 		return n.Ready()
 	}) {
+		s.unhealthy.Store(true)
 		s.fail("node %d is not ready %v after the fault: %s", n.Index, recoverWait, n.whyNotReady())
 		s.diagnose("")
 	}
@@ -228,11 +229,15 @@ func (s *Sim) awaitRecovery(n *Node) {
 
 // awaitHealthy waits until all nodes are ready, the partitions are balanced, and each writer is served by its own node.
 func (s *Sim) awaitHealthy() bool {
+	if s.unhealthy.Load() {
+		return false
+	}
 	if await(recoverWait, 250*time.Millisecond, func() bool {
 		return !slices.ContainsFunc(s.Nodes(), func(n *Node) bool { return !n.Ready() }) && s.Even() && s.writers.Rebalance()
 	}) {
 		return true
 	}
+	s.unhealthy.Store(true)
 	var reasons []string
 	for _, n := range s.Nodes() {
 		reasons = append(reasons, n.name()+": "+n.whyNotReady())

@@ -131,8 +131,9 @@ type Sim struct {
 
 	unfollow func() // ends Follow; set by it
 
-	writers *writers.Group // the G10 workload; nil until startWriters
-	damaged atomic.Int64   // files that were damaged
+	writers   *writers.Group // the G10 workload; nil until startWriters
+	unhealthy atomic.Bool    // the cluster did not recover from a fault, which has been reported
+	damaged   atomic.Int64   // files that were damaged
 }
 
 // New builds a cluster and starts all of it. It must be called in the bubble that it is to run in.
