@@ -14,7 +14,7 @@ var keyDiscarded = []byte("innkeeper.discarded")
 // Directories in a data directory that are used to replace its Raft state.
 const (
 	stagingDir  = "raft.new.tmp" // the new files, while they are written
-	pendingDir  = "raft.new"     // the new files, complete; whoever locks the data directory next moves them into place
+	pendingDir  = "raft.new"     // the new files, complete; the next process to lock the data directory moves them into place
 	replacedDir = "raft.old"     // the files that were replaced last
 	olderDir    = "raft.old.1"   // the files that were replaced before those
 )

@@ -49,7 +49,7 @@ func (g *voteGuard) caughtUp(term uint64) {
 	})
 }
 
-func (g *voteGuard) heard() { g.with(func(p *votePolicy) { p.heard(time.Now()) }) }
+func (g *voteGuard) noteContact() { g.with(func(p *votePolicy) { p.noteContact(time.Now()) }) }
 
 // allowsPreVote ignores the term: a candidate raises its term only after it wins a pre-vote.
 func (g *voteGuard) allowsPreVote(candidate logPosition) (ok bool) {
@@ -105,13 +105,13 @@ func (t *guardedTransport) Close() error {
 func (t *guardedTransport) receive(rpc raft.RPC) {
 	switch r := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		t.votes.heard()
+		t.votes.noteContact()
 		if !t.votes.allowsPreVote(logPosition{r.LastLogTerm, r.LastLogIndex}) {
 			rpc.Respond(&raft.RequestPreVoteResponse{Term: r.Term}, nil)
 			return
 		}
 	case *raft.RequestVoteRequest:
-		t.votes.heard()
+		t.votes.noteContact()
 		if !t.votes.allowsVote(r) {
 			rpc.Respond(&raft.RequestVoteResponse{Term: r.Term}, nil)
 			return
@@ -158,7 +158,7 @@ func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 	if err := t.caller.RequestPreVote(id, target, r, resp); err != nil {
 		return err
 	}
-	t.votes.heard()
+	t.votes.noteContact()
 	resp.Granted = resp.Granted && t.votes.allowsPreVote(logPosition{r.LastLogTerm, r.LastLogIndex})
 	return nil
 }

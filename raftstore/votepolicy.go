@@ -41,14 +41,14 @@ type votePolicy struct {
 	trust trust
 	// wait limits how long an unverified node holds out for the other voters. Without a limit, a quorum could not restart the cluster.
 	wait    time.Duration
-	contact time.Time // when another server was first heard from; zero until then
+	contact time.Time // when another server first responded; zero until then
 	reports map[string]peerReport
 	// minTerm is the lowest term in which this node cannot have cast a vote that it has forgotten.
 	minTerm uint64
 }
 
-// heard starts the wait. Time in which the node could reach nobody does not count.
-func (p *votePolicy) heard(now time.Time) {
+// noteContact starts the wait. Time in which the node could reach no server does not count.
+func (p *votePolicy) noteContact(now time.Time) {
 	if p.contact.IsZero() {
 		p.contact = now
 	}
@@ -60,7 +60,7 @@ func (p *votePolicy) record(node string, r peerReport, lastIndex uint64, now tim
 	if p.trust == trustCurrent {
 		return false
 	}
-	p.heard(now)
+	p.noteContact(now)
 	if _, again := p.reports[node]; !again { // later terms began after this node started
 		p.minTerm = max(p.minTerm, r.term+1)
 	}

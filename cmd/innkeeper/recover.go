@@ -16,7 +16,7 @@ type repairCmd struct {
 }
 
 func (repairCmd) Help() string {
-	return `Sets damaged Raft state aside in DIR/raft.old. The node keeps its id and its stored messages, and receives the log from the leader when it starts. A node normally does this by itself; run this command when an error tells you to.
+	return `Sets damaged Raft state aside in DIR/raft.old. The node keeps its id and its stored messages, and receives the log from the leader when it starts. A node normally does this automatically; run this command when an error tells you to.
 
 If the other nodes have no quorum without this one, as in a cluster of one, the command does what innkeeper recover does.`
 }

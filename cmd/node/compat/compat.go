@@ -20,7 +20,7 @@ import (
 	"innkeeper/transport/control/applied"
 )
 
-// Usage is the configuration that is in force in a cluster.
+// Usage is the configuration that is in effect in a cluster.
 type Usage struct {
 	Apps        []config.App        // from configuration files
 	RuntimeApps map[string]auth.App // created or extended through an API
@@ -90,7 +90,7 @@ const (
 	warnInterval  = 10 * time.Minute
 )
 
-// Gate keeps the feature level at or above what the configuration in force requires. It looks at the current state and not at changes,
+// Gate keeps the feature level at or above what the configuration in effect requires. It looks at the current state and not at changes,
 // so it also covers features that an earlier release began to use without raising the level.
 type Gate struct {
 	changed chan struct{}
