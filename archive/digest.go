@@ -1,6 +1,6 @@
 package archive
 
-import "errors"
+import "github.com/cockroachdb/pebble/v2"
 
 // Digest tells whether two archives have the same in a piece of a channel.
 type Digest struct {
@@ -24,23 +24,21 @@ func (s *Store) Digests(c Channel, r Range, yield func(Digest) bool) error {
 }
 
 func (s *Store) digests(c Channel, r Range, most int64, yield func(Digest) bool) error {
-	iter, err := s.publishes(c, r)
-	if err != nil || iter == nil {
-		return err
-	}
-	var d Digest
-	more := true
-	for ok := iter.First(); ok && more; ok = iter.Next() {
-		value := iter.LazyValue()
-		d.Last = serialAt(iter.Key()[9:])
-		d.Count++
-		if d.Sum += digest(d.Last, int64(len(iter.Key())+value.Len())); d.Count == most {
-			more = yield(d)
-			d = Digest{}
+	return s.publishes(c, r, func(iter *pebble.Iterator) error {
+		var d Digest
+		more := true
+		for ok := iter.First(); ok && more; ok = iter.Next() {
+			value := iter.LazyValue()
+			d.Last = serialAt(iter.Key()[9:])
+			d.Count++
+			if d.Sum += digest(d.Last, int64(len(iter.Key())+value.Len())); d.Count == most {
+				more = yield(d)
+				d = Digest{}
+			}
 		}
-	}
-	if more && d.Count > 0 {
-		yield(d)
-	}
-	return errors.Join(iter.Error(), iter.Close())
+		if more && d.Count > 0 && iter.Error() == nil {
+			yield(d)
+		}
+		return nil
+	})
 }

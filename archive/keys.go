@@ -17,6 +17,7 @@ import (
 //	g app group             → sums over channels
 //	k name                  → a mark
 //	f                       → format, and the next number of a channel
+//	q                       → number of the last commit, and a checksum (commitRow)
 const (
 	rowChannel = 'c'
 	rowState   = 's'
@@ -27,6 +28,7 @@ const (
 	rowGroup   = 'g'
 	rowMark    = 'k'
 	rowFormat  = 'f'
+	rowCommit  = 'q'
 )
 
 // Serial is the place of a publish in its channel. Later ones are greater.

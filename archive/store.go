@@ -1,26 +1,28 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // format is that of the rows. An archive of another one is refused.
 const format = 1
 
-// pebbleFormat is the on-disk format of Pebble. Pebble upgrades a directory irreversibly, so raising it prevents a rollback to an
-// earlier release.
-const pebbleFormat = pebble.FormatValueSeparation
+// formatDamaged replaces format while the archive is damaged. Earlier releases then refuse it instead of treating it as complete.
+const formatDamaged = format | 0x80
 
 // Options are what a Store is opened with.
 type Options struct {
@@ -35,6 +37,12 @@ type Options struct {
 	// Fatal is told of a failed disk. What was written last may be lost, and the archive must not be used any more: the
 	// process has to end. nil: panic.
 	Fatal func(error)
+	// WaitForSpace makes writes wait while the disk is full. Otherwise a full disk is a failed one.
+	WaitForSpace bool
+	// Filter, if set, may change publishes just before they are written. It runs on the writer's goroutine.
+	Filter func(Channel, []Entry)
+	// OnDamage, if set, is called whenever the result of Store.Damage changes. It must not block or call the Store.
+	OnDamage func()
 	// FS is the file system that holds Dir; nil is the operating system's.
 	FS FS
 }
@@ -47,18 +55,29 @@ var OSFS FS = vfs.Default
 
 // Store is the archive of one node. All methods may be called at any time and by any goroutine.
 type Store struct {
-	opt   Options
-	db    *pebble.DB
-	ended chan struct{} // closed when the writer has ended
-	wake  chan struct{} // holds one token when there is something for the writer
+	opt     Options
+	lock    *pebble.Lock  // of the directory
+	closing chan struct{} // closed by Close
+	ended   chan error    // receives the result of closing the database when the writer has ended
+	wake    chan struct{} // holds one token when there is something for the writer
 
 	commitBegan atomic.Pointer[time.Time] // nil while the writer is idle
+	stored      atomic.Bool               // publishes were written since the last Reclaim
+	damage      atomic.Pointer[Damage]
+	corruptions atomic.Uint64
+	reclaiming  sync.Mutex // serializes Reclaim and Purge
 
 	mu      sync.Mutex
+	current *engine
 	queue   []op
 	waiting int64 // bytes in queue
 	closed  bool
-	groups  map[string]Usage // by groupKey
+	groups  map[string]Usage  // by groupKey
+	marks   map[string][]byte // as committed
+
+	replacing   bool     // the current database is damaged
+	quarantined []string // directories that remain to be salvaged, the oldest first
+	loss        lossRecord
 }
 
 var (
@@ -68,7 +87,8 @@ var (
 	ErrClosed = errors.New("the message archive is closed")
 )
 
-// Open opens the archive in a directory, or makes one that only this user can read.
+// Open opens the archive in a directory, or makes one that only this user can read. Damaged files do not make it fail; see
+// Store.Damage.
 func Open(opt Options) (*Store, error) {
 	if opt.Cache == 0 {
 		opt.Cache = 32 << 20
@@ -94,76 +114,20 @@ func Open(opt Options) (*Store, error) {
 	if opt.Fatal == nil {
 		opt.Fatal = func(err error) { panic(err) }
 	}
+	s := &Store{opt: opt, closing: make(chan struct{}), ended: make(chan error, 1), wake: make(chan struct{}, 1), groups: map[string]Usage{}, marks: map[string][]byte{}}
 	err := opt.FS.MkdirAll(opt.Dir, 0o700) // Pebble would let other users read it
-	var db *pebble.DB
 	if err == nil {
-		db, err = pebble.Open(opt.Dir, engine(&opt))
+		s.lock, err = pebble.LockDirectory(opt.Dir, opt.FS)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the message archive in %s: %w", opt.Dir, err)
 	}
-	s := &Store{opt: opt, db: db, ended: make(chan struct{}), wake: make(chan struct{}, 1), groups: map[string]Usage{}}
-	w := &writer{Store: s, rows: map[string]*row{}, touched: map[*row]struct{}{}}
-	if err := errors.Join(w.loadFormat(), s.loadGroups()); err != nil {
-		return nil, errors.Join(fmt.Errorf("reading the message archive in %s: %w", opt.Dir, err), db.Close())
-	}
-	go w.run()
-	return s, nil
-}
-
-// engine is how Pebble is run: one small cache, filters so that channels without messages cost no read, and little memory for
-// what is not written yet, since nodes of any size run this.
-func engine(opt *Options) *pebble.Options {
-	o := &pebble.Options{
-		FS:                          opt.FS,
-		CacheSize:                   opt.Cache,
-		MemTableSize:                16 << 20,
-		MemTableStopWritesThreshold: 4,
-		L0CompactionThreshold:       2,
-		MaxOpenFiles:                500,
-		FormatMajorVersion:          pebbleFormat,
-		Logger:                      logger{opt},
-	}
-	for i := range o.Levels {
-		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
-		o.Levels[i].BlockSize = 16 << 10
-	}
-	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionBalanced })
-	return o
-}
-
-// logger gives Pebble's lines to the node's log. Its informative ones are many and for who works on Pebble.
-type logger struct{ opt *Options }
-
-func (logger) Infof(string, ...any) {}
-
-func (l logger) Errorf(format string, args ...any) {
-	l.opt.Log.Warn("message archive", "err", fmt.Sprintf(format, args...))
-}
-
-func (l logger) Fatalf(format string, args ...any) {
-	if len(args) == 1 {
-		if err, ok := args[0].(error); ok { // whoever reads it can tell a full disk by it
-			l.opt.Fatal(fmt.Errorf("message archive in %s: %w", l.opt.Dir, err))
-			return
-		}
-	}
-	l.opt.Fatal(fmt.Errorf("message archive in %s: %s", l.opt.Dir, fmt.Sprintf(format, args...)))
-}
-
-func (s *Store) loadGroups() error {
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{rowGroup}, UpperBound: []byte{rowGroup + 1}})
+	w, err := s.start()
 	if err != nil {
-		return err
+		return nil, errors.Join(fmt.Errorf("opening the message archive in %s: %w", opt.Dir, err), s.lock.Close())
 	}
-	for iter.First(); iter.Valid(); iter.Next() {
-		u, err := decodeUsage(iter.Value())
-		if err != nil {
-			return errors.Join(err, iter.Close())
-		}
-		s.groups[string(iter.Key())] = u
-	}
-	return iter.Close()
+	go func() { s.ended <- s.run(w) }()
+	return s, nil
 }
 
 // Close writes what waits and closes the archive.
@@ -175,9 +139,9 @@ func (s *Store) Close() error {
 	if was {
 		return ErrClosed
 	}
+	close(s.closing)
 	s.rouse()
-	<-s.ended
-	return s.db.Close()
+	return errors.Join(<-s.ended, s.lock.Close())
 }
 
 func (s *Store) rouse() {
@@ -185,31 +149,6 @@ func (s *Store) rouse() {
 	case s.wake <- struct{}{}:
 	default:
 	}
-}
-
-// get reads a row.
-func (s *Store) get(key []byte) (value []byte, found bool, err error) {
-	b, closer, err := s.db.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, false, nil
-	}
-	if err != nil {
-		return nil, false, err
-	}
-	value = append([]byte(nil), b...)
-	return value, true, closer.Close()
-}
-
-// number is that of a channel, if anything is kept of it.
-func (s *Store) number(c Channel) (n uint64, found bool, err error) {
-	b, found, err := s.get(channelKey(c))
-	if err != nil || !found {
-		return 0, false, err
-	}
-	if len(b) != 8 {
-		return 0, false, errKey
-	}
-	return binary.BigEndian.Uint64(b), true, nil
 }
 
 // Range is a part of a channel's publishes. The zero Range is all of them.
@@ -231,127 +170,138 @@ func (r Range) bounds(number uint64) *pebble.IterOptions {
 	return o
 }
 
-// publishes iterates over a range of a channel. It is nil when nothing is kept of the channel.
-func (s *Store) publishes(c Channel, r Range) (*pebble.Iterator, error) {
-	number, found, err := s.number(c)
-	if err != nil || !found {
-		return nil, err
-	}
-	return s.db.NewIter(r.bounds(number))
+// publishes calls read with an iterator over a range of a channel, unless the channel is empty.
+func (s *Store) publishes(c Channel, r Range, read func(*pebble.Iterator) error) error {
+	return s.use(func(e *engine) error {
+		number, found, err := e.number(c)
+		if err != nil || !found {
+			return err
+		}
+		iter, err := e.db.NewIter(r.bounds(number))
+		if err != nil {
+			return err
+		}
+		return errors.Join(read(iter), iter.Close())
+	})
 }
 
-// Read gives publishes in order until yield says false. The data is valid during the call only.
+// Read gives publishes in order until yield says false. The data is valid during the call only. yield must return promptly and must not
+// wait for a write, because an open read delays erasure and repair.
 func (s *Store) Read(c Channel, r Range, yield func(at Serial, data []byte) bool) error {
-	iter, err := s.publishes(c, r)
-	if err != nil || iter == nil {
-		return err
-	}
-	begin, next := iter.First, iter.Next
-	if r.Backwards {
-		begin, next = iter.Last, iter.Prev
-	}
-	for ok := begin(); ok; ok = next() {
-		data, err := iter.ValueAndErr()
-		if err != nil {
-			return errors.Join(err, iter.Close())
+	return s.publishes(c, r, func(iter *pebble.Iterator) error {
+		begin, next := iter.First, iter.Next
+		if r.Backwards {
+			begin, next = iter.Last, iter.Prev
 		}
-		if !yield(serialAt(iter.Key()[9:]), data) {
-			break
+		for ok := begin(); ok; ok = next() {
+			data, err := iter.ValueAndErr()
+			if err != nil || !yield(serialAt(iter.Key()[9:]), data) {
+				return err
+			}
 		}
-	}
-	return iter.Close()
+		return nil
+	})
 }
 
 // Changes gives the publishes that change what was published from one serial to another, both included: by what they
 // change, then in order. The data is valid during the call only.
 func (s *Store) Changes(c Channel, from, to Serial, yield func(of, at Serial, data []byte) bool) error {
-	number, found, err := s.number(c)
-	if err != nil || !found {
-		return err
-	}
-	snapshot := s.db.NewSnapshot()
-	defer snapshot.Close()
-	iter, err := snapshot.NewIter(&pebble.IterOptions{
-		LowerBound: changeKey(number, from, Serial{}), UpperBound: append(changeKey(number, to, last), 0),
-	})
-	if err != nil {
-		return err
-	}
-	for iter.First(); iter.Valid(); iter.Next() {
-		of, at := serialAt(iter.Key()[9:]), serialAt(iter.Key()[9+serialBytes:])
-		data, closer, err := snapshot.Get(entryKey(number, at))
-		if errors.Is(err, pebble.ErrNotFound) {
-			continue // it was removed by itself
+	return s.use(func(e *engine) (err error) {
+		number, found, err := e.number(c)
+		if err != nil || !found {
+			return err
 		}
+		iter, err := e.db.NewIter(&pebble.IterOptions{
+			LowerBound: changeKey(number, from, Serial{}), UpperBound: append(changeKey(number, to, last), 0),
+		})
 		if err != nil {
-			return errors.Join(err, iter.Close())
+			return err
 		}
-		more := yield(of, at, data)
-		if err := closer.Close(); err != nil {
-			return errors.Join(err, iter.Close())
+		defer func() { err = errors.Join(err, iter.Close()) }()
+		if !iter.First() {
+			return nil
 		}
-		if !more {
-			break
+		entries, err := iter.Clone(pebble.CloneOptions{IterOptions: Range{}.bounds(number)}) // sees the same state
+		if err != nil {
+			return err
 		}
-	}
-	return iter.Close()
+		for more := true; more && iter.Valid() && entries.Error() == nil; iter.Next() {
+			of, at := serialAt(iter.Key()[9:]), serialAt(iter.Key()[9+serialBytes:])
+			if key := entryKey(number, at); entries.SeekGE(key) && bytes.Equal(entries.Key(), key) { // otherwise it was removed by itself
+				if data, err := entries.ValueAndErr(); err == nil {
+					more = yield(of, at, data)
+				}
+			}
+		}
+		return entries.Close()
+	})
 }
+
+// channelsPage is the number of channels that Channels reads at a time.
+const channelsPage = 256
 
 // Channels gives the channels of which something is kept, whose hashes are from one to another, both included, and that come
-// after one of them (the zero Channel: all), in order and with their usage and bounds.
+// after one of them (the zero Channel: all), in order and with their usage and bounds. yield may block.
 func (s *Store) Channels(from, to uint64, after Channel, yield func(Channel, Usage) bool) error {
-	return s.channels(from, to, after, func(c Channel, st *state) bool {
-		u := st.Usage
-		u.Keep = st.keep
-		return yield(c, u)
-	})
+	for corruptions := s.Corruptions(); ; {
+		var page []ChannelUsage
+		err := s.use(func(e *engine) (err error) {
+			page, err = e.channels(from, to, after)
+			return err
+		})
+		if err == nil && s.Corruptions() != corruptions {
+			err = ErrDamaged // this page may be from another database than the previous one
+		}
+		if err != nil {
+			return err
+		}
+		for _, c := range page {
+			if after = c.Channel; !yield(c.Channel, c.Usage) {
+				return nil
+			}
+		}
+		if len(page) < channelsPage {
+			return nil
+		}
+	}
 }
 
-func (s *Store) channels(from, to uint64, after Channel, yield func(Channel, *state) bool) error {
+func (e *engine) channels(from, to uint64, after Channel) (page []ChannelUsage, err error) {
 	o := &pebble.IterOptions{LowerBound: numberKey(rowChannel, from), UpperBound: upTo(numberKey(rowChannel, to))}
 	if after != (Channel{}) && after.Hash >= from {
 		o.LowerBound = append(channelKey(after), 0)
 	}
-	iter, err := s.db.NewIter(o)
+	iter, err := e.db.NewIter(o)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for iter.First(); iter.Valid(); iter.Next() {
+	for iter.First(); iter.Valid() && len(page) < channelsPage; iter.Next() {
 		c, err := parseChannel(iter.Key())
 		if err != nil {
-			return errors.Join(err, iter.Close())
+			return nil, errors.Join(err, iter.Close())
 		}
-		st, found, err := s.state(binary.BigEndian.Uint64(iter.Value()))
+		st, found, err := e.state(binary.BigEndian.Uint64(iter.Value()))
 		if err != nil {
-			return errors.Join(err, iter.Close())
+			return nil, errors.Join(err, iter.Close())
 		}
-		if found && !yield(c, &st) {
-			break
+		if st.Keep = st.keep; found {
+			page = append(page, ChannelUsage{c, st.Usage})
 		}
 	}
-	return iter.Close()
+	return page, iter.Close()
 }
 
 // Regroup changes what channels keep, and trims those that have more in the background. of is asked for each channel; false leaves it as
 // it is.
 func (s *Store) Regroup(ctx context.Context, of func(Channel) (Keep, bool)) error {
 	var failed error
-	err := s.channels(0, 1<<64-1, Channel{}, func(c Channel, st *state) bool {
-		if keep, ok := of(c); ok && keep != st.keep {
+	err := s.Channels(0, 1<<64-1, Channel{}, func(c Channel, u Usage) bool {
+		if keep, ok := of(c); ok && keep != u.Keep {
 			failed = s.Write(c, keep, nil, nil)
 		}
 		return failed == nil && ctx.Err() == nil
 	})
 	return errors.Join(err, failed)
-}
-
-func (s *Store) state(number uint64) (st state, found bool, err error) {
-	b, found, err := s.get(numberKey(rowState, number))
-	if err != nil || !found {
-		return st, false, err
-	}
-	st, err = decodeState(b)
-	return st, err == nil, err
 }
 
 // Free is how much room is left on the disk, and how much it has.
@@ -360,26 +310,47 @@ func (s *Store) Free() (free, total uint64, err error) {
 	return u.AvailBytes, u.TotalBytes, err
 }
 
-// DiskBytes is what the archive takes on disk.
-func (s *Store) DiskBytes() uint64 { return s.db.Metrics().DiskSpaceUsage() }
+// OutOfSpace reports whether a write is waiting because the disk is full.
+func (s *Store) OutOfSpace() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current.files.waiting.Load() > 0
+}
+
+// DiskBytes is what the archive takes on disk, without WAL files that are retained for recycling and without quarantined files.
+func (s *Store) DiskBytes() (n uint64) {
+	_ = s.use(func(e *engine) error { // a database that is being replaced counts as empty
+		m := e.db.Metrics()
+		n = m.DiskSpaceUsage() - m.WAL.ObsoletePhysicalSize
+		return nil
+	})
+	return n
+}
 
 // Mark reads what SetMark has written; nil when there is none.
 func (s *Store) Mark(name string) ([]byte, error) {
-	b, _, err := s.get(markKey(name))
-	return b, err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil, ErrClosed
+	}
+	return bytes.Clone(s.marks[name]), nil
 }
 
-// Marks gives the marks whose names begin with a prefix.
+// Marks gives the marks whose names begin with a prefix, in order.
 func (s *Store) Marks(prefix string, yield func(name string, value []byte)) error {
-	key := markKey(prefix)
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: key, UpperBound: upTo(key)})
-	if err != nil {
-		return err
+	s.mu.Lock()
+	marks, closed := maps.Clone(s.marks), s.closed
+	s.mu.Unlock()
+	if closed {
+		return ErrClosed
 	}
-	for iter.First(); iter.Valid(); iter.Next() {
-		yield(string(iter.Key()[1:]), append([]byte(nil), iter.Value()...))
+	for _, name := range slices.Sorted(maps.Keys(marks)) {
+		if strings.HasPrefix(name, prefix) {
+			yield(name, bytes.Clone(marks[name]))
+		}
 	}
-	return iter.Close()
+	return nil
 }
 
 // Waiting is how many bytes wait to be written.
@@ -398,4 +369,6 @@ func (s *Store) Stalled() time.Duration {
 }
 
 // Checkpoint makes a copy of the archive in a directory that does not exist yet, of which most are hard links.
-func (s *Store) Checkpoint(dir string) error { return s.db.Checkpoint(dir, pebble.WithFlushedWAL()) }
+func (s *Store) Checkpoint(dir string) error {
+	return s.use(func(e *engine) error { return e.db.Checkpoint(dir, pebble.WithFlushedWAL()) })
+}

@@ -142,6 +142,7 @@ func (w *writer) trim(r *row) error {
 	r.gone = serialAt(end[9:])
 	r.Trimmed = later(r.Trimmed, r.gone)
 	w.sum(r, gone, -1)
+	w.discard(r, Serial{}, r.gone, gone.Bytes)
 	return w.removeUpTo(r, end)
 }
 
@@ -180,6 +181,7 @@ func (w *writer) thin(r *row, iter *pebble.Iterator, oldest int64, gone Usage) e
 		thinned.add(one, 1)
 		r.Digest -= digest(at, size)
 		r.fresh = append(r.fresh, sized{at: at})
+		w.discard(r, at, at, size)
 		if err := w.batch.Delete(iter.Key(), nil); err != nil {
 			return err
 		}
@@ -250,6 +252,7 @@ func (w *writer) erase(r *row) error {
 		return nil
 	}
 	w.sum(r, Usage{Count: r.Count, Bytes: r.Bytes}, -1)
+	w.discard(r, Serial{}, last, r.Bytes)
 	r.Count, r.Bytes, r.Digest, r.gone, r.fresh = 0, 0, 0, last, nil
 	return errors.Join(
 		w.batch.DeleteRange(numberKey(rowEntry, r.number), upTo(numberKey(rowEntry, r.number)), nil),

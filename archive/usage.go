@@ -2,21 +2,21 @@ package archive
 
 import (
 	"cmp"
-	"encoding/binary"
-	"errors"
 	"slices"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Usage is how much is kept of a channel.
-func (s *Store) Usage(c Channel) (Usage, error) {
-	number, found, err := s.number(c)
-	if err != nil || !found {
-		return Usage{}, err
-	}
-	st, _, err := s.state(number)
-	return st.Usage, err
+func (s *Store) Usage(c Channel) (u Usage, err error) {
+	err = s.use(func(e *engine) error {
+		number, found, err := e.number(c)
+		if err != nil || !found {
+			return err
+		}
+		st, _, err := e.state(number)
+		u = st.Usage
+		return err
+	})
+	return u, err
 }
 
 // Sum is how much is kept of an app's channels of one group.
@@ -46,39 +46,42 @@ type ChannelUsage struct {
 
 // Largest are the channels that take most bytes, the largest first. All channels are looked at.
 func (s *Store) Largest(most int) (list []ChannelUsage, err error) {
+	err = s.use(func(e *engine) (err error) {
+		list, err = e.largest(most)
+		return err
+	})
+	return list, err
+}
+
+func (e *engine) largest(most int) (list []ChannelUsage, err error) {
 	type found struct {
 		number uint64
 		Usage
 	}
 	var largest []found // twice as many at most
 	order := func(a, b found) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.number, b.number)) }
-	snapshot := s.db.NewSnapshot()
-	defer func() { err = errors.Join(err, snapshot.Close()) }()
-	iter, err := snapshot.NewIter(&pebble.IterOptions{LowerBound: []byte{rowState}, UpperBound: []byte{rowState + 1}})
-	if err != nil {
-		return nil, err
-	}
-	for iter.First(); iter.Valid(); iter.Next() {
-		st, err := decodeState(iter.Value())
-		if err != nil {
-			return nil, errors.Join(err, iter.Close())
-		}
-		if largest = append(largest, found{binary.BigEndian.Uint64(iter.Key()[1:]), st.Usage}); len(largest) > 2*most {
+	err = e.each(rowState, func(key, value []byte) error {
+		st, err := decodeState(value)
+		if largest = append(largest, found{numberOf(key), st.Usage}); len(largest) > 2*most {
 			slices.SortFunc(largest, order)
 			largest = largest[:most]
 		}
-	}
-	if err := iter.Close(); err != nil {
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	slices.SortFunc(largest, order)
 	for _, f := range largest[:min(most, len(largest))] {
-		key, closer, err := snapshot.Get(numberKey(rowName, f.number))
+		key, exists, err := e.get(numberKey(rowName, f.number))
 		if err != nil {
 			return nil, err
 		}
+		if !exists {
+			continue // it was emptied meanwhile
+		}
 		c, err := parseChannel(key)
-		if err := errors.Join(err, closer.Close()); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		list = append(list, ChannelUsage{c, f.Usage})

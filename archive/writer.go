@@ -2,8 +2,11 @@ package archive
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,14 +25,15 @@ type Entry struct {
 
 // op is something to be written.
 type op struct {
-	channel Channel
-	keep    Keep
-	entries []Entry
-	erase   bool // all of the channel, first
-	mark    string
-	value   []byte
-	size    int64
-	done    func(error)
+	channel      Channel
+	keep         Keep
+	entries      []Entry
+	erase        Serial // if not zero, remove the channel unless it has a later publish
+	keepExisting bool   // keep applies only to a new channel
+	mark         string
+	value        []byte
+	size         int64
+	done         func(error)
 }
 
 // Write keeps publishes of a channel. A publish that is there already is replaced. done is called when they are on disk, by
@@ -40,7 +44,30 @@ func (s *Store) Write(c Channel, keep Keep, entries []Entry, done func(error)) e
 
 // Erase removes everything of a channel.
 func (s *Store) Erase(c Channel, done func(error)) error {
-	return s.enqueue(op{channel: c, erase: true, done: done})
+	return s.enqueue(op{channel: c, erase: last, done: done})
+}
+
+// EraseUnlessAfter removes everything of a channel, unless the channel has a publish after a serial.
+func (s *Store) EraseUnlessAfter(c Channel, newest Serial, done func(error)) error {
+	return s.enqueue(op{channel: c, erase: later(newest, Serial{N: 1}), done: done})
+}
+
+// Sync returns when everything that was written before is on disk.
+func (s *Store) Sync(ctx context.Context) error { return s.await(ctx, op{mark: "flushed"}) } // there is no such mark
+
+// await returns when an op is on disk.
+func (s *Store) await(ctx context.Context, o op) error {
+	done := make(chan error, 1)
+	o.done = func(err error) { done <- err }
+	if err := s.enqueue(o); err != nil {
+		return err
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // SetMark keeps a small value under a name; nil removes it. It is on disk no sooner than what was written before.
@@ -73,6 +100,7 @@ func (s *Store) enqueue(o op) error {
 // writer is the one goroutine that writes.
 type writer struct {
 	*Store
+	*engine
 	batch   *pebble.Batch
 	rows    map[string]*row // of channels that were written to lately, by their key
 	touched map[*row]struct{}
@@ -81,6 +109,17 @@ type writer struct {
 	next    uint64           // number of the next new channel
 	numbers bool             // next has changed
 	nextDue int64            // time at which is looked for what is too old
+
+	committed commitRow // as it will be when the batch is written
+	watermark watermark
+	markSums  map[string]uint64  // the markDigest of each mark
+	discarded map[uint64]keySpan // what this batch deletes, by channel number
+}
+
+func newWriter(s *Store, e *engine) *writer {
+	return &writer{
+		Store: s, engine: e, rows: map[string]*row{}, touched: map[*row]struct{}{}, markSums: map[string]uint64{}, discarded: map[uint64]keySpan{},
+	}
 }
 
 // row is a channel as it will be when the batch is written.
@@ -90,6 +129,7 @@ type row struct {
 	number uint64
 	stored bool   // its rows are there
 	last   Serial // no publish behind it is there
+	summed uint64 // its digest as it is included in the checksum of the commit
 	// What reads do not see before the batch is written:
 	fresh []sized // publishes that it writes
 	gone  Serial  // it removes those up to here
@@ -110,32 +150,83 @@ const rowsMax = 1 << 15
 // bytesMax is how much goes into one commit, so that the first of many waits no longer than it must.
 const bytesMax = 4 << 20
 
-func (w *writer) run() {
-	defer close(w.ended)
+// run writes until the archive is closed, and replaces the database whenever it is damaged.
+func (s *Store) run(w *writer) error {
+	for {
+		unwritten, damaged := w.run()
+		if err := w.close(); !damaged {
+			return err
+		}
+		s.mu.Lock()
+		marks := maps.Clone(s.marks)
+		s.mu.Unlock()
+		var err error
+		if w, err = s.replace(marks); err != nil {
+			err = fmt.Errorf("replacing the damaged message archive in %s: %w", s.opt.Dir, err)
+			s.opt.Fatal(err)
+			return err
+		}
+		s.mu.Lock()
+		s.queue = append(unwritten, s.queue...)
+		for i := range unwritten {
+			s.waiting += unwritten[i].size
+		}
+		s.mu.Unlock()
+	}
+}
+
+// run writes until the archive is closed or the database is damaged. It returns the ops that the damage kept it from writing.
+func (w *writer) run() (unwritten []op, damaged bool) {
 	tick := time.NewTicker(w.opt.Every)
 	defer tick.Stop()
-	for {
+	for quiet := false; ; {
 		ops, closed := w.take()
+		if w.life.Err() != nil {
+			return ops, true
+		}
 		if closed && len(ops) == 0 {
-			return
+			return nil, false
 		}
 		late := w.nextDue <= w.opt.Now()
 		if len(ops) == 0 && len(w.over) == 0 && !late {
 			select {
 			case <-w.wake:
 			case <-tick.C:
+				if quiet {
+					w.watermark.sync()
+				}
+				quiet = true
 			}
 			continue
 		}
+		quiet = false
 		w.commitBegan.Store(new(time.Now()))
 		err := w.commit(ops, late)
 		w.commitBegan.Store(nil)
+		if err != nil && (isCorruption(err) || w.life.Err() != nil) {
+			w.reportDamage(w.engine, err)
+			return ops, true
+		}
 		for i := range ops {
 			if ops[i].done != nil {
 				ops[i].done(err)
 			}
 		}
 	}
+}
+
+// close waits for the readers of the database, and closes it.
+func (w *writer) close() error {
+	w.mu.Lock()
+	if w.current == w.engine {
+		w.end(ErrClosed)
+	}
+	w.mu.Unlock()
+	w.users.Wait()
+	if w.watermark.file != nil {
+		w.watermark.close()
+	}
+	return w.db.Close()
 }
 
 // take is what is to be written next.
@@ -159,17 +250,30 @@ func (w *writer) take() (ops []op, closed bool) {
 func (w *writer) commit(ops []op, late bool) error {
 	w.batch, w.sums = w.db.NewBatch(), map[string]Usage{}
 	clear(w.touched)
+	clear(w.discarded)
+	before := w.committed
 	err := w.fill(ops, late)
 	if err == nil {
-		err = w.batch.Commit(pebble.Sync)
+		err = w.writeBatch()
 	} else {
 		_ = w.batch.Close() // it was not written
 	}
 	if err != nil {
 		clear(w.rows) // they say what was to be
+		w.committed = before
 		return fmt.Errorf("writing to the message archive: %w", err)
 	}
+	if len(w.discarded) > 0 {
+		w.garbage.add(w.discarded)
+	}
 	w.mu.Lock()
+	for i := range ops {
+		if o := &ops[i]; o.value != nil {
+			w.marks[o.mark] = o.value
+		} else if o.mark != "" {
+			delete(w.marks, o.mark)
+		}
+	}
 	for key, u := range w.sums {
 		if w.groups[key] = u; u.Channels == 0 {
 			delete(w.groups, key)
@@ -189,6 +293,37 @@ func (w *writer) commit(ops []op, late bool) error {
 		delete(w.rows, key)
 	}
 	return nil
+}
+
+// writeBatch numbers the batch and makes it durable.
+func (w *writer) writeBatch() error {
+	if w.batch.Empty() {
+		return w.batch.Close()
+	}
+	w.committed.number++
+	if err := cmp.Or(w.batch.Set([]byte{rowCommit}, w.committed.encode(), nil), w.batch.Commit(pebble.Sync)); err != nil {
+		return err
+	}
+	w.watermark.advance(w.committed.number)
+	return w.batch.Close()
+}
+
+// discard notes that the batch deletes or replaces publishes from one serial to another.
+func (w *writer) discard(r *row, from, to Serial, bytes int64) {
+	span := w.discarded[r.number]
+	span.merge(keySpan{entryKey(r.number, from), entryKey(r.number, to), bytes})
+	w.discarded[r.number] = span
+}
+
+func (w *writer) setMark(name string, value []byte) error {
+	w.committed.checksum -= w.markSums[name]
+	delete(w.markSums, name)
+	if value != nil {
+		w.markSums[name] = markDigest(name, value)
+		w.committed.checksum += w.markSums[name]
+	}
+	w.numbers = w.numbers || name == damageMark // the format row depends on it
+	return w.put(markKey(name), value, value == nil)
 }
 
 func (w *writer) fill(ops []op, late bool) error {
@@ -227,7 +362,11 @@ func (w *writer) fill(ops []op, late bool) error {
 	}
 	if w.numbers {
 		w.numbers = false
-		return w.batch.Set([]byte{rowFormat}, binary.BigEndian.AppendUint64([]byte{format}, w.next), nil)
+		version := byte(format)
+		if _, damaged := w.markSums[damageMark]; damaged {
+			version = formatDamaged
+		}
+		return w.batch.Set([]byte{rowFormat}, binary.BigEndian.AppendUint64([]byte{version}, w.next), nil)
 	}
 	return nil
 }
@@ -241,16 +380,25 @@ func (w *writer) put(key, value []byte, remove bool) error {
 
 func (w *writer) apply(o *op) error {
 	if o.mark != "" {
-		return w.put(markKey(o.mark), o.value, o.value == nil)
+		return w.setMark(o.mark, o.value)
 	}
 	r, err := w.row(o.channel, o.keep)
 	if err != nil {
 		return err
 	}
-	if o.erase {
+	if o.erase != (Serial{}) {
+		if o.erase.Less(r.last) {
+			return nil
+		}
 		return w.erase(r)
 	}
-	if r.keep != o.keep {
+	if w.opt.Filter != nil {
+		w.opt.Filter(o.channel, o.entries)
+	}
+	if len(o.entries) > 0 && !w.Store.stored.Load() {
+		w.Store.stored.Store(true)
+	}
+	if r.keep != o.keep && !o.keepExisting {
 		if err := w.regroup(r, o.keep); err != nil {
 			return err
 		}
@@ -301,14 +449,14 @@ func (w *writer) row(c Channel, keep Keep) (*row, error) {
 
 // loadRow reads what there is of a channel that has a number.
 func (w *writer) loadRow(r *row) error {
-	st, found, err := w.Store.state(r.number)
+	st, found, err := w.engine.state(r.number)
 	if err != nil {
 		return err
 	}
 	if !found {
 		return fmt.Errorf("%w: channel %d has no state", errKey, r.number)
 	}
-	r.state, r.stored = st, true
+	r.state, r.stored, r.summed = st, true, st.Digest
 	iter, err := w.db.NewIter(Range{}.bounds(r.number))
 	if err != nil {
 		return err
@@ -373,6 +521,7 @@ func (w *writer) entry(r *row, e *Entry) error {
 		if was > 0 {
 			u = Usage{Count: -1, Bytes: -was}
 			r.Digest -= digest(e.At, was)
+			w.discard(r, e.At, e.At, was)
 		}
 	}
 	if e.Data == nil {
@@ -454,7 +603,10 @@ func (w *writer) name(r *row) error {
 // store writes the state of a channel, or removes its rows when nothing is left.
 func (w *writer) store(r *row) error {
 	key := numberKey(rowState, r.number)
-	if r.Count > 0 {
+	w.committed.checksum -= r.summed
+	if r.summed = 0; r.Count > 0 {
+		r.summed = r.Digest
+		w.committed.checksum += r.summed
 		return w.batch.Set(key, r.state.encode(), nil)
 	}
 	if !r.stored {
@@ -464,6 +616,33 @@ func (w *writer) store(r *row) error {
 	w.sum(r, Usage{Channels: 1}, -1)
 	r.stored = false
 	return cmp.Or(w.batch.Delete(key, nil), w.batch.Delete(r.key, nil), w.batch.Delete(numberKey(rowName, r.number), nil))
+}
+
+// loadRows reads the rows that are kept in memory, and computes the checksum of the database.
+func (w *writer) loadRows() (marks map[string][]byte, groups map[string]Usage, err error) {
+	if err := w.loadFormat(); err != nil {
+		return nil, nil, err
+	}
+	commit, _, err := w.get([]byte{rowCommit})
+	w.committed.number = decodeCommit(commit).number
+	marks, groups = map[string][]byte{}, map[string]Usage{}
+	return marks, groups, errors.Join(err,
+		w.each(rowGroup, func(key, value []byte) (err error) {
+			groups[string(key)], err = decodeUsage(value)
+			return err
+		}),
+		w.each(rowMark, func(key, value []byte) error {
+			name := string(key[1:])
+			marks[name], w.markSums[name] = append([]byte{}, value...), markDigest(name, value)
+			w.committed.checksum += w.markSums[name]
+			return nil
+		}),
+		w.each(rowState, func(_, value []byte) error {
+			st, err := decodeState(value)
+			w.committed.checksum += st.Digest
+			return err
+		}),
+	)
 }
 
 func (w *writer) loadFormat() error {
@@ -476,8 +655,8 @@ func (w *writer) loadFormat() error {
 		return nil
 	case len(b) != 9:
 		return errKey
-	case b[0] != format:
-		return fmt.Errorf("it has format %d, and this version reads %d: use the version that wrote it, or a newer one", b[0], format)
+	case b[0] != format && b[0] != formatDamaged:
+		return fmt.Errorf("it has format %d, and this version reads %d: %w", b[0], format, errFormat)
 	}
 	w.next = binary.BigEndian.Uint64(b[1:])
 	return nil
