@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -24,6 +25,9 @@ type engine struct {
 	db    *pebble.DB
 	files *engineFS
 	users sync.WaitGroup // calls of Store.use in progress
+	// walTurn is held during a commit and while Pebble switches to a new WAL. Pebble serializes these with a mutex, but waiting for a
+	// mutex cannot be cancelled, and stops the clock of a simulation.
+	walTurn semaphore
 
 	// life ends when the database is found damaged or the archive is closed. It interrupts background work.
 	life context.Context
@@ -104,18 +108,77 @@ func (s *Store) useUntil(ctx context.Context, f func(context.Context, *engine) e
 	})
 }
 
-// flush writes the memtables to tables, which makes all earlier WAL files obsolete.
-func (e *engine) flush(ctx context.Context) error {
-	flushed, err := e.db.AsyncFlush()
-	if err != nil {
-		return err
-	}
+// semaphore is a lock whose waiters can be cancelled. Its capacity is 1.
+type semaphore chan struct{}
+
+func (s semaphore) acquire(ctx context.Context) error {
 	select {
-	case <-flushed:
+	case s <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func (s semaphore) release() { <-s }
+
+// flush writes the memtables to tables. It returns the WAL files that are obsolete as a result.
+func (e *engine) flush(ctx context.Context) (obsolete []string, err error) {
+	if err := e.walTurn.acquire(ctx); err != nil {
+		return nil, err
+	}
+	var flushed <-chan struct{}
+	if obsolete, err = listFiles(e.files, e.files.opt.Dir, walSuffix); err == nil {
+		flushed, err = e.db.AsyncFlush()
+	}
+	if e.walTurn.release(); err != nil {
+		return nil, err
+	}
+	select {
+	case <-flushed:
+		return obsolete, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// removeWALs flushes the memtables and removes the WAL files, which Pebble would retain for recycling. The next WAL is a new file,
+// because a recycled one keeps its old contents beyond the write position.
+func (e *engine) removeWALs(ctx context.Context) error {
+	e.files.noRecycle.Store(true)
+	defer e.files.noRecycle.Store(false)
+	obsolete, err := e.flush(ctx)
+	if err != nil {
+		return err
+	}
+	for _, path := range obsolete {
+		if err := e.files.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return syncDir(e.files, e.files.opt.Dir)
+}
+
+// compactRange compacts the keys from first to last down to the lowest level. Pebble may switch the WAL before it starts to wait for the
+// compaction, so walTurn is held until then.
+func (e *engine) compactRange(ctx context.Context, first, last []byte) error {
+	if err := e.walTurn.acquire(ctx); err != nil {
+		return err
+	}
+	release := sync.OnceFunc(e.walTurn.release)
+	defer release()
+	return e.db.Compact(notifyOnWait{ctx, release}, first, append(slices.Clip(last), 0), false)
+}
+
+// notifyOnWait is a context that reports when its user starts to wait.
+type notifyOnWait struct {
+	context.Context
+	notify func()
+}
+
+func (c notifyOnWait) Done() <-chan struct{} {
+	c.notify()
+	return c.Context.Done()
 }
 
 // get reads a row.

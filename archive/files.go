@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -26,8 +25,8 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// engineFS is the file system that Pebble sees. It waits for space where Pebble would treat a full disk as fatal, and it can remove the
-// WAL files that Pebble retains for recycling.
+// engineFS is the file system that Pebble sees. It waits for space where Pebble would treat a full disk as fatal, and it can
+// suspend the recycling of WAL files.
 type engineFS struct {
 	FS
 	opt     *Options
@@ -37,8 +36,7 @@ type engineFS struct {
 	waiting  atomic.Int32 // operations that are pausing for space
 	reported atomic.Bool  // the full disk has been logged
 
-	mu        sync.Mutex // held while a WAL file is recycled or removed
-	noRecycle bool
+	noRecycle atomic.Bool // a new WAL must be a new file
 }
 
 // Unwrap implements vfs.FS.
@@ -88,9 +86,7 @@ func (f *engineFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 
 // ReuseForWrite implements vfs.FS. It creates a new file if recycling is suspended, or if the old file has been removed.
 func (f *engineFS) ReuseForWrite(oldName, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !f.noRecycle {
+	if !f.noRecycle.Load() {
 		file, err := f.FS.ReuseForWrite(oldName, name, category)
 		if err == nil {
 			return &patientFile{file, f, name}, nil
@@ -100,30 +96,6 @@ func (f *engineFS) ReuseForWrite(oldName, name string, category vfs.DiskWriteCat
 		return nil, err
 	}
 	return f.Create(name, category)
-}
-
-// replaceWALs removes all WAL files that exist now, after flush has made them obsolete. The next WAL is a new file, because a recycled
-// one keeps its old contents beyond the write position.
-func (f *engineFS) replaceWALs(flush func() error) error {
-	f.mu.Lock()
-	f.noRecycle = true
-	old, err := listFiles(f.FS, f.opt.Dir, walSuffix)
-	f.mu.Unlock()
-	if err == nil {
-		err = flush()
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.noRecycle = false
-	if err != nil {
-		return err
-	}
-	for _, name := range old {
-		if err := f.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return syncDir(f.FS, f.opt.Dir)
 }
 
 // patientFile continues a write that was cut short by a full disk. A failed sync is never repeated, because the kernel may have dropped

@@ -136,8 +136,10 @@ func (s *Store) Reclaimable() int64 {
 // garbage until it has spent the budget. If nothing was stored since the last call, it also removes the WAL files.
 func (s *Store) Reclaim(ctx context.Context, budget time.Duration) error {
 	return s.useUntil(ctx, func(ctx context.Context, e *engine) error {
-		s.reclaiming.Lock()
-		defer s.reclaiming.Unlock()
+		if err := s.reclaiming.acquire(ctx); err != nil {
+			return err
+		}
+		defer s.reclaiming.release()
 		idle := !s.stored.Swap(false)
 		spans := e.garbage.take()
 		if len(spans) == 0 {
@@ -154,8 +156,10 @@ func (s *Store) Purge(ctx context.Context) error {
 		if s.newestQuarantined() != "" {
 			return ErrDamaged
 		}
-		s.reclaiming.Lock()
-		defer s.reclaiming.Unlock()
+		if err := s.reclaiming.acquire(ctx); err != nil {
+			return err
+		}
+		defer s.reclaiming.release()
 		if err := e.compact(ctx, e.garbage.take(), true, 1<<63-1); err != nil {
 			return err
 		}
@@ -167,9 +171,9 @@ func (s *Store) Purge(ctx context.Context) error {
 func (e *engine) compact(ctx context.Context, spans []keySpan, removeWALs bool, budget time.Duration) (err error) {
 	defer func() { e.garbage.putBack(spans) }()
 	if removeWALs {
-		err = e.files.replaceWALs(func() error { return e.flush(ctx) })
+		err = e.removeWALs(ctx)
 	} else {
-		err = e.flush(ctx)
+		_, err = e.flush(ctx)
 	}
 	if err != nil {
 		return err
@@ -186,7 +190,7 @@ func (e *engine) compact(ctx context.Context, spans []keySpan, removeWALs bool, 
 	spans = nil
 	for _, c := range plan {
 		if err == nil && (c.worthwhile() || time.Since(began) < budget) {
-			if err = e.db.Compact(ctx, c.first, append(slices.Clip(c.last), 0), false); err == nil {
+			if err = e.compactRange(ctx, c.first, c.last); err == nil {
 				continue
 			}
 		}

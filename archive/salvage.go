@@ -9,8 +9,8 @@ import (
 
 // SalvagePlan tells Salvage how to write the publishes that it recovers.
 type SalvagePlan struct {
-	// Entry converts a stored publish.
-	Entry func(at Serial, data []byte) (Entry, error)
+	// Entry converts a stored publish. It may change or remove the data.
+	Entry func(c Channel, at Serial, data []byte) (Entry, error)
 	// Keep returns the limits of a channel whose own were lost.
 	Keep func(Channel) Keep
 }
@@ -120,8 +120,9 @@ func (v *salvage) add(ctx context.Context, row record) error {
 		return nil // the channel was emptied, but the deletion of this publish is unreadable
 	}
 	at := serialAt(row.key[9:])
-	e, err := v.plan.Entry(at, bytes.Clone(row.value))
-	if _, named := v.remains.names[v.number]; err != nil || !named {
+	c, named := v.remains.names[v.number]
+	e, err := v.plan.Entry(c, at, bytes.Clone(row.value))
+	if err != nil || !named {
 		return nil // it is lost, which the checksums reveal
 	}
 	v.found.Count++

@@ -18,7 +18,7 @@ func (s *Store) Scrub(ctx context.Context, pace func(bytes int) error) error {
 	)
 	err := s.useUntil(ctx, func(ctx context.Context, e *engine) (err error) {
 		if e.db.Metrics().WAL.Size > 0 {
-			err = e.flush(ctx)
+			_, err = e.flush(ctx)
 		}
 		if err == nil {
 			scrubbed = e

@@ -65,7 +65,7 @@ type Store struct {
 	stored      atomic.Bool               // publishes were written since the last Reclaim
 	damage      atomic.Pointer[Damage]
 	corruptions atomic.Uint64
-	reclaiming  sync.Mutex // serializes Reclaim and Purge
+	reclaiming  semaphore // serializes Reclaim and Purge
 
 	mu      sync.Mutex
 	current *engine
@@ -114,7 +114,10 @@ func Open(opt Options) (*Store, error) {
 	if opt.Fatal == nil {
 		opt.Fatal = func(err error) { panic(err) }
 	}
-	s := &Store{opt: opt, closing: make(chan struct{}), ended: make(chan error, 1), wake: make(chan struct{}, 1), groups: map[string]Usage{}, marks: map[string][]byte{}}
+	s := &Store{
+		opt: opt, closing: make(chan struct{}), ended: make(chan error, 1), wake: make(chan struct{}, 1), reclaiming: make(semaphore, 1),
+		groups: map[string]Usage{}, marks: map[string][]byte{},
+	}
 	err := opt.FS.MkdirAll(opt.Dir, 0o700) // Pebble would let other users read it
 	if err == nil {
 		s.lock, err = pebble.LockDirectory(opt.Dir, opt.FS)

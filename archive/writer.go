@@ -300,6 +300,8 @@ func (w *writer) writeBatch() error {
 	if w.batch.Empty() {
 		return w.batch.Close()
 	}
+	w.walTurn <- struct{}{}
+	defer w.walTurn.release()
 	w.committed.number++
 	if err := cmp.Or(w.batch.Set([]byte{rowCommit}, w.committed.encode(), nil), w.batch.Commit(pebble.Sync)); err != nil {
 		return err

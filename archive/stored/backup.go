@@ -46,16 +46,20 @@ func (m *Messages) Backup(ctx context.Context) (func(io.Writer) error, error) {
 func (m *Messages) ownerArchive(ctx context.Context, s *archive.Store, at place, owner string) (remote.Source, error) {
 	switch owner {
 	case m.Node:
+		if err := m.checkPartition(s, at); err != nil {
+			return nil, err
+		}
 		m.mu.RLock()
 		defer m.mu.RUnlock()
 		if p := m.parts[at]; p != nil && len(p.lacks) > 0 {
 			return nil, errFetching
 		}
-		return s, nil
+		// Reading in pages keeps a slow download from holding files open, which would delay erasure.
+		return remote.Archive{Ask: func(request []byte) ([]byte, error) { return remote.Serve(intactStore{m, s}, request) }}, nil
 	case "":
 		return nil, errors.New("it has no owner")
 	}
-	a, err := m.ask(ctx, owner, question{at, archive.Serial{Ms: 1 << 62}})
+	a, err := m.ask(ctx, owner, question{at, forever})
 	if err == nil && a.older != withNobody {
 		err = errFetching
 	}

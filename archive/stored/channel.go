@@ -200,7 +200,9 @@ func (m *Messages) SetSince(layout uint64, number uint32, since channel.Stamp, f
 	if s == nil && m.Known() {
 		from = nil // no node keeps anything yet
 	}
-	p := m.parts[at].next(serialOf(since), from)
+	removed, wasRemoved := m.removed[at] // a surplus copy may have been removed while the replica was being sent
+	p := m.parts[at].next(later(serialOf(since), removed), from)
+	delete(m.removed, at)
 	v := &verification{merging: len(p.lacks) == 0}
 	m.parts[at], m.verifications[at] = p, v
 	m.mu.Unlock()
@@ -211,7 +213,11 @@ func (m *Messages) SetSince(layout uint64, number uint32, since channel.Stamp, f
 		return
 	}
 	m.check(s.SetMark(at.mark(), p.encode(), m.answer(done)))
-	m.running.Go(func() { m.catchUp(s, at, p, v) })
+	m.running.Go(func() {
+		if !wasRemoved || s.Sync(m.life) == nil { // the fetch must not see what is about to be removed
+			m.catchUp(s, at, p, v)
+		}
+	})
 }
 
 // Flush implements channel.Archive.

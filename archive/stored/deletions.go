@@ -1,10 +1,12 @@
 package stored
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rs/xid"
@@ -53,29 +55,78 @@ func (m *Messages) Delete(ctx context.Context, app, name, clientID string) error
 	return m.Spread(ctx, TableDeletions, version)
 }
 
-// ApplyDeletions has what the table says deleted: in memory at once, on disk beside, once for each row.
+// ApplyDeletions deletes messages in memory at once, and has them erased from the disk in the background.
 func (m *Messages) ApplyDeletions(rows []tables.Row) {
+	var list []deletion
 	for _, row := range rows {
-		var f channel.Forgotten
-		if err := json.Unmarshal(row.Value, &f); err != nil {
+		d := deletion{key: row.Key}
+		if err := json.Unmarshal(row.Value, &d.Forgotten); err != nil {
 			m.Logger.Error("a deletion of messages cannot be read", "key", row.Key, "err", err)
 			continue
 		}
-		m.forgetInMemory(f)
-		m.mu.Lock()
-		known := m.deletions[row.Key]
-		m.deletions[row.Key] = true
-		m.mu.Unlock()
-		s := m.store.Load()
-		if known || s == nil {
-			continue
-		}
-		m.running.Go(func() {
-			if done, err := s.Mark(deletionMark + row.Key); err == nil && done == nil {
-				m.delete(s, row.Key, f)
-			}
-		})
+		m.forgetInMemory(d.Forgotten)
+		list = append(list, d)
 	}
+	m.erasure.set(list)
+}
+
+// Deletion is a deletion of messages with its progress.
+type Deletion struct {
+	ID string
+	channel.Forgotten
+	// Pending lists the members whose files may still contain the messages. It is empty when the deletion is complete.
+	Pending []PendingErasure
+}
+
+// PendingErasure explains why a member has not confirmed a deletion.
+type PendingErasure struct{ Node, Reason string }
+
+// Deletions asks all members about the deletions in the partition log, and returns those with the oldest first.
+func (m *Messages) Deletions(ctx context.Context) []Deletion {
+	rows, _ := m.Log.Rows(TableDeletions)
+	nodes := m.Cluster.Nodes()
+	slices.Sort(nodes)
+	statuses, failures := make([]erasureStatus, len(nodes)), make([]error, len(nodes))
+	var asking sync.WaitGroup
+	for i, node := range nodes {
+		asking.Go(func() { statuses[i], failures[i] = m.askErasure(ctx, node) })
+	}
+	asking.Wait()
+	var list []Deletion
+	for _, row := range rows {
+		d := Deletion{ID: row.Key}
+		if json.Unmarshal(row.Value, &d.Forgotten) != nil {
+			continue // ApplyDeletions logs it
+		}
+		for i, node := range nodes {
+			if failures[i] != nil {
+				d.Pending = append(d.Pending, PendingErasure{node, failures[i].Error()})
+			} else if !statuses[i].erased(row) {
+				d.Pending = append(d.Pending, PendingErasure{node, "erasing"})
+			}
+		}
+		list = append(list, d)
+	}
+	slices.SortStableFunc(list, func(a, b Deletion) int { return cmp.Compare(a.UntilMs, b.UntilMs) })
+	return list
+}
+
+func (m *Messages) askErasure(ctx context.Context, node string) (status erasureStatus, err error) {
+	switch {
+	case node == m.Node:
+		return m.erasureStatus(), nil
+	case !m.Cluster.IsLive(node):
+		return status, errors.New("down")
+	case !m.Cluster.VerifiesMessages(node):
+		return status, errors.New("unreachable, or needs an upgrade")
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	b, err := m.Cluster.Ask(ctx, node, []byte{askErased})
+	if err == nil {
+		err = json.Unmarshal(b, &status)
+	}
+	return status, err
 }
 
 // forgetInMemory deletes messages in memory, as long as that may have them.
@@ -122,82 +173,4 @@ func (m *Messages) withoutDeleted() func(archive.Channel, archive.Serial, []byte
 		}
 		return e, err
 	}
-}
-
-// deleteAgain repeats the deletions that came while a part was being fetched, on its channels: withoutDeleted may not have known them yet.
-func (m *Messages) deleteAgain(s *archive.Store, p *part) {
-	first, last, began := uint64(1<<64-1), uint64(0), p.since.Ms
-	for _, from := range p.lacks {
-		first, last, began = min(first, from.First), max(last, from.Last), min(began, from.until.Ms)
-	}
-	late := slices.DeleteFunc(m.logged(), func(f channel.Forgotten) bool { return f.UntilMs < began-deleteSlack.Milliseconds() })
-	if len(late) > 0 {
-		_, err := m.deleteFrom(s, first, last, late...)
-		m.check(err)
-	}
-}
-
-// delete applies a row of the log to this disk, and notes that it did.
-func (m *Messages) delete(s *archive.Store, key string, f channel.Forgotten) {
-	channels, err := m.deleteFrom(s, 0, 1<<64-1, f)
-	if m.life.Err() != nil {
-		return // the next start does it
-	}
-	if err == nil {
-		err = s.SetMark(deletionMark+key, []byte{1}, nil)
-	}
-	if m.check(err) {
-		m.forgetInMemory(f) // a new owner may have read them from this disk meanwhile
-		m.Logger.Info("messages were deleted from this node's disk", "app", f.App, "channel", f.Name, "client_id", f.ClientID, "channels", channels)
-	}
-}
-
-// deleteFrom deletes messages of channels whose hashes are from first to last. It returns how many channels the deletions concern.
-func (m *Messages) deleteFrom(s *archive.Store, first, last uint64, deletions ...channel.Forgotten) (channels int, err error) {
-	var list []archive.ChannelUsage
-	err = s.Channels(first, last, archive.Channel{}, func(c archive.Channel, u archive.Usage) bool {
-		if len(deletionsOn(c, deletions)) > 0 {
-			list = append(list, archive.ChannelUsage{Channel: c, Usage: u})
-		}
-		return m.life.Err() == nil
-	})
-	for _, c := range list {
-		if err == nil {
-			err = m.deleteIn(s, c.Channel, c.Keep, deletionsOn(c.Channel, deletions))
-		}
-	}
-	return len(list), err
-}
-
-// deleteIn deletes messages of a channel, which has the bounds keep.
-func (m *Messages) deleteIn(s *archive.Store, c archive.Channel, keep archive.Keep, deletions []channel.Forgotten) error {
-	var changed []archive.Entry
-	var bad error
-	err := s.Read(c, archive.Range{}, func(at archive.Serial, data []byte) bool {
-		if left, err := channel.Rewrite(data, deletions...); err != nil {
-			bad = err
-		} else if !bytes.Equal(left, data) {
-			e, _ := entryAt(at, data) // Rewrite could read it
-			e.Data = left
-			changed = append(changed, e)
-		}
-		return m.life.Err() == nil
-	})
-	if err != nil || m.life.Err() != nil {
-		return err
-	}
-	if bad != nil {
-		m.Logger.Error("some stored messages cannot be read, and are not deleted", "app", c.App, "channel", c.Name, "err", bad)
-	}
-	if len(changed) == 0 {
-		return nil
-	}
-	if now := m.Persist(c.App, c.Name); now != (channel.Persist{}) {
-		keep = keepOf(c.Name, now) // otherwise what is left stays as long as the settings before said
-	}
-	done := make(chan error, 1)
-	if err := s.Write(c, keep, changed, func(err error) { done <- err }); err != nil {
-		return err
-	}
-	return <-done
 }

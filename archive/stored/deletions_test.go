@@ -56,24 +56,18 @@ func TestDeletedMessagesAreNotFetched(t *testing.T) {
 	}
 }
 
-// A deletion that comes while a partition is fetched is repeated on its channels, and on no others.
-func TestLateDeletions(t *testing.T) {
+// A replica stream or a fetch may deliver messages after their deletion has been erased.
+func TestLateWritesAreFiltered(t *testing.T) {
 	w := newWorld(t)
 	a := w.start("a")
 	defer w.stop("a")
-	w.publishAs("alice", 1, 2, "a")
-	w.publishAs("bob", 3, 4, "a")
-	w.deletes("alice", int(time.Minute.Milliseconds()))
-	fetched := func(first, last uint64) *part {
-		return (*part)(nil).next(at(w.began), []channel.Holders{{First: first, Last: last, Nodes: []string{"b"}}})
-	}
-	for _, c := range []struct {
-		first, last uint64
-		want        string
-	}{{0, lobby.Hash - 1, "1 2 3 4"}, {lobby.Hash + 1, 1<<64 - 1, "1 2 3 4"}, {lobby.Hash, lobby.Hash, "3 4"}} {
-		a.deleteAgain(a.store.Load(), fetched(c.first, c.last))
-		if got := w.read("a", channel.StoredRange{}, 0); got != c.want {
-			t.Errorf("channels from %d to %d were fetched: %s is left of %d, want %s", c.first, c.last, got, lobby.Hash, c.want)
-		}
+	w.deletes("alice", 2)
+	rows, _ := w.log.Rows(TableDeletions)
+	a.ApplyDeletions(rows)
+	w.eventually("erasure", func() bool { return a.Stats().DeletionsPending == 0 })
+	w.publishAs("alice", 1, 3, "a")
+	w.publishAs("bob", 4, 4, "a")
+	if got := w.read("a", channel.StoredRange{}, 0); got != "3 4" {
+		t.Errorf("the store has %s, want 3 4", got)
 	}
 }

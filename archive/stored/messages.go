@@ -7,7 +7,10 @@
 //   - ask.go, fetch.go: what nodes ask one another, and how a disk gets what it lacks.
 //   - verify.go, union.go, retries.go: how a disk that may be stale is verified, and read in the meantime.
 //   - room.go: when no more can be kept.
-//   - deletions.go: messages that are deleted for good, on all nodes.
+//   - damage.go, repair.go: which reads a damaged store may answer, and how it is repaired from other nodes.
+//   - deletions.go, erasure.go: how messages are deleted on all nodes, and erased from this node's files.
+//   - surplus.go: removal of the copies that this node no longer needs.
+//   - maintenance.go: the schedule of compaction and scrubbing.
 //   - backup.go: the messages of the whole cluster in one file.
 package stored
 
@@ -81,6 +84,10 @@ type Config struct {
 	IDRetention time.Duration
 	// Recovered, if set, is called when publishes of a channel were merged from another node; upTo is the latest of them.
 	Recovered func(app, name string, upTo channel.Stamp)
+	// InSync lists the nodes in the in-sync replica set of a partition, including its owner.
+	InSync func(layout uint64, part uint32) []string
+	// Replicas is the configured number of copies of a partition in addition to the owner's.
+	Replicas int
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
@@ -102,15 +109,19 @@ type Messages struct {
 	opening sync.Mutex // held while the archive is opened or closed
 	closed  bool
 
-	mu        sync.RWMutex // below opening
-	parts     map[place]*part
-	deletions map[string]bool // keys in the log of those that this process has applied
+	mu      sync.RWMutex // below opening
+	parts   map[place]*part
+	removed map[place]archive.Serial // the newest publish of each surplus copy that this process has removed
 
 	verifications map[place]*verification // guarded by mu
 	session       uint64                  // guarded by mu; see serveFenced
 	outages       outages
 	watched       watchList
 	recovered     atomic.Int64 // publishes merged from other nodes
+
+	repair  repairState
+	erasure erasure
+	counts  maintenanceCounts
 
 	life    context.Context
 	end     context.CancelFunc
@@ -123,8 +134,9 @@ type Messages struct {
 
 // Open opens the archive if there is one, and continues to fetch what it lacks.
 func Open(c Config) (*Messages, error) {
-	m := &Messages{Config: c, parts: map[place]*part{}, deletions: map[string]bool{}, changed: make(chan struct{}, 1), slots: make(chan struct{}, fetchesMax)}
+	m := &Messages{Config: c, parts: map[place]*part{}, removed: map[place]archive.Serial{}, changed: make(chan struct{}, 1), slots: make(chan struct{}, fetchesMax)}
 	m.verifications, m.session = map[place]*verification{}, rand.Uint64()
+	m.repair.wake, m.erasure.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	m.life, m.end = context.WithCancel(context.Background())
 	m.disk, m.diskFail = context.WithCancelCause(context.Background())
 	if m.free == nil {
@@ -163,7 +175,10 @@ func (m *Messages) openArchive() error {
 	if err := m.FS.MkdirAll(m.Dir, 0o700); err != nil {
 		return fmt.Errorf("node.data_dir: no place for messages: %w", err)
 	}
-	s, err := archive.Open(archive.Options{Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure})
+	s, err := archive.Open(archive.Options{
+		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
+		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { notify(m.repair.wake) },
+	})
 	if err != nil {
 		return err
 	}
@@ -172,6 +187,11 @@ func (m *Messages) openArchive() error {
 	}
 	m.running.Go(func() { m.watchRoom(s) })
 	m.running.Go(func() { m.followBounds(s) })
+	m.running.Go(func() { m.repairDamage(s) })
+	m.running.Go(func() { m.eraseDeleted(s) })
+	m.running.Go(func() { m.removeSurplus(s) })
+	m.running.Go(func() { m.reclaimSpace(s) })
+	m.running.Go(func() { m.scrub(s) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for at, p := range m.parts {
@@ -258,9 +278,10 @@ func (m *Messages) close() error {
 	return nil
 }
 
-// check ends the node when the disk failed. A closed archive is no failure: the node is about to end.
+// check ends the node when the disk failed. A closed archive is no failure: the node is about to end. Neither is a damaged one:
+// it is being repaired.
 func (m *Messages) check(err error) (ok bool) {
-	if err != nil && !errors.Is(err, archive.ErrClosed) {
+	if err != nil && !errors.Is(err, archive.ErrClosed) && !errors.Is(err, archive.ErrDamaged) {
 		m.Fail(err)
 	}
 	return err == nil
@@ -276,6 +297,24 @@ func (m *Messages) pause(d time.Duration) bool {
 	}
 }
 
+// notify leaves a token in a channel of capacity 1.
+func notify(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// awaitJoin waits until this node has caught up with the partition log. It returns false when the node stops.
+func (m *Messages) awaitJoin() bool {
+	for !m.Cluster.Joined() {
+		if !m.pause(fetchAgain) {
+			return false
+		}
+	}
+	return true
+}
+
 // Stats are for the metrics.
 type Stats struct {
 	Sums      []archive.Sum // by app and namespace
@@ -286,6 +325,16 @@ type Stats struct {
 
 	Unverified int   // partitions that are waiting to be merged from another member
 	Recovered  int64 // publishes that were missing from this disk and were merged from another member
+
+	Corruptions      uint64        // damage found since the start
+	Damaged          int           // partitions that await repair
+	Unrepairable     int           // those of them for which no intact copy is reachable
+	Scrubbed         int64         // bytes
+	ScrubAge         time.Duration // since the last complete scrub, or since the start
+	DeletionsPending int           // deletions that are not yet erased from this node's files
+	Reclaimable      int64         // bytes of deleted publishes that await compaction
+	SurplusRemoved   int64         // copies of partitions
+	Health           Health
 }
 
 // Stats are nil when nothing is kept.
@@ -294,7 +343,12 @@ func (m *Messages) Stats() *Stats {
 	if s == nil || m.disk.Err() != nil || m.life.Err() != nil {
 		return nil
 	}
-	return &Stats{Unverified: m.unverified(), Recovered: m.recovered.Load(), Sums: s.Sums(), DiskBytes: s.DiskBytes(), Fetching: m.Fetching(), Fetched: m.fetched.Load(), Refuses: m.Full("")}
+	damaged, unrepairable := m.damagedPartitions(s)
+	return &Stats{
+		Unverified: m.unverified(), Recovered: m.recovered.Load(), Sums: s.Sums(), DiskBytes: s.DiskBytes(), Fetching: m.Fetching(), Fetched: m.fetched.Load(), Refuses: m.Full(""),
+		Corruptions: s.Corruptions(), Damaged: damaged, Unrepairable: unrepairable, Scrubbed: m.counts.scrubbed.Load(), ScrubAge: m.counts.scrubAge(),
+		DeletionsPending: len(m.pendingDeletions(s)), Reclaimable: s.Reclaimable(), SurplusRemoved: m.counts.surplus.Load(), Health: m.Health(),
+	}
 }
 
 // Fetching counts the partitions of which other nodes have messages that this disk lacks.

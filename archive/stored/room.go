@@ -48,7 +48,7 @@ type Health struct {
 	Stalled     time.Duration // age of the commit in progress
 	Queued      int64         // bytes that wait to be written
 	Free, Total uint64        // bytes, measured once per second; Total is 0 before the first measurement
-	Full        bool          // the free space is below the reserve
+	Full        bool          // the free space is below the reserve, or a write is waiting for space
 }
 
 // Health never accesses the disk. It returns the zero value while no namespace stores messages.
@@ -57,7 +57,7 @@ func (m *Messages) Health() Health {
 	if s == nil {
 		return Health{}
 	}
-	return Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: m.room.free.Load(), Total: m.room.total.Load(), Full: m.room.none.Load()}
+	return Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: m.room.free.Load(), Total: m.room.total.Load(), Full: m.room.none.Load() || s.OutOfSpace()}
 }
 
 // Full reports whether new publishes of an app are refused.
@@ -168,10 +168,7 @@ func (m *Messages) awaitRoom(s *archive.Store, at place, p *part, from *source) 
 // room at once. Those of channels that keep nothing on disk any more stay as long as the settings before said.
 func (m *Messages) Bounds(bounds map[string]channel.Persist) {
 	m.bounds.Store(&bounds)
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
+	notify(m.changed)
 }
 
 // followBounds does what Bounds asks for. It leaves room in the queue for publishes.
@@ -187,6 +184,11 @@ func (m *Messages) followBounds(s *archive.Store) {
 			continue
 		}
 		applied = bounds
+		for d := s.Damage(); d != nil && d.Salvaging; d = s.Damage() { // salvaged channels return with their previous bounds
+			if !m.pause(fetchAgain) {
+				return
+			}
+		}
 		m.check(s.Regroup(m.life, func(c archive.Channel) (archive.Keep, bool) {
 			for s.Waiting() > queueBytes/4 && m.pause(10*time.Millisecond) {
 			}

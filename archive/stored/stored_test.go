@@ -175,7 +175,9 @@ func TestDeletionLeavesBounds(t *testing.T) {
 	c := w.config("a")
 	c.Persist = func(string, string) channel.Persist { return channel.Persist{} }
 	a = w.open(c)
-	a.delete(a.store.Load(), "key", channel.Forgotten{App: "demo", ClientID: "alice", UntilMs: time.Now().UnixMilli()})
+	if err := a.erase(a.store.Load(), []deletion{{"key", channel.Forgotten{App: "demo", ClientID: "alice", UntilMs: time.Now().UnixMilli()}}}); err != nil {
+		t.Fatal(err)
+	}
 	if got := w.read("a", channel.StoredRange{}, 0); got != "3 4" {
 		t.Errorf("there are %s, want 3 4", got)
 	}

@@ -41,6 +41,7 @@ type world struct {
 	mu      sync.Mutex
 	runs    map[string]*Messages
 	owner   string
+	inSync  []string
 	members map[string]bool // have been started
 	gone    map[string]bool // are cut off, but run
 	free    map[string]int  // percent of disks; 100 where nothing is said
@@ -103,8 +104,13 @@ func (w *world) config(node string) Config {
 		Known:    func() bool { return true },
 		Persist:  func(string, string) channel.Persist { return hour },
 		AppBytes: w.most.Load, Patience: func() time.Duration { return time.Duration(w.waits.Load()) },
-		Retention: 2 * time.Minute,
-		Forget:    func(channel.Forgotten) {}, Fail: func(err error) { w.Error(err) },
+		Retention: 2 * time.Minute, Replicas: 1,
+		InSync: func(uint64, uint32) []string {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return slices.Clone(w.inSync)
+		},
+		Forget: func(channel.Forgotten) {}, Fail: func(err error) { w.Error(err) },
 		free: func(*archive.Store) (free, total uint64, err error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -1,0 +1,230 @@
+package stored
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/archive"
+	"innkeeper/channel"
+	"innkeeper/cluster/tables"
+)
+
+// A deletion is erased in three steps. The write filter keeps its messages from being stored again, a scan removes those that are stored,
+// and a purge rewrites the files that contained them. A mark then records the deletion as erased, so a restart repeats an unfinished one.
+
+// erasedMark is the value of the mark of an erased deletion. Earlier releases write 1, and leave the messages in the files.
+const erasedMark = 2
+
+// eraseRetry is the pause after a failed erasure.
+const eraseRetry = time.Second
+
+// deletion is a row of TableDeletions.
+type deletion struct {
+	key string
+	channel.Forgotten
+}
+
+// erasure holds the deletions that this node knows.
+type erasure struct {
+	known atomic.Pointer[[]deletion] // sorted by UntilMs
+	wake  chan struct{}
+}
+
+func (e *erasure) set(list []deletion) {
+	slices.SortFunc(list, func(a, b deletion) int { return cmp.Compare(a.UntilMs, b.UntilMs) })
+	e.known.Store(&list)
+	notify(e.wake)
+}
+
+func (e *erasure) list() []deletion {
+	if list := e.known.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// filter implements archive.Options.Filter. It applies deletions to the publishes that a replica stream or a fetch delivers late. For a new
+// publish, it costs one comparison.
+func (e *erasure) filter(c archive.Channel, entries []archive.Entry) {
+	list := e.list()
+	if len(list) == 0 {
+		return
+	}
+	oldest := int64(math.MaxInt64)
+	for i := range entries {
+		if entries[i].Data != nil {
+			oldest = min(oldest, entries[i].At.Ms)
+		}
+	}
+	var matching []channel.Forgotten
+	for i := len(list) - 1; i >= 0 && list[i].UntilMs+deleteSlack.Milliseconds() >= oldest; i-- {
+		if list[i].In(c.App, c.Name) {
+			matching = append(matching, list[i].Forgotten)
+		}
+	}
+	for i := 0; i < len(entries) && len(matching) > 0; i++ {
+		if entries[i].Data == nil {
+			continue
+		}
+		if left, err := channel.Rewrite(entries[i].Data, matching...); err == nil {
+			entries[i].Data = left
+		}
+	}
+}
+
+func isErased(s *archive.Store, key string) bool {
+	mark, _ := s.Mark(deletionMark + key) // a closed archive confirms nothing
+	return bytes.Equal(mark, []byte{erasedMark})
+}
+
+func (m *Messages) pendingDeletions(s *archive.Store) []deletion {
+	return slices.DeleteFunc(slices.Clone(m.erasure.list()), func(d deletion) bool { return isErased(s, d.key) })
+}
+
+// erasureStatus is the answer to askErased.
+type erasureStatus struct {
+	Version uint64   // of TableDeletions
+	Pending []string // sorted keys of the rows up to Version that are not erased
+}
+
+func (s erasureStatus) encode() []byte {
+	b, _ := json.Marshal(s) // only numbers and strings
+	return b
+}
+
+func (s erasureStatus) erased(row tables.Row) bool {
+	_, pending := slices.BinarySearch(s.Pending, row.Key)
+	return row.Version <= s.Version && !pending
+}
+
+func (m *Messages) erasureStatus() erasureStatus {
+	rows, version := m.Log.Rows(TableDeletions)
+	status := erasureStatus{Version: version}
+	if s := m.store.Load(); s != nil {
+		for _, row := range rows {
+			if !isErased(s, row.Key) {
+				status.Pending = append(status.Pending, row.Key)
+			}
+		}
+	}
+	slices.Sort(status.Pending)
+	return status
+}
+
+// eraseDeleted erases pending deletions until the node stops. Deletions that arrive during one pass share the next.
+func (m *Messages) eraseDeleted(s *archive.Store) {
+	for failed := false; ; {
+		pending := m.pendingDeletions(s)
+		if len(pending) == 0 {
+			select {
+			case <-m.erasure.wake:
+				continue
+			case <-m.life.Done():
+				return
+			}
+		}
+		err := m.erase(s, pending)
+		if err != nil && !failed && m.life.Err() == nil && !errors.Is(err, archive.ErrDamaged) {
+			m.Logger.Warn("erasing deleted messages failed and will be retried", "err", err)
+		}
+		if failed = err != nil; failed && !m.pause(eraseRetry) {
+			return
+		}
+	}
+}
+
+func (m *Messages) erase(s *archive.Store, pending []deletion) error {
+	corruptions := s.Corruptions()
+	if d := s.Damage(); d != nil && d.Salvaging {
+		return archive.ErrDamaged
+	}
+	if err := s.Sync(m.life); err != nil { // for the writes that passed the filter before it knew these deletions
+		return err
+	}
+	list := make([]channel.Forgotten, len(pending))
+	for i, d := range pending {
+		list[i] = d.Forgotten
+	}
+	var failed error
+	channels := make([]int, len(pending))
+	err := s.Channels(0, math.MaxUint64, archive.Channel{}, func(c archive.Channel, u archive.Usage) bool {
+		if matching := deletionsOn(c, list); len(matching) > 0 {
+			failed = m.deleteIn(s, c, u.Keep, matching)
+			for i := range list {
+				if list[i].In(c.App, c.Name) {
+					channels[i]++
+				}
+			}
+		}
+		return failed == nil && m.life.Err() == nil
+	})
+	if err := cmp.Or(err, failed, m.life.Err(), s.Sync(m.life)); err != nil {
+		return err
+	}
+	for _, f := range list {
+		m.forgetInMemory(f) // a new owner may have read them from this disk meanwhile
+	}
+	if err := s.Purge(m.life); err != nil {
+		return err
+	}
+	if s.Corruptions() != corruptions {
+		return archive.ErrDamaged // the scan may have missed quarantined channels
+	}
+	for i, d := range pending {
+		if err := s.SetMark(deletionMark+d.key, []byte{erasedMark}, nil); err != nil {
+			return err
+		}
+		m.Logger.Info("messages were deleted from this node's disk", "app", d.App, "channel", d.Name, "client_id", d.ClientID, "channels", channels[i])
+	}
+	return s.Sync(m.life)
+}
+
+// deletePage is the number of publishes that deleteIn reads at a time.
+const deletePage = 1000
+
+// deleteIn queues the deletion of messages of a channel, which has the bounds keep.
+func (m *Messages) deleteIn(s *archive.Store, c archive.Channel, keep archive.Keep, deletions []channel.Forgotten) error {
+	if now := m.Persist(c.App, c.Name); now != (channel.Persist{}) {
+		keep = keepOf(c.Name, now) // otherwise what is left stays as long as the previous settings said
+	}
+	var rest archive.Range
+	var unreadable error
+	for read := deletePage; read == deletePage && m.life.Err() == nil; {
+		var changed []archive.Entry
+		read = 0
+		err := s.Read(c, rest, func(at archive.Serial, data []byte) bool {
+			if left, err := channel.Rewrite(data, deletions...); err != nil {
+				unreadable = err
+			} else if !bytes.Equal(left, data) {
+				e, _ := entryAt(at, data) // Rewrite could read it
+				e.Data = left
+				changed = append(changed, e)
+			}
+			rest.After = at
+			read++
+			return read < deletePage
+		})
+		if err == nil && len(changed) > 0 {
+			err = s.Write(c, keep, changed, nil)
+		}
+		if err == nil && s.Waiting() > eraseBacklog {
+			err = s.Sync(m.life)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if unreadable != nil {
+		m.Logger.Error("some stored messages cannot be read, and are not deleted", "app", c.App, "channel", c.Name, "err", unreadable)
+	}
+	return nil
+}
+
+// eraseBacklog is the size of the write queue above which an erasure waits for the disk, so that publishes do not queue behind it.
+const eraseBacklog = 256 << 10

@@ -1,0 +1,316 @@
+package stored
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"innkeeper/archive"
+)
+
+const (
+	// repairEvery is the pause between two attempts to find sources, or to copy from them.
+	repairEvery = 250 * time.Millisecond
+	// repairGrace is how long a partition may have no sources before it is reported as unrepairable.
+	repairGrace = 10 * time.Second
+	// repairReminder is the interval at which that is logged.
+	repairReminder = 5 * time.Minute
+)
+
+const lossRemedy = "start the nodes that are down, restore a backup, or run `innkeeper messages accept-loss` against this node to continue without the lost messages"
+
+// forever is later than every publish.
+var forever = archive.Serial{Ms: 1 << 62}
+
+// repairDamage repairs the store whenever it is damaged, until the node stops.
+func (m *Messages) repairDamage(s *archive.Store) {
+	for m.life.Err() == nil {
+		if s.Damage() == nil {
+			select {
+			case <-m.repair.wake:
+			case <-m.life.Done():
+			}
+			continue
+		}
+		m.mu.Lock()
+		m.session = rand.Uint64() // ends the fenced transfers from the damaged database
+		m.mu.Unlock()
+		if !m.awaitJoin() {
+			return
+		}
+		// Reads need sources while the salvage and the transfers are still running.
+		var locating sync.WaitGroup
+		done := make(chan struct{})
+		locating.Go(func() { m.locateSources(s, done) })
+		r := repairer{m: m, store: s}
+		for !r.step() && m.pause(repairEvery) {
+		}
+		close(done)
+		locating.Wait()
+		m.repair.wakeReaders()
+	}
+}
+
+// locateSources keeps the sources of the damaged partitions up to date.
+func (m *Messages) locateSources(s *archive.Store, done <-chan struct{}) {
+	for pause := repairEvery; ; {
+		v, silent := m.viewDamage(s), map[string]bool{}
+		_, unrepairable := m.damagedPartitions(s)
+		for _, at := range v.pending() {
+			was := m.repair.get(v.corruptions, at).sources
+			if was != nil && !slices.ContainsFunc(was, func(node string) bool { return !m.Cluster.IsLive(node) }) {
+				continue
+			}
+			sources := m.findSources(at, silent)
+			m.repair.update(v.corruptions, at, func(p *partitionRepair) {
+				p.sources, p.unrepairable = sources, p.unrepairable && sources == nil
+			})
+			if sources != nil {
+				m.repair.wakeReaders()
+			}
+		}
+		if pause = repairEvery; unrepairable > 0 {
+			pause = repairGrace / 2 // every question costs the other nodes a sync
+		}
+		select {
+		case <-time.After(pause):
+		case <-done:
+			return
+		}
+	}
+}
+
+// copyState is what another node has of a partition.
+type copyState int
+
+const (
+	copyUnknown  copyState = iota // the node is unreachable or damaged
+	copyPartial                   // it has nothing, or has never had all older messages
+	copyFormer                    // it was complete, and is now catching up from this node
+	copyComplete                  // it lacks nothing up to when it was last in sync
+)
+
+// askCopy records in silent the nodes that do not answer, and does not ask them again.
+func (m *Messages) askCopy(node string, at place, silent map[string]bool) copyState {
+	if !m.Cluster.KeepsMessages(node) {
+		return copyPartial
+	}
+	if silent[node] || !m.Cluster.IsLive(node) {
+		return copyUnknown
+	}
+	a, err := m.ask(m.life, node, question{at, forever})
+	state := copyComplete
+	if err == nil && a.older == withAsker {
+		state = copyFormer
+		a, err = m.ask(m.life, node, question{at, a.since})
+	}
+	switch {
+	case err == nil && a.since != (archive.Serial{}) && a.older == withNobody:
+		return state
+	case err == nil || strings.Contains(err.Error(), errFetching.Error()):
+		return copyPartial
+	}
+	silent[node] = !isDamaged(err)
+	return copyUnknown
+}
+
+// findSources returns nodes that together have every acknowledged message of a partition, or nil. One complete in-sync replica is enough.
+// Otherwise all other members are needed, and at least one of them must have replicated the whole partition.
+func (m *Messages) findSources(at place, silent map[string]bool) []string {
+	isSelf := func(node string) bool { return node == m.Node }
+	states := map[string]copyState{}
+	for _, node := range slices.DeleteFunc(m.InSync(at.layout, at.part), isSelf) {
+		if states[node] = m.askCopy(node, at, silent); states[node] == copyComplete {
+			return []string{node}
+		}
+	}
+	if m.Replicas == 0 {
+		return nil
+	}
+	others, replicated := slices.DeleteFunc(m.Cluster.Nodes(), isSelf), false
+	for _, node := range others {
+		state, asked := states[node]
+		if !asked {
+			state = m.askCopy(node, at, silent)
+		}
+		if state == copyUnknown {
+			return nil
+		}
+		replicated = replicated || state >= copyFormer
+	}
+	if !replicated {
+		return nil
+	}
+	return slices.DeleteFunc(others, func(node string) bool { return !m.Cluster.KeepsMessages(node) })
+}
+
+// repairer salvages a damaged store and copies what it lost from other nodes.
+type repairer struct {
+	m     *Messages
+	store *archive.Store
+
+	damage     *archive.Damage // the result of the last salvage
+	since      time.Time       // when that ended
+	scavenged  time.Time
+	reminded   time.Time
+	lastFailed string
+}
+
+// step makes one attempt, and reports whether the store is intact.
+func (r *repairer) step() bool {
+	m, s := r.m, r.store
+	if d := s.Damage(); d != nil && d.Salvaging && !r.salvage() {
+		return false
+	}
+	v := m.viewDamage(s)
+	if v.Damage == nil {
+		m.Logger.Info("message store repaired: all messages were salvaged from its own files")
+		return true
+	}
+	if v.Salvaging || len(v.table.Slots) == 0 {
+		return false
+	}
+	if r.damage != v.Damage {
+		r.damage, r.since, r.scavenged, r.reminded = v.Damage, time.Now(), time.Time{}, time.Time{}
+	}
+	var stuck []place
+	for _, at := range v.pending() {
+		if sources := m.repair.get(v.corruptions, at).sources; sources == nil {
+			stuck = append(stuck, at)
+		} else {
+			r.copyFrom(v, at, sources)
+		}
+	}
+	if len(stuck) > 0 && time.Since(r.since) >= repairGrace {
+		r.handleStuck(v, stuck)
+	}
+	if len(v.pending()) > 0 || s.Resolve(m.life, v.Damage) != nil {
+		return false
+	}
+	m.Logger.Info("message store repaired")
+	return true
+}
+
+func (r *repairer) salvage() bool {
+	m := r.m
+	withoutDeleted := m.withoutDeleted() // an unreadable tombstone must not bring deleted messages back
+	err := r.store.Salvage(m.life, archive.SalvagePlan{
+		Entry: withoutDeleted,
+		Keep:  func(c archive.Channel) archive.Keep { return keepOf(c.Name, m.Persist(c.App, c.Name)) },
+	})
+	if err != nil && err.Error() != r.lastFailed {
+		r.lastFailed = err.Error()
+		m.logFailure("salvaging the message store failed and will be retried", err)
+	}
+	m.repair.wakeReaders()
+	return err == nil
+}
+
+// copyFrom repairs a partition from its sources.
+func (r *repairer) copyFrom(v damageView, at place, sources []string) {
+	m := r.m
+	m.mu.RLock()
+	held := m.parts[at] != nil // otherwise this node claims no copy, and fetches one when it needs it
+	m.mu.RUnlock()
+	for i := 0; held && i < len(sources); i++ {
+		if err := m.mergeFrom(r.store, at, sources[i], m.archiveOf(sources[i]), v.hashes(at)); err != nil {
+			m.Logger.Debug("repairing a partition failed and will be retried", "partition", at.part, "from", sources[i], "err", err)
+			m.repair.update(v.corruptions, at, func(p *partitionRepair) { p.sources = nil })
+			return
+		}
+	}
+	m.markRepaired(v, at)
+}
+
+// markRepaired lets a partition be read again. Its verification starts over, because the lost database may have held merged messages.
+func (m *Messages) markRepaired(v damageView, at place) {
+	m.mu.Lock()
+	if m.verifications[at] != nil {
+		m.startMerge(at)
+	}
+	m.mu.Unlock()
+	m.repair.update(v.corruptions, at, func(p *partitionRepair) { *p = partitionRepair{repaired: true} })
+	m.repair.wakeReaders()
+}
+
+// handleStuck deals with the partitions that have no sources.
+func (r *repairer) handleStuck(v damageView, stuck []place) {
+	m := r.m
+	if time.Since(r.scavenged) >= repairGrace {
+		stuck = slices.DeleteFunc(stuck, func(at place) bool { return r.scavenge(v, at) })
+		r.scavenged = time.Now()
+	}
+	var channels []string
+	for _, at := range stuck {
+		m.repair.update(v.corruptions, at, func(p *partitionRepair) { p.unrepairable = p.sources == nil && !p.repaired })
+		for _, c := range v.Within(v.hashes(at).First, v.hashes(at).Last) {
+			channels = append(channels, c.App+"/"+c.Name)
+		}
+	}
+	if v.Unknown {
+		channels = []string{"any"}
+	}
+	if limit := m.Patience(); limit > 0 && time.Since(r.since) >= limit {
+		_, _ = m.AcceptLoss() // it fails only if there is new damage, which the next step handles
+	} else if len(stuck) > 0 && time.Since(r.reminded) >= repairReminder {
+		r.reminded = time.Now()
+		m.Logger.Error("stored messages are damaged and no intact copy is reachable, so the affected channels are unavailable: "+lossRemedy,
+			"partitions", len(stuck), "channels", channels[:min(len(channels), 20)])
+	}
+}
+
+// scavenge merges whatever the live members have of a partition, even if they are stale or damaged themselves. It reports whether that has
+// provably restored every lost channel.
+func (r *repairer) scavenge(v damageView, at place) bool {
+	m, hashes := r.m, v.hashes(at)
+	for _, node := range m.Cluster.Nodes() {
+		if node == m.Node || !m.Cluster.IsLive(node) || !m.Cluster.KeepsMessages(node) {
+			continue
+		}
+		if err := m.mergeFrom(r.store, at, node, m.archiveOf(node), hashes); isDamaged(err) {
+			_ = m.mergeFrom(r.store, at, node, m.remoteArchive(node, []byte{askSalvaged}), hashes) // the check below decides
+		}
+	}
+	if v.Unknown {
+		return false
+	}
+	for _, c := range v.Within(hashes.First, hashes.Last) {
+		if restored, _ := r.store.Restored(c); !restored {
+			return false
+		}
+	}
+	m.markRepaired(v, at)
+	return true
+}
+
+// AcceptLoss gives up the damaged messages of which no copy is reachable, and returns the number of partitions that become available.
+// Clients that resume from an earlier position in those partitions are told that messages may be missing.
+func (m *Messages) AcceptLoss() (partitions int, err error) {
+	s := m.store.Load()
+	if s == nil {
+		return 0, nil
+	}
+	v := m.viewDamage(s)
+	for _, at := range v.pending() {
+		if !m.repair.get(v.corruptions, at).unrepairable || v.Salvaging {
+			continue
+		}
+		m.mu.Lock()
+		if p := m.parts[at]; p != nil && len(p.lacks) == 0 {
+			m.parts[at] = &part{since: later(p.since, archive.Serial{Ms: m.Clock.Now().UnixMilli()})}
+			m.check(s.SetMark(at.mark(), m.parts[at].encode(), nil))
+		}
+		m.mu.Unlock()
+		m.markRepaired(v, at)
+		partitions++
+	}
+	if partitions > 0 {
+		m.Logger.Error("damaged stored messages were given up", "partitions", partitions)
+	} else if v.Damage != nil {
+		return 0, errors.New("the automatic repair is still running, and has not found any message to be lost; try again later")
+	}
+	return partitions, nil
+}
