@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"innkeeper/channel"
 	"innkeeper/cluster/tables"

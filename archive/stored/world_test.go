@@ -49,6 +49,10 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Parallel()
+	return emptyWorld(t)
+}
+
+func emptyWorld(t *testing.T) *world {
 	return &world{T: t, members: map[string]bool{}, dirs: map[string]string{}, runs: map[string]*Messages{}, gone: map[string]bool{}, free: map[string]int{}, log: tablestest.New(), began: time.Now().Add(-time.Minute).UnixMilli()}
 }
 

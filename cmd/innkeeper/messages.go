@@ -23,6 +23,9 @@ type messagesCmd struct {
 	Export messagesExportCmd `cmd:"" help:"Write the messages of a channel as JSON Lines."`
 	Import messagesImportCmd `cmd:"" help:"Publish messages that were exported."`
 	Delete messagesDeleteCmd `cmd:"" help:"Delete the messages of a channel or a client for good."`
+
+	Deletions  messagesDeletionsCmd  `cmd:"" help:"List deletions and whether all nodes have erased them."`
+	AcceptLoss messagesAcceptLossCmd `cmd:"" help:"Give up damaged messages that no other node has."`
 }
 
 type messagesUsageCmd struct {
@@ -87,6 +90,11 @@ func (c messagesUsageCmd) nodes(w world) error {
 		}
 		if page.Copying > 0 {
 			fmt.Fprintf(w.stderr, "innkeeper: node %s still copies messages of %d partitions to other nodes\n", node, page.Copying)
+		}
+		if page.Unrepairable > 0 {
+			fmt.Fprintf(w.stderr, "innkeeper: node %s has damaged messages in %d partitions and can reach no intact copy; see innkeeper messages accept-loss --help\n", node, page.Unrepairable)
+		} else if page.Damaged > 0 {
+			fmt.Fprintf(w.stderr, "innkeeper: node %s is repairing damaged messages in %d partitions\n", node, page.Damaged)
 		}
 		if page.Refusing {
 			fmt.Fprintf(w.stderr, "innkeeper: node %s refuses messages: its disk is almost full or too slow\n", node)
@@ -238,6 +246,7 @@ type messagesDeleteCmd struct {
 	App      string `arg:"" help:"Id of the app."`
 	Channel  string `arg:"" optional:"" filled:"" help:"The channel. Default: all channels, with --client-id."`
 	ClientID string `name:"client-id" filled:"" placeholder:"ID" help:"Only messages of this client, and its changes of others. What it has deleted stays deleted."`
+	Wait     bool   `help:"Wait until all nodes have erased the messages from their files."`
 }
 
 func (messagesDeleteCmd) Help() string {
@@ -264,5 +273,11 @@ func (c messagesDeleteCmd) Run(w world) error {
 	if err != nil {
 		return err
 	}
-	return c.tell(w, got, "deleted\n")
+	if !c.Wait {
+		return c.tell(w, got, "deleted\n")
+	}
+	if err := c.awaitErasure(w); err != nil {
+		return err
+	}
+	return c.tell(w, got, "deleted, and erased from the files of all nodes\n")
 }

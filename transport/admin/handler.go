@@ -60,6 +60,8 @@ var endpoints = []Endpoint{
 	{Path: "/backup/messages", Is: "a backup of the messages of namespaces with persist"},
 	{Path: "/messages", Is: "how many messages of namespaces with persist this node has on disk"},
 	{Path: "/messages/delete", Is: "delete messages for good, on all nodes; parameters app, channel, client_id", Method: "POST"},
+	{Path: "/messages/deletions", Is: "message deletions, and the nodes that have not yet erased them"},
+	{Path: "/messages/accept-loss", Is: "give up this node's damaged messages of which no copy is reachable", Method: "POST"},
 	{Path: "/connections", Is: "clients connected to this node, those that read slowest first; parameters app, client_id, limit"},
 	{Path: "/connections/{id}/end", Is: "end a connection to this node; parameter reconnect: true lets the client come back at once", Method: "POST"},
 	{Path: "/rules/{app}/{rule}/replay", Is: "send events again; parameter from: the seq of the first", Method: "POST"},
@@ -99,6 +101,8 @@ func New(c Config) http.Handler {
 		mux.HandleFunc("/messages", only(h.stored, http.MethodGet, http.MethodHead))
 		mux.HandleFunc("/backup/messages", only(h.backupStored, http.MethodGet, http.MethodHead))
 		mux.HandleFunc("/messages/delete", only(h.deleteStored, http.MethodPost))
+		mux.HandleFunc("/messages/deletions", only(h.deletions, http.MethodGet, http.MethodHead))
+		mux.HandleFunc("/messages/accept-loss", only(h.acceptLoss, http.MethodPost))
 	}
 	if c.Connections != nil {
 		mux.HandleFunc("/connections", only(h.connections, http.MethodGet, http.MethodHead))

@@ -18,6 +18,10 @@ type Stored struct {
 	Largest func(most int) ([]StoredChannel, error)
 	// Delete deletes the messages of a channel, of a client or of a client on a channel, in memory and on the disks of all nodes. "" is any.
 	Delete func(ctx context.Context, app, channel, clientID string) error
+	// Deletions asks all members for the progress of the deletions.
+	Deletions func(ctx context.Context) []Deletion
+	// AcceptLoss gives up this node's damaged messages of which no copy is reachable.
+	AcceptLoss func() (partitions int, err error)
 	// Backup gets ready to write the messages of all nodes.
 	Backup func(ctx context.Context) (write func(io.Writer) error, err error)
 }
@@ -31,6 +35,7 @@ type StoredPage struct {
 	Copying   int         `json:"partitions_copying"` // that this node serves, and of which another one is yet to become a replica
 	Refusing  bool        `json:"refusing"`
 	Messages  []StoredSum `json:"messages"`
+	StoreHealth
 	// Largest is there when it is asked for.
 	Largest []StoredChannel `json:"largest_channels,omitempty"`
 }
@@ -62,6 +67,7 @@ func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
 	}
 	if s := h.Stored.List(); s != nil {
 		page.DiskBytes, page.Lacking, page.Fetched, page.Copying, page.Refusing = s.DiskBytes, s.Fetching, s.Fetched, s.Copying, s.Refuses
+		page.StoreHealth = s.Health
 		page.Messages = append(page.Messages, s.Sums...)
 	}
 	respond(w, http.StatusOK, page)

@@ -1,0 +1,21 @@
+package main
+
+import "innkeeper/transport/admin"
+
+type messagesAcceptLossCmd struct{ adminFlags }
+
+func (messagesAcceptLossCmd) Help() string {
+	return `A node repairs damaged messages from other nodes automatically. If no intact copy is reachable, it logs an error and the affected channels stay unavailable. First start any nodes that are down. If that is not possible, run this command against the damaged node. The channels become available again with the messages that were still readable.`
+}
+
+// Run gives up the lost messages.
+func (c messagesAcceptLossCmd) Run(w world) error {
+	got, err := post[admin.AcceptedLoss](w, c.operatorFlags, nil, "messages", "accept-loss")
+	if err != nil {
+		return err
+	}
+	if got.Partitions == 0 {
+		return c.tell(w, got, "node %s has no damaged messages\n", got.Node)
+	}
+	return c.tell(w, got, "node %s continues without the lost messages of %d partitions\n", got.Node, got.Partitions)
+}
