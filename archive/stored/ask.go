@@ -22,6 +22,8 @@ const (
 	askArchive             // a request of package remote
 	askVerified            // askSince, with an answer that includes the verification state (level 3)
 	askFenced              // a session and then a request of package remote, refused if that session is over (level 3)
+	askSalvaged            // askArchive, also answered by a damaged store (level 3)
+	askErased              // which deletions are not yet erased from your files? (level 3)
 )
 
 // errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text, which released versions send too.
@@ -53,7 +55,11 @@ func (m *Messages) Answer(ctx context.Context, asker string, request []byte) ([]
 	case len(request) == 0:
 		return nil, errors.New("empty request")
 	case request[0] == askArchive && s != nil:
+		return remote.Serve(intactStore{m, s}, request[1:])
+	case request[0] == askSalvaged && s != nil:
 		return remote.Serve(s, request[1:])
+	case request[0] == askErased && len(request) == 1:
+		return m.erasureStatus().encode(), nil
 	case request[0] == askFenced && s != nil && len(request) > 8:
 		return m.serveFenced(s, binary.BigEndian.Uint64(request[1:]), request[9:])
 	case request[0] != askSince && request[0] != askVerified || len(request) != questionBytes:
@@ -62,6 +68,9 @@ func (m *Messages) Answer(ctx context.Context, asker string, request []byte) ([]
 		return answer{}.encode(request[0]), nil
 	}
 	q := readQuestion(request)
+	if err := m.checkPartition(s, q.place); err != nil {
+		return nil, err
+	}
 	m.mu.RLock()
 	a, err := m.parts[q.place].upTo(q.until, asker)
 	a.verified, a.session = m.verified(q.place), m.session
@@ -82,7 +91,7 @@ func (m *Messages) Answer(ctx context.Context, asker string, request []byte) ([]
 // serveFenced answers a node that removes messages which are missing from the answer. The session is a fencing token: it changes when this
 // node restarts or loses data, so an answer never comes from a disk other than the one that was reported as verified.
 func (m *Messages) serveFenced(s *archive.Store, session uint64, request []byte) ([]byte, error) {
-	b, err := remote.Serve(s, request)
+	b, err := remote.Serve(intactStore{m, s}, request)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if session != m.session {

@@ -22,7 +22,7 @@ type repairState struct {
 	mu          sync.Mutex
 	corruptions uint64 // the value of Store.Corruptions that partitions belongs to
 	partitions  map[place]partitionRepair
-	changed     chan struct{} // closed when a partition changes; nil while nobody waits
+	changed     chan struct{} // closed when a partition changes; nil while no read waits
 }
 
 // partitionRepair is the state of one partition of a damaged store.

@@ -55,7 +55,7 @@ func (m *Messages) Delete(ctx context.Context, app, name, clientID string) error
 	return m.Spread(ctx, TableDeletions, version)
 }
 
-// ApplyDeletions deletes messages in memory at once, and has them erased from the disk in the background.
+// ApplyDeletions deletes messages in memory immediately, and has them erased from the disk in the background.
 func (m *Messages) ApplyDeletions(rows []tables.Row) {
 	var list []deletion
 	for _, row := range rows {

@@ -45,7 +45,6 @@ func (m *Messages) fetch(s *archive.Store, at place, p *part, v *verification) {
 		}
 		complete = complete && from.older == withNobody && !from.none
 	}
-	m.deleteAgain(s, p)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.parts[at] != p || m.life.Err() != nil {

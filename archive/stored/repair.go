@@ -287,7 +287,7 @@ func (r *repairer) scavenge(v damageView, at place) bool {
 }
 
 // AcceptLoss gives up the damaged messages of which no copy is reachable, and returns the number of partitions that become available.
-// Clients that resume from an earlier position in those partitions are told that messages may be missing.
+// Clients that resume from an earlier position in those partitions are notified that messages may be missing.
 func (m *Messages) AcceptLoss() (partitions int, err error) {
 	s := m.store.Load()
 	if s == nil {

@@ -54,12 +54,17 @@ func (r row) less(o row) bool { return r.of.Less(o.of) || r.of == o.of && r.at.L
 type scan func(yield func(row) bool) error
 
 // readUnion runs a read on this node and on the unmerged members, and yields each row once.
-func (m *Messages) readUnion(c archive.Channel, backwards bool, local scan, onPeer func(remote.Source, func(row) bool) error, yield func(row) bool) error {
+func (m *Messages) readUnion(c archive.Channel, backwards bool, local scan, onPeer func(remote.Source, func(row) bool) error, yield func(row) bool) (err error) {
 	s, peers := m.store.Load(), m.readPeers(c.Hash)
 	if s == nil {
 		return nil
 	}
-	if len(peers) == 0 {
+	guard, err := m.guardRead(s, c)
+	if err != nil {
+		return err
+	}
+	defer func() { err = guard.check(err) }()
+	if peers = guard.withSources(peers); len(peers) == 0 {
 		if err := local(yield); err != nil || len(m.readPeers(c.Hash)) == 0 {
 			return err
 		}
@@ -72,7 +77,7 @@ func (m *Messages) readUnion(c archive.Channel, backwards bool, local scan, onPe
 	for _, node := range peers {
 		scans = append(scans, func(yield func(row) bool) error {
 			began := time.Now()
-			if err := onPeer(m.archiveOf(node), yield); err != nil && !hasNoStore(err) {
+			if err := onPeer(m.archiveOf(node), yield); err != nil && !hasNoStore(err) && !guard.tolerates(node, err) {
 				m.outages.note(node, began)
 				return fmt.Errorf("reading stored messages on node %s: %w", node, err)
 			}

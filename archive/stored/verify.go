@@ -137,7 +137,7 @@ func (m *Messages) mergeRound(s *archive.Store, at place, v *verification, hashe
 			m.outages.clear(node)
 			continue
 		}
-		if err := m.mergeFrom(s, at, node, hashes); err != nil {
+		if err := m.mergeFrom(s, at, node, m.archiveOf(node), hashes); err != nil {
 			m.Logger.Debug("merging stored messages failed and will be retried", "partition", at.part, "from", node, "err", err)
 			continue
 		}
@@ -156,8 +156,8 @@ func (m *Messages) mergeRound(s *archive.Store, at place, v *verification, hashe
 }
 
 // mergeFrom copies the messages in a hash range that another node has and this disk lacks.
-func (m *Messages) mergeFrom(s *archive.Store, at place, node string, hashes channel.Holders) error {
-	from, empty := m.archiveOf(node), true
+func (m *Messages) mergeFrom(s *archive.Store, at place, node string, from remote.Source, hashes channel.Holders) error {
+	empty := true
 	// The probe runs before a slot is taken, so that an unresponsive node does not hold up fetches from the others.
 	err := from.Channels(hashes.First, hashes.Last, archive.Channel{}, func(archive.Channel, archive.Usage) bool { empty = false; return false })
 	if err != nil && !hasNoStore(err) {
@@ -196,7 +196,6 @@ func (m *Messages) mergeFrom(s *archive.Store, at place, node string, hashes cha
 		return err
 	}
 	err = remote.Fetch(m.life, s, from, plan)
-	m.deleteAgain(s, transfer)
 	if recovered > 0 {
 		m.recovered.Add(int64(recovered))
 		m.Logger.Info("recovered stored messages that were missing from this node's disk", "partition", at.part, "from", node, "publishes", recovered)

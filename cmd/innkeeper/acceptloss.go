@@ -5,7 +5,10 @@ import "innkeeper/transport/admin"
 type messagesAcceptLossCmd struct{ adminFlags }
 
 func (messagesAcceptLossCmd) Help() string {
-	return `A node repairs damaged messages from other nodes automatically. If no intact copy is reachable, it logs an error and the affected channels stay unavailable. First start any nodes that are down. If that is not possible, run this command against the damaged node. The channels become available again with the messages that were still readable.`
+	return `A node repairs damaged messages from other nodes automatically. If no intact copy is reachable, it logs an error and the affected channels stay unavailable. First start any nodes that are down. If that is not possible, run this command against the damaged node. The channels become available again with the messages that were still readable.
+
+Example:
+  innkeeper messages accept-loss --admin 10.0.0.2:8180`
 }
 
 // Run gives up the lost messages.

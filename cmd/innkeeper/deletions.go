@@ -15,7 +15,10 @@ import (
 type messagesDeletionsCmd struct{ adminFlags }
 
 func (messagesDeletionsCmd) Help() string {
-	return `A deletion is "erased" when its messages are in no file of any cluster member. Otherwise the state names the nodes that have not confirmed it. A node that is down erases the messages when it returns. Deletions are listed for 400 days.`
+	return `A deletion is "erased" when its messages are in no file of any cluster member. Otherwise the state names the nodes that have not confirmed it. A node that is down erases the messages when it returns. Deletions are listed for 400 days.
+
+Example:
+  innkeeper messages deletions`
 }
 
 // Run lists the deletions.

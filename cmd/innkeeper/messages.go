@@ -250,7 +250,7 @@ type messagesDeleteCmd struct {
 }
 
 func (messagesDeleteCmd) Help() string {
-	return `The messages are gone from the memory of all nodes when the command ends, and from their disks soon after; a node that is down deletes them when it is back. Backups and the systems that messages were sent to keep what they have.
+	return `The messages are removed from the memory of all nodes when the command exits, and from their files within a minute. A node that is down erases them when it returns. To confirm that, pass --wait or run innkeeper messages deletions. Backups and the systems that received the messages keep their copies.
 
 Examples:
   innkeeper messages delete demo chat:hello

@@ -76,13 +76,17 @@ func (s site) deletes(t *testing.T, first, second int) {
 	if code, _, errs := command("messages", "delete", "dmeo", "chat:0", "--admin", s.admin); code != exitRefused || !strings.Contains(errs, "there are: demo") {
 		t.Errorf("delete from an unknown app: code %d, %s", code, errs)
 	}
-	if code, _, errs := command("messages", "delete", "demo", "chat:0", "--admin", s.admin); code != exitOK {
+	if code, _, errs := command("messages", "delete", "demo", "chat:0", "--wait", "--admin", s.admin); code != exitOK {
 		t.Fatalf("delete: code %d, %s", code, errs)
 	}
-	for end := time.Now().Add(patience); export("chat:0") != ""; time.Sleep(50 * time.Millisecond) { // the disk follows
-		if time.Now().After(end) {
-			t.Fatalf("deleted messages are still there: %s", export("chat:0"))
-		}
+	if left := export("chat:0"); left != "" {
+		t.Errorf("deleted messages are still there: %s", left)
+	}
+	if code, out, errs := command("messages", "deletions", "--admin", s.admin); code != exitOK || !strings.HasSuffix(out, "demo  chat:0   *       erased\n") {
+		t.Errorf("deletions: code %d, %s%s", code, out, errs)
+	}
+	if code, out, errs := command("messages", "accept-loss", "--admin", s.admin); code != exitOK || !strings.Contains(out, "no damaged messages") {
+		t.Errorf("accept-loss: code %d, %s%s", code, out, errs)
 	}
 	if n := strings.Count(export("chat:1"), "\n"); n != second {
 		t.Errorf("another channel has %d messages, want %d", n, second)

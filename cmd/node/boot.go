@@ -137,12 +137,12 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	if err := b.openLog(); err != nil {
 		return nil, err
 	}
+	b.replicas = replicas.New(partitionLog{b.store}, clusterView{b}.Table)
 	if err := b.openMessages(); err != nil {
 		b.cluster.Stop(false)
 		b.store.Close()
 		return nil, err
 	}
-	b.replicas = replicas.New(partitionLog{b.store}, clusterView{b}.Table)
 	fresh := !b.store.HasState()
 	b.newFeatures(static)
 	b.newRules()

@@ -28,6 +28,7 @@ func (b *boot) openMessages() (err error) {
 		AppBytes: func() int64 { return int64(b.node.inForce.Load().Channels.PersistAppBytes) },
 		Patience: func() time.Duration { return b.node.inForce.Load().Channels.PersistWait },
 		Forget:   func(f channel.Forgotten) { b.host.Forget(f) }, Retention: b.node.cfg.Channels.Retention,
+		InSync: b.inSyncNodes, Replicas: *b.node.cfg.Channels.Replicas,
 		Fail: b.fail, Logger: b.log, Clock: b.clock, FS: b.node.opts.MessageFS,
 		Recovered: func(app, name string, upTo channel.Stamp) { b.host.Recovered(app, name, upTo) }, IDRetention: transport.ResendsFor,
 	}
@@ -144,7 +145,7 @@ func (b *boot) storedStats() *admin.StoredStats {
 	}
 	out := &admin.StoredStats{
 		DiskBytes: s.DiskBytes, Fetching: s.Fetching, Fetched: s.Fetched, Refuses: s.Refuses,
-		Unverified: s.Unverified, Recovered: s.Recovered,
+		Unverified: s.Unverified, Recovered: s.Recovered, Health: storeHealth(s),
 		Copying: copying(b.host.Stats().Uncopied, len(clusterView{b}.Others()), *b.node.cfg.Channels.Replicas),
 	}
 	for _, sum := range s.Sums {

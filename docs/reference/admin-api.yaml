@@ -408,6 +408,32 @@ paths:
                 type: object
         default:
           $ref: '#/components/responses/Error'
+  /messages/deletions:
+    get:
+      operationId: listDeletions
+      summary: List message deletions and the nodes that have not yet erased them
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
+  /messages/accept-loss:
+    post:
+      operationId: acceptMessageLoss
+      summary: Give up this node's damaged messages of which no copy is reachable
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
   /backup:
     get:
       operationId: backup

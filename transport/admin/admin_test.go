@@ -131,6 +131,8 @@ func TestIndexNamesWhatExists(t *testing.T) {
 				}
 				return nil
 			},
+			Deletions:  func(context.Context) []Deletion { return nil },
+			AcceptLoss: func() (int, error) { return 0, errors.New("the repair is still running") },
 			Backup: func(context.Context) (func(io.Writer) error, error) {
 				return func(io.Writer) error { return nil }, nil
 			},
@@ -142,6 +144,7 @@ func TestIndexNamesWhatExists(t *testing.T) {
 	}
 	ask(t, c, "POST", "/messages/delete?app=demo&channel=chat:a&client_id=ada", 200)
 	ask(t, c, "POST", "/messages/delete?app=demo", 400)
+	ask(t, c, "POST", "/messages/accept-loss", 409)
 	if got := message(t, ask(t, c, "POST", "/messages/delete?app=dmeo&client_id=ada", 404)); !strings.Contains(got, `no app "dmeo"; there are: shop`) {
 		t.Errorf("messages of an unknown app: %s", got)
 	}

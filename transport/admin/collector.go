@@ -100,6 +100,7 @@ type StoredStats struct {
 	Recovered  int64 // publishes that were merged from other members
 	Copying    int   // partitions of which other nodes are yet to become replicas
 	Refuses    bool  // there is no room for more
+	Health     StoreHealth
 }
 
 // StoredSum is how much there is of one namespace, before it is compressed.
@@ -318,6 +319,7 @@ func collectStored(out chan<- prometheus.Metric, s *StoredStats) {
 	gauge(out, storedUnverified, s.Unverified)
 	counter(out, storedRecovered, uint64(s.Recovered))
 	gauge(out, storedRefuses, one(s.Refuses))
+	s.Health.collect(out)
 }
 
 func collectTraffic(out chan<- prometheus.Metric, s TrafficStats) {
