@@ -16,18 +16,14 @@ type tenure struct {
 	epoch     uint64
 	since     Stamp // all publishes behind it were taken here or by owners whose histories were taken over
 	over      atomic.Bool
-	feeds     atomic.Pointer[feeds] // to the replicas; never nil
-	sending   sync.RWMutex          // below partition.mu; see partition.caughtUp
+	routes    atomic.Pointer[routes] // to the replicas; never nil
+	sending   sync.RWMutex           // below partition.mu; see replicationTerm.Quiesce
 	tallies   tallies
 
 	// Guarded by partition.mu.
-	replicas *replication.Owner
-	peers    []replication.Peer // as of Host.Follow, once it was called
-	linked   bool
-	stuck    bool          // a publish waits for a copy that is lost
-	listBy   time.Duration // when a List waits no longer for channels; see partition.list
-	takeover *takeover     // nil once the partition is served
-	heritage *replica      // found, not taken over yet
+	sender *replication.Sender // static; nil if the host does not replicate
+	store  storeClaim
+	listBy time.Duration // when a List waits no longer for channels; see partition.list
 }
 
 // activation is the shell of one channel: the actor that steps the state and carries out its effects.
@@ -86,27 +82,15 @@ func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 	if t := a.tenure; a.sendCopies(effects, to, lent) {
 		a.perform(effects, to)
 		for i := range batch {
-			if f := to.with(batch[i].Stream); batch[i].Kind == InCopyAll && f != nil {
-				a.mu.Lock()
-				joined, told := a.state.joined(f.stream), Stamp{}
-				if a.tap != nil {
-					told = a.tap.told
-				}
-				a.mu.Unlock()
-				if joined {
-					t.partition.tellTold(f, a.state.app, a.state.name, told)
-				}
-				sent := oldParts{}
-				for _, o := range lent.caughtUp {
-					if o.stream == f.stream {
-						sent = o
-					}
-				}
-				t.partition.fed(f, a, sent.n, sent.upTo, joined)
+			if batch[i].Kind != InCopyAll {
+				continue
+			}
+			if s := to.stream(batch[i].Stream); s != nil {
+				a.backlogSent(s, lent.caughtUp)
 			}
 		}
 		if from != (Stamp{}) {
-			to.each(func(_ int, f *feed) { t.partition.tellTold(f, a.state.app, a.state.name, from) })
+			to.sendCursor(a.state.app, a.state.name, from.position())
 		}
 		if news.What != 0 {
 			a.say(news)
@@ -115,7 +99,7 @@ func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 		t.partition.refuseAll(unserved{epoch: t.epoch, inputs: batch})
 	}
 	if stuck {
-		a.tenure.partition.unstick(a.tenure)
+		a.tenure.partition.locked(a.tenure.sender.Stalled)
 	}
 	clear(effects)
 	lent.effects = effects[:0]
@@ -129,16 +113,16 @@ func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 // step also says which copies the effects are for, where somebody has begun to want publishes, zero for nowhere, and whether a publish
 // waits for a copy that is lost. While a
 // copy is catching up, tenure.sending is held to read when it returns.
-func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effect) (_ []Effect, _ actor.Next, to *feeds, _ News, from Stamp, stuck bool) {
+func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effect) (_ []Effect, _ actor.Next, to *routes, _ News, from Stamp, stuck bool) {
 	t := a.tenure
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	to = t.feeds.Load()
-	for to.catching {
+	to = t.routes.Load()
+	for to.catchingUp {
 		a.mu.Unlock()
 		t.sending.RLock()
 		a.mu.Lock()
-		if to = t.feeds.Load(); to.catching {
+		if to = t.routes.Load(); to.catchingUp {
 			break
 		}
 		t.sending.RUnlock()
@@ -172,7 +156,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	if a.disk == nil && a.tenure.partition.host.keepsOnDisk(&a.state.profile.Settings) {
 		a.disk = &stored{}
 	}
-	stuck = to.gone && a.state.past.pending()
+	stuck = to.blocked && a.state.past.pending()
 	return effects, actor.Next{Wake: a.state.Wake(), Stop: a.state.Done()}, to, a.news(), from, stuck
 }
 
@@ -211,54 +195,57 @@ func delta(was, is bool) int64 {
 // sendCopies sends the copies among effects, in as few frames as possible, and ends what step has begun. It comes before
 // anything else: what anybody sees was sent to the replicas before. It is false when the tenure ended and nobody has seen
 // anything.
-func (a *activation) sendCopies(effects []Effect, to *feeds, lent *scratch) bool {
+func (a *activation) sendCopies(effects []Effect, to *routes, lent *scratch) bool {
 	t := a.tenure
 	lent.caughtUp = lent.caughtUp[:0]
 	over, copied := t.over.Load(), false
-	var broken []*feed
+	var broken []*replication.Stream
 	if !over {
-		to.each(func(i int, f *feed) {
+		to.each(func(i int, f *replication.Stream) {
 			some, ok := a.sendTo(f, 1<<i, effects, lent)
 			if copied = copied || some; !ok {
 				broken = append(broken, f)
 			}
 		})
 	}
-	if to.catching {
+	if to.catchingUp {
 		t.sending.RUnlock()
 	}
 	for _, f := range broken {
-		t.partition.broken(f)
+		t.partition.locked(func() { t.sender.SendFailed(f) })
 	}
 	if a.disk != nil && !over {
-		a.write(effects, 1<<len(to.list))
+		a.write(effects, 1<<len(to.streams))
 	}
 	// What was sent when the tenure ended may be short of these.
 	return !over && !(copied && t.over.Load())
 }
 
-// sendTo sends those for one feed; some: there were any; ok: the session is not over.
-func (a *activation) sendTo(f *feed, place CopySet, effects []Effect, lent *scratch) (some, ok bool) {
-	c := copier{p: a.tenure.partition, f: f, app: a.state.app, name: a.state.name, since: a.state.since}
+// sendTo sends those for one stream; some: there were any; ok: the session is not over.
+func (a *activation) sendTo(f *replication.Stream, place CopySet, effects []Effect, lent *scratch) (some, ok bool) {
+	b := f.Batch(a.state.app, a.state.name)
 	var upTo Stamp
 	for i := range effects {
 		if e := &effects[i]; e.Copy&place != 0 {
 			d := e.Message.(*frame.Delivery)
-			if c.add(d, e.Old); e.Old && d.Serial != "" {
+			if e.Old && b.Since == "" {
+				b.Since = offsetOf(a.state.since)
+			}
+			if b.Add(d, e.Old); e.Old && d.Serial != "" {
 				upTo = parseSerial(d.Serial)
 			}
 			some = true
 		}
 	}
-	c.flush()
-	if c.parts > 0 {
-		lent.caughtUp = append(lent.caughtUp, oldParts{f.stream, c.parts, upTo})
+	frames, ok := b.Close()
+	if frames > 0 {
+		lent.caughtUp = append(lent.caughtUp, oldParts{f.ID, frames, upTo})
 	}
-	return some, !c.failed
+	return some, ok
 }
 
 // perform carries out all other effects in order.
-func (a *activation) perform(effects []Effect, to *feeds) {
+func (a *activation) perform(effects []Effect, to *routes) {
 	p, epoch := a.tenure.partition, a.tenure.epoch
 	host := p.host
 	var published, delivered, refused uint64

@@ -91,9 +91,13 @@ func (h *Host) isCopied(part uint32) bool {
 const benchPartitions = 128
 
 func benchHost(b *testing.B, settings Settings) (*Host, *countingGateways) {
+	return replicatingBenchHost(b, settings, nil)
+}
+
+func replicatingBenchHost(b *testing.B, settings Settings, hosts Hosts) (*Host, *countingGateways) {
 	gateways := &countingGateways{}
 	h := NewHost(HostConfig{
-		Log: promptLog{}, Records: promptLog{}, Replicas: 1, Gateways: gateways, Lease: &fakeLease{}, Partitions: benchPartitions, Series: "bench",
+		Log: promptLog{}, Hosts: hosts, Records: promptLog{}, Replicas: 1, Gateways: gateways, Lease: &fakeLease{}, Partitions: benchPartitions, Series: "bench",
 		Settings: func(string, string) Settings { return settings },
 	})
 	b.Cleanup(h.Close)
@@ -141,14 +145,19 @@ func BenchmarkPublish(b *testing.B) {
 func benchPublish(b *testing.B, n int, retention time.Duration, followers ...frame.GatewayID) {
 	settings := standSettings
 	settings.Retention = retention
-	h, gateways := benchHost(b, settings)
+	var hosts Hosts
+	follower := &promptHosts{}
+	if len(followers) > 0 {
+		hosts = follower
+	}
+	h, gateways := replicatingBenchHost(b, settings, hosts)
 	channels := benchChannels(n)
 	for i, c := range channels {
 		h.FromGateway(boot1, c.part, 1, holding(c.name, uint64(i), 1))
 	}
 	until(func() bool { return gateways.registered.Load() == int64(n) })
 	for _, f := range followers {
-		h.cfg.Hosts = promptHosts{h, f}
+		*follower = promptHosts{h, f}
 		for part := range uint32(benchPartitions) {
 			h.Follow(part, []replication.Peer{{GatewayID: f, Session: 1}})
 			until(func() bool { return h.isCopied(part) })

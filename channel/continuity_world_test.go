@@ -712,7 +712,7 @@ func (w *sea) dieUnopened(old *ship) {
 	parts, serves := w.owner.host.layout.Load().parts, false
 	for i := range parts {
 		parts[i].mu.Lock()
-		serves = serves || parts[i].at == serving || parts[i].at == rebuilding && parts[i].tenure.takeover.ready
+		serves = serves || parts[i].at == serving || parts[i].at == rebuilding && parts[i].tenure.sender.Started()
 	}
 	for i := range parts {
 		if s == w.owner && !serves {
@@ -890,7 +890,8 @@ func TestLargeHistoriesAreHandedOver(t *testing.T) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			if p.tenure == nil {
-				for _, c := range p.replica.channels {
+				history, _ := p.replication.Replica()
+				for _, c := range history.(*replicaHistory).channels {
 					n += len(c.visible())
 				}
 				return n
@@ -909,8 +910,8 @@ func TestLargeHistoriesAreHandedOver(t *testing.T) {
 			if n := total(s); n != rooms*each {
 				t.Errorf("%s: %d publishes, want %d", what, n, rooms*each)
 			}
-			if h := s.host; h.feeding != 0 {
-				t.Errorf("%s: %d feeds are under way", what, h.feeding)
+			if h := s.host; h.replication.Transfers() != 0 {
+				t.Errorf("%s: %d feeds are under way", what, h.replication.Transfers())
 			}
 		}
 		check("the owner", a)
@@ -927,8 +928,8 @@ func TestLargeHistoriesAreHandedOver(t *testing.T) {
 		w.commit(b, true) // a move: b's own copy is not the latest
 		check("the owner after a move", b)
 		for _, s := range w.ships {
-			if h := s.host; h.feeding != 0 {
-				t.Errorf("%v: %d feeds are under way", s.id, h.feeding)
+			if h := s.host; h.replication.Transfers() != 0 {
+				t.Errorf("%v: %d feeds are under way", s.id, h.replication.Transfers())
 			}
 			s.host.Close()
 		}

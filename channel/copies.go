@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
 )
 
 // Copies are the replicas that an owner sends a partition's publishes to. It is immutable. nil is none.
@@ -19,11 +20,8 @@ type CopyTo struct {
 	Gone   bool // it gets nothing any more
 }
 
-// CopySet names some of Moment.Copies: bit i is that of To[i].
+// CopySet names some of Moment.Copies: bit i is that of To[i]. It has room for replication.RoutesMax of them and the disk.
 type CopySet uint32
-
-// copiesMax is how many copies a CopySet can name beside the disk.
-const copiesMax = 31
 
 func (c *Copies) len() int {
 	if c == nil {
@@ -152,7 +150,7 @@ func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
 			return -1
 		})
 		for bytes := 0; i < len(list); i++ {
-			if bytes >= partBytes {
+			if bytes >= replication.BatchBytes {
 				return effects
 			}
 			bytes += list[i].size

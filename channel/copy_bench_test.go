@@ -32,7 +32,8 @@ func (p *pipe) ToHost(to frame.GatewayID, _ uint64, part uint32, epoch uint64, m
 func BenchmarkCopy(b *testing.B) {
 	settings := standSettings
 	settings.Retention = 2 * time.Minute
-	h, gateways := benchHost(b, settings)
+	there := &pipe{self: boot1, frames: make(chan func(), 1<<16)}
+	h, gateways := replicatingBenchHost(b, settings, there)
 	channels := benchChannels(100)
 	data := []frame.Message{{Name: "m", Kind: frame.StringData, Data: make([]byte, 128)}}
 	const each = 1000
@@ -42,12 +43,11 @@ func BenchmarkCopy(b *testing.B) {
 		}
 		until(func() bool { return gateways.published.Load() >= int64((n+1)*len(channels)) })
 	}
-	other := NewHost(HostConfig{Log: promptLog{}, Gateways: gateways, Self: boot2, Lease: &fakeLease{}, Partitions: benchPartitions, Series: "y",
+	back := &pipe{self: boot2, to: h, frames: make(chan func(), 1<<16)}
+	other := NewHost(HostConfig{Hosts: back, Log: promptLog{}, Gateways: gateways, Self: boot2, Lease: &fakeLease{}, Partitions: benchPartitions, Series: "y",
 		Settings: func(string, string) Settings { return settings }})
 	defer other.Close()
-	there := &pipe{self: boot1, to: other, frames: make(chan func(), 1<<16)}
-	back := &pipe{self: boot2, to: h, frames: make(chan func(), 1<<16)}
-	h.cfg.Hosts, other.cfg.Hosts = there, back
+	there.to = other
 	for _, p := range []*pipe{there, back} {
 		go func() {
 			for f := range p.frames {

@@ -11,7 +11,6 @@ import (
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
-	"innkeeper/cluster/ring"
 )
 
 // stored is what an activation has beside its state when the channel is kept on disk: an actor never waits for a disk, so inputs that
@@ -270,7 +269,7 @@ func (a *activation) refuse(batch []Input) {
 func (d *stored) waits() bool { return d.reads > 0 || d.busy || len(d.held) > 0 }
 
 // withDisk is what a step of a channel that is kept on disk begins with; a.mu is held.
-func (a *activation) withDisk(now *Moment, to *feeds, effects []Effect) []Effect {
+func (a *activation) withDisk(now *Moment, to *routes, effects []Effect) []Effect {
 	d, t, archive := a.disk, a.tenure, a.tenure.partition.host.cfg.Archive
 	now.Copies = to.stored
 	now.Disk = &Disk{Recovered: d.recovered, Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.app)}
@@ -283,7 +282,7 @@ func (a *activation) withDisk(now *Moment, to *feeds, effects []Effect) []Effect
 	if d.loaded {
 		effects = a.state.recollect(*now, d.recent, effects)
 		d.loaded, d.recent, d.recovered = false, nil, now.Disk.Recovered
-		if d.given = (Stamp{}); a.state.joined(diskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Copy&(1<<len(to.list)) != 0 }) {
+		if d.given = (Stamp{}); a.state.joined(diskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Copy&(1<<len(to.streams)) != 0 }) {
 			d.given = a.state.last // else the disk lacks some, which are among the effects
 		}
 	}
@@ -292,8 +291,8 @@ func (a *activation) withDisk(now *Moment, to *feeds, effects []Effect) []Effect
 }
 
 // full says that a replica's disk takes no more.
-func (f *feeds) full(archive Archive) bool {
-	return slices.ContainsFunc(f.list, func(one *feed) bool { return one != nil && archive.FullAt(one.Node) })
+func (f *routes) full(archive Archive) bool {
+	return slices.ContainsFunc(f.streams, func(one *replication.Stream) bool { return one != nil && archive.FullAt(one.Node) })
 }
 
 // write keeps on disk what is among effects for it. The answer comes like that of a replica.
@@ -370,16 +369,6 @@ func (h *Host) SentOnDisk(app, name string) string {
 	return ""
 }
 
-// forget has the disk keep what the memory of a replica lets go of.
-func (p *partition) forget(key replicaKey, c *copied) {
-	if !c.stored || c.told == (Stamp{}) {
-		return
-	}
-	if settings := p.host.cfg.Settings(key.app, key.name); p.host.keepsOnDisk(&settings) {
-		p.host.cfg.Archive.Write(positionOf(key.app, key.name), settings.Persist, withSent(nil, c.told), nil)
-	}
-}
-
 // read reads what a question needs and asks it again.
 func (a *activation) read(e *Effect) {
 	host, p, to, r := a.tenure.partition.host, a.tenure.partition, e.To, e.Read
@@ -408,140 +397,5 @@ func (a *activation) read(e *Effect) {
 	}) {
 		a.disk.reads--
 		refuse()
-	}
-}
-
-// holders says who has on disk what was acknowledged in the partition before this term, and whether this node is among them: replicas confirm
-// what is on disk, so the log names it by the node's id. The archive verifies a disk that an earlier boot wrote. since is from when on this node has it.
-func (p *partition) holders(k *takeover) (list []Holders, mine bool, since Stamp) {
-	archive, self, n := p.host.cfg.Archive, p.host.cfg.Self.Node, len(p.of.parts)
-	add := func(layout uint64, part uint32, first, last uint64, in []replication.Replica) {
-		h := Holders{Layout: layout, Part: part, First: first, Last: last}
-		for _, r := range in {
-			h.Nodes = append(h.Nodes, r.Node)
-		}
-		has := archive.Since(layout, part)
-		mine = mine && has != (Stamp{}) && slices.Contains(h.Nodes, self)
-		since = maxStamp(since, has)
-		h.Nodes = slices.DeleteFunc(h.Nodes, func(node string) bool { return node == self })
-		list = append(list, h)
-	}
-	mine = true
-	first, last := ring.First(p.id, n), ring.Last(p.id, n)
-	if len(k.onDisk) > 0 {
-		add(p.of.began, p.id, first, last, k.onDisk)
-		return list, mine, since
-	}
-	former := p.of.former.Load()
-	if former == nil || p.host.cfg.Records == nil {
-		since = archive.Since(p.of.began, p.id)
-		return nil, since != (Stamp{}), since
-	}
-	for from, to := ring.Overlap(p.id, n, len(former.parts)); from <= to; from++ {
-		if record, _ := p.host.cfg.Records.Record(former.began, from); len(record.InSync) > 0 {
-			m := len(former.parts)
-			add(former.began, from, max(first, ring.First(from, m)), min(last, ring.Last(from, m)), record.InSync)
-		}
-	}
-	return list, mine && len(list) > 0, since
-}
-
-// markDisk finds what was published in a partition before this term. It is true when that can be read, as has to be before the log names
-// this term. p.mu is held.
-func (p *partition) markDisk(k *takeover) bool {
-	archive := p.host.cfg.Archive
-	if archive == nil || k.marked || k.marking {
-		return !k.marking
-	}
-	marked := func() {
-		p.mu.Lock()
-		k.marked, k.marking = true, false
-		p.mu.Unlock()
-		p.nudge()
-	}
-	from, mine, since := p.holders(k)
-	switch {
-	case mine && archive.Since(p.of.began, p.id) != (Stamp{}): // but for what is on its way there
-		k.marking = true
-		archive.Verify(p.of.began, p.id)
-		archive.Flush(marked)
-		return false
-	case mine: // of the layout before
-		from = nil
-	default:
-		since = p.tenure.since
-	}
-	k.marking = true
-	archive.SetSince(p.of.began, p.id, since, from, marked)
-	return false
-}
-
-// markCopy notes on disk that a replica is whole. What is older than the replica is with the owner that sent it. p.mu is held, or
-// nobody else has p.
-func (p *partition) markCopy(r *replica) {
-	archive, n := p.host.cfg.Archive, len(p.of.parts)
-	if archive == nil {
-		return
-	}
-	owner := Holders{Layout: p.of.began, Part: p.id, First: ring.First(p.id, n), Last: ring.Last(p.id, n), Nodes: []string{r.from.Node}}
-	archive.SetSince(p.of.began, p.id, r.begun, []Holders{owner}, nil)
-	r.stores = true
-}
-
-// keepOnDisk writes what a replica was sent of a channel that is kept on disk, and calls done when it is there. It is false when there is
-// nothing to wait for. p.mu is held.
-func (p *partition) keepOnDisk(r *replica, c *copied, settings *Settings, m *frame.CopyPart, done func()) bool {
-	if !p.host.keepsOnDisk(settings) {
-		c.stored = false
-		return false
-	}
-	var list []Stored
-	if !c.stored && !m.Old { // it is kept there from now on
-		for i := range c.entries {
-			list = append(list, storedOf(c.entries[i].d))
-		}
-	} else {
-		for _, d := range m.Deliveries {
-			if d.Serial != "" {
-				list = append(list, storedOf(d))
-			}
-		}
-	}
-	c.stored, r.stores = true, true
-	if len(list) == 0 {
-		return false
-	}
-	p.host.cfg.Archive.Write(positionOf(m.App, m.Name), settings.Persist, withSent(list, c.told), done)
-	return true
-}
-
-// afterDisk calls done when all is on disk that a replica was sent, at once when nothing is to be there. p.mu is held.
-func (p *partition) afterDisk(r *replica, done func()) {
-	if r.stores {
-		p.host.cfg.Archive.Flush(done)
-	} else {
-		done()
-	}
-}
-
-// cutOnDisk removes what a replica has behind a stamp, and the next owner has not. That is what nobody was told of, if it is young: what is
-// older may have left the owner's memory, and stays on disk.
-func (p *partition) cutOnDisk(m *frame.CopyCut, c *copied, after Stamp) {
-	if !c.stored {
-		return
-	}
-	now, young := p.host.moment(), c.retention/2
-	var list []Stored
-	for i := len(c.entries) - 1; i >= 0 && after.less(c.entries[i].stamp); i-- {
-		if e := &c.entries[i]; now.Since-e.at > young || now.UnixMs-e.stamp.ms() > young.Milliseconds() {
-			break
-		}
-		gone := storedOf(c.entries[i].d)
-		gone.Data = nil
-		list = append(list, gone)
-	}
-	if len(list) > 0 {
-		settings := p.host.cfg.Settings(m.App, m.Name)
-		p.host.cfg.Archive.Write(positionOf(m.App, m.Name), settings.Persist, list, nil)
 	}
 }

@@ -10,11 +10,10 @@
 //   - [Barrier] says when a new owner has heard everybody. Pure as well.
 //   - [Host] runs the channels of all partitions of this node: one actor per channel (activation.go), one registry,
 //     barrier and set of sessions per partition (partition.go, session.go).
-//   - Package replication decides which replicas of a partition are in sync, for the owner. copies.go is what a State knows of them,
-//     feed.go sends them, keep.go is the side that keeps them.
-//   - takeover.go is what a new owner does before it serves: it goes on with an in-sync replica, brings the others in line (resume.go)
-//     and hears from the old owner, if that lives (move.go). lineage.go and past.go do it when the number of partitions changed.
-//   - released.go speaks with nodes of the first release, which know no in-sync set.
+//   - Package replication replicates a partition's history and hands it to the next owner. This package supplies its interfaces:
+//     replicationhost.go for the partition, term.go for an ownership term, replicahistory.go and replica.go for the content of a replica.
+//   - copies.go is what a State knows of the replicas, and routes.go how its publishes reach them.
+//   - storeclaim.go prepares the message store for a new term. move.go has the timers that survive a planned move.
 //
 // # The life of an occupancy
 //

@@ -343,7 +343,7 @@ func TestSuccessorKnowsWhatBecameOfMessages(t *testing.T) {
 		settings.Retention = time.Duration(rapid.IntRange(1, 60).Draw(rt, "retention")) * time.Second
 		st := watched(t, settings)
 		st.copies(st.waits(), 3)
-		copy := newReplica(label{1, 3}, frame.GatewayID{}, Stamp{}, Stamp{})
+		copy := newReplica(Stamp{}, Stamp{})
 		var serials []string
 		take := func(effects []Effect) (a *frame.Published) {
 			for _, e := range effects {

@@ -157,11 +157,8 @@ func (h *history) forget(f *Forgotten) {
 	}
 }
 
-// forget deletes messages of a copy; nil has none.
+// forget deletes messages of a copy.
 func (r *replica) forget(f *Forgotten) {
-	if r == nil {
-		return
-	}
 	for key, c := range r.channels {
 		if f.In(key.app, key.name) {
 			c.history.forget(f)
@@ -197,20 +194,7 @@ func (p *partition) forgetMessages(f *Forgotten) {
 		}
 		return true
 	})
-	p.replica.forget(f)
-	p.coming.forget(f)
-	if p.tenure != nil {
-		p.tenure.heritage.forget(f)
+	for history := range p.replication.Histories() {
+		history.(*replicaHistory).forget(f)
 	}
-}
-
-// inheritFrom has the tenure go on with a history, without what was deleted while that was elsewhere. p.mu is held.
-func (p *partition) inheritFrom(r *replica) {
-	p.host.mu.Lock()
-	deleted := slices.Clone(p.host.deleted)
-	p.host.mu.Unlock()
-	for i := range deleted {
-		r.forget(&deleted[i])
-	}
-	p.tenure.heritage = r
 }

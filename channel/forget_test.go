@@ -52,7 +52,7 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 		if s, err := Restore(data); err != nil || len(s.Of) != 1 || s.Of[0] != parseSerial(first.Serial) {
 			t.Errorf("%v: read from disk it is %+v %v", clients, s, err)
 		}
-		copy := newReplica(label{1, 1}, frame.GatewayID{}, Stamp{}, Stamp{})
+		copy := newReplica(Stamp{}, Stamp{})
 		copy.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{st.s.past.entries[0].d, &left}}, mutable, st.now.Since, st.now.UnixMs)
 		next := newStand(t, mutable)
 		next.now = st.now

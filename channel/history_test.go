@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
 )
 
 var keeping = Settings{VacateDelay: 5 * time.Second, IdleClose: 60 * time.Second, OccupancyInterval: 2 * time.Second, Retention: 2 * time.Minute}
@@ -431,7 +432,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		st := newStand(t, keeping)
 		st.copies(st.waits(), 3)
-		copied := newReplica(label{1, 3}, frame.GatewayID{}, Stamp{}, Stamp{})
+		copied := newReplica(Stamp{}, Stamp{})
 		after, turns, said := Stamp{}, 0, 0
 		step := func(in Input) {
 			sent := 0
@@ -446,7 +447,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 					sent += deliverySize(d)
 				}
 			}
-			if most := partBytes + 40<<10; sent > most {
+			if most := replication.BatchBytes + 40<<10; sent > most {
 				rt.Fatalf("%d bytes at once", sent)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
 	"innkeeper/cluster/ring"
 )
 
@@ -44,13 +45,11 @@ type Host struct {
 	mu       sync.Mutex // the lock below partition.mu
 	profiles map[Settings]*Profile
 	apps     map[string]string
-	floor    Stamp // greatest serial of any channel that was closed here
-	feeding  int   // partitions that send what is old
-	hungry   []*partition
-	deleted  []Forgotten // in the last hours; see inheritFrom
+	floor    Stamp       // greatest serial of any channel that was closed here
+	deleted  []Forgotten // in the last hours; see replicationTerm.Adopt
 
-	streams atomic.Uint64 // the last copy's number
-	readers readers
+	replication replication.Node
+	readers     readers
 
 	cutting sync.RWMutex // above partition.mu; held to write while the ring is cut anew
 	early   map[earlyKey]*session
@@ -81,6 +80,9 @@ func NewHost(cfg HostConfig) *Host {
 		sys:      actor.NewSystem[Input](cfg.Workers, cfg.Turns),
 		profiles: make(map[Settings]*Profile),
 		apps:     make(map[string]string),
+	}
+	h.replication = replication.Node{
+		Self: cfg.Self, Replicas: cfg.Replicas, Transport: cfg.Hosts, Records: cfg.Records, Now: h.elapsed, Size: deliverySize, Logger: log,
 	}
 	h.readers.room = make(chan struct{}, readersMax)
 	h.scratch.New = func() any { return &scratch{} }

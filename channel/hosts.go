@@ -5,26 +5,11 @@ import (
 	"innkeeper/channel/replication"
 )
 
-// Frames between hosts. The owner of a partition keeps replicas of its history with others, and whoever becomes the owner next
-// goes on with one of them. All of one stream come in order on one link.
+// Hosts carries the frames of package replication between hosts.
+type Hosts = replication.Transport
 
-// Hosts carries frames between hosts.
-type Hosts interface {
-	// ToHost sends one frame on a session with a node, or on any when session is 0. It never blocks. False: that
-	// session is over, or the node's version does not know the frame. What was sent on one session comes in order, and what is
-	// lost ends it.
-	ToHost(to frame.GatewayID, session uint64, part uint32, epoch uint64, m frame.ToHost) bool
-}
-
-// Records is the table of in-sync replicas in the partition log. A layout is named by the epoch that it began with.
-type Records interface {
-	// Record returns the row of a partition, and the epoch that the table of partitions names: the row is no older than that.
-	// Both are as applied here.
-	Record(layout uint64, part uint32) (replication.Record, uint64)
-	// Commit writes the row. done is called once, from another goroutine: with true when the row was applied here and the
-	// partition's epoch was still the record's then, with false when that epoch is over or the log is closed.
-	Commit(layout uint64, part uint32, r replication.Record, done func(inForce bool))
-}
+// Records is the table of in-sync replica sets in the partition log.
+type Records = replication.Records
 
 // FromHost takes one frame of another host for a partition at an epoch; the host owns m from now on. Frames of one host
 // come in order. It never blocks. False: a copy could not be begun, since the table that has its partition is not known here
@@ -44,45 +29,37 @@ func (h *Host) FromHost(from frame.GatewayID, part uint32, epoch uint64, m frame
 		_, begins := m.(*frame.CopyBegin)
 		return !begins || epoch <= l.began
 	}
-	switch m := m.(type) {
-	// To whoever keeps a replica.
-	case *frame.CopyBegin:
-		p.beginCopy(from, epoch, m)
-	case *frame.CopyPart:
-		p.takeCopy(from, epoch, m)
-	case *frame.CopyCut:
-		p.cutCopy(from, epoch, m)
-	case *frame.CopyEnd:
-		p.endCopy(from, epoch, m)
-	case *frame.CopyWhole:
-		p.wholeCopy(from, epoch, m)
-	case *frame.TapTold:
-		p.takeTold(from, epoch, m)
-	case *frame.CopyBehind:
-		p.fellBehind(from, epoch, m)
-
-	// From the next owner.
-	case *frame.CopyFetch, *frame.CopyResume:
-		p.asked(succession{from, epoch, m})
-
-	// To an owner.
-	case *frame.Copied:
-		p.confirmed(from, epoch, m)
-	case *frame.CopyStands:
-		p.stands(from, epoch, m)
-	case *frame.CopyHave:
-		p.heard(from, epoch, m)
-	case *frame.Left:
-		p.takeRemains(epoch, m)
-
-	case *frame.PastAsk:
-		h.pastAsked(from, l, p, epoch, m)
-	case *frame.PastHave:
-		p.pastHeard(from, epoch, m)
-	case *frame.PastTake:
-		h.pastTaken(from, l, p, epoch, m)
-	case *frame.PastPage:
-		p.pastCame(from, epoch, m)
+	p.mu.Lock()
+	reply := p.replication.Handle(from, epoch, m)
+	p.mu.Unlock()
+	if reply != nil {
+		h.cfg.Hosts.ToHost(from, 0, part, epoch, reply)
 	}
 	return true
+}
+
+// Follow says which other members can be reached, in the order in which they are to keep replicas of an owned partition. It is
+// called by the goroutine that calls Acquire, after each Acquire and again whenever the list is another one.
+func (h *Host) Follow(part uint32, order []replication.Peer) {
+	p := &h.layout.Load().parts[part]
+	p.withSender(func(s *replication.Sender) { s.SetPeers(order) })
+	p.nudge()
+}
+
+// Parted says that a session with a member is over. It is called by the goroutine that calls Follow, before Follow names
+// another session with that member.
+func (h *Host) Parted(from frame.GatewayID, session uint64) {
+	parts := h.layout.Load().parts
+	for i := range parts {
+		parts[i].withSender(func(s *replication.Sender) { s.Disconnected(replication.Peer{GatewayID: from, Session: session}) })
+	}
+}
+
+// withSender runs f under the partition's lock if this node owns the partition and replicates it.
+func (p *partition) withSender(f func(*replication.Sender)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.tenure != nil && p.tenure.sender != nil {
+		f(p.tenure.sender)
+	}
 }

@@ -102,7 +102,7 @@ func TestPublishBehindKnownIDs(t *testing.T) {
 // A copy knows ids for as long as its owner, and so does who takes it over.
 func TestCopyKnowsIDs(t *testing.T) {
 	st := newStand(t, resending)
-	r := newReplica(label{1, 1}, frame.GatewayID{}, Stamp{}, Stamp{})
+	r := newReplica(Stamp{}, Stamp{})
 	var first []string
 	for i := range 2 {
 		id := fmt.Sprint("conn:", i)

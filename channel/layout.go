@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
 	"innkeeper/cluster/ring"
 )
 
@@ -115,20 +116,15 @@ func (h *Host) keepAsk(a earlyAsk) bool {
 func (p *partition) retire(next *layout) {
 	p.mu.Lock()
 	left := p.end()
-	p.endGift()
 	p.next, p.known = next, ^uint64(0)
+	var successor *replication.Partition
 	if heir := next.part(p.id); heir != nil {
 		for g, s := range p.sessions {
 			heir.welcome(g, s)
 		}
-		if r := p.replica; r != nil && r.epoch >= next.began {
-			heir.replica, heir.coming = r, p.coming // copies that were begun before this node had heard
-			p.replica, p.coming = nil, nil
-			if r.complete {
-				heir.markCopy(r) // it was noted for the layout before
-			}
-		}
+		successor = heir.replication
 	}
+	p.replication.Retire(successor)
 	p.sessions = nil
 	p.mu.Unlock()
 	p.refuseAll(left)

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
 	"innkeeper/cluster/ring"
 )
 
@@ -209,15 +211,24 @@ func TestPagesOfAPast(t *testing.T) {
 		h.cut(32)
 		h.Layout(h.table)
 		l := h.layout.Load()
+		ask := func(p *partition, m frame.ToHost) frame.ToHost {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			return p.replication.Handle(frame.GatewayID{Node: "other"}, l.began, m)
+		}
+		pastCopies := func(p *partition) []frame.PastCopy {
+			return ask(p, &frame.PastAsk{Layout: l.began}).(*frame.PastHave).Copies
+		}
+		h.replication.Size = func(*frame.Delivery) int { return replication.BatchBytes / (1 + rnd.IntN(5)) }
 		got := map[string][]string{}
 		for part := range l.parts {
 			p := &l.parts[part]
-			for _, c := range p.pastCopies() {
-				if c.Of != ownersOwn || !c.Complete {
+			for _, c := range pastCopies(p) {
+				if c.Of != math.MaxUint64 || !c.Complete {
 					t.Fatalf("%+v", c)
 				}
 				for at, more := (frame.PastPlace{}), true; more; {
-					page := p.pastPage(c.Part, at, 1+rnd.IntN(2000))
+					page := ask(p, &frame.PastTake{Layout: l.began, Part: c.Part, After: at}).(*frame.PastPage)
 					for _, ch := range page.Channels {
 						if h.part(ch.Name) != p.id {
 							t.Fatalf("%s is not in partition %d", ch.Name, p.id)
@@ -239,16 +250,16 @@ func TestPagesOfAPast(t *testing.T) {
 			t.Errorf("%d channels came, want %d", len(got), len(want))
 		}
 		h.Settled(0)
-		if l.parts[0].pastCopies() == nil {
+		if pastCopies(&l.parts[0]) == nil {
 			t.Error("another layout's end let the past go")
 		}
 		h.Settled(l.began)
-		if l.parts[0].pastCopies() == nil {
+		if pastCopies(&l.parts[0]) == nil {
 			t.Error("the past is gone before followers can have everything")
 		}
 		time.Sleep(2*time.Minute + time.Second)
 		h.Settled(l.began)
-		if l.parts[0].pastCopies() != nil {
+		if pastCopies(&l.parts[0]) != nil {
 			t.Error("the past is kept although nobody needs it")
 		}
 	})

@@ -41,19 +41,10 @@ type partition struct {
 	marks    uint32  // counts Snapshots applied
 	next     *layout // the one that ended this partition; nil while it has a part in anything
 
-	replica  *replica     // what others published, or this node in a tenure that is over; nil: nothing
-	coming   *replica     // what is to take its place when it is whole; nil: nothing
-	listing  bool         // the next owner is to be told how far replica has got
-	behind   behind       // said by an owner of its copies
-	lineage  *lineage     // under way
-	early    []succession // asked by the next owner, for the end of this tenure
-	gift     *feed        // replica on its way to a new owner
-	remains  *remains     // of the last tenure
-	hollow   uint64       // epoch of the last tenure that never served
-	waiting  []Input      // requests that came while the partition is rebuilt
-	listings []listing    // that came before all channels knew what the gateways hold
-	sweeping bool         // replica has something that expires
-	sweepAt  time.Duration
+	replication *replication.Partition // static
+
+	waiting  []Input   // requests that came while the partition is rebuilt
+	listings []listing // that came before all channels knew what the gateways hold
 }
 
 // session is what a gateway registered under one epoch since its Snapshot, kept while it cannot be applied yet.
@@ -68,6 +59,7 @@ func (p *partition) init(h *Host, l *layout, id uint32) {
 	p.roster = h.roster.Load()
 	p.sessions = make(map[Gateway]*session)
 	p.channels = newRegistry(len(l.parts))
+	p.replication = replication.NewPartition(&h.replication, replicationHost{p}, replication.Layout{Began: l.began, Partitions: len(l.parts), Before: l.before}, id)
 	p.Actor.Init(h.sys, p)
 	p.Actor.Slow() // opening a partition creates all its channels
 }
@@ -77,9 +69,16 @@ func (p *partition) stage() (at stage, missing int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.host.cfg.Hosts != nil && p.at == serving {
-		missing = p.tenure.replicas.Lacks()
+		missing = p.tenure.sender.Missing()
 	}
 	return p.at, missing
+}
+
+// locked runs f with the partition's lock held.
+func (p *partition) locked(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f()
 }
 
 // nudge makes the partition look at the member set and the barrier. One nudge waiting is enough.
@@ -124,6 +123,14 @@ func (p *partition) catchUp() *tenure {
 	return nil
 }
 
+// takeOver advances the takeover and reports whether the term may serve. registered: all gateways have. p.mu is held.
+func (p *partition) takeOver(registered bool) bool {
+	if t := p.tenure; t.sender == nil {
+		return t.store.ready(t)
+	}
+	return p.replication.TakeOver(registered)
+}
+
 // applyRoster drops what gateways held that are no longer live, and takes in what those said that now are.
 func (p *partition) applyRoster() {
 	was, is := p.roster, p.host.roster.Load()
@@ -154,10 +161,9 @@ func (p *partition) applyRoster() {
 
 // acquire begins a tenure.
 func (p *partition) acquire(epoch uint64) {
-	k := &takeover{}
+	var record replication.Record
 	if records := p.host.cfg.Records; records != nil {
-		k.record, _ = records.Record(p.of.began, p.id)
-		k.onDisk = k.record.InSync
+		record, _ = records.Record(p.of.began, p.id)
 	}
 	p.mu.Lock()
 	if epoch < p.known || p.tenure != nil && epoch == p.tenure.epoch {
@@ -165,10 +171,12 @@ func (p *partition) acquire(epoch uint64) {
 		return
 	}
 	left := p.end()
-	p.endGift()
 	p.known, p.at, p.since = epoch, rebuilding, time.Now()
-	p.tenure = &tenure{partition: p, epoch: epoch, since: p.host.now(), replicas: replication.NewOwner(p.host.cfg.Self), takeover: k}
-	p.tenure.feeds.Store((&feeds{Copies: &Copies{}}).keep())
+	p.tenure = &tenure{partition: p, epoch: epoch, since: p.host.now(), store: storeClaim{inSync: record.InSync}}
+	p.tenure.routes.Store(newRoutes(nil, false))
+	if p.host.cfg.Hosts != nil {
+		p.tenure.sender = p.replication.BeginTerm(epoch, record, replicationTerm{p.tenure})
+	}
 	p.applyRoster()
 	p.barrier = Barrier{}
 	p.barrier.Live(p.roster.live)
@@ -180,19 +188,10 @@ func (p *partition) acquire(epoch uint64) {
 			p.barrier.Heard(g)
 		}
 	}
-	early := p.early
-	p.early = nil
+	p.replication.AnswerDeferred()
 	p.mu.Unlock()
 	p.refuseAll(left)
-	p.answer(early)
 	p.nudge()
-}
-
-// answer comes back to what next owners asked before this tenure was over.
-func (p *partition) answer(early []succession) {
-	for _, q := range early {
-		p.asked(q)
-	}
 }
 
 // release ends the tenure for the owner of a later epoch.
@@ -209,11 +208,9 @@ func (p *partition) release(epoch uint64) {
 			delete(p.sessions, g)
 		}
 	}
-	early := p.early
-	p.early = nil
+	p.replication.AnswerDeferred()
 	p.mu.Unlock()
 	p.refuseAll(left)
-	p.answer(early)
 	p.nudge()
 }
 
@@ -255,10 +252,9 @@ func (p *partition) end() unserved {
 	left := unserved{epoch: p.tenure.epoch, inputs: p.waiting, listings: p.listings}
 	p.waiting, p.listings = nil, nil
 	p.tenure.over.Store(true)
-	p.tenure.feeds.Load().each(func(_ int, f *feed) { p.freeSlot(f) })
-	p.leave()
-	p.bequeath()
-	p.endLineage()
+	if p.tenure.sender != nil {
+		p.replication.EndTerm()
+	}
 	p.channels.all(func(a *activation) bool {
 		dropped := append(a.Drop(), a.abandon()...)
 		for i := range dropped {
@@ -302,10 +298,15 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 		return nil // the world went on while the log was read; the next nudge comes with what changed it
 	}
 	now := p.host.moment()
-	heir := t.heritage != nil
-	if heir {
-		t.since = t.heritage.since
-		p.host.raiseFloor(t.heritage.floor)
+	var history *replica
+	var timers []*frame.Remains
+	if t.sender != nil {
+		var inherited replication.History
+		if inherited, timers = p.replication.Inherited(); inherited != nil {
+			history = inherited.(*replicaHistory).replica
+			t.since = history.since
+			p.host.raiseFloor(history.floor)
+		}
 	}
 	for _, h := range log.occupied {
 		p.activate(h.position(), func(s *State) { s.Restore(now, true) })
@@ -320,22 +321,21 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 			a.tap.toldCounts = unknownCounts
 		}
 	}
-	p.inherit()
-	p.inheritRemains(now, t.takeover.remains)
+	t.inherit(now, history, timers)
 	for _, g := range p.roster.live {
 		if s := p.sessions[g]; s != nil && s.epoch == t.epoch {
 			p.apply(g, s)
 		}
 	}
-	p.at, p.coming, t.takeover, t.listBy = serving, nil, nil, now.Since+listPatience
-	if p.host.cfg.Hosts != nil {
-		p.arrange()
+	p.at, t.listBy = serving, now.Since+listPatience
+	if t.sender != nil {
+		p.replication.Serve()
 	}
 	p.channels.all(func(a *activation) bool {
 		if a.tap != nil {
 			a.tap.inherited = true // nothing has run yet
 		}
-		a.Offer(Input{Kind: InOpened, Heir: heir}, actor.NoLimit)
+		a.Offer(Input{Kind: InOpened, Heir: history != nil}, actor.NoLimit)
 		return true
 	})
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,
@@ -382,7 +382,7 @@ func (p *partition) activate(pos frame.Position, prepare func(*State)) *activati
 	if prepare != nil {
 		prepare(&a.state)
 	}
-	a.state.copies = p.tenure.feeds.Load().Copies
+	a.state.copies = p.tenure.routes.Load().Copies
 	p.channels.put(pos, a)
 	return a
 }
@@ -585,48 +585,13 @@ func (p *partition) list(from frame.GatewayID, epoch uint64, m *frame.List) *fra
 	return result
 }
 
-// care does what the partition has to do for copies from time to time, and says when it wants to be woken.
+// care does what replication has to do from time to time, and says when the partition wants to be woken.
 func (p *partition) care() (wake time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := p.host.elapsed()
-	if p.gift != nil && now >= p.gift.giveUpAt {
-		p.endGift()
-	}
-	if p.tenure != nil {
-		p.tenure.feeds.Load().each(func(_ int, f *feed) { p.feedOn(f) })
-	} else {
-		p.feedOn(p.gift)
-		p.tellStands()
-	}
-	if p.gift != nil {
-		wake = p.gift.giveUpAt
-	}
+	wake = p.replication.Tick()
 	if len(p.listings) > 0 {
-		wake = max(p.tenure.listBy, now+time.Millisecond)
-	}
-	if t := p.tenure; t != nil && t.takeover != nil {
-		if at := t.takeover.soonest(); at != 0 {
-			wake = max(at, now+time.Millisecond) // there is no gift in a tenure
-		}
-	}
-	if l := p.lineage; l != nil {
-		wake = max(min(l.deadline, l.againAt), now+time.Millisecond)
-	}
-	if r := p.remains; r != nil && now >= r.until {
-		p.remains = nil
-	} else if r != nil && (wake == 0 || r.until < wake) {
-		wake = r.until
-	}
-	if p.replica != nil && now >= p.sweepAt {
-		p.sweepAt = now + sweepEvery
-		p.sweeping = p.replica.sweep(now, p.forget)
-		if p.coming != nil {
-			p.coming.sweep(now, p.forget)
-		}
-	}
-	if p.replica != nil && len(p.replica.channels) > 0 && (wake == 0 || p.sweepAt < wake) {
-		wake = p.sweepAt
+		wake = replication.Earliest(wake, max(p.tenure.listBy, p.host.elapsed()+time.Millisecond))
 	}
 	return wake
 }

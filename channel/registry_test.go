@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -28,6 +29,10 @@ func walk(r *registry, after frame.Position) (names []string) {
 		return true
 	})
 	return names
+}
+
+func comparePositions(a, b frame.Position) int {
+	return cmp.Or(cmp.Compare(a.Hash, b.Hash), cmp.Compare(a.App, b.App), cmp.Compare(a.Name, b.Name))
 }
 
 func TestRegistryFindsAndWalksInOrder(t *testing.T) {

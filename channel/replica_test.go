@@ -14,7 +14,7 @@ func TestReplicaKeepsMessagesWhateverItsClock(t *testing.T) {
 	const retention, now = 2 * time.Minute, time.Hour
 	const sent = 1_700_000_000_000 // on the owner's clock
 	for _, ahead := range []time.Duration{-10 * time.Minute, -30 * time.Second, 0, 30 * time.Second, 10 * time.Minute} {
-		r := newReplica(label{1, 1}, frame.GatewayID{}, Stamp{}, StampOf(sent, 0))
+		r := newReplica(Stamp{}, StampOf(sent, 0))
 		add := func(id string, old bool, ms int64) {
 			d := &frame.Delivery{ID: id, Serial: StampOf(ms, 0).serial("x"), TimeMs: ms, Messages: []frame.Message{{}}}
 			part := &frame.CopyPart{App: "app", Name: "room", Old: old, Deliveries: []*frame.Delivery{d}}

@@ -140,10 +140,11 @@ func TestReplicaBeforeIsLetGo(t *testing.T) {
 			p := &s.host.layout.Load().parts[0]
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			if p.replica == nil {
+			history, complete := p.replication.Replica()
+			if history == nil {
 				return false, 0
 			}
-			return p.replica.complete, len(p.replica.channels)
+			return complete, history.Len()
 		}
 		before := w.follower
 		before.say()
@@ -254,7 +255,7 @@ func TestReplicaThatIsNearlyInSync(t *testing.T) {
 func TestReplicasStayInSync(t *testing.T) {
 	inSea(t, 3, func(t *testing.T, w *sea) {
 		for _, s := range w.ships {
-			s.host.cfg.Replicas = 2
+			s.host.cfg.Replicas, s.host.replication.Replicas = 2, 2
 		}
 		w.follow()
 		for range 50 {

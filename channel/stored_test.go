@@ -696,7 +696,7 @@ func TestQuestionWaitsUntilMessagesAreFound(t *testing.T) {
 // TestDiskGetsWhatItLacks: the memory of another node, from which a partition was taken over, may have a publish that this disk has not.
 func TestDiskGetsWhatItLacks(t *testing.T) {
 	st := newStand(t, lasting)
-	st.now.Copies = (&feeds{Copies: &Copies{}}).keep().stored
+	st.now.Copies = newRoutes(nil, false).stored
 	var all []*frame.Delivery
 	for n := range uint16(6) {
 		all = append(all, &frame.Delivery{Serial: StampOf(st.now.UnixMs-1000, n).serial("x"), TimeMs: st.now.UnixMs - 1000})
@@ -741,7 +741,7 @@ func TestOldMessagesStayWhenACopyIsCut(t *testing.T) {
 			list = append(list, storedOf(d))
 		}
 		disk.Write(positionOf("app", "room"), lasting.Persist, list, nil)
-		h.layout.Load().part(0).cutOnDisk(&frame.CopyCut{App: "app", Name: "room"}, c, Stamp{})
+		(&replicaHistory{host: h.Host}).truncateOnDisk("app", "room", c, Stamp{})
 		synctest.Wait()
 		var left []Stamp
 		disk.Read(positionOf("app", "room"), StoredRange{}, func(at Stamp, _ []byte) bool { left = append(left, at); return true })

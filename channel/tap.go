@@ -158,11 +158,7 @@ func (a *activation) say(n News) {
 func (h *Host) Told(part uint32, epoch uint64, app, name, serial string) {
 	h.tapOf(part, epoch, app, name, func(p *partition, a *activation) (then func()) {
 		a.tap.told = maxStamp(a.tap.told, parseSerial(serial))
-		return func() {
-			p.tenure.feeds.Load().each(func(_ int, f *feed) {
-				p.sendHost(f, &frame.TapTold{Stream: f.stream, App: app, Name: name, Serial: serial})
-			})
-		}
+		return func() { p.tenure.routes.Load().sendCursor(app, name, serial) }
 	})
 }
 
@@ -205,25 +201,5 @@ func (h *Host) tapOf(part uint32, epoch uint64, app, name string, f func(*partit
 	a.mu.Unlock()
 	if then != nil {
 		then()
-	}
-}
-
-// takeTold keeps a position with the copy that it belongs to.
-func (p *partition) takeTold(from frame.GatewayID, epoch uint64, m *frame.TapTold) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	r := p.copyOf(from, epoch, m.Stream)
-	if r == nil {
-		return
-	}
-	if c := r.channels[replicaKey{m.App, m.Name}]; c != nil { // else there is nothing left that could be told again
-		c.told = maxStamp(c.told, parseSerial(m.Serial))
-	}
-}
-
-// tellTold sends what was told of a channel, behind its part of a copy.
-func (p *partition) tellTold(f *feed, app, name string, told Stamp) {
-	if told != (Stamp{}) {
-		p.sendHost(f, &frame.TapTold{Stream: f.stream, App: app, Name: name, Serial: told.position()})
 	}
 }

@@ -1,15 +1,38 @@
-// Package replication decides which replicas of a partition's messages an owner waits for, and which of them the next owner
-// may go on with. It is the in-sync replica set that Kafka uses: the set is a fact in the partition log, and never a guess of
-// whoever owns the partition next.
+// Package replication replicates the recent history of a partition from its owner to other nodes, and hands it to the next owner.
 //
-// An owner waits with each publish until every replica has it that is in the set, or is about to be. So it adds a replica to
-// what it waits for before it proposes the larger set, and goes on waiting for a lost one until the smaller set is committed.
-// Whatever was acknowledged is with every member of the committed set then, whichever of its changes was the last to arrive.
+// # The in-sync replica set
 //
-// The epoch of the ownership term is the fencing token. A change counts for its owner only if the table of partitions still
-// names that epoch when the change is applied. If a later term began first, the owner stops there; if it begins later, its owner
-// reads the change. A new owner commits a set of its own before it serves anybody, so a term that never served leaves no trace.
+// As in Kafka, the in-sync replica set is committed state: a row of the partition log ([Record]). An owner acknowledges a publish only
+// when every replica has it that is in the set or has been proposed for it. It waits for a new replica before it proposes the larger
+// set, and keeps waiting for a lost one until the smaller set is committed. Every member of the committed set therefore has every
+// acknowledged publish.
 //
-//   - [Record] is the row of the table.
-//   - [Owner] is the state of one term: pure, without clock, log or network. [Owner.Next] says what to do now.
+// The epoch of the ownership term is the fencing token. A change counts only if the partition table still names that epoch when the
+// change is applied. A new owner commits its own set before it serves, so a term that never served leaves no trace.
+//
+// The set names replicas by node and boot id, so a restarted process is never mistaken for a member. Messages on disk outlive a boot;
+// package archive/stored verifies those.
+//
+// # Types, in reading order
+//
+//   - [Record] is the row, and [Owner] is the pure state machine that decides the set during one term.
+//   - [Partition] is the entry point. It routes frames and ticks to the components below.
+//   - [Sender] is the owner's side: it carries out the decisions of Owner, with one [Stream] per replica.
+//   - receiver is the replica's side. It holds up to two values of localReplica.
+//   - takeover prepares a new owner, in steps: legacySearch, timerFetch, historyFetch or layoutSearch, and reconciler.
+//   - handoff and previousLayout answer the requests of those steps on other nodes.
+//   - [Host], [Term] and [History] are implemented by package channel. This package does not know what a channel does.
+//
+// # Life of a replica
+//
+//	owner                                        replica
+//	CopyBegin                               ──▶  creates an empty history
+//	CopyPart: backlog and live publishes    ──▶  stores and confirms each frame
+//	CopyEnd                                 ──▶  confirms if no backlog frame is missing
+//	CopyWhole; publishes now wait for it    ──▶  confirms when everything is durable
+//	commits the larger set
+//
+// # Concurrency
+//
+// The package starts no goroutines. All state of a Partition is guarded by the host's lock for that partition.
 package replication

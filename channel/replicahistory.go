@@ -1,0 +1,152 @@
+package channel
+
+import (
+	"iter"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
+)
+
+// replicaHistory implements replication.History. It connects a replica to the host's clock, settings and message store.
+type replicaHistory struct {
+	*replica
+	host *Host
+}
+
+func (h *replicaHistory) Bounds() (since, floor replication.Offset) {
+	return h.since.position(), h.floor.position()
+}
+
+func (h *replicaHistory) Raise(since, floor replication.Offset) {
+	h.since, h.floor = maxStamp(h.since, parseSerial(since)), maxStamp(h.floor, parseSerial(floor))
+}
+
+func (h *replicaHistory) Append(m *frame.CopyPart) { h.append(m, h.host.cfg.Settings(m.App, m.Name)) }
+
+func (h *replicaHistory) append(m *frame.CopyPart, settings Settings) *copied {
+	return h.add(m, settings, h.host.elapsed(), h.host.cfg.Clock.Now().UnixMilli())
+}
+
+func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
+	settings := h.host.cfg.Settings(m.App, m.Name)
+	c := h.append(m, settings)
+	if !h.host.keepsOnDisk(&settings) {
+		c.stored = false
+		return false
+	}
+	var list []Stored
+	if !c.stored && !m.Old { // the channel has just become persisted, so its earlier publishes are written too
+		for i := range c.entries {
+			list = append(list, storedOf(c.entries[i].d))
+		}
+	} else {
+		for _, d := range m.Deliveries {
+			if d.Serial != "" {
+				list = append(list, storedOf(d))
+			}
+		}
+	}
+	c.stored, h.stores = true, true
+	if len(list) == 0 {
+		return false
+	}
+	h.host.cfg.Archive.Write(positionOf(m.App, m.Name), settings.Persist, withSent(list, c.told), done)
+	return true
+}
+
+func (h *replicaHistory) Sync(done func()) {
+	if h.stores {
+		h.host.cfg.Archive.Flush(done)
+	} else {
+		done()
+	}
+}
+
+func (h *replicaHistory) Truncate(m *frame.CopyCut) {
+	c, after := h.channels[replicaKey{m.App, m.Name}], parseSerial(m.Serial)
+	if c == nil {
+		return // it has expired
+	}
+	if c.stored {
+		h.truncateOnDisk(m.App, m.Name, c, after)
+	}
+	c.cut(after)
+	c.present = presence{}
+	for _, d := range m.Members {
+		c.present.fold(d.Presence)
+	}
+}
+
+// truncateOnDisk removes only recent publishes. An older one that the owner lacks may have been acknowledged and have expired from its memory.
+func (h *replicaHistory) truncateOnDisk(app, name string, c *copied, after Stamp) {
+	now, recent := h.host.moment(), c.retention/2
+	var list []Stored
+	for i := len(c.entries) - 1; i >= 0 && after.less(c.entries[i].stamp); i-- {
+		if e := &c.entries[i]; now.Since-e.at > recent || now.UnixMs-e.stamp.ms() > recent.Milliseconds() {
+			break
+		}
+		removal := storedOf(c.entries[i].d)
+		removal.Data = nil
+		list = append(list, removal)
+	}
+	if len(list) > 0 {
+		h.host.cfg.Archive.Write(positionOf(app, name), h.host.cfg.Settings(app, name).Persist, list, nil)
+	}
+}
+
+func (h *replicaHistory) SetCursor(app, name string, cursor replication.Offset) {
+	if c := h.channels[replicaKey{app, name}]; c != nil { // otherwise nothing is left that could be delivered again
+		c.told = maxStamp(c.told, parseSerial(cursor))
+	}
+}
+
+func (h *replicaHistory) Channel(key replication.Key) replication.Channel {
+	if c := h.channels[replicaKey{key.App, key.Name}]; c != nil {
+		return c
+	}
+	return nil
+}
+
+func (h *replicaHistory) Channels() iter.Seq2[replication.Key, replication.Channel] {
+	return func(yield func(replication.Key, replication.Channel) bool) {
+		for key, c := range h.channels {
+			if !yield(replication.Key{App: key.app, Name: key.name}, c) {
+				return
+			}
+		}
+	}
+}
+
+func (h *replicaHistory) Len() int { return len(h.channels) }
+
+func (h *replicaHistory) Clear() { h.channels = make(map[replicaKey]*copied) }
+
+// Expire saves the rule cursor of each persisted channel that leaves memory.
+func (h *replicaHistory) Expire() {
+	h.sweep(h.host.elapsed(), func(key replicaKey, c *copied) {
+		if !c.stored || c.told == (Stamp{}) {
+			return
+		}
+		if settings := h.host.cfg.Settings(key.app, key.name); h.host.keepsOnDisk(&settings) {
+			h.host.cfg.Archive.Write(positionOf(key.app, key.name), settings.Persist, withSent(nil, c.told), nil)
+		}
+	})
+}
+
+// Offsets implements replication.Channel.
+func (c *copied) Offsets() (since, last, cursor replication.Offset) {
+	return offsetOf(c.since), offsetOf(c.last), offsetOf(c.told)
+}
+
+// Empty implements replication.Channel.
+func (c *copied) Empty() bool { return len(c.entries) == 0 && c.present.len() == 0 }
+
+// Members implements replication.Channel.
+func (c *copied) Members(yield func(*frame.Delivery)) { c.present.deliveries(yield) }
+
+// Publishes implements replication.Channel.
+func (c *copied) Publishes(after replication.Offset, yield func(*frame.Delivery)) {
+	for _, e := range c.entries[len(c.entries)-countBehind(c.entries, parseSerial(after)):] {
+		yield(e.d)
+	}
+}

@@ -1,0 +1,93 @@
+package replication
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"innkeeper/channel/frame"
+)
+
+const (
+	// transferTimeout is longer than requestTimeout because a repeated request restarts the whole transfer.
+	transferTimeout = 2 * requestTimeout
+	// attemptsMax is how often each silent in-sync replica is asked before the owner continues without a history.
+	attemptsMax = 10
+)
+
+// historyFetch downloads the history from one of the live in-sync replicas, trying them in turn.
+type historyFetch struct {
+	request
+	epoch     uint64        // of the term whose history is fetched
+	replica   *localReplica // what has arrived
+	attempts  int           // consecutive requests without an answer
+	exhausted bool          // no in-sync replica is left
+}
+
+// result returns the history once it is complete.
+func (f *historyFetch) result() *localReplica {
+	if f.replica == nil || !f.replica.complete {
+		return nil
+	}
+	f.finish()
+	return f.replica
+}
+
+// step asks the next replica unless a transfer is making progress.
+func (f *historyFetch) step(e *env, epoch uint64, record *Record, registered bool) {
+	now := e.Now()
+	if f.outstanding() && e.host.IsLive(f.to) && now < f.retryAt {
+		return
+	}
+	// The previous owner answers only after its term has ended. The other replicas may still be receiving publishes from it.
+	previous, _ := record.Owner()
+	var sources []frame.GatewayID
+	for _, r := range record.InSync {
+		if e.isLivePeer(r.GatewayID) && (registered || r.GatewayID == previous) {
+			sources = append(sources, r.GatewayID)
+		}
+	}
+	switch {
+	case len(sources) == 0 && !registered:
+	case f.attempts >= attemptsMax*len(sources):
+		level := slog.LevelWarn
+		if slices.ContainsFunc(record.InSync, func(r Replica) bool { return r.Node == e.Self.Node }) {
+			level = slog.LevelDebug // an earlier boot of this node was in the set, so the whole cluster has restarted
+		}
+		e.Logger.Log(context.Background(), level, "no in-sync replica of a partition is left: its clients are told that messages may be missing", "partition", e.id, "epoch", epoch)
+		f.exhausted = true
+		f.finish()
+	default:
+		f.to, f.stream, f.epoch, f.replica = sources[f.attempts%len(sources)], e.nextStream(), record.Epoch, nil
+		f.attempts++
+		f.extend(now, transferTimeout)
+		e.send(f.to, epoch, &frame.CopyFetch{Stream: f.stream, Take: true, Back: epoch - 1 - record.Epoch})
+	}
+}
+
+// handle applies a frame of the transfer and returns its confirmation, or nil.
+func (f *historyFetch) handle(e *env, from frame.GatewayID, m frame.ToHost) (reply frame.ToHost) {
+	if m, ok := m.(*frame.CopyBegin); ok && f.replica == nil {
+		f.replica = &localReplica{label: label{f.epoch, m.Stream}, source: from, history: e.host.NewHistory(m.Since, m.Floor)}
+		f.attempts = 0
+		f.extend(e.Now(), transferTimeout)
+	}
+	r := f.replica
+	if r == nil || r.source != from {
+		return nil
+	}
+	switch m := m.(type) {
+	case *frame.CopyPart:
+		r.history.Append(m)
+		f.extend(e.Now(), transferTimeout)
+		return r.received(m)
+	case *frame.TapTold:
+		r.history.SetCursor(m.App, m.Name, m.Serial)
+	case *frame.CopyEnd:
+		e.host.Wake()
+		if r.complete = r.hasBacklog(m); r.complete {
+			return &frame.Copied{Stream: m.Stream}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package replication
+
+import "sync"
+
+// transfersMax is how many backlogs a node transfers at the same time. Together they must not fill a link.
+const transfersMax = 4
+
+// limiter is a non-blocking semaphore for backlog transfers.
+type limiter struct {
+	mu      sync.Mutex
+	used    int
+	waiting []Host
+}
+
+func (l *limiter) inUse() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.used
+}
+
+// permit is one transfer's share of the limiter. The zero permit is not held.
+type permit struct{ from *limiter }
+
+// acquire reports whether the permit is held. If it is not, the partition is woken when one becomes free.
+func (p *permit) acquire(e *env) bool {
+	if p.from != nil {
+		return true
+	}
+	l := &e.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.used >= transfersMax {
+		l.waiting = append(l.waiting, e.host)
+		return false
+	}
+	l.used++
+	p.from = l
+	return true
+}
+
+func (p *permit) release() {
+	l := p.from
+	if l == nil {
+		return
+	}
+	p.from = nil
+	l.mu.Lock()
+	l.used--
+	waiting := l.waiting
+	l.waiting = nil
+	l.mu.Unlock()
+	for _, h := range waiting {
+		h.Wake()
+	}
+}

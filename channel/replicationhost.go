@@ -1,0 +1,66 @@
+package channel
+
+import (
+	"iter"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
+)
+
+// replicationHost adapts a partition to replication.Host.
+type replicationHost struct{ p *partition }
+
+func (r replicationHost) Locked(f func()) { r.p.locked(f) }
+
+func (r replicationHost) Wake() { r.p.nudge() }
+
+func (r replicationHost) LatestEpoch() uint64 { return r.p.known }
+
+func (r replicationHost) IsLive(id frame.GatewayID) bool {
+	g, known := r.p.roster.byID[id]
+	return known && contains(r.p.roster.live, g)
+}
+
+func (r replicationHost) Peers() iter.Seq[frame.GatewayID] {
+	return func(yield func(frame.GatewayID) bool) {
+		for _, g := range r.p.roster.live {
+			if id := r.p.roster.ids[g-1]; id != r.p.host.cfg.Self && !yield(id) {
+				return
+			}
+		}
+	}
+}
+
+func (r replicationHost) Floor() replication.Offset { return r.p.host.now().position() }
+
+func (r replicationHost) NewHistory(since, floor replication.Offset) replication.History {
+	return &replicaHistory{replica: newReplica(parseSerial(since), parseSerial(floor)), host: r.p.host}
+}
+
+// MarkInSync notes that the disk has everything since the replica began, and that the owner has what is older.
+func (r replicationHost) MarkInSync(h replication.History, owner string) {
+	p, history := r.p, h.(*replicaHistory)
+	if archive := p.host.cfg.Archive; archive != nil {
+		archive.SetSince(p.of.began, p.id, history.begun, []Holders{p.of.holders(p.id, []string{owner})}, nil)
+		history.stores = true
+	}
+}
+
+func (r replicationHost) LayoutSettled() bool { return r.p.of.settledAt.Load() > 0 }
+
+func (r replicationHost) Previous(part uint32, f func(*replication.Partition)) {
+	if former := r.p.of.former.Load(); former != nil && former.part(part) != nil {
+		old := former.part(part)
+		old.mu.Lock()
+		defer old.mu.Unlock()
+		f(old.replication)
+	}
+}
+
+// offsetOf is a stamp as package replication sees it.
+func offsetOf(p Stamp) replication.Offset {
+	if p == (Stamp{}) {
+		return ""
+	}
+	return p.position()
+}

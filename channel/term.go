@@ -1,0 +1,197 @@
+package channel
+
+import (
+	"slices"
+
+	"innkeeper/actor"
+	"innkeeper/channel/frame"
+	"innkeeper/channel/replication"
+)
+
+// replicationTerm adapts a tenure to replication.Term. partition.mu is held in all methods.
+type replicationTerm struct{ *tenure }
+
+func (t replicationTerm) Since() replication.Offset { return t.since.position() }
+
+// Adopt removes the messages that were deleted while the history was on its way to this node.
+func (t replicationTerm) Adopt(history replication.History) {
+	h := t.partition.host
+	h.mu.Lock()
+	deleted := slices.Clone(h.deleted)
+	h.mu.Unlock()
+	for i := range deleted {
+		history.(*replicaHistory).forget(&deleted[i])
+	}
+}
+
+func (t replicationTerm) StoreReady() bool { return t.store.ready(t.tenure) }
+
+func (t replicationTerm) SetRoutes(list []replication.Route, catchingUp bool) {
+	t.routes.Store(newRoutes(list, catchingUp))
+}
+
+func (t replicationTerm) Attach(stream uint64) (backlog []replication.LiveChannel) {
+	copies := t.routes.Load().Copies
+	t.eachLocked(func(a *activation) {
+		if a.state.past == nil && a.state.present == nil {
+			a.state.join(copies, stream)
+		} else if !a.state.joined(stream) {
+			backlog = append(backlog, a)
+		}
+	})
+	return backlog
+}
+
+func (t replicationTerm) Quiesce(f func()) {
+	t.sending.Lock()
+	defer t.sending.Unlock()
+	f()
+}
+
+func (t replicationTerm) Confirm(stream uint64, app, name, serial string) {
+	if a := t.partition.channels.find(positionOf(app, name)); a != nil {
+		a.Offer(Input{Kind: InCopied, Stream: stream, Copied: parseSerial(serial)}, actor.NoLimit)
+	}
+}
+
+func (t replicationTerm) Pending() (pending bool) {
+	t.partition.channels.all(func(a *activation) bool {
+		pending = a.pending()
+		return !pending
+	})
+	return pending
+}
+
+func (t replicationTerm) RecheckPending() {
+	t.partition.channels.all(func(a *activation) bool {
+		if a.pending() {
+			a.Offer(Input{Kind: InCopied}, actor.NoLimit)
+		}
+		return true
+	})
+}
+
+func (t replicationTerm) Timers() (timers []*frame.Remains) {
+	now := t.partition.host.moment()
+	t.eachLocked(func(a *activation) {
+		if r := a.state.Remain(now); r != nil {
+			timers = append(timers, r)
+		}
+	})
+	return timers
+}
+
+func (t replicationTerm) Detach() replication.History {
+	host := t.partition.host
+	r := newReplica(t.since, host.now())
+	t.eachLocked(func(a *activation) {
+		r.floor = maxStamp(r.floor, a.state.last)
+		if c := a.detach(); c != nil {
+			r.channels[replicaKey{a.state.app, a.state.name}] = c
+			r.stores = r.stores || c.stored
+		}
+	})
+	return &replicaHistory{replica: r, host: host}
+}
+
+// eachLocked calls f for every channel, with the channel's lock held.
+func (t replicationTerm) eachLocked(f func(*activation)) {
+	t.partition.channels.all(func(a *activation) bool {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		f(a)
+		return true
+	})
+}
+
+// inherit gives the channels the history and the timers of the previous term, before anything from the gateways is applied. history may be nil.
+func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) {
+	p := t.partition
+	restore := func(app, name string) *activation {
+		pos, ok := p.place(app, name)
+		if !ok {
+			return nil
+		}
+		if a := p.channels.find(pos); a != nil {
+			return a
+		}
+		return p.activate(pos, func(s *State) { s.Restore(Moment{}, false) })
+	}
+	if history != nil {
+		for key, c := range history.channels {
+			if a := restore(key.app, key.name); a != nil {
+				a.adopt(c)
+			}
+		}
+	}
+	for _, r := range timers {
+		if a := restore(r.App, r.Name); a != nil {
+			a.state.Inherit(now, r)
+		}
+	}
+}
+
+// adopt gives a channel that has not run yet its history from the previous term.
+func (a *activation) adopt(c *copied) {
+	a.state.adopt(c)
+	if c.stored && a.disk != nil {
+		a.state.copies, a.disk.given = a.tenure.routes.Load().stored, a.state.last
+	}
+	if a.tap != nil {
+		a.tap.told = c.told
+	}
+}
+
+// detach removes the history and the presence set from a channel whose term is over. It returns nil if there are none. a.mu is held.
+func (a *activation) detach() *copied {
+	s := &a.state
+	if s.past == nil && s.present.len() == 0 {
+		return nil
+	}
+	c := &copied{since: s.since, retention: s.profile.Retention, known: s.profile.idRetention(), present: presence{members: s.present.all(), bytes: s.present.size()}}
+	if a.tap != nil {
+		c.told = a.tap.told
+	}
+	if h := s.past; h != nil {
+		if c.stored = a.disk != nil && s.joined(diskStream); c.stored {
+			a.saveRest()
+		}
+		h.shown, h.waits, h.acks, h.older = len(h.entries), nil, nil, nil
+		h.unlink() // the next owner rebuilds the links
+		c.history = *h
+	}
+	s.past, s.present = nil, nil
+	return c
+}
+
+// pending reports whether a publish of the channel is waiting for a replica.
+func (a *activation) pending() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.state.past.pending()
+}
+
+// RequestBacklog implements replication.LiveChannel.
+func (a *activation) RequestBacklog(stream uint64, after replication.Offset) bool {
+	return a.Offer(Input{Kind: InCopyAll, Stream: stream, Copied: parseSerial(after)}, actor.NoLimit) == actor.Accepted
+}
+
+// backlogSent reports to a stream what the channel has sent in answer to RequestBacklog.
+func (a *activation) backlogSent(s *replication.Stream, batches []oldParts) {
+	a.mu.Lock()
+	done, cursor := a.state.joined(s.ID), Stamp{}
+	if a.tap != nil {
+		cursor = a.tap.told
+	}
+	a.mu.Unlock()
+	if done {
+		s.SendCursor(a.state.app, a.state.name, offsetOf(cursor))
+	}
+	var sent oldParts
+	for _, b := range batches {
+		if b.stream == s.ID {
+			sent = b
+		}
+	}
+	a.tenure.partition.locked(func() { s.BacklogSent(a, sent.n, offsetOf(sent.upTo), done) })
+}
