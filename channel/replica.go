@@ -9,10 +9,10 @@ import (
 // replica is the content of a copy of a partition's history. Package replication tracks which term it belongs to and whether it is complete.
 // Guarded by the partition's lock.
 type replica struct {
-	stores   bool  // some of it is to be on disk as well
-	since    Stamp // all publishes behind it were kept by somebody who passed them on
+	stores   bool  // some channels are persisted
+	since    Stamp // no publish after this stamp is missing
 	floor    Stamp // above all serials given
-	begun    Stamp // the same when it began
+	begun    Stamp // floor when the replica began
 	channels map[replicaKey]*copied
 }
 

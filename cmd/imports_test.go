@@ -30,7 +30,7 @@ var rooms = []struct {
 	{"actor/turn", nil, "clients, links and actors take part in turns without knowing each other"},
 	{"channel/frame", nil, "what nodes say to each other about channels can be read, written and tested without what a channel is"},
 	{"channel/annotations", []string{"channel/frame"}, "how annotations are counted is a pure function of them, which clients of REST and owners share"},
-	{"channel/replication", []string{"channel/frame"}, "which replicas are in sync is decided without what a channel is, so that any history of deaths can be tried"},
+	{"channel/replication", []string{"channel/frame", "cluster/ring"}, "replication and takeover see channels only through interfaces, so they can be read and tested on their own"},
 	{"channel/replication/replicas", []string{"channel/frame", "channel/replication", "cluster/ring", "cluster/tables"}, "who is in sync is rows of the log; the node passes it in"},
 	{"channel", []string{"cluster/clock", "actor", "actor/turn", "channel/annotations", "channel/frame", "channel/replication", "cluster/ring"}, "what a channel does is decided without sockets, Raft or gossip, so that it can be tested with plain calls"},
 	{"cluster/clock", nil, "cluster time is computed from clock readings; the node passes in how to ask its peers"},

@@ -59,7 +59,7 @@ type Host interface {
 	Locked(f func())
 	// Wake schedules calls to Partition.TakeOver and Partition.Tick. It never blocks.
 	Wake()
-	// LatestEpoch is the highest epoch of the partition that this node has heard of.
+	// LatestEpoch is the highest epoch of the partition that this node knows.
 	LatestEpoch() uint64
 	// IsLive reports whether a boot is a live member, and Peers yields the live members other than this node.
 	IsLive(frame.GatewayID) bool

@@ -155,13 +155,13 @@ var mutants = []bug{
 	},
 	{
 		name: "a member of the set lacks messages",
-		file: "channel/keep.go",
-		old:  `c := r.add(m, `,
+		file: "channel/replicahistory.go",
+		old:  `c := h.append(m, `,
 		new: `few := *m
 	if !m.Old && len(m.Deliveries[0].Serial)%2 != 0 {
 		few.Deliveries = nil
 	}
-	c := r.add(&few, `,
+	c := h.append(&few, `,
 		run: "TestContinuity", want: "G7",
 	},
 	{
