@@ -18,7 +18,10 @@ type repairCmd struct {
 func (repairCmd) Help() string {
 	return `Sets damaged Raft state aside in DIR/raft.old. The node keeps its id and its stored messages, and receives the log from the leader when it starts. A node normally does this automatically; run this command when an error tells you to.
 
-If the other nodes have no quorum without this one, as in a cluster of one, the command does what innkeeper recover does.`
+If the other nodes have no quorum without this one, as in a cluster of one, the command does what innkeeper recover does.
+
+Example:
+  innkeeper repair --data-dir /var/lib/innkeeper`
 }
 
 // Run repairs the directory.
@@ -51,7 +54,11 @@ type recoverCmd struct {
 func (recoverCmd) Help() string {
 	return `Turns the directory into the only voter of a new cluster. The node keeps its id, every entry of its log and its stored messages. The cluster gets a new id, so the lost nodes cannot interfere if they return. The previous Raft state is kept in DIR/raft.old.
 
-Use this command only if the lost nodes cannot be started on their own disks. Stop all nodes first. If several survive, run it with --dry-run on each, and recover the one with the highest term, or with the highest index if the terms are equal.`
+Use this command only if the lost nodes cannot be started on their own disks. Stop all nodes first. If several survive, run it with --dry-run on each, and recover the one with the highest term, or with the highest index if the terms are equal.
+
+Examples:
+  innkeeper recover --data-dir /var/lib/innkeeper --dry-run
+  innkeeper recover --data-dir /var/lib/innkeeper`
 }
 
 // Run recovers the directory.
