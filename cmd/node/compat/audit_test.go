@@ -115,7 +115,7 @@ func leaves(t reflect.Type, tag, prefix string) (paths []string) {
 }
 
 // tableConstant matches the declaration of a table's name: an identifier that begins or ends with "table", or is Name.
-var tableConstant = regexp.MustCompile(`(?m)^(?:const |\t)(?:[tT]able\w*|\w+Table|Name) += "([^"]+)"`)
+var tableConstant = regexp.MustCompile(`(?m)^(?:const |\t)(?:[tT]able\w*|\w+Table|Name) += "([a-z][a-z0-9_-]*)"`)
 
 // tables lists the tables of the partition log that the product's source code declares.
 func tables(t *testing.T) (names []string) {
