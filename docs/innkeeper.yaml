@@ -1,294 +1,275 @@
-# Innkeeper: every setting, with its default or an example. Check a file with
+# Innkeeper configuration, with every setting and its default or an example.
 #
-#   innkeeper config check innkeeper.yaml
+#   innkeeper config check innkeeper.yaml      # validate the file
+#   innkeeper serve --config innkeeper.yaml    # start a node
 #
-# and start a node with
+# Each setting but "apps", "admin.access", "limits.new_apps" and "tracing.headers" is also available as a flag
+# (--node.listen 0.0.0.0:8080) and as an environment variable (INNKEEPER_NODE_LISTEN=0.0.0.0:8080, with commas between list items).
+# Flags override variables, which override this file. Append _FILE to a variable's name to read its value from a file.
 #
-#   innkeeper serve --config innkeeper.yaml
+# Durations need a unit: 500ms, 5s, 2m, 1h, 1d. Sizes may have a binary unit: 512MB is 512 * 1024 * 1024. Paths may start with ~/.
 #
-# Each setting but "apps", "admin.access", "limits.new_apps" and "tracing.headers" can also be given as a flag (--node.listen 0.0.0.0:8080) or as a variable
-# (INNKEEPER_NODE_LISTEN=0.0.0.0:8080; lists are separated by commas). A flag beats a variable, a variable beats this
-# file, this file beats the default. Durations carry a unit: 500ms, 5s, 2m, 1h, 1d. Numbers of bytes may: 512MB is 512 * 1024 * 1024.
+# Any value can contain these references. A missing variable or file is an error.
+#   ${NAME}            an environment variable, as in {key: "demo.root:${ROOT_SECRET}"}
+#   ${file:PATH}       the contents of a file, without the trailing line break
+#   ${generated:PATH}  the same, but a missing file is created with a random secret, and the resulting key is printed once
+#   $${                a literal ${
 #
-# There is no setting for how many clients or messages a node accepts: it follows its limits of open files (ulimit -n) and of memory
-# (control group, GOMEMLIMIT), and refuses what exceeds them (docs/sizing.md).
+# SIGHUP reloads this file. docs/reference/configuration.md shows which settings require a restart instead.
 #
-# SIGHUP has a node read this file again; docs/reference/configuration.md says which settings change without a restart.
-#
-# Apps belong to the whole cluster: when this file has changed, SIGHUP or a restart of one node puts its apps in force on all nodes, and so
-# does "innkeeper config apply FILE", which can show first what would change (--dry-run). What a file names is changed in the file;
-# everything else is changed with the control API (innkeeper apps, keys, namespaces, rules).
-#
-# In every value ${NAME} is replaced by the environment variable NAME and ${file:/run/secrets/name} by the contents of that
-# file, without the line break at its end: {key: "demo.root:${ROOT_SECRET}"}. What is missing is an error. $${ stands for ${,
-# and any other $ for itself. ${generated:PATH} is the same as ${file:PATH}, but the first start creates a missing file with a
-# random secret, and shows the key that it belongs to. INNKEEPER_ADMIN_TOKENS_FILE=/run/secrets/tokens reads a variable's value
-# from a file; every variable has such a twin. Paths may begin with ~/.
+# There is no setting for the maximum number of clients. A node derives it from its file descriptor and memory limits (docs/sizing.md).
 
 node:
-  # Name of this node for people: on the dashboard and in the status of the cluster. The host's name by default.
+  # Display name in the dashboard and in the cluster status. The default is the host name.
   # name: fra-1
 
-  # The node's identity and its log. One node, one directory, on a disk that survives restarts: never a tmpfs.
-  # A new directory is a new node.
+  # Directory for the node's identity, partition log and stored messages. Each node needs its own, on a persistent disk (not tmpfs).
+  # A node that starts on an empty directory is a new node.
   data_dir: ./data
 
-  # Clients: WebSocket and REST.
+  # Client listener, for WebSocket and REST.
   listen: 127.0.0.1:8080
-  # Health, metrics, cluster state. Not for the public.
+  # Admin listener, for health checks, metrics, the dashboard and the admin API. Do not expose it publicly.
   admin_listen: 127.0.0.1:8180
 
-  # Serve clients over TLS: https and wss. Files are PEM; the server's own certificate comes first, then the one that signed it, and
-  # so on. They are read again within 10 s when they change, and at once on SIGHUP; connections go on. See docs/security.md.
+  # TLS for clients, with PEM files. The server certificate comes first, followed by its intermediates. Changed files are reloaded within
+  # 10 seconds, or on SIGHUP, without closing connections (docs/tls.md).
   # tls: {cert_file: /etc/innkeeper/tls/tls.crt, key_file: /etc/innkeeper/tls/tls.key}
-  # Or have the cluster obtain and renew certificates by ACME; with files as well, those serve all other names. Port 443 of each domain must lead to the nodes' listen addresses.
-  # ca is that of Let's Encrypt by default, to whose terms of service you agree; ca_file is for a CA of your own.
+
+  # Alternatively, obtain certificates through ACME. Port 443 of each domain must reach the client listeners. By enabling this, you agree to
+  # the CA's terms of service. If files are also set, they serve all other names.
   # tls:
   #   acme:
   #     domains: [innkeeper.example.com]
   #     email: admin@example.com                                # optional
-  #     ca: https://acme-v02.api.letsencrypt.org/directory
-  #     ca_file: /etc/innkeeper/ca.crt
-  # The same for admin_listen, with files only. With client_ca_file, clients need a certificate of these authorities, except for /healthz and
-  # /readyz; they need a token as well if admin.tokens or admin.access are set.
+  #     ca: https://acme-v02.api.letsencrypt.org/directory      # the default
+  #     ca_file: /etc/innkeeper/ca.crt                          # for a private CA
+
+  # TLS for the admin listener. With client_ca_file, every route except /healthz and /readyz requires a client certificate, in addition to
+  # any admin token.
   # admin_tls: {cert_file: admin.crt, key_file: admin.key, client_ca_file: operators.crt}
 
-  # IP addresses and ranges of proxies whose X-Forwarded-For, Forwarded or PROXY protocol is trusted. Logs, the dashboard and limits per
-  # address then use the clients' addresses. By default no proxy is trusted.
+  # Proxies that may report client addresses through X-Forwarded-For, Forwarded or the PROXY protocol. By default, none is trusted.
   # trusted_proxies: ["10.0.0.7", "fd00::/8"]
-  # The other nodes: Raft and links on one port, and gossip (TCP and UDP). Not for the public.
+
+  # Traffic between nodes: Raft and messages over TCP, and gossip over TCP and UDP. Do not expose these ports publicly.
   cluster_listen: 127.0.0.1:7900
   gossip_listen: 127.0.0.1:7910
 
-  # Addresses that other nodes use instead of the two above. Needed when those are 0.0.0.0 or behind NAT. The address of a host name may
-  # change at any time. A node waits until its own names resolve.
+  # Addresses that other nodes use to reach those two ports. They are required if the ports are bound to 0.0.0.0 or are behind NAT. Host
+  # names are resolved again when needed, and a node waits at startup until its own names resolve.
   # cluster_advertise: 10.0.0.1:7900
   # gossip_advertise: 10.0.0.1:7910
 
-  # Gossip addresses of other nodes. All nodes may have the same list, with their own address in it.
+  # Gossip addresses of the nodes to join. All nodes can use the same list, even though it includes themselves.
   # join: ["10.0.0.1:7910", "10.0.0.2:7910", "10.0.0.3:7910"]
 
-  # How many nodes found a new cluster together, the same number on each of them. 0 only joins a running cluster.
-  # Without it: 1 when "join" names no other node, else 0. It matters only until the node has state of its own.
+  # Number of nodes that bootstrap a new cluster together. Use the same value on each. With 0, the node only joins an existing cluster.
+  # The default is 1 if "join" lists no other node, and otherwise 0. It is ignored once the node has state.
   # bootstrap_expect: 3
 
-  # Let /readyz answer 200 while too few nodes run for a majority. Only for orchestrators that start the next node when the one before is
-  # ready, such as a StatefulSet with podManagementPolicy OrderedReady. Clients are refused meanwhile, and /innkeeper/ready answers 503.
+  # Report ready on /readyz while waiting for enough nodes to form a quorum. Use this only if your orchestrator starts one node at a time,
+  # like a StatefulSet with podManagementPolicy OrderedReady. Clients are still rejected, and /innkeeper/ready still returns 503.
   ordered_start: false
 
-  # A stopping node hands its partitions to other nodes, for at most drain_timeout. Then it disconnects its clients, spread over drain_spread so
-  # that they do not all reconnect at once. Have the service manager wait for both and 16 s more before it kills.
+  # A stopping node hands over its partitions for up to drain_timeout, and then disconnects its clients gradually over drain_spread. The
+  # service manager should wait for the sum of both plus 16 seconds before it kills the process.
   drain_timeout: 10s
   drain_spread: 3s
 
-# May be empty: then clients use the apps that the cluster has already, or that are made later with "innkeeper apps create".
+# Apps are cluster-wide. Apply changes to all nodes with "innkeeper config apply FILE", or send SIGHUP to one node (docs/operations.md).
+# The list may be empty if you create apps at run time with "innkeeper apps create".
 apps:
 - id: demo
   keys:
-  # appId.keyId:secret. The secret holds no colon, dot or white space. A capability says which operations are allowed on
-  # which channels; "[*]*" is every channel, "*" every ordinary one; without a capability it is {"*": ["*"]}.
+  # A key has the form appId.keyId:secret, and the secret must not contain colons, dots or whitespace. The capability lists the allowed
+  # operations by channel. "*" matches all ordinary channels, and "[*]*" also matches metachannels. The default is {"*": ["*"]}.
   - {key: "demo.root:change-me", capability: {"[*]*": ["*"]}}
   - {key: "demo.reader:change-me-too", capability: {"chat:*": [subscribe, channel-metadata]}}
-  # Tokens of this key can be revoked before they end, and live for an hour at most.
+  # This key's tokens can be revoked, and are valid for at most one hour.
   - {key: "demo.issuer:change-me-as-well", revocable_tokens: true}
 
-  # Others that sign tokens (JWTs) for clients of this app: an identity provider, or a backend with a private key (docs/tokens.md).
+  # Identity providers or backends that sign JWTs for this app with their own private key (docs/tokens.md).
   # issuers:
-  # - issuer: https://example.eu.auth0.com/     # the claim iss, exactly
-  #   audience: https://chat.example.com        # must be in the claim aud
-  #   key: reader                               # id of a key above: what its tokens may do, and how they are revoked
-  #   # Public keys come from the address that the issuer's discovery document names, or from one of these:
+  # - issuer: https://example.eu.auth0.com/     # exact value of the iss claim
+  #   audience: https://chat.example.com        # must be in the aud claim
+  #   key: reader                               # ID of the key that limits and revokes the tokens
+  #   # Public keys come from the issuer's discovery document, unless you set one of these:
   #   jwks_url: https://example.eu.auth0.com/.well-known/jwks.json
-  #   keys_file: issuer.pem                     # JWK Set or PEM, read when the node starts or reloads
-  #   # Claims that every token must have then. By default the clientId is x-ably-clientId or else sub, and x-ably-capability may
-  #   # restrict what the token may do.
+  #   keys_file: issuer.pem                     # JWK Set or PEM, read at startup and on reload
+  #   # Claims to use instead of x-ably-clientId (or sub) and x-ably-capability. If they are set, every token must have them.
   #   client_id_claim: email
   #   capability_claim: https://chat.example.com/capability
-  #   tls: {ca_file: ca.pem}                    # for https, as for targets below
+  #   tls: {ca_file: ca.pem}                    # the same fields as for targets below
 
-  # Apps of one account are metered together, too.
+  # The apps of an account share limits and usage statistics.
   # account: default
 
-  # Settings for channels whose names begin with "chat:".
   namespaces:
+  # These settings apply to channels whose names start with "chat:".
   - id: chat
     vacated_delay: 2s
-    # What makes a channel occupied: subscribers (attachments that may subscribe) or connections (any attachment).
+    # Which attachments occupy a channel: subscribers (only those that may subscribe) or connections (all).
     occupied_by: subscribers
-    # How many members the presence set of a channel may have.
+    # Maximum number of presence members per channel.
     presence_members: 1000
-    # Let messages be updated, deleted, appended to and annotated while they are kept (channels.retention). Chat rooms
-    # (channels of @ably/chat) always do. Conversations that last, such as those of @ably/ai-transport, need persist as well.
+    # Allow retained messages to be updated, deleted, appended to and annotated. Chat rooms always allow this.
     mutable_messages: true
-    # Keep messages on disk for this long. They survive a stop of all nodes then; others are kept in memory only (channels.retention).
+    # Store messages on disk for this long, so that they survive a restart of all nodes.
     persist: 72h
-    # The same by number and by bytes, of each channel.
+    # Also limit the stored messages of each channel by count and by size.
     persist_messages: 100000
     persist_bytes: 104857600
-    # Keep the newest message of each channel for this long, whatever these bounds say.
+    # Store the newest message of each channel for this long, regardless of the other limits.
     persist_last: 8760h
 
-  # Record when channels open and close, for clients that attach to [meta]channel.lifecycle. A rule with the source channel.lifecycle turns
-  # it on as well.
+  # Record when channels open and close, for subscribers of [meta]channel.lifecycle. A rule with the source channel.lifecycle also enables this.
   lifecycle: false
 
-  # Which events go where. A rule that is new here, or comes back, is sent all events that are still kept (state_events.retention); one
-  # made with "innkeeper rules create" begins with the next.
+  # Rules deliver events to targets (docs/webhooks.md). A rule that is added to this file starts with the oldest retained event.
   rules:
   - id: state
-    # channel.state: occupied and vacated; channel.lifecycle: opened and closed; channel.message, channel.presence and
-    # channel.occupancy: what their names say, with the format ably (docs/webhooks.md).
+    # channel.state (occupied and vacated), channel.lifecycle (opened and closed) or limits. With the ably format, also channel.message,
+    # channel.presence or channel.occupancy.
     source: channel.state
-    # Which channels: a regular expression (RE2) that the name has to match, or {glob: "chat:*"}, which means what "chat:*" means in a
-    # capability. All channels when left out.
+    # An RE2 regular expression, or {glob: "chat:*"} with the same syntax as in capabilities. Omit it to include all channels.
     channels: "^chat:"
     target:
-      # http://, https://; or grpc://host:port, grpcs://host:port for a server that speaks Centrifugo's proxy protocol.
+      # http:// or https://, or grpc://host:port or grpcs://host:port for Centrifugo's proxy protocol.
       url: http://127.0.0.1:9000/events
-      # innkeeper; centrifugo, which is the only one for gRPC; or ably, for all sources but channel.state, with
-      #   mode: batched            # or single: a request for each event, or plain: without an envelope
-      #   encoding: json           # or msgpack, but for plain: what is sent then is what was published
-      #   signing_key: root        # the id of a key of the app; requests are not signed without
+      # innkeeper, centrifugo (required for gRPC) or ably. The ably format does not support channel.state, and has these options:
+      #   mode: batched            # or single (one event per request), or plain (only the payload)
+      #   encoding: json           # or msgpack; not used in plain mode
+      #   signing_key: root        # ID of the app's key that signs requests; unsigned by default
       format: innkeeper
-      # Of one request, at most 30s. From 4s on, a new leader first waits this long before it repeats what its predecessor may have
-      # been sending, so that a slow target keeps the order per channel.
+      # Request timeout, at most 30s. With 4s or more, a new leader waits this long before it resends events, to preserve their order.
       timeout: 3s
-      # Sent with every request; over gRPC as metadata.
+      # Headers to add to every request. They are sent as metadata over gRPC.
       # headers: {Authorization: "Bearer …"}
-      # HTTP requests are signed after Standard Webhooks, once with each secret: while one replaces another, list both.
-      # Make one with: echo whsec_$(openssl rand -base64 24)
-      # Without whsec_ a secret signs twice: with what it is in base64, as libraries read it, and with its text as the key.
+      # Secrets for Standard Webhooks signatures. To rotate one, list both the old and the new secret for a while.
+      # Generate one with: echo whsec_$(openssl rand -base64 24)
       # secrets: [whsec_…]
 
-      # Throughput. All events of a channel use the same lane, and a lane has one request in flight, so their order is always kept. With one
-      # lane the order of all events is kept.
-      lanes: 8                   # 1 to 256
-      batch_size: 100            # events in one request, 1 to 1000; messages of one publish stay together
-      linger: 5ms                # how long the first event of a request waits for others
+      # A channel always uses the same lane, and each lane has one request in flight, so each channel's events stay in order.
+      lanes: 8                   # concurrent requests, 1 to 256; with 1, all events stay in order
+      batch_size: 100            # events per request, 1 to 1000; messages from one publish stay together
+      linger: 5ms                # how long to wait for more events before sending a batch
 
-      # For https and grpcs. Files are PEM, and are read when the node starts or reloads; cert_file and key_file for each connection.
+      # For https and grpcs. ca_file is read at startup and on reload, and the client certificate for each new connection.
       # tls:
-      #   ca_file: ca.pem              # authorities to trust; those of the system when left out
-      #   cert_file: client.pem        # with key_file: client certificate of this node
+      #   ca_file: ca.pem              # CAs to trust; the default is the system's
+      #   cert_file: client.pem        # client certificate
       #   key_file: client.key
-      #   server_name: target.example  # name in the target's certificate, if it is not the URL's
-      #   insecure_skip_verify: true   # accept any certificate; for tests only
+      #   server_name: target.example  # name to verify; the default is the host in the URL
+      #   insecure_skip_verify: true   # skips verification; use it only for tests
 
 state_events:
-  # How long a channel stays occupied after its last subscriber left. A return within it causes no event.
+  # How long a channel stays occupied after its last subscriber leaves. A subscriber that attaches in that time causes no event.
   vacated_delay: 5s
-  # The same after a stop or an outage of the whole cluster, so that returning clients cause no events.
+  # How long channels stay occupied after a full restart or a loss of quorum, so that clients can reconnect.
   restart_grace: 30s
-  # Events kept for GET /events and for targets that lag.
+  # Number of events retained for GET /events and for replay.
   retention: 1000000
-  # While a target lags, more events are kept for it, up to the first of these bounds. Beyond it, the target receives a gap marker and the
-  # current state of each channel instead of every event. An event takes about 45 bytes of memory, up to 300 with a name of 200 bytes, and all
-  # of them at most a quarter of the memory limit. An age of 0s is no bound.
+  # While a target is behind, more events are retained until one of these limits is reached. After that, the target receives a gap marker and
+  # the current state of each channel. An event uses 45 to 300 bytes, and all events together use at most a quarter of the memory limit.
   retention_max: 4000000
   retention_max_bytes: 536870912
-  retention_age: 0s
+  retention_age: 0s              # 0s means no limit
 
 channels:
-  # How long a channel that nobody is attached to stays open after its last use.
+  # How long a channel without attachments stays open after its last use.
   idle_close: 60s
-  # Shortest time between two occupancy events of a channel, unless a count leaves or reaches zero; at most 15s.
+  # Minimum time between a channel's occupancy events, at most 15s. Changes to or from zero are sent immediately.
   occupancy_interval: 1s
-  # Members of a channel's presence set at most. Each one costs some 400 bytes on the owner and on its follower, and every
-  # client that attaches is sent all of them.
+  # Maximum number of presence members per channel. Each uses about 400 bytes on the owner and its replicas, and every client that attaches
+  # receives the full set.
   presence_members: 200
-  # Channels that one connection may attach to, 1 to 100000; an ATTACH beyond it fails with 90010. Each one costs 0.5 KB of
-  # send buffer while the connection is slow, and a client attaches to all of them again whenever it reconnects.
+  # Maximum number of channels per connection, 1 to 100000. Further attaches fail with 90010. Each channel adds 0.5 KB to a slow connection's
+  # send buffer, and must be reattached on every reconnect.
   per_connection: 200
-  # Messages are kept in memory for this long, at most 4 MiB per channel: for clients that come back with their serial,
-  # for rewind and history. A publish that is repeated within this time is taken once. At most 1h; 0s keeps none.
+  # How long messages are retained in memory for resume, rewind, history and deduplication, up to 4 MiB per channel. The maximum is 1h, and
+  # 0s disables retention.
   retention: 2m
-  # How many other nodes have each message before it is acknowledged, 0 to 4. So many nodes may die at once, or one after the other,
-  # and no acknowledged message is lost. On five nodes and more, 2 is sensible. Nodes may differ while you change it.
+  # Number of other nodes that must have a message before it is acknowledged, 0 to 4. Messages survive that many simultaneous node failures.
+  # Use 2 with five or more nodes. You can change it one node at a time.
   replicas: 1
-  # How much the messages of one app may take on a node's disk, in namespaces with persist: bytes before compression. Beyond it new
-  # messages on these channels are refused, until older ones expire or are deleted. 0 is no limit.
+  # Maximum uncompressed size of one app's stored messages on a node. Further messages are rejected until older ones expire or are deleted.
+  # 0 means no limit.
   persist_app_bytes: 0
-  # When all nodes are down that have the stored messages of a channel, requests on that channel are refused until one of them is back,
-  # or until all are removed with: innkeeper cluster remove. With 10m they are given up after ten minutes: the channel goes on without them,
-  # and clients that come back are told that messages may be missing.
+  # If all nodes that store a channel's messages are down, the channel is unavailable. After this long, the messages are discarded, and
+  # returning clients are notified of the gap. 0s waits until a node returns or all of them are removed with "innkeeper cluster remove".
   persist_wait: 0s
 
-# The control API, /v1 on admin_listen: apps, keys, namespaces, rules and limits while the cluster runs.
+# Access to the admin listener (docs/access.md).
 admin:
-  # Bearer tokens for the control API, and for everything on admin_listen that changes something or makes a backup. Without any token, only the
-  # node's own machine can use the control API.
-  # Make one with: openssl rand -base64 24
+  # Bearer tokens with the admin role. If no admin tokens are configured, only localhost can use the control API.
+  # Generate one with: innkeeper secret
   # tokens: [a-long-secret]
-  # Tokens with a name, which the audit log shows, and a role: viewer reads all but secrets, operator also moves leadership and nodes,
-  # admin does everything, like those above (docs/security.md).
+  # Named tokens with a role. viewer reads everything except secrets, operator also manages nodes, and admin has full access. The name appears
+  # in the audit log.
   # access:
   # - {name: grafana, role: viewer, token: "${file:/etc/innkeeper/grafana.token}"}
-  # What admin_listen shows without a token: viewer (channels, client addresses, rules, the dashboard), metrics (health and metrics)
-  # or none (health).
+  # What can be read without a token: viewer (the dashboard, channels, client addresses and rules), metrics (health and metrics) or none
+  # (health only).
   anonymous: viewer
-  # Where people sign in to the dashboard with OpenID Connect (docs/security.md).
+  # Single sign-on to the dashboard with OpenID Connect.
   # oidc:
   #   issuer: https://login.example.com/realms/ops
   #   client_id: innkeeper
   #   client_secret: "${file:/etc/innkeeper/oidc.secret}"
-  #   url: https://ops.example.com/innkeeper      # this address as browsers reach it; the redirect URI is URL/signed-on
-  #   claim: groups                               # of the identity token
-  #   values: [sre]                               # a person needs one of these
+  #   url: https://ops.example.com/innkeeper      # the admin listener as browsers reach it; the redirect URI is URL/signed-on
+  #   claim: groups                               # the claim to check
+  #   values: [sre]                               # a user needs one of these values
   #   scopes: [profile, email, groups]            # optional; groups is requested by default if the provider offers it
 
-# What an app may have and do that is made while the cluster runs (innkeeper apps create, POST /apps), under the names of the
-# control API: channels, channelRate, connections, connectionRate, messageRate, apiRequestRate with soft and hard;
-# channelMessageRate, connectionInRate, connectionOutRate, presenceMembers and messageSize with hard. They are noted when the
-# app is made, and changed with "innkeeper limits update": another value here counts for later apps.
 limits:
+  # Initial limits of apps created at run time (docs/limits.md). They are copied when an app is created, so a change here affects only later
+  # apps. Change an existing app with "innkeeper limits update".
   new_apps: {}
   # new_apps:
   #   channels: {soft: 8000, hard: 10000}
   #   messageSize: {hard: 16384}
 
-  # What one client address may do on a node per second, and ten times as much at once: open connections (WebSockets and event
-  # streams), and send other requests. Beyond it the answer is 429. 0 is no limit. Many clients can share an address: those
-  # behind one NAT, and all that come through a proxy that is not in node.trusted_proxies.
+  # Maximum new connections and REST requests per second from one IP address to one node, with bursts of ten times that. Further ones receive
+  # 429. 0 means no limit. Clients behind a NAT, or behind a proxy that is not in node.trusted_proxies, share one address.
   address_connections: 0
   address_requests: 0
 
-# How long statistics are kept, by the length of their intervals. Every node has all of them in memory: about 100 bytes per app and interval. A
-# shorter time applies to what is measured from then on.
+# Retention of usage statistics, by interval. Every node keeps them in memory, at about 100 bytes per app and interval. A shorter retention
+# applies only to new measurements.
 meter:
   minutes: 168h                  # 1h to 1488h
   hours: 2160h
   days: 19200h
   months: 87840h
 
-# Traces of publishes and state events for an OpenTelemetry collector, off by default (docs/monitoring.md#traces). What is not set here comes
-# from the standard variables OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_HEADERS, OTEL_SERVICE_NAME and OTEL_TRACES_SAMPLER(_ARG); they
-# alone do not turn tracing on.
+# OpenTelemetry traces of publishes and state events, off by default (docs/monitoring.md#traces). The variables OTEL_EXPORTER_OTLP_ENDPOINT,
+# OTEL_EXPORTER_OTLP_HEADERS, OTEL_SERVICE_NAME and OTEL_TRACES_SAMPLER(_ARG) provide defaults, but they do not enable tracing.
 tracing:
-  # enabled: true                # default: whether endpoint is set
+  # enabled: true                # the default is true if endpoint is set
   # endpoint: http://collector:4318
-  # sample: 1%                   # of publishes and state events, the same on all nodes; default: 100%
+  # sample: 1%                   # use the same value on all nodes; the default is 100%
   # service_name: innkeeper
   # headers: {Authorization: "Bearer ${COLLECTOR_TOKEN}"}
   tls:
-    # ca_file: /etc/innkeeper/collector-ca.pem        # also cert_file, key_file and server_name
+    # ca_file: /etc/innkeeper/collector-ca.pem        # cert_file, key_file and server_name are also supported
     insecure_skip_verify: false
 
 auth:
-  # Let anybody create apps with POST /apps, as test suites of SDKs do. "innkeeper dev" has it on.
+  # Allow anyone to create apps with POST /apps, as SDK test suites do. "innkeeper dev" enables this. Do not enable it in production.
   apps_api: false
 
 cluster:
-  # Number of partitions of a new cluster, a power of two from 8 to 4096. "innkeeper cluster repartition N" changes it later, and this setting is
-  # then ignored.
+  # Number of partitions in a new cluster, a power of two from 8 to 4096. To change it later, run "innkeeper cluster repartition N". This
+  # setting is then ignored.
   partitions: 128
-  # Take a refused connection as proof that a process is gone, which moves its channels within a second. Turn it off
-  # where a firewall between the nodes rejects instead of dropping.
+  # Treat refused connections as proof that a node has crashed, which allows failover within a second. Disable this if a firewall between the
+  # nodes rejects packets instead of dropping them.
   trust_refused: true
-  # When set, the node refuses to start on a data directory of another cluster.
+  # Expected cluster ID. The node refuses a data directory from any other cluster.
   # id: …
-  # Secret that all nodes share. It encrypts what they send each other, and keeps others out: without one, whoever reaches cluster_listen or
-  # gossip_listen can join the cluster and read every key. "innkeeper secret" prints one. The first is used, all are accepted. docs/security.md
-  # shows how to change it, and how to set it in a running cluster.
+  # Shared secrets that authenticate nodes and encrypt their traffic. Without one, anyone who can reach cluster_listen or gossip_listen can
+  # join the cluster and read every key. Generate one with "innkeeper secret". The first is used, and all are accepted (docs/security.md).
   # secrets: ["${file:/run/secrets/innkeeper-cluster}"]
 
 log:

@@ -1,14 +1,14 @@
-# One node that serves this machine. Every setting is described in /usr/share/doc/innkeeper/innkeeper.yaml.
+# A single node that listens on localhost. Every setting is described in /usr/share/doc/innkeeper/innkeeper.yaml.
 #
 #   innkeeper config check /etc/innkeeper/innkeeper.yaml      checks this file
 #   systemctl reload innkeeper                                applies apps, keys and rules
-#   systemctl restart innkeeper                               applies everything
+#   systemctl restart innkeeper                               applies all settings
 
 node:
   data_dir: /var/lib/innkeeper
-  listen: 127.0.0.1:8080          # clients; 0.0.0.0:8080 serves other machines
+  listen: 127.0.0.1:8080          # clients; use 0.0.0.0:8080 for remote clients
   # tls: {cert_file: /etc/innkeeper/tls.crt, key_file: /etc/innkeeper/tls.key}   # https and wss for clients
-  admin_listen: 127.0.0.1:8180    # dashboard, metrics and the innkeeper command; not for the public
+  admin_listen: 127.0.0.1:8180    # dashboard, metrics and the innkeeper command; do not expose it publicly
   cluster_listen: 127.0.0.1:7900  # other nodes
   gossip_listen: 127.0.0.1:7910
 

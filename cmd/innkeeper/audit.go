@@ -14,11 +14,11 @@ import (
 
 type auditCmd struct {
 	adminFlags
-	Limit int `default:"100" placeholder:"N" help:"The newest N changes, 1 to 1000. Default: ${default}."`
+	Limit int `default:"100" placeholder:"N" help:"Show the latest N changes, 1 to 1000. Default: ${default}."`
 }
 
 func (auditCmd) Help() string {
-	return `Changes over the admin API and by commands that use it: apps, keys, rules, limits, nodes and partitions, and backups. Refused requests are left out. The cluster keeps the newest 1000 changes made through each node for 90 days; the logs of the nodes have them as well.`
+	return `Lists the changes and backups made through the admin API, including those made by commands. Rejected requests are not recorded. The cluster retains the latest 1000 changes per node for 90 days. Each change is also written to the node's log.`
 }
 
 // auditPage is the answer to GET /audit.

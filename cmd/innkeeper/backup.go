@@ -19,14 +19,14 @@ import (
 
 type backupCmd struct {
 	operatorFlags
-	File  string `arg:"" help:"File to write; it must not exist."`
-	Stale bool   `help:"Save what this node has, without asking the leader."`
+	File  string `arg:"" help:"Backup file to create. It must not exist."`
+	Stale bool   `help:"Back up this node's state without contacting the leader, for example after a loss of quorum."`
 	// Messages is another file, since it may be much larger.
-	Messages string `filled:"" placeholder:"FILE" help:"Save stored messages, of namespaces with persist, to this file."`
+	Messages string `filled:"" placeholder:"FILE" help:"Also back up stored messages to this file."`
 }
 
 func (backupCmd) Help() string {
-	return `The file holds occupied channels, events, how far webhooks are, and all apps, keys, rules and limits that were created at run time. Messages are in a file of their own, with --messages. Each appears when it is complete; keep them as secret as the keys and messages in them.`
+	return `The backup contains occupied channels, retained events, rule cursors, apps, keys, rules and limits. Use --messages to save stored messages to a second file. Each file appears only when it is complete. Backups contain secrets, so protect them accordingly.`
 }
 
 // Run writes the files beside their places, checks them, and puts them there when all are whole: a refusal leaves none behind, and the
@@ -145,11 +145,11 @@ type restoreCmd struct {
 	File    string `arg:"" help:"Backup to restore."`
 	DataDir string `required:"" placeholder:"DIR" help:"Data directory to create; it must be empty or not exist."`
 	// Messages is what backup --messages wrote.
-	Messages string `filled:"" placeholder:"FILE" help:"Restore the stored messages in this file, too."`
+	Messages string `filled:"" placeholder:"FILE" help:"Also restore stored messages from this file."`
 }
 
 func (restoreCmd) Help() string {
-	return `Creates the first node of a new cluster, which has the state of the backup and an id of its own. Start it on this data directory, and let nodes with empty ones join it. Run by root, it gives the files to the owner of the directory. docs/operations.md says what consumers of events must do.`
+	return `Creates the first node of a new cluster with the backup's state and a new cluster ID. Start a node on this data directory, and join the others with empty directories. When run as root, the command gives the files to the directory's owner. Event consumers must rebuild their state afterward; see docs/operations.md.`
 }
 
 // Run restores the backup.

@@ -20,17 +20,17 @@ import (
 
 type benchCmd struct {
 	clientFlags
-	Publishers  int           `short:"p" default:"1" placeholder:"N" help:"Clients that publish. Default: ${default}."`
-	Subscribers int           `short:"s" default:"10" placeholder:"N" help:"Clients that subscribe. Default: ${default}."`
-	Channels    int           `default:"1" placeholder:"N" help:"Channels that they are spread over. Default: ${default}."`
-	Size        int           `default:"128" placeholder:"BYTES" help:"Data of a message. Default: ${default}."`
-	Rate        float64       `placeholder:"N" help:"Messages a second, of all publishers together. Default: as many as the slowest subscriber can take."`
+	Publishers  int           `short:"p" default:"1" placeholder:"N" help:"Number of publishers. Default: ${default}."`
+	Subscribers int           `short:"s" default:"10" placeholder:"N" help:"Number of subscribers. Default: ${default}."`
+	Channels    int           `default:"1" placeholder:"N" help:"Number of channels. Default: ${default}."`
+	Size        int           `default:"128" placeholder:"BYTES" help:"Payload size of each message. Default: ${default}."`
+	Rate        float64       `placeholder:"N" help:"Total messages per second. Default: as fast as the slowest subscriber can receive."`
 	Duration    time.Duration `default:"10s" placeholder:"DURATION" help:"How long to publish. Default: ${default}."`
-	JSON        bool          `name:"json" help:"Show the result as JSON."`
+	JSON        bool          `name:"json" help:"Print JSON."`
 }
 
 func (benchCmd) Help() string {
-	return `Load and cluster share the network and, on one machine, the CPU: figures are of both together. The channels are new ones named bench:…, and the load counts in statistics and limits like any other. Latency is from the publish to the arrival at each subscriber; give a --rate to measure it, since a cluster at its limit makes messages wait.
+	return `The load generator shares the network with the cluster, and the CPU if both run on one machine, which affects the results. It uses new channels named bench:…, and its traffic counts toward statistics and limits. Latency is measured from publish to delivery. Set --rate for meaningful latencies, because a saturated cluster queues messages.
 
 Examples:
   innkeeper bench

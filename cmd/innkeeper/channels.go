@@ -18,14 +18,14 @@ import (
 )
 
 type channelsCmd struct {
-	List channelsListCmd `cmd:"" help:"List the open channels, the largest first."`
-	Get  channelsGetCmd  `cmd:"" help:"Show who is on a channel, in numbers."`
+	List channelsListCmd `cmd:"" help:"List open channels, largest first."`
+	Get  channelsGetCmd  `cmd:"" help:"Show a channel's occupancy."`
 }
 
 // watchFlags are what commands take that can show their answer again and again.
 type watchFlags struct {
-	Watch bool          `short:"w" help:"Show it again and again, until Ctrl-C."`
-	Every time.Duration `default:"2s" placeholder:"DURATION" help:"How often, with --watch. Default: ${default}."`
+	Watch bool          `short:"w" help:"Refresh the output until you press Ctrl-C."`
+	Every time.Duration `default:"2s" placeholder:"DURATION" help:"Refresh interval for --watch. Default: ${default}."`
 }
 
 // everyLeast keeps a slip of the keyboard from becoming a load.
@@ -94,10 +94,10 @@ type shownChannel struct {
 type channelsListCmd struct {
 	clientFlags
 	watchFlags
-	Prefix string `arg:"" optional:"" help:"Only channels whose name begins so."`
-	Sort   string `default:"size" enum:"size,name" placeholder:"ORDER" help:"size (connections, the most first) or name. Default: ${default}."`
+	Prefix string `arg:"" optional:"" help:"List only channels with this prefix."`
+	Sort   string `default:"size" enum:"size,name" placeholder:"ORDER" help:"Sort by size (most connections first) or name. Default: ${default}."`
 	Limit  int    `default:"50" placeholder:"N" help:"Show at most N channels; 0 shows all. Default: ${default}."`
-	JSON   bool   `name:"json" help:"Show them as JSON."`
+	JSON   bool   `name:"json" help:"Print JSON."`
 }
 
 func (channelsListCmd) Help() string {
@@ -199,12 +199,12 @@ func pages[T any](ctx context.Context, base remote, key string, query url.Values
 type channelsGetCmd struct {
 	clientFlags
 	watchFlags
-	Channel string `arg:"" help:"The channel."`
-	JSON    bool   `name:"json" help:"Show it as JSON."`
+	Channel string `arg:"" help:"Channel name."`
+	JSON    bool   `name:"json" help:"Print JSON."`
 }
 
 func (channelsGetCmd) Help() string {
-	return `The key needs channel-metadata on the channel. A channel that nobody is on is shown as closed.
+	return `The key needs channel-metadata on the channel. An unused channel is shown as closed.
 
 Examples:
   innkeeper channels get chat:hello

@@ -9,17 +9,17 @@ import (
 )
 
 type configCmd struct {
-	Check   checkCmd       `cmd:"" help:"Check a configuration file and show what would be in effect."`
-	Example exampleCmd     `cmd:"" help:"Print a configuration file to begin with."`
-	Apply   configApplyCmd `cmd:"" help:"Put the apps of a configuration file in force on all nodes."`
+	Check   checkCmd       `cmd:"" help:"Validate a configuration file and show the effective settings."`
+	Example exampleCmd     `cmd:"" help:"Print a starter configuration file."`
+	Apply   configApplyCmd `cmd:"" help:"Apply the apps in a configuration file to all nodes."`
 }
 
 type checkCmd struct {
-	File string `arg:"" help:"The configuration file."`
+	File string `arg:"" help:"Path of the configuration file."`
 }
 
 func (checkCmd) Help() string {
-	return `Reads the file as "serve" would, variables included, and starts nothing. Everything wrong is listed at once, and the exit code is 1 then.
+	return `Loads the file and the environment variables as "serve" would, without starting a node. If there are problems, the command lists all of them and exits with code 1.
 
 Example:
   innkeeper config check /etc/innkeeper/n1.yaml`

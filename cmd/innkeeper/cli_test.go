@@ -18,37 +18,38 @@ const cliHead = `# Command line
 
 <!-- Generated from cmd/innkeeper. To change it: go test ./cmd/innkeeper -run TestReference -update -->
 
-Every command has ` + "`--help`" + ` with examples. ` + "`innkeeper completion bash`" + ` (or ` + "`zsh`, `fish`" + `) prints a script that completes commands and flags.
+Every command has ` + "`--help`" + ` with examples. ` + "`innkeeper completion`" + ` prints a completion script for bash, zsh or fish.
 
-## Which cluster
+## Selecting a cluster
 
-Commands mean the node on this machine unless told otherwise. They find another cluster, and get in, by the same flags everywhere; each is a
-variable as well. Against ` + "`innkeeper dev`" + ` no key is needed.
+Commands connect to the local node by default, and need no key for ` + "`innkeeper dev`" + `. These flags and environment variables select another
+cluster and supply credentials:
 
 %s
-Give a cluster a name once, and use that:
+To avoid repeating them, save them as a context:
 
-` + "```" + `
+` + "```sh" + `
 innkeeper context add prod --url https://realtime.example.com --key-file key.txt --admin https://n1.example.com:8180 --token-file token.txt
 innkeeper channels list --context prod
-innkeeper context use prod        # from now on, for all commands that name no cluster
+innkeeper context use prod        # make it the default
 ` + "```" + `
 
-- A flag beats the context that ` + "`--context`" + ` names, that one beats a variable, a variable beats the context chosen by ` + "`context use`" + `.
-- The chosen context is not used at all where a flag or a variable names an address: its key and token go to its own cluster only.
-- Contexts are kept in ` + "`~/.config/innkeeper/contexts.json`" + `, which only its user can read.
+- The order of precedence is flags, the context in ` + "`--context`" + `, environment variables, and then the default context.
+- If a flag or variable sets an address, the default context is ignored, so that its credentials are never sent to another cluster.
+- Contexts are stored in ` + "`~/.config/innkeeper/contexts.json`" + `, which is readable only by its owner.
 
 ## Exit codes
 
-| code | means |
+| Code | Meaning |
 | --- | --- |
-| 0 | done, or stopped by a signal |
-| 1 | could not start, was refused, got no answer, or what is shown is bad: a cluster without a majority, a node that is not ready |
-| 2 | wrong command line |
-| 3 | a node failed while it ran, or did not stop in time |
-| 128 + n | ended at once by a second signal n |
+| 0 | Success, or a graceful shutdown after a signal |
+| 1 | A node could not start, a request failed, or the reported status is unhealthy |
+| 2 | Invalid command line |
+| 3 | A node failed while running, or did not stop in time |
+| 128 + n | A second signal n forced an immediate exit |
 
-Results go to the standard output, everything else to the standard error. Hints and colours appear on terminals only; ` + "`NO_COLOR`" + ` turns colours off.
+Results are written to standard output, and everything else to standard error. Hints and colors appear only on terminals. Set ` + "`NO_COLOR`" + ` to
+disable colors.
 `
 
 // reference is docs/reference/cli.md.
@@ -64,7 +65,7 @@ func reference(app *kong.Application) string {
 		}
 	}
 	var table strings.Builder
-	table.WriteString("| flag | variable | |\n| --- | --- | --- |\n")
+	table.WriteString("| Flag | Variable | Meaning |\n| --- | --- | --- |\n")
 	for _, name := range []string{"context", "url", "key", "key-file", "admin", "token", "ca-file", "client-cert", "client-key"} {
 		variable := flagEnv[name]
 		if name == "context" {
@@ -72,7 +73,7 @@ func reference(app *kong.Application) string {
 		}
 		fmt.Fprintf(&table, "| `--%s` | `%s` | %s |\n", name, variable, cellText(strings.Replace(which[name].Help, "; also as $"+variable, "", 1)))
 	}
-	fmt.Fprintf(&table, "| `--json` | `INNKEEPER_JSON` | JSON instead of text, where a command has both. |\n")
+	fmt.Fprintf(&table, "| `--json` | `INNKEEPER_JSON` | Print JSON instead of text, if the command supports it. |\n")
 	fmt.Fprintf(&b, cliHead, table.String())
 	for _, group := range commandGroups {
 		title := strings.TrimSuffix(group.Title, ":")
@@ -130,13 +131,13 @@ func describe(b *strings.Builder, leaf *kong.Node) {
 		rows = slices.Insert(rows, 0, fmt.Sprintf("| `%s` | %s |", leaf.Positional[i].Summary(), cellText(leaf.Positional[i].Help)))
 	}
 	if len(rows) > 0 {
-		fmt.Fprintf(b, "\n| | |\n| --- | --- |\n%s\n", strings.Join(rows, "\n"))
+		fmt.Fprintf(b, "\n| Argument or flag | Meaning |\n| --- | --- |\n%s\n", strings.Join(rows, "\n"))
 	}
 	if settings {
-		b.WriteString("\nThe [settings](configuration.md) are flags as well, such as `--log.level debug`.\n")
+		b.WriteString("\nThe [settings](configuration.md) are also available as flags, such as `--log.level debug`.\n")
 	}
 	if len(shared) > 0 {
-		fmt.Fprintf(b, "\n[Which cluster](#which-cluster): %s.\n", strings.Join(shared, " "))
+		fmt.Fprintf(b, "\n[Cluster flags](#selecting-a-cluster): %s.\n", strings.Join(shared, " "))
 	}
 	if _, lines, ok := strings.Cut(examples, ":\n"); ok {
 		fmt.Fprintf(b, "\n```\n%s\n```\n", strings.ReplaceAll(strings.Trim(lines, "\n"), "\n  ", "\n")[2:])

@@ -13,20 +13,20 @@ import (
 )
 
 type tokenCmd struct {
-	Create tokenCreateCmd `cmd:"" help:"Create a token for a client, and print it."`
+	Create tokenCreateCmd `cmd:"" help:"Create and print a client token."`
 }
 
 type tokenCreateCmd struct {
 	clientFlags
-	ClientID   string        `name:"client-id" filled:"" placeholder:"ID" help:"The client that the token is for; * for any. Default: an anonymous one."`
-	Allow      []string      `sep:"none" placeholder:"CHANNELS=OPERATIONS" help:"What the token allows, such as 'chat:*=subscribe,publish'. May be given several times. Default: all that the key does."`
-	Capability string        `filled:"" placeholder:"JSON" help:"The same as JSON: {\"chat:*\":[\"subscribe\",\"publish\"]}"`
+	ClientID   string        `name:"client-id" filled:"" placeholder:"ID" help:"Client ID of the token, or * for any. Default: anonymous."`
+	Allow      []string      `sep:"none" placeholder:"CHANNELS=OPERATIONS" help:"Allowed operations, such as 'chat:*=subscribe,publish'. Can be repeated. Default: the key's capability."`
+	Capability string        `filled:"" placeholder:"JSON" help:"Allowed operations as JSON, such as {\"chat:*\":[\"subscribe\",\"publish\"]}."`
 	TTL        time.Duration `name:"ttl" placeholder:"DURATION" help:"How long the token is valid. Default: 1h."`
 	JSON       bool          `name:"json" help:"Show the token with its details."`
 }
 
 func (tokenCreateCmd) Help() string {
-	return `For trying things out: in production your backend creates tokens, with an SDK or as JWTs. The token may do what both it and the key are allowed to do. Other commands accept a token as --key.
+	return `Use this command for testing. In production, your backend should issue tokens. A token never allows more than its key. Other commands accept a token in --key.
 
 Examples:
   innkeeper token create --client-id ada --allow 'chat:*=subscribe,presence' --ttl 10m

@@ -22,19 +22,19 @@ import (
 )
 
 type clusterCmd struct {
-	Status      clusterStatusCmd      `cmd:"" help:"Show who leads and whether all is well."`
+	Status      clusterStatusCmd      `cmd:"" help:"Show the leader and the health of the cluster."`
 	Members     clusterMembersCmd     `cmd:"" help:"List the nodes."`
-	Partitions  clusterPartitionsCmd  `cmd:"" help:"List the partitions and who owns them."`
+	Partitions  clusterPartitionsCmd  `cmd:"" help:"List the partitions with their owners and replicas."`
 	Repartition clusterRepartitionCmd `cmd:"" help:"Change the number of partitions of a running cluster."`
 	Rules       clusterRulesCmd       `cmd:"" help:"List rules with their lag and their last error."`
-	Leader      clusterLeaderCmd      `cmd:"" help:"Have another node lead."`
-	Remove      clusterRemoveCmd      `cmd:"" help:"Forget a dead node."`
+	Leader      clusterLeaderCmd      `cmd:"" help:"Manage the Raft leader."`
+	Remove      clusterRemoveCmd      `cmd:"" help:"Remove a dead node from the cluster."`
 }
 
 // adminFlags are what all commands that ask the admin API take.
 type adminFlags struct {
 	operatorFlags
-	JSON bool `name:"json" help:"Show the node's answer as it is."`
+	JSON bool `name:"json" help:"Print the node's JSON response."`
 }
 
 // tell says what was done: as text, or v as JSON.
@@ -90,7 +90,7 @@ type clusterStatusCmd struct {
 }
 
 func (clusterStatusCmd) Help() string {
-	return `The exit code is 1 when the cluster has no leader or no majority, and cannot be relied on.`
+	return `The command exits with code 1 if the cluster has no leader or no quorum.`
 }
 
 // works says why a cluster does not, nil when it does.
@@ -312,7 +312,7 @@ type clusterRulesCmd struct {
 }
 
 func (clusterRulesCmd) Help() string {
-	return `The leader sends state events, so it is asked, whichever node the address names. Messages, presence and occupancy are sent by each node for its channels, and counts are summed over the nodes that answer. They begin with the start of each process.`
+	return `The figures for state events come from the leader, which delivers them. Each node delivers the messages, presence and occupancy of its own channels, and those figures are summed over the nodes that respond. Counters reset when a node restarts.`
 }
 
 // Run lists the rules as the leader has them.

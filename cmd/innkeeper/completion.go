@@ -15,7 +15,7 @@ type completionCmd struct {
 }
 
 func (completionCmd) Help() string {
-	return `Commands, flags, their values and the names of contexts are completed.
+	return `The script completes commands, flags, flag values and context names.
 
 Examples:
   source <(innkeeper completion bash)      # in ~/.bashrc

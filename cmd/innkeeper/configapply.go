@@ -11,17 +11,17 @@ import (
 
 type configApplyCmd struct {
 	controlFlags
-	File      string `arg:"" help:"The configuration file."`
-	DryRun    bool   `help:"Show what would change, and change nothing."`
+	File      string `arg:"" help:"Path of the configuration file."`
+	DryRun    bool   `help:"Show the changes without applying them."`
 	RemoveAll bool   `help:"Accept a file without apps, which removes all apps that came from files."`
 }
 
 func (configApplyCmd) Help() string {
-	return `Puts the apps of a configuration file in force on all nodes at once, with their keys, issuers, namespaces and rules, and shows what changes. Secrets are not shown. Other settings belong to each node; SIGHUP applies them there.
+	return `Applies the file's apps, with their keys, issuers, namespaces and rules, to all nodes, and shows the changes without secrets. Other settings are per node; send SIGHUP to reload them.
 
-A node also applies its own file when that has changed, on SIGHUP or at its next start. What a file names is changed in the file, and everything else with the control API (innkeeper apps, keys, namespaces, rules).
+A node also applies its own file on SIGHUP or at startup if the file has changed. Objects defined in a file can be changed only in the file. Manage all others with innkeeper apps, keys, namespaces and rules.
 
-Variables and files that the file refers to are read here. Files of TLS and of issuers' keys must exist on every node, and here.
+Environment variables and file references are resolved on this machine. TLS files and issuer key files must exist both here and on every node.
 
 Examples:
   innkeeper config apply --dry-run innkeeper.yaml

@@ -9,11 +9,11 @@ import (
 )
 
 type exampleCmd struct {
-	All bool `help:"Every setting, explained, instead of a file to begin with."`
+	All bool `help:"Print an annotated file with every setting."`
 }
 
 func (exampleCmd) Help() string {
-	return `The file has a new key with a random secret and starts a node as it is.
+	return `The file contains a new API key with a random secret and can be used without changes.
 
 Examples:
   (umask 077; innkeeper config example > innkeeper.yaml)
@@ -22,16 +22,16 @@ Examples:
 }
 
 // firstFile is a configuration to begin with. %s is the secret of its key.
-const firstFile = `# A node of Innkeeper. Start it with: innkeeper serve --config innkeeper.yaml
-# Every setting: innkeeper config example --all
+const firstFile = `# Innkeeper configuration. Start a node with: innkeeper serve --config innkeeper.yaml
+# To list every setting, run: innkeeper config example --all
 
 node:
   data_dir: ./data
-  listen: 127.0.0.1:8080         # clients; 0.0.0.0:8080 lets other machines in
+  listen: 127.0.0.1:8080         # client listener; use 0.0.0.0:8080 for remote clients
   admin_listen: 127.0.0.1:8180   # dashboard, metrics, health
   # tls: {cert_file: server.crt, key_file: server.key}
 
-  # For a cluster: the same on three machines, each with its own address.
+  # For a three-node cluster, add these lines on each machine, with that machine's address.
   # cluster_listen: 10.0.0.1:7900
   # gossip_listen: 10.0.0.1:7910
   # join: ["10.0.0.1:7910", "10.0.0.2:7910", "10.0.0.3:7910"]
@@ -41,9 +41,9 @@ apps:
 - id: main
   keys:
   - key: "main.root:%s"
-    capability: {"[*]*": ["*"]}  # everything; for your backend, not for browsers
+    capability: {"[*]*": ["*"]}  # full access; never give this key to a browser
   # rules:
-  # - id: state                  # occupied and vacated events, to your backend
+  # - id: state                  # sends occupied and vacated events to your backend
   #   source: channel.state
   #   target: {url: "http://127.0.0.1:9000/events"}
 `

@@ -18,8 +18,8 @@ import (
 )
 
 type connectionsCmd struct {
-	List connectionsListCmd `cmd:"" help:"List the clients that are connected."`
-	End  connectionsEndCmd  `cmd:"" help:"End a client's connection."`
+	List connectionsListCmd `cmd:"" help:"List client connections."`
+	End  connectionsEndCmd  `cmd:"" help:"Close a client connection."`
 }
 
 // connection is a client's connection as its node shows it.
@@ -37,13 +37,13 @@ type connection struct {
 type connectionsListCmd struct {
 	adminFlags
 	watchFlags
-	App      string `placeholder:"ID" help:"Only those of this app."`
-	ClientID string `name:"client-id" placeholder:"ID" help:"Only those of this client."`
-	Limit    int    `default:"50" placeholder:"N" help:"Show at most N connections of each node, 1 to 10000: those that read slowest first. Default: ${default}."`
+	App      string `placeholder:"ID" help:"List only this app's connections."`
+	ClientID string `name:"client-id" placeholder:"ID" help:"List only this client's connections."`
+	Limit    int    `default:"50" placeholder:"N" help:"Show at most N connections per node, 1 to 10000, slowest readers first. Default: ${default}."`
 }
 
 func (connectionsListCmd) Help() string {
-	return `All nodes are asked, at their admin addresses. WAITING is what a client has not read yet.
+	return `Queries every node at its admin address. WAITING is the amount of data queued for the client.
 
 Examples:
   innkeeper connections list
@@ -110,12 +110,12 @@ func drawConnections(out io.Writer, list []connection) error {
 
 type connectionsEndCmd struct {
 	adminFlags
-	ID        string `arg:"" help:"Id of the connection, as innkeeper connections list shows it."`
-	Reconnect bool   `help:"Let the client come back at once and continue."`
+	ID        string `arg:"" help:"Connection ID, as shown by innkeeper connections list."`
+	Reconnect bool   `help:"Let the client reconnect and resume immediately."`
 }
 
 func (connectionsEndCmd) Help() string {
-	return `The client is told that an operator ended the connection, and official SDKs stay disconnected until the page or program connects again. To keep a client out, revoke its key or token as well.
+	return `The client receives an error, and official SDKs stay disconnected until the application reconnects. To keep a client out, also revoke its key or token.
 
 Example:
   innkeeper connections end KVSD8D3qzRMs`

@@ -146,27 +146,27 @@ func (w world) selectedContext() (name string, c namedCluster, err error) {
 }
 
 type contextCmd struct {
-	Add    contextAddCmd    `cmd:"" help:"Add a cluster, or change what is kept of it."`
-	List   contextListCmd   `cmd:"" help:"List the clusters."`
-	Use    contextUseCmd    `cmd:"" help:"Choose the cluster of commands that name none."`
-	Remove contextRemoveCmd `cmd:"" help:"Forget a cluster."`
+	Add    contextAddCmd    `cmd:"" help:"Add or update a context."`
+	List   contextListCmd   `cmd:"" help:"List the contexts."`
+	Use    contextUseCmd    `cmd:"" help:"Set the default context."`
+	Remove contextRemoveCmd `cmd:"" help:"Remove a context."`
 }
 
 type contextAddCmd struct {
-	Name       string `arg:"" help:"Name of the cluster, such as prod."`
-	URL        string `name:"url" filled:"" placeholder:"HOST:PORT" help:"Client address of any node."`
-	Key        string `filled:"" placeholder:"KEY" xor:"key" help:"Key of an app, appId.keyId:secret."`
-	KeyFile    string `name:"key-file" filled:"" xor:"key" placeholder:"FILE" help:"File to copy the key from; - is the standard input."`
+	Name       string `arg:"" help:"Context name, such as prod."`
+	URL        string `name:"url" filled:"" placeholder:"HOST:PORT" help:"URL of any node's client listener."`
+	Key        string `filled:"" placeholder:"KEY" xor:"key" help:"API key in the form appId.keyId:secret."`
+	KeyFile    string `name:"key-file" filled:"" xor:"key" placeholder:"FILE" help:"Read the key from this file, or from standard input if it is -."`
 	Admin      string `filled:"" placeholder:"HOST:PORT" help:"Admin address of any node."`
 	Token      string `filled:"" placeholder:"TOKEN" xor:"token" help:"Token for the admin API."`
-	TokenFile  string `name:"token-file" filled:"" xor:"token" placeholder:"FILE" help:"File to copy the token from; - is the standard input."`
-	CAFile     string `name:"ca-file" filled:"" placeholder:"FILE" help:"Authorities to trust over https, as PEM."`
-	ClientCert string `name:"client-cert" filled:"" placeholder:"FILE" help:"Certificate to show to nodes, as PEM."`
-	ClientKey  string `name:"client-key" filled:"" placeholder:"FILE" help:"Private key of --client-cert."`
+	TokenFile  string `name:"token-file" filled:"" xor:"token" placeholder:"FILE" help:"Read the token from this file, or from standard input if it is -."`
+	CAFile     string `name:"ca-file" filled:"" placeholder:"FILE" help:"PEM file with the CA certificates to trust."`
+	ClientCert string `name:"client-cert" filled:"" placeholder:"FILE" help:"PEM client certificate."`
+	ClientKey  string `name:"client-key" filled:"" placeholder:"FILE" help:"Private key for --client-cert."`
 }
 
 func (contextAddCmd) Help() string {
-	return `What is given replaces what is kept; the rest stays. Contexts are kept in ~/.config/innkeeper/contexts.json, or in $XDG_CONFIG_HOME, which only you can read.
+	return `For an existing context, only the values that you pass are changed. Contexts are stored in ~/.config/innkeeper/contexts.json, or under $XDG_CONFIG_HOME, and are readable only by you.
 
 Examples:
   innkeeper context add prod --url https://realtime.example.com --key-file key.txt
@@ -237,7 +237,7 @@ func absolute(path string) string {
 }
 
 type contextListCmd struct {
-	JSON bool `name:"json" help:"Show them as JSON. Keys and tokens are left out."`
+	JSON bool `name:"json" help:"Print JSON, without keys and tokens."`
 }
 
 // Run lists contexts, without secrets.
@@ -275,7 +275,7 @@ func (c contextListCmd) Run(w world) error {
 }
 
 type contextUseCmd struct {
-	Name string `arg:"" optional:"" filled:"" help:"Name of the cluster. Without it none is chosen: commands mean this machine again."`
+	Name string `arg:"" optional:"" filled:"" help:"Context name. Omit it to make commands use the local node again."`
 }
 
 // Run selects a context.
@@ -300,7 +300,7 @@ func (c contextUseCmd) Run(w world) error {
 }
 
 type contextRemoveCmd struct {
-	Name string `arg:"" help:"Name of the cluster."`
+	Name string `arg:"" help:"Context name."`
 }
 
 // Run removes a context.

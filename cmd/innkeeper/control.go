@@ -19,7 +19,7 @@ import (
 // controlFlags are what commands take that use the control API.
 type controlFlags struct {
 	operatorFlags
-	JSON bool `name:"json" help:"Show the node's answer as it is."`
+	JSON bool `name:"json" help:"Print the node's JSON response."`
 }
 
 // steer makes a request to the control API and returns the body of a good answer.
@@ -65,6 +65,9 @@ func (f controlFlags) steer(w world, method string, body any, path ...string) ([
 // column is one column of a table: its head and the path of its value.
 type column struct{ head, path string }
 
+// definedIn heads the column that shows where an object is defined: in the configuration file or through the API.
+const definedIn = "DEFINED IN"
+
 // table shows a list of objects, or one object as a list of one.
 func (f controlFlags) table(w world, body []byte, columns []column) error {
 	if f.JSON {
@@ -86,7 +89,11 @@ func (f controlFlags) table(w world, body []byte, columns []column) error {
 	fmt.Fprintln(out)
 	for _, item := range list {
 		for i, c := range columns {
-			fmt.Fprint(out, map[bool]string{true: "\t"}[i > 0], cell(item, c.path))
+			text := cell(item, c.path)
+			if c.head == definedIn && text == "log" {
+				text = "api"
+			}
+			fmt.Fprint(out, map[bool]string{true: "\t"}[i > 0], text)
 		}
 		fmt.Fprintln(out)
 	}
@@ -174,15 +181,15 @@ type appsCmd struct {
 	List   appsListCmd   `cmd:"" help:"List the apps."`
 	Get    appsGetCmd    `cmd:"" help:"Show an app."`
 	Create appsCreateCmd `cmd:"" help:"Create an app."`
-	Update appsUpdateCmd `cmd:"" help:"Change an app: its name, or whether it is enabled."`
+	Update appsUpdateCmd `cmd:"" help:"Rename, enable or disable an app."`
 	Delete appsDeleteCmd `cmd:"" help:"Delete an app, with its keys, namespaces, rules and limits."`
 }
 
-var appColumns = []column{{"APP", "id"}, {"NAME", "name"}, {"ACCOUNT", "accountId"}, {"STATUS", "status"}, {"KEPT IN", "keptIn"}}
+var appColumns = []column{{"APP", "id"}, {"NAME", "name"}, {"ACCOUNT", "accountId"}, {"STATUS", "status"}, {definedIn, "keptIn"}}
 
 type appsListCmd struct {
 	controlFlags
-	Account string `placeholder:"ID" help:"Only those of this account."`
+	Account string `placeholder:"ID" help:"List only this account's apps."`
 }
 
 // Run lists apps.
@@ -195,7 +202,7 @@ func (c appsListCmd) Run(w world) error {
 
 type appsGetCmd struct {
 	controlFlags
-	App string `arg:"" help:"Id of the app."`
+	App string `arg:"" help:"App ID."`
 }
 
 // Run shows an app.
@@ -203,13 +210,13 @@ func (c appsGetCmd) Run(w world) error { return c.show(w, appColumns, "GET", nil
 
 type appsCreateCmd struct {
 	controlFlags
-	ID      *string `arg:"" optional:"" help:"Id of the app. Default: a random one."`
-	Name    *string `placeholder:"TEXT" help:"Name for people."`
-	Account string  `default:"default" placeholder:"ID" help:"Account: its apps are metered and limited together. Default: ${default}."`
+	ID      *string `arg:"" optional:"" help:"App ID. Default: random."`
+	Name    *string `placeholder:"TEXT" help:"Display name."`
+	Account string  `default:"default" placeholder:"ID" help:"Account of the app. An account's apps share limits and statistics. Default: ${default}."`
 }
 
 func (appsCreateCmd) Help() string {
-	return `The app has no key yet; create one with: innkeeper keys create APP
+	return `A new app has no keys. Create one with: innkeeper keys create APP
 
 Example:
   innkeeper apps create shop --name "Shop"`
@@ -222,9 +229,9 @@ func (c appsCreateCmd) Run(w world) error {
 
 type appsUpdateCmd struct {
 	controlFlags
-	App    string  `arg:"" help:"Id of the app."`
-	Name   *string `placeholder:"TEXT" help:"Name for people."`
-	Status *string `placeholder:"STATUS" help:"enabled or disabled: clients of a disabled app are refused."`
+	App    string  `arg:"" help:"App ID."`
+	Name   *string `placeholder:"TEXT" help:"Display name."`
+	Status *string `placeholder:"STATUS" help:"enabled or disabled. A disabled app rejects all clients."`
 }
 
 // Run changes an app.
@@ -234,7 +241,7 @@ func (c appsUpdateCmd) Run(w world) error {
 
 type appsDeleteCmd struct {
 	controlFlags
-	App string `arg:"" help:"Id of the app."`
+	App string `arg:"" help:"App ID."`
 }
 
 // Run deletes an app.
@@ -250,16 +257,16 @@ type keysCmd struct {
 	Get    keysGetCmd    `cmd:"" help:"Show a key, with its secret if it was created at run time."`
 	Create keysCreateCmd `cmd:"" help:"Create a key and show it."`
 	Update keysUpdateCmd `cmd:"" help:"Change a key."`
-	Revoke keysRevokeCmd `cmd:"" help:"Revoke a key: refuse it, and end its connections."`
+	Revoke keysRevokeCmd `cmd:"" help:"Revoke a key and close its connections."`
 	Delete keysDeleteCmd `cmd:"" help:"Revoke a key and delete it."`
 }
 
-var keyColumns = []column{{"KEY", "id"}, {"NAME", "name"}, {"STATUS", "status"}, {"REVOCABLE TOKENS", "revocableTokens"}, {"KEPT IN", "keptIn"}, {"CAPABILITY", "capability"}}
+var keyColumns = []column{{"KEY", "id"}, {"NAME", "name"}, {"STATUS", "status"}, {"REVOCABLE TOKENS", "revocableTokens"}, {definedIn, "keptIn"}, {"CAPABILITY", "capability"}}
 
 type keyArgs struct {
 	controlFlags
-	App string `arg:"" help:"Id of the app."`
-	Key string `arg:"" help:"Id of the key: what stands between dot and colon."`
+	App string `arg:"" help:"App ID."`
+	Key string `arg:"" help:"Key ID, the part between the dot and the colon."`
 }
 
 func (c keyArgs) path(more ...string) []string {
@@ -268,7 +275,7 @@ func (c keyArgs) path(more ...string) []string {
 
 type keysListCmd struct {
 	controlFlags
-	App string `arg:"" help:"Id of the app."`
+	App string `arg:"" help:"App ID."`
 }
 
 // Run lists keys.
@@ -284,9 +291,9 @@ func (c keysGetCmd) Run(w world) error {
 }
 
 type keyChange struct {
-	Name       *string `placeholder:"TEXT" help:"Name for people."`
-	Capability *string `placeholder:"JSON" help:"What it may do, such as '{\"chat:*\":[\"subscribe\",\"publish\"]}'. Default of a new key: everything on all ordinary channels."`
-	Revocable  *bool   `negatable:"" help:"Tokens of the key can be revoked, and live for an hour at most."`
+	Name       *string `placeholder:"TEXT" help:"Display name."`
+	Capability *string `placeholder:"JSON" help:"Allowed operations, such as '{\"chat:*\":[\"subscribe\",\"publish\"]}'. By default, a new key allows everything on all ordinary channels."`
+	Revocable  *bool   `negatable:"" help:"Allow the key's tokens to be revoked. This limits their lifetime to one hour."`
 }
 
 func (c keyChange) body() (map[string]any, error) {
@@ -305,8 +312,8 @@ func (c keyChange) body() (map[string]any, error) {
 
 type keysCreateCmd struct {
 	controlFlags
-	App string  `arg:"" help:"Id of the app."`
-	ID  *string `placeholder:"ID" help:"Id of the key. Default: a random one."`
+	App string  `arg:"" help:"App ID."`
+	ID  *string `placeholder:"ID" help:"Key ID. Default: random."`
 	keyChange
 }
 
@@ -356,18 +363,18 @@ func (c keysDeleteCmd) Run(w world) error {
 
 // Namespaces and rules.
 
-const partHelp = `Settings have the names that they have in the configuration file (docs/innkeeper.yaml), dots between them and commas between the items of a list; an empty value restores the default. What a configuration file names is shown here, and changed in the file.`
+const partHelp = `Settings use the names from the configuration file (docs/innkeeper.yaml). Join nested names with dots, and separate list items with commas. An empty value restores the default. Objects defined in a configuration file can be changed only in that file.`
 
 type namespacesCmd struct {
 	List   partsListCmd   `cmd:"" help:"List the namespaces of an app."`
 	Get    partGetCmd     `cmd:"" help:"Show a namespace."`
 	Create partsCreateCmd `cmd:"" help:"Create a namespace, such as: innkeeper namespaces create demo chat vacated_delay=2s"`
-	Update partUpdateCmd  `cmd:"" help:"Change a namespace. It applies to open channels, too."`
+	Update partUpdateCmd  `cmd:"" help:"Change a namespace. The change also applies to open channels."`
 	Delete partDeleteCmd  `cmd:"" help:"Delete a namespace."`
 }
 
 type rulesCmd struct {
-	List   partsListCmd   `cmd:"" help:"List the rules of an app. For their lag see: innkeeper cluster rules"`
+	List   partsListCmd   `cmd:"" help:"List the rules of an app. To see their lag, run innkeeper cluster rules."`
 	Get    partGetCmd     `cmd:"" help:"Show a rule."`
 	Create partsCreateCmd `cmd:"" help:"Create a rule, such as: innkeeper rules create demo state source=channel.state target.url=http://127.0.0.1:9000/events"`
 	Update partUpdateCmd  `cmd:"" help:"Change a rule, such as: innkeeper rules update demo state enabled=false"`
@@ -379,9 +386,9 @@ type kind string
 
 func (k kind) columns() []column {
 	if k == "rules" {
-		return []column{{"RULE", "id"}, {"SOURCE", "source"}, {"CHANNELS", "channels"}, {"ENABLED", "enabled"}, {"KEPT IN", "kept_in"}, {"FORMAT", "target.format"}, {"TARGET", "target.url"}}
+		return []column{{"RULE", "id"}, {"SOURCE", "source"}, {"CHANNELS", "channels"}, {"ENABLED", "enabled"}, {definedIn, "kept_in"}, {"FORMAT", "target.format"}, {"TARGET", "target.url"}}
 	}
-	return []column{{"NAMESPACE", "id"}, {"OCCUPIED BY", "occupied_by"}, {"VACATED DELAY", "vacated_delay"}, {"PRESENCE MEMBERS", "presence_members"}, {"KEPT IN", "kept_in"}}
+	return []column{{"NAMESPACE", "id"}, {"OCCUPIED BY", "occupied_by"}, {"VACATED DELAY", "vacated_delay"}, {"PRESENCE MEMBERS", "presence_members"}, {definedIn, "kept_in"}}
 }
 
 // settings are those that one has.
@@ -394,7 +401,7 @@ func (k kind) settings() any {
 
 type partsListCmd struct {
 	controlFlags
-	App string `arg:"" help:"Id of the app."`
+	App string `arg:"" help:"App ID."`
 }
 
 // Run lists them.
@@ -404,8 +411,8 @@ func (c partsListCmd) Run(w world, k kind) error {
 
 type partArgs struct {
 	controlFlags
-	App string `arg:"" help:"Id of the app."`
-	ID  string `arg:"" help:"Its id."`
+	App string `arg:"" help:"App ID."`
+	ID  string `arg:"" help:"ID of the namespace or rule."`
 }
 
 type partGetCmd struct{ partArgs }
@@ -417,7 +424,7 @@ func (c partGetCmd) Run(w world, k kind) error {
 
 type partsCreateCmd struct {
 	partArgs
-	Set []string `arg:"" optional:"" name:"key=value" help:"Settings."`
+	Set []string `arg:"" optional:"" name:"key=value" help:"Settings as NAME=VALUE."`
 }
 
 func (partsCreateCmd) Help() string { return partHelp }
@@ -434,7 +441,7 @@ func (c partsCreateCmd) Run(w world, k kind) error {
 
 type partUpdateCmd struct {
 	partArgs
-	Set []string `arg:"" name:"key=value" help:"Settings."`
+	Set []string `arg:"" name:"key=value" help:"Settings as NAME=VALUE."`
 }
 
 func (partUpdateCmd) Help() string { return partHelp }
@@ -465,7 +472,11 @@ type limitsCmd struct {
 	Delete limitsDeleteCmd `cmd:"" help:"Remove all limits of an app or account."`
 }
 
-const limitsHelp = `SCOPE is app/ID or account/ID. Limits are channels and connections (at once), channelRate, connectionRate, messageRate and apiRequestRate (per second, of all together), channelMessageRate, connectionInRate and connectionOutRate (messages per second of one channel or connection), presenceMembers (of one channel) and messageSize (bytes). Each has .hard, beyond which requests are refused. Those of all together also have .soft, where rules with the source "limits" report it. An empty value removes it.`
+const limitsHelp = `SCOPE is app/ID or account/ID. Set NAME.hard to reject requests above a limit. An empty value removes the limit.
+
+Totals for the scope are channels, connections, and the per-second rates channelRate, connectionRate, messageRate and apiRequestRate. These also accept NAME.soft, which triggers rules with the source "limits".
+
+Limits for a single channel, connection or message are channelMessageRate, connectionInRate and connectionOutRate (messages per second), presenceMembers, and messageSize (bytes).`
 
 // shownLimits is the answer about a scope.
 type shownLimits struct {

@@ -19,7 +19,7 @@ func TestControlCommands(t *testing.T) {
 		code int
 		says []string // parts of the output, or of what is wrong
 	}{
-		{[]string{"apps", "create", "shop", "--name", "Shop"}, exitOK, []string{"APP", "shop", "default", "enabled", "log"}},
+		{[]string{"apps", "create", "shop", "--name", "Shop"}, exitOK, []string{"APP", "shop", "default", "enabled", "api"}},
 		{[]string{"apps", "create", "shop"}, exitRefused, []string{`"shop" already; change that one`}},
 		{[]string{"apps", "list"}, exitOK, []string{"shop", "configuration"}},
 		{[]string{"apps", "update", "shop", "--status", "asleep"}, exitRefused, []string{"enabled or disabled"}},

@@ -24,16 +24,16 @@ import (
 const maxDevNodes = 15
 
 type devCmd struct {
-	Nodes         int          `placeholder:"N" help:"Nodes of the cluster. Default: 1, or as many as the data directory holds."`
-	Listen        string       `default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Where the first node serves clients; node i uses port + i, and port + 100 + i for admin. Default: ${default}."`
-	DataDir       string       `name:"data-dir" placeholder:"DIR" help:"Keep the data here. Default: a temporary directory that is removed at the end."`
-	Webhook       string       `placeholder:"URL" help:"Send occupied and vacated events of all channels here."`
-	WebhookFormat string       `name:"webhook-format" default:"" enum:",innkeeper,centrifugo" placeholder:"FORMAT" help:"Format of these events: innkeeper or centrifugo. Default: centrifugo for grpc and grpcs URLs, which have no other, else innkeeper."`
+	Nodes         int          `placeholder:"N" help:"Number of nodes. Default: 1, or the number in the data directory."`
+	Listen        string       `default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Client address of the first node. Node i uses port + i for clients and port + 100 + i for the admin API. Default: ${default}."`
+	DataDir       string       `name:"data-dir" placeholder:"DIR" help:"Data directory. Default: a temporary directory that is removed on exit."`
+	Webhook       string       `placeholder:"URL" help:"Send the occupied and vacated events of all channels to this URL."`
+	WebhookFormat string       `name:"webhook-format" default:"" enum:",innkeeper,centrifugo" placeholder:"FORMAT" help:"Webhook format: innkeeper or centrifugo. Default: centrifugo for gRPC URLs, otherwise innkeeper."`
 	Settings      kong.Plugins `embed:""`
 }
 
 func (devCmd) Help() string {
-	return `Nodes talk over real sockets and keep real logs, so it behaves as a cluster of processes does, except that all end together. The app is "demo", its key demo.root:secret may do everything. Not for production: the key is known to all.
+	return `The nodes use real sockets and data directories, but they share one process and stop together. The app is "demo", and its key demo.root:secret has full access. Because that key is public, do not use this command in production.
 
 Examples:
   innkeeper dev

@@ -12,13 +12,13 @@ import (
 
 type drainCmd struct {
 	adminFlags
-	Node string `arg:"" optional:"" filled:"" help:"Id of the node, as innkeeper cluster members lists it. Default: the one at the admin address."`
+	Node string `arg:"" optional:"" filled:"" help:"Node ID, as shown by innkeeper cluster members. Default: the node at the admin address."`
 }
 
 func (drainCmd) Help() string {
-	return `The node hands its partitions to the others, a few at a time, then leadership if it leads; then it disconnects its clients, spread over some seconds, and its process ends with code 0. SIGTERM does the same. Channels keep their state and their messages, and clients that come back within the vacate delay cause no events. Started again, it rejoins at once.
+	return `The node hands over its partitions and, if it is the leader, its leadership. It then disconnects its clients over a few seconds and exits with code 0. SIGTERM has the same effect. Channels keep their state and messages, and clients that reconnect within the vacate delay cause no events. The node rejoins when it is restarted.
 
-If a service manager restarts whatever ends, use its own command to stop the node. The last node of a cluster is not drained, since no other could take over.
+If a service manager restarts the process automatically, stop the node through that manager instead. The last node of a cluster cannot be drained.
 
 Examples:
   innkeeper drain --admin 10.0.0.2:8180

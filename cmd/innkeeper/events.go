@@ -18,19 +18,19 @@ import (
 
 type eventsCmd struct {
 	Tail   tailCmd   `cmd:"" help:"Show occupied and vacated events as they happen."`
-	Replay replayCmd `cmd:"" help:"Send events of a rule again."`
+	Replay replayCmd `cmd:"" help:"Resend a rule's events to its target."`
 }
 
 type tailCmd struct {
 	clientFlags
-	After *uint64 `placeholder:"SEQ" help:"Begin after this event; 0 begins with the oldest. Default: new events only."`
-	Rule  string  `placeholder:"ID" help:"Only what this rule of the app wants."`
-	Count int     `placeholder:"N" help:"End after so many events. Default: end with a signal."`
+	After *uint64 `placeholder:"SEQ" help:"Start after this seq. 0 starts at the oldest retained event. Default: new events only."`
+	Rule  string  `placeholder:"ID" help:"Show only the events that this rule selects."`
+	Count int     `placeholder:"N" help:"Exit after this many events. Default: run until interrupted."`
 	JSON  bool    `name:"json" help:"Show each event as a line of JSON."`
 }
 
 func (tailCmd) Help() string {
-	return `The key needs channel-metadata on all channels. Events go to the standard output; errors, and gaps where events have expired, to the standard error. After a lost connection it continues where it was.
+	return `The key needs channel-metadata on all channels. Events are printed to standard output. Errors and gaps are printed to standard error. The command resumes after a lost connection.
 
 Examples:
   innkeeper events tail --key demo.root:secret
@@ -235,13 +235,13 @@ func printable(name string) string {
 
 type replayCmd struct {
 	adminFlags
-	From uint64 `required:"" placeholder:"SEQ" help:"Seq of the first event to send again."`
-	Rule string `required:"" placeholder:"ID" help:"The rule."`
-	App  string `placeholder:"ID" help:"Its app; needed only where several apps have a rule of that id."`
+	From uint64 `required:"" placeholder:"SEQ" help:"Seq of the first event to resend."`
+	Rule string `required:"" placeholder:"ID" help:"Rule ID."`
+	App  string `placeholder:"ID" help:"App ID. Required only if several apps have a rule with this ID."`
 }
 
 func (replayCmd) Help() string {
-	return `All events from SEQ on are sent to the rule's target again, under the ids and seqs they had. SEQ must still be retained; the error names the oldest event that is. Requests that are under way are given up. The rest of the rule's events follow as usual.
+	return `Resends all events starting at SEQ, with their original IDs and sequence numbers, and then continues normally. Requests in flight are canceled. If SEQ is no longer retained, the error shows the oldest available event.
 
 Example:
   innkeeper events replay --rule state --from 12345`

@@ -21,15 +21,15 @@ const healthTimeout = 4 * time.Second
 
 type healthCmd struct {
 	trustFlags
-	Admin string `placeholder:"HOST:PORT" help:"Admin address of the node. Default: node.admin_listen of the configuration that INNKEEPER_CONFIG and the other variables give, else 127.0.0.1:8180."`
-	JSON  bool   `name:"json" help:"Show the result as JSON."`
-	Live  bool   `help:"Check only whether the process answers, not whether the node can serve clients."`
+	Admin string `placeholder:"HOST:PORT" help:"Admin address of the node. Default: node.admin_listen from INNKEEPER_CONFIG or the environment, or else 127.0.0.1:8180."`
+	JSON  bool   `name:"json" help:"Print JSON."`
+	Live  bool   `help:"Check only that the process responds, not that it is ready."`
 }
 
 func (healthCmd) Help() string {
-	return `The health check of containers, which have neither a shell nor curl. Exit code 0: the node is ready, or with --live, its process answers. Exit code 1: it is not, for the reason that is printed.
+	return `Use this command as a container health check. It exits with code 0 if the node is ready or, with --live, if the process responds. Otherwise it prints the reason and exits with code 1.
 
-Use --live where an unhealthy node is restarted, as Docker Swarm does: a restart does not help a node that waits for others.`
+Use --live if your orchestrator restarts unhealthy containers, as Docker Swarm does. A restart does not help a node that is waiting for a quorum.`
 }
 
 // Run asks the node and prints its answer.

@@ -22,56 +22,56 @@ const (
 	exitFailed  = 3 // failed while running, or did not stop in time
 )
 
-const description = `A clustered realtime broker that never loses count. Official Ably SDKs connect to it.
+const description = `A clustered realtime message broker with exact occupancy tracking. Clients connect with Ably SDKs.
 
-Try it, each in a terminal of its own:
+To try it, run each command in a separate terminal:
   innkeeper dev
   innkeeper subscribe chat:hello
   innkeeper publish chat:hello hello
 
-Exit codes: 0 done or stopped by a signal; 1 could not start (configuration, port or data directory), was refused, or what is shown is bad; 2 wrong command line; 3 failed while running or did not stop in time; 128 + n ended at once by a second signal n.`
+Exit codes: 0 success or graceful shutdown; 1 startup failure, rejected request or unhealthy status; 2 invalid command line; 3 runtime failure or shutdown timeout; 128 + n forced exit by a second signal n.`
 
 // commands is the command line.
 type commands struct {
 	Publish   publishCmd   `cmd:"" group:"use" help:"Publish a message on a channel."`
-	Subscribe subscribeCmd `cmd:"" group:"use" help:"Show messages, presence and occupancy of channels as they come."`
-	Channels  channelsCmd  `cmd:"" group:"use" help:"List the open channels, and show how many are on one."`
-	Presence  presenceCmd  `cmd:"" group:"use" help:"List who is present on a channel, or be present."`
-	Bench     benchCmd     `cmd:"" group:"use" help:"Measure how many messages a cluster delivers, and how fast."`
+	Subscribe subscribeCmd `cmd:"" group:"use" help:"Subscribe to channels and print messages, presence and occupancy."`
+	Channels  channelsCmd  `cmd:"" group:"use" help:"List open channels and show their occupancy."`
+	Presence  presenceCmd  `cmd:"" group:"use" help:"List a channel's presence members, or enter presence."`
+	Bench     benchCmd     `cmd:"" group:"use" help:"Measure a cluster's throughput and latency."`
 	Token     tokenCmd     `cmd:"" group:"use" help:"Create tokens for clients."`
-	Context   contextCmd   `cmd:"" group:"use" help:"Give clusters names, so that commands need no addresses and keys."`
+	Context   contextCmd   `cmd:"" group:"use" help:"Save cluster addresses and credentials under a name."`
 
 	Serve  serveCmd  `cmd:"" group:"run" help:"Run one node of a cluster."`
-	Dev    devCmd    `cmd:"" group:"run" help:"Run a cluster for development in one process."`
+	Dev    devCmd    `cmd:"" group:"run" help:"Run a development cluster in one process."`
 	Config configCmd `cmd:"" group:"run" help:"Work with configuration files."`
 
-	Cluster     clusterCmd     `cmd:"" group:"operate" help:"Look at a running cluster, and change who is in it."`
+	Cluster     clusterCmd     `cmd:"" group:"operate" help:"Inspect a cluster and manage its members."`
 	Messages    messagesCmd    `cmd:"" group:"operate" help:"Show, export, import and delete stored messages."`
-	Connections connectionsCmd `cmd:"" group:"operate" help:"List the clients that are connected, and end connections."`
+	Connections connectionsCmd `cmd:"" group:"operate" help:"List and close client connections."`
 
-	Events eventsCmd `cmd:"" group:"use" help:"Follow the events of a running cluster, or have them sent again."`
-	Stats  statsCmd  `cmd:"" group:"use" help:"Show the channels, connections and messages of an app, with their peaks."`
+	Events eventsCmd `cmd:"" group:"use" help:"Follow or replay state events."`
+	Stats  statsCmd  `cmd:"" group:"use" help:"Show an app's usage statistics."`
 	Health healthCmd `cmd:"" group:"operate" help:"Check whether the node on this machine is ready."`
 
 	Drain drainCmd `cmd:"" group:"operate" help:"Hand over a node's partitions and clients, and stop it."`
-	Audit auditCmd `cmd:"" group:"operate" help:"Show who changed what in a running cluster."`
+	Audit auditCmd `cmd:"" group:"operate" help:"Show the audit log."`
 
-	Apps       appsCmd       `cmd:"" group:"manage" help:"List, create and change apps of a running cluster."`
-	Keys       keysCmd       `cmd:"" group:"manage" help:"List, create, change and revoke keys."`
-	Namespaces namespacesCmd `cmd:"" group:"manage" help:"List, create and change namespaces."`
-	Rules      rulesCmd      `cmd:"" group:"manage" help:"List, create and change rules: which events go where."`
-	Limits     limitsCmd     `cmd:"" group:"manage" help:"List and set what apps and accounts may have and do."`
+	Apps       appsCmd       `cmd:"" group:"manage" help:"Manage apps."`
+	Keys       keysCmd       `cmd:"" group:"manage" help:"Manage API keys."`
+	Namespaces namespacesCmd `cmd:"" group:"manage" help:"Manage namespaces."`
+	Rules      rulesCmd      `cmd:"" group:"manage" help:"Manage the rules that deliver events to targets."`
+	Limits     limitsCmd     `cmd:"" group:"manage" help:"Manage the limits of apps and accounts."`
 
 	Backup  backupCmd  `cmd:"" group:"operate" help:"Back up a running cluster to a file."`
 	Restore restoreCmd `cmd:"" group:"run" help:"Create the data directory of a new cluster from a backup."`
 	Repair  repairCmd  `cmd:"" group:"run" help:"Repair the damaged data directory of a stopped node."`
 	Recover recoverCmd `cmd:"" group:"run" help:"Continue from one stopped node after the quorum is permanently lost."`
 
-	Secret secretCmd `cmd:"" group:"run" help:"Print a new secret, for cluster.secrets or admin.tokens."`
+	Secret secretCmd `cmd:"" group:"run" help:"Generate a secret for cluster.secrets or admin.tokens."`
 
-	Completion  completionCmd `cmd:"" group:"run" help:"Print a script that completes commands in your shell."`
-	Version     versionCmd    `cmd:"" group:"run" help:"Show version, Go version and revision."`
-	ShowVersion versionFlag   `name:"version" help:"Show the same as the command version."`
+	Completion  completionCmd `cmd:"" group:"run" help:"Print a shell completion script."`
+	Version     versionCmd    `cmd:"" group:"run" help:"Show the version, Go version and revision."`
+	ShowVersion versionFlag   `name:"version" help:"Show the version."`
 }
 
 // commandGroups order the list of commands.
@@ -80,7 +80,7 @@ var commandGroups = []kong.Group{
 	{Key: "run", Title: "Run nodes:"},
 	{Key: "operate", Title: "Operate a cluster:"},
 	{Key: "manage", Title: "Manage apps:"},
-	{Key: "which", Title: "Which cluster, and how to get in:"},
+	{Key: "which", Title: "Cluster address and credentials:"},
 }
 
 // world is what a command may touch outside of its flags.

@@ -19,22 +19,22 @@ import (
 )
 
 type messagesCmd struct {
-	Usage  messagesUsageCmd  `cmd:"" help:"Show how many messages a node has on disk."`
-	Export messagesExportCmd `cmd:"" help:"Write the messages of a channel as JSON Lines."`
-	Import messagesImportCmd `cmd:"" help:"Publish messages that were exported."`
-	Delete messagesDeleteCmd `cmd:"" help:"Delete the messages of a channel or a client for good."`
+	Usage  messagesUsageCmd  `cmd:"" help:"Show the disk usage of a node's stored messages."`
+	Export messagesExportCmd `cmd:"" help:"Export a channel's messages as JSON Lines."`
+	Import messagesImportCmd `cmd:"" help:"Publish exported messages to a channel."`
+	Delete messagesDeleteCmd `cmd:"" help:"Permanently delete the messages of a channel or a client."`
 
 	Deletions  messagesDeletionsCmd  `cmd:"" help:"List deletions and whether all nodes have erased them."`
-	AcceptLoss messagesAcceptLossCmd `cmd:"" help:"Give up damaged messages that no other node has."`
+	AcceptLoss messagesAcceptLossCmd `cmd:"" help:"Discard damaged messages of which no intact copy exists."`
 }
 
 type messagesUsageCmd struct {
 	adminFlags
-	Channels int `placeholder:"N" help:"List the N channels that take most as well."`
+	Channels int `placeholder:"N" help:"Also list the N largest channels."`
 }
 
 func (messagesUsageCmd) Help() string {
-	return `Messages are on disk in namespaces with persist, on the owner of their channel and on its replicas; shown are those of the node that is asked. BYTES are before compression. All nodes are asked whether they are stopping, refuse messages, or still copy some from or to others, as happens after a node was added or removed.`
+	return `Shows the stored messages on the queried node, both as an owner and as a replica. BYTES is the uncompressed size. The command also lists nodes that are stopping, rejecting messages or still copying them, which happens after a node is added or removed.`
 }
 
 // Run shows what is on disk.
@@ -109,11 +109,11 @@ func (c messagesUsageCmd) nodes(w world) error {
 
 type messagesExportCmd struct {
 	clientFlags
-	Channel string `arg:"" help:"The channel."`
+	Channel string `arg:"" help:"Channel name."`
 }
 
 func (messagesExportCmd) Help() string {
-	return `One message a line, the oldest first, as clients get them: an edited message as it is now, a deleted one with "action": 2.
+	return `Prints one message per line, oldest first. An edited message appears in its latest version, and a deleted one has "action": 2.
 
 Example:
   innkeeper messages export chat:hello > hello.jsonl`
@@ -157,11 +157,11 @@ func (c messagesExportCmd) Run(w world) error {
 
 type messagesImportCmd struct {
 	clientFlags
-	Channel string `arg:"" help:"The channel."`
+	Channel string `arg:"" help:"Channel name."`
 }
 
 func (messagesImportCmd) Help() string {
-	return `Reads the standard input. Messages are published anew, in order and under their ids: they get new serials and times, and subscribers receive them. Edited messages are published as they were last; deleted ones are left out.
+	return `Reads messages from standard input and publishes them in order with their original IDs. They get new serials and timestamps, and subscribers receive them. Edited messages are published in their latest version, and deleted ones are skipped.
 
 Example:
   innkeeper messages import chat:hello < hello.jsonl`
@@ -243,9 +243,9 @@ func importable(exported []byte) ([]byte, error) {
 
 type messagesDeleteCmd struct {
 	adminFlags
-	App      string `arg:"" help:"Id of the app."`
-	Channel  string `arg:"" optional:"" filled:"" help:"The channel. Default: all channels, with --client-id."`
-	ClientID string `name:"client-id" filled:"" placeholder:"ID" help:"Only messages of this client, and its changes of others. What it has deleted stays deleted."`
+	App      string `arg:"" help:"App ID."`
+	Channel  string `arg:"" optional:"" filled:"" help:"Channel name. With --client-id, omit it to select all channels."`
+	ClientID string `name:"client-id" filled:"" placeholder:"ID" help:"Delete only this client's messages and its edits of other messages. Messages that it deleted stay deleted."`
 	Wait     bool   `help:"Wait until all nodes have erased the messages from their files."`
 }
 

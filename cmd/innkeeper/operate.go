@@ -32,7 +32,7 @@ func post[T any](w world, flags operatorFlags, query url.Values, path ...string)
 }
 
 type clusterLeaderCmd struct {
-	Transfer leaderTransferCmd `cmd:"" help:"Hand leadership to the node that is most up to date."`
+	Transfer leaderTransferCmd `cmd:"" help:"Transfer leadership to the most up-to-date node."`
 }
 
 type leaderTransferCmd struct {
@@ -40,7 +40,7 @@ type leaderTransferCmd struct {
 }
 
 func (leaderTransferCmd) Help() string {
-	return `Use it before maintenance of the leader's host or disk. Clients notice nothing. A node that is stopped with SIGTERM hands leadership over by itself.`
+	return `Use this command before maintenance on the leader's host or disk. Clients are not affected. A leader that receives SIGTERM transfers leadership automatically.`
 }
 
 // Run hands leadership over and says who leads.
@@ -54,12 +54,12 @@ func (c leaderTransferCmd) Run(w world) error {
 
 type clusterRemoveCmd struct {
 	adminFlags
-	Node  string `arg:"" help:"Id of the node, as innkeeper cluster members lists it."`
-	Force bool   `help:"Also if the node was declared dead and still answers."`
+	Node  string `arg:"" help:"Node ID, as shown by innkeeper cluster members."`
+	Force bool   `help:"Remove a node that was declared dead even if it still responds."`
 }
 
 func (clusterRemoveCmd) Help() string {
-	return `For a node that will not come back: it loses its vote and is no longer listed. A node that is alive is refused: stop it first. A removed node that starts again on its data directory joins as a new member.`
+	return `Removes a permanently failed node from the Raft configuration and the member list. A live node must be stopped first. If a removed node starts again on its data directory, it joins as a new member.`
 }
 
 // Run removes the node.

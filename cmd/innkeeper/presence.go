@@ -15,8 +15,8 @@ import (
 )
 
 type presenceCmd struct {
-	List  presenceListCmd  `cmd:"" help:"List who is present on a channel."`
-	Enter presenceEnterCmd `cmd:"" help:"Be present on a channel until Ctrl-C."`
+	List  presenceListCmd  `cmd:"" help:"List a channel's presence members."`
+	Enter presenceEnterCmd `cmd:"" help:"Enter a channel's presence set until you press Ctrl-C."`
 }
 
 // member is a member of a presence set as the REST API shows it.
@@ -30,9 +30,9 @@ type member struct {
 
 type presenceListCmd struct {
 	clientFlags
-	Channel  string `arg:"" help:"The channel."`
-	ClientID string `name:"client-id" placeholder:"ID" help:"Only this client."`
-	JSON     bool   `name:"json" help:"Show them as JSON."`
+	Channel  string `arg:"" help:"Channel name."`
+	ClientID string `name:"client-id" placeholder:"ID" help:"List only this client."`
+	JSON     bool   `name:"json" help:"Print JSON."`
 }
 
 func (presenceListCmd) Help() string {
@@ -87,9 +87,9 @@ func (c presenceListCmd) Run(w world) error {
 
 type presenceEnterCmd struct {
 	clientFlags
-	Channel  string `arg:"" help:"The channel."`
-	ClientID string `name:"client-id" arg:"" help:"Who is present."`
-	Data     string `placeholder:"TEXT" help:"What others see of the member; an object or array in JSON is taken as such."`
+	Channel  string `arg:"" help:"Channel name."`
+	ClientID string `name:"client-id" arg:"" help:"Client ID of the member."`
+	Data     string `placeholder:"TEXT" help:"Presence data. A JSON object or array is sent as JSON."`
 }
 
 func (presenceEnterCmd) Help() string {

@@ -15,19 +15,19 @@ import (
 
 type publishCmd struct {
 	clientFlags
-	Channel  string        `arg:"" help:"The channel."`
-	Data     *string       `arg:"" optional:"" help:"What to publish. An object or array in JSON is published as such, other text as text. Default, or -: the standard input."`
+	Channel  string        `arg:"" help:"Channel name."`
+	Data     *string       `arg:"" optional:"" help:"Message data. A JSON object or array is sent as JSON, and anything else as text. If it is omitted or -, standard input is read."`
 	Name     string        `short:"n" placeholder:"NAME" help:"Name of the message."`
-	ClientID string        `name:"client-id" placeholder:"ID" help:"Client that the message is from."`
-	Text     bool          `help:"Publish text even if it is JSON."`
-	Lines    bool          `help:"Publish each line of the standard input as a message, as it comes."`
-	Count    int           `default:"1" placeholder:"N" help:"Publish the same N times. {n} in the data is the number of the message. Default: ${default}."`
-	Every    time.Duration `placeholder:"DURATION" help:"Wait so long between messages."`
-	JSON     bool          `name:"json" help:"Show the node's answers as they are."`
+	ClientID string        `name:"client-id" placeholder:"ID" help:"Client ID of the publisher."`
+	Text     bool          `help:"Send the data as text even if it is valid JSON."`
+	Lines    bool          `help:"Publish each line of standard input as a separate message."`
+	Count    int           `default:"1" placeholder:"N" help:"Publish N times, replacing {n} in the data with the message number. Default: ${default}."`
+	Every    time.Duration `placeholder:"DURATION" help:"Interval between messages."`
+	JSON     bool          `name:"json" help:"Print the node's JSON responses."`
 }
 
 func (publishCmd) Help() string {
-	return `The command ends when the cluster has confirmed the message. A line break at the end of the standard input is not part of the message.
+	return `The command returns when the cluster has acknowledged the message. A trailing line break on standard input is removed.
 
 Examples:
   innkeeper publish chat:hello hello

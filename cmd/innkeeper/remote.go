@@ -21,10 +21,10 @@ import (
 
 // trustFlags are what commands take that speak to nodes, for TLS.
 type trustFlags struct {
-	Context    string `placeholder:"NAME" group:"which" help:"The cluster, as innkeeper context add has named it; also as $INNKEEPER_CONTEXT."`
-	CAFile     string `name:"ca-file" placeholder:"FILE" group:"which" help:"Authorities to trust over https, as PEM; also as $INNKEEPER_CA_FILE. Default: those of the system, and on the node's own machine the certificate in its configuration."`
-	ClientCert string `name:"client-cert" placeholder:"FILE" group:"which" help:"Certificate to show to a node with node.admin_tls.client_ca_file, as PEM; also as $INNKEEPER_CLIENT_CERT."`
-	ClientKey  string `name:"client-key" placeholder:"FILE" group:"which" help:"Private key of --client-cert; also as $INNKEEPER_CLIENT_KEY."`
+	Context    string `placeholder:"NAME" group:"which" help:"Context to use, as created by innkeeper context add; also as $INNKEEPER_CONTEXT."`
+	CAFile     string `name:"ca-file" placeholder:"FILE" group:"which" help:"PEM file with the CA certificates to trust; also as $INNKEEPER_CA_FILE. Default: the system's CAs and, on the node's own machine, its configured certificate."`
+	ClientCert string `name:"client-cert" placeholder:"FILE" group:"which" help:"PEM client certificate for a node with node.admin_tls.client_ca_file; also as $INNKEEPER_CLIENT_CERT."`
+	ClientKey  string `name:"client-key" placeholder:"FILE" group:"which" help:"Private key for --client-cert; also as $INNKEEPER_CLIENT_KEY."`
 }
 
 // remote is a URL of a node, and how to reach it.

@@ -16,12 +16,12 @@ const repartitionPoll = 250 * time.Millisecond
 
 type clusterRepartitionCmd struct {
 	adminFlags
-	Partitions int           `arg:"" help:"New number: a power of two from 8 to 4096."`
-	Wait       time.Duration `default:"2m" placeholder:"TIME" help:"How long to wait until all of them are open; 0s does not. Default: ${default}."`
+	Partitions int           `arg:"" help:"New number of partitions, a power of two from 8 to 4096."`
+	Wait       time.Duration `default:"2m" placeholder:"TIME" help:"How long to wait for all partitions to open. 0s returns immediately. Default: ${default}."`
 }
 
 func (clusterRepartitionCmd) Help() string {
-	return `Clients stay attached and no event is lost; publishes wait while their partition changes, usually for a fraction of a second. More partitions spread the load more evenly over many nodes; 128 suits most clusters of up to 15. A change is refused while another one is under way. From then on, cluster.partitions in the configuration is ignored.`
+	return `Clients stay attached, and no events are lost. Publishes pause while their partition changes, usually for less than a second. More partitions spread the load more evenly, but 128 is suitable for up to 15 nodes. Only one change can run at a time. Afterward, cluster.partitions in the configuration is ignored.`
 }
 
 // Run changes the number and follows how the partitions open.

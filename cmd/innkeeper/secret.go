@@ -9,7 +9,7 @@ import (
 type secretCmd struct{}
 
 func (secretCmd) Help() string {
-	return `It has 256 random bits, and nothing is kept of it. Give all nodes of a cluster the same one.
+	return `The secret has 256 random bits and is not stored anywhere. Use the same cluster secret on all nodes.
 
 Example:
   (umask 077; innkeeper secret > cluster.secret)

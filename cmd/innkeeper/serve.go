@@ -19,9 +19,9 @@ type serveCmd struct {
 }
 
 func (serveCmd) Help() string {
-	return `Runs until SIGINT or SIGTERM, then hands its partitions to other nodes, sends its clients there and stops within a few seconds (node.drain_timeout, node.drain_spread). A second signal ends it at once; nothing that was confirmed is lost. SIGHUP reloads the configuration and logs what has changed and what needs a restart.
+	return `Runs a node until SIGINT or SIGTERM. The node then hands over its partitions, disconnects its clients and exits (see node.drain_timeout and node.drain_spread). A second signal stops it immediately, without losing acknowledged data. SIGHUP reloads the configuration and logs what changed and what requires a restart.
 
-A flag beats a variable, a variable beats the file, the file beats the default. Apps, with their keys, namespaces and rules, are set in the file only; docs/innkeeper.yaml shows all there is.
+Flags override environment variables, which override the file. Apps can be set only in the file. docs/innkeeper.yaml describes every setting.
 
 Examples:
   innkeeper serve --config n1.yaml

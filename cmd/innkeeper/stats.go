@@ -16,14 +16,14 @@ import (
 type statsCmd struct {
 	clientFlags
 	Unit  string `default:"minute" enum:"minute,hour,day,month" placeholder:"UNIT" help:"Length of an interval: minute, hour, day or month. Default: ${default}."`
-	Start string `placeholder:"TIME" help:"First interval, like 2026-01-31:15:04 in UTC, or shorter, or a time in ms."`
+	Start string `placeholder:"TIME" help:"First interval, in UTC as 2026-01-31:15:04 or a prefix of that, or in Unix milliseconds."`
 	End   string `placeholder:"TIME" help:"Last interval. Default: now."`
-	Limit int    `default:"20" placeholder:"N" help:"Show at most N intervals, the newest. Default: ${default}."`
+	Limit int    `default:"20" placeholder:"N" help:"Show the latest N intervals. Default: ${default}."`
 	JSON  bool   `name:"json" help:"Show each interval as a line of JSON."`
 }
 
 func (statsCmd) Help() string {
-	return `The newest interval comes first. The key needs stats on all channels. Intervals in which nothing happened are left out; one that is not over is marked with *. Peaks are of the whole cluster at one moment.
+	return `The key needs stats on all channels. The newest interval is shown first, and * marks one that is still in progress. Intervals without activity are omitted. Peaks are simultaneous counts across the cluster.
 
 Examples:
   innkeeper stats --key demo.root:secret

@@ -19,18 +19,18 @@ const helloChannel = "chat:hello"
 
 type subscribeCmd struct {
 	clientFlags
-	Channels  []string `arg:"" optional:"" name:"channel" help:"Channels. Default: chat:hello."`
-	Rewind    string   `placeholder:"N" help:"Begin with the last N messages, or with those of a time such as 2m."`
-	Presence  bool     `help:"Also show who is present, enters, updates and leaves."`
-	Occupancy bool     `help:"Also show how many are on the channel, whenever that changes."`
+	Channels  []string `arg:"" optional:"" name:"channel" help:"Channel names. Default: chat:hello."`
+	Rewind    string   `placeholder:"N" help:"Start with recent messages, by count (10) or by age (2m)."`
+	Presence  bool     `help:"Also show presence members and their changes."`
+	Occupancy bool     `help:"Also show occupancy changes."`
 	Messages  bool     `default:"true" negatable:"" help:"Show messages; --no-messages shows only presence or occupancy."`
-	Count     int      `placeholder:"N" help:"End after N lines. Default: end with Ctrl-C."`
+	Count     int      `placeholder:"N" help:"Exit after N lines. Default: run until interrupted."`
 	Raw       bool     `help:"Show only the data of messages."`
 	JSON      bool     `name:"json" help:"Show each message as a line of JSON."`
 }
 
 func (subscribeCmd) Help() string {
-	return `A subscriber counts: the channel becomes occupied by it, and vacated when it ends. When the connection is lost the command connects again and continues where it was.
+	return `The command is a real subscriber, so it makes the channel occupied. It resumes after a lost connection.
 
 Examples:
   innkeeper subscribe chat:hello

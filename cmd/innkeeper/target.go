@@ -17,8 +17,8 @@ import (
 type clientFlags struct {
 	trustFlags
 	URL     string `name:"url" default:"127.0.0.1:8080" placeholder:"HOST:PORT" group:"which" help:"Client address of any node; also as $INNKEEPER_URL. Default: ${default}."`
-	Key     string `placeholder:"KEY" group:"which" help:"Key of the app, appId.keyId:secret, or a token. Other users of the machine can see it in the list of processes: better in $INNKEEPER_KEY, a file or a context. Default: for a node on this machine, the key of innkeeper dev."`
-	KeyFile string `name:"key-file" placeholder:"FILE" group:"which" help:"File that holds the key; also as $INNKEEPER_KEY_FILE."`
+	Key     string `placeholder:"KEY" group:"which" help:"API key (appId.keyId:secret) or token. Other local users can see flags, so prefer $INNKEEPER_KEY, a file or a context. Default: the key of innkeeper dev, for a local node."`
+	KeyFile string `name:"key-file" placeholder:"FILE" group:"which" help:"File that contains the key; also as $INNKEEPER_KEY_FILE."`
 }
 
 // key is the given one, or the one of a development cluster on this machine.

@@ -19,7 +19,7 @@ import (
 type operatorFlags struct {
 	trustFlags
 	Admin string `default:"127.0.0.1:8180" placeholder:"HOST:PORT" group:"which" help:"Admin address of any node; also as $INNKEEPER_ADMIN. Default: ${default}."`
-	Token string `placeholder:"TOKEN" group:"which" help:"One of admin.tokens or admin.access of the node's configuration; better in the variable INNKEEPER_ADMIN_TOKEN, or in a file that INNKEEPER_ADMIN_TOKEN_FILE names, which other users of the machine cannot see."`
+	Token string `placeholder:"TOKEN" group:"which" help:"Admin token from admin.tokens or admin.access. Other local users can see flags, so prefer INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE."`
 }
 
 // open is a node that requests to read show the token to, if there is one that can be read.

@@ -189,7 +189,7 @@ func (c certificates) stats() (out []admin.CertificateStats) {
 func (c certificates) began() (list []prometheus.Collector) {
 	add := func(listener string, from func() time.Time) {
 		list = append(list, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "innkeeper_certificate_valid_from_timestamp_seconds", Help: "When the certificate of a listener (clients or admin) became valid, in seconds since 1970.",
+			Name: "innkeeper_certificate_valid_from_timestamp_seconds", Help: "Start of validity of a listener's certificate (clients or admin), as a Unix timestamp.",
 			ConstLabels: prometheus.Labels{"listener": listener},
 		}, func() float64 { return float64(from().Unix()) }))
 	}

@@ -149,7 +149,7 @@ paths:
         '200':
           description: Success.
           content:
-            application/json:
+            application/x-ndjson:
               schema:
                 type: string
         default:
@@ -384,8 +384,9 @@ paths:
         content:
           application/json:
             schema:
-              type: object
-            example: {}
+              $ref: '#/components/schemas/Message'
+            example:
+              action: 2
       responses:
         '200':
           description: Success.
@@ -747,7 +748,7 @@ paths:
               keyName: demo.root
               clientId: ada
       responses:
-        '200':
+        '201':
           description: Success.
           content:
             application/json:
@@ -1014,8 +1015,15 @@ paths:
           type: string
         example: ada
       responses:
-        '204':
+        '200':
           description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  serial:
+                    type: string
         default:
           $ref: '#/components/responses/Error'
   /chat/v4/rooms/{room}/messages/{serial}/client-reactions:

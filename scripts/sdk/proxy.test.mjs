@@ -43,7 +43,7 @@ const kinds = {
       await writeFile(join(dir, `${id}.conf`), main);
       return ['-c', join(dir, `${id}.conf`)];
     },
-    check: '-t',
+    check: ['-t'],
     run: [],
     withoutUpgrade: [['proxy_set_header Upgrade $http_upgrade;', '']],
   },
@@ -53,9 +53,20 @@ const kinds = {
       await writeFile(join(dir, `${id}.cfg`), config);
       return ['-f', join(dir, `${id}.cfg`)];
     },
-    check: '-c',
+    check: ['-c'],
     run: ['-db'],
     withoutUpgrade: [['    default_backend', '    http-request del-header Upgrade\n    default_backend']],
+  },
+  caddy: {
+    // A certificate file replaces automatic HTTPS, so Caddy contacts no certificate authority.
+    local: (port, dir) => [['broker.example.com {', `https://:${port} {\n\tbind 127.0.0.1\n\ttls ${join(dir, 'site.crt')} ${join(dir, 'site.key')}`]],
+    async write(dir, id, site) {
+      await writeFile(join(dir, `${id}.caddy`), `{\n\tadmin off\n\tauto_https off\n\tgrace_period 1s\n}\n\n${site}`);
+      return ['--adapter', 'caddyfile', '--config', join(dir, `${id}.caddy`)];
+    },
+    check: ['validate'],
+    run: ['run'],
+    withoutUpgrade: [['header_up -Forwarded', 'header_up -Upgrade']],
   },
 };
 
@@ -80,10 +91,11 @@ async function launch(kind, id, changes = []) {
   const port = await freeBase([0]);
   const nodes = [0, 1].map((i) => [`10.0.0.${i + 1}:8080`, `127.0.0.1:${cluster.port(i)}`]);
   const args = await proxy.write(dir, id, adapt(printed(kind), [...proxy.local(port, dir), ...nodes, ...changes]));
-  const checked = spawnSync(kind, [proxy.check, ...args], { encoding: 'utf8' });
+  const env = { ...process.env, XDG_CONFIG_HOME: dir, XDG_DATA_HOME: dir }; // where Caddy writes its state
+  const checked = spawnSync(kind, [...proxy.check, ...args], { encoding: 'utf8', env });
   if (checked.error) throw new Error(`${kind} does not run (${checked.error.code}): "scripts/test sdk" installs it through apt`);
   assert.ok(checked.status === 0 && !/\[warn/i.test(checked.stderr), checked.stderr);
-  const child = spawn(kind, [...proxy.run, ...args], { stdio: ['ignore', 'ignore', 'pipe'] });
+  const child = spawn(kind, [...proxy.run, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });
   const exited = once(child, 'exit');
   const lines = queue(`a line of ${kind}`);
   let output = '';
@@ -218,9 +230,10 @@ for (const kind of Object.keys(kinds)) {
 }
 
 test('a node that stops leaves the rotation, and its clients connect to the other one at once', async () => {
-  const [nginx, haproxy] = await Promise.all(Object.keys(kinds).map((kind) => launch(kind, `${kind}-stop`)));
+  const proxies = await Promise.all(Object.keys(kinds).map((kind) => launch(kind, `${kind}-stop`)));
+  const [, haproxy] = proxies;
   try {
-    const clients = [nginx, haproxy].map((p) => Array.from({ length: 4 }, () => p.realtime()));
+    const clients = proxies.map((p) => Array.from({ length: 4 }, () => p.realtime()));
     await Promise.all(clients.flat().map(connected));
     // A node spreads the goodbyes of many clients over three seconds, during which it is ready for no others.
     await Promise.all(Array.from({ length: 300 }, () => streamOf(cluster.port(1))));
@@ -240,7 +253,7 @@ test('a node that stops leaves the rotation, and its clients connect to the othe
       assert.equal(times('connected'), times('disconnected'), `one attempt each: ${seen}`);
     }
   } finally {
-    await Promise.all([nginx, haproxy].map((p) => p.stop()));
+    await Promise.all(proxies.map((p) => p.stop()));
   }
 });
 

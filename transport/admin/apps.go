@@ -8,8 +8,8 @@ import (
 
 // The cluster's figures by app, as this node has heard them.
 var (
-	appChannels    = prometheus.NewDesc("innkeeper_app_channels_open", "Channels of the app that are open in the whole cluster, as of the last second.", []string{"app"}, nil)
-	appConnections = prometheus.NewDesc("innkeeper_app_connections", "Client connections of the app in the whole cluster, as of the last second.", []string{"app"}, nil)
+	appChannels    = prometheus.NewDesc("innkeeper_app_channels_open", "Open channels of the app across the cluster, sampled every second.", []string{"app"}, nil)
+	appConnections = prometheus.NewDesc("innkeeper_app_connections", "Client connections of the app across the cluster, sampled every second.", []string{"app"}, nil)
 )
 
 // AppCollector exports what each app has open in the cluster, read at each scrape.

@@ -8,15 +8,15 @@ import (
 
 // What clients may use of the machine.
 var (
-	sockets     = desc("client_sockets", "Sockets of clients that this process holds, HTTP requests included.")
-	socketsMax  = desc("client_sockets_max", "Sockets of clients that the limit of open files allows, beside a reserve for the node itself.")
-	memoryUsed  = desc("memory_used_bytes", "Memory in use as of the last garbage collection, and what was admitted since.")
-	memoryLimit = desc("memory_limit_bytes", "Memory that this process may use: GOMEMLIMIT, or less where its control group or the machine has less.")
-	shortOf     = desc("short", "1 while this node refuses clients, channels or messages because it runs out of a resource (descriptors or memory), else 0.", "resource")
-	shortageHit = desc("short_refused_total", "Refused by this process because it ran out of a resource, by kind: socket, client, channel or message.", "kind")
+	sockets     = desc("client_sockets", "Open client sockets, including those of HTTP requests.")
+	socketsMax  = desc("client_sockets_max", "Maximum number of client sockets: the file descriptor limit minus the node's reserve.")
+	memoryUsed  = desc("memory_used_bytes", "Memory in use at the last garbage collection, plus the load admitted since then.")
+	memoryLimit = desc("memory_limit_bytes", "Memory limit of this process, derived from GOMEMLIMIT, its cgroup and the machine's memory.")
+	shortOf     = desc("short", "1 while this node rejects clients, channels or messages because it is low on a resource (descriptors or memory), else 0.", "resource")
+	shortageHit = desc("short_refused_total", "Rejections caused by low resources, by kind: socket, client, channel or message.", "kind")
 )
 
-var addressRefused = desc("address_refused_total", "Requests that this node refused because their client's address exceeded a limit: sign_ins, connections or requests.", "limit")
+var addressRefused = desc("address_refused_total", "Requests rejected by a per-address limit: sign_ins, connections or requests.", "limit")
 
 // AddressStats are refused requests by the limit of client addresses that they exceeded.
 type AddressStats = map[string]uint64

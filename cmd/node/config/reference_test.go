@@ -18,15 +18,15 @@ const referenceIntro = `# Configuration
 
 <!-- Generated from cmd/node/config. To change it: go test ./cmd/node/config -run Reference -update -->
 
-Every setting, by its path in the configuration file. [` + "`innkeeper.yaml`" + `](../innkeeper.yaml) is an annotated file with all of them. Check a
-file with ` + "`innkeeper config check FILE`" + `.
+This page lists every setting by its path in the configuration file. The same settings are available as an [annotated file](../innkeeper.yaml).
+Validate a file with ` + "`innkeeper config check FILE`" + `.
 
-- A setting outside of lists and maps is also a flag (` + "`--node.listen 0.0.0.0:8080`" + `) and a variable (` + "`INNKEEPER_NODE_LISTEN`" + `; lists are separated
-  by commas; ` + "`INNKEEPER_NODE_LISTEN_FILE`" + ` names a file with the value). A flag beats a variable, a variable beats the file, the file beats the
-  default.
-- Durations have a unit: ` + "`500ms`, `5s`, `2m`, `1h`, `1d`" + `. Numbers of bytes may have one: ` + "`512MB`" + ` is 512 × 1024 × 1024.
-- In every value ` + "`${NAME}`" + ` stands for an environment variable and ` + "`${file:PATH}`" + ` for the contents of a file.
-- *Reload* says whether SIGHUP applies a change; other changes need a restart of the node.
+- Every setting outside a list or map is also a flag (` + "`--node.listen`" + `) and an environment variable (` + "`INNKEEPER_NODE_LISTEN`" + `). Separate list items
+  with commas. Append ` + "`_FILE`" + ` to a variable's name to read its value from a file.
+- Flags override environment variables, which override the file.
+- Durations need a unit, such as ` + "`500ms`" + `, ` + "`5s`" + `, ` + "`2m`" + `, ` + "`1h`" + ` or ` + "`1d`" + `. Sizes may have a binary unit: ` + "`512MB`" + ` is 512 × 1024 × 1024 bytes.
+- Any value can [refer to](../secrets.md#references-in-the-configuration) an environment variable with ` + "`${NAME}`" + ` or a file with ` + "`${file:PATH}`" + `.
+- The *Reload* column shows whether SIGHUP applies a change or the node must be restarted.
 `
 
 // setting is a row of the reference.
@@ -80,7 +80,7 @@ func TestReference(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(referenceIntro)
 	sections(reflect.TypeFor[Config](), reflect.ValueOf(Default()), "", func(section string, rows []setting) {
-		fmt.Fprintf(&b, "\n%s %s\n\n| setting | meaning | type | default | example | reload |\n| --- | --- | --- | --- | --- | --- |\n",
+		fmt.Fprintf(&b, "\n%s %s\n\n| Setting | Meaning | Type | Default | Example | Reload |\n| --- | --- | --- | --- | --- | --- |\n",
 			strings.Repeat("#", min(3, 2+strings.Count(section, "."))), section)
 		for _, s := range rows {
 			if s.what == "" || s.example == "" && s.value == "" {

@@ -1,4 +1,4 @@
-# One node for the example. Answers grow by appends, which a namespace has to allow.
+# Single node for the example. Responses are streamed as appends, which require mutable_messages.
 node:
   data_dir: ${DATA}
   listen: ${LISTEN}

@@ -1,4 +1,4 @@
-# What the three nodes of the example share. Their addresses and data directories are flags, see run.
+# Shared configuration of the three nodes. The run script passes their addresses and data directories as flags.
 node:
   bootstrap_expect: 3
 apps:

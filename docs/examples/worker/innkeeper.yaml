@@ -16,7 +16,7 @@ apps:
     target:
       url: ${RECEIVER}
       secrets: ["${WEBHOOK_SECRET}"]
-      lanes: 1          # one order for all events, so that the receiver remembers one number
+      lanes: 1          # keeps all events in order, so the receiver needs to store only one seq
 state_events:
   vacated_delay: 2s     # 5s by default
 log: {level: warn}

@@ -1,4 +1,4 @@
-# Nodes of the cluster: 1 for trying, 3 to survive the loss of one, 5 for the loss of two.
+# Number of nodes: 1 for testing, 3 to tolerate one failure, 5 to tolerate two.
 replicas: 3
 
 image:
@@ -17,14 +17,14 @@ config:
   admin:
     tokens: ["${file:/run/secrets/innkeeper/admin-token}"]
   cluster:
-    secrets: ["${file:/run/secrets/innkeeper/cluster-secret}"]   # encrypts what nodes say to each other, and keeps others out
+    secrets: ["${file:/run/secrets/innkeeper/cluster-secret}"]   # authenticates nodes and encrypts their traffic
 
 # The configuration reads secrets as ${file:/run/secrets/innkeeper/NAME}. root-secret, admin-token and cluster-secret are generated
 # when the chart is installed, and kept by upgrades.
-secrets: {}                     # more of them, or values for these three: NAME: text
-existingSecret: ""              # a Secret of yours with all of them, instead of the chart's
+secrets: {}                     # additional secrets, or your own values for these three, as NAME: text
+existingSecret: ""              # your own Secret with all entries, to use instead of the chart's
 
-# With enabled: false the data of a node is lost with its pod. The cluster survives that as long as a majority stays.
+# With enabled: false, a node loses its data when its pod is deleted. The cluster survives this as long as a quorum remains.
 persistence:
   enabled: true
   size: 8Gi
@@ -62,12 +62,12 @@ serviceMonitor:
 networkPolicy:
   enabled: false
   clientsFrom: []               # peers that may connect as clients; all when empty
-  adminFrom: []                 # peers that may use the admin API, such as Prometheus; the nodes always may
+  adminFrom: []                 # peers that may use the admin API, such as Prometheus; the nodes are always allowed
 
 podDisruptionBudget:
   enabled: true
 
-# soft: nodes of the cluster run on different machines if possible; hard: always; off: anywhere.
+# soft prefers a separate machine for each node, hard requires it, and off disables the rule.
 antiAffinity: soft
 topologySpreadConstraints:      # labelSelector is added where it is missing
 - maxSkew: 1
@@ -78,9 +78,9 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 
-# Parallel starts all nodes at once. OrderedReady starts one after the other; choose it when you install the chart.
+# Parallel starts all nodes simultaneously, and OrderedReady starts one at a time. This cannot be changed after installation.
 podManagementPolicy: Parallel
-terminationGracePeriodSeconds: null   # follows from config.node.drain_timeout and drain_spread
+terminationGracePeriodSeconds: null   # derived from config.node.drain_timeout and drain_spread
 
 env: []                         # more environment variables, for ${NAME} in the configuration
 volumes: []
@@ -88,4 +88,4 @@ volumeMounts: []
 podAnnotations: {}
 podLabels: {}
 serviceAccountName: ""          # the pods use no Kubernetes API
-fullnameOverride: ""            # name of all objects; the release's name, with "innkeeper" added where that is missing
+fullnameOverride: ""            # name of all objects; defaults to the release name, plus "innkeeper" if it does not contain that
