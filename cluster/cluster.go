@@ -16,7 +16,7 @@ import (
 const (
 	kindReserved = 0xf0
 	kindRenew    = 0xf0 // request: renewal → answer
-	kindLeave    = 0xf1 // request: nothing → answer
+	kindLeave    = 0xf1 // request: nothing, or the reason of a suspension → answer
 	kindFound    = 0xf2 // request: proposal → nothing
 	kindWithdraw = 0xf3 // request: nothing → answer
 	kindReady    = 0xf4 // request: question → nothing, when it is so
@@ -44,8 +44,13 @@ type Cluster struct {
 	dead     atomic.Bool               // this boot is committed dead or replaced
 	leaving  atomic.Bool               // Stop has begun
 	promise  promise
-	twins    twins
-	apart    atomic.Pointer[[]string] // see Unlinked
+
+	suspension    atomic.Pointer[string]   // why this boot is suspended; nil unless it is
+	observedLease atomic.Bool              // the observer may believe that the lease is held
+	cordoned      atomic.Pointer[[]string] // see Cordon
+
+	twins twins
+	apart atomic.Pointer[[]string] // see Unlinked
 
 	observe nudge // observer's loop
 	tend    nudge // steward's loop

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"log/slog"
@@ -13,7 +14,10 @@ func (d *desk) decide(now time.Duration) {
 	if d.busy.commit {
 		return
 	}
-	view := d.c.cfg.Log.View()
+	view := d.c.placementView()
+	if !slices.Equal(view.cordoned, d.cordoned) {
+		d.cordoned, d.settled, d.rested, d.prepared = view.cordoned, 0, 0, nil
+	}
 	causes := d.deaths(view, now)
 	f := findings{dead: map[Peer]bool{}, left: map[Peer]bool{}, joined: map[string]Member{}, moved: map[string]Member{}, leaves: d.withdraws, cold: &d.cold, inSync: d.c.cfg.InSync}
 	for p, cause := range causes {
@@ -48,7 +52,7 @@ func (d *desk) deaths(view *View, now time.Duration) map[Peer]string {
 	for _, p := range view.live() {
 		switch {
 		case len(d.leaving[p]) > 0:
-			causes[p] = causeLeft
+			causes[p] = cmp.Or(d.leaving[p][0].reason, causeLeft)
 		case p == d.c.me:
 		case d.overtaken(p, now):
 			causes[p] = "another boot of the node runs"

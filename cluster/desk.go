@@ -38,6 +38,7 @@ type desk struct {
 	prepared  *batch        // of moves, to be committed; nil for none
 	condemned map[Peer]bool // in the commit under way
 	stuck     string        // what tellStuck logged last
+	cordoned  []string      // as of the latest plan
 	cold      coldWatch
 	settled   uint64        // version of the view for which there was nothing to plan
 	rested    uint64        // version of the view for which there was nothing to move
@@ -53,6 +54,7 @@ type ask struct {
 	from     Peer
 	renewal  renewal
 	leave    bool
+	reason   string // of a leave that is no orderly stop; see Suspend
 	withdraw bool
 	arrived  time.Duration
 	reply    chan answer // cap 1
@@ -101,8 +103,8 @@ func (d *desk) serveRenewal(ctx context.Context, from Peer, body []byte) ([]byte
 }
 
 // serveLeave takes a member's word that it goes.
-func (d *desk) serveLeave(ctx context.Context, from Peer, _ []byte) ([]byte, error) {
-	return d.serve(ctx, ask{from: from, leave: true})
+func (d *desk) serveLeave(ctx context.Context, from Peer, reason []byte) ([]byte, error) {
+	return d.serve(ctx, ask{from: from, leave: true, reason: string(reason[:min(len(reason), reasonMax)])})
 }
 
 func (d *desk) serve(ctx context.Context, a ask) ([]byte, error) {

@@ -59,6 +59,8 @@ type View struct {
 
 	Level        int    // in force: what a node has to understand to take part; 0 for any
 	LevelRelease string // a version that understands it
+
+	cordoned []string // not committed; see Cluster.placementView
 }
 
 // Member finds a node's member.

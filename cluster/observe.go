@@ -20,6 +20,7 @@ func (c *Cluster) runObserver() {
 	defer timer.Stop()
 	up := c.links.sessions()
 	for {
+		c.observedLease.Store(true) // before the lease is read, so that Suspend cannot miss it
 		now := c.cfg.Boottime()
 		left := c.lease.left(now)
 		held := left > 0
@@ -31,7 +32,8 @@ func (c *Cluster) runObserver() {
 				c.log.Warn("the lease is lost", "reason", c.whyLost())
 			}
 		}
-		told.bring(c.cfg.Log.View(), up, held, c.dead.Load())
+		told.bring(c.placementView(), up, held, c.dead.Load() && c.suspension.Load() == nil)
+		c.observedLease.Store(told.held)
 		if held {
 			timer.Reset(min(leasePoll, left))
 		} else {
@@ -49,6 +51,9 @@ func (c *Cluster) runObserver() {
 
 // whyLost is a reason for the loss of the lease.
 func (c *Cluster) whyLost() string {
+	if reason := c.suspension.Load(); reason != nil {
+		return "the node gave it up: " + *reason
+	}
 	if c.cfg.Stalled != nil {
 		if lost, why := c.cfg.Stalled(c.cfg.LeaseTTL); lost >= c.cfg.LeaseTTL/4 {
 			return fmt.Sprintf("this process got no CPU for %v: %s", lost.Round(10*time.Millisecond), why)
@@ -70,6 +75,8 @@ type told struct {
 	held    bool
 	dead    bool
 
+	replicas map[string]standing // see replicaCandidates
+
 	// What all that was told followed from: the lease is looked at often, and mostly nothing else is new.
 	view *View
 	up   map[string]standing
@@ -82,6 +89,8 @@ func (t *told) bring(view *View, up map[string]standing, held, dead bool) {
 	}
 	was := t.up
 	t.view, t.up = view, up
+	hadReplicas := t.replicas
+	t.replicas = replicaCandidates(view, up)
 	if t.held && !held {
 		t.held = false
 		t.observer.Lease(false)
@@ -117,8 +126,8 @@ func (t *told) bring(view *View, up map[string]standing, held, dead bool) {
 	for _, p := range live {
 		boots[p.Node] = p.Boot
 	}
-	t.bringPartings(was, up)
-	t.bringFollowers(view, up, boots)
+	t.bringPartings(was, hadReplicas)
+	t.bringFollowers(view)
 	for part, slot := range view.Table.Slots {
 		var r Route
 		if s, ok := up[slot.Owner]; ok && slot.Owner != "" && s.boot == boots[slot.Owner] {
@@ -144,21 +153,32 @@ func (t *told) bring(view *View, up map[string]standing, held, dead bool) {
 	}
 }
 
-// bringPartings tells which sessions have ended.
-func (t *told) bringPartings(was, up map[string]standing) {
+// replicaCandidates are the linked nodes that may keep replicas: live members that are not cordoned.
+func replicaCandidates(view *View, up map[string]standing) map[string]standing {
+	candidates := maps.Clone(up)
+	maps.DeleteFunc(candidates, func(node string, s standing) bool {
+		return !view.holds(Peer{node, s.boot}) || slices.Contains(view.cordoned, node)
+	})
+	return candidates
+}
+
+// bringPartings tells which sessions have ended, and which nodes may keep no replicas any more although their link is up: publishes
+// must not wait for those.
+func (t *told) bringPartings(was, hadReplicas map[string]standing) {
 	observer, wants := t.observer.(FollowObserver)
 	if !wants {
 		return
 	}
 	for _, node := range slices.Sorted(maps.Keys(was)) {
-		if s := was[node]; up[node] != s && node != t.me.Node {
+		s := was[node]
+		if dropped := hadReplicas[node] == s && t.replicas[node] != s; (dropped || t.up[node] != s) && node != t.me.Node {
 			observer.Parted(Peer{node, s.boot}, s.session)
 		}
 	}
 }
 
 // bringFollowers tells where replicas of owned partitions are to be kept.
-func (t *told) bringFollowers(view *View, up map[string]standing, boots map[string]string) {
+func (t *told) bringFollowers(view *View) {
 	observer, wants := t.observer.(FollowObserver)
 	if !wants {
 		return
@@ -170,7 +190,7 @@ func (t *told) bringFollowers(view *View, up map[string]standing, boots map[stri
 		}
 		order := []Link{}
 		add := func(node string) {
-			if s, ok := up[node]; ok && node != t.me.Node && s.boot == boots[node] {
+			if s, ok := t.replicas[node]; ok && node != t.me.Node {
 				order = append(order, Link{Peer{node, s.boot}, s.session})
 			}
 		}

@@ -50,6 +50,7 @@ type FollowObserver interface {
 	// whenever that changes.
 	Follow(part uint32, order []Link)
 	// Parted says that a session with a member is over, and what was sent on it may be lost. It is called before anything
-	// that names a later session with that member.
+	// that names a later session with that member. It is also called, with the session still up, when the member is declared dead
+	// or cordoned. Follow names that session again if the cordon is lifted.
 	Parted(from Peer, session uint64)
 }

@@ -65,7 +65,11 @@ func plan(view *View, f findings) MembershipChange {
 		members = append(members, m)
 		live[m.Node] = m.State != Dead
 	}
-	change.Slots = stage(view.Table, eligible(members), live, bounced, f.inSync)
+	candidates := view.uncordoned(eligible(members))
+	for _, node := range view.cordoned {
+		live[node] = live[node] && slices.Contains(candidates, node) // it refuses publishes, so its partitions cannot wait for a planned move
+	}
+	change.Slots = stage(view.Table, candidates, live, bounced, f.inSync)
 	change.Cold = f.cold != nil && f.cold.completes(members)
 	return change
 }

@@ -41,7 +41,7 @@ func (c *Cluster) Settle(ctx context.Context, told func(reason string)) error {
 
 // unsettled says what is still to be done before the cluster is as it will stay; "" when nothing is.
 func (c *Cluster) unsettled(ctx context.Context) string {
-	view := c.cfg.Log.View()
+	view := c.placementView()
 	if !view.holds(c.me) || !c.LeaseHeld() {
 		return "this node is not a member of the cluster yet"
 	}

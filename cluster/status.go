@@ -41,6 +41,7 @@ type MemberStatus struct {
 	Session    uint64 `json:"session"`                // of the link; 0: down
 	LeaseAgeMs *int64 `json:"lease_age_ms,omitempty"` // since its last ask; on the leader only
 	Gossips    bool   `json:"seen_by_gossip"`
+	Disk       string `json:"disk,omitempty"`    // condition of its disk unless that is healthy; see package diskhealth
 	Version    string `json:"version,omitempty"` // of its program; "": it announces none
 	Level      int    `json:"level,omitempty"`   // what it understands; 0: it does not read the log
 

@@ -29,7 +29,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 	for {
 		view := c.cfg.Log.View()
 		me, _ := view.Member(c.me.Node)
-		if me.Peer() != c.me || me.State == Dead {
+		if me.Peer() != c.me || me.State == Dead || c.suspension.Load() != nil {
 			return nil // nothing here is this boot's
 		}
 		if c.LeaseHeld() || c.cfg.Log.Leader() != "" {

@@ -47,6 +47,9 @@ type Config struct {
 	// is cut off from raft already. It may call Close.
 	OnFatal func(error)
 
+	// DiskObserver is told of operations on the disk; default: nobody is.
+	DiskObserver DiskObserver
+
 	Heartbeat     time.Duration // a follower without word from the leader for one to two of this elects; default 500ms
 	Election      time.Duration // a candidate tries again after one to two of this; default 500ms
 	LeaderLease   time.Duration // a leader without a majority steps down after this; less than Heartbeat; default 400ms
@@ -118,6 +121,9 @@ func (c *Config) complete() error {
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.DiskObserver == nil {
+		c.DiskObserver = unobserved{}
 	}
 	if c.OnFatal == nil {
 		c.OnFatal = func(error) {}

@@ -31,6 +31,11 @@ type guardedDisk struct {
 	stopping func() bool
 	stats    *counters
 	postpone func(error) // a snapshot failed, and another one will do
+
+	observer    DiskObserver
+	abdicated   func() bool     // the other nodes do not depend on this one, so it can wait for its disk indefinitely
+	dispensable func() bool     // the other voters are a quorum
+	closing     <-chan struct{} // closed when the store begins to stop
 }
 
 // write runs a write under the watchdog. A leader whose disk hangs still sends heartbeats, so nobody would replace it. A
@@ -43,7 +48,7 @@ func (g *guardedDisk) writes(op string, n uint64, fn func() error) error {
 	if g.stopping() {
 		return ErrClosed
 	}
-	err := g.watched(op, time.Duration(n-1)*g.timeout, fn)
+	err := g.watched(op, time.Duration(n-1)*g.timeout, func() error { return g.retryWhileFull(fn) })
 	if err != nil {
 		g.stop(&FatalError{FatalDisk, fmt.Errorf("%s: %w", op, err)})
 	}
@@ -53,13 +58,18 @@ func (g *guardedDisk) writes(op string, n uint64, fn func() error) error {
 // watched runs an operation and stops the node if it hangs. The operation may take more than a write by extra.
 func (g *guardedDisk) watched(op string, extra time.Duration, fn func() error) error {
 	w := watch(g.timeout+extra, func(passed time.Duration) bool {
-		if !g.leading() && (passed < followerPatience*g.timeout+extra || !g.led()) {
+		if g.abdicated() || !g.leading() && (passed < followerPatience*g.timeout+extra || !g.led()) {
 			return false
 		}
 		g.stop(&FatalError{FatalDisk, fmt.Errorf("%s: %s has not returned for %v", g.file(), op, passed)})
 		return true
 	})
 	defer w.done()
+	if extra > 0 {
+		defer g.observer.BeginBulk()()
+	} else {
+		defer g.observer.BeginWrite()()
+	}
 	return fn()
 }
 
@@ -106,21 +116,24 @@ func (g *guardedDisk) Create(version raft.SnapshotVersion, index, term uint64, c
 	if g.stopping() {
 		return nil, ErrClosed
 	}
+	last, _ := g.LastIndex() // a failure shows at the next write
+	local := index <= last   // a snapshot that is received from the leader is ahead of the log
 	var sink raft.SnapshotSink
 	err := g.watched("creating a snapshot", snapshotPatience*g.timeout, func() (err error) {
 		sink, err = g.session.Create(version, index, term, configuration, configurationIndex, trans)
 		return err
 	})
 	if err != nil {
-		g.failed("creating a snapshot", err)
+		g.failed("creating a snapshot", local, err)
 		return nil, err
 	}
-	return &guardedSink{SnapshotSink: sink, disk: g}, nil
+	return &guardedSink{SnapshotSink: sink, disk: g, local: local}, nil
 }
 
-// failed judges the failure of a snapshot; see shortage.go.
-func (g *guardedDisk) failed(op string, err error) {
-	if isShortage(err) {
+// failed judges the failure of a snapshot; see shortage.go. A local snapshot that finds the disk full is postponed as well, because the
+// log still has all its entries. A node that cannot store a received one has no other way to catch up.
+func (g *guardedDisk) failed(op string, local bool, err error) {
+	if isShortage(err) || local && isNoSpace(err) {
 		g.postpone(err)
 		return
 	}
@@ -131,6 +144,7 @@ func (g *guardedDisk) failed(op string, err error) {
 type guardedSink struct {
 	raft.SnapshotSink
 	disk   *guardedDisk
+	local  bool // taken by this node, not received
 	size   int
 	closed bool
 }
@@ -151,7 +165,7 @@ func (k *guardedSink) Write(b []byte) (int, error) {
 	})
 	k.size += n
 	if err != nil {
-		k.disk.stop(&FatalError{FatalDisk, fmt.Errorf("writing a snapshot: %w", err)})
+		k.disk.failed("writing a snapshot", k.local, err)
 	}
 	return n, err
 }
@@ -162,7 +176,7 @@ func (k *guardedSink) Close() error {
 	}
 	k.closed = true
 	if err := k.watched("finishing a snapshot", k.SnapshotSink.Close); err != nil {
-		k.disk.failed("finishing a snapshot", err)
+		k.disk.failed("finishing a snapshot", k.local, err)
 		return err
 	}
 	k.disk.stats.snapshots.Add(1)

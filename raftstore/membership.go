@@ -49,11 +49,14 @@ func (s *Store) Bootstrap(clusterID string, partitions int, servers []Server) er
 // Leader is the node id of the leader as far as this node knows, or "".
 func (s *Store) Leader() string {
 	_, id := s.raft.LeaderWithID()
+	if string(id) == s.config.NodeID && s.gate.closed.Load() {
+		return ""
+	}
 	return string(id)
 }
 
 // IsLeader reports whether this node believes that it leads. Use Verify before relying on it.
-func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader }
+func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.gate.closed.Load() }
 
 // Term is raft's present term.
 func (s *Store) Term() uint64 { return s.raft.CurrentTerm() }

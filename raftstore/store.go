@@ -30,6 +30,7 @@ type Store struct {
 	disk      *guardedDisk
 	stream    *stream
 	calls     *quietTransport
+	gate      leadershipGate
 	raft      *raft.Raft
 	proposer  proposer
 	collector collector
@@ -92,10 +93,11 @@ func Open(config Config) (*Store, error) {
 		session: session, timeout: config.DiskTimeout, stats: &s.stats,
 		leading:  func() bool { return s.started.Load() && s.IsLeader() },
 		led:      func() bool { return s.started.Load() && s.calls.heardWithin(2*config.Heartbeat+config.RPCTimeout) },
+		observer: config.DiskObserver, abdicated: s.gate.closed.Load, dispensable: s.dispensable, closing: s.ctx.Done(),
 		stop:     s.fail,
 		stopping: s.cut.Load,
 		postpone: func(err error) {
-			s.log.Warn("snapshot of the partition log postponed: no file descriptors or memory; the node goes on with a longer log", "error", err)
+			s.log.Warn("snapshot of the partition log postponed: no file descriptors, memory or disk space; the node goes on with a longer log", "error", err)
 		},
 	}
 	s.fsm = newFSM(s.fail, s.onApplied)
@@ -167,7 +169,9 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	s.calls.caller = newGuardedTransport(network, s.votes, s.witness)
+	s.gate.caller = newGuardedTransport(network, s.votes, s.witness)
+	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
+	s.calls.caller = &s.gate
 	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
 	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.storing)
 	if err == nil {
@@ -336,6 +340,10 @@ func (s *Store) spawnLoop(fn func()) {
 
 // await waits for a raft call, for as long as ctx and ApplyTimeout allow. The call goes on behind it.
 func (s *Store) await(ctx context.Context, call func() error) error {
+	abdicated := s.gate.closing.wait()
+	if s.gate.closed.Load() {
+		return &NotLeaderError{Leader: s.Leader()} // raft may not answer until the disk does
+	}
 	result := make(chan error, 1)
 	if !s.future(func() { result <- call() }) {
 		return ErrClosed
@@ -345,6 +353,8 @@ func (s *Store) await(ctx context.Context, call func() error) error {
 	select {
 	case err := <-result:
 		return s.raftError(err)
+	case <-abdicated:
+		return fmt.Errorf("%w: %w", ErrUnknownOutcome, errAbdicated)
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, ctx.Err())
 	}

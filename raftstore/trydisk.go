@@ -22,7 +22,7 @@ func (s *Store) tryDisk() {
 		case <-tick.C:
 		}
 		if s.IsLeader() && s.raft.CommitIndex() < last {
-			_ = s.disk.Set(keyTry, nil) // a failure stops the node
+			_ = s.writeProbe() // a failure stops the node
 		}
 	}
 }

@@ -49,6 +49,7 @@ type Health struct {
 	Queued      int64         // bytes that wait to be written
 	Free, Total uint64        // bytes, measured once per second; Total is 0 before the first measurement
 	Full        bool          // the free space is below the reserve, or a write is waiting for space
+	Low         bool          // the free space is too small for fetching messages from other nodes
 }
 
 // Health never accesses the disk. It returns the zero value while no namespace stores messages.
@@ -57,7 +58,9 @@ func (m *Messages) Health() Health {
 	if s == nil {
 		return Health{}
 	}
-	return Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: m.room.free.Load(), Total: m.room.total.Load(), Full: m.room.none.Load() || s.OutOfSpace()}
+	h := Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: m.room.free.Load(), Total: m.room.total.Load(), Full: m.room.none.Load() || s.OutOfSpace()}
+	h.Low = h.Free < share(h.Total, roomFetched)
+	return h
 }
 
 // Full reports whether new publishes of an app are refused.
@@ -92,6 +95,10 @@ func (m *Messages) watchRoom(s *archive.Store) {
 		if m.room.none.Load() && time.Since(told) >= fullFor/3 && m.tellFull() == nil {
 			told = time.Now()
 		}
+		if !m.room.none.Load() && m.FullAt(m.Node) {
+			told = time.Time{}
+			m.retractFull()
+		}
 		if !m.pause(roomEvery) {
 			return
 		}
@@ -125,6 +132,13 @@ func (m *Messages) tellFull() error {
 	defer cancel()
 	_, err := m.Log.Put(ctx, tables.Put{Table: tableFull, Key: m.Node, Value: []byte(now.UTC().Format(time.RFC3339)), ExpireMs: now.Add(fullFor).UnixMilli()})
 	return err
+}
+
+// retractFull lets the owners accept messages again. If it fails, the row stays and the next round tries again.
+func (m *Messages) retractFull() {
+	ctx, cancel := context.WithTimeout(m.life, roomEvery)
+	defer cancel()
+	_, _ = m.Log.Delete(ctx, tableFull, m.Node)
 }
 
 // watchNodes looks whose disks are full.

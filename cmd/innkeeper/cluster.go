@@ -133,6 +133,9 @@ func (c clusterStatusCmd) Run(w world) error {
 		fmt.Fprintf(out, "log\t%s\n", margin(s.Status))
 		fmt.Fprintf(out, "versions\t%s\n", versions(s.Status))
 		fmt.Fprintf(out, "clocks\t%s\n", describeClocks(s.Status))
+		if disks := describeDisks(s.Status); disks != "" {
+			fmt.Fprintf(out, "disks\t%s\n", disks)
+		}
 		if len(s.StaleFiles) > 0 {
 			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; these files are STALE and ignored. Update them, or apply one with: innkeeper config apply FILE\n", strings.Join(s.StaleFiles, ", "))
 		} else if len(s.Differ) > 0 {

@@ -21,6 +21,7 @@ import (
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/diskhealth"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/compat"
@@ -81,6 +82,8 @@ type boot struct {
 	perAddress *peraddress.Limiter
 	servers    []*http.Server
 	unrelieve  func() // nil until clients are served
+
+	diskMonitor *diskhealth.Monitor
 
 	settings atomic.Pointer[channelSettings]
 	admin    atomic.Pointer[http.Handler] // nil until it is served
@@ -143,6 +146,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 		b.store.Close()
 		return nil, err
 	}
+	b.diskMonitor = b.newDiskMonitor()
 	fresh := !b.store.HasState()
 	b.newFeatures(static)
 	b.newRules()
@@ -167,6 +171,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	}
 	b.waiting.Go(func() { b.clock.Run(life) })
 	b.waiting.Go(func() { b.follow(life) })
+	b.waiting.Go(func() { b.watchDisk(life) })
 	b.waiting.Go(func() { b.tables.Run(life) })
 	b.serve(e)
 	b.unrelieve = b.relieve()
@@ -223,7 +228,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 func (b *boot) openLog() (err error) {
 	n, c := b.node, b.node.cfg
 	log := raftstore.Config{
-		NodeID: n.disk.NodeID(), Disk: n.disk,
+		NodeID: n.disk.NodeID(), Disk: n.disk, DiskObserver: &n.diskRecord.writes,
 		Listener: b.cluster.RaftListener(), DialNode: b.cluster.DialRaft,
 		Forward: forwarder{b}, Logger: b.log, ClusterID: c.Cluster.ID,
 		Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax,

@@ -339,6 +339,9 @@ func (b *boot) standing() standing.Standing {
 
 // stale says why what this boot has of the log may be old, or not be all there was; "" while it is in touch.
 func (b *boot) stale() string {
+	if disk := b.diskMonitor.Status(); disk.Suspended {
+		return disk.Reason
+	}
 	if late := b.standing().Current(); late != nil {
 		return late.Message
 	}

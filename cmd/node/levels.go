@@ -28,6 +28,7 @@ var kindLevels = map[byte]int{
 	kindLimits:      int(raftstore.LevelReleased),
 	kindWhereabouts: int(raftstore.LevelReleased),
 	kindAttachments: int(raftstore.LevelReleased),
+	kindDisk:        int(raftstore.Level3),
 	kindStored:      int(raftstore.Level2),
 	kindClock:       int(raftstore.Level3),
 }
@@ -103,6 +104,7 @@ func (b *boot) status() cluster.Status {
 	s := b.cluster.Status()
 	b.addClocks(&s)
 	s.StaleFiles = b.staleFiles()
+	b.addDisks(&s)
 	s.Level, s.Differ = int(b.store.Level()), b.filesDiffer()
 	readers, newest := map[string]raftstore.Reader{}, raftstore.LevelReleased
 	for _, r := range b.store.Readers() {

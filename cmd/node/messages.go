@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/archive"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/cluster"
@@ -29,7 +30,7 @@ func (b *boot) openMessages() (err error) {
 		Patience: func() time.Duration { return b.node.inForce.Load().Channels.PersistWait },
 		Forget:   func(f channel.Forgotten) { b.host.Forget(f) }, Retention: b.node.cfg.Channels.Retention,
 		InSync: b.inSyncNodes, Replicas: *b.node.cfg.Channels.Replicas,
-		Fail: b.fail, Logger: b.log, Clock: b.clock, FS: b.node.opts.MessageFS,
+		Fail: b.fail, Logger: b.log, Clock: b.clock, FS: archive.TimedFS(b.node.opts.MessageFS, b.node.diskRecord.writes.BeginWrite),
 		Recovered: func(app, name string, upTo channel.Stamp) { b.host.Recovered(app, name, upTo) }, IDRetention: transport.ResendsFor,
 	}
 	if n.cfg.Node.DataDir != "" {
@@ -39,6 +40,9 @@ func (b *boot) openMessages() (err error) {
 		return err
 	}
 	b.cluster.HandleRequest(kindStored, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+		if b.messageStoreHung() {
+			return nil, errDiskHung // the caller asks another holder
+		}
 		return b.messages.Answer(ctx, from.Node, request)
 	})
 	return nil

@@ -10,7 +10,7 @@ import (
 
 // sources are where the metrics come from, read at each scrape.
 func (b *boot) sources() admin.Sources {
-	return admin.Sources{Node: b.nodeStats, Log: b.logStats, Rules: b.ruleStats, Links: b.linkStats, Limits: b.limitStats, Traffic: b.trafficStats, Certificates: b.node.certs.stats, Stored: b.storedStats, Clock: b.clockStats, FileStale: b.fileStale}
+	return admin.Sources{Node: b.nodeStats, Log: b.logStats, Rules: b.ruleStats, Links: b.linkStats, Limits: b.limitStats, Traffic: b.trafficStats, Certificates: b.node.certs.stats, Stored: b.storedStats, Clock: b.clockStats, FileStale: b.fileStale, Disk: b.diskStats}
 }
 
 func (b *boot) nodeStats() admin.NodeStats {

@@ -84,6 +84,8 @@ type Node struct {
 	file      atomic.Pointer[[]config.App]  // the apps of the own file
 	reloading sync.Mutex                    // held by what replaces inForce
 
+	diskRecord diskRecord
+
 	issuersRead lastRead[issuerOf, issuers.Issuer]
 	targetsRead lastRead[config.TLS, *tls.Config]
 

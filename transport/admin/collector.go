@@ -129,6 +129,7 @@ type Sources struct {
 	Certificates func() []CertificateStats
 	Clock        func() ClockStats
 	FileStale    func() bool
+	Disk         func() DiskStats
 }
 
 // Collector turns a node's own counters into Prometheus metrics. Register it with a registry.
@@ -201,6 +202,9 @@ func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	if c.sources.Node != nil {
 		collectNode(out, c.sources.Node())
+	}
+	if c.sources.Disk != nil {
+		collectDisk(out, c.sources.Disk())
 	}
 	if c.sources.Clock != nil {
 		collectClock(out, c.sources.Clock())

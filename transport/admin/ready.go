@@ -25,6 +25,10 @@ type Readiness struct {
 	Sole    bool
 	// Unsettled says what the cluster still does to take this new node in: until then no other node may be replaced.
 	Unsettled string
+	// Disk says why the node has handed over its work because of its disk.
+	Disk string
+	// Suspended says that it has also left the cluster.
+	Suspended bool
 	// Ordered has GET /readyz answer 200 all the same: the node waits for others that are started when it is ready.
 	Ordered bool
 }
@@ -34,6 +38,12 @@ func (r Readiness) Reasons() []string {
 	reasons := []string{}
 	if r.Stopping {
 		reasons = append(reasons, "the node is stopping")
+	}
+	if r.Disk != "" {
+		reasons = append(reasons, r.Disk)
+	}
+	if r.Suspended {
+		return reasons // the node gave up its lease, so the reasons below would mislead
 	}
 	if !r.LeaseHeld {
 		reasons = append(reasons, "no contact with a majority of the cluster")

@@ -1,0 +1,154 @@
+package diskhealth
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func repeat(n int, samples ...sample) []sample { return slices.Repeat(samples, n) }
+
+func TestDetector(t *testing.T) {
+	const ms = time.Millisecond
+	full, low := sample{space: Space{Full: true, Low: true}}, sample{space: Space{Low: true}}
+	slowWrite := []sample{{pending: 250 * ms}, {pending: 500 * ms}, {completed: 700 * ms}}
+	for _, tc := range []struct {
+		name    string
+		samples []sample
+		want    Condition
+	}{
+		{"idle", repeat(30, sample{}), OK},
+		{"busy with writes of 400 ms", repeat(50, sample{pending: 200 * ms, completed: 400 * ms}), OK},
+		{"a write pending for under a second", []sample{{pending: 999 * ms}}, OK},
+		{"a write pending for a second", []sample{{pending: time.Second}}, Stalled},
+		{"a stall that has ended", []sample{{pending: 1750 * ms}, {completed: 1900 * ms}}, OK},
+		{"a long snapshot", repeat(50, sample{bulk: time.Minute}), OK},
+		{"three slow writes", repeat(3, slowWrite...), OK},
+		{"slow writes for five seconds", repeat(7, slowWrite...), Slow},
+		{"slow writes that ended a second ago", append(repeat(7, slowWrite...), repeat(4, sample{})...), OK},
+		{"a slow write every three seconds", repeat(10, append(repeat(9, sample{}), slowWrite...)...), OK},
+		{"the log waits for space", []sample{{pending: time.Second, noSpace: true}}, NoSpace},
+		{"the message store waits for space", []sample{{space: Space{Full: true, Blocked: time.Second}}}, NoSpace},
+		{"filling up", []sample{low}, OK},
+		{"full", []sample{low, full}, Full},
+		{"partly freed", []sample{full, low}, Low},
+		{"freed, and filling up again", []sample{full, {}, low}, OK},
+	} {
+		var d detector
+		var got reading
+		for _, s := range tc.samples {
+			got = d.observe(s)
+		}
+		if got.condition != tc.want {
+			t.Errorf("%s: got %v, want %v", tc.name, got.condition, tc.want)
+		}
+	}
+}
+
+func TestPolicy(t *testing.T) {
+	type step struct {
+		lasts time.Duration
+		reading
+		checks
+		want stage // at the end
+	}
+	stalled, slow, healthy := reading{Stalled, 2 * time.Second}, reading{Slow, time.Second}, reading{}
+	passing := checks{passed: checksToSuspend}
+	suspend := step{suspendAfter + tick, stalled, passing, suspended}
+	for name, steps := range map[string][]step{
+		"no healthy quorum":     {{time.Hour, stalled, checks{}, serving}},
+		"a single good check":   {{time.Minute, stalled, checks{passed: 1}, abdicated}, {tick, stalled, checks{}, serving}},
+		"separate short stalls": {{suspendAfter, stalled, passing, abdicated}, {tick, healthy, passing, serving}, {suspendAfter, stalled, passing, abdicated}},
+		"sole copy": {
+			{soleCopyPatience, stalled, checks{passed: 9, soleCopy: true}, abdicated}, {tick, stalled, checks{passed: 9, soleCopy: true}, suspended},
+		},
+		"a relapse restarts the hold-down": {
+			suspend, {holdDownMin - tick, healthy, passing, suspended}, {tick, reading{OK, slowWrite}, passing, suspended},
+			{holdDownMin - tick, healthy, passing, suspended}, {tick, healthy, passing, rejoining},
+		},
+		"without a leader a slow node returns, but not a hung one": {
+			suspend, {time.Hour, stalled, checks{leaderless: 9}, suspended}, {time.Hour, slow, checks{}, suspended},
+			{tick, slow, checks{leaderless: checksToReturn}, rejoining},
+		},
+		"a full disk needs its reserve back": {
+			suspend, {tick, reading{NoSpace, time.Second}, passing, suspended}, {time.Hour, reading{condition: Full}, passing, suspended},
+			{holdDownMin, reading{condition: Low}, passing, rejoining},
+		},
+	} {
+		p := policy{holdDown: holdDownMin}
+		for i, s := range steps {
+			for range s.lasts / tick {
+				p.next(s.reading, s.checks)
+			}
+			if p.stage != s.want {
+				t.Errorf("%s, step %d: stage %d, want %d", name, i, p.stage, s.want)
+			}
+		}
+	}
+}
+
+func TestOnlyAMinorityIsCordoned(t *testing.T) {
+	for _, tc := range []struct {
+		conditions []Condition // of a, b, c and so on
+		want       []string
+	}{
+		{[]Condition{Full}, nil},
+		{[]Condition{Full, OK}, nil},
+		{[]Condition{OK, Full, OK}, []string{"b"}},
+		{[]Condition{Low, OK, OK}, []string{"a"}},
+		{[]Condition{Full, Full, OK}, nil},
+		{[]Condition{Low, Low, Full}, []string{"c"}},
+		{[]Condition{Low, OK, Full, OK, OK}, []string{"a", "c"}},
+	} {
+		members := []string{"a", "b", "c", "d", "e"}[:len(tc.conditions)]
+		got := cordon(members, func(node string) Condition { return tc.conditions[node[0]-'a'] })
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("%v: cordoned %v, want %v", tc.conditions, got, tc.want)
+		}
+	}
+}
+
+func TestHoldDownGrowsWhileADiskFlaps(t *testing.T) {
+	var h History
+	now := time.Unix(1, 0)
+	var got []time.Duration
+	for _, inService := range []time.Duration{0, 1, 1, 1, 1, 1, 1, 1, flapWindow} {
+		now = now.Add(inService)
+		got = append(got, h.nextHoldDown(now)/time.Second)
+		h.noteRejoin(now)
+	}
+	if want := []time.Duration{3, 6, 12, 24, 48, 96, 120, 120, 3}; !slices.Equal(got, want) {
+		t.Errorf("hold-down times are %d s, want %d s", got, want)
+	}
+}
+
+// A paused or starved process takes no samples, and must not blame its disk for that time.
+func TestTimeWithoutCPUIsNotDiskLatency(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tracker Tracker
+		done := tracker.BeginWrite()
+		time.Sleep(time.Minute)
+		if s := tracker.sample(); s.pending != tick {
+			t.Errorf("pending for %v after a pause, want one tick", s.pending)
+		}
+		for range 3 {
+			time.Sleep(tick)
+			tracker.sample()
+		}
+		done()
+		if s := tracker.sample(); s.pending != 0 || s.completed != 5*tick {
+			t.Errorf("got %+v, want a completed write of five ticks", s)
+		}
+	})
+}
+
+func TestMessagesTolerateLaterVersions(t *testing.T) {
+	want := message{Stalled, true}
+	if got, err := decodeMessage(append(want.encode(), 1, 2, 3)); err != nil || got != want {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+	if _, err := decodeMessage([]byte{1}); err == nil {
+		t.Error("a truncated message was accepted")
+	}
+}

@@ -1,0 +1,160 @@
+package diskhealth
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// suspendAfter is how long a disk must be unresponsive before the node leaves the cluster, which disconnects its clients.
+	// With stallAfter, it leaves more than two of five seconds for the other nodes to take over.
+	suspendAfter = time.Second
+	// soleCopyPatience replaces suspendAfter while no healthy node has a replica of some partition of this node: leaving the
+	// cluster loses the messages that are in memory only.
+	soleCopyPatience = 8 * time.Second
+	// checksToSuspend is how many quorum checks in a row must pass. When a stall of shared storage ends, one check can pass just
+	// before this node's own write completes.
+	checksToSuspend = 2
+	// checksToReturn is how many quorum checks in a row must find no leader before a slow node returns to stand for election. While
+	// there is a leader, the node stays out: it may be part of the quorum, which its restart would break.
+	checksToReturn = 3
+	// A suspended node returns after its disk has been healthy for the hold-down time. That time starts at holdDownMin and doubles
+	// with each suspension that follows the previous one within flapWindow.
+	holdDownMin, holdDownMax = 3 * time.Second, 2 * time.Minute
+	flapWindow               = 10 * time.Minute
+)
+
+// stage is how much of its work a node has given up because of an unresponsive disk.
+type stage uint8
+
+const (
+	serving   stage = iota
+	abdicated       // it does not lead and does not stand for election
+	suspended       // it has also left the cluster
+	rejoining       // it restarts under a new boot id; final
+)
+
+// checks summarizes the quorum checks since the disk became suspect. A check passes if a majority of the voters, not counting this
+// node, completes a test write much faster than this node does.
+type checks struct {
+	passed     int  // consecutive checks
+	leaderless int  // consecutive checks at which no leader was known
+	soleCopy   bool // as of the latest check
+}
+
+func (c *checks) record(passed, hasLeader bool) {
+	if c.passed++; !passed {
+		c.passed = 0
+	}
+	if c.leaderless++; hasLeader {
+		c.leaderless = 0
+	}
+}
+
+// policy decides the stage of a node. It does no I/O and reads no clock.
+type policy struct {
+	holdDown time.Duration
+
+	stage   stage
+	cause   Condition     // of the suspension
+	badFor  time.Duration // consecutive time with an unresponsive disk, before the suspension
+	goodFor time.Duration // consecutive time with a recovered disk, during the suspension
+}
+
+// next advances the policy by one tick.
+func (p *policy) next(r reading, c checks) stage {
+	switch p.stage {
+	case serving, abdicated:
+		p.stage = p.whileMember(r, c)
+	case suspended:
+		p.stage = p.whileSuspended(r, c)
+	}
+	return p.stage
+}
+
+func (p *policy) whileMember(r reading, c checks) stage {
+	if r.condition.responsive() {
+		p.badFor = 0
+		return serving
+	}
+	waited, patience := p.badFor, suspendAfter
+	p.badFor += tick
+	if c.soleCopy {
+		patience = soleCopyPatience
+	}
+	switch {
+	case c.passed == 0:
+		return serving
+	case c.passed < checksToSuspend || waited < patience:
+		return abdicated
+	}
+	p.cause = r.condition
+	return suspended
+}
+
+func (p *policy) whileSuspended(r reading, c checks) stage {
+	if r.condition == NoSpace {
+		p.cause = NoSpace
+	}
+	// A few free blocks complete the pending write, but are not enough to reopen the stores.
+	if r.latency >= slowWrite || p.cause == NoSpace && r.condition == Full {
+		p.goodFor = 0
+	} else {
+		p.goodFor += tick
+	}
+	if p.goodFor >= p.holdDown || c.leaderless >= checksToReturn && r.condition < Stalled {
+		return rejoining
+	}
+	return suspended
+}
+
+// cordon selects the nodes that must not own or replicate partitions: those that lack space, provided that they are a minority of
+// the members. Otherwise the remaining nodes could not take their load. Full disks take precedence over those that are only low.
+func cordon(members []string, conditionOf func(node string) Condition) []string {
+	for _, conditions := range [][]Condition{{Low, Full}, {Full}} {
+		nodes := slices.DeleteFunc(slices.Clone(members), func(node string) bool { return !slices.Contains(conditions, conditionOf(node)) })
+		if 2*len(nodes) < len(members) {
+			return nodes
+		}
+	}
+	return nil
+}
+
+// History remembers the handovers of a node across its boots. The zero value is ready to use.
+type History struct {
+	mu        sync.Mutex
+	handovers uint64
+	holdDown  time.Duration // of the latest suspension
+	rejoined  time.Time     // end of the latest suspension
+}
+
+// nextHoldDown is the hold-down time for a suspension that begins now.
+func (h *History) nextHoldDown(now time.Time) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.rejoined.IsZero() || now.Sub(h.rejoined) >= flapWindow {
+		h.holdDown = holdDownMin
+	} else {
+		h.holdDown = min(2*h.holdDown, holdDownMax)
+	}
+	return h.holdDown
+}
+
+func (h *History) noteHandover() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.handovers++
+}
+
+func (h *History) noteRejoin(now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.rejoined = now
+}
+
+func (h *History) handoverCount() uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.handovers
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+)
+
+// reasonMax bounds the reason that a suspended node gives the leader.
+const reasonMax = 200
+
+// Suspend ends this boot's membership at once, for a node that keeps running but cannot do its work. It gives up the lease, waits
+// until the observer has been told, and asks the leader to declare this boot dead, so that the others need not wait for the lease
+// to expire. It needs neither the disk nor a current view. The observer's DeclaredDead is withheld until Rejoin.
+func (c *Cluster) Suspend(ctx context.Context, reason string) {
+	reason = reason[:min(len(reason), reasonMax)]
+	c.suspension.Store(&reason)
+	c.dead.Store(true)
+	c.loseLease(c.lease.end)
+
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.LeaseTTL+c.cfg.LeaseMargin) // then the leader needs no request
+	defer cancel()
+	tick := time.NewTicker(retryEvery)
+	defer tick.Stop()
+	for {
+		fenced := !c.observedLease.Load() // one more tick follows, in which the clients are sent away
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if fenced && c.resign(ctx, reason) {
+			c.resetLinks()
+			return
+		}
+	}
+}
+
+// resign asks all linked nodes to declare this boot dead, since a node with a stalled log does not know which of them leads.
+func (c *Cluster) resign(ctx context.Context, reason string) (committed bool) {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.RenewEvery)
+	defer cancel()
+	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(c.links.sessions())), func(node string) bool { return node == c.me.Node })
+	results := make(chan bool, len(nodes))
+	for _, node := range nodes {
+		go func() {
+			body, err := c.links.request(ctx, node, kindLeave, []byte(reason))
+			if err != nil {
+				results <- false
+				return
+			}
+			a, err := decodeAnswer(body)
+			results <- err == nil && (a.verdict == verdictGranted || a.verdict == verdictDead)
+		}()
+	}
+	for range nodes {
+		if <-results {
+			committed = true
+			cancel()
+		}
+	}
+	return committed
+}
+
+// resetLinks fails the requests of other nodes that this one is still serving, as a crash would.
+func (c *Cluster) resetLinks() {
+	for _, p := range *c.links.peers.Load() {
+		p.reset()
+	}
+}
+
+// Rejoin ends a suspension: the observer is told DeclaredDead, and the node starts again under a new boot id.
+func (c *Cluster) Rejoin() {
+	c.suspension.Store(nil)
+	c.observe.poke()
+}

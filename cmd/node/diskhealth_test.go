@@ -1,0 +1,487 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/cluster"
+	wsclient "innkeeper/cmd/internal/client"
+	"innkeeper/cmd/internal/testkit/faultfs"
+	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
+)
+
+const (
+	// handoverLimit is the time within which every channel accepts publishes again after a disk has failed.
+	handoverLimit = 5 * time.Second
+	diskChannels  = 24
+)
+
+// diskFault is what is wrong with one volume.
+type diskFault struct {
+	delay     time.Duration // of each sync
+	hungUntil time.Time
+	noSpace   bool
+}
+
+// volume applies a diskFault to writes.
+type volume struct{ fault atomic.Pointer[diskFault] }
+
+func (v *volume) write(syncs, grows bool) (delay time.Duration, err error) {
+	f := v.fault.Load()
+	if f == nil {
+		return 0, nil
+	}
+	if syncs {
+		delay = f.delay
+	}
+	if grows && f.noSpace {
+		err = &fs.PathError{Op: "write", Path: "/data", Err: syscall.ENOSPC}
+	}
+	return max(delay, time.Until(f.hungUntil)), err
+}
+
+// diskNode is a node with separate volumes for its Raft log and its messages, and one WebSocket client.
+type diskNode struct {
+	*Node
+	log, messages volume
+	files         *faultfs.Disk
+	disconnected  atomic.Bool // the client
+}
+
+// diskCluster runs in fake time. No node may exit before the test ends.
+type diskCluster struct {
+	t     *testing.T
+	nodes []*diskNode
+	http  *http.Client
+	log   *logs
+	acked int // publishes per channel
+}
+
+func withDiskCluster(t *testing.T, size int, test func(c *diskCluster)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		network, began := memnet.New(1), time.Now()
+		defer time.Sleep(time.Minute) // fake time, in which gossip's last probe times out
+		defer network.Close()
+		network.DefaultDelay(300*time.Microsecond, 0)
+		c := &diskCluster{t: t, log: newLogs(), http: &http.Client{Transport: &http.Transport{
+			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+				return network.Host("10.1.0.1").Dial(ctx, addr)
+			},
+		}}}
+		defer c.http.CloseIdleConnections()
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		for i := range size {
+			ip, n, disk := fmt.Sprintf("10.0.0.%d", i+1), &diskNode{}, raftstore.NewMemDisk()
+			disk.OnWrite(func(raftstore.Write) (time.Duration, error) { return n.log.write(true, true) })
+			var err error
+			n.files, err = faultfs.New("/data", func(op faultfs.Op) (time.Duration, error) {
+				return n.messages.write(op == faultfs.Sync, op == faultfs.Grow)
+			})
+			c.must(err)
+			n.Node, err = New(Options{
+				Config: diskClusterConfig(ip, size), Net: network.Host(ip), Disk: disk, MessageFS: n.files.FS(), TrustAdmin: true,
+				Boottime: func() time.Duration { return time.Since(began) + time.Hour },
+				Logger:   slog.New(slog.NewTextHandler(c.log, nil)).With("on", ip),
+			})
+			c.must(err)
+			c.nodes = append(c.nodes, n)
+			running.Go(func() {
+				if err := n.Run(context.Background()); err != errKilled {
+					t.Errorf("%s exited: %v", ip, err)
+				}
+			})
+			defer n.Kill()
+		}
+		c.awaitBalanced()
+		for _, n := range c.nodes {
+			conn, _, err := wsclient.Endpoint{HTTP: c.http, Key: rootKey}.Connect(ctx, n.ClientAddr())
+			c.must(err)
+			c.must(conn.Attach(ctx, "chat:0"))
+			running.Go(func() {
+				defer conn.Close()
+				defer n.disconnected.Store(true)
+				for {
+					if _, err := conn.Receive(ctx); err != nil {
+						return
+					}
+				}
+			})
+		}
+		c.publishAll(c.nodes[0])
+		test(c)
+		if t.Failed() {
+			t.Log(c.log.String())
+		}
+	})
+}
+
+func diskClusterConfig(ip string, size int) config.Config {
+	c := config.Default()
+	c.Node.DataDir = "/data"
+	c.Node.Listen, c.Node.AdminListen, c.Node.ClusterListen, c.Node.GossipListen = ip+":80", ip+":90", ip+":7900", ip+":7910"
+	c.Node.BootstrapExpect = size
+	for i := range size {
+		c.Node.Join = append(c.Node.Join, fmt.Sprintf("10.0.0.%d:7910", i+1))
+	}
+	c.Cluster.Partitions = 8
+	c.Apps = []config.App{{
+		ID:         "demo",
+		Keys:       []config.Key{{Key: rootKey, Capability: map[string][]string{"[*]*": {"*"}}}},
+		Namespaces: []config.Namespace{{ID: "chat", Persist: new(time.Hour)}},
+	}}
+	return c
+}
+
+func (c *diskCluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatalf("%v\n%s", err, c.log.String())
+	}
+}
+
+func (c *diskCluster) await(what string, limit time.Duration, done func() bool) {
+	c.t.Helper()
+	for end := time.Now().Add(limit); !done(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			c.must(fmt.Errorf("waited %v for %s", limit, what))
+		}
+	}
+}
+
+// member is how one node sees another.
+func (n *diskNode) member(other *diskNode) (m cluster.MemberStatus) {
+	members := n.Status().Members
+	if i := slices.IndexFunc(members, func(m cluster.MemberStatus) bool { return m.Node == other.ID() }); i >= 0 {
+		m = members[i]
+	}
+	return m
+}
+
+// awaitBalanced waits until all nodes are ready, own their share of the partitions and have replicated it.
+func (c *diskCluster) awaitBalanced() {
+	c.t.Helper()
+	c.await("a healthy, balanced cluster", 30*time.Second, func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *diskNode) bool {
+			if m := c.nodes[0].member(n); n.Ready() != nil || m.Owned < 8/len(c.nodes) || m.Disk != "" {
+				return true
+			}
+			b := n.boot.Load()
+			return len(c.nodes) > 1 && b.host.Stats().Uncopied > 0 || b.messages.Fetching() > 0
+		})
+	})
+}
+
+// pick returns the leader or a follower, and the other nodes.
+func (c *diskCluster) pick(leader bool) (victim *diskNode, others []*diskNode) {
+	id := c.nodes[0].Status().Leader
+	i := slices.IndexFunc(c.nodes, func(n *diskNode) bool { return (n.ID() == id) == leader })
+	return c.nodes[i], slices.Delete(slices.Clone(c.nodes), i, i+1)
+}
+
+func (c *diskCluster) call(method, url, body string) (status int, response string) {
+	req, err := http.NewRequest(method, url, strings.NewReader(body))
+	if err != nil {
+		return 0, err.Error()
+	}
+	name, secret, _ := strings.Cut(rootKey, ":")
+	req.SetBasicAuth(name, secret)
+	req.Header.Set("Content-Type", "application/json")
+	res, err := c.http.Do(req)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer res.Body.Close()
+	b, _ := io.ReadAll(res.Body)
+	return res.StatusCode, string(b)
+}
+
+func (c *diskCluster) publish(via *diskNode, channel int) (status int, response string) {
+	url := fmt.Sprintf("http://%s/channels/chat:%d/messages", via.ClientAddr(), channel)
+	return c.call(http.MethodPost, url, fmt.Sprintf(`{"id":"m%d","data":"text"}`, c.acked))
+}
+
+// publishAll publishes one message on each channel, retrying refusals, and returns how long the slowest took.
+func (c *diskCluster) publishAll(via *diskNode) time.Duration {
+	began := time.Now()
+	var all sync.WaitGroup
+	for channel := range diskChannels {
+		all.Go(func() {
+			for {
+				status, response := c.publish(via, channel)
+				if status == http.StatusCreated {
+					return
+				}
+				if time.Since(began) > time.Minute || strings.Contains(response, "overloaded") {
+					c.t.Errorf("channel %d: %d %s", channel, status, response)
+					return
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+	}
+	all.Wait()
+	c.acked++
+	return time.Since(began)
+}
+
+func (c *diskCluster) checkHistory(via *diskNode) {
+	c.t.Helper()
+	for channel := range diskChannels {
+		status, response := c.call(http.MethodGet, fmt.Sprintf("http://%s/channels/chat:%d/messages", via.ClientAddr(), channel), "")
+		var messages []json.RawMessage
+		if err := json.Unmarshal([]byte(response), &messages); err != nil || len(messages) != c.acked {
+			c.t.Errorf("history of channel %d: %d %s; want %d messages", channel, status, response, c.acked)
+		}
+	}
+}
+
+func (c *diskCluster) checkConnected(nodes ...*diskNode) {
+	c.t.Helper()
+	for _, n := range nodes {
+		if n.disconnected.Load() {
+			c.t.Errorf("the client of %s was disconnected", n.ClientAddr())
+		}
+	}
+}
+
+// checkReported checks the readiness, the metrics and the log of a node that is out of service, and the status on a healthy node.
+func (c *diskCluster) checkReported(victim, healthy *diskNode, condition, reason string) {
+	c.t.Helper()
+	c.await("the condition "+condition+" in the status", handoverLimit, func() bool { return healthy.member(victim).Disk == condition })
+	if status, response := c.call(http.MethodGet, "http://"+victim.AdminAddr()+"/readyz", ""); status != http.StatusServiceUnavailable ||
+		!strings.Contains(response, reason) || strings.Contains(response, "majority") {
+		c.t.Errorf("readiness: %d %s; want 503 because the disk %s", status, response, reason)
+	}
+	_, metrics := c.call(http.MethodGet, "http://"+victim.AdminAddr()+"/metrics", "")
+	for _, want := range []string{`innkeeper_disk_condition{condition="` + condition + `"} 1`, "innkeeper_disk_out_of_service 1", "innkeeper_disk_handovers_total 1"} {
+		if !strings.Contains(metrics, want+"\n") {
+			c.t.Errorf("the metrics lack %s", want)
+		}
+	}
+	if !strings.Contains(c.log.String(), "the disk of this node "+reason) {
+		c.t.Errorf("the log does not say that the disk %s", reason)
+	}
+	if m := healthy.member(victim); m.Owned > 0 || healthy.Status().Leader == victim.ID() {
+		c.t.Errorf("the node still leads or owns partitions: %+v", m)
+	}
+}
+
+func (c *diskCluster) checkNoHandover() {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		if count := n.boot.Load().diskMonitor.Stats().Handovers; count > 0 {
+			c.t.Errorf("%s handed over its work %d times", n.ClientAddr(), count)
+		}
+	}
+}
+
+func forLeaderAndFollower(t *testing.T, name string, test func(c *diskCluster, victim *diskNode, others []*diskNode)) {
+	for role, leader := range map[string]bool{"leader": true, "follower": false} {
+		t.Run(name+"/"+role, func(t *testing.T) {
+			withDiskCluster(t, 3, func(c *diskCluster) {
+				victim, others := c.pick(leader)
+				test(c, victim, others)
+			})
+		})
+	}
+}
+
+// touchLog makes every node write to its Raft log.
+func (c *diskCluster) touchLog(via *diskNode) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+	defer cancel()
+	_ = via.boot.Load().store.ReadIndex(ctx) // it may be stuck behind the fault
+}
+
+func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
+	t.Parallel()
+	const lasts = 25 * time.Second // longer than the timeouts after which a node without healthy peers exits
+	hang := func() *diskFault { return &diskFault{hungUntil: time.Now().Add(lasts)} }
+	for _, tc := range []struct {
+		name, condition, reason string
+		inject                  func(n *diskNode)
+		limit                   time.Duration
+	}{
+		{"log hangs", "stalled", "does not complete writes", func(n *diskNode) { n.log.fault.Store(hang()) }, handoverLimit},
+		{"messages hang", "stalled", "does not complete writes", func(n *diskNode) { n.messages.fault.Store(hang()) }, handoverLimit},
+		{"log has no space", "no_space", "is full", func(n *diskNode) { n.log.fault.Store(&diskFault{noSpace: true}) }, handoverLimit},
+		{"both are slow", "slow", "is slow", func(n *diskNode) {
+			n.log.fault.Store(&diskFault{delay: 700 * time.Millisecond})
+			n.messages.fault.Store(&diskFault{delay: 700 * time.Millisecond})
+		}, 8 * time.Second},
+	} {
+		forLeaderAndFollower(t, tc.name, func(c *diskCluster, victim *diskNode, others []*diskNode) {
+			began := time.Now()
+			tc.inject(victim)
+			c.touchLog(others[0])
+			c.publishAll(others[0])
+			c.await("the node to leave", tc.limit, func() bool { return others[0].member(victim).State == "dead" })
+			c.publishAll(others[1])
+			if took := time.Since(began); took > tc.limit {
+				c.t.Errorf("all channels were served by the other nodes after %v, want at most %v", took, tc.limit)
+			} else {
+				c.t.Logf("handed over after %v", took)
+			}
+			c.checkReported(victim, others[0], tc.condition, tc.reason)
+			if !victim.disconnected.Load() {
+				c.t.Error("the node kept its client")
+			}
+
+			time.Sleep(time.Until(began.Add(lasts)))
+			if victim.Ready() == nil {
+				c.t.Error("the node is ready before its disk has recovered")
+			}
+			victim.log.fault.Store(nil)
+			victim.messages.fault.Store(nil)
+			c.awaitBalanced()
+			c.publishAll(victim)
+			c.checkHistory(victim)
+			c.checkConnected(others...)
+		})
+	}
+}
+
+func TestNodeWithAnAlmostFullDiskIsCordoned(t *testing.T) {
+	t.Parallel()
+	forLeaderAndFollower(t, "1% free", func(c *diskCluster, victim *diskNode, others []*diskNode) {
+		began := time.Now()
+		victim.files.SetFree(faultfs.Capacity / 100)
+		c.await("the node to notice", handoverLimit, func() bool { return victim.boot.Load().messages.Health().Full })
+		c.publishAll(victim)
+		if took := time.Since(began); took > handoverLimit {
+			c.t.Errorf("all channels accepted publishes after %v", took)
+		}
+		time.Sleep(3 * time.Second) // all owners have heard of the full disk
+		if took := c.publishAll(others[0]); took >= 100*time.Millisecond {
+			c.t.Errorf("publishes were refused for %v after the handover", took)
+		}
+		c.checkReported(victim, others[0], "full", "is almost full")
+
+		victim.files.SetFree(faultfs.Capacity * 7 / 100)
+		c.checkReported(victim, others[0], "low", "is low on space")
+
+		victim.files.SetFree(faultfs.Capacity)
+		c.awaitBalanced()
+		if took := c.publishAll(victim); took >= time.Second {
+			c.t.Errorf("publishes were refused for %v after the node returned", took)
+		}
+		c.checkHistory(victim)
+		c.checkConnected(c.nodes...)
+	})
+}
+
+func TestBriefDiskStallDisconnectsNobody(t *testing.T) {
+	t.Parallel()
+	forLeaderAndFollower(t, "1.8s", func(c *diskCluster, victim *diskNode, others []*diskNode) {
+		victim.log.fault.Store(&diskFault{hungUntil: time.Now().Add(1800 * time.Millisecond)})
+		c.touchLog(others[0])
+		time.Sleep(10 * time.Second)
+		c.publishAll(victim)
+		c.checkNoHandover()
+		c.checkConnected(c.nodes...)
+	})
+}
+
+func TestNobodyLeavesWhenMostDisksAreSlow(t *testing.T) {
+	withDiskCluster(t, 3, func(c *diskCluster) {
+		for _, n := range c.nodes[:2] {
+			n.messages.fault.Store(&diskFault{delay: 2500 * time.Millisecond})
+		}
+		for range 4 {
+			c.publishAll(c.nodes[2])
+		}
+		c.checkNoHandover()
+		c.checkConnected(c.nodes...)
+		for _, n := range c.nodes {
+			n.messages.fault.Store(nil)
+		}
+	})
+}
+
+func TestNobodyLeavesWhenSharedStorageStalls(t *testing.T) {
+	withDiskCluster(t, 3, func(c *diskCluster) {
+		hang := &diskFault{hungUntil: time.Now().Add(7 * time.Second)}
+		for _, n := range c.nodes {
+			n.log.fault.Store(hang)
+			n.messages.fault.Store(hang)
+		}
+		c.touchLog(c.nodes[0])
+		time.Sleep(7 * time.Second)
+		c.awaitBalanced()
+		c.publishAll(c.nodes[0])
+		c.checkNoHandover()
+	})
+}
+
+func TestSuspendedNodeStillCountsTowardsTheQuorum(t *testing.T) {
+	withDiskCluster(t, 3, func(c *diskCluster) {
+		victim, others := c.pick(false)
+		victim.log.fault.Store(&diskFault{delay: 600 * time.Millisecond})
+		c.touchLog(others[0])
+		c.await("the node to leave", 10*time.Second, func() bool { return others[0].member(victim).State == "dead" })
+		c.publishAll(others[0])
+		leader, follower := others[0], others[1]
+		if follower.Status().Leader == follower.ID() {
+			leader, follower = follower, leader
+		}
+		c.await("new replicas", handoverLimit, func() bool {
+			b := leader.boot.Load()
+			return b.host.Stats().Uncopied+follower.boot.Load().host.Stats().Uncopied+b.messages.Fetching() == 0
+		})
+		follower.Kill()
+		time.Sleep(20 * time.Second)
+		c.publishAll(leader)
+		c.checkHistory(leader)
+		c.checkConnected(leader)
+		victim.log.fault.Store(nil)
+	})
+}
+
+func TestNobodyIsCordonedWhenMostDisksAreFull(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
+			withDiskCluster(t, size, func(c *diskCluster) {
+				full := c.nodes[:size/2+1]
+				for _, n := range full {
+					n.files.SetFree(faultfs.Capacity / 100)
+				}
+				time.Sleep(handoverLimit)
+				for _, n := range c.nodes {
+					c.must(n.Ready())
+				}
+				if status, response := c.publish(c.nodes[0], 0); status != http.StatusServiceUnavailable || !strings.Contains(response, "is full") {
+					c.t.Errorf("publish: %d %s; want a refusal that names the full disk", status, response)
+				}
+				for _, n := range full {
+					n.files.SetFree(faultfs.Capacity * 7 / 100)
+				}
+				if took := c.publishAll(c.nodes[0]); took > handoverLimit {
+					c.t.Errorf("publishes resumed %v after space was freed", took)
+				}
+				c.checkHistory(c.nodes[0])
+				c.checkConnected(c.nodes...)
+			})
+		})
+	}
+}
