@@ -11,7 +11,7 @@ import (
 	"innkeeper/cluster/clock"
 )
 
-// describeClocks summarizes the clock offsets that a node has measured.
+// describeClocks summarizes the clock offsets that a node has measured. It returns "" if there are none, as on an older version.
 func describeClocks(s cluster.Status) string {
 	var wrong []string
 	var largest time.Duration
@@ -37,7 +37,7 @@ func describeClocks(s cluster.Status) string {
 	case list != "":
 		return "WRONG: " + list + "; check time synchronization (NTP) there"
 	case !measured:
-		return "not measured"
+		return ""
 	}
 	return fmt.Sprintf("synchronized, largest offset %v", largest)
 }

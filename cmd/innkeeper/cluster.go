@@ -132,7 +132,9 @@ func (c clusterStatusCmd) Run(w world) error {
 		fmt.Fprintf(out, "members\t%s\n", counts(states, "alive", "leaving", "joining", "dead"))
 		fmt.Fprintf(out, "log\t%s\n", margin(s.Status))
 		fmt.Fprintf(out, "versions\t%s\n", versions(s.Status))
-		fmt.Fprintf(out, "clocks\t%s\n", describeClocks(s.Status))
+		if clocks := describeClocks(s.Status); clocks != "" {
+			fmt.Fprintf(out, "clocks\t%s\n", clocks)
+		}
 		if disks := describeDisks(s.Status); disks != "" {
 			fmt.Fprintf(out, "disks\t%s\n", disks)
 		}

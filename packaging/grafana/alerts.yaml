@@ -135,3 +135,39 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} refuses persistent messages because its disk is almost full or too slow"
       action: "Enlarge the disk, shorten persist, or delete messages"
+  - alert: InnkeeperMessagesUnrepairable
+    expr: innkeeper_stored_partitions_unrepairable > 0
+    for: 1m
+    labels: {severity: page}
+    annotations:
+      summary: "{{ $labels.instance }} has {{ $value }} damaged partitions with no intact copy on a reachable node"
+      action: "Start the nodes that are down. If no copy exists, run innkeeper messages accept-loss"
+  - alert: InnkeeperMessagesCorrupted
+    expr: |
+      increase(innkeeper_stored_corruptions_total[1h]) > 0
+      or (innkeeper_stored_corruptions_total > 0 unless innkeeper_stored_corruptions_total offset 1h)
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} found corrupted data in its message store"
+      action: "The node repairs the data from a replica. Check the disk, and replace it if this recurs"
+  - alert: InnkeeperRepairStuck
+    expr: innkeeper_stored_partitions_damaged > 0 or innkeeper_stored_partitions_lacking > 0
+    for: 1h
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} has been fetching stored messages of {{ $value }} partitions for an hour"
+      action: "Start the nodes that are down, and check the free space. The log of the node names the cause"
+  - alert: InnkeeperScrubOverdue
+    expr: innkeeper_stored_scrub_age_seconds > 3 * 86400
+    for: 15m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} has not verified its stored messages for {{ $value | humanizeDuration }}"
+      action: "Check the log of the node for scrub errors, and the read throughput of the disk"
+  - alert: InnkeeperDeletionStuck
+    expr: innkeeper_stored_deletions_pending > 0
+    for: 10m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} has not erased deleted messages from its disk for ten minutes"
+      action: "Check the log of the node and the free space: erasing rewrites files"

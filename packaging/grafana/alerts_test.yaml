@@ -119,3 +119,50 @@ tests:
   - expr: count by (instance, node) (ALERTS{alertname="InnkeeperMessagesRefused", alertstate="firing"})
     eval_time: 30m
     exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperMessagesUnrepairable
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_stored_partitions_unrepairable{job="j", instance="bad"}', values: 2x60}
+  - {series: 'innkeeper_stored_partitions_unrepairable{job="j", instance="good"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperMessagesUnrepairable", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperMessagesCorrupted
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_stored_corruptions_total{job="j", instance="bad"}', values: 1x60}
+  - {series: 'innkeeper_stored_corruptions_total{job="j", instance="good"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperMessagesCorrupted", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperRepairStuck
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_stored_partitions_damaged{job="j", instance="bad"}', values: 3x90}
+  - {series: 'innkeeper_stored_partitions_damaged{job="j", instance="good"}', values: 3x10 0x80}
+  - {series: 'innkeeper_stored_partitions_lacking{job="j", instance="bad"}', values: 0x90}
+  - {series: 'innkeeper_stored_partitions_lacking{job="j", instance="good"}', values: 0x90}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperRepairStuck", alertstate="firing"})
+    eval_time: 70m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperScrubOverdue
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_stored_scrub_age_seconds{job="j", instance="bad"}', values: 300000+60x60}
+  - {series: 'innkeeper_stored_scrub_age_seconds{job="j", instance="good"}', values: 80000+60x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperScrubOverdue", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperDeletionStuck
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_stored_deletions_pending{job="j", instance="bad"}', values: 1x60}
+  - {series: 'innkeeper_stored_deletions_pending{job="j", instance="good"}', values: 1 0x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperDeletionStuck", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
