@@ -128,6 +128,35 @@ groups:
     annotations:
       summary: "The apps in the configuration file of {{ $labels.instance }} are stale and ignored"
       action: "Update the file and send SIGHUP. If the file is correct, run innkeeper config apply FILE"
+  - alert: InnkeeperDiskOutOfService
+    expr: innkeeper_disk_out_of_service == 1
+    for: 1m
+    labels: {severity: page}
+    annotations:
+      summary: "{{ $labels.instance }} has handed over its work because its disk is slow, hung or full"
+      action: "Run innkeeper health on it, which names the cause. The node rejoins when the disk recovers"
+  - alert: InnkeeperDiskUnstable
+    expr: increase(innkeeper_disk_handovers_total[1h]) > 2
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} has repeatedly handed over its work because of its disk"
+      action: "Check the disk and its I/O limits, or replace it"
+  - alert: InnkeeperDiskSlow
+    expr: rate(innkeeper_disk_write_seconds_total[5m]) / rate(innkeeper_disk_writes_total[5m]) > 0.1
+    for: 10m
+    labels: {severity: ticket}
+    annotations:
+      summary: "Disk writes on {{ $labels.instance }} take {{ $value | humanizeDuration }} on average"
+      action: "Check the disk and its I/O limits. Attaches and persistent publishes wait for these writes"
+  - alert: InnkeeperDiskFillingUp
+    expr: |
+      innkeeper_disk_free_bytes / innkeeper_disk_size_bytes < 0.15
+      and (innkeeper_disk_free_bytes < 20e9 or predict_linear(innkeeper_disk_free_bytes[6h], 2 * 86400) < 0)
+    for: 15m
+    labels: {severity: ticket}
+    annotations:
+      summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free"
+      action: "Enlarge the disk, shorten persist, or delete messages"
   - alert: InnkeeperMessagesRefused
     expr: innkeeper_stored_refusing == 1
     for: 1m

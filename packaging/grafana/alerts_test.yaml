@@ -110,6 +110,46 @@ tests:
   - expr: count by (instance, node) (ALERTS{alertname="InnkeeperConfigFileStale", alertstate="firing"})
     eval_time: 70m
     exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperDiskOutOfService
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_disk_out_of_service{job="j", instance="bad"}', values: 1x60}
+  - {series: 'innkeeper_disk_out_of_service{job="j", instance="good"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperDiskOutOfService", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperDiskUnstable
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_disk_handovers_total{job="j", instance="bad"}', values: 0 1 2 3x60}
+  - {series: 'innkeeper_disk_handovers_total{job="j", instance="good"}', values: 0 1x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperDiskUnstable", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperDiskSlow
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_disk_write_seconds_total{job="j", instance="bad"}', values: 0+30x60}
+  - {series: 'innkeeper_disk_write_seconds_total{job="j", instance="good"}', values: 0+0.5x60}
+  - {series: 'innkeeper_disk_writes_total{job="j", instance="bad"}', values: 0+100x60}
+  - {series: 'innkeeper_disk_writes_total{job="j", instance="good"}', values: 0+100x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperDiskSlow", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperDiskFillingUp
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_disk_free_bytes{job="j", instance="bad"}', values: 10000000000x60}
+  - {series: 'innkeeper_disk_free_bytes{job="j", instance="good"}', values: 400000000000x60}
+  - {series: 'innkeeper_disk_size_bytes{job="j", instance="bad"}', values: 100000000000x60}
+  - {series: 'innkeeper_disk_size_bytes{job="j", instance="good"}', values: 4000000000000x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperDiskFillingUp", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
 - name: InnkeeperMessagesRefused
   interval: 1m
   input_series:
