@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
@@ -47,25 +48,35 @@ func markDigest(name string, value []byte) uint64 {
 
 const watermarkFile = "WATERMARK"
 
-// watermark is the open watermark file. It is written after each commit and synced only while the writer is idle, so a power failure can
-// leave it too low, but never too high. For the same reason its errors are ignored: they only weaken the check.
+// watermarkEvery is the shortest interval between two writes of the watermark under load, which keeps them off the commit path.
+const watermarkEvery = 100 * time.Millisecond
+
+// watermark is the open watermark file. It is written after a commit and synced only while the writer is idle, so a crash can leave it too
+// low, but never too high. For the same reason its errors are ignored: they only weaken the check.
 type watermark struct {
-	file   vfs.File
-	dirty  bool
-	buffer [12]byte
+	file                    vfs.File
+	number, written, synced uint64
+	writtenAt               time.Time
 }
 
 func (w *watermark) advance(number uint64) {
-	binary.BigEndian.PutUint64(w.buffer[:], number)
-	binary.BigEndian.PutUint32(w.buffer[8:], crc32.ChecksumIEEE(w.buffer[:8]))
-	_, _ = w.file.WriteAt(w.buffer[:], 0)
-	w.dirty = true
+	if w.number = number; time.Since(w.writtenAt) >= watermarkEvery {
+		w.write()
+	}
+}
+
+func (w *watermark) write() {
+	if w.written != w.number {
+		b := binary.BigEndian.AppendUint64(nil, w.number)
+		_, _ = w.file.WriteAt(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)), 0)
+		w.written, w.writtenAt = w.number, time.Now()
+	}
 }
 
 func (w *watermark) sync() {
-	if w.dirty {
+	if w.write(); w.synced != w.number {
 		_ = w.file.SyncData()
-		w.dirty = false
+		w.synced = w.number
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -342,4 +343,29 @@ func TestWritesWaitForSpace(t *testing.T) {
 			t.Errorf("read %q", got)
 		}
 	})
+}
+
+func TestTableTruncatedWhileOpen(t *testing.T) {
+	for name, find := range map[string]func(*Store) error{
+		"read":  func(s *Store) error { return s.Read(channelNo(1), Range{}, func(Serial, []byte) bool { return true }) },
+		"scrub": func(s *Store) error { return s.Scrub(t.Context(), func(int) error { return nil }) },
+		"compaction": func(s *Store) error {
+			return errors.Join(s.Write(channelNo(1), Keep{}, []Entry{{At: Serial{Ms: 100}}}, nil), s.Sync(t.Context()), s.Purge(t.Context()))
+		},
+	} {
+		dir := t.TempDir()
+		s, err := Open(Options{Dir: dir})
+		must(t, err)
+		fillChannel(t, s, 1, 1, 100, 1000, Keep{})
+		must(t, s.Purge(t.Context()))
+		tables, err := listFiles(OSFS, dir, tableSuffix)
+		must(t, err, os.Truncate(tables[0], 20_000))
+		if err := find(s); !errors.Is(err, ErrDamaged) {
+			t.Errorf("%s: %v", name, err)
+		}
+		if salvageAll(t, s); s.Damage() == nil || s.Corruptions() != 1 {
+			t.Errorf("%s: damage %+v after %d corruptions", name, s.Damage(), s.Corruptions())
+		}
+		must(t, s.Close())
+	}
 }

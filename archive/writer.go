@@ -192,7 +192,7 @@ func (w *writer) run() (unwritten []op, damaged bool) {
 			select {
 			case <-w.wake:
 			case <-tick.C:
-				if quiet {
+				if w.watermark.write(); quiet {
 					w.watermark.sync()
 				}
 				quiet = true
