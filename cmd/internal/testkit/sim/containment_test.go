@@ -44,7 +44,7 @@ func containmentScenarios() []containmentScenario {
 	}
 	for _, kind := range damage.Kinds {
 		for _, name := range []NodeFault{BitFlip, Truncation} {
-			all = append(all, one(string(name)+"-"+kind.Name, true, Fault{Name: name, File: kind, Share: 0.3, Stopped: true, For: time.Second}))
+			all = append(all, one(string(name)+"-"+kind.Name, kind.InMessageStore(), Fault{Name: name, File: kind, Share: 0.3, Stopped: true, For: time.Second}))
 		}
 	}
 	return append(all, one("flip-sst-running", true, Fault{Name: BitFlip, File: damage.Kinds[0], Share: 0.1, For: time.Second}))

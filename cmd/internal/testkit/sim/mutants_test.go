@@ -216,6 +216,13 @@ var mutants = []bug{
 		run:  "TestContainment/restore-all", want: `G10: kept:\d+: lost`,
 	},
 	{
+		name: "persist does not raise the feature level",
+		file: "cmd/node/compat/compat.go",
+		old:  `if f.inUse(u) {`,
+		new:  `if false {`,
+		run:  "TestContainment/downgrade", want: `G10: kept:\d+: lost`,
+	},
+	{
 		// Here a leader always has something to tell, and notices by that.
 		name: "an idle leader answers in the place of its followers",
 		file: "raftstore/quiet.go",

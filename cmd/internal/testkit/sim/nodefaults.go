@@ -183,11 +183,7 @@ func downgrade(o *node.Options) {
 	if o.Disk != nil {
 		o.Config.Node.DataDir = ""
 	}
-	tune := o.Log
-	o.Log = func(c *raftstore.Config) {
-		tune(c)
-		c.Level = raftstore.LevelReleased
-	}
+	o.Level = raftstore.LevelReleased
 }
 
 // killAndRestart cuts the power of nodes at the same instant, calls meanwhile, and starts them again.
