@@ -50,6 +50,9 @@ func containmentScenarios() []containmentScenario {
 	return append(all, one("flip-sst-running", true, Fault{Name: BitFlip, File: damage.Kinds[0], Share: 0.1, For: time.Second}))
 }
 
+// briefScenarios are those that run with -short or the race detector. The planted bugs need the first three.
+var briefScenarios = []string{"clock-ahead", "restore-all", "downgrade", "hang-leader", "flip-sst", "flip-raft-log"}
+
 // TestContainment checks G10 for each kind of node fault. The flag -seed selects another seed, and -simlog prints the nodes' logs.
 func TestContainment(t *testing.T) {
 	t.Parallel()
@@ -61,6 +64,9 @@ func TestContainment(t *testing.T) {
 		t.Run(sc.name, func(t *testing.T) {
 			if sc.pending && !*pending {
 				t.Skip("run with -pending")
+			}
+			if brief() && !slices.Contains(briefScenarios, sc.name) {
+				t.Skip("not part of the short run")
 			}
 			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true, LogFiles: Schedule(sc.faults).damagesLog()}, func(s *Sim) (*History, []Violation) {
 				h, found := s.Contain(sc.faults...)

@@ -220,7 +220,7 @@ var mutants = []bug{
 		file: "cmd/node/compat/compat.go",
 		old:  `if f.inUse(u) {`,
 		new:  `if false {`,
-		run:  "TestContainment/downgrade", want: `G10: kept:\d+: lost`,
+		run:  "TestContainment/downgrade", want: "G10",
 	},
 	{
 		// Here a leader always has something to tell, and notices by that.

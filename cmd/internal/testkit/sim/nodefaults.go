@@ -170,7 +170,7 @@ func (s *Sim) runDowngraded(n *Node, d time.Duration) {
 	n.downgraded.Store(true)
 	s.up(n)
 	if await(d, 250*time.Millisecond, n.Ready) {
-		s.fail("node %d is ready after a downgrade to a release that stores no messages", n.Index)
+		s.violate("G10", "node %d is ready after a downgrade to a release that stores no messages", n.Index)
 		time.Sleep(d)
 	}
 	end()

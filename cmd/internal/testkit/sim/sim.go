@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -124,7 +125,7 @@ type Sim struct {
 	mu       sync.Mutex
 	nodes    []*Node
 	clients  []*Client
-	failures []string
+	failures []Violation
 	cuts     map[route]int // how many faults cut each directed pair of nodes
 	rejects  map[route]int // how many let each pair reject each other; from is less than to
 	slow     map[route]int // how many slow each pair down
@@ -249,23 +250,22 @@ func (s *Sim) note(format string, args ...any) {
 }
 
 // fail notes something that must not happen whatever the schedule.
-func (s *Sim) fail(format string, args ...any) {
+func (s *Sim) fail(format string, args ...any) { s.violate("run", format, args...) }
+
+// violate records a violation that is observed during the run instead of being derived from the history.
+func (s *Sim) violate(promise, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	s.note("FAILURE: %s", text)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.failures = append(s.failures, text)
+	s.failures = append(s.failures, Violation{Promise: promise, What: text})
 }
 
 // Failures are what was noted as such.
 func (s *Sim) Failures() []Violation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var out []Violation
-	for _, f := range s.failures {
-		out = append(out, Violation{Promise: "run", What: f})
-	}
-	return out
+	return slices.Clone(s.failures)
 }
 
 // logger is where a node's own words go.
