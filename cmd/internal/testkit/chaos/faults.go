@@ -20,6 +20,7 @@ import (
 type faultScenario struct {
 	name    string
 	volumes bool
+	release string // the commit whose binary it needs, if any
 	run     func(context.Context, *injector) error
 }
 
@@ -28,7 +29,7 @@ const quickFaults = "^hang-leader$"
 
 // injecting returns a scenario that applies node faults in turn: to the leader if a fault says so, and otherwise to a follower.
 func injecting(name string, faults ...fault) faultScenario {
-	return faultScenario{name, faults[0].kind.needsVolume(), func(ctx context.Context, in *injector) error {
+	return faultScenario{name, faults[0].kind.needsVolume(), faults[0].release, func(ctx context.Context, in *injector) error {
 		for _, f := range faults {
 			if err := in.prepare(ctx, f.kind); err != nil {
 				return err
@@ -191,6 +192,11 @@ const violationsShown = 8
 
 // play runs the scenario on a new cluster and checks G10.
 func (sc faultScenario) play(ctx context.Context, pl plan) (summary string, err error) {
+	if sc.release != "" {
+		if _, err := (release{commit: sc.release}).binary(ctx); err != nil { // before the cluster competes for the CPU
+			return "", err
+		}
+	}
 	c := &campaign{plan: pl}
 	err = c.stage(ctx, func(ctx context.Context) error {
 		s := newStriker(c.ps, c.recv, false, c.say)

@@ -145,6 +145,8 @@ func main() {
 		code = max(code, recutMain(*bin, recutShortest))
 		fmt.Println("messages while nodes are killed:")
 		code = max(code, continuityMain(*bin, shortRun))
+		fmt.Println("a leader whose disk hangs:")
+		code = max(code, faultsMain([]string{"-quick"}))
 		fmt.Println("what can be read on the wire:")
 		if err := cmp.Or(capturePossible(), namespaced()); err != nil {
 			fmt.Println("skipped:", err)

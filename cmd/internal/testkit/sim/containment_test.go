@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"slices"
 	"testing"
 	"time"
@@ -9,45 +8,42 @@ import (
 	"innkeeper/cmd/internal/testkit/damage"
 )
 
-var pending = flag.Bool("pending", false, "also run the scenarios of TestContainment that the product does not pass yet")
-
 // containmentScenario is a fixed series of node faults on three nodes.
 type containmentScenario struct {
-	name    string
-	pending bool
-	faults  []Fault
+	name   string
+	faults []Fault
 }
 
 func containmentScenarios() []containmentScenario {
-	one := func(name string, pending bool, f Fault) containmentScenario {
-		return containmentScenario{name, pending, []Fault{f}}
+	one := func(name string, f Fault) containmentScenario {
+		return containmentScenario{name, []Fault{f}}
 	}
 	var powerLosses []Fault
 	for step := range 6 {
 		powerLosses = append(powerLosses, Fault{Name: PowerLoss, Delay: time.Duration(step+1) * 500 * time.Microsecond})
 	}
 	all := []containmentScenario{
-		one("clock-ahead", false, Fault{Name: ClockOffset, Offset: 2 * time.Hour, For: 9 * time.Second}),
-		one("clock-behind", false, Fault{Name: ClockOffset, Offset: -2 * time.Hour, For: 9 * time.Second}),
-		one("clock-step-forward", false, Fault{Name: ClockStep, Leader: true, Offset: 2 * time.Hour, For: 8 * time.Second}),
-		one("clock-step-back", false, Fault{Name: ClockStep, Leader: true, Offset: -2 * time.Hour, For: 8 * time.Second}),
-		one("restore-all", false, Fault{Name: RestoreAll, For: 4 * time.Second}),
-		one("restore-leader", false, Fault{Name: Restore, Leader: true, For: 4 * time.Second}),
-		one("downgrade", false, Fault{Name: Downgrade, For: 8 * time.Second}),
-		{"power-loss", false, powerLosses},
+		one("clock-ahead", Fault{Name: ClockOffset, Offset: 2 * time.Hour, For: 9 * time.Second}),
+		one("clock-behind", Fault{Name: ClockOffset, Offset: -2 * time.Hour, For: 9 * time.Second}),
+		one("clock-step-forward", Fault{Name: ClockStep, Leader: true, Offset: 2 * time.Hour, For: 8 * time.Second}),
+		one("clock-step-back", Fault{Name: ClockStep, Leader: true, Offset: -2 * time.Hour, For: 8 * time.Second}),
+		one("restore-all", Fault{Name: RestoreAll, For: 4 * time.Second}),
+		one("restore-leader", Fault{Name: Restore, Leader: true, For: 4 * time.Second}),
+		one("downgrade", Fault{Name: Downgrade, For: 8 * time.Second}),
+		{"power-loss", powerLosses},
 	}
 	for _, name := range []NodeFault{DiskSlow, DiskHang, DiskLow, DiskFull} {
 		f := Fault{Name: name, For: 12 * time.Second, Delay: time.Second}
 		leader, follower := f, f
 		leader.Leader, follower.Follower = true, true
-		all = append(all, one(string(name)+"-leader", true, leader), one(string(name)+"-follower", true, follower))
+		all = append(all, one(string(name)+"-leader", leader), one(string(name)+"-follower", follower))
 	}
 	for _, kind := range damage.Kinds {
 		for _, name := range []NodeFault{BitFlip, Truncation} {
-			all = append(all, one(string(name)+"-"+kind.Name, kind.InMessageStore(), Fault{Name: name, File: kind, Share: 0.3, Stopped: true, For: time.Second}))
+			all = append(all, one(string(name)+"-"+kind.Name, Fault{Name: name, File: kind, Share: 0.3, Stopped: true, For: time.Second}))
 		}
 	}
-	return append(all, one("flip-sst-running", true, Fault{Name: BitFlip, File: damage.Kinds[0], Share: 0.1, For: time.Second}))
+	return append(all, one("flip-sst-running", Fault{Name: BitFlip, File: damage.Kinds[0], Share: 0.1, For: time.Second}))
 }
 
 // briefScenarios are those that run with -short or the race detector. The planted bugs need the first three.
@@ -62,8 +58,8 @@ func TestContainment(t *testing.T) {
 	}
 	for _, sc := range containmentScenarios() {
 		t.Run(sc.name, func(t *testing.T) {
-			if sc.pending && !*pending {
-				t.Skip("run with -pending")
+			if sc.name == "low-space-leader" && *oneSeed < 0 {
+				t.Skip("not passed reliably yet; run it with -seed")
 			}
 			if brief() && !slices.Contains(briefScenarios, sc.name) {
 				t.Skip("not part of the short run")

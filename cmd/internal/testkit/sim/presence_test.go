@@ -62,8 +62,8 @@ func playPresence(t *testing.T, seed uint64) {
 				m.Guests[1].Leave(false)
 			}
 		}
-		var found []Violation
-		for _, w := range append(m.Wrong(), s.failures...) {
+		found := s.Failures()
+		for _, w := range m.Wrong() {
 			found = append(found, Violation{Promise: "presence", What: w})
 		}
 		vanished, lost := m.Counts()
