@@ -212,7 +212,7 @@ func (s *dirSession) Set(key, val []byte) error {
 	return err
 }
 
-// setManifest skips the write during a shortage of file descriptors; Get then returns the old value, and the Store tries again.
+// setManifest skips the write without file descriptors or disk space; Get then returns the old value, and the Store tries again.
 func (s *dirSession) setManifest(val []byte) error {
 	if s.killed.Load() {
 		return errKilled
@@ -220,7 +220,7 @@ func (s *dirSession) setManifest(val []byte) error {
 	err := writeFileAtomic(s.dir.path, manifestFile, val)
 	if err == nil {
 		s.manifest.Store(&val)
-	} else if isShortage(err) {
+	} else if isShortage(err) || isNoSpace(err) {
 		return nil
 	}
 	return err

@@ -271,7 +271,8 @@ func (s *Store) Stats() Stats {
 		Entries: s.stats.entries.Load(), EntryBytes: s.stats.bytes.Load(),
 		Commits: s.stats.commits.read(), Fsyncs: s.disk.fsyncs(), Snapshots: s.stats.snapshots.Load(),
 		Proposed: s.stats.proposed.Load(), Refused: s.stats.refused.Load(), Retries: s.stats.retries.Load(),
-		Pending: int(s.stats.pending.Load()),
+		Pending:       int(s.stats.pending.Load()),
+		StaleDetected: s.stats.stale.Load(), DamageDiscarded: s.stats.discarded.Load(),
 	}
 	s.fsm.mu.Lock()
 	defer s.fsm.mu.Unlock()

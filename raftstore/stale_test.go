@@ -197,7 +197,7 @@ func TestLeaderReportsAndRepairsAStaleFollower(t *testing.T) {
 		c.disks[follower] = copied
 		c.open(follower)
 		c.everyoneHas("row")
-		if !log.has("stale Raft state detected on a follower") {
+		if !log.has("stale Raft state detected on a follower") || leader.Stats().StaleDetected != 1 {
 			t.Error("the leader did not report the follower")
 		}
 	})
@@ -217,6 +217,9 @@ func TestDiscardedNodeDoesNotVote(t *testing.T) {
 		c.open(c.holder)
 		c.everyoneHas("acknowledged")
 		time.Sleep(time.Second)
+		if n := c.stores[c.restored].Stats().DamageDiscarded; n != 1 {
+			t.Errorf("%d discards counted, want 1", n)
+		}
 
 		// The repaired node counts again, also after a restart.
 		c.kill(c.holder)

@@ -36,6 +36,9 @@ type Stats struct {
 	Proposed, Refused       uint64    // transitions proposed here; of them refused since their epoch is over
 	Retries                 uint64    // batches sent again
 	Pending                 int       // transitions proposed here that wait for their outcome
+
+	StaleDetected   uint64 // times that this node, or a follower while this node led, was found to have lost committed entries
+	DamageDiscarded uint64 // 1 if this Store started on state that had been discarded
 }
 
 // histogram is a Histogram that is written from many goroutines.
@@ -68,4 +71,5 @@ type counters struct {
 	entries, bytes, snapshots  atomic.Uint64
 	proposed, refused, retries atomic.Uint64
 	pending                    atomic.Int64
+	stale, discarded           atomic.Uint64
 }

@@ -87,10 +87,11 @@ func (s *Store) guardVotes() (discarded string, err error) {
 	initial := trustCurrent
 	if len(cause) > 0 {
 		initial = trustDiscarded
+		s.stats.discarded.Add(1)
 	} else if s.HasState() {
 		initial = trustUnverified
 	}
-	s.votes, s.witness = newVoteGuard(initial, s.config.VoterWait, s.otherVoters), loadWitness(saved, s.log)
+	s.votes, s.witness = newVoteGuard(initial, s.config.VoterWait, s.otherVoters), loadWitness(saved, s.log, &s.stats)
 	return string(cause), nil
 }
 
@@ -172,6 +173,7 @@ func (v survey) askAll(ctx context.Context) (provedStale bool) {
 			s.votes.with(func(p *votePolicy) { proof = p.record(server.ID, r, last, time.Now()) })
 			if proof { // at most once
 				provedStale = true
+				s.stats.stale.Add(1)
 				s.log.Warn("stale Raft state detected: this node has lost committed entries, as after restoring a copy of its disk; it will receive them from a leader",
 					"last_index", last, "acknowledged_index", r.witnessed, "witness", server.ID)
 			}

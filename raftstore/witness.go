@@ -18,7 +18,8 @@ var keyWitness = []byte("innkeeper.witness")
 // witness remembers, for each server including this one, a committed index that the server has stored. Raft never removes a committed
 // entry from the end of a log, so a server whose log ends before that index has lost data. It is safe for concurrent use.
 type witness struct {
-	log *slog.Logger
+	log   *slog.Logger
+	stats *counters
 
 	mu       sync.Mutex
 	indexes  map[string]uint64 // by node
@@ -26,8 +27,8 @@ type witness struct {
 }
 
 // loadWitness decodes what encode returned. A damaged value is ignored, because it could accuse a healthy server.
-func loadWitness(b []byte, log *slog.Logger) *witness {
-	w := &witness{log: log, indexes: map[string]uint64{}, reported: map[string]uint64{}}
+func loadWitness(b []byte, log *slog.Logger, stats *counters) *witness {
+	w := &witness{log: log, stats: stats, indexes: map[string]uint64{}, reported: map[string]uint64{}}
 	body, ok := cutChecksum(b)
 	for d := (decoder{rest: body}); ok && len(d.rest) > 0; {
 		node := d.string(stringBytesMax)
@@ -72,6 +73,7 @@ func (w *witness) reportLoss(node string, had, has uint64) {
 	w.reported[node] = had
 	w.mu.Unlock()
 	if first {
+		w.stats.stale.Add(1)
 		w.log.Warn("stale Raft state detected on a follower; sending it the entries that it has lost", "peer", node, "last_index", has, "acknowledged_index", had)
 	}
 }

@@ -39,6 +39,7 @@ func (b *boot) logStats() admin.LogStats {
 		LastIndex: s.LastIndex, CommitIndex: s.AppliedIndex, AppliedIndex: s.AppliedIndex,
 		Commits: s.Commits.Count, CommitTime: s.Commits.Sum, Transitions: s.Proposed,
 		FirstSeq: s.FirstEvent, LastSeq: s.LastEvent, Occupied: s.Occupied,
+		StaleDetected: s.StaleDetected, DamageDiscarded: s.DamageDiscarded,
 	}
 }
 

@@ -39,6 +39,8 @@ type LogStats struct {
 	FirstSeq     uint64        // oldest event retained
 	LastSeq      uint64        // newest event
 	Occupied     int           // channels occupied in the whole cluster
+
+	StaleDetected, DamageDiscarded uint64 // repairs of Raft state
 }
 
 // RuleStats is how one event rule fares. The counters are of this process.
@@ -158,6 +160,7 @@ var (
 	lostLogLines     = desc("lost_log_lines_total", "Log lines dropped because the log's reader was too slow or had closed.")
 	spans            = desc("trace_spans_total", "Trace spans by outcome: sent, or dropped because the buffer was full or the collector rejected them.", "outcome")
 	leader           = desc("leader", "1 while this node is the Raft leader, else 0.")
+	logRepairs       = desc("log_repairs_total", "Repairs of Raft state, by cause: stale (this node, or a follower of it, had lost committed entries) or damaged (this node discarded its log).", "cause")
 	term             = desc("log_term", "Current Raft term of this node.")
 	index            = desc("log_index", "Highest Raft index that this node has stored, seen committed, or applied.", "reached")
 	commitSeconds    = desc("log_commit_seconds", "Commit latency of this node's proposals, in seconds.")
@@ -269,6 +272,8 @@ func collectNode(out chan<- prometheus.Metric, s NodeStats) {
 func collectLog(out chan<- prometheus.Metric, s LogStats) {
 	gauge(out, leader, one(s.Leader))
 	gauge(out, term, s.Term)
+	counter(out, logRepairs, s.StaleDetected, "stale")
+	counter(out, logRepairs, s.DamageDiscarded, "damaged")
 	gauge(out, index, s.LastIndex, "stored")
 	gauge(out, index, s.CommitIndex, "committed")
 	gauge(out, index, s.AppliedIndex, "applied")

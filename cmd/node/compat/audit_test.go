@@ -44,7 +44,7 @@ var firstRelease = strings.Fields(`
 	field:namespaces.id field:namespaces.pushEnabled field:namespaces.mutableMessages field:namespaces.occupiedBy
 	field:namespaces.vacatedDelay field:namespaces.presenceMembers field:namespaces.config field:namespaces.created field:namespaces.modified
 
-	table:apps table:revocations table:nonces table:limits table:limit-levels table:meter table:stats
+	table:apps table:revocations table:nonces table:limits table:limit-levels table:meter table:meter-taken table:stats
 `)
 
 func fileNamespace(n config.Namespace) Usage {
@@ -115,7 +115,7 @@ func leaves(t reflect.Type, tag, prefix string) (paths []string) {
 }
 
 // tableConstant matches the declaration of a table's name: an identifier that begins or ends with "table", or is Name.
-var tableConstant = regexp.MustCompile(`(?m)^(?:const |\t)(?:[tT]able\w*|\w+Table|Name) += "([a-z][a-z0-9_-]*)"`)
+var tableConstant = regexp.MustCompile(`(?m)^(?:const |\t)(?:[tT]able\w*|\w+Table|Name)(?:, \w+)* += "([a-z][a-z0-9_-]*)"`)
 
 // tables lists the tables of the partition log that the product's source code declares.
 func tables(t *testing.T) (names []string) {
