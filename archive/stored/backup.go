@@ -23,7 +23,11 @@ func (m *Messages) Backup(ctx context.Context) (func(io.Writer) error, error) {
 	from := make([]remote.Source, len(table.Slots))
 	for i, slot := range table.Slots {
 		var err error
-		if from[i], err = m.ownerArchive(ctx, s, place{table.Began, uint32(i)}, slot.Owner); err != nil {
+		at := place{table.Began, uint32(i)}
+		if from[i], err = m.ownerArchive(ctx, s, at, slot.Owner); err == nil {
+			err = m.awaitVerified(ctx, at, slot.Owner)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("the messages of partition %d cannot be read on node %s: %w; try again later", i, slot.Owner, err)
 		}
 	}
@@ -35,6 +39,10 @@ func (m *Messages) Backup(ctx context.Context) (func(io.Writer) error, error) {
 		for i, source := range from {
 			if err := m.backUpPart(ctx, w, source, ring.First(uint32(i), len(from)), ring.Last(uint32(i), len(from))); err != nil {
 				return fmt.Errorf("partition %d: %w", i, err)
+			}
+			// The owner may have restarted, or have lost the partition and removed its copy, since the backup began.
+			if verified, err := m.isVerifiedOn(ctx, place{table.Began, uint32(i)}, table.Slots[i].Owner); !verified {
+				return errors.Join(fmt.Errorf("partition %d: the copy on node %s changed during the backup; try again", i, table.Slots[i].Owner), err)
 			}
 		}
 		m.Logger.Info("backup of messages written", "channels", w.Channels, "publishes", w.Publishes)

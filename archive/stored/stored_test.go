@@ -405,6 +405,7 @@ func TestBackupHasWhatLostPersist(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.owner = "a"
+	a.Verify(1, 0)
 	var file bytes.Buffer
 	write, err := a.Backup(t.Context())
 	if err == nil {

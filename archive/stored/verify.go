@@ -1,10 +1,14 @@
 package stored
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
+	"time"
 
 	"innkeeper/archive"
 	"innkeeper/archive/remote"
@@ -27,10 +31,43 @@ type verification struct {
 	merged   map[string]bool // members whose messages are on this disk
 }
 
-// verified reports whether this disk is known to have every acknowledged message of a partition. m.mu is held.
+// verified reports whether this disk is known to have every acknowledged message of a partition. A partition of an earlier layout never
+// is, because its messages may have been removed as a surplus copy under the current one. m.mu is held.
 func (m *Messages) verified(at place) bool {
 	v, p := m.verifications[at], m.parts[at]
-	return v != nil && v.verified && p != nil && len(p.lacks) == 0
+	return v != nil && v.verified && p != nil && len(p.lacks) == 0 && at.layout >= m.Cluster.Table().Began
+}
+
+// verifyWait is how long a backup waits for the verification of a partition.
+const verifyWait = 5 * time.Second
+
+// awaitVerified waits until a node's copy of a partition is verified. A node of the previous release cannot tell, and is accepted.
+func (m *Messages) awaitVerified(ctx context.Context, at place, node string) error {
+	for deadline := time.Now().Add(verifyWait); ; {
+		verified, err := m.isVerifiedOn(ctx, at, node)
+		if verified || err != nil {
+			return err
+		}
+		down := slices.DeleteFunc(m.Cluster.Nodes(), func(n string) bool { return n == m.Node || m.Cluster.IsLive(n) })
+		switch {
+		case len(down) > 0:
+			return fmt.Errorf("its copy may be incomplete until it has been compared with %s: start those nodes, or remove them with `innkeeper cluster remove`", strings.Join(down, ", "))
+		case time.Now().After(deadline):
+			return fmt.Errorf("%w or compared with other nodes", errFetching)
+		case !m.pause(settlePoll) || ctx.Err() != nil:
+			return cmp.Or(ctx.Err(), m.life.Err())
+		}
+	}
+}
+
+func (m *Messages) isVerifiedOn(ctx context.Context, at place, node string) (bool, error) {
+	if node == m.Node {
+		m.mu.RLock()
+		defer m.mu.RUnlock()
+		return m.verified(at), nil
+	}
+	a, err := m.ask(ctx, node, question{at, forever})
+	return err == nil && (a.verified || !m.Cluster.VerifiesMessages(node)), err
 }
 
 // Verify implements channel.Archive.

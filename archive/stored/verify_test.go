@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -266,4 +267,40 @@ func TestOlderSourceIsUnverified(t *testing.T) {
 	w.joins("a", 10, "level2")
 	w.verifiedWith("[1 2]", "a")
 	w.stop("a", "level2")
+}
+
+// A backup never silently lacks the messages that a stale owner has yet to recover.
+func TestBackupNeedsAVerifiedOwner(t *testing.T) {
+	w := replicated(t)
+	w.publish(1, 2, "a", "b")
+	w.publish(3, 3, "b")
+	w.stop("a", "b")
+	w.mu.Lock()
+	w.owner = "a"
+	w.mu.Unlock()
+	w.start("a").Verify(1, 0)
+	for _, node := range []string{"a", "c"} {
+		if _, err := w.runs[node].Backup(t.Context()); err == nil || !strings.Contains(err.Error(), "compared with b") {
+			t.Errorf("backup on %s while b is down: %v", node, err)
+		}
+	}
+	w.start("b")
+	w.verifiedWith("[1 2 3]", "a")
+	write, err := w.runs["c"].Backup(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file bytes.Buffer
+	if err := write(&file); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := Restore(&file, t.TempDir()); err != nil || n.Publishes != 3 {
+		t.Errorf("restored %+v, %v; want 3 publishes", n, err)
+	}
+	w.stop("a")
+	w.start("a")
+	if err := write(&file); err == nil {
+		t.Error("a backup succeeds although the owner restarted after it began")
+	}
+	w.stop("a", "b", "c")
 }
