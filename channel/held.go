@@ -97,6 +97,10 @@ func (a *activation) heldUntil() time.Duration {
 func (a *activation) turnDown(list []Input) {
 	p := a.tenure.partition
 	for i := range list {
-		p.host.refuse(p.host.roster.Load().ids[list[i].From-1], p.id, a.tenure.epoch, list[i].request(), frame.Busy)
+		why := frame.Busy // gateways repeat reads that are refused with it
+		if list[i].Kind == InPublish {
+			why = frame.StoreUnavailable
+		}
+		p.host.refuse(p.host.roster.Load().ids[list[i].From-1], p.id, a.tenure.epoch, list[i].request(), why)
 	}
 }

@@ -46,7 +46,7 @@ func TestRefusedPublishIsNotDeliveredLater(t *testing.T) {
 		}
 		time.Sleep(heldFor)
 		synctest.Wait()
-		if p := one[*frame.Published](h, boot1); p.Refusal != frame.Busy {
+		if p := one[*frame.Published](h, boot1); p.Refusal != frame.StoreUnavailable {
 			t.Errorf("after %v: %+v, want busy", heldFor, p)
 		}
 		disk.away.Store(false)
@@ -89,7 +89,7 @@ func TestWhatWaitsForTheDiskStaysInOrder(t *testing.T) {
 		say("ann", 3)
 		say("cleo", 4)
 		time.Sleep(heldFor / 2)
-		answers(fmt.Sprint("1 ", frame.Busy), fmt.Sprint("3 ", frame.Busy))
+		answers(fmt.Sprint("1 ", frame.StoreUnavailable), fmt.Sprint("3 ", frame.StoreUnavailable))
 		disk.away.Store(false)
 		time.Sleep(heldFor/2 - time.Millisecond)
 		answers(fmt.Sprint("2 ", frame.Accepted), fmt.Sprint("4 ", frame.Accepted))
@@ -106,7 +106,7 @@ func TestRequestsForAnAbsentDiskAreBounded(t *testing.T) {
 			h.publish(boot1, "room", req)
 			synctest.Wait()
 		}
-		if p := one[*frame.Published](h, boot1); p.Req != heldMax || p.Refusal != frame.Busy {
+		if p := one[*frame.Published](h, boot1); p.Req != heldMax || p.Refusal != frame.StoreUnavailable {
 			t.Errorf("%+v, want that the last one is refused", p)
 		}
 	})

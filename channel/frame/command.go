@@ -187,25 +187,26 @@ type Refusal uint8
 // The refusals. A sender may repeat what was refused: nothing of it was done, but for OutOfTurn, where an owner before may
 // have done it.
 const (
-	Accepted        Refusal = iota
-	NotOwner                // the partition is not served here, or not yet
-	Busy                    // the channel's mailbox is full
-	TooManyMembers          // the presence set is full
-	MembersTooLarge         // the data of all members would take too much room
-	TooManyChannels         // the app has as many channels open as it may
-	AccountChannels         // its account has
-	OpenedTooFast           // channels are opened faster than the app or its account may
-	TooFast                 // messages are published faster than the channel takes them
-	NotMutable              // messages of the channel are not changed or annotated
-	NotFound                // the message is not kept, or never was
-	NotOwn                  // the message is another client's
-	NotAppendable           // text can be appended to text of the same encoding only
-	TooLarge                // the message would be larger than the publisher allows
-	Overtaken               // a change of members was refused before, and what its client said later was not
-	OutOfTurn               // what its connection published later was taken; whether this was, is not known any more
-	DiskFull                // the disk of the owner or of a replica has no room for stored messages
-	DiskBehind              // the owner's disk does not keep up with the writes
-	StorageLimit            // the app has reached its limit of stored messages
+	Accepted         Refusal = iota
+	NotOwner                 // the partition is not served here, or not yet
+	Busy                     // the channel's mailbox is full
+	TooManyMembers           // the presence set is full
+	MembersTooLarge          // the data of all members would take too much room
+	TooManyChannels          // the app has as many channels open as it may
+	AccountChannels          // its account has
+	OpenedTooFast            // channels are opened faster than the app or its account may
+	TooFast                  // messages are published faster than the channel takes them
+	NotMutable               // messages of the channel are not changed or annotated
+	NotFound                 // the message is not kept, or never was
+	NotOwn                   // the message is another client's
+	NotAppendable            // text can be appended to text of the same encoding only
+	TooLarge                 // the message would be larger than the publisher allows
+	Overtaken                // a change of members was refused before, and what its client said later was not
+	OutOfTurn                // what its connection published later was taken; whether this was, is not known any more
+	DiskFull                 // the disk of the owner or of a replica has no room for stored messages
+	DiskBehind               // the owner's disk does not keep up with the writes
+	StorageLimit             // the app has reached its limit of stored messages
+	StoreUnavailable         // the publish depends on stored messages that cannot be read now
 )
 
 // DataKind says what a message's Data is.

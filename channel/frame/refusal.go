@@ -4,7 +4,7 @@ package frame
 // storage refusals as internal errors, so they receive Busy. peerLevel is called only for those refusals. m is not modified.
 func WithKnownRefusal(m ToGateway, peerLevel func() int) ToGateway {
 	p, ok := m.(*Published)
-	if !ok || p.Refusal != DiskFull && p.Refusal != DiskBehind && p.Refusal != StorageLimit || peerLevel() >= Level3 {
+	if !ok || p.Refusal < DiskFull || p.Refusal > StoreUnavailable || peerLevel() >= Level3 {
 		return m
 	}
 	busy := *p

@@ -15,6 +15,9 @@ const (
 	// A disk is slow if it spent slowTicks of the last windowTicks in writes that took at least slowWrite.
 	slowWrite              = 500 * time.Millisecond
 	slowTicks, windowTicks = 16, 24
+	// evacuateAfter is how long a disk must be full before its node asks to be cordoned. Nodes measure their free space once per
+	// second, so by then all that share the disk have reported it too.
+	evacuateAfter = 2 * time.Second
 )
 
 // Condition is the state of a disk. The values are sent between nodes and are ordered by severity.
@@ -23,7 +26,7 @@ type Condition uint8
 // The conditions of a disk.
 const (
 	OK      Condition = iota
-	Low               // was full, and has not regained enough space to take partitions back
+	Low               // too little space is free to fetch the messages of more partitions
 	Full              // the reserve for the Raft log is reached, so new messages are not stored
 	Slow              // writes complete, but have been slow for several seconds
 	Stalled           // a write does not complete
@@ -72,13 +75,15 @@ type Space struct {
 type reading struct {
 	condition Condition
 	latency   time.Duration // of the slowest write in the last second, complete or not
+	evacuate  bool          // the disk has been full, and has been at least low ever since
 }
 
 // detector classifies a disk from its samples. It does no I/O and reads no clock.
 type detector struct {
-	slow    uint32           // one bit per tick, the latest in bit 0: a slow write was in progress
-	recent  [4]time.Duration // slowest write of each of the latest ticks
-	wasFull bool
+	slow     uint32           // one bit per tick, the latest in bit 0: a slow write was in progress
+	recent   [4]time.Duration // slowest write of each of the latest ticks
+	fullFor  time.Duration
+	evacuate bool
 }
 
 func (d *detector) observe(s sample) reading {
@@ -91,9 +96,12 @@ func (d *detector) observe(s sample) reading {
 		d.slow |= 1<<min((slowest+tick-1)/tick, windowTicks) - 1
 	}
 	d.slow &= 1<<windowTicks - 1
-	d.wasFull = s.space.Full || d.wasFull && s.space.Low
+	if d.fullFor += tick; !s.space.Full {
+		d.fullFor = 0
+	}
+	d.evacuate = d.fullFor >= evacuateAfter || d.evacuate && (s.space.Full || s.space.Low)
 
-	r := reading{latency: slices.Max(d.recent[:])}
+	r := reading{latency: slices.Max(d.recent[:]), evacuate: d.evacuate}
 	switch {
 	case pending >= stallAfter && (s.noSpace || s.space.Blocked >= stallAfter):
 		r.condition = NoSpace
@@ -103,7 +111,7 @@ func (d *detector) observe(s sample) reading {
 		r.condition = Slow
 	case s.space.Full:
 		r.condition = Full
-	case d.wasFull:
+	case s.space.Low:
 		r.condition = Low
 	}
 	return r

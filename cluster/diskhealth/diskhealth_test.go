@@ -2,6 +2,7 @@ package diskhealth
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,10 +31,8 @@ func TestDetector(t *testing.T) {
 		{"a slow write every three seconds", repeat(10, append(repeat(9, sample{}), slowWrite...)...), OK},
 		{"the log waits for space", []sample{{pending: time.Second, noSpace: true}}, NoSpace},
 		{"the message store waits for space", []sample{{space: Space{Full: true, Blocked: time.Second}}}, NoSpace},
-		{"filling up", []sample{low}, OK},
+		{"filling up", []sample{low}, Low},
 		{"full", []sample{low, full}, Full},
-		{"partly freed", []sample{full, low}, Low},
-		{"freed, and filling up again", []sample{full, {}, low}, OK},
 	} {
 		var d detector
 		var got reading
@@ -46,6 +45,27 @@ func TestDetector(t *testing.T) {
 	}
 }
 
+func TestEvacuationBeginsWhenFullAndEndsWhenNoLongerLow(t *testing.T) {
+	full, low := Space{Full: true, Low: true}, Space{Low: true}
+	var d detector
+	for i, step := range []struct {
+		lasts time.Duration
+		space Space
+		want  bool
+	}{
+		{time.Minute, low, false}, {evacuateAfter - tick, full, false}, {tick, full, true},
+		{time.Minute, low, true}, {tick, Space{}, false}, {time.Minute, low, false},
+	} {
+		var got reading
+		for range step.lasts / tick {
+			got = d.observe(sample{space: step.space})
+		}
+		if got.evacuate != step.want {
+			t.Errorf("step %d: evacuate is %v", i, got.evacuate)
+		}
+	}
+}
+
 func TestPolicy(t *testing.T) {
 	type step struct {
 		lasts time.Duration
@@ -53,7 +73,7 @@ func TestPolicy(t *testing.T) {
 		checks
 		want stage // at the end
 	}
-	stalled, slow, healthy := reading{Stalled, 2 * time.Second}, reading{Slow, time.Second}, reading{}
+	stalled, slow, healthy := reading{condition: Stalled, latency: 2 * time.Second}, reading{condition: Slow, latency: time.Second}, reading{}
 	passing := checks{passed: checksToSuspend}
 	suspend := step{suspendAfter + tick, stalled, passing, suspended}
 	for name, steps := range map[string][]step{
@@ -64,7 +84,7 @@ func TestPolicy(t *testing.T) {
 			{soleCopyPatience, stalled, checks{passed: 9, soleCopy: true}, abdicated}, {tick, stalled, checks{passed: 9, soleCopy: true}, suspended},
 		},
 		"a relapse restarts the hold-down": {
-			suspend, {holdDownMin - tick, healthy, passing, suspended}, {tick, reading{OK, slowWrite}, passing, suspended},
+			suspend, {holdDownMin - tick, healthy, passing, suspended}, {tick, reading{condition: OK, latency: slowWrite}, passing, suspended},
 			{holdDownMin - tick, healthy, passing, suspended}, {tick, healthy, passing, rejoining},
 		},
 		"without a leader a slow node returns, but not a hung one": {
@@ -72,7 +92,7 @@ func TestPolicy(t *testing.T) {
 			{tick, slow, checks{leaderless: checksToReturn}, rejoining},
 		},
 		"a full disk needs its reserve back": {
-			suspend, {tick, reading{NoSpace, time.Second}, passing, suspended}, {time.Hour, reading{condition: Full}, passing, suspended},
+			suspend, {tick, reading{condition: NoSpace, latency: time.Second}, passing, suspended}, {time.Hour, reading{condition: Full}, passing, suspended},
 			{holdDownMin, reading{condition: Low}, passing, rejoining},
 		},
 	} {
@@ -89,22 +109,25 @@ func TestPolicy(t *testing.T) {
 }
 
 func TestOnlyAMinorityIsCordoned(t *testing.T) {
+	type byNode = map[string]message
+	low, full, asks := message{condition: Low}, message{condition: Full}, message{condition: Full, evacuate: true}
 	for _, tc := range []struct {
-		conditions []Condition // of a, b, c and so on
-		want       []string
+		members string
+		reports byNode
+		want    string
 	}{
-		{[]Condition{Full}, nil},
-		{[]Condition{Full, OK}, nil},
-		{[]Condition{OK, Full, OK}, []string{"b"}},
-		{[]Condition{Low, OK, OK}, []string{"a"}},
-		{[]Condition{Full, Full, OK}, nil},
-		{[]Condition{Low, Low, Full}, []string{"c"}},
-		{[]Condition{Low, OK, Full, OK, OK}, []string{"a", "c"}},
+		{"a", byNode{"a": asks}, ""},
+		{"a b", byNode{"a": asks}, ""},
+		{"a b c", byNode{"a": {}, "b": asks}, "b"},
+		{"a b c", byNode{"b": full}, ""},
+		{"a b c", byNode{"a": full, "b": asks}, ""},
+		{"a b c", byNode{"a": low, "b": asks}, ""},
+		{"a b", byNode{"joining": asks}, "joining"},
+		{"a b c", byNode{"a": asks, "gone": low}, "a"},
+		{"a b c d e", byNode{"a": asks, "c": asks}, "a c"},
 	} {
-		members := []string{"a", "b", "c", "d", "e"}[:len(tc.conditions)]
-		got := cordon(members, func(node string) Condition { return tc.conditions[node[0]-'a'] })
-		if !slices.Equal(got, tc.want) {
-			t.Errorf("%v: cordoned %v, want %v", tc.conditions, got, tc.want)
+		if got := strings.Join(cordon(strings.Fields(tc.members), tc.reports), " "); got != tc.want {
+			t.Errorf("members %s, reports %v: cordoned %q, want %q", tc.members, tc.reports, got, tc.want)
 		}
 	}
 }
@@ -144,7 +167,7 @@ func TestTimeWithoutCPUIsNotDiskLatency(t *testing.T) {
 }
 
 func TestMessagesTolerateLaterVersions(t *testing.T) {
-	want := message{Stalled, true}
+	want := message{Stalled, true, true}
 	if got, err := decodeMessage(append(want.encode(), 1, 2, 3)); err != nil || got != want {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}

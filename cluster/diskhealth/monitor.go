@@ -16,6 +16,8 @@ const (
 	checkTimeoutMax = 2 * time.Second
 	// transferTimeout bounds a leadership transfer by a cordoned node.
 	transferTimeout = 2 * time.Second
+	// joinDelay leaves time for two reports that ask for a cordon.
+	joinDelay = evacuateAfter + reportEvery + 2*tick
 )
 
 // AskFunc has another node's [Monitor.Answer] called.
@@ -74,6 +76,8 @@ type Stats struct {
 // Monitor watches the disk for one boot of a node.
 type Monitor struct {
 	cfg     Config
+	created time.Time
+	mayJoin atomic.Bool
 	prober  prober
 	reports reports
 	status  atomic.Pointer[Status]
@@ -85,10 +89,10 @@ type Monitor struct {
 	policy      policy
 	checks      checks
 	healthy     []string // nodes that passed the latest check
-	cordoned    []string
+	report      message  // for the other nodes
 	exchanging  bool
 	exchanged   time.Time // when the latest exchange began
-	announced   Condition // in that exchange
+	announced   message   // in that exchange
 	reportUntil time.Time
 }
 
@@ -100,7 +104,10 @@ type round struct {
 
 // New returns a monitor that reports a healthy disk until Run finds otherwise.
 func New(cfg Config) *Monitor {
-	m := &Monitor{cfg: cfg, prober: prober{wake: make(chan struct{}, 1)}, results: make(chan round, 1)}
+	m := &Monitor{
+		cfg: cfg, created: time.Now(), prober: prober{wake: make(chan struct{}, 1)}, results: make(chan round, 1),
+		reports: reports{cluster: cfg.Cluster, byNode: map[string]message{}, received: map[string]time.Time{}},
+	}
 	m.status.Store(&Status{})
 	if cfg.History.handoverCount() > 0 {
 		m.reportUntil = time.Now().Add(reportTTL) // replaces the reports of the previous boot
@@ -119,11 +126,15 @@ func (m *Monitor) Stats() Stats {
 }
 
 // ConditionOf returns the condition of any node's disk. It is OK for a node that has reported no problem recently.
-func (m *Monitor) ConditionOf(node string) Condition {
-	if node == m.cfg.Node {
-		return m.Status().Condition
+func (m *Monitor) ConditionOf(node string) Condition { return m.reports.of(node) }
+
+// MayJoin is false during the first seconds of a node that starts on a full disk, so that it is cordoned before it is given
+// partitions whose messages it could not fetch. Once true, it stays true.
+func (m *Monitor) MayJoin() bool {
+	if !m.mayJoin.Load() && (!m.cfg.Space().Full || len(m.cfg.Cluster.Voters()) < 2 || time.Since(m.created) >= joinDelay) {
+		m.mayJoin.Store(true)
 	}
-	return m.reports.of(node)
+	return m.mayJoin.Load()
 }
 
 // Answer handles a request from another node's monitor.
@@ -132,7 +143,7 @@ func (m *Monitor) Answer(ctx context.Context, from string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	m.reports.set(from, request.condition)
+	m.reports.set(from, request)
 	if request.probe {
 		select {
 		case <-m.prober.request():
@@ -187,20 +198,12 @@ func (m *Monitor) publish(r reading) {
 	if now.Suspended && r.condition.responsive() {
 		now.Condition = m.policy.cause // until the hold-down time has passed
 	}
-	cordoned := cordon(m.cfg.Cluster.Members(), func(node string) Condition {
-		if node == m.cfg.Node {
-			return now.Condition
-		}
-		return m.reports.of(node)
-	})
-	if !slices.Equal(cordoned, m.cordoned) {
-		m.cordoned = cordoned
-		m.cfg.Cluster.Cordon(cordoned)
-	}
+	m.report = message{condition: now.Condition, probe: !now.Condition.responsive(), evacuate: r.evacuate && !now.Suspended}
+	cordoned := m.reports.set(m.cfg.Node, m.report)
 	switch {
 	case now.Suspended:
 		now.Reason = "the disk of this node " + m.policy.cause.problem() + "; the node has left the cluster and rejoins automatically when the disk recovers"
-	case slices.Contains(cordoned, m.cfg.Node):
+	case cordoned:
 		now.Reason = "the disk of this node " + now.Condition.problem() + "; other nodes serve its partitions until 10% of the disk, or 10 GB, is free"
 	}
 	if now != was {
@@ -254,9 +257,9 @@ func (m *Monitor) startRound(ctx context.Context, r reading) {
 	if status.Condition != OK {
 		m.reportUntil = now.Add(reportTTL)
 	}
-	request := message{condition: status.Condition, probe: !status.Condition.responsive()}
+	request := m.report
 	deciding := request.probe && !status.Suspended
-	due := deciding || status.Condition != m.announced || now.Before(m.reportUntil) && now.Sub(m.exchanged) >= reportEvery
+	due := deciding || request != m.announced || now.Before(m.reportUntil) && now.Sub(m.exchanged) >= reportEvery
 	if m.exchanging || !due {
 		return
 	}
@@ -268,7 +271,7 @@ func (m *Monitor) startRound(ctx context.Context, r reading) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.cfg.Cluster.Members(), voters))))
 	nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == m.cfg.Node })
 	transfer := status.Reason != "" && !status.Suspended
-	m.exchanging, m.exchanged, m.announced = true, now, status.Condition
+	m.exchanging, m.exchanged, m.announced = true, now, request
 	m.tasks.Go(func() {
 		asking, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()

@@ -3,6 +3,7 @@ package diskhealth
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 )
@@ -16,22 +17,33 @@ const reportTTL = 10 * time.Second
 type message struct {
 	condition Condition
 	probe     bool // in a request: respond only after a test write has completed
+	evacuate  bool // in a request: the sender asks to be cordoned
 }
+
+// The bits of the flag byte.
+const (
+	flagProbe = 1 << iota
+	flagEvacuate
+)
 
 var errMessage = errors.New("malformed disk report")
 
 func (m message) encode() []byte {
+	var flags byte
 	if m.probe {
-		return []byte{byte(m.condition), 1}
+		flags |= flagProbe
 	}
-	return []byte{byte(m.condition), 0}
+	if m.evacuate {
+		flags |= flagEvacuate
+	}
+	return []byte{byte(m.condition), flags}
 }
 
 func decodeMessage(b []byte) (message, error) {
 	if len(b) < 2 {
 		return message{}, errMessage
 	}
-	return message{condition: Condition(b[0]), probe: b[1]&1 != 0}, nil
+	return message{condition: Condition(b[0]), probe: b[1]&flagProbe != 0, evacuate: b[1]&flagEvacuate != 0}, nil
 }
 
 // exchange sends a request to all nodes and returns the conditions of those that respond before ctx ends.
@@ -58,39 +70,40 @@ func exchange(ctx context.Context, ask AskFunc, nodes []string, request message)
 	return responses
 }
 
-// reports holds the disk problems that other nodes have reported.
+// reports holds the latest report of each node, this one included, and keeps the cordon in line with them.
 type reports struct {
-	mu     sync.Mutex
-	byNode map[string]report
+	cluster Cluster
+
+	mu       sync.Mutex
+	byNode   map[string]message
+	received map[string]time.Time
+	cordoned []string
 }
 
-type report struct {
-	condition Condition
-	received  time.Time
-}
-
-func (r *reports) set(node string, c Condition) {
+// set records a report and returns whether its node is cordoned. The cluster has been told by then, so a node that has responded to
+// a report places no partitions against it, even if it becomes the leader right away.
+func (r *reports) set(node string, m message) (cordoned bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c == OK {
-		delete(r.byNode, node)
-		return
+	now := time.Now()
+	r.byNode[node], r.received[node] = m, now
+	for node, at := range r.received {
+		if now.Sub(at) > reportTTL {
+			delete(r.byNode, node)
+			delete(r.received, node)
+		}
 	}
-	if r.byNode == nil {
-		r.byNode = map[string]report{}
+	if nodes := cordon(r.cluster.Members(), r.byNode); !slices.Equal(nodes, r.cordoned) {
+		r.cordoned = nodes
+		r.cluster.Cordon(nodes)
 	}
-	r.byNode[node] = report{c, time.Now()}
+	return slices.Contains(r.cordoned, node)
 }
 
 func (r *reports) of(node string) Condition {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	report, ok := r.byNode[node]
-	if ok && time.Since(report.received) > reportTTL {
-		delete(r.byNode, node)
-		return OK
-	}
-	return report.condition
+	return r.byNode[node].condition
 }
 
 // prober runs one test write at a time. All who ask while one is running share the next.

@@ -109,16 +109,27 @@ func (p *policy) whileSuspended(r reading, c checks) stage {
 	return suspended
 }
 
-// cordon selects the nodes that must not own or replicate partitions: those that lack space, provided that they are a minority of
-// the members. Otherwise the remaining nodes could not take their load. Full disks take precedence over those that are only low.
-func cordon(members []string, conditionOf func(node string) Condition) []string {
-	for _, conditions := range [][]Condition{{Low, Full}, {Full}} {
-		nodes := slices.DeleteFunc(slices.Clone(members), func(node string) bool { return !slices.Contains(conditions, conditionOf(node)) })
-		if 2*len(nodes) < len(members) {
-			return nodes
+// cordon selects the nodes that must not own or replicate partitions: those that ask for it, provided that only a minority lacks
+// space. Otherwise the remaining nodes could not take the load. A node that asks counts even before it is a member.
+func cordon(members []string, reports map[string]message) (nodes []string) {
+	total, short := len(members), 0
+	for node, r := range reports {
+		member := slices.Contains(members, node)
+		if r.evacuate {
+			nodes = append(nodes, node)
+			if !member {
+				total++
+			}
+		}
+		if r.evacuate || member && (r.condition == Low || r.condition == Full) {
+			short++
 		}
 	}
-	return nil
+	if 2*short >= total {
+		return nil
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 // History remembers the handovers of a node across its boots. The zero value is ready to use.

@@ -28,5 +28,5 @@ func describeDisks(s cluster.Status) string {
 	if len(problems) == 0 {
 		return ""
 	}
-	return strings.Join(problems, ", ") + "; a node resumes its work automatically when its disk recovers"
+	return strings.Join(problems, ", ") + "; GET /readyz on a node says whether it has handed over its work"
 }

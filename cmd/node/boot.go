@@ -211,7 +211,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 		Join:   c.Node.Join, BootstrapExpect: c.Node.BootstrapExpect, Partitions: c.Cluster.Partitions,
 		TrustRefused: c.Cluster.TrustRefused == nil || *c.Cluster.TrustRefused,
 		Boottime:     n.opts.Boottime, Logger: b.log,
-		Stalled: b.stalled, Turns: &b.turns, MayJoin: func() bool { return b.clock.Settled() },
+		Stalled: b.stalled, Turns: &b.turns, MayJoin: func() bool { return b.clock.Settled() && b.diskMonitor.MayJoin() },
 	})
 	if err != nil {
 		return n.awaitsGossip(err)

@@ -366,7 +366,7 @@ func TestNodeWithAnAlmostFullDiskIsCordoned(t *testing.T) {
 	forLeaderAndFollower(t, "1% free", func(c *diskCluster, victim *diskNode, others []*diskNode) {
 		began := time.Now()
 		victim.files.SetFree(faultfs.Capacity / 100)
-		c.await("the node to notice", handoverLimit, func() bool { return victim.boot.Load().messages.Health().Full })
+		c.await("the handover", handoverLimit, func() bool { return others[0].member(victim).Owned == 0 })
 		c.publishAll(victim)
 		if took := time.Since(began); took > handoverLimit {
 			c.t.Errorf("all channels accepted publishes after %v", took)
@@ -387,6 +387,24 @@ func TestNodeWithAnAlmostFullDiskIsCordoned(t *testing.T) {
 		}
 		c.checkHistory(victim)
 		c.checkConnected(c.nodes...)
+	})
+}
+
+func TestNodeThatStartsOnAFullDiskGetsNoPartitions(t *testing.T) {
+	withDiskCluster(t, 3, func(c *diskCluster) {
+		victim, others := c.pick(false)
+		victim.log.fault.Store(&diskFault{hungUntil: time.Now().Add(handoverLimit)}) // the node rejoins under a new boot id
+		c.touchLog(others[0])
+		c.await("the node to leave", handoverLimit, func() bool { return others[0].member(victim).State == "dead" })
+		victim.files.SetFree(faultfs.Capacity / 100)
+		c.publishAll(others[0])
+		placement := others[0].Status().Table
+		c.await("the node to rejoin", 30*time.Second, func() bool { return others[0].member(victim).State == "alive" })
+		time.Sleep(handoverLimit)
+		if now := others[0].Status().Table; !slices.Equal(now, placement) {
+			c.t.Errorf("the placement changed from %v to %v", placement, now)
+		}
+		c.checkHistory(victim)
 	})
 }
 
@@ -465,8 +483,10 @@ func TestNobodyIsCordonedWhenMostDisksAreFull(t *testing.T) {
 				full := c.nodes[:size/2+1]
 				for _, n := range full {
 					n.files.SetFree(faultfs.Capacity / 100)
+					time.Sleep(900 * time.Millisecond) // they notice at different times
 				}
 				time.Sleep(handoverLimit)
+				c.checkNoHandover()
 				for _, n := range c.nodes {
 					c.must(n.Ready())
 				}

@@ -66,6 +66,8 @@ func Refused(r frame.Refusal) *Error {
 		return Errorf(Busy, "the message cannot be stored: the disk of the channel's node does not keep up with the writes; try again later")
 	case frame.StorageLimit:
 		return Errorf(Busy, "the message cannot be stored: the app has reached channels.persist_app_bytes; delete stored messages, or raise the limit")
+	case frame.StoreUnavailable:
+		return Errorf(Busy, "the stored messages of the channel cannot be read now: a disk does not respond, or the nodes that have them are down; try again")
 	case frame.TooManyMembers:
 		return Errorf(TooManyMembers, "the presence set of the channel is full; wait until members leave, or raise channels.presence_members")
 	case frame.MembersTooLarge:
