@@ -8,7 +8,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
+	"innkeeper/transport/gateway"
 )
 
 // observer passes on what the cluster room says. All calls come from one goroutine, in order.
@@ -53,7 +53,7 @@ func (o *observer) Release(part uint32, epoch uint64) {
 
 func (o *observer) Routed(part uint32, r cluster.Route) {
 	if !o.refused {
-		o.gateway.Routed(part, transport.Route{Node: r.Node, Epoch: r.Epoch, Session: r.Session})
+		o.gateway.Routed(part, gateway.Route{Node: r.Node, Epoch: r.Epoch, Session: r.Session})
 	}
 }
 

@@ -4,13 +4,13 @@ import (
 	"net/http"
 	"strconv"
 
-	"innkeeper/transport"
+	"innkeeper/transport/gateway"
 )
 
 // Connections are the clients of this node.
 type Connections struct {
 	Node string
-	List func(limit int) []transport.ConnectionInfo
+	List func(limit int) []gateway.ConnectionInfo
 	End  func(id string, comeBack bool) (found bool)
 }
 
@@ -19,9 +19,9 @@ const connectionsMost = 10000
 
 // connectionsPage is the answer to GET /connections.
 type connectionsPage struct {
-	Node        string                     `json:"node"`
-	Total       int                        `json:"total"` // that match
-	Connections []transport.ConnectionInfo `json:"connections"`
+	Node        string                   `json:"node"`
+	Total       int                      `json:"total"` // that match
+	Connections []gateway.ConnectionInfo `json:"connections"`
 }
 
 // connections answers GET /connections?app=…&client_id=…&limit=100.
@@ -36,7 +36,7 @@ func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 		}
 		limit = n
 	}
-	page := connectionsPage{Node: h.Connections.Node, Connections: []transport.ConnectionInfo{}}
+	page := connectionsPage{Node: h.Connections.Node, Connections: []gateway.ConnectionInfo{}}
 	for _, c := range h.Connections.List(int(^uint(0) >> 1)) {
 		if app, client := q.Get("app"), q.Get("client_id"); app != "" && c.App != app || client != "" && c.ClientID != client || c.Ending != "" {
 			continue

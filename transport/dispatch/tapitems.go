@@ -85,7 +85,7 @@ func single(r *Rule, it Item, one []wire.Past) Item {
 	} else {
 		m = &d.Messages[i]
 		about["Name"] = m.Name
-		about["Action"], about["Serial"] = strconv.Itoa(int(wire.MessageCreate)), wire.MessageSerial(d.Serial, i)
+		about["Action"], about["Serial"] = strconv.Itoa(int(wire.MessageCreate)), frame.MessageSerial(d.Serial, i)
 		if e := m.Edit; e != nil {
 			about["Action"], about["Serial"], about["Version"] = strconv.Itoa(int(e.Action)), e.Serial, e.Version
 		}

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/gateway"
 )
 
 // formerMax is how many former boots are remembered.
 const formerMax = 1000
 
-// Directory knows the boots of all nodes. It implements transport.Peers and is safe for concurrent use.
+// Directory knows the boots of all nodes. It implements gateway.Peers and is safe for concurrent use.
 type Directory struct {
 	boot  string
 	ask   Ask
@@ -64,8 +64,8 @@ func (d *Directory) Members(live []tables.Member) {
 	}
 }
 
-// Release implements transport.Peers. An unknown boot had ended before this one began.
-func (d *Directory) Release(ctx context.Context, tag uint64, id string) (transport.Whereabouts, error) {
+// Release implements gateway.Peers. An unknown boot had ended before this one began.
+func (d *Directory) Release(ctx context.Context, tag uint64, id string) (gateway.Whereabouts, error) {
 	d.mu.Lock()
 	node, live := d.live[tag]
 	over, known := d.former[tag]
@@ -74,19 +74,19 @@ func (d *Directory) Release(ctx context.Context, tag uint64, id string) (transpo
 	}
 	d.mu.Unlock()
 	if !live {
-		return transport.Whereabouts{Fate: transport.Dropped, Ago: time.Since(over)}, nil
+		return gateway.Whereabouts{Fate: gateway.Dropped, Ago: time.Since(over)}, nil
 	}
 	question := binary.BigEndian.AppendUint64(nil, tag)
 	question = append(binary.BigEndian.AppendUint64(question, auth.BootTag(d.boot)), id...)
 	answer, err := d.ask(ctx, node, question)
 	if err != nil {
-		return transport.Whereabouts{}, err
+		return gateway.Whereabouts{}, err
 	}
 	return readWhereabouts(answer)
 }
 
 // Answer answers the question of another node's boot. release lets go of a connection for a boot.
-func (d *Directory) Answer(from string, question []byte, release func(id string, to uint64) transport.Whereabouts) ([]byte, error) {
+func (d *Directory) Answer(from string, question []byte, release func(id string, to uint64) gateway.Whereabouts) ([]byte, error) {
 	if len(question) < 16 {
 		return nil, fmt.Errorf("a question about a connection has %d bytes", len(question))
 	}
@@ -97,19 +97,19 @@ func (d *Directory) Answer(from string, question []byte, release func(id string,
 	return appendWhereabouts(nil, release(id, to)), nil
 }
 
-func appendWhereabouts(dst []byte, w transport.Whereabouts) []byte {
+func appendWhereabouts(dst []byte, w gateway.Whereabouts) []byte {
 	dst = append(dst, byte(w.Fate))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(w.Ago))
 	return binary.BigEndian.AppendUint64(dst, w.Boot)
 }
 
-func readWhereabouts(b []byte) (transport.Whereabouts, error) {
-	if len(b) != 1+8+8 || b[0] > byte(transport.Moved) {
-		return transport.Whereabouts{}, fmt.Errorf("an answer about a connection cannot be read: %x", b)
+func readWhereabouts(b []byte) (gateway.Whereabouts, error) {
+	if len(b) != 1+8+8 || b[0] > byte(gateway.Moved) {
+		return gateway.Whereabouts{}, fmt.Errorf("an answer about a connection cannot be read: %x", b)
 	}
-	return transport.Whereabouts{
-		Fate: transport.Fate(b[0]), Ago: time.Duration(binary.BigEndian.Uint64(b[1:])), Boot: binary.BigEndian.Uint64(b[9:]),
+	return gateway.Whereabouts{
+		Fate: gateway.Fate(b[0]), Ago: time.Duration(binary.BigEndian.Uint64(b[1:])), Boot: binary.BigEndian.Uint64(b[9:]),
 	}, nil
 }
 
-var _ transport.Peers = (*Directory)(nil)
+var _ gateway.Peers = (*Directory)(nil)

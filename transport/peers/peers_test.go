@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/gateway"
 )
 
 func TestBootsThatAreOver(t *testing.T) {
@@ -17,7 +17,7 @@ func TestBootsThatAreOver(t *testing.T) {
 	peer := func(boot string) tables.Member { return tables.Member{Node: "n-" + boot, Boot: boot} }
 	ago := func(boot string) time.Duration {
 		w, err := d.Release(t.Context(), auth.BootTag(boot), "x")
-		if err != nil || w.Fate != transport.Dropped {
+		if err != nil || w.Fate != gateway.Dropped {
 			t.Errorf("%s: %+v, %v", boot, w, err)
 		}
 		return w.Ago
@@ -47,15 +47,15 @@ func TestReleaseOnAnotherNode(t *testing.T) {
 		if node != "b" {
 			t.Errorf("asks %s", node)
 		}
-		return b.Answer("a-boot", question, func(id string, to uint64) transport.Whereabouts {
+		return b.Answer("a-boot", question, func(id string, to uint64) gateway.Whereabouts {
 			if id != "x" || to != auth.BootTag("a-boot") {
 				t.Errorf("releases %s to %d", id, to)
 			}
-			return transport.Whereabouts{Fate: transport.Moved, Boot: 7}
+			return gateway.Whereabouts{Fate: gateway.Moved, Boot: 7}
 		})
 	})
 	a.Members([]tables.Member{{Node: "b", Boot: "b-boot"}, {Node: "c", Boot: "c-boot"}})
-	if w, err := a.Release(t.Context(), auth.BootTag("b-boot"), "x"); err != nil || w.Fate != transport.Moved || w.Boot != 7 {
+	if w, err := a.Release(t.Context(), auth.BootTag("b-boot"), "x"); err != nil || w.Fate != gateway.Moved || w.Boot != 7 {
 		t.Errorf("%+v, %v", w, err)
 	}
 	question := binary.BigEndian.AppendUint64(nil, auth.BootTag("former"))
@@ -66,8 +66,8 @@ func TestReleaseOnAnotherNode(t *testing.T) {
 }
 
 func FuzzWhereabouts(f *testing.F) {
-	f.Add(appendWhereabouts(nil, transport.Whereabouts{Fate: transport.Moved, Boot: 7}))
-	f.Add(appendWhereabouts(nil, transport.Whereabouts{Fate: transport.Dropped, Ago: time.Minute}))
+	f.Add(appendWhereabouts(nil, gateway.Whereabouts{Fate: gateway.Moved, Boot: 7}))
+	f.Add(appendWhereabouts(nil, gateway.Whereabouts{Fate: gateway.Dropped, Ago: time.Minute}))
 	f.Add([]byte{9})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		w, err := readWhereabouts(b)

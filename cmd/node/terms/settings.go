@@ -8,9 +8,9 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/channelname"
+	"innkeeper/transport/gateway"
 )
 
 // Settings answers for each channel with its namespace's settings, or the general ones. provisioned knows the namespaces
@@ -20,7 +20,7 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 	limited func(app string) (members, rate int), lifecycle func(app string) bool) func(app, name string) channel.Settings {
 	general := channel.Settings{
 		VacateDelay: c.StateEvents.VacatedDelay, IdleClose: c.Channels.IdleClose, OccupancyInterval: c.Channels.OccupancyInterval,
-		Retention: c.Channels.Retention, Known: transport.ResendsFor, MembersMax: c.Channels.PresenceMembers,
+		Retention: c.Channels.Retention, Known: gateway.ResendsFor, MembersMax: c.Channels.PresenceMembers,
 	}
 	type place struct{ app, namespace string }
 	of := func(n authority.Namespace) channel.Settings {
@@ -55,7 +55,7 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 		return general
 	}
 	return func(app, name string) channel.Settings {
-		if transport.IsMeta(name) {
+		if gateway.IsMeta(name) {
 			s := general
 			s.Meta = true
 			return s

@@ -1,17 +1,16 @@
-// Package eventstream serves channels to HTTP clients that cannot hold a WebSocket: as server-sent events (GET /sse), or as
-// lines of JSON (GET /event-stream).
+// Package eventstream serves channels to HTTP clients that cannot use WebSocket: as server-sent events (GET /sse), or as lines of JSON
+// (GET /event-stream).
 //
-// To the gateway a stream is a connection like any other: [Handler] opens a WebSocket with it through a socket in memory
-// (socket.go) and translates frames into events (events.go). So occupancy, capabilities, limits, metering, the expiry of
-// tokens, backpressure and resuming need no code here.
+// A stream is a gateway connection with its own encoder and an HTTP response as its transport. Occupancy, capabilities, limits,
+// metering, token expiry, backpressure and resuming therefore need no code here. The encoder renders each event once for all streams,
+// and each stream adds its own event IDs as it writes.
 //
-// # Ids
+// # Event IDs
 //
-// The id of an event names the client's position in each of its channels (position.go), so any node can resume from it. It
-// also has the connection's key: an EventSource that reconnects takes its old connection over, which then counts no more.
+// An ID holds the client's position in each of its channels, so any node can resume from it. It also holds the connection's resume key:
+// an EventSource that reconnects replaces its old connection, which then no longer counts.
 //
 // # Liveness
 //
-// HTTP clients answer no pings. The gateway's pings become keepalives, and a ping counts as answered when the client's
-// kernel has acknowledged the keepalive (acked_linux.go).
+// HTTP clients do not answer pings. A client counts as alive as long as its kernel acknowledges the keepalives.
 package eventstream

@@ -1,6 +1,8 @@
 package eventstream
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -8,27 +10,26 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
 )
 
-// feed gives a stream frames as the gateway sends them.
-func feed(t *testing.T, s *stream, payloads ...string) {
+// feed passes records to a response, as the gateway's outbox does.
+func feed(t *testing.T, r *response, records ...[]byte) {
 	t.Helper()
-	var b []byte
-	for _, payload := range payloads {
-		frame := appendFrame(nil, opText, []byte(payload))
-		// As servers do, without a mask.
-		head := len(frame) - len(payload) - 4
-		frame[1] &^= masked
-		b = append(append(b, frame[:head]...), payload...)
-	}
-	if _, err := s.write(b); err != nil {
+	r.add(bytes.Join(records, nil))
+	if err := r.flush(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// begun is a stream that asked for a query and is attached to its channels, of which the first is called a.
-func begun(t *testing.T, path, query string, header ...string) (*stream, *httptest.ResponseRecorder) {
+func attached(r *response, name, serial string) []byte {
+	return r.request.AppendAttached(nil, gateway.Attached{Name: name, Serial: serial})
+}
+
+// begun is a response that asked for a query and is attached to its channels, of which one is called a.
+func begun(t *testing.T, path, query string, header ...string) (*response, *httptest.ResponseRecorder) {
 	t.Helper()
 	r := httptest.NewRequest(http.MethodGet, path+"?"+query, nil)
 	for i := 0; i < len(header); i += 2 {
@@ -39,28 +40,21 @@ func begun(t *testing.T, path, query string, header ...string) (*stream, *httpte
 		t.Fatal(bad)
 	}
 	w := httptest.NewRecorder()
-	s := newStream(q, w)
-	s.refuse = func(err *errcode.Error) { w.WriteHeader(err.StatusCode) }
-	s.socket = newSocket(s, "", nil, 0)
-	feed(t, s, `{"action":4,"connectionDetails":{"connectionKey":"k"}}`)
-	for i := range q.channels {
-		serial := q.channels[i].attach.ChannelSerial
-		if serial == "" {
-			serial = "01700000000000-000@s"
-		}
-		feed(t, s, fmt.Sprintf(`{"action":11,"channel":%q,"channelSerial":%q}`, q.channels[i].attach.Channel, serial))
+	s := newResponse(q, w, func(err *errcode.Error) { w.WriteHeader(err.StatusCode) })
+	feed(t, s, q.AppendAccepted(nil, gateway.Accepted{ResumeKey: "k"}))
+	for _, c := range q.channels {
+		feed(t, s, attached(s, c.attach.Channel, cmp.Or(c.attach.ChannelSerial, "01700000000000-000@s")))
 	}
 	return s, w
 }
 
 // message is a publish of texts on channel a.
-func message(serial int, texts ...string) string {
-	var list []string
+func message(r *response, serial int, texts ...string) []byte {
+	d := &frame.Delivery{Serial: fmt.Sprintf("01700000000000-%03d@s", serial)}
 	for _, text := range texts {
-		data, _ := json.Marshal(text)
-		list = append(list, fmt.Sprintf(`{"data":%s}`, data))
+		d.Messages = append(d.Messages, frame.Message{Kind: frame.StringData, Data: []byte(text)})
 	}
-	return fmt.Sprintf(`{"action":15,"channel":"a","channelSerial":"01700000000000-%03d@s","messages":[%s]}`, serial, strings.Join(list, ","))
+	return r.request.AppendDelivery(nil, gateway.View{Name: "a", Channel: "a"}, d)
 }
 
 // Text of publishers never becomes a field or an event of its own.
@@ -68,7 +62,7 @@ func TestPayloadsStayPayloads(t *testing.T) {
 	const text = "one\r\nevent: error\rid: 7\n\ndata: \u2028two"
 	s, w := begun(t, "/sse", "channels=a&enveloped=false")
 	before := w.Body.Len()
-	feed(t, s, message(1, text), message(2, ""))
+	feed(t, s, message(s, 1, text), message(s, 2, ""))
 	want := "event: message\ndata: one\ndata: event: error\ndata: id: 7\ndata: \ndata: data: \u2028two\n\n"
 	got := w.Body.String()[before:]
 	_, got, _ = strings.Cut(got, "\n") // its id
@@ -78,7 +72,7 @@ func TestPayloadsStayPayloads(t *testing.T) {
 	}
 	s, w = begun(t, "/event-stream", "channels=a&enveloped=false")
 	before = w.Body.Len()
-	feed(t, s, message(1, text))
+	feed(t, s, message(s, 1, text))
 	var line struct{ Event, Data string }
 	if err := json.Unmarshal(w.Body.Bytes()[before:], &line); err != nil || line.Data != text || strings.Count(w.Body.String()[before:], "\n") != 1 {
 		t.Errorf("got %+v of %q, %v", line, w.Body.String()[before:], err)
@@ -97,9 +91,9 @@ func ids(w *httptest.ResponseRecorder) (list []string) {
 
 // Wherever a stream breaks off, the next one delivers what is behind the last event, once.
 func TestEveryIDIsAPlaceToGoOn(t *testing.T) {
-	publishes := []string{message(1, "1", "2", "3"), message(2, "4"), message(3, "5", "6")}
 	_, first := begun(t, "/sse", "channels=a,b&enveloped=false")
 	s, w := begun(t, "/sse", "channels=a,b&enveloped=false")
+	publishes := [][]byte{message(s, 1, "1", "2", "3"), message(s, 2, "4"), message(s, 3, "5", "6")}
 	feed(t, s, publishes...)
 	all := ids(w)[len(ids(first))-1:] // from that of the beginning on
 	if len(all) != 7 {
@@ -139,13 +133,12 @@ func TestEventsWaitForAllChannels(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/sse?channels=a,b&enveloped=false", nil)
 	q, _, _ := parseRequest(r)
 	w := httptest.NewRecorder()
-	s := newStream(q, w)
-	s.socket = newSocket(s, "", nil, 0)
-	feed(t, s, `{"action":11,"channel":"a","channelSerial":"01700000000000-000@s"}`, message(1, "early"))
+	s := newResponse(q, w, nil)
+	feed(t, s, attached(s, "a", "01700000000000-000@s"), message(s, 1, "early"))
 	if w.Body.Len() > 0 {
 		t.Fatalf("written: %q", w.Body)
 	}
-	feed(t, s, `{"action":11,"channel":"b","channelSerial":"01700000000000-005@s"}`)
+	feed(t, s, attached(s, "b", "01700000000000-005@s"))
 	if list := ids(w); len(list) != 2 || !strings.Contains(w.Body.String(), "data: early") {
 		t.Fatalf("written: %q", w.Body)
 	} else {
@@ -188,22 +181,4 @@ func TestRequestsAreRead(t *testing.T) {
 			t.Errorf("channel %d is %+v", i, got)
 		}
 	}
-}
-
-func FuzzFrames(f *testing.F) {
-	f.Add([]byte{0x81, 2, '{', '}'})
-	f.Add([]byte{0x89, 0, 0x81, 126, 0, 2, '{', '}'})
-	f.Add([]byte{0x81, 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		for len(b) > 0 {
-			_, _, rest, err := nextFrame(b)
-			if err != nil {
-				return
-			}
-			if len(rest) >= len(b) {
-				t.Fatal("a frame without bytes")
-			}
-			b = rest
-		}
-	})
 }

@@ -5,19 +5,19 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"time"
 
+	"innkeeper/transport/ably"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/standing"
 )
 
 // Config is what a Handler is made of.
 type Config struct {
-	// Connect serves a WebSocket client of the gateway. It may return before the client is greeted.
-	Connect http.HandlerFunc
+	Gateway *gateway.Gateway
 	// Authorize says who sends a request, if allowed says nothing against it. HEAD needs no more.
 	Authorize func(r *http.Request, allowed func(auth.Identity) *errcode.Error) (auth.Identity, *errcode.Error)
 	// Watch says when this node is cut off from the cluster, so that no stream can begin; nil: never.
@@ -28,12 +28,12 @@ type Config struct {
 
 // Handler serves /sse and /event-stream.
 type Handler struct {
-	cfg       Config
-	ackWithin time.Duration
+	cfg  Config
+	keys *auth.Keys
 }
 
 // New makes a Handler.
-func New(cfg Config) *Handler { return &Handler{cfg: cfg, ackWithin: ackWithin} }
+func New(cfg Config) *Handler { return &Handler{cfg: cfg, keys: cfg.Gateway.Config().Auth} }
 
 // Serves says whether a path is the Handler's.
 func Serves(path string) bool { return path == "/sse" || path == "/event-stream" }
@@ -56,7 +56,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		h.cfg.Refuse(w, r, err)
 	case r.Method == http.MethodHead:
-		q.head(w.Header())
+		q.setHeaders(w.Header())
 		w.WriteHeader(http.StatusOK)
 	default:
 		h.stream(w, r, q, query)
@@ -78,101 +78,45 @@ func (q *request) allowed(id auth.Identity) *errcode.Error {
 }
 
 func (h *Handler) stream(w http.ResponseWriter, r *http.Request, q *request, query url.Values) {
-	s := newStream(q, w)
-	s.refuse = func(err *errcode.Error) { h.cfg.Refuse(w, r, err) }
-	s.socket = newSocket(s, r.RemoteAddr, acknowledged(r.Context()), h.ackWithin)
-	up := &upgrade{socket: s.socket, header: http.Header{}}
-	closed := h.cfg.Watch.Refusal()
-	if closed == nil {
-		h.cfg.Connect(up, handshake(r, query, q.resume))
+	ctx, hangUp := context.WithCancel(r.Context())
+	defer hangUp()
+	s := &stream{
+		control: http.NewResponseController(w), acked: acknowledged(ctx), hangUp: hangUp,
+		response: newResponse(q, w, func(err *errcode.Error) { h.cfg.Refuse(w, r, err) }),
 	}
-	if !up.taken {
-		if closed == nil {
-			closed = errcode.Errorf(errcode.Disconnected, "the node is being stopped; reconnect")
-		}
-		s.mu.Lock()
-		s.end(closed, true)
-		s.flush()
-		s.mu.Unlock()
+	defer s.finish()
+	if err := h.cfg.Watch.Refusal(); err != nil {
+		s.abortUnstarted(err)
 		return
 	}
-	ctx, done := h.cfg.Watch.Context(r.Context())
-	defer done()
-	select {
-	case <-s.socket.done:
-	case <-ctx.Done():
-		if cut := standing.Ended(ctx); cut != nil {
-			s.giveUp(cut)
+	watched, stopWatching := h.cfg.Watch.Context(ctx)
+	defer stopWatching()
+	context.AfterFunc(watched, func() {
+		if err := standing.Ended(watched); err != nil {
+			s.abortUnstarted(err)
 		}
-	}
-	select {
-	case <-s.socket.done:
-	case <-r.Context().Done(): // the client is gone
-		s.socket.hangUp()
-		<-s.socket.done
-	}
-	s.finish()
-}
-
-// giveUp ends a stream that has not begun. The gateway ends the others, when their clients have to go.
-func (s *stream) giveUp(why *errcode.Error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.open {
-		s.end(why, true)
-		s.flush()
+	})
+	if err := h.cfg.Gateway.ServeStream(ctx, r, dialect{h.keys, q, query}, s); err != nil {
+		s.abortUnstarted(err)
 	}
 }
 
-// setDeadline sets the deadline of the next write. The one that sets it is the one that writes, so nobody else holds the lock
-// for long.
-func (s *stream) setDeadline(t time.Time) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.over {
-		return nil // the socket may serve another request by now
-	}
-	return s.control.SetWriteDeadline(t)
+// dialect implements gateway.Dialect for one parsed request.
+type dialect struct {
+	keys    *auth.Keys
+	request *request
+	query   url.Values
 }
 
-// lastWrite is how long a write may take that is under way when the stream is over.
-const lastWrite = time.Second
+func (dialect) Subprotocols() []string { return nil }
 
-// finish makes sure that nobody writes to the response any more.
-func (s *stream) finish() {
-	s.control.SetWriteDeadline(time.Now().Add(lastWrite))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.over = true
-	s.control.SetWriteDeadline(time.Time{}) // the HTTP server may serve more requests on the connection
-}
-
-// credentials are the parameters of a request that the gateway's handshake has as well.
-var credentials = []string{"key", "access_token", "accessToken", "clientId", "agent"}
-
-// handshake is the request with which a WebSocket client would come.
-func handshake(r *http.Request, query url.Values, resume string) *http.Request {
-	own := url.Values{"v": {"5"}, "format": {"json"}, "heartbeats": {"false"}}
-	for _, key := range credentials {
-		if query.Has(key) {
-			own[key] = query[key]
-		}
+func (d dialect) Open(r *http.Request) gateway.Handshake {
+	login := ably.Authenticate(d.keys, r, d.query)
+	login.ResumeKey = d.request.resume
+	for i := range d.request.channels {
+		login.Attach = append(login.Attach, ably.AttachRequest(&d.request.channels[i].attach, false))
 	}
-	if resume != "" {
-		own.Set("resume", resume)
-	}
-	header := r.Header.Clone()
-	for _, key := range []string{"Last-Event-Id", "Accept-Encoding", "Content-Length", "Sec-Websocket-Protocol", "Sec-Websocket-Extensions"} {
-		header.Del(key)
-	}
-	header.Set("Connection", "Upgrade")
-	header.Set("Upgrade", "websocket")
-	header.Set("Sec-WebSocket-Version", "13")
-	header.Set("Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA==")
-	return (&http.Request{
-		Method: http.MethodGet, URL: &url.URL{Path: r.URL.Path, RawQuery: own.Encode()}, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: header, Body: http.NoBody, Host: r.Host, RemoteAddr: r.RemoteAddr, RequestURI: r.URL.Path,
-	}).WithContext(r.Context())
+	return gateway.Handshake{Format: formats[d.request.encoder], Login: login, Heartbeats: true}
 }
 
 type socketKey struct{}

@@ -2,57 +2,41 @@ package eventstream
 
 import (
 	"bufio"
-	"context"
-	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/coder/websocket"
-
-	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/errcode"
+	"innkeeper/channel/frame"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/gateway"
 )
 
-// gateway attaches its one client to whatever it asks for, and then does what the test says.
-type gateway struct {
-	t      *testing.T
-	then   func(ctx context.Context, ws *websocket.Conn)
-	served chan struct{}
+// owner confirms every registration.
+type owner struct {
+	g        *gateway.Gateway
+	detached chan struct{}
 }
 
-func (g *gateway) connect(w http.ResponseWriter, r *http.Request) {
-	ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{InsecureSkipVerify: true})
-	if err != nil {
-		g.t.Errorf("accept: %v", err)
-		return
+func (o *owner) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
+	if m, ok := m.(*frame.Register); ok && m.Confirm {
+		o.g.FromOwner(r.Node, part, r.Epoch, &frame.Registered{App: m.App, Name: m.Name, Version: m.Version})
+	} else if ok {
+		o.detached <- struct{}{}
 	}
-	go func() {
-		defer func() { g.served <- struct{}{} }()
-		defer ws.CloseNow()
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		ws.Write(ctx, websocket.MessageText, []byte(`{"action":4,"connectionDetails":{"connectionKey":"k"}}`))
-		_, b, err := ws.Read(ctx)
-		if err != nil {
-			g.t.Errorf("read: %v", err)
-			return
-		}
-		var attach struct{ Channel string }
-		json.Unmarshal(b, &attach)
-		ws.Write(ctx, websocket.MessageText, wire.AppendAttached(nil, wire.JSON, &wire.Attached{Channel: attach.Channel}))
-		g.then(ws.CloseRead(ctx), ws)
-	}()
+	return true
 }
 
-func serve(t *testing.T, http2 bool, then func(context.Context, *websocket.Conn)) (*httptest.Server, *gateway) {
-	g := &gateway{t: t, then: then, served: make(chan struct{}, 2)}
-	h := New(Config{Connect: g.connect})
-	h.ackWithin = 500 * time.Millisecond // kernels acknowledge up to 40 ms late
-	srv := httptest.NewUnstartedServer(h)
+const streamPath = "/sse?key=demo.root:secret&channels=a&enveloped=false"
+
+func serve(t *testing.T, http2 bool) (*httptest.Server, *owner) {
+	o := &owner{detached: make(chan struct{}, 2)}
+	keys := auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})
+	o.g = gateway.New(gateway.Config{Owners: o, Auth: keys, Partitions: 1})
+	o.g.Routed(0, gateway.Route{Node: "n1", Epoch: 1})
+	srv := httptest.NewUnstartedServer(New(Config{Gateway: o.g}))
 	srv.Config.ConnContext = WithSocket
 	if srv.EnableHTTP2 = http2; http2 {
 		srv.StartTLS()
@@ -60,66 +44,56 @@ func serve(t *testing.T, http2 bool, then func(context.Context, *websocket.Conn)
 		srv.Start()
 	}
 	t.Cleanup(srv.Close)
-	return srv, g
+	t.Cleanup(o.g.Close)
+	return srv, o
 }
 
 func TestOverHTTP(t *testing.T) {
 	for version, http2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2.0": true} {
 		t.Run(version, func(t *testing.T) {
-			t.Parallel()
-			srv, g := serve(t, http2, func(ctx context.Context, ws *websocket.Conn) {
-				// The client answers pings as far as the gateway can see.
-				for range 2 {
-					if err := ws.Ping(ctx); err != nil {
-						t.Errorf("ping: %v", err)
-					}
-				}
-				ws.Write(ctx, websocket.MessageText, []byte(message(1, "hello")))
-				<-ctx.Done()
-			})
-			res, err := srv.Client().Get(srv.URL + "/sse?channels=a&enveloped=false")
+			srv, o := serve(t, http2)
+			res, err := srv.Client().Get(srv.URL + streamPath)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if res.Proto != version || res.StatusCode != http.StatusOK {
 				t.Errorf("%s %s", res.Proto, res.Status)
 			}
-			keepalives := 0
-			for lines := bufio.NewScanner(res.Body); lines.Scan() && lines.Text() != "data: hello"; {
-				if lines.Text() == ":keepalive" {
-					keepalives++
-				}
+			o.g.FromOwner("n1", 0, 1, &frame.Delivery{
+				App: "demo", Name: "a", Serial: "01700000000000-001@s", Messages: []frame.Message{{Kind: frame.StringData, Data: []byte("hello")}},
+			})
+			received := false
+			for lines := bufio.NewScanner(res.Body); !received && lines.Scan(); {
+				received = lines.Text() == "data: hello"
 			}
-			if keepalives != 3 {
-				t.Errorf("%d keepalives, want one at the beginning and one for each ping", keepalives)
+			if !received {
+				t.Error("the stream ended without the message")
 			}
-			res.Body.Close() // and the gateway learns of it
-			<-g.served
+			res.Body.Close()
+			<-o.detached
 		})
 	}
 }
 
 // The socket of a stream that has ended serves further requests.
 func TestConnectionsAreUsedAgain(t *testing.T) {
-	srv, g := serve(t, false, func(ctx context.Context, ws *websocket.Conn) {
-		ws.Write(ctx, websocket.MessageText, wire.AppendDisconnected(nil, wire.JSON, errcode.New(errcode.TokenExpired)))
-	})
-	used := false
-	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { used = c.Reused }})
+	srv, o := serve(t, false)
+	reused := false
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { reused = c.Reused }})
 	for range 2 {
-		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, srv.URL+"/sse?channels=a", nil)
+		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, srv.URL+streamPath, nil)
 		res, err := srv.Client().Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var all strings.Builder
-		if _, err := bufio.NewReader(res.Body).WriteTo(&all); err != nil || !strings.Contains(all.String(), `"code":40142`) {
-			t.Errorf("got %q, %v; want an orderly end with the error", all.String(), err)
+		o.g.EndConnection(o.g.Connections(1)[0].ID, true)
+		if all, err := io.ReadAll(res.Body); err != nil || !strings.Contains(string(all), `"code":80003`) {
+			t.Errorf("got %q, %v; want an orderly end with the error", all, err)
 		}
 		res.Body.Close()
-		<-g.served
+		<-o.detached
 	}
-	if !used {
+	if !reused {
 		t.Error("the second request has a connection of its own")
 	}
 }

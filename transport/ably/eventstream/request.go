@@ -14,8 +14,7 @@ import (
 
 // request is what a client asks for.
 type request struct {
-	sse        bool // server-sent events, else lines of JSON
-	bare       bool // events carry the payload alone
+	encoder
 	heartbeats bool // keepalives are events
 	channels   []subscription
 	from       position // to resume from
@@ -53,7 +52,7 @@ func parseRequest(r *http.Request) (*request, url.Values, *errcode.Error) {
 			return nil, nil, errcode.Errorf(errcode.BadVersion, "version %.40q is not served; use v=1.2", v)
 		}
 	}
-	q := &request{sse: wantsEvents(r)}
+	q := &request{encoder: encoder{sse: wantsEvents(r)}}
 	enveloped, err := boolean(query, "enveloped", true)
 	if err != nil {
 		return nil, nil, err

@@ -43,7 +43,7 @@ func appFixtures(a *auth.App) ([]auth.ChannelFixture, *errcode.Error) {
 				return nil, err
 			}
 		}
-		members, err := wire.CanonicalPresence(messages, "", wire.CanonicalOptions{})
+		members, err := wire.CanonicalPresence(messages, "")
 		if err != nil {
 			return nil, err
 		}

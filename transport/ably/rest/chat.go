@@ -158,7 +158,7 @@ func (c *call) sendToRoom(name channelname.Name) *errcode.Error {
 	if err != nil {
 		return err
 	}
-	sent := wire.MessageSerial(serial, 0)
+	sent := frame.MessageSerial(serial, 0)
 	at := c.versionTime(id, name, sent, sent)
 	return c.replyDocument(http.StatusCreated, chat.Read(&frame.Delivery{Serial: serial, TimeMs: at, Messages: p.Messages}, 0))
 }
@@ -218,7 +218,7 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 	if err != nil {
 		return err
 	}
-	version = wire.MessageSerial(version, 0)
+	version = frame.MessageSerial(version, 0)
 	return c.replyDocument(http.StatusOK, was.Changed(change, version, c.versionTime(id, name, serial, version)))
 }
 
@@ -300,11 +300,11 @@ func (c *call) putReaction(id auth.Identity, name channelname.Name, m wire.Messa
 	if err := checkText(&m); err != nil { // a removal is a query
 		return err
 	}
-	_, at, err := c.putAnnotations(id, name, []wire.Message{m})
+	_, at, err := c.putAnnotations(id, name, []wire.Message{m}, false)
 	if err != nil {
 		return err
 	}
-	return c.replyDocument(status, map[string]string{"serial": wire.MessageSerial(at, 0)})
+	return c.replyDocument(status, map[string]string{"serial": frame.MessageSerial(at, 0)})
 }
 
 // reactionsOfClient serves GET /chat/v4/rooms/{room}/messages/{serial}/client-reactions.

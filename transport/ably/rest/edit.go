@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -10,10 +11,12 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
 )
 
 // ofMessage serves what stands below a message: /channels/{c}/messages/{serial}, …/versions, …/annotations and
@@ -166,30 +169,18 @@ func (c *call) change(serial string, name channelname.Name, unnamed wire.Message
 	case in[0].Serial != serial:
 		return errcode.Errorf(errcode.BadParamValue, "the serial %.100q is not that of the path", in[0].Serial)
 	}
-	p := frame.Publish{ID: newIDBase()}
-	p.Messages, _, err = wire.Canonical(in, wire.CanonicalOptions{MaxSize: c.maxSize(id.App)})
+	draft := ably.MessagesDraft(name.Channel(), in, false)
+	draft.Kind = gateway.KindEdit // also if the action could not be read
+	p, err := c.admit(id, draft)
 	if err != nil {
-		return c.measured(id.App, err)
-	}
-	if err := id.MayPrivilege(p.Messages, name.Resource()); err != nil {
 		return err
 	}
-	id.Vouch(p.Messages, name.Base)
-	at, err := c.publishChange(id, name, p)
+	at, err := c.put(id, name, p)
 	if err != nil {
 		return err
 	}
 	c.reply(http.StatusOK, wire.AppendVersionSerial(nil, c.format, at))
 	return nil
-}
-
-// publishChange publishes one change of a message and gives the channelSerial it got.
-func (c *call) publishChange(id auth.Identity, name channelname.Name, p frame.Publish) (serial string, err *errcode.Error) {
-	if p.OwnOnly, err = id.Change(&p.Messages[0], name.Resource()); err != nil {
-		return "", err
-	}
-	p.MaxBytes = c.maxSize(id.App)
-	return c.put(id, name, p)
 }
 
 // put publishes what passed all checks.
@@ -212,17 +203,11 @@ func (c *call) annotate(serial string, name channelname.Name) *errcode.Error {
 	if err != nil {
 		return err
 	}
-	if !id.Capability.Allows(name.Resource(), auth.AnnotationPublish) {
-		return auth.Denied(auth.AnnotationPublish, name.Resource())
-	}
 	in, tooMany, err := wire.DecodeAnnotations(format, body, serial)
 	if err != nil {
 		return err
 	}
-	if tooMany {
-		return errcode.Errorf(errcode.TooManyMessages, "too many annotations in one publish: the limit is %d", wire.MaxMessages)
-	}
-	p, at, err := c.putAnnotations(id, name, in)
+	p, at, err := c.putAnnotations(id, name, in, tooMany)
 	if err != nil {
 		return err
 	}
@@ -230,24 +215,15 @@ func (c *call) annotate(serial string, name channelname.Name) *errcode.Error {
 	return nil
 }
 
-// putAnnotations publishes annotations of a client that may do so, and gives the channelSerial they got.
-func (c *call) putAnnotations(id auth.Identity, name channelname.Name, in []wire.Message) (p frame.Publish, serial string, err *errcode.Error) {
-	p.Messages, p.ID, err = wire.CanonicalAnnotations(in, wire.CanonicalOptions{MaxSize: c.maxSize(id.App)})
-	if err != nil {
-		return p, "", c.measured(id.App, err)
-	}
-	if err = id.ClaimAnnotations(p.Messages); err != nil {
+// putAnnotations publishes annotations, and gives the channelSerial they got.
+func (c *call) putAnnotations(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (p frame.Publish, serial string, err *errcode.Error) {
+	draft := ably.AnnotationsDraft(name.Channel(), in, tooMany)
+	hasID := draft.Publish.ID != ""
+	if p, err = c.admit(id, draft); err != nil {
 		return p, "", err
 	}
-	if err = id.MayPrivilege(p.Messages, name.Resource()); err != nil {
-		return p, "", err
-	}
-	id.Vouch(p.Messages, name.Base)
-	if p.ID == "" {
-		p.ID = removalID(in, p.Messages)
-	}
-	if p.ID == "" {
-		p.ID = newIDBase()
+	if !hasID {
+		p.ID = cmp.Or(removalID(in, p.Messages), p.ID)
 	}
 	serial, err = c.put(id, name, p)
 	return p, serial, err

@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 )
 
@@ -140,7 +141,7 @@ func TestWhoMayChangeMessages(t *testing.T) {
 		{`"message-update-own"`, "alice", "bob", 1, 40012, false},
 	} {
 		b, _ := setup(t)
-		h := New(Config{Backend: b, MaxMessageSize: 1000, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "k", Secret: "s", Capability: capability(t, `{"*":[`+c.ops+`]}`)}})})
+		h := New(Config{Backend: b, Admission: &gateway.Admission{Gates: limits.NewGates(), MaxMessageSize: 1000}, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "k", Secret: "s", Capability: capability(t, `{"*":[`+c.ops+`]}`)}})})
 		w := do(h, "PATCH", "/channels/a/messages/s", fmt.Sprintf(`{"action":%d,"version":{"clientId":%q}}`, c.action, c.by),
 			"Authorization: "+basic("demo.k:s"), "X-Ably-ClientId: "+base64.StdEncoding.EncodeToString([]byte(c.client)))
 		code := w.Header().Get("X-Ably-Errorcode")
@@ -241,7 +242,7 @@ func TestChangesAreMeasuredByTheApp(t *testing.T) {
 	var set limits.Set
 	set[limits.MessageSize].Hard = 100
 	gates.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
-	h := New(Config{Backend: b, ServerID: "n1", MaxMessageSize: 1000, Gates: gates, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})})
+	h := New(Config{Backend: b, ServerID: "n1", Admission: &gateway.Admission{Gates: gates, MaxMessageSize: 1000}, Gates: gates, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})})
 	large := strings.Repeat("x", 101)
 	for i, c := range []struct{ method, path, body string }{
 		{"PATCH", "/channels/a/messages/s", `{"action":1,"data":"` + large + `"}`},

@@ -1,15 +1,15 @@
 package rest
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"net/http"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/ably"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
 )
 
 // publish serves POST /channels/{c}/messages.
@@ -80,53 +80,25 @@ func mayChange(id auth.Identity, name channelname.Name) bool {
 	return false
 }
 
-// readPublish makes a publish of messages that were read, for one channel. Messages without ids get a random base, so that
-// each has one.
-func (c *call) readPublish(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (p frame.Publish, err *errcode.Error) {
-	if tooMany {
-		return p, errcode.Errorf(errcode.TooManyMessages, "too many messages in one publish: the limit is %d", wire.MaxMessages)
+// readPublish makes an admitted publish of messages that were read, for one channel.
+func (c *call) readPublish(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (frame.Publish, *errcode.Error) {
+	draft := ably.MessagesDraft(name.Channel(), in, tooMany)
+	p := draft.Publish
+	p.MsgSerial, p.Ephemeral = frame.NoSerial, c.query.Get("ephemeral") == "true"
+	var err *errcode.Error
+	if id, p.ConnID, err = c.onBehalf(id, in); err != nil && !tooMany {
+		draft.Invalid = err
 	}
-	p.MsgSerial = frame.NoSerial
-	if id, p.ConnID, err = c.onBehalf(id, in); err != nil {
-		return p, err
-	}
-	p.Messages, p.ID, err = wire.Canonical(in, wire.CanonicalOptions{MaxSize: c.maxSize(id.App)})
-	if err != nil {
-		return p, c.measured(id.App, err)
-	}
-	if p.ID == "" {
-		p.ID = newIDBase()
-	}
-	if err = id.MayPrivilege(p.Messages, name.Resource()); err != nil {
-		return p, err
-	}
-	id.Vouch(p.Messages, name.Base)
-	if wire.Changes(in) {
-		p.MaxBytes = c.maxSize(id.App)
-		p.OwnOnly, err = id.Change(&p.Messages[0], name.Resource())
-		return p, err
-	}
-	if !id.Capability.Allows(name.Resource(), auth.Publish) {
-		return p, auth.Denied(auth.Publish, name.Resource())
-	}
-	if p.Ephemeral, err = wire.Ephemeral(p.Messages); err != nil {
-		return p, err
-	}
-	p.Ephemeral = p.Ephemeral || c.query.Get("ephemeral") == "true"
-	return p, id.Claim(p.Messages)
+	return c.admit(id, draft)
 }
 
-// maxSize is how many bytes one publish of an app may have, as frame.Size counts them.
-func (c *call) maxSize(app string) int {
-	return c.cfg.Gates.Of(app).MaxMessageSize(c.cfg.MaxMessageSize)
-}
-
-// measured counts a publish that was larger than that, and is the error as it came.
-func (c *call) measured(app string, err *errcode.Error) *errcode.Error {
-	if err.Code == errcode.TooLarge {
-		c.cfg.Gates.Of(app).TooLarge(c.cfg.MaxMessageSize)
+// admit applies the gateway's checks. Messages without IDs get a random base, so that the reply can name it.
+func (c *call) admit(id auth.Identity, draft gateway.Draft) (frame.Publish, *errcode.Error) {
+	err := c.cfg.Admission.Admit(&id, draft)
+	if err == nil && draft.Publish.ID == "" {
+		draft.Publish.ID = gateway.NewMessageIDBase()
 	}
-	return err
+	return *draft.Publish, err
 }
 
 // onBehalf is the connection that a publish is for, "" where it is for none, and who publishes then: the client of that
@@ -158,10 +130,4 @@ func (c *call) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, str
 		return id, "", errcode.Errorf(errcode.BadClientID, "the connection of connectionKey is another client's")
 	}
 	return id, of.ID, nil
-}
-
-func newIDBase() string {
-	var b [9]byte
-	rand.Read(b[:])
-	return base64.RawURLEncoding.EncodeToString(b[:])
 }

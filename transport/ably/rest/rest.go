@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/standing"
@@ -53,6 +54,8 @@ type Config struct {
 	Apps bool
 	// Gates says what apps may ask for; nil: anything.
 	Gates *limits.Gates
+	// Admission checks publishes; nil selects one with Gates and the default size limit.
+	Admission *gateway.Admission
 	// Standing says how far this node can be trusted to know what the cluster agreed on; nil: it always can.
 	Standing func() standing.Standing
 	// Watch ends requests that wait for a cluster from which this node is cut off; nil: they wait.
@@ -71,10 +74,9 @@ type Config struct {
 	// Tracer continues the traces of callers; nil: nothing is traced.
 	Tracer *tracing.Tracer
 
-	ServerID       string // sent as X-Ably-ServerId; "" sends none
-	MaxMessageSize int    // bytes of one publish as frame.Size counts them; 0 is 65536
-	MaxBodyBytes   int64  // bytes of a request body; 0 is 524288
-	Logger         *slog.Logger
+	ServerID     string // sent as X-Ably-ServerId; "" sends none
+	MaxBodyBytes int64  // bytes of a request body; 0 is 524288
+	Logger       *slog.Logger
 }
 
 // Stats counts since the start.
@@ -93,14 +95,14 @@ type Handler struct {
 
 // New makes a Handler.
 func New(cfg Config) *Handler {
-	if cfg.MaxMessageSize == 0 {
-		cfg.MaxMessageSize = 65536
-	}
 	if cfg.MaxBodyBytes == 0 {
 		cfg.MaxBodyBytes = 524288
 	}
 	if cfg.Gates == nil {
 		cfg.Gates = limits.NewGates()
+	}
+	if cfg.Admission == nil {
+		cfg.Admission = &gateway.Admission{Gates: cfg.Gates, MaxMessageSize: gateway.DefaultMaxMessageSize}
 	}
 	if cfg.Standing == nil {
 		cfg.Standing = func() standing.Standing { return standing.InTouch }

@@ -20,13 +20,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vmihailenco/msgpack/v5"
+
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-
-	"github.com/vmihailenco/msgpack/v5"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits"
 )
 
 // fakeBackend keeps what it is asked and answers from what it is given.
@@ -99,7 +101,7 @@ func capability(t testing.TB, text string) auth.Capability {
 
 func setup(t testing.TB) (*fakeBackend, *Handler) {
 	b := &fakeBackend{}
-	return b, New(Config{Backend: b, ServerID: "n1", MaxMessageSize: 1000, MaxBodyBytes: 4000, Keys: auth.NewKeys([]auth.Key{
+	return b, New(Config{Backend: b, ServerID: "n1", Admission: &gateway.Admission{Gates: limits.NewGates(), MaxMessageSize: 1000}, MaxBodyBytes: 4000, Keys: auth.NewKeys([]auth.Key{
 		{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()},
 		{App: "demo", ID: "sub", Secret: "secret", Capability: capability(t, `{"*":["subscribe"]}`)},
 		{App: "demo", ID: "foo", Secret: "secret", Capability: capability(t, `{"foo:*":["*"]}`)},

@@ -42,17 +42,17 @@ func TestBareObjectsBecomeJSON(t *testing.T) {
 		b, err := msgpack.Marshal(map[string]any{"messages": []any{one}, "annotations": []any{one}, "presence": []any{enter}})
 		must(t, err)
 		pm := mustDecode(t, MsgPack, b)
-		messages, _, bad := Canonical(pm.Messages, CanonicalOptions{})
+		messages, _, bad := Canonical(pm.Messages)
 		if bad != nil {
 			t.Errorf("%s: message: %v", c.name, bad)
 			continue
 		}
-		annotations, _, bad := CanonicalAnnotations(pm.Annotations, CanonicalOptions{})
+		annotations, _, bad := CanonicalAnnotations(pm.Annotations)
 		if bad != nil {
 			t.Errorf("%s: annotation: %v", c.name, bad)
 			continue
 		}
-		members, bad := CanonicalPresence(pm.Presence, "conn", CanonicalOptions{})
+		members, bad := CanonicalPresence(pm.Presence, "conn")
 		if bad != nil {
 			t.Errorf("%s: presence: %v", c.name, bad)
 			continue
@@ -76,7 +76,7 @@ func TestValuesThatJSONLacks(t *testing.T) {
 		"infinity":                  "\x91\xca\x7f\x80\x00\x00",
 	} {
 		pm := mustDecode(t, MsgPack, []byte("\x81\xa8messages\x91\x81\xa4data"+data))
-		if _, _, err := Canonical(pm.Messages, CanonicalOptions{}); err == nil || err.Code != errcode.BadData {
+		if _, _, err := Canonical(pm.Messages); err == nil || err.Code != errcode.BadData {
 			t.Errorf("%s: %v, want 40013", name, err)
 		}
 	}
@@ -100,7 +100,7 @@ func TestAnnotationTypes(t *testing.T) {
 		{"likes:average.v1", "", false},
 	} {
 		in := []Message{{Type: c.typ, MessageSerial: "s"}}
-		_, _, err := CanonicalAnnotations(in, CanonicalOptions{})
+		_, _, err := CanonicalAnnotations(in)
 		if (err == nil) != c.ok || err != nil && err.Code != errcode.BadParamValue {
 			t.Errorf("%q: %v, want it accepted: %v", c.typ, err, c.ok)
 		}

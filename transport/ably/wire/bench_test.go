@@ -22,7 +22,7 @@ func BenchmarkDecodePublish(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				if _, _, err := Canonical(pm.Messages, CanonicalOptions{MaxSize: 65536}); err != nil {
+				if _, _, err := Canonical(pm.Messages); err != nil {
 					b.Fatal(err)
 				}
 			}

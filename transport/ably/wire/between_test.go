@@ -13,15 +13,18 @@ import (
 // it on another node. A frame that an owner cannot read ends the link to it.
 func TestAcceptedTextsFitIntoFrames(t *testing.T) {
 	long := strings.Repeat("x", 2*frame.TextMax)
-	o := CanonicalOptions{MaxSize: frame.TextMax}
+	tooLarge := errcode.New(errcode.TooLarge) // as the gateway refuses it
 	data := Message{Shape: ShapeString, Data: []byte("x")}
 	changed, annotation, member := data, data, data
 	changed.Action, changed.Serial = MessageUpdate, "s"
 	annotation.Type, annotation.MessageSerial = "a:total.v1", "s"
 	member.Action = MessageAction(frame.Enter)
-	publish := func(canonical func([]Message, CanonicalOptions) ([]frame.Message, string, *errcode.Error)) func(Message) (frame.ToOwner, *errcode.Error) {
+	publish := func(canonical func([]Message) ([]frame.Message, string, *errcode.Error)) func(Message) (frame.ToOwner, *errcode.Error) {
 		return func(m Message) (frame.ToOwner, *errcode.Error) {
-			messages, id, err := canonical([]Message{m}, o)
+			messages, id, err := canonical([]Message{m})
+			if frame.Size(messages) > frame.TextMax {
+				err = tooLarge
+			}
 			return &frame.Publish{ID: id, Messages: messages}, err
 		}
 	}
@@ -33,7 +36,10 @@ func TestAcceptedTextsFitIntoFrames(t *testing.T) {
 		"change":     {changed, publish(Canonical)},
 		"annotation": {annotation, publish(CanonicalAnnotations)},
 		"member": {member, func(m Message) (frame.ToOwner, *errcode.Error) {
-			members, err := CanonicalPresence([]Message{m}, "conn", o)
+			members, err := CanonicalPresence([]Message{m}, "conn")
+			if MembersSize(members) > frame.TextMax {
+				err = tooLarge
+			}
 			return &frame.PresenceChange{ConnID: "conn", Members: members}, err
 		}},
 	} {

@@ -15,12 +15,6 @@ const (
 	encodingBytesMax = 256
 )
 
-// CanonicalOptions are the rules a publish is checked against.
-type CanonicalOptions struct {
-	MaxMessages int // 0 is MaxMessages
-	MaxSize     int // bytes over the whole publish as Size counts them; 0 is no limit
-}
-
 // Canonical turns the messages of one publish into what channels keep, or says why the publish as a whole is refused.
 // Data in base64 is decoded; an object or array becomes JSON text with the encoding "json", which some SDKs leave to the
 // server; ids are checked and taken apart: idBase is what they have in common, "" when the messages
@@ -29,8 +23,8 @@ type CanonicalOptions struct {
 //
 // Identity is not looked at: clientId is checked by the caller, connectionId is dropped. The data of the result is that
 // of in, where it needed no decoding.
-func Canonical(in []Message, o CanonicalOptions) (messages []frame.Message, idBase string, err *errcode.Error) {
-	if err := o.check(in, "message"); err != nil {
+func Canonical(in []Message) (messages []frame.Message, idBase string, err *errcode.Error) {
+	if err := checkCount(in, "message"); err != nil {
 		return nil, "", err
 	}
 	messages = make([]frame.Message, len(in))
@@ -44,9 +38,6 @@ func Canonical(in []Message, o CanonicalOptions) (messages []frame.Message, idBa
 			}
 		}
 	}
-	if err := o.size(messages); err != nil {
-		return nil, "", err
-	}
 	idBase, err = splitIDs(messages)
 	if err != nil {
 		return nil, "", err
@@ -54,25 +45,13 @@ func Canonical(in []Message, o CanonicalOptions) (messages []frame.Message, idBa
 	return messages, idBase, nil
 }
 
-// check looks at how many there are.
-func (o *CanonicalOptions) check(in []Message, what string) *errcode.Error {
-	limit := o.MaxMessages
-	if limit == 0 {
-		limit = MaxMessages
-	}
+// checkCount refuses a publish with no messages or too many.
+func checkCount(in []Message, what string) *errcode.Error {
 	switch {
 	case len(in) == 0:
 		return errcode.Errorf(errcode.BadPublish, "a publish needs at least one %s", what)
-	case len(in) > limit:
-		return errcode.Errorf(errcode.TooManyMessages, "too many %ss in one publish: %d, the limit is %d", what, len(in), limit)
-	}
-	return nil
-}
-
-// size looks at how large they are together.
-func (o *CanonicalOptions) size(messages []frame.Message) *errcode.Error {
-	if size := frame.Size(messages); o.MaxSize > 0 && size > o.MaxSize {
-		return errcode.Errorf(errcode.TooLarge, "the publish has %d bytes, the limit is %d", size, o.MaxSize)
+	case len(in) > MaxMessages:
+		return errcode.Errorf(errcode.TooManyMessages, "too many %ss in one publish: %d, the limit is %d", what, len(in), MaxMessages)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestCanonicalData(t *testing.T) {
 		{"an object that says it is JSON", Message{Shape: ShapeJSON, Data: []byte(`{"a":1}`), Encoding: "json"}, frame.Message{Kind: frame.StringData, Data: []byte(`{"a":1}`), Encoding: "json"}},
 		{"bare json", Message{Shape: ShapeJSON, Data: []byte(`{"a":1}`)}, frame.Message{Kind: frame.StringData, Data: []byte(`{"a":1}`), Encoding: "json"}},
 	} {
-		got, _, err := Canonical([]Message{c.in}, CanonicalOptions{})
+		got, _, err := Canonical([]Message{c.in})
 		if err != nil || !reflect.DeepEqual(got[0], c.want) {
 			t.Errorf("%s: %+v, %v; want %+v", c.name, got, err, c.want)
 		}
@@ -45,7 +45,7 @@ func TestCanonicalData(t *testing.T) {
 		{Shape: ShapeScalar, Data: []byte("5")},
 		{Encoding: strings.Repeat("x", 1000)},
 	} {
-		if _, _, err := Canonical([]Message{bad}, CanonicalOptions{}); err == nil || err.Code != errcode.BadData {
+		if _, _, err := Canonical([]Message{bad}); err == nil || err.Code != errcode.BadData {
 			t.Errorf("%+v: %v, want code 40013", bad, err)
 		}
 	}
@@ -79,7 +79,7 @@ func TestCanonicalIDs(t *testing.T) {
 		for i, id := range c.ids {
 			in[i].ID = id
 		}
-		got, base, err := Canonical(in, CanonicalOptions{})
+		got, base, err := Canonical(in)
 		if c.code != 0 {
 			if err == nil || err.Code != c.code {
 				t.Errorf("%.40q: %v, want code %d", c.ids, err, c.code)
@@ -99,16 +99,13 @@ func TestCanonicalIDs(t *testing.T) {
 func TestCanonicalLimits(t *testing.T) {
 	m := Message{Name: "1234", ClientID: "123", Shape: ShapeString, Data: []byte("MTIzNDU="), Encoding: "base64", Extras: []byte(`{"a":1}`)}
 	// 4 + 3 + 5 decoded + 7 bytes each; neither base64 nor the encoding count.
-	if _, _, err := Canonical([]Message{m, m}, CanonicalOptions{MaxSize: 38}); err != nil {
-		t.Errorf("38 bytes of 38: %v", err)
+	if messages, _, err := Canonical([]Message{m, m}); err != nil || frame.Size(messages) != 38 {
+		t.Errorf("%d bytes, %v; want 38", frame.Size(messages), err)
 	}
-	if _, _, err := Canonical([]Message{m, m}, CanonicalOptions{MaxSize: 37}); err == nil || err.Code != errcode.TooLarge {
-		t.Errorf("38 bytes of 37: %v, want code 40009", err)
+	if _, _, err := Canonical(make([]Message, MaxMessages+1)); err == nil || err.Code != errcode.TooManyMessages {
+		t.Errorf("one message too many: %v, want code 40034", err)
 	}
-	if _, _, err := Canonical(make([]Message, 3), CanonicalOptions{MaxMessages: 2}); err == nil || err.Code != errcode.TooManyMessages {
-		t.Errorf("3 messages of 2: %v, want code 40034", err)
-	}
-	_, _, err := Canonical([]Message{{}, {Err: errcode.Errorf(errcode.BadExtras, "fault")}}, CanonicalOptions{})
+	_, _, err := Canonical([]Message{{}, {Err: errcode.Errorf(errcode.BadExtras, "fault")}})
 	if err == nil || err.Message != "message 1: fault" {
 		t.Errorf("the fault of message 1 is told as %v", err)
 	}

@@ -164,7 +164,7 @@ func TestDecodeKeepsFaultsWithTheirMessage(t *testing.T) {
 		{`{"connectionKey":4}`, 40006},
 	} {
 		pm := mustDecode(t, JSON, []byte(`{"action":15,"channel":"c","msgSerial":3,"messages":[`+c.message+`]}`))
-		if _, _, err := Canonical(pm.Messages, CanonicalOptions{}); err == nil || err.Code != c.code {
+		if _, _, err := Canonical(pm.Messages); err == nil || err.Code != c.code {
 			t.Errorf("%s: %v, want code %d", c.message, err, c.code)
 		}
 		if pm.MsgSerial != 3 {
@@ -173,7 +173,7 @@ func TestDecodeKeepsFaultsWithTheirMessage(t *testing.T) {
 	}
 	for frame, code := range map[string]int{`{"messages":{}}`: 40030, `{"messages":5}`: 40030, `{"messages":[]}`: 40030, `{}`: 40030} {
 		pm := mustDecode(t, JSON, []byte(frame))
-		if _, _, err := Canonical(pm.Messages, CanonicalOptions{}); err == nil || err.Code != code {
+		if _, _, err := Canonical(pm.Messages); err == nil || err.Code != code {
 			t.Errorf("%s: %v, want code %d", frame, err, code)
 		}
 	}
@@ -193,7 +193,7 @@ func TestDecodeMsgpackFaultsOfMessages(t *testing.T) {
 		b, err := msgpack.Marshal(map[string]any{"action": 15, "messages": []any{c.message}})
 		must(t, err)
 		pm := mustDecode(t, MsgPack, b)
-		if _, _, err := Canonical(pm.Messages, CanonicalOptions{}); err == nil || err.Code != c.code {
+		if _, _, err := Canonical(pm.Messages); err == nil || err.Code != c.code {
 			t.Errorf("%v: %v, want code %d", c.message, err, c.code)
 		}
 	}

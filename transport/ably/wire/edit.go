@@ -49,8 +49,8 @@ func change(out *frame.Message, in *Message, alone bool) *errcode.Error {
 }
 
 // CanonicalAnnotations turns the annotations of one publish into what channels keep, as Canonical does with messages.
-func CanonicalAnnotations(in []Message, o CanonicalOptions) (messages []frame.Message, idBase string, err *errcode.Error) {
-	if err := o.check(in, "annotation"); err != nil {
+func CanonicalAnnotations(in []Message) (messages []frame.Message, idBase string, err *errcode.Error) {
+	if err := checkCount(in, "annotation"); err != nil {
 		return nil, "", err
 	}
 	messages = make([]frame.Message, len(in))
@@ -58,9 +58,6 @@ func CanonicalAnnotations(in []Message, o CanonicalOptions) (messages []frame.Me
 		if err := annotation(&messages[i], &in[i]); err != nil {
 			return nil, "", at(err, i, len(in))
 		}
-	}
-	if err := o.size(messages); err != nil {
-		return nil, "", err
 	}
 	for i := range messages {
 		if messages[i].Edit.Action == frame.Unannotate {
@@ -269,13 +266,4 @@ func DecodeAnnotations(f Format, b []byte, serial string) (list []Message, tooMa
 		}
 	}
 	return list, tooMany, nil
-}
-
-// Ephemeral is frame.Ephemeral with the error that clients receive.
-func Ephemeral(messages []frame.Message) (bool, *errcode.Error) {
-	ephemeral, err := frame.Ephemeral(messages)
-	if err != nil {
-		return false, errcode.Errorf(errcode.BadExtras, "%v", err)
-	}
-	return ephemeral, nil
 }

@@ -44,9 +44,7 @@ func FuzzBodies(f *testing.F) {
 				}
 			}
 			frame.EchoUnwanted(messages)
-			if _, err := Ephemeral(messages); err != nil && err.Code != errcode.BadExtras {
-				t.Fatal(err)
-			}
+			frame.Ephemeral(messages)
 			for i := range messages {
 				if extras := frame.WithDelta(messages[i].Extras, "x"); !json.Valid(extras) || !bytes.Contains(extras, []byte(`"delta"`)) {
 					t.Fatalf("extras %s", extras)
@@ -54,11 +52,11 @@ func FuzzBodies(f *testing.F) {
 			}
 		}
 		if in, _, err := DecodeMessages(format, body); err == nil {
-			out, _, err := Canonical(in, CanonicalOptions{})
+			out, _, err := Canonical(in)
 			show(out, err)
 		}
 		if in, _, err := DecodeAnnotations(format, body, "s"); err == nil {
-			out, _, err := CanonicalAnnotations(in, CanonicalOptions{})
+			out, _, err := CanonicalAnnotations(in)
 			show(out, err)
 		}
 		specs, _, err := DecodeBatch(format, body)

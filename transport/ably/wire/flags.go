@@ -35,21 +35,6 @@ const (
 	DefaultModes = ModePresence | ModePublish | ModeSubscribe | ModePresenceSubscribe | ModeAnnotationPublish
 )
 
-// modeNames is in the order in which ModeNames lists them.
-var modeNames = [...]struct {
-	mode Flags
-	name string
-}{
-	{ModePublish, "publish"},
-	{ModeSubscribe, "subscribe"},
-	{ModePresence, "presence"},
-	{ModePresenceSubscribe, "presence_subscribe"},
-	{ModeAnnotationPublish, "annotation_publish"},
-	{ModeAnnotationSubscribe, "annotation_subscribe"},
-	{ModeObjectPublish, "object_publish"},
-	{ModeObjectSubscribe, "object_subscribe"},
-}
-
 // Modes is the mode bits of f alone.
 func (f Flags) Modes() Flags { return f & AllModes }
 
@@ -59,31 +44,15 @@ func (f Flags) Has(g Flags) bool { return f&g == g }
 // ParseModes reads the modes parameter: lower-case names joined by commas, in any letter case and with blanks around
 // them. Names it does not know are ignored, as unknown parameters are.
 func ParseModes(list string) Flags {
-	var f Flags
-	for s := range strings.SplitSeq(list, ",") {
-		s = strings.TrimSpace(s)
-		for _, m := range modeNames {
-			if strings.EqualFold(m.name, s) {
-				f |= m.mode
-			}
-		}
+	var modes frame.Modes
+	for name := range strings.SplitSeq(list, ",") {
+		modes |= frame.ParseMode(name)
 	}
-	return f
+	return FlagsOf(modes)
 }
 
 // ModeNames is the modes of f in the form ParseModes reads.
-func ModeNames(f Flags) string {
-	var b strings.Builder
-	for _, m := range modeNames {
-		if f&m.mode != 0 {
-			if b.Len() > 0 {
-				b.WriteByte(',')
-			}
-			b.WriteString(m.name)
-		}
-	}
-	return b.String()
-}
+func ModeNames(f Flags) string { return f.ChannelModes().String() }
 
 // RequestedModes is what an ATTACH asks for: the modes parameter, else the mode bits of flags, else the default set.
 func RequestedModes(params map[string]string, flags Flags) Flags {

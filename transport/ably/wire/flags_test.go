@@ -49,12 +49,14 @@ func TestModeCounts(t *testing.T) {
 }
 
 func TestParseOccupancy(t *testing.T) {
-	for i, name := range categoryNames {
-		if c, ok := ParseOccupancy("metrics." + name); !ok || c != frame.Category(i) || CategoryName(c) != name {
+	for i, name := range []string{
+		"connections", "publishers", "subscribers", "presenceConnections", "presenceMembers", "presenceSubscribers", "objectPublishers", "objectSubscribers",
+	} {
+		if c, ok := ParseOccupancy("metrics." + name); !ok || c != frame.Category(i) || c.Name() != name {
 			t.Errorf("metrics.%s = %d, %v", name, c, ok)
 		}
 	}
-	if c, ok := ParseOccupancy("metrics"); !ok || c != AllCategories {
+	if c, ok := ParseOccupancy("metrics"); !ok || c != frame.AllCategories {
 		t.Errorf("metrics = %d, %v", c, ok)
 	}
 	for _, bad := range []string{"", "metrics.", "metrics.nope", "Metrics", "metricsX", "metrics.connections "} {

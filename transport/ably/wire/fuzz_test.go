@@ -85,7 +85,7 @@ func checkDecoded(t *testing.T, pm *ProtocolMessage) {
 		AppendChannelError(nil, f, pm.Channel, nameErr)
 	}
 	checkPresence(t, pm)
-	messages, base, err := Canonical(pm.Messages, CanonicalOptions{})
+	messages, base, err := Canonical(pm.Messages)
 	if err != nil {
 		return
 	}
@@ -108,7 +108,7 @@ func checkDecoded(t *testing.T, pm *ProtocolMessage) {
 }
 
 func checkPresence(t *testing.T, pm *ProtocolMessage) {
-	members, err := CanonicalPresence(pm.Presence, pm.ConnectionID, CanonicalOptions{MaxSize: 1 << 16})
+	members, err := CanonicalPresence(pm.Presence, pm.ConnectionID)
 	if err != nil {
 		return
 	}

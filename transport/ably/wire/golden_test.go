@@ -137,7 +137,7 @@ var goldenFrames = map[string]func(Format) []byte{
 			Messages: []frame.Message{{Name: "n", Kind: frame.StringData, Data: []byte("grüße 😀")}}})
 	},
 	"occupancy": func(f Format) []byte {
-		return AppendOccupancy(nil, f, "room", "V12G5ABc_M:0", 1612286351217, &goldenCounts, AllCategories)
+		return AppendOccupancy(nil, f, "room", "V12G5ABc_M:0", 1612286351217, &goldenCounts, frame.AllCategories)
 	},
 	"occupancy_subscribers": func(f Format) []byte {
 		return AppendOccupancy(nil, f, "room", "V12G5ABc_M:1", 1612286351218, &goldenCounts, frame.Subscribers)

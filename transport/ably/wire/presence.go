@@ -9,21 +9,21 @@ import (
 
 // CanonicalPresence turns what a client says of its members in one frame into what channels keep, or says why the frame
 // as a whole is refused. connID is the client's connection: ids that are not of its making are dropped. Client ids are
-// checked by the caller. MaxSize of o bounds each member: clients gather those they enter at once into one frame.
-func CanonicalPresence(in []Message, connID string, o CanonicalOptions) ([]frame.Member, *errcode.Error) {
+// checked by the caller, and so are sizes.
+func CanonicalPresence(in []Message, connID string) ([]frame.Member, *errcode.Error) {
 	if len(in) == 0 {
 		return nil, errcode.Errorf(errcode.Presence, "a presence frame needs at least one member")
 	}
 	members := make([]frame.Member, len(in))
 	for i := range in {
-		if err := canonicalMember(&members[i], &in[i], connID, o.MaxSize); err != nil {
+		if err := canonicalMember(&members[i], &in[i], connID); err != nil {
 			return nil, at(err, i, len(in))
 		}
 	}
 	return members, nil
 }
 
-func canonicalMember(out *frame.Member, in *Message, connID string, maxSize int) *errcode.Error {
+func canonicalMember(out *frame.Member, in *Message, connID string) *errcode.Error {
 	switch {
 	case in.Err != nil:
 		return in.Err
@@ -48,9 +48,6 @@ func canonicalMember(out *frame.Member, in *Message, connID string, maxSize int)
 	}
 	if len(in.ID) <= idBytesMax && strings.HasPrefix(in.ID, connID+":") {
 		out.ID = in.ID
-	}
-	if size := len(out.ClientID) + len(out.Data) + len(out.Extras); maxSize > 0 && size > maxSize {
-		return errcode.Errorf(errcode.TooLarge, "the presence of a member has %d bytes, the limit is %d", size, maxSize)
 	}
 	return nil
 }
@@ -92,6 +89,13 @@ func AppendSync(dst []byte, f Format, attachment, position string, members []fra
 func AppendMembers(dst []byte, f Format, members []frame.Member) []byte {
 	w := writer{b: dst, f: f}
 	w.members(members)
+	return w.b
+}
+
+// AppendMember appends one member.
+func AppendMember(dst []byte, f Format, m *frame.Member) []byte {
+	w := writer{b: dst, f: f}
+	w.member(m)
 	return w.b
 }
 

@@ -96,7 +96,7 @@ func TestMessagesSurviveBothFormats(t *testing.T) {
 		in, out := rapid.SampledFrom(formats).Draw(t, "in"), rapid.SampledFrom(formats).Draw(t, "out")
 
 		published := decode(t, in, AppendPublish(nil, in, name, 5, nil, d.Messages...))
-		messages, base, err := Canonical(published.Messages, CanonicalOptions{})
+		messages, base, err := Canonical(published.Messages)
 		if err != nil || base != "" || !same(t, messages, d.Messages) {
 			t.Fatalf("published %+v\n got %+v, %q, %v", d.Messages, messages, base, err)
 		}
@@ -107,7 +107,7 @@ func TestMessagesSurviveBothFormats(t *testing.T) {
 			t.Fatalf("delivered %+v of %+v", delivered, d)
 		}
 		for i, m := range delivered.Messages {
-			serial := MessageSerial(d.Serial, i)
+			serial := frame.MessageSerial(d.Serial, i)
 			if d.Serial == "" {
 				serial = ""
 			}
@@ -115,7 +115,7 @@ func TestMessagesSurviveBothFormats(t *testing.T) {
 				t.Fatalf("message %d: %+v", i, m)
 			}
 		}
-		got, base, err := Canonical(delivered.Messages, CanonicalOptions{})
+		got, base, err := Canonical(delivered.Messages)
 		if err != nil || base != d.ID && len(got) > 1 {
 			t.Fatalf("base %q of %q, %v", base, d.ID, err)
 		}
@@ -163,7 +163,7 @@ func TestFramesAreWellFormedWhateverStandsInThem(t *testing.T) {
 			for _, b := range [][]byte{
 				AppendMessage(nil, f, any("channel"), d),
 				AppendAttached(nil, f, &Attached{Channel: any("channel"), Params: e.Detail, Error: e}),
-				AppendOccupancy(nil, f, any("channel"), any("id"), 1, &goldenCounts, AllCategories),
+				AppendOccupancy(nil, f, any("channel"), any("id"), 1, &goldenCounts, frame.AllCategories),
 				AppendAck(nil, f, 1, Ack{any("serial"), 3}),
 				AppendConnected(nil, f, &Connected{ConnectionID: any("conn"), Details: ConnectionDetails{ClientID: any("client")}}),
 			} {

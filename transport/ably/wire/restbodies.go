@@ -85,7 +85,7 @@ func (w *writer) channelDetails(name string, active bool, c *frame.Counts) {
 	w.key("occupancy")
 	occupancy := w.openMap()
 	w.key("metrics")
-	w.metrics(c, AllCategories)
+	w.metrics(c, frame.AllCategories)
 	w.close(occupancy)
 	w.close(status)
 	w.close(outer)

@@ -3,6 +3,7 @@ package wire
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
@@ -278,35 +279,20 @@ func appendIndex(b []byte, i, width int) []byte {
 	return strconv.AppendInt(b, int64(i), 10)
 }
 
-// MessageSerial is the serial of message i of the publish that got channelSerial.
-func MessageSerial(channelSerial string, i int) string {
-	return string(appendIndex(append([]byte(channelSerial), ':'), i, 3))
-}
-
-// AllCategories asks AppendOccupancy for every category.
-const AllCategories frame.Category = frame.NumCategories
-
-// categoryNames are the keys of metrics, in the order of frame.Category.
-var categoryNames = [frame.NumCategories]string{
-	"connections", "publishers", "subscribers", "presenceConnections", "presenceMembers", "presenceSubscribers",
-	"objectPublishers", "objectSubscribers",
-}
-
-// CategoryName is the key of a category in metrics.
-func CategoryName(c frame.Category) string { return categoryNames[c] }
-
-// ParseOccupancy reads the occupancy parameter: "metrics" is AllCategories, "metrics.subscribers" one of them. ok is
+// ParseOccupancy reads the occupancy parameter: "metrics" is frame.AllCategories, "metrics.subscribers" one of them. ok is
 // false for anything else.
 func ParseOccupancy(param string) (c frame.Category, ok bool) {
 	if param == "metrics" {
-		return AllCategories, true
+		return frame.AllCategories, true
 	}
-	const prefix = "metrics."
-	if len(param) <= len(prefix) || param[:len(prefix)] != prefix {
-		return 0, false
+	if name, ok := strings.CutPrefix(param, "metrics."); ok {
+		for c := range frame.AllCategories {
+			if c.Name() == name {
+				return c, true
+			}
+		}
 	}
-	i := slices.Index(categoryNames[:], param[len(prefix):])
-	return frame.Category(max(i, 0)), i >= 0
+	return 0, false
 }
 
 // AppendOccupancy appends the occupancy event of an attachment: a MESSAGE named [meta]occupancy whose data is JSON
@@ -319,6 +305,19 @@ func AppendOccupancy(dst []byte, f Format, attachment, id string, timeMs int64, 
 	w.key("messages")
 	list := w.openArray()
 	w.item()
+	w.occupancy(id, timeMs, c, which)
+	w.close(list)
+	return w.end(outer)
+}
+
+// AppendOccupancyMessage appends the message of an occupancy event without its frame.
+func AppendOccupancyMessage(dst []byte, f Format, id string, timeMs int64, c *frame.Counts, which frame.Category) []byte {
+	w := writer{b: dst, f: f}
+	w.occupancy(id, timeMs, c, which)
+	return w.b
+}
+
+func (w *writer) occupancy(id string, timeMs int64, c *frame.Counts, which frame.Category) {
 	one := w.openMap()
 	w.key("id")
 	w.indexed(id, 0, 1)
@@ -326,7 +325,7 @@ func AppendOccupancy(dst []byte, f Format, attachment, id string, timeMs int64, 
 	var text [256]byte
 	w.key("data")
 	data := appendMetricsText(text[:0], c, which)
-	if f == JSON {
+	if w.f == JSON {
 		w.b = appendJSONString(w.b, data)
 	} else {
 		w.b = appendMsgpackString(w.b, data)
@@ -334,8 +333,6 @@ func AppendOccupancy(dst []byte, f Format, attachment, id string, timeMs int64, 
 	w.keyStr("encoding", "json")
 	w.keyInt("timestamp", timeMs)
 	w.close(one)
-	w.close(list)
-	return w.end(outer)
 }
 
 func appendMetricsText(b []byte, c *frame.Counts, which frame.Category) []byte {
@@ -347,43 +344,19 @@ func appendMetricsText(b []byte, c *frame.Counts, which frame.Category) []byte {
 	return w.b
 }
 
-// AppendMetrics appends the counts of all categories as a JSON object.
-func AppendMetrics(dst []byte, c *frame.Counts) []byte {
-	w := writer{b: dst, f: JSON}
-	w.metrics(c, AllCategories)
-	return w.b
-}
-
 // metrics writes the categories asked for; zeros are written, never left out.
 func (w *writer) metrics(c *frame.Counts, which frame.Category) {
-	if w.f == JSON && which == AllCategories {
-		w.b = appendMetrics(w.b, c)
+	if w.f == JSON && which == frame.AllCategories {
+		w.b = c.AppendJSON(w.b)
 		return
 	}
 	in := w.openMap()
-	for i, name := range categoryNames {
-		if which == AllCategories || int(which) == i {
-			w.keyInt(name, int64(c[i]))
+	for i, n := range c {
+		if category := frame.Category(i); which == frame.AllCategories || which == category {
+			w.keyInt(category.Name(), int64(n))
 		}
 	}
 	w.close(in)
-}
-
-// metricsKeys are what stands before each of the metrics in JSON.
-var metricsKeys = func() (keys [frame.NumCategories]string) {
-	for i, name := range categoryNames {
-		keys[i] = `,"` + name + `":`
-	}
-	keys[0] = "{" + keys[0][1:]
-	return keys
-}()
-
-// appendMetrics appends all metrics in JSON. Lists of channels consist of them for the most part.
-func appendMetrics(b []byte, c *frame.Counts) []byte {
-	for i, n := range c {
-		b = strconv.AppendInt(append(b, metricsKeys[i]...), int64(n), 10)
-	}
-	return append(b, '}')
 }
 
 // begin opens a frame; end closes it and gives the bytes.

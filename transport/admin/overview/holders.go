@@ -13,19 +13,19 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/gateway"
 )
 
 // attachmentsAsked and attachmentsTold are read by other versions: fields are added, never renamed.
 type attachmentsAsked struct {
 	App, Channel string
 	Limit        int
-	After        *transport.AttachmentPlace `json:",omitempty"` // only those behind this one; older nodes disregard it
+	After        *gateway.AttachmentPlace `json:",omitempty"` // only those behind this one; older nodes disregard it
 }
 
 type attachmentsTold struct {
-	List  []transport.AttachmentInfo
+	List  []gateway.AttachmentInfo
 	Total int
 	Paged bool `json:",omitempty"` // After was regarded
 }
@@ -52,8 +52,8 @@ func (s *Service) attachments(q attachmentsAsked) (list attachmentsTold) {
 }
 
 // behind cuts off what is not behind a place.
-func behind(list []transport.AttachmentInfo, after transport.AttachmentPlace) []transport.AttachmentInfo {
-	i := slices.IndexFunc(list, func(a transport.AttachmentInfo) bool { return a.Place().Compare(after) > 0 })
+func behind(list []gateway.AttachmentInfo, after gateway.AttachmentPlace) []gateway.AttachmentInfo {
+	i := slices.IndexFunc(list, func(a gateway.AttachmentInfo) bool { return a.Place().Compare(after) > 0 })
 	if i < 0 {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (s *Service) Holders(ctx context.Context, app, name string, q admin.Holders
 		case m.Node < after.Node:
 			ask.Limit = 0 // its attachments were on pages before; they are counted
 		default:
-			ask.After = &transport.AttachmentPlace{SinceMs: after.SinceMs, Connection: after.Connection, As: cmp.Or(after.As, name)}
+			ask.After = &gateway.AttachmentPlace{SinceMs: after.SinceMs, Connection: after.Connection, As: cmp.Or(after.As, name)}
 		}
 		all.Go(func() { answers[i] = s.askAttachments(ctx, m, ask) })
 	}

@@ -19,9 +19,9 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
@@ -57,8 +57,8 @@ type Cluster interface {
 
 // Gateway are the connections of this node.
 type Gateway interface {
-	Stats() transport.Stats
-	Attachments(app, name string, after *transport.AttachmentPlace, limit int) (list []transport.AttachmentInfo, total int)
+	Stats() gateway.Stats
+	Attachments(app, name string, after *gateway.AttachmentPlace, limit int) (list []gateway.AttachmentInfo, total int)
 	Presence(ctx context.Context, app, name string, q frame.PresenceQuery) (frame.PresencePage, error)
 	Query(ctx context.Context, app, name string) (frame.QueryResult, error)
 }

@@ -14,10 +14,10 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
@@ -112,14 +112,14 @@ func (n *node) AskAttachments(ctx context.Context, name string, question []byte)
 // gateway has one connection, which is attached to every channel.
 type gateway struct{ node string }
 
-func (gateway) Stats() transport.Stats { return transport.Stats{Connections: 1} }
+func (gateway) Stats() gateway.Stats { return gateway.Stats{Connections: 1} }
 
-func (g gateway) Attachments(_, name string, after *transport.AttachmentPlace, limit int) (list []transport.AttachmentInfo, total int) {
+func (g gateway) Attachments(_, name string, after *gateway.AttachmentPlace, limit int) (list []gateway.AttachmentInfo, total int) {
 	if name != "busy" {
-		return []transport.AttachmentInfo{{Connection: g.node + "-connection", As: name}}, 1
+		return []gateway.AttachmentInfo{{Connection: g.node + "-connection", As: name}}, 1
 	}
 	for i := range 70 {
-		a := transport.AttachmentInfo{Connection: fmt.Sprintf("%s%02d", g.node, i), As: name, SinceMs: int64(i / 7)}
+		a := gateway.AttachmentInfo{Connection: fmt.Sprintf("%s%02d", g.node, i), As: name, SinceMs: int64(i / 7)}
 		if (after == nil || a.Place().Compare(*after) > 0) && len(list) < limit {
 			list = append(list, a)
 		}

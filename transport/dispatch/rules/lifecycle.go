@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/gateway"
 )
 
 // Gateway publishes on metachannels.
@@ -65,7 +65,7 @@ func (l *Lifecycle) Of(app string) bool {
 // Feed is the rule that does it: like a webhook it has a cursor in the log, so that no event is lost, and the ids of events
 // make one that is published again the same message.
 func (l *Lifecycle) Feed() dispatch.Rule {
-	return dispatch.Rule{ID: "[meta]" + transport.MetaChannelLifecycle, Source: dispatch.SourceChannelLifecycle, Deliver: l.deliver}
+	return dispatch.Rule{ID: "[meta]" + gateway.MetaChannelLifecycle, Source: dispatch.SourceChannelLifecycle, Deliver: l.deliver}
 }
 
 // deliver publishes a batch: the events of a channel in order, those of different channels side by side.
@@ -107,8 +107,8 @@ func (l *Lifecycle) publish(ctx context.Context, e *dispatch.Event) error {
 		}
 		counts = r.Counts
 	}
-	d := transport.DetailsOf(e.Channel, l.Site(), e.Kind == dispatch.Opened, &counts)
-	return l.Gateway().PublishMeta(ctx, e.App, transport.MetaChannelLifecycle, "channel."+e.Kind.String(), e.ID, d)
+	d := gateway.DetailsOf(e.Channel, l.Site(), e.Kind == dispatch.Opened, &counts)
+	return l.Gateway().PublishMeta(ctx, e.App, gateway.MetaChannelLifecycle, "channel."+e.Kind.String(), e.ID, d)
 }
 
 // Complain reports on an app's [meta]log that one of its rules fails; nil: that it no longer does.
@@ -121,7 +121,7 @@ func (l *Lifecycle) Complain(app, rule string, failure error) {
 		name, data.Level = "rule.failed", "error"
 		data.Message = "the target does not accept events; they are sent again until it does: " + failure.Error()
 	}
-	l.Gateway().Announce(app, transport.MetaLog, name, data)
+	l.Gateway().Announce(app, gateway.MetaLog, name, data)
 }
 
 // report is the data of an event on [meta]log about a rule.

@@ -14,8 +14,8 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
-	"innkeeper/transport"
 	"innkeeper/transport/ably/rest"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/meter/recorder"
 )
@@ -81,8 +81,8 @@ func (n *node) Meter() channel.Metered {
 
 func (n *node) Settled(uint64) { n.settled = true }
 
-func (n *node) Metered() map[string]transport.AppStats {
-	return map[string]transport.AppStats{"shop": {Connections: 1}}
+func (n *node) Metered() map[string]gateway.AppStats {
+	return map[string]gateway.AppStats{"shop": {Connections: 1}}
 }
 
 func (n *node) AnnounceKept(_, _, _, id string, _ any) { n.announced = append(n.announced, id) }

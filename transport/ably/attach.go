@@ -1,0 +1,162 @@
+package ably
+
+import (
+	"maps"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/channelname"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/filter"
+	"innkeeper/transport/gateway"
+)
+
+const (
+	// maxParamBytes bounds the value of a channel parameter. The list of all modes has about 150 bytes.
+	maxParamBytes = 1024
+	maxRewindAge  = 24 * time.Hour
+)
+
+var (
+	// knownParams are the channel parameters that can have an effect. Others are not kept, since they can be as large as a frame.
+	knownParams = []string{"modes", "occupancy", "rewind", "rewindLimit", "delta", "appendMode", "echo"}
+	// ignoredWithFilter have no effect on a filtered channel.
+	ignoredWithFilter = []string{"rewind", "rewindLimit", "delta"}
+)
+
+// AttachRequest translates an ATTACH. noEcho is the connection's default.
+func AttachRequest(a *wire.Attach, noEcho bool) gateway.AttachRequest {
+	name, err := channelname.Parse(a.Channel)
+	req := gateway.AttachRequest{Name: a.Channel, Channel: name.Channel(), From: a.ChannelSerial, Invalid: err}
+	if err != nil {
+		return req
+	}
+	if req.Options, req.Invalid = parseOptions(name, a.Params); req.Invalid != nil {
+		return req
+	}
+	var params map[string]string
+	if req.Options != nil {
+		params = req.Options.Params
+	}
+	req.Modes = wire.RequestedModes(params, a.Flags).ChannelModes()
+	req.NoEcho = params["echo"] == "false" || noEcho && params["echo"] != "true"
+	if req.Rewind, req.Invalid = parseRewind(params); a.Flags.Has(wire.FlagAttachResume) {
+		req.Rewind = nil // the client has been attached before, and has had its rewind
+	}
+	return req
+}
+
+// parseOptions combines the parameters in a channel's name with those of the frame, which take precedence. It returns nil if there
+// are no options.
+func parseOptions(name channelname.Name, frameParams map[string]string) (*gateway.AttachOptions, *errcode.Error) {
+	var params map[string]string
+	for _, key := range knownParams {
+		value, ok := frameParams[key]
+		if !ok {
+			value, ok = name.Params[key]
+		}
+		switch {
+		case !ok:
+			continue
+		case len(value) > maxParamBytes:
+			return nil, errcode.Errorf(errcode.BadParamValue, "the channel param %s has %d bytes, the limit is %d", key, len(value), maxParamBytes)
+		case params == nil:
+			params = map[string]string{}
+		}
+		params[key] = value
+	}
+	if params == nil && name.Qualifier != channelname.QualifierFilter {
+		return nil, nil
+	}
+	o := &gateway.AttachOptions{Params: params}
+	if name.Qualifier == channelname.QualifierFilter {
+		f, err := filter.Decode(name.Filter)
+		if err != nil {
+			return nil, errcode.Errorf(errcode.BadChannelName, "invalid subscription filter on %q: %v", name.Base, err)
+		}
+		o.Filter, o.Resource = f, name.Resource()
+		for _, key := range ignoredWithFilter {
+			delete(params, key)
+		}
+	}
+	o.Deltas, o.WholeAppends = params["delta"] == "vcdiff", params["appendMode"] == "full"
+	o.Category, o.Occupancy = wire.ParseOccupancy(params["occupancy"])
+	return o, nil
+}
+
+// parseRewind reads the parameters rewind (N, Ns or Nm) and rewindLimit. It returns nil if they ask for nothing.
+func parseRewind(params map[string]string) (*gateway.Rewind, *errcode.Error) {
+	text, ok := params["rewind"]
+	if !ok {
+		return nil, nil
+	}
+	var unit time.Duration
+	digits, ok := strings.CutSuffix(text, "s")
+	if ok {
+		unit = time.Second
+	} else if digits, ok = strings.CutSuffix(text, "m"); ok {
+		unit = time.Minute
+	}
+	n, err := strconv.ParseUint(digits, 10, 31)
+	if err != nil {
+		return nil, errcode.Errorf(errcode.BadParamValue, "rewind is a number of messages, or of seconds or minutes with s or m behind it; this is %.40q", text)
+	}
+	messages, age := n, time.Duration(0)
+	if unit > 0 {
+		messages, age = math.MaxInt32, min(time.Duration(n), maxRewindAge/unit)*unit
+		if limit, ok := params["rewindLimit"]; ok {
+			if messages, err = strconv.ParseUint(limit, 10, 31); err != nil {
+				return nil, errcode.Errorf(errcode.BadParamValue, "rewindLimit is a number of messages; this is %.40q", limit)
+			}
+		}
+	}
+	if n == 0 || messages == 0 {
+		return nil, nil
+	}
+	return &gateway.Rewind{Messages: int(messages), Age: age}, nil
+}
+
+// appliedParams returns the parameters that ATTACHED echoes: those that have an effect, as they were applied. It is nil if there are none.
+func appliedParams(a *gateway.Attached) map[string]string {
+	if a.Options == nil {
+		return nil
+	}
+	applied := maps.Clone(a.Options.Params)
+	subscribed := a.Modes.Has(frame.ModeSubscribe)
+	for key, effective := range map[string]bool{
+		"occupancy":  a.Occupancy,
+		"delta":      a.Options.Deltas && subscribed,
+		"appendMode": a.Options.WholeAppends && subscribed,
+		"echo":       applied["echo"] == "true" || applied["echo"] == "false",
+	} {
+		if !effective {
+			delete(applied, key)
+		}
+	}
+	if requested, ok := applied["modes"]; ok {
+		applied["modes"] = modesInOrder(requested, a.Modes)
+	}
+	if len(applied) == 0 {
+		return nil
+	}
+	return applied
+}
+
+// modesInOrder lists the granted modes in the order in which they were requested.
+func modesInOrder(requested string, granted frame.Modes) string {
+	var names []string
+	for name := range strings.SplitSeq(requested, ",") {
+		if mode := frame.ParseMode(name) & granted; mode != 0 {
+			names = append(names, mode.String())
+			granted &^= mode
+		}
+	}
+	if granted != 0 { // the default modes, which apply if no requested name is known
+		names = append(names, granted.String())
+	}
+	return strings.Join(names, ",")
+}

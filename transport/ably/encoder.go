@@ -1,0 +1,154 @@
+package ably
+
+import (
+	"strconv"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/ws"
+)
+
+// formats is indexed by the wire format, and then by the generation of the protocol: current, before appends, before version objects.
+var formats = func() (all [2][3]gateway.Format) {
+	for f, framing := range map[wire.Format]ws.Framing{wire.JSON: ws.Text, wire.MsgPack: ws.Binary} {
+		for generation := range all[f] {
+			all[f][generation] = gateway.Format{
+				Name: f.String(), Framing: framing, Encoder: &encoder{format: f, v3: generation == 2}, WholeAppends: generation > 0,
+			}
+		}
+	}
+	return all
+}()
+
+func formatFor(f wire.Format, v wire.Version) *gateway.Format {
+	switch {
+	case v.Before(wire.VersionObject):
+		return &formats[f][2]
+	case v.Before(wire.VersionAppends):
+		return &formats[f][1]
+	}
+	return &formats[f][0]
+}
+
+// encoder implements gateway.Encoder with Ably's frames.
+type encoder struct {
+	format wire.Format
+	v3     bool // messages have the form of the protocol versions before wire.VersionObject
+}
+
+func (e *encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []byte {
+	switch {
+	case d.Presence != nil:
+		return wire.AppendPresence(dst, e.format, v.Name, d)
+	case frame.Annotations(d):
+		return wire.AppendAnnotations(dst, e.format, v.Name, d)
+	case e.v3:
+		return wire.AppendMessageV3(dst, e.format, v.Name, WithDeltas(v.Base, d))
+	}
+	return wire.AppendMessage(dst, e.format, v.Name, WithDeltas(v.Base, d))
+}
+
+// AppendMembers writes the position "<sync>:<cursor>". The last page has an empty cursor.
+func (e *encoder) AppendMembers(dst []byte, v gateway.View, p gateway.MemberPage) []byte {
+	position := ""
+	if p.SyncID != "" {
+		position = p.SyncID + ":"
+	}
+	if p.More {
+		position += strconv.Itoa(p.Index + 1)
+	}
+	return wire.AppendSync(dst, e.format, v.Name, position, p.Members)
+}
+
+func (e *encoder) AppendOccupancy(dst []byte, v gateway.View, o gateway.Occupancy) []byte {
+	return wire.AppendOccupancy(dst, e.format, v.Name, o.ID, o.TimeMs, o.Counts, o.Category)
+}
+
+func (e *encoder) AppendAccepted(dst []byte, a gateway.Accepted) []byte {
+	return wire.AppendConnected(dst, e.format, &wire.Connected{
+		ConnectionID: a.ConnectionID,
+		Error:        a.ResumeErr,
+		Details: wire.ConnectionDetails{
+			ClientID:           a.ClientID,
+			ConnectionKey:      a.ResumeKey,
+			MaxMessageSize:     a.MaxMessageSize,
+			MaxFrameSize:       a.MaxFrameSize,
+			MaxInboundRate:     a.MaxInboundRate,
+			ConnectionStateTTL: a.ResumeWithin.Milliseconds(),
+			MaxIdleInterval:    a.IdleInterval.Milliseconds(),
+			ServerID:           a.NodeID,
+		},
+	})
+}
+
+func (e *encoder) AppendAttached(dst []byte, a gateway.Attached) []byte {
+	flags := wire.FlagsOf(a.Modes)
+	if a.Resumed {
+		flags |= wire.FlagResumed
+	}
+	if a.HasBacklog {
+		flags |= wire.FlagHasBacklog
+	}
+	if a.HasMembers {
+		flags |= wire.FlagHasPresence
+	}
+	return wire.AppendAttached(dst, e.format, &wire.Attached{
+		Channel: a.Name, ChannelSerial: a.Serial, Flags: flags, Params: appliedParams(&a), Error: a.Err,
+	})
+}
+
+// AppendDetached sends ERROR for a permanent failure. After DETACHED with an error, SDKs attach again by themselves.
+func (e *encoder) AppendDetached(dst []byte, d gateway.Detached) []byte {
+	if d.Permanent {
+		return wire.AppendChannelError(dst, e.format, d.Name, d.Err)
+	}
+	return wire.AppendDetached(dst, e.format, d.Name, d.Err)
+}
+
+func (e *encoder) AppendResults(dst []byte, run []gateway.Result) []byte {
+	if run[0].Err != nil {
+		return wire.AppendNack(dst, e.format, run[0].Ref, len(run), run[0].Err)
+	}
+	acks := make([]wire.Ack, 0, 16)
+	for i := range run {
+		acks = append(acks, wire.Ack{Serial: run[i].Serial, Messages: run[i].Messages})
+	}
+	return wire.AppendAck(dst, e.format, run[0].Ref, acks...)
+}
+
+func (e *encoder) AppendNotice(dst []byte, n gateway.Notice) []byte {
+	if n == gateway.NoticeRenewToken {
+		return wire.AppendAuth(dst, e.format)
+	}
+	return wire.AppendHeartbeat(dst, e.format, "")
+}
+
+func (e *encoder) AppendClose(dst []byte, c gateway.Closure) ([]byte, uint16, string) {
+	switch {
+	case c.Reason == gateway.CloseRequested:
+		dst = wire.AppendClosed(dst, e.format)
+	case c.Reconnect:
+		dst = wire.AppendDisconnected(dst, e.format, c.Err)
+	case c.Err != nil:
+		dst = wire.AppendError(dst, e.format, c.Err)
+	}
+	return dst, closeStatus(c), ""
+}
+
+// closeStatus must agree with the last frame: ably-java and ably-cocoa act on whichever of the two their threads see first, and reconnect
+// only after "going away".
+func closeStatus(c gateway.Closure) uint16 {
+	switch {
+	case c.Err == nil:
+		return ws.StatusNormal
+	case c.Reconnect || c.Reason == gateway.CloseOperator || errcode.IsTokenError(c.Err.Code):
+		return ws.StatusGoingAway
+	case c.Reason != gateway.CloseProtocol:
+		return ws.StatusPolicyViolation
+	case c.Err.Code == errcode.TooLarge:
+		return ws.StatusTooLarge
+	}
+	return ws.StatusInvalidPayload
+}

@@ -1,0 +1,135 @@
+package eventstream
+
+import (
+	"encoding/json"
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/ws"
+)
+
+// encoder implements gateway.Encoder. Its output is records, which hold rendered events without their IDs.
+type encoder struct {
+	sse  bool // server-sent events; otherwise lines of JSON
+	bare bool // events carry only the payload
+}
+
+var formats = func() map[encoder]*gateway.Format {
+	all := map[encoder]*gateway.Format{}
+	for _, e := range []encoder{{false, false}, {false, true}, {true, false}, {true, true}} {
+		all[e] = &gateway.Format{Name: "json", Framing: ws.Unframed, Encoder: e}
+	}
+	return all
+}()
+
+func (e encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []byte {
+	r := record{kind: recordEvents, name: v.Name, text: d.Serial}
+	for i := range d.Presence {
+		r.events = append(r.events, e.render("presence", v.Channel, wire.AppendMember(nil, wire.JSON, &d.Presence[i])))
+	}
+	d = ably.WithDeltas(v.Base, d)
+	for i := range d.Messages {
+		r.events = append(r.events, e.render("message", v.Channel, wire.AppendOne(nil, wire.JSON, wire.Past{Of: d, Index: i})))
+	}
+	return r.appendTo(dst)
+}
+
+func (e encoder) AppendOccupancy(dst []byte, v gateway.View, o gateway.Occupancy) []byte {
+	message := wire.AppendOccupancyMessage(nil, wire.JSON, o.ID, o.TimeMs, o.Counts, o.Category)
+	return record{kind: recordEvents, name: v.Name, events: [][]byte{e.render("message", v.Channel, message)}}.appendTo(dst)
+}
+
+func (e encoder) AppendAccepted(dst []byte, a gateway.Accepted) []byte {
+	return record{kind: recordAccepted, text: a.ResumeKey}.appendTo(dst)
+}
+
+func (e encoder) AppendAttached(dst []byte, a gateway.Attached) []byte {
+	r := record{kind: recordAttached, name: a.Name, text: a.Serial}
+	if a.Err != nil {
+		r.events = [][]byte{e.errorEvent(a.Err)}
+	}
+	return r.appendTo(dst)
+}
+
+// AppendDetached ends the stream, since its client cannot attach again by itself.
+func (e encoder) AppendDetached(dst []byte, d gateway.Detached) []byte {
+	return endRecord(d.Err, !d.Permanent).appendTo(dst)
+}
+
+func (e encoder) AppendClose(dst []byte, c gateway.Closure) ([]byte, uint16, string) {
+	if c.Err != nil {
+		dst = endRecord(c.Err, c.Reconnect).appendTo(dst)
+	}
+	return dst, 0, ""
+}
+
+func (e encoder) AppendNotice(dst []byte, n gateway.Notice) []byte {
+	if n != gateway.NoticeHeartbeat {
+		return dst
+	}
+	return record{kind: recordKeepalive}.appendTo(dst)
+}
+
+// Streams get no member lists, and cannot publish.
+func (encoder) AppendMembers(dst []byte, _ gateway.View, _ gateway.MemberPage) []byte { return dst }
+func (encoder) AppendResults(dst []byte, _ []gateway.Result) []byte                   { return dst }
+
+// render makes an event of a message or member, given as a JSON object with at least one field.
+func (e encoder) render(kind, channel string, object []byte) []byte {
+	if !e.bare {
+		return e.event(kind, append(append(append([]byte(`{"channel":`), quote(channel)...), ','), object[1:]...))
+	}
+	var m struct{ Data json.RawMessage }
+	json.Unmarshal(object, &m) // the codec wrote it
+	var text string
+	if e.sse && json.Unmarshal(m.Data, &text) == nil {
+		return e.event(kind, []byte(text))
+	}
+	return e.event(kind, m.Data)
+}
+
+func (e encoder) errorEvent(err *errcode.Error) []byte {
+	body := wire.AppendErrorBody(nil, wire.JSON, err)
+	return e.event("error", body[len(`{"error":`):len(body)-1])
+}
+
+// lineBreaks normalizes the line breaks of server-sent events, so that a payload cannot start a field or an event.
+var lineBreaks = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// event renders the part of an event that follows its ID. data may be nil.
+func (e encoder) event(kind string, data []byte) []byte {
+	if !e.sse {
+		b := []byte(`"event":"` + kind + `"`)
+		if data != nil {
+			b = append(append(b, `,"data":`...), data...)
+		}
+		return append(b, "}\n"...)
+	}
+	b := []byte("event: " + kind + "\n")
+	for line := range strings.SplitSeq(lineBreaks.Replace(string(data)), "\n") {
+		b = append(append(append(b, "data: "...), line...), '\n')
+	}
+	return append(b, '\n')
+}
+
+// appendEvent appends a complete event. id may be empty.
+func (e encoder) appendEvent(dst []byte, id string, event []byte) []byte {
+	if !e.sse {
+		dst = append(dst, '{')
+	}
+	if id != "" && e.sse {
+		dst = append(append(append(dst, "id: "...), id...), '\n')
+	} else if id != "" {
+		dst = append(append(append(dst, `"id":`...), quote(id)...), ',')
+	}
+	return append(dst, event...)
+}
+
+func quote(text string) []byte {
+	b, _ := json.Marshal(text) // cannot fail for a string
+	return b
+}

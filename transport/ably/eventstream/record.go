@@ -1,0 +1,77 @@
+package eventstream
+
+import (
+	"encoding/binary"
+	"encoding/json"
+
+	"innkeeper/transport/errcode"
+)
+
+// record is what the encoder passes to a stream through the connection's outbox. It never leaves the process.
+type record struct {
+	kind   recordKind
+	name   string   // of the attachment
+	text   string   // depends on the kind
+	events [][]byte // rendered, without IDs
+}
+
+type recordKind byte
+
+const (
+	recordAccepted  recordKind = iota // text is the resume key
+	recordAttached                    // text is the serial; an event reports a loss
+	recordEvents                      // text is the serial, if the events have one
+	recordKeepalive                   // has no fields
+	recordRetry                       // ends the stream, and the client should reconnect; text is the error
+	recordFail                        // ends the stream permanently; text is the error
+)
+
+func endRecord(err *errcode.Error, retry bool) record {
+	text, _ := json.Marshal(err) // has only strings and numbers
+	if retry {
+		return record{kind: recordRetry, text: string(text)}
+	}
+	return record{kind: recordFail, text: string(text)}
+}
+
+// err returns the error of a record that ends the stream.
+func (r record) err() *errcode.Error {
+	err := errcode.New(errcode.Disconnected)
+	json.Unmarshal([]byte(r.text), err) // endRecord wrote it
+	return err
+}
+
+func (r record) appendTo(dst []byte) []byte {
+	dst = appendField(appendField(append(dst, byte(r.kind)), r.name), r.text)
+	dst = binary.AppendUvarint(dst, uint64(len(r.events)))
+	for _, event := range r.events {
+		dst = appendField(dst, event)
+	}
+	return dst
+}
+
+func appendField[T string | []byte](dst []byte, field T) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(field))), field...)
+}
+
+// nextRecord splits the first record off b, which holds whole records. Its events point into b.
+func nextRecord(b []byte) (r record, rest []byte) {
+	r.kind, b = recordKind(b[0]), b[1:]
+	number := func() int {
+		n, size := binary.Uvarint(b)
+		b = b[size:]
+		return int(n)
+	}
+	field := func() (f []byte) {
+		n := number()
+		f, b = b[:n], b[n:]
+		return f
+	}
+	r.name = string(field())
+	r.text = string(field())
+	r.events = make([][]byte, number())
+	for i := range r.events {
+		r.events[i] = field()
+	}
+	return r, b
+}

@@ -1,0 +1,211 @@
+package eventstream
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+
+	"innkeeper/transport/errcode"
+)
+
+const (
+	// maxHeldBytes is how much may wait for the last channel to be attached before the response starts without it.
+	maxHeldBytes = 1 << 20
+	// An EventSource reconnects after a random time in this range, so that the clients of a failed node do not all return at once.
+	minRetryMs, maxRetryMs = 500, 2500
+)
+
+// response turns records into the body of one client's response, and tracks the client's position for the event IDs. It is not safe for
+// concurrent use.
+//
+// The response starts when all channels are attached. Only then can IDs hold a position for each of them, and until then a refusal can
+// still be the HTTP status.
+type response struct {
+	request *request
+	w       http.ResponseWriter
+	refuse  func(*errcode.Error) // sends an error instead of a stream
+
+	index      map[string]int // of each attachment in request.channels
+	attached   []bool
+	unattached int
+	held       []byte // records that arrived before the start
+
+	at      position
+	skip    partial // what the client already has of the publish that its previous stream ended in
+	moved   bool    // at differs from the last ID that was sent
+	started bool
+	ended   bool
+	body    []byte // not written yet
+}
+
+func newResponse(q *request, w http.ResponseWriter, refuse func(*errcode.Error)) *response {
+	r := &response{
+		request: q, w: w, refuse: refuse, index: make(map[string]int, len(q.channels)),
+		attached: make([]bool, len(q.channels)), unattached: len(q.channels), skip: q.from.part,
+	}
+	r.at.places = make([]place, len(q.channels))
+	copy(r.at.places, q.from.places)
+	for i := range q.channels {
+		r.index[q.channels[i].attach.Channel] = i
+		r.at.places[i].tag = tag(q.channels[i].channel)
+	}
+	return r
+}
+
+// add handles whole records.
+func (r *response) add(records []byte) {
+	for len(records) > 0 && !r.ended {
+		rec, rest := nextRecord(records)
+		switch rec.kind {
+		case recordAccepted:
+			r.at.key = rec.text
+		case recordKeepalive:
+			r.keepalive()
+		case recordRetry, recordFail:
+			r.end(rec.err(), rec.kind == recordRetry)
+		case recordAttached, recordEvents:
+			if r.started {
+				r.addEvents(rec)
+			} else {
+				r.hold(rec, records[:len(records)-len(rest)])
+			}
+		}
+		records = rest
+	}
+}
+
+// hold keeps a record until the response starts, and starts it when that is due.
+func (r *response) hold(rec record, encoded []byte) {
+	i := r.index[rec.name]
+	first := rec.kind == recordAttached && !r.attached[i]
+	if first {
+		r.attached[i] = true
+		r.unattached--
+		r.at.places[i].at = parseStamp(rec.text)
+	}
+	if !first || len(rec.events) > 0 {
+		r.held = append(r.held, encoded...)
+	}
+	if r.unattached == 0 || len(r.held) > maxHeldBytes {
+		r.start()
+		held := r.held
+		r.held = nil
+		r.add(held)
+	}
+}
+
+func (r *response) start() {
+	r.started = true
+	r.request.setHeaders(r.w.Header())
+	r.w.WriteHeader(http.StatusOK)
+	if r.request.sse {
+		r.body = fmt.Appendf(r.body, "retry: %d\n", minRetryMs+rand.IntN(maxRetryMs-minRetryMs))
+		r.moved = true
+	}
+	r.keepalive()
+	if r.request.lost != "" {
+		r.event("", r.request.errorEvent(errcode.Errorf(errcode.PositionExpired,
+			"%.100q is not the id of an event of this server; messages may have been missed", r.request.lost)))
+	}
+}
+
+// setHeaders keeps caches and compressing or buffering proxies from holding events back.
+func (q *request) setHeaders(h http.Header) {
+	h.Set("Content-Type", "application/x-ndjson")
+	if q.sse {
+		h.Set("Content-Type", "text/event-stream")
+	}
+	h.Set("Cache-Control", "no-store, no-transform")
+	h.Set("X-Accel-Buffering", "no")
+}
+
+// addEvents writes a record's events. Each message of a publish gets an ID from which the stream can continue.
+func (r *response) addEvents(rec record) {
+	i, at := r.index[rec.name], parseStamp(rec.text)
+	if rec.kind == recordAttached {
+		r.at.places[i].at, r.moved = at, true
+	}
+	if rec.kind == recordAttached || at == 0 { // errors and occupancy events have no position
+		for _, event := range rec.events {
+			r.event("", event)
+		}
+		return
+	}
+	sent := 0
+	if r.skip.sent > 0 && r.skip.channel == i && at >= r.skip.at {
+		if at == r.skip.at {
+			sent = min(r.skip.sent, len(rec.events))
+		}
+		r.skip = partial{}
+	}
+	for ; sent < len(rec.events)-1; sent++ {
+		r.event(r.id(partial{i, at, sent + 1}), rec.events[sent])
+	}
+	r.at.places[i].at, r.moved = at, true
+	if sent < len(rec.events) {
+		r.event(r.id(r.skip), rec.events[sent])
+		r.moved = false
+	}
+}
+
+func (r *response) id(part partial) string {
+	r.at.part = part
+	return r.at.String()
+}
+
+func (r *response) event(id string, event []byte) { r.body = r.request.appendEvent(r.body, id, event) }
+
+// keepalive shows the client and any proxies that the stream is alive. It also updates the ID of an EventSource whose position has moved
+// without an event.
+func (r *response) keepalive() {
+	if !r.started {
+		return
+	}
+	if r.request.sse && r.moved {
+		r.body = r.request.appendEvent(r.body, r.id(r.skip), nil)
+		r.moved = false
+	}
+	switch {
+	case r.request.heartbeats:
+		r.event("", r.request.event("heartbeat", nil))
+	case r.request.sse:
+		r.body = append(r.body, ":keepalive\n\n"...)
+	default:
+		r.body = append(r.body, '\n')
+	}
+}
+
+// end tells the client why the stream ends. With retry, it may reconnect at once.
+func (r *response) end(err *errcode.Error, retry bool) {
+	if r.ended {
+		return
+	}
+	r.ended = true
+	// After any status but 200, an EventSource gives up permanently, and its page does not learn why.
+	if !r.started && r.request.sse && (retry || r.request.again && errcode.IsTokenError(err.Code)) {
+		r.start()
+	}
+	switch status := err.StatusCode; {
+	case r.started:
+		r.event("", r.request.errorEvent(err))
+	case retry && status < 500 && status != http.StatusTooManyRequests && status != http.StatusUnauthorized:
+		r.refuse(err.WithStatus(http.StatusServiceUnavailable))
+	default:
+		r.refuse(err)
+	}
+}
+
+// flush writes the pending part of the body.
+func (r *response) flush() error {
+	if len(r.body) == 0 {
+		return nil
+	}
+	_, err := r.w.Write(r.body)
+	if r.body = r.body[:0]; cap(r.body) > 64<<10 {
+		r.body = nil
+	}
+	if err != nil {
+		return err
+	}
+	return http.NewResponseController(r.w).Flush()
+}

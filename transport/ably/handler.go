@@ -1,0 +1,105 @@
+package ably
+
+import (
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+)
+
+// handler decodes the frames of one connection.
+type handler struct {
+	keys    *auth.Keys
+	serials serials
+	format  wire.Format
+	noEcho  bool // the default for the connection's attachments
+}
+
+// Receive implements gateway.Handler. It ignores unknown actions, and those that only servers send.
+func (h *handler) Receive(c *gateway.Conn, message []byte) {
+	pm, err := wire.Decode(h.format, message)
+	if err != nil {
+		c.Close(gateway.Closure{Reason: gateway.CloseProtocol, Err: errcode.From(err)})
+		return
+	}
+	switch pm.Action {
+	case wire.ActionHeartbeat:
+		c.Send(func(dst []byte) []byte { return wire.AppendHeartbeat(dst, h.format, pm.ID) })
+	case wire.ActionAttach:
+		c.Attach(AttachRequest(&wire.Attach{Channel: pm.Channel, ChannelSerial: pm.ChannelSerial, Flags: pm.Flags, Params: pm.Params}, h.noEcho))
+	case wire.ActionDetach:
+		c.Detach(0, pm.Channel)
+	case wire.ActionMessage, wire.ActionAnnotation, wire.ActionPresence, wire.ActionObject:
+		h.publish(c, pm, message)
+	case wire.ActionSync:
+		c.SyncMembers(pm.Channel)
+	case wire.ActionAuth:
+		id, err := h.authenticate(c.Identity(), pm.AccessToken)
+		c.Reauthenticate(0, id, err)
+	case wire.ActionClose:
+		c.Close(gateway.Closure{Reason: gateway.CloseRequested})
+	case wire.ActionDisconnect:
+		c.Close(gateway.Closure{Reason: gateway.CloseLeft})
+	}
+}
+
+// publish handles the frames that are answered with ACK or NACK.
+func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage, message []byte) {
+	req := gateway.Request{Ref: pm.MsgSerial, Name: pm.Channel, Items: len(pm.Messages) + len(pm.Annotations) + len(pm.Presence)}
+	msgSerial := pm.MsgSerial
+	var usable bool
+	if usable, req.Sequenced = h.serials.check(pm, message, c.Resumed()); !usable {
+		msgSerial = h.serials.generate(h.keys.Clock.Now())
+	}
+	channel, err := writableChannel(pm.Channel)
+	switch {
+	case pm.Action == wire.ActionObject:
+		c.Reject(req, errcode.Errorf(errcode.BadRequest, "%s is not supported yet", pm.Action))
+	case err != nil:
+		c.Reject(req, err)
+	case pm.Action == wire.ActionPresence:
+		members, invalid := decodeMembers(pm, c.ID())
+		c.Presence(req, gateway.PresenceDraft{Channel: channel, MsgSerial: msgSerial, Members: members, Invalid: invalid})
+	case pm.Action == wire.ActionAnnotation:
+		draft := AnnotationsDraft(channel, pm.Annotations, pm.TooMany)
+		draft.Publish.MsgSerial = msgSerial
+		c.Publish(req, draft)
+	default:
+		draft := MessagesDraft(channel, pm.Messages, pm.TooMany)
+		draft.Publish.MsgSerial, draft.Publish.Ephemeral = msgSerial, pm.Params["ephemeral"] == "true"
+		if pm.Params["_forceNack"] == "true" {
+			draft.Invalid = errcode.New(errcode.ForcedNack)
+		}
+		c.Publish(req, draft)
+	}
+}
+
+// writableChannel returns the channel behind a name. A name with a filter can only be attached to.
+func writableChannel(written string) (string, *errcode.Error) {
+	name, err := channelname.Parse(written)
+	if err == nil && name.Qualifier == channelname.QualifierFilter {
+		err = errcode.Errorf(errcode.BadChannelName, "a filtered channel can only be subscribed to: use %q for this", name.Base)
+	}
+	return name.Channel(), err
+}
+
+func decodeMembers(pm *wire.ProtocolMessage, connID string) ([]frame.Member, *errcode.Error) {
+	if pm.TooMany {
+		return nil, errcode.Errorf(errcode.TooManyMessages, "too many members in one frame: the limit is %d", wire.MaxMessages)
+	}
+	return wire.CanonicalPresence(pm.Presence, connID)
+}
+
+// authenticate checks the token of an AUTH frame.
+func (h *handler) authenticate(current *auth.Identity, token string) (auth.Identity, *errcode.Error) {
+	if token == "" {
+		return auth.Identity{}, errcode.Errorf(errcode.Unauthorized, "AUTH without an accessToken")
+	}
+	credentials := auth.Credentials{Token: token}
+	if current.Concrete() {
+		credentials.ClientID = current.ClientID
+	}
+	return h.keys.Authenticate(credentials)
+}

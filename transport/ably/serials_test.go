@@ -1,0 +1,71 @@
+package ably
+
+import (
+	"fmt"
+	"testing"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/ably/wire"
+)
+
+// Whatever numbers a hand-written client gives to different messages, each is published under its own ID and acknowledged.
+func TestReusedMsgSerialsLoseNothing(t *testing.T) {
+	counter := make([]int64, 3*maxRecentFrames)
+	for i := range counter {
+		counter[i] = int64(i % (2 * maxRecentFrames))
+	}
+	for name, numbers := range map[string][]int64{
+		"always 0": {0, 0, 0, 0, 0}, "always 7": {7, 7, 7}, "decreasing": {5, 3, 1}, "restarting": {0, 1, 2, 1, 2, 3}, "wrapping": counter,
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *world, format string) {
+				c := w.connect(format)
+				defer c.close()
+				for i, msgSerial := range numbers {
+					c.publish("room", msgSerial, fmt.Sprint("message ", i))
+					if pm := c.expect(wire.ActionAck); pm.MsgSerial != msgSerial || pm.Count != 1 {
+						t.Errorf("message %d is answered with %d, %d", i, pm.MsgSerial, pm.Count)
+					}
+				}
+				published := heardOf[*frame.Publish](w.owner)
+				if len(published) != len(numbers) {
+					t.Fatalf("%d of %d are published", len(published), len(numbers))
+				}
+				for i := 1; i < len(published); i++ {
+					if before, p := published[i-1], published[i]; p.MsgSerial <= before.MsgSerial || p.ID == before.ID {
+						t.Errorf("an owner would drop %s (%d) after %s (%d)", p.ID, p.MsgSerial, before.ID, before.MsgSerial)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestMsgSerialsThatAreTrusted(t *testing.T) {
+	type step struct {
+		msgSerial int64 // -1 if omitted
+		frame     string
+		usable    bool
+	}
+	for name, tc := range map[string]struct {
+		sdk, resumed bool
+		steps        []step
+	}{
+		"only the first frame implies 0":      {false, false, []step{{-1, "a", true}, {-1, "b", false}, {1, "c", true}}},
+		"an implied 0 counts as used":         {false, false, []step{{-1, "a", true}, {0, "b", false}}},
+		"no implied 0 after a resume":         {false, true, []step{{-1, "a", false}}},
+		"except for SDKs":                     {true, true, []step{{-1, "a", true}, {-1, "b", false}}},
+		"a retransmission":                    {false, false, []step{{0, "a", true}, {1, "b", true}, {0, "a", true}}},
+		"no retransmissions after a reuse":    {false, false, []step{{0, "a", true}, {0, "b", false}, {0, "a", false}, {1, "c", false}}},
+		"older frames follow after a resume":  {false, true, []step{{3, "d", true}, {1, "b", true}, {1, "x", false}}},
+		"SDKs may encode a frame differently": {true, true, []step{{3, "ab", true}, {3, "ba", true}}},
+	} {
+		s := serials{sdk: tc.sdk}
+		for i, step := range tc.steps {
+			pm := &wire.ProtocolMessage{MsgSerial: max(step.msgSerial, 0), HasMsgSerial: step.msgSerial >= 0}
+			if usable, sequenced := s.check(pm, []byte(step.frame), tc.resumed); usable != step.usable || sequenced != (usable && pm.HasMsgSerial) {
+				t.Errorf("%s, frame %d: usable %v, sequenced %v", name, i, usable, sequenced)
+			}
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package gateway
+
+import (
+	"fmt"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
+)
+
+// PublishKind is what a publish does to its channel.
+type PublishKind uint8
+
+// The kinds of publishes.
+const (
+	KindMessages    PublishKind = iota // creates messages
+	KindEdit                           // updates, deletes or appends to one message
+	KindAnnotations                    // adds or removes annotations
+)
+
+// Draft is a publish that a dialect has decoded and that has not been admitted yet.
+type Draft struct {
+	Kind PublishKind
+	// Publish has at least Name set and, unless Invalid is set, one or more Messages.
+	Publish *frame.Publish
+	// Invalid is what the dialect found wrong with the messages. It is reported only to clients that may publish on the channel.
+	Invalid *errcode.Error
+}
+
+// Admission holds the checks that every publish of a client passes, whichever dialect and transport it comes from.
+type Admission struct {
+	Gates          *limits.Gates
+	MaxMessageSize int // bytes of one publish as frame.Size counts them, unless the app has its own limit
+}
+
+// Admit authorizes and validates a publish. It completes d.Publish with what follows from the identity: the app, client IDs, user
+// claims and the restrictions on an edit. Rate limits apply later, in Conn.Publish and Gateway.Publish.
+func (a *Admission) Admit(id *auth.Identity, d Draft) *errcode.Error {
+	p := d.Publish
+	if err := authorize(id, d.Kind, p.Name); err != nil {
+		return err
+	}
+	if d.Invalid != nil {
+		return d.Invalid
+	}
+	maxSize := a.maxSize(id.App)
+	if size := frame.Size(p.Messages); size > maxSize {
+		return a.tooLarge(id.App, "the publish has %d bytes, the limit is %d", size, maxSize)
+	}
+	if err := id.MayPrivilege(p.Messages, p.Name); err != nil {
+		return err
+	}
+	p.App = id.App
+	id.Vouch(p.Messages, p.Name)
+	switch d.Kind {
+	case KindEdit:
+		var err *errcode.Error
+		p.MaxBytes, p.Ephemeral = maxSize, false
+		p.OwnOnly, err = id.Change(&p.Messages[0], p.Name)
+		return err
+	case KindAnnotations:
+		p.Ephemeral = false
+		return id.ClaimAnnotations(p.Messages)
+	}
+	ephemeral, err := frame.Ephemeral(p.Messages)
+	if err != nil {
+		return errcode.Errorf(errcode.BadExtras, "%v", err)
+	}
+	p.Ephemeral = p.Ephemeral || ephemeral
+	return id.Claim(p.Messages)
+}
+
+// authorize checks the capability, as far as that is possible without the messages. What an edit needs depends on its action.
+func authorize(id *auth.Identity, kind PublishKind, channel string) *errcode.Error {
+	op := auth.Publish
+	if kind == KindAnnotations {
+		op = auth.AnnotationPublish
+	}
+	switch {
+	case IsMeta(channel):
+		return errcode.Errorf(errcode.NoCapability, "operation not permitted: nothing can be published on a metachannel, this is %q", channel)
+	case kind != KindEdit && !id.Capability.Allows(channel, op):
+		return auth.Denied(op, channel)
+	}
+	return nil
+}
+
+// admitMembers is Admit for the members of a presence change. The size limit applies to each member, because clients send all the
+// members that they enter at once; maxTotal bounds their sum.
+func (a *Admission) admitMembers(id *auth.Identity, channel string, members []frame.Member, maxTotal int) *errcode.Error {
+	maxSize, total := a.maxSize(id.App), 0
+	for i := range members {
+		m := &members[i]
+		size := len(m.ClientID) + len(m.Data) + len(m.Extras)
+		if total += size; size > maxSize {
+			which := ""
+			if len(members) > 1 {
+				which = fmt.Sprintf("message %d: ", i)
+			}
+			return a.tooLarge(id.App, "%sthe presence of a member has %d bytes, the limit is %d", which, size, maxSize)
+		}
+	}
+	if total > maxTotal { // possible, because a binary format can be shorter than what it encodes
+		return errcode.Errorf(errcode.TooLarge,
+			"the members of the frame have %d bytes together, the limit is %d; send them in several frames", total, maxTotal)
+	}
+	if err := id.ClaimMembers(members); err != nil {
+		return err
+	}
+	if err := id.MayPrivilegeMembers(members, channel); err != nil {
+		return err
+	}
+	id.VouchMembers(members, channel)
+	return nil
+}
+
+func (a *Admission) maxSize(app string) int { return a.Gates.Of(app).MaxMessageSize(a.MaxMessageSize) }
+
+// tooLarge counts a violation of the size limit and returns its error.
+func (a *Admission) tooLarge(app, format string, args ...any) *errcode.Error {
+	a.Gates.Of(app).TooLarge(a.MaxMessageSize)
+	return errcode.Errorf(errcode.TooLarge, format, args...)
+}

@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"bytes"
+	"testing"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
+)
+
+// Every kind of publish passes the same checks, in the same order.
+func TestAdmission(t *testing.T) {
+	capability, err := auth.ParseCapability(map[string][]string{
+		"room": {"publish", "annotation-publish", "message-update-own"}, "[meta]*": {"*"}, "read": {"subscribe"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := &auth.Identity{App: "demo", ClientID: "alice", Capability: capability}
+	admission := Admission{Gates: limits.NewGates(), MaxMessageSize: 100}
+	for kind, edit := range map[PublishKind]*frame.Edit{
+		KindMessages: nil, KindEdit: {Action: frame.MessageUpdate}, KindAnnotations: {Action: frame.Annotate, Type: "likes:total.v1"},
+	} {
+		for name, tc := range map[string]struct {
+			channel string
+			message frame.Message
+			invalid *errcode.Error
+			want    int
+		}{
+			"at the size limit":   {channel: "room", message: frame.Message{Data: make([]byte, 100)}},
+			"too large":           {channel: "room", message: frame.Message{Name: "x", Data: make([]byte, 100)}, want: errcode.TooLarge},
+			"no capability":       {channel: "read", want: errcode.NoCapability},
+			"metachannel":         {channel: "[meta]log", want: errcode.NoCapability},
+			"privileged":          {channel: "room", message: frame.Message{Extras: []byte(`{"privileged":{"a":1}}`)}, want: errcode.NoCapability},
+			"invalid":             {channel: "room", invalid: errcode.New(errcode.BadData), want: errcode.BadData},
+			"invalid and refused": {channel: "[meta]log", invalid: errcode.New(errcode.BadData), want: errcode.NoCapability},
+			"forged user claim":   {channel: "room", message: frame.Message{Extras: []byte(`{"userClaim":"admin"}`)}},
+		} {
+			if edit != nil {
+				tc.message.Edit = new(*edit)
+			}
+			p := &frame.Publish{Name: tc.channel, Messages: []frame.Message{tc.message}}
+			if got := admission.Admit(id, Draft{Kind: kind, Publish: p, Invalid: tc.invalid}); codeOf(got) != tc.want {
+				t.Errorf("kind %d, %s: %v, want code %d", kind, name, got, tc.want)
+			}
+			if tc.want != 0 {
+				continue
+			}
+			m := &p.Messages[0]
+			author := m.ClientID
+			if kind == KindEdit {
+				author = m.Edit.By
+			}
+			if p.App != "demo" || author != "alice" || bytes.Contains(m.Extras, []byte("admin")) || p.OwnOnly != (kind == KindEdit) {
+				t.Errorf("kind %d, %s: admitted as %+v by %q", kind, name, p, author)
+			}
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package gateway
+
+import (
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/filter"
+)
+
+// AttachRequest asks for an attachment to a channel, or changes an existing one.
+type AttachRequest struct {
+	Ref     int64  // returned in the Attached or Detached that answers the request
+	Name    string // identifies the attachment within its connection; usually the channel as the client wrote it
+	Channel string
+	Modes   frame.Modes // the attachment gets those that the capability allows
+	NoEcho  bool        // do not deliver the connection's own messages
+	From    string      // a serial after which to continue; "" starts at the current position
+	Rewind  *Rewind     // earlier messages to deliver first; ignored with From
+	Options *AttachOptions
+	Invalid *errcode.Error // refuses the request, and ends an existing attachment of that name
+}
+
+// AttachOptions are the less common options of an attachment. They must not be modified after the request.
+type AttachOptions struct {
+	Resource     string         // the name that capabilities are checked for, if it is not the channel
+	Filter       *filter.Filter // delivers only matching messages; allows no mode but subscribe
+	Deltas       bool           // see View
+	WholeAppends bool           // delivers each append as an update with the whole message
+	Occupancy    bool           // delivers occupancy events
+	Category     frame.Category // the one whose changes cause occupancy events, or frame.AllCategories
+
+	Params map[string]string // for the dialect's own use in AppendAttached
+}
+
+const (
+	// maxSerialBytes is longer than any serial. Longer ones are truncated, so that they fit into a frame to the owner.
+	maxSerialBytes = 256
+	// attachAllowance is the extra room in the outbox for each attachment. An owner that was briefly unavailable confirms all waiting
+	// attaches at once, which must not overflow a connection with thousands of channels.
+	attachAllowance = 512
+)
+
+// Attach attaches the connection to a channel. It checks the request and leaves the rest to the channel's shard. If an earlier request
+// for the same name is still unanswered, only the later one is answered.
+func (c *Conn) Attach(req AttachRequest) {
+	if !c.requireLogin() {
+		return
+	}
+	wanted := subscription{modes: req.Modes, noEcho: req.NoEcho, options: req.Options}
+	if IsMeta(req.Channel) || req.Options != nil && req.Options.Filter != nil {
+		wanted.modes &= frame.ModeSubscribe
+	}
+	a := c.attachments.find(req.Name)
+	granted, err := c.authorizeAttach(&req, wanted, a == nil)
+	if err != nil {
+		c.endAttachment(Detached{Ref: req.Ref, Name: req.Name, Err: err, Permanent: true})
+		return
+	}
+	if a == nil {
+		a = c.newAttachment(req.Name, channelKey{c.Identity().App, req.Channel})
+	}
+	a.wanted, a.permitted = wanted, granted.modes
+	a.requested++
+	update := attachUpdate{subscription: granted, number: a.requested, ref: req.Ref, from: req.From}
+	if len(req.From) > maxSerialBytes {
+		update.from = strings.Clone(req.From[:maxSerialBytes])
+	} else if req.From == "" {
+		update.rewind = req.Rewind
+	}
+	c.g.hub.push(a.hash, func(s *shard) { s.attacher.attach(a, update) })
+}
+
+func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bool) (granted subscription, err *errcode.Error) {
+	id := c.Identity()
+	if req.Invalid != nil {
+		return granted, req.Invalid
+	}
+	if err := c.g.checkMetachannel(id.App, req.Channel); err != nil {
+		return granted, err
+	}
+	resource := wanted.resource(req.Channel)
+	ops := id.Capability.Ops(resource)
+	switch granted = wanted.restrict(ops); {
+	case granted.modes == 0:
+		return granted, errcode.Errorf(errcode.NoCapability, "the key's capability on %q grants none of the requested modes", resource)
+	case req.Options != nil && req.Options.Occupancy && !ops.Has(auth.ChannelMetadata):
+		return granted, auth.Denied(auth.ChannelMetadata, resource)
+	case isNew && !c.attachments.makeRoom(c.g.cfg.MaxChannels):
+		return granted, errcode.Errorf(errcode.TooManyChannels,
+			"a connection may attach to %d channels at most (channels.per_connection); detach from some, or use another connection", c.g.cfg.MaxChannels)
+	}
+	return granted, nil
+}
+
+func (c *Conn) newAttachment(name string, key channelKey) *attachment {
+	if name == key.name {
+		name = key.name // keep one copy of the text
+	}
+	a := &attachment{conn: c, key: key, name: name, hash: ring.Hash(key.app, key.name), use: c.attachments.useOf(key)}
+	if a.use == nil {
+		a.use = new(channelUse)
+	}
+	c.attachments.add(a)
+	c.out.SetAllowance(len(c.attachments.list) * attachAllowance)
+	return a
+}
+
+// Detach ends an attachment. It is answered even if there is none of that name.
+func (c *Conn) Detach(ref int64, name string) {
+	if c.requireLogin() {
+		c.endAttachment(Detached{Ref: ref, Name: name})
+	}
+}
+
+// endAttachment ends the attachment that d names, if there is one, and sends d. The shard sends it for an existing attachment, so that
+// it follows the answers to earlier requests.
+func (c *Conn) endAttachment(d Detached) {
+	a := c.attachments.remove(d.Name)
+	if a == nil {
+		c.Send(func(dst []byte) []byte { return c.format.Encoder.AppendDetached(dst, d) })
+		return
+	}
+	c.out.SetAllowance(len(c.attachments.list) * attachAllowance)
+	c.g.hub.push(a.hash, func(s *shard) { s.attacher.detach(a, d) })
+}
+
+// SyncMembers sends the channel's presence set again. An attachment that may not see other members gets those of its own connection.
+func (c *Conn) SyncMembers(name string) {
+	if !c.requireLogin() {
+		return
+	}
+	if a := c.attachments.find(name); a != nil && a.permitted&(frame.ModePresenceSubscribe|frame.ModePresence) != 0 {
+		c.g.hub.push(a.hash, func(s *shard) { s.members.resync(a) })
+		return
+	}
+	c.Send(func(dst []byte) []byte { return c.format.Encoder.AppendMembers(dst, View{Name: name}, MemberPage{}) })
+}
+
+// reauthorizeAttachments applies a new capability to what each attachment originally asked for.
+func (c *Conn) reauthorizeAttachments() {
+	id := c.Identity()
+	for i := len(c.attachments.list) - 1; i >= 0; i-- { // backwards, because removing moves the last element
+		a := c.attachments.list[i]
+		resource := a.wanted.resource(a.key.name)
+		granted := a.wanted.restrict(id.Capability.Ops(resource))
+		a.permitted = granted.modes
+		switch {
+		case a.hasFailed(): // the client already knows that it is not attached
+			if granted.modes == 0 {
+				c.attachments.remove(a.name)
+			}
+		case granted.modes == 0:
+			err := errcode.Errorf(errcode.NoCapability, "the new token allows none of the channel's modes on %q", resource)
+			c.endAttachment(Detached{Name: a.name, Err: err, Permanent: true})
+		default:
+			update := attachUpdate{subscription: granted, number: a.requested}
+			c.g.hub.push(a.hash, func(s *shard) { s.attacher.regrant(a, update) })
+		}
+	}
+}

@@ -1,0 +1,221 @@
+package gateway
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/tracing"
+)
+
+// attacher runs the life cycle of a shard's attachments: it adds them to their channels, answers clients once the owner has confirmed
+// or refused the registration, and removes them.
+type attacher struct {
+	cfg        *Config
+	channels   *channelRegistry
+	sequencer  *sequencer
+	sender     *sender
+	presence   *presenceTracker
+	members    *memberSyncer
+	continuity *continuity
+	replayer   *replayer
+
+	deadlines []attachDeadline // in order; settled ones are skipped
+	size      atomic.Int64     // attachments, for Stats
+	failures  atomic.Uint64
+}
+
+type attachDeadline struct {
+	attachment *attachment
+	attempt    uint32
+	at         time.Time
+}
+
+// settled reports whether the attach has been answered. The replay that follows the answer has no deadline.
+func (d *attachDeadline) settled() bool {
+	a := d.attachment
+	return !a.pending || a.attempt != d.attempt || a.replay != nil && a.replay.answered
+}
+
+// attach adds an attachment or changes it in place. A change that does not concern the owner is answered at once.
+func (t *attacher) attach(a *attachment, u attachUpdate) {
+	var before frame.Counts
+	wasWatcher, wasPending := a.isWatcher(), a.pending
+	switch {
+	case a.channel != nil:
+		before = a.granted.modes.Counts()
+		a.channel.count(a, -1)
+	case a.conn.isOpen():
+		t.channels.open(a.hash, a.key).add(a)
+		t.size.Add(1)
+	default:
+		return
+	}
+	ch := a.channel
+	if wasPending {
+		ch.cancelPending(a)
+	}
+	applyUpdate(a, &u)
+	ch.count(a, 1)
+	t.presence.modesChanged(a)
+	if a.attached && !wasPending && before == a.granted.modes.Counts() && !wasWatcher && !a.isWatcher() {
+		t.sender.reattached(a, a.position())
+		t.members.sync(a)
+		return
+	}
+	t.channels.touch(ch)
+	ch.awaitConfirmation(a)
+	t.sequencer.block(a)
+	a.attempt++
+	t.deadlines = append(t.deadlines, attachDeadline{a, a.attempt, time.Now().Add(t.cfg.AttachTimeout)})
+}
+
+func applyUpdate(a *attachment, u *attachUpdate) {
+	if a.lostDeltaBase(u) {
+		a.attached = false
+		a.stopListening()
+		a.endPause() // the replay covers what the pause left out
+	}
+	if a.listening && u.modes.Has(frame.ModeSubscribe) && !a.has(frame.ModeSubscribe) {
+		a.startAt(a.position()) // it has received presence events so far, but no messages
+	}
+	a.grant(u.subscription)
+	a.handled, a.ref, a.resumeFrom, a.rewind = u.number, u.ref, u.from, u.rewind
+	if !a.receives() {
+		a.stopListening()
+	}
+}
+
+// regrant applies the result of a reauthentication. An unanswered attach continues from where it is.
+func (t *attacher) regrant(a *attachment, u attachUpdate) {
+	if a.channel != nil && (u.modes != a.granted.modes || u.occupancy != a.granted.occupancy) {
+		u.ref, u.from, u.rewind = a.ref, a.resumeFrom, a.rewind
+		t.attach(a, u)
+	}
+}
+
+// registered handles the owner's confirmation of all registrations up to a version.
+func (t *attacher) registered(ch *localChannel, m *frame.Registered) {
+	if ch == nil || m.Version < ch.snapshotVersion {
+		return
+	}
+	ch.mayHaveMembers = m.Counts[frame.PresenceMembers] > 0
+	t.continuity.registered(ch, m)
+	n := ch.covered(m.Version)
+	confirmed := slices.Clone(ch.unconfirmed[:n])
+	if ch.unconfirmed = slices.Delete(ch.unconfirmed, 0, n); len(ch.unconfirmed) == 0 {
+		ch.unconfirmed = nil
+	}
+	for _, a := range confirmed {
+		t.confirm(a, m)
+	}
+}
+
+// registeredWithTrace handles a confirmation that made the channel occupied, and starts that event's trace with the attach.
+func (t *attacher) registeredWithTrace(ch *localChannel, m *frame.Caused) {
+	span := t.cfg.Tracer.Named(&m.Trace, nil, "attach", tracing.Server)
+	span.Channel(m.App, m.Name)
+	if span != nil && ch != nil && len(ch.unconfirmed) > 0 {
+		for _, d := range t.deadlines {
+			if a := d.attachment; a == ch.unconfirmed[0] && d.attempt == a.attempt {
+				span.Began(d.at.Add(-t.cfg.AttachTimeout))
+				span.Text("innkeeper.connection", a.conn.session.id)
+			}
+		}
+	}
+	t.registered(ch, m.Registered)
+	span.End(nil)
+}
+
+// confirm answers an attach, or hands it to the replayer if it asks for earlier messages.
+func (t *attacher) confirm(a *attachment, m *frame.Registered) {
+	if !a.attached && (a.resumeFrom != "" || a.rewind != nil && a.has(frame.ModeSubscribe)) {
+		t.replayer.start(a, m)
+		return
+	}
+	a.pending, a.resumeFrom = false, ""
+	switch {
+	case !a.attached:
+		a.attached = true
+		t.sender.attached(a, Attached{Serial: m.Serial})
+	case a.listening:
+		t.sender.reattached(a, a.position())
+	default:
+		t.sender.reattached(a, m.Serial)
+	}
+	t.continuity.listen(a, m.Serial)
+	t.members.sync(a)
+	seedOccupancy(t.sender, a, &m.Counts)
+}
+
+// refused handles an owner's refusal to open a channel.
+func (t *attacher) refused(ch *localChannel, m *frame.Refused) {
+	if ch == nil || m.Version < ch.snapshotVersion {
+		return
+	}
+	d := Detached{Err: refusalError(t.cfg.Gates, m.App, m.Why), Permanent: m.Why == frame.TooManyChannels || m.Why == frame.AccountChannels}
+	for _, a := range slices.Clone(ch.unconfirmed[:ch.covered(m.Version)]) {
+		t.fail(a, d, false)
+	}
+	if len(ch.attachments) > 0 {
+		t.channels.touch(ch) // the owner has discarded the whole registration
+	}
+}
+
+// tick fails the attaches that were not confirmed in time.
+func (t *attacher) tick(now time.Time) {
+	n := 0
+	for ; n < len(t.deadlines); n++ {
+		if d := &t.deadlines[n]; !d.settled() {
+			if now.Before(d.at) {
+				break
+			}
+			t.timeOut(d.attachment)
+		}
+	}
+	if t.deadlines = slices.Delete(t.deadlines, 0, n); len(t.deadlines) == 0 && cap(t.deadlines) > maxIdleCapacity {
+		t.deadlines = nil
+	}
+}
+
+func (t *attacher) timeOut(a *attachment) {
+	t.fail(a, Detached{Err: errcode.Errorf(errcode.Timeout, "the channel's owner did not confirm the attach in time; try again")}, true)
+}
+
+// fail ends an attachment on the shard's initiative. It stays in its connection's set, marked as failed.
+func (t *attacher) fail(a *attachment, d Detached, keepMembers bool) {
+	d.Ref, d.Name = a.ref, a.name
+	t.remove(a, keepMembers)
+	t.failures.Add(1)
+	a.markFailed()
+	t.sender.detached(a.conn, d)
+}
+
+// detach ends an attachment that its connection has dropped. It does not wait for the owner.
+func (t *attacher) detach(a *attachment, d Detached) {
+	t.remove(a, false)
+	t.sender.detached(a.conn, d)
+}
+
+// remove takes an attachment off its channel. The connection's members leave with it, or after their grace period if keepMembers is set.
+func (t *attacher) remove(a *attachment, keepMembers bool) {
+	ch := a.channel
+	if ch == nil {
+		return
+	}
+	if a.pending {
+		ch.cancelPending(a)
+	}
+	ch.count(a, -1)
+	a.stopListening()
+	a.endPause()
+	a.startAt("")
+	ch.remove(a)
+	a.attached, a.ref, a.view, a.watch, a.sync = false, 0, nil, nil, nil
+	t.size.Add(-1)
+	t.channels.touch(ch)
+	t.sequencer.unblock(a)
+	t.presence.detached(ch, a, keepMembers)
+}

@@ -1,0 +1,158 @@
+package gateway
+
+import (
+	"maps"
+	"sync/atomic"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/auth"
+)
+
+// subscription is what an attachment asks for, or what it is granted.
+type subscription struct {
+	options   *AttachOptions // may be nil
+	modes     frame.Modes
+	noEcho    bool
+	occupancy bool // set only in a granted subscription
+}
+
+// resource returns the name that capabilities are checked for.
+func (s subscription) resource(channel string) string {
+	if s.options != nil && s.options.Resource != "" {
+		return s.options.Resource
+	}
+	return channel
+}
+
+// restrict returns the part of a subscription that the operations allow.
+func (s subscription) restrict(ops auth.OpSet) subscription {
+	s.modes &= ops.Modes()
+	s.occupancy = s.options != nil && s.options.Occupancy && ops.Has(auth.ChannelMetadata) && s.modes.Has(frame.ModeSubscribe)
+	return s
+}
+
+func (s subscription) equal(o subscription) bool {
+	if s.modes != o.modes || s.noEcho != o.noEcho || s.occupancy != o.occupancy {
+		return false
+	}
+	a, b := s.options, o.options
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Filter == b.Filter && a.Deltas == b.Deltas && a.WholeAppends == b.WholeAppends && a.Category == b.Category &&
+		maps.Equal(a.Params, b.Params)
+}
+
+// attachUpdate carries an authorized attach request from the read loop to the shard.
+type attachUpdate struct {
+	subscription
+	number uint32 // counts the requests for the attachment, from 1
+	ref    int64
+	from   string
+	rewind *Rewind
+}
+
+// attachment links one connection to one channel under one name.
+type attachment struct {
+	// Constant.
+	conn *Conn
+	key  channelKey
+	name string
+	hash uint64
+	use  *channelUse
+
+	// Owned by the read loop.
+	wanted    subscription // of the latest request; each new capability is applied to it
+	permitted frame.Modes
+	requested uint32 // the number of the latest request
+
+	failed atomic.Uint32 // the number of the latest request that the shard refused or timed out
+
+	// Owned by the shard.
+	channel *localChannel // nil unless attached or pending
+	index   int32         // in channel.attachments
+	granted subscription
+	handled uint32 // the number of the latest request that reached the shard
+	attempt uint32 // counts waits for confirmation, so that an old deadline does not end a new wait
+
+	attached        bool // the client has been told that it is attached
+	pending         bool // waits for the owner's confirmation, or is replaying
+	blocking        bool // counted in use.unanswered
+	listening       bool // receives live deliveries
+	membersPromised bool // the client has been told that members follow
+	resyncDeferred  bool
+
+	// While pending.
+	ref        int64
+	version    uint64 // of the registration that must be confirmed
+	resumeFrom string
+	rewind     *Rewind
+	replay     *replay
+
+	from    string // deliveries began after this serial, or the client was last told that they continue there
+	appends appendTracker
+	view    *viewState      // nil unless it has deltas or a filter
+	watch   *occupancyWatch // nil unless it receives occupancy events
+	sync    *memberSync     // nil unless members are being sent
+	pause   *pause          // nil unless it is throttled
+}
+
+// hasFailed reports whether the latest request failed on the shard. The client knows that, and may never detach.
+func (a *attachment) hasFailed() bool { return a.failed.Load() == a.requested }
+
+func (a *attachment) markFailed() {
+	a.failed.Store(a.handled)
+	a.conn.attachments.hasFailures.Store(true)
+}
+
+// grant replaces the subscription, and the state that depends on it.
+func (a *attachment) grant(s subscription) {
+	a.granted, a.view, a.watch = s, nil, nil
+	if o := s.options; o != nil && s.modes.Has(frame.ModeSubscribe) && (o.Deltas || o.Filter != nil) {
+		a.view = &viewState{deltas: o.Deltas, filter: o.Filter}
+	}
+	if s.occupancy {
+		a.watch = &occupancyWatch{category: s.options.Category}
+	}
+}
+
+func (a *attachment) has(mode frame.Modes) bool { return a.granted.modes&mode != 0 }
+
+// receives reports whether any deliveries are meant for the attachment. With the presence mode, it gets the events of its own members.
+func (a *attachment) receives() bool {
+	return a.has(frame.ModeSubscribe | frame.ModePresenceSubscribe | frame.ModePresence | frame.ModeAnnotationSubscribe)
+}
+
+// isWatcher reports whether the owner must send to this gateway for a reason that the counts do not show.
+func (a *attachment) isWatcher() bool {
+	return a.watch != nil || a.has(frame.ModeAnnotationSubscribe) && !a.has(frame.ModeSubscribe|frame.ModePresenceSubscribe|frame.ModePresence)
+}
+
+func (a *attachment) seesMembers() bool {
+	return a.channel.mayHaveMembers && a.has(frame.ModePresenceSubscribe)
+}
+
+// position returns the serial up to which the attachment has received everything.
+func (a *attachment) position() string {
+	if newer(a.from, a.channel.serial) {
+		return a.from
+	}
+	return a.channel.serial
+}
+
+// startAt records that deliveries begin after a serial.
+func (a *attachment) startAt(serial string) { a.from, a.appends = serial, appendTracker{since: serial} }
+
+func (a *attachment) stopListening() {
+	if a.listening {
+		a.listening = false
+		a.startAt("")
+		a.channel.listeners--
+	}
+}
+
+// lostDeltaBase reports whether a request comes from a client that could not apply a delta: it changes nothing, but starts before the
+// attachment's position. Such a client discards the messages in transit, and needs them again.
+func (a *attachment) lostDeltaBase(u *attachUpdate) bool {
+	return a.attached && a.view != nil && a.view.deltas && u.from != "" && newer(a.channel.serial, u.from) && a.granted.equal(u.subscription)
+}

@@ -1,0 +1,135 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
+)
+
+// The methods in this file make requests to owners for callers other than connections, and block until the answer arrives. Each sets
+// App, Name and Req of its frame. An error is a *errcode.Error or that of the context.
+
+// Publish publishes messages that have passed Admission.Admit, and returns their serial. It sets p.ID if that is empty. After an error
+// other than a refusal, it is unknown whether the messages were published.
+func (g *Gateway) Publish(ctx context.Context, app, name string, p frame.Publish) (serial string, err error) {
+	p.App, p.Name, p.Req = app, name, g.hub.nextRequestID()
+	if p.ID == "" {
+		p.ID = NewMessageIDBase()
+	}
+	meter := &g.meters.of(app).rest
+	if r := g.cfg.Gates.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
+		refusal := r.Info()
+		meter.countFailure(refusal, len(p.Messages))
+		return "", refusal
+	}
+	span := g.cfg.Tracer.Publish(&p)
+	published, err := callOwner[frame.Published](ctx, g.hub, app, name, p.Req, &p)
+	span.End(err)
+	if err != nil {
+		meter.countFailure(errcode.From(err), len(p.Messages))
+		return "", err
+	}
+	g.counters.messagesIn.Add(uint64(len(p.Messages)))
+	meter.add(len(p.Messages), frame.Size(p.Messages))
+	return published.Serial, nil
+}
+
+// NewMessageIDBase returns a random value for frame.Publish.ID.
+func NewMessageIDBase() string {
+	var b [9]byte
+	rand.Read(b[:])
+	return base64.RawURLEncoding.EncodeToString(b[:])
+}
+
+// Query returns a channel's state.
+func (g *Gateway) Query(ctx context.Context, app, name string) (frame.QueryResult, error) {
+	q := frame.Query{App: app, Name: name, Req: g.hub.nextRequestID()}
+	return callOwner[frame.QueryResult](ctx, g.hub, app, name, q.Req, &q)
+}
+
+// History returns deliveries that a channel has kept.
+func (g *Gateway) History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error) {
+	q.App, q.Name, q.Req = app, name, g.hub.nextRequestID()
+	return callOwner[frame.HistoryResult](ctx, g.hub, app, name, q.Req, &q)
+}
+
+// Presence returns members of a channel.
+func (g *Gateway) Presence(ctx context.Context, app, name string, q frame.PresenceQuery) (frame.PresencePage, error) {
+	q.App, q.Name, q.Req = app, name, g.hub.nextRequestID()
+	return callOwner[frame.PresencePage](ctx, g.hub, app, name, q.Req, &q)
+}
+
+// Lookup returns one message that a channel has kept, its versions or its annotations.
+func (g *Gateway) Lookup(ctx context.Context, app, name string, q frame.Lookup) (frame.HistoryResult, error) {
+	q.App, q.Name, q.Req = app, name, g.hub.nextRequestID()
+	return callOwner[frame.HistoryResult](ctx, g.hub, app, name, q.Req, &q)
+}
+
+// callOwner sends a request about a channel and waits for an answer of type *T.
+func callOwner[T any](ctx context.Context, h *hub, app, name string, id uint64, m frame.ToOwner) (result T, err error) {
+	r := startCall(h, ring.Hash(app, name), id, m).wait(ctx)
+	if r.err != nil {
+		return result, r.err
+	}
+	return *any(r.message).(*T), nil
+}
+
+// call is a request in flight whose caller waits for it.
+type call struct {
+	shard *shard
+	id    uint64
+	reply chan reply // buffered, so that the shard never blocks
+}
+
+func startCall(h *hub, hash, id uint64, m frame.ToOwner) call {
+	c := call{h.shardOf(hash), id, make(chan reply, 1)}
+	r := &request{hash: hash, id: id, message: m, onReply: func(r reply) { c.reply <- r }}
+	if err := checkTextLengths(m); err != nil {
+		c.reply <- reply{err: err}
+	} else if !c.shard.queue.push(command{payload: r}) {
+		c.reply <- reply{err: errClosed}
+	}
+	return c
+}
+
+func (c call) wait(ctx context.Context) reply {
+	select {
+	case r := <-c.reply:
+		return r
+	case <-ctx.Done():
+		c.cancel()
+		return reply{err: ctx.Err()}
+	}
+}
+
+// cancel keeps the request from being sent again: its caller may have retried on another node.
+func (c call) cancel() { c.shard.queue.post(func(s *shard) { s.requests.cancel(c.id) }) }
+
+// checkTextLengths refuses client-supplied text that does not fit into a frame. The owner would reset the link on receiving it.
+func checkTextLengths(m frame.ToOwner) *errcode.Error {
+	check := func(what, text string) *errcode.Error {
+		if len(text) <= frame.TextMax {
+			return nil
+		}
+		return errcode.Errorf(errcode.BadParamValue, "the %s %.40q… has %d bytes, the limit is %d", what, text, len(text), frame.TextMax)
+	}
+	switch m := m.(type) {
+	case *frame.Publish:
+		return check("message id", m.ID)
+	case *frame.History:
+		return cmp.Or(check("serial", m.After), check("serial", m.Until))
+	case *frame.Lookup:
+		return check("serial", m.Serial)
+	case *frame.List:
+		return check("prefix", m.Prefix)
+	case *frame.PresenceQuery:
+		return cmp.Or(check("clientId", m.ClientID), check("connectionId", m.ConnID), check("cursor", m.AfterConn), check("cursor", m.After))
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package gateway
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"time"
+
+	"innkeeper/actor/turn"
+	"innkeeper/transport/arrivals"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/tracing"
+)
+
+const (
+	// DefaultMaxMessageSize is the default size limit of one publish, in bytes.
+	DefaultMaxMessageSize = 65536
+
+	defaultRequestTimeout     = 10 * time.Second
+	defaultConnectionStateTTL = 2 * time.Minute
+)
+
+// Config configures a Gateway. Owners, Auth and Partitions are required; zero values of the other fields select the defaults.
+type Config struct {
+	Owners     Owners
+	Auth       *auth.Keys
+	Partitions int    // until Layout changes it
+	NodeID     string // reported to clients
+	Boot       string // identifies this start of the node
+
+	Peers     Peers                 // finds resumed connections on other nodes; nil if there are none
+	Logger    *slog.Logger          // nil discards
+	Gates     *limits.Gates         // rate and size limits; nil for none
+	Purse     *limits.Purse         // cluster-wide connection quotas; nil for none
+	Tracer    *tracing.Tracer       // nil disables tracing
+	Turns     *turn.Turns           // lets a lone publish run to completion on the goroutine that read it; optional
+	Brake     *arrivals.Brake       // delays reading while the node is overloaded; optional
+	Lifecycle func(app string) bool // reports whether an app has channel lifecycle events; nil means that all do
+	Grace     func() time.Duration  // how long connections survive the loss of the lease; nil means not at all
+
+	Shards             int           // upper bound; defaults to the number of CPUs, at most 8
+	OutboxBytes        int           // bytes queued for one connection; 1 MiB
+	MaxMessageSize     int           // bytes of one publish; 64 KiB
+	MaxFrameSize       int           // bytes of one WebSocket message from a client; 512 KiB
+	MaxInboundRate     int           // messages per second, as advertised to clients; 1,000
+	MaxChannels        int           // attachments of one connection; 200
+	MaxInflight        int           // unanswered publishes of one connection before reading pauses; 256
+	MaxInflightBytes   int           // their size; 1 MiB
+	RequestsMax        int           // requests of one shard that wait for owners; 100,000
+	RequestTimeout     time.Duration // for a publish or query; 10 s
+	AttachTimeout      time.Duration // 9 s, so that it expires before the clients' own timeout
+	ConnectionStateTTL time.Duration // how long a broken connection can be resumed; 2 min
+}
+
+func (c *Config) validate() error {
+	switch {
+	case c.Owners == nil:
+		return errors.New("gateway: Config.Owners is nil")
+	case c.Auth == nil:
+		return errors.New("gateway: Config.Auth is nil")
+	case c.Partitions < 1:
+		return fmt.Errorf("gateway: Config.Partitions is %d, want 1 or more", c.Partitions)
+	}
+	return nil
+}
+
+func (c *Config) setDefaults() {
+	c.Shards = shardCount(cmp.Or(c.Shards, min(runtime.GOMAXPROCS(0), 8)), c.Partitions)
+	c.OutboxBytes = cmp.Or(c.OutboxBytes, 1<<20)
+	c.MaxMessageSize = cmp.Or(c.MaxMessageSize, DefaultMaxMessageSize)
+	c.MaxFrameSize = cmp.Or(c.MaxFrameSize, 512<<10)
+	c.MaxInboundRate = cmp.Or(c.MaxInboundRate, 1000)
+	c.MaxChannels = cmp.Or(c.MaxChannels, 200)
+	c.MaxInflight = cmp.Or(c.MaxInflight, 256)
+	c.MaxInflightBytes = cmp.Or(c.MaxInflightBytes, 1<<20)
+	c.RequestsMax = cmp.Or(c.RequestsMax, 100_000)
+	c.RequestTimeout = cmp.Or(c.RequestTimeout, defaultRequestTimeout)
+	c.AttachTimeout = cmp.Or(c.AttachTimeout, 9*time.Second)
+	c.ConnectionStateTTL = cmp.Or(c.ConnectionStateTTL, defaultConnectionStateTTL)
+	if c.Gates == nil {
+		c.Gates = limits.NewGates()
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+}

@@ -1,0 +1,85 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"innkeeper/transport/errcode"
+)
+
+const (
+	// drainStep is how often Drain closes the next connections and checks whether all are gone.
+	drainStep = 20 * time.Millisecond
+	// maxDrainGap is the longest time between two closes, so that a few clients are not spread over seconds.
+	maxDrainGap = 10 * time.Millisecond
+)
+
+// Refuse makes new clients connect elsewhere. Open connections stay.
+func (g *Gateway) Refuse() {
+	if !g.draining.Swap(true) {
+		close(g.refusing)
+	}
+	g.lobby.release()
+}
+
+// Drain refuses new clients and asks the connected ones to reconnect, evenly over spread or faster if there are few. It returns when
+// all connections are gone, or when ctx ends.
+func (g *Gateway) Drain(ctx context.Context, spread time.Duration) error {
+	g.Refuse()
+	var all []*Conn
+	g.conns.each(func(c *Conn) { all = append(all, c) })
+	spread = min(spread, time.Duration(len(all))*maxDrainGap)
+	ticker := time.NewTicker(drainStep)
+	defer ticker.Stop()
+	began, closed := time.Now(), 0
+	for {
+		due := len(all)
+		if elapsed := time.Since(began); elapsed < spread {
+			due = int(float64(len(all)) * float64(elapsed) / float64(spread))
+		}
+		for ; closed < due; closed++ {
+			all[closed].disconnect(CloseDrained, errDraining)
+			all[closed] = nil
+		}
+		if closed == len(all) { // also close those that were still opening when the drain began
+			g.conns.each(func(c *Conn) { c.disconnect(CloseDrained, errDraining) })
+		}
+		if g.conns.len() == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("gateway: drain: %w", ctx.Err())
+		case <-ticker.C:
+		}
+	}
+}
+
+// Shed disconnects the clients that have more than pending bytes queued, and returns their number. It relieves a node that is short
+// of memory: each outbox is bounded, but their sum is not.
+func (g *Gateway) Shed(pending int) (n int) {
+	g.conns.each(func(c *Conn) {
+		if c.out.Pending() > pending && c.isOpen() {
+			c.disconnect(CloseOverflow, errTooSlow(pending))
+			n++
+		}
+	})
+	return n
+}
+
+// EndConnection closes the connection with the given ID, if this gateway has it. With reconnect, the client is asked to come back.
+func (g *Gateway) EndConnection(id string, reconnect bool) (found bool) {
+	g.conns.each(func(c *Conn) {
+		if c.Identity() == nil || c.session.id != id || !c.isOpen() {
+			return
+		}
+		found = true
+		if reconnect {
+			c.disconnect(CloseRecalled, errcode.Errorf(errcode.Disconnected, "an operator ended the connection; reconnect"))
+		} else {
+			c.fail(CloseOperator, errcode.Errorf(errcode.ConnectionFailed, "an operator ended the connection").WithStatus(403))
+		}
+	})
+	return found
+}

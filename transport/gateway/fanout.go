@@ -1,0 +1,162 @@
+package gateway
+
+import (
+	"sync/atomic"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/filter"
+	"innkeeper/transport/limits"
+)
+
+// reportPositionAfter is how long a filter may withhold everything before the client is sent its position. It is a fraction of the
+// time that channels keep messages, so that a resume does not fail merely because nothing matched.
+const reportPositionAfter = 30 * time.Second
+
+// viewState is the state of an attachment with deltas or a filter.
+type viewState struct {
+	deltas    bool
+	deltaBase *frame.Delivery // the delivery that was sent last
+
+	filter          *filter.Filter
+	behind          bool // a delivery was withheld since the client last received a serial
+	reportScheduled bool
+}
+
+// resetDeltas makes the next message go out whole. v may be nil.
+func (v *viewState) resetDeltas() {
+	if v != nil {
+		v.deltaBase = nil
+	}
+}
+
+// fanout decides, for each attachment, whether it receives a delivery and in which variant.
+type fanout struct {
+	hub      *hub
+	queue    *commandQueue
+	sender   *sender
+	throttle *throttler
+
+	deliveries atomic.Uint64 // for Stats
+}
+
+// broadcast sends a delivery to the channel's listeners. A late delivery skips those that started after it.
+func (f *fanout) broadcast(ch *localChannel, d *frame.Delivery, late bool) {
+	sent, usage := 0, outboundUsage{rateLimit: f.hub.cfg.Gates.Of(ch.key.app).Single(limits.ConnectionOutRate)}
+	for _, a := range ch.attachments {
+		if !a.listening || late && !newer(d.Serial, a.from) || usage.rateLimit > 0 && a.pause != nil {
+			continue
+		}
+		if f.send(a, d, &usage) {
+			sent++
+		}
+	}
+	if sent > 0 {
+		f.deliveries.Add(uint64(sent))
+		usage.addTo(f.hub.meters.of(ch.key.app))
+	}
+}
+
+// unicast sends an earlier delivery to one attachment, without a rate limit.
+func (f *fanout) unicast(a *attachment, d *frame.Delivery) {
+	var usage outboundUsage
+	if f.send(a, d, &usage) {
+		f.deliveries.Add(1)
+		usage.addTo(a.conn.meter)
+	}
+}
+
+// send is the hot path: plain messages and presence events.
+func (f *fanout) send(a *attachment, d *frame.Delivery, usage *outboundUsage) bool {
+	switch {
+	case len(d.Messages) > 0 && (d.Messages[0].Edit != nil || a.view != nil):
+		return f.sendVariant(a, d, usage)
+	case d.Presence == nil:
+		if !a.has(frame.ModeSubscribe) || a.skipsEcho(d) {
+			return false
+		}
+	case a.has(frame.ModePresenceSubscribe):
+	case a.has(frame.ModePresence):
+		if d = ownMembers(d, a.conn.session.id); d == nil {
+			return false
+		}
+	default:
+		return false
+	}
+	if !f.throttle.allow(a, d, usage) {
+		return false
+	}
+	f.sender.delivery(a, d, d, nil)
+	return true
+}
+
+// sendVariant handles edits, annotations, filters and deltas.
+func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUsage) (sent bool) {
+	cache, variant := f.sender.cache.of(d), d
+	filtered := a.view != nil && a.view.filter != nil
+	switch need := a.appends.need(d, filtered); {
+	case need == needNothing && a.has(frame.ModeSubscribe):
+		return false
+	case frame.Annotations(d):
+		if a.has(frame.ModeAnnotationSubscribe) {
+			if !f.throttle.allow(a, d, usage) {
+				return false
+			}
+			f.sender.delivery(a, d, d, nil)
+			sent = true
+		}
+		variant = cache.variant(variantKey{of: d, kind: summaries})
+	case need == needWhole || d.Messages[0].Edit != nil && a.wantsWholeAppends():
+		variant = cache.variant(variantKey{of: d, kind: wholeMessages})
+	}
+	if !a.has(frame.ModeSubscribe) || len(variant.Messages) == 0 {
+		return sent
+	}
+	if a.skipsEcho(variant) {
+		a.appends.skipped(d)
+		return sent
+	}
+	if filtered {
+		if variant = cache.variant(variantKey{of: variant, kind: matching, filter: a.view.filter}); variant == nil {
+			f.withheld(a)
+			a.appends.skipped(d)
+			return sent
+		}
+		a.view.behind = false
+	}
+	if !f.throttle.allow(a, variant, usage) {
+		return sent
+	}
+	a.appends.sent(d, filtered)
+	var base *frame.Delivery
+	if a.view != nil && a.view.deltas {
+		base, a.view.deltaBase = a.view.deltaBase, variant
+	}
+	f.sender.delivery(a, d, variant, base)
+	return true
+}
+
+// withheld schedules a position report for an attachment whose filter dropped a whole delivery. Clients resume from the last serial
+// that they received.
+func (f *fanout) withheld(a *attachment) {
+	v := a.view
+	if v.behind = true; v.reportScheduled {
+		return
+	}
+	v.reportScheduled = true
+	f.queue.postAfter(reportPositionAfter, func(*shard) {
+		v.reportScheduled = false
+		if a.view == v && v.behind && a.attached && !a.pending {
+			f.sender.reattached(a, a.position())
+		}
+	})
+}
+
+// skipsEcho reports whether a delivery is the connection's own and should not return to it.
+func (a *attachment) skipsEcho(d *frame.Delivery) bool {
+	return d.ConnID == a.conn.session.id && (a.granted.noEcho || frame.EchoUnwanted(d.Messages))
+}
+
+func (a *attachment) wantsWholeAppends() bool {
+	return a.conn.format.WholeAppends || a.granted.options != nil && a.granted.options.WholeAppends
+}

@@ -1,0 +1,52 @@
+package gateway
+
+import (
+	"strconv"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
+	"innkeeper/transport/auth"
+)
+
+// fixtureGrace is how long the members of a fixture outlive this gateway.
+const fixtureGrace = 15 * time.Second
+
+// Present makes members present on a channel without a connection, for as long as this gateway runs. Tests of client libraries expect
+// such fixtures. The members get their IDs here.
+func (g *Gateway) Present(app, name string, members []frame.Member) {
+	o := &presenceOwner{
+		connID: auth.NewConnectionID(), fixture: true, grace: fixtureGrace,
+		members: make(map[string]frame.Member, len(members)), complete: true, taken: 1, changed: true,
+	}
+	for i, m := range members {
+		m.Action, m.ConnID, m.ID = frame.Present, o.connID, o.connID+":0:"+strconv.Itoa(i)
+		o.members[m.ClientID] = m
+	}
+	hash := ring.Hash(app, name)
+	g.hub.shardOf(hash).queue.post(func(s *shard) {
+		ch := s.channels.open(hash, channelKey{app, name})
+		ch.addPresence(o)
+		s.channels.touch(ch)
+	})
+}
+
+// Absent removes an app's fixtures from all channels.
+func (g *Gateway) Absent(app string) {
+	for _, s := range g.hub.shards {
+		s.queue.post(func(s *shard) {
+			for _, p := range s.partitions.parts {
+				if p == nil {
+					continue
+				}
+				for key, ch := range p.channels {
+					for _, o := range ch.presence {
+						if key.app == app && o.fixture {
+							s.presence.release(o)
+						}
+					}
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,109 @@
+package gateway
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/ws"
+)
+
+var (
+	errClosed   = errcode.Errorf(errcode.Timeout, "the node is being stopped").WithStatus(503)
+	errFenced   = errcode.Errorf(errcode.Disconnected, "the node cannot reach the cluster; reconnect")
+	errDraining = errcode.Errorf(errcode.Disconnected, "the node is being stopped; reconnect")
+)
+
+// Gateway holds the client connections of one boot of a node. All methods are safe for concurrent use.
+type Gateway struct {
+	cfg       Config
+	started   time.Time
+	hub       *hub
+	admission Admission
+	sockets   ws.Server
+	outboxes  ws.Group
+	conns     connTable
+	sessions  sessionTable
+	expiry    tokenExpiry
+	lobby     lobby
+	announcer *announcer
+	counters  counters
+	meters    appMeters
+
+	fenced        atomic.Bool
+	leaseRestored chan struct{} // closed when the current fence ends; owned by the caller of Fence
+	draining      atomic.Bool
+	refusing      chan struct{} // closed when draining is set
+
+	mu         sync.Mutex // guards closed, and orders it with additions to active and evictions
+	closed     bool
+	active     sync.WaitGroup // connections
+	evictions  sync.WaitGroup // goroutines that close connections after the loss of the lease
+	stop       chan struct{}  // ends the background goroutines
+	background sync.WaitGroup
+	closeOnce  sync.Once
+}
+
+// New starts a gateway. It panics if a required field of cfg is missing.
+func New(cfg Config) *Gateway {
+	if err := cfg.validate(); err != nil {
+		panic(err)
+	}
+	cfg.setDefaults()
+	g := &Gateway{
+		cfg:       cfg,
+		started:   time.Now(),
+		admission: Admission{Gates: cfg.Gates, MaxMessageSize: cfg.MaxMessageSize},
+		sockets:   ws.Server{MaxMessageSize: cfg.MaxFrameSize, Brake: cfg.Brake},
+		outboxes:  ws.Group{Limit: cfg.OutboxBytes},
+		expiry:    tokenExpiry{keys: cfg.Auth, wake: make(chan struct{}, 1)},
+		refusing:  make(chan struct{}),
+		stop:      make(chan struct{}),
+	}
+	g.sessions.init(&g.cfg)
+	g.hub = newHub(&g.cfg, &g.counters, &g.meters)
+	g.announcer = newAnnouncer(g)
+	for _, s := range g.hub.shards {
+		cfg.Turns.Join(s)
+		g.background.Go(func() { s.run(g.stop) })
+	}
+	g.background.Go(func() { sweep(&g.conns, g.stop) })
+	g.background.Go(func() { g.expiry.run(g.stop) })
+	g.background.Go(g.announcer.run)
+	return g
+}
+
+// Config returns the gateway's configuration, with the defaults filled in.
+func (g *Gateway) Config() Config { return g.cfg }
+
+// Admission returns the checks that every publish has to pass, for use by HTTP APIs.
+func (g *Gateway) Admission() *Admission { return &g.admission }
+
+// enter counts a new connection. It returns false if the gateway is closed.
+func (g *Gateway) enter() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.closed {
+		g.active.Add(1)
+	}
+	return !g.closed
+}
+
+// Close closes all connections, stops the gateway's goroutines and waits for them. Pending requests fail.
+func (g *Gateway) Close() {
+	g.closeOnce.Do(func() {
+		g.mu.Lock()
+		g.closed = true
+		g.mu.Unlock()
+		g.Refuse()
+		g.evictions.Wait()
+		g.conns.each(func(c *Conn) { c.disconnect(CloseDrained, errDraining) })
+		g.active.Wait()
+		g.sockets.Close()
+		g.announcer.stop()
+		close(g.stop)
+		g.background.Wait()
+		g.outboxes.Wait()
+	})
+}

@@ -1,0 +1,229 @@
+package gateway
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+	"go.uber.org/goleak"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/transport/auth"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const rootKey = "demo.root:secret"
+
+// fakeOwner owns all partitions, and answers from within ToOwner.
+type fakeOwner struct {
+	g *Gateway
+
+	mu      sync.Mutex
+	silent  bool // drops everything
+	history map[string][]*frame.Delivery
+	members map[string][]frame.Member
+	holds   map[string]frame.HoldState // the latest state of each connection's members
+}
+
+func (o *fakeOwner) ToOwner(part uint32, r Route, m frame.ToOwner) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.silent {
+		return true
+	}
+	send := func(m frame.ToGateway) { o.g.FromOwner(r.Node, part, r.Epoch, m) }
+	switch m := m.(type) {
+	case *frame.Snapshot:
+		for i := range m.Registers {
+			o.register(&m.Registers[i], send)
+		}
+	case *frame.Register:
+		o.register(m, send)
+	case *frame.Publish:
+		send(o.append(&frame.Delivery{Name: m.Name, ConnID: m.ConnID, Messages: m.Messages}))
+		send(&frame.Published{Req: m.Req, Serial: o.serial(m.Name)})
+	case *frame.PresenceChange:
+		o.members[m.Name] = append(o.members[m.Name], m.Members...)
+		send(o.append(&frame.Delivery{Name: m.Name, ConnID: m.ConnID, Presence: m.Members}))
+		send(&frame.Published{Req: m.Req})
+	case *frame.PresenceQuery:
+		send(&frame.PresencePage{Req: m.Req, Members: slices.Clone(o.members[m.Name])})
+	case *frame.History:
+		later := slices.DeleteFunc(slices.Clone(o.history[m.Name]), func(d *frame.Delivery) bool { return !newer(d.Serial, m.After) })
+		send(&frame.HistoryResult{Req: m.Req, Serial: o.serial(m.Name), Complete: true, Deliveries: later})
+	case *frame.Query:
+		send(&frame.QueryResult{Req: m.Req})
+	}
+	return true
+}
+
+func (o *fakeOwner) register(r *frame.Register, send func(frame.ToGateway)) {
+	for _, h := range r.Holds {
+		o.holds[h.ConnID] = h.State
+	}
+	if r.Confirm {
+		counts := r.Counts
+		counts[frame.PresenceMembers] = int32(len(o.members[r.Name]))
+		send(&frame.Registered{App: r.App, Name: r.Name, Version: r.Version, Serial: o.serial(r.Name), Counts: counts})
+	}
+}
+
+func serialAt(n int) string { return fmt.Sprintf("01700000000000-%03d@test", n) }
+
+func (o *fakeOwner) serial(name string) string { return serialAt(len(o.history[name])) }
+
+func (o *fakeOwner) append(d *frame.Delivery) *frame.Delivery {
+	d.App, d.Prev, d.Serial = "demo", channel.SerialPosition(o.serial(d.Name)), serialAt(len(o.history[d.Name])+1)
+	o.history[d.Name] = append(o.history[d.Name], d)
+	return d
+}
+
+func (o *fakeOwner) with(f func()) {
+	synctest.Wait()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	f()
+}
+
+// fixture is a gateway with the line dialect, on in-memory connections and fake time.
+type fixture struct {
+	*Gateway
+	t       *testing.T
+	owner   *fakeOwner
+	encoder *lineEncoder
+	dialect lineDialect
+	session uint64
+}
+
+func runGateway(t *testing.T, test func(*fixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{t: t, encoder: new(lineEncoder), owner: &fakeOwner{
+			history: map[string][]*frame.Delivery{}, members: map[string][]frame.Member{}, holds: map[string]frame.HoldState{},
+		}}
+		keys := auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})
+		f.Gateway = New(Config{Owners: f.owner, Auth: keys, Partitions: 4, Boot: "boot"})
+		defer f.Close()
+		f.owner.g, f.dialect = f.Gateway, lineDialect{keys, &Format{Name: "lines", Encoder: f.encoder}}
+		f.newSession()
+		test(f)
+	})
+}
+
+func (f *fixture) newSession() {
+	f.session++
+	for part := range uint32(f.cfg.Partitions) {
+		f.Routed(part, Route{Node: "n1", Epoch: 1, Session: f.session})
+	}
+}
+
+func (f *fixture) token(ttl time.Duration, capability string) string {
+	f.t.Helper()
+	by, _ := f.cfg.Auth.Authenticate(auth.Credentials{Key: rootKey})
+	details, err := f.cfg.Auth.Issue("demo.root", &auth.TokenRequest{TTL: fmt.Sprint(ttl.Milliseconds()), Capability: capability}, &by, time.Now())
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return details.Token
+}
+
+// pipeResponse is a response whose connection is one end of a pipe.
+type pipeResponse struct {
+	*httptest.ResponseRecorder
+	conn net.Conn
+}
+
+func (p pipeResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	return p.conn, bufio.NewReadWriter(bufio.NewReader(p.conn), bufio.NewWriter(p.conn)), nil
+}
+
+// RoundTrip connects a WebSocket client to the gateway.
+func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
+	client, server := net.Pipe()
+	w := pipeResponse{httptest.NewRecorder(), server}
+	f.WebSocketHandler(f.dialect)(w, r)
+	response := w.Result()
+	response.Body = client
+	return response, nil
+}
+
+type client struct {
+	t             *testing.T
+	ws            *websocket.Conn
+	id, resumeKey string
+}
+
+func (f *fixture) dial(query string) *client {
+	f.t.Helper()
+	conn, _, err := websocket.Dial(f.t.Context(), "ws://gateway/?"+query, &websocket.DialOptions{
+		HTTPClient: &http.Client{Transport: f}, Subprotocols: []string{"other", "lines"},
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { conn.CloseNow() })
+	return &client{t: f.t, ws: conn}
+}
+
+// login takes a key or token, optionally followed by a resume key.
+func (f *fixture) login(credentials string) *client {
+	f.t.Helper()
+	c := f.dial("")
+	c.send("login 1 " + credentials)
+	line := c.read()
+	if _, err := fmt.Sscanf(line, "accepted 1 %s %s", &c.id, &c.resumeKey); err != nil {
+		f.t.Fatalf("got %q", line)
+	}
+	return c
+}
+
+func (c *client) send(lines ...string) {
+	c.t.Helper()
+	for _, line := range lines {
+		if err := c.ws.Write(c.t.Context(), websocket.MessageText, []byte(line)); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// read returns the next message, or "closed STATUS REASON".
+func (c *client) read() string {
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Hour)
+	defer cancel()
+	_, b, err := c.ws.Read(ctx)
+	if closed, ok := errors.AsType[websocket.CloseError](err); ok {
+		return fmt.Sprintf("closed %d %s", closed.Code, closed.Reason)
+	} else if err != nil {
+		return "failed: " + err.Error()
+	}
+	return strings.TrimSpace(string(b))
+}
+
+// expect reads one message for each prefix.
+func (c *client) expect(prefixes ...string) {
+	c.t.Helper()
+	for _, want := range prefixes {
+		if got := c.read(); !strings.HasPrefix(got, want) {
+			c.t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func (c *client) subscribe(channel string) *client {
+	c.t.Helper()
+	c.send("sub 2 " + channel)
+	c.expect("attached 2 " + channel)
+	return c
+}

@@ -1,0 +1,152 @@
+package gateway
+
+import (
+	"sync/atomic"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
+)
+
+// Route locates the owner of a partition. A new Session means that anything sent earlier may have been lost.
+type Route struct {
+	Node    string
+	Epoch   uint64
+	Session uint64
+}
+
+// Owners carries frames to the owners of partitions.
+type Owners interface {
+	// ToOwner never blocks, and preserves the order of what one shard sends on one route. m must not be modified afterwards. It returns
+	// false if the session has ended; this frame and earlier ones may then be lost.
+	ToOwner(part uint32, r Route, m frame.ToOwner) bool
+}
+
+// Routed starts a new session with the owner of a partition. The gateway registers everything again.
+func (g *Gateway) Routed(part uint32, r Route) {
+	g.hub.withPartition(part, func(s *shard, p *partition) { s.openSession(p, r) })
+}
+
+// Unrouted reports that the owner of a partition is unknown or unreachable.
+func (g *Gateway) Unrouted(part uint32) {
+	g.hub.withPartition(part, func(_ *shard, p *partition) { p.closeSession() })
+}
+
+// Layout changes the number of partitions. All of them start unrouted, and unanswered requests go to the new owners.
+func (g *Gateway) Layout(partitions int) {
+	h := g.hub
+	if partitions%len(h.shards) != 0 { // possible only in a cluster that was created before such numbers were rejected
+		g.cfg.Logger.Error("the cluster's number of partitions is not a multiple of the gateway's shards; change it", "partitions", partitions, "shards", len(h.shards))
+		return
+	}
+	h.partitions.Store(int64(partitions))
+	for _, s := range h.shards {
+		s.queue.post(func(s *shard) { s.relayout(partitions) })
+	}
+}
+
+// FromOwner takes a frame from the owner of a partition. It never blocks, and m must not be modified afterwards. It returns false if
+// the frame had to be dropped; the caller must then start a new session.
+func (g *Gateway) FromOwner(node string, part uint32, epoch uint64, m frame.ToGateway) bool {
+	s := g.hub.shardOfPartition(part)
+	if s == nil || s.queue.offer(command{payload: m, part: part, epoch: epoch, node: node}) {
+		return true
+	}
+	g.counters.queueFull.Add(1)
+	return false
+}
+
+// hub routes work to shards. Shards divide the hash ring by its leading bits, as partitions do, and each partition lies within one
+// shard. A channel therefore stays in its shard when the number of partitions changes.
+type hub struct {
+	cfg      *Config
+	counters *counters
+	meters   *appMeters
+	shards   []*shard
+
+	partitions atomic.Int64
+	versions   atomic.Uint64 // of registrations
+	requestIDs atomic.Uint64
+	eventIDs   atomic.Uint64 // of occupancy events
+}
+
+func newHub(cfg *Config, counters *counters, meters *appMeters) *hub {
+	h := &hub{cfg: cfg, counters: counters, meters: meters, shards: make([]*shard, cfg.Shards)}
+	h.partitions.Store(int64(cfg.Partitions))
+	for i := range h.shards {
+		h.shards[i] = newShard(h, i)
+	}
+	return h
+}
+
+// shardCount returns the largest power of two, up to limit, that divides the number of partitions. It also divides every number that a
+// running cluster can change to (see ring.CheckPartitions).
+func shardCount(limit, partitions int) int {
+	n := 1
+	for 2*n <= min(limit, ring.PartitionsMin) && partitions%(2*n) == 0 {
+		n *= 2
+	}
+	return n
+}
+
+func (h *hub) nextRequestID() uint64 { return h.requestIDs.Add(1) }
+
+func (h *hub) shardOf(hash uint64) *shard { return h.shards[ring.Partition(hash, len(h.shards))] }
+
+// shardOfPartition returns nil if there is no such partition.
+func (h *hub) shardOfPartition(part uint32) *shard {
+	n := int(h.partitions.Load())
+	if int64(part) >= int64(n) {
+		return nil
+	}
+	return h.shards[int(part)*len(h.shards)/n]
+}
+
+// withPartition runs f on the shard of a partition, if the partition still exists by then. It never blocks.
+func (h *hub) withPartition(part uint32, f func(*shard, *partition)) {
+	if s := h.shardOfPartition(part); s != nil {
+		s.queue.post(func(s *shard) {
+			if p := s.partitions.get(part); p != nil {
+				f(s, p)
+			}
+		})
+	}
+}
+
+// push runs a client's task on the shard of a channel. It blocks while that shard's queue is full.
+func (h *hub) push(hash uint64, t task) { h.shardOf(hash).queue.push(command{payload: t}) }
+
+// publish hands a client's publish to its shard. With inline, an idle shard processes it on the calling goroutine (see package turn).
+func (h *hub) publish(r *request, inline bool) {
+	q, c := h.shardOf(r.hash).queue, command{payload: r}
+	if inline {
+		h.cfg.Turns.Begin()
+		queued := q.tryPush(c)
+		h.cfg.Turns.End()
+		if queued {
+			return
+		}
+	}
+	q.push(c)
+}
+
+// connectionClosed removes the attachments of a closed connection.
+func (h *hub) connectionClosed(attachments []*attachment) {
+	if len(attachments) == 0 {
+		return
+	}
+	byShard := make([][]*attachment, len(h.shards))
+	for _, a := range attachments {
+		i := ring.Partition(a.hash, len(h.shards))
+		byShard[i] = append(byShard[i], a)
+	}
+	for _, list := range byShard {
+		if len(list) == 0 {
+			continue
+		}
+		h.push(list[0].hash, func(s *shard) {
+			for _, a := range list {
+				s.attacher.remove(a, a.conn.closeReason().keepsMembers())
+			}
+		})
+	}
+}

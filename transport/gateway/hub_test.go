@@ -1,0 +1,53 @@
+package gateway
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
+)
+
+func TestShardCount(t *testing.T) {
+	for _, tc := range []struct{ most, partitions, want int }{
+		{8, 128, 8}, {3, 128, 2}, {16, 4096, 8}, {8, 8, 8}, {8, 4, 4}, {8, 100, 4}, {8, 7, 1}, {1, 128, 1}, {2, 3, 1},
+	} {
+		if got := shardCount(tc.most, tc.partitions); got != tc.want {
+			t.Errorf("%d at most for %d partitions: %d, want %d", tc.most, tc.partitions, got, tc.want)
+		}
+	}
+}
+
+// Every partition lies whole in one shard, and a channel's shard is that of its partition under every layout.
+func TestChannelsKeepTheirShard(t *testing.T) {
+	g := newHub(&Config{Shards: 8, Partitions: 8}, nil, nil)
+	for n := ring.PartitionsMin; n <= ring.PartitionsMax; n *= 2 {
+		g.partitions.Store(int64(n))
+		for _, s := range g.shards {
+			s.relayout(n)
+		}
+		for range 2000 {
+			hash := rand.Uint64()
+			part := ring.Partition(hash, n)
+			s := g.shardOf(hash)
+			if s != g.shardOfPartition(part) || s.partitions.at(hash).id != part || s.partitions.get(part) != s.partitions.at(hash) {
+				t.Fatalf("%d partitions: place %x is in partition %d and shard %d", n, hash, part, s.partitions.shard)
+			}
+		}
+		if g.shardOfPartition(uint32(n)) != nil || g.shards[1].partitions.get(0) != nil || g.shards[0].partitions.get(uint32(n-1)) != nil {
+			t.Errorf("%d partitions: one that is not there was found", n)
+		}
+	}
+}
+
+// An answer that has all waiting requests sent is left to the shard's goroutine: a turn has a socket of its own to read.
+func TestTurnsLeaveAnswersThatManyWaitFor(t *testing.T) {
+	s := newHub(&Config{Shards: 1, Partitions: 1}, nil, nil).shards[0]
+	p := s.partitions.get(0)
+	p.requests = requestList{new(request), new(request)}
+	for _, p.probing = range []bool{false, true} {
+		if got := s.tooLongForTurn(&command{payload: &frame.Published{}}); got != p.probing {
+			t.Errorf("probing %v: too long for a turn: %v", p.probing, got)
+		}
+	}
+}

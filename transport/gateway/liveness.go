@@ -1,0 +1,101 @@
+package gateway
+
+import (
+	"time"
+
+	"innkeeper/transport/ws"
+)
+
+const (
+	// DefaultIdleInterval is the longest silence that a client sees, unless it asks for another interval.
+	DefaultIdleInterval = 15 * time.Second
+	minIdleInterval     = 5 * time.Second
+	maxIdleInterval     = 30 * time.Minute
+
+	// A connection is visited once per round, and closed if it has not answered the ping of the previous visit. A dead one is therefore
+	// found within 28 s. On the fast wheel a client gets fastPings pings, so it has as long to answer, and is found within 20 s.
+	sweepEvery = time.Second
+	slowSlots  = 14
+	fastSlots  = 4
+	sweepRound = slowSlots * sweepEvery
+	fastPings  = (slowSlots + fastSlots - 1) / fastSlots
+
+	// loginTimeout is how long a connection may stay open without being accepted.
+	loginTimeout = 30 * time.Second
+)
+
+// liveness decides when a connection gets a heartbeat and when it counts as dead. The sweeper owns it.
+type liveness struct {
+	idleMs      int32 // constant
+	heartbeats  bool  // constant
+	unanswered  uint8 // pings since the last sign of life
+	quietVisits uint16
+}
+
+func newLiveness(idle time.Duration, heartbeats bool) liveness {
+	if idle <= 0 {
+		idle = DefaultIdleInterval
+	}
+	return liveness{idleMs: int32(min(max(idle, minIdleInterval), maxIdleInterval).Milliseconds()), heartbeats: heartbeats}
+}
+
+// fast reports whether the connection needs more than one visit per round.
+func (l *liveness) fast() bool { return int64(l.idleMs) < DefaultIdleInterval.Milliseconds() }
+
+// visit records one visit. Unless the connection is dead, the caller pings it.
+func (l *liveness) visit(alive bool) (dead, heartbeat bool) {
+	if alive {
+		l.unanswered = 0
+	}
+	if l.unanswered == 1 && !l.fast() || l.unanswered == fastPings {
+		return true, false
+	}
+	l.unanswered++
+	l.quietVisits++
+	if heartbeat = l.heartbeats && int64(l.quietVisits+1)*sweepRound.Milliseconds() > int64(l.idleMs); heartbeat {
+		l.quietVisits = 0
+	}
+	return false, heartbeat
+}
+
+// sweep checks the liveness of all connections with one ticker, until stop is closed.
+func sweep(table *connTable, stop <-chan struct{}) {
+	ticker := time.NewTicker(sweepEvery)
+	defer ticker.Stop()
+	var batch ws.Batch
+	var due []*Conn
+	for tick := 0; ; tick = (tick + 1) % (slowSlots * fastSlots) {
+		select {
+		case <-stop:
+			return
+		case <-ticker.C:
+		}
+		due = table.appendDue(due[:0], tick)
+		for i, c := range due {
+			checkLiveness(c, &batch)
+			batch.Flush()
+			due[i] = nil
+		}
+	}
+}
+
+func checkLiveness(c *Conn, b *ws.Batch) {
+	if !c.isOpen() {
+		return
+	}
+	if !c.accepted.Load() { // no heartbeat yet: clients take the first message for the answer to their login
+		if time.Now().UnixMilli()-c.openedMs > loginTimeout.Milliseconds() {
+			c.Close(Closure{Reason: CloseSilent})
+		}
+		return
+	}
+	dead, heartbeat := c.liveness.visit(c.link.alive())
+	if dead {
+		c.Close(Closure{Reason: CloseSilent})
+		return
+	}
+	c.link.ping(b)
+	if heartbeat {
+		c.sendIn(b, c.format.Encoder.AppendNotice(b.Buffer(), NoticeHeartbeat))
+	}
+}

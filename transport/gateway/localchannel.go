@@ -1,0 +1,127 @@
+package gateway
+
+import (
+	"slices"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+)
+
+type channelKey struct{ app, name string }
+
+// localChannel is this gateway's part of one channel. Its shard owns it.
+type localChannel struct {
+	key         channelKey
+	part        *partition
+	attachments []*attachment
+	counts      frame.Counts
+	watchers    int32 // attachments that need the owner's frames although they may not count as subscribers
+
+	// Registration with the owner; see channelRegistry.
+	touched         bool          // must be registered at the end of the batch
+	registered      bool          // the owner has been told about it on this session
+	snapshotVersion uint64        // confirmations of earlier versions belong to a previous session
+	unconfirmed     []*attachment // ordered by version
+	unregistered    int           // how many at the end of unconfirmed have no version yet
+
+	// Delivery; see continuity.
+	serial     string // the listeners have received everything up to here
+	listeners  int
+	fillingGap bool // missed deliveries have been requested
+	unverified bool // the session has changed, and the new owner may not have what the listeners missed
+
+	// Presence; see presenceTracker and memberSyncer.
+	mayHaveMembers bool
+	presence       map[string]*presenceOwner // by connection ID
+	released       []frame.Hold              // connections whose members have left, not yet registered
+	nextSync       *memberSync               // has not sent its first page, so attachments can still join it
+
+	replays map[string][]func(*frame.HistoryResult) // by serial: those who wait for the deliveries after it
+}
+
+// newer reports whether serial a is later than serial b.
+func newer(a, b string) bool { return channel.SerialPosition(a) > channel.SerialPosition(b) }
+
+func (ch *localChannel) empty() bool { return len(ch.attachments) == 0 && len(ch.presence) == 0 }
+
+func (ch *localChannel) sessionEnded() {
+	ch.registered = false
+	ch.unverified = ch.unverified || ch.listeners > 0
+}
+
+func (ch *localChannel) add(a *attachment) {
+	a.channel, a.index = ch, int32(len(ch.attachments))
+	ch.attachments = append(ch.attachments, a)
+}
+
+func (ch *localChannel) remove(a *attachment) {
+	last := len(ch.attachments) - 1
+	ch.attachments[a.index] = ch.attachments[last]
+	ch.attachments[last].index = a.index
+	ch.attachments[last] = nil
+	ch.attachments = ch.attachments[:last]
+	a.channel = nil
+}
+
+// count adds an attachment to the channel's counts, or subtracts it if sign is -1.
+func (ch *localChannel) count(a *attachment, sign int32) {
+	counts := a.granted.modes.Counts()
+	for i, n := range counts {
+		ch.counts[i] += sign * n
+	}
+	a.use.withPresence += sign * counts[frame.PresenceConnections]
+	if a.isWatcher() {
+		ch.watchers += sign
+	}
+}
+
+// awaitConfirmation makes an attachment wait for the owner to confirm the next registration.
+func (ch *localChannel) awaitConfirmation(a *attachment) {
+	a.pending, a.version = true, 0
+	ch.unconfirmed = append(ch.unconfirmed, a)
+	ch.unregistered++
+}
+
+// cancelPending ends an attachment's wait for confirmation, or its replay.
+func (ch *localChannel) cancelPending(a *attachment) {
+	a.pending, a.resumeFrom = false, ""
+	if a.replay != nil {
+		a.replay = nil
+		return
+	}
+	i := slices.Index(ch.unconfirmed, a)
+	if i >= len(ch.unconfirmed)-ch.unregistered {
+		ch.unregistered--
+	}
+	ch.unconfirmed = slices.Delete(ch.unconfirmed, i, i+1)
+}
+
+// covered returns how many unconfirmed attachments were part of the registrations up to a version.
+func (ch *localChannel) covered(version uint64) (n int) {
+	for n < len(ch.unconfirmed)-ch.unregistered && ch.unconfirmed[n].version <= version {
+		n++
+	}
+	return n
+}
+
+// registration describes the channel to its owner under a new version. A snapshot includes all presence owners; otherwise only
+// those that have changed are included.
+func (ch *localChannel) registration(version uint64, snapshot bool) frame.Register {
+	r := frame.Register{
+		App: ch.key.app, Name: ch.key.name, Version: version, Counts: ch.counts, Watchers: ch.watchers,
+		Confirm: snapshot || ch.unregistered > 0, Serial: ch.serial,
+	}
+	for _, a := range ch.unconfirmed[len(ch.unconfirmed)-ch.unregistered:] {
+		a.version = version
+	}
+	if !snapshot {
+		r.Holds = ch.released
+	}
+	for _, o := range ch.presence {
+		if snapshot || o.changed {
+			r.Holds = append(r.Holds, o.report())
+		}
+	}
+	ch.unregistered, ch.released, ch.registered, ch.touched = 0, nil, true, false
+	return r
+}

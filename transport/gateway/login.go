@@ -1,0 +1,157 @@
+package gateway
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
+)
+
+// statusTryElsewhere marks an error that another node might not have. SDKs then try their fallback hosts.
+const statusTryElsewhere = http.StatusServiceUnavailable
+
+// Login accepts or refuses a client whose Handshake had no Login. It reports whether the client was accepted; otherwise the connection
+// is closed.
+func (c *Conn) Login(l *Login) bool {
+	if c.Identity() != nil {
+		c.fail(CloseProtocol, errcode.Errorf(errcode.BadRequest, "the connection is already authenticated"))
+		return false
+	}
+	return c.isOpen() && c.login(l, nil)
+}
+
+// login checks the lease and the quotas, and resumes the session if it can. r is the opening request, if that is still available.
+func (c *Conn) login(l *Login, r *http.Request) bool {
+	g := c.g
+	var resumeErr *errcode.Error
+	if l.Err == nil {
+		id := l.Identity
+		id.ClientID = strings.Clone(id.ClientID) // it may point into the request
+		resumeKey := l.ResumeKey
+		if c.openedFenced {
+			resumeKey = "" // other nodes cannot be asked for the session
+		}
+		c.session, resumeErr = g.sessions.open(&id, resumeKey)
+		c.identity.Store(&id)
+		g.sessions.register(c)
+	}
+	refusal := l.Err
+	switch {
+	case c.closeIfUnavailable(): // takes precedence: without a lease, a valid key may be unknown
+		return false
+	case refusal != nil:
+		g.cfg.Logger.Debug("connect refused", "error", refusal, "remote", c.link.remoteAddr())
+		c.refuse(CloseRefused, refusal)
+		if l.Identity.App != "" {
+			g.meters.of(l.Identity.App).connectsFailed.Add(1)
+		}
+	default:
+		refusal = admitConnection(c)
+	}
+	if refusal != nil {
+		g.announcer.connectionRefused(c, r, l.Identity.App, refusal)
+		return false
+	}
+	c.sendAccepted(l.Ref, resumeErr)
+	g.checkCredentials(c) // a change since the authentication is seen here or by CredentialsChanged
+	g.announcer.connectionOpened(c, r)
+	for i := range l.Attach {
+		c.Attach(l.Attach[i])
+	}
+	return true
+}
+
+// closeIfUnavailable sends the client to another node if this one has no lease or is stopping.
+func (c *Conn) closeIfUnavailable() (closed bool) {
+	switch {
+	case c.openedFenced || c.g.fenced.Load():
+		c.disconnect(CloseFenced, errFenced.WithStatus(statusTryElsewhere))
+	case c.g.draining.Load():
+		c.disconnect(CloseDrained, errDraining.WithStatus(statusTryElsewhere))
+	default:
+		return false
+	}
+	return true
+}
+
+// refuse closes the connection because of its credentials. If the node merely cannot check them now, the client should reconnect.
+func (c *Conn) refuse(reason CloseReason, err *errcode.Error) {
+	c.Close(Closure{Reason: reason, Err: err, Reconnect: err.StatusCode == statusTryElsewhere})
+}
+
+// requireLogin closes the connection unless it was accepted.
+func (c *Conn) requireLogin() (ok bool) {
+	if ok = c.accepted.Load(); !ok {
+		c.fail(CloseProtocol, errcode.Errorf(errcode.Unauthorized, "the connection is not authenticated; send credentials first"))
+	}
+	return ok
+}
+
+func (c *Conn) sendAccepted(ref int64, resumeErr *errcode.Error) {
+	cfg, id := &c.g.cfg, c.Identity()
+	c.Send(func(dst []byte) []byte {
+		return c.format.Encoder.AppendAccepted(dst, Accepted{
+			Ref: ref, ConnectionID: c.session.id, ClientID: id.ClientID, NodeID: cfg.NodeID,
+			ResumeKey: c.session.key, ResumeErr: resumeErr,
+			MaxMessageSize: c.g.admission.maxSize(id.App),
+			MaxFrameSize:   cfg.MaxFrameSize,
+			MaxInboundRate: int(limits.Tighter(int64(cfg.MaxInboundRate), c.limiter.gate.Single(limits.ConnectionInRate))),
+			IdleInterval:   time.Duration(c.liveness.idleMs) * time.Millisecond,
+			ResumeWithin:   cfg.ConnectionStateTTL,
+		})
+	})
+	c.accepted.Store(true)
+}
+
+// Reauthenticate continues the connection under a new identity of the same client, or closes it if err is set. Attachments gain and
+// lose modes according to the new capability, and fail if none is left.
+func (c *Conn) Reauthenticate(ref int64, id auth.Identity, err *errcode.Error) {
+	if !c.requireLogin() {
+		return
+	}
+	if err == nil {
+		err = checkSameClient(c.Identity(), &id)
+	}
+	if err != nil {
+		reason := CloseAuth
+		if errcode.IsTokenError(err.Code) || err.StatusCode == statusTryElsewhere {
+			reason = CloseRenew
+		}
+		c.refuse(reason, err)
+		return
+	}
+	c.identity.Store(&id)
+	c.sendAccepted(ref, nil)
+	c.reauthorizeAttachments()
+	c.g.checkCredentials(c)
+}
+
+// checkSameClient allows only one change of identity: from the wildcard to a particular client.
+func checkSameClient(before, after *auth.Identity) *errcode.Error {
+	switch {
+	case after.App != before.App:
+		return errcode.Errorf(errcode.IdentityMismatch, "the token belongs to another app than the connection")
+	case after.ClientID != before.ClientID && before.ClientID != auth.Wildcard:
+		return errcode.Errorf(errcode.IdentityMismatch, "the clientId of the token differs from that of the connection")
+	}
+	return nil
+}
+
+// CredentialsChanged checks all connections again after keys or revocations have changed. Connections whose key is no longer valid
+// are closed; those whose token was revoked are closed or asked to renew it.
+func (g *Gateway) CredentialsChanged() { g.conns.each(g.checkCredentials) }
+
+func (g *Gateway) checkCredentials(c *Conn) {
+	id := c.Identity()
+	if id == nil {
+		return
+	}
+	if err := g.cfg.Auth.Refusal(id.KeyName); err != nil {
+		c.fail(CloseRevoked, err)
+		return
+	}
+	g.expiry.watch(c)
+}

@@ -1,0 +1,137 @@
+package gateway
+
+import (
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+)
+
+// AppStats is one app's usage of a gateway. All fields but Connections count from the gateway's start.
+type AppStats struct {
+	Connections int64 // accepted and still open
+
+	Connects        uint64 // accepted
+	ConnectsRefused uint64 // because of a limit
+	ConnectsFailed  uint64 // for another reason, if the app is known
+	Realtime        uint64 // messages accepted from connections
+	RealtimeBytes   uint64
+	REST            uint64 // messages accepted through Gateway.Publish
+	RESTBytes       uint64
+	Out             uint64 // messages times the attachments that received them
+	OutBytes        uint64 // a delta counts as the whole message
+
+	// Messages that were refused because of a limit, or failed for another reason.
+	RealtimeRefused, RealtimeFailed uint64
+	RESTRefused, RESTFailed         uint64
+}
+
+// Metered returns the usage of every app that this gateway has seen.
+func (g *Gateway) Metered() map[string]AppStats {
+	apps := map[string]AppStats{}
+	for app, m := range g.meters.all {
+		apps[app] = AppStats{
+			Connections: m.connections.Load(), Connects: m.connects.Load(),
+			ConnectsRefused: m.connectsRefused.Load(), ConnectsFailed: m.connectsFailed.Load(),
+			Realtime: m.realtime.messages.Load(), RealtimeBytes: m.realtime.bytes.Load(),
+			REST: m.rest.messages.Load(), RESTBytes: m.rest.bytes.Load(),
+			Out: m.out.messages.Load(), OutBytes: m.out.bytes.Load(),
+			RealtimeRefused: m.realtime.refused.Load(), RealtimeFailed: m.realtime.failed.Load(),
+			RESTRefused: m.rest.refused.Load(), RESTFailed: m.rest.failed.Load(),
+		}
+	}
+	return apps
+}
+
+// ConnectionsOfApp returns the number of an app's open connections.
+func (g *Gateway) ConnectionsOfApp(app string) int64 {
+	if m, ok := g.meters.byApp.Load(app); ok {
+		return m.(*appMeter).connections.Load()
+	}
+	return 0
+}
+
+// ConnectionsOf returns the number of open connections of all apps that match.
+func (g *Gateway) ConnectionsOf(match func(app string) bool) (n int64) {
+	for app, m := range g.meters.all {
+		if match(app) {
+			n += m.connections.Load()
+		}
+	}
+	return n
+}
+
+// appMeters maps apps to their *appMeter.
+type appMeters struct{ byApp sync.Map }
+
+func (m *appMeters) of(app string) *appMeter {
+	meter, ok := m.byApp.Load(app)
+	if !ok {
+		meter, _ = m.byApp.LoadOrStore(app, new(appMeter))
+	}
+	return meter.(*appMeter)
+}
+
+func (m *appMeters) all(yield func(string, *appMeter) bool) {
+	m.byApp.Range(func(app, meter any) bool { return yield(app.(string), meter.(*appMeter)) })
+}
+
+type appMeter struct {
+	connections                               atomic.Int64
+	connects, connectsRefused, connectsFailed atomic.Uint64
+	realtime, rest, out                       traffic
+}
+
+type traffic struct{ messages, bytes, refused, failed atomic.Uint64 }
+
+func (t *traffic) add(messages, bytes int) {
+	t.messages.Add(uint64(messages))
+	t.bytes.Add(uint64(bytes))
+}
+
+func (t *traffic) countFailure(err *errcode.Error, messages int) {
+	if err.StatusCode == http.StatusTooManyRequests || err.Code == errcode.ChannelLimit {
+		t.refused.Add(uint64(messages))
+	} else {
+		t.failed.Add(uint64(messages))
+	}
+}
+
+// outboundUsage sums up one fan-out. It measures a variant once for each run of attachments that receive it.
+type outboundUsage struct {
+	rateLimit int64 // messages per second and connection; 0 for none
+
+	current         *frame.Delivery
+	recipients      int // of current
+	messages, bytes int // of the earlier runs
+}
+
+func (u *outboundUsage) add(d *frame.Delivery) {
+	if u.current != d {
+		u.endRun()
+		u.current = d
+	}
+	u.recipients++
+}
+
+func (u *outboundUsage) endRun() {
+	if u.recipients == 0 {
+		return
+	}
+	size := frame.Size(u.current.Messages)
+	for i := range u.current.Messages {
+		if e := u.current.Messages[i].Edit; e != nil && e.Action == frame.MessageSummary {
+			size += len(e.Summary)
+		}
+	}
+	u.messages += u.recipients * len(u.current.Messages)
+	u.bytes += u.recipients * size
+	u.recipients = 0
+}
+
+func (u *outboundUsage) addTo(m *appMeter) {
+	u.endRun()
+	m.out.add(u.messages, u.bytes)
+}

@@ -1,0 +1,154 @@
+package gateway
+
+import (
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+)
+
+var errDetached = errcode.Errorf(errcode.PresenceState, "the channel was detached, or attached again without the mode presence")
+
+// presenceTracker ties members to connections. It forwards presence changes, moves a presenceOwner to the new socket when its connection
+// is resumed, and makes its members leave when the connection detaches or does not return.
+type presenceTracker struct {
+	cfg      *Config
+	queue    *commandQueue
+	channels *channelRegistry
+	requests *requestTracker
+}
+
+// change forwards a client's presence change to the channel's owner.
+func (t *presenceTracker) change(a *attachment, r *request) {
+	t.requests.submitWith(r, func(*requestTracker, *request) {
+		if a.channel == nil || a.use.withPresence == 0 {
+			r.departed = true
+			t.requests.fail(r, errDetached)
+			return
+		}
+		t.ownerFor(a).begin(r, time.Now(), t.cfg.ConnectionStateTTL)
+		t.requests.start(r)
+	})
+}
+
+// ownerFor returns the presenceOwner of an attachment's connection. It creates one, or takes over that of the previous socket.
+func (t *presenceTracker) ownerFor(a *attachment) *presenceOwner {
+	ch, c := a.channel, a.conn
+	o := ch.presence[c.session.id]
+	switch {
+	case o == nil:
+		o = &presenceOwner{connID: c.session.id, complete: !c.session.resumed} // a resumed one may have entered members elsewhere
+		ch.addPresence(o)
+	case o.conn == c:
+		return o
+	default:
+		t.abandonChanges(o, nil)
+		if o.era != c.session.previousEra { // it has been on another node in between
+			o.complete, o.members = false, nil
+		}
+		if o.graceTimer != nil {
+			o.graceTimer.Stop()
+			o.graceTimer = nil
+		}
+	}
+	o.conn, o.era, o.grace, o.graceEnd, o.changed = c, c.session.era, c.presenceGrace, time.Time{}, true
+	t.channels.touch(ch)
+	return o
+}
+
+// modesChanged follows an attach. A resumed connection claims its members, so that they stay. A connection that no longer has the
+// presence mode loses them, because it could not make them leave.
+func (t *presenceTracker) modesChanged(a *attachment) {
+	o := a.channel.presence[a.conn.session.id]
+	switch {
+	case a.has(frame.ModePresence) && (a.conn.session.resumed || o != nil):
+		t.ownerFor(a)
+	case o != nil && o.conn == a.conn && a.use.withPresence == 0:
+		t.release(o)
+	}
+}
+
+// detached follows the removal of an attachment. If it was the connection's last one with the presence mode, the members leave now, or
+// after the grace period with keepMembers.
+func (t *presenceTracker) detached(ch *localChannel, a *attachment, keepMembers bool) {
+	o := ch.presence[a.conn.session.id]
+	switch {
+	case o == nil || o.conn != a.conn || a.use.withPresence > 0:
+	case keepMembers:
+		t.startGrace(o)
+	default:
+		t.release(o)
+	}
+}
+
+// startGrace keeps the members of a broken connection for a while. The channel's owner runs its own timer.
+func (t *presenceTracker) startGrace(o *presenceOwner) {
+	ch := o.channel
+	t.channels.touch(ch)
+	t.abandonChanges(o, errDetached)
+	o.conn, o.changed, o.graceEnd = nil, true, time.Now().Add(o.grace)
+	o.graceTimer = t.queue.postAfter(o.grace, func(*shard) {
+		if o.conn == nil && ch.presence[o.connID] == o && !time.Now().Before(o.graceEnd) {
+			delete(ch.presence, o.connID)
+			t.channels.touch(ch)
+		}
+	})
+}
+
+// release makes a connection's members leave now.
+//
+// The channel's owner answers the changes that it has received on this session before it learns of the leave. The others are not sent
+// any more, because they would make the members enter again.
+func (t *presenceTracker) release(o *presenceOwner) {
+	ch := o.channel
+	t.channels.touch(ch)
+	for _, r := range o.takePending() {
+		if r.departed = true; !r.sent || !r.part.connected() {
+			t.requests.fail(r, errDetached)
+		}
+	}
+	delete(ch.presence, o.connID)
+	ch.released = append(ch.released, frame.Hold{ConnID: o.connID, Era: o.era, State: frame.HoldOver})
+	if o.conn != nil && o.conn.isOpen() {
+		t.channels.hasLeaves = true
+	}
+}
+
+// abandonChanges drops the unanswered changes, which the client repeats when it resumes. err, if not nil, is sent as their result.
+func (t *presenceTracker) abandonChanges(o *presenceOwner, err *errcode.Error) {
+	for _, r := range o.takePending() {
+		o.outcomeUnknown(r.message.(*frame.PresenceChange))
+		switch {
+		case !t.requests.tracks(r):
+		case err != nil:
+			t.requests.fail(r, err)
+		default:
+			t.requests.untrack(r)
+		}
+	}
+}
+
+// adoptMembers takes over the members that the channel's owner has for a connection that was resumed here.
+func adoptMembers(ch *localChannel, m *frame.PresenceHeld) {
+	if ch == nil {
+		return
+	}
+	o := ch.presence[m.ConnID]
+	if o == nil || o.conn == nil || o.era != m.Era {
+		return
+	}
+	o.complete, o.taken, o.members = true, max(o.taken, m.Taken), nil
+	if len(m.Members) > 0 {
+		o.members = make(map[string]frame.Member, len(m.Members))
+	}
+	for _, member := range m.Members {
+		o.members[member.ClientID] = member
+	}
+}
+
+func (ch *localChannel) addPresence(o *presenceOwner) {
+	if ch.presence == nil {
+		ch.presence = make(map[string]*presenceOwner)
+	}
+	o.channel, ch.presence[o.connID] = ch, o
+}

@@ -1,0 +1,89 @@
+package gateway
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
+)
+
+// floodFactor is how many times its rate limit a connection may attempt before it is closed.
+const floodFactor = 20
+
+// rateLimiter holds the token buckets of one connection. They are allocated only if the app has the corresponding limit.
+type rateLimiter struct {
+	gate     *limits.Gate    // the app's limits; nil before the login
+	inbound  *inboundBuckets // owned by the read loop
+	outbound atomic.Pointer[outboundBucket]
+}
+
+type inboundBuckets struct{ accepted, reentries, attempts limits.Bucket }
+
+// outboundBucket is shared by the shards.
+type outboundBucket struct {
+	mu     sync.Mutex
+	bucket limits.Bucket
+}
+
+// inboundCost is what one request counts towards the rate limits.
+type inboundCost struct {
+	attempted int // all messages or members
+	limited   int // those that a limit may refuse
+	// reentries are members that enter again under their previous IDs. SDKs send all of them at once after attaching again, so they
+	// have a bucket of their own, and count normally only when that is empty.
+	reentries int
+}
+
+// allowInbound applies the connection's and the app's message rates. With flooding, the connection should be closed with err.
+func (l *rateLimiter) allowInbound(started time.Time, cost inboundCost) (err *errcode.Error, flooding bool) {
+	if limit := l.gate.Single(limits.ConnectionInRate); limit > 0 {
+		if err, flooding = l.takeInbound(time.Since(started), limit, cost); err != nil {
+			return err, flooding
+		}
+	}
+	if cost.limited > 0 {
+		if r := l.gate.Spend(limits.MessageRate, cost.limited); r != nil {
+			return r.Info(), false
+		}
+	}
+	return nil, false
+}
+
+func (l *rateLimiter) takeInbound(now time.Duration, limit int64, cost inboundCost) (err *errcode.Error, flooding bool) {
+	if l.inbound == nil {
+		l.inbound = new(inboundBuckets)
+	}
+	rate := float64(limit)
+	if cost.reentries > 0 {
+		if _, ok := l.inbound.reentries.Take(now, cost.reentries, rate, floodFactor*rate); ok {
+			cost.attempted -= cost.reentries
+			cost.limited -= cost.reentries
+		}
+	}
+	if _, ok := l.inbound.attempts.Take(now, cost.attempted, floodFactor*rate, floodFactor*rate); !ok && cost.attempted > 0 {
+		l.gate.Refuse(limits.ConnectionInRate)
+		return errcode.Errorf(errcode.Flood,
+			"the connection published more than %d times the limit of %d messages per second and is ended", floodFactor, limit), true
+	}
+	if cost.limited > 0 {
+		if _, ok := l.inbound.accepted.Take(now, cost.limited, rate, rate); !ok {
+			return l.gate.Refuse(limits.ConnectionInRate).Info(), false
+		}
+	}
+	return nil, false
+}
+
+// allowOutbound reports whether n more messages may be delivered to the connection.
+func (l *rateLimiter) allowOutbound(started time.Time, n int, limit int64) bool {
+	o := l.outbound.Load()
+	if o == nil {
+		l.outbound.CompareAndSwap(nil, new(outboundBucket))
+		o = l.outbound.Load()
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_, ok := o.bucket.Take(time.Since(started), n, float64(limit), float64(limit))
+	return ok
+}

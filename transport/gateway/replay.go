@@ -1,0 +1,211 @@
+package gateway
+
+import (
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+)
+
+// replayer sends earlier deliveries to attachments that resume or rewind, and then switches them to live deliveries. It paces itself
+// by the connection's outbox: a client that keeps reading must not be disconnected because it missed a lot.
+type replayer struct {
+	cfg        *Config
+	sender     *sender
+	requests   *requestTracker
+	members    *memberSyncer
+	fanout     *fanout
+	continuity *continuity
+	onFailure  func(*attachment) // ends an attachment whose history request failed
+
+	postponed []*replay // their connections have too large a backlog
+}
+
+// replay is the progress of one attachment.
+type replay struct {
+	attachment *attachment
+	serial     string // sent up to here
+	answered   bool   // the client has been told that it is attached
+	needed     int    // bytes of a rewind that did not fit
+}
+
+// canceled reports whether the attachment has been removed or requested again.
+func (r *replay) canceled() bool { return r.attachment.replay != r }
+
+// start begins the replay for an attachment that the owner has confirmed.
+func (p *replayer) start(a *attachment, m *frame.Registered) {
+	a.replay = &replay{attachment: a, serial: a.resumeFrom}
+	a.startAt(a.resumeFrom)
+	a.appends.resumed = a.resumeFrom != ""
+	if a.watch != nil {
+		a.watch.counts = m.Counts
+	}
+	p.fetch(a.replay)
+}
+
+// fetch requests the next page of a resume, or the messages of a rewind.
+func (p *replayer) fetch(r *replay) {
+	a := r.attachment
+	resuming := r.answered || r.serial != ""
+	onReply := func(result *frame.HistoryResult) {
+		switch {
+		case r.canceled():
+		case result == nil:
+			p.onFailure(a)
+		case resuming:
+			p.resume(r, result)
+		default:
+			p.rewind(r, result)
+		}
+	}
+	if resuming {
+		p.fetchAfter(a.channel, r.serial, onReply)
+	} else {
+		p.requests.queryHistory(a.channel, a.rewind.query(p.cfg.Auth.Clock.Now()), onReply)
+	}
+}
+
+// fetchAfter coalesces requests for the same position. When a node fails, its clients return together, mostly from one position.
+func (p *replayer) fetchAfter(ch *localChannel, serial string, onReply func(*frame.HistoryResult)) {
+	if ch.replays == nil {
+		ch.replays = make(map[string][]func(*frame.HistoryResult))
+	}
+	if ch.replays[serial] = append(ch.replays[serial], onReply); len(ch.replays[serial]) > 1 {
+		return
+	}
+	p.requests.queryHistory(ch, frame.History{After: serial, Raw: true}, func(result *frame.HistoryResult) {
+		waiting := ch.replays[serial]
+		if delete(ch.replays, serial); len(ch.replays) == 0 {
+			ch.replays = nil
+		}
+		for _, onReply := range waiting {
+			onReply(result)
+		}
+	})
+}
+
+// resume sends one page. Messages can expire while a slow client reads earlier ones; it then gets a second Attached, with an error.
+func (p *replayer) resume(r *replay, page *frame.HistoryResult) {
+	a := r.attachment
+	backlog := len(page.Deliveries) > 0 && a.receives()
+	if !page.Complete {
+		start := page.Serial
+		if len(page.Deliveries) > 0 {
+			start = page.Deliveries[0].Prev
+		}
+		p.answer(r, Attached{Serial: start, HasBacklog: backlog, Err: errcode.Errorf(errcode.PositionExpired,
+			"channelSerial %.60q has expired: messages published since then may have been missed", r.serial)})
+		r.serial, a.resumeFrom = start, start
+		a.startAt(start)
+	} else if !r.answered {
+		// Report the client's own position, because the connection may break before the backlog arrives.
+		p.answer(r, Attached{Serial: r.serial, Resumed: true, HasBacklog: backlog})
+	}
+	for _, d := range page.Deliveries {
+		// Half of the outbox is left to live deliveries. Fetching the rest again costs less than keeping it for every slow client.
+		if a.receives() && a.conn.out.Pending() > p.cfg.OutboxBytes/2 {
+			p.proceed(r)
+			return
+		}
+		p.send(r, d)
+	}
+	if page.More && a.receives() {
+		p.proceed(r)
+		return
+	}
+	p.finish(r, page.Serial)
+}
+
+// rewind sends the latest messages. They go out together, once the outbox has room for all of them.
+func (p *replayer) rewind(r *replay, result *frame.HistoryResult) {
+	a := r.attachment
+	deliveries, messages, truncated := a.rewind.selectFrom(result)
+	answer := Attached{Serial: result.Serial}
+	if len(deliveries) > 0 {
+		size := 0
+		for _, d := range deliveries {
+			size += frame.Size(d.Messages)
+		}
+		if !a.conn.out.Reserve(size) {
+			r.needed = size
+			p.postponed = append(p.postponed, r)
+			return
+		}
+		defer a.conn.out.Release(size)
+		answer = Attached{Serial: deliveries[0].Prev, HasBacklog: true}
+		// The client will resume from the last serial that it receives, and that message may be older than the retention.
+		if last := &deliveries[len(deliveries)-1]; newer(result.Serial, (*last).Serial) {
+			*last = lastMessages(*last, len((*last).Messages))
+			(*last).Serial = result.Serial
+		}
+	}
+	if truncated {
+		answer.Err = errcode.Errorf(errcode.BacklogTooLarge, "rewind was cut to %d messages", messages)
+	}
+	p.answer(r, answer)
+	for _, d := range deliveries {
+		p.send(r, d)
+	}
+	p.finish(r, result.Serial)
+}
+
+func (p *replayer) answer(r *replay, m Attached) {
+	r.answered = true
+	p.sender.attached(r.attachment, m)
+}
+
+func (p *replayer) send(r *replay, d *frame.Delivery) {
+	a := r.attachment
+	if a.receives() {
+		p.fanout.unicast(a, d)
+	}
+	r.serial, a.resumeFrom = d.Serial, d.Serial // a regrant continues from here
+}
+
+// proceed fetches more if the connection has room, and postpones that otherwise.
+func (p *replayer) proceed(r *replay) {
+	pending := r.attachment.conn.out.Pending()
+	if pending <= p.cfg.OutboxBytes/4 || !r.answered && pending+r.needed <= p.cfg.OutboxBytes/2 {
+		p.fetch(r)
+	} else {
+		p.postponed = append(p.postponed, r)
+	}
+}
+
+// tick retries the postponed replays. Each connection gets one page and one rewind per tick, because its outbox has no room for more.
+// Rewinds do not queue behind pages, since their clients still wait for an answer.
+func (p *replayer) tick() {
+	if len(p.postponed) == 0 {
+		return
+	}
+	type lane struct {
+		conn     *Conn
+		answered bool
+	}
+	postponed, served := p.postponed, make(map[lane]bool)
+	p.postponed = nil
+	for _, r := range postponed {
+		switch l := (lane{r.attachment.conn, r.answered}); {
+		case r.canceled():
+		case served[l]:
+			p.postponed = append(p.postponed, r)
+		default:
+			served[l] = true
+			p.proceed(r)
+		}
+	}
+}
+
+// finish switches to live deliveries after the position at which the owner answered.
+func (p *replayer) finish(r *replay, reached string) {
+	a := r.attachment
+	a.replay, a.pending, a.resumeFrom, a.attached = nil, false, "", true
+	appends := a.appends
+	p.continuity.listen(a, reached)
+	if appends.since != "" { // it resumed, and has received everything since then
+		a.appends, a.appends.resumed = appends, true
+	}
+	p.members.sync(a)
+	if a.watch != nil {
+		counts := a.watch.counts
+		seedOccupancy(p.sender, a, &counts)
+	}
+}

@@ -1,0 +1,101 @@
+package gateway
+
+import (
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/tracing"
+)
+
+// request is a frame to an owner that expects an answer.
+type request struct {
+	id      uint64
+	hash    uint64 // selects the partition
+	message frame.ToOwner
+
+	// Set by requestTracker.
+	part       *partition
+	prev, next *request
+	deadline   time.Time
+	sent       bool // on the current session
+	everSent   bool // on any session, so an owner may have executed it
+	deferred   bool // waits for an attach; see sequencer
+
+	// For a request of the gateway itself, or of a caller that waits.
+	onReply  func(reply) // runs on the shard
+	internal bool        // the shard made it, and retries it while the owner is busy
+
+	// For a request of a connection.
+	conn            *Conn
+	use             *channelUse // nil if the connection is not attached to the channel
+	slot            windowSlot
+	messages, bytes int
+	span            *tracing.Span
+
+	// For a presence change.
+	presence  *presenceOwner // non-nil while the change is in its pending list
+	uncertain bool           // it may have taken effect even if it fails
+	departed  bool           // its members have left since, so it is not sent again
+}
+
+// reply is the outcome of a request.
+type reply struct {
+	message  frame.ToGateway // nil on failure
+	err      error
+	lastHash uint64 // the end of the partition that answered
+}
+
+// orphaned reports whether a publish must not be sent because its client will repeat it. The client may already have done so on
+// another node and published more; an owner that never saw the first attempt would then append it out of order.
+func (r *request) orphaned() bool {
+	return r.conn != nil && r.presence == nil && r.conn.closeReason().resumable()
+}
+
+// app returns the app of a publish or presence change.
+func (r *request) app() string {
+	switch m := r.message.(type) {
+	case *frame.Publish:
+		return m.App
+	case *frame.PresenceChange:
+		return m.App
+	}
+	return ""
+}
+
+// requestList is a doubly linked list in arrival order, which is also the order of deadlines.
+type requestList struct{ head, tail *request }
+
+func (l *requestList) append(r *request) {
+	r.prev, r.next = l.tail, nil
+	if l.tail != nil {
+		l.tail.next = r
+	} else {
+		l.head = r
+	}
+	l.tail = r
+}
+
+func (l *requestList) remove(r *request) {
+	if r.prev != nil {
+		r.prev.next = r.next
+	} else {
+		l.head = r.next
+	}
+	if r.next != nil {
+		r.next.prev = r.prev
+	} else {
+		l.tail = r.prev
+	}
+	r.prev, r.next = nil, nil
+}
+
+// all iterates in order. The loop body may remove the current request.
+func (l *requestList) all(yield func(*request) bool) {
+	for r := l.head; r != nil; {
+		next := r.next
+		if !yield(r) {
+			return
+		}
+		r = next
+	}
+}

@@ -1,0 +1,125 @@
+package gateway
+
+import (
+	"context"
+	"time"
+
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+)
+
+// A connection can be resumed on any node. Nodes share no connection state: the signed resume key names the boot that issued it, and
+// that node is asked to release the connection, so that only one socket has its ID. Everything else that makes a resume safe lives
+// with the channels' owners: attachments continue from their serials, and repeated publishes are dropped by connection ID and MsgSerial.
+
+// Whereabouts is what a node knows about a connection whose resume key it issued.
+type Whereabouts struct {
+	Fate Fate
+	Ago  time.Duration // for Dropped: how long it has had no socket
+	Boot uint64        // for Moved: the auth.BootTag of the node that took it over
+}
+
+// Fate is the state of a connection on the node that last had it.
+type Fate uint8
+
+// The fates. Nodes exchange these numbers.
+const (
+	Forgotten Fate = iota // unknown, or gone for too long
+	Dropped               // released, so it may continue elsewhere
+	Closed                // ended permanently
+	Moved                 // resumed on another node
+)
+
+// Peers reaches the gateways of other nodes.
+type Peers interface {
+	// Release calls Gateway.Release on the node with the given boot tag. If that boot has ended, the connection is Dropped since then.
+	Release(ctx context.Context, boot uint64, id string) (Whereabouts, error)
+}
+
+const (
+	// releaseTimeout bounds the search for a connection. A node that does not answer in time does not prevent the resume.
+	releaseTimeout = 2 * time.Second
+	// maxReleaseHops bounds how many moves the search follows.
+	maxReleaseHops = 8
+	// clientPatience is how long SDKs wait for a sign of life beyond the idle interval.
+	clientPatience = 10 * time.Second
+)
+
+// ResendsFor is how long after a publish its client may still repeat it on the same connection, with the default configuration. A
+// client that receives nothing keeps sending for 25 s. The gateway notices the loss within 28 s, the connection can be resumed for
+// 120 s, finding it takes up to 2 s, and the repeated publish waits up to 10 s for the owner.
+const ResendsFor = DefaultIdleInterval + clientPatience + 2*sweepRound + defaultConnectionStateTTL + releaseTimeout + defaultRequestTimeout
+
+// session is the part of a connection that survives a resume.
+type session struct {
+	id          string
+	key         string // lets the client resume
+	era         uint64 // increases with each resume; owners use it as a fencing token for presence
+	previousEra uint64 // of the socket that was resumed
+	resumed     bool
+}
+
+// Release gives up a connection because the boot with the tag to resumes it, and reports what this gateway knows about it.
+func (g *Gateway) Release(id string, to uint64) Whereabouts { return g.sessions.release(id, to) }
+
+// open resumes the session of resumeKey if it can, and starts a new one otherwise. The error explains a failed resume.
+func (t *sessionTable) open(id *auth.Identity, resumeKey string) (session, *errcode.Error) {
+	var previous auth.ConnectionKey
+	var err *errcode.Error
+	if resumeKey != "" {
+		previous, err = t.claim(id, resumeKey)
+	}
+	s := session{id: previous.ID, resumed: previous.ID != "", previousEra: uint64(previous.MadeMs)}
+	if !s.resumed {
+		s.id = auth.NewConnectionID()
+	}
+	now := time.UnixMilli(max(t.cfg.Auth.Clock.Now().UnixMilli(), previous.MadeMs+1)) // the era increases even if the nodes' clocks disagree
+	key := auth.ConnectionKey{ID: s.id, Boot: t.bootTag, ClientID: id.ClientID}
+	s.era, s.key = uint64(now.UnixMilli()), key.Text(t.cfg.Auth, id.KeyName, now)
+	return s, err
+}
+
+// claim verifies a resume key and takes its connection over. It returns the zero key on failure.
+func (t *sessionTable) claim(id *auth.Identity, resumeKey string) (auth.ConnectionKey, *errcode.Error) {
+	key, err := t.cfg.Auth.ReadConnectionKey(id.App, id.KeyName, resumeKey)
+	if err == nil && key.ClientID != id.ClientID && key.ClientID != auth.Wildcard {
+		err = errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it is another client's")
+	}
+	if err == nil {
+		err = t.takeOver(key.ID, key.Boot)
+	}
+	if err != nil {
+		return auth.ConnectionKey{}, err
+	}
+	return *key, nil
+}
+
+// takeOver follows a connection from the boot that issued its key, and makes its last holder release it.
+func (t *sessionTable) takeOver(id string, boot uint64) *errcode.Error {
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	for range maxReleaseHops {
+		w := Whereabouts{Fate: Dropped}
+		if boot == t.bootTag {
+			w = t.release(id, t.bootTag)
+		} else if t.cfg.Peers != nil {
+			var err error
+			if w, err = t.cfg.Peers.Release(ctx, boot, id); err != nil {
+				t.cfg.Logger.Debug("resuming a connection without an answer from its previous node", "connection", id, "err", err)
+				return nil
+			}
+		}
+		switch ttl := t.cfg.ConnectionStateTTL; {
+		case w.Fate == Dropped && w.Ago > ttl:
+			return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it was gone for longer than %v", ttl)
+		case w.Fate == Closed:
+			return errcode.Errorf(errcode.ConnectionClosed, "the connection cannot be resumed: it was closed")
+		case w.Fate == Forgotten:
+			return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it is unknown or has expired")
+		case w.Fate == Dropped || w.Boot == boot:
+			return nil
+		}
+		boot = w.Boot
+	}
+	return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it kept moving between nodes")
+}

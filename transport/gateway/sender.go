@@ -1,0 +1,124 @@
+package gateway
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/ws"
+)
+
+// sender is a shard's output to clients, and its only caller of Encoders. It encodes an event once for all attachments with the same
+// format and view, and writes to each connection once per batch.
+type sender struct {
+	hub       *hub
+	sequencer *sequencer
+
+	batch      ws.Batch
+	cache      eventCache
+	withResult []*Conn // connections whose results are sent at the end of the batch
+	results    []Result
+
+	losses atomic.Uint64 // reports of possibly missed messages, for Stats
+}
+
+// flush ends a batch.
+func (s *sender) flush() {
+	for i, c := range s.withResult {
+		s.results = c.sendResults(&s.batch, s.results)
+		s.withResult[i] = nil
+	}
+	s.withResult = s.withResult[:0]
+	s.batch.Flush()
+	s.cache.reset(nil)
+}
+
+func (s *sender) result(c *Conn, slot windowSlot, r Result) {
+	if c.window.resolve(slot, r) {
+		s.withResult = append(s.withResult, c)
+	}
+}
+
+// delivery sends a variant of an event, or the event itself. base is the delivery that a delta may refer to.
+func (s *sender) delivery(a *attachment, event, variant, base *frame.Delivery) {
+	format := a.conn.format
+	key := frameKey{format: format, name: a.name, variant: variant, base: base, deltas: a.view != nil && a.view.deltas}
+	encoded, found := s.cache.of(event).frames.find(key)
+	if !found {
+		view := View{Name: a.name, Channel: a.key.name, Deltas: key.deltas, Base: base}
+		encoded = s.share(key, format.Encoder.AppendDelivery(s.batch.Buffer(), view, variant))
+	}
+	s.batch.Send(&a.conn.out, encoded)
+}
+
+// occupancy sends counts. Attachments that are passed the same pointer share the frame.
+func (s *sender) occupancy(a *attachment, counts *frame.Counts) {
+	key := frameKey{format: a.conn.format, name: a.name, category: a.watch.category}
+	encoded, found := s.cache.of(counts).frames.find(key)
+	if !found {
+		encoded = s.share(key, key.format.Encoder.AppendOccupancy(s.batch.Buffer(), View{Name: a.name, Channel: a.key.name}, Occupancy{
+			ID: fmt.Sprintf("%s-%x_M", s.hub.cfg.Boot, s.hub.eventIDs.Add(1)), TimeMs: s.hub.cfg.Auth.Clock.Now().UnixMilli(),
+			Counts: counts, Category: key.category,
+		}))
+	}
+	s.batch.Send(&a.conn.out, encoded)
+	a.view.resetDeltas() // clients may take this event for the previous message
+}
+
+// offerMembers sends a page of members, unless the connection already has a backlog.
+func (s *sender) offerMembers(a *attachment, event *frame.PresencePage, page MemberPage) bool {
+	key := frameKey{format: a.conn.format, name: a.name}
+	encoded, found := s.cache.of(event).frames.find(key)
+	if !found {
+		encoded = s.share(key, key.format.Encoder.AppendMembers(s.batch.Buffer(), View{Name: a.name, Channel: a.key.name}, page))
+	}
+	outcome, accepted := a.conn.out.Offer(encoded)
+	s.batch.Settle(&a.conn.out, outcome)
+	return accepted
+}
+
+// share frames an encoded message and caches it for the current event.
+func (s *sender) share(key frameKey, encoded []byte) []byte {
+	framed := s.batch.Frame(encoded, key.format.Framing)
+	s.cache.frames.add(key, framed)
+	return framed
+}
+
+// attached completes m from the attachment and sends it. If it announces members, the caller must start a member sync.
+func (s *sender) attached(a *attachment, m Attached) {
+	m.Name, m.Modes, m.Options, m.Occupancy = a.name, a.granted.modes, a.granted.options, a.granted.occupancy
+	if m.HasMembers = a.seesMembers(); m.HasMembers {
+		a.membersPromised = true
+	}
+	if !a.pending || a.replay != nil && a.replay.answered { // otherwise a request is still waiting for its own answer
+		m.Ref, a.ref = a.ref, 0
+		s.sequencer.unblock(a)
+	}
+	a.view.resetDeltas()
+	a.conn.sendIn(&s.batch, a.conn.format.Encoder.AppendAttached(s.batch.Buffer(), m))
+}
+
+// reattached confirms an attachment that is already attached. It has missed nothing, unless it is throttled.
+func (s *sender) reattached(a *attachment, serial string) {
+	if a.pause == nil {
+		s.attached(a, Attached{Serial: serial, Resumed: true})
+		return
+	}
+	a.endPause()
+	s.continuityLost(a, serial, errcode.Errorf(errcode.ContinuityLost,
+		"more than the limit of %d messages per second came for the connection (%d); some of them were left out",
+		a.conn.limiter.gate.Single(limits.ConnectionOutRate), errcode.RateOutbound))
+}
+
+// continuityLost tells a client that it may have missed messages before serial.
+func (s *sender) continuityLost(a *attachment, serial string, err *errcode.Error) {
+	s.losses.Add(1)
+	a.startAt(serial)
+	s.attached(a, Attached{Serial: serial, Err: err})
+}
+
+func (s *sender) detached(c *Conn, d Detached) {
+	c.sendIn(&s.batch, c.format.Encoder.AppendDetached(s.batch.Buffer(), d))
+}

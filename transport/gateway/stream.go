@@ -1,0 +1,76 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/ws"
+)
+
+// Stream is a transport that only sends, such as an HTTP response with server-sent events. Its Format must be ws.Unframed. Each Write
+// receives one or more whole messages of the Encoder, and may block. A failed Write closes the connection.
+type Stream interface {
+	ws.Sink
+	// Kind names the transport in connection events.
+	Kind() string
+	// Acknowledged reports whether the client has acknowledged everything, or anything within the given time. A stream that cannot
+	// tell returns true.
+	Acknowledged(within time.Duration) bool
+}
+
+// ServeStream serves one client over a stream, until ctx ends or the connection is closed. The dialect's Login names the channels. A
+// Write may still be in progress when ServeStream returns. An error means that the gateway is closed and nothing was written.
+func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s Stream) *errcode.Error {
+	if !g.enter() {
+		return errDraining
+	}
+	if lobby, leave, wait := g.joinLobby(); wait {
+		select {
+		case <-lobby.Done():
+		case <-ctx.Done():
+		}
+		leave()
+	}
+	if ctx.Err() != nil {
+		g.active.Done()
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	l := &streamLink{conn: Conn{g: g}, stream: s, remote: r.RemoteAddr, cancel: cancel}
+	l.conn.link = l
+	l.conn.out.Init(&g.outboxes, (*outboxOwner)(&l.conn), s)
+	l.conn.open(d, r)
+	<-ctx.Done()
+	l.conn.release()
+	return nil
+}
+
+// streamLink connects a Conn to a Stream.
+type streamLink struct {
+	conn    Conn
+	stream  Stream
+	remote  string
+	cancel  context.CancelFunc
+	lagging bool // the outbox had a backlog at the previous check; owned by the sweeper
+}
+
+func (l *streamLink) kind() string       { return l.stream.Kind() }
+func (l *streamLink) remoteAddr() string { return l.remote }
+func (l *streamLink) pipelined() bool    { return false }
+func (l *streamLink) ping(*ws.Batch)     {} // the heartbeat gives the client's kernel something to acknowledge
+func (l *streamLink) stop()              { l.cancel() }
+func (l *streamLink) close(bool)         {}
+
+func (l *streamLink) appendClose(dst []byte, _ uint16, _ string) []byte { return dst }
+
+func (l *streamLink) alive() bool {
+	progressed, pending := l.conn.out.Progress()
+	wasLagging := l.lagging
+	if l.lagging = pending; wasLagging {
+		return progressed
+	}
+	return l.stream.Acknowledged(sweepRound + sweepEvery)
+}

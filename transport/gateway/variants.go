@@ -1,0 +1,110 @@
+package gateway
+
+import (
+	"slices"
+
+	"innkeeper/channel/annotations"
+	"innkeeper/channel/frame"
+	"innkeeper/transport/filter"
+)
+
+// variantKey identifies a delivery that is derived from another. Each is computed once per event, for all attachments that need it.
+type variantKey struct {
+	of     *frame.Delivery
+	kind   variantKind
+	filter *filter.Filter // equal filters are the same pointer
+}
+
+type variantKind uint8
+
+const (
+	wholeMessages variantKind = iota // appends replaced by the whole message
+	summaries                        // annotations replaced by their summaries
+	matching                         // only the messages that pass a filter; nil if none does
+)
+
+// variant returns a variant of the current event.
+func (c *eventCache) variant(key variantKey) *frame.Delivery {
+	v, found := c.variants.find(key)
+	if found {
+		return v
+	}
+	switch key.kind {
+	case wholeMessages:
+		v = frame.Full(key.of)
+	case summaries:
+		v = annotations.Summaries(key.of)
+	case matching:
+		v = c.filter(key.of, key.filter)
+	}
+	c.variants.add(key, v)
+	return v
+}
+
+func (c *eventCache) filter(d *frame.Delivery, f *filter.Filter) *frame.Delivery {
+	if c.subjectsOf != d {
+		clear(c.subjects)
+		c.subjectsOf, c.subjects = d, c.subjects[:0]
+		for i := range d.Messages {
+			m := &d.Messages[i]
+			if m.Edit != nil && m.Edit.Whole != nil {
+				m = m.Edit.Whole // an append is filtered by the message that it extends
+			}
+			c.subjects = append(c.subjects, filter.Subject{Name: m.Name, ClientID: m.ClientID, Extras: m.Extras})
+		}
+	}
+	var kept []frame.Message
+	for i := range d.Messages {
+		if f.Matches(&c.subjects[i]) {
+			kept = append(kept, standalone(d, i))
+		}
+	}
+	switch len(kept) {
+	case 0:
+		return nil
+	case len(d.Messages):
+		return d
+	}
+	reduced := *d
+	reduced.Messages = kept
+	return &reduced
+}
+
+// standalone returns message i of a delivery with an explicit ID and serial, which otherwise follow from its index.
+func standalone(d *frame.Delivery, i int) frame.Message {
+	m := d.Messages[i]
+	if d.ID != "" && m.ID == "" {
+		m.ID = frame.MessageID(d.ID, i)
+	}
+	if m.Edit == nil {
+		serial := frame.MessageSerial(d.Serial, i)
+		m.Edit = &frame.Edit{Action: frame.MessageCreate, Serial: serial, CreatedMs: d.TimeMs, Version: serial, VersionMs: d.TimeMs}
+	}
+	return m
+}
+
+// lastMessages returns a copy of a delivery with only its last n messages.
+func lastMessages(d *frame.Delivery, n int) *frame.Delivery {
+	reduced := *d
+	reduced.Messages = make([]frame.Message, n)
+	for i := range n {
+		reduced.Messages[i] = standalone(d, len(d.Messages)-n+i)
+	}
+	return &reduced
+}
+
+// ownMembers returns the part of a presence delivery that concerns one connection, or nil.
+func ownMembers(d *frame.Delivery, connID string) *frame.Delivery {
+	foreign := func(m frame.Member) bool { return m.ConnID != connID }
+	switch {
+	case !slices.ContainsFunc(d.Presence, foreign):
+		return d
+	case d.ConnID != "": // all members belong to that other connection
+		return nil
+	}
+	own := *d
+	if own.Presence = slices.DeleteFunc(slices.Clone(d.Presence), foreign); len(own.Presence) == 0 {
+		return nil
+	}
+	return &own
+}

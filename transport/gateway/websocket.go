@@ -1,0 +1,98 @@
+package gateway
+
+import (
+	"net/http"
+
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/ws"
+)
+
+// WebSocketHandler returns a handler that upgrades requests and serves them with a dialect. The handler returns once the connection
+// is open. Clients that will be refused are upgraded too, because browsers and SDKs cannot read the reason from an HTTP error.
+func (g *Gateway) WebSocketHandler(d Dialect) http.HandlerFunc {
+	subprotocols := d.Subprotocols()
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !g.enter() {
+			http.Error(w, "the node is being stopped", http.StatusServiceUnavailable)
+			return
+		}
+		l := &socketLink{conn: Conn{g: g}}
+		l.conn.link = l
+		l.conn.out.Init(&g.outboxes, (*outboxOwner)(&l.conn), nil)
+		if err := g.sockets.Upgrade(w, r, subprotocols, &l.socket, &l.conn.out, l); err != nil {
+			g.active.Done()
+			g.cfg.Logger.Debug("upgrade failed", "error", err, "remote", r.RemoteAddr)
+			return
+		}
+		ctx, leave, wait := g.joinLobby()
+		if !wait {
+			l.start(d, r)
+			return
+		}
+		go func() {
+			// Input ends the wait too: a client that sends before it is accepted is probably closing.
+			connected := l.socket.AwaitInput(ctx)
+			leave()
+			if connected {
+				l.start(d, r)
+				return
+			}
+			l.socket.Close(false)
+			g.active.Done()
+		}()
+	}
+}
+
+// socketLink connects a Conn to a WebSocket. It contains both, so that a connection is one allocation.
+type socketLink struct {
+	conn    Conn
+	socket  ws.Socket
+	handler Handler
+
+	// Owned by the sweeper.
+	lagging   bool   // the client had a backlog at the previous check
+	lastAcked uint32 // the result of Socket.Acknowledged at that time
+}
+
+func (l *socketLink) start(d Dialect, r *http.Request) {
+	l.handler = l.conn.open(d, r)
+	l.socket.Start()
+}
+
+// HandleMessage implements ws.Handler.
+func (l *socketLink) HandleMessage(message []byte) {
+	if c := &l.conn; c.isOpen() {
+		c.g.counters.framesIn.Add(1)
+		c.g.counters.bytesIn.Add(uint64(len(message)))
+		l.handler.Receive(c, message)
+	}
+}
+
+// HandleEnd implements ws.Handler.
+func (l *socketLink) HandleEnd(err error) {
+	c := &l.conn
+	if err == ws.ErrTooLarge {
+		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes", c.g.cfg.MaxFrameSize))
+	}
+	c.release()
+}
+
+func (l *socketLink) kind() string       { return "web_socket" }
+func (l *socketLink) remoteAddr() string { return l.socket.RemoteAddr().String() }
+func (l *socketLink) pipelined() bool    { return l.socket.HasBufferedInput() }
+func (l *socketLink) ping(b *ws.Batch)   { l.socket.Ping(b) }
+func (l *socketLink) stop()              { l.socket.Stop() }
+func (l *socketLink) close(linger bool)  { l.socket.Close(linger) }
+
+func (l *socketLink) appendClose(dst []byte, status uint16, reason string) []byte {
+	return ws.AppendClose(dst, status, reason)
+}
+
+// alive also counts reading as a sign of life: the last ping is queued behind the backlog, so a slow reader cannot have answered it.
+func (l *socketLink) alive() bool {
+	progressed, pending := l.conn.out.Progress()
+	acked, unsent := l.socket.Acknowledged()
+	reading := l.lagging && (progressed || acked != l.lastAcked)
+	l.lagging, l.lastAcked = pending || unsent, acked
+	return l.socket.Received() || reading
+}

@@ -1,0 +1,168 @@
+package gateway
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
+
+// maxIdleCapacity is the capacity that an empty slice may keep.
+const maxIdleCapacity = 16
+
+// publishWindow is the sliding window of one connection's unanswered requests. Owners answer in any order, but results leave in
+// order, because acknowledgements of sequenced requests are cumulative.
+//
+// Each sequence number is answered once per socket. After a resume, a client may send a new request before it repeats older ones. If
+// the new one is answered first, the client has given up on the older ones, so they are executed but not answered.
+type publishWindow struct {
+	mu      sync.Mutex
+	entries []windowEntry // sorted by slot
+	bytes   int
+	room    chan struct{} // non-nil while the read loop waits
+
+	// The latest run of answered sequence numbers. The client no longer waits for any number up to last.
+	first, last int64
+	answered    bool
+
+	closed      bool
+	sending     bool   // the head is resolved, and a caller of resolve will call takeReady
+	unsequenced uint64 // counts the requests without a sequence number
+}
+
+// windowSlot orders requests. An unsequenced one follows the last request that was in the window when it arrived.
+type windowSlot struct {
+	sequence    int64
+	unsequenced uint64 // 0 for a sequenced request
+}
+
+func (s windowSlot) compare(o windowSlot) int {
+	return cmp.Or(cmp.Compare(s.sequence, o.sequence), cmp.Compare(s.unsequenced, o.unsequenced))
+}
+
+type windowEntry struct {
+	windowSlot
+	result   Result
+	size     int32
+	resolved bool
+}
+
+// add waits for room and then enters a request. It returns false for a duplicate, and if the connection is closed.
+func (w *publishWindow) add(req Request, size int, cfg *Config) (slot windowSlot, ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for !w.closed && (len(w.entries) >= cfg.MaxInflight || w.bytes >= cfg.MaxInflightBytes) {
+		room := make(chan struct{})
+		w.room = room
+		w.mu.Unlock()
+		<-room
+		w.mu.Lock()
+	}
+	switch {
+	case w.closed, req.Sequenced && w.answered && w.first <= req.Ref && req.Ref <= w.last:
+		return slot, false
+	case req.Sequenced:
+		slot.sequence = req.Ref
+	default:
+		w.unsequenced++
+		slot.unsequenced = w.unsequenced
+		if n := len(w.entries); n > 0 {
+			slot.sequence = w.entries[n-1].sequence
+		}
+	}
+	i, found := w.search(slot)
+	if found {
+		return slot, false
+	}
+	w.entries = slices.Insert(w.entries, i, windowEntry{windowSlot: slot, result: Result{Ref: req.Ref}, size: int32(size)})
+	w.bytes += size
+	return slot, true
+}
+
+func (w *publishWindow) search(slot windowSlot) (i int, found bool) {
+	if n := len(w.entries); n == 0 || w.entries[n-1].compare(slot) < 0 {
+		return n, false
+	}
+	return slices.BinarySearchFunc(w.entries, slot, func(e windowEntry, slot windowSlot) int { return e.compare(slot) })
+}
+
+// resolve records a result, except for its Ref. If it returns true, the caller must call takeReady, now or at the end of its batch.
+func (w *publishWindow) resolve(slot windowSlot, result Result) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	i, found := w.search(slot)
+	if !found {
+		return false
+	}
+	e := &w.entries[i]
+	result.Ref = e.result.Ref
+	e.result, e.resolved = result, true
+	if w.sending || !w.entries[0].resolved {
+		return false
+	}
+	w.sending = true
+	return true
+}
+
+// takeReady removes the resolved entries at the head and passes their results to send, in runs that one message can carry. It holds the
+// lock meanwhile, so that two shards cannot reorder results. It returns scratch for reuse.
+func (w *publishWindow) takeReady(scratch []Result, send func(run []Result)) []Result {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sending = false
+	n := 0
+	for n < len(w.entries) && w.entries[n].resolved {
+		head := &w.entries[n]
+		sequenced := head.unsequenced == 0
+		n++
+		if sequenced && w.answered && head.sequence <= w.last {
+			continue
+		}
+		run := append(scratch[:0], head.result)
+		for ; n < len(w.entries) && head.continuedBy(&w.entries[n], len(run)); n++ {
+			run = append(run, w.entries[n].result)
+		}
+		if sequenced {
+			if !w.answered || head.sequence != w.last+1 {
+				w.first = head.sequence
+			}
+			w.answered, w.last = true, head.sequence+int64(len(run)-1)
+		}
+		send(run)
+		scratch = run
+	}
+	for i := range n {
+		w.bytes -= int(w.entries[i].size)
+	}
+	if w.entries = slices.Delete(w.entries, 0, n); len(w.entries) == 0 && cap(w.entries) > maxIdleCapacity {
+		w.entries = nil
+	}
+	w.wake()
+	return scratch
+}
+
+// continuedBy reports whether next extends a run of the given length that begins with e.
+func (e *windowEntry) continuedBy(next *windowEntry, length int) bool {
+	if !next.resolved || e.unsequenced+next.unsequenced > 0 || next.sequence != e.sequence+int64(length) {
+		return false
+	}
+	a, b := e.result.Err, next.result.Err
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Code == b.Code && a.Message == b.Message
+}
+
+// close drops all entries and releases the read loop.
+func (w *publishWindow) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.closed, w.entries = true, nil
+	w.wake()
+}
+
+func (w *publishWindow) wake() {
+	if w.room != nil {
+		close(w.room)
+		w.room = nil
+	}
+}
