@@ -27,7 +27,6 @@ import (
 	"innkeeper/cmd/node/compat"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
-	"innkeeper/transport"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/admin/overview"
@@ -38,6 +37,7 @@ import (
 	"innkeeper/transport/control/applied"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/rules"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/limits/peraddress"
 	"innkeeper/transport/meter/recorder"
@@ -60,7 +60,7 @@ type boot struct {
 	messages   *stored.Messages // on disk
 	registrar  registrar        // the host, for what gateways say
 	hops       *hops.Recorder   // nil: tracing is off
-	gateway    *transport.Gateway
+	gateway    *gateway.Gateway
 	turns      turn.Turns
 	dispatcher *dispatch.Dispatcher
 	taps       *dispatch.Taps
@@ -272,7 +272,7 @@ func (b *boot) newChannels() {
 		RestartGraceUntil: b.graceEnd, Series: b.id, Logger: b.log, Turns: &b.turns,
 	})
 	b.registrar = b.hops.Owner(joined[registrar](n.opts.joints.registrar, b.host))
-	b.gateway = transport.NewGateway(transport.GatewayConfig{
+	b.gateway = gateway.New(gateway.Config{
 		Owners: &owners{b, self, bootHash(self.Boot)}, Auth: b.keys, Partitions: c.Cluster.Partitions,
 		NodeID: self.Node, Boot: self.Boot, Peers: b.peers, Logger: b.log, Lifecycle: b.lifecycle.Of,
 		Gates: b.limits.Gates, Purse: b.limits.Purse, MaxChannels: c.Channels.PerConnection,

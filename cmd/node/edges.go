@@ -20,7 +20,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/raftstore"
-	"innkeeper/transport"
+	"innkeeper/transport/ably"
 	"innkeeper/transport/ably/eventstream"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin"
@@ -123,7 +123,7 @@ func (b *boot) clientHandler() http.Handler {
 	}
 	api := rest.New(rest.Config{
 		Backend: b.gateway, Keys: b.keys, Authority: b.authority, Apps: b.node.cfg.Auth.AppsAPI, Stats: b.meter.Archive,
-		Gates: b.limits.Gates, Fixtures: fixtures, Standing: b.standing, Watch: b.watch,
+		Gates: b.limits.Gates, Admission: b.gateway.Admission(), Fixtures: fixtures, Standing: b.standing, Watch: b.watch,
 		ServerID: b.node.disk.NodeID(), Logger: b.log, Observe: b.gateway.AnnounceRequest, Tracer: b.node.tracer,
 	})
 	b.requests = api.Requests
@@ -135,13 +135,10 @@ func (b *boot) clientHandler() http.Handler {
 		Logger:    b.log,
 	})
 	streams := eventstream.New(eventstream.Config{
-		Connect: func(w http.ResponseWriter, r *http.Request) {
-			b.gateway.ServeWebSocket(w, r.WithContext(transport.Via(r.Context(), "sse")))
-		},
-		Authorize: api.Authorize, Refuse: api.Fail, Watch: b.watch,
+		Gateway: b.gateway, Authorize: api.Authorize, Refuse: api.Fail, Watch: b.watch,
 	})
 	guard := b.node.opts.Resources
-	connect, stream := guard.Clients(b.gateway.ServeWebSocket, api.Fail), guard.Clients(streams.ServeHTTP, api.Fail)
+	connect, stream := guard.Clients(b.gateway.WebSocketHandler(ably.Dialect{Keys: b.keys}), api.Fail), guard.Clients(streams.ServeHTTP, api.Fail)
 	request := guard.Bodies(api, api.Fail)
 	// No ServeMux: it would redirect channel names with "//" or ".." in them.
 	routes := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -13,9 +13,9 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
-	"innkeeper/transport"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/gateway"
 )
 
 // messagesDir is where a node keeps messages on disk, below its data directory.
@@ -31,7 +31,7 @@ func (b *boot) openMessages() (err error) {
 		Forget:   func(f channel.Forgotten) { b.host.Forget(f) }, Retention: b.node.cfg.Channels.Retention,
 		InSync: b.inSyncNodes, Replicas: *b.node.cfg.Channels.Replicas,
 		Fail: b.fail, Logger: b.log, Clock: b.clock, FS: archive.TimedFS(b.node.opts.MessageFS, b.node.diskRecord.writes.BeginWrite),
-		Recovered: func(app, name string, upTo channel.Stamp) { b.host.Recovered(app, name, upTo) }, IDRetention: transport.ResendsFor,
+		Recovered: func(app, name string, upTo channel.Stamp) { b.host.Recovered(app, name, upTo) }, IDRetention: gateway.ResendsFor,
 	}
 	if n.cfg.Node.DataDir != "" {
 		c.Dir = messagesDir(n.cfg.Node.DataDir)

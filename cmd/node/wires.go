@@ -12,8 +12,8 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster"
 	"innkeeper/raftstore"
-	"innkeeper/transport"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/gateway"
 )
 
 // The kinds of frames on a link. They are part of the protocol between nodes: numbers are never reused. Each has its level in
@@ -57,8 +57,8 @@ type owners struct {
 	hash uint64
 }
 
-// ToOwner implements transport.Owners. It never blocks.
-func (o *owners) ToOwner(part uint32, r transport.Route, m frame.ToOwner) bool {
+// ToOwner implements gateway.Owners. It never blocks.
+func (o *owners) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
 	if r.Node == o.self.Node {
 		if o.b.registrar.FromGateway(o.self, part, r.Epoch, m) {
 			return true
@@ -259,7 +259,7 @@ func eventsOf(evs []raftstore.Event) []dispatch.Event {
 }
 
 var (
-	_ transport.Owners    = (*owners)(nil)
+	_ gateway.Owners      = (*owners)(nil)
 	_ channel.Gateways    = (*gateways)(nil)
 	_ channel.Log         = obligations{}
 	_ channel.Hosts       = hosts{}

@@ -21,7 +21,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport"
+	"innkeeper/transport/gateway"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -116,8 +116,8 @@ func TestIndexNamesWhatExists(t *testing.T) {
 			},
 		},
 		Connections: &Connections{
-			Node: "n1", List: func(int) []transport.ConnectionInfo {
-				return []transport.ConnectionInfo{{ID: "c1", App: "demo"}, {ID: "c2", ClientID: "ada"}}
+			Node: "n1", List: func(int) []gateway.ConnectionInfo {
+				return []gateway.ConnectionInfo{{ID: "c1", App: "demo"}, {ID: "c2", ClientID: "ada"}}
 			},
 			End: func(id string, _ bool) bool { return id == "{id}" },
 		},

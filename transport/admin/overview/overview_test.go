@@ -110,11 +110,11 @@ func (n *node) AskAttachments(ctx context.Context, name string, question []byte)
 }
 
 // gateway has one connection, which is attached to every channel.
-type gateway struct{ node string }
+type fakeGateway struct{ node string }
 
-func (gateway) Stats() gateway.Stats { return gateway.Stats{Connections: 1} }
+func (fakeGateway) Stats() gateway.Stats { return gateway.Stats{Connections: 1} }
 
-func (g gateway) Attachments(_, name string, after *gateway.AttachmentPlace, limit int) (list []gateway.AttachmentInfo, total int) {
+func (g fakeGateway) Attachments(_, name string, after *gateway.AttachmentPlace, limit int) (list []gateway.AttachmentInfo, total int) {
 	if name != "busy" {
 		return []gateway.AttachmentInfo{{Connection: g.node + "-connection", As: name}}, 1
 	}
@@ -127,11 +127,11 @@ func (g gateway) Attachments(_, name string, after *gateway.AttachmentPlace, lim
 	return list, 70
 }
 
-func (gateway) Presence(context.Context, string, string, frame.PresenceQuery) (frame.PresencePage, error) {
+func (fakeGateway) Presence(context.Context, string, string, frame.PresenceQuery) (frame.PresencePage, error) {
 	return frame.PresencePage{Members: []frame.Member{{ClientID: "ada", Kind: frame.StringData, Data: []byte("hello")}}}, nil
 }
 
-func (gateway) Query(context.Context, string, string) (frame.QueryResult, error) {
+func (fakeGateway) Query(context.Context, string, string) (frame.QueryResult, error) {
 	return frame.QueryResult{Active: true}, nil
 }
 
@@ -218,7 +218,7 @@ func start(names ...string) *nodes {
 
 func (n *node) serve(called string) {
 	n.Service = overview.New(overview.Config{
-		Cluster: n, Gateway: gateway{n.name}, Host: host{}, Rules: sender{n}, Taps: owner{n}, Limits: n.of.limits, Name: called, Meter: noMeter{time.Now()}, Log: n.of,
+		Cluster: n, Gateway: fakeGateway{n.name}, Host: host{}, Rules: sender{n}, Taps: owner{n}, Limits: n.of.limits, Name: called, Meter: noMeter{time.Now()}, Log: n.of,
 		Reasons: func() []string { return nil }, Stale: func() string { return "" }, Stopping: func() bool { return n.stopped },
 		Security: func() admin.Security { return admin.Security{Secret: "closed", TLS: true} },
 		Fetching: func() int { return n.lacks },

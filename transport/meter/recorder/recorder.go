@@ -17,8 +17,8 @@ import (
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
 	"innkeeper/transport/ably/rest"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter"
 )
 
@@ -49,7 +49,7 @@ type Host interface {
 
 // Gateway are the connections of this node.
 type Gateway interface {
-	Metered() map[string]transport.AppStats
+	Metered() map[string]gateway.AppStats
 	AnnounceKept(app, meta, event, id string, data any)
 }
 

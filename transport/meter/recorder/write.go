@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport"
 	"innkeeper/transport/ably/rest"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter"
 )
 
@@ -135,7 +135,7 @@ func (r *Recorder) takeOver(ctx context.Context, term uint64) error {
 func (r *Recorder) announce(batch *meter.Batch) {
 	for _, e := range batch.Minutes {
 		app := e.App()
-		r.c.Gateway().AnnounceKept(app, transport.MetaStatsMinute, "update", "stats-"+app+"-"+e.Unit.ID(e.StartMs), e.Flat(app))
+		r.c.Gateway().AnnounceKept(app, gateway.MetaStatsMinute, "update", "stats-"+app+"-"+e.Unit.ID(e.StartMs), e.Flat(app))
 	}
 }
 

@@ -186,9 +186,9 @@ var mutants = []bug{
 	},
 	{
 		name: "a new owner is not told of members",
-		file: "transport/partition.go",
-		old:  `r.Holds = ch.tellHolds(true)`,
-		new:  `_ = ch`,
+		file: "transport/gateway/channelregistry.go",
+		old:  `registers = append(registers, registration)`,
+		new:  `registration.Holds = nil; registers = append(registers, registration)`,
 		run:  "TestPresence", want: "presence",
 	},
 	{

@@ -99,7 +99,7 @@ func FuzzRequests(f *testing.F) {
 		if err != nil {
 			return
 		}
-		list, _, err := wire.Canonical([]wire.Message{m}, wire.CanonicalOptions{})
+		list, _, err := wire.Canonical([]wire.Message{m})
 		if err != nil {
 			t.Fatalf("%q was taken and is refused: %v", body, err)
 		}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/ably/wire"
 )
 
 // Message is a message of a room as clients read it.
@@ -49,7 +48,7 @@ var actions = map[frame.Action]string{
 func Read(d *frame.Delivery, i int) Message {
 	m := &d.Messages[i]
 	out := Message{ClientID: m.ClientID, Action: actions[frame.MessageCreate], Timestamp: d.TimeMs}
-	out.Serial = wire.MessageSerial(d.Serial, i)
+	out.Serial = frame.MessageSerial(d.Serial, i)
 	out.Version = Version{Serial: out.Serial, Timestamp: d.TimeMs}
 	out.read(m)
 	e := m.Edit
