@@ -77,17 +77,13 @@ func (g *guardedDisk) retryWhileFull(transaction func() error) error {
 
 // dispensable reports whether the other voters are a quorum.
 func (s *Store) dispensable() bool {
+	return s.started.Load() && quorumWithout(s.Servers(), s.config.NodeID)
+}
+
+// lastIndex is 0 until Raft runs.
+func (s *Store) lastIndex() uint64 {
 	if !s.started.Load() {
-		return false
+		return 0
 	}
-	voters, others := 0, 0
-	for _, server := range s.Servers() {
-		if server.Voter {
-			voters++
-			if server.ID != s.config.NodeID {
-				others++
-			}
-		}
-	}
-	return 2*others > voters
+	return s.raft.LastIndex()
 }

@@ -35,6 +35,7 @@ type guardedDisk struct {
 	observer    DiskObserver
 	abdicated   func() bool     // the other nodes do not depend on this one, so it can wait for its disk indefinitely
 	dispensable func() bool     // the other voters are a quorum
+	lastIndex   func() uint64   // of the log or the latest snapshot
 	closing     <-chan struct{} // closed when the store begins to stop
 }
 
@@ -116,8 +117,7 @@ func (g *guardedDisk) Create(version raft.SnapshotVersion, index, term uint64, c
 	if g.stopping() {
 		return nil, ErrClosed
 	}
-	last, _ := g.LastIndex() // a failure shows at the next write
-	local := index <= last   // a snapshot that is received from the leader is ahead of the log
+	local := index <= g.lastIndex() // a snapshot that is received from the leader is ahead of this node
 	var sink raft.SnapshotSink
 	err := g.watched("creating a snapshot", snapshotPatience*g.timeout, func() (err error) {
 		sink, err = g.session.Create(version, index, term, configuration, configurationIndex, trans)

@@ -93,7 +93,7 @@ func Open(config Config) (*Store, error) {
 		session: session, timeout: config.DiskTimeout, stats: &s.stats,
 		leading:  func() bool { return s.started.Load() && s.IsLeader() },
 		led:      func() bool { return s.started.Load() && s.calls.heardWithin(2*config.Heartbeat+config.RPCTimeout) },
-		observer: config.DiskObserver, abdicated: s.gate.closed.Load, dispensable: s.dispensable, closing: s.ctx.Done(),
+		observer: config.DiskObserver, abdicated: s.gate.closed.Load, dispensable: s.dispensable, lastIndex: s.lastIndex, closing: s.ctx.Done(),
 		stop:     s.fail,
 		stopping: s.cut.Load,
 		postpone: func(err error) {

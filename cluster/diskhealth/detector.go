@@ -12,9 +12,10 @@ const (
 	// stallAfter is how long a write must be pending for the disk to count as stalled. A leader with a pending write renews no
 	// leases, and the oldest lease has three seconds left, so another leader must be elected well before that.
 	stallAfter = time.Second
-	// A disk is slow if it spent slowTicks of the last windowTicks in writes that took at least slowWrite.
+	// A disk becomes slow when it has spent slowTicks of the last windowTicks in writes that took at least slowWrite. Lease renewals
+	// wait behind several such writes, so this must be noticed as early as a stall. It stays slow until it catches up with its writes.
 	slowWrite              = 500 * time.Millisecond
-	slowTicks, windowTicks = 16, 24
+	slowTicks, windowTicks = 4, 6
 	// evacuateAfter is how long a disk must be full before its node asks to be cordoned. Nodes measure their free space once per
 	// second, so by then all that share the disk have reported it too.
 	evacuateAfter = 2 * time.Second
@@ -28,7 +29,7 @@ const (
 	OK      Condition = iota
 	Low               // too little space is free to fetch the messages of more partitions
 	Full              // the reserve for the Raft log is reached, so new messages are not stored
-	Slow              // writes complete, but have been slow for several seconds
+	Slow              // writes complete, but slowly
 	Stalled           // a write does not complete
 	NoSpace           // a write waits for free space
 )
@@ -82,6 +83,7 @@ type reading struct {
 type detector struct {
 	slow     uint32           // one bit per tick, the latest in bit 0: a slow write was in progress
 	recent   [4]time.Duration // slowest write of each of the latest ticks
+	isSlow   bool
 	fullFor  time.Duration
 	evacuate bool
 }
@@ -93,7 +95,7 @@ func (d *detector) observe(s sample) reading {
 	d.recent[0] = slowest
 	d.slow <<= 1
 	if slowest >= slowWrite {
-		d.slow |= 1<<min((slowest+tick-1)/tick, windowTicks) - 1
+		d.slow |= 1<<min(slowest/tick, windowTicks) - 1
 	}
 	d.slow &= 1<<windowTicks - 1
 	if d.fullFor += tick; !s.space.Full {
@@ -102,12 +104,14 @@ func (d *detector) observe(s sample) reading {
 	d.evacuate = d.fullFor >= evacuateAfter || d.evacuate && (s.space.Full || s.space.Low)
 
 	r := reading{latency: slices.Max(d.recent[:]), evacuate: d.evacuate}
+	busy := slowest >= tick/2 // the monitor keeps a suspect disk supplied with test writes
+	d.isSlow = busy && r.latency >= slowWrite && (d.isSlow || bits.OnesCount32(d.slow) >= slowTicks)
 	switch {
 	case pending >= stallAfter && (s.noSpace || s.space.Blocked >= stallAfter):
 		r.condition = NoSpace
 	case pending >= stallAfter:
 		r.condition = Stalled
-	case r.latency >= slowWrite && bits.OnesCount32(d.slow) >= slowTicks:
+	case d.isSlow:
 		r.condition = Slow
 	case s.space.Full:
 		r.condition = Full

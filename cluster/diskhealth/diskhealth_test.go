@@ -23,10 +23,11 @@ func TestDetector(t *testing.T) {
 		{"busy with writes of 400 ms", repeat(50, sample{pending: 200 * ms, completed: 400 * ms}), OK},
 		{"a write pending for under a second", []sample{{pending: 999 * ms}}, OK},
 		{"a write pending for a second", []sample{{pending: time.Second}}, Stalled},
-		{"a stall that has ended", []sample{{pending: 1750 * ms}, {completed: 1900 * ms}}, OK},
+		{"a stall that has ended", []sample{{pending: 1750 * ms}, {completed: 1900 * ms}, {completed: ms}}, OK},
 		{"a long snapshot", repeat(50, sample{bulk: time.Minute}), OK},
-		{"three slow writes", repeat(3, slowWrite...), OK},
-		{"slow writes for five seconds", repeat(7, slowWrite...), Slow},
+		{"one slow write", slowWrite, OK},
+		{"two slow writes", repeat(2, slowWrite...), Slow},
+		{"the next write is not yet known to be slow", append(repeat(2, slowWrite...), slowWrite[0]), Slow},
 		{"slow writes that ended a second ago", append(repeat(7, slowWrite...), repeat(4, sample{})...), OK},
 		{"a slow write every three seconds", repeat(10, append(repeat(9, sample{}), slowWrite...)...), OK},
 		{"the log waits for space", []sample{{pending: time.Second, noSpace: true}}, NoSpace},
@@ -75,11 +76,14 @@ func TestPolicy(t *testing.T) {
 	}
 	stalled, slow, healthy := reading{condition: Stalled, latency: 2 * time.Second}, reading{condition: Slow, latency: time.Second}, reading{}
 	passing := checks{passed: checksToSuspend}
-	suspend := step{suspendAfter + tick, stalled, passing, suspended}
+	suspend := step{suspendStalled + tick, stalled, passing, suspended}
 	for name, steps := range map[string][]step{
-		"no healthy quorum":     {{time.Hour, stalled, checks{}, serving}},
-		"a single good check":   {{time.Minute, stalled, checks{passed: 1}, abdicated}, {tick, stalled, checks{}, serving}},
-		"separate short stalls": {{suspendAfter, stalled, passing, abdicated}, {tick, healthy, passing, serving}, {suspendAfter, stalled, passing, abdicated}},
+		"no healthy quorum":           {{time.Hour, stalled, checks{}, serving}},
+		"a single good check":         {{time.Minute, stalled, checks{passed: 1}, abdicated}, {tick, stalled, checks{}, suspended}},
+		"a failed check":              {{tick, stalled, passing, abdicated}, {time.Second, stalled, checks{}, abdicated}},
+		"slow":                        {{suspendSlow, slow, passing, abdicated}, {tick, slow, passing, suspended}},
+		"slow, and nobody else leads": {{tick, slow, passing, abdicated}, {tick, slow, checks{leaderless: checksToReturn}, serving}},
+		"separate short stalls":       {{suspendStalled, stalled, passing, abdicated}, {tick, healthy, passing, serving}, {suspendStalled, stalled, passing, abdicated}},
 		"sole copy": {
 			{soleCopyPatience, stalled, checks{passed: 9, soleCopy: true}, abdicated}, {tick, stalled, checks{passed: 9, soleCopy: true}, suspended},
 		},

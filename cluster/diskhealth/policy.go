@@ -7,10 +7,12 @@ import (
 )
 
 const (
-	// suspendAfter is how long a disk must be unresponsive before the node leaves the cluster, which disconnects its clients.
+	// suspendStalled is how long a disk must be stalled before the node leaves the cluster, which disconnects its clients.
 	// With stallAfter, it leaves more than two of five seconds for the other nodes to take over.
-	suspendAfter = time.Second
-	// soleCopyPatience replaces suspendAfter while no healthy node has a replica of some partition of this node: leaving the
+	suspendStalled = time.Second
+	// suspendSlow is the same for a slow disk, which delays publishes but does not stop them.
+	suspendSlow = 4 * time.Second
+	// soleCopyPatience replaces both while no healthy node has a replica of some partition of this node: leaving the
 	// cluster loses the messages that are in memory only.
 	soleCopyPatience = 8 * time.Second
 	// checksToSuspend is how many quorum checks in a row must pass. When a stall of shared storage ends, one check can pass just
@@ -56,10 +58,11 @@ func (c *checks) record(passed, hasLeader bool) {
 type policy struct {
 	holdDown time.Duration
 
-	stage   stage
-	cause   Condition     // of the suspension
-	badFor  time.Duration // consecutive time with an unresponsive disk, before the suspension
-	goodFor time.Duration // consecutive time with a recovered disk, during the suspension
+	stage      stage
+	cause      Condition     // of the suspension
+	badFor     time.Duration // consecutive time with an unresponsive disk, before the suspension
+	stalledFor time.Duration // the latest part of badFor in which a write was pending
+	goodFor    time.Duration // consecutive time with a recovered disk, during the suspension
 }
 
 // next advances the policy by one tick.
@@ -75,22 +78,32 @@ func (p *policy) next(r reading, c checks) stage {
 
 func (p *policy) whileMember(r reading, c checks) stage {
 	if r.condition.responsive() {
-		p.badFor = 0
+		p.badFor, p.stalledFor = 0, 0
 		return serving
-	}
-	waited, patience := p.badFor, suspendAfter
-	p.badFor += tick
-	if c.soleCopy {
-		patience = soleCopyPatience
-	}
-	switch {
-	case c.passed == 0:
-		return serving
-	case c.passed < checksToSuspend || waited < patience:
-		return abdicated
 	}
 	p.cause = r.condition
-	return suspended
+	p.badFor += tick
+	if p.stalledFor += tick; r.condition < Stalled {
+		p.stalledFor = 0
+	}
+	due := p.stalledFor > suspendStalled || p.badFor > suspendSlow
+	if c.soleCopy {
+		due = p.badFor > soleCopyPatience
+	}
+	switch {
+	case due && c.passed >= checksToSuspend:
+		return suspended
+	case c.passed > 0:
+		return abdicated
+	case p.stage == serving:
+		return serving
+	// A failed check does not undo an abdication, because Raft may still be blocked in the deposed leader's write.
+	case p.stalledFor > soleCopyPatience:
+		return suspended
+	case c.leaderless >= checksToReturn && r.condition < Stalled:
+		return serving
+	}
+	return abdicated
 }
 
 func (p *policy) whileSuspended(r reading, c checks) stage {

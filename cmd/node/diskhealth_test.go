@@ -73,7 +73,7 @@ type diskCluster struct {
 	acked int // publishes per channel
 }
 
-func withDiskCluster(t *testing.T, size int, test func(c *diskCluster)) {
+func withDiskCluster(t *testing.T, size int, test func(c *diskCluster), configure ...func(*config.Config)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network, began := memnet.New(1), time.Now()
@@ -98,8 +98,12 @@ func withDiskCluster(t *testing.T, size int, test func(c *diskCluster)) {
 				return n.messages.write(op == faultfs.Sync, op == faultfs.Grow)
 			})
 			c.must(err)
+			cfg := diskClusterConfig(ip, size)
+			for _, change := range configure {
+				change(&cfg)
+			}
 			n.Node, err = New(Options{
-				Config: diskClusterConfig(ip, size), Net: network.Host(ip), Disk: disk, MessageFS: n.files.FS(), TrustAdmin: true,
+				Config: cfg, Net: network.Host(ip), Disk: disk, MessageFS: n.files.FS(), TrustAdmin: true,
 				Boottime: func() time.Duration { return time.Since(began) + time.Hour },
 				Logger:   slog.New(slog.NewTextHandler(c.log, nil)).With("on", ip),
 			})
@@ -406,6 +410,39 @@ func TestNodeThatStartsOnAFullDiskGetsNoPartitions(t *testing.T) {
 		}
 		c.checkHistory(victim)
 	})
+}
+
+func TestCordonedNodeHandsOverItsOnlyCopy(t *testing.T) {
+	withDiskCluster(t, 3, func(c *diskCluster) {
+		victim, others := c.pick(true)
+		victim.files.SetFree(faultfs.Capacity / 100)
+		c.await("the handover", handoverLimit, func() bool { return others[0].member(victim).Owned == 0 })
+		c.publishAll(others[0])
+		c.checkHistory(others[0])
+	}, func(cfg *config.Config) { cfg.Channels.Replicas = new(0) })
+}
+
+// Lease renewals wait behind the writes of a busy leader, although none of the writes may count as a stall.
+func TestSlowLeaderDoesNotCostOthersTheirLeases(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{500, 750, 1000, 1225, 1900} {
+		t.Run(fmt.Sprint(delay*time.Millisecond), func(t *testing.T) {
+			withDiskCluster(t, 3, func(c *diskCluster) {
+				victim, others := c.pick(true)
+				victim.log.fault.Store(&diskFault{delay: delay * time.Millisecond})
+				for range 50 {
+					c.touchLog(others[0])
+					c.touchLog(victim)
+					time.Sleep(150 * time.Millisecond)
+				}
+				c.checkConnected(others...)
+				if m := others[0].member(victim); m.State != "dead" {
+					c.t.Errorf("the slow node is %s", m.State)
+				}
+				victim.log.fault.Store(nil)
+			})
+		})
+	}
 }
 
 func TestBriefDiskStallDisconnectsNobody(t *testing.T) {
