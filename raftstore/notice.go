@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 )
 
@@ -23,6 +24,9 @@ const noticeAppsMax = 10_000
 // Notify commits a notice. Only a leader can; another node gets ErrNotLeader. It may be repeated after an unknown outcome.
 func (s *Store) Notify(ctx context.Context, n Notice) error {
 	if s.IsLeader() { // else it is refused
+		if !s.config.Clock.Bounded() {
+			return s.op("notify", errors.New("cluster time is not known yet"))
+		}
 		n.TimeMs, _ = s.stamp()
 	}
 	b := n.append(nil)

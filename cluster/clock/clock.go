@@ -96,6 +96,9 @@ func (c *Clock) Earliest() time.Time {
 	return c.project(s, s.earliest)
 }
 
+// Bounded reports whether Earliest is known. Once it is true, it stays true.
+func (c *Clock) Bounded() bool { return c.Earliest().UnixMilli() != 0 }
+
 // Settled reports whether Now is as reliable as it can currently be. A node must not write timestamps before that.
 func (c *Clock) Settled() bool {
 	select {

@@ -197,7 +197,7 @@ func TestNothingExpiresBeforeAMajorityIsMeasured(t *testing.T) {
 		c.skew("a", skew)
 		c.start("a")
 		time.Sleep(time.Minute)
-		if a := c.clock("a"); a.Settled() || a.Earliest().UnixMilli() != 0 {
+		if a := c.clock("a"); a.Settled() || a.Bounded() || a.Earliest().UnixMilli() != 0 {
 			c.t.Fatalf("a lone node has settled (%v) or expires data up to %v", a.Settled(), a.Earliest())
 		}
 		c.start("b")

@@ -30,7 +30,8 @@ func (b *boot) newClock() *clock.Clock {
 	return c
 }
 
-// clockElectors returns the nodes whose clocks count: all Raft voters and all live members.
+// clockElectors returns the nodes whose clocks count: all Raft voters, all live members and all linked nodes. The linked nodes
+// and this one are included because a log that is being replayed may list only the founder.
 func (b *boot) clockElectors() (nodes []string) {
 	for _, s := range b.store.Servers() {
 		if s.Voter {
@@ -40,6 +41,10 @@ func (b *boot) clockElectors() (nodes []string) {
 	for _, m := range (clusterView{b}).Members() {
 		nodes = append(nodes, m.Node)
 	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	nodes = append(append(nodes, b.node.disk.NodeID()), b.cluster.Linked()...)
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }

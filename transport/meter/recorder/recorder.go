@@ -141,7 +141,7 @@ func (r *Recorder) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		at := r.c.Clock.Earliest()
+		bounded, at := r.c.Clock.Bounded(), r.c.Clock.Earliest()
 		r.report()
 		timer.Reset(hearing)
 		select {
@@ -149,7 +149,9 @@ func (r *Recorder) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		r.sample(at.Truncate(time.Second).UnixMilli())
+		if bounded { // a leader neither takes over nor samples before that
+			r.sample(at.Truncate(time.Second).UnixMilli())
+		}
 		timer.Reset(untilSecond(r.c.Clock.Earliest()))
 	}
 }
