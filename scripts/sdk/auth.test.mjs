@@ -169,8 +169,7 @@ for (const useBinaryProtocol of [false, true]) {
     test('a connection whose token expires comes back with another one', async () => {
       let asked = 0;
       const authCallback = (_, done) => {
-        if (++asked === 2) return done(new Error('made to fail')); // the server asks before the token expires
-        rest(1).auth.requestToken({ ttl: asked === 1 ? 1500 : 3600_000 }).then((d) => done(null, d), done);
+        rest(1).auth.requestToken({ ttl: ++asked === 1 ? 1500 : 3600_000 }).then((d) => done(null, d), done);
       };
       const c = await connected(realtime(0, { authCallback }));
       const id = c.connection.id;
@@ -178,7 +177,7 @@ for (const useBinaryProtocol of [false, true]) {
       assert.equal(change.reason.code, 40142);
       assert.equal(change.reason.statusCode, 401);
       await connected(c);
-      assert.deepEqual([asked, c.connection.id], [3, id]);
+      assert.deepEqual([asked, c.connection.id], [2, id]);
       await echoes(c);
       await closed(c);
     });
@@ -288,7 +287,7 @@ test('the server asks for another token before the old one ends', async () => {
         cluster.realtime(1, {
           key: undefined,
           useBinaryProtocol,
-          authCallback: (_, done) => (asked++, issuer.auth.requestToken({ ttl: asked === 1 ? 2000 : 3600_000 }).then((d) => done(null, d), done)),
+          authCallback: (_, done) => (asked++, issuer.auth.requestToken({ ttl: asked === 1 ? 32_000 : 3600_000 }).then((d) => done(null, d), done)),
         }),
       );
       const id = c.connection.id;

@@ -32,7 +32,7 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 	case wire.ActionDetach:
 		c.Detach(0, pm.Channel)
 	case wire.ActionMessage, wire.ActionAnnotation, wire.ActionPresence, wire.ActionObject:
-		h.publish(c, pm, message)
+		h.publish(c, pm)
 	case wire.ActionSync:
 		c.SyncMembers(pm.Channel)
 	case wire.ActionAuth:
@@ -46,11 +46,11 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 }
 
 // publish handles the frames that are answered with ACK or NACK.
-func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage, message []byte) {
+func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage) {
 	req := gateway.Request{Ref: pm.MsgSerial, Name: pm.Channel, Items: len(pm.Messages) + len(pm.Annotations) + len(pm.Presence)}
 	msgSerial := pm.MsgSerial
 	var usable bool
-	if usable, req.Sequenced = h.serials.check(pm, message, c.Resumed()); !usable {
+	if usable, req.Sequenced = h.serials.check(pm, c.Resumed()); !usable {
 		msgSerial = h.serials.generate(h.keys.Clock.Now())
 	}
 	channel, err := writableChannel(pm.Channel)

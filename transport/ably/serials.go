@@ -32,14 +32,14 @@ type sentFrame struct {
 }
 
 // check reports whether owners can use a frame's msgSerial, and whether it also orders and deduplicates the acknowledgements.
-func (s *serials) check(pm *wire.ProtocolMessage, message []byte, resumed bool) (usable, sequenced bool) {
+func (s *serials) check(pm *wire.ProtocolMessage, resumed bool) (usable, sequenced bool) {
 	// Some clients omit a msgSerial of 0. After a resume, only an SDK can mean that, by retransmitting its first frame.
 	impliedZero := !pm.HasMsgSerial && !s.started && (!resumed || s.sdk)
 	s.started = true
 	if !pm.HasMsgSerial && !impliedZero {
 		return false, false
 	}
-	if !s.sdk && !s.reused && s.isReuse(sentFrame{pm.MsgSerial, maphash.Bytes(fingerprintSeed, message)}, resumed) {
+	if !s.sdk && !s.reused && s.isReuse(sentFrame{pm.MsgSerial, fingerprint(pm)}, resumed) {
 		s.reused, s.recent = true, nil
 	}
 	return !s.reused, !s.reused && pm.HasMsgSerial
@@ -65,4 +65,24 @@ func (s *serials) isReuse(f sentFrame, resumed bool) bool {
 func (s *serials) generate(now time.Time) int64 {
 	s.generated = max(s.generated+1, now.UnixMicro())
 	return s.generated
+}
+
+// fingerprint hashes the decoded contents of a frame, because a client may order the fields of a retransmission differently.
+func fingerprint(pm *wire.ProtocolMessage) uint64 {
+	sum := uint64(pm.Action)
+	mix := func(hash uint64) { sum = (sum ^ hash) * 0x9e3779b97f4a7c15 } // an odd multiplier makes the order matter
+	mix(maphash.String(fingerprintSeed, pm.Channel))
+	for _, list := range [...][]wire.Message{pm.Messages, pm.Annotations, pm.Presence} {
+		for i := range list {
+			m := &list[i]
+			for _, text := range [...]string{m.ID, m.Name, m.ClientID, m.Encoding, m.Serial, m.By, m.Description, m.MessageSerial, m.Type} {
+				mix(maphash.String(fingerprintSeed, text))
+			}
+			for _, data := range [...][]byte{m.Data, m.Extras, m.Metadata} {
+				mix(maphash.Bytes(fingerprintSeed, data))
+			}
+			mix(maphash.Comparable(fingerprintSeed, [...]int64{int64(m.Action), int64(m.Shape), m.Count}))
+		}
+	}
+	return sum
 }

@@ -62,10 +62,35 @@ func TestMsgSerialsThatAreTrusted(t *testing.T) {
 	} {
 		s := serials{sdk: tc.sdk}
 		for i, step := range tc.steps {
-			pm := &wire.ProtocolMessage{MsgSerial: max(step.msgSerial, 0), HasMsgSerial: step.msgSerial >= 0}
-			if usable, sequenced := s.check(pm, []byte(step.frame), tc.resumed); usable != step.usable || sequenced != (usable && pm.HasMsgSerial) {
+			pm := &wire.ProtocolMessage{MsgSerial: max(step.msgSerial, 0), HasMsgSerial: step.msgSerial >= 0, Messages: []wire.Message{{Data: []byte(step.frame)}}}
+			if usable, sequenced := s.check(pm, tc.resumed); usable != step.usable || sequenced != (usable && pm.HasMsgSerial) {
 				t.Errorf("%s, frame %d: usable %v, sequenced %v", name, i, usable, sequenced)
 			}
+		}
+	}
+}
+
+func TestFingerprint(t *testing.T) {
+	of := func(frame string) uint64 {
+		pm, err := wire.Decode(wire.JSON, []byte(frame))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fingerprint(pm)
+	}
+	original := of(`{"action":15,"channel":"c","messages":[{"name":"a","data":"b"}]}`)
+	if of(`{"messages":[{"data":"b", "name":"a"}],"channel":"c","action":15}`) != original {
+		t.Error("the order of fields matters")
+	}
+	for _, other := range []string{
+		`{"action":15,"channel":"c","messages":[{"name":"b","data":"a"}]}`,
+		`{"action":15,"channel":"d","messages":[{"name":"a","data":"b"}]}`,
+		`{"action":15,"channel":"c","messages":[{"name":"a","data":"b"},{"name":"a","data":"b"}]}`,
+		`{"action":15,"channel":"c","messages":[{"name":"a","data":"b","extras":{"headers":{"n":1}}}]}`,
+		`{"action":14,"channel":"c","presence":[{"name":"a","data":"b"}]}`,
+	} {
+		if of(other) == original {
+			t.Errorf("%s counts as a retransmission", other)
 		}
 	}
 }

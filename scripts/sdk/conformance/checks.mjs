@@ -457,7 +457,7 @@ const authentication = [
   }),
   check('1.8', 'a token is renewed before it expires', async (e) => {
     let asked = 0;
-    const c = await e.connect(0, { authCallback: (_, done) => (asked++, e.rest(1).auth.requestToken({ ttl: asked === 1 ? 2000 : 3600000 }).then((d) => done(null, d), done)) });
+    const c = await e.connect(0, { authCallback: (_, done) => (asked++, e.rest(1).auth.requestToken({ ttl: asked === 1 ? 32000 : 3600000 }).then((d) => done(null, d), done)) });
     const id = c.connection.id;
     await within(c.connection.once('update'), 'update');
     is([asked, c.connection.id, c.connection.state], [2, id, 'connected']);
@@ -465,15 +465,14 @@ const authentication = [
   check('1.8', 'a connection whose token expires is resumed with another one', async (e) => {
     let asked = 0;
     const authCallback = (_, done) => {
-      if (++asked === 2) return done(new Error('made to fail')); // the server asks before the token expires
-      e.rest(1).auth.requestToken({ ttl: asked === 1 ? 1500 : 3600000 }).then((d) => done(null, d), done);
+      e.rest(1).auth.requestToken({ ttl: ++asked === 1 ? 1500 : 3600000 }).then((d) => done(null, d), done);
     };
     const c = await e.connect(0, { authCallback });
     const id = c.connection.id;
     const change = await within(c.connection.once('disconnected'), 'disconnected');
     is([change.reason.code, change.reason.statusCode], [40142, 401]);
     await e.connected(c);
-    is([asked, c.connection.id], [3, id]);
+    is([asked, c.connection.id], [2, id]);
   }),
   check('9.6', 'revokeTokens()', async (e) => {
     const who = e.name('revoked');

@@ -140,10 +140,10 @@ func TestTokens(t *testing.T) {
 	formats(t, func(t *testing.T, name string, format ably.ClientOption) {
 		issuer := try(ably.NewREST(options(t, format)...))(t)
 		asked := make(chan struct{}, 10)
-		// The token lives for a moment only: the connection outlives it by asking for another.
+		// The server asks for a new token 30 s before this one expires.
 		client := connect(t, format, ably.WithKey(""), ably.WithAuthCallback(func(ctx context.Context, _ ably.TokenParams) (ably.Tokener, error) {
 			asked <- struct{}{}
-			return issuer.Auth.RequestToken(ctx, &ably.TokenParams{ClientID: "me", TTL: 2000, Capability: `{"go:*":["*"]}`})
+			return issuer.Auth.RequestToken(ctx, &ably.TokenParams{ClientID: "me", TTL: 32000, Capability: `{"go:*":["*"]}`})
 		}))
 		id := client.Connection.ID()
 		next(t, asked)

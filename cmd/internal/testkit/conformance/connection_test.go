@@ -101,30 +101,36 @@ func reconnecting() []check {
 			}
 		}},
 		{section: "3.5", name: "the refusal of one channel too many names the setting", run: func(e *env) { full(e, 200) }},
-		{section: "4.9", name: "a delta where its frame is smaller", run: deltas},
+		{section: "4.9", name: "a delta whenever it is shorter than the payload", run: deltas},
 	}
-	for _, life := range []int{2, 20, 59} {
-		list = append(list, check{section: "1.8", name: fmt.Sprintf("the server asks for a token before one of %d s ends", life), run: func(e *env) {
+	// next waits for a frame, and fails unless it comes the given number of seconds from now.
+	next := func(e *env, c *client, seconds int) (f m) {
+		begun := time.Now()
+		for f == nil && time.Since(begun) < time.Minute {
+			f = c.take(time.Minute)
+		}
+		e.ok("on time", (time.Since(begun)-time.Duration(seconds)*time.Second).Abs() <= 500*time.Millisecond)
+		return f
+	}
+	for _, life := range []int{2, 6, 30} {
+		list = append(list, check{section: "1.8", name: fmt.Sprintf("a token of %d s is used until it expires, without AUTH", life), run: func(e *env) {
+			c := e.connect(0, "access_token="+e.token(keyAll, m{"ttl": life * 1000}).str("token"))
+			f := next(e, c, life)
+			e.is("action", f["action"], disconnected)
+			e.fails(f.obj("error"), 40142, 401)
+		}})
+	}
+	for _, life := range []int{32, 59} {
+		list = append(list, check{section: "1.8", name: fmt.Sprintf("AUTH comes 30 s before a token of %d s expires", life), run: func(e *env) {
 			token := func() string { return e.token(keyAll, m{"ttl": life * 1000}).str("token") }
 			c := e.connect(0, "access_token="+token())
-			// asked fails unless AUTH comes with half of the token's life left for the answer, but for the network's delays.
-			asked := func() {
-				begun := time.Now()
-				var f m
-				for f == nil && time.Since(begun) < time.Minute {
-					f = c.take(time.Minute)
-				}
-				e.is("action", f["action"], reauth)
-				e.ok("in time", time.Since(begun) <= time.Duration(life)*time.Second/2+10*time.Millisecond)
-			}
 			for range 3 {
-				asked()
+				e.is("action", next(e, c, life-30)["action"], reauth)
 				c.send(m{"action": reauth, "auth": m{"accessToken": token()}})
 				e.is("connectionId", c.expect(connected)["connectionId"], c.id())
 			}
-			asked()
-			e.sleep(life/2 + 1)
-			e.fails(c.expect(disconnected).obj("error"), 40142, 401)
+			e.is("action", next(e, c, life-30)["action"], reauth)
+			e.fails(next(e, c, 30).obj("error"), 40142, 401)
 		}})
 	}
 	return list
@@ -151,25 +157,15 @@ func full(e *env, most int) {
 // deltas holds frames with deltas against those of the same messages without.
 func deltas(e *env) {
 	name := e.name("similar")
-	p, whole, c := e.connect(0), e.connect(1), e.connect(2)
-	whole.attach(name)
+	p, c := e.connect(0), e.connect(2)
 	c.attach(name, "params", m{"delta": "vcdiff"})
-	for _, similar := range []struct {
-		bytes         int
-		json, msgpack bool
-	}{{40, false, false}, {110, false, true}, {400, true, true}} {
-		data := strings.Repeat("0123456789", similar.bytes/10)[1:]
-		for _, last := range []string{"a", "b"} {
-			p.publish(name, text("m", data+last))
-			plain, f := whole.hears(name), c.hears(name)
-			encoding := f.all("messages")[0].str("encoding")
-			delta := last == "b" && (similar.json && e.format == "json" || similar.msgpack && e.format == "msgpack")
-			if strings.Contains(encoding, "vcdiff") != delta && last == "b" {
-				e.fatalf("%d bytes, encoding %q: want a delta %v", similar.bytes, encoding, delta)
-			}
-			if a, b := len(encode(e.format, f)), len(encode(e.format, plain)); a > b || delta && a == b {
-				e.fatalf("%d bytes: a frame of %d in place of one of %d", similar.bytes, a, b)
-			}
+	for bytes, wantDelta := range map[int]bool{10: false, 40: true, 110: true, 400: true} {
+		data := strings.Repeat("0123456789", bytes/10)[1:]
+		p.publish(name, text("m", data+"a"))
+		c.hears(name)
+		p.publish(name, text("m", data+"b"))
+		if encoding := c.hears(name).all("messages")[0].str("encoding"); strings.Contains(encoding, "vcdiff") != wantDelta {
+			e.fatalf("%d bytes, encoding %q: want a delta %v", bytes, encoding, wantDelta)
 		}
 	}
 }

@@ -119,6 +119,18 @@ func ordering() []check {
 			c.silent(ack)
 			c.silent(message)
 		}},
+		{section: "4.1", name: "different messages with the same msgSerial are all published", run: func(e *env) {
+			c, listener := e.connect(0), e.connect(1)
+			name := e.name("unnumbered")
+			listener.attach(name)
+			for i := range 5 {
+				publishes(c, name, 0, number(i))
+			}
+			for i := range 5 {
+				e.is("count", c.expect(ack, "msgSerial", 0)["count"], 1)
+				e.is("data", listener.hear(name)["data"], number(i))
+			}
+		}},
 		{section: "4.1", name: "a msgSerial is answered once on each socket of a connection", run: func(e *env) {
 			c, p := e.connect(0), e.connect(2)
 			name := e.name("sockets")
