@@ -90,7 +90,7 @@ func load(file string) (t mirror.Table, err error) {
 		return t, err
 	}
 	if err := json.Unmarshal(text, &t); err != nil || t.Channels == nil {
-		return t, fmt.Errorf("%s holds no table (%v); remove it to make the table anew", file, err)
+		return t, fmt.Errorf("%s holds no table (%v); remove it to rebuild the table", file, err)
 	}
 	return t, nil
 }

@@ -184,7 +184,7 @@ func TestSecretInStatus(t *testing.T) {
 	}{
 		{"closed", []cluster.MemberStatus{there}, "required"},
 		{"closing", []cluster.MemberStatus{there}, "not required yet; remove plaintext"},
-		{"open", []cluster.MemberStatus{here, there}, "NONE: whoever reaches"},
+		{"open", []cluster.MemberStatus{here, there}, "NONE: anyone who can reach"},
 		{"open", []cluster.MemberStatus{here, gone}, "none; only this machine"},
 	} {
 		if got := secret(cluster.Status{Secret: c.mode, Members: c.members}); !strings.HasPrefix(got, c.want) {
@@ -202,7 +202,7 @@ func TestSecretInStatus(t *testing.T) {
 		{"127.0.0.1:8080", admin.Security{}, until, "plain text; only this machine reaches it"},
 		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(-time.Hour), "TLS, certificate valid until 2027-01-02T03:04:05Z"},
 		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(time.Hour), "TLS, CERTIFICATE EXPIRED on 2027-01-02T03:04:05Z"},
-		{"10.0.0.1:8080", admin.Security{TLS: true}, until, "TLS, NO CERTIFICATE from the authority yet; its log says why"},
+		{"10.0.0.1:8080", admin.Security{TLS: true}, until, "TLS, NO CERTIFICATE from the authority yet; see its log for the reason"},
 	} {
 		s := guardedStatus{cluster.Status{Node: "n1", Members: []cluster.MemberStatus{{Node: "n1", Client: c.client}}}, &c.security}
 		if got := served(s, c.now); got != c.want {

@@ -76,7 +76,7 @@ func (c configApplyCmd) Run(w world) error {
 	got.draw(w.stdout)
 	switch {
 	case len(got.Changes) == 0:
-		fmt.Fprintln(w.stdout, "No change: the apps in force are those of the file.")
+		fmt.Fprintln(w.stdout, "No change: the file matches the applied apps.")
 	case c.DryRun:
 		fmt.Fprintln(w.stdout, "\nNothing was changed (--dry-run).")
 	default:

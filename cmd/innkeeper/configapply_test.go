@@ -46,7 +46,7 @@ func TestConfigApply(t *testing.T) {
 	if old, now := s.answers(t, "demo.root:geheim"), s.answers(t, "demo.root:geheim2"); old != http.StatusUnauthorized || now != http.StatusOK {
 		t.Errorf("the old key gets %d, the new one %d", old, now)
 	}
-	if said := apply(exitOK); said != "No change: the apps in force are those of the file.\n" {
+	if said := apply(exitOK); said != "No change: the file matches the applied apps.\n" {
 		t.Errorf("again it says %q", said)
 	}
 	if _, said := asOperator("", "cluster", "status", "--admin", s.admin); !strings.Contains(said, "DIFFERENT APPS in the files of") {

@@ -77,7 +77,7 @@ func (d *drainWatch) follow(ctx context.Context, base remote) error {
 		_, refused := errors.AsType[*refusal](err)
 		switch {
 		case ctx.Err() != nil:
-			return errors.New("no longer watching; the node goes on being drained")
+			return errors.New("no longer watching; the node continues to drain")
 		case err == nil:
 			heard, itself = time.Now(), s.Node == d.node
 			if gone := d.see(s); gone {
@@ -86,7 +86,7 @@ func (d *drainWatch) follow(ctx context.Context, base remote) error {
 		case d.left == 0 && itself && (!refused || time.Since(heard) > drainPatience):
 			return nil // it is gone, though a proxy before it may go on answering
 		case time.Since(heard) > drainPatience:
-			return fmt.Errorf("nothing is heard of it any more, and it had %d partitions left when last seen: %w", d.left, err)
+			return fmt.Errorf("it no longer responds, and it had %d partitions left when last seen: %w", d.left, err)
 		}
 		select {
 		case <-time.After(drainPoll):

@@ -187,7 +187,7 @@ func (t *tail) message(event, data string) error {
 		if err := json.Unmarshal([]byte(data), &gap); err != nil {
 			return err
 		}
-		fmt.Fprintf(t.world.stderr, "innkeeper: the events behind seq %d are forgotten; going on with %d\n", gap.After, gap.First)
+		fmt.Fprintf(t.world.stderr, "innkeeper: the events after seq %d have expired; continuing with %d\n", gap.After, gap.First)
 		return nil
 	case event != "":
 		return nil // of a later version

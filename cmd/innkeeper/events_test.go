@@ -62,7 +62,7 @@ func TestTail(t *testing.T) {
 	server := httptest.NewServer(f)
 	defer server.Close()
 	code, out, errs := command("events", "tail", "--url", server.URL, "--key", "demo.root:secret", "--rule", "state")
-	if code != exitRefused || !strings.Contains(errs, "invalid credentials") || !strings.Contains(errs, "events behind seq 50 are forgotten; going on with 60") {
+	if code != exitRefused || !strings.Contains(errs, "invalid credentials") || !strings.Contains(errs, "events after seq 50 have expired; continuing with 60") {
 		t.Errorf("code %d, errors %s", code, errs)
 	}
 	want := "2023-10-13T14:11:26.533Z        41  occupied  chat:a\n2023-10-13T14:11:26.533Z        60  vacated   \"chat:\\x1b[31m\"\n"

@@ -18,7 +18,7 @@ var examples = map[string]string{
 	"audit":   "innkeeper audit --limit 20",
 	"backup":  "innkeeper backup innkeeper.backup\ninnkeeper backup innkeeper.backup --messages messages.backup",
 
-	"cluster status":          "innkeeper cluster status || echo 'the cluster needs somebody'",
+	"cluster status":          "innkeeper cluster status || echo 'the cluster needs attention'",
 	"cluster members":         "innkeeper cluster members --admin 10.0.0.2:8180",
 	"cluster partitions":      "innkeeper cluster partitions --node e1d6nr2l5cg0",
 	"cluster repartition":     "innkeeper cluster repartition 256",

@@ -41,7 +41,7 @@ func loadPlace(dir string, nodes int, avoid map[int]bool) (*place, error) {
 		return nil, err
 	default:
 		if err := json.Unmarshal(text, p); err != nil || p.Founders < 1 || len(p.Nodes) < p.Founders {
-			return nil, fmt.Errorf("%s is damaged; restore it, or remove the directory to begin anew", path)
+			return nil, fmt.Errorf("%s is damaged; restore it, or remove the directory to start over", path)
 		}
 	}
 	known := len(p.Nodes)

@@ -131,7 +131,7 @@ func (r *realtime) explain(said *errcode.Error) error {
 // explainKey adds a remedy where the key is what a node refuses.
 func explainKey(status int, err error, key string) error {
 	if status == 401 && key == devKey {
-		return fmt.Errorf("%w\nno key was given, and this is no cluster of \"innkeeper dev\": give --key, --key-file or --context", err)
+		return fmt.Errorf("%w\nno key was given, and this is not an \"innkeeper dev\" cluster: pass --key, --key-file or --context", err)
 	}
 	return err
 }

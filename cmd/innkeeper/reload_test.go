@@ -97,7 +97,7 @@ func TestReload(t *testing.T) {
 	}
 
 	change("demo.root:geheim", "demo.root", "level: warn", "level: loud")
-	p.says("the configuration was not reloaded; the old one stays in force")
+	p.says("the configuration was not reloaded; keeping the previous one")
 	p.says("has no colon before the secret")
 	if got := s.answers(t, "demo.new:secret"); got != http.StatusOK {
 		t.Errorf("after a file that is wrong the key gets %d", got)

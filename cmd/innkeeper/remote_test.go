@@ -76,7 +76,7 @@ func TestCommandsShowCertificates(t *testing.T) {
 	_, root := s.secured(t, ", client_ca_file: CA")
 	s.serve(t).healthy(s)
 	here := "INNKEEPER_CONFIG=" + s.file
-	if code, said := asOperator(here, "apps", "list", "--admin", s.admin); code != exitRefused || !strings.Contains(said, "give commands --client-cert and --client-key") {
+	if code, said := asOperator(here, "apps", "list", "--admin", s.admin); code != exitRefused || !strings.Contains(said, "run commands with --client-cert and --client-key") {
 		t.Errorf("without a certificate: code %d: %s", code, said)
 	}
 	cert, key := root.Issue(t, "operator").Write(t, t.TempDir())

@@ -168,7 +168,7 @@ func drain(w world, nodes []runner, ends <-chan ended, running int, limit time.D
 				code = 128 + int(s)
 			}
 			w.exit(code)
-			return &exitError{code, errors.New("ended at once by a second signal")}
+			return &exitError{code, errors.New("forced to exit by a second signal")}
 		case <-tick.C:
 			if alive != nil {
 				alive()

@@ -110,7 +110,7 @@ func (c serveCmd) reload(w world, n runner, log *slog.Logger, level *slog.LevelV
 		changed, restart, err = n.Reload(cfg)
 	}
 	if err != nil {
-		log.Error("the configuration was not reloaded; the old one stays in force", "err", err)
+		log.Error("the configuration was not reloaded; keeping the previous one", "err", err)
 		return
 	}
 	// What was asked for is reported whatever the levels before and after are.
@@ -119,7 +119,7 @@ func (c serveCmd) reload(w world, n runner, log *slog.Logger, level *slog.LevelV
 	warnOf(log, warnings)
 	log.Info("configuration reloaded", "changed", listed(changed))
 	if len(restart) > 0 {
-		log.Warn("changes of the configuration that need a restart are not in force", "settings", listed(restart))
+		log.Warn("some configuration changes need a restart and were not applied", "settings", listed(restart))
 	}
 	level.Set(next)
 }

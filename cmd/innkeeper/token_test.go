@@ -40,7 +40,7 @@ func TestTokenIsShown(t *testing.T) {
 		says string // once the token was taken
 	}{
 		{[]string{"backup", filepath.Join(dir, "backup")}, "8 partitions"},
-		{[]string{"cluster", "leader", "transfer"}, "no other node with a vote"},
+		{[]string{"cluster", "leader", "transfer"}, "no other voter"},
 		{[]string{"cluster", "remove", "nobody"}, "there is no node nobody"},
 		{[]string{"cluster", "repartition", "8"}, "8 partitions already"},
 		{[]string{"rules", "create", "demo", "hook", "source=channel.state", "target.url=http://127.0.0.1:9/x"}, "hook"},

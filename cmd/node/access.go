@@ -42,9 +42,9 @@ func (n *Node) warnReadable() {
 	case n.cfg.Node.AdminListen == "" || Loopback(n.AdminAddr()) || n.cfg.Node.AdminTLS.ClientCAFile != "" || a.Anonymous != control.AnonymousViewer:
 		return
 	case a.HasTokens():
-		access = "whoever reaches it can read channels, client addresses and rules"
+		access = "anyone who can reach it can read channels, client addresses and rules"
 	default:
-		access = "whoever reaches it can read channels, client addresses and rules, download backups with all keys, and stop nodes"
+		access = "anyone who can reach it can read channels, client addresses and rules, download backups with all keys, and stop nodes"
 	}
 	n.log.Warn("the admin address is open: "+access+"; set admin.access and admin.anonymous", "listen", n.AdminAddr())
 }

@@ -45,10 +45,10 @@ func (b *boot) drain(ctx context.Context, node string) (string, error) {
 	defer cancel()
 	// The others may have died a moment ago. What the leader knows it has from a majority.
 	if err := b.store.ReadIndex(ctx); err != nil {
-		return "", conflict("no leader and majority answer (%v), so nobody is known that could take over from %s; bring other nodes back first, or send its process SIGTERM", err, node)
+		return "", conflict("the cluster has no leader or quorum (%v), so no node can take over from %s; bring other nodes back first, or send its process SIGTERM", err, node)
 	}
 	if !b.cluster.Expendable(node) {
-		return "", conflict("without node %s the others have no majority, and the votes of nodes that crashed or are cut off cannot be moved; start these nodes again, or remove them with innkeeper cluster remove; to stop %s all the same, send its process SIGTERM", node, node)
+		return "", conflict("without node %s the others have no quorum, and crashed or isolated voters cannot be replaced automatically; start these nodes again, or remove them with innkeeper cluster remove; to stop %s all the same, send its process SIGTERM", node, node)
 	}
 	if node == self {
 		b.node.beginDrain()

@@ -70,7 +70,7 @@ func (b *boot) setIssuers(apps []config.App) {
 			continue
 		}
 		if i.err != nil {
-			b.log.Warn("the files of a token issuer cannot be read again; what was read before stays in force", "issuer", i.of.Issuer.Issuer, "err", i.err)
+			b.log.Warn("the files of a token issuer cannot be read again; keeping the previous contents", "issuer", i.of.Issuer.Issuer, "err", i.err)
 		}
 		inForce[i.of] = true
 		list = append(list, read)

@@ -93,12 +93,12 @@ func (b *boot) awaitExit(whole context.Context) {
 	began, waits := time.Now(), false
 	err := b.cluster.AwaitExit(ctx, func() {
 		waits = true
-		b.log.Info("waiting: the other nodes have no majority without this one", "timeout", exitTimeout)
+		b.log.Info("waiting to stop: the other nodes have no quorum without this one", "timeout", exitTimeout)
 	})
 	switch {
 	case whole.Err() != nil: // killed
 	case err != nil:
-		b.log.Warn("stopping, although the other nodes have no majority without this one; start it or another stopped node again",
+		b.log.Warn("stopping, although the other nodes have no quorum without this one; start it or another stopped node again",
 			"voters", b.voters(), "waited", time.Since(began).Round(time.Millisecond))
 	case waits:
 		b.log.Info("the other nodes no longer need this one", "waited", time.Since(began).Round(time.Millisecond))

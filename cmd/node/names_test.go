@@ -94,7 +94,7 @@ func TestOwnNameIsAwaited(t *testing.T) {
 					t.Errorf("GET %s: %s %s", path, res.Status, body)
 				}
 			}
-			if log := n.log.String(); !strings.Contains(log, "waiting until this node's own names can be used") || !strings.Contains(log, "since=") {
+			if log := n.log.String(); !strings.Contains(log, "waiting for this node's advertised host names to resolve") || !strings.Contains(log, "since=") {
 				t.Errorf("the log does not say what it waits for:\n%s", log)
 			}
 			name(t, host, "127.0.0.1")

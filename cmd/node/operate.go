@@ -51,7 +51,7 @@ func (b *boot) transfer(ctx context.Context) (leader string, err error) {
 			}
 		}
 		if others == 0 {
-			return conflict("there is no other node with a vote that could lead")
+			return conflict("there is no other voter that could become the leader")
 		}
 		if err := b.store.Transfer(ctx); err != nil {
 			return err
@@ -159,7 +159,7 @@ func (b *boot) backup(ctx context.Context, stale bool) (func(io.Writer) error, e
 	}
 	return func(w io.Writer) error {
 		if late != nil && stale {
-			b.log.Warn("the backup holds the last snapshot only: this node has seen no majority since it started, so it cannot tell what else was committed")
+			b.log.Warn("the backup holds the last snapshot only: this node has had no quorum since it started, so it cannot tell what else was committed")
 		}
 		info, err := b.store.Backup(w)
 		if err == nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // OpenCluster is what it means to have no cluster.secrets.
-const OpenCluster = "whoever reaches the cluster or gossip address of a node can join the cluster and read every key; set cluster.secrets"
+const OpenCluster = "anyone who can reach the cluster or gossip address of a node can join the cluster and read every key; set cluster.secrets"
 
 // warnOpen logs that this node lets everybody into the cluster, if others than this machine reach it.
 func (n *Node) warnOpen() {

@@ -59,7 +59,7 @@ test('a viewer reads the apps, and a change asks for a token until one allows it
   await shot('token-needed');
   await dialog.getByLabel('Token with the role admin').fill('a-wrong-token');
   await dialog.getByRole('button', { name: 'Continue' }).click();
-  await dialog.getByText('The token is none of').waitFor();
+  await dialog.getByText('The token is not in').waitFor();
   await dialog.getByRole('button', { name: 'Cancel' }).click();
   await open('limits');
   await open('apps');

@@ -47,7 +47,7 @@ test('the page of a channel shows its messages and publishes one, and occupies n
   await page.getByText('The key was refused').waitFor();
   await page.getByLabel('API key of app demo').fill(key);
   await page.getByRole('button', { name: 'Show messages' }).click();
-  await page.getByText('The history has no messages.').waitFor();
+  await page.getByText('The history is empty.').waitFor();
   assert.deepEqual((await occupied('room')).connections, 0, 'a look attaches nobody');
 
   await channel.subscribe((m) => messages.push(m));
@@ -130,7 +130,7 @@ test('a message without an answer may have been published', async () => {
     };
   });
   await page.getByRole('button', { name: 'Publish' }).click();
-  await page.getByText('It may have been published: the connection broke.').waitFor();
+  await page.getByText('It may have been published: the connection was lost.').waitFor();
   await page.reload(); // with the browser's own WebSocket
 });
 
@@ -278,8 +278,8 @@ test('no wait is told while no node sends', async () => {
   const second = await browser.context.newPage();
   await second.route(/\/live(\?|$)/, (r) => r.fulfill({ contentType: 'text/event-stream', body: `event: summary\ndata: ${JSON.stringify({ ...summary, rules })}\n\n` }));
   await second.goto(`${node.admin(0)}/dashboard/`);
-  await second.getByText('no node sends now').waitFor();
-  assert.match(await second.getByText('Longest wait of a target').locator('..').textContent(), /–/);
+  await second.getByText('no node is delivering').waitFor();
+  assert.match(await second.getByText('Maximum target lag').locator('..').textContent(), /–/);
   await second.close();
 });
 

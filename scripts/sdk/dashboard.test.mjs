@@ -129,7 +129,7 @@ test('empty: every view says so', async () => {
   await page.locator('#status[data-level=good], #status[data-level=warn]').waitFor(); // a busy machine is worth a warning
   await page.getByText('There are no open channels.').waitFor();
   await page.getByText('No channel has been occupied or vacated yet.').waitFor();
-  await page.getByText('Nodes answering').locator('..').getByText('3 of 3').waitFor();
+  await page.getByText('Nodes responding').locator('..').getByText('3 of 3').waitFor();
   await shot('empty-light');
   await page.getByRole('link', { name: 'Nodes', exact: true }).click();
   await page.getByRole('heading', { name: 'Nodes', level: 1 }).waitFor();
@@ -179,7 +179,7 @@ test('a channel appears, fills and empties, and its own page follows', async () 
   await page.locator('.chart .marked').waitFor({ state: 'attached' }); // the time since it was occupied
   await shot('channel');
   b.close();
-  await present.getByText('Nobody is present.').waitFor();
+  await present.getByText('No presence members.').waitFor();
   await page.getByText('1 attachment.', { exact: true }).waitFor();
   a.close();
   await region('Recent events of the channel').getByText('vacated').waitFor();
@@ -317,7 +317,7 @@ test('the history has the right peak, and says it of one app and of none', async
   await page.locator('#history tbody td:nth-child(4)').getByText(String(peak), { exact: true }).first().waitFor();
   await shot('overview');
   await page.locator('#history').getByLabel('App').fill('nobody');
-  await chart.getByText('nothing was open').waitFor();
+  await chart.getByText('no open channels').waitFor();
   await page.locator('#history').getByLabel('App').fill('demo');
   await chart.getByText(`highest peak ${peak}`).waitFor();
 });
@@ -326,14 +326,14 @@ test('a failing target turns the line on top red, which leads to its lag and its
   await open('channels');
   answer = 503;
   await realtime(1).channels.get('late').attach();
-  await status('bad', 'Target state of demo fails').click();
+  await status('bad', 'Target state of demo is failing').click();
   const rule = page.locator('.rule.chosen');
-  await rule.getByText('failing, tries again').waitFor();
+  await rule.getByText('failing, retrying').waitFor();
   await rule.getByText(/Last error, .*503/).waitFor();
   await shot('failing-target');
   answer = 204;
   await rule.getByText('up to date').waitFor();
-  await page.locator('#status').getByText('Target state of demo fails').waitFor({ state: 'detached' });
+  await page.locator('#status').getByText('Target state of demo is failing').waitFor({ state: 'detached' });
 });
 
 test('a rule for messages is a target too, and fails on whichever node owns the channel', async () => {
@@ -348,7 +348,7 @@ test('a rule for messages is a target too, and fails on whichever node owns the 
   answer = 500;
   const c = realtime(0);
   for (let i = 0; i < 9; i++) await c.channels.get(`texts:${i}`).publish('m', 'x');
-  await status('bad', 'Target texts of demo fails').waitFor();
+  await status('bad', 'Target texts of demo is failing').waitFor();
   await rule.getByText(/Last error, .*500/).waitFor();
   answer = 204;
   await rule.getByText('up to date').waitFor();
@@ -362,7 +362,7 @@ test('limits are shown with how they stand, those that are met on top', async ()
   assert.equal((await patch({ channels: { soft: 1, hard: 100000 }, messageRate: { hard: 5000 } })).status, 200);
   const c = realtime(0);
   await c.channels.get('limited').attach();
-  await status('warn', 'Limit channels of app demo is near').click();
+  await status('warn', 'Limit channels of app demo is nearly reached').click();
   const line = page.locator('#limits-table tr.chosen').filter({ hasText: 'open at once' });
   await line.getByText('near').waitFor();
   await line.getByText('100,000').waitFor();
@@ -445,7 +445,7 @@ test('a node dies: the line on top leads to it, it keeps its name, and its parti
   });
   await shot('node-dead-dark');
   await open('');
-  await page.getByText('Nodes answering').locator('..').getByText('2 of 3').waitFor();
+  await page.getByText('Nodes responding').locator('..').getByText('2 of 3').waitFor();
 });
 
 test('no script, style or request but its own', async () => {
@@ -461,8 +461,8 @@ test('no script, style or request but its own', async () => {
 test('the node that tells goes away and comes back: the page says so and goes on', async () => {
   nodes[0].child.kill('SIGSTOP');
   await page.locator('#connection[data-state=lost]').waitFor();
-  await page.getByText('No connection: nothing was heard for a while').waitFor();
-  await page.getByText('Figures are of').waitFor();
+  await page.getByText('No connection: no updates received').waitFor();
+  await page.getByText('Last updated at').waitFor();
   await shot('error-dark');
   nodes[0].child.kill('SIGCONT');
   await page.locator('#connection[data-state=live]').waitFor({ timeout: 30_000 });
@@ -471,6 +471,6 @@ test('the node that tells goes away and comes back: the page says so and goes on
 
 test('a majority is missing: the line on top says so', async () => {
   nodes[1].child.kill('SIGKILL');
-  await status('bad', 'No majority of the nodes answers').waitFor();
+  await status('bad', 'The cluster has no quorum').waitFor();
   await shot('no-majority');
 });

@@ -84,7 +84,7 @@ const signIn = async (text) => {
 test('a wrong token is refused with the reason, a right one opens the dashboard', async () => {
   await page.goto(node.admin(0) + '/');
   await signIn('a-wrong-token');
-  await page.getByRole('alert').getByText('Not signed in: the token is none of admin.tokens').waitFor();
+  await page.getByRole('alert').getByText('Not signed in: the token is not in admin.tokens').waitFor();
   await picture('sign-in');
   await signIn(token);
   await page.locator('#connection[data-state=live]').waitFor();

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-const certificateMissing = `{"error":{"code":40101,"statusCode":401,"message":"no certificate: this address lets in clients with a certificate of an authority in node.admin_tls.client_ca_file; give commands --client-cert and --client-key"}}` + "\n"
+const certificateMissing = `{"error":{"code":40101,"statusCode":401,"message":"no certificate: this listener requires a client certificate from a CA in node.admin_tls.client_ca_file; run commands with --client-cert and --client-key"}}` + "\n"
 
 // Guard answers clients without a certificate with status 401 while there is a ClientCA, but for some paths. A client whose
 // certificate is of another authority does not get beyond its handshake.

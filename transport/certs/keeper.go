@@ -74,7 +74,7 @@ func (k *Keeper) use(s *Set) {
 	}
 	k.now.Store(&force{s, c})
 	k.warned = time.Time{}
-	k.log.Info("certificate in force", "file", s.files.Cert, "names", strings.Join(s.names(), ","), "until", day(s.expiresFirst().NotAfter))
+	k.log.Info("certificate loaded", "file", s.files.Cert, "names", strings.Join(s.names(), ","), "until", day(s.expiresFirst().NotAfter))
 	if len(s.names()) == 0 {
 		k.log.Warn("the certificate names no host, and clients refuse it; issue one with a subjectAltName", "file", s.files.Cert)
 	}
@@ -130,7 +130,7 @@ func (k *Keeper) look(now time.Time) {
 func (k *Keeper) fail(text string) {
 	if text == k.failure && text != k.told {
 		k.told = text
-		k.log.Error("certificate not replaced; the old one stays in force", "err", text)
+		k.log.Error("certificate reload failed; keeping the old certificate", "err", text)
 	}
 	k.failure = text
 }
@@ -150,5 +150,5 @@ func (k *Keeper) remind(now time.Time) {
 		k.log.Error("the certificate has expired, and clients refuse it; renew it", "file", file, "subject", first.Subject.String(), "expired", day(first.NotAfter))
 		return
 	}
-	k.log.Warn("the certificate ends soon; renew it", "file", file, "subject", first.Subject.String(), "until", day(first.NotAfter), "left", left.Round(time.Minute).String())
+	k.log.Warn("the certificate expires soon; renew it", "file", file, "subject", first.Subject.String(), "until", day(first.NotAfter), "left", left.Round(time.Minute).String())
 }

@@ -94,15 +94,15 @@ func TestRunFollowsFiles(t *testing.T) {
 			}
 			log.Reset()
 		}
-		expect("first", "certificate in force")
+		expect("first", "certificate loaded")
 		version("2", root.Until(t, "second", time.Date(2000, 3, 2, 0, 0, 0, 0, time.UTC)))
-		expect("second", "certificate in force")
+		expect("second", "certificate loaded")
 		version("3", root.Until(t, "expired", time.Date(1999, 3, 2, 0, 0, 0, 0, time.UTC)))
-		expect("second", "the old one stays in force", "expired on 1999-03-02")
+		expect("second", "keeping the old certificate", "expired on 1999-03-02")
 		os.Remove(filepath.Join(dir, "current"))
-		expect("second", "the old one stays in force", "there is no file")
+		expect("second", "keeping the old certificate", "there is no file")
 		version("4", root.Until(t, "fourth", time.Date(2000, 3, 3, 0, 0, 0, 0, time.UTC)))
-		expect("fourth", "certificate in force")
+		expect("fourth", "certificate loaded")
 		end()
 		<-done
 	})
@@ -117,7 +117,7 @@ func TestReminders(t *testing.T) {
 	for hour := range 90 * 24 {
 		k.remind(end.Add(time.Duration(hour-82*24) * time.Hour))
 	}
-	for part, want := range map[string]int{"the certificate ends soon": 23, "the certificate has expired": 8} { // 22.5 of 90 days
+	for part, want := range map[string]int{"the certificate expires soon": 23, "the certificate has expired": 8} { // 22.5 of 90 days
 		if got := strings.Count(log.String(), part); got != want {
 			t.Errorf("%d times %q, want %d:\n%s", got, part, want, log)
 		}

@@ -326,7 +326,7 @@ func TestBadBodies(t *testing.T) {
 		{``, "", 400, "JSON object"},
 		{`[]`, "", 400, "JSON object"},
 		{`null`, "", 400, "JSON object"},
-		{`{"name":"x"} {}`, "", 400, "something behind it"},
+		{`{"name":"x"} {}`, "", 400, "trailing data"},
 		{`{"name":"x","color":1}`, "", 400, `"field": "color"`},
 		{`{"name":5}`, "", 400, `it must be text`},
 		{`{"name":"x"}`, "text/plain", 415, "text/plain"},

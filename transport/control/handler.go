@@ -83,7 +83,7 @@ func (r *Request) Map() (m map[string]any, err error) {
 		return nil, Invalid(Problem{Message: "the body must be a JSON object: " + why})
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, Invalid(Problem{Message: "the body must be one JSON object, and there is something behind it"})
+		return nil, Invalid(Problem{Message: "the body must be one JSON object, but it has trailing data"})
 	}
 	return m, nil
 }
@@ -161,7 +161,7 @@ func New(c Config) (http.Handler, error) {
 	for _, r := range list {
 		op := c.Ops[r.id]
 		if op == nil {
-			return nil, fmt.Errorf("control: openapi.json has the operation %q (%s %s), and nobody does it", r.id, r.method, r.path)
+			return nil, fmt.Errorf("control: openapi.json has the operation %q (%s %s), but it has no handler", r.id, r.method, r.path)
 		}
 		there[r.id] = true
 		methods[r.path] = append(methods[r.path], r.method)

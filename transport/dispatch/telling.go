@@ -189,7 +189,7 @@ func (t *telling) passes() bool {
 // skipGap notes that a target accepted what follows a gap that it refuses.
 func (k *tapper) skipGap(name string) {
 	k.tally.skip(1)
-	k.taps.cfg.Logger.Warn("target refuses the item that says that messages expired, and accepts those that follow; have it answer 2xx to items named channel.gap",
+	k.taps.cfg.Logger.Warn("target rejects gap items but accepts the messages after them; make it respond with 2xx to items named channel.gap",
 		"app", k.rule.App, "rule", k.rule.ID, "channel", name)
 }
 

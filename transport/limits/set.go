@@ -185,7 +185,7 @@ func (l Limit) check(n Name) error {
 	case n.Single() && l.Soft > 0:
 		return &Problem{n.String() + ".soft", fmt.Sprintf("is %d; %s has no soft threshold, since it is of one thing and not of all together; set hard", l.Soft, n)}
 	case l.Soft > 0 && l.Hard > 0 && l.Soft > l.Hard:
-		return &Problem{n.String() + ".soft", fmt.Sprintf("is %d, above the hard threshold %d; it must be below, to be told before something is refused", l.Soft, l.Hard)}
+		return &Problem{n.String() + ".soft", fmt.Sprintf("is %d, above the hard threshold %d; it must be lower, so that the warning comes before requests are rejected", l.Soft, l.Hard)}
 	}
 	return nil
 }

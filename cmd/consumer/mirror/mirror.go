@@ -78,7 +78,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 			return err
 		}
 		if errors.Is(err, errForgotten) || errors.Is(err, errContradiction) {
-			m.cfg.Logger.Warn("the table must be made anew", "why", err)
+			m.cfg.Logger.Warn("the table must be rebuilt", "why", err)
 			m.drop()
 			continue
 		}

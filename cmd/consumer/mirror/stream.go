@@ -16,7 +16,7 @@ import (
 func (m *Mirror) follow(ctx context.Context, after uint64) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(silenceMax, func() { cancel(fmt.Errorf("nothing heard for %v", silenceMax)) })
+	silence := time.AfterFunc(silenceMax, func() { cancel(fmt.Errorf("no data received for %v", silenceMax)) })
 	defer silence.Stop()
 	// Not after=…, where 0 would mean "whatever there is": a table as of 0 is of a log that had no event yet.
 	res, err := m.get(ctx, "/events", nil, http.Header{

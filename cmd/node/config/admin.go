@@ -60,7 +60,7 @@ func (c checker) oidc() {
 	for _, needed := range []struct{ key, value, is string }{
 		{"client_id", o.ClientID, "the id under which the identity provider knows the dashboard"},
 		{"claim", o.Claim, "the claim that says who may read the dashboard, such as groups or email"},
-		{"values", strings.Join(o.Values, ""), "the values of admin.oidc.claim that let people in"},
+		{"values", strings.Join(o.Values, ""), "the values of admin.oidc.claim that grant access"},
 	} {
 		if needed.value == "" {
 			c.bad("admin.oidc."+needed.key, "is missing; it must be %s", needed.is)

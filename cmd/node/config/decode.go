@@ -47,9 +47,9 @@ func (d decoder) empty(path string, out reflect.Value) {
 		d.warn(path, `is empty, so this key may do everything on all ordinary channels, as {"*": ["*"]}; write what it may do, or remove the line`)
 	case out.Kind() == reflect.Struct || out.Kind() == reflect.Slice || out.Kind() == reflect.Map:
 	case display(out) != "":
-		d.warn(path, "is empty, so the default is in force: %s; write a value, or remove the line", display(out))
+		d.warn(path, "is empty, so the default applies: %s; write a value, or remove the line", display(out))
 	case out.Kind() == reflect.Pointer:
-		d.warn(path, "is empty, so the default is in force; write a value, or remove the line")
+		d.warn(path, "is empty, so the default applies; write a value, or remove the line")
 	}
 }
 

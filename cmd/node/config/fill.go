@@ -192,7 +192,7 @@ func ReadSecret(path string) (string, error) {
 // name the file and a remedy.
 func readFile(path string) ([]byte, error) {
 	if path == "" {
-		return nil, errors.New("the path of the file is empty; write it behind the colon, such as ${file:/run/secrets/name}")
+		return nil, errors.New("the path of the file is empty; write it after the colon, such as ${file:/run/secrets/name}")
 	}
 	full, err := ExpandHome(path)
 	if err != nil {

@@ -58,9 +58,9 @@ func (c checker) issuerKeys(at string, i *Issuer) {
 	if i.KeysFile != "" {
 		switch _, err := i.Keys(); {
 		case i.JWKSURL != "":
-			c.bad(at+".jwks_url", "is set beside keys_file; remove one of them")
+			c.bad(at+".jwks_url", "is set together with keys_file; remove one of them")
 		case i.TLS != (TLS{}):
-			c.bad(at+".tls", "is set beside keys_file, and a file needs no connection; remove one of them")
+			c.bad(at+".tls", "is set together with keys_file, and a file needs no connection; remove one of them")
 		case err != nil:
 			c.bad(at+".keys_file", "%v", err)
 		}
@@ -72,7 +72,7 @@ func (c checker) issuerKeys(at string, i *Issuer) {
 			return
 		}
 		if !hasScheme(from, "http", "https") {
-			c.bad(key, "is missing, and the issuer %q is no address that could tell where its keys are; set jwks_url or keys_file", i.Issuer)
+			c.bad(key, "is missing, and the issuer %q is not a URL, so its keys cannot be discovered; set jwks_url or keys_file", i.Issuer)
 			return
 		}
 		key = at + ".issuer"
@@ -93,7 +93,7 @@ func (c checker) distinctIssuers() {
 			at := fmt.Sprintf("apps[%d].issuers[%d]", a, n)
 			key := pair{i.Issuer, i.Audience}
 			if first := seen[key]; first != "" && i.Issuer != "" && i.Audience != "" {
-				c.bad(at+".audience", "%q is the audience of %s as well; tokens of one issuer are told apart by it, so it must differ", i.Audience, first)
+				c.bad(at+".audience", "%q is the audience of %s as well; entries with the same issuer need different audiences", i.Audience, first)
 				continue
 			}
 			seen[key] = at

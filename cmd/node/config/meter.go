@@ -25,7 +25,7 @@ func (c checker) meter() {
 		case k.value < minMeterRetention || k.value > k.most:
 			c.bad(k.key, "%v is out of range; it must be from %v to %v", k.value, minMeterRetention, k.most)
 		case k.value < shorter:
-			c.bad(k.key, "%v is shorter than the %v that finer figures are kept; it must be as long at least", k.value, shorter)
+			c.bad(k.key, "%v is shorter than the %v retention of the finer statistics; it must be at least as long", k.value, shorter)
 		default:
 			shorter = k.value
 		}

@@ -18,7 +18,7 @@ func (c checker) rules(at string, app *App) {
 		rule, at := &app.Rules[i], fmt.Sprintf("%s.rules[%d]", at, i)
 		if c.id(at+".id", rule.ID, "rule") {
 			if first, ok := seen[rule.ID]; ok {
-				c.bad(at+".id", "%q is also the id of rules[%d]; ids of an app's rules must differ, for each has a position of its own in the events", rule.ID, first)
+				c.bad(at+".id", "%q is also the id of rules[%d]; ids of an app's rules must differ, because each rule has its own cursor", rule.ID, first)
 			} else {
 				seen[rule.ID] = i
 			}
@@ -54,20 +54,20 @@ func (c checker) form(at string, app *App, rule *Rule) {
 	t, at := &rule.Target, at+".target"
 	switch state := rule.Source == "channel.state"; {
 	case t.Format == "ably" && state:
-		c.bad(at+".format", "ably has no words for the source channel.state; write innkeeper or centrifugo, or take the source channel.lifecycle")
+		c.bad(at+".format", "ably does not support the source channel.state; write innkeeper or centrifugo, or take the source channel.lifecycle")
 	case t.Format == "ably" && rule.Source == dispatch.SourceLimits:
-		c.bad(at+".format", "ably has no words for the source limits; write innkeeper")
+		c.bad(at+".format", "ably does not support the source limits; write innkeeper")
 	case t.Format != "ably" && dispatch.IsTap(rule.Source):
 		c.bad(at+".format", "the source %s has the format ably only; write format: ably", rule.Source)
 	case t.Format == "centrifugo" && !state:
-		c.bad(at+".format", "centrifugo has words for the source channel.state only; write innkeeper or ably")
+		c.bad(at+".format", "centrifugo supports only the source channel.state; write innkeeper or ably")
 	}
 	if t.Format != "ably" {
 		if t.Mode != "" {
 			c.bad(at+".mode", "%q belongs to the format ably; remove it, or write format: ably", t.Mode)
 		}
 		if t.Encoding != "" {
-			c.bad(at+".encoding", "%q belongs to the format ably; others are JSON, or what gRPC has; remove it", t.Encoding)
+			c.bad(at+".encoding", "%q belongs to the format ably; other formats have a fixed encoding, so remove it", t.Encoding)
 		}
 		if t.SigningKey != "" {
 			c.bad(at+".signing_key", "%q belongs to the format ably; for others set secrets", t.SigningKey)
@@ -81,7 +81,7 @@ func (c checker) form(at string, app *App, rule *Rule) {
 		c.oneOf(at+".encoding", t.Encoding, encodings...)
 	}
 	if t.Encoding == "msgpack" && t.Mode == "plain" {
-		c.bad(at+".encoding", "msgpack has no place in the mode plain, whose requests are what was published; remove it, or write mode: single")
+		c.bad(at+".encoding", "msgpack cannot be used with the mode plain, which sends the payload unchanged; remove it, or write mode: single")
 	}
 	if _, _, ok := app.signingKey(t.SigningKey); t.SigningKey != "" && !ok {
 		c.bad(at+".signing_key", "%q is not the id of a key of app %q; name one of its keys, the part between dot and colon", t.SigningKey, app.ID)

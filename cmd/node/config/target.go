@@ -45,7 +45,7 @@ func (c checker) target(at string, t *Target) {
 		c.bad(at+".timeout", "%v is out of range; it must be more than 0s and at most %v; a target that needs longer should answer first and do its work afterwards", *d, dispatch.MaxTimeout)
 	}
 	if n := t.Lanes; n != nil && (*n < 1 || *n > maxLanes) {
-		c.bad(at+".lanes", "%d is out of range; it must be from 1 to %d requests at once", *n, maxLanes)
+		c.bad(at+".lanes", "%d is out of range; it must be from 1 to %d concurrent requests", *n, maxLanes)
 	}
 	if n := t.BatchSize; n != nil && (*n < 1 || *n > maxBatchSize) {
 		c.bad(at+".batch_size", "%d is out of range; it must be from 1 to %d events", *n, maxBatchSize)
@@ -109,8 +109,8 @@ func (c checker) url(at string, t *Target) {
 	case u.Hostname() == "":
 		c.bad(at, "%q names no host; it must look like %s", redact.URL(t.URL), example)
 	case t.grpc() && u.Port() == "":
-		c.bad(at, "%q names no port, and gRPC has no usual one; it must look like grpc://127.0.0.1:9000", redact.URL(t.URL))
+		c.bad(at, "%q names no port, and gRPC has no default port; it must look like grpc://127.0.0.1:9000", redact.URL(t.URL))
 	case t.grpc() && (u.Path != "" || u.RawQuery != "" || u.User != nil):
-		c.bad(at, "%q holds more than host and port, which is all that gRPC takes; it must look like grpc://127.0.0.1:9000", redact.URL(t.URL))
+		c.bad(at, "%q holds more than host and port, which is all that gRPC accepts; it must look like grpc://127.0.0.1:9000", redact.URL(t.URL))
 	}
 }

@@ -58,7 +58,7 @@ func (t TLS) pair() (*tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return nil, &fileKeyError{"cert_file", fmt.Errorf("%s and %s are no pair of certificate and key: %w", t.CertFile, t.KeyFile, err)}
+		return nil, &fileKeyError{"cert_file", fmt.Errorf("%s and %s are not a matching certificate and key: %w", t.CertFile, t.KeyFile, err)}
 	}
 	return &pair, nil
 }
@@ -100,7 +100,7 @@ func (c checker) tls(at string, target *Target) {
 		return // the URL is the problem
 	}
 	if t.InsecureSkipVerify && (t.CAFile != "" || t.ServerName != "") {
-		c.bad(at+".insecure_skip_verify", "true trusts anybody, which makes ca_file and server_name meaningless; remove it or them")
+		c.bad(at+".insecure_skip_verify", "true skips verification, which makes ca_file and server_name meaningless; remove it or them")
 	}
 	switch {
 	case t.CertFile != "" && t.KeyFile == "":

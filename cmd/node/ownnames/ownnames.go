@@ -51,7 +51,7 @@ func (e *Error) Add(addr string, err error, listen func(addr string) (net.Listen
 func (e *Error) Len() int { return len(e.names) }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("waiting since %s until this node's own names can be used: %s", e.since.UTC().Format(time.RFC3339), e.reason())
+	return fmt.Sprintf("waiting since %s until this node's advertised host names resolve: %s", e.since.UTC().Format(time.RFC3339), e.reason())
 }
 
 func (e *Error) reason() string {
@@ -101,7 +101,7 @@ func (e *Error) Wait(ctx context.Context, log *slog.Logger) bool {
 	for told := (time.Time{}); ; {
 		if time.Since(told) >= again {
 			told = time.Now()
-			log.Warn("waiting until this node's own names can be used", "names", e.addrs(), "since", e.since, "reason", e.reason())
+			log.Warn("waiting for this node's advertised host names to resolve", "names", e.addrs(), "since", e.since, "reason", e.reason())
 		}
 		select {
 		case <-ctx.Done():
@@ -113,7 +113,7 @@ func (e *Error) Wait(ctx context.Context, log *slog.Logger) bool {
 			return false
 		}
 		if !missing {
-			log.Info("this node's own names can be used", "names", e.addrs(), "waited", time.Since(e.since).Round(time.Millisecond))
+			log.Info("this node's advertised host names resolve", "names", e.addrs(), "waited", time.Since(e.since).Round(time.Millisecond))
 			return true
 		}
 	}

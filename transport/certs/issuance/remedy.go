@@ -13,7 +13,7 @@ import (
 const (
 	otherName  = "this CA issues no certificate for DOMAIN; correct node.tls.acme.domains, or name another CA in node.tls.acme.ca"
 	otherEmail = "correct node.tls.acme.email"
-	openPort   = "let the CA connect to DOMAIN on port 443, which must lead to node.listen of this cluster without a proxy that ends TLS"
+	openPort   = "let the CA connect to DOMAIN on port 443, which must lead to node.listen of this cluster without a proxy that terminates TLS"
 )
 
 // remedies are what to do about the problems that a CA reports.

@@ -93,7 +93,7 @@ func (s *Served) Apply(rows []tables.Row) {
 			pairs = append(pairs, pair)
 			next.expires[domain] = pair.Leaf.NotAfter
 			if was == nil || !was.expires[domain].Equal(pair.Leaf.NotAfter) {
-				s.log.Info("certificate in force", "domain", domain, "until", pair.Leaf.NotAfter.UTC().Format(time.RFC3339))
+				s.log.Info("certificate loaded", "domain", domain, "until", pair.Leaf.NotAfter.UTC().Format(time.RFC3339))
 			}
 		}
 		at := challengeKey(s.settings.CA, domain)

@@ -18,7 +18,7 @@ func (s *Service) appScope(r *control.Request) (limits.Scope, error) {
 func (s *Service) accountScope(r *control.Request) (limits.Scope, error) {
 	id := r.Path("account")
 	if text := s.c.Schema.CheckID(id); text != "" {
-		return "", control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is no account; %s", id, text)})
+		return "", control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", id, text)})
 	}
 	return limits.AccountScope(id), nil
 }

@@ -7,7 +7,7 @@ export async function read(url, signal) {
   const limit = AbortSignal.timeout(patience);
   const r = await fetch(url, { signal: signal ? AbortSignal.any([signal, limit]) : limit, headers: { accept: 'application/json' } });
   const body = await r.json().catch(() => null);
-  if (!r.ok || !body) throw new Error(body?.error?.message ?? `the node answers with status ${r.status}`);
+  if (!r.ok || !body) throw new Error(body?.error?.message ?? `the node returned status ${r.status}`);
   return body;
 }
 

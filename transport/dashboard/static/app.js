@@ -35,7 +35,7 @@ let least = Infinity, late = 0; // ms between the clocks of node and page at the
 function status() {
   const texts = { connecting: 'Connecting…', live: late > slow ? `${duration(late / 1000)} behind` : 'Live', lost: 'No connection' };
   say($('connection'), texts[connection.state]);
-  const lost = connection.state === 'lost' && `No connection: ${connection.reason}. ${heard ? `Figures are of ${clock(heard)}. ` : ''}Trying again…`;
+  const lost = connection.state === 'lost' && `No connection: ${connection.reason}. ${heard ? `Last updated at ${clock(heard)}. ` : ''}Trying again…`;
   showStatus($('status'), world.summary, lost);
 }
 

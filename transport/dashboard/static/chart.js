@@ -93,7 +93,7 @@ export function chart({ title, unit, series, span, whole }) {
     const at = chosen === null ? null : samples.reduce((a, s) => (!a || Math.abs(s.t - chosen) < Math.abs(a.t - chosen) ? s : a), null);
     if (at) parts.push(svg('line', { class: 'cursor', x1: x(at.t), x2: x(at.t), y1: pad.top, y2: height - pad.bottom }));
     const head = series.length > 1 ? series[0] + ': ' : '';
-    const all = sum ? `${head}min ${rate(sum.min)} · mean ${rate(sum.mean)} · peak ${rate(sum.peak)}` : 'no figures yet';
+    const all = sum ? `${head}min ${rate(sum.min)} · mean ${rate(sum.mean)} · peak ${rate(sum.peak)}` : 'no data yet';
     readout.textContent = at ? `${clock(at.t)}: ${series.map((s, i) => (series.length > 1 ? s + ' ' : '') + rate(at.v[i])).join(', ')}` : all;
     picture.setAttribute('viewBox', `0 0 ${w} ${height}`);
     picture.setAttribute('aria-label', `${title}, ${unit}, last ${minutes} minutes: ${all}`);

@@ -6,7 +6,7 @@ const presenceActions = ['absent', 'present', 'enter', 'leave', 'update'];
 const patience = 10_000; // ms for an answer
 const unsure = [50003, 80020]; // codes of a node that does not know what became of a message
 
-const reason = (m) => `${m.error?.message ?? 'no reason was given'}${m.error?.code ? ` (${m.error.code})` : ''}`;
+const reason = (m) => `${m.error?.message ?? 'no reason given'}${m.error?.code ? ` (${m.error.code})` : ''}`;
 
 export const clientURL = (path) => new URL(`../client/${path}`, location.href.split('#')[0]);
 
@@ -23,7 +23,7 @@ export function connect({ key, clientId }, on = {}) {
 
   const await_ = (id, frame) => new Promise((resolve, reject) => {
     if (over) return reject(new Error('the connection is closed'));
-    const timer = setTimeout(() => giveUp(id, `no answer within ${patience / 1000} s`), patience);
+    const timer = setTimeout(() => giveUp(id, `no response within ${patience / 1000} s`), patience);
     waiting.set(id, { resolve, reject, timer, sent: Boolean(frame) });
     if (frame) socket.send(JSON.stringify(frame));
   });
@@ -76,7 +76,7 @@ export function connect({ key, clientId }, on = {}) {
     const m = JSON.parse(e.data);
     answers[m.action]?.(m);
   });
-  socket.addEventListener('close', () => end('the connection broke'));
+  socket.addEventListener('close', () => end('the connection was lost'));
   return await_('connect').catch((e) => {
     end(e.message); // else it could still open later
     throw e;
@@ -99,7 +99,7 @@ export async function history(key, channel, ask, signal) {
   url.search = ask || new URLSearchParams({ limit: 50, direction: 'backwards' });
   const r = await fetch(url, { signal, headers: { accept: 'application/json', authorization: `Basic ${btoa(key)}` } });
   const body = await r.json().catch(() => null);
-  if (!r.ok || !body) throw Object.assign(new Error(body?.error?.message ?? `the node answers with status ${r.status}`), { status: r.status });
+  if (!r.ok || !body) throw Object.assign(new Error(body?.error?.message ?? `the node returned status ${r.status}`), { status: r.status });
   const next = r.headers.get('link')?.split(',').find((l) => l.includes('rel="next"'))?.match(/<[^?]*\?([^>]*)>/)?.[1];
   return { messages: body, next };
 }

@@ -7,7 +7,7 @@ let token = '';
 
 export class Refusal extends Error {
   constructor(status, error) {
-    super(error?.message ?? `the node answers with status ${status}`);
+    super(error?.message ?? `the node returned status ${status}`);
     this.status = status;
     this.details = error?.details ?? []; // [{field, message}]
     this.unknown = error?.code === 50003; // a change may have been made
@@ -49,7 +49,7 @@ export function unlock(why) {
   const input = el('input', { type: 'password', autocomplete: 'off', required: true, autofocus: true });
   const dialog = el('dialog', { 'aria-labelledby': 'unlock' },
     el('form', { method: 'dialog', class: 'stack' },
-      el('h2', { id: 'unlock' }, 'This needs another token'), el('p', {}, `Refused: ${why}.`),
+      el('h2', { id: 'unlock' }, 'Admin token required'), el('p', {}, `Refused: ${why}.`),
       el('label', {}, 'Token with the role admin ', input), note('It is kept until this page is reloaded.'),
       el('div', { class: 'controls' }, el('button', { class: 'first', value: 'use' }, 'Continue'), el('button', { value: 'cancel', formnovalidate: true }, 'Cancel'))));
   document.body.append(dialog);

@@ -8,7 +8,7 @@ const waits = [500, 1000, 2000, 4000, 8000];
 async function refusal(url) {
   const answer = await fetch(url, { signal: AbortSignal.timeout(silence) }).catch(() => null);
   if (answer?.ok) return void answer.body.cancel(); // it would now
-  return answer && ((await answer.json().catch(() => null))?.error?.message ?? `the node answers with status ${answer.status}`);
+  return answer && ((await answer.json().catch(() => null))?.error?.message ?? `the node returned status ${answer.status}`);
 }
 
 // follow calls told.summary, told.events and told.state({state, ...}) until the page ends. States: connecting, live, and
@@ -17,7 +17,7 @@ export function follow(url, told) {
   let source, timer, tries = 0, lastID = ''; // timer is for the end of silence, or for the next attempt
   const alive = () => {
     clearTimeout(timer);
-    timer = setTimeout(() => lost('nothing was heard for a while'), silence);
+    timer = setTimeout(() => lost('no updates received'), silence);
   };
   const close = () => {
     clearTimeout(timer);
@@ -49,7 +49,7 @@ export function follow(url, told) {
     source.addEventListener('error', async () => {
       mine.close(); // the browser would try again by itself
       const reason = opened ? null : await refusal(mine.url);
-      if (mine === source) lost(reason ?? 'the node does not answer');
+      if (mine === source) lost(reason ?? 'the node is not responding');
     });
     alive();
   }

@@ -21,10 +21,10 @@ export async function session() {
 $('sign-out').addEventListener('click', async () => {
   sessionStorage.clear(); // API keys
   const answer = await fetch('../session', { method: 'DELETE' }).catch(() => null);
-  if (!answer) alert('The node does not answer: this browser may still be signed in.');
+  if (!answer) alert('The node is not responding, so this browser may still be signed in.');
   else if (!answer.ok) { // the page is about to go, so this has to be read first
     const said = await answer.json().catch(() => null);
-    alert(`Signing out: ${said?.error?.message ?? `the node answers with status ${answer.status}`}.`);
+    alert(`Signing out: ${said?.error?.message ?? `the node returned status ${answer.status}`}.`);
   }
   location.reload();
 });

@@ -10,7 +10,7 @@ async function signIn() {
   const answer = await fetch('../session', { method: 'POST', body: new URLSearchParams({ token: $('token').value.trim() }) });
   if (answer.ok) return location.replace(`./${location.hash}`);
   const said = await answer.json().catch(() => null);
-  throw new Error(said?.error?.message ?? `the node answers with status ${answer.status}`);
+  throw new Error(said?.error?.message ?? `the node returned status ${answer.status}`);
 }
 
 $('sign-in').addEventListener('submit', async (event) => {

@@ -27,16 +27,16 @@ function ofNodes(s) {
   const live = members.filter((m) => m.state === 'alive' || m.state === 'leaving');
   const called = (m) => visible(nodeName(m.node));
   const out = [];
-  if (!s.leader || s.lease_ms === 0) out.push({ level: 'bad', text: 'No majority of the nodes answers', href: link('nodes') });
+  if (!s.leader || s.lease_ms === 0) out.push({ level: 'bad', text: 'The cluster has no quorum', href: link('nodes') });
   out.push(...grouped('bad', members.filter((m) => m.state === 'dead'), (m) => `Node ${called(m)} is dead`, (n) => `${n} nodes are dead`, nodes));
-  out.push(...grouped('bad', live.filter((m) => m.figures?.short?.length), (m) => `Node ${called(m)} is short of ${m.figures.short.join(' and ')}`, (n) => `${n} nodes are short of resources`, nodes));
-  out.push(...grouped('warn', live.filter((m) => !m.figures), (m) => `Node ${called(m)} does not answer`, (n) => `${n} nodes do not answer`, nodes));
-  out.push(...grouped('warn', live.filter((m) => m.figures?.stalled_ms), (m) => `Node ${called(m)} got no CPU for ${span(m.figures.stalled_ms / 1000)}`, (n) => `${n} nodes got no CPU for a while`, nodes));
+  out.push(...grouped('bad', live.filter((m) => m.figures?.short?.length), (m) => `Node ${called(m)} is low on ${m.figures.short.join(' and ')}`, (n) => `${n} nodes are low on resources`, nodes));
+  out.push(...grouped('warn', live.filter((m) => !m.figures), (m) => `Node ${called(m)} is not responding`, (n) => `${n} nodes are not responding`, nodes));
+  out.push(...grouped('warn', live.filter((m) => m.figures?.stalled_ms), (m) => `Node ${called(m)} was starved of CPU for ${span(m.figures.stalled_ms / 1000)}`, (n) => `${n} nodes were starved of CPU`, nodes));
   const ends = live.filter((m) => m.security?.certificate_until_ms && soon(m.security, s.time_ms));
   const over = ends.filter((m) => m.security.certificate_until_ms <= s.time_ms);
   out.push(...grouped('bad', over, (m) => `The certificate of node ${called(m)} has expired`, (n) => `The certificates of ${n} nodes have expired`, nodes));
   out.push(...grouped('warn', ends.filter((m) => !over.includes(m)), (m) => `The certificate of node ${called(m)} expires ${when(m.security.certificate_until_ms)}`, (n) => `The certificates of ${n} nodes expire soon`, nodes));
-  out.push(...grouped('warn', members.filter((m) => s.files_differ?.includes(m.node)), (m) => `The configuration file of node ${called(m)} has other apps`, (n) => `The configuration files of ${n} nodes have other apps`, nodes));
+  out.push(...grouped('warn', members.filter((m) => s.files_differ?.includes(m.node)), (m) => `The configuration file of node ${called(m)} differs from the applied apps`, (n) => `The configuration files of ${n} nodes differ from the applied apps`, nodes));
   const open = live.filter((m) => m.security && m.security.secret !== 'closed' && !m.security.private);
   if (open.length) out.push({ level: 'warn', text: 'Nodes without a secret can join the cluster', href: link('nodes') });
   return out;
@@ -49,9 +49,9 @@ export function problems(s) {
   const ofLimit = (l) => `${l.limit} of ${l.scope} ${visible(l.id)}`;
   const list = [
     ...ofNodes(s),
-    ...grouped('bad', rules.filter((r) => r.paused || r.in_backoff), (r) => `Target ${visible(r.rule)} of ${visible(r.app)} fails`, (n) => `${n} targets fail`, targets, s.rules_failing),
+    ...grouped('bad', rules.filter((r) => r.paused || r.in_backoff), (r) => `Target ${visible(r.rule)} of ${visible(r.app)} is failing`, (n) => `${n} targets are failing`, targets, s.rules_failing),
     ...grouped('bad', met('exceeded'), (l) => `Limit ${ofLimit(l)} is exceeded`, (n) => `${n} limits are exceeded`, limits, s.limits_exceeded),
-    ...grouped('warn', met('approaching'), (l) => `Limit ${ofLimit(l)} is near`, (n) => `${n} limits are near`, limits, s.limits_approaching),
+    ...grouped('warn', met('approaching'), (l) => `Limit ${ofLimit(l)} is nearly reached`, (n) => `${n} limits are nearly reached`, limits, s.limits_approaching),
   ];
   if (s.not_ready.length && !list.length) list.push({ level: 'warn', text: `Node ${visible(nodeName(s.node))} is not ready`, href: link('nodes', { node: s.node }) });
   return list.sort((a, b) => (a.level === b.level ? 0 : a.level === 'bad' ? -1 : 1));
@@ -63,8 +63,8 @@ export function showStatus(line, summary, lost) {
   const level = lost ? 'bad' : !summary ? 'unknown' : list[0]?.level ?? 'good';
   if (line.dataset.level !== level) line.dataset.level = level;
   const n = summary ? current(summary.members).length : 0;
-  const parts = lost ? [{ text: lost }] : !summary ? [{ text: 'Waiting for the first summary…' }]
-    : list.length ? list.slice(0, shown) : [{ text: `All well on ${count(n)} ${n === 1 ? 'node' : 'nodes'}` }];
+  const parts = lost ? [{ text: lost }] : !summary ? [{ text: 'Loading…' }]
+    : list.length ? list.slice(0, shown) : [{ text: `Cluster healthy: ${count(n)} ${n === 1 ? 'node' : 'nodes'}` }];
   if (!lost && list.length > shown) parts.push({ text: `and ${count(list.length - shown)} more`, href: link('') });
   sync(line, parts, (p) => `${p.href ?? ''} ${p.text}`, (p) => (p.href ? el('a', { href: p.href }, p.text) : el('span', {}, p.text)));
 }

@@ -153,7 +153,7 @@ func (s *Set) setTaps(apps map[string]auth.App) {
 	}
 	taps, _ := split(rules)
 	if err := s.c.Taps.Set(taps); err != nil {
-		s.c.Logger.Error("some rules about messages, presence and occupancy are not in force", "err", err)
+		s.c.Logger.Error("some message, presence or occupancy rules could not be activated", "err", err)
 	}
 }
 

@@ -4,9 +4,9 @@ import { el, name, visible } from '../dom.js';
 import { link } from '../router.js';
 
 const fields = [
-  { name: 'id', label: 'Id', kind: 'text', hint: 'drawn when left out', about: 'Begins the keys of the app. It cannot be changed.', once: true },
+  { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', about: 'The prefix of the app’s keys. It cannot be changed.', once: true },
   { name: 'name', label: 'Name', kind: 'text', hint: 'such as Web shop', empty: 'id' },
-  { name: 'status', label: 'Status', kind: 'choice', options: [['enabled'], ['disabled']], about: 'A disabled app refuses its clients.' },
+  { name: 'status', label: 'Status', kind: 'choice', options: [['enabled'], ['disabled']], about: 'A disabled app rejects all clients.' },
 ];
 
 export function apps() {
@@ -14,9 +14,9 @@ export function apps() {
     title: 'Apps',
     parts: [el('section', { 'aria-label': 'Apps' }, collection({
       where: 'apps', makes: 'accounts/default/apps', one: 'app', fields,
-      about: 'An app has its own channels, keys, namespaces, rules and limits. Those in the configuration file are changed there; they can be given more keys, namespaces and rules here.',
+      about: 'An app has its own channels, keys, namespaces, rules and limits. Apps from the configuration file must be edited in that file, but you can add keys, namespaces and rules to them here.',
       columns: [['App', (a) => el('a', { href: link('app', { id: a.id }) }, name(a.id))], ['Name', (a) => visible(a.name)], ['Status', (a) => el('span', { class: `state ${a.status === 'enabled' ? 'good' : 'warn'}` }, a.status)], ['Account', (a) => name(a.accountId), 'minor']],
-      made: (a) => el('span', {}, ' ', el('a', { href: link('app', { id: a.id, part: 'keys' }) }, 'Make a key for it'), '.'),
+      made: (a) => el('span', {}, ' ', el('a', { href: link('app', { id: a.id, part: 'keys' }) }, 'Create a key'), '.'),
     }))],
   };
 }

@@ -78,14 +78,14 @@ export function channel({ app, channel }) {
   }
 
   function holders(h) {
-    const silent = h.silent.length ? ' Not all nodes answered.' : '';
+    const silent = h.silent.length ? ' Some nodes did not respond.' : '';
     say(attachedNote, `${count(h.attached)} ${h.attached === 1 ? 'attachment' : 'attachments'}.${silent}`);
-    rows(attachments.body, h.attachments, 'Nobody is attached.', (a) => `${a.node} ${a.connection} ${a.as ?? ''}`,
+    rows(attachments.body, h.attachments, 'No clients are attached.', (a) => `${a.node} ${a.connection} ${a.as ?? ''}`,
       (a) => el('tr', {}, el('td', {}, name(a.client_id || '–')), el('td', {}, name(a.connection)), el('td', {}, nodeLink(a.node)), el('td', { class: 'minor' }), moment(a.since_ms), el('td', { class: 'minor' }, name(a.remote))),
       (row, a) => cells(row, 3, [(a.attached ? '' : 'attaching: ') + a.modes.replaceAll(',', ', ') + (a.as ? ` as ${visible(a.as)}` : '')]));
     attached.told(h.next_attached);
-    say(presentNote, h.unknown ? `Who is present cannot be told: ${h.unknown}.` : h.more || present.cursor ? `${count(h.present.length)} members on this page.` : `${count(h.present.length)} ${h.present.length === 1 ? 'member' : 'members'}.`);
-    rows(members.body, h.present, 'Nobody is present.', (m) => `${m.connection} ${m.client_id}`,
+    say(presentNote, h.unknown ? `Presence is unavailable: ${h.unknown}.` : h.more || present.cursor ? `${count(h.present.length)} members on this page.` : `${count(h.present.length)} ${h.present.length === 1 ? 'member' : 'members'}.`);
+    rows(members.body, h.present, 'No presence members.', (m) => `${m.connection} ${m.client_id}`,
       (m) => el('tr', {}, el('td', {}, name(m.client_id)), el('td', { class: 'minor' }, name(m.connection)), el('td', { class: 'time' }), el('td', { class: 'data' })),
       (row, m) => cells(row, 2, [when(m.since_ms), visible(m.data ?? '')]));
     present.told(h.next_present);

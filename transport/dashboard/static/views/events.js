@@ -10,7 +10,7 @@ export const eventAbout = (e) => (e.note ? visible(e.note) : el('a', { class: 'n
 export function events({ search = '' }, { feed }) {
   const input = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', value: search });
   const pause = el('button', { type: 'button', 'aria-pressed': 'false' }, 'Pause');
-  const announce = el('button', { type: 'button', 'aria-pressed': 'false', title: 'Let a screen reader speak new events' }, 'Announce');
+  const announce = el('button', { type: 'button', 'aria-pressed': 'false', title: 'Announce new events to screen readers' }, 'Announce');
   const state = note();
   const list = table('Events', ['Time', 'Type', 'About', ['App', 'minor'], ['Seq', 'number minor']], { id: 'event-table' });
   list.body.setAttribute('aria-live', 'off');
@@ -26,7 +26,7 @@ export function events({ search = '' }, { feed }) {
   }
   const said = () => say(state, [
     paused ? `Paused; ${count(held)} came since.` : feed.all.length && `The newest ${count(Math.min(show, feed.all.length))} of all apps.`,
-    feed.skipped && `${count(feed.skipped)} are missing here, since they came too fast or while the page was hidden; read them at /events.`,
+    feed.skipped && `${count(feed.skipped)} were skipped because they arrived too quickly or while the page was hidden. Read them from /events.`,
   ].filter(Boolean).join(' '));
 
   const press = (button, fn) => button.addEventListener('click', () => {

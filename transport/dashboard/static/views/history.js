@@ -74,16 +74,16 @@ export function history() {
       if (t === chosen) parts.push(svg('line', { class: 'cursor', x1: mid, x2: mid, y1: pad.top, y2: height - pad.bottom }));
     });
     const peak = answer.intervals.reduce((a, r) => (!a || r.channels.peak >= a.channels.peak ? r : a), null);
-    const all = peak ? `highest peak ${count(peak.channels.peak)}, ${from(answer.unit, peak.start_ms)}` : 'nothing was open';
+    const all = peak ? `highest peak ${count(peak.channels.peak)}, ${from(answer.unit, peak.start_ms)}` : 'no open channels';
     const r = chosen === null ? null : at.get(chosen);
-    say(readout, chosen === null ? all : `${from(answer.unit, chosen)}: ${r ? told(r.channels) + (r.as_of_ms ? ' so far' : '') : 'nothing was open'}`);
+    say(readout, chosen === null ? all : `${from(answer.unit, chosen)}: ${r ? told(r.channels) + (r.as_of_ms ? ' so far' : '') : 'no open channels'}`);
     picture.setAttribute('viewBox', `0 0 ${w} ${height}`);
     picture.setAttribute('aria-label', `Open channels per ${answer.unit}: ${all}`);
     picture.replaceChildren(...parts);
   }
 
   function fill() {
-    rows(list.body, answer.intervals.toReversed(), 'Nothing was open.', (r) => `${answer.unit} ${r.start_ms}`,
+    rows(list.body, answer.intervals.toReversed(), 'No channels were open.', (r) => `${answer.unit} ${r.start_ms}`,
       (r) => el('tr', {}, el('th', { scope: 'row' }), ...Array.from({ length: 4 }, () => el('td', { class: 'number' }))),
       (row, r) => cells(row, 0, [from(answer.unit, r.start_ms), count(r.channels.min), rate(r.channels.mean), count(r.channels.peak), count(r.connections.peak)]));
   }
@@ -96,9 +96,9 @@ export function history() {
       answer = got;
       render();
       fill();
-      say(state, `${got.stale ? `May be old: ${got.stale}. ` : ''}Of the whole cluster${ask.app ? `, app “${visible(ask.app)}”` : ', all apps of the account “default”'}. Empty where nothing was open; the last interval is not over.${ask.unit === 'day' || ask.unit === 'month' ? ' Days begin at 00:00 UTC.' : ''}`, 'note');
+      say(state, `${got.stale ? `May be stale: ${got.stale}. ` : ''}Of the whole cluster${ask.app ? `, app “${visible(ask.app)}”` : ', all apps of the account “default”'}. Empty where nothing was open; the last interval is not over.${ask.unit === 'day' || ask.unit === 'month' ? ' Days begin at 00:00 UTC.' : ''}`, 'note');
     } catch (e) {
-      if (!signal.aborted) say(state, `The meter cannot be read: ${e.message}. Trying again…`, 'note bad');
+      if (!signal.aborted) say(state, `Usage statistics are unavailable: ${e.message}. Trying again…`, 'note bad');
       return false;
     }
   }, pause);

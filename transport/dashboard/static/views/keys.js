@@ -7,13 +7,13 @@ const secretOf = (k) => k.key && el('span', {}, ' Copy it now: ', el('code', { c
 
 export const keys = (app) => collection({
   where: path('apps', app, 'keys'), one: 'key',
-  about: 'Clients and backends show a key, or a token that was made with one. What it may do is its capability.',
+  about: 'Backends authenticate with a key, and clients with a token derived from one. A key’s capability defines what it allows.',
   columns: [['Key', (k) => name(`${k.appId}.${k.id}`)], ['Name', (k) => visible(k.name)], ['Capability', (k) => el('code', { class: 'name' }, JSON.stringify(k.capability)), 'minor'], ['Status', (k) => el('span', { class: `state ${k.status === 'enabled' ? 'good' : 'warn'}` }, k.status)]],
   fields: [
-    { name: 'id', label: 'Id', kind: 'text', hint: 'drawn when left out', once: true },
+    { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', once: true },
     { name: 'name', label: 'Name', kind: 'text', hint: 'such as Backend', empty: 'id' },
-    { name: 'revocableTokens', label: 'Tokens of this key can be revoked, and live for an hour at most', kind: 'check' },
-    { name: 'capability', label: 'Capability', kind: 'json', start: { '*': ['*'] }, about: 'Channels and what may be done on them: {"chat:*": ["subscribe", "publish", "presence"]}.' },
+    { name: 'revocableTokens', label: 'Tokens of this key can be revoked and are valid for at most one hour', kind: 'check' },
+    { name: 'capability', label: 'Capability', kind: 'json', start: { '*': ['*'] }, about: 'Allowed operations by channel: {"chat:*": ["subscribe", "publish", "presence"]}.' },
   ],
   made: secretOf,
   actions: [

@@ -8,13 +8,13 @@ const states = { calm: ['good', 'within'], approaching: ['warn', 'near'], exceed
 const scopeLink = (l) => el('a', { href: l.scope === 'app' ? link('app', { id: l.id, part: 'limits' }) : link('account', { id: l.id }) }, name(l.id));
 
 export function limits({ of }) {
-  const state = note('Waiting for the first summary…');
+  const state = note('Loading…');
   const list = table('Limits', ['Of', 'Limit', ['Now', 'number'], ['Soft', 'number'], ['Hard', 'number'], 'State'], { id: 'limits-table' });
   function summary(s) {
     const all = s.limits ?? [];
     const met = all.filter((l) => l.level !== 'calm').length, set = s.limits_set ?? all.length, part = set > all.length; // the summary has a part of them
     say(state, !all.length ? 'No limits are set.'
-      : `${count(set)} ${set === 1 ? 'limit is' : 'limits are'} set, ${part && met === all.length ? 'at least ' : ''}${met ? count(met) : 'none'} near or exceeded.${part ? ` The list has ${count(all.length)} of them, those near or exceeded first; the page of each app has all of its own.` : ''}`);
+      : `${count(set)} ${set === 1 ? 'limit is' : 'limits are'} set, ${part && met === all.length ? 'at least ' : ''}${met ? count(met) : 'none'} near or exceeded.${part ? ` Showing ${count(all.length)}, with exceeded and nearly reached limits first. Each app’s page lists all of its limits.` : ''}`);
     rows(list.body, all, 'No limits.', (l) => JSON.stringify([l.scope, l.id, l.limit]),
       (l) => el('tr', { class: `${l.scope} ${l.id}` === of ? 'chosen' : undefined }, el('td', {}, `${l.scope} `, scopeLink(l)), el('td', {}, l.limit, el('small', {}, ` ${l.unit}`)), ...Array.from({ length: 3 }, () => el('td', { class: 'number' })), el('td', {}, el('span'))),
       (row, l) => {

@@ -51,7 +51,7 @@ export function messages(app, channel) {
   function ask(why) {
     polling?.end();
     polling = null;
-    body.replaceChildren(note('Messages belong to the app: an API key of it shows them. The key stays in this tab.'), keyForm(app, why, show));
+    body.replaceChildren(note('Enter one of the app’s API keys to see its messages. The key stays in this browser tab.'), keyForm(app, why, show));
   }
 
   function show(key) {
@@ -71,7 +71,7 @@ export function messages(app, channel) {
         next = got.next ?? '';
         older.disabled = !next;
         say(state, page ? 'Older messages.' : 'New messages appear here within a second or two.', 'note');
-        rows(list.body, got.messages, page ? 'There are no older messages.' : 'The history has no messages. It keeps them for channels.retention, two minutes by default.', keyOfMessage, messageRow);
+        rows(list.body, got.messages, page ? 'There are no older messages.' : 'The history is empty. Messages are retained for channels.retention, two minutes by default.', keyOfMessage, messageRow);
       } catch (e) {
         if (signal.aborted) return;
         if (e.status === 401) return forget(app), ask(`The key was refused: ${e.message}.`);

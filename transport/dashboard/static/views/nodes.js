@@ -13,7 +13,7 @@ const links = { self: 'good', up: 'good', down: 'bad', refused: 'bad' };
 // memberState is [level, text] of a member.
 export function memberState(m) {
   const silent = (m.state === 'alive' || m.state === 'leaving') && !m.figures;
-  const short = m.figures?.short?.length && `short of ${m.figures.short.join(' and ')}`; // it refuses clients
+  const short = m.figures?.short?.length && `low on ${m.figures.short.join(' and ')}`; // it refuses clients
   const stalled = m.figures?.stalled_ms && `no CPU for ${span(m.figures.stalled_ms / 1000)} of the last minute: ${m.figures.stalled}`;
   const condition = [silent && 'silent', short, stalled].filter(Boolean);
   return [short ? 'bad' : condition.length ? 'warn' : states[m.state] ?? '', [m.state, ...condition].join(', ')];
@@ -52,7 +52,7 @@ export function notice(p, t) {
 
 // membersTable shows each boot, as one that has died stays until another takes its place.
 function membersTable(chosen) {
-  const list = table('Members', ['Node', 'State', 'Role', ['Partitions', 'number'], ['Lease age', 'number', 'Since the node last asked the leader'], ['Link', '', 'From the node that this page is of'], 'Clients at', ['Access', '', 'Who can join the cluster through the node: nodes with the secret (closed), its own machine (local), or everybody (open); and whether it serves clients over TLS'], 'Version', 'Id, boot'], { id: 'members' });
+  const list = table('Members', ['Node', 'State', 'Role', ['Partitions', 'number'], ['Lease age', 'number', 'Time since the node last renewed its lease'], ['Link', '', 'State of the link from the node that serves this page'], 'Client listener', ['Access', '', 'Who can join the cluster through this node: only nodes with the secret (closed), only localhost (local), or anyone (open). Also shows whether clients use TLS.'], 'Version', 'Id, boot'], { id: 'members' });
   return {
     node: list.node,
     show(s) {
@@ -63,7 +63,7 @@ function membersTable(chosen) {
           const [, state, role, owned, age, link, client, access, version] = row.children;
           const [cls, text] = memberState(m), dead = m.state === 'dead';
           say(state.firstChild, text, `state ${cls}`);
-          say(role, [m.node === s.leader && !dead && 'leader', m.voter ? 'voter' : 'no vote', m.node === s.node && 'this page', s.files_differ?.includes(m.node) && 'its file has other apps'].filter(Boolean).join(', '));
+          say(role, [m.node === s.leader && !dead && 'leader', m.voter ? 'voter' : 'non-voter', m.node === s.node && 'this page', s.files_differ?.includes(m.node) && 'configuration differs'].filter(Boolean).join(', '));
           say(owned, count(m.partitions_owned));
           say(age, m.lease_age_ms === undefined || dead ? none : span(m.lease_age_ms / 1000));
           say(link.firstChild, dead ? none : m.link, dead ? '' : `state ${links[m.link] ?? ''}`);
@@ -81,7 +81,7 @@ const sums = ['nacks', 'mailbox_full', 'outbox_full'];
 
 function trafficTable() {
   const list = table('Traffic by node', ['Node', ['Connections', 'number'], ['Attachments', 'number'], ['Channels owned', 'number'], ['Messages in per s', 'number'], ['Deliveries per s', 'number'], ['Connects per s', 'number'],
-    ['Refused publishes', 'number', 'Since the start of the node'], ['Too busy', 'number', 'Commands refused since the channel was too busy, since the start of the node'], ['Too slow', 'number', 'Connections ended since they read too slowly, since the start of the node']], { id: 'traffic' });
+    ['Refused publishes', 'number', 'Since the node started'], ['Too busy', 'number', 'Commands rejected because a channel was overloaded, since the node started'], ['Too slow', 'number', 'Connections closed because the client read too slowly, since the node started']], { id: 'traffic' });
   const foot = el('tfoot');
   list.body.after(foot);
   const texts = (f, r) => [...gauges.map((k) => count(f?.[k])), ...rates.map((k) => rate(r?.[k])), ...sums.map((k) => count(f?.[k]))];
@@ -98,7 +98,7 @@ function trafficTable() {
 function partitions() {
   const grid = el('div', { id: 'partitions', class: 'partitions', role: 'img', 'aria-label': 'No partitions known yet' });
   const text = note();
-  const list = table('Partitions', [['Partition', 'number'], 'Owner', 'Follower', ['Epoch', 'number']], { tall: true });
+  const list = table('Partitions', [['Partition', 'number'], 'Owner', 'Replica', ['Epoch', 'number']], { tall: true });
   const details = el('details', { id: 'partition-table' }, el('summary', {}, 'As a table'), list.node);
   const node = (p, i) => (i < 0 ? none : visible(nodeName(p.nodes[i])));
   return {
@@ -114,15 +114,15 @@ function partitions() {
         fresh += isFresh;
         away += isGone;
         say(cell, letter(owner), `${owner ? tint(owner) : ''}${isGone ? ' gone' : ''}${isFresh ? ' moved' : ''}`.trim());
-        const title = `Partition ${i}: owner ${node(p, p.owners[i])}, follower ${node(p, p.followers[i])}, epoch ${p.epochs[i]}`;
+        const title = `Partition ${i}: owner ${node(p, p.owners[i])}, replica ${node(p, p.followers[i])}, epoch ${p.epochs[i]}`;
         if (cell.title !== title) cell.title = title;
       });
       const share = new Map();
       p.owners.forEach((o) => share.set(o, (share.get(o) ?? 0) + 1));
-      const by = [...share].sort((a, b) => b[1] - a[1]).map(([o, n]) => `${o < 0 ? 'nobody' : `${letter(p.nodes[o])} ${node(p, o)}`}: ${n}`).join(', ');
-      const label = p.owners.length ? `${p.owners.length} partitions. ${by}` : 'No partitions yet: the cluster is not founded';
+      const by = [...share].sort((a, b) => b[1] - a[1]).map(([o, n]) => `${o < 0 ? 'unassigned' : `${letter(p.nodes[o])} ${node(p, o)}`}: ${n}`).join(', ');
+      const label = p.owners.length ? `${p.owners.length} partitions. ${by}` : 'No partitions yet: the cluster has not been bootstrapped';
       grid.setAttribute('aria-label', label);
-      say(text, `${label}.${fresh ? ` Framed: moved in the last ${freshFor / 1000} s (${fresh}).` : ''}${away ? ` Hatched: the owner is dead (${away}).` : ''}`);
+      say(text, `${label}.${fresh ? ` Outlined: moved in the last ${freshFor / 1000} s (${fresh}).` : ''}${away ? ` Hatched: the owner is dead (${away}).` : ''}`);
       if (details.open) {
         rows(list.body, p.owners.map((o, i) => ({ o, i })), 'No partitions.', (r) => r.i, (r) => el('tr', {}, el('th', { scope: 'row', class: 'number' }, r.i), el('td'), el('td'), el('td', { class: 'number' })),
           (row, r) => cells(row, 1, [node(p, r.o), node(p, p.followers[r.i]), String(p.epochs[r.i])]));
@@ -151,12 +151,12 @@ export function nodes({ node }) {
   const remedy = note(), disk = stored();
   return {
     title: 'Nodes',
-    parts: [section('Members', {}, members.node, remedy), section('Traffic', {}, traffic.node, note('Rates are means of the last 5 seconds.')), el('div', { class: 'columns' }, grid.node, list.node), disk.node],
+    parts: [section('Members', {}, members.node, remedy), section('Traffic', {}, traffic.node, note('Rates are averaged over the last 5 seconds.')), el('div', { class: 'columns' }, grid.node, list.node), disk.node],
     end: disk.end,
     summary(s, sums) {
       members.show(s);
       const dead = current(s.members).find((m) => m.state === 'dead');
-      say(remedy, dead ? `Start a dead node again on its own disk. One that cannot come back is forgotten with: innkeeper cluster remove ${dead.node}` : '');
+      say(remedy, dead ? `Restart a dead node on its own disk. If it is permanently lost, run: innkeeper cluster remove ${dead.node}` : '');
       traffic.show(sums);
       grid.show(s);
       list.show();

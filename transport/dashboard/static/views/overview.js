@@ -65,10 +65,10 @@ export function overview(_, world) {
     ]);
     const dead = members.filter((m) => m.state === 'dead').length;
     tiles(others, [
-      ['Nodes answering', `${members.filter((m) => m.figures).length} of ${members.length}`, dead && `${dead} dead`],
+      ['Nodes responding', `${members.filter((m) => m.figures).length} of ${members.length}`, dead && `${dead} dead`],
       ['Leader', s.leader ? visible(nodeName(s.leader)) : 'none'],
       ['Attachments', count(sums.total.attachments)],
-      ['Longest wait of a target', worst ? duration(worst.lag_seconds) : '–', rules.length ? '' : 'no rules'],
+      ['Maximum target lag', worst ? duration(worst.lag_seconds) : '–', rules.length ? '' : 'no rules'],
     ]);
     for (const [c, keys] of charts) c.draw(world.past.of(...keys), s.time_ms);
     rows(nodes.body, members, 'No members yet.', (m) => `${m.node} ${m.name ?? ''}`,
@@ -82,10 +82,10 @@ export function overview(_, world) {
       (r) => (r ? el('li', {}, el('a', { href: link('targets', { app: r.app, rule: r.rule }) }, name(r.rule), ' of ', name(r.app)), el('span')) : el('li', { class: 'empty' }, 'There are no rules.')),
       (node, r) => r && say(node.lastChild, judge(r)[1], `state ${judge(r)[0]}`));
     const list = [];
-    if (s.not_ready.length) list.push(`Node ${visible(nodeName(s.node))}, which this page is of, is not ready: ${s.not_ready.join('; ')}.`);
-    if (s.stale) list.push(`Members, partitions, occupied channels, events, rules and limits may be old: ${s.stale}.`);
-    if (s.older_nodes?.length) list.push(`New features wait until ${s.older_nodes.map((n) => `node ${visible(nodeName(n))}`).join(', ')} ${s.older_nodes.length === 1 ? 'runs' : 'run'} the version of the others.`);
-    if (sums.silent.length) list.push(`No figures from ${sums.silent.map((m) => `node ${visible(nodeName(m.node))}`).join(', ')}: sums over the cluster are not shown.`);
+    if (s.not_ready.length) list.push(`Node ${visible(nodeName(s.node))}, which serves this page, is not ready: ${s.not_ready.join('; ')}.`);
+    if (s.stale) list.push(`Members, partitions, occupied channels, events, rules and limits may be stale: ${s.stale}.`);
+    if (s.older_nodes?.length) list.push(`New features are disabled until ${s.older_nodes.map((n) => `node ${visible(nodeName(n))}`).join(', ')} ${s.older_nodes.length === 1 ? 'runs' : 'run'} the same version as the others.`);
+    if (sums.silent.length) list.push(`No data from ${sums.silent.map((m) => `node ${visible(nodeName(m.node))}`).join(', ')}, so cluster totals are hidden.`);
     sync(notes, list, (text) => text, (text) => el('p', { class: 'notice' }, text));
   }
   return {

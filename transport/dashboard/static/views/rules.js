@@ -8,20 +8,20 @@ const sources = { 'channel.state': 'occupied and vacated', 'channel.lifecycle': 
 
 export const rules = (app) => collection({
   where: path('apps', app, 'rules'), one: 'rule',
-  about: 'A rule sends events of some channels to a target, such as your backend.',
+  about: 'A rule delivers the events of selected channels to a target, such as your backend.',
   columns: [
     ['Rule', (r) => (r.enabled === false || r.problem ? name(r.id) : el('a', { href: link('targets', { app, rule: r.id }) }, name(r.id)))],
     ['Events', (r) => visible(r.source)], ['Channels', (r) => name(r.channels || 'all'), 'minor'], ['Target', (r) => name(r.target?.url ?? '–')],
     ['State', (r) => el('span', { class: `state ${r.problem ? 'bad' : r.enabled === false ? 'warn' : 'good'}` }, r.problem ? visible(r.problem) : r.enabled === false ? 'disabled' : 'enabled')],
   ],
   fields: [
-    { name: 'id', label: 'Id', kind: 'text', hint: 'drawn when left out', once: true },
+    { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', once: true },
     { name: 'source', label: 'Events', kind: 'choice', options: Object.entries(sources).map(([id, text]) => [id, `${id}: ${text}`]) },
     { name: 'channels', label: 'Channels', kind: 'text', hint: 'all', about: 'A regular expression (RE2) on the name, such as ^chat:.' },
     { name: 'target.url', label: 'Target', kind: 'text', hint: 'URL of your backend', needed: true, about: 'http, https, grpc or grpcs.' },
     { name: 'target.format', label: 'Format', kind: 'choice', options: [['', 'default'], ['innkeeper'], ['centrifugo'], ['ably']], about: 'By default innkeeper, and centrifugo over gRPC.' },
-    { name: 'target.secrets', label: 'Signing secrets', kind: 'lines', hint: 'whsec_…, one a line', about: 'They are never shown. Leave this empty to keep those there are.' },
+    { name: 'target.secrets', label: 'Signing secrets', kind: 'lines', hint: 'whsec_…, one per line', about: 'Secrets are never displayed. Leave this empty to keep the current ones.' },
     { name: 'target.headers', label: 'Headers', kind: 'json', merged: true, hint: '{"Authorization": "Bearer …"}' },
-    { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'What happens while a rule is disabled is not sent later, except for messages and presence that are still kept.' },
+    { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'Events that occur while a rule is disabled are not delivered later, except for messages and presence changes that are still retained.' },
   ],
 });

@@ -63,5 +63,5 @@ export function setLimits(kind, id) {
     }
   }
   load();
-  return el('div', {}, note('A hard limit refuses what exceeds it, a soft one only reports it. Without a soft limit, four fifths of the hard one are reported.'), body);
+  return el('div', {}, note('A hard limit rejects requests, and a soft limit only triggers a warning. The soft limit defaults to 80% of the hard limit.'), body);
 }

@@ -16,7 +16,7 @@ export function stored() {
     const lacks = page.partitions_lacking;
     say(state, [`This node has ${bytes(page.disk_bytes)} on disk.`,
       lacks && `It still fetches older messages of ${count(lacks)} ${lacks === 1 ? 'partition' : 'partitions'} from other nodes; ${bytes(page.fetched_bytes)} have arrived since its start.`,
-      page.refusing && 'It refuses new messages: its disk is almost full or too slow.'].filter(Boolean).join(' '), page.refusing ? 'note bad' : 'note');
+      page.refusing && 'It is rejecting new messages because its disk is almost full or too slow.'].filter(Boolean).join(' '), page.refusing ? 'note bad' : 'note');
     rows(list.body, page.messages.sort((a, b) => b.bytes - a.bytes), 'Nothing is stored.', (m) => JSON.stringify([m.app, m.namespace]),
       (m) => el('tr', {}, el('td', {}, el('a', { href: link('app', { id: m.app, part: 'namespaces' }) }, name(m.app))), el('td', {}, name(`${m.namespace}:`)), ...Array.from({ length: 3 }, () => el('td', { class: 'number' }))),
       (row, m) => cells(row, 2, [count(m.channels), count(m.publishes), bytes(m.bytes)]));

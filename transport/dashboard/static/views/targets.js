@@ -7,22 +7,24 @@ import { link } from '../router.js';
 // Messages, presence and occupancy are sent by the owner of each channel: such a rule has owners, no cursor, and counts channels that wait.
 const waiting = (r) => (r.owners ? [r.held, 'channel'] : [r.lag, 'event']);
 
+const failureKinds = { connect: 'connection failed', timeout: 'timeout', broken: 'connection lost', status: 'error status', answer: 'invalid response' };
+
 const figures = [
   ['Waiting', (r) => { const [n, what] = waiting(r); return `${count(n)} ${what}${n === 1 ? '' : 's'}`; }],
-  ['Oldest waits', (r) => (r.leading && !r.owners ? span(r.lag_seconds) : '–')],
+  ['Lag', (r) => (r.leading && !r.owners ? span(r.lag_seconds) : '–')],
   ['Delivered', (r) => count(r.sent)],
-  ['Done up to seq', (r) => (r.owners ? '–' : count(r.cursor))],
+  ['Cursor (seq)', (r) => (r.owners ? '–' : count(r.cursor))],
   ['Requests', (r) => count(r.attempts)],
   ['Failed requests', (r) => count(r.failures)],
   ['In flight', (r) => count(r.in_flight)],
-  ['Lost to retention', (r) => count(r.skipped)],
+  ['Expired', (r) => count(r.skipped)],
 ];
 
 // judge is [level, text] of a rule.
 export function judge(r) {
-  if (r.paused) return ['bad', `paused: the target answered 410 Gone; next attempt ${when(Date.parse(r.next_attempt))}`];
-  if (r.in_backoff) return ['bad', 'failing, tries again'];
-  if (!r.leading && !r.owners) return ['warn', 'no node sends now'];
+  if (r.paused) return ['bad', `paused: the target returned 410 Gone; next attempt ${when(Date.parse(r.next_attempt))}`];
+  if (r.in_backoff) return ['bad', 'failing, retrying'];
+  if (!r.leading && !r.owners) return ['warn', 'no node is delivering'];
   if (r.lag_seconds > 5) return ['warn', 'behind'];
   return ['good', 'up to date'];
 }
@@ -35,16 +37,16 @@ export function rulesOf(summary) {
 
 // senders says who sends the events of some rules.
 function senders(s, rules) {
-  if (!rules.length) return 'There are no rules. Events are kept for readers of /events and sent nowhere.';
-  const owned = rules.some((r) => r.owners) && 'Messages, presence and occupancy are sent by the node that owns the channel; figures are sums over the nodes that answer.';
-  const others = rules.some((r) => !r.owners) && (s.rules.leading ? `Node ${visible(nodeName(s.rules_from))} sends${owned ? ' all other events' : ''}; it counts since it began to.`
-    : `No node sends${owned ? ' other events' : ''} now. What waits is as this node knows it.`);
-  const part = s.rules_set > rules.length && `The list has ${count(rules.length)} of ${count(s.rules_set)} rules, those that fail or whose events wait longest; innkeeper cluster rules lists all.`;
+  if (!rules.length) return 'There are no rules. Events are retained for GET /events but are not delivered to any target.';
+  const owned = rules.some((r) => r.owners) && 'Messages, presence and occupancy are delivered by each channel’s owner. Their counters are summed over the nodes that respond.';
+  const others = rules.some((r) => !r.owners) && (s.rules.leading ? `${owned ? 'State events are delivered' : 'Delivered'} by ${visible(nodeName(s.rules_from))}. Counters reset when the leader changes.`
+    : `No node is delivering${owned ? ' state events' : ''}. The backlog shown may be stale.`);
+  const part = s.rules_set > rules.length && `Showing the ${count(rules.length)} of ${count(s.rules_set)} rules that are failing or furthest behind. To list all, run innkeeper cluster rules.`;
   return [others, owned, part].filter(Boolean).join(' ');
 }
 
 export function targets({ app, rule }) {
-  const state = note('Waiting for the first summary…');
+  const state = note('Loading…');
   const list = el('div', { id: 'rules', class: 'cards' });
   let chosen = rule && JSON.stringify([app, rule]); // scrolled to once
   function summary(s) {
@@ -60,8 +62,8 @@ export function targets({ app, rule }) {
         const [cls, text] = judge(r);
         say(head.lastChild, text, `state ${cls}`);
         figures.forEach(([, get], i) => say(pairs.children[i].lastChild, get(r)));
-        const kinds = Object.entries(r.failures_by_kind ?? {}).filter(([, n]) => n).map(([k, n]) => `${k} ${count(n)}`).join(', ');
-        say(error, r.last_error ? `Last error, ${when(Date.parse(r.last_error_time))}: ${r.last_error}${kinds ? `. Failures by kind: ${kinds}.` : ''}` : 'No errors.', cls === 'bad' ? 'note bad' : 'note');
+        const kinds = Object.entries(r.failures_by_kind ?? {}).filter(([, n]) => n).map(([k, n]) => `${failureKinds[k] ?? k}: ${count(n)}`).join(', ');
+        say(error, r.last_error ? `Last error, ${when(Date.parse(r.last_error_time))}: ${r.last_error}${kinds ? `. Failed requests by cause: ${kinds}.` : ''}` : 'No errors.', cls === 'bad' ? 'note bad' : 'note');
         if (node.dataset.key !== chosen) return;
         node.classList.add('chosen');
         node.scrollIntoView({ block: 'center' });

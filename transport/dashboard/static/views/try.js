@@ -21,8 +21,8 @@ export function trial({ channel = '', app = '' }) {
   const present = new Map();
 
   const render = () => {
-    rows(received.body, all, 'Nothing was received yet. Publish something.', keyOfMessage, messageRow);
-    rows(members.body, [...present.values()], 'Nobody is present.', (m) => `${m.connectionId} ${m.clientId} ${m.timestamp}`,
+    rows(received.body, all, 'No messages received yet.', keyOfMessage, messageRow);
+    rows(members.body, [...present.values()], 'No presence members.', (m) => `${m.connectionId} ${m.clientId} ${m.timestamp}`,
       (m) => el('tr', {}, el('td', {}, name(m.clientId ?? '–')), moment(m.timestamp), el('td', { class: 'data' }, dataOf(m))));
   };
   const on = {
@@ -62,7 +62,7 @@ export function trial({ channel = '', app = '' }) {
       state.append(`Connected as ${client.id}, attached to `, el('a', { class: 'name', href: link('channel', { app: appOf(given), channel: to }) }, visible(to)), '.');
       say(button, 'Disconnect');
       for (const b of [enter, leave]) b.disabled = !who.value;
-      say(presenceState, who.value ? '' : 'A client needs a client id to be present.');
+      say(presenceState, who.value ? '' : 'Entering presence requires a client ID.');
       const send = publisher((m) => client.publish(to, m));
       more.replaceChildren(section('Messages', {}, send, received.node), section('Presence', {}, el('div', { class: 'controls' }, enter, leave), presenceState, members.node));
       more.hidden = false;
@@ -95,7 +95,7 @@ export function trial({ channel = '', app = '' }) {
     el('label', { class: 'wide' }, 'API key ', key), el('label', {}, 'Channel ', where), el('label', {}, 'Client id ', who), button);
   return {
     title: 'Try it', of: 'try',
-    parts: [el('section', { 'aria-label': 'Connection' }, note('Connects as an app does and subscribes to a channel, which makes it occupied. It ends when you leave this view.'), form, state), more],
+    parts: [el('section', { 'aria-label': 'Connection' }, note('Connects as a real client and subscribes to a channel, which makes the channel occupied. The connection closes when you leave this page.'), form, state), more],
     end: stop,
   };
 }
