@@ -177,7 +177,7 @@ func served(s guardedStatus, now time.Time) string {
 	day := end.UTC().Format(time.RFC3339)
 	switch {
 	case s.Security.UntilMs == 0:
-		return "TLS, NO CERTIFICATE from the authority yet; its log says why"
+		return "TLS, NO CERTIFICATE from the authority yet; see its log for the reason"
 	case end.Before(now):
 		return "TLS, CERTIFICATE EXPIRED on " + day
 	}

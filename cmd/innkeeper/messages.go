@@ -190,7 +190,7 @@ func (c messagesImportCmd) Run(w world) error {
 		}
 		message, err := importable(text)
 		if err != nil {
-			return fmt.Errorf("line %d is no message: %w", next, err)
+			return fmt.Errorf("line %d is not a valid message: %w", next, err)
 		}
 		if message == nil {
 			next++

@@ -93,7 +93,7 @@ func TestPublishAndSubscribe(t *testing.T) {
 		{[]string{"subscribe", ":x"}, exitRefused, "begins with ':'"},
 		{[]string{"subscribe", "x", "--key", "demo.root:wrong"}, exitRefused, "unknown key or wrong secret"},
 		{[]string{"publish", "x", "y", "--key", "demo.root:wrong"}, exitRefused, "unknown key or wrong secret"},
-		{[]string{"publish", "x", "y", "--key", devKey}, exitRefused, "give --key"},
+		{[]string{"publish", "x", "y", "--key", devKey}, exitRefused, "pass --key"},
 		{[]string{"subscribe", "--url", s.admin}, exitRefused, "is it the client address of a node?"},
 		{[]string{"subscribe", "--no-messages"}, exitUsage, "leaves nothing to show"},
 		{[]string{"publish", "x", "--lines", "--count", "2"}, exitUsage, "--lines"},

@@ -55,7 +55,7 @@ func (b *boot) appsInForce(file []config.App) []config.App {
 		apps, err = terms.Applied(s.Apps.Apps)
 	}
 	if err != nil {
-		b.log.Error("the apps that are in force in the cluster cannot be read; this node keeps those it has. Upgrade it if others run a later version", "err", err)
+		b.log.Error("cannot read the cluster's apps; keeping the current ones. Upgrade this node if others run a later version", "err", err)
 		return b.node.inForce.Load().Apps
 	}
 	return b.usable(apps)
@@ -82,7 +82,7 @@ func (b *boot) replaceApps() (changed bool) {
 		return adopted != b.adopts.Load()
 	}
 	n.inForce.Store(&now)
-	b.log.Info("the apps in force have changed for the whole cluster", "changed", strings.Join(config.Changes(*was, now), ", "))
+	b.log.Info("the cluster's apps have changed", "changed", strings.Join(config.Changes(*was, now), ", "))
 	return true
 }
 

@@ -299,7 +299,7 @@ func (b *boot) checkNewDir() error {
 	if err := foundsAnother(&c); err != nil {
 		return err
 	}
-	b.log.Warn("the data directory is new and cluster.id is set: this node founds no cluster, it waits to join that one", "cluster", c.Cluster.ID, "join", c.Node.Join)
+	b.log.Warn("the data directory is new and cluster.id is set: waiting to join that cluster instead of bootstrapping one", "cluster", c.Cluster.ID, "join", c.Node.Join)
 	return nil
 }
 

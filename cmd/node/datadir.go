@@ -31,7 +31,7 @@ func openDir(cfg *config.Config, log *slog.Logger) (raftstore.Disk, error) {
 		return nil, errors.Join(ofAnother(cfg, id), d.Close())
 	}
 	if err := raftstore.Restrict(path); err != nil {
-		log.Warn("other users of this machine may be able to read keys in the data directory; give its files to the node's user, and let nobody else into the directory",
+		log.Warn("other users of this machine may be able to read keys in the data directory; make the node's user the owner of its files, and deny other users access to the directory",
 			"data_dir", path, "err", err)
 	}
 	return d, nil
@@ -60,7 +60,7 @@ func foundsAnother(cfg *config.Config) error {
 	if cfg.Cluster.ID == "" || cfg.Node.BootstrapExpect != 1 {
 		return nil
 	}
-	return fmt.Errorf("cluster.id: the configuration says %q, but the data directory %s is new and would found another cluster; put the directory of that cluster back, name one of its nodes in node.join, or remove cluster.id to begin anew",
+	return fmt.Errorf("cluster.id: the configuration says %q, but the data directory %s is new and would bootstrap another cluster; restore that cluster's directory, list one of its nodes in node.join, or remove cluster.id to start a new cluster",
 		cfg.Cluster.ID, cfg.Node.DataDir)
 }
 

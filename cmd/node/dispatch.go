@@ -65,7 +65,7 @@ func (n *Node) targetTLS(t config.TLS) (*tls.Config, error) {
 		return nil, err
 	}
 	if err != nil {
-		n.log.Warn("the files of a rule's target cannot be read again; what was read before stays in force", "err", err)
+		n.log.Warn("the files of a rule's target cannot be read again; keeping the previous contents", "err", err)
 	}
 	return read, nil
 }

@@ -113,7 +113,7 @@ func (b *boot) useConfig() {
 
 func (b *boot) reloadRules() {
 	if err := b.rules.Reload(b.authority.Apps()); err != nil {
-		b.log.Error("some rules of the configuration are not in force", "err", err) // a file of TLS is gone
+		b.log.Error("some rules in the configuration could not be activated", "err", err) // a file of TLS is gone
 	}
 }
 

@@ -69,6 +69,7 @@ paths:
     get:
       operationId: getCluster
       summary: Show the leader, members and partitions
+      description: 'Each member includes clock_offset_ms and, if its disk is unhealthy, disk: low, full, slow, stalled or no_space.'
       responses:
         '200':
           description: Success.
@@ -411,7 +412,7 @@ paths:
   /messages/deletions:
     get:
       operationId: listDeletions
-      summary: List message deletions and the nodes that have not yet erased them
+      summary: List message deletions and whether all nodes have erased them
       responses:
         '200':
           description: Success.
@@ -423,10 +424,11 @@ paths:
           $ref: '#/components/responses/Error'
   /messages/accept-loss:
     post:
-      operationId: acceptMessageLoss
-      summary: Give up this node's damaged messages of which no copy is reachable
+      operationId: acceptLoss
+      summary: Discard this node's damaged messages that have no intact copy
+      description: Returns 409 while the repair is still running.
       responses:
-        '200':
+        2XX:
           description: Success.
           content:
             application/json:

@@ -59,11 +59,11 @@ var endpoints = []Endpoint{
 	{Path: "/cluster/members/{node}/remove", Is: "forget a dead node; parameter force: true for one that seems to run", Method: "POST"},
 	{Path: "/backup/messages", Is: "a backup of the messages of namespaces with persist"},
 	{Path: "/messages", Is: "how many messages of namespaces with persist this node has on disk"},
-	{Path: "/messages/delete", Is: "delete messages for good, on all nodes; parameters app, channel, client_id", Method: "POST"},
+	{Path: "/messages/delete", Is: "permanently delete messages on all nodes; parameters app, channel, client_id", Method: "POST"},
 	{Path: "/messages/deletions", Is: "message deletions, and the nodes that have not yet erased them"},
-	{Path: "/messages/accept-loss", Is: "give up this node's damaged messages of which no copy is reachable", Method: "POST"},
+	{Path: "/messages/accept-loss", Is: "discard this node's damaged messages of which no copy is reachable", Method: "POST"},
 	{Path: "/connections", Is: "clients connected to this node, those that read slowest first; parameters app, client_id, limit"},
-	{Path: "/connections/{id}/end", Is: "end a connection to this node; parameter reconnect: true lets the client come back at once", Method: "POST"},
+	{Path: "/connections/{id}/end", Is: "end a connection to this node; parameter reconnect: true lets the client reconnect immediately", Method: "POST"},
 	{Path: "/rules/{app}/{rule}/replay", Is: "send events again; parameter from: the seq of the first", Method: "POST"},
 }
 

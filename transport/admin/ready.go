@@ -62,7 +62,7 @@ func (r Readiness) Reasons() []string {
 	case len(r.Awaited) == 0:
 		reasons = append(reasons, "no leader is known")
 	case r.Sole:
-		reasons = append(reasons, fmt.Sprintf("no leader is known: start node %s, which stopped last and alone has a vote", r.Awaited[0]))
+		reasons = append(reasons, fmt.Sprintf("no leader is known: start node %s, which stopped last and is the only voter", r.Awaited[0]))
 	default:
 		reasons = append(reasons, "no leader is known, and these nodes with a vote do not answer: "+strings.Join(r.Awaited, ", "))
 	}

@@ -109,7 +109,7 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 	for i, n := range in.Namespaces {
 		switch {
 		case !namespaceForm.MatchString(n.ID):
-			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: %.100q is no id", i, n.ID)
+			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: %.100q is not a valid id", i, n.ID)
 		case n.OccupiedBy != "" && n.OccupiedBy != "subscribers" && n.OccupiedBy != "connections":
 			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: occupiedBy has to be subscribers or connections", i)
 		case n.VacatedDelayMs != nil && (*n.VacatedDelayMs < 0 || *n.VacatedDelayMs > 1<<40):

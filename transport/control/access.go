@@ -100,7 +100,7 @@ func (a *Access) Check(r *http.Request) (Identity, error) {
 		}
 	}
 	if found.Role == 0 {
-		return found, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "the token is none of admin.tokens and admin.access of the node's configuration"}
+		return found, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "the token is not in admin.tokens or admin.access of the node's configuration"}
 	}
 	return found, nil
 }

@@ -378,7 +378,7 @@ func insist(ctx context.Context, c *Config, what string, fn func(context.Context
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		c.Logger.Warn("the log did not answer; trying again", "op", what, "err", err)
+		c.Logger.Warn("the partition log did not respond; retrying", "op", what, "err", err)
 		if !sleep(ctx, backoff(failures, c.Rand())) {
 			return ctx.Err()
 		}

@@ -429,7 +429,7 @@ func (k *tapper) settle(results []tapDone, failure error) {
 		k.tally.failed(now, failure)
 	}
 	if tell {
-		t.cfg.Logger.Warn("target refuses what one channel has for it, and accepts others; retrying until that expires",
+		t.cfg.Logger.Warn("target rejects the events of one channel but accepts others; retrying until they expire",
 			"app", k.rule.App, "rule", k.rule.ID, "channel", refusedOf(results), "err", failure)
 	}
 	k.nudge()

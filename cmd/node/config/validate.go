@@ -150,7 +150,7 @@ func (c checker) listeners() {
 func (c checker) advertise(key, addr, listenKey, listen string) {
 	if addr == "" {
 		if host, _, err := net.SplitHostPort(listen); err == nil && isWildcard(host) {
-			c.bad(key, "is not set, but %s %q listens on all addresses and cannot be told to other nodes; set it to the host and port at which they reach this node", listenKey, listen)
+			c.bad(key, "is not set, but %s %q listens on all addresses and cannot be advertised to other nodes; set it to the host and port at which they reach this node", listenKey, listen)
 		}
 		return
 	}
@@ -158,7 +158,7 @@ func (c checker) advertise(key, addr, listenKey, listen string) {
 	switch {
 	case !ok:
 	case isWildcard(host):
-		c.bad(key, "%q is no address that others can reach; give this node's own host name or IP", addr)
+		c.bad(key, "%q is not reachable by other nodes; use this node's own host name or IP", addr)
 	case port == 0:
 		c.bad(key, "%q names no port; give the one at which others reach this node", addr)
 	}
@@ -194,9 +194,9 @@ func (c checker) bootstrap() {
 	case n.BootstrapExpect < 0 || n.BootstrapExpect > maxBootstrapExpect:
 		c.bad(key, "%d is out of range; it must be from 0 to %d", n.BootstrapExpect, maxBootstrapExpect)
 	case n.BootstrapExpect == 1 && len(others) > 0:
-		c.bad(key, "1 would found a cluster of this node alone although join names %s: two clusters where one was meant; remove bootstrap_expect to join them, or set it to the number of nodes that found the cluster together", and(others))
+		c.bad(key, "1 would bootstrap a separate single-node cluster although join names %s; remove bootstrap_expect to join those nodes, or set it to the number of nodes that bootstrap the cluster together", and(others))
 	case n.BootstrapExpect == 0 && len(others) == 0:
-		c.bad(key, "0 means to join a running cluster, but join names no other node; add the gossip address of one, or set it to 1 to found a cluster of this node alone")
+		c.bad(key, "0 means to join a running cluster, but join names no other node; add the gossip address of one, or set it to 1 to bootstrap a single-node cluster")
 	}
 }
 
@@ -243,7 +243,7 @@ func (c checker) delay(key string, d time.Duration) {
 func (c checker) cluster() {
 	cl := &c.cfg.Cluster
 	if ring.CheckPartitions(cl.Partitions) != nil {
-		c.bad("cluster.partitions", "%d is no number of partitions; it must be a power of two from %d to %d, and 128 suits most clusters",
+		c.bad("cluster.partitions", "%d is not a valid number of partitions; it must be a power of two from %d to %d, and 128 suits most clusters",
 			cl.Partitions, ring.PartitionsMin, ring.PartitionsMax)
 	}
 	if strings.ContainsAny(cl.ID, " \t\r\n") {
@@ -331,9 +331,9 @@ func (c checker) key(at, key, app string) string {
 	case !idForm.MatchString(appID) || !idForm.MatchString(keyID):
 		c.bad(at, "%q is not the name of a key: app and key must each be 1 to 64 letters, digits, - or _; %s", name, form)
 	case idForm.MatchString(app) && appID != app:
-		c.bad(at, "%q belongs to the app %q but stands under the app %q; move it there or write %q", name, appID, app, app+"."+keyID)
+		c.bad(at, "%q belongs to the app %q but is listed under the app %q; move it there or write %q", name, appID, app, app+"."+keyID)
 	case secret == "":
-		c.bad(at, "%q has no secret behind the colon; %s", name, form)
+		c.bad(at, "%q has no secret after the colon; %s", name, form)
 	case strings.ContainsAny(secret, ":. \t\r\n") || strings.ContainsFunc(secret, isControl):
 		c.bad(at, "the secret of %q holds a colon, a dot or white space, which clients cannot send; use letters, digits, - and _", name)
 	default:

@@ -85,7 +85,7 @@ func (a *Authority) ApplyApps(rows []tables.Row) {
 			app.Extends = configured // the row says whether the configuration had it at the last change
 		}
 		if app.Extends != configured {
-			a.c.Logger.Warn("an app stands in the log and was not made there, or stands in the configuration as well; what the log has of it is left out", "app", app.ID)
+			a.c.Logger.Warn("ignoring an app's entries in the partition log: the app was not created at run time, or is also defined in the configuration", "app", app.ID)
 			continue
 		}
 		own := slices.DeleteFunc(a.keysOf(app), func(k auth.Key) bool { return file.adopts && named[k.Name()] }) // the configuration wins

@@ -40,7 +40,7 @@ func (a *Authority) present(ctx context.Context, app string, fixtures []auth.Cha
 			select {
 			case <-time.After(presentAgain):
 			case <-ctx.Done():
-				a.c.Logger.Warn("members of a new app were not present in time; they will be", "app", app, "channel", f.Name, "err", err)
+				a.c.Logger.Warn("presence members of a new app are delayed", "app", app, "channel", f.Name, "err", err)
 				return
 			}
 		}

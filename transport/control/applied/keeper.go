@@ -116,7 +116,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		if note != written || reloads != handled || k.nowDeployed(local, file) {
 			err := k.takeUp(ctx, file, reloads != handled)
 			if errors.Is(err, tables.ErrInvalid) {
-				k.Logger.Error("the apps of this node's file are too many for the partition log; only this node has them", "err", err)
+				k.Logger.Error("the apps in this node's file are too large for the partition log; only this node has them", "err", err)
 				err = nil
 			} else if err != nil {
 				k.Logger.Debug("the configuration file is not taken up yet", "err", err)
@@ -280,7 +280,7 @@ func (k *Keeper) warn(told []string) []string {
 	case len(differ) == 0:
 		k.Logger.Info("the configuration files of all running nodes have the same apps")
 	case s.Apps == nil:
-		k.Logger.Warn("configuration files have different apps, and each node goes by its own; apply one of them to all nodes with: innkeeper config apply FILE", "nodes", differ)
+		k.Logger.Warn("configuration files have different apps, and each node uses its own; apply one of them to all nodes with: innkeeper config apply FILE", "nodes", differ)
 	case slices.Contains(differ, k.Node) && !slices.Contains(told, k.Node):
 		k.Logger.Warn("this node's configuration file is stale: its apps differ from those in effect and are ignored; update the file, or apply it with: innkeeper config apply FILE", "in_force", s.Apps.By)
 	}

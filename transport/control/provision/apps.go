@@ -108,14 +108,14 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 	}
 	account := r.Path("account")
 	if text := s.c.Schema.CheckID(account); text != "" {
-		return nil, control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is no account; %s", account, text)})
+		return nil, control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", account, text)})
 	}
 	now := s.c.Clock.Now().UnixMilli()
 	app := auth.App{AccountID: account, Managed: true, CreatedMs: now, ModifiedMs: now, Keys: []auth.AppKey{}, Namespaces: []auth.Namespace{}}
 	app.ID = randomText(6)
 	if in.ID != nil {
 		if text := s.c.Schema.CheckID(*in.ID); text != "" {
-			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is no id; %s", *in.ID, text)})
+			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", *in.ID, text)})
 		}
 		app.ID = *in.ID
 	}

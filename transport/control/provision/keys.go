@@ -112,7 +112,7 @@ func (s *Service) createKey(r *control.Request) (any, error) {
 	k := auth.AppKey{ID: randomText(6), Secret: randomText(24), Capability: `{"*":["*"]}`, CreatedMs: s.c.Clock.Now().UnixMilli()}
 	if in.ID != nil {
 		if text := s.c.Schema.CheckID(*in.ID); text != "" {
-			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is no id; %s", *in.ID, text)})
+			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", *in.ID, text)})
 		}
 		k.ID = *in.ID
 	}

@@ -186,7 +186,7 @@ func (s *Service) look(id string) (file *App, app auth.App, version uint64, err 
 		err = control.NotFound("app", id)
 	case app.Extends && !(app.Managed && s.c.Adopts):
 		err = &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
-			"app %q is not in the configuration, so what was added to it here is not in force; if it will not be there again, delete the rest with: innkeeper apps delete %s", id, id)}
+			"app %q is not in the configuration, so the objects added to it through the API are inactive; if it was removed permanently, delete them with: innkeeper apps delete %s", id, id)}
 	}
 	return file, app, version, err
 }
