@@ -180,7 +180,7 @@ func (m *Messages) guardRead(s *archive.Store, c archive.Channel) (readGuard, er
 		p = m.repair.get(v.corruptions, v.placeOf(c.Hash))
 	}
 	if g.sources = p.sources; p.unrepairable {
-		return g, fmt.Errorf("%w on node %s, and no intact copy of channel %q is reachable: %s", archive.ErrDamaged, m.Node, c.Name, lossRemedy)
+		return g, fmt.Errorf("channel %q is damaged on node %s, and %w: %s", c.Name, m.Node, channel.ErrDamaged, lossRemedy)
 	} else if p.sources == nil {
 		return g, g.retry()
 	}

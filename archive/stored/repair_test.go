@@ -216,7 +216,7 @@ func TestLossWithoutAnotherCopy(t *testing.T) {
 		}
 		time.Sleep(2 * repairGrace)
 		all := func(channel.Stamp, []byte) bool { return true }
-		if err := a.Read(lobby, channel.StoredRange{}, all); err == nil || !strings.Contains(err.Error(), "innkeeper messages accept-loss") {
+		if err := a.Read(lobby, channel.StoredRange{}, all); !errors.Is(err, channel.ErrDamaged) || !strings.Contains(err.Error(), "innkeeper messages accept-loss") {
 			w.Errorf("read of the damaged channel: %v", err)
 		}
 		if err := a.Read(other, channel.StoredRange{}, all); err != nil || a.Stats().Unrepairable != 1 {
