@@ -192,7 +192,7 @@ func (g readGuard) retry() error {
 	if g.changed == nil {
 		g.changed = g.m.repair.nextChange()
 	}
-	return errors.Join(archive.ErrDamaged, &channel.UnlocatedError{Nodes: []string{"its replicas"}, Known: g.changed})
+	return errors.Join(archive.ErrDamaged, channel.ErrDamaged, &channel.UnlocatedError{Nodes: []string{"its replicas"}, Known: g.changed})
 }
 
 func (g readGuard) withSources(peers []string) []string {

@@ -136,7 +136,7 @@ func TestReadsAreCompleteDuringARepair(t *testing.T) {
 		w.corrupt("a", 20)
 		err := w.runs["a"].Read(lobby, channel.StoredRange{}, func(channel.Stamp, []byte) bool { return true })
 		retry, ok := errors.AsType[*channel.UnlocatedError](err)
-		if !ok {
+		if !ok || !errors.Is(err, channel.ErrDamaged) {
 			w.Fatalf("the read that finds the corruption returns %v", err)
 		}
 		<-retry.Known
