@@ -31,6 +31,7 @@ type engineFS struct {
 	FS
 	opt     *Options
 	closing <-chan struct{}
+	ballast *ballast
 
 	mayWait  atomic.Bool  // false while the archive is being opened
 	waiting  atomic.Int32 // operations that are pausing for space
@@ -49,6 +50,10 @@ func (f *engineFS) Unwrap() vfs.FS { return f.FS }
 func (f *engineFS) retry(name string, err error) bool {
 	if !isNoSpace(err) || !f.opt.WaitForSpace {
 		return false
+	}
+	if f.ballast.release(f.opt) {
+		f.opt.Log.Warn(ballastReleased, "dir", f.opt.Dir)
+		return true
 	}
 	if !f.reported.Swap(true) {
 		f.opt.Log.Error("message store: the disk is full; writes resume when space is available", "file", name)
@@ -113,6 +118,14 @@ func (f *patientFile) Write(b []byte) (written int, err error) {
 			return written, err
 		}
 	}
+}
+
+// Preallocate does nothing while space is short, so that a new WAL does not take all that the ballast has freed.
+func (f *patientFile) Preallocate(offset, length int64) error {
+	if f.fs.ballast.released.Load() {
+		return nil
+	}
+	return f.File.Preallocate(offset, length)
 }
 
 // listFiles returns the sorted paths of the files in dir that have a suffix.

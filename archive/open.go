@@ -43,7 +43,7 @@ func (s *Store) start() (w *writer, err error) {
 }
 
 func (s *Store) newEngine() *engine {
-	e := &engine{files: &engineFS{FS: s.opt.FS, opt: &s.opt, closing: s.closing}, walTurn: make(semaphore, 1)}
+	e := &engine{files: &engineFS{FS: s.opt.FS, opt: &s.opt, closing: s.closing, ballast: &s.ballast}, walTurn: make(semaphore, 1)}
 	e.life, e.end = context.WithCancelCause(context.Background())
 	return e
 }

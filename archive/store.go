@@ -65,6 +65,7 @@ type Store struct {
 	stored      atomic.Bool               // publishes were written since the last Reclaim
 	damage      atomic.Pointer[Damage]
 	corruptions atomic.Uint64
+	ballast     ballast
 	reclaiming  semaphore // serializes Reclaim and Purge
 
 	mu      sync.Mutex
@@ -124,6 +125,9 @@ func Open(opt Options) (*Store, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the message archive in %s: %w", opt.Dir, err)
+	}
+	if free, _, err := s.Free(); err == nil {
+		s.ReleaseBallast(free)
 	}
 	w, err := s.start()
 	if err != nil {

@@ -31,6 +31,8 @@ type stored struct {
 	recovered Stamp
 	// late counts writes under way of what may be seen before it is on disk: that was inherited.
 	late atomic.Int32
+	// damaged is set while reads fail with ErrDamaged.
+	damaged atomic.Bool
 }
 
 const (
@@ -234,6 +236,7 @@ func (a *activation) found(err error, take func(), again func()) {
 		return
 	}
 	a.mu.Lock()
+	a.disk.damaged.Store(false)
 	take()
 	a.disk.busy, a.disk.pause = false, 0
 	a.mu.Unlock()
@@ -241,6 +244,7 @@ func (a *activation) found(err error, take func(), again func()) {
 }
 
 func (a *activation) unreadable(err error) {
+	a.disk.damaged.Store(errors.Is(err, ErrDamaged))
 	a.tenure.partition.host.log.Debug("stored messages of a channel cannot be read yet", "app", a.state.app, "channel", a.state.name, "err", err)
 }
 
@@ -263,6 +267,14 @@ func (a *activation) refuse(batch []Input) {
 		}
 	}
 	p.refuseAll(unserved{epoch: a.tenure.epoch, inputs: batch})
+}
+
+// refusal is the answer to a request whose messages could not be read.
+func (d *stored) refusal() frame.Refusal {
+	if d.damaged.Load() {
+		return frame.Damaged
+	}
+	return frame.Busy
 }
 
 // waits says that the actor has something to wait for.
@@ -377,7 +389,9 @@ func (a *activation) read(e *Effect) {
 		in.Kind = InLookup
 	}
 	a.disk.reads++
-	refuse := func() { host.refuse(host.roster.Load().ids[to-1], p.id, a.tenure.epoch, in.request(), frame.Busy) }
+	refuse := func(why frame.Refusal) {
+		host.refuse(host.roster.Load().ids[to-1], p.id, a.tenure.epoch, in.request(), why)
+	}
 	if !host.readers.answer(a.onceWritten, func() {
 		var err error
 		in.Page, err = inTurn(&host.readers, func() (*page, error) {
@@ -388,7 +402,7 @@ func (a *activation) read(e *Effect) {
 		})
 		if err != nil {
 			a.unreadable(err)
-			refuse()
+			refuse(a.disk.refusal())
 			in = Input{Page: &page{}} // nothing waits for it any more
 		}
 		if a.Offer(in, actor.NoLimit) != actor.Accepted {
@@ -396,6 +410,6 @@ func (a *activation) read(e *Effect) {
 		}
 	}) {
 		a.disk.reads--
-		refuse()
+		refuse(frame.Busy)
 	}
 }

@@ -97,8 +97,8 @@ func (a *activation) heldUntil() time.Duration {
 func (a *activation) turnDown(list []Input) {
 	p := a.tenure.partition
 	for i := range list {
-		why := frame.Busy // gateways repeat reads that are refused with it
-		if list[i].Kind == InPublish {
+		why := a.disk.refusal() // gateways repeat reads that are refused with it
+		if why == frame.Busy && list[i].Kind == InPublish {
 			why = frame.StoreUnavailable
 		}
 		p.host.refuse(p.host.roster.Load().ids[list[i].From-1], p.id, a.tenure.epoch, list[i].request(), why)

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -50,6 +51,9 @@ type Archive interface {
 	// FullAt reports whether another node's disk is full. It is asked for each replica.
 	FullAt(node string) bool
 }
+
+// ErrDamaged is wrapped by the error of an Archive that may have lost messages of a channel and has not found another copy.
+var ErrDamaged = errors.New("no intact copy is reachable")
 
 // UnlocatedError says that an Archive does not know yet which other node has what is to be read. It comes at once.
 type UnlocatedError struct {

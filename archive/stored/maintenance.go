@@ -39,7 +39,13 @@ func (c *maintenanceCounts) scrubAge() time.Duration {
 
 // reclaimSpace returns the space of deleted messages to the file system until the node stops.
 func (m *Messages) reclaimSpace(s *archive.Store) {
-	for m.pause(reclaimEvery) {
+	for {
+		if _, total, err := m.free(s); err == nil {
+			m.logFailure("allocating the ballast file failed", s.GrowBallast(share(total, roomWarned)))
+		}
+		if !m.pause(reclaimEvery) {
+			return
+		}
 		budget := reclaimBudget
 		if h := m.Health(); h.Full || h.Free < share(h.Total, roomWarned) {
 			budget = math.MaxInt64

@@ -111,6 +111,7 @@ func (m *Messages) watchDisk(s *archive.Store, warned bool) bool {
 	if err != nil || total == 0 {
 		return warned
 	}
+	s.ReleaseBallast(free)
 	m.room.free.Store(free)
 	m.room.total.Store(total)
 	full, little := free < share(total, roomLeft), free < share(total, roomWarned)

@@ -207,6 +207,7 @@ const (
 	DiskBehind               // the owner's disk does not keep up with the writes
 	StorageLimit             // the app has reached its limit of stored messages
 	StoreUnavailable         // the publish depends on stored messages that cannot be read now
+	Damaged                  // stored messages of the channel are damaged, and no intact copy has been found
 )
 
 // DataKind says what a message's Data is.

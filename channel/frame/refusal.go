@@ -3,8 +3,13 @@ package frame
 // WithKnownRefusal returns m in a form that the receiving node can explain to its client. Nodes before level 3 would report the
 // storage refusals as internal errors, so they receive Busy. peerLevel is called only for those refusals. m is not modified.
 func WithKnownRefusal(m ToGateway, peerLevel func() int) ToGateway {
+	if h, ok := m.(*HistoryResult); ok && h.Refusal == Damaged && peerLevel() < Level3 {
+		busy := *h
+		busy.Refusal = Busy
+		return &busy
+	}
 	p, ok := m.(*Published)
-	if !ok || p.Refusal < DiskFull || p.Refusal > StoreUnavailable || peerLevel() >= Level3 {
+	if !ok || p.Refusal < DiskFull || p.Refusal > Damaged || peerLevel() >= Level3 {
 		return m
 	}
 	busy := *p

@@ -8,7 +8,7 @@ func TestOlderNodesReceiveStorageRefusalsAsBusy(t *testing.T) {
 		level   int
 		want    Refusal
 	}{
-		{DiskFull, 2, Busy}, {DiskBehind, 1, Busy}, {StorageLimit, 2, Busy}, {StoreUnavailable, 2, Busy},
+		{DiskFull, 2, Busy}, {DiskBehind, 1, Busy}, {StorageLimit, 2, Busy}, {Damaged, 2, Busy}, {StoreUnavailable, 2, Busy},
 		{DiskFull, Level3, DiskFull}, {TooFast, 1, TooFast}, {Accepted, 1, Accepted},
 	} {
 		sent := &Published{Req: 7, Refusal: tc.refusal}

@@ -64,6 +64,8 @@ func Refused(r frame.Refusal) *Error {
 		return Errorf(Busy, "the message cannot be stored: the disk of a node that stores this channel is full; try again, and have the operator free disk space")
 	case frame.DiskBehind:
 		return Errorf(Busy, "the message cannot be stored: the disk of the channel's node does not keep up with the writes; try again later")
+	case frame.Damaged:
+		return Errorf(Busy, "stored messages of the channel are damaged, and no intact copy has been found yet; try again, and if this persists, have the operator start the nodes that are down or run innkeeper messages accept-loss")
 	case frame.StorageLimit:
 		return Errorf(Busy, "the message cannot be stored: the app has reached channels.persist_app_bytes; delete stored messages, or raise the limit")
 	case frame.StoreUnavailable:

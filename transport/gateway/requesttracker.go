@@ -154,7 +154,7 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 	case refusal == frame.NotOwner: // not ready yet
 		p.probing, p.probeAfter, p.checkID = true, time.Now().Add(tickEvery), 0
 		t.markUnsent(r)
-	case refusal == frame.Busy && r.internal: // as when many clients reconnect at once
+	case (refusal == frame.Busy || refusal == frame.Damaged) && r.internal: // as when many clients reconnect at once
 		t.endProbe(p)
 		r.sent = false // the next tick sends it again
 	case refusal != frame.Accepted:
