@@ -30,7 +30,9 @@ type ballast struct {
 
 // release reports whether it has freed space.
 func (b *ballast) release(opt *Options) bool {
-	b.released.Store(true)
+	if b.released.Swap(true) {
+		return false
+	}
 	b.bytes.Store(0)
 	return opt.FS.Remove(opt.FS.PathJoin(opt.Dir, ballastFile)) == nil
 }
@@ -38,7 +40,7 @@ func (b *ballast) release(opt *Options) bool {
 // ReleaseBallast removes the ballast if free, the free space of the disk in bytes, is about to run out. That also lets the other users of
 // the disk continue, such as the log that carries deletions.
 func (s *Store) ReleaseBallast(free uint64) {
-	if free < ballastRelease && !s.ballast.released.Load() && s.ballast.release(&s.opt) {
+	if free < ballastRelease && s.ballast.release(&s.opt) {
 		s.opt.Log.Warn(ballastReleased, "dir", s.opt.Dir)
 	}
 }
