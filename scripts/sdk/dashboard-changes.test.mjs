@@ -185,7 +185,7 @@ test('limits are set, a wrong one is refused, and they are shown with how they s
   await page.getByLabel('Hard limit connections').fill('500');
   await press('Save');
   await page.getByText('Saved.', { exact: true }).waitFor();
-  await row('Connections at once').getByText('within').waitFor();
+  await row('Concurrent connections').getByText('within').waitFor();
   await shot('set-limits');
   await open('limits');
   await row('connections').getByText('500').waitFor();
