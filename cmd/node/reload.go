@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/rotation"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/auth/authority"
 )
@@ -62,8 +64,11 @@ func (n *Node) Reload(next config.Config) (changed, restart []string, err error)
 	return config.Changes(*was, now), config.Changes(now, next), nil
 }
 
-// followConfig applies each configuration that comes into force after cfg, until life ends.
+// followConfig applies each configuration that comes into force after cfg, and replaced CA and key files, until life ends.
 func (b *boot) followConfig(life context.Context, cfg *config.Config) {
+	var files rotation.Watcher
+	check := time.NewTicker(rotation.Interval)
+	defer check.Stop()
 	for {
 		if now := b.node.inForce.Load(); now != cfg {
 			cfg = now
@@ -71,10 +76,33 @@ func (b *boot) followConfig(life context.Context, cfg *config.Config) {
 		}
 		select {
 		case <-b.reload:
+		case <-check.C:
+			if files.Changed(b.trustFiles(cfg)) {
+				b.setIssuersAgain()
+				b.reloadRules()
+			}
 		case <-life.Done():
 			return
 		}
 	}
+}
+
+// trustFiles lists the CA files and key files in use, including those of rules that were created at run time.
+func (b *boot) trustFiles(cfg *config.Config) []string {
+	paths := rotation.Files(cfg.Apps)
+	for target := range b.node.targetsRead.values.Range {
+		if path := target.(config.TLS).CAFile; path != "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// setIssuersAgain reads the files of the current issuers again.
+func (b *boot) setIssuersAgain() {
+	b.using.Lock()
+	defer b.using.Unlock()
+	b.setIssuers(b.node.inForce.Load().Apps)
 }
 
 // reconfigure applies the configuration in force.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/rotation"
 	"innkeeper/transport/tracing"
 )
 
@@ -24,7 +25,7 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 	if err != nil {
 		return nil, err
 	}
-	tls, err := config.TLS(c.TLS).Config()
+	dialTLS, err := rotation.DialTLS(config.TLS(c.TLS), n.net.Dial)
 	if err != nil {
 		return nil, fmt.Errorf("tracing.tls.%w", err)
 	}
@@ -40,9 +41,9 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 		URL: to.URL, Headers: to.Headers, Sample: to.Sample, Resource: resource, Logger: log,
 		Client: &http.Client{
 			Transport: &http.Transport{ // no Proxy, as for targets of rules
-				DialContext:         func(ctx context.Context, _, addr string) (net.Conn, error) { return n.net.Dial(ctx, addr) },
-				TLSClientConfig:     tls,
-				TLSHandshakeTimeout: 5 * time.Second, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 1,
+				DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return n.net.Dial(ctx, addr) },
+				DialTLSContext:  dialTLS,
+				IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 1,
 			},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},

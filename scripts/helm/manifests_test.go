@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/yaml"
 )
 
@@ -27,6 +28,7 @@ type manifests struct {
 	configMaps map[string]*corev1.ConfigMap
 	budget     *policyv1.PodDisruptionBudget
 	ingress    *networkingv1.Ingress
+	route      *gatewayv1.HTTPRoute
 	policy     *networkingv1.NetworkPolicy
 	monitor    *monitoringv1.ServiceMonitor
 }
@@ -78,6 +80,9 @@ func (m *manifests) object(kind metav1.TypeMeta) metav1.Object {
 	case "networking.k8s.io/v1 Ingress":
 		m.ingress = &networkingv1.Ingress{}
 		return m.ingress
+	case "gateway.networking.k8s.io/v1 HTTPRoute":
+		m.route = &gatewayv1.HTTPRoute{}
+		return m.route
 	case "networking.k8s.io/v1 NetworkPolicy":
 		m.policy = &networkingv1.NetworkPolicy{}
 		return m.policy

@@ -1,11 +1,14 @@
 package config
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"innkeeper/transport/certs"
 	"innkeeper/transport/redact"
@@ -69,7 +72,7 @@ func (t TLS) renewed(first *tls.Certificate) func(*tls.CertificateRequestInfo) (
 	last := &atomic.Pointer[tls.Certificate]{}
 	last.Store(first)
 	return func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		if pair, err := t.pair(); err == nil {
+		if pair, err := t.pair(); err == nil && t.supersedes(pair, last.Load()) {
 			last.Store(pair)
 		}
 		if pair := last.Load(); asked.SupportsCertificate(pair) == nil {
@@ -77,6 +80,15 @@ func (t TLS) renewed(first *tls.Certificate) func(*tls.CertificateRequestInfo) (
 		}
 		return &tls.Certificate{}, nil // none: the server wants one of another authority
 	}
+}
+
+// supersedes reports whether a client certificate should replace the current one. An invalid chain never replaces a valid one.
+func (t TLS) supersedes(next, current *tls.Certificate) bool {
+	if slices.EqualFunc(next.Certificate, current.Certificate, bytes.Equal) {
+		return false
+	}
+	now := time.Now()
+	return certs.ValidChain(next, t.CertFile, now) == nil || certs.ValidChain(current, t.CertFile, now) != nil
 }
 
 func readPEM(key, file string) ([]byte, error) {
@@ -108,7 +120,13 @@ func (c checker) tls(at string, target *Target) {
 	case t.KeyFile != "" && t.CertFile == "":
 		c.bad(at+".cert_file", "is missing; key_file needs the certificate that belongs to it")
 	case !c.kept:
-		if _, err := t.Config(); err != nil {
+		loaded, err := t.Config()
+		if err == nil && t.CertFile != "" {
+			if invalid, ok := errors.AsType[*certs.FileError](certs.ValidChain(&loaded.Certificates[0], t.CertFile, time.Now())); ok {
+				c.warn(at+".cert_file", "%v", invalid.Err)
+			}
+		}
+		if err != nil {
 			if f, ok := errors.AsType[*fileKeyError](err); ok {
 				c.bad(at+"."+f.key, "%v", f.err)
 				return

@@ -52,6 +52,14 @@ ingress:
     nginx.ingress.kubernetes.io/proxy-body-size: 2m
     nginx.ingress.kubernetes.io/proxy-next-upstream: error timeout http_503
 
+# A Gateway API route to the client port, as an alternative to the Ingress.
+httpRoute:
+  enabled: false
+  parentRefs: []                # [{name: public, namespace: gateways, sectionName: https}]
+  hostnames: []                 # [innkeeper.example.com]
+  annotations: {}
+  requestTimeout: 0s            # 0s disables it, which event streams need; "" for a Gateway without route timeouts
+
 # Scraping by the Prometheus operator.
 serviceMonitor:
   enabled: false

@@ -236,3 +236,21 @@ func FuzzDiscovery(f *testing.F) {
 		}
 	})
 }
+
+func TestKeyIsRotatedUnderTheSameID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProvider(t)
+		p.rotate("a")
+		_, keys := p.keeper()
+		old := p.sign("a")
+		verify(t, keys, "a", old, nil)
+		p.rotate("a")
+		time.Sleep(unknownPause)
+		verify(t, keys, "a", p.sign("a"), nil)
+		before := p.count()
+		verify(t, keys, "a", old, jwks.ErrSignature)
+		if p.count() != before {
+			t.Error("a wrong signature caused a fetch right after the previous one")
+		}
+	})
+}

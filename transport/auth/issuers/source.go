@@ -3,7 +3,6 @@ package issuers
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -130,7 +129,8 @@ func (s *source) finish(last bool) {
 // Verify implements auth.PublicKeys.
 func (s *source) Verify(alg, kid, signed string, signature []byte) error {
 	err := s.set.Load().Verify(alg, kid, signed, signature)
-	if errors.Is(err, jwks.ErrUnknownKey) && s.refresh() {
+	// Any failure can mean a rotation, because some issuers publish a new key under the id of the old one.
+	if err != nil && jwks.Supports(alg) && s.refresh() {
 		err = s.set.Load().Verify(alg, kid, signed, signature)
 	}
 	if err != nil && s.set.Load() == nil {

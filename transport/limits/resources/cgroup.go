@@ -17,11 +17,11 @@ import (
 type group struct{ limit, used int64 }
 
 // version is how a version of control groups names things.
-type version struct{ mount, limit, used, cache, shared string }
+type version struct{ mount, limit, throttle, used, cache, shared string }
 
 var (
-	groupsV1 = version{"sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_cache", "total_shmem"}
-	groupsV2 = version{"sys/fs/cgroup", "memory.max", "memory.current", "file", "shmem"}
+	groupsV1 = version{"sys/fs/cgroup/memory", "memory.limit_in_bytes", "", "memory.usage_in_bytes", "total_cache", "total_shmem"}
+	groupsV2 = version{"sys/fs/cgroup", "memory.max", "memory.high", "memory.current", "file", "shmem"}
 )
 
 // groupsOf reads the groups that this process is in and that have a limit, the innermost first. root is "/", except in tests.
@@ -72,8 +72,12 @@ func (v version) read(dir string) (g group, ok bool) {
 		}
 		return n
 	}
+	g.limit = number(v.limit)
+	if v.throttle != "" { // above memory.high the kernel stalls the process, which would then lose its lease
+		g.limit = min(g.limit, number(v.throttle))
+	}
 	// Version 1 says "no limit" by the largest number of whole pages.
-	if g.limit = number(v.limit); g.limit >= 1<<60 {
+	if g.limit >= 1<<60 {
 		return group{}, false
 	}
 	if g.used = number(v.used); g.used == math.MaxInt64 {

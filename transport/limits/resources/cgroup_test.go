@@ -29,6 +29,15 @@ func TestGroups(t *testing.T) {
 			"sys/fs/cgroup/a.slice/memory.current":           "60\n",
 			"sys/fs/cgroup/cgroup.controllers":               "memory\n",
 		}, []group{{500, 60}}},
+		"version 2, with memory.high": {map[string]string{
+			"proc/self/cgroup":                "0::/a/b/c\n",
+			"sys/fs/cgroup/a/b/c/memory.max":  "max\n",
+			"sys/fs/cgroup/a/b/c/memory.high": "300\n",
+			"sys/fs/cgroup/a/b/memory.max":    "1000\n",
+			"sys/fs/cgroup/a/b/memory.high":   "800\n",
+			"sys/fs/cgroup/a/memory.max":      "2000\n",
+			"sys/fs/cgroup/a/memory.high":     "max\n",
+		}, []group{{300, 0}, {800, 0}, {2000, 0}}},
 		"version 1, beside version 2": {map[string]string{
 			"proc/self/cgroup": "9:name=systemd:/\n4:cpu,memory:/docker/x\n0::/\n",
 			"sys/fs/cgroup/memory/docker/x/memory.limit_in_bytes": "2000\n",
