@@ -22,6 +22,7 @@ contents:
 - {src: docs/innkeeper.yaml, dst: /usr/share/doc/innkeeper/innkeeper.yaml, file_info: {mode: 0644}}
 - {src: docs/operations.md, dst: /usr/share/doc/innkeeper/operations.md, file_info: {mode: 0644}}
 - {src: docs/systemd.md, dst: /usr/share/doc/innkeeper/systemd.md, file_info: {mode: 0644}}
+- {src: docs/upgrading.md, dst: /usr/share/doc/innkeeper/upgrading.md, file_info: {mode: 0644}}
 - {src: packaging/grafana/innkeeper.json, dst: /usr/share/doc/innkeeper/grafana.json, file_info: {mode: 0644}}
 - {src: packaging/grafana/alerts.yaml, dst: /usr/share/doc/innkeeper/alerts.yaml, file_info: {mode: 0644}}
 - {src: LICENSE, dst: /usr/share/doc/innkeeper/copyright, file_info: {mode: 0644}}

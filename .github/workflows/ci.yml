@@ -25,7 +25,7 @@ jobs:
         go-version-file: go.mod
     - uses: actions/setup-node@v4
       with:
-        node-version: 22
+        node-version: 20
     # The chaos and package tests create network namespaces, which requires root.
     - name: Test
       run: |
