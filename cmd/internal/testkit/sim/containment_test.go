@@ -58,9 +58,6 @@ func TestContainment(t *testing.T) {
 	}
 	for _, sc := range containmentScenarios() {
 		t.Run(sc.name, func(t *testing.T) {
-			if sc.name == "low-space-leader" && *oneSeed < 0 {
-				t.Skip("not passed reliably yet; run it with -seed")
-			}
 			if brief() && !slices.Contains(briefScenarios, sc.name) {
 				t.Skip("not part of the short run")
 			}

@@ -108,12 +108,23 @@ func (g *Group) Rebalance() bool {
 
 // BeginFault records that one node of an otherwise healthy cluster has just become faulty, and probes all channels. Call the
 // returned function when the node is ready again. A positive resumeWithin limits how long channels may be unavailable.
+// In that case the function waits for outages in progress to end, so that the next fault cannot prolong them.
 func (g *Group) BeginFault(node, kind string, resumeWithin time.Duration) (end func()) {
 	fault := checker.NodeFault{Node: node, Kind: kind, From: time.Now(), ResumeWithin: resumeWithin}
 	g.Burst()
 	return func() {
 		fault.To = time.Now()
+		if resumeWithin > 0 {
+			g.awaitAccepting(fault.To, 2*resumeWithin)
+		}
 		g.record(func(c *checker.Containment) { c.Faults = append(c.Faults, fault) })
+	}
+}
+
+func (g *Group) awaitAccepting(since time.Time, limit time.Duration) {
+	g.Burst()
+	for time.Since(since) < limit && !g.Accepting(since) {
+		time.Sleep(retryEvery)
 	}
 }
 
