@@ -9,6 +9,9 @@ import (
 	"innkeeper/transport/ably/vcdiff"
 )
 
+// minDeltaBytes is the size of the headers that every VCDIFF delta has (RFC 3284, sections 4.1 to 4.3).
+const minDeltaBytes = 12
+
 // WithDeltas returns d with each message replaced by a VCDIFF delta against the previous one, wherever the delta is shorter than the
 // payload. The first message follows the last one of base. If base is nil, it returns d.
 func WithDeltas(base, d *frame.Delivery) *frame.Delivery {
@@ -38,7 +41,7 @@ func messageID(d *frame.Delivery, i int) string {
 }
 
 func deltaMessage(base *frame.Message, baseID string, m *frame.Message) (delta frame.Message, ok bool) {
-	if base.Kind == frame.NoData || m.Kind == frame.NoData || !usableAsBase(base) {
+	if base.Kind == frame.NoData || len(m.Data) <= minDeltaBytes || !usableAsBase(base) {
 		return delta, false
 	}
 	data := vcdiff.Encode(nil, base.Data, m.Data)

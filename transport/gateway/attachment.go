@@ -69,8 +69,8 @@ type attachment struct {
 	failed atomic.Uint32 // the number of the latest request that the shard refused or timed out
 
 	// Owned by the shard.
-	channel *localChannel // nil unless attached or pending
 	index   int32         // in channel.attachments
+	channel *localChannel // nil unless attached or pending
 	granted subscription
 	handled uint32 // the number of the latest request that reached the shard
 	attempt uint32 // counts waits for confirmation, so that an old deadline does not end a new wait

@@ -2,6 +2,7 @@ package ws
 
 import (
 	"io"
+	"math"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -57,8 +58,8 @@ type Outbox struct {
 
 	mu         sync.Mutex
 	queue      frameQueue
-	tlsPending int           // plaintext bytes that tls has accepted but not yet written
-	allowance  int           // bytes that may wait in addition to the limit
+	tlsPending int32         // plaintext bytes that tls has accepted but not yet written
+	allowance  int32         // bytes that may wait in addition to the limit
 	reserved   int32         // bytes that callers of Reserve are about to append
 	writing    bool          // a writer is active and will check the queue again
 	sealed     bool          // the last frame is queued
@@ -92,7 +93,7 @@ func (o *Outbox) Append(frame []byte) Outcome {
 	if o.sealed || o.failed || len(frame) == 0 {
 		return handled
 	}
-	if o.queue.bytes+min(len(frame), limit/2) > limit+o.allowance || len(frame) > maxFrameFactor*limit {
+	if o.queue.bytes+min(len(frame), limit/2) > limit+int(o.allowance) || len(frame) > maxFrameFactor*limit {
 		return overflow
 	}
 	return o.push(frame)
@@ -152,7 +153,7 @@ func (o *Outbox) Release(bytes int) {
 func (o *Outbox) SetAllowance(bytes int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.allowance = bytes
+	o.allowance = int32(min(bytes, math.MaxInt32))
 }
 
 // Pending returns the number of bytes that have not been written yet.
@@ -247,7 +248,7 @@ func (o *Outbox) flush(b *Batch) {
 			o.fail()
 		case n < len(buf):
 			if o.tls != nil {
-				o.tlsPending = len(buf)
+				o.tlsPending = int32(len(buf))
 			} else {
 				o.queue.unpop(b, buf[n:])
 			}
@@ -278,7 +279,7 @@ func (o *Outbox) writeBacklog() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for {
-		encrypted, buf := o.tlsPending, []byte(nil)
+		encrypted, buf := int(o.tlsPending), []byte(nil)
 		if o.tlsPending = 0; encrypted == 0 {
 			buf = o.queue.pop(b)
 		}

@@ -53,7 +53,6 @@ type Handler interface {
 type Socket struct {
 	server  *Server
 	handler Handler
-	conn    net.Conn
 	out     *Outbox
 
 	// Owned by the read loop.
@@ -66,7 +65,7 @@ type Socket struct {
 
 // bind connects the socket and its outbox to an upgraded connection.
 func (s *Socket) bind(conn net.Conn) {
-	s.conn, s.reader.in.src = conn, conn
+	s.reader.in.src = conn
 	var rc syscall.RawConn
 	if sc, ok := conn.(syscall.Conn); ok {
 		if raw, err := sc.SyscallConn(); err == nil {
@@ -84,8 +83,11 @@ func (s *Socket) bind(conn net.Conn) {
 	}
 }
 
+// conn returns the connection that bind stored. It has no field of its own, to keep a Socket small.
+func (s *Socket) conn() net.Conn { return s.reader.in.src.(net.Conn) }
+
 // RemoteAddr returns the client's address.
-func (s *Socket) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
+func (s *Socket) RemoteAddr() net.Addr { return s.conn().RemoteAddr() }
 
 // HasBufferedInput reports whether the client has already sent more than the current message. Only the read loop may call it.
 func (s *Socket) HasBufferedInput() bool { return len(s.reader.in.buffered) > 0 }
@@ -98,14 +100,14 @@ func (s *Socket) AwaitInput(ctx context.Context) bool {
 	}
 	interrupted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
-		s.conn.SetReadDeadline(pastDeadline)
+		s.conn().SetReadDeadline(pastDeadline)
 		close(interrupted)
 	})
 	var early [waitBufferBytes]byte
-	n, err := s.conn.Read(early[:])
+	n, err := s.conn().Read(early[:])
 	if !stop() {
 		<-interrupted
-		s.conn.SetReadDeadline(time.Time{})
+		s.conn().SetReadDeadline(time.Time{})
 	}
 	if n > 0 {
 		s.reader.in.buffered = bytes.Clone(early[:n])
@@ -123,7 +125,7 @@ func (s *Socket) Start() {
 // Stop ends reading, so that the handler's HandleEnd is called. It does not block, and any goroutine may call it.
 func (s *Socket) Stop() {
 	s.reader.in.stopped.Store(true)
-	s.conn.SetReadDeadline(pastDeadline)
+	s.conn().SetReadDeadline(pastDeadline)
 	if s.server.poller.remove(s) {
 		go s.resume()
 	}
@@ -208,7 +210,7 @@ func (s *Socket) Received() bool { return s.reader.in.received.Swap(false) }
 // the previous call.
 func (s *Socket) Ping(b *Batch) {
 	if in := &s.reader.in; in.busy.Load() && !s.sentMessage.Swap(false) && in.rc != nil {
-		s.conn.SetReadDeadline(pastDeadline)
+		s.conn().SetReadDeadline(pastDeadline)
 	}
 	b.Send(s.out, pingFrame)
 }
@@ -217,18 +219,18 @@ func (s *Socket) Ping(b *Batch) {
 // the peer to close: closing a socket with unread input resets it, which can destroy the last frames in transit.
 func (s *Socket) Close(linger bool) {
 	if linger || s.violated {
-		if half, ok := s.conn.(interface{ CloseWrite() error }); ok {
+		if half, ok := s.conn().(interface{ CloseWrite() error }); ok {
 			half.CloseWrite()
 		}
 		s.discardInput()
 	}
-	s.conn.Close()
+	s.conn().Close()
 }
 
 func (s *Socket) discardInput() {
-	rest := &io.LimitedReader{R: s.conn, N: lingerBytes}
+	rest := &io.LimitedReader{R: s.conn(), N: lingerBytes}
 	for until := time.Now().Add(LingerTimeout); time.Now().Before(until); {
-		s.conn.SetReadDeadline(until)
+		s.conn().SetReadDeadline(until)
 		// A concurrent Ping or Stop may move the deadline into the past.
 		if _, err := io.Copy(io.Discard, rest); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return

@@ -21,8 +21,8 @@ func (srv *Server) Upgrade(w http.ResponseWriter, r *http.Request, subprotocols 
 		CompressionMode:    websocket.CompressionDisabled,
 	})
 	if err != nil {
-		if s.conn != nil {
-			s.conn.Close()
+		if hijacked := s.reader.in.src != nil; hijacked {
+			s.conn().Close()
 		}
 		return err
 	}
