@@ -85,6 +85,7 @@ var homes = []struct {
 	{"github.com/coreos/go-oidc", []string{"transport/admin/signon"}, "people sign in at identity providers in one place"},
 	{"github.com/pires/go-proxyproto", []string{"transport/forwarded"}, "whose word about a client's address counts is decided in one place"},
 	{"github.com/prometheus", []string{"transport/admin", "cmd/node"}, "rooms keep plain counters; what exports them is decided where they are joined"},
+	{"go.opentelemetry.io", []string{"transport/tracing"}, "other packages record spans through a Tracer that costs nothing when it is nil"},
 	{"github.com/knadh/koanf", []string{"cmd/node/config"}, "settings have one source"},
 	{"github.com/alecthomas/kong", []string{"cmd/innkeeper", "cmd/internal/testkit/bench", "cmd/internal/testkit/chaos", "cmd/internal/testkit/simulate"}, "command lines belong to programs"},
 }

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"innkeeper/channel/frame"

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"time"
@@ -25,13 +26,21 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 	if err != nil {
 		return nil, err
 	}
-	dialTLS, err := rotation.DialTLS(config.TLS(c.TLS), n.net.Dial)
-	if err != nil {
+	if to.Disabled != "" {
+		n.log.Info("tracing is turned off by an environment variable", "variable", to.Disabled)
+		return nil, nil
+	}
+	dialTLS, err := rotation.DialTLS(to.TLS, n.net.Dial)
+	if err != nil && to.TLS != config.TLS(c.TLS) {
+		return nil, fmt.Errorf("tracing.tls, or the OTEL_EXPORTER_OTLP_ variables for certificates: %w", err)
+	} else if err != nil {
 		return nil, fmt.Errorf("tracing.tls.%w", err)
 	}
 	resource := map[string]string{
-		"service.name": to.Service, "service.version": n.release(), "service.instance.id": n.disk.NodeID(), "host.name": n.name(),
+		"service.version": n.release(), "service.instance.id": n.disk.NodeID(), "host.name": n.name(),
 	}
+	maps.Copy(resource, to.Attributes)
+	resource["service.name"] = to.Service
 	log := n.log.With("node", n.disk.NodeID())
 	for _, why := range to.Ignored {
 		log.Warn("a variable is ignored", "why", why)
@@ -39,6 +48,8 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 	log.Info("tracing is on", "collector", to.Host(), "sample", to.Sample)
 	return tracing.New(tracing.Config{
 		URL: to.URL, Headers: to.Headers, Sample: to.Sample, Resource: resource, Logger: log,
+		IgnoreCaller: to.IgnoreCaller, Gzip: to.Gzip, QueueSize: to.QueueSize, BatchSize: to.BatchSize,
+		BatchDelay: to.BatchDelay, BatchTimeout: to.BatchTimeout, RequestTimeout: to.RequestTimeout,
 		Client: &http.Client{
 			Transport: &http.Transport{ // no Proxy, as for targets of rules
 				DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return n.net.Dial(ctx, addr) },

@@ -119,27 +119,24 @@ func (s *Span) Parent() string {
 	return "00-" + hex.EncodeToString(s.self.ID[:]) + "-" + hex.EncodeToString(s.self.Span[:]) + "-01"
 }
 
-// parse reads a traceparent. The zero Trace is one that is not sampled, nil none that can be read.
-func parse(text string) *frame.Trace {
+// parse reads a traceparent. It returns nil if the text is invalid.
+func parse(text string) (_ *frame.Trace, sampled bool) {
 	parts := strings.Split(strings.TrimSpace(text), "-")
 	if len(parts) < 4 || len(parts[0]) != 2 || parts[0] == "ff" || parts[0] == "00" && len(parts) > 4 || len(parts[3]) != 2 {
-		return nil
+		return nil, false
 	}
 	var t frame.Trace
 	var version, flags [1]byte
 	for i, to := range [][]byte{version[:], t.ID[:], t.Span[:], flags[:]} {
 		if len(parts[i]) != 2*len(to) || strings.ToLower(parts[i]) != parts[i] {
-			return nil
+			return nil, false
 		}
 		if _, err := hex.Decode(to, []byte(parts[i])); err != nil {
-			return nil
+			return nil, false
 		}
 	}
 	if t.ID == [16]byte{} || t.Span == [8]byte{} {
-		return nil
+		return nil, false
 	}
-	if flags[0]&1 == 0 {
-		return &frame.Trace{}
-	}
-	return &t
+	return &t, flags[0]&1 != 0
 }

@@ -2,6 +2,7 @@ package tracing
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -9,7 +10,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -25,6 +25,17 @@ type Config struct {
 	Sample   float64           // share of publishes and state events that are traced, 0 to 1
 	Resource map[string]string // attributes of this node
 	Logger   *slog.Logger      // nil discards
+
+	// IgnoreCaller applies Sample to the trace ID of a caller, instead of following the caller's sampling decision.
+	IgnoreCaller bool
+	Gzip         bool
+
+	// Zero selects the default.
+	QueueSize      int           // spans that wait for the collector; 8,192
+	BatchSize      int           // spans per request; 2,048
+	BatchDelay     time.Duration // between requests that are not full; 1 s
+	BatchTimeout   time.Duration // for a batch, including retries; none
+	RequestTimeout time.Duration // for one attempt; 10 s
 }
 
 // queued is how many spans may wait for the collector, of a few hundred bytes each. Later ones are dropped.
@@ -33,12 +44,9 @@ const queued = 8192
 // Tracer samples, and sends what has ended to a collector while Run runs. Its methods may be called from any goroutine. A nil one does
 // nothing.
 type Tracer struct {
-	cfg      Config
-	below    uint64 // ids of traces that are sampled end with less
-	resource []byte
-	queue    chan *Span
-	host     string // of the collector
-	failing  bool   // it does not accept spans; Run's
+	cfg   Config
+	below uint64 // ids of traces that are sampled end with less
+	queue chan *Span
 
 	sent, dropped atomic.Uint64
 }
@@ -48,11 +56,7 @@ func New(c Config) *Tracer {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	t := &Tracer{cfg: c, below: uint64(min(max(c.Sample, 0), 1) * (1 << 63)), resource: resourceOf(c.Resource), queue: make(chan *Span, queued)}
-	if u, err := url.Parse(c.URL); err == nil {
-		t.host = u.Host
-	}
-	return t
+	return &Tracer{cfg: c, below: uint64(min(max(c.Sample, 0), 1) * (1 << 63)), queue: make(chan *Span, cmp.Or(c.QueueSize, queued))}
 }
 
 // Stats says how many spans the collector accepted, and how many it was not sent or refused.
@@ -86,7 +90,7 @@ func (t *Tracer) Begin(below *frame.Trace, name string, kind Kind) *Span {
 
 // Named begins a span whose id is known already. below is nil for the first one of a trace.
 func (t *Tracer) Named(self, below *frame.Trace, name string, kind Kind) *Span {
-	if t == nil || self == nil {
+	if t == nil || self == nil || t.cfg.IgnoreCaller && t.below == 0 {
 		return nil
 	}
 	s := &Span{tracer: t, self: *self, name: name, kind: kind, start: time.Now()}
@@ -101,12 +105,27 @@ func (t *Tracer) Caller(h http.Header) *frame.Trace {
 	if t == nil {
 		return nil
 	}
-	return parse(h.Get(header))
+	return t.caller(h.Get(header))
+}
+
+// caller reads a traceparent. It returns the zero Trace if that trace is not sampled, and nil if the text is invalid.
+func (t *Tracer) caller(traceparent string) *frame.Trace {
+	trace, sampled := parse(traceparent)
+	if trace == nil {
+		return nil
+	}
+	if t.cfg.IgnoreCaller {
+		sampled = t.sampled(binary.BigEndian.Uint64(trace.ID[8:]))
+	}
+	if !sampled {
+		return &frame.Trace{}
+	}
+	return trace
 }
 
 // Publish begins the span of a publish that comes from a client, and has it travel on with the publish. It continues the trace that the
 // client names: in a header of its request, which is p.Trace then, or in extras.headers.traceparent of the first message. That client
-// decides whether it is sampled. Without one, the share does.
+// decides whether it is sampled, unless Config.IgnoreCaller is set. Without one, the share does.
 func (t *Tracer) Publish(p *frame.Publish) *Span {
 	if t == nil {
 		return nil
@@ -118,7 +137,7 @@ func (t *Tracer) publish(p *frame.Publish) *Span {
 	from := p.Trace
 	p.Trace = nil
 	if from == nil {
-		from = inExtras(p.Messages)
+		from = t.inExtras(p.Messages)
 	}
 	var s *Span
 	switch {
@@ -146,7 +165,7 @@ func (t *Tracer) publish(p *frame.Publish) *Span {
 }
 
 // inExtras is the trace that a message names among its headers.
-func inExtras(messages []frame.Message) *frame.Trace {
+func (t *Tracer) inExtras(messages []frame.Message) *frame.Trace {
 	if len(messages) == 0 || !bytes.Contains(messages[0].Extras, []byte(`"traceparent"`)) {
 		return nil
 	}
@@ -158,7 +177,7 @@ func inExtras(messages []frame.Message) *frame.Trace {
 	if json.Unmarshal(messages[0].Extras, &extras) != nil {
 		return nil
 	}
-	return parse(extras.Headers.Traceparent)
+	return t.caller(extras.Headers.Traceparent)
 }
 
 // Event is the trace of a state event: cause is the span of what caused it, and commit that of its commit in the partition log. Both are

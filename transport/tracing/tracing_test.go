@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	common "go.opentelemetry.io/proto/slim/otlp/common/v1"
-	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	common "go.opentelemetry.io/proto/otlp/common/v1"
+	trace "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"innkeeper/channel/frame"
@@ -115,7 +115,9 @@ func TestSpansAreRead(t *testing.T) {
 		t.Errorf("got %v", spans)
 	case string(order.TraceId) != string(publish.TraceId) || string(order.ParentSpanId) != string(publish.SpanId) || len(publish.ParentSpanId) != 0:
 		t.Errorf("the spans are not connected: %v", spans)
-	case order.Status.GetCode() != trace.Status_STATUS_CODE_ERROR || order.Status.GetMessage() != "too bad" || publish.Status != nil:
+	case string(publish.TraceId) != string(first.self.ID[:]) || string(publish.SpanId) != string(first.self.Span[:]) || string(order.SpanId) != string(below.self.Span[:]):
+		t.Errorf("the ids are not those that other nodes refer to: %v", spans)
+	case order.Status.GetCode() != trace.Status_STATUS_CODE_ERROR || order.Status.GetMessage() != "too bad" || publish.Status.GetCode() != trace.Status_STATUS_CODE_UNSET:
 		t.Errorf("wrong status: %v", spans)
 	case string(order.Links[0].SpanId) != string(publish.SpanId):
 		t.Errorf("wrong link: %v", order)
@@ -245,7 +247,7 @@ func TestCallerDecides(t *testing.T) {
 				t.Error("not traced")
 			case c.trace == "new" && span.parent != [8]byte{}, c.trace != "new" && hex.EncodeToString(span.self.ID[:]) != c.trace:
 				t.Errorf("got %+v", span)
-			case parse(span.Parent()) == nil || *parse(span.Parent()) != span.self:
+			case tracer.caller(span.Parent()) == nil || *tracer.caller(span.Parent()) != span.self:
 				t.Errorf("%s is not read as it was written", span.Parent())
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"innkeeper/transport/redact"
 )
@@ -29,6 +30,16 @@ type Collector struct {
 	Sample  float64
 	Service string
 	Ignored []string // standard variables that were not understood, and why
+
+	Disabled     string            // the standard variable that turns tracing off, if any
+	IgnoreCaller bool              // the sampler is not parent-based
+	Attributes   map[string]string // of the resource
+	TLS          TLS
+	Gzip         bool
+
+	// Zero if not set.
+	QueueSize, BatchSize                     int
+	BatchDelay, BatchTimeout, RequestTimeout time.Duration
 }
 
 // Host names the collector without what may be a secret.
@@ -47,40 +58,40 @@ const (
 
 // Resolve fills what is not set from the standard variables of OpenTelemetry, then from its defaults.
 func (t *Tracing) Resolve(variable func(string) string) (c Collector, err error) {
-	env := func(name string) string { return bare(variable(name)) }
+	v := otelVariables{variable, &c.Ignored}
+	env := v.get
+	if c.Disabled = v.disabledBy(); c.Disabled != "" {
+		return c, nil
+	}
 	from, endpoint := "tracing.endpoint", t.Endpoint
 	if endpoint == "" {
-		from, endpoint = TracingEndpointVariable, cmp.Or(env(TracingEndpointVariable), defaultCollector)
+		from, endpoint = v.exporter("ENDPOINT")
+		endpoint = cmp.Or(endpoint, defaultCollector)
 	}
 	if err := checkCollector(endpoint); err != nil {
 		return c, fmt.Errorf("%s: %w", from, err)
 	}
-	c.URL = strings.TrimSuffix(endpoint, "/")
-	if !strings.HasSuffix(c.URL, tracesPath) {
-		c.URL += tracesPath
+	if c.URL = endpoint; from != otelTraces+"ENDPOINT" { // that one is used as it is
+		c.URL = strings.TrimSuffix(strings.TrimSuffix(endpoint, "/"), tracesPath) + tracesPath
 	}
-	c.Service = cmp.Or(t.ServiceName, env("OTEL_SERVICE_NAME"), "innkeeper")
+	c.Attributes = v.pairs("OTEL_RESOURCE_ATTRIBUTES", func(name, _ string) bool { return name != "" })
+	c.Service = cmp.Or(t.ServiceName, env("OTEL_SERVICE_NAME"), c.Attributes["service.name"], "innkeeper")
 	if c.Headers = t.Headers; len(c.Headers) == 0 {
-		c.Headers = map[string]string{}
-		for pair := range strings.SplitSeq(env("OTEL_EXPORTER_OTLP_HEADERS"), ",") {
-			name, value, ok := strings.Cut(pair, "=")
-			name = strings.TrimSpace(name)
-			plain, bad := url.PathUnescape(strings.TrimSpace(value))
-			switch {
-			case strings.TrimSpace(pair) == "":
-			case !ok || bad != nil || !headerForm.MatchString(name) || strings.ContainsFunc(plain, isControl):
-				c.Ignored = append(c.Ignored, "OTEL_EXPORTER_OTLP_HEADERS: an entry is not name=value")
-			default:
-				c.Headers[name] = plain
-			}
-		}
+		name, _ := v.exporter("HEADERS")
+		c.Headers = v.pairs(name, func(name, value string) bool {
+			return headerForm.MatchString(name) && !strings.ContainsFunc(value, isControl)
+		})
 	}
+	v.transport(&c, TLS(t.TLS))
 	c.Sample = 1
 	if t.Sample != nil {
 		c.Sample = *t.Sample
 		return c, nil
 	}
-	switch sampler := env("OTEL_TRACES_SAMPLER"); strings.TrimPrefix(sampler, "parentbased_") {
+	sampler := env("OTEL_TRACES_SAMPLER")
+	kind, parentBased := strings.CutPrefix(strings.ToLower(sampler), "parentbased_")
+	c.IgnoreCaller = kind != "" && !parentBased
+	switch kind {
 	case "", "always_on":
 	case "always_off":
 		c.Sample = 0
@@ -92,6 +103,7 @@ func (t *Tracing) Resolve(variable func(string) string) (c Collector, err error)
 			}
 		}
 	default:
+		c.IgnoreCaller = false
 		c.Ignored = append(c.Ignored, fmt.Sprintf("OTEL_TRACES_SAMPLER: %q is not known here; set tracing.sample", sampler))
 	}
 	return c, nil

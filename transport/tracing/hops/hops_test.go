@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	trace "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"innkeeper/channel"
