@@ -129,6 +129,7 @@ func TestNothingIsForgotten(t *testing.T) {
 			turns.Resume()
 		}
 		parts[0].put(1)
+		stuck.Reset(20 * time.Second)
 		select {
 		case <-last.done:
 		case <-stuck.C:
