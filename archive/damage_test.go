@@ -245,6 +245,11 @@ func TestCorruptionFoundByAWrite(t *testing.T) {
 	if got := read(t, s, channelNo(4), Range{After: Serial{Ms: 60}}); got != "61=new" || s.Corruptions() != 1 {
 		t.Errorf("read %q after %d corruptions", got, s.Corruptions())
 	}
+	write(t, s, channelNo(0), Keep{}, Entry{At: Serial{Ms: 7}}) // it is still in quarantine
+	salvageAll(t, s)
+	if u, _ := s.Usage(channelNo(0)); u.Count != 59 {
+		t.Errorf("%d of 60 publishes are left after one was removed during the salvage", u.Count)
+	}
 }
 
 // An interrupted salvage has already removed the tables that it copied, and still ends without a loss.

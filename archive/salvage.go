@@ -54,6 +54,39 @@ func (s *Store) Salvage(ctx context.Context, plan SalvagePlan) error {
 	}
 }
 
+// maxLateRemovals bounds lateRemovals.
+const maxLateRemovals = 1 << 16
+
+// lateRemovals remembers the publishes that are removed during a salvage, because they may still be in quarantine.
+type lateRemovals map[publishKey]struct{}
+
+type publishKey struct {
+	channel Channel
+	at      Serial
+}
+
+// apply notes the removals of an op, or takes the removed publishes out of a salvaged one.
+func (l *lateRemovals) apply(o *op, d *Damage) {
+	if d == nil || !d.Salvaging {
+		*l = nil
+		return
+	}
+	for i := range o.entries {
+		e := &o.entries[i]
+		key := publishKey{o.channel, e.At}
+		if _, removed := (*l)[key]; removed && o.salvaged {
+			e.Data = nil
+		} else if !o.salvaged && e.Data != nil {
+			delete(*l, key)
+		} else if !o.salvaged && !e.Sent && !e.Trimmed && len(*l) < maxLateRemovals {
+			if *l == nil {
+				*l = lateRemovals{}
+			}
+			(*l)[key] = struct{}{}
+		}
+	}
+}
+
 // salvage copies one quarantined database.
 type salvage struct {
 	store   *Store
@@ -141,7 +174,7 @@ func (v *salvage) write(ctx context.Context) error {
 	if !known {
 		st.keep = v.plan.Keep(c)
 	}
-	o := op{channel: c, keep: st.keep, entries: v.batch, keepExisting: true}
+	o := op{channel: c, keep: st.keep, entries: v.batch, salvaged: true}
 	before := v.unsaved
 	v.unsaved += v.bytes + opCost*(1+len(v.batch)/4)
 	v.batch, v.bytes = nil, 0

@@ -61,12 +61,13 @@ type Store struct {
 	ended   chan error    // receives the result of closing the database when the writer has ended
 	wake    chan struct{} // holds one token when there is something for the writer
 
-	commitBegan atomic.Pointer[time.Time] // nil while the writer is idle
-	stored      atomic.Bool               // publishes were written since the last Reclaim
-	damage      atomic.Pointer[Damage]
-	corruptions atomic.Uint64
-	ballast     ballast
-	reclaiming  semaphore // serializes Reclaim and Purge
+	commitBegan  atomic.Pointer[time.Time] // nil while the writer is idle
+	stored       atomic.Bool               // publishes were written since the last Reclaim
+	damage       atomic.Pointer[Damage]
+	corruptions  atomic.Uint64
+	ballast      ballast
+	lateRemovals lateRemovals // owned by the writer
+	reclaiming   semaphore    // serializes Reclaim and Purge
 
 	mu      sync.Mutex
 	current *engine

@@ -25,15 +25,15 @@ type Entry struct {
 
 // op is something to be written.
 type op struct {
-	channel      Channel
-	keep         Keep
-	entries      []Entry
-	erase        Serial // if not zero, remove the channel unless it has a later publish
-	keepExisting bool   // keep applies only to a new channel
-	mark         string
-	value        []byte
-	size         int64
-	done         func(error)
+	channel  Channel
+	keep     Keep
+	entries  []Entry
+	erase    Serial // if not zero, remove the channel unless it has a later publish
+	salvaged bool   // keep applies only to a new channel, and publishes that were removed meanwhile stay removed
+	mark     string
+	value    []byte
+	size     int64
+	done     func(error)
 }
 
 // Write keeps publishes of a channel. A publish that is there already is replaced. done is called when they are on disk, by
@@ -394,13 +394,14 @@ func (w *writer) apply(o *op) error {
 		}
 		return w.erase(r)
 	}
+	w.lateRemovals.apply(o, w.Damage())
 	if w.opt.Filter != nil {
 		w.opt.Filter(o.channel, o.entries)
 	}
 	if len(o.entries) > 0 && !w.Store.stored.Load() {
 		w.Store.stored.Store(true)
 	}
-	if r.keep != o.keep && !o.keepExisting {
+	if r.keep != o.keep && !o.salvaged {
 		if err := w.regroup(r, o.keep); err != nil {
 			return err
 		}

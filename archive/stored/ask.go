@@ -48,53 +48,57 @@ func readQuestion(b []byte) question {
 	return question{place{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint32(b[9:])}, readSerial(b[13:])}
 }
 
+// peerServer answers the requests of other nodes.
+type peerServer struct {
+	*env
+	catalog *catalog
+	guard   *damageGuard
+	eraser  *eraser
+}
+
 // Answer answers another node from this disk alone.
-func (m *Messages) Answer(ctx context.Context, asker string, request []byte) ([]byte, error) {
-	s := m.store.Load()
+func (ps *peerServer) Answer(ctx context.Context, asker string, request []byte) ([]byte, error) {
+	s := ps.store.Load()
 	switch {
 	case len(request) == 0:
 		return nil, errors.New("empty request")
 	case request[0] == askArchive && s != nil:
-		return remote.Serve(intactStore{m, s}, request[1:])
+		return remote.Serve(intactStore{ps.guard, s}, request[1:])
 	case request[0] == askSalvaged && s != nil:
 		return remote.Serve(s, request[1:])
 	case request[0] == askErased && len(request) == 1:
-		return m.erasureStatus().encode(), nil
+		return ps.eraser.erasureStatus().encode(), nil
 	case request[0] == askFenced && s != nil && len(request) > 8:
-		return m.serveFenced(s, binary.BigEndian.Uint64(request[1:]), request[9:])
+		return ps.serveFenced(s, binary.BigEndian.Uint64(request[1:]), request[9:])
 	case request[0] != askSince && request[0] != askVerified || len(request) != questionBytes:
 		return nil, errNoStore
 	case s == nil:
 		return answer{}.encode(request[0]), nil
 	}
 	q := readQuestion(request)
-	if err := m.checkPartition(s, q.place); err != nil {
+	if err := ps.guard.checkPartition(s, q.place); err != nil {
 		return nil, err
 	}
-	m.mu.RLock()
-	a, err := m.parts[q.place].upTo(q.until, asker)
-	a.verified, a.session = m.verified(q.place), m.session
-	m.mu.RUnlock()
+	ps.catalog.mu.RLock()
+	a, err := ps.catalog.parts[q.place].upTo(q.until, asker)
+	a.verified, a.session = ps.catalog.verified(q.place), ps.catalog.session
+	ps.catalog.mu.RUnlock()
 	if err != nil {
 		return nil, err
 	}
-	written := make(chan struct{})
-	m.Flush(func() { close(written) }) // what was sent to the other node as it came is not all that was published before
-	select {
-	case <-written:
-		return a.encode(request[0]), nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := s.Sync(ctx); err != nil { // what was sent to the other node as it came is not all that was published before
+		return nil, err
 	}
+	return a.encode(request[0]), nil
 }
 
 // serveFenced answers a node that removes messages which are missing from the answer. The session is a fencing token: it changes when this
 // node restarts or loses data, so an answer never comes from a disk other than the one that was reported as verified.
-func (m *Messages) serveFenced(s *archive.Store, session uint64, request []byte) ([]byte, error) {
-	b, err := remote.Serve(intactStore{m, s}, request)
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if session != m.session {
+func (ps *peerServer) serveFenced(s *archive.Store, session uint64, request []byte) ([]byte, error) {
+	b, err := remote.Serve(intactStore{ps.guard, s}, request)
+	ps.catalog.mu.RLock()
+	defer ps.catalog.mu.RUnlock()
+	if session != ps.catalog.session {
 		return nil, errors.New("the node restarted or lost data during the transfer")
 	}
 	return b, err
@@ -113,15 +117,22 @@ func (a answer) encode(kind byte) []byte {
 	return binary.BigEndian.AppendUint64(append(b, verified), a.session)
 }
 
+// peerClient sends requests to the stores of other nodes.
+type peerClient struct {
+	*env
+
+	outages outages
+}
+
 // ask asks another node what it has.
-func (m *Messages) ask(ctx context.Context, node string, q question) (answer, error) {
+func (pc *peerClient) ask(ctx context.Context, node string, q question) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	kind := byte(askSince)
-	if m.Cluster.VerifiesMessages(node) {
+	if pc.Cluster.VerifiesMessages(node) {
 		kind = askVerified
 	}
-	b, err := m.Cluster.Ask(ctx, node, q.encode(kind))
+	b, err := pc.Cluster.Ask(ctx, node, q.encode(kind))
 	if want := len(answer{}.encode(kind)); err == nil && len(b) != want {
 		err = fmt.Errorf("it answers with %d bytes, want %d", len(b), want)
 	}
@@ -136,19 +147,19 @@ func (m *Messages) ask(ctx context.Context, node string, q question) (answer, er
 }
 
 // archiveOf is the archive of another node.
-func (m *Messages) archiveOf(node string) remote.Archive {
-	return m.remoteArchive(node, []byte{askArchive})
+func (pc *peerClient) archiveOf(node string) remote.Archive {
+	return pc.remoteArchive(node, []byte{askArchive})
 }
 
 // fencedArchiveOf is the archive of another node for as long as a session of that node lasts.
-func (m *Messages) fencedArchiveOf(node string, session uint64) remote.Archive {
-	return m.remoteArchive(node, binary.BigEndian.AppendUint64([]byte{askFenced}, session))
+func (pc *peerClient) fencedArchiveOf(node string, session uint64) remote.Archive {
+	return pc.remoteArchive(node, binary.BigEndian.AppendUint64([]byte{askFenced}, session))
 }
 
-func (m *Messages) remoteArchive(node string, header []byte) remote.Archive {
+func (pc *peerClient) remoteArchive(node string, header []byte) remote.Archive {
 	return remote.Archive{Ask: func(request []byte) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(m.life, askTimeout)
+		ctx, cancel := context.WithTimeout(pc.life, askTimeout)
 		defer cancel()
-		return m.Cluster.Ask(ctx, node, slices.Concat(header, request))
+		return pc.Cluster.Ask(ctx, node, slices.Concat(header, request))
 	}}
 }

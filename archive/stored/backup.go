@@ -13,19 +13,29 @@ import (
 	"innkeeper/cluster/ring"
 )
 
+// backupWriter exports the messages of the whole cluster.
+type backupWriter struct {
+	*env
+	eraser   *eraser
+	catalog  *catalog
+	client   *peerClient
+	verifier *verifier
+	guard    *damageGuard
+}
+
 // Backup gets ready to write the messages of all partitions, each as its owner has it. An error says why that is not possible now.
-func (m *Messages) Backup(ctx context.Context) (func(io.Writer) error, error) {
-	s := m.store.Load()
+func (bw *backupWriter) Backup(ctx context.Context) (func(io.Writer) error, error) {
+	s := bw.store.Load()
 	if s == nil {
 		return nil, errors.New("no messages are stored: no namespace has persist")
 	}
-	table := m.Cluster.Table()
+	table := bw.Cluster.Table()
 	from := make([]remote.Source, len(table.Slots))
 	for i, slot := range table.Slots {
 		var err error
 		at := place{table.Began, uint32(i)}
-		if from[i], err = m.ownerArchive(ctx, s, at, slot.Owner); err == nil {
-			err = m.awaitVerified(ctx, at, slot.Owner)
+		if from[i], err = bw.ownerArchive(ctx, s, at, slot.Owner); err == nil {
+			err = bw.verifier.awaitVerified(ctx, at, slot.Owner)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the messages of partition %d cannot be read on node %s: %w; try again later", i, slot.Owner, err)
@@ -37,44 +47,44 @@ func (m *Messages) Backup(ctx context.Context) (func(io.Writer) error, error) {
 			return err
 		}
 		for i, source := range from {
-			if err := m.backUpPart(ctx, w, source, ring.First(uint32(i), len(from)), ring.Last(uint32(i), len(from))); err != nil {
+			if err := bw.backUpPart(ctx, w, source, ring.First(uint32(i), len(from)), ring.Last(uint32(i), len(from))); err != nil {
 				return fmt.Errorf("partition %d: %w", i, err)
 			}
 			// The owner may have restarted, or have lost the partition and removed its copy, since the backup began.
-			if verified, err := m.isVerifiedOn(ctx, place{table.Began, uint32(i)}, table.Slots[i].Owner); !verified {
+			if verified, err := bw.verifier.isVerifiedOn(ctx, place{table.Began, uint32(i)}, table.Slots[i].Owner); !verified {
 				return errors.Join(fmt.Errorf("partition %d: the copy on node %s changed during the backup; try again", i, table.Slots[i].Owner), err)
 			}
 		}
-		m.Logger.Info("backup of messages written", "channels", w.Channels, "publishes", w.Publishes)
+		bw.Logger.Info("backup of messages written", "channels", w.Channels, "publishes", w.Publishes)
 		return w.Close()
 	}, nil
 }
 
 // ownerArchive is where all messages of a partition are.
-func (m *Messages) ownerArchive(ctx context.Context, s *archive.Store, at place, owner string) (remote.Source, error) {
+func (bw *backupWriter) ownerArchive(ctx context.Context, s *archive.Store, at place, owner string) (remote.Source, error) {
 	switch owner {
-	case m.Node:
-		if err := m.checkPartition(s, at); err != nil {
+	case bw.Node:
+		if err := bw.guard.checkPartition(s, at); err != nil {
 			return nil, err
 		}
-		m.mu.RLock()
-		defer m.mu.RUnlock()
-		if p := m.parts[at]; p != nil && len(p.lacks) > 0 {
+		bw.catalog.mu.RLock()
+		defer bw.catalog.mu.RUnlock()
+		if p := bw.catalog.parts[at]; p != nil && len(p.lacks) > 0 {
 			return nil, errFetching
 		}
 		// Reading in pages keeps a slow download from holding files open, which would delay erasure.
-		return remote.Archive{Ask: func(request []byte) ([]byte, error) { return remote.Serve(intactStore{m, s}, request) }}, nil
+		return remote.Archive{Ask: func(request []byte) ([]byte, error) { return remote.Serve(intactStore{bw.guard, s}, request) }}, nil
 	case "":
 		return nil, errors.New("it has no owner")
 	}
-	a, err := m.ask(ctx, owner, question{at, forever})
+	a, err := bw.client.ask(ctx, owner, question{at, forever})
 	if err == nil && a.older != withNobody {
 		err = errFetching
 	}
-	return m.archiveOf(owner), err
+	return bw.client.archiveOf(owner), err
 }
 
-func (m *Messages) backUpPart(ctx context.Context, w *dump.Writer, from remote.Source, first, last uint64) error {
+func (bw *backupWriter) backUpPart(ctx context.Context, w *dump.Writer, from remote.Source, first, last uint64) error {
 	var channels []archive.ChannelUsage
 	if err := from.Channels(first, last, archive.Channel{}, func(c archive.Channel, u archive.Usage) bool {
 		channels = append(channels, archive.ChannelUsage{Channel: c, Usage: u})
@@ -82,10 +92,11 @@ func (m *Messages) backUpPart(ctx context.Context, w *dump.Writer, from remote.S
 	}); err != nil {
 		return err
 	}
+	withoutDeleted := bw.eraser.withoutDeleted()
 	for _, one := range channels {
 		c := one.Channel
 		keep := one.Keep // of a namespace that lost persist, whose messages are there when it is back
-		if now := m.Persist(c.App, c.Name); now != (channel.Persist{}) {
+		if now := bw.Persist(c.App, c.Name); now != (channel.Persist{}) {
 			keep = keepOf(c.Name, now)
 		}
 		if keep == (archive.Keep{}) {
@@ -96,8 +107,8 @@ func (m *Messages) backUpPart(ctx context.Context, w *dump.Writer, from remote.S
 		}
 		var failed error
 		err := from.Read(c, archive.Range{}, func(at archive.Serial, data []byte) bool {
-			e, err := entryAt(at, data)
-			if err == nil {
+			e, err := withoutDeleted(c, at, data)
+			if err == nil && e.Data != nil {
 				err = w.Publish(e)
 			}
 			failed = err

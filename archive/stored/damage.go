@@ -83,10 +83,17 @@ type damageView struct {
 	repair          *repairState
 }
 
-func (m *Messages) viewDamage(s *archive.Store) damageView {
-	v := damageView{corruptions: s.Corruptions(), repair: &m.repair} // read first: the count changes after Damage does
+// damageGuard decides which reads a damaged store may answer.
+type damageGuard struct {
+	*env
+
+	repair repairState
+}
+
+func (dg *damageGuard) viewDamage(s *archive.Store) damageView {
+	v := damageView{corruptions: s.Corruptions(), repair: &dg.repair} // read first: the count changes after Damage does
 	if v.Damage = s.Damage(); v.Damage != nil {
-		v.table = m.Cluster.Table()
+		v.table = dg.Cluster.Table()
 	}
 	return v
 }
@@ -127,10 +134,10 @@ func (v damageView) pending() (list []place) {
 	return list
 }
 
-func (m *Messages) damagedPartitions(s *archive.Store) (damaged, unrepairable int) {
-	v := m.viewDamage(s)
+func (dg *damageGuard) damagedPartitions(s *archive.Store) (damaged, unrepairable int) {
+	v := dg.viewDamage(s)
 	for _, at := range v.pending() {
-		if damaged++; m.repair.get(v.corruptions, at).unrepairable {
+		if damaged++; dg.repair.get(v.corruptions, at).unrepairable {
 			unrepairable++
 		}
 	}
@@ -143,8 +150,8 @@ func isDamaged(err error) bool {
 }
 
 // checkPartition returns archive.ErrDamaged if a partition may be incomplete.
-func (m *Messages) checkPartition(s *archive.Store, at place) error {
-	v := m.viewDamage(s)
+func (dg *damageGuard) checkPartition(s *archive.Store, at place) error {
+	v := dg.viewDamage(s)
 	h := channel.Holders{Last: 1<<64 - 1} // the range of a partition of another layout is unknown
 	if at.layout == v.table.Began && int(at.part) < len(v.table.Slots) {
 		h = v.hashes(at)
@@ -157,7 +164,7 @@ func (m *Messages) checkPartition(s *archive.Store, at place) error {
 
 // readGuard keeps one read by this node from returning an incomplete result.
 type readGuard struct {
-	m           *Messages
+	dg          *damageGuard
 	store       *archive.Store
 	corruptions uint64
 	sources     []string // nodes that the read must include
@@ -165,22 +172,22 @@ type readGuard struct {
 }
 
 // guardRead fails if a channel may be incomplete and no other node is known to have the rest.
-func (m *Messages) guardRead(s *archive.Store, c archive.Channel) (readGuard, error) {
-	g := readGuard{m: m, store: s, corruptions: s.Corruptions()}
+func (dg *damageGuard) guardRead(s *archive.Store, c archive.Channel) (readGuard, error) {
+	g := readGuard{dg: dg, store: s, corruptions: s.Corruptions()}
 	if s.Damage() == nil {
 		return g, nil
 	}
-	g.changed = m.repair.nextChange()
-	v := m.viewDamage(s)
+	g.changed = dg.repair.nextChange()
+	v := dg.viewDamage(s)
 	if !v.affects(c.Hash, c.Hash) {
 		return g, nil
 	}
 	var p partitionRepair
 	if len(v.table.Slots) > 0 {
-		p = m.repair.get(v.corruptions, v.placeOf(c.Hash))
+		p = dg.repair.get(v.corruptions, v.placeOf(c.Hash))
 	}
 	if g.sources = p.sources; p.unrepairable {
-		return g, fmt.Errorf("channel %q is damaged on node %s, and %w: %s", c.Name, m.Node, channel.ErrDamaged, lossRemedy)
+		return g, fmt.Errorf("channel %q is damaged on node %s, and %w: %s", c.Name, dg.Node, channel.ErrDamaged, lossRemedy)
 	} else if p.sources == nil {
 		return g, g.retry()
 	}
@@ -190,7 +197,7 @@ func (m *Messages) guardRead(s *archive.Store, c archive.Channel) (readGuard, er
 // retry returns an error that makes the channel repeat the read when the repair has progressed.
 func (g readGuard) retry() error {
 	if g.changed == nil {
-		g.changed = g.m.repair.nextChange()
+		g.changed = g.dg.repair.nextChange()
 	}
 	return errors.Join(archive.ErrDamaged, channel.ErrDamaged, &channel.UnlocatedError{Nodes: []string{"its replicas"}, Known: g.changed})
 }
@@ -219,12 +226,12 @@ func (g readGuard) check(err error) error {
 
 // intactStore is a remote.Source that refuses to read what may be incomplete.
 type intactStore struct {
-	m     *Messages
+	dg    *damageGuard
 	store *archive.Store
 }
 
 func (i intactStore) guard(first, last uint64, read func() error) error {
-	v := i.m.viewDamage(i.store)
+	v := i.dg.viewDamage(i.store)
 	if v.affects(first, last) {
 		return archive.ErrDamaged
 	}

@@ -32,42 +32,33 @@ const (
 	deleteSlack = 2 * time.Minute
 )
 
+// deletionLog records deletions in the partition log and reports their progress on all members.
+type deletionLog struct {
+	*env
+	eraser *eraser
+}
+
 // Delete has all nodes delete messages, and waits for those that can be reached: their memory has none of them then, and their disks follow.
 // An empty channel or client is any.
-func (m *Messages) Delete(ctx context.Context, app, name, clientID string) error {
-	value, err := json.Marshal(channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: m.Clock.Now().UnixMilli()})
+func (dl *deletionLog) Delete(ctx context.Context, app, name, clientID string) error {
+	value, err := json.Marshal(channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: dl.Clock.Now().UnixMilli()})
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
-	version, err := m.Log.Put(ctx, tables.Put{Table: TableDeletions, Key: xid.New().String(), Value: value})
+	version, err := dl.Log.Put(ctx, tables.Put{Table: TableDeletions, Key: xid.New().String(), Value: value})
 	if err != nil {
 		return err
 	}
-	rows, _ := m.Log.Rows(TableDeletions)
+	rows, _ := dl.Log.Rows(TableDeletions)
 	for _, row := range rows {
 		var old channel.Forgotten
-		if json.Unmarshal(row.Value, &old) == nil && m.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletionsKept {
-			_, _ = m.Log.Delete(ctx, TableDeletions, row.Key) // the next deletion tries again
+		if json.Unmarshal(row.Value, &old) == nil && dl.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletionsKept {
+			_, _ = dl.Log.Delete(ctx, TableDeletions, row.Key) // the next deletion tries again
 		}
 	}
-	return m.Spread(ctx, TableDeletions, version)
-}
-
-// ApplyDeletions deletes messages in memory immediately, and has them erased from the disk in the background.
-func (m *Messages) ApplyDeletions(rows []tables.Row) {
-	var list []deletion
-	for _, row := range rows {
-		d := deletion{key: row.Key}
-		if err := json.Unmarshal(row.Value, &d.Forgotten); err != nil {
-			m.Logger.Error("a deletion of messages cannot be read", "key", row.Key, "err", err)
-			continue
-		}
-		m.forgetInMemory(d.Forgotten)
-		list = append(list, d)
-	}
-	m.erasure.set(list)
+	return dl.Spread(ctx, TableDeletions, version)
 }
 
 // Deletion is a deletion of messages with its progress.
@@ -82,14 +73,14 @@ type Deletion struct {
 type PendingErasure struct{ Node, Reason string }
 
 // Deletions asks all members about the deletions in the partition log, and returns those with the oldest first.
-func (m *Messages) Deletions(ctx context.Context) []Deletion {
-	rows, _ := m.Log.Rows(TableDeletions)
-	nodes := m.Cluster.Nodes()
+func (dl *deletionLog) Deletions(ctx context.Context) []Deletion {
+	rows, _ := dl.Log.Rows(TableDeletions)
+	nodes := dl.Cluster.Nodes()
 	slices.Sort(nodes)
 	statuses, failures := make([]erasureStatus, len(nodes)), make([]error, len(nodes))
 	var asking sync.WaitGroup
 	for i, node := range nodes {
-		asking.Go(func() { statuses[i], failures[i] = m.askErasure(ctx, node) })
+		asking.Go(func() { statuses[i], failures[i] = dl.askErasure(ctx, node) })
 	}
 	asking.Wait()
 	var list []Deletion
@@ -111,41 +102,22 @@ func (m *Messages) Deletions(ctx context.Context) []Deletion {
 	return list
 }
 
-func (m *Messages) askErasure(ctx context.Context, node string) (status erasureStatus, err error) {
+func (dl *deletionLog) askErasure(ctx context.Context, node string) (status erasureStatus, err error) {
 	switch {
-	case node == m.Node:
-		return m.erasureStatus(), nil
-	case !m.Cluster.IsLive(node):
+	case node == dl.Node:
+		return dl.eraser.erasureStatus(), nil
+	case !dl.Cluster.IsLive(node):
 		return status, errors.New("down")
-	case !m.Cluster.VerifiesMessages(node):
+	case !dl.Cluster.VerifiesMessages(node):
 		return status, errors.New("unreachable, or needs an upgrade")
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	b, err := m.Cluster.Ask(ctx, node, []byte{askErased})
+	b, err := dl.Cluster.Ask(ctx, node, []byte{askErased})
 	if err == nil {
 		err = json.Unmarshal(b, &status)
 	}
 	return status, err
-}
-
-// forgetInMemory deletes messages in memory, as long as that may have them.
-func (m *Messages) forgetInMemory(f channel.Forgotten) {
-	if m.Clock.Earliest().Sub(time.UnixMilli(f.UntilMs)) < m.Retention+time.Hour { // clocks differ
-		m.Forget(f)
-	}
-}
-
-// logged are the deletions in the log.
-func (m *Messages) logged() (list []channel.Forgotten) {
-	rows, _ := m.Log.Rows(TableDeletions)
-	for _, row := range rows {
-		var f channel.Forgotten
-		if json.Unmarshal(row.Value, &f) == nil { // ApplyDeletions logs the others
-			list = append(list, f)
-		}
-	}
-	return list
 }
 
 // deletionsOn are those in a list that concern a channel.
@@ -156,21 +128,4 @@ func deletionsOn(c archive.Channel, list []channel.Forgotten) (found []channel.F
 		}
 	}
 	return found
-}
-
-// withoutDeleted returns a remote.Plan.Entry that leaves out what was deleted: the other node may not have applied all deletions.
-func (m *Messages) withoutDeleted() func(archive.Channel, archive.Serial, []byte) (archive.Entry, error) {
-	all := m.logged()
-	var last archive.Channel
-	var deletions []channel.Forgotten // in last
-	return func(c archive.Channel, at archive.Serial, data []byte) (archive.Entry, error) {
-		if c != last {
-			last, deletions = c, deletionsOn(c, all)
-		}
-		e, err := entryAt(at, data)
-		if err == nil && len(deletions) > 0 {
-			e.Data, err = channel.Rewrite(data, deletions...)
-		}
-		return e, err
-	}
 }

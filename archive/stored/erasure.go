@@ -33,12 +33,15 @@ type deletion struct {
 // erasure holds the deletions that this node knows.
 type erasure struct {
 	known atomic.Pointer[[]deletion] // sorted by UntilMs
-	wake  chan struct{}
+	// unerased includes every known deletion whose messages may still be on this disk.
+	unerased atomic.Pointer[[]deletion]
+	wake     chan struct{}
 }
 
 func (e *erasure) set(list []deletion) {
 	slices.SortFunc(list, func(a, b deletion) int { return cmp.Compare(a.UntilMs, b.UntilMs) })
 	e.known.Store(&list)
+	e.unerased.Store(&list)
 	notify(e.wake)
 }
 
@@ -47,6 +50,31 @@ func (e *erasure) list() []deletion {
 		return *list
 	}
 	return nil
+}
+
+// redactor returns a function that applies deletions to the publishes of a channel as they are read; its result is nil for one that is
+// deleted. Another node may not have erased any deletion yet, and this one has not erased those that are pending.
+func (e *erasure) redactor(c archive.Channel, remote bool) func(data []byte) []byte {
+	list := e.unerased.Load()
+	if remote {
+		list = e.known.Load()
+	}
+	var matching []channel.Forgotten
+	if list != nil {
+		for i := range *list {
+			if d := &(*list)[i]; d.In(c.App, c.Name) {
+				matching = append(matching, d.Forgotten)
+			}
+		}
+	}
+	return func(data []byte) []byte {
+		if len(matching) > 0 {
+			if left, err := channel.Rewrite(data, matching...); err == nil { // the reader reports a publish that cannot be decoded
+				return left
+			}
+		}
+		return data
+	}
 }
 
 // filter implements archive.Options.Filter. It applies deletions to the publishes that a replica stream or a fetch delivers late. For a new
@@ -83,8 +111,15 @@ func isErased(s *archive.Store, key string) bool {
 	return bytes.Equal(mark, []byte{erasedMark})
 }
 
-func (m *Messages) pendingDeletions(s *archive.Store) []deletion {
-	return slices.DeleteFunc(slices.Clone(m.erasure.list()), func(d deletion) bool { return isErased(s, d.key) })
+// eraser applies deletions to this node's memory and files.
+type eraser struct {
+	*env
+
+	erasure erasure
+}
+
+func (er *eraser) pendingDeletions(s *archive.Store) []deletion {
+	return slices.DeleteFunc(slices.Clone(er.erasure.list()), func(d deletion) bool { return isErased(s, d.key) })
 }
 
 // erasureStatus is the answer to askErased.
@@ -103,10 +138,10 @@ func (s erasureStatus) erased(row tables.Row) bool {
 	return row.Version <= s.Version && !pending
 }
 
-func (m *Messages) erasureStatus() erasureStatus {
-	rows, version := m.Log.Rows(TableDeletions)
+func (er *eraser) erasureStatus() erasureStatus {
+	rows, version := er.Log.Rows(TableDeletions)
 	status := erasureStatus{Version: version}
-	if s := m.store.Load(); s != nil {
+	if s := er.store.Load(); s != nil {
 		for _, row := range rows {
 			if !isErased(s, row.Key) {
 				status.Pending = append(status.Pending, row.Key)
@@ -118,33 +153,35 @@ func (m *Messages) erasureStatus() erasureStatus {
 }
 
 // eraseDeleted erases pending deletions until the node stops. Deletions that arrive during one pass share the next.
-func (m *Messages) eraseDeleted(s *archive.Store) {
+func (er *eraser) eraseDeleted(s *archive.Store) {
 	for failed := false; ; {
-		pending := m.pendingDeletions(s)
+		unerased := er.erasure.unerased.Load()
+		pending := er.pendingDeletions(s)
+		er.erasure.unerased.CompareAndSwap(unerased, new(pending)) // unless new deletions have arrived
 		if len(pending) == 0 {
 			select {
-			case <-m.erasure.wake:
+			case <-er.erasure.wake:
 				continue
-			case <-m.life.Done():
+			case <-er.life.Done():
 				return
 			}
 		}
-		err := m.erase(s, pending)
-		if err != nil && !failed && m.life.Err() == nil && !errors.Is(err, archive.ErrDamaged) {
-			m.Logger.Warn("erasing deleted messages failed and will be retried", "err", err)
+		err := er.erase(s, pending)
+		if err != nil && !failed && er.life.Err() == nil && !errors.Is(err, archive.ErrDamaged) {
+			er.Logger.Warn("erasing deleted messages failed and will be retried", "err", err)
 		}
-		if failed = err != nil; failed && !m.pause(eraseRetry) {
+		if failed = err != nil; failed && !er.pause(eraseRetry) {
 			return
 		}
 	}
 }
 
-func (m *Messages) erase(s *archive.Store, pending []deletion) error {
+func (er *eraser) erase(s *archive.Store, pending []deletion) error {
 	corruptions := s.Corruptions()
 	if d := s.Damage(); d != nil && d.Salvaging {
 		return archive.ErrDamaged
 	}
-	if err := s.Sync(m.life); err != nil { // for the writes that passed the filter before it knew these deletions
+	if err := s.Sync(er.life); err != nil { // for the writes that passed the filter before it knew these deletions
 		return err
 	}
 	list := make([]channel.Forgotten, len(pending))
@@ -155,22 +192,22 @@ func (m *Messages) erase(s *archive.Store, pending []deletion) error {
 	channels := make([]int, len(pending))
 	err := s.Channels(0, math.MaxUint64, archive.Channel{}, func(c archive.Channel, u archive.Usage) bool {
 		if matching := deletionsOn(c, list); len(matching) > 0 {
-			failed = m.deleteIn(s, c, u.Keep, matching)
+			failed = er.deleteIn(s, c, u.Keep, matching)
 			for i := range list {
 				if list[i].In(c.App, c.Name) {
 					channels[i]++
 				}
 			}
 		}
-		return failed == nil && m.life.Err() == nil
+		return failed == nil && er.life.Err() == nil
 	})
-	if err := cmp.Or(err, failed, m.life.Err(), s.Sync(m.life)); err != nil {
+	if err := cmp.Or(err, failed, er.life.Err(), s.Sync(er.life)); err != nil {
 		return err
 	}
 	for _, f := range list {
-		m.forgetInMemory(f) // a new owner may have read them from this disk meanwhile
+		er.forgetInMemory(f) // a new owner may have read them from this disk meanwhile
 	}
-	if err := s.Purge(m.life); err != nil {
+	if err := s.Purge(er.life); err != nil {
 		return err
 	}
 	if s.Corruptions() != corruptions {
@@ -180,22 +217,22 @@ func (m *Messages) erase(s *archive.Store, pending []deletion) error {
 		if err := s.SetMark(deletionMark+d.key, []byte{erasedMark}, nil); err != nil {
 			return err
 		}
-		m.Logger.Info("messages were deleted from this node's disk", "app", d.App, "channel", d.Name, "client_id", d.ClientID, "channels", channels[i])
+		er.Logger.Info("messages were deleted from this node's disk", "app", d.App, "channel", d.Name, "client_id", d.ClientID, "channels", channels[i])
 	}
-	return s.Sync(m.life)
+	return s.Sync(er.life)
 }
 
 // deletePage is the number of publishes that deleteIn reads at a time.
 const deletePage = 1000
 
 // deleteIn queues the deletion of messages of a channel, which has the bounds keep.
-func (m *Messages) deleteIn(s *archive.Store, c archive.Channel, keep archive.Keep, deletions []channel.Forgotten) error {
-	if now := m.Persist(c.App, c.Name); now != (channel.Persist{}) {
+func (er *eraser) deleteIn(s *archive.Store, c archive.Channel, keep archive.Keep, deletions []channel.Forgotten) error {
+	if now := er.Persist(c.App, c.Name); now != (channel.Persist{}) {
 		keep = keepOf(c.Name, now) // otherwise what is left stays as long as the previous settings said
 	}
 	var rest archive.Range
 	var unreadable error
-	for read := deletePage; read == deletePage && m.life.Err() == nil; {
+	for read := deletePage; read == deletePage && er.life.Err() == nil; {
 		var changed []archive.Entry
 		read = 0
 		err := s.Read(c, rest, func(at archive.Serial, data []byte) bool {
@@ -214,17 +251,68 @@ func (m *Messages) deleteIn(s *archive.Store, c archive.Channel, keep archive.Ke
 			err = s.Write(c, keep, changed, nil)
 		}
 		if err == nil && s.Waiting() > eraseBacklog {
-			err = s.Sync(m.life)
+			err = s.Sync(er.life)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if unreadable != nil {
-		m.Logger.Error("some stored messages cannot be read, and are not deleted", "app", c.App, "channel", c.Name, "err", unreadable)
+		er.Logger.Error("some stored messages cannot be read, and are not deleted", "app", c.App, "channel", c.Name, "err", unreadable)
 	}
 	return nil
 }
 
 // eraseBacklog is the size of the write queue above which an erasure waits for the disk, so that publishes do not queue behind it.
 const eraseBacklog = 256 << 10
+
+// ApplyDeletions deletes messages in memory immediately, and has them erased from the disk in the background.
+func (er *eraser) ApplyDeletions(rows []tables.Row) {
+	var list []deletion
+	for _, row := range rows {
+		d := deletion{key: row.Key}
+		if err := json.Unmarshal(row.Value, &d.Forgotten); err != nil {
+			er.Logger.Error("a deletion of messages cannot be read", "key", row.Key, "err", err)
+			continue
+		}
+		er.forgetInMemory(d.Forgotten)
+		list = append(list, d)
+	}
+	er.erasure.set(list)
+}
+
+// forgetInMemory deletes messages in memory, as long as that may have them.
+func (er *eraser) forgetInMemory(f channel.Forgotten) {
+	if er.Clock.Earliest().Sub(time.UnixMilli(f.UntilMs)) < er.Retention+time.Hour { // clocks differ
+		er.Forget(f)
+	}
+}
+
+// logged are the deletions in the log.
+func (er *eraser) logged() (list []channel.Forgotten) {
+	rows, _ := er.Log.Rows(TableDeletions)
+	for _, row := range rows {
+		var f channel.Forgotten
+		if json.Unmarshal(row.Value, &f) == nil { // ApplyDeletions logs the others
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// withoutDeleted returns a remote.Plan.Entry that leaves out what was deleted: the other node may not have applied all deletions.
+func (er *eraser) withoutDeleted() func(archive.Channel, archive.Serial, []byte) (archive.Entry, error) {
+	all := er.logged()
+	var last archive.Channel
+	var deletions []channel.Forgotten // in last
+	return func(c archive.Channel, at archive.Serial, data []byte) (archive.Entry, error) {
+		if c != last {
+			last, deletions = c, deletionsOn(c, all)
+		}
+		e, err := entryAt(at, data)
+		if err == nil && len(deletions) > 0 {
+			e.Data, err = channel.Rewrite(data, deletions...)
+		}
+		return e, err
+	}
+}

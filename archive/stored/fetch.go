@@ -1,12 +1,12 @@
 package stored
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/archive"
@@ -25,10 +25,22 @@ const (
 	fetchWaits = 30 * time.Second
 )
 
+// fetcher copies the older messages of a partition from the nodes that have them.
+type fetcher struct {
+	*env
+	catalog *catalog
+	client  *peerClient
+	dedup   *deduplicator
+	eraser  *eraser
+
+	slots   chan struct{} // one for each partition that is being transferred
+	fetched atomic.Int64  // bytes
+}
+
 // fetch brings this disk in line with those of the nodes that have what p lacks.
-func (m *Messages) fetch(s *archive.Store, at place, p *part, v *verification) {
-	for !m.Cluster.Joined() { // who is a member is not known before
-		if !m.pause(fetchAgain) {
+func (fe *fetcher) fetch(s *archive.Store, at place, p *part, v *verification) {
+	for !fe.Cluster.Joined() { // who is a member is not known before
+		if !fe.pause(fetchAgain) {
 			return
 		}
 	}
@@ -40,47 +52,47 @@ func (m *Messages) fetch(s *archive.Store, at place, p *part, v *verification) {
 			}
 			complete = true
 		}
-		if !m.fetchAll(s, at, p, from) {
+		if !fe.fetchAll(s, at, p, from) {
 			return
 		}
 		complete = complete && from.older == withNobody && !from.none
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.parts[at] != p || m.life.Err() != nil {
+	fe.catalog.mu.Lock()
+	defer fe.catalog.mu.Unlock()
+	if fe.catalog.parts[at] != p || fe.life.Err() != nil {
 		return
 	}
 	v.fetchedFrom(p.lacks)
 	next := &part{since: p.readable()}
-	m.parts[at] = next
-	m.check(s.SetMark(at.mark(), next.encode(), nil))
+	fe.catalog.parts[at] = next
+	fe.check(s.SetMark(at.mark(), next.encode(), nil))
 }
 
 // fetchAll tries until everything is here that a source has, or the part is another one. It is false when the node ends.
-func (m *Messages) fetchAll(s *archive.Store, at place, p *part, from *source) bool {
+func (fe *fetcher) fetchAll(s *archive.Store, at place, p *part, from *source) bool {
 	began, again := time.Now(), fetchAgain
 	for told := false; ; {
-		limit := m.Patience()
-		found, err := m.find(from, limit > 0 && time.Since(began) >= limit)
+		limit := fe.Patience()
+		found, err := fe.find(from, limit > 0 && time.Since(began) >= limit)
 		if err == nil && found {
-			m.note(s, at, p)
-			if err = m.fetchFrom(s, at, p, from); err == nil && from.older == withAnother {
+			fe.catalog.note(s, at, p)
+			if err = fe.fetchFrom(s, at, p, from); err == nil && from.older == withAnother {
 				err = errFetching // until that node has them
 			}
 			began = time.Now() // that node was there until now, at least
 		}
-		m.setError(from, err)
-		if err == nil || m.life.Err() != nil || !m.isCurrent(at, p) {
-			return m.life.Err() == nil
+		fe.catalog.setError(from, err)
+		if err == nil || fe.life.Err() != nil || !fe.catalog.isCurrent(at, p) {
+			return fe.life.Err() == nil
 		}
 		if !told {
 			told = true
-			m.Logger.Info("older messages of a partition are on other nodes' disks, and cannot be fetched yet", "partition", at.part, "err", err)
+			fe.Logger.Info("older messages of a partition are on other nodes' disks, and cannot be fetched yet", "partition", at.part, "err", err)
 		}
 		if !errors.Is(err, errFetching) {
 			again = fetchAgain
 		}
-		if !m.pause(again) {
+		if !fe.pause(again) {
 			return false
 		}
 		again = min(2*again, fetchWaits)
@@ -97,21 +109,21 @@ const (
 // Settle waits until this disk has all that live nodes have for it: then each of those may be removed. It also returns when nothing arrives
 // for settleStill, and logs that. report receives the number of partitions that still lack messages and the reason, if one is known, each time
 // either changes. The error is that of ctx.
-func (m *Messages) Settle(ctx context.Context, report func(partitions int, why error)) error {
+func (fe *fetcher) Settle(ctx context.Context, report func(partitions int, why error)) error {
 	tick := time.NewTicker(settlePoll)
 	defer tick.Stop()
 	var last string
 	moved, left, fetched := time.Now(), 0, int64(0)
 	for {
-		n, why := m.arriving()
-		if bytes := m.fetched.Load(); n != left || bytes != fetched {
+		n, why := fe.catalog.arriving()
+		if bytes := fe.fetched.Load(); n != left || bytes != fetched {
 			moved, left, fetched = time.Now(), n, bytes
 		}
 		if n == 0 {
 			return nil
 		}
 		if time.Since(moved) >= settleStill {
-			m.Logger.Warn("stored messages of some partitions cannot be fetched now: remove no node before this one has them", "partitions", n, "err", why)
+			fe.Logger.Warn("stored messages of some partitions cannot be fetched now: remove no node before this one has them", "partitions", n, "err", why)
 			return nil
 		}
 		if now := fmt.Sprint(n, why); now != last {
@@ -126,38 +138,19 @@ func (m *Messages) Settle(ctx context.Context, report func(partitions int, why e
 	}
 }
 
-// arriving counts the partitions of which live nodes have messages that this disk lacks.
-func (m *Messages) arriving() (n int, why error) {
-	if m.store.Load() == nil && m.Known() {
-		return 0, nil // no namespace keeps anything
-	}
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	for at, p := range m.parts {
-		i := slices.IndexFunc(p.lacks, func(s *source) bool { return !s.none && slices.ContainsFunc(s.Nodes, m.Cluster.IsLive) })
-		if i >= 0 {
-			n++
-			why = cmp.Or(why, p.lacks[i].err)
-		} else if slices.ContainsFunc(m.unmerged(at), m.Cluster.IsLive) {
-			n++
-		}
-	}
-	return n, why
-}
-
 // find looks for a node that has what is lacking. It is false when there is nothing to be had, also because the nodes that do not answer are
 // given up.
-func (m *Messages) find(s *source, giveUp bool) (found bool, err error) {
+func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 	q, left := question{place{s.Layout, s.Part}, s.until}, false
 	var removed []string
 	best, bestNode := answer{}, ""
 	for _, node := range s.Nodes {
-		if !m.Cluster.KeepsMessages(node) || bestNode != "" && (best.older == withNobody || !m.Cluster.IsLive(node)) {
+		if !fe.Cluster.KeepsMessages(node) || bestNode != "" && (best.older == withNobody || !fe.Cluster.IsLive(node)) {
 			continue
 		}
-		a, failure := m.ask(m.life, node, q)
+		a, failure := fe.client.ask(fe.life, node, q)
 		if failure != nil {
-			if m.Cluster.IsMember(node) {
+			if fe.Cluster.IsMember(node) {
 				left = true
 			} else {
 				removed = append(removed, node)
@@ -170,9 +163,12 @@ func (m *Messages) find(s *source, giveUp bool) (found bool, err error) {
 			best, bestNode = a, node
 		}
 	}
+	if bestNode == "" && s.err != nil { // not at the first attempt: most fetches end quickly
+		best, bestNode = fe.findUpstream(q, err)
+	}
 	if bestNode != "" {
-		m.mu.Lock()
-		defer m.mu.Unlock()
+		fe.catalog.mu.Lock()
+		defer fe.catalog.mu.Unlock()
 		s.found(bestNode, best)
 		return true, nil
 	}
@@ -180,78 +176,103 @@ func (m *Messages) find(s *source, giveUp bool) (found bool, err error) {
 		return false, err
 	}
 	if left {
-		m.Logger.Error("stored messages are given up: no node that has them came back within channels.persist_wait", "partition", s.Part, "nodes", s.Nodes, "err", err)
+		fe.Logger.Error("stored messages are given up: no node that has them came back within channels.persist_wait", "partition", s.Part, "nodes", s.Nodes, "err", err)
 	}
 	if !left && len(removed) > 0 {
-		m.Logger.Warn("stored messages that only removed nodes have are given up", "partition", s.Part, "nodes", removed)
+		fe.Logger.Warn("stored messages that only removed nodes have are given up", "partition", s.Part, "nodes", removed)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	fe.catalog.mu.Lock()
+	defer fe.catalog.mu.Unlock()
 	s.found("", answer{}) // whatever was told before
 	return false, nil
 }
 
-// note writes down what was found out of a partition's sources.
-func (m *Messages) note(s *archive.Store, at place, p *part) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.parts[at] == p {
-		m.check(s.SetMark(at.mark(), p.encode(), nil))
+// findUpstream looks for the node from which a source is still fetching, so that a source that is short of space does not make the partition
+// unavailable. The refusal of the source names that node. It may lack the newest messages, so it counts as unverified: reads then include
+// all members, and a merge follows the fetch.
+func (fe *fetcher) findUpstream(q question, refusal error) (answer, string) {
+	if refusal == nil {
+		return answer{}, ""
 	}
+	for line := range strings.Lines(refusal.Error()) {
+		_, nodes, _ := strings.Cut(strings.TrimSpace(line), errFetching.Error()+" from ")
+		for node := range strings.SplitSeq(nodes, " or ") {
+			if node == fe.Node || !fe.Cluster.IsLive(node) {
+				continue
+			}
+			if a, err := fe.client.ask(fe.life, node, q); err == nil && a.since != (archive.Serial{}) && a.older == withNobody {
+				a.verified = false
+				return a, node
+			}
+		}
+	}
+	return answer{}, ""
 }
 
-// setError notes why messages cannot be fetched from a source at the moment.
-func (m *Messages) setError(from *source, err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	from.err = err
-}
-
-func (m *Messages) isCurrent(at place, p *part) bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.parts[at] == p
-}
-
-func (m *Messages) fetchFrom(s *archive.Store, at place, p *part, from *source) error {
+func (fe *fetcher) fetchFrom(s *archive.Store, at place, p *part, from *source) error {
 	select {
-	case m.slots <- struct{}{}:
-		defer func() { <-m.slots }()
-	case <-m.life.Done():
-		return m.life.Err()
+	case fe.slots <- struct{}{}:
+		defer func() { <-fe.slots }()
+	case <-fe.life.Done():
+		return fe.life.Err()
 	}
-	if !m.isCurrent(at, p) {
+	if !fe.catalog.isCurrent(at, p) {
 		return nil
 	}
-	if err := m.awaitRoom(s, at, p, from); err != nil {
+	if err := fe.awaitRoom(s, at, p, from); err != nil {
 		return err
 	}
-	plan := m.plan(s, at, p, from)
+	plan := fe.plan(s, at, p, from)
 	if from.verified {
 		plan.Whole = from.since
-		return remote.Fetch(m.life, s, m.fencedArchiveOf(from.node, from.session), plan)
+		return remote.Fetch(fe.life, s, fe.client.fencedArchiveOf(from.node, from.session), plan)
 	}
 	plan.Disputed = func(c archive.Channel, keep archive.Keep, kept []archive.Serial) error {
-		return m.removeRetried(s, c, keep, kept)
+		return fe.dedup.removeRetried(s, c, keep, kept)
 	}
-	return remote.Fetch(m.life, s, m.archiveOf(from.node), plan)
+	return remote.Fetch(fe.life, s, fe.client.archiveOf(from.node), plan)
 }
 
 // plan describes a transfer from a source that removes nothing from this disk.
-func (m *Messages) plan(s *archive.Store, at place, p *part, from *source) remote.Plan {
+func (fe *fetcher) plan(s *archive.Store, at place, p *part, from *source) remote.Plan {
 	return remote.Plan{
 		First: from.First, Last: from.Last, Until: from.until, Whole: archive.Serial{Ms: math.MaxInt64},
-		Entry: m.withoutDeleted(),
+		Entry: fe.eraser.withoutDeleted(),
 		Keep: func(c archive.Channel) (archive.Keep, bool) {
-			keep := m.Persist(c.App, c.Name)
+			keep := fe.Persist(c.App, c.Name)
 			return keepOf(c.Name, keep), keep != (channel.Persist{})
 		},
 		Pause: func(_ context.Context, bytes int) error {
-			m.fetched.Add(int64(bytes))
-			if !m.pause(time.Duration(bytes) * fetchesMax * time.Second / fetchRate) {
-				return m.life.Err()
+			fe.fetched.Add(int64(bytes))
+			if !fe.pause(time.Duration(bytes) * fetchesMax * time.Second / fetchRate) {
+				return fe.life.Err()
 			}
-			return m.awaitRoom(s, at, p, from)
+			return fe.awaitRoom(s, at, p, from)
 		},
 	}
+}
+
+// awaitRoom has a fetch pause while the disk has little room, so that new messages get the rest. The error says that the fetch is over.
+func (fe *fetcher) awaitRoom(s *archive.Store, at place, p *part, from *source) error {
+	least := uint64(roomFetched)
+	for {
+		free, total, err := fe.free(s)
+		if err != nil || free >= share(total, least) {
+			break
+		}
+		short := fmt.Errorf("%d of %d bytes are free on the disk of %s: make room, or keep messages for a shorter time", free, total, fe.Dir)
+		if least == roomFetched {
+			least = roomWarned // so that it does not stop again at once
+			fe.catalog.setError(from, short)
+			fe.Logger.Warn("the disk has little room: messages of a partition are fetched from other nodes when a seventh of it is free, or 14 GB", "partition", at.part, "err", short)
+		}
+		if !fe.pause(roomEvery) || !fe.catalog.isCurrent(at, p) {
+			return short
+		}
+	}
+	if least == roomWarned {
+		fe.catalog.setError(from, nil)
+		fe.Logger.Info("the disk has room again: messages of a partition are fetched", "partition", at.part)
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package stored
 
 import (
-	"errors"
 	"math"
 	"sync/atomic"
 	"time"
@@ -27,7 +26,6 @@ const (
 type maintenanceCounts struct {
 	scrubbed   atomic.Int64 // bytes
 	scrubbedAt atomic.Pointer[time.Time]
-	surplus    atomic.Int64 // partitions removed
 }
 
 func (c *maintenanceCounts) scrubAge() time.Duration {
@@ -37,47 +35,48 @@ func (c *maintenanceCounts) scrubAge() time.Duration {
 	return 0
 }
 
+// maintainer schedules compactions and scrubs.
+type maintainer struct {
+	*env
+	space *spaceMonitor
+
+	counts maintenanceCounts
+}
+
 // reclaimSpace returns the space of deleted messages to the file system until the node stops.
-func (m *Messages) reclaimSpace(s *archive.Store) {
+func (mt *maintainer) reclaimSpace(s *archive.Store) {
 	for {
-		if _, total, err := m.free(s); err == nil {
-			m.logFailure("allocating the ballast file failed", s.GrowBallast(share(total, roomWarned)))
+		if _, total, err := mt.free(s); err == nil {
+			mt.logFailure("allocating the ballast file failed", s.GrowBallast(share(total, roomWarned)))
 		}
-		if !m.pause(reclaimEvery) {
+		if !mt.pause(reclaimEvery) {
 			return
 		}
 		budget := reclaimBudget
-		if h := m.Health(); h.Full || h.Free < share(h.Total, roomWarned) {
+		if h := mt.space.Health(); h.Full || h.Free < share(h.Total, roomWarned) {
 			budget = math.MaxInt64
 		}
-		m.logFailure("compacting deleted messages failed and will be retried", s.Reclaim(m.life, budget))
+		mt.logFailure("compacting deleted messages failed and will be retried", s.Reclaim(mt.life, budget))
 	}
 }
 
 // scrub verifies the store's files periodically, so that corruption is found while another node still has an intact copy.
-func (m *Messages) scrub(s *archive.Store) {
-	m.counts.scrubbedAt.Store(new(time.Now()))
-	for pause := scrubMinPause; m.pause(pause); {
+func (mt *maintainer) scrub(s *archive.Store) {
+	mt.counts.scrubbedAt.Store(new(time.Now()))
+	for pause := scrubMinPause; mt.pause(pause); {
 		began, unpaced := time.Now(), 0
-		err := s.Scrub(m.life, func(bytes int) error {
-			m.counts.scrubbed.Add(int64(bytes))
+		err := s.Scrub(mt.life, func(bytes int) error {
+			mt.counts.scrubbed.Add(int64(bytes))
 			if unpaced += bytes; unpaced >= scrubRate/32 {
-				m.pause(time.Duration(unpaced) * time.Second / scrubRate)
+				mt.pause(time.Duration(unpaced) * time.Second / scrubRate)
 				unpaced = 0
 			}
-			return m.life.Err()
+			return mt.life.Err()
 		})
-		m.logFailure("scrubbing the message store failed and will be retried", err)
+		mt.logFailure("scrubbing the message store failed and will be retried", err)
 		if pause = scrubMinPause; err == nil {
-			m.counts.scrubbedAt.Store(new(time.Now()))
+			mt.counts.scrubbedAt.Store(new(time.Now()))
 			pause = min(max(scrubIdle*time.Since(began), scrubMinPause), scrubMaxPause)
 		}
-	}
-}
-
-// logFailure logs the error of a background task. The archive logs damage itself.
-func (m *Messages) logFailure(message string, err error) {
-	if err != nil && m.life.Err() == nil && !errors.Is(err, archive.ErrDamaged) {
-		m.Logger.Warn(message, "err", err)
 	}
 }

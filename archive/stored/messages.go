@@ -2,11 +2,12 @@
 // other nodes and fetches it in the background.
 //
 //   - messages.go: what Messages are made of, their start and end.
-//   - channel.go: what channels write and read: channel.Archive.
+//   - env.go, catalog.go: what the parts of Messages share, and what the disk has of each partition.
+//   - channel.go: what channels write.
 //   - part.go: what a disk has of a partition, and which nodes have the rest. Pure.
 //   - ask.go, fetch.go: what nodes ask one another, and how a disk gets what it lacks.
 //   - verify.go, union.go, retries.go: how a disk that may be stale is verified, and read in the meantime.
-//   - room.go: when no more can be kept.
+//   - room.go, bounds.go: when no more can be kept, and how changed limits are applied.
 //   - damage.go, repair.go: which reads a damaged store may answer, and how it is repaired from other nodes.
 //   - deletions.go, erasure.go: how messages are deleted on all nodes, and erased from this node's files.
 //   - surplus.go: removal of the copies that this node no longer needs.
@@ -21,10 +22,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"innkeeper/archive"
@@ -97,46 +95,61 @@ type Config struct {
 }
 
 // Messages are those on this node's disk. The archive is made when the first namespace keeps messages there: until then nothing is written,
-// and nothing waits.
+// and nothing waits. Messages itself opens and closes the archive and writes to it; the embedded parts do the rest.
 type Messages struct {
-	Config
-	store atomic.Pointer[archive.Store] // nil until then
-	room  room
+	*env
+	*catalog
+	*peerClient
+	*damageGuard
+	*eraser
+	*peerServer
+	*deduplicator
+	*fetcher
+	*verifier
+	*reader
+	*repairer
+	*deletionLog
+	*surplusRemover
+	*spaceMonitor
+	*maintainer
+	*boundsFollower
+	*backupWriter
+
+	end context.CancelFunc // ends life
 	// disk ends when the disk fails, for the reason why. The archive is not touched any more then, and what waits for it waits for ever.
 	disk     context.Context
 	diskFail context.CancelCauseFunc
 
-	opening sync.Mutex // held while the archive is opened or closed
+	opening sync.Mutex // held while the archive is opened or closed; taken before catalog.mu
 	closed  bool
+}
 
-	mu      sync.RWMutex // below opening
-	parts   map[place]*part
-	removed map[place]archive.Serial // the newest publish of each surplus copy that this process has removed
-
-	verifications map[place]*verification // guarded by mu
-	session       uint64                  // guarded by mu; see serveFenced
-	outages       outages
-	watched       watchList
-	recovered     atomic.Int64 // publishes merged from other nodes
-
-	repair  repairState
-	erasure erasure
-	counts  maintenanceCounts
-
-	life    context.Context
-	end     context.CancelFunc
-	running sync.WaitGroup
-	bounds  atomic.Pointer[map[string]channel.Persist]
-	changed chan struct{} // holds one token when they have changed
-	slots   chan struct{} // one for each partition that is being fetched
-	fetched atomic.Int64  // bytes, from other nodes
+// newMessages connects the parts.
+func newMessages(c Config) *Messages {
+	en := &env{Config: c}
+	m := &Messages{env: en}
+	m.catalog = &catalog{env: en, parts: map[place]*part{}, verifications: map[place]*verification{}, removed: map[place]archive.Serial{}, session: rand.Uint64()}
+	m.peerClient = &peerClient{env: en}
+	m.damageGuard = &damageGuard{env: en, repair: repairState{wake: make(chan struct{}, 1)}}
+	m.eraser = &eraser{env: en, erasure: erasure{wake: make(chan struct{}, 1)}}
+	m.peerServer = &peerServer{env: en, catalog: m.catalog, guard: m.damageGuard, eraser: m.eraser}
+	m.deduplicator = &deduplicator{env: en, eraser: m.eraser}
+	m.fetcher = &fetcher{env: en, catalog: m.catalog, client: m.peerClient, dedup: m.deduplicator, eraser: m.eraser, slots: make(chan struct{}, fetchesMax)}
+	m.verifier = &verifier{env: en, catalog: m.catalog, client: m.peerClient, fetcher: m.fetcher, dedup: m.deduplicator}
+	m.reader = &reader{env: en, eraser: m.eraser, catalog: m.catalog, client: m.peerClient, dedup: m.deduplicator, guard: m.damageGuard}
+	m.repairer = &repairer{env: en, catalog: m.catalog, client: m.peerClient, verifier: m.verifier, guard: m.damageGuard, eraser: m.eraser}
+	m.deletionLog = &deletionLog{env: en, eraser: m.eraser}
+	m.surplusRemover = &surplusRemover{env: en, catalog: m.catalog, client: m.peerClient, verifier: m.verifier}
+	m.spaceMonitor = &spaceMonitor{env: en}
+	m.maintainer = &maintainer{env: en, space: m.spaceMonitor}
+	m.boundsFollower = &boundsFollower{env: en, changed: make(chan struct{}, 1)}
+	m.backupWriter = &backupWriter{env: en, eraser: m.eraser, catalog: m.catalog, client: m.peerClient, verifier: m.verifier, guard: m.damageGuard}
+	return m
 }
 
 // Open opens the archive if there is one, and continues to fetch what it lacks.
 func Open(c Config) (*Messages, error) {
-	m := &Messages{Config: c, parts: map[place]*part{}, removed: map[place]archive.Serial{}, changed: make(chan struct{}, 1), slots: make(chan struct{}, fetchesMax)}
-	m.verifications, m.session = map[place]*verification{}, rand.Uint64()
-	m.repair.wake, m.erasure.wake = make(chan struct{}, 1), make(chan struct{}, 1)
+	m := newMessages(c)
 	m.life, m.end = context.WithCancel(context.Background())
 	m.disk, m.diskFail = context.WithCancelCause(context.Background())
 	if m.free == nil {
@@ -234,33 +247,6 @@ const (
 
 func (p place) mark() string { return fmt.Sprintf("%s%d/%d", partMark, p.layout, p.part) }
 
-// readMarks gets to know what the archive has, and has it used from then on.
-func (m *Messages) readMarks(s *archive.Store) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for at, p := range m.parts { // served already, while nothing was kept here
-		if p.had = (archive.Serial{}); m.Known() || len(p.lacks) == 0 {
-			*p = part{since: archive.Serial{Ms: m.Clock.Now().UnixMilli()}}
-		}
-		if err := s.SetMark(at.mark(), p.encode(), nil); err != nil {
-			return err
-		}
-	}
-	err := s.Marks(partMark, func(name string, value []byte) {
-		var at place
-		if _, err := fmt.Sscanf(strings.TrimPrefix(name, partMark), "%d/%d", &at.layout, &at.part); err != nil || m.parts[at] != nil {
-			return
-		}
-		if p := readPart(value); p != nil {
-			m.parts[at] = p
-		}
-	})
-	if err == nil {
-		m.store.Store(s)
-	}
-	return err
-}
-
 // Close waits until all is on disk. When the disk has failed it returns the reason without waiting.
 func (m *Messages) Close() error {
 	m.end()
@@ -278,25 +264,6 @@ func (m *Messages) close() error {
 	return nil
 }
 
-// check ends the node when the disk failed. A closed archive is no failure: the node is about to end. Neither is a damaged one:
-// it is being repaired.
-func (m *Messages) check(err error) (ok bool) {
-	if err != nil && !errors.Is(err, archive.ErrClosed) && !errors.Is(err, archive.ErrDamaged) {
-		m.Fail(err)
-	}
-	return err == nil
-}
-
-// pause waits. It is false when the node ends.
-func (m *Messages) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-m.life.Done():
-		return false
-	}
-}
-
 // notify leaves a token in a channel of capacity 1.
 func notify(wake chan<- struct{}) {
 	select {
@@ -305,21 +272,11 @@ func notify(wake chan<- struct{}) {
 	}
 }
 
-// awaitJoin waits until this node has caught up with the partition log. It returns false when the node stops.
-func (m *Messages) awaitJoin() bool {
-	for !m.Cluster.Joined() {
-		if !m.pause(fetchAgain) {
-			return false
-		}
-	}
-	return true
-}
-
 // Stats are for the metrics.
 type Stats struct {
 	Sums      []archive.Sum // by app and namespace
 	DiskBytes uint64
-	Fetching  int   // see Messages.Fetching
+	Fetching  int   // see catalog.Fetching
 	Fetched   int64 // bytes, from other nodes
 	Refuses   bool  // there is no room for more
 
@@ -347,20 +304,8 @@ func (m *Messages) Stats() *Stats {
 	return &Stats{
 		Unverified: m.unverified(), Recovered: m.recovered.Load(), Sums: s.Sums(), DiskBytes: s.DiskBytes(), Fetching: m.Fetching(), Fetched: m.fetched.Load(), Refuses: m.Full(""),
 		Corruptions: s.Corruptions(), Damaged: damaged, Unrepairable: unrepairable, Scrubbed: m.counts.scrubbed.Load(), ScrubAge: m.counts.scrubAge(),
-		DeletionsPending: len(m.pendingDeletions(s)), Reclaimable: s.Reclaimable(), SurplusRemoved: m.counts.surplus.Load(), Health: m.Health(),
+		DeletionsPending: len(m.pendingDeletions(s)), Reclaimable: s.Reclaimable(), SurplusRemoved: m.removedCopies.Load(), Health: m.Health(),
 	}
-}
-
-// Fetching counts the partitions of which other nodes have messages that this disk lacks.
-func (m *Messages) Fetching() (n int) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	for at, p := range m.parts {
-		if len(p.lacks) > 0 || slices.ContainsFunc(m.unmerged(at), m.Cluster.IsLive) {
-			n++
-		}
-	}
-	return n
 }
 
 // Largest are the channels that take most of this disk, the largest first.

@@ -22,14 +22,14 @@ type place struct {
 }
 
 // part is what this node's disk has of a partition: everything behind since, and everything from had up to when this node was last in sync
-// before that. Guarded by Messages.mu, and replaced, never changed, but for what is found out of its sources.
+// before that. Guarded by catalog.mu, and replaced, never changed, but for what is found out of its sources.
 type part struct {
 	since, had archive.Serial
 	lacks      []*source // who has the rest, the latest first; nil: nobody
 }
 
 // source are nodes each of which had everything of a partition up to until, when this node began. The rest is of the one that answered:
-// guarded by Messages.mu.
+// guarded by catalog.mu.
 type source struct {
 	channel.Holders
 	until archive.Serial
@@ -64,7 +64,7 @@ func newSource(h channel.Holders, until archive.Serial) *source {
 	return &source{Holders: h, until: until, known: make(chan struct{})}
 }
 
-// found notes which node has what; "" is none. Messages.mu is held.
+// found notes which node has what; "" is none. catalog.mu is held.
 func (s *source) found(node string, a answer) {
 	s.node, s.answer, s.none = node, a, node == ""
 	if !s.isKnown() {

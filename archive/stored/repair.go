@@ -25,51 +25,61 @@ const lossRemedy = "start the nodes that are down, restore a backup, or run `inn
 // forever is later than every publish.
 var forever = archive.Serial{Ms: 1 << 62}
 
+// repairer restores what a damaged store has lost.
+type repairer struct {
+	*env
+	catalog  *catalog
+	client   *peerClient
+	verifier *verifier
+	guard    *damageGuard
+	eraser   *eraser
+}
+
 // repairDamage repairs the store whenever it is damaged, until the node stops.
-func (m *Messages) repairDamage(s *archive.Store) {
-	for m.life.Err() == nil {
+func (rp *repairer) repairDamage(s *archive.Store) {
+	for rp.life.Err() == nil {
 		if s.Damage() == nil {
 			select {
-			case <-m.repair.wake:
-			case <-m.life.Done():
+			case <-rp.guard.repair.wake:
+			case <-rp.life.Done():
 			}
 			continue
 		}
-		m.mu.Lock()
-		m.session = rand.Uint64() // ends the fenced transfers from the damaged database
-		m.mu.Unlock()
-		if !m.awaitJoin() {
+		rp.catalog.mu.Lock()
+		rp.catalog.session = rand.Uint64() // ends the fenced transfers from the damaged database
+		rp.catalog.mu.Unlock()
+		if !rp.awaitJoin() {
 			return
 		}
 		// Reads need sources while the salvage and the transfers are still running.
 		var locating sync.WaitGroup
 		done := make(chan struct{})
-		locating.Go(func() { m.locateSources(s, done) })
-		r := repairer{m: m, store: s}
-		for !r.step() && m.pause(repairEvery) {
+		locating.Go(func() { rp.locateSources(s, done) })
+		r := repairRun{rp: rp, store: s}
+		for !r.step() && rp.pause(repairEvery) {
 		}
 		close(done)
 		locating.Wait()
-		m.repair.wakeReaders()
+		rp.guard.repair.wakeReaders()
 	}
 }
 
 // locateSources keeps the sources of the damaged partitions up to date.
-func (m *Messages) locateSources(s *archive.Store, done <-chan struct{}) {
+func (rp *repairer) locateSources(s *archive.Store, done <-chan struct{}) {
 	for pause := repairEvery; ; {
-		v, silent := m.viewDamage(s), map[string]bool{}
-		_, unrepairable := m.damagedPartitions(s)
+		v, silent := rp.guard.viewDamage(s), map[string]bool{}
+		_, unrepairable := rp.guard.damagedPartitions(s)
 		for _, at := range v.pending() {
-			was := m.repair.get(v.corruptions, at).sources
-			if was != nil && !slices.ContainsFunc(was, func(node string) bool { return !m.Cluster.IsLive(node) }) {
+			was := rp.guard.repair.get(v.corruptions, at).sources
+			if was != nil && !slices.ContainsFunc(was, func(node string) bool { return !rp.Cluster.IsLive(node) }) {
 				continue
 			}
-			sources := m.findSources(at, silent)
-			m.repair.update(v.corruptions, at, func(p *partitionRepair) {
+			sources := rp.findSources(at, silent)
+			rp.guard.repair.update(v.corruptions, at, func(p *partitionRepair) {
 				p.sources, p.unrepairable = sources, p.unrepairable && sources == nil
 			})
 			if sources != nil {
-				m.repair.wakeReaders()
+				rp.guard.repair.wakeReaders()
 			}
 		}
 		if pause = repairEvery; unrepairable > 0 {
@@ -94,18 +104,18 @@ const (
 )
 
 // askCopy records in silent the nodes that do not answer, and does not ask them again.
-func (m *Messages) askCopy(node string, at place, silent map[string]bool) copyState {
-	if !m.Cluster.KeepsMessages(node) {
+func (rp *repairer) askCopy(node string, at place, silent map[string]bool) copyState {
+	if !rp.Cluster.KeepsMessages(node) {
 		return copyPartial
 	}
-	if silent[node] || !m.Cluster.IsLive(node) {
+	if silent[node] || !rp.Cluster.IsLive(node) {
 		return copyUnknown
 	}
-	a, err := m.ask(m.life, node, question{at, forever})
+	a, err := rp.client.ask(rp.life, node, question{at, forever})
 	state := copyComplete
 	if err == nil && a.older == withAsker {
 		state = copyFormer
-		a, err = m.ask(m.life, node, question{at, a.since})
+		a, err = rp.client.ask(rp.life, node, question{at, a.since})
 	}
 	switch {
 	case err == nil && a.since != (archive.Serial{}) && a.older == withNobody:
@@ -119,22 +129,22 @@ func (m *Messages) askCopy(node string, at place, silent map[string]bool) copySt
 
 // findSources returns nodes that together have every acknowledged message of a partition, or nil. One complete in-sync replica is enough.
 // Otherwise all other members are needed, and at least one of them must have replicated the whole partition.
-func (m *Messages) findSources(at place, silent map[string]bool) []string {
-	isSelf := func(node string) bool { return node == m.Node }
+func (rp *repairer) findSources(at place, silent map[string]bool) []string {
+	isSelf := func(node string) bool { return node == rp.Node }
 	states := map[string]copyState{}
-	for _, node := range slices.DeleteFunc(m.InSync(at.layout, at.part), isSelf) {
-		if states[node] = m.askCopy(node, at, silent); states[node] == copyComplete {
+	for _, node := range slices.DeleteFunc(rp.InSync(at.layout, at.part), isSelf) {
+		if states[node] = rp.askCopy(node, at, silent); states[node] == copyComplete {
 			return []string{node}
 		}
 	}
-	if m.Replicas == 0 {
+	if rp.Replicas == 0 {
 		return nil
 	}
-	others, replicated := slices.DeleteFunc(m.Cluster.Nodes(), isSelf), false
+	others, replicated := slices.DeleteFunc(rp.Cluster.Nodes(), isSelf), false
 	for _, node := range others {
 		state, asked := states[node]
 		if !asked {
-			state = m.askCopy(node, at, silent)
+			state = rp.askCopy(node, at, silent)
 		}
 		if state == copyUnknown {
 			return nil
@@ -144,12 +154,12 @@ func (m *Messages) findSources(at place, silent map[string]bool) []string {
 	if !replicated {
 		return nil
 	}
-	return slices.DeleteFunc(others, func(node string) bool { return !m.Cluster.KeepsMessages(node) })
+	return slices.DeleteFunc(others, func(node string) bool { return !rp.Cluster.KeepsMessages(node) })
 }
 
-// repairer salvages a damaged store and copies what it lost from other nodes.
-type repairer struct {
-	m     *Messages
+// repairRun is one repair, from the salvage to the last transfer.
+type repairRun struct {
+	rp    *repairer
 	store *archive.Store
 
 	damage     *archive.Damage // the result of the last salvage
@@ -160,14 +170,14 @@ type repairer struct {
 }
 
 // step makes one attempt, and reports whether the store is intact.
-func (r *repairer) step() bool {
-	m, s := r.m, r.store
+func (r *repairRun) step() bool {
+	rp, s := r.rp, r.store
 	if d := s.Damage(); d != nil && d.Salvaging && !r.salvage() {
 		return false
 	}
-	v := m.viewDamage(s)
+	v := rp.guard.viewDamage(s)
 	if v.Damage == nil {
-		m.Logger.Info("message store repaired: all messages were salvaged from its own files")
+		rp.Logger.Info("message store repaired: all messages were salvaged from its own files")
 		return true
 	}
 	if v.Salvaging || len(v.table.Slots) == 0 {
@@ -178,7 +188,7 @@ func (r *repairer) step() bool {
 	}
 	var stuck []place
 	for _, at := range v.pending() {
-		if sources := m.repair.get(v.corruptions, at).sources; sources == nil {
+		if sources := rp.guard.repair.get(v.corruptions, at).sources; sources == nil {
 			stuck = append(stuck, at)
 		} else {
 			r.copyFrom(v, at, sources)
@@ -187,65 +197,65 @@ func (r *repairer) step() bool {
 	if len(stuck) > 0 && time.Since(r.since) >= repairGrace {
 		r.handleStuck(v, stuck)
 	}
-	if len(v.pending()) > 0 || s.Resolve(m.life, v.Damage) != nil {
+	if len(v.pending()) > 0 || s.Resolve(rp.life, v.Damage) != nil {
 		return false
 	}
-	m.Logger.Info("message store repaired")
+	rp.Logger.Info("message store repaired")
 	return true
 }
 
-func (r *repairer) salvage() bool {
-	m := r.m
-	withoutDeleted := m.withoutDeleted() // an unreadable tombstone must not bring deleted messages back
-	err := r.store.Salvage(m.life, archive.SalvagePlan{
+func (r *repairRun) salvage() bool {
+	rp := r.rp
+	withoutDeleted := rp.eraser.withoutDeleted() // an unreadable tombstone must not bring deleted messages back
+	err := r.store.Salvage(rp.life, archive.SalvagePlan{
 		Entry: withoutDeleted,
-		Keep:  func(c archive.Channel) archive.Keep { return keepOf(c.Name, m.Persist(c.App, c.Name)) },
+		Keep:  func(c archive.Channel) archive.Keep { return keepOf(c.Name, rp.Persist(c.App, c.Name)) },
 	})
 	if err != nil && err.Error() != r.lastFailed {
 		r.lastFailed = err.Error()
-		m.logFailure("salvaging the message store failed and will be retried", err)
+		rp.logFailure("salvaging the message store failed and will be retried", err)
 	}
-	m.repair.wakeReaders()
+	rp.guard.repair.wakeReaders()
 	return err == nil
 }
 
 // copyFrom repairs a partition from its sources.
-func (r *repairer) copyFrom(v damageView, at place, sources []string) {
-	m := r.m
-	m.mu.RLock()
-	held := m.parts[at] != nil // otherwise this node claims no copy, and fetches one when it needs it
-	m.mu.RUnlock()
+func (r *repairRun) copyFrom(v damageView, at place, sources []string) {
+	rp := r.rp
+	rp.catalog.mu.RLock()
+	held := rp.catalog.parts[at] != nil // otherwise this node claims no copy, and fetches one when it needs it
+	rp.catalog.mu.RUnlock()
 	for i := 0; held && i < len(sources); i++ {
-		if err := m.mergeFrom(r.store, at, sources[i], m.archiveOf(sources[i]), v.hashes(at)); err != nil {
-			m.Logger.Debug("repairing a partition failed and will be retried", "partition", at.part, "from", sources[i], "err", err)
-			m.repair.update(v.corruptions, at, func(p *partitionRepair) { p.sources = nil })
+		if err := rp.verifier.mergeFrom(r.store, at, sources[i], rp.client.archiveOf(sources[i]), v.hashes(at)); err != nil {
+			rp.Logger.Debug("repairing a partition failed and will be retried", "partition", at.part, "from", sources[i], "err", err)
+			rp.guard.repair.update(v.corruptions, at, func(p *partitionRepair) { p.sources = nil })
 			return
 		}
 	}
-	m.markRepaired(v, at)
+	rp.markRepaired(v, at)
 }
 
 // markRepaired lets a partition be read again. Its verification starts over, because the lost database may have held merged messages.
-func (m *Messages) markRepaired(v damageView, at place) {
-	m.mu.Lock()
-	if m.verifications[at] != nil {
-		m.startMerge(at)
+func (rp *repairer) markRepaired(v damageView, at place) {
+	rp.catalog.mu.Lock()
+	if rp.catalog.verifications[at] != nil {
+		rp.verifier.startMerge(at)
 	}
-	m.mu.Unlock()
-	m.repair.update(v.corruptions, at, func(p *partitionRepair) { *p = partitionRepair{repaired: true} })
-	m.repair.wakeReaders()
+	rp.catalog.mu.Unlock()
+	rp.guard.repair.update(v.corruptions, at, func(p *partitionRepair) { *p = partitionRepair{repaired: true} })
+	rp.guard.repair.wakeReaders()
 }
 
 // handleStuck deals with the partitions that have no sources.
-func (r *repairer) handleStuck(v damageView, stuck []place) {
-	m := r.m
+func (r *repairRun) handleStuck(v damageView, stuck []place) {
+	rp := r.rp
 	if time.Since(r.scavenged) >= repairGrace {
 		stuck = slices.DeleteFunc(stuck, func(at place) bool { return r.scavenge(v, at) })
 		r.scavenged = time.Now()
 	}
 	var channels []string
 	for _, at := range stuck {
-		m.repair.update(v.corruptions, at, func(p *partitionRepair) { p.unrepairable = p.sources == nil && !p.repaired })
+		rp.guard.repair.update(v.corruptions, at, func(p *partitionRepair) { p.unrepairable = p.sources == nil && !p.repaired })
 		for _, c := range v.Within(v.hashes(at).First, v.hashes(at).Last) {
 			channels = append(channels, c.App+"/"+c.Name)
 		}
@@ -253,25 +263,25 @@ func (r *repairer) handleStuck(v damageView, stuck []place) {
 	if v.Unknown {
 		channels = []string{"any"}
 	}
-	if limit := m.Patience(); limit > 0 && time.Since(r.since) >= limit {
-		_, _ = m.AcceptLoss() // it fails only if there is new damage, which the next step handles
+	if limit := rp.Patience(); limit > 0 && time.Since(r.since) >= limit {
+		_, _ = rp.AcceptLoss() // it fails only if there is new damage, which the next step handles
 	} else if len(stuck) > 0 && time.Since(r.reminded) >= repairReminder {
 		r.reminded = time.Now()
-		m.Logger.Error("stored messages are damaged and no intact copy is reachable, so the affected channels are unavailable: "+lossRemedy,
+		rp.Logger.Error("stored messages are damaged and no intact copy is reachable, so the affected channels are unavailable: "+lossRemedy,
 			"partitions", len(stuck), "channels", channels[:min(len(channels), 20)])
 	}
 }
 
 // scavenge merges whatever the live members have of a partition, even if they are stale or damaged themselves. It reports whether that has
 // provably restored every lost channel.
-func (r *repairer) scavenge(v damageView, at place) bool {
-	m, hashes := r.m, v.hashes(at)
-	for _, node := range m.Cluster.Nodes() {
-		if node == m.Node || !m.Cluster.IsLive(node) || !m.Cluster.KeepsMessages(node) {
+func (r *repairRun) scavenge(v damageView, at place) bool {
+	rp, hashes := r.rp, v.hashes(at)
+	for _, node := range rp.Cluster.Nodes() {
+		if node == rp.Node || !rp.Cluster.IsLive(node) || !rp.Cluster.KeepsMessages(node) {
 			continue
 		}
-		if err := m.mergeFrom(r.store, at, node, m.archiveOf(node), hashes); isDamaged(err) {
-			_ = m.mergeFrom(r.store, at, node, m.remoteArchive(node, []byte{askSalvaged}), hashes) // the check below decides
+		if err := rp.verifier.mergeFrom(r.store, at, node, rp.client.archiveOf(node), hashes); isDamaged(err) {
+			_ = rp.verifier.mergeFrom(r.store, at, node, rp.client.remoteArchive(node, []byte{askSalvaged}), hashes) // the check below decides
 		}
 	}
 	if v.Unknown {
@@ -282,33 +292,33 @@ func (r *repairer) scavenge(v damageView, at place) bool {
 			return false
 		}
 	}
-	m.markRepaired(v, at)
+	rp.markRepaired(v, at)
 	return true
 }
 
 // AcceptLoss gives up the damaged messages of which no copy is reachable, and returns the number of partitions that become available.
 // Clients that resume from an earlier position in those partitions are notified that messages may be missing.
-func (m *Messages) AcceptLoss() (partitions int, err error) {
-	s := m.store.Load()
+func (rp *repairer) AcceptLoss() (partitions int, err error) {
+	s := rp.store.Load()
 	if s == nil {
 		return 0, nil
 	}
-	v := m.viewDamage(s)
+	v := rp.guard.viewDamage(s)
 	for _, at := range v.pending() {
-		if !m.repair.get(v.corruptions, at).unrepairable || v.Salvaging {
+		if !rp.guard.repair.get(v.corruptions, at).unrepairable || v.Salvaging {
 			continue
 		}
-		m.mu.Lock()
-		if p := m.parts[at]; p != nil && len(p.lacks) == 0 {
-			m.parts[at] = &part{since: later(p.since, archive.Serial{Ms: m.Clock.Now().UnixMilli()})}
-			m.check(s.SetMark(at.mark(), m.parts[at].encode(), nil))
+		rp.catalog.mu.Lock()
+		if p := rp.catalog.parts[at]; p != nil { // the merge that follows replaces an unfinished fetch
+			rp.catalog.parts[at] = &part{since: later(p.since, archive.Serial{Ms: rp.Clock.Now().UnixMilli()})}
+			rp.check(s.SetMark(at.mark(), rp.catalog.parts[at].encode(), nil))
 		}
-		m.mu.Unlock()
-		m.markRepaired(v, at)
+		rp.catalog.mu.Unlock()
+		rp.markRepaired(v, at)
 		partitions++
 	}
 	if partitions > 0 {
-		m.Logger.Error("damaged stored messages were given up", "partitions", partitions)
+		rp.Logger.Error("damaged stored messages were given up", "partitions", partitions)
 	} else if v.Damage != nil {
 		return 0, errors.New("the automatic repair is still running, and has not found any message to be lost; try again later")
 	}

@@ -317,3 +317,66 @@ func TestSurplusCopyIsRemovedOnlyWhenItIsSafe(t *testing.T) {
 		w.alone("a", numbers(1, 40, 1))
 	})
 }
+
+// c is the only source that d knows, has the newest message alone, and has no room to fetch the older ones from b.
+func TestFetchFollowsASourceThatCannotFinish(t *testing.T) {
+	inFakeTime(t, func(w *world) {
+		w.fill("c", 8)
+		w.start("c")
+		w.joins("c", 40, "b")
+		w.publish(41, 41, "c")
+		w.start("d")
+		w.joins("d", 50, "c")
+		time.Sleep(3 * time.Second)
+		w.alone("d", numbers(1, 41, 1))
+		if since := w.runs["d"].Since(1, 0); since != w.at(0) {
+			w.Errorf("d is complete since %v", since)
+		}
+	})
+}
+
+func TestDeletedTextIsNotReadBeforeItIsErased(t *testing.T) {
+	inFakeTime(t, func(w *world) {
+		w.deletes("alice", 40)
+		rows, _ := w.log.Rows(TableDeletions)
+		w.fill("c", 8)
+		w.start("c").ApplyDeletions(rows)
+		w.joins("c", 50, "b") // b has not applied the deletion
+		time.Sleep(time.Second)
+		a, blocked := w.runs["a"], make(chan struct{})
+		a.Flush(func() { <-blocked }) // holds up the erasure
+		synctest.Wait()
+		a.ApplyDeletions(rows)
+		for _, node := range []string{"a", "c"} {
+			if got := w.read(node, channel.StoredRange{}, 0); got != numbers(2, 40, 2) {
+				w.Errorf("%s returns %s", node, got)
+			}
+		}
+		close(blocked)
+
+		w.place("b", "a")
+		var file bytes.Buffer
+		write, err := a.Backup(w.Context())
+		if err == nil {
+			err = write(&file)
+		}
+		if n, failed := Restore(&file, w.TempDir()); err != nil || failed != nil || n.Publishes != 20 {
+			w.Errorf("the backup has %d publishes: %v, %v", n.Publishes, err, failed)
+		}
+	})
+}
+
+func TestClaimsOfEarlierLayoutsAreRetired(t *testing.T) {
+	inFakeTime(t, func(w *world) {
+		a := w.runs["a"]
+		w.await("mark", func(done func()) { a.SetSince(0, 3, w.at(0), nil, done) })
+		w.cut("b", true)
+		if time.Sleep(2 * surplusEvery); a.Since(0, 3) != w.at(0) {
+			w.Error("the claim was dropped while a current partition lacks a replica")
+		}
+		w.cut("b", false)
+		if time.Sleep(2 * surplusEvery); a.Since(0, 3) != (channel.Stamp{}) {
+			w.Error("the claim is still there")
+		}
+	})
+}

@@ -15,14 +15,22 @@ import (
 // client's retry under a new serial, and merging the two disks would store the message twice. Every node applies the same rule to such a pair:
 // it keeps the later publish, which is the one that was acknowledged.
 
+// deduplicator removes the earlier copy of a publish that was stored twice.
+type deduplicator struct {
+	*env
+	eraser *eraser
+
+	watched watchList
+}
+
 // retryWindow is the longest time for which an owner recognizes a retry.
-func (m *Messages) retryWindow() time.Duration { return max(m.Retention, m.IDRetention) }
+func (dd *deduplicator) retryWindow() time.Duration { return max(dd.Retention, dd.IDRetention) }
 
 // isRetry reports whether a publish at second repeats one with the same id at first.
-func (m *Messages) isRetry(id channel.PublishID, first, second archive.Serial) bool {
-	window := m.Retention
+func (dd *deduplicator) isRetry(id channel.PublishID, first, second archive.Serial) bool {
+	window := dd.Retention
 	if id.FromConnection() {
-		window = m.retryWindow()
+		window = dd.retryWindow()
 	}
 	return first.Less(second) && second.Ms-first.Ms < window.Milliseconds()
 }
@@ -34,7 +42,7 @@ func around(first, last archive.Serial, by time.Duration) archive.Range {
 
 // removeRetried removes the earlier publish of each retried pair in which at least one is disputed, that is, was found on only one of two
 // disks. disputed is sorted.
-func (m *Messages) removeRetried(s *archive.Store, c archive.Channel, keep archive.Keep, disputed []archive.Serial) error {
+func (dd *deduplicator) removeRetried(s *archive.Store, c archive.Channel, keep archive.Keep, disputed []archive.Serial) error {
 	isDisputed := make(map[archive.Serial]bool, len(disputed))
 	for _, at := range disputed {
 		isDisputed[at] = true
@@ -43,7 +51,7 @@ func (m *Messages) removeRetried(s *archive.Store, c archive.Channel, keep archi
 	newest := disputed[max(len(disputed)-watchedPerChannel, 0):]
 	err := s.Read(c, around(newest[0], newest[len(newest)-1], 0), func(at archive.Serial, data []byte) bool {
 		if id, ok := channel.PublishIDOf(data); ok && isDisputed[at] {
-			m.watched.add(c, id, at, m.retryWindow())
+			dd.watched.add(c, id, at, dd.retryWindow())
 		}
 		return true
 	})
@@ -52,21 +60,21 @@ func (m *Messages) removeRetried(s *archive.Store, c archive.Channel, keep archi
 	}
 	var removals []archive.Entry
 	seen, pruneAt := map[channel.PublishID]archive.Serial{}, watchedPerChannel
-	err = s.Read(c, around(disputed[0], disputed[len(disputed)-1], m.retryWindow()), func(at archive.Serial, data []byte) bool {
+	err = s.Read(c, around(disputed[0], disputed[len(disputed)-1], dd.retryWindow()), func(at archive.Serial, data []byte) bool {
 		id, ok := channel.PublishIDOf(data)
 		if !ok {
 			return true
 		}
-		if first, ok := seen[id]; ok && m.isRetry(id, first, at) && (isDisputed[first] || isDisputed[at]) {
+		if first, ok := seen[id]; ok && dd.isRetry(id, first, at) && (isDisputed[first] || isDisputed[at]) {
 			removals = append(removals, archive.Entry{At: first})
 		}
 		if seen[id] = at; len(seen) > pruneAt {
 			maps.DeleteFunc(seen, func(_ channel.PublishID, old archive.Serial) bool {
-				return at.Ms-old.Ms > m.retryWindow().Milliseconds()
+				return at.Ms-old.Ms > dd.retryWindow().Milliseconds()
 			})
 			pruneAt = 2*len(seen) + watchedPerChannel
 		}
-		return m.life.Err() == nil
+		return dd.life.Err() == nil
 	})
 	if err != nil || len(removals) == 0 {
 		return err
@@ -118,8 +126,8 @@ func (w *watchList) add(c archive.Channel, id channel.PublishID, at archive.Seri
 }
 
 // replaceRetried appends to a write the removal of each watched publish that one of the entries repeats.
-func (m *Messages) replaceRetried(c archive.Channel, entries []archive.Entry) []archive.Entry {
-	w := &m.watched
+func (dd *deduplicator) replaceRetried(c archive.Channel, entries []archive.Entry) []archive.Entry {
+	w := &dd.watched
 	if !w.active.Load() {
 		return entries
 	}
@@ -135,7 +143,7 @@ func (m *Messages) replaceRetried(c archive.Channel, entries []archive.Entry) []
 	}
 	for _, e := range entries {
 		id, _ := channel.PublishIDOf(e.Data)
-		if first, ok := watched[id]; ok && m.isRetry(id, first, e.At) {
+		if first, ok := watched[id]; ok && dd.isRetry(id, first, e.At) {
 			entries = append(entries, archive.Entry{At: first})
 			delete(watched, id)
 		}
@@ -145,7 +153,7 @@ func (m *Messages) replaceRetried(c archive.Channel, entries []archive.Entry) []
 
 // importer decides which publishes of an unverified source belong on this disk.
 type importer struct {
-	m       *Messages
+	dd      *deduplicator
 	store   *archive.Store
 	rewrite func(archive.Channel, archive.Serial, []byte) (archive.Entry, error)
 
@@ -155,8 +163,8 @@ type importer struct {
 	covers  archive.Range
 }
 
-func (m *Messages) newImporter(s *archive.Store) *importer {
-	return &importer{m: m, store: s, rewrite: m.withoutDeleted()}
+func (dd *deduplicator) newImporter(s *archive.Store) *importer {
+	return &importer{dd: dd, store: s, rewrite: dd.eraser.withoutDeleted()}
 }
 
 // entry returns a publish as it is stored here. Its Data is nil if it was deleted, trimmed or replaced by a retry.
@@ -172,7 +180,7 @@ func (i *importer) entry(c archive.Channel, at archive.Serial, data []byte) (arc
 		return archive.Entry{At: at}, nil
 	}
 	if id, ok := channel.PublishIDOf(data); ok {
-		if err := i.loadIDs(at); err != nil || i.m.isRetry(id, at, i.ids[id]) {
+		if err := i.loadIDs(at); err != nil || i.dd.isRetry(id, at, i.ids[id]) {
 			return archive.Entry{At: at}, err
 		}
 	}
@@ -184,7 +192,7 @@ func (i *importer) loadIDs(at archive.Serial) error {
 	if i.ids != nil && i.covers.After.Less(at) && at.Less(i.covers.Until) {
 		return nil
 	}
-	window := i.m.retryWindow()
+	window := i.dd.retryWindow()
 	i.ids, i.covers = map[channel.PublishID]archive.Serial{}, around(at, at, window)
 	return i.store.Read(i.channel, around(i.covers.After, i.covers.Until, window), func(at archive.Serial, data []byte) bool {
 		if id, ok := channel.PublishIDOf(data); ok {

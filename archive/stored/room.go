@@ -2,13 +2,10 @@ package stored
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"sync/atomic"
 	"time"
 
 	"innkeeper/archive"
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 )
@@ -52,24 +49,31 @@ type Health struct {
 	Low         bool          // the free space is too small for fetching messages from other nodes
 }
 
+// spaceMonitor watches the free space and the limits of apps, and decides when publishes are refused.
+type spaceMonitor struct {
+	*env
+
+	room room
+}
+
 // Health never accesses the disk. It returns the zero value while no namespace stores messages.
-func (m *Messages) Health() Health {
-	s := m.store.Load()
+func (sm *spaceMonitor) Health() Health {
+	s := sm.store.Load()
 	if s == nil {
 		return Health{}
 	}
-	h := Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: m.room.free.Load(), Total: m.room.total.Load(), Full: m.room.none.Load() || s.OutOfSpace()}
+	h := Health{Stalled: s.Stalled(), Queued: s.Waiting(), Free: sm.room.free.Load(), Total: sm.room.total.Load(), Full: sm.room.none.Load() || s.OutOfSpace()}
 	h.Low = h.Free < share(h.Total, roomFetched)
 	return h
 }
 
 // Full reports whether new publishes of an app are refused.
-func (m *Messages) Full(app string) bool { return m.Refusal(app) != frame.Accepted }
+func (sm *spaceMonitor) Full(app string) bool { return sm.Refusal(app) != frame.Accepted }
 
 // Refusal implements channel.Archive.
-func (m *Messages) Refusal(app string) frame.Refusal {
-	switch s, apps := m.store.Load(), m.room.apps.Load(); {
-	case m.room.none.Load():
+func (sm *spaceMonitor) Refusal(app string) frame.Refusal {
+	switch s, apps := sm.store.Load(), sm.room.apps.Load(); {
+	case sm.room.none.Load():
 		return frame.DiskFull
 	case apps != nil && (*apps)[app]:
 		return frame.StorageLimit
@@ -80,162 +84,100 @@ func (m *Messages) Refusal(app string) frame.Refusal {
 }
 
 // FullAt implements channel.Archive.
-func (m *Messages) FullAt(node string) bool {
-	nodes := m.room.nodes.Load()
+func (sm *spaceMonitor) FullAt(node string) bool {
+	nodes := sm.room.nodes.Load()
 	return nodes != nil && (*nodes)[node]
 }
 
 // watchRoom refuses new messages while there is no room for them.
-func (m *Messages) watchRoom(s *archive.Store) {
+func (sm *spaceMonitor) watchRoom(s *archive.Store) {
 	var told time.Time // the other nodes, that this disk is full
 	for warned := false; ; {
-		warned = m.watchDisk(s, warned)
-		m.watchApps(s)
-		m.watchNodes()
-		if m.room.none.Load() && time.Since(told) >= fullFor/3 && m.tellFull() == nil {
+		warned = sm.watchDisk(s, warned)
+		sm.watchApps(s)
+		sm.watchNodes()
+		if sm.room.none.Load() && time.Since(told) >= fullFor/3 && sm.tellFull() == nil {
 			told = time.Now()
 		}
-		if !m.room.none.Load() && m.FullAt(m.Node) {
+		if !sm.room.none.Load() && sm.FullAt(sm.Node) {
 			told = time.Time{}
-			m.retractFull()
+			sm.retractFull()
 		}
-		if !m.pause(roomEvery) {
+		if !sm.pause(roomEvery) {
 			return
 		}
 	}
 }
 
 // watchDisk looks how much is left of the disk. It says whether that is little, and once that it has become so.
-func (m *Messages) watchDisk(s *archive.Store, warned bool) bool {
-	free, total, err := m.free(s)
+func (sm *spaceMonitor) watchDisk(s *archive.Store, warned bool) bool {
+	free, total, err := sm.free(s)
 	if err != nil || total == 0 {
 		return warned
 	}
 	s.ReleaseBallast(free)
-	m.room.free.Store(free)
-	m.room.total.Store(total)
+	sm.room.free.Store(free)
+	sm.room.total.Store(total)
 	full, little := free < share(total, roomLeft), free < share(total, roomWarned)
-	switch was := m.room.none.Swap(full); {
+	switch was := sm.room.none.Swap(full); {
 	case full && !was:
-		m.Logger.Error("the disk is almost full: messages of namespaces with persist are refused; make room, or keep them for a shorter time", "dir", m.Dir, "free_bytes", free)
+		sm.Logger.Error("the disk is almost full: messages of namespaces with persist are refused; make room, or keep them for a shorter time", "dir", sm.Dir, "free_bytes", free)
 	case was && !full:
-		m.Logger.Info("the disk has room for messages again", "dir", m.Dir, "free_bytes", free)
+		sm.Logger.Info("the disk has room for messages again", "dir", sm.Dir, "free_bytes", free)
 	case little && !warned:
-		m.Logger.Warn("the disk with stored messages fills up; they are refused when a twentieth of it is left, or 5 GB", "dir", m.Dir, "free_bytes", free)
+		sm.Logger.Warn("the disk with stored messages fills up; they are refused when a twentieth of it is left, or 5 GB", "dir", sm.Dir, "free_bytes", free)
 	}
 	return little
 }
 
 // tellFull has the owners of partitions that this node replicates refuse messages for a while.
-func (m *Messages) tellFull() error {
-	now := m.Clock.Now()
-	ctx, cancel := context.WithTimeout(m.life, roomEvery)
+func (sm *spaceMonitor) tellFull() error {
+	now := sm.Clock.Now()
+	ctx, cancel := context.WithTimeout(sm.life, roomEvery)
 	defer cancel()
-	_, err := m.Log.Put(ctx, tables.Put{Table: tableFull, Key: m.Node, Value: []byte(now.UTC().Format(time.RFC3339)), ExpireMs: now.Add(fullFor).UnixMilli()})
+	_, err := sm.Log.Put(ctx, tables.Put{Table: tableFull, Key: sm.Node, Value: []byte(now.UTC().Format(time.RFC3339)), ExpireMs: now.Add(fullFor).UnixMilli()})
 	return err
 }
 
 // retractFull lets the owners accept messages again. If it fails, the row stays and the next round tries again.
-func (m *Messages) retractFull() {
-	ctx, cancel := context.WithTimeout(m.life, roomEvery)
+func (sm *spaceMonitor) retractFull() {
+	ctx, cancel := context.WithTimeout(sm.life, roomEvery)
 	defer cancel()
-	_, _ = m.Log.Delete(ctx, tableFull, m.Node)
+	_, _ = sm.Log.Delete(ctx, tableFull, sm.Node)
 }
 
 // watchNodes looks whose disks are full.
-func (m *Messages) watchNodes() {
-	rows, _ := m.Log.Rows(tableFull)
+func (sm *spaceMonitor) watchNodes() {
+	rows, _ := sm.Log.Rows(tableFull)
 	full := make(map[string]bool, len(rows))
 	for _, row := range rows {
-		if full[row.Key] = true; row.Key != m.Node && !m.FullAt(row.Key) {
-			m.Logger.Warn("the disk of another node is almost full: messages of namespaces with persist are refused on channels that it replicates; make room there", "replica", row.Key)
+		if full[row.Key] = true; row.Key != sm.Node && !sm.FullAt(row.Key) {
+			sm.Logger.Warn("the disk of another node is almost full: messages of namespaces with persist are refused on channels that it replicates; make room there", "replica", row.Key)
 		}
 	}
-	m.room.nodes.Store(&full)
-}
-
-// awaitRoom has a fetch pause while the disk has little room, so that new messages get the rest. The error says that the fetch is over.
-func (m *Messages) awaitRoom(s *archive.Store, at place, p *part, from *source) error {
-	least := uint64(roomFetched)
-	for {
-		free, total, err := m.free(s)
-		if err != nil || free >= share(total, least) {
-			break
-		}
-		short := fmt.Errorf("%d of %d bytes are free on the disk of %s: make room, or keep messages for a shorter time", free, total, m.Dir)
-		if least == roomFetched {
-			least = roomWarned // so that it does not stop again at once
-			m.setError(from, short)
-			m.Logger.Warn("the disk has little room: messages of a partition are fetched from other nodes when a seventh of it is free, or 14 GB", "partition", at.part, "err", short)
-		}
-		if !m.pause(roomEvery) || !m.isCurrent(at, p) {
-			return short
-		}
-	}
-	if least == roomWarned {
-		m.setError(from, nil)
-		m.Logger.Info("the disk has room again: messages of a partition are fetched", "partition", at.part)
-	}
-	return nil
-}
-
-// Bounds has all channels keep what Config.Persist says now, if the bounds of a namespace have changed. Messages beyond lower bounds make
-// room at once. Those of channels that keep nothing on disk any more stay as long as the settings before said.
-func (m *Messages) Bounds(bounds map[string]channel.Persist) {
-	m.bounds.Store(&bounds)
-	notify(m.changed)
-}
-
-// followBounds does what Bounds asks for. It leaves room in the queue for publishes.
-func (m *Messages) followBounds(s *archive.Store) {
-	for applied := (*map[string]channel.Persist)(nil); ; {
-		select {
-		case <-m.changed:
-		case <-m.life.Done():
-			return
-		}
-		bounds := m.bounds.Load()
-		if applied != nil && maps.Equal(*applied, *bounds) {
-			continue
-		}
-		applied = bounds
-		for d := s.Damage(); d != nil && d.Salvaging; d = s.Damage() { // salvaged channels return with their previous bounds
-			if !m.pause(fetchAgain) {
-				return
-			}
-		}
-		m.check(s.Regroup(m.life, func(c archive.Channel) (archive.Keep, bool) {
-			for s.Waiting() > queueBytes/4 && m.pause(10*time.Millisecond) {
-			}
-			keep := m.Persist(c.App, c.Name)
-			return keepOf(c.Name, keep), keep != (channel.Persist{})
-		}))
-		if m.bounds.Load() != bounds {
-			applied = nil // some channels may have got those that came meanwhile
-		}
-	}
+	sm.room.nodes.Store(&full)
 }
 
 // watchApps looks which apps have as much on disk as they may.
-func (m *Messages) watchApps(s *archive.Store) {
-	limit := m.AppBytes()
+func (sm *spaceMonitor) watchApps(s *archive.Store) {
+	limit := sm.AppBytes()
 	if limit == 0 {
-		m.room.apps.Store(nil)
+		sm.room.apps.Store(nil)
 		return
 	}
 	bytes, full := map[string]int64{}, map[string]bool{}
 	for _, sum := range s.Sums() {
 		bytes[sum.App] += sum.Bytes
 	}
-	was := m.room.apps.Load()
+	was := sm.room.apps.Load()
 	for app, n := range bytes {
 		if n < limit {
 			continue
 		}
 		if full[app] = true; was == nil || !(*was)[app] {
-			m.Logger.Warn("stored messages of an app reached channels.persist_app_bytes: new ones are refused; delete some, keep them for a shorter time, or raise the limit",
+			sm.Logger.Warn("stored messages of an app reached channels.persist_app_bytes: new ones are refused; delete some, keep them for a shorter time, or raise the limit",
 				"app", app, "bytes", n, "limit", limit)
 		}
 	}
-	m.room.apps.Store(&full)
+	sm.room.apps.Store(&full)
 }

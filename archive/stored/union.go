@@ -17,12 +17,22 @@ import (
 // Until a partition is verified, a read returns the union of this disk and the live members that have not been merged yet. A stale owner
 // therefore serves complete history, and recognizes retried publishes, without waiting for the merge.
 
+// reader answers the reads of channels from this disk and, where that is incomplete, from other nodes.
+type reader struct {
+	*env
+	eraser  *eraser
+	catalog *catalog
+	client  *peerClient
+	dedup   *deduplicator
+	guard   *damageGuard
+}
+
 // Read implements channel.Archive.
-func (m *Messages) Read(c frame.Position, r channel.StoredRange, yield func(channel.Stamp, []byte) bool) error {
+func (rd *reader) Read(c frame.Position, r channel.StoredRange, yield func(channel.Stamp, []byte) bool) error {
 	all := archive.Range{After: serialOf(r.After), Until: serialOf(r.Until), Backwards: r.Backwards}
-	return m.readUnion(channelOf(c), r.Backwards,
+	return rd.readUnion(channelOf(c), r.Backwards,
 		func(yield func(row) bool) error {
-			return m.readSpans(c, r, func(at channel.Stamp, data []byte) bool { return yield(row{at: serialOf(at), data: data}) })
+			return rd.readSpans(c, r, func(at channel.Stamp, data []byte) bool { return yield(row{at: serialOf(at), data: data}) })
 		},
 		func(peer remote.Source, yield func(row) bool) error {
 			return peer.Read(channelOf(c), all, func(at archive.Serial, data []byte) bool { return yield(row{at: at, data: data}) })
@@ -31,10 +41,10 @@ func (m *Messages) Read(c frame.Position, r channel.StoredRange, yield func(chan
 }
 
 // Changes implements channel.Archive.
-func (m *Messages) Changes(c frame.Position, from, to channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
-	return m.readUnion(channelOf(c), false,
+func (rd *reader) Changes(c frame.Position, from, to channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
+	return rd.readUnion(channelOf(c), false,
 		func(yield func(row) bool) error {
-			return m.readChanges(c, from, to, func(of, at channel.Stamp, data []byte) bool { return yield(row{serialOf(of), serialOf(at), data}) })
+			return rd.readChanges(c, from, to, func(of, at channel.Stamp, data []byte) bool { return yield(row{serialOf(of), serialOf(at), data}) })
 		},
 		func(peer remote.Source, yield func(row) bool) error {
 			return peer.Changes(channelOf(c), serialOf(from), serialOf(to), func(of, at archive.Serial, data []byte) bool { return yield(row{of, at, data}) })
@@ -54,38 +64,38 @@ func (r row) less(o row) bool { return r.of.Less(o.of) || r.of == o.of && r.at.L
 type scan func(yield func(row) bool) error
 
 // readUnion runs a read on this node and on the unmerged members, and yields each row once.
-func (m *Messages) readUnion(c archive.Channel, backwards bool, local scan, onPeer func(remote.Source, func(row) bool) error, yield func(row) bool) (err error) {
-	s, peers := m.store.Load(), m.readPeers(c.Hash)
+func (rd *reader) readUnion(c archive.Channel, backwards bool, local scan, onPeer func(remote.Source, func(row) bool) error, yield func(row) bool) (err error) {
+	s, peers := rd.store.Load(), rd.readPeers(c.Hash)
 	if s == nil {
 		return nil
 	}
-	guard, err := m.guardRead(s, c)
+	guard, err := rd.guard.guardRead(s, c)
 	if err != nil {
 		return err
 	}
 	defer func() { err = guard.check(err) }()
 	if peers = guard.withSources(peers); len(peers) == 0 {
-		if err := local(yield); err != nil || len(m.readPeers(c.Hash)) == 0 {
+		if err := local(yield); err != nil || len(rd.readPeers(c.Hash)) == 0 {
 			return err
 		}
 		// The source of the older messages was located during the read and is unverified, so the caller must read again.
 		now := make(chan struct{})
 		close(now)
-		return &channel.UnlocatedError{Nodes: m.readPeers(c.Hash), Known: now}
+		return &channel.UnlocatedError{Nodes: rd.readPeers(c.Hash), Known: now}
 	}
 	scans := []scan{local}
 	for _, node := range peers {
 		scans = append(scans, func(yield func(row) bool) error {
 			began := time.Now()
-			if err := onPeer(m.archiveOf(node), yield); err != nil && !hasNoStore(err) && !guard.tolerates(node, err) {
-				m.outages.note(node, began)
+			if err := onPeer(rd.client.archiveOf(node), yield); err != nil && !hasNoStore(err) && !guard.tolerates(node, err) {
+				rd.client.outages.note(node, began)
 				return fmt.Errorf("reading stored messages on node %s: %w", node, err)
 			}
-			m.outages.clear(node)
+			rd.client.outages.clear(node)
 			return nil
 		})
 	}
-	importer := m.newImporter(s)
+	importer := rd.dedup.newImporter(s)
 	return mergeScans(scans, backwards, func(r row, isLocal bool) (bool, error) {
 		if !isLocal {
 			e, err := importer.entry(c, r.at, r.data)
@@ -98,15 +108,15 @@ func (m *Messages) readUnion(c archive.Channel, backwards bool, local scan, onPe
 }
 
 // readPeers lists the members that a read of a channel must include.
-func (m *Messages) readPeers(hash uint64) []string {
-	table := m.Cluster.Table()
+func (rd *reader) readPeers(hash uint64) []string {
+	table := rd.Cluster.Table()
 	if len(table.Slots) == 0 {
 		return nil
 	}
-	m.mu.RLock()
-	nodes := m.unmerged(place{table.Began, ring.Partition(hash, len(table.Slots))})
-	m.mu.RUnlock()
-	return slices.DeleteFunc(nodes, func(node string) bool { return !m.Cluster.IsLive(node) || m.outages.prolonged(node) })
+	rd.catalog.mu.RLock()
+	nodes := rd.catalog.unmerged(place{table.Began, ring.Partition(hash, len(table.Slots))})
+	rd.catalog.mu.RUnlock()
+	return slices.DeleteFunc(nodes, func(node string) bool { return !rd.Cluster.IsLive(node) || rd.client.outages.prolonged(node) })
 }
 
 // mergeScans is a k-way merge. A row that several scans have is taken from the first of them; first reports whether that is scans[0].
@@ -168,4 +178,84 @@ func (o *outages) clear(node string) { o.since.Delete(node) }
 func (o *outages) prolonged(node string) bool {
 	since, failing := o.since.Load(node)
 	return failing && time.Since(since.(time.Time)) >= outageGrace
+}
+
+// readSpans reads from this node's disk, and from another node what has not been fetched yet.
+func (rd *reader) readSpans(c frame.Position, r channel.StoredRange, yield func(channel.Stamp, []byte) bool) error {
+	s := rd.store.Load()
+	if s == nil {
+		return nil
+	}
+	all := archive.Range{After: serialOf(r.After), Until: serialOf(r.Until), Backwards: r.Backwards}
+	spans := rd.catalog.spans(c.Hash, all.After)
+	if !r.Backwards {
+		slices.Reverse(spans)
+	}
+	for _, span := range spans {
+		part, ok := span.within(all)
+		if !ok {
+			continue
+		}
+		if span.source != nil {
+			if err := span.source.located(); err != nil {
+				return err
+			}
+		}
+		more, redact := true, rd.eraser.erasure.redactor(channelOf(c), span.source != nil)
+		err := rd.at(s, span.source).Read(channelOf(c), part, func(at archive.Serial, data []byte) bool {
+			if data = redact(data); data != nil {
+				more = yield(stampOf(at), data)
+			}
+			return more
+		})
+		if span.source == nil {
+			rd.check(err)
+		}
+		if err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}
+
+// readChanges is readSpans for the changes of messages.
+func (rd *reader) readChanges(c frame.Position, from, to channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
+	s := rd.store.Load()
+	if s == nil {
+		return nil
+	}
+	more := true
+	read := func(source remote.Source, local bool) error {
+		redact := rd.eraser.erasure.redactor(channelOf(c), !local)
+		return source.Changes(channelOf(c), serialOf(from), serialOf(to), func(of, at archive.Serial, data []byte) bool {
+			if data = redact(data); data != nil {
+				more = yield(stampOf(of), stampOf(at), data)
+			}
+			return more
+		})
+	}
+	for _, span := range rd.catalog.spans(c.Hash, serialOf(from)) {
+		if span.source == nil {
+			continue
+		}
+		if err := span.source.located(); err != nil {
+			return err
+		}
+		if err := read(rd.at(s, span.source), false); err != nil || !more {
+			return err
+		}
+	}
+	err := read(s, true)
+	rd.check(err)
+	return err
+}
+
+// at is where a span is read.
+func (rd *reader) at(here *archive.Store, s *source) remote.Source {
+	if s == nil {
+		return here
+	}
+	rd.catalog.mu.RLock()
+	defer rd.catalog.mu.RUnlock()
+	return rd.client.archiveOf(s.node)
 }

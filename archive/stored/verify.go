@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/archive"
@@ -24,96 +25,100 @@ import (
 //
 // Only a verified node can prove that a message which it lacks was never acknowledged. A fetch from any other node removes nothing.
 
-// verification is the state of one partition that this process has owned or replicated. It is never written to disk. Guarded by Messages.mu.
+// verification is the state of one partition that this process has owned or replicated. It is never written to disk. Guarded by catalog.mu.
 type verification struct {
 	verified bool
 	merging  bool            // no single node can vouch for the partition, so it is merged from all members
 	merged   map[string]bool // members whose messages are on this disk
 }
 
-// verified reports whether this disk is known to have every acknowledged message of a partition. A partition of an earlier layout never
-// is, because its messages may have been removed as a surplus copy under the current one. m.mu is held.
-func (m *Messages) verified(at place) bool {
-	v, p := m.verifications[at], m.parts[at]
-	return v != nil && v.verified && p != nil && len(p.lacks) == 0 && at.layout >= m.Cluster.Table().Began
-}
-
 // verifyWait is how long a backup waits for the verification of a partition.
 const verifyWait = 5 * time.Second
 
+// verifier brings a partition up to date when this node starts to own or replicate it.
+type verifier struct {
+	*env
+	catalog *catalog
+	client  *peerClient
+	fetcher *fetcher
+	dedup   *deduplicator
+
+	recovered atomic.Int64 // publishes merged from other nodes
+}
+
 // awaitVerified waits until a node's copy of a partition is verified. A node of the previous release cannot tell, and is accepted.
-func (m *Messages) awaitVerified(ctx context.Context, at place, node string) error {
+func (vf *verifier) awaitVerified(ctx context.Context, at place, node string) error {
 	for deadline := time.Now().Add(verifyWait); ; {
-		verified, err := m.isVerifiedOn(ctx, at, node)
+		verified, err := vf.isVerifiedOn(ctx, at, node)
 		if verified || err != nil {
 			return err
 		}
-		down := slices.DeleteFunc(m.Cluster.Nodes(), func(n string) bool { return n == m.Node || m.Cluster.IsLive(n) })
+		down := slices.DeleteFunc(vf.Cluster.Nodes(), func(n string) bool { return n == vf.Node || vf.Cluster.IsLive(n) })
 		switch {
 		case len(down) > 0:
 			return fmt.Errorf("its copy may be incomplete until it has been compared with %s: start those nodes, or remove them with `innkeeper cluster remove`", strings.Join(down, ", "))
 		case time.Now().After(deadline):
 			return fmt.Errorf("%w or compared with other nodes", errFetching)
-		case !m.pause(settlePoll) || ctx.Err() != nil:
-			return cmp.Or(ctx.Err(), m.life.Err())
+		case !vf.pause(settlePoll) || ctx.Err() != nil:
+			return cmp.Or(ctx.Err(), vf.life.Err())
 		}
 	}
 }
 
-func (m *Messages) isVerifiedOn(ctx context.Context, at place, node string) (bool, error) {
-	if node == m.Node {
-		m.mu.RLock()
-		defer m.mu.RUnlock()
-		return m.verified(at), nil
+func (vf *verifier) isVerifiedOn(ctx context.Context, at place, node string) (bool, error) {
+	if node == vf.Node {
+		vf.catalog.mu.RLock()
+		defer vf.catalog.mu.RUnlock()
+		return vf.catalog.verified(at), nil
 	}
-	a, err := m.ask(ctx, node, question{at, forever})
-	return err == nil && (a.verified || !m.Cluster.VerifiesMessages(node)), err
+	a, err := vf.client.ask(ctx, node, question{at, forever})
+	return err == nil && (a.verified || !vf.Cluster.VerifiesMessages(node)), err
 }
 
 // Verify implements channel.Archive.
-func (m *Messages) Verify(layout uint64, number uint32) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if at := (place{layout, number}); m.verifications[at] == nil {
-		m.startMerge(at)
+func (vf *verifier) Verify(layout uint64, number uint32) {
+	vf.catalog.mu.Lock()
+	defer vf.catalog.mu.Unlock()
+	if at := (place{layout, number}); vf.catalog.verifications[at] == nil {
+		vf.startMerge(at)
 	}
 }
 
 // Distrust marks all partitions as unverified and merges them again from the other members. Call it after the store has lost data while the
 // process was running. Fetches that other nodes have started from this one fail and start over.
-func (m *Messages) Distrust() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.session = rand.Uint64()
-	for at := range m.verifications {
-		m.startMerge(at)
+func (vf *verifier) Distrust() {
+	vf.catalog.mu.Lock()
+	defer vf.catalog.mu.Unlock()
+	vf.catalog.session = rand.Uint64()
+	for at := range vf.catalog.verifications {
+		vf.startMerge(at)
 	}
 }
 
-// startMerge replaces the verification of a partition with one that merges from all members. m.mu is held.
-func (m *Messages) startMerge(at place) {
+// startMerge replaces the verification of a partition with one that merges from all members. catalog.mu is held.
+func (vf *verifier) startMerge(at place) {
 	v := &verification{merging: true}
-	m.verifications[at] = v
-	if s := m.store.Load(); s != nil && m.life.Err() == nil {
-		m.running.Go(func() { m.merge(s, at, v) })
+	vf.catalog.verifications[at] = v
+	if s := vf.store.Load(); s != nil && vf.life.Err() == nil {
+		vf.running.Go(func() { vf.merge(s, at, v) })
 	}
 }
 
 // catchUp fetches what a partition lacks and then verifies it. v is nil for a fetch that an earlier process began: finishing that one proves
 // nothing about what was published later.
-func (m *Messages) catchUp(s *archive.Store, at place, p *part, v *verification) {
+func (vf *verifier) catchUp(s *archive.Store, at place, p *part, v *verification) {
 	if len(p.lacks) > 0 {
-		m.fetch(s, at, p, v)
+		vf.fetcher.fetch(s, at, p, v)
 	}
-	m.mu.RLock()
+	vf.catalog.mu.RLock()
 	merging := v != nil && v.merging
-	m.mu.RUnlock()
+	vf.catalog.mu.RUnlock()
 	if merging {
-		m.merge(s, at, v)
+		vf.merge(s, at, v)
 	}
 }
 
-// fetchedFrom records that a fetch is complete. Messages.mu is held.
+// fetchedFrom records that a fetch is complete. catalog.mu is held.
 func (v *verification) fetchedFrom(sources []*source) {
 	if v != nil && !v.merging {
 		v.merging = anyUnverified(sources)
@@ -121,67 +126,56 @@ func (v *verification) fetchedFrom(sources []*source) {
 	}
 }
 
-// anyUnverified reports whether a source has been located that cannot vouch for its messages. Messages.mu is held.
+// anyUnverified reports whether a source has been located that cannot vouch for its messages. catalog.mu is held.
 func anyUnverified(sources []*source) bool {
 	return slices.ContainsFunc(sources, func(s *source) bool { return s.isKnown() && !s.verified })
 }
 
-// unmerged lists the members that may have acknowledged messages of a partition that this disk lacks. m.mu is held.
-func (m *Messages) unmerged(at place) []string {
-	v, p := m.verifications[at], m.parts[at]
-	if v == nil || v.verified || !v.merging && (p == nil || !anyUnverified(p.lacks)) {
-		return nil
-	}
-	return slices.DeleteFunc(m.Cluster.Nodes(), func(node string) bool {
-		return node == m.Node || v.merged[node] || !m.Cluster.KeepsMessages(node)
-	})
-}
-
 // merge copies the messages of a partition from every other member, and then marks it as verified. It waits for members that are down until
 // they return or are removed from the cluster.
-func (m *Messages) merge(s *archive.Store, at place, v *verification) {
+func (vf *verifier) merge(s *archive.Store, at place, v *verification) {
 	for {
-		table := m.Cluster.Table()
+		table := vf.Cluster.Table()
 		if table.Began > at.layout {
-			m.mu.Lock()
-			delete(m.verifications, at) // the partitions of the new layout have their own
-			m.mu.Unlock()
+			vf.catalog.mu.Lock()
+			delete(vf.catalog.verifications, at) // the partitions of the new layout have their own
+			vf.catalog.mu.Unlock()
 			return
 		}
-		if m.Cluster.Joined() && table.Began == at.layout && int(at.part) < len(table.Slots) {
+		if vf.Cluster.Joined() && table.Began == at.layout && int(at.part) < len(table.Slots) {
 			hashes := channel.Holders{First: ring.First(at.part, len(table.Slots)), Last: ring.Last(at.part, len(table.Slots))}
-			if m.mergeRound(s, at, v, hashes) {
+			if vf.mergeRound(s, at, v, hashes) {
 				return
 			}
 		}
-		if !m.pause(fetchAgain) {
+		if !vf.pause(fetchAgain) {
 			return
 		}
 	}
 }
 
 // mergeRound tries each unmerged member once. It reports whether the verification is complete or has been replaced.
-func (m *Messages) mergeRound(s *archive.Store, at place, v *verification, hashes channel.Holders) (done bool) {
-	m.mu.RLock()
-	current, nodes := m.verifications[at] == v, m.unmerged(at)
-	m.mu.RUnlock()
+func (vf *verifier) mergeRound(s *archive.Store, at place, v *verification, hashes channel.Holders) (done bool) {
+	vf.catalog.mu.RLock()
+	current, nodes := vf.catalog.verifications[at] == v, vf.catalog.unmerged(at)
+	vf.catalog.mu.RUnlock()
 	if !current {
 		return true
 	}
 	var merged []string
 	for _, node := range nodes {
-		if !m.Cluster.IsLive(node) {
-			m.outages.clear(node)
+		if !vf.Cluster.IsLive(node) {
+			vf.client.outages.clear(node)
 			continue
 		}
-		if err := m.mergeFrom(s, at, node, m.archiveOf(node), hashes); err != nil {
-			m.Logger.Debug("merging stored messages failed and will be retried", "partition", at.part, "from", node, "err", err)
+		if err := vf.mergeFrom(s, at, node, vf.client.archiveOf(node), hashes); err != nil {
+			vf.Logger.Debug("merging stored messages failed and will be retried", "partition", at.part, "from", node, "err", err)
 			continue
 		}
 		merged = append(merged, node)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	vf.catalog.mu.Lock()
+	defer vf.catalog.mu.Unlock()
 	if v.merged == nil {
 		v.merged = map[string]bool{}
 	}
@@ -193,30 +187,30 @@ func (m *Messages) mergeRound(s *archive.Store, at place, v *verification, hashe
 }
 
 // mergeFrom copies the messages in a hash range that another node has and this disk lacks.
-func (m *Messages) mergeFrom(s *archive.Store, at place, node string, from remote.Source, hashes channel.Holders) error {
+func (vf *verifier) mergeFrom(s *archive.Store, at place, node string, from remote.Source, hashes channel.Holders) error {
 	empty := true
 	// The probe runs before a slot is taken, so that an unresponsive node does not hold up fetches from the others.
 	err := from.Channels(hashes.First, hashes.Last, archive.Channel{}, func(archive.Channel, archive.Usage) bool { empty = false; return false })
 	if err != nil && !hasNoStore(err) {
 		return err
 	}
-	if m.outages.clear(node); empty {
+	if vf.client.outages.clear(node); empty {
 		return nil
 	}
 	select {
-	case m.slots <- struct{}{}:
-		defer func() { <-m.slots }()
-	case <-m.life.Done():
-		return m.life.Err()
+	case vf.fetcher.slots <- struct{}{}:
+		defer func() { <-vf.fetcher.slots }()
+	case <-vf.life.Done():
+		return vf.life.Err()
 	}
-	began := archive.Serial{Ms: m.Clock.Now().UnixMilli()}
+	began := archive.Serial{Ms: vf.Clock.Now().UnixMilli()}
 	transfer := &part{since: began, lacks: []*source{newSource(hashes, began)}}
-	m.mu.RLock()
-	p := m.parts[at]
-	m.mu.RUnlock()
+	vf.catalog.mu.RLock()
+	p := vf.catalog.parts[at]
+	vf.catalog.mu.RUnlock()
 
-	plan, recovered := m.plan(s, at, p, transfer.lacks[0]), 0
-	plan.Merge, plan.Until, plan.Entry = true, archive.Serial{}, m.newImporter(s).entry
+	plan, recovered := vf.fetcher.plan(s, at, p, transfer.lacks[0]), 0
+	plan.Merge, plan.Until, plan.Entry = true, archive.Serial{}, vf.dedup.newImporter(s).entry
 	throttle := plan.Pause
 	plan.Pause = func(ctx context.Context, bytes int) error {
 		if bytes == 0 {
@@ -226,28 +220,44 @@ func (m *Messages) mergeFrom(s *archive.Store, at place, node string, from remot
 	}
 	plan.Disputed = func(c archive.Channel, keep archive.Keep, copied []archive.Serial) error {
 		recovered += len(copied)
-		err := m.removeRetried(s, c, keep, copied)
-		if m.Recovered != nil {
-			m.Recovered(c.App, c.Name, stampOf(copied[len(copied)-1]))
+		err := vf.dedup.removeRetried(s, c, keep, copied)
+		if vf.Recovered != nil {
+			vf.Recovered(c.App, c.Name, stampOf(copied[len(copied)-1]))
 		}
 		return err
 	}
-	err = remote.Fetch(m.life, s, from, plan)
+	err = remote.Fetch(vf.life, s, from, plan)
 	if recovered > 0 {
-		m.recovered.Add(int64(recovered))
-		m.Logger.Info("recovered stored messages that were missing from this node's disk", "partition", at.part, "from", node, "publishes", recovered)
+		vf.recovered.Add(int64(recovered))
+		vf.Logger.Info("recovered stored messages that were missing from this node's disk", "partition", at.part, "from", node, "publishes", recovered)
 	}
-	return errors.Join(err, m.life.Err())
+	return errors.Join(err, vf.life.Err())
 }
 
-// unverified counts the partitions that are waiting to be merged from another member.
-func (m *Messages) unverified() (n int) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	for at := range m.verifications {
-		if len(m.unmerged(at)) > 0 {
-			n++
-		}
+// SetSince implements channel.Archive.
+func (vf *verifier) SetSince(layout uint64, number uint32, since channel.Stamp, from []channel.Holders, done func()) {
+	at := place{layout, number}
+	vf.catalog.mu.Lock()
+	s := vf.store.Load() // readMarks writes down what came before
+	if s == nil && vf.Known() {
+		from = nil // no node keeps anything yet
 	}
-	return n
+	removed, wasRemoved := vf.catalog.removed[at] // a surplus copy may have been removed while the replica was being sent
+	p := vf.catalog.parts[at].next(later(serialOf(since), removed), from)
+	delete(vf.catalog.removed, at)
+	v := &verification{merging: len(p.lacks) == 0}
+	vf.catalog.parts[at], vf.catalog.verifications[at] = p, v
+	vf.catalog.mu.Unlock()
+	if s == nil {
+		if done != nil {
+			go done()
+		}
+		return
+	}
+	vf.check(s.SetMark(at.mark(), p.encode(), vf.answer(done)))
+	vf.running.Go(func() {
+		if !wasRemoved || s.Sync(vf.life) == nil { // the fetch must not see what is about to be removed
+			vf.catchUp(s, at, p, v)
+		}
+	})
 }
