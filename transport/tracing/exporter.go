@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-logr/logr"
+	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 )
@@ -43,6 +45,9 @@ func newExporter(life context.Context, t *Tracer) (*exporter, error) {
 	if t.cfg.Gzip {
 		compression = otlptracehttp.GzipCompression
 	}
+	// The SDK parses the environment too, and its process-wide logger quotes malformed entries, which may be secrets. The node has
+	// already reported them without their values.
+	otel.SetLogger(logr.Discard())
 	// These options replace what the SDK reads from the environment, so that settings take precedence. TLS is part of the client.
 	e.otlp, err = otlptracehttp.New(life,
 		otlptracehttp.WithEndpointURL(t.cfg.URL), otlptracehttp.WithHeaders(t.cfg.Headers),

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/go-logr/logr"
+	"go.opentelemetry.io/otel"
 	collectorpb "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
@@ -117,6 +119,16 @@ func TestRequestFollowsTheConfiguration(t *testing.T) {
 	})
 	if dropped != 1 || !strings.Contains(log, "no tenant") || strings.Contains(log, "hidden") || strings.Contains(log, "pw") {
 		t.Errorf("%d dropped, log %q", dropped, log)
+	}
+}
+
+func TestMalformedHeaderIsNotLogged(t *testing.T) {
+	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "Bearer s3cret")
+	var sdkLog lines
+	otel.SetLogger(logr.FromSlogHandler(slog.NewTextHandler(&sdkLog, nil))) // in place of the default, which writes to stderr
+	sent, _, log := export(t, Config{}, 1, func(*http.Request) (*http.Response, error) { return answer(http.StatusOK, nil, nil) })
+	if all := log + sdkLog.String(); sent != 1 || strings.Contains(all, "s3cret") {
+		t.Errorf("%d sent, log %q", sent, all)
 	}
 }
 
