@@ -13,6 +13,9 @@ const reasonMax = 200
 // Suspend ends this boot's membership at once, for a node that keeps running but cannot do its work. It gives up the lease, waits
 // until the observer has been told, and asks the leader to declare this boot dead, so that the others need not wait for the lease
 // to expire. It needs neither the disk nor a current view. The observer's DeclaredDead is withheld until Rejoin.
+//
+// The links stay up. On a new session, a node with a stale view would start replacing the replicas of the partitions that it
+// believes it owns, just when their next owners need them.
 func (c *Cluster) Suspend(ctx context.Context, reason string) {
 	reason = reason[:min(len(reason), reasonMax)]
 	c.suspension.Store(&reason)
@@ -31,7 +34,6 @@ func (c *Cluster) Suspend(ctx context.Context, reason string) {
 		case <-tick.C:
 		}
 		if fenced && c.resign(ctx, reason) {
-			c.resetLinks()
 			return
 		}
 	}
@@ -61,13 +63,6 @@ func (c *Cluster) resign(ctx context.Context, reason string) (committed bool) {
 		}
 	}
 	return committed
-}
-
-// resetLinks fails the requests of other nodes that this one is still serving, as a crash would.
-func (c *Cluster) resetLinks() {
-	for _, p := range *c.links.peers.Load() {
-		p.reset()
-	}
 }
 
 // Rejoin ends a suspension: the observer is told DeclaredDead, and the node starts again under a new boot id.

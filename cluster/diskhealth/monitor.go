@@ -75,14 +75,15 @@ type Stats struct {
 
 // Monitor watches the disk for one boot of a node.
 type Monitor struct {
-	cfg     Config
-	created time.Time
-	mayJoin atomic.Bool
-	prober  prober
-	reports reports
-	status  atomic.Pointer[Status]
-	results chan round // capacity 1
-	tasks   sync.WaitGroup
+	cfg       Config
+	created   time.Time
+	mayJoin   atomic.Bool
+	suspended chan struct{}
+	prober    prober
+	reports   reports
+	status    atomic.Pointer[Status]
+	results   chan round // capacity 1
+	tasks     sync.WaitGroup
 
 	// Owned by Run.
 	detector    detector
@@ -105,7 +106,8 @@ type round struct {
 // New returns a monitor that reports a healthy disk until Run finds otherwise.
 func New(cfg Config) *Monitor {
 	m := &Monitor{
-		cfg: cfg, created: time.Now(), prober: prober{wake: make(chan struct{}, 1)}, results: make(chan round, 1),
+		cfg: cfg, created: time.Now(), suspended: make(chan struct{}),
+		prober: prober{wake: make(chan struct{}, 1)}, results: make(chan round, 1),
 		reports: reports{cluster: cfg.Cluster, byNode: map[string]message{}, received: map[string]time.Time{}},
 	}
 	m.status.Store(&Status{})
@@ -117,6 +119,9 @@ func New(cfg Config) *Monitor {
 
 // Status returns the state as of the latest tick.
 func (m *Monitor) Status() Status { return *m.status.Load() }
+
+// Suspended is closed when the node is suspended.
+func (m *Monitor) Suspended() <-chan struct{} { return m.suspended }
 
 // Stats returns the counters.
 func (m *Monitor) Stats() Stats {
@@ -235,6 +240,7 @@ func (m *Monitor) enter(ctx context.Context, now stage, r reading) {
 	case abdicated:
 		m.cfg.Cluster.Abdicate(m.healthy)
 	case suspended:
+		close(m.suspended)
 		m.policy.holdDown = m.cfg.History.nextHoldDown(time.Now())
 		m.cfg.Cluster.Abdicate(m.healthy)
 		reason := "its disk " + r.condition.problem()

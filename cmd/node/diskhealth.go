@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"innkeeper/cluster"
@@ -50,9 +51,29 @@ func (b *boot) watchDisk(life context.Context) {
 	}
 }
 
-// messageStoreHung reports whether this node is suspended and a request for stored messages would wait for the disk.
-func (b *boot) messageStoreHung() bool {
-	return b.diskMonitor.Status().Hung && b.messages.Health().Stalled >= time.Second
+// answerStored answers a request for stored messages. A suspended node fails the requests that would wait for a hung message store,
+// and those that were waiting when it was suspended, so that the caller asks another holder.
+func (b *boot) answerStored(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+	select {
+	case <-b.diskMonitor.Suspended():
+		if b.messages.Health().Stalled >= time.Second {
+			return nil, errDiskHung
+		}
+		return b.messages.Answer(ctx, from.Node, request)
+	default:
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() {
+		select {
+		case <-b.diskMonitor.Suspended():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return b.messages.Answer(ctx, from.Node, request)
 }
 
 func (b *boot) diskSpace() diskhealth.Space {

@@ -335,7 +335,7 @@ func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
 		}, 8 * time.Second},
 	} {
 		forLeaderAndFollower(t, tc.name, func(c *diskCluster, victim *diskNode, others []*diskNode) {
-			began := time.Now()
+			began, session := time.Now(), others[0].member(victim).Session
 			tc.inject(victim)
 			c.touchLog(others[0])
 			c.publishAll(others[0])
@@ -352,6 +352,9 @@ func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
 			}
 
 			time.Sleep(time.Until(began.Add(lasts)))
+			if others[0].member(victim).Session != session {
+				c.t.Error("the link was reset, so the node could replace replicas on the basis of its stale view")
+			}
 			if victim.Ready() == nil {
 				c.t.Error("the node is ready before its disk has recovered")
 			}

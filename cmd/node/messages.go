@@ -10,7 +10,6 @@ import (
 	"innkeeper/archive"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
-	"innkeeper/cluster"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
@@ -39,12 +38,7 @@ func (b *boot) openMessages() (err error) {
 	if b.messages, err = stored.Open(c); err != nil {
 		return err
 	}
-	b.cluster.HandleRequest(kindStored, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
-		if b.messageStoreHung() {
-			return nil, errDiskHung // the caller asks another holder
-		}
-		return b.messages.Answer(ctx, from.Node, request)
-	})
+	b.cluster.HandleRequest(kindStored, b.answerStored)
 	return nil
 }
 
