@@ -96,7 +96,7 @@ apps:
   #   key: reader                               # ID of the key that limits and revokes the tokens
   #   # Public keys come from the issuer's discovery document, unless you set one of these:
   #   jwks_url: https://example.eu.auth0.com/.well-known/jwks.json
-  #   keys_file: issuer.pem                     # JWK Set or PEM, read at startup and on reload
+  #   keys_file: issuer.pem                     # JWK Set or PEM, reloaded when it changes
   #   # Claims to use instead of x-ably-clientId (or sub) and x-ably-capability. If they are set, every token must have them.
   #   client_id_claim: email
   #   capability_claim: https://chat.example.com/capability
@@ -155,7 +155,7 @@ apps:
       batch_size: 100            # events per request, 1 to 1000; messages from one publish stay together
       linger: 5ms                # how long to wait for more events before sending a batch
 
-      # For https and grpcs. ca_file is read at startup and on reload, and the client certificate for each new connection.
+      # For https and grpcs. Changed files are reloaded automatically.
       # tls:
       #   ca_file: ca.pem              # CAs to trust; the default is the system's
       #   cert_file: client.pem        # client certificate
@@ -243,8 +243,8 @@ meter:
   days: 19200h
   months: 87840h
 
-# OpenTelemetry traces of publishes and state events, off by default (docs/monitoring.md#traces). The variables OTEL_EXPORTER_OTLP_ENDPOINT,
-# OTEL_EXPORTER_OTLP_HEADERS, OTEL_SERVICE_NAME and OTEL_TRACES_SAMPLER(_ARG) provide defaults, but they do not enable tracing.
+# OpenTelemetry traces of publishes and state events, off by default (docs/monitoring.md#traces). The standard OTEL_ variables
+# provide defaults, but they do not enable tracing.
 tracing:
   # enabled: true                # the default is true if endpoint is set
   # endpoint: http://collector:4318
