@@ -95,6 +95,12 @@ func (s *Store) WaitApplied(ctx context.Context, seq uint64) error {
 	}
 }
 
+// HasOccupied reports whether an app has an occupied channel, as applied here.
+func (s *Store) HasOccupied(app string) bool {
+	items, _, err := s.OccupiedPage(s.View().LastSeq, app, "", Position{}, 1)
+	return len(items) > 0 || err != nil
+}
+
 // OccupiedPage lists the channels that were occupied when asOf was the newest event: up to limit of them (1000 if limit
 // is not positive) after a position, of one app ("" for all), with names that start with prefix. next is where to go on,
 // nil at the end. It is exact: later events are undone. ErrCompacted when they are not all retained, ErrAhead when this

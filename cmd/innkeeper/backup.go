@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"innkeeper/cluster"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
@@ -19,7 +20,7 @@ import (
 
 type backupCmd struct {
 	operatorFlags
-	File  string `arg:"" help:"Backup file to create. It must not exist."`
+	File  string `arg:"" help:"Backup file to create, or - for standard output. The file must not exist."`
 	Stale bool   `help:"Back up this node's state without contacting the leader, for example after a loss of quorum."`
 	// Messages is another file, since it may be much larger.
 	Messages string `filled:"" placeholder:"FILE" help:"Also back up stored messages to this file."`
@@ -36,11 +37,17 @@ func (c backupCmd) Run(w world) error {
 	if err != nil {
 		return err
 	}
+	switch {
+	case c.Messages == "-":
+		return &exitError{exitUsage, errors.New("--messages must name a file; only the first backup can go to standard output")}
+	case c.File == "-" && tty(w.stdout):
+		return &exitError{exitUsage, errors.New("a backup is binary, and standard output is a terminal; redirect it to a file")}
+	}
 	for _, path := range []*string{&c.File, &c.Messages} {
 		if *path, err = config.ExpandHome(*path); err != nil {
 			return err
 		}
-		if _, err := os.Lstat(*path); *path != "" && !errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Lstat(*path); *path != "" && *path != "-" && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s is there already", *path)
 		}
 	}
@@ -60,13 +67,19 @@ func (c backupCmd) Run(w world) error {
 	}
 	defer resp.Body.Close()
 	var info raftstore.BackupInfo
-	state, err := download(resp.Body, c.File)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(state)
-	if info, err = raftstore.CheckBackup(state); err != nil {
-		return err
+	var state string // the temporary file; "" for standard output
+	if c.File == "-" {
+		if err := raftstore.CopyBackup(w.stdout, resp.Body); err != nil {
+			return fmt.Errorf("the backup on standard output is incomplete: %s", err.Error()) // not wrapped: a closed pipe is a failure here
+		}
+	} else {
+		if state, err = download(resp.Body, c.File); err != nil {
+			return err
+		}
+		defer os.Remove(state)
+		if info, err = raftstore.CheckBackup(state); err != nil {
+			return err
+		}
 	}
 	messages := ""
 	if c.Messages != "" {
@@ -83,7 +96,9 @@ func (c backupCmd) Run(w world) error {
 			return err
 		}
 	}
-	if err := name(state, c.File); err != nil {
+	if state == "" {
+		w.stdout = w.stderr
+	} else if err := name(state, c.File); err != nil {
 		if messages != "" {
 			err = errors.Join(err, os.Remove(c.Messages))
 		}
@@ -92,11 +107,28 @@ func (c backupCmd) Run(w world) error {
 	if why := resp.Header.Get(admin.StaleHeader); why != "" {
 		fmt.Fprintf(w.stderr, "innkeeper: the backup may lack the newest changes, see docs/operations.md: %s\n", why)
 	}
-	fmt.Fprintf(w.stdout, "%s: %s\n", c.File, contents(info))
+	if state != "" {
+		fmt.Fprintf(w.stdout, "%s: %s\n", c.File, contents(info))
+	}
 	if messages != "" {
 		fmt.Fprintf(w.stdout, "%s: stored messages\n", c.Messages)
+	} else if c.clusterStoresMessages(ctx, w) {
+		fmt.Fprintln(w.stderr, "innkeeper: warning: the cluster has stored messages, which this backup does not contain; add --messages FILE to save them")
 	}
 	return nil
+}
+
+// clusterStoresMessages reports whether a node that answers in time has messages on disk.
+func (c backupCmd) clusterStoresMessages(ctx context.Context, w world) bool {
+	ctx, cancel := context.WithTimeout(ctx, sideQueryTimeout)
+	defer cancel()
+	_, err := c.eachNode(ctx, w, func(m cluster.MemberStatus, at remote) error {
+		if page, _ := storedOn(ctx, at, m.Node, 0); len(page.Messages) > 0 {
+			return errFound
+		}
+		return nil
+	})
+	return errors.Is(err, errFound)
 }
 
 // download writes a backup to a temporary file beside the place where it belongs. The caller removes it.

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"text/tabwriter"
 	"time"
 
@@ -92,7 +93,7 @@ type shownChannel struct {
 }
 
 type channelsListCmd struct {
-	clientFlags
+	appFlags
 	watchFlags
 	Prefix string `arg:"" optional:"" help:"List only channels with this prefix."`
 	Sort   string `default:"size" enum:"size,name" placeholder:"ORDER" help:"Sort by size (most connections first) or name. Default: ${default}."`
@@ -101,11 +102,12 @@ type channelsListCmd struct {
 }
 
 func (channelsListCmd) Help() string {
-	return `The key needs channel-metadata on all channels.
+	return `Lists the channels of the key's app, for which the key needs channel-metadata on all channels, or those of the app named by --app.
 
 Examples:
   innkeeper channels list
   innkeeper channels list chat: --watch
+  innkeeper channels list --app shop
   innkeeper channels list --limit 0 --json | jq -r '.[].channel'`
 }
 
@@ -114,15 +116,17 @@ func (c channelsListCmd) Run(w world) error {
 	if c.Limit < 0 {
 		return &exitError{exitUsage, fmt.Errorf("--limit: %d is out of range; it must be 0 (all) or more", c.Limit)}
 	}
-	base, key, err := c.open(w)
+	fetch, err := c.source(w)
 	if err != nil {
 		return err
 	}
+	note := sync.OnceFunc(func() { c.noteDefaultApp(w) })
 	return c.run(w, func(ctx context.Context, out io.Writer) error {
-		list, err := pages[channelDetails](ctx, base, key, url.Values{"by": {"value"}, "prefix": {c.Prefix}, "limit": {"1000"}}, "channels")
+		list, err := fetch(ctx)
 		if err != nil {
 			return err
 		}
+		note()
 		total := len(list)
 		slices.SortFunc(list, func(a, b channelDetails) int {
 			if c.Sort == "size" {
@@ -154,6 +158,51 @@ func (c channelsListCmd) Run(w world) error {
 		}
 		return nil
 	})
+}
+
+// source returns a function that lists all matching channels, from the client API or the admin API.
+func (c channelsListCmd) source(w world) (func(context.Context) ([]channelDetails, error), error) {
+	if c.App != "" {
+		base, err := c.openAdmin(w)
+		return func(ctx context.Context) ([]channelDetails, error) { return c.listAsOperator(ctx, base) }, err
+	}
+	base, key, err := c.open(w)
+	return func(ctx context.Context) ([]channelDetails, error) {
+		return pages[channelDetails](ctx, base, key, url.Values{"by": {"value"}, "prefix": {c.Prefix}, "limit": {"1000"}}, "channels")
+	}, err
+}
+
+func (c channelsListCmd) listAsOperator(ctx context.Context, base remote) (list []channelDetails, err error) {
+	at, query := base.at(), url.Values{"app": {c.App}, "prefix": {c.Prefix}, "limit": {"1000"}}
+	for {
+		at.RawQuery = query.Encode()
+		page, err := get[struct {
+			Channels []struct {
+				Channel   string
+				Occupancy occupancyMetrics
+			}
+			Next string
+		}](ctx, at, "/channels")
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range page.Channels {
+			ch := channelDetails{Name: item.Channel}
+			ch.Status.Occupancy.Metrics = item.Occupancy
+			list = append(list, ch)
+		}
+		if page.Next == "" {
+			break
+		}
+		query.Set("cursor", page.Next)
+	}
+	if len(list) == 0 { // which is also the answer for an app that does not exist
+		_, err := call(ctx, http.MethodGet, base.at("v1", "apps", segment(c.App)), "")
+		if said, ok := errors.AsType[*refusal](err); ok && said.status == http.StatusNotFound {
+			return nil, err
+		}
+	}
+	return list, nil
 }
 
 // pages reads a list of the REST API to its end. The next page is under way while one is decoded.

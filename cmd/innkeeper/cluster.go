@@ -90,7 +90,7 @@ type clusterStatusCmd struct {
 }
 
 func (clusterStatusCmd) Help() string {
-	return `The command exits with code 1 if the cluster has no leader or no quorum.`
+	return `The first line says healthy, degraded or unavailable, and each problem follows with the next step. The command exits with code 1 if the cluster has no leader or no quorum.`
 }
 
 // works says why a cluster does not, nil when it does.
@@ -124,6 +124,11 @@ func (c clusterStatusCmd) Run(w world) error {
 			if p.Follower == "" {
 				alone++
 			}
+		}
+		word, problems := verdict(s.Status)
+		fmt.Fprintf(out, "status\t%s\n", word)
+		for _, problem := range problems {
+			fmt.Fprintf(out, "problem\t%s\n", problem)
 		}
 		fmt.Fprintf(out, "cluster\t%s\n", orDash(s.ClusterID))
 		fmt.Fprintf(out, "seen by\t%s (boot %s)\n", s.Node, s.Boot)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -19,7 +20,7 @@ import (
 
 type connectionsCmd struct {
 	List connectionsListCmd `cmd:"" help:"List client connections."`
-	End  connectionsEndCmd  `cmd:"" help:"Close a client connection."`
+	End  connectionsEndCmd  `cmd:"" help:"Close a connection, or all connections of a client."`
 }
 
 // connection is a client's connection as its node shows it.
@@ -32,6 +33,8 @@ type connection struct {
 	Since       time.Time `json:"since"`
 	Attachments int       `json:"attachments"`
 	OutboxBytes int       `json:"outbox_bytes"`
+
+	at remote // the admin address of its node
 }
 
 type connectionsListCmd struct {
@@ -60,29 +63,7 @@ func (c connectionsListCmd) Run(w world) error {
 		query.Set("client_id", c.ClientID)
 	}
 	return c.run(w, func(ctx context.Context, out io.Writer) error {
-		list, total := []connection{}, 0
-		missing, err := c.eachNode(ctx, w, func(m cluster.MemberStatus, at remote) error {
-			at = at.at("connections")
-			at.RawQuery = query.Encode()
-			body, err := call(ctx, http.MethodGet, at, "")
-			if err != nil {
-				return err
-			}
-			var page struct {
-				Node        string
-				Total       int
-				Connections []connection
-			}
-			if err := json.Unmarshal(body, &page); err != nil || page.Node != m.Node {
-				return anotherAt(at)
-			}
-			for _, conn := range page.Connections {
-				conn.Node = cmp.Or(m.Name, page.Node)
-				list = append(list, conn)
-			}
-			total += page.Total
-			return nil
-		})
+		list, total, missing, err := c.connections(ctx, w, query)
 		if err != nil {
 			return err
 		}
@@ -98,6 +79,34 @@ func (c connectionsListCmd) Run(w world) error {
 	})
 }
 
+// connections lists the connections of all nodes that match a query of GET /connections. total also counts those beyond the limit.
+func (f operatorFlags) connections(ctx context.Context, w world, query url.Values) (list []connection, total int, missing, err error) {
+	list = []connection{}
+	missing, err = f.eachNode(ctx, w, func(m cluster.MemberStatus, node remote) error {
+		at := node.at("connections")
+		at.RawQuery = query.Encode()
+		body, err := call(ctx, http.MethodGet, at, "")
+		if err != nil {
+			return err
+		}
+		var page struct {
+			Node        string
+			Total       int
+			Connections []connection
+		}
+		if err := json.Unmarshal(body, &page); err != nil || page.Node != m.Node {
+			return anotherAt(at)
+		}
+		for _, conn := range page.Connections {
+			conn.Node, conn.at = cmp.Or(m.Name, page.Node), node
+			list = append(list, conn)
+		}
+		total += page.Total
+		return nil
+	})
+	return list, total, missing, err
+}
+
 func drawConnections(out io.Writer, list []connection) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "CONNECTION\tNODE\tAPP\tCLIENT\tFROM\tSINCE\tCHANNELS\tWAITING")
@@ -110,15 +119,19 @@ func drawConnections(out io.Writer, list []connection) error {
 
 type connectionsEndCmd struct {
 	adminFlags
-	ID        string `arg:"" help:"Connection ID, as shown by innkeeper connections list."`
+	confirmFlags
+	ID        string `arg:"" optional:"" filled:"" help:"Connection ID, as shown by innkeeper connections list."`
+	ClientID  string `name:"client-id" filled:"" placeholder:"ID" help:"Close all connections of this client instead."`
+	App       string `filled:"" placeholder:"ID" help:"App of the client. Required if several apps have a client with that ID."`
 	Reconnect bool   `help:"Let the client reconnect and resume immediately."`
 }
 
 func (connectionsEndCmd) Help() string {
 	return `The client receives an error, and official SDKs stay disconnected until the application reconnects. To keep a client out, also revoke its key or token.
 
-Example:
-  innkeeper connections end KVSD8D3qzRMs`
+Examples:
+  innkeeper connections end KVSD8D3qzRMs
+  innkeeper connections end --client-id bob`
 }
 
 // errFound ends a search.
@@ -126,23 +139,24 @@ var errFound = errors.New("found")
 
 // Run ends a connection, at whichever node it is.
 func (c connectionsEndCmd) Run(w world) error {
-	ctx, cancel := w.untilSignal()
-	defer cancel()
+	if (c.ID == "") == (c.ClientID == "") || c.ID != "" && c.App != "" {
+		return &exitError{exitUsage, errors.New("give either a connection ID, or --client-id with an optional --app")}
+	}
 	token, err := c.token(w)
 	if err != nil {
 		return err
 	}
+	if c.ClientID != "" {
+		return c.endClient(w, token)
+	}
+	ctx, cancel := w.untilSignal()
+	defer cancel()
 	missing, err := c.eachNode(ctx, w, func(_ cluster.MemberStatus, at remote) error {
-		at = at.at("connections", segment(c.ID), "end")
-		at.RawQuery = url.Values{"reconnect": {strconv.FormatBool(c.Reconnect)}}.Encode()
-		_, err := call(ctx, http.MethodPost, at, token)
-		if said, ok := errors.AsType[*refusal](err); ok && said.status == http.StatusNotFound && strings.Contains(said.text, "has no connection") {
-			return nil
+		ended, err := c.end(ctx, at, c.ID, token)
+		if ended {
+			return errFound
 		}
-		if err != nil {
-			return err
-		}
-		return errFound
+		return err
 	})
 	switch {
 	case errors.Is(err, errFound) && c.JSON:
@@ -156,4 +170,57 @@ func (c connectionsEndCmd) Run(w world) error {
 		return missing
 	}
 	return fmt.Errorf("no node has a connection %q; it may have ended. List them with: innkeeper connections list", c.ID)
+}
+
+// end closes a connection. It returns false without an error if the node does not have it.
+func (c connectionsEndCmd) end(ctx context.Context, node remote, id, token string) (ended bool, err error) {
+	at := node.at("connections", segment(id), "end")
+	at.RawQuery = url.Values{"reconnect": {strconv.FormatBool(c.Reconnect)}}.Encode()
+	_, err = call(ctx, http.MethodPost, at, token)
+	if said, ok := errors.AsType[*refusal](err); ok && said.status == http.StatusNotFound && strings.Contains(said.text, "has no connection") {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// maxListedConnections is the largest limit of GET /connections.
+const maxListedConnections = 10000
+
+// endClient closes the connections that a client has at this moment.
+func (c connectionsEndCmd) endClient(w world, token string) error {
+	query := url.Values{"client_id": {c.ClientID}, "app": {c.App}, "limit": {strconv.Itoa(maxListedConnections)}}
+	ctx, cancel := w.untilSignal()
+	list, total, missing, err := c.connections(ctx, w, query)
+	cancel() // confirm watches the signals next
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		return cmp.Or(missing, fmt.Errorf("client %q has no connections. List them with: innkeeper connections list", c.ClientID))
+	}
+	app := list[0].App
+	if i := slices.IndexFunc(list, func(conn connection) bool { return conn.App != app }); i >= 0 {
+		return fmt.Errorf("the apps %s and %s both have a client %q; choose one with --app", app, list[i].App, c.ClientID)
+	}
+	if err := c.confirm(w, impactf("This closes %s of client %s in app %s.", number(len(list), "connection"), printable(c.ClientID), app)); err != nil {
+		return err
+	}
+	ctx, cancel = w.untilSignal()
+	defer cancel()
+	ids := []string{}
+	for _, conn := range list {
+		var ended bool
+		if ended, err = c.end(ctx, conn.at, conn.ID, token); err != nil {
+			break
+		}
+		if ended {
+			ids = append(ids, conn.ID)
+		}
+	}
+	if err == nil && total > len(list) {
+		err = fmt.Errorf("%s remain; repeat the command", number(total-len(list), "connection"))
+	}
+	told := c.tell(w, map[string]any{"client_id": c.ClientID, "app": app, "connections": ids},
+		"ended %s of client %s in app %s\n", number(len(ids), "connection"), printable(c.ClientID), app)
+	return cmp.Or(err, missing, told)
 }

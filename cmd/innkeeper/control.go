@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -241,11 +242,22 @@ func (c appsUpdateCmd) Run(w world) error {
 
 type appsDeleteCmd struct {
 	controlFlags
+	confirmFlags
 	App string `arg:"" help:"App ID."`
+}
+
+func (appsDeleteCmd) Help() string {
+	return `The app's clients are disconnected and its channels are vacated. Its rules get up to 10 seconds to deliver the vacated events.`
 }
 
 // Run deletes an app.
 func (c appsDeleteCmd) Run(w world) error {
+	if err := c.confirm(w, func(ctx context.Context) string {
+		return fmt.Sprintf("This deletes app %s with its keys, namespaces, rules and limits, and closes %s.",
+			printable(c.App), c.countConnections(ctx, w, url.Values{"app": {c.App}}))
+	}); err != nil {
+		return err
+	}
 	_, err := c.steer(w, "DELETE", nil, "apps", c.App)
 	return deleted(w, "app "+c.App, err)
 }
@@ -346,17 +358,29 @@ func (c keysUpdateCmd) Run(w world) error {
 	return c.show(w, keyColumns, "PATCH", body, c.path()...)
 }
 
-type keysRevokeCmd struct{ keyArgs }
+type keysRevokeCmd struct {
+	keyArgs
+	confirmFlags
+}
 
 // Run revokes a key.
 func (c keysRevokeCmd) Run(w world) error {
+	if err := c.confirm(w, impactf("This permanently revokes key %s.%s, and closes the connections that use it or its tokens.", printable(c.App), printable(c.Key))); err != nil {
+		return err
+	}
 	return c.show(w, keyColumns, "POST", map[string]any{}, c.path("revoke")...)
 }
 
-type keysDeleteCmd struct{ keyArgs }
+type keysDeleteCmd struct {
+	keyArgs
+	confirmFlags
+}
 
 // Run deletes a key.
 func (c keysDeleteCmd) Run(w world) error {
+	if err := c.confirm(w, impactf("This permanently deletes key %s.%s, and closes the connections that use it or its tokens.", printable(c.App), printable(c.Key))); err != nil {
+		return err
+	}
 	_, err := c.steer(w, "DELETE", nil, c.path()...)
 	return deleted(w, "key "+c.App+"."+c.Key, err)
 }
@@ -455,10 +479,20 @@ func (c partUpdateCmd) Run(w world, k kind) error {
 	return c.show(w, k.columns(), "PATCH", body, "apps", c.App, string(k), c.ID)
 }
 
-type partDeleteCmd struct{ partArgs }
+type partDeleteCmd struct {
+	partArgs
+	confirmFlags
+}
 
 // Run deletes one.
 func (c partDeleteCmd) Run(w world, k kind) error {
+	impact := "This deletes namespace %s of app %s. Its settings, including persist, no longer apply to its channels."
+	if k == "rules" {
+		impact = "This deletes rule %s of app %s. Events that it has not delivered yet are not sent."
+	}
+	if err := c.confirm(w, impactf(impact, printable(c.ID), printable(c.App))); err != nil {
+		return err
+	}
 	_, err := c.steer(w, "DELETE", nil, "apps", c.App, string(k), c.ID)
 	return deleted(w, c.ID, err)
 }

@@ -70,8 +70,9 @@ func TestImportedLines(t *testing.T) {
 	t.Parallel()
 	var got []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		got = append(got, string(body))
+		if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPost {
+			got = append(got, string(body))
+		}
 		io.WriteString(w, "{}")
 	}))
 	defer server.Close()
@@ -82,7 +83,7 @@ func TestImportedLines(t *testing.T) {
 `), "messages", "import", "chat:a", "--url", server.URL, "--key", "demo.root:geheim")
 	b.done()
 	want := `{"clientId":"ada","data":"{}","encoding":"json","id":"a:0","name":"n"} {"data":"new","id":"b:0"}`
-	if strings.Join(got, " ") != want || b.err.String() != "innkeeper: left out 1 deleted message\n" {
+	if strings.Join(got, " ") != want || b.err.String() != "innkeeper: 2 messages stored, 1 skipped (1 deleted, 0 already published), 0 rejected\n" {
 		t.Errorf("published %s\nwant      %s\n%s", got, want, b.err.String())
 	}
 }

@@ -11,10 +11,11 @@ import (
 	"text/tabwriter"
 
 	"innkeeper/transport/meter"
+	"innkeeper/transport/redact"
 )
 
 type statsCmd struct {
-	clientFlags
+	appFlags
 	Unit  string `default:"minute" enum:"minute,hour,day,month" placeholder:"UNIT" help:"Length of an interval: minute, hour, day or month. Default: ${default}."`
 	Start string `placeholder:"TIME" help:"First interval, in UTC as 2026-01-31:15:04 or a prefix of that, or in Unix milliseconds."`
 	End   string `placeholder:"TIME" help:"Last interval. Default: now."`
@@ -23,43 +24,33 @@ type statsCmd struct {
 }
 
 func (statsCmd) Help() string {
-	return `The key needs stats on all channels. The newest interval is shown first, and * marks one that is still in progress. Intervals without activity are omitted. Peaks are simultaneous counts across the cluster.
+	return `Shows the app of the key, which needs stats on all channels, or the app named by --app. The newest interval is shown first, and * marks one that is still in progress. Intervals without activity are omitted. Peaks are simultaneous counts across the cluster.
 
 Examples:
   innkeeper stats --key demo.root:secret
-  innkeeper stats --key-file key.txt --url http://n2:8080 --unit month`
+  innkeeper stats --key-file key.txt --url http://n2:8080 --unit month
+  innkeeper stats --app shop`
 }
 
 // Run shows the figures of an app.
 func (c statsCmd) Run(w world) error {
-	base, key, err := c.open(w)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := w.untilSignal()
-	defer cancel()
-	ctx, cancelTimeout := context.WithTimeout(ctx, apiTimeout)
-	defer cancelTimeout()
-	u := base.JoinPath("/stats")
-	query := url.Values{"unit": {c.Unit}, "limit": {strconv.Itoa(c.Limit)}, "v": {"6"}}
+	query := url.Values{"unit": {c.Unit}, "limit": {strconv.Itoa(c.Limit)}}
 	for name, value := range map[string]string{"start": c.Start, "end": c.End} {
 		if value != "" {
 			query.Set(name, value)
 		}
 	}
-	u.RawQuery = query.Encode()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	body, key, err := c.fetch(w, query)
 	if err != nil {
 		return err
 	}
-	authorize(r, key)
-	body, err := answerOf(base.http.Do(r))
-	if err != nil {
-		return c.orMissing(err)
-	}
+	c.noteDefaultApp(w)
 	var list []meter.Flat
 	if err := json.Unmarshal(body, &list); err != nil {
-		return foreign(base.Redacted(), "client", err)
+		if c.App != "" {
+			return foreign(redact.URL(c.Admin), "admin", err)
+		}
+		return foreign(redact.URL(c.URL), "client", err)
 	}
 	if c.JSON {
 		enc := json.NewEncoder(w.stdout)
@@ -70,7 +61,43 @@ func (c statsCmd) Run(w world) error {
 		}
 		return nil
 	}
+	if len(list) == 0 {
+		fmt.Fprintf(w.stderr, "innkeeper: nothing was open or done in %s in that time\n", c.shownApp(key))
+		return nil
+	}
 	return showStats(w, list)
+}
+
+// fetch returns the statistics as JSON, and the key that it used, if any.
+func (c statsCmd) fetch(w world, query url.Values) (body []byte, key string, err error) {
+	ctx, cancel := w.untilSignal()
+	defer cancel()
+	if c.App != "" {
+		base, err := c.openAdmin(w)
+		if err != nil {
+			return nil, "", err
+		}
+		at := base.at("v1", "apps", segment(c.App), "stats")
+		at.RawQuery = query.Encode()
+		body, err = call(ctx, http.MethodGet, at, "")
+		return body, "", err
+	}
+	base, key, err := c.open(w)
+	if err != nil {
+		return nil, "", err
+	}
+	ctx, cancelTimeout := context.WithTimeout(ctx, apiTimeout)
+	defer cancelTimeout()
+	u := base.JoinPath("/stats")
+	query.Set("v", "6")
+	u.RawQuery = query.Encode()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return nil, "", err
+	}
+	authorize(r, key)
+	body, err = answerOf(base.http.Do(r))
+	return body, key, c.orMissing(err)
 }
 
 // statsColumns are what the table shows.
@@ -81,10 +108,6 @@ var statsColumns = []struct{ head, entry string }{
 }
 
 func showStats(w world, list []meter.Flat) error {
-	if len(list) == 0 {
-		fmt.Fprintln(w.stderr, "innkeeper: nothing was open or done in that time")
-		return nil
-	}
 	out := tabwriter.NewWriter(w.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprint(out, "INTERVAL (UTC)")
 	for _, c := range statsColumns {

@@ -149,7 +149,7 @@ func (r resolver) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (any, 
 		if flag.Name == "key-file" && chosen.Key != "" {
 			return nil, nil
 		}
-		if isAddress(flag) {
+		if needsAddress(c, flag, given) {
 			return nil, noAddress(name, flag)
 		}
 	}
@@ -172,13 +172,22 @@ func (r resolver) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (any, 
 	if v := selected.flag(flag.Name); v != "" {
 		return v, nil
 	}
-	if name != "" && isAddress(flag) {
+	if name != "" && needsAddress(c, flag, given) {
 		return nil, noAddress(name, flag)
 	}
 	return nil, nil
 }
 
-func isAddress(flag *kong.Flag) bool { return flag.Name == "url" || flag.Name == "admin" }
+// needsAddress reports whether flag is the address that the command connects to. A command with appFlags uses one of its two.
+func needsAddress(c *kong.Context, flag *kong.Flag, given map[string]string) bool {
+	if flag.Name != "url" && flag.Name != "admin" {
+		return false
+	}
+	if hasFlag(c, "url") && hasFlag(c, "admin") && hasFlag(c, "app") {
+		return (flag.Name == "admin") == (given["app"] != "")
+	}
+	return true
+}
 
 // noAddress refuses a context that lacks the address of a command: another address is that of another cluster.
 func noAddress(context string, flag *kong.Flag) error {
@@ -187,6 +196,8 @@ func noAddress(context string, flag *kong.Flag) error {
 }
 
 // takesContext tells whether the command speaks with a cluster.
-func takesContext(c *kong.Context) bool {
-	return c.Selected() != nil && slices.ContainsFunc(c.Selected().Flags, func(f *kong.Flag) bool { return f.Name == "context" })
+func takesContext(c *kong.Context) bool { return hasFlag(c, "context") }
+
+func hasFlag(c *kong.Context, name string) bool {
+	return c.Selected() != nil && slices.ContainsFunc(c.Selected().Flags, func(f *kong.Flag) bool { return f.Name == name })
 }

@@ -129,5 +129,6 @@ func (b *boot) newControl() *provision.Service {
 	return provision.New(provision.Config{
 		Log: partitionLog{b.store}, Apps: b.authority, Limits: b.limits, Stats: b.meter, Schema: s, Configured: s.Configured(), Adopts: b.adopts.Load(),
 		Spread: b.spread, Clock: b.clock, Node: b.node.disk.NodeID(), Cluster: func() string { return b.store.View().ClusterID },
+		Occupied: b.store.HasOccupied, Logger: b.log,
 	})
 }

@@ -24,6 +24,7 @@ type App struct {
 	Extends    bool            `json:"extends,omitempty"`
 	Name       string          `json:"name,omitempty"`
 	Disabled   bool            `json:"disabled,omitempty"` // nobody gets in
+	Deleting   bool            `json:"deleting,omitempty"` // its channels are vacated without a delay
 	ModifiedMs int64           `json:"modified,omitempty"`
 	Rules      []Rule          `json:"rules,omitempty"`
 	Keys       []AppKey        `json:"keys"`

@@ -86,6 +86,8 @@ var ungated = map[string]string{
 	"setting:issuers.tls.server_name":          issuersReason,
 	"setting:issuers.tls.insecure_skip_verify": issuersReason,
 
+	"field:deleting": "an older owner keeps the normal vacate delay while the app is deleted",
+
 	"table:versions":     "holds the levels; a node without a row counts as the first release",
 	"table:usage":        "the meter calls Require before it writes a row that an older leader would miss",
 	"table:replicas":     "owners detect a row that an older owner has not maintained by its epoch",

@@ -114,8 +114,12 @@ func (a *Authority) keysOf(app auth.App) (keys []auth.Key) {
 
 func (a *Authority) addNamespaces(to *catalog, app *auth.App) {
 	most, _ := app.PresenceMembers() // checked when the app was made
-	if most != nil {
-		to.namespaces[place{app.ID, ""}] = Namespace{PresenceMembers: most}
+	var vacatedDelay *time.Duration
+	if app.Deleting {
+		vacatedDelay = new(time.Duration)
+	}
+	if most != nil || vacatedDelay != nil {
+		to.namespaces[place{app.ID, ""}] = Namespace{PresenceMembers: most, VacatedDelay: vacatedDelay}
 	}
 	for _, n := range app.Namespaces {
 		ns, err := a.c.Namespace(n)
@@ -126,6 +130,7 @@ func (a *Authority) addNamespaces(to *catalog, app *auth.App) {
 		if ns.PresenceMembers == nil {
 			ns.PresenceMembers = most
 		}
+		ns.VacatedDelay = cmp.Or(vacatedDelay, ns.VacatedDelay)
 		to.namespaces[place{app.ID, n.ID}] = ns
 	}
 }

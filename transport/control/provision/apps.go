@@ -152,7 +152,7 @@ func setApp(app *auth.App, name, status *string) error {
 		if *status != "enabled" && *status != "disabled" {
 			return control.Invalid(control.Problem{Field: "status", Message: fmt.Sprintf("%.40q is not known; it must be enabled or disabled", *status)})
 		}
-		app.Disabled = *status == "disabled"
+		app.Disabled, app.Deleting = *status == "disabled", false
 	}
 	return nil
 }
@@ -191,7 +191,15 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
 		return nil, err
 	}
-	file, _, was, err := s.look(id)
+	file, app, was, err := s.look(id)
+	if err == nil && file == nil && len(stateRules(&app)) > 0 && s.c.Occupied != nil {
+		if err := s.retire(r.Context(), id); err != nil {
+			return nil, err
+		}
+		if file, app, was, err = s.look(id); err == nil && !app.Deleting {
+			return nil, control.Conflict("the status of app %q was changed meanwhile; look at it, and try again", id)
+		}
+	}
 	switch {
 	case was > 0 && control.IsNotFound(err): // what is left of an app of the configuration
 	case err != nil:

@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 
 	"innkeeper/cluster/clock"
@@ -102,6 +103,9 @@ type Config struct {
 	Node   string
 	// Cluster is the id of the cluster, "" while the node belongs to none.
 	Cluster func() string
+	// Occupied reports whether an app has occupied channels. If it is nil, deleting an app does not wait for its last events.
+	Occupied func(app string) bool
+	Logger   *slog.Logger // required with Occupied
 }
 
 // Service does the operations. It is safe for concurrent use.

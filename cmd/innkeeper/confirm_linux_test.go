@@ -1,0 +1,66 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// pseudoTerminal returns the two ends of a new terminal.
+func pseudoTerminal(t *testing.T) (keyboard, terminal *os.File) {
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Skipf("no pseudo-terminals: %v", err)
+	}
+	t.Cleanup(func() { keyboard.Close() })
+	n, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
+	if err == nil {
+		err = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)
+	}
+	if err == nil {
+		terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	}
+	if err != nil {
+		t.Skipf("no pseudo-terminals: %v", err)
+	}
+	t.Cleanup(func() { terminal.Close() })
+	return keyboard, terminal
+}
+
+func TestDeletingAnAppAsksOnATerminal(t *testing.T) {
+	t.Parallel()
+	var deletions atomic.Int32
+	admin := fakeCluster(t, func(node string, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete {
+			deletions.Add(1)
+			return
+		}
+		fmt.Fprintf(w, `{"node":%q,"total":14}`, node)
+	})
+	for _, c := range []struct {
+		flag, answer string
+		code         int
+		deletions    int32
+	}{{"--json", "\n", exitRefused, 0}, {"--json", "y\n", exitOK, 1}, {"--yes", "", exitOK, 2}} {
+		keyboard, terminal := pseudoTerminal(t)
+		code := make(chan int, 1)
+		go func() {
+			code <- run([]string{"apps", "delete", "shop", c.flag, "--admin", admin},
+				world{stdin: terminal, stdout: io.Discard, stderr: terminal, signals: make(chan os.Signal), exit: func(int) {}})
+		}()
+		if c.answer != "" {
+			impact, _ := bufio.NewReader(keyboard).ReadString('\n')
+			wantParts(t, "the question", impact, "deletes app shop", "closes 28 connections")
+			io.WriteString(keyboard, c.answer)
+		}
+		if got := <-code; got != c.code || deletions.Load() != c.deletions {
+			t.Errorf("%s, answer %q: code %d after %d deletions, want %d after %d", c.flag, c.answer, got, deletions.Load(), c.code, c.deletions)
+		}
+	}
+}

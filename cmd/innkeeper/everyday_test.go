@@ -1,0 +1,225 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"innkeeper/cluster"
+	"innkeeper/raftstore"
+)
+
+func wantParts(t *testing.T, what, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%s: %q is missing in:\n%s", what, part, text)
+		}
+	}
+}
+
+func TestImportable(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"Name":"a","Data":"one"}`:                        `{"data":"one","name":"a"}`,
+		`{"event":"message","channel":"c","data":{"n":1}}`: `{"data":{"n":1}}`,
+		`{"event":"a","text":"one"}`:                       `unknown field "event", "text"`,
+		`{"data":"a","Data":"b"}`:                          `"data" is given twice`,
+		`{"timestamp":1}`:                                  "the message is empty",
+		`{"data":"a","action":"delete"}`:                   `"action" is "delete"; it must be a number`,
+		`["a"]`:                                            "expected one JSON object",
+		`null`:                                             "expected one JSON object",
+		`{"data":`:                                         "invalid JSON",
+	} {
+		message, err := importable([]byte(line))
+		wantParts(t, line, fmt.Sprint(string(message), err), want)
+	}
+}
+
+// fakeCluster serves two admin addresses with a handler for what is specific to a node, and returns the first.
+func fakeCluster(t *testing.T, handle func(node string, w http.ResponseWriter, r *http.Request)) string {
+	var status cluster.Status
+	for _, node := range []string{"n1", "n2"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if s := status; r.URL.Path == "/cluster" {
+				s.Node = node
+				json.NewEncoder(w).Encode(s)
+				return
+			}
+			handle(node, w, r)
+		}))
+		t.Cleanup(server.Close)
+		status.Members = append(status.Members, cluster.MemberStatus{Node: node, Name: "fra-" + node, State: "alive", Admin: server.Listener.Addr().String()})
+	}
+	return status.Members[0].Admin
+}
+
+func TestUsageOfTheWholeCluster(t *testing.T) {
+	t.Parallel()
+	admin := fakeCluster(t, func(node string, w http.ResponseWriter, _ *http.Request) {
+		if node == "n1" {
+			io.WriteString(w, `{"node":"n1","messages":[]}`)
+			return
+		}
+		io.WriteString(w, `{"node":"n2","disk_bytes":90,"messages":[{"app":"demo","namespace":"chat","channels":2,"publishes":5,"bytes":70}],
+			"largest_channels":[{"app":"demo","channel":"chat:a","publishes":4,"bytes":60}]}`)
+	})
+	expectLines(t, begin(t, nil, nil, "messages", "usage", "--channels", "1", "--admin", admin).done(),
+		"APP NAMESPACE CHANNELS PUBLISHES BYTES", "demo chat 2 5 70", "Totals of 2 nodes; every replica counts.", "",
+		"APP CHANNEL PUBLISHES BYTES", "demo chat:a 4 60", "",
+		"NODE CHANNELS PUBLISHES BYTES DISK NAME", "n1 0 0 0 0 fra-n1", "n2 2 5 70 90 fra-n2")
+	var got struct {
+		Node     string
+		Messages []any
+		Cluster  clusterUsage
+	}
+	err := json.Unmarshal([]byte(begin(t, nil, nil, "messages", "usage", "--json", "--admin", admin).done()), &got)
+	if err != nil || got.Node != "n1" || len(got.Messages) != 0 || len(got.Cluster.Nodes) != 2 || got.Cluster.Messages[0].Bytes != 70 || !got.Cluster.Complete {
+		t.Errorf("--json: %+v, %v", got, err)
+	}
+}
+
+func TestEndAllConnectionsOfAClient(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	var ended []string
+	admin := fakeCluster(t, func(node string, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			mu.Lock()
+			defer mu.Unlock()
+			ended = append(ended, node+r.URL.Path)
+			return
+		}
+		list := []connection{}
+		for _, c := range []connection{{ID: "a" + node, App: "shop", ClientID: "bob"}, {ID: "b" + node, App: "demo", ClientID: "bob"}} {
+			if q := r.URL.Query(); q.Get("client_id") == c.ClientID && (q.Get("app") == "" || q.Get("app") == c.App) {
+				list = append(list, c)
+			}
+		}
+		json.NewEncoder(w).Encode(map[string]any{"node": node, "total": len(list), "connections": list})
+	})
+	for _, c := range []struct {
+		args string
+		code int
+		says string
+	}{
+		{"", exitUsage, "either a connection ID"},
+		{"abc --client-id bob", exitUsage, "either a connection ID"},
+		{"--client-id ann", exitRefused, "has no connections"},
+		{"--client-id bob", exitRefused, "choose one with --app"},
+		{"--client-id bob --app shop", exitOK, "ended 2 connections of client bob in app shop"},
+	} {
+		code, out, errs := command(append([]string{"connections", "end", "--admin", admin}, strings.Fields(c.args)...)...)
+		if wantParts(t, c.args, out+errs, c.says); code != c.code {
+			t.Errorf("%s: code %d, want %d", c.args, code, c.code)
+		}
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	if want := []string{"n1/connections/an1/end", "n2/connections/an2/end"}; !slices.Equal(ended, want) {
+		t.Errorf("ended %q, want %q", ended, want)
+	}
+}
+
+func TestVerdict(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*cluster.Status)
+		want   string
+	}{
+		"all well":       {func(*cluster.Status) {}, "healthy []"},
+		"a removed node": {func(s *cluster.Status) { s.Members = append(s.Members, cluster.MemberStatus{Node: "d", State: "dead"}) }, "healthy []"},
+		"a dead node":    {func(s *cluster.Status) { s.Members[2].State = "dead" }, "degraded [node fra-c (c) is down; start it, or if it is permanently lost, run: innkeeper cluster remove c]"},
+		"a broken link":  {func(s *cluster.Status) { s.Members[2].Link = "down" }, "degraded [node fra-c (c) is unreachable from fra-a (a)"},
+		"a wrong clock":  {func(s *cluster.Status) { s.Members[1].ClockOffsetMs = new(int64(-7_200_000)) }, "degraded [the clock of node fra-b (b) is off by 2h0m0s"},
+		"a full disk":    {func(s *cluster.Status) { s.Members[1].Disk = "full" }, "degraded [node fra-b (b) has a disk problem"},
+		"no quorum":      {func(s *cluster.Status) { s.Members[1].Link, s.Members[2].Link = "down", "down" }, "unavailable [the cluster has no majority"},
+	} {
+		s := cluster.Status{Node: "a", Leader: "a", LeaseMs: 1}
+		for _, id := range []string{"a", "b", "c"} {
+			s.Members = append(s.Members, cluster.MemberStatus{Node: id, Name: "fra-" + id, State: "alive", Link: "up"})
+			s.Servers = append(s.Servers, cluster.ServerStatus{Node: id, Voter: true})
+		}
+		c.change(&s)
+		word, problems := verdict(s)
+		wantParts(t, name, fmt.Sprint(word, " ", problems), c.want)
+	}
+}
+
+// TestEverydayCommands runs commands against a real node whose namespace chat has persist.
+func TestEverydayCommands(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	text, err := os.ReadFile(s.file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := strings.Replace(string(text), "apps: [{id: demo,", "apps: [{id: demo, namespaces: [{id: chat, persist: 1h}],", 1)
+	if err := os.WriteFile(s.file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.serve(t).ready(s)
+	run := func(env []string, stdin string, want int, args ...string) (out, errs string) {
+		t.Helper()
+		b := begin(t, env, strings.NewReader(stdin), args...)
+		if code := b.exit(); code != want {
+			t.Errorf("%v: code %d, want %d: %s", args, code, want, b.err.String())
+		}
+		return b.out.String(), b.err.String()
+	}
+	if _, errs := run(s.reach(), "", exitOK, "backup", filepath.Join(t.TempDir(), "backup")); errs != "" {
+		t.Errorf("a backup of a cluster without messages says %s", errs)
+	}
+
+	const lines = `{"ID":"a","Data":"one"}` + "\n" + `{"id":"b","data":"two"}` + "\n"
+	_, errs := run(s.reach(), lines, exitOK, "messages", "import", "chat:a")
+	wantParts(t, "import", errs, "2 messages stored, 0 skipped, 0 rejected")
+	_, errs = run(s.reach(), lines+`{"data":"three"}`+"\n"+`{"text":"four"}`+"\n", exitRefused, "messages", "import", "chat:a")
+	wantParts(t, "second import", errs, "1 message stored, 2 skipped (0 deleted, 2 already published), 1 rejected", `line 4: unknown field "text"`)
+
+	var out string
+	until(t, "the warning about stored messages", func() bool {
+		out, errs = run(s.reach(), "", exitOK, "backup", "-")
+		return strings.Contains(errs, "add --messages FILE")
+	})
+	if _, err := raftstore.CheckBackup(file(t, out)); err != nil {
+		t.Errorf("the backup on standard output: %v", err)
+	}
+	if err := raftstore.CopyBackup(io.Discard, strings.NewReader(out[:len(out)-1])); err == nil {
+		t.Error("a truncated backup was copied without an error")
+	}
+
+	operator := []string{"INNKEEPER_ADMIN=" + s.admin}
+	defer s.attach(t, "chat:open").Close()
+	out, _ = run(operator, "", exitOK, "channels", "list", "--app", "demo")
+	wantParts(t, "channels list --app", out, "chat:open")
+	until(t, "statistics", func() bool {
+		out, _ = run(operator, "", exitOK, "stats", "--app", "demo")
+		return strings.Contains(out, "CHANNELS PEAK")
+	})
+	for _, args := range [][]string{{"channels", "list"}, {"stats"}} {
+		_, errs = run(operator, "", exitRefused, append(args, "--app", "dmeo")...)
+		wantParts(t, "an unknown app", errs, `"dmeo"`)
+		_, errs = run(nil, "", exitUsage, append(args, "--app", "demo", "--url", "n1.example:8080")...)
+		wantParts(t, "a remote cluster without --admin", errs, "add --admin")
+	}
+}
+
+func TestDefaultAppIsNamed(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "[]") }))
+	defer server.Close()
+	for _, args := range [][]string{{"channels", "list"}, {"stats"}} {
+		_, _, errs := command(append(args, "--url", server.URL)...)
+		wantParts(t, args[0], errs, "showing app demo, because no key was given", "--app")
+	}
+	if _, _, errs := command("stats", "--url", server.URL, "--key", "shop.root:secret"); errs != "innkeeper: nothing was open or done in app shop in that time\n" {
+		t.Errorf("with a key: %s", errs)
+	}
+}

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"innkeeper/transport/ably/wire"
+)
+
+type messagesImportCmd struct {
+	clientFlags
+	Channel string `arg:"" help:"Channel name."`
+}
+
+func (messagesImportCmd) Help() string {
+	return `Reads one JSON object per line from standard input, with the fields id, name, data, encoding, clientId and extras, and publishes the messages in order. They get new serials and timestamps, and subscribers receive them. Edited messages are published in their latest version. Deleted messages are skipped, and so are IDs that were published within channels.retention. The import stops at the first line that is rejected.
+
+Example:
+  innkeeper messages import chat:hello < hello.jsonl`
+}
+
+// importLine bounds one message.
+const importLine = 16 << 20
+
+// Run publishes each line.
+func (c messagesImportCmd) Run(w world) error {
+	if w.stdin == nil {
+		return &exitError{exitUsage, errors.New("there is nothing to import: give the exported file as standard input")}
+	}
+	base, key, err := c.open(w)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := w.untilSignal()
+	defer cancel()
+	w.hintInput("reading messages from the terminal; end with Ctrl-D")
+	im := importer{base: base, key: key, channel: c.Channel, line: 1}
+	err = w.eachLine(ctx, importLine, func(text []byte) error { return im.add(ctx, text) })
+	fmt.Fprintf(w.stderr, "innkeeper: %s\n", im.summary())
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("stopped by a signal; published %s. Continue with line %d: within channels.retention its message is not published twice",
+			number(im.stored, "message"), im.line)
+	}
+	return fmt.Errorf("line %d: %w\nthe lines after it were not imported", im.line, err)
+}
+
+// importer publishes lines and counts what becomes of them.
+type importer struct {
+	base         remote
+	key, channel string
+
+	line                                  int // the first line that is not done
+	stored, deleted, duplicates, rejected int
+
+	// newest is the highest serial known on the channel. The reply to a duplicate has the serial of the original, which is not higher.
+	newest      string
+	readHistory bool
+}
+
+func (im *importer) add(ctx context.Context, text []byte) error {
+	if len(bytes.TrimSpace(text)) > 0 {
+		message, err := importable(text)
+		switch {
+		case err != nil:
+			im.rejected++
+			return err
+		case message == nil:
+			im.deleted++
+		default:
+			if err := im.publish(ctx, message); err != nil {
+				return err
+			}
+		}
+	}
+	im.line++
+	return nil
+}
+
+func (im *importer) publish(ctx context.Context, message []byte) error {
+	if !im.readHistory {
+		im.newest, im.readHistory = im.newestInHistory(ctx), true
+	}
+	body, err := rest(ctx, im.base, im.key, http.MethodPost, message, "channels", im.channel, "messages")
+	if said, ok := errors.AsType[*refusal](err); ok && said.status < http.StatusInternalServerError {
+		im.rejected++ // after any other error the outcome is unknown
+	}
+	if err != nil {
+		return err
+	}
+	var reply struct{ Serials []string }
+	if err := json.Unmarshal(body, &reply); err != nil {
+		return foreign(im.base.Redacted(), "client", err)
+	}
+	if len(reply.Serials) > 0 && reply.Serials[0] != "" {
+		if reply.Serials[0] <= im.newest {
+			im.duplicates++
+			return nil
+		}
+		im.newest = reply.Serials[0]
+	}
+	im.stored++
+	return nil
+}
+
+// newestInHistory returns "" if the channel is empty or the key may not read its history.
+func (im *importer) newestInHistory(ctx context.Context) string {
+	_, body, err := restPage(ctx, im.base, im.key, http.MethodGet, nil, url.Values{"limit": {"1"}}, "channels", im.channel, "messages")
+	var page []struct{ Serial string }
+	if err != nil || json.Unmarshal(body, &page) != nil || len(page) == 0 {
+		return ""
+	}
+	return page[0].Serial
+}
+
+func (im *importer) summary() string {
+	skipped := fmt.Sprintf("%d skipped", im.deleted+im.duplicates)
+	if im.deleted+im.duplicates > 0 {
+		skipped += fmt.Sprintf(" (%d deleted, %d already published)", im.deleted, im.duplicates)
+	}
+	return fmt.Sprintf("%s stored, %s, %d rejected", number(im.stored, "message"), skipped, im.rejected)
+}
+
+var (
+	importedFields = []string{"id", "name", "data", "encoding", "clientId", "extras"}
+	// assignedFields are in the output of export and subscribe, and are set again by the server.
+	assignedFields = []string{"action", "serial", "timestamp", "version", "annotations", "connectionId", "channel"}
+)
+
+// importable returns the message to publish for a line, or nil if it was deleted. Field names are not case-sensitive.
+func importable(line []byte) ([]byte, error) {
+	var given map[string]json.RawMessage
+	if err := json.Unmarshal(line, &given); err != nil || given == nil {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			return nil, fmt.Errorf("invalid JSON at byte %d: %w", syntax.Offset, err)
+		}
+		return nil, errors.New(`expected one JSON object, such as {"name":"greeting","data":"hello"}`)
+	}
+	fields, known := map[string]json.RawMessage{}, slices.Concat(importedFields, assignedFields)
+	var unknown []string
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) })
+		switch {
+		case name == "event" && string(given[name]) == `"message"`: // as subscribe --json writes it
+		case i < 0:
+			unknown = append(unknown, fmt.Sprintf("%.40q", name))
+		case fields[known[i]] != nil:
+			return nil, fmt.Errorf("the field %q is given twice", known[i])
+		default:
+			fields[known[i]] = given[name]
+		}
+	}
+	if len(unknown) > 0 {
+		return nil, fmt.Errorf("unknown field %s; a message has the fields %s", strings.Join(unknown, ", "), strings.Join(importedFields, ", "))
+	}
+	var action wire.MessageAction
+	if text := fields["action"]; text != nil && json.Unmarshal(text, &action) != nil {
+		return nil, fmt.Errorf(`the field "action" is %.40s; it must be a number`, text)
+	}
+	if action == wire.MessageDelete {
+		return nil, nil
+	}
+	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return !slices.Contains(importedFields, name) })
+	if len(fields) == 0 {
+		return nil, fmt.Errorf("the message is empty; give at least one of the fields %s", strings.Join(importedFields, ", "))
+	}
+	return json.Marshal(fields)
+}
