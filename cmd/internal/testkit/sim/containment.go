@@ -16,6 +16,14 @@ const (
 	historyWait = 15 * time.Second
 )
 
+// logRecorder keeps the nodes' logs for the report, because a seed may not fail again when it is replayed with logging.
+type logRecorder struct{ rec *Recorder }
+
+func (l logRecorder) Write(line []byte) (int, error) {
+	l.rec.record(func(h *History) { h.NodeLog = append(h.NodeLog, line...) })
+	return len(line), nil
+}
+
 // startWriters starts the G10 workload if the nodes store messages.
 func (s *Sim) startWriters() {
 	if !s.Options.Persist {
@@ -69,7 +77,8 @@ func (s *Sim) audit(h *History, absent ...*Node) []Violation {
 		s.readHistory("without " + n.name())
 		s.up(n)
 	}
-	h.Containment, h.Notes = s.writers.Observed(), s.rec.History().Notes
+	final := s.rec.History()
+	h.Containment, h.Notes, h.NodeLog = s.writers.Observed(), final.Notes, final.NodeLog
 	return append(h.Containment.Check(), s.Failures()[reported:]...)
 }
 

@@ -147,6 +147,7 @@ type History struct {
 	Claims      []Claim
 	Burials     []Burial
 	Notes       []Note
+	NodeLog     []byte               // what the nodes logged at level INFO and above; only with Options.Persist
 	Containment *checker.Containment // nil unless Options.Persist is set
 	Logs        [][]Event            // the event log as each node told it at the end
 	Wanted      map[int][]Want       // per client, what it wants attached at the end

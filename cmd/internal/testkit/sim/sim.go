@@ -270,6 +270,9 @@ func (s *Sim) Failures() []Violation {
 
 // logger is where a node's own words go.
 func (s *Sim) logger(node int) *slog.Logger {
+	if s.Options.Log == nil && s.Options.Persist {
+		return slog.New(slog.NewTextHandler(logRecorder{&s.rec}, nil)).With("on", node)
+	}
 	if s.Options.Log == nil {
 		return slog.New(slog.DiscardHandler)
 	}

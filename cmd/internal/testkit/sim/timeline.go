@@ -106,4 +106,7 @@ func Report(w io.Writer, seed uint64, schedule Schedule, h *History, found []Vio
 	fmt.Fprintf(w, "schedule:\n%v", schedule)
 	fmt.Fprintf(w, "timeline of %s:\n", strings.Join(sorted(channels), ", "))
 	Timeline(w, h, channels)
+	if len(h.NodeLog) > 0 {
+		fmt.Fprintf(w, "logs of the nodes:\n%s", h.NodeLog)
+	}
 }
