@@ -118,6 +118,11 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 			return err
 		}
 	}
+	if pl.nodeFaults && pl.network {
+		if err := issueToken(c.ps.procs); err != nil {
+			return err
+		}
+	}
 	unmount, err := c.smallDisks()
 	defer unmount()
 	if err != nil {

@@ -25,6 +25,7 @@ type proc struct {
 	index  int
 	small  bool    // its data lie on a small file system
 	volume *volume // holds its data directory; nil if that is on the machine's file system
+	token  string  // for its admin API; "" if none is configured
 	id     string  // node id, known once it serves
 }
 

@@ -189,6 +189,9 @@ func campaignMain(bin string, args []string) int {
 	if pl.nodes < 3 || pl.nodes > 9 || pl.channels < 12 || flags.NArg() > 0 {
 		return fail(fmt.Errorf("-nodes must be from 3 to 9, -channels at least 12, and nothing may follow"))
 	}
+	if pl.secrets && pl.nodeFaults {
+		return fail(errors.New("-secrets cannot be combined with -node-faults, because the first release does not support cluster secrets"))
+	}
 	if code, over, err := pl.place(*loop, append([]string{"campaign"}, args...)); err != nil {
 		return fail(err)
 	} else if over {

@@ -21,7 +21,16 @@ const settingsApp = "shop"
 
 // control makes a request to the control API of a node.
 func (p *proc) control(ctx context.Context, method, path string, body any) (any, error) {
-	return call(ctx, method, "http://"+p.Admin+"/v1"+path, "", body)
+	return p.administer(ctx, method, "/v1"+path, body)
+}
+
+// administer makes a request to the admin API of a node, with its token if it has one.
+func (p *proc) administer(ctx context.Context, method, path string, body any) (any, error) {
+	return callAs(ctx, ask, method, "http://"+p.Admin+path, body, func(req *http.Request) {
+		if p.token != "" {
+			req.Header.Set("Authorization", "Bearer "+p.token)
+		}
+	})
 }
 
 // call makes a request with an API key, "" for none, and a JSON body, nil for none.

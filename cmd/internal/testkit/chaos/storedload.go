@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/cluster/secure"
 	"innkeeper/cmd/internal/testkit/checker"
 	"innkeeper/cmd/internal/testkit/writers"
 )
@@ -47,6 +48,16 @@ func equip(procs []*proc, volumes bool) (unmount func(), err error) {
 		}
 	}
 	return unmount, err
+}
+
+// issueToken configures an admin token on all nodes. The control API requires one from outside a node's network namespace.
+func issueToken(procs []*proc) (err error) {
+	token := secure.NewSecret()
+	for _, p := range procs {
+		p.token = token
+		err = errors.Join(err, p.Edit(func(text string) string { return text + fmt.Sprintf("admin: {tokens: [%q]}\n", token) }))
+	}
+	return err
 }
 
 // buildSkewed builds this version with a clock that a file can skew.

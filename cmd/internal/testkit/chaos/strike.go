@@ -300,7 +300,7 @@ func (s *striker) term(ctx context.Context, b *blow, p *proc) error {
 // drain has the node told to hand over what it has and end.
 func (s *striker) drain(ctx context.Context, b *blow, p *proc) error {
 	s.expectEnd(p, true)
-	if _, err := operator.Call(ctx, "POST", p.Admin, "/cluster/drain", nil); err != nil {
+	if _, err := p.administer(ctx, "POST", "/cluster/drain", nil); err != nil {
 		s.expectEnd(p, false)
 		return err
 	}
