@@ -185,6 +185,9 @@ func (m *Monitor) step(ctx context.Context) {
 	if was < suspended && r.condition.responsive() {
 		m.checks = checks{}
 	}
+	if r.condition >= Stalled {
+		m.checks.leaderless = 0 // Raft learns of no leader while it waits for the disk
+	}
 	now := m.policy.next(r, m.checks)
 	m.publish(r)
 	if now != was {
@@ -203,7 +206,7 @@ func (m *Monitor) publish(r reading) {
 	if now.Suspended && r.condition.responsive() {
 		now.Condition = m.policy.cause // until the hold-down time has passed
 	}
-	m.report = message{condition: now.Condition, probe: !now.Condition.responsive(), evacuate: r.evacuate && !now.Suspended}
+	m.report = message{condition: now.Condition, probe: !now.Condition.responsive(), evacuate: r.evacuate}
 	cordoned := m.reports.set(m.cfg.Node, m.report)
 	switch {
 	case now.Suspended:

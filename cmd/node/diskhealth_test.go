@@ -360,6 +360,10 @@ func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
 			}
 			victim.log.fault.Store(nil)
 			victim.messages.fault.Store(nil)
+			time.Sleep(2 * time.Second)
+			if others[0].member(victim).State != "dead" {
+				c.t.Error("the node rejoined before the hold-down time had passed")
+			}
 			c.awaitBalanced()
 			c.publishAll(victim)
 			c.checkHistory(victim)
