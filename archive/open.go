@@ -11,7 +11,6 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 const optionsPrefix = "OPTIONS-"
@@ -144,7 +143,7 @@ func (s *Store) load(e *engine, inherited map[string][]byte) (_ *writer, err err
 			_ = w.close() // the first error explains more
 		}
 	}()
-	if w.watermark.file, err = s.opt.FS.OpenReadWrite(s.opt.FS.PathJoin(s.opt.Dir, watermarkFile), vfs.WriteCategoryUnspecified); err != nil {
+	if w.watermark.file, err = s.opt.FS.OpenReadWrite(s.opt.FS.PathJoin(s.opt.Dir, watermarkFile), watermarkCategory); err != nil {
 		return nil, err
 	}
 	marks, groups, err := w.loadRows()

@@ -2,10 +2,13 @@ package archive
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// walCategory is the category with which Pebble opens its write-ahead log.
-const walCategory vfs.DiskWriteCategory = "pebble-wal"
+// The categories of the files that the writer waits for: Pebble's write-ahead log, and the watermark.
+const (
+	walCategory       vfs.DiskWriteCategory = "pebble-wal"
+	watermarkCategory vfs.DiskWriteCategory = "watermark"
+)
 
-// TimedFS wraps a file system so that begin is called before each operation on the write-ahead log, and its result afterwards. Those
+// TimedFS wraps a file system so that begin is called before each operation on the write-ahead log or the watermark, and its result afterwards. Those
 // operations are small, so their duration measures the disk. The duration of a commit would also include backpressure from compactions.
 // A nil base is the operating system's file system.
 func TimedFS(base FS, begin func() (done func())) FS {
@@ -30,8 +33,12 @@ func (t timedFS) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCa
 	return t.open(category, func() (vfs.File, error) { return t.FS.ReuseForWrite(oldName, newName, category) })
 }
 
+func (t timedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	return t.open(category, func() (vfs.File, error) { return t.FS.OpenReadWrite(name, category, opts...) })
+}
+
 func (t timedFS) open(category vfs.DiskWriteCategory, open func() (vfs.File, error)) (vfs.File, error) {
-	if category != walCategory {
+	if category != walCategory && category != watermarkCategory {
 		return open()
 	}
 	defer t.begin()()
@@ -59,6 +66,11 @@ type timedFile struct {
 func (f timedFile) Write(p []byte) (int, error) {
 	defer f.begin()()
 	return f.File.Write(p)
+}
+
+func (f timedFile) WriteAt(p []byte, offset int64) (int, error) {
+	defer f.begin()()
+	return f.File.WriteAt(p, offset)
 }
 
 func (f timedFile) Preallocate(offset, length int64) error {

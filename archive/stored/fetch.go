@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -144,7 +145,10 @@ func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 	q, left := question{place{s.Layout, s.Part}, s.until}, false
 	var removed []string
 	best, bestNode := answer{}, ""
-	for _, node := range s.Nodes {
+	// Live nodes come first: one that has left because its disk hangs is still linked, and a request to it would only time out.
+	live := slices.DeleteFunc(slices.Clone(s.Nodes), func(node string) bool { return !fe.Cluster.IsLive(node) })
+	down := slices.DeleteFunc(slices.Clone(s.Nodes), func(node string) bool { return slices.Contains(live, node) })
+	for _, node := range append(live, down...) {
 		if !fe.Cluster.KeepsMessages(node) || bestNode != "" && (best.older == withNobody || !fe.Cluster.IsLive(node)) {
 			continue
 		}

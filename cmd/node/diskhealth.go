@@ -19,7 +19,8 @@ const kindDisk = 34
 // flushProbeTimeout bounds the wait for a test write to the message store, which does not answer while it is closed.
 const flushProbeTimeout = 10 * time.Second
 
-var errDiskHung = errors.New("the disk does not complete writes")
+// hungAnswerTimeout is how long a node with a hung disk tries to answer a request for stored messages.
+const hungAnswerTimeout = 500 * time.Millisecond
 
 // diskRecord is what the disk monitors of successive boots share.
 type diskRecord struct {
@@ -47,7 +48,7 @@ func (b *boot) newDiskMonitor() *diskhealth.Monitor {
 func (b *boot) watchDisk(life context.Context) {
 	b.diskMonitor.Run(life)
 	if b.diskMonitor.Status().Hung {
-		b.fail(errDiskHung)
+		b.fail(errors.New("the disk does not complete writes"))
 	}
 }
 
@@ -56,8 +57,10 @@ func (b *boot) watchDisk(life context.Context) {
 func (b *boot) answerStored(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 	select {
 	case <-b.diskMonitor.Suspended():
-		if b.messages.Health().Stalled >= time.Second {
-			return nil, errDiskHung
+		if b.diskMonitor.Status().Hung { // but perhaps only the volume of the Raft log
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, hungAnswerTimeout)
+			defer cancel()
 		}
 		return b.messages.Answer(ctx, from.Node, request)
 	default:

@@ -328,6 +328,10 @@ func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
 	}{
 		{"log hangs", "stalled", "does not complete writes", func(n *diskNode) { n.log.fault.Store(hang()) }, handoverLimit},
 		{"messages hang", "stalled", "does not complete writes", func(n *diskNode) { n.messages.fault.Store(hang()) }, handoverLimit},
+		{"idle messages hang", "stalled", "does not complete writes", func(n *diskNode) {
+			n.messages.fault.Store(hang())
+			time.Sleep(2 * time.Second) // the store's periodic write is the first to hang
+		}, handoverLimit + 2*time.Second},
 		{"log has no space", "no_space", "is full", func(n *diskNode) { n.log.fault.Store(&diskFault{noSpace: true}) }, handoverLimit},
 		{"both are slow", "slow", "is slow", func(n *diskNode) {
 			n.log.fault.Store(&diskFault{delay: 700 * time.Millisecond})
