@@ -88,8 +88,8 @@ func (s *striker) startInjector(ctx context.Context, seed uint64) error {
 	return err
 }
 
-// awaitHealthy waits until all nodes are ready and own partitions, all channels accept publishes, and each writer is at its
-// own node.
+// awaitHealthy waits until all nodes are ready, partitions are balanced and replicated, all channels accept publishes, and
+// each writer is at its own node.
 func (l *storedLoad) awaitHealthy(ctx context.Context) error {
 	since := time.Now()
 	var why error
@@ -112,8 +112,12 @@ func (l *storedLoad) health(since time.Time) error {
 			return err
 		}
 		p.id = st.Node // a repaired node may have a new one
-		if !st.owned(p.id) {
-			return fmt.Errorf("%s owns no partition", p.Name)
+		share := len(st.Partitions) / len(l.ps.procs)
+		if owned := slices.DeleteFunc(st.Partitions, func(s tableSlot) bool { return s.Owner != p.id }); len(owned) < share {
+			return fmt.Errorf("%s owns %d partitions instead of %d", p.Name, len(owned), share)
+		}
+		if err := l.Replicated(context.Background(), p.Admin); err != nil {
+			return err
 		}
 	}
 	if !l.Accepting(since) {

@@ -2,8 +2,10 @@ package sim
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -223,22 +225,43 @@ func (s *Sim) awaitRecovery(n *Node) {
 	}
 }
 
-// awaitHealthy waits until all nodes are ready, the partitions are balanced, and each writer is served by its own node.
+// awaitHealthy waits until the cluster has recovered completely, and reports whether it did.
 func (s *Sim) awaitHealthy() bool {
 	if s.unhealthy.Load() {
 		return false
 	}
+	var err error
 	if await(recoverWait, 250*time.Millisecond, func() bool {
-		return !slices.ContainsFunc(s.Nodes(), func(n *Node) bool { return !n.Ready() }) && s.Even() && s.writers.Rebalance()
+		err = s.health()
+		return err == nil
 	}) {
 		return true
 	}
 	s.unhealthy.Store(true)
-	var reasons []string
-	for _, n := range s.Nodes() {
-		reasons = append(reasons, n.name()+": "+n.whyNotReady())
-	}
-	s.fail("the cluster is not healthy %v after the last fault (balanced: %v; %s)", recoverWait, s.Even(), strings.Join(reasons, "; "))
+	s.fail("the cluster is not healthy %v after the last fault: %v", recoverWait, err)
 	s.diagnose("")
 	return false
+}
+
+// health is nil if all nodes are ready, partitions are balanced and replicated, and each writer is served by its own node.
+func (s *Sim) health() error {
+	for _, n := range s.Nodes() {
+		if !n.Ready() {
+			return fmt.Errorf("%s: %s", n.name(), n.whyNotReady())
+		}
+	}
+	if !s.Even() {
+		return errors.New("the partitions are not balanced")
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, readWait)
+	defer cancel()
+	for _, n := range s.Nodes() {
+		if err := s.writers.Replicated(ctx, fmt.Sprintf("%s:%d", n.IP, adminPort)); err != nil {
+			return err
+		}
+	}
+	if !s.writers.Rebalance() {
+		return errors.New("a writer is not served by its own node")
+	}
+	return nil
 }
