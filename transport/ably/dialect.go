@@ -54,7 +54,7 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 	}
 	return gateway.Handshake{
 		Format:        formatFor(format, version),
-		Handler:       &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", serials: serials{sdk: version != 0}},
+		Handler:       &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0},
 		Login:         login,
 		IdleInterval:  parseIdleInterval(query.Get("heartbeatInterval")),
 		Heartbeats:    needsHeartbeats(query, r.Header),

@@ -12,8 +12,9 @@ import (
 // handler decodes the frames of one connection.
 type handler struct {
 	keys    *auth.Keys
-	serials serials
+	serials *serials // nil until the first publish, to keep idle connections small
 	format  wire.Format
+	sdk     bool // the client names its SDK and protocol version
 	noEcho  bool // the default for the connection's attachments
 }
 
@@ -48,6 +49,9 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 // publish handles the frames that are answered with ACK or NACK.
 func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage) {
 	req := gateway.Request{Ref: pm.MsgSerial, Name: pm.Channel, Items: len(pm.Messages) + len(pm.Annotations) + len(pm.Presence)}
+	if h.serials == nil {
+		h.serials = &serials{sdk: h.sdk}
+	}
 	msgSerial := pm.MsgSerial
 	var usable bool
 	if usable, req.Sequenced = h.serials.check(pm, c.Resumed()); !usable {
