@@ -15,12 +15,12 @@ import (
 // Most connections are idle most of the time, so every field here counts towards the memory of a node.
 type Conn struct {
 	// Constant once the connection is open.
-	g             *Gateway
-	link          link
-	format        *Format
-	openedMs      int64
-	presenceGrace time.Duration
-	openedFenced  bool // the node had no lease when the request was authenticated
+	g            *Gateway
+	link         link
+	format       *Format
+	openedMs     int64
+	graceMs      int32 // Handshake.PresenceGrace
+	openedFenced bool  // the node had no lease when the request was authenticated
 
 	// Set by login. Other goroutines may read session once identity is set, and the rest once they hold an attachment or a request.
 	session session
@@ -63,7 +63,7 @@ type link interface {
 func (c *Conn) open(d Dialect, r *http.Request) Handler {
 	c.openedFenced = c.g.fenced.Load() // before keys are looked up: without a lease, some may be unknown
 	h := d.Open(r)
-	c.format, c.presenceGrace, c.openedMs = h.Format, h.PresenceGrace, time.Now().UnixMilli()
+	c.format, c.graceMs, c.openedMs = h.Format, int32(h.PresenceGrace.Milliseconds()), time.Now().UnixMilli()
 	c.liveness = newLiveness(h.IdleInterval, h.Heartbeats)
 	c.g.counters.connects.Add(1)
 	// From here on, a fence or drain that login does not see will find the connection in the table.

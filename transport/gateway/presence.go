@@ -51,7 +51,7 @@ func (t *presenceTracker) ownerFor(a *attachment) *presenceOwner {
 			o.graceTimer = nil
 		}
 	}
-	o.conn, o.era, o.grace, o.graceEnd, o.changed = c, c.session.era, c.presenceGrace, time.Time{}, true
+	o.conn, o.era, o.grace, o.graceEnd, o.changed = c, c.session.era, time.Duration(c.graceMs)*time.Millisecond, time.Time{}, true
 	t.channels.touch(ch)
 	return o
 }

@@ -90,7 +90,7 @@ func (c *Conn) Presence(req Request, d PresenceDraft) {
 	}
 	change := &frame.PresenceChange{
 		App: a.key.app, Name: a.key.name, Req: c.g.hub.nextRequestID(), ConnID: c.session.id, Era: c.session.era,
-		RemainMs: c.presenceGrace.Milliseconds(), MsgSerial: d.MsgSerial, ID: c.messageIDBase(d.MsgSerial), Members: d.Members,
+		RemainMs: int64(c.graceMs), MsgSerial: d.MsgSerial, ID: c.messageIDBase(d.MsgSerial), Members: d.Members,
 	}
 	r := &request{id: change.Req, hash: a.hash, message: change, conn: c, use: a.use, slot: slot}
 	c.g.hub.push(a.hash, func(s *shard) { s.presence.change(a, r) })

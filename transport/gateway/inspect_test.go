@@ -1,0 +1,36 @@
+package gateway
+
+import (
+	"strconv"
+	"testing"
+
+	"innkeeper/transport/auth"
+)
+
+// describedLink counts how often its connection is described.
+type describedLink struct {
+	link
+	times *int
+}
+
+func (l describedLink) remoteAddr() string {
+	*l.times++
+	return ""
+}
+
+// The shard is blocked while a page is built, so only the attachments on the page may be described.
+func TestOnlyThePageIsDescribed(t *testing.T) {
+	described := 0
+	var all []*attachment
+	for i := range 10 {
+		c := &Conn{session: session{id: strconv.Itoa(i)}, openedMs: int64(10 - i), link: describedLink{times: &described}}
+		c.identity.Store(new(auth.Identity))
+		all = append(all, &attachment{conn: c})
+	}
+	for _, limit := range []int{0, 4} {
+		described = 0
+		if page := describeAttachments(all, nil, limit); len(page) != limit || described != limit {
+			t.Errorf("limit %d: the page has %d attachments, and %d were described", limit, len(page), described)
+		}
+	}
+}
