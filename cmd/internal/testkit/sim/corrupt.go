@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"os"
 	"path"
 	"slices"
 	"time"
@@ -11,6 +12,14 @@ import (
 // damagesLog reports whether a fault needs the partition log in real files.
 func (s Schedule) damagesLog() bool {
 	return slices.ContainsFunc(s, func(f Fault) bool { return f.File.Name != "" && !f.File.InMessageStore() })
+}
+
+// makeLogDir creates a directory for partition logs, in shared memory if possible, because a real fsync takes real time.
+func makeLogDir() (string, error) {
+	if dir, err := os.MkdirTemp("/dev/shm", "innkeeper-sim-"); err == nil {
+		return dir, nil
+	}
+	return os.MkdirTemp("", "innkeeper-sim-")
 }
 
 // needsStop reports whether the damage is done while the node is down. The partition log is never damaged under a running node

@@ -55,7 +55,7 @@ func (s *Sim) Run(schedule Schedule) (*History, []Violation) {
 	s.startWriters()
 	s.Play(schedule)
 	s.note("all faults are over")
-	healed := time.Now().Add(healWait)
+	healed := s.healedBy()
 	s.stopWriters()
 	time.Sleep(time.Until(healed))
 	stop()
@@ -63,6 +63,21 @@ func (s *Sim) Run(schedule Schedule) (*History, []Violation) {
 	s.note("clients are left alone")
 	h, found := s.Finish()
 	return h, append(found, s.audit(h, s.Nodes()[s.Seed%uint64(s.Options.Nodes)])...)
+}
+
+// healedBy is when the cluster must be whole again if the last fault ends now. Only a silent node or client leaves half-open
+// sockets behind, so runs with node faults, which must be cheap, count healWait from the last silence.
+func (s *Sim) healedBy() time.Time {
+	if !s.Options.Persist {
+		return time.Now().Add(healWait)
+	}
+	healed := time.Now().Add(leaseSpan)
+	for _, o := range s.rec.History().Outages {
+		if end := o.To.Add(healWait); o.Kind == Silent && end.After(healed) {
+			healed = end
+		}
+	}
+	return healed
 }
 
 // begin waits until every client holds what it wants, and follows the cluster from then on.

@@ -150,7 +150,7 @@ func New(seed uint64, o Options) (*Sim, error) {
 	s.Hooks = hooks
 	s.Reader = &Reader{sim: s, web: httpClient(s.Net.Host(readerIP), true)}
 	if s.dir = "/data"; o.LogFiles {
-		if s.dir, err = os.MkdirTemp("", "innkeeper-sim-"); err != nil {
+		if s.dir, err = makeLogDir(); err != nil {
 			return nil, err
 		}
 	}

@@ -58,8 +58,8 @@ func main() {
 
 // run says whether all promises were kept.
 func (f *flags) run(ctx context.Context) (bool, error) {
-	if f.Minutes < 2 {
-		return false, fmt.Errorf("--minutes %v: want 2 at least, since a run ends with a time without faults", f.Minutes)
+	if f.Minutes < 1.5 {
+		return false, fmt.Errorf("--minutes %v: want 1.5 at least, since a run ends with a time without faults", f.Minutes)
 	}
 	if f.Nodes != 0 && (f.Nodes < 3 || f.Nodes > 7) {
 		return false, fmt.Errorf("--nodes %d: want 3 to 7, or 0", f.Nodes)
