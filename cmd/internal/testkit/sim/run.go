@@ -71,7 +71,7 @@ func (s *Sim) healedBy() time.Time {
 	if !s.Options.Persist {
 		return time.Now().Add(healWait)
 	}
-	healed := time.Now().Add(leaseSpan)
+	healed := time.Now().Add(leaseSpan + s.Options.RestartGrace)
 	for _, o := range s.rec.History().Outages {
 		if end := o.To.Add(healWait); o.Kind == Silent && end.After(healed) {
 			healed = end
