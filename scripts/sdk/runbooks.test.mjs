@@ -236,15 +236,26 @@ story('the disk is full', async (s, a, b, c) => {
     }, /ENOSPC/);
     await ballast.close();
     const client = a.client();
-    for (let i = 0; c.process && i < 2000; i++) await within(8000, 'attached', client.channels.get(`chat:${i}-${'x'.repeat(100)}`).attach());
-    assert.equal(await within(8000, 'the end of the node', c.exited), 3);
-    assert.match(c.output, /no space left on device/);
-    assert.match(c.output, /make room/);
+    const running = c.process;
+    const id = await c.id();
+    // Each attach adds to the Raft log, which soon needs another block.
+    const outOfService = async () => {
+      const response = await fetch(`http://${c.admin}/readyz`);
+      const { reasons } = await response.json();
+      return response.status === 503 && reasons.some((reason) => /the disk of this node is full/.test(reason));
+    };
+    for (let i = 0; !(await outOfService()); i++) {
+      assert.ok(i < 5000, 'the node reports its full disk');
+      await within(8000, 'attached', client.channels.get(`chat:${i}-${'x'.repeat(100)}`).attach());
+    }
+    await until('the other nodes name the disk', async () => (await a.status()).includes(`FULL on ${id}`));
+    await until('the node has left', async () => (await a.members()).members.find((m) => m.node === id).state === 'dead');
+    assert.match(c.output, /node taken out of service.*the disk of this node is full/);
     await within(8000, 'attached', client.channels.get('chat:others-go-on').attach());
     await rm(join(small, 'ballast'));
-    await c.start();
     await c.ready();
     await until('it has caught up', async () => (await c.occupied()).includes('chat:others-go-on'));
+    assert.equal(c.process, running, 'the node rejoined without a restart');
     assert.deepEqual(await vacated(c), []);
   } finally {
     await c.stop('SIGKILL');
