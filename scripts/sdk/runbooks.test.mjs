@@ -235,7 +235,7 @@ story('the disk is full', async (s, a, b, c) => {
       for (;;) await ballast.write(Buffer.alloc(4096));
     }, /ENOSPC/);
     await ballast.close();
-    const client = a.client();
+    let client;
     const running = c.process;
     const id = await c.id();
     // Each attach adds to the Raft log, which soon needs another block.
@@ -246,12 +246,13 @@ story('the disk is full', async (s, a, b, c) => {
     };
     for (let i = 0; !(await outOfService()); i++) {
       assert.ok(i < 5000, 'the node reports its full disk');
+      if (i % 100 === 0) client = a.client(); // a connection has at most 200 channels
       await within(8000, 'attached', client.channels.get(`chat:${i}-${'x'.repeat(100)}`).attach());
     }
     await until('the other nodes name the disk', async () => (await a.status()).includes(`FULL on ${id}`));
     await until('the node has left', async () => (await a.members()).members.find((m) => m.node === id).state === 'dead');
     assert.match(c.output, /node taken out of service.*the disk of this node is full/);
-    await within(8000, 'attached', client.channels.get('chat:others-go-on').attach());
+    await within(8000, 'attached', a.client().channels.get('chat:others-go-on').attach());
     await rm(join(small, 'ballast'));
     await c.ready();
     await until('it has caught up', async () => (await c.occupied()).includes('chat:others-go-on'));
