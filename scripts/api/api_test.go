@@ -24,6 +24,8 @@ var public = Surface{
 var accepted = []string{
 	// The two releases differ: 5716b61 added a slice field. No later version can match both.
 	"innkeeper/cmd/node/config: Cluster: old is comparable",
+	// The constant is the text of a warning, and messages may be reworded.
+	"innkeeper/cmd/node: OpenCluster: value changed",
 	// protocol.ErrorInfo is now an alias of errcode.Error, which apidiff does not follow. A test in transport/protocol covers it.
 	"innkeeper/transport/protocol: ErrorInfo: changed from ErrorInfo to innkeeper/transport/errcode.Error",
 	"innkeeper/transport/limits/resources: Fail: changed from func(net/http.ResponseWriter, *net/http.Request, *innkeeper/transport/protocol.ErrorInfo) to func(net/http.ResponseWriter, *net/http.Request, *innkeeper/transport/errcode.Error)",
