@@ -29,7 +29,7 @@ type Log interface {
 	Rows(table string) ([]tables.Row, uint64)
 	Put(context.Context, tables.Put) (version uint64, err error)
 	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
-	ReadIndex(context.Context) error
+	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }
 
 // File is the configuration file of this node.
@@ -210,7 +210,9 @@ func (k *Keeper) Apply(ctx context.Context, apps Apps) error {
 
 // state is what the log holds as of the call, not only what has reached this node.
 func (k *Keeper) state(ctx context.Context) (State, error) {
-	if err := k.Log.ReadIndex(ctx); err != nil {
+	// A write returns when this node has applied the table up to it, so deleting a row that never exists is a barrier. The
+	// log's read index is not enough: it waits for events only.
+	if _, err := k.Log.Delete(ctx, Table, "barrier"); err != nil {
 		return State{}, err
 	}
 	return k.State()
