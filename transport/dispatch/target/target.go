@@ -1,0 +1,134 @@
+// Package target defines the interface between the dispatcher and the systems that rules deliver to.
+//
+// The dispatcher owns cursors, lanes, retries and formats. A [Target] only writes encoded records and classifies failures.
+// The subpackages implement it for each system, package kinds lists them, and package targettest is their contract test.
+package target
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/hex"
+	"log/slog"
+	"net"
+	"time"
+)
+
+// Target delivers the records of one rule.
+type Target interface {
+	// Send returns nil once the system has durably accepted every record. Records of one channel are written in order, and
+	// none is written before the earlier ones were accepted. After an error any part of the batch may have been written.
+	//
+	// Send may split the batch into several requests. It applies Config.Timeout to each one, and returns soon after ctx ends.
+	// It is safe for concurrent use, provided that concurrent batches have no channel in common. It does not modify the batch.
+	Send(ctx context.Context, batch []Record) error
+	// Close releases all connections. The caller must wait for Send and Run to return first.
+	Close() error
+}
+
+// Runner is a Target with background work. The node that delivers the rule's state events calls Run once, concurrently with
+// Send. Run returns when ctx ends.
+type Runner interface {
+	Run(ctx context.Context)
+}
+
+// Event types that targets interpret.
+const (
+	TypeOccupied = "occupied"
+	TypeVacated  = "vacated"
+	TypeGap      = "gap"
+)
+
+// Record is one encoded event.
+type Record struct {
+	// ID is the same on every attempt and every node. It must be unique within the channel, so the ID of a message is based on
+	// its serial, not on an ID that the publisher chose.
+	ID      string
+	Channel string // the ordering key; empty for limit events and for gaps in the partition log
+	Source  string // the rule's source, such as channel.state
+	Type    string // the event's type in the innkeeper format, such as occupied or gap
+	Seq     uint64 // position in the partition log; 0 for other events
+	TimeMs  int64  // Unix milliseconds; 0 if the event has no time
+
+	Body        []byte
+	ContentType string
+	Headers     map[string]string // added by the format or by tracing; may be nil
+
+	Message Message // only for messages and presence
+}
+
+// Message holds the fields of a message that routing keys can refer to.
+type Message struct {
+	ID, Name, ClientID string
+	Extras             []byte // JSON; may be nil
+}
+
+// Kind describes one type of target.
+type Kind struct {
+	Name    string
+	Schemes []string
+	// MaxBatch limits the number of records in one Send. 0 means no limit.
+	MaxBatch int
+	// JSONOnly is set if bodies must be JSON documents.
+	JSONOnly bool
+	// Check validates the URL and the settings without any I/O.
+	Check func(url string, s *Settings) []Problem
+	// Open creates a target. It does not connect and starts no goroutine, so it succeeds while the system is unreachable.
+	Open func(Config) (Target, error)
+}
+
+// Problem is an invalid setting.
+type Problem struct {
+	Field string // relative to the rule's target, such as "aws.region"
+	Text  string // continues a sentence that starts with the field name; never contains a secret
+}
+
+// DialFunc opens a TCP connection to host:port.
+type DialFunc func(ctx context.Context, addr string) (net.Conn, error)
+
+// Config is everything that a target needs.
+type Config struct {
+	App, Rule string
+	URL       string
+	Settings  Settings
+	Headers   map[string]string // added to every record, where the system has headers
+	TLS       *tls.Config       // nil uses the system's CAs
+	Timeout   time.Duration     // for one request
+	Lanes     int               // maximum number of concurrent calls of Send
+
+	Dial   DialFunc
+	Logger *slog.Logger
+	// Occupied returns the occupied channels that match the rule. The read must be linearizable: it reflects every event that
+	// was committed before the call. Only rules with the source channel.state need it.
+	Occupied func(ctx context.Context) (Snapshot, error)
+}
+
+// Snapshot is the set of occupied channels at one position of the partition log.
+type Snapshot struct {
+	Series   string // event IDs are Series, a dash and the sequence number; it changes when a backup is restored
+	Seq      uint64 // the last event that the snapshot reflects
+	Channels []OccupiedChannel
+}
+
+// OccupiedChannel is a channel with the sequence number and the time of its occupied event.
+type OccupiedChannel struct {
+	Name   string
+	Seq    uint64
+	TimeMs int64
+}
+
+// DedupID returns the ID under which a system deduplicates the record: 32 hexadecimal digits, unique across apps, rules and
+// channels.
+func (c *Config) DedupID(r *Record) string {
+	return Digest(c.App, c.Rule, r.Channel, r.ID)
+}
+
+// Digest hashes a list of strings to 32 hexadecimal digits.
+func Digest(parts ...string) string {
+	text := make([]byte, 0, 256)
+	for _, p := range parts {
+		text = append(append(text, p...), 0)
+	}
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:16])
+}
