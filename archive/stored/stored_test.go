@@ -365,7 +365,7 @@ func TestBackup(t *testing.T) {
 	w.start("b")
 	w.joins("b", 0)
 	w.publish(1, 5, "b")
-	w.owner = "b"
+	w.setOwner("b")
 	var file bytes.Buffer
 	write, err := a.Backup(t.Context())
 	if err == nil {
@@ -404,7 +404,7 @@ func TestBackupHasWhatLostPersist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.owner = "a"
+	w.setOwner("a")
 	a.Verify(1, 0)
 	var file bytes.Buffer
 	write, err := a.Backup(t.Context())

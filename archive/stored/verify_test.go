@@ -275,9 +275,7 @@ func TestBackupNeedsAVerifiedOwner(t *testing.T) {
 	w.publish(1, 2, "a", "b")
 	w.publish(3, 3, "b")
 	w.stop("a", "b")
-	w.mu.Lock()
-	w.owner = "a"
-	w.mu.Unlock()
+	w.setOwner("a")
 	w.start("a").Verify(1, 0)
 	for _, node := range []string{"a", "c"} {
 		if _, err := w.runs[node].Backup(t.Context()); err == nil || !strings.Contains(err.Error(), "compared with b") {

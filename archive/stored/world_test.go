@@ -173,6 +173,12 @@ func (w *world) cut(node string, off bool) {
 	w.gone[node] = off
 }
 
+func (w *world) setOwner(node string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.owner = node
+}
+
 func (w *world) at(n int) channel.Stamp { return channel.StampOf(w.began+int64(n), 0) }
 
 // joins makes a node one that has everything from now on, and waits until that is on its disk.

@@ -30,17 +30,17 @@ func TestRepeatedMsgSerialIsAnsweredOnce(t *testing.T) {
 		synctest.Wait()
 		confirm()
 		c.expect(wire.ActionAttached)
-		answered(0, wire.ActionAck)
+		c.expectAnswers(wire.ActionAck, 0, wire.ActionAck)
 		c.publish("room", 0, "a")
 		c.says(frame.Enter, "room", 1, "")
 		c.expect(wire.ActionPresence)
-		answered(1, wire.ActionAck)
+		c.expectAnswers(wire.ActionAck, 1, wire.ActionAck)
 		c.says(frame.Enter, "room", 1, "")
 		c.says(frame.Enter, "elsewhere", 2, "")
 		c.says(frame.Enter, "elsewhere", 2, "")
-		answered(2, wire.ActionNack)
+		c.expectAnswers(wire.ActionAck, 2, wire.ActionNack)
 		c.publish("room", 3, "c")
-		answered(3, wire.ActionAck)
+		c.expectAnswers(wire.ActionAck, 3, wire.ActionAck)
 		c.quiet()
 		if got := w.told(); len(got) != 3 {
 			t.Errorf("the owners were told %d, want 0, 1, 3", got)
@@ -64,17 +64,11 @@ func TestResentPublishesBehindANewOne(t *testing.T) {
 		w.owner.set(func(o *owner) { o.heard, o.manual = nil, false })
 		c := w.connect(format + "&resume=" + key)
 		defer c.close()
-		answered := func(from int64, n int) {
-			t.Helper()
-			if pm := c.expect(wire.ActionAck); pm.MsgSerial != from || pm.Count != n {
-				t.Errorf("answered %d, %d, want %d, %d", pm.MsgSerial, pm.Count, from, n)
-			}
-		}
 		for _, serial := range []int64{3, 0, 1, 2, 3} {
 			c.publish("room", serial, "x")
 			synctest.Wait()
 		}
-		answered(3, 1)
+		c.expectAnswers(wire.ActionAck, 3, 1)
 		c.quiet()
 		if got := w.told(); !slices.Equal(got, []int64{3, 0, 1, 2}) {
 			t.Errorf("the owners were told %d, want 3, 0, 1, 2", got)
@@ -93,7 +87,7 @@ func TestResentPublishesBehindANewOne(t *testing.T) {
 				o.g.FromOwner(h.route.Node, h.part, h.route.Epoch, &frame.Published{Req: p.Req, Serial: "s"})
 			}
 		})
-		answered(4, 3)
+		c.expectAnswers(wire.ActionAck, 4, 3)
 		c.quiet()
 	})
 }

@@ -487,6 +487,17 @@ func (c *client) expect(a wire.Action) *wire.ProtocolMessage {
 	return pm
 }
 
+// expectAnswers reads the answers to n requests in order, however the server groups them, and returns the last frame.
+func (c *client) expectAnswers(a wire.Action, from int64, n int) (pm *wire.ProtocolMessage) {
+	c.t.Helper()
+	for next, end := from, from+int64(n); next < end; next += int64(pm.Count) {
+		if pm = c.expect(a); pm.MsgSerial != next || pm.Count < 1 || next+int64(pm.Count) > end {
+			c.t.Fatalf("got %v for %d requests from %d, want at most %d from %d", a, pm.Count, pm.MsgSerial, end-next, next)
+		}
+	}
+	return pm
+}
+
 // quiet checks that nothing is on its way to the client: what it asks now is answered first.
 func (c *client) quiet() {
 	c.t.Helper()

@@ -84,9 +84,7 @@ func TestPublishBehindAnAttachIsHeard(t *testing.T) {
 					}
 				}
 			}
-			if pm := c.expect(wire.ActionAck); pm.MsgSerial != 0 || pm.Count != 3 {
-				t.Errorf("acknowledged %d, %d", pm.MsgSerial, pm.Count)
-			}
+			c.expectAnswers(wire.ActionAck, 0, 3)
 			// Nothing waits where the channel is attached.
 			w.owner.set(func(o *owner) { o.heard, o.manual = nil, true })
 			c.publish(names[1], 3, "c")
@@ -225,8 +223,8 @@ func TestPublishBehindAnAttachWithoutOwner(t *testing.T) {
 		c.publish("room", 0, "a")
 		c.publish("room", 1, "b")
 		c.expect(wire.ActionDetached)
-		if pm := c.expect(wire.ActionNack); pm.Error.Code != 50003 || pm.Count != 2 {
-			t.Errorf("%d are refused with %v", pm.Count, pm.Error)
+		if pm := c.expectAnswers(wire.ActionNack, 0, 2); pm.Error.Code != 50003 {
+			t.Errorf("refused with %v", pm.Error)
 		}
 		if took := time.Since(began).Round(100 * time.Millisecond); took != w.g.Config().RequestTimeout {
 			t.Errorf("after %v", took)

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// compare measures two builds in many short, alternating turns. The machine's speed drifts by more than the differences of interest,
+// and so does the speed of one process compared with the next, so the servers are also restarted.
+type compare struct {
+	Workloads []string `arg:"" optional:"" enum:"fanout,paced,persist" help:"What to compare: fanout, paced, persist. Default: all."`
+	Baseline  string   `required:"" type:"existingfile" help:"The innkeeper program to compare with."`
+	Bin       string   `default:"bin/innkeeper" type:"existingfile" help:"The innkeeper program to measure."`
+	Dir       string   `type:"path" help:"Where servers keep their data. Default: the system's temporary directory."`
+	Starts    int      `default:"4" help:"How often the servers are started."`
+	Turns     int      `default:"8" help:"Turns of each build per start."`
+}
+
+// workload is a load whose cost can be measured repeatedly.
+type workload struct {
+	name, description string
+	nodes             int
+	persist           bool
+	units             int // deliveries or messages per turn
+	// start connects the clients.
+	start func(context.Context, *cluster) (turn func() error, stop func(), err error)
+}
+
+var workloads = []workload{
+	{"fanout", "fan-out to 1,000 at maximum throughput, per delivery", 1, false, 1000 * 600,
+		fanoutWorkload(func(ctx context.Context, f *fanoutRun) error { return f.closedLoop(ctx, 600, 64) })},
+	{"paced", "fan-out to 1,000 at 50 messages/s, per delivery", 1, false, 1000 * 30,
+		fanoutWorkload(func(ctx context.Context, f *fanoutRun) error { return f.paced(ctx, 30, 20*time.Millisecond) })},
+	{"persist", "persist on three nodes, 200 channels × 3 subscribers at 10 messages/s, per message", 3, true, 200 * 10,
+		func(ctx context.Context, c *cluster) (func() error, func(), error) {
+			run, err := startSpread(ctx, c, 200, 3)
+			if err != nil {
+				return nil, nil, err
+			}
+			return func() error { return run.paced(ctx, 10, 10) }, run.close, nil
+		}},
+}
+
+func fanoutWorkload(turn func(context.Context, *fanoutRun) error) func(context.Context, *cluster) (func() error, func(), error) {
+	return func(ctx context.Context, c *cluster) (func() error, func(), error) {
+		f, err := startFanout(ctx, c, "bench:fanout", 1000, nil)
+		if err != nil {
+			return nil, nil, err
+		}
+		return func() error { return turn(ctx, f) }, f.close, nil
+	}
+}
+
+// Run prints one row per workload.
+func (c *compare) Run() error {
+	if c.Starts < 1 || c.Turns < 2 {
+		return fmt.Errorf("--starts %d and --turns %d are too few; use at least 1 and 2", c.Starts, c.Turns)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	fmt.Printf("Machine: %s.\n\n| CPU | baseline | this build | ratio, with its 95%% interval |\n|---|---|---|---|\n", machine(c.Dir))
+	for _, w := range workloads {
+		if len(c.Workloads) > 0 && !slices.Contains(c.Workloads, w.name) {
+			continue
+		}
+		var costs [2][]float64
+		for range c.Starts {
+			if err := c.measure(ctx, w, &costs); err != nil {
+				return fmt.Errorf("%s: %w", w.name, err)
+			}
+		}
+		ratio, margin := pairedRatio(costs[0], costs[1])
+		fmt.Printf("| %s | %.3g µs | %.3g µs | %.3f ± %.3f |\n", w.description, mean(costs[0]), mean(costs[1]), ratio, margin)
+	}
+	return nil
+}
+
+// measure starts both builds and appends the microseconds per unit of each turn to costs, the baseline's first.
+func (c *compare) measure(ctx context.Context, w workload, costs *[2][]float64) error {
+	var clusters [2]*cluster
+	var turns [2]func() error
+	for i, bin := range []string{c.Baseline, c.Bin} {
+		servers, err := startCluster(ctx, bin, c.Dir, w.nodes, tuning{
+			vacatedDelay: 5 * time.Second, idleClose: time.Minute, retention: 2 * time.Minute, persist: w.persist,
+		})
+		if err != nil {
+			return err
+		}
+		defer servers.stop()
+		turn, stop, err := w.start(ctx, servers)
+		if err != nil {
+			return err
+		}
+		defer stop()
+		if err := turn(); err != nil { // warm up
+			return err
+		}
+		clusters[i], turns[i] = servers, turn
+	}
+	for round := range c.Turns {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			used, _, err := clusters[i].during(turns[i])
+			if err != nil {
+				return err
+			}
+			costs[i] = append(costs[i], micros(used)/float64(w.units))
+		}
+	}
+	return nil
+}
+
+// pairedRatio returns the ratio of the means of two paired samples, and the half-width of its approximate 95% confidence interval.
+func pairedRatio(baseline, measured []float64) (ratio, margin float64) {
+	ratio = mean(measured) / mean(baseline)
+	var squares float64
+	for i := range baseline {
+		squares += math.Pow(measured[i]-ratio*baseline[i], 2)
+	}
+	n := float64(len(baseline))
+	return ratio, 2 * math.Sqrt(squares/(n-1)/n) / mean(baseline)
+}
+
+func mean(values []float64) (sum float64) {
+	for _, v := range values {
+		sum += v
+	}
+	return sum / float64(len(values))
+}
