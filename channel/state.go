@@ -22,6 +22,14 @@ type Settings struct {
 	MessageRate           int           // messages published per second; 0 is no limit
 	Mutable               bool          // messages may be changed and annotated
 	Persist               Persist       // publishes are kept on disk as well
+	Stream                Stream        // messages get offsets, and the latest ones are kept; it needs a Retention above 0
+}
+
+// Stream configures a channel's stream: its messages, numbered by offset within an epoch. The channel has one if Size and TTL are above 0.
+type Stream struct {
+	Size    int           // how many of the latest messages are kept
+	TTL     time.Duration // they are removed together when nothing has been published for this long
+	MetaTTL time.Duration // how long an unused stream keeps its epoch and top offset; at least TTL and five minutes
 }
 
 // idRetention is for how long a connection's publish is known again.

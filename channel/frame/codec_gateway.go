@@ -10,6 +10,7 @@ func AppendToGateway(dst []byte, m ToGateway) []byte {
 	w := writer(dst)
 	switch m := m.(type) {
 	case *Registered:
+		w.position(m.Offset, m.Epoch, false)
 		w.byte(frameRegistered)
 		w.name(m.App, m.Name)
 		w.uint(m.Version)
@@ -27,6 +28,7 @@ func AppendToGateway(dst []byte, m ToGateway) []byte {
 		w.name(m.App, m.Name)
 		w.counts(&m.Counts)
 	case *Published:
+		w.position(m.Offset, m.Epoch, m.Dropped)
 		w.byte(framePublished)
 		w.uint(m.Req)
 		w.text(m.Serial)
@@ -49,6 +51,7 @@ func AppendToGateway(dst []byte, m ToGateway) []byte {
 		w.bool(m.More)
 		w.uint(uint64(m.Refusal))
 	case *HistoryResult:
+		w.position(m.Offset, m.Epoch, false)
 		w.byte(frameHistoryResult)
 		w.uint(m.Req)
 		w.text(m.Serial)
@@ -86,6 +89,9 @@ func DecodeToGateway(frame []byte) (ToGateway, error) {
 	}
 	if t == frameTraced {
 		return decodeTraced(frame, DecodeToGateway, traceToGateway)
+	}
+	if t == frameExtended {
+		return decodeExtended(frame, DecodeToGateway, (*reader).extendToGateway)
 	}
 	var m ToGateway
 	r := newReader(frame)

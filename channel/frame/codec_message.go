@@ -34,6 +34,7 @@ func decodePublish(frame []byte) (ToOwner, error) {
 }
 
 func (w *writer) delivery(m *Delivery) {
+	w.deliveryExtension(m)
 	switch {
 	case m.Presence != nil:
 		w.presenceDelivery(m)
@@ -94,6 +95,8 @@ func decodeAnyDelivery(t byte, frame []byte) (*Delivery, error) {
 		return decodeDelivery(frame)
 	case frameDeliveryEdited:
 		return decodeDeliveryEdited(frame)
+	case frameExtended:
+		return decodeExtended(frame, func(inner []byte) (*Delivery, error) { return decodeAnyDelivery(inner[0], inner) }, (*reader).extendDelivery)
 	}
 	return nil, fmt.Errorf("%w: no delivery", ErrFrame)
 }

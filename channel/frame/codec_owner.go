@@ -28,6 +28,7 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 		w.register(m)
 	case *Publish:
 		w.traced(m.Trace)
+		w.publishOptions(m)
 		if m.special() {
 			w.publishEdit(m)
 		} else {
@@ -48,6 +49,7 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 		w.text(m.Prefix)
 		w.uint(uint64(min(max(m.Limit, 0), math.MaxInt32)))
 	case *History:
+		w.offsetQuery(m.ByOffset)
 		w.byte(frameHistoryAsked)
 		w.uint(m.Req)
 		w.name(m.App, m.Name)
@@ -80,6 +82,8 @@ func DecodeToOwner(frame []byte) (ToOwner, error) {
 	switch t {
 	case frameTraced:
 		return decodeTraced(frame, DecodeToOwner, traceToOwner)
+	case frameExtended:
+		return decodeExtended(frame, DecodeToOwner, (*reader).extendToOwner)
 	case frameSnapshot:
 		r = newReader(frame)
 		m = r.snapshot()

@@ -59,6 +59,14 @@ type Publish struct {
 	OwnOnly   bool   // only messages of the client that changes them may be changed
 	MaxBytes  int    // that a message may have after a change; 0 is no limit
 	Trace     *Trace // nil unless it is traced
+
+	// The remaining fields need level 3. Edits and annotations ignore them.
+	Exclude        string // a connection that must not receive the messages
+	SkipHistory    bool   // the messages get no offset and are not added to the stream
+	IdempotencyKey string // a publish with the same key within five minutes is dropped, and answered with the first one's position
+	Version        uint64 // if not 0, the publish is dropped unless this exceeds the stream's version
+	VersionEpoch   string // if not empty and not the stream's, Version is accepted whatever its value
+	RemoveHistory  bool   // instead of publishing, empty the stream; its epoch and top offset stay
 }
 
 // NoSerial is the MsgSerial of a publish on behalf of a connection that did not come over it, and so has no turn there.
@@ -83,6 +91,9 @@ type History struct {
 	Backwards bool   // newest first, and the bounds cut off the oldest
 	Of        Of     // which publishes
 	Raw       bool   // as it was published: messages as they were created, and what changed them. Otherwise messages are as they are now
+
+	// ByOffset reads the channel's stream. Only App, Name and Req apply then. It needs level 3.
+	ByOffset *OffsetQuery
 }
 
 // Of says what kind of publishes a History is about.
@@ -121,6 +132,8 @@ type Registered struct {
 	Serial    string // the attach point: deliveries after this frame have greater serials
 	Counts    Counts // occupancy of the whole cluster
 	Lost      bool   // messages behind the serial of the Snapshot's Register are lost to the owner
+	Offset    uint64 // the stream's top offset at Serial
+	Epoch     string // the stream's epoch; empty if the channel has no stream
 }
 
 // Delivery is one publish for a gateway's attachments.
@@ -134,6 +147,11 @@ type Delivery struct {
 	Messages  []Message
 	Presence  []Member // where it has no Messages: what happened to members
 	Trace     *Trace   // nil unless it is traced
+
+	Offset  uint64 // of the first message; message i has Offset+i. It is 0 for everything that is not part of the stream
+	Epoch   string // of the stream that Offset belongs to
+	Exclude string // a connection that must not receive the messages
+	Mark    *Mark  // for owners and replicas; gateways ignore it
 }
 
 // Occupancy is a channel's counts over the whole cluster, sent to gateways with watchers. Last value wins.
@@ -147,6 +165,9 @@ type Published struct {
 	Req     uint64
 	Serial  string // channelSerial of the publish; message i has serial Serial:00i
 	Refusal Refusal
+	Offset  uint64 // of the last message; the top offset for RemoveHistory and a stale Version; 0 for SkipHistory
+	Epoch   string // empty for SkipHistory, and if the channel has no stream
+	Dropped bool   // accepted but not published, because of its IdempotencyKey or Version
 }
 
 // QueryResult answers a Query.
@@ -179,6 +200,8 @@ type HistoryResult struct {
 	Complete   bool        // nothing behind After is missing but for what the other bounds left out
 	More       bool        // the bounds of one answer were reached: ask on behind the last one
 	Refusal    Refusal
+	Offset     uint64 // the stream's top offset at Serial; only in the answer to ByOffset
+	Epoch      string // likewise its epoch; empty if the channel has no stream
 }
 
 // Refusal says why an owner did not do what it was asked; the edge turns it into a code of its protocol.
@@ -272,6 +295,6 @@ func (*Refused) toGateway() {}
 func (d *Delivery) Light() *Delivery {
 	return &Delivery{
 		Serial: strings.Clone(d.Serial), Prev: strings.Clone(d.Prev), ID: strings.Clone(d.ID), ConnID: strings.Clone(d.ConnID),
-		TimeMs: d.TimeMs,
+		TimeMs: d.TimeMs, Offset: d.Offset, Epoch: d.Epoch, Mark: d.Mark,
 	}
 }

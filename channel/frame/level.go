@@ -15,6 +15,7 @@ var newerFrames = map[byte]int{
 	frameCopyStands: levelNext,
 	frameCopyCut:    levelNext,
 	frameTraced:     levelNext, // in place of it, the frame without its traces
+	frameExtended:   Level3,    // in place of it, see Downgrade
 }
 
 // Level is what a node has to understand to read a frame.

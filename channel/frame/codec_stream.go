@@ -1,0 +1,157 @@
+package frame
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+)
+
+// frameExtended precedes a frame that uses fields of level 3: the length of those fields, the fields, and then the frame in its earlier
+// layout. A frame that does not use them has no such header. Traces come before it.
+const frameExtended byte = 0xe1
+
+// extension writes the header of a frame that is about to follow.
+func (w *writer) extension(fields writer) {
+	w.byte(frameExtended)
+	w.bytes(fields)
+}
+
+func (w *writer) position(offset uint64, epoch string, dropped bool) {
+	if offset == 0 && epoch == "" && !dropped {
+		return
+	}
+	fields := make(writer, 0, 32)
+	fields.uint(offset)
+	fields.text(epoch)
+	fields.bool(dropped)
+	w.extension(fields)
+}
+
+func (w *writer) publishOptions(m *Publish) {
+	if !m.extended() {
+		return
+	}
+	fields := make(writer, 0, 96)
+	fields.text(m.Exclude)
+	fields.bool(m.SkipHistory)
+	fields.text(m.IdempotencyKey)
+	fields.uint(m.Version)
+	fields.text(m.VersionEpoch)
+	fields.bool(m.RemoveHistory)
+	w.extension(fields)
+}
+
+func (w *writer) offsetQuery(q *OffsetQuery) {
+	if q == nil {
+		return
+	}
+	fields := make(writer, 0, 32)
+	fields.bool(q.Since)
+	fields.uint(q.Offset)
+	fields.text(q.Epoch)
+	fields.int(int64(min(max(q.Limit, -1), math.MaxInt32)))
+	fields.bool(q.Reverse)
+	w.extension(fields)
+}
+
+// deliveryExtension is also a stored format. Its first field lets IsMarker answer without decoding.
+func (w *writer) deliveryExtension(d *Delivery) {
+	if !d.extended() {
+		return
+	}
+	fields := make(writer, 0, 96)
+	fields.bool(d.IsEmpty())
+	fields.uint(d.Offset)
+	fields.text(d.Epoch)
+	fields.text(d.Exclude)
+	fields.bool(d.Mark != nil)
+	if m := d.Mark; m != nil {
+		fields.uint(m.Top)
+		fields.uint(m.Floor)
+		fields.int(m.ExpiresMs)
+		fields.int(m.ForgetMs)
+		fields.uint(m.Version)
+		fields.text(m.VersionEpoch)
+		fields.bool(m.Durable)
+		fields.text(m.Key)
+		fields.byte(byte(m.Retained))
+	}
+	w.extension(fields)
+}
+
+// IsMarker reports whether the frame of a Delivery has only the state of a stream, and no messages.
+func IsMarker(frame []byte) bool {
+	fields, _, ok := splitExtended(frame)
+	return ok && len(fields) > 0 && fields[0] == 1
+}
+
+// splitExtended separates the fields of level 3 from the frame that follows them, which is not empty.
+func splitExtended(frame []byte) (fields, inner []byte, ok bool) {
+	if len(frame) == 0 || frame[0] != frameExtended {
+		return nil, nil, false
+	}
+	size, n := binary.Uvarint(frame[1:])
+	if n <= 0 || size >= uint64(len(frame)-1-n) {
+		return nil, nil, false
+	}
+	rest := frame[1+n:]
+	return rest[:size], rest[size:], true
+}
+
+// decodeExtended decodes the inner frame, and lets extend read the fields of level 3 into it.
+func decodeExtended[T any](frame []byte, decode func([]byte) (T, error), extend func(*reader, T)) (T, error) {
+	var none T
+	fields, inner, ok := splitExtended(frame)
+	if !ok || inner[0] == frameExtended || inner[0] == frameTraced {
+		return none, fmt.Errorf("%w: extension without a frame", ErrFrame)
+	}
+	m, err := decode(inner)
+	if err != nil {
+		return none, err
+	}
+	r := reader{text: string(fields)}
+	extend(&r, m)
+	if err := r.end(); err != nil {
+		return none, err
+	}
+	return m, nil
+}
+
+func (r *reader) extendToOwner(m ToOwner) {
+	switch m := m.(type) {
+	case *Publish:
+		m.Exclude, m.SkipHistory, m.IdempotencyKey = r.string(), r.bool(), r.string()
+		m.Version, m.VersionEpoch, m.RemoveHistory = r.uint(), r.string(), r.bool()
+	case *History:
+		m.ByOffset = &OffsetQuery{
+			Since: r.bool(), Offset: r.uint(), Epoch: r.string(), Limit: int(min(max(r.int(), -1), math.MaxInt32)), Reverse: r.bool(),
+		}
+	default:
+		r.fail("extension of a frame that has none")
+	}
+}
+
+func (r *reader) extendToGateway(m ToGateway) {
+	switch m := m.(type) {
+	case *Delivery:
+		r.extendDelivery(m)
+	case *Registered:
+		m.Offset, m.Epoch, _ = r.uint(), r.string(), r.bool()
+	case *Published:
+		m.Offset, m.Epoch, m.Dropped = r.uint(), r.string(), r.bool()
+	case *HistoryResult:
+		m.Offset, m.Epoch, _ = r.uint(), r.string(), r.bool()
+	default:
+		r.fail("extension of a frame that has none")
+	}
+}
+
+func (r *reader) extendDelivery(d *Delivery) {
+	_, d.Offset, d.Epoch, d.Exclude = r.bool(), r.uint(), r.string(), r.string()
+	if r.bool() {
+		d.Mark = &Mark{
+			Top: r.uint(), Floor: r.uint(), ExpiresMs: r.int(), ForgetMs: r.int(), Version: r.uint(), VersionEpoch: r.string(),
+			Durable: r.bool(), Key: r.string(), Retained: Retained(r.byte()),
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package frame
+
+import "slices"
+
+// Downgrade returns a frame in a form that its receiver can read. A node below level 3 gets it without offsets, epochs and publish options,
+// so to such a node the channel has no stream. peerLevel is called only for frames that use those fields. m is not modified.
+func Downgrade[T any](m T, peerLevel func() int) T {
+	if !usesLevel3(m) || peerLevel() >= Level3 {
+		return m
+	}
+	return withoutLevel3(m).(T)
+}
+
+func usesLevel3(m any) bool {
+	anyExtended := func(list []*Delivery) bool { return slices.ContainsFunc(list, (*Delivery).extended) }
+	switch m := m.(type) {
+	case *Delivery:
+		return m.extended()
+	case *CopyPart:
+		return anyExtended(m.Deliveries)
+	case *Publish:
+		return m.extended()
+	case *Published:
+		return m.Offset != 0 || m.Epoch != "" || m.Dropped
+	case *Registered:
+		return m.Offset != 0 || m.Epoch != ""
+	case *Caused:
+		return usesLevel3(m.Registered)
+	case *History:
+		return m.ByOffset != nil
+	case *HistoryResult:
+		return m.Offset != 0 || m.Epoch != "" || anyExtended(m.Deliveries)
+	case *PastPage:
+		return slices.ContainsFunc(m.Channels, func(c PastChannel) bool { return anyExtended(c.Deliveries) })
+	}
+	return false
+}
+
+func withoutLevel3(m any) any {
+	switch m := m.(type) {
+	case *Delivery:
+		return plainDelivery(m)
+	case *CopyPart:
+		c := *m
+		c.Deliveries = plainDeliveries(m.Deliveries)
+		return &c
+	case *Publish:
+		return &Publish{
+			App: m.App, Name: m.Name, Req: m.Req, ConnID: m.ConnID, MsgSerial: m.MsgSerial, ID: m.ID, Messages: m.Messages,
+			Ephemeral: m.Ephemeral || m.RemoveHistory, OwnOnly: m.OwnOnly, MaxBytes: m.MaxBytes, Trace: m.Trace,
+		}
+	case *Published:
+		return &Published{Req: m.Req, Serial: m.Serial, Refusal: m.Refusal}
+	case *Registered:
+		c := *m
+		c.Offset, c.Epoch = 0, ""
+		return &c
+	case *Caused:
+		return &Caused{Registered: withoutLevel3(m.Registered).(*Registered), Trace: m.Trace}
+	case *History:
+		// No serial is this low, so the answer has only the channel's position.
+		return &History{App: m.App, Name: m.Name, Req: m.Req, After: "0", Until: "0"}
+	case *HistoryResult:
+		c := *m
+		c.Offset, c.Epoch, c.Deliveries = 0, "", plainDeliveries(m.Deliveries)
+		return &c
+	case *PastPage:
+		c := *m
+		c.Channels = slices.Clone(m.Channels)
+		for i := range c.Channels {
+			c.Channels[i].Deliveries = plainDeliveries(c.Channels[i].Deliveries)
+		}
+		return &c
+	}
+	return m
+}
+
+// plainDelivery replaces a retained delivery with one that replicas ignore, because frames of a backlog are counted and must not be empty.
+func plainDelivery(d *Delivery) *Delivery {
+	if d.Mark != nil && d.Mark.Retained != 0 {
+		return &Delivery{}
+	}
+	c := *d
+	c.Offset, c.Epoch, c.Exclude, c.Mark = 0, "", "", nil
+	return &c
+}
+
+func plainDeliveries(list []*Delivery) []*Delivery {
+	list = slices.Clone(list)
+	for i, d := range list {
+		list[i] = plainDelivery(d)
+	}
+	return list
+}
