@@ -1,15 +1,15 @@
 package dispatch
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
-	"fmt"
 	"strconv"
+	"strings"
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/dispatch/target"
 )
 
 // AblyForm says which of the forms of an integration rule a rule has. The zero value is batched, in JSON.
@@ -22,7 +22,7 @@ type AblyForm struct {
 	KeyName, KeySecret string
 }
 
-// Item is one event in the form of an integration rule.
+// Item is one encoded event. Data is in the format of the rule.
 type Item struct {
 	wire.RuleItem
 	ID      string // stable
@@ -30,6 +30,11 @@ type Item struct {
 	Count   int          // messages or members in it, where there can be several
 	Trace   *frame.Trace // nil unless it is traced
 	Of      string       // of a gap: id of the item that it replaces; see tapoversize.go
+
+	Seq     uint64         // in the partition log; 0 for other events
+	Event   string         // its type in the innkeeper format
+	Message target.Message // for routing keys
+	Omit    bool           // the format cannot express it, so it counts as delivered without being sent
 
 	// Of a single request.
 	Field   string            // where Data stands in its envelope
@@ -87,24 +92,50 @@ func headerText(s string) string {
 	return s
 }
 
-// item is an event about a channel's life. What it says of the occupancy is as of now.
-func (s *httpSink) item(ctx context.Context, e *Event) (Item, error) {
-	var counts frame.Counts
-	if e.Kind == Opened && s.counts != nil {
-		var err error
-		if counts, err = s.counts(ctx, e.App, e.Channel); err != nil {
-			return Item{}, fmt.Errorf("the occupancy of %q: %w", e.Channel, err)
-		}
-	}
+// ablyCodec is the format of Ably's integration rules.
+type ablyCodec struct{}
+
+// event encodes a lifecycle event with the channel's current occupancy.
+func (ablyCodec) event(r *Rule, e *Event, counts *frame.Counts) Item {
 	name := "channel." + e.Kind.String()
 	return Item{
 		RuleItem: wire.RuleItem{
-			Source: SourceChannelLifecycle, Name: name, Serial: serialOf(e), TimestampMs: e.TimeMs,
-			Data: wire.AppendChannelDetails(nil, s.rule.Ably.Encoding, e.Channel, e.Kind == Opened, &counts),
+			Source: SourceChannelLifecycle, Name: name, Serial: serialOf(e),
+			Data: wire.AppendChannelDetails(nil, r.Ably.Encoding, e.Channel, e.Kind == Opened, counts),
 		},
-		ID: e.ID, Channel: e.Channel,
 		About: map[string]string{"Name": name, "Id": e.ID, "Timestamp": strconv.FormatInt(e.TimeMs, 10)},
-	}.details(), nil
+	}.details()
+}
+
+func (ablyCodec) deliveries(r *Rule, site string, list []*frame.Delivery, split string) []Item {
+	return itemsOf(r, site, list, split)
+}
+
+func (ablyCodec) occupancy(r *Rule, channel string, nowMs int64, active bool, counts *frame.Counts) Item {
+	it := occupancyItem(channel, nowMs)
+	it.Data = wire.AppendChannelDetails(nil, r.Ably.Encoding, channel, active, counts)
+	it.About = map[string]string{"Name": SourceChannelOccupancy, "Timestamp": strconv.FormatInt(nowMs, 10)}
+	return it.details()
+}
+
+func (ablyCodec) gap(r *Rule, channel, after, reason string) Item {
+	it := gapItem(r, channel, after)
+	it.Data, it.About = wire.AppendRuleGap(nil, r.Ably.Encoding, channel, after, reason), map[string]string{"Name": gapName}
+	return it.details()
+}
+
+func (ablyCodec) batch(r *Rule, site string, items []Item) target.Record {
+	body, headers := AblyRequest(r, site, items)
+	return target.Record{Body: body, Headers: headers}
+}
+
+func (ablyCodec) single(r *Rule, site string, it *Item, record *target.Record) {
+	body, headers := AblyRequest(r, site, []Item{*it})
+	record.Body, record.ContentType, record.Headers = body, headers["Content-Type"], make(map[string]string, len(headers))
+	delete(headers, "Content-Type")
+	for name, value := range headers {
+		record.Headers[strings.ToLower(name)] = value
+	}
 }
 
 // details is an item that tells a document and no messages: plain requests have the document.

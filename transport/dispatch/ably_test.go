@@ -27,14 +27,30 @@ var lives = []Event{
 }
 
 // ablySink is a sink of that form which knows of one connection on every channel.
-func ablySink(form AblyForm) *httpSink {
+func ablySink(form AblyForm) *sink {
 	r := Rule{ID: "life", App: "demo", Source: SourceChannelLifecycle, Format: Ably, Ably: form}
-	return &httpSink{
-		rule: &r, site: func() string { return "7f3a91c2" },
-		counts: func(context.Context, string, string) (frame.Counts, error) {
+	return &sink{rule: &r, codec: ablyCodec{}, config: &Config{
+		Site: func() string { return "7f3a91c2" },
+		Counts: func(context.Context, string, string) (frame.Counts, error) {
 			return frame.Counts{frame.Connections: 1, frame.Publishers: 1}, nil
 		},
+	}}
+}
+
+// payload returns the request for a batch of events.
+func (s *sink) payload(ctx context.Context, events []Event) ([]byte, map[string]string, error) {
+	items, err := s.items(ctx, events)
+	if err != nil {
+		return nil, nil, err
 	}
+	record := s.records(items, events)[0]
+	return record.Body, record.Headers, nil
+}
+
+// body returns the request body for a batch of events, in a format whose encoding cannot fail.
+func body(r *Rule, events []Event) []byte {
+	b, _, _ := (&sink{rule: r, codec: formats[r.Format].codec, config: &Config{}}).payload(context.Background(), events)
+	return b
 }
 
 func TestAblyBodies(t *testing.T) {
@@ -73,7 +89,7 @@ func TestAblyBodies(t *testing.T) {
 // TestUnknownOccupancyIsAskedAgain has a channel whose owner does not answer: nothing is made up.
 func TestUnknownOccupancyIsAskedAgain(t *testing.T) {
 	s := ablySink(AblyForm{})
-	s.counts = func(context.Context, string, string) (frame.Counts, error) {
+	s.config.Counts = func(context.Context, string, string) (frame.Counts, error) {
 		return frame.Counts{}, errors.New("no owner")
 	}
 	if _, _, err := s.payload(t.Context(), lives[:1]); err == nil {

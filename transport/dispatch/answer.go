@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,38 +23,43 @@ const (
 // forever is the wait that a target asks for with 410 Gone.
 const forever = time.Duration(1<<63 - 1)
 
-// decidedByStatus says whether the status alone decides if the batch is accepted.
-func decidedByStatus(r *Rule, status int) bool {
-	return r.Format != Centrifugo || status < 200 || status > 299
-}
+func successful(resp *http.Response) bool { return resp.StatusCode >= 200 && resp.StatusCode <= 299 }
 
-// judge says whether the answer accepts the batch.
-func judge(ctx context.Context, r *Rule, resp *http.Response) error {
+// judge reads a response and returns an error unless it accepts the request. With needBody, an incomplete body is an error.
+func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool) (Response, error) {
+	response := Response{Status: strconv.Itoa(resp.StatusCode)}
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		// What follows is the connection itself, not a body: it ends when the target closes it, whatever becomes of ctx.
-		return &failure{kind: FailedStatus, mend: true, err: fmt.Errorf(
+		return response, &failure{kind: FailedStatus, mend: true, err: fmt.Errorf(
 			"answered 101 and switched to the protocol %q; events are sent as HTTP requests: set the rule's target.url to the address that accepts events",
 			resp.Header.Get("Upgrade"))}
 	}
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, answerMax+1))
-	answer = r.hideHeaders(answer)
-	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return refusal(r, resp, answer)
-	}
-	if decidedByStatus(r, resp.StatusCode) {
-		return nil // the body was read only so that the connection can be used again
-	}
+	response.Body = answer
 	switch {
+	case !successful(resp):
+		return response, refusal(r, resp, r.Redact(answer))
+	case !needBody && r.Format != Centrifugo:
+		return response, nil
 	case err != nil:
 		err = transportFailure(ctx, err)
-		return failed(kindOf(err), fmt.Errorf("answer cut short: %w", err))
+		return response, failed(kindOf(err), fmt.Errorf("answer cut short: %w", err))
 	case len(answer) > answerMax:
-		return failed(FailedAnswer, fmt.Errorf("answer longer than %d bytes", answerMax))
+		return response, failed(FailedAnswer, fmt.Errorf("answer longer than %d bytes", answerMax))
+	case !needBody:
+		if err := accepted(r.Redact(answer)); err != nil {
+			return response, &failure{kind: FailedAnswer, err: err, rejected: true}
+		}
 	}
-	if err := accepted(answer); err != nil {
-		return failed(FailedAnswer, err)
+	return response, nil
+}
+
+// rejects reports whether an HTTP status can be caused by the events in a request. Backends answer 500 when a handler throws.
+func rejects(status int) bool {
+	if status == http.StatusRequestTimeout || status == http.StatusTooManyRequests {
+		return false
 	}
-	return nil
+	return status >= 400 && status <= http.StatusInternalServerError
 }
 
 // refusal is the failure that a status other than 2xx stands for.
@@ -75,6 +81,7 @@ func refusal(r *Rule, resp *http.Response, answer []byte) error {
 				asked = fmt.Sprintf(" with Retry-After %v", f.wait.Round(time.Second))
 			}
 		}
+		f.rejected = f.wait == 0 && rejects(status)
 		f.err = fmt.Errorf("answered %d%s: %s", status, asked, excerpt(readable(resp, answer)))
 	}
 	return f

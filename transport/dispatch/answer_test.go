@@ -131,7 +131,7 @@ func TestSingleEventThatIsTooLarge(t *testing.T) {
 		last := log.occupy("chat:1", "chat:1")
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		const want = "refuses a single event, a request of 124 bytes; raise the target's limit on request bodies"
+		const want = "rejected a single event, a request of 124 bytes; raise the target's limit on request bodies"
 		if s := d.Status().Rules[0]; !strings.HasPrefix(s.LastError, want+`: answered 413: "too large"`) {
 			t.Errorf("last error %s", s.LastError)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
+	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/tracing"
 )
 
@@ -48,6 +49,8 @@ type Config struct {
 	// there.
 	Counts func(ctx context.Context, app, channel string) (frame.Counts, error)
 	Site   func() string
+	// Occupied returns the occupied channels of an app in a slice that the caller may modify; see target.Config. May be nil.
+	Occupied func(ctx context.Context, app string) (target.Snapshot, error)
 	// Complain is told when a rule's sink begins to fail, and with nil when it is well again. It must not block. May be nil.
 	Complain func(app, rule string, failure error)
 	// LeaseTTL is how long a node may act without hearing from the cluster: 4 s when zero. A target whose timeout is as long or

@@ -302,7 +302,7 @@ func TestAnswersThatAccept(t *testing.T) {
 		{Innkeeper, 200, "anything"}, {Innkeeper, 204, ""}, {Innkeeper, 299, `{"error":"not our format"}`},
 		{Centrifugo, 200, `{"result":{}}`}, {Centrifugo, 200, "{}"}, {Centrifugo, 201, ` {"error":null} `},
 	} {
-		if err := judge(t.Context(), &Rule{Format: test.format}, reply(test.status, test.body)); err != nil {
+		if _, err := judge(t.Context(), &Rule{Format: test.format}, reply(test.status, test.body), false); err != nil {
 			t.Errorf("%s answer %d %q: %v", test.format, test.status, test.body, err)
 		}
 	}

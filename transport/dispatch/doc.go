@@ -6,8 +6,8 @@
 // # Reading order
 //
 // [Event] and [EventLog] (what comes in), [Rule] (what goes where), [Dispatcher] (the goroutines), pump (the pure heart:
-// window, lanes, retries and cursor of one rule), prefix (which events are done), sink (one request: httpsink.go with
-// format.go for the bodies and sign.go for the headers, or grpcsink.go with grpcwire.go), failure (why it was not
+// window, lanes, retries and cursor of one rule), prefix (which events are done), sink (encodes a batch with the
+// codec of the rule's format and passes it to a target.Target: webhook.go, grpctarget.go or a package below target), failure (why it was not
 // accepted).
 //
 // # Who owns what

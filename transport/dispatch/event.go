@@ -19,8 +19,10 @@ const (
 	Gap
 	Opened
 	Closed
-	LimitNear // a limit of the app is nearly used up; Limit says which
-	LimitOver // or it is met
+	LimitNear     // a limit of the app is nearly used up; Limit says which
+	LimitOver     // or it is met
+	MemberAdded   // the first connection of a user entered the presence set
+	MemberRemoved // the last one left
 )
 
 // String is the kind's name on the wire.
@@ -40,6 +42,10 @@ func (k Kind) String() string {
 		return "limit.approaching"
 	case LimitOver:
 		return "limit.exceeded"
+	case MemberAdded:
+		return "member_added"
+	case MemberRemoved:
+		return "member_removed"
 	default:
 		return "unknown"
 	}
@@ -53,7 +59,8 @@ type Event struct {
 	Channel string
 	Kind    Kind
 	TimeMs  int64  // when the transition was decided, Unix milliseconds
-	Ends    uint64 // vacated, closed: seq of the occupied or opened that it ends
+	Ends    uint64 // vacated, closed, member_removed: seq of the event that it ends
+	User    string // member_added, member_removed: the client ID
 
 	Trace *frame.Trace // of a message; that of an event of the log follows from the rest
 

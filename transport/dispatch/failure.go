@@ -1,11 +1,14 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net/url"
 	"time"
+
+	"innkeeper/transport/dispatch/target"
 )
 
 // FailureKind says in what way a request was not accepted.
@@ -31,12 +34,35 @@ type failure struct {
 	gone bool          // it answered 410
 	size bool          // it answered 413: the request was too large
 	mend bool          // only a change of the rule or its target helps: 101, 3xx, 410, and 413 for a single event
+
+	rejected bool           // the content of the request may be the cause, so other channels may still be accepted
+	record   *target.Record // that was rejected; nil if unknown
 }
 
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
 func failed(kind FailureKind, err error) error { return &failure{kind: kind, err: err} }
+
+// classify converts the error of a target to a failure.
+func classify(err error) error {
+	e, ok := errors.AsType[*target.Error](err)
+	if !ok {
+		return err
+	}
+	return &failure{
+		kind: FailureKind(cmp.Or(e.Stage, target.Broken)), err: err, wait: e.RetryAfter, size: e.Class == target.TooLarge, mend: e.Class == target.Setup,
+		rejected: e.RetryAfter == 0 && (e.Class == target.Refused || e.Class == target.TooLarge), record: e.Record,
+	}
+}
+
+// RetryAfter returns the pause that a target asked for in a failed request, or 0.
+func RetryAfter(err error) time.Duration {
+	if f, ok := errors.AsType[*failure](classify(err)); ok {
+		return f.wait
+	}
+	return 0
+}
 
 // needsChange says whether only a change of the rule or its target helps.
 func needsChange(err error) bool {

@@ -11,26 +11,6 @@ import (
 
 // Bodies are laid by hand: with reflection the encoding alone would cost more than all the rest of sending an event.
 
-// body is the request for a batch of events of one rule. All events are of the rule's app: a request for several apps
-// would carry one's secrets to the other.
-func body(r *Rule, events []Event) []byte {
-	dst := make([]byte, 0, 64+192*len(events))
-	if r.Format == Centrifugo {
-		dst = append(dst, `{"events":[`...)
-		for i := range events {
-			dst = appendCentrifugo(appendComma(dst, i), &events[i])
-		}
-		return append(dst, "]}"...)
-	}
-	dst = appendString(append(dst, `{"app":`...), r.App)
-	dst = appendString(append(dst, `,"rule":`...), r.ID)
-	dst = append(dst, `,"events":[`...)
-	for i := range events {
-		dst = appendEvent(appendComma(dst, i), &events[i])
-	}
-	return append(dst, "]}"...)
-}
-
 // MarshalJSON gives the event in Innkeeper's format: the same in webhooks and where events are pulled.
 func (e Event) MarshalJSON() ([]byte, error) { return appendEvent(nil, &e), nil }
 
@@ -53,7 +33,10 @@ func appendEvent(dst []byte, e *Event) []byte {
 	if e.Limit != "" {
 		dst = append(append(dst, `,"limit":`...), e.Limit...)
 	}
-	if e.Kind == Vacated || e.Kind == Closed {
+	if e.User != "" {
+		dst = appendString(append(dst, `,"user":`...), e.User)
+	}
+	if e.Kind == Vacated || e.Kind == Closed || e.Kind == MemberRemoved {
 		dst = strconv.AppendUint(append(dst, `,"ends":`...), e.Ends, 10)
 	}
 	return append(dst, '}')

@@ -36,7 +36,7 @@ func (w *work) tellGap(now time.Time) {
 			"app", w.rule.App, "rule", w.rule.ID, "from", g.marker.From, "to", g.marker.To)
 	}
 	g.flying = true
-	if w.rule.Format != Innkeeper {
+	if !formats[w.rule.Format].logGaps {
 		w.reports <- gapDone{}
 		return
 	}

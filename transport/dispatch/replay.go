@@ -11,7 +11,7 @@ var (
 	// ErrNotLeading says that this node does not send events now.
 	ErrNotLeading = errors.New("this node does not lead")
 	// ErrNoRule says that there is no such rule. Taps have no cursor in the log to move back.
-	ErrNoRule = errors.New("no such rule about channel.state, channel.lifecycle or limits")
+	ErrNoRule = errors.New("no such rule about channel.state, channel.lifecycle, channel.members or limits")
 )
 
 // RangeError says that the events that were asked for cannot be sent again.

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/pusher/webhook"
 	"innkeeper/transport/redact"
 )
 
@@ -24,16 +27,18 @@ const (
 	SourceChannelMessage   = "channel.message"   // what is published; this and the next two are for Taps
 	SourceChannelPresence  = "channel.presence"  // who enters, updates and leaves
 	SourceChannelOccupancy = "channel.occupancy" // counts, when they change
+	SourceChannelMembers   = "channel.members"   // users that join and leave a presence set
 	SourceLimits           = "limits"            // limits that are nearly or entirely used up
 )
 
 // sources are all that a rule can have.
-var sources = []string{SourceChannelState, SourceChannelLifecycle, SourceChannelMessage, SourceChannelPresence, SourceChannelOccupancy, SourceLimits}
+var sources = []string{SourceChannelState, SourceChannelLifecycle, SourceChannelMessage, SourceChannelPresence, SourceChannelOccupancy, SourceChannelMembers, SourceLimits}
 
 // kindsOf are the kinds of events that a source has.
 var kindsOf = map[string][2]Kind{
 	SourceChannelState:     {Occupied, Vacated},
 	SourceChannelLifecycle: {Opened, Closed},
+	SourceChannelMembers:   {MemberAdded, MemberRemoved},
 	SourceLimits:           {LimitNear, LimitOver},
 }
 
@@ -49,6 +54,10 @@ const (
 	Centrifugo Format = "centrifugo"
 	// Ably is the form of Ably's integration rules (docs/webhooks.md); any 2xx answer accepts the batch.
 	Ably Format = "ably"
+	// CloudEvents wraps the events of the Innkeeper format in CloudEvents 1.0.
+	CloudEvents Format = "cloudevents"
+	// Pusher is the format of Pusher's webhooks; any 2xx answer accepts the batch.
+	Pusher Format = "pusher"
 )
 
 // MaxTimeout is how long a target can take to answer at most.
@@ -58,17 +67,22 @@ const MaxTimeout = 30 * time.Second
 type Rule struct {
 	ID       string
 	App      string
-	Source   string         // SourceChannelState when ""
-	Channels *regexp.Regexp // channel names that match, anywhere in the name; nil is all
-	URL      string         // http, https, grpc or grpcs
-	Format   Format         // Innkeeper when "", for gRPC Centrifugo
-	Ably     AblyForm       // with the format Ably
+	Source   string           // SourceChannelState when ""
+	Channels *regexp.Regexp   // channel names that match, anywhere in the name; nil is all
+	URL      string           // http, https, grpc or grpcs, or a scheme of Kind
+	Format   Format           // Innkeeper when "", for gRPC Centrifugo
+	Ably     AblyForm         // with the format Ably
+	Pusher   webhook.Endpoint // with the format Pusher
 	Headers  map[string]string
 	Secrets  []string      // sign HTTP requests: see ParseSecret; none: requests are not signed
 	TLS      *tls.Config   // for https and grpcs; nil is the system's roots and no client certificate
 	Timeout  time.Duration // of one request, answer included; 3 s when zero; MaxTimeout at most
 	// ClientCert names the files that TLS.GetClientCertificate reads, since functions cannot be compared.
 	ClientCert [2]string
+
+	// Kind is the type of the target; nil is HTTP or gRPC. The caller validates URL and Settings with Kind.Check.
+	Kind     *target.Kind
+	Settings target.Settings
 
 	// After is where a rule begins that has no cursor yet: behind this seq, or with the oldest event there is if that is later.
 	After uint64
@@ -96,6 +110,9 @@ func (r *Rule) Cursor() string { return r.App + "/" + r.ID }
 func (r *Rule) Matches(e *Event) bool {
 	kinds := kindsOf[r.Source]
 	if r.Deliver == nil && e.App != r.App || e.Kind != kinds[0] && e.Kind != kinds[1] {
+		return false
+	}
+	if r.Format == Pusher && !r.Pusher.Wants(pusherKinds[e.Kind], e.Channel) {
 		return false
 	}
 	return r.Channels == nil || e.Limit != "" || r.Channels.MatchString(e.Channel)
@@ -130,8 +147,8 @@ func sameTLS(a, b *tls.Config) bool {
 func (r *Rule) grpc() bool { return isGRPC(r.URL) }
 
 func isGRPC(address string) bool {
-	u, err := url.Parse(address)
-	return err == nil && (u.Scheme == "grpc" || u.Scheme == "grpcs")
+	scheme, _, _ := strings.Cut(address, ":")
+	return strings.EqualFold(scheme, "grpc") || strings.EqualFold(scheme, "grpcs")
 }
 
 // DefaultFormat is the format of a rule that names none, by its URL: a gRPC server speaks Centrifugo's alone.
@@ -149,7 +166,13 @@ func (r Rule) withDefaults(c *Config) Rule {
 	def(&r.Timeout, defaultTimeout)
 	def(&r.Lanes, c.Lanes)
 	def(&r.Batch, c.Batch)
-	if r.Format == Ably && r.Ably.Single {
+	switch {
+	case r.Kind != nil:
+		r.Ably.Single = r.Format == Ably // each event is a record of its own
+		if r.Kind.MaxBatch > 0 {
+			r.Batch = min(r.Batch, r.Kind.MaxBatch)
+		}
+	case r.Format == Ably && r.Ably.Single:
 		r.Batch = 1
 	}
 	def(&r.Linger, c.Linger)
@@ -177,15 +200,10 @@ func (r *Rule) validate() error {
 	if !slices.Contains(sources, r.Source) {
 		bad("source %q is unknown (want one of %s)", r.Source, strings.Join(sources, ", "))
 	}
-	switch {
-	case !slices.Contains([]Format{Innkeeper, Centrifugo, Ably}, r.Format):
-		bad("format %q is unknown (want %q, %q or %q)", r.Format, Innkeeper, Centrifugo, Ably)
-	case r.Format == Centrifugo && r.Source != SourceChannelState:
-		bad("format %q has no words for source %q", r.Format, r.Source)
-	case IsTap(r.Source) && r.Format != Ably:
-		bad("source %q has the format %q only, this is %q", r.Source, Ably, r.Format)
-	case r.Format == Ably && (r.Source == SourceChannelState || r.Source == SourceLimits):
-		bad("format %q has no words for source %q", r.Format, r.Source)
+	if _, known := formats[r.Format]; !known {
+		bad("format %q is unknown (want one of %q)", r.Format, slices.Sorted(maps.Keys(formats)))
+	} else if !r.Format.Supports(r.Source) {
+		bad("format %q does not support the source %q", r.Format, r.Source)
 	}
 	if r.Timeout < 0 || r.Timeout > MaxTimeout {
 		bad("timeout %v is out of range (more than 0, at most %v)", r.Timeout, MaxTimeout)
@@ -195,7 +213,7 @@ func (r *Rule) validate() error {
 	}
 	u, err := url.Parse(r.URL)
 	switch {
-	case r.Deliver != nil:
+	case r.Deliver != nil, r.Kind != nil:
 	case err != nil:
 		bad("url: %v", errors.Unwrap(err)) // what it wraps does not repeat the URL
 	case !slices.Contains([]string{"http", "https", "grpc", "grpcs"}, u.Scheme), u.Host == "":
@@ -230,7 +248,7 @@ func (r *Rule) validateGRPC(u *url.URL) (errs []error) {
 		bad("url %q is not of the form grpc://host:port", redact.URL(r.URL))
 	}
 	if r.Format != Centrifugo {
-		bad("gRPC has no format but %q", Centrifugo)
+		bad("gRPC supports only the format %q", Centrifugo)
 	}
 	if len(r.Secrets) > 0 {
 		bad("secrets sign HTTP requests; over gRPC send a header, or use a client certificate")

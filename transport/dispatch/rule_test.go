@@ -13,7 +13,7 @@ func TestNewRefusesBadRules(t *testing.T) {
 	}{
 		{"no id", func(r *Rule) { r.ID = "" }, "no id"},
 		{"no app", func(r *Rule) { r.App = "" }, "no app"},
-		{"source", func(r *Rule) { r.Source = "channel.message" }, `source "channel.message" has the format "ably" only`},
+		{"source", func(r *Rule) { r.Source, r.Format = "channel.message", Centrifugo }, `format "centrifugo" does not support the source "channel.message"`},
 		{"unknown source", func(r *Rule) { r.Source = "channel.x" }, `source "channel.x" is unknown (want one of channel.state, channel.lifecycle`},
 		{"format", func(r *Rule) { r.Format = "xml" }, `format "xml" is unknown`},
 		{"timeout", func(r *Rule) { r.Timeout = MaxTimeout + 1 }, "at most 30s"},

@@ -17,8 +17,9 @@ type sender struct {
 	config *Config
 	rule   Rule
 
-	replays chan replay // not buffered: taken by a pass
-	tally   tally       // what Status shows; over all terms
+	replays  chan replay // not buffered: taken by a pass
+	tally    tally       // what Status shows; over all terms
+	attempts AttemptLog
 }
 
 // replay is a request to move the cursor back.
@@ -30,7 +31,7 @@ type replay struct {
 // newSender takes a validated rule.
 func newSender(c *Config, r Rule) (*sender, error) {
 	s := &sender{config: c, rule: r, replays: make(chan replay)}
-	sink, err := openSink(c, &s.rule) // what cannot be opened shall show now, not when this node leads
+	sink, err := openSink(c, &s.rule, nil) // what cannot be opened shall show now, not when this node leads
 	if err != nil {
 		return nil, fmt.Errorf("dispatch: rule %q of app %q: %w", r.ID, r.App, err)
 	}
@@ -69,7 +70,7 @@ type work struct {
 	ctx     context.Context // ends with the pass
 	term    context.Context // ends with the term
 	pump    *pump
-	sink    sink
+	sink    *sink
 	reports chan any // room for a report of every helper that can be running
 	helpers sync.WaitGroup
 	reading bool
@@ -86,12 +87,15 @@ type work struct {
 // run sends the rule's events until ctx ends. All it started has ended when it returns.
 func (s *sender) run(ctx context.Context) {
 	defer s.tally.leave()
-	sink, err := openSink(s.config, &s.rule)
+	sink, err := openSink(s.config, &s.rule, &s.attempts)
 	if err != nil { // it was opened before
 		s.config.Logger.Error("the target of a rule cannot be used", "app", s.rule.App, "rule", s.rule.ID, "err", err)
 		return
 	}
 	defer sink.close()
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { sink.run(ctx) })
 	after := s.anew()
 	after.flying = true // of another node, or of the rule before it was changed
 	for ctx.Err() == nil {
@@ -101,7 +105,7 @@ func (s *sender) run(ctx context.Context) {
 
 // pass sends what is behind the cursor in the log, until ctx ends or somebody moves the cursor back or drops it. For that
 // everything in flight must have ended: it knows only the way forward. It returns where the next one begins.
-func (s *sender) pass(ctx context.Context, sink sink, from begin) begin {
+func (s *sender) pass(ctx context.Context, sink *sink, from begin) begin {
 	cursor, fresh, missed, err := s.place(ctx, from)
 	if err != nil {
 		return from

@@ -69,12 +69,11 @@ func (r *Rule) warnOfSecrets(log *slog.Logger) {
 
 // signer makes the webhook headers of one rule. It is immutable.
 type signer struct {
-	rule string   // app and id
 	keys [][]byte // none: requests are not signed
 }
 
 func newSigner(r *Rule) (*signer, error) {
-	s := &signer{rule: r.Cursor()}
+	s := &signer{}
 	for i, text := range r.Secrets {
 		keys, err := ParseSecret(text)
 		if err != nil {
@@ -86,8 +85,7 @@ func newSigner(r *Rule) (*signer, error) {
 }
 
 // sign sets the headers for one attempt to send a batch.
-func (s *signer) sign(h http.Header, now time.Time, events []Event, body []byte) {
-	id := s.batchID(events)
+func (s *signer) sign(h http.Header, now time.Time, id string, body []byte) {
 	timestamp := strconv.FormatInt(now.Unix(), 10)
 	h.Set(headerID, id)
 	h.Set(headerTimestamp, timestamp)
@@ -109,9 +107,9 @@ func (s *signer) sign(h http.Header, now time.Time, events []Event, body []byte)
 
 // batchID names a batch by what is in it: the same events for the same rule have the same id, whichever node sends them
 // and however often. It has no dot, for dots separate what is signed.
-func (s *signer) batchID(events []Event) string {
+func batchID(rule string, events []Event) string {
 	sum := sha256.New()
-	sum.Write([]byte(s.rule))
+	sum.Write([]byte(rule))
 	for i := range events {
 		sum.Write([]byte{0})
 		sum.Write([]byte(events[i].ID))

@@ -68,7 +68,7 @@ func TestTargetSwitchesProtocols(t *testing.T) {
 	r.URL = server.URL
 	c := Config{Lanes: defaultLanes, Batch: defaultBatch, Dial: hostDial}
 	r = r.withDefaults(&c)
-	target, err := openSink(&c, &r)
+	target, err := openSink(&c, &r, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

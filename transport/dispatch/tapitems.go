@@ -71,6 +71,7 @@ func idOf(one []wire.Past) string { return one[0].Of.Serial + ":" + strconv.Itoa
 func single(r *Rule, it Item, one []wire.Past) Item {
 	d, i := one[0].Of, one[0].Index
 	it.ID, it.Count = idOf(one), 1
+	it.Event, it.Message = describe(one[0])
 	if !r.Ably.Plain {
 		it.Data = wire.AppendHistory(nil, r.Ably.Encoding, one)
 		return it
@@ -135,24 +136,16 @@ func skipsRule(extras []byte, rule string) bool {
 // gapName is the name of the item that says that others are missing.
 const gapName = "channel.gap"
 
-// gapItem says that publishes behind a position are gone untold: the target was away for longer than they are kept, or there is another reason.
-func gapItem(r *Rule, name, after, reason string) Item {
-	return Item{
-		RuleItem: wire.RuleItem{
-			Source: r.Source, Name: gapName, Serial: after, Data: wire.AppendRuleGap(nil, r.Ably.Encoding, name, after, reason),
-		},
-		ID: "gap-" + after, Channel: name, About: map[string]string{"Name": gapName},
-	}.details()
+// gapItem is the metadata of an item which reports that the publishes after a position were not delivered.
+func gapItem(r *Rule, name, after string) Item {
+	return Item{RuleItem: wire.RuleItem{Source: r.Source, Name: gapName, Serial: after}, ID: "gap-" + after, Channel: name, Event: Gap.String()}
 }
 
-// occupancyItem tells a channel's counts.
-func occupancyItem(r *Rule, name string, nowMs int64, active bool, counts *frame.Counts) Item {
+// occupancyItem is the metadata of an item with a channel's counts.
+func occupancyItem(name string, nowMs int64) Item {
 	stamp := strconv.FormatInt(nowMs, 10)
 	return Item{
-		RuleItem: wire.RuleItem{
-			Source: SourceChannelOccupancy, Name: SourceChannelOccupancy, Serial: "occupancy:" + stamp, TimestampMs: nowMs,
-			Data: wire.AppendChannelDetails(nil, r.Ably.Encoding, name, active, counts),
-		},
-		ID: "occupancy-" + stamp, Channel: name, About: map[string]string{"Name": SourceChannelOccupancy, "Timestamp": stamp},
-	}.details()
+		RuleItem: wire.RuleItem{Source: SourceChannelOccupancy, Name: SourceChannelOccupancy, Serial: "occupancy:" + stamp, TimestampMs: nowMs},
+		ID:       "occupancy-" + stamp, Channel: name, Event: "occupancy",
+	}
 }

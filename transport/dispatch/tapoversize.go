@@ -82,8 +82,9 @@ func (o *oversized) skip(now time.Time) string {
 func (k *tapper) replaceOversized(items []Item, turn *tapTurn) {
 	for i := range items {
 		if it := &items[i]; turn.skip != "" && it.ID == turn.skip {
-			gap := gapItem(&k.rule, turn.channel, turn.cursor, "too large: the target answered 413")
-			gap.ID, gap.Serial, gap.Of = "gap-"+it.ID, it.Serial, it.ID
+			gap := k.sink.codec.gap(&k.rule, turn.channel, turn.cursor, "too large: the target answered 413")
+			gap.rename("gap-" + it.ID)
+			gap.Serial, gap.Of = it.Serial, it.ID
 			*it = gap
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
+	"innkeeper/transport/pusher/webhook"
 	"innkeeper/transport/tracing"
 )
 
@@ -71,20 +72,21 @@ type Taps struct {
 
 // tapper serves one rule.
 type tapper struct {
-	taps    *Taps
-	rule    Rule
-	sink    *httpSink
-	what    channel.Taps
-	since   int64         // see sinceOf
-	wake    chan struct{} // nudge
-	ctx     context.Context
-	stop    context.CancelFunc
-	done    chan struct{}
-	tally   tally
-	advised atomic.Bool // the log says what to change in the rule
-	crowded atomic.Bool // the log says that channels were given up
-	limp    bool        // guarded by Taps.mu
-	room    ration      // bytes of a batched request; guarded by Taps.mu
+	taps     *Taps
+	rule     Rule
+	sink     *sink
+	attempts AttemptLog
+	what     channel.Taps
+	since    int64         // see sinceOf
+	wake     chan struct{} // nudge
+	ctx      context.Context
+	stop     context.CancelFunc
+	done     chan struct{}
+	tally    tally
+	advised  atomic.Bool // the log says what to change in the rule
+	crowded  atomic.Bool // the log says that channels were given up
+	limp     bool        // guarded by Taps.mu
+	room     ration      // bytes of a batched request; guarded by Taps.mu
 
 	queue *tapQueue // guarded by Taps.mu; handed on when the rule changes
 }
@@ -119,7 +121,7 @@ var tapsOf = map[string]channel.Taps{
 // Set replaces the rules. One that stays, by app and id, goes on with what waits for it; one in which nothing has changed does
 // not notice. It gives up the requests of the others and waits until they have ended. No two calls at the same time.
 func (t *Taps) Set(rules []Rule) error {
-	c := Config{Dial: t.cfg.Dial, Client: t.cfg.Client, LeaseTTL: t.cfg.LeaseTTL, Lanes: defaultLanes, Batch: defaultBatch, Site: t.cfg.Site, Tracer: t.cfg.Tracer, Clock: t.cfg.Clock}
+	c := Config{Dial: t.cfg.Dial, Client: t.cfg.Client, LeaseTTL: t.cfg.LeaseTTL, Lanes: defaultLanes, Batch: defaultBatch, Site: t.cfg.Site, Tracer: t.cfg.Tracer, Clock: t.cfg.Clock, Logger: t.cfg.Logger}
 	t.mu.Lock()
 	before := t.tappers
 	t.mu.Unlock()
@@ -133,14 +135,12 @@ func (t *Taps) Set(rules []Rule) error {
 			next = append(next, before[i])
 			continue
 		}
-		sink, err := openSink(&c, &r)
-		if err != nil {
-			return err
-		}
 		r.warnOfSecrets(t.cfg.Logger)
 		k := &tapper{taps: t, rule: r, what: tapsOf[r.Source], since: sinceOf(&r, time.Now()), wake: make(chan struct{}, 1), done: make(chan struct{}), room: newRation(batchBytes)}
-		k.sink = sink.(*httpSink)
-		k.sink.rule = &k.rule
+		var err error
+		if k.sink, err = openSink(&c, &k.rule, &k.attempts); err != nil {
+			return err
+		}
 		rest := time.Duration(0)
 		if k.what&channel.TapOccupancy != 0 {
 			rest = t.cfg.Debounce
@@ -200,6 +200,9 @@ func (t *Taps) Wants(app, name string) (what channel.Taps) {
 }
 
 func (k *tapper) matches(app, name string) bool {
+	if k.rule.Format == Pusher && k.what == channel.TapOccupancy && !k.rule.Pusher.Wants(webhook.SubscriptionCount, name) {
+		return false
+	}
 	return k.rule.App == app && (k.rule.Channels == nil || k.rule.Channels.MatchString(name))
 }
 
@@ -326,7 +329,7 @@ func (k *tapper) news(turn *tapTurn, d *tapDone) (items []Item) {
 			return nil
 		}
 		d.ok, d.counts = true, r.Counts
-		return []Item{occupancyItem(&k.rule, turn.channel, k.taps.cfg.Clock.Now().UnixMilli(), r.Active, &r.Counts)}
+		return []Item{k.sink.codec.occupancy(&k.rule, turn.channel, k.taps.cfg.Clock.Now().UnixMilli(), r.Active, &r.Counts)}
 	}
 	of := frame.OnlyMessages
 	if k.rule.Source == SourceChannelPresence {
@@ -354,13 +357,13 @@ func (k *tapper) news(turn *tapTurn, d *tapDone) (items []Item) {
 		}
 		gap = k.missed(&first)
 	}
-	items = itemsOf(&k.rule, k.site(), r.Deliveries, turn.split)
+	items = k.sink.codec.deliveries(&k.rule, k.sink.site(), r.Deliveries, turn.split)
 	if gap && (!turn.bare || len(items) == 0) {
-		it, left := gapItem(&k.rule, turn.channel, turn.cursor, ""), r.Serial
+		it, left := k.sink.codec.gap(&k.rule, turn.channel, turn.cursor, ""), r.Serial
 		if len(r.Deliveries) > 0 {
 			left = r.Deliveries[0].Serial
 		}
-		it.ID += "-" + left // a gap that has grown since it was accepted is another one
+		it.rename(it.ID + "-" + left) // a gap that has grown since it was accepted is another one
 		items = slices.Insert(items, 0, it)
 	}
 	d.ok, d.more, d.partly = true, r.More, ""
@@ -372,14 +375,6 @@ func (k *tapper) news(turn *tapTurn, d *tapDone) (items []Item) {
 	items = behind(items, turn.partly)
 	k.replaceOversized(items, turn)
 	return items
-}
-
-// site is the name of this cluster towards targets.
-func (k *tapper) site() string {
-	if k.taps.cfg.Site == nil {
-		return ""
-	}
-	return k.taps.cfg.Site()
 }
 
 // progress notes how far a channel was told to one rule, and lets the owner know how far it was told to all of them.

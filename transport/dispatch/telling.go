@@ -201,9 +201,8 @@ func (k *tapper) request(waiting []tapItem) error {
 		ids[i].ID = items[i].Channel + "/" + items[i].ID
 		ids[i].Channel, ids[i].Trace = items[i].Channel, items[i].Trace
 	}
-	payload, form := AblyRequest(&k.rule, k.site(), items)
 	k.tally.attempt()
-	err := k.sink.post(k.ctx, payload, form, ids)
+	err := k.sink.deliver(k.ctx, items, ids)
 	if err == nil {
 		k.tally.accepted(len(items), 0)
 	}

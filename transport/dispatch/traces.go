@@ -2,10 +2,10 @@ package dispatch
 
 import (
 	"net/http"
-
-	"google.golang.org/grpc/metadata"
+	"strings"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/tracing"
 )
 
@@ -42,20 +42,19 @@ func traceRequest(t *tracing.Tracer, r *Rule, events []Event) (spans attempts) {
 	return spans
 }
 
-func (a attempts) inject(h http.Header) {
-	if len(a) > 0 {
-		a[0].Inject(h)
-	}
-}
-
-// metadata is that of a rule, with the trace.
-func (a attempts) metadata(of metadata.MD) metadata.MD {
+// inject adds the trace context to the headers of the first record.
+func (a attempts) inject(records []target.Record) {
 	if len(a) == 0 {
-		return of
+		return
 	}
-	of = of.Copy()
-	of.Set("traceparent", a[0].Parent())
-	return of
+	h := http.Header{}
+	a[0].Inject(h)
+	if records[0].Headers == nil {
+		records[0].Headers = map[string]string{}
+	}
+	for name := range h {
+		records[0].Headers[strings.ToLower(name)] = h.Get(name)
+	}
 }
 
 // end ends the spans. What a target answered is not repeated in them: it may hold anything.

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/dispatch/target"
 )
 
 // notifyMethod is the call of Centrifugo's proxy service that state events go by.
@@ -28,15 +28,14 @@ const notifyMethod = "/centrifugal.centrifugo.proxy.CentrifugoProxy/NotifyChanne
 // backoff, and an attempt in between fails at once.
 var reconnect = grpcbackoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second}
 
-// grpcSink calls a server that speaks Centrifugo's proxy protocol, all lanes over one connection.
-type grpcSink struct {
+// grpcTarget calls a server that speaks Centrifugo's proxy protocol, all lanes over one connection.
+type grpcTarget struct {
 	rule     *Rule
 	conns    *grpcConns
 	metadata metadata.MD
-	tracer   *tracing.Tracer
 }
 
-func newGRPCSink(c *Config, r *Rule) (*grpcSink, error) {
+func newGRPCTarget(c *Config, r *Rule) (*grpcTarget, error) {
 	u, err := url.Parse(r.URL)
 	if err != nil {
 		return nil, err
@@ -61,13 +60,24 @@ func newGRPCSink(c *Config, r *Rule) (*grpcSink, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &grpcSink{rule: r, conns: conns, metadata: metadata.New(r.Headers), tracer: c.Tracer}, nil
+	return &grpcTarget{rule: r, conns: conns, metadata: metadata.New(r.Headers)}, nil
 }
 
-// send makes one call.
-func (s *grpcSink) send(ctx context.Context, events []Event) (err error) {
-	trace := traceRequest(s.tracer, s.rule, events)
-	defer func() { trace.end(err) }()
+// Send implements target.Target. The body of each record is one request.
+func (s *grpcTarget) Send(ctx context.Context, batch []target.Record) error {
+	for i := range batch {
+		if err := s.call(ctx, &batch[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *grpcTarget) call(ctx context.Context, record *target.Record) error {
+	md := metadata.Join(s.metadata)
+	for name, value := range record.Headers {
+		md.Set(name, value)
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.rule.Timeout, s.late())
 	defer cancel()
 	var answer []byte
@@ -75,18 +85,21 @@ func (s *grpcSink) send(ctx context.Context, events []Event) (err error) {
 	conn, silent := s.conns.take(), false
 	defer func() { s.conns.release(conn, silent) }()
 	conn.unanswered.Add(1)
-	err = conn.Invoke(metadata.NewOutgoingContext(ctx, trace.metadata(s.metadata)), notifyMethod, notifyRequest(events), &answer,
+	err := conn.Invoke(metadata.NewOutgoingContext(ctx, md), notifyMethod, record.Body, &answer,
 		grpc.Header(&header), grpc.Trailer(&trailer))
 	if ctx.Err() == nil {
 		conn.unanswered.Add(-1)
 	}
+	answered := header.Len()+trailer.Len() > 0
+	if answered {
+		reportResponse(ctx, s.rule, Response{Status: status.Code(err).String()})
+	}
 	if err != nil {
-		answered := header.Len()+trailer.Len() > 0
 		silent = !answered && errors.Is(ctx.Err(), context.DeadlineExceeded)
 		return s.failure(ctx, conn, err, answered)
 	}
 	if err := notifyAccepted(answer); err != nil {
-		return failed(FailedAnswer, err)
+		return &failure{kind: FailedAnswer, err: errors.New(string(s.rule.Redact([]byte(err.Error())))), rejected: true}
 	}
 	return nil
 }
@@ -95,24 +108,28 @@ func (s *grpcSink) send(ctx context.Context, events []Event) (err error) {
 // says so: that one sent headers or a trailer (their content-type at least). What is no gRPC server, such as a proxy
 // without a backend, sends none that is shown; there the state of the connection, which gRPC sets a little after the
 // first calls may use it, tells them apart well enough to count them.
-func (s *grpcSink) failure(ctx context.Context, conn *grpcConn, err error, answered bool) error {
+func (s *grpcTarget) failure(ctx context.Context, conn *grpcConn, err error, answered bool) error {
 	if ctx.Err() != nil {
 		return failed(FailedTimeout, context.Cause(ctx))
 	}
 	st := status.Convert(err)
-	text := fmt.Errorf("answered %v: %s", st.Code(), excerpt([]byte(st.Message())))
+	text := fmt.Errorf("answered %v: %s", st.Code(), excerpt(s.rule.Redact([]byte(st.Message()))))
 	switch {
 	case st.Code() == codes.DeadlineExceeded && !answered: // the server knows our timeout and reset the stream before we did
 		return failed(FailedTimeout, s.late())
 	case st.Code() == codes.DeadlineExceeded:
 		return failed(FailedTimeout, text)
 	case st.Code() != codes.Unavailable || answered || conn.GetState() == connectivity.Ready:
-		return failed(FailedStatus, text)
+		return &failure{kind: FailedStatus, err: text, rejected: answered && st.Code() != codes.Unavailable && st.Code() != codes.ResourceExhausted}
 	default:
 		return failed(FailedConnect, errors.New(st.Message()))
 	}
 }
 
-func (s *grpcSink) late() error { return fmt.Errorf("no answer within %v", s.rule.Timeout) }
+func (s *grpcTarget) late() error { return fmt.Errorf("no answer within %v", s.rule.Timeout) }
 
-func (s *grpcSink) close() { s.conns.close() }
+// Close implements target.Target.
+func (s *grpcTarget) Close() error {
+	s.conns.close()
+	return nil
+}

@@ -1,0 +1,95 @@
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"innkeeper/transport/dispatch/target"
+)
+
+const (
+	// AttemptsKept is how many successful attempts, and how many failed ones, a node keeps for each rule.
+	AttemptsKept = 25
+	// responseShown is how many bytes of a response an attempt keeps.
+	responseShown = 512
+)
+
+// Attempt describes one request to a target. It contains no secrets.
+type Attempt struct {
+	Time      time.Time `json:"time"`
+	Node      string    `json:"node,omitempty"`
+	Accepted  bool      `json:"accepted"`
+	Status    string    `json:"status,omitempty"` // the HTTP status or the target's error code; empty without a response
+	LatencyMs float64   `json:"latency_ms"`
+	Events    int       `json:"events"`
+	EventID   string    `json:"event_id,omitempty"` // of the first event
+	Channel   string    `json:"channel,omitempty"`  // of the first event
+	Response  string    `json:"response,omitempty"` // the beginning of the response body
+	Error     string    `json:"error,omitempty"`
+}
+
+// Response is what a target answered.
+type Response struct {
+	Status string
+	Body   []byte
+}
+
+// responseKey is the context key of a *Response that the HTTP and gRPC targets fill in.
+type responseKey struct{}
+
+func reportResponse(ctx context.Context, r *Rule, response Response) {
+	if to, ok := ctx.Value(responseKey{}).(*Response); ok {
+		*to = Response{response.Status, r.Redact(response.Body)}
+	}
+}
+
+// NewAttempt describes a finished request. The response must already be redacted.
+func NewAttempt(start time.Time, took time.Duration, response Response, err error) Attempt {
+	a := Attempt{Time: start, Accepted: err == nil, Status: response.Status, LatencyMs: float64(took.Microseconds()) / 1000}
+	a.Response = strings.ToValidUTF8(string(response.Body[:min(len(response.Body), responseShown)]), "\uFFFD")
+	if err != nil {
+		a.Error = err.Error()
+	}
+	if e, ok := errors.AsType[*target.Error](err); ok && a.Status == "" {
+		a.Status = e.Code
+	}
+	return a
+}
+
+// AttemptLog keeps the latest attempts of a rule. Failures are kept separately, so that successful requests do not displace them.
+// It is safe for concurrent use, and a nil log discards everything.
+type AttemptLog struct {
+	mu               sync.Mutex
+	accepted, failed []Attempt
+}
+
+// Add records an attempt.
+func (l *AttemptLog) Add(a Attempt) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list := &l.failed
+	if a.Accepted {
+		list = &l.accepted
+	}
+	*list = append((*list)[max(len(*list)+1-AttemptsKept, 0):], a)
+}
+
+// List returns the attempts, newest first.
+func (l *AttemptLog) List() []Attempt {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return SortAttempts(slices.Concat(l.accepted, l.failed))
+}
+
+// SortAttempts sorts attempts in place, newest first.
+func SortAttempts(list []Attempt) []Attempt {
+	slices.SortStableFunc(list, func(a, b Attempt) int { return b.Time.Compare(a.Time) })
+	return list
+}
