@@ -489,7 +489,7 @@ func TestRulesChangeWhileTheyRun(t *testing.T) {
 			t.Errorf("told %v", got)
 		}
 		bad := other
-		bad.Format = Innkeeper
+		bad.Format = Centrifugo
 		if err := w.taps.Set([]Rule{bad}); err == nil {
 			t.Error("a bad rule was taken")
 		}
