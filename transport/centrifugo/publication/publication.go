@@ -1,0 +1,188 @@
+// Package publication converts between Centrifugo's publications and client information and the messages and members that all
+// dialects share.
+//
+// Tags are stored as extras.headers. What only the server may state, such as a publisher's connection info, is stored below
+// extras.privileged, which clients of other dialects cannot set without the matching capability.
+package publication
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/centrifugal/protocol"
+	"github.com/centrifugal/protocol/cfjson"
+
+	"innkeeper/channel/frame"
+)
+
+// NameTag is the tag that carries the name of a message, which Centrifugo's publications do not have.
+const NameTag = "name"
+
+const jsonEncoding = "json"
+
+type extras struct {
+	Headers    map[string]json.RawMessage `json:"headers,omitempty"`
+	Privileged struct {
+		Centrifugo attributes `json:"centrifugo"`
+	} `json:"privileged,omitzero"`
+}
+
+type attributes struct {
+	ConnInfo []byte `json:"connInfo,omitempty"`
+	ChanInfo []byte `json:"chanInfo,omitempty"`
+	Delta    bool   `json:"delta,omitempty"`    // subscribers may receive it as a delta
+	Opaque   bool   `json:"opaque,omitempty"`   // a Centrifugo publisher sent data that is not JSON
+	Unlisted bool   `json:"unlisted,omitempty"` // the member is not part of the presence result
+	Silent   bool   `json:"silent,omitempty"`   // the member causes no join or leave
+}
+
+func (e *extras) encode() []byte {
+	b, _ := json.Marshal(e) // cannot fail: the raw values are strings that this package encoded
+	if len(b) == len("{}") {
+		return nil
+	}
+	return b
+}
+
+func decodeExtras(b []byte) (e extras) {
+	if len(b) > 0 {
+		_ = json.Unmarshal(b, &e) // fields of another type, which other dialects may send, stay empty
+	}
+	return e
+}
+
+// IsJSON reports whether data can be embedded in a JSON message.
+func IsJSON(data []byte) bool { return json.Valid(data) && utf8.Valid(data) }
+
+func classify(data []byte) (kind frame.DataKind, encoding string) {
+	switch {
+	case len(data) == 0:
+		return frame.NoData, ""
+	case IsJSON(data):
+		return frame.StringData, jsonEncoding
+	}
+	return frame.BinaryData, ""
+}
+
+// Message returns the message for a publication. info is nil unless a client publishes. With delta, subscribers that negotiated deltas
+// may receive it as one.
+func Message(data []byte, tags map[string]string, info *protocol.ClientInfo, delta bool) frame.Message {
+	m := frame.Message{Data: data, Name: tags[NameTag]}
+	m.Kind, m.Encoding = classify(data)
+	var e extras
+	if len(tags) > 0 {
+		e.Headers = make(map[string]json.RawMessage, len(tags))
+		for key, value := range tags {
+			e.Headers[key] = cfjson.AppendString(nil, value)
+		}
+	}
+	a := &e.Privileged.Centrifugo
+	a.Delta, a.Opaque = delta, m.Kind == frame.BinaryData
+	if info != nil {
+		m.ClientID, a.ConnInfo, a.ChanInfo = info.User, info.ConnInfo, info.ChanInfo
+	}
+	m.Extras = e.encode()
+	return m
+}
+
+// Visible reports whether Centrifugo clients receive a message. Their protocol cannot express edits and annotations.
+func Visible(m *frame.Message) bool { return m.Edit == nil }
+
+// Decode returns message i of a delivery as a publication, and whether it may be sent as a delta. With forJSON, binary data of other
+// dialects becomes a base64 string. Data that a Centrifugo publisher sent is never changed.
+func Decode(d *frame.Delivery, i int, forJSON bool) (p *protocol.Publication, delta bool) {
+	m := &d.Messages[i]
+	e := decodeExtras(m.Extras)
+	a := &e.Privileged.Centrifugo
+	p = &protocol.Publication{Data: payload(m.Kind, m.Encoding, m.Data, forJSON && !a.Opaque), Tags: tagsOf(m.Name, e.Headers)}
+	if len(p.Data) == 0 && forJSON {
+		p.Data = protocol.Raw("null")
+	}
+	p.Offset = offsetOf(d, i)
+	if d.ConnID != "" || m.ClientID != "" {
+		p.Info = &protocol.ClientInfo{User: m.ClientID, Client: d.ConnID, ConnInfo: a.ConnInfo, ChanInfo: a.ChanInfo}
+	}
+	return p, a.Delta
+}
+
+func offsetOf(d *frame.Delivery, i int) uint64 { return 0 }
+
+// From returns the publications of a delivery. See Decode for forJSON.
+func From(d *frame.Delivery, forJSON bool) []*protocol.Publication {
+	list := make([]*protocol.Publication, 0, len(d.Messages))
+	for i := range d.Messages {
+		if Visible(&d.Messages[i]) {
+			p, _ := Decode(d, i, forJSON)
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// payload returns JSON as it is, other text as a JSON string, and bytes as they are or as a base64 string.
+func payload(kind frame.DataKind, encoding string, data []byte, quoteBinary bool) []byte {
+	switch {
+	case kind == frame.NoData:
+		return nil
+	case kind == frame.BinaryData && quoteBinary:
+		return append(base64.StdEncoding.AppendEncode([]byte{'"'}, data), '"')
+	case kind == frame.BinaryData, strings.HasSuffix(encoding, jsonEncoding) && IsJSON(data):
+		return data
+	}
+	return cfjson.AppendString(nil, string(data))
+}
+
+// Tags returns the tags of a message.
+func Tags(m *frame.Message) map[string]string { return tagsOf(m.Name, decodeExtras(m.Extras).Headers) }
+
+// tagsOf converts headers to tags. Numbers and booleans become their JSON text.
+func tagsOf(name string, headers map[string]json.RawMessage) map[string]string {
+	if name == "" && len(headers) == 0 {
+		return nil
+	}
+	tags := make(map[string]string, len(headers)+1)
+	if name != "" {
+		tags[NameTag] = name
+	}
+	for key, raw := range headers {
+		var text string
+		if json.Unmarshal(raw, &text) != nil {
+			text = string(raw)
+		}
+		tags[key] = text
+	}
+	return tags
+}
+
+// Member returns the presence member for a subscriber. listed and announced are the channel options presence and join_leave.
+func Member(info *protocol.ClientInfo, listed, announced bool) frame.Member {
+	m := frame.Member{Action: frame.Enter, ClientID: info.User, Data: info.ConnInfo}
+	m.Kind, m.Encoding = classify(m.Data)
+	var e extras
+	e.Privileged.Centrifugo = attributes{ChanInfo: info.ChanInfo, Unlisted: !listed, Silent: !announced}
+	m.Extras = e.encode()
+	return m
+}
+
+// Presence is a member as Centrifugo clients see it.
+type Presence struct {
+	Info      *protocol.ClientInfo
+	Listed    bool // it is part of presence results
+	Announced bool // it causes a join and a leave
+}
+
+// Info converts a member. With forJSON, information that is not JSON becomes a base64 string, so that one member cannot make the
+// presence of a channel unreadable.
+func Info(m *frame.Member, forJSON bool) Presence {
+	a := decodeExtras(m.Extras).Privileged.Centrifugo
+	kind, encoding := classify(a.ChanInfo)
+	return Presence{
+		Info: &protocol.ClientInfo{
+			User: m.ClientID, Client: m.ConnID,
+			ConnInfo: payload(m.Kind, m.Encoding, m.Data, forJSON), ChanInfo: payload(kind, encoding, a.ChanInfo, forJSON),
+		},
+		Listed: !a.Unlisted, Announced: !a.Silent,
+	}
+}

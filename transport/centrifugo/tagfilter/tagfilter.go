@@ -1,0 +1,114 @@
+// Package tagfilter evaluates the filters with which subscribers select publications by their tags.
+package tagfilter
+
+import (
+	"errors"
+	"fmt"
+	"math/big"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/centrifugal/protocol"
+)
+
+// MaxNodes bounds the size of a filter, because a shard evaluates it for every publication.
+const MaxNodes = 256
+
+// Filter reports whether a publication with the given tags is delivered.
+type Filter func(tags map[string]string) bool
+
+// Compile validates a filter.
+func Compile(root *protocol.FilterNode) (Filter, error) {
+	budget := MaxNodes
+	return compile(root, &budget)
+}
+
+func compile(n *protocol.FilterNode, budget *int) (Filter, error) {
+	if *budget--; *budget < 0 {
+		return nil, fmt.Errorf("the filter has more than %d nodes", MaxNodes)
+	}
+	if n == nil {
+		return nil, errors.New("a node is null")
+	}
+	if n.Op == "" {
+		return compileComparison(n)
+	}
+	children := make([]Filter, len(n.Nodes))
+	for i, child := range n.Nodes {
+		var err error
+		if children[i], err = compile(child, budget); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case n.Op == "not" && len(children) == 1:
+		return func(tags map[string]string) bool { return !children[0](tags) }, nil
+	case (n.Op == "and" || n.Op == "or") && len(children) > 0:
+		decisive := n.Op == "or"
+		return func(tags map[string]string) bool {
+			for _, child := range children {
+				if child(tags) == decisive {
+					return decisive
+				}
+			}
+			return !decisive
+		}, nil
+	}
+	return nil, fmt.Errorf("operator %q cannot have %d nodes", n.Op, len(children))
+}
+
+var textComparisons = map[string]func(tag, operand string) bool{
+	"eq": func(tag, operand string) bool { return tag == operand },
+	"sw": strings.HasPrefix, "ew": strings.HasSuffix, "ct": strings.Contains,
+}
+
+// numberComparisons lists the accepted results of big.Rat.Cmp.
+var numberComparisons = map[string][]int{"gt": {1}, "gte": {0, 1}, "lt": {-1}, "lte": {-1, 0}}
+
+func compileComparison(n *protocol.FilterNode) (Filter, error) {
+	key, operand, operands := n.Key, n.Val, n.Vals
+	takesList, takesNothing := n.Cmp == "in" || n.Cmp == "nin", n.Cmp == "ex" || n.Cmp == "nex"
+	if takesList != (len(operands) > 0) || (takesList || takesNothing) != (operand == "") || key == "" && !takesNothing {
+		return nil, fmt.Errorf("comparison %q has the wrong operands", n.Cmp)
+	}
+	switch {
+	case takesList:
+		want := n.Cmp == "in"
+		operands = slices.Sorted(slices.Values(operands))
+		return func(tags map[string]string) bool {
+			_, found := slices.BinarySearch(operands, tags[key])
+			return found == want
+		}, nil
+	case takesNothing:
+		want := n.Cmp == "ex"
+		return func(tags map[string]string) bool {
+			_, found := tags[key]
+			return found == want
+		}, nil
+	case n.Cmp == "neq":
+		return func(tags map[string]string) bool { return tags[key] != operand }, nil
+	}
+	if compare := textComparisons[n.Cmp]; compare != nil {
+		return func(tags map[string]string) bool { return compare(tags[key], operand) }, nil
+	}
+	if accepted := numberComparisons[n.Cmp]; accepted != nil {
+		bound := parseDecimal(operand)
+		return func(tags map[string]string) bool {
+			value := parseDecimal(tags[key])
+			return value != nil && bound != nil && slices.Contains(accepted, value.Cmp(bound))
+		}, nil
+	}
+	return nil, fmt.Errorf("unknown comparison %q", n.Cmp)
+}
+
+var decimal = regexp.MustCompile(`^[-+]?[0-9]{1,100}(\.[0-9]{1,19})?$`)
+
+// parseDecimal returns the exact value of a decimal number without an exponent, or nil.
+func parseDecimal(text string) *big.Rat {
+	if !decimal.MatchString(text) {
+		return nil
+	}
+	value, _ := new(big.Rat).SetString(text)
+	return value
+}
