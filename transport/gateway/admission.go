@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"fmt"
 
 	"innkeeper/channel/frame"
@@ -26,17 +27,69 @@ type Draft struct {
 	Publish *frame.Publish
 	// Invalid is what the dialect found wrong with the messages. It is reported only to clients that may publish on the channel.
 	Invalid *errcode.Error
+	// Hook checks this publish before the hooks of its channel do. It may be nil.
+	Hook PublishHook
+	// Context is passed to hooks. HTTP APIs set it; for Conn.Publish, the context ends when the connection is closed.
+	Context context.Context
+
+	conn *Conn
+}
+
+// PublishHook decides on a publish that has passed all other checks. It runs on the publisher's read loop or HTTP handler and may block,
+// so it delays only that publisher and preserves the order of its publishes.
+type PublishHook interface {
+	// BeforePublish accepts a publish by returning nil. It may change d.Publish.Messages.
+	BeforePublish(ctx context.Context, id *auth.Identity, d Draft) *errcode.Error
 }
 
 // Admission holds the checks that every publish of a client passes, whichever dialect and transport it comes from.
 type Admission struct {
 	Gates          *limits.Gates
 	MaxMessageSize int // bytes of one publish as frame.Size counts them, unless the app has its own limit
+	// Hooks returns the hook of a channel, or nil. It is called for every publish, and may itself be nil.
+	Hooks func(app, channel string) PublishHook
 }
 
 // Admit authorizes and validates a publish. It completes d.Publish with what follows from the identity: the app, client IDs, user
-// claims and the restrictions on an edit. Rate limits apply later, in Conn.Publish and Gateway.Publish.
+// claims and the restrictions on an edit. Hooks run last. Rate limits apply later, in Conn.Publish and Channels.Publish.
 func (a *Admission) Admit(id *auth.Identity, d Draft) *errcode.Error {
+	if err := a.check(id, d); err != nil {
+		return err
+	}
+	var hook PublishHook
+	if a.Hooks != nil {
+		hook = a.Hooks(id.App, d.Publish.Name)
+	}
+	if hook == nil && d.Hook == nil {
+		return nil
+	}
+	return a.runHooks(id, d, d.Hook, hook)
+}
+
+func (a *Admission) runHooks(id *auth.Identity, d Draft, hooks ...PublishHook) *errcode.Error {
+	ctx := d.Context
+	if d.conn != nil {
+		var end func()
+		ctx, end = d.conn.beginWait(nil)
+		defer end()
+	} else if ctx == nil {
+		ctx = context.Background()
+	}
+	for _, hook := range hooks {
+		if hook == nil {
+			continue
+		}
+		if err := hook.BeforePublish(ctx, id, d); err != nil {
+			return err
+		}
+		if size, maxSize := frame.Size(d.Publish.Messages), a.maxSize(id.App); size > maxSize {
+			return a.tooLarge(id.App, "the publish has %d bytes after a hook replaced it, the limit is %d", size, maxSize)
+		}
+	}
+	return nil
+}
+
+func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	p := d.Publish
 	if err := authorize(id, d.Kind, p.Name); err != nil {
 		return err

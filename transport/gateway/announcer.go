@@ -122,7 +122,7 @@ func (a *announcer) isWatched(ctx context.Context, app, meta string) bool {
 	if watched, known := a.cached(app, meta); known {
 		return watched
 	}
-	state, err := a.g.Query(ctx, app, metaPrefix+meta)
+	state, err := a.g.channels.Query(ctx, app, metaPrefix+meta)
 	if err != nil {
 		return false
 	}

@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"cmp"
+	"iter"
 	"strings"
 
 	"innkeeper/channel/frame"
@@ -21,6 +23,8 @@ type AttachRequest struct {
 	Rewind  *Rewind     // earlier messages to deliver first; ignored with From
 	Options *AttachOptions
 	Invalid *errcode.Error // refuses the request, and ends an existing attachment of that name
+
+	MaxChannels int // replaces Config.MaxChannels for this request
 }
 
 // AttachOptions are the less common options of an attachment. They must not be modified after the request.
@@ -33,6 +37,41 @@ type AttachOptions struct {
 	Category     frame.Category // the one whose changes cause occupancy events, or frame.AllCategories
 
 	Params map[string]string // for the dialect's own use in AppendAttached
+	Data   any               // likewise, and in AppendDetached
+
+	OnLoss   LossPolicy
+	Selector Selector // delivers only the selected messages; unlike Filter, it allows all modes
+	Recovery *Recovery
+	// Hidden leaves the attachment out of the channel's occupancy, and so of its state events, and out of the connection's channel limit.
+	Hidden bool
+
+	// Enter is a member that is present before the attach is answered, and until the attachment ends. It requires ModePresence, and is
+	// exempt from the channel's limits on members and message rate. With ModePresenceSubscribe, its own Enter event follows the answer;
+	// without that mode, the attachment receives no presence events.
+	Enter        *frame.Member
+	NoMemberSync bool // sends no MemberPages; implied by Enter and Users
+	// Users folds presence by client ID. Attached.Users lists all users, including that of Enter. Later presence events report only
+	// the first Enter and the last Leave of the other users. It requires ModePresenceSubscribe.
+	Users bool
+	// MaxUsers, with Users and Enter, refuses a new user if the channel already has so many. Users who join through different nodes at
+	// the same moment can exceed it.
+	MaxUsers int
+}
+
+// LossPolicy is what happens when an attachment may have missed messages.
+type LossPolicy uint8
+
+// The loss policies.
+const (
+	LossReport LossPolicy = iota // send an Attached with Ref 0 and Err
+	LossDetach                   // end the attachment with a Detached that has errcode.ContinuityLost
+	LossClose                    // close the connection with CloseContinuity; also if the attach fails for a temporary reason
+)
+
+// Selector selects the messages of an attachment. It must be comparable, usually a pointer; equal selectors share encoded frames.
+type Selector interface {
+	// Selects runs on a shard and must not block.
+	Selects(*frame.Message) bool
 }
 
 const (
@@ -56,7 +95,7 @@ func (c *Conn) Attach(req AttachRequest) {
 	a := c.attachments.find(req.Name)
 	granted, err := c.authorizeAttach(&req, wanted, a == nil)
 	if err != nil {
-		c.endAttachment(Detached{Ref: req.Ref, Name: req.Name, Err: err, Permanent: true})
+		c.endAttachment(Detached{Ref: req.Ref, Name: req.Name, Err: err, Permanent: true, Options: req.Options})
 		return
 	}
 	if a == nil {
@@ -65,7 +104,9 @@ func (c *Conn) Attach(req AttachRequest) {
 	a.wanted, a.permitted = wanted, granted.modes
 	a.requested++
 	update := attachUpdate{subscription: granted, number: a.requested, ref: req.Ref, from: req.From}
-	if len(req.From) > maxSerialBytes {
+	if granted.foldsUsers() {
+		update.from, update.rewind = "", req.Rewind // the list of users cannot be joined with a resume
+	} else if len(req.From) > maxSerialBytes {
 		update.from = strings.Clone(req.From[:maxSerialBytes])
 	} else if req.From == "" {
 		update.rewind = req.Rewind
@@ -82,15 +123,15 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 		return granted, err
 	}
 	resource := wanted.resource(req.Channel)
-	ops := id.Capability.Ops(resource)
+	ops, maxChannels := id.Capability.Ops(resource), cmp.Or(req.MaxChannels, c.g.cfg.MaxChannels)
 	switch granted = wanted.restrict(ops); {
 	case granted.modes == 0:
 		return granted, errcode.Errorf(errcode.NoCapability, "the key's capability on %q grants none of the requested modes", resource)
 	case req.Options != nil && req.Options.Occupancy && !ops.Has(auth.ChannelMetadata):
 		return granted, auth.Denied(auth.ChannelMetadata, resource)
-	case isNew && !c.attachments.makeRoom(c.g.cfg.MaxChannels):
+	case isNew && !wanted.hidden() && !c.attachments.makeRoom(maxChannels):
 		return granted, errcode.Errorf(errcode.TooManyChannels,
-			"a connection may attach to %d channels at most (channels.per_connection); detach from some, or use another connection", c.g.cfg.MaxChannels)
+			"a connection may attach to %d channels at most (channels.per_connection); detach from some, or use another connection", maxChannels)
 	}
 	return granted, nil
 }
@@ -109,9 +150,31 @@ func (c *Conn) newAttachment(name string, key channelKey) *attachment {
 }
 
 // Detach ends an attachment. It is answered even if there is none of that name.
-func (c *Conn) Detach(ref int64, name string) {
+func (c *Conn) Detach(ref int64, name string) { c.EndAttachment(Detached{Ref: ref, Name: name}) }
+
+// EndAttachment is Detach with an answer that the dialect has prepared.
+func (c *Conn) EndAttachment(d Detached) {
 	if c.requireLogin() {
-		c.endAttachment(Detached{Ref: ref, Name: name})
+		c.endAttachment(d)
+	}
+}
+
+// Attachment returns the options of an attachment that is attached or waits for its answer.
+func (c *Conn) Attachment(name string) (options *AttachOptions, ok bool) {
+	if a := c.attachments.find(name); a != nil && !a.hasFailed() {
+		return a.wanted.options, true
+	}
+	return nil, false
+}
+
+// Attachments iterates over the names and options that Attachment would return. The loop body may end the current attachment.
+func (c *Conn) Attachments() iter.Seq2[string, *AttachOptions] {
+	return func(yield func(string, *AttachOptions) bool) {
+		for i := len(c.attachments.list) - 1; i >= 0; i = min(i, len(c.attachments.list)) - 1 {
+			if a := c.attachments.list[i]; !a.hasFailed() && !yield(a.name, a.wanted.options) {
+				return
+			}
+		}
 	}
 }
 
@@ -120,9 +183,12 @@ func (c *Conn) Detach(ref int64, name string) {
 func (c *Conn) endAttachment(d Detached) {
 	a := c.attachments.remove(d.Name)
 	if a == nil {
-		c.Send(func(dst []byte) []byte { return c.format.Encoder.AppendDetached(dst, d) })
+		if !c.gathering().fail(d) {
+			c.Send(func(dst []byte) []byte { return c.format.Encoder.AppendDetached(dst, d) })
+		}
 		return
 	}
+	d.Options = cmp.Or(d.Options, a.wanted.options)
 	c.out.SetAllowance(len(c.attachments.list) * attachAllowance)
 	c.g.hub.push(a.hash, func(s *shard) { s.attacher.detach(a, d) })
 }

@@ -21,6 +21,8 @@ type attacher struct {
 	members    *memberSyncer
 	continuity *continuity
 	replayer   *replayer
+	rosters    *rosterKeeper
+	recoverer  *recoverer
 
 	deadlines []attachDeadline // in order; settled ones are skipped
 	size      atomic.Int64     // attachments, for Stats
@@ -45,7 +47,7 @@ func (t *attacher) attach(a *attachment, u attachUpdate) {
 	wasWatcher, wasPending := a.isWatcher(), a.pending
 	switch {
 	case a.channel != nil:
-		before = a.granted.modes.Counts()
+		before = a.granted.counts()
 		a.channel.count(a, -1)
 	case a.conn.isOpen():
 		t.channels.open(a.hash, a.key).add(a)
@@ -60,16 +62,27 @@ func (t *attacher) attach(a *attachment, u attachUpdate) {
 	applyUpdate(a, &u)
 	ch.count(a, 1)
 	t.presence.modesChanged(a)
-	if a.attached && !wasPending && before == a.granted.modes.Counts() && !wasWatcher && !a.isWatcher() {
+	if !a.granted.foldsUsers() {
+		t.rosters.release(a)
+	}
+	unchanged := a.entered == (a.granted.member() != nil) && a.usesRoster == a.granted.foldsUsers()
+	if a.entered = a.entered && a.granted.member() != nil; !a.entered && !a.needsRosterToEnter() {
+		t.presence.enter(a)
+	}
+	if a.attached && !wasPending && unchanged && before == a.granted.counts() && !wasWatcher && !a.isWatcher() {
 		t.sender.reattached(a, a.position())
 		t.members.sync(a)
 		return
 	}
-	t.channels.touch(ch)
-	ch.awaitConfirmation(a)
+	t.awaitConfirmation(a)
 	t.sequencer.block(a)
 	a.attempt++
 	t.deadlines = append(t.deadlines, attachDeadline{a, a.attempt, time.Now().Add(t.cfg.AttachTimeout)})
+}
+
+func (t *attacher) awaitConfirmation(a *attachment) {
+	t.channels.touch(a.channel)
+	a.channel.awaitConfirmation(a)
 }
 
 func applyUpdate(a *attachment, u *attachUpdate) {
@@ -102,6 +115,9 @@ func (t *attacher) registered(ch *localChannel, m *frame.Registered) {
 		return
 	}
 	ch.mayHaveMembers = m.Counts[frame.PresenceMembers] > 0
+	if ch.unverified {
+		t.rosters.reload(ch)
+	}
 	t.continuity.registered(ch, m)
 	n := ch.covered(m.Version)
 	confirmed := slices.Clone(ch.unconfirmed[:n])
@@ -129,8 +145,32 @@ func (t *attacher) registeredWithTrace(ch *localChannel, m *frame.Caused) {
 	span.End(nil)
 }
 
-// confirm answers an attach, or hands it to the replayer if it asks for earlier messages.
+// confirm continues an attach that the owner has confirmed. One that folds presence by user first waits for the roster, and may have to
+// enter its member and wait for another confirmation.
 func (t *attacher) confirm(a *attachment, m *frame.Registered) {
+	if !a.granted.foldsUsers() {
+		t.answer(a, m)
+		return
+	}
+	t.rosters.whenLoaded(a, func() {
+		switch member := a.granted.member(); {
+		case member == nil || a.entered:
+			t.answer(a, m)
+		case a.channel.roster.admit(member.ClientID, a.granted.options.MaxUsers):
+			t.presence.enter(a)
+			t.awaitConfirmation(a)
+		default:
+			t.fail(a, Detached{Err: errTooManyUsers(a.granted.options.MaxUsers), Permanent: true}, false)
+		}
+	})
+}
+
+// answer answers an attach, or hands it to the replayer or the recoverer if it asks for earlier messages.
+func (t *attacher) answer(a *attachment, m *frame.Registered) {
+	if !a.attached && a.granted.recovery() != nil {
+		t.recoverer.start(a, m)
+		return
+	}
 	if !a.attached && (a.resumeFrom != "" || a.rewind != nil && a.has(frame.ModeSubscribe)) {
 		t.replayer.start(a, m)
 		return
@@ -181,15 +221,32 @@ func (t *attacher) tick(now time.Time) {
 }
 
 func (t *attacher) timeOut(a *attachment) {
-	t.fail(a, Detached{Err: errcode.Errorf(errcode.Timeout, "the channel's owner did not confirm the attach in time; try again")}, true)
+	t.fail(a, Detached{Err: errcode.Errorf(errcode.Timeout, "the channel's owner did not confirm the attach in time; try again")}, !a.entered)
+}
+
+// endLost ends the attachments with LossDetach that have lost continuity during the current command.
+func (t *attacher) endLost() {
+	for len(t.sender.lost) > 0 {
+		lost := t.sender.lost
+		t.sender.lost = nil
+		for _, l := range lost {
+			if l.attachment.channel != nil {
+				t.fail(l.attachment, Detached{Err: l.err}, false)
+			}
+		}
+	}
 }
 
 // fail ends an attachment on the shard's initiative. It stays in its connection's set, marked as failed.
 func (t *attacher) fail(a *attachment, d Detached, keepMembers bool) {
-	d.Ref, d.Name = a.ref, a.name
+	d.Ref, d.Name, d.Options = a.ref, a.name, a.granted.options
 	t.remove(a, keepMembers)
 	t.failures.Add(1)
 	a.markFailed()
+	if !d.Permanent && a.granted.onLoss() == LossClose {
+		a.conn.disconnect(CloseContinuity, d.Err)
+		return
+	}
 	t.sender.detached(a.conn, d)
 }
 
@@ -212,8 +269,9 @@ func (t *attacher) remove(a *attachment, keepMembers bool) {
 	a.stopListening()
 	a.endPause()
 	a.startAt("")
+	t.rosters.release(a)
 	ch.remove(a)
-	a.attached, a.ref, a.view, a.watch, a.sync = false, 0, nil, nil, nil
+	a.attached, a.entered, a.ref, a.view, a.watch, a.sync = false, false, 0, nil, nil, nil
 	t.size.Add(-1)
 	t.channels.touch(ch)
 	t.sequencer.unblock(a)

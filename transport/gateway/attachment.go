@@ -31,6 +31,47 @@ func (s subscription) restrict(ops auth.OpSet) subscription {
 	return s
 }
 
+func (s subscription) hidden() bool { return s.options != nil && s.options.Hidden }
+
+func (s subscription) foldsUsers() bool {
+	return s.options != nil && s.options.Users && s.modes.Has(frame.ModePresenceSubscribe)
+}
+
+// member returns the member that enters with the attachment, or nil.
+func (s subscription) member() *frame.Member {
+	if s.options == nil || !s.modes.Has(frame.ModePresence) {
+		return nil
+	}
+	return s.options.Enter
+}
+
+func (s subscription) syncsMembers() bool {
+	o := s.options
+	return o == nil || !o.NoMemberSync && !o.Users && o.Enter == nil
+}
+
+func (s subscription) recovery() *Recovery {
+	if s.options == nil {
+		return nil
+	}
+	return s.options.Recovery
+}
+
+func (s subscription) onLoss() LossPolicy {
+	if s.options == nil {
+		return LossReport
+	}
+	return s.options.OnLoss
+}
+
+// counts returns what the subscription adds to the occupancy of its channel.
+func (s subscription) counts() frame.Counts {
+	if s.hidden() {
+		return frame.Counts{}
+	}
+	return s.modes.Counts()
+}
+
 func (s subscription) equal(o subscription) bool {
 	if s.modes != o.modes || s.noEcho != o.noEcho || s.occupancy != o.occupancy {
 		return false
@@ -81,6 +122,8 @@ type attachment struct {
 	listening       bool // receives live deliveries
 	membersPromised bool // the client has been told that members follow
 	resyncDeferred  bool
+	entered         bool // the member of its options has been added
+	usesRoster      bool // counted in channel.roster.attachments
 
 	// While pending.
 	ref        int64
@@ -108,8 +151,8 @@ func (a *attachment) markFailed() {
 // grant replaces the subscription, and the state that depends on it.
 func (a *attachment) grant(s subscription) {
 	a.granted, a.view, a.watch = s, nil, nil
-	if o := s.options; o != nil && s.modes.Has(frame.ModeSubscribe) && (o.Deltas || o.Filter != nil) {
-		a.view = &viewState{deltas: o.Deltas, filter: o.Filter}
+	if o := s.options; o != nil && s.modes.Has(frame.ModeSubscribe) && (o.Deltas || o.Filter != nil || o.Selector != nil) {
+		a.view = &viewState{deltas: o.Deltas, filter: o.Filter, selector: o.Selector}
 	}
 	if s.occupancy {
 		a.watch = &occupancyWatch{category: s.options.Category}
@@ -125,11 +168,11 @@ func (a *attachment) receives() bool {
 
 // isWatcher reports whether the owner must send to this gateway for a reason that the counts do not show.
 func (a *attachment) isWatcher() bool {
-	return a.watch != nil || a.has(frame.ModeAnnotationSubscribe) && !a.has(frame.ModeSubscribe|frame.ModePresenceSubscribe|frame.ModePresence)
+	return a.watch != nil || a.granted.hidden() || a.has(frame.ModeAnnotationSubscribe) && !a.has(frame.ModeSubscribe|frame.ModePresenceSubscribe|frame.ModePresence)
 }
 
 func (a *attachment) seesMembers() bool {
-	return a.channel.mayHaveMembers && a.has(frame.ModePresenceSubscribe)
+	return a.channel.mayHaveMembers && a.has(frame.ModePresenceSubscribe) && a.granted.syncsMembers()
 }
 
 // position returns the serial up to which the attachment has received everything.

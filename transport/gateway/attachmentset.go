@@ -122,6 +122,13 @@ func (s *attachmentSet) makeRoom(limit int) bool {
 			}
 		}
 	}
+	if len(s.list) >= limit {
+		for _, a := range s.list {
+			if a.wanted.hidden() {
+				limit++
+			}
+		}
+	}
 	return len(s.list) < limit
 }
 

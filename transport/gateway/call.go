@@ -12,32 +12,33 @@ import (
 	"innkeeper/transport/limits"
 )
 
-// The methods in this file make requests to owners for callers other than connections, and block until the answer arrives. Each sets
-// App, Name and Req of its frame. An error is a *errcode.Error or that of the context.
+// Channels makes requests to the owners of channels for callers other than connections. Its methods block until the answer arrives, and
+// set App, Name and Req of their frames. An error is a *errcode.Error or that of the context.
+type Channels struct{ hub *hub }
 
-// Publish publishes messages that have passed Admission.Admit, and returns their serial. It sets p.ID if that is empty. After an error
+// Publish publishes messages that have passed Admission.Admit, and returns their position. It sets p.ID if that is empty. After an error
 // other than a refusal, it is unknown whether the messages were published.
-func (g *Gateway) Publish(ctx context.Context, app, name string, p frame.Publish) (serial string, err error) {
-	p.App, p.Name, p.Req = app, name, g.hub.nextRequestID()
+func (c *Channels) Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error) {
+	p.App, p.Name, p.Req = app, name, c.hub.nextRequestID()
 	if p.ID == "" {
 		p.ID = NewMessageIDBase()
 	}
-	meter := &g.meters.of(app).rest
-	if r := g.cfg.Gates.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
+	meter := &c.hub.meters.of(app).rest
+	if r := c.hub.cfg.Gates.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
 		refusal := r.Info()
 		meter.countFailure(refusal, len(p.Messages))
-		return "", refusal
+		return frame.Published{}, refusal
 	}
-	span := g.cfg.Tracer.Publish(&p)
-	published, err := callOwner[frame.Published](ctx, g.hub, app, name, p.Req, &p)
+	span := c.hub.cfg.Tracer.Publish(&p)
+	published, err := callOwner[frame.Published](ctx, c.hub, app, name, p.Req, &p)
 	span.End(err)
 	if err != nil {
 		meter.countFailure(errcode.From(err), len(p.Messages))
-		return "", err
+		return frame.Published{}, err
 	}
-	g.counters.messagesIn.Add(uint64(len(p.Messages)))
+	c.hub.counters.messagesIn.Add(uint64(len(p.Messages)))
 	meter.add(len(p.Messages), frame.Size(p.Messages))
-	return published.Serial, nil
+	return published, nil
 }
 
 // NewMessageIDBase returns a random value for frame.Publish.ID.
@@ -48,27 +49,43 @@ func NewMessageIDBase() string {
 }
 
 // Query returns a channel's state.
-func (g *Gateway) Query(ctx context.Context, app, name string) (frame.QueryResult, error) {
-	q := frame.Query{App: app, Name: name, Req: g.hub.nextRequestID()}
-	return callOwner[frame.QueryResult](ctx, g.hub, app, name, q.Req, &q)
+func (c *Channels) Query(ctx context.Context, app, name string) (frame.QueryResult, error) {
+	q := frame.Query{App: app, Name: name, Req: c.hub.nextRequestID()}
+	return callOwner[frame.QueryResult](ctx, c.hub, app, name, q.Req, &q)
 }
 
 // History returns deliveries that a channel has kept.
-func (g *Gateway) History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error) {
-	q.App, q.Name, q.Req = app, name, g.hub.nextRequestID()
-	return callOwner[frame.HistoryResult](ctx, g.hub, app, name, q.Req, &q)
+func (c *Channels) History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error) {
+	q.App, q.Name, q.Req = app, name, c.hub.nextRequestID()
+	return callOwner[frame.HistoryResult](ctx, c.hub, app, name, q.Req, &q)
 }
 
 // Presence returns members of a channel.
-func (g *Gateway) Presence(ctx context.Context, app, name string, q frame.PresenceQuery) (frame.PresencePage, error) {
-	q.App, q.Name, q.Req = app, name, g.hub.nextRequestID()
-	return callOwner[frame.PresencePage](ctx, g.hub, app, name, q.Req, &q)
+func (c *Channels) Presence(ctx context.Context, app, name string, q frame.PresenceQuery) (frame.PresencePage, error) {
+	q.App, q.Name, q.Req = app, name, c.hub.nextRequestID()
+	return callOwner[frame.PresencePage](ctx, c.hub, app, name, q.Req, &q)
+}
+
+// Members returns all members of a channel. A large set is read in several pages, so it is not a snapshot of one moment.
+func (c *Channels) Members(ctx context.Context, app, name string) (members []frame.Member, err error) {
+	var q frame.PresenceQuery
+	for {
+		page, err := c.Presence(ctx, app, name, q)
+		if err != nil {
+			return nil, err
+		}
+		if members = append(members, page.Members...); !page.More || len(page.Members) == 0 {
+			return members, nil
+		}
+		last := &members[len(members)-1]
+		q.AfterConn, q.After = last.ConnID, last.ClientID
+	}
 }
 
 // Lookup returns one message that a channel has kept, its versions or its annotations.
-func (g *Gateway) Lookup(ctx context.Context, app, name string, q frame.Lookup) (frame.HistoryResult, error) {
-	q.App, q.Name, q.Req = app, name, g.hub.nextRequestID()
-	return callOwner[frame.HistoryResult](ctx, g.hub, app, name, q.Req, &q)
+func (c *Channels) Lookup(ctx context.Context, app, name string, q frame.Lookup) (frame.HistoryResult, error) {
+	q.App, q.Name, q.Req = app, name, c.hub.nextRequestID()
+	return callOwner[frame.HistoryResult](ctx, c.hub, app, name, q.Req, &q)
 }
 
 // callOwner sends a request about a channel and waits for an answer of type *T.

@@ -14,31 +14,37 @@ type CloseReason uint32
 
 // The close reasons. Their names are the values of a metric label.
 const (
-	notClosed       CloseReason = iota
-	CloseGone                   // the transport failed, or the client closed it
-	CloseSilent                 // the client showed no sign of life
-	CloseRequested              // the client ended the connection and will not resume it
-	CloseLeft                   // the client disconnected and may resume
-	CloseRefused                // the credentials or parameters of the login were invalid
-	CloseProtocol               // a message could not be read
-	CloseAuth                   // a reauthentication failed, and another token would not help
-	CloseOverflow               // the client did not read fast enough
-	CloseFenced                 // the node lost its lease
-	CloseDrained                // the node is stopping
-	CloseExpired                // the token expired
-	CloseRevoked                // the token or key was revoked
-	CloseSuperseded             // the client resumed the connection on another socket
-	CloseLimited                // a connection limit was reached
-	CloseFlood                  // the client published far above its limit
-	CloseOperator               // an operator ended the connection
-	CloseRecalled               // an operator asked the client to reconnect
-	CloseRenew                  // a reauthentication failed, and the client should reconnect with a new token
+	notClosed         CloseReason = iota
+	CloseGone                     // the transport failed, or the client closed it
+	CloseSilent                   // the client showed no sign of life
+	CloseRequested                // the client ended the connection and will not resume it
+	CloseLeft                     // the client disconnected and may resume
+	CloseRefused                  // the credentials or parameters of the login were invalid
+	CloseProtocol                 // a message could not be read
+	CloseAuth                     // a reauthentication failed, and another token would not help
+	CloseOverflow                 // the client did not read fast enough
+	CloseFenced                   // the node lost its lease
+	CloseDrained                  // the node is stopping
+	CloseExpired                  // the token expired
+	CloseRevoked                  // the token or key was revoked
+	CloseSuperseded               // the client resumed the connection on another socket
+	CloseLimited                  // a connection limit was reached
+	CloseFlood                    // the client published far above its limit
+	CloseOperator                 // an operator ended the connection
+	CloseRecalled                 // an operator asked the client to reconnect
+	CloseRenew                    // a reauthentication failed, and the client should reconnect with a new token
+	CloseLoginTimeout             // the client did not log in within Handshake.LoginTimeout
+	CloseNoPong                   // the client did not answer a heartbeat within PingPolicy.Timeout
+	CloseContinuity               // an attachment with LossClose may have missed messages, or could not be confirmed
+	CloseUnencodable              // the connection's format cannot carry a message; see Format.CanEncode
+	CloseBackend                  // the app's backend ended the connection
 	numCloseReasons
 )
 
 var closeReasonNames = [numCloseReasons]string{
 	"running", "gone", "silent", "closed", "left", "refused", "protocol", "auth", "overflow", "fenced", "drained",
 	"expired", "revoked", "superseded", "limited", "flood", "operator", "recalled", "renew",
+	"login_timeout", "no_pong", "continuity", "unencodable", "backend",
 }
 
 func (r CloseReason) String() string { return closeReasonNames[r] }
@@ -69,6 +75,10 @@ type Closure struct {
 	Reason    CloseReason
 	Err       *errcode.Error // nil if the client asked for it, or has moved to another socket
 	Reconnect bool           // the client should reconnect by itself
+
+	// For the dialect's own use in AppendClose.
+	Code uint16
+	Text string
 }
 
 // Close closes the connection. Only the first call has an effect. It never blocks: it queues the last frames, and the connection's own
@@ -82,11 +92,14 @@ func (c *Conn) Close(closure Closure) {
 	if closure.Reason.reachable() {
 		b := ws.GetBatch()
 		encoded, status, reason := c.format.Encoder.AppendClose(b.Buffer(), closure)
-		last = c.link.appendClose(b.Frame(encoded, c.format.Framing), status, reason)
+		last = c.link.appendClose(c.format.frame(b, encoded), status, reason)
 		b.Release()
 	}
 	c.out.Seal(last, closure.Reason == CloseOverflow) // a slow client resumes from the last message that it received
 	c.window.close()
+	if w := c.wait.Load(); w != nil {
+		w.cancel()
+	}
 	c.link.stop()
 }
 
@@ -110,8 +123,14 @@ func (c *Conn) release() {
 	defer g.active.Done()
 	c.Close(Closure{Reason: CloseGone}) // unless it was closed for a more specific reason
 	reason := c.closeReason()
+	c.input.Lock() // wait for Do
 	g.announcer.connectionClosed(c)
 	g.hub.connectionClosed(c.attachments.takeAll())
+	g.users.index.remove(c)
+	if f, ok := c.handler.(Finalizer); ok {
+		f.Closed(c)
+	}
+	c.input.Unlock()
 	logClose(g.cfg.Logger, c)
 	if c.meter != nil {
 		c.meter.connections.Add(-1) // before lingering, so that a client that reconnects does not count twice towards a limit

@@ -31,15 +31,17 @@ type Config struct {
 	NodeID     string // reported to clients
 	Boot       string // identifies this start of the node
 
-	Peers     Peers                 // finds resumed connections on other nodes; nil if there are none
-	Logger    *slog.Logger          // nil discards
-	Gates     *limits.Gates         // rate and size limits; nil for none
-	Purse     *limits.Purse         // cluster-wide connection quotas; nil for none
-	Tracer    *tracing.Tracer       // nil disables tracing
-	Turns     *turn.Turns           // lets a lone publish run to completion on the goroutine that read it; optional
-	Brake     *arrivals.Brake       // delays reading while the node is overloaded; optional
-	Lifecycle func(app string) bool // reports whether an app has channel lifecycle events; nil means that all do
-	Grace     func() time.Duration  // how long connections survive the loss of the lease; nil means not at all
+	Peers     Peers                                 // finds resumed connections on other nodes; nil if there are none
+	Nodes     Nodes                                 // carries commands to the gateways of other nodes; nil if there are none
+	Hooks     func(app, channel string) PublishHook // see Admission.Hooks
+	Logger    *slog.Logger                          // nil discards
+	Gates     *limits.Gates                         // rate and size limits; nil for none
+	Purse     *limits.Purse                         // cluster-wide connection quotas; nil for none
+	Tracer    *tracing.Tracer                       // nil disables tracing
+	Turns     *turn.Turns                           // lets a lone publish run to completion on the goroutine that read it; optional
+	Brake     *arrivals.Brake                       // delays reading while the node is overloaded; optional
+	Lifecycle func(app string) bool                 // reports whether an app has channel lifecycle events; nil means that all do
+	Grace     func() time.Duration                  // how long connections survive the loss of the lease; nil means not at all
 
 	Shards             int           // upper bound; defaults to the number of CPUs, at most 8
 	OutboxBytes        int           // bytes queued for one connection; 1 MiB

@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"context"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -9,8 +11,9 @@ import (
 	"innkeeper/transport/ws"
 )
 
-// Conn is one client connection, and the API through which a dialect acts for it. Identity, Send and Close may be called from any
-// goroutine; the other methods only from Handler.Receive.
+// Conn is one client connection, and the API through which a dialect acts for it. Identity, Handler, Send, Close and Do may be called
+// from any goroutine; the other methods only from Handler.Receive, or from a function passed to Do. "The read loop" in this package
+// stands for whoever runs one of those two.
 //
 // Most connections are idle most of the time, so every field here counts towards the memory of a node.
 type Conn struct {
@@ -18,9 +21,18 @@ type Conn struct {
 	g            *Gateway
 	link         link
 	format       *Format
+	handler      Handler // may be nil for a stream
 	openedMs     int64
 	graceMs      int32 // Handshake.PresenceGrace
 	openedFenced bool  // the node had no lease when the request was authenticated
+	noResume     bool
+	numericID    bool
+
+	// input is held while the Handler or a function passed to Do runs.
+	input     sync.Mutex
+	pipelined bool       // the client has already sent another message; guarded by input
+	user      *userEntry // nil unless SetUser was called; guarded by input
+	wait      atomic.Pointer[connWait]
 
 	// Set by login. Other goroutines may read session once identity is set, and the rest once they hold an attachment or a request.
 	session session
@@ -45,8 +57,10 @@ type link interface {
 	// kind names the transport in connection events.
 	kind() string
 	remoteAddr() string
-	// pipelined reports whether the client has already sent another message.
-	pipelined() bool
+	// address returns Accepted.Session.
+	address() string
+	// relax lets the read loop go idle.
+	relax()
 	// alive reports whether the client has shown a sign of life since the previous call.
 	alive() bool
 	// ping asks the client for a sign of life.
@@ -59,21 +73,100 @@ type link interface {
 	close(linger bool)
 }
 
-// open initializes a connection from its request, and logs the client in if the request has credentials.
-func (c *Conn) open(d Dialect, r *http.Request) Handler {
+// handshake initializes a connection from its request.
+func (c *Conn) handshake(d Dialect, r *http.Request) Handshake {
 	c.openedFenced = c.g.fenced.Load() // before keys are looked up: without a lease, some may be unknown
 	h := d.Open(r)
 	c.format, c.graceMs, c.openedMs = h.Format, int32(h.PresenceGrace.Milliseconds()), time.Now().UnixMilli()
+	c.handler, c.noResume, c.numericID = h.Handler, h.NoResume, h.NumericID
+	if h.NoResume {
+		c.graceMs = 1 // owners take 0 for their default
+	}
 	c.liveness = newLiveness(h.IdleInterval, h.Heartbeats)
+	c.liveness.ownLoginTimeout = h.LoginTimeout > 0
+	return h
+}
+
+// open makes the connection known to the gateway, and logs the client in if the request has credentials.
+func (c *Conn) open(h *Handshake, r *http.Request) {
+	c.input.Lock()
+	defer c.input.Unlock()
 	c.g.counters.connects.Add(1)
 	// From here on, a fence or drain that login does not see will find the connection in the table.
-	c.g.conns.add(c)
+	c.g.conns.add(c, h.Ping)
+	if h.LoginTimeout > 0 {
+		c.g.logins.add(c, h.LoginTimeout)
+	}
 	if h.Login != nil {
 		c.login(h.Login, r)
 	} else {
 		c.closeIfUnavailable()
 	}
-	return h.Handler
+	if h.Input != nil && c.isOpen() {
+		c.dispatch(h.Input)
+	}
+}
+
+// receive passes a client's message to the Handler. It returns false if the connection is closed.
+func (c *Conn) receive(message []byte, pipelined bool) bool {
+	c.input.Lock()
+	defer c.input.Unlock()
+	if !c.isOpen() {
+		return false
+	}
+	c.pipelined = pipelined
+	c.dispatch(message)
+	return true
+}
+
+func (c *Conn) dispatch(message []byte) {
+	c.g.counters.framesIn.Add(1)
+	c.g.counters.bytesIn.Add(uint64(len(message)))
+	c.handler.Receive(c, message)
+}
+
+// Do runs f between two calls of Handler.Receive, so f may call any method of the connection. It blocks until f has returned. If the
+// connection is closed, it returns false without calling f. It must not be called from Receive or from an Encoder.
+func (c *Conn) Do(f func()) bool {
+	c.input.Lock()
+	defer c.input.Unlock()
+	if !c.isOpen() {
+		return false
+	}
+	c.pipelined = false
+	f()
+	return true
+}
+
+// handling reports whether the Handler is running, so that the client's further messages are not read.
+func (c *Conn) handling() bool {
+	if !c.input.TryLock() {
+		return true
+	}
+	c.input.Unlock()
+	return false
+}
+
+// Handler returns Handshake.Handler.
+func (c *Conn) Handler() Handler { return c.handler }
+
+// connWait is something that the read loop waits for, and that Close interrupts.
+type connWait struct {
+	cancel    context.CancelFunc
+	gathering *gathering // nil unless a login waits for its attaches
+}
+
+// beginWait returns a context that ends when the connection is closed. The caller must call end.
+func (c *Conn) beginWait(g *gathering) (ctx context.Context, end func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	c.wait.Store(&connWait{cancel, g})
+	if !c.isOpen() {
+		cancel()
+	}
+	return ctx, func() {
+		c.wait.Store(nil)
+		cancel()
+	}
 }
 
 // ID returns the connection's ID, which stays the same when the connection is resumed. It is empty before the login.
@@ -94,5 +187,5 @@ func (c *Conn) Send(encode func(dst []byte) []byte) {
 
 // sendIn queues a message that was appended to b.Buffer().
 func (c *Conn) sendIn(b *ws.Batch, encoded []byte) {
-	b.Send(&c.out, b.Frame(encoded, c.format.Framing))
+	b.Send(&c.out, c.format.frame(b, encoded))
 }

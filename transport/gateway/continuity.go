@@ -18,6 +18,7 @@ type continuity struct {
 	requests *requestTracker
 	members  *memberSyncer
 	fanout   *fanout
+	rosters  *rosterKeeper
 }
 
 // deliver handles a live delivery. It drops a duplicate, and also a delivery after a gap, which is fetched again with the gap.
@@ -123,6 +124,7 @@ func (c *continuity) gapFetched(ch *localChannel, r *frame.HistoryResult) {
 
 func (c *continuity) reportLoss(ch *localChannel) {
 	err := errcode.Errorf(errcode.ContinuityLost, "the cluster lost messages of the channel; some may have been missed")
+	c.rosters.reload(ch)
 	for _, a := range ch.attachments {
 		if a.listening {
 			c.sender.continuityLost(a, a.position(), err)

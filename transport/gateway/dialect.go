@@ -29,6 +29,22 @@ type Handshake struct {
 	IdleInterval  time.Duration // longest silence that the client expects; 0 selects DefaultIdleInterval
 	Heartbeats    bool          // send NoticeHeartbeat, because the client cannot see WebSocket pings
 	PresenceGrace time.Duration // how long members stay present after the connection breaks
+
+	// NoResume is for protocols in which every connection is new. There is no resume key, and members leave when the connection ends.
+	NoResume     bool
+	NumericID    bool          // the connection's ID is two decimal numbers with a dot between them
+	Ping         PingPolicy    // replaces IdleInterval and Heartbeats if its Interval is set
+	LoginTimeout time.Duration // closes the connection with CloseLoginTimeout unless it is accepted in time; 0 closes it silently after 30 s
+	MaxFrameSize int           // replaces Config.MaxFrameSize
+	Input        []byte        // a first message for the Handler, taken from the request
+}
+
+// PingPolicy describes pings that are messages of the protocol. Both durations are rounded to seconds.
+type PingPolicy struct {
+	Interval time.Duration // between two NoticeHeartbeats
+	// Timeout closes the connection with CloseNoPong unless Conn.Pong is called that soon after each heartbeat. If it is 0, dead
+	// clients are detected by the transport, for example with WebSocket pings.
+	Timeout time.Duration
 }
 
 // Login is the result of authenticating a client.
@@ -39,6 +55,10 @@ type Login struct {
 	Err       *errcode.Error
 	ResumeKey string          // Accepted.ResumeKey of the connection to continue, if any
 	Attach    []AttachRequest // attachments to make on the client's behalf
+	// Gather puts the answers to Attach into Accepted, and sends nothing before that. The login blocks until all are answered, and
+	// closes the connection with CloseRefused if one fails.
+	Gather bool
+	Data   any // returned in Accepted
 }
 
 // Handler is a dialect's state for one connection. It should be small, and have no goroutine, timer or buffer.
@@ -47,13 +67,38 @@ type Handler interface {
 	Receive(c *Conn, message []byte)
 }
 
+// Finalizer is a Handler that has something to release.
+type Finalizer interface {
+	// Closed is called once, after the last call of Receive and Conn.Do.
+	Closed(c *Conn)
+}
+
+// Revalidator is a Handler that checks credentials of its own.
+type Revalidator interface {
+	// Revalidate is called after keys, apps or revocations have changed. It runs concurrently with Receive and must not block.
+	Revalidate(c *Conn)
+}
+
 // Format is one wire format of a dialect. Connections with the same *Format share encoded frames, so declare each format once.
 type Format struct {
 	Name         string // shown to operators
 	Framing      ws.Framing
 	Encoder      Encoder
 	WholeAppends bool // the format cannot express appends, so each one is sent as an update with the whole message
+	SplitLines   bool // each line of the Encoder's output is a WebSocket message of its own
+	// CanEncode, if set, reports whether the format can carry a delivery. If not, its recipients are closed with CloseUnencodable.
+	CanEncode func(*frame.Delivery) bool
 }
+
+// frame wraps what the Encoder has appended to b.Buffer().
+func (f *Format) frame(b *ws.Batch, encoded []byte) []byte {
+	if f.SplitLines && f.Framing != ws.Unframed {
+		return b.FrameLines(encoded, f.Framing)
+	}
+	return b.Frame(encoded, f.Framing)
+}
+
+func (f *Format) canEncode(d *frame.Delivery) bool { return f.CanEncode == nil || f.CanEncode(d) }
 
 // Encoder turns the gateway's output into the messages of one format. It must be stateless and must not block. Each method appends
 // one message to dst; returning dst unchanged sends nothing.
@@ -115,6 +160,10 @@ type Accepted struct {
 	MaxInboundRate int // messages per second
 	IdleInterval   time.Duration
 	ResumeWithin   time.Duration
+
+	Data     any        // Login.Data
+	Attached []Attached // with Login.Gather, the answers in the order of Login.Attach
+	Session  string     // addresses the connection in Relay.Send; set only for a stream with a Handler
 }
 
 // Attached confirms an attach. The gateway also sends it unasked, with Ref 0, when the modes change, when continuity is lost, and to
@@ -131,6 +180,14 @@ type Attached struct {
 	HasMembers bool           // pages of members follow
 	Occupancy  bool           // occupancy events follow
 	Err        *errcode.Error // why messages may have been missed
+
+	// With AttachOptions.Recovery.
+	Offset  uint64 // of the latest publish in the channel's stream
+	Epoch   string
+	Backlog []*frame.Delivery // the recovered publishes, oldest first
+
+	// With AttachOptions.Users: one member for each client ID. The encoder must not keep the slice.
+	Users []frame.Member
 }
 
 // Detached reports that an attach was refused or that an attachment has ended.
@@ -139,6 +196,8 @@ type Detached struct {
 	Name      string
 	Err       *errcode.Error // nil if the client asked to detach
 	Permanent bool           // attaching again would fail in the same way
+	Options   *AttachOptions // of the attachment or the refused request; may be nil
+	Data      any            // for the caller of Conn.EndAttachment
 }
 
 // Result is the outcome of a publish or a presence change.

@@ -19,6 +19,7 @@ type viewState struct {
 	deltaBase *frame.Delivery // the delivery that was sent last
 
 	filter          *filter.Filter
+	selector        Selector
 	behind          bool // a delivery was withheld since the client last received a serial
 	reportScheduled bool
 }
@@ -42,12 +43,44 @@ type fanout struct {
 
 // broadcast sends a delivery to the channel's listeners. A late delivery skips those that started after it.
 func (f *fanout) broadcast(ch *localChannel, d *frame.Delivery, late bool) {
+	if d.Presence != nil {
+		ch.noteEntrants(d)
+		if ch.roster != nil {
+			f.broadcastUsers(ch, ch.roster.apply(d.Presence))
+		}
+	}
 	sent, usage := 0, outboundUsage{rateLimit: f.hub.cfg.Gates.Of(ch.key.app).Single(limits.ConnectionOutRate)}
 	for _, a := range ch.attachments {
 		if !a.listening || late && !newer(d.Serial, a.from) || usage.rateLimit > 0 && a.pause != nil {
 			continue
 		}
 		if f.send(a, d, &usage) {
+			sent++
+		}
+	}
+	if sent > 0 {
+		f.deliveries.Add(uint64(sent))
+		usage.addTo(f.hub.meters.of(ch.key.app))
+	}
+}
+
+// broadcastUsers sends the first enters and last leaves of users to the listeners that fold presence. None gets those of its own user.
+func (f *fanout) broadcastUsers(ch *localChannel, changes []frame.Member) {
+	if len(changes) == 0 {
+		return
+	}
+	d := &frame.Delivery{App: ch.key.app, Name: ch.key.name, Serial: ch.serial, TimeMs: changes[0].TimeMs, Presence: changes}
+	sent, usage := 0, outboundUsage{rateLimit: f.hub.cfg.Gates.Of(ch.key.app).Single(limits.ConnectionOutRate)}
+	for _, a := range ch.attachments {
+		if !a.listening || !a.usesRoster || a.pause != nil {
+			continue
+		}
+		variant := d
+		if own := a.granted.member(); own != nil {
+			variant = withoutUser(d, own.ClientID)
+		}
+		if variant != nil && f.throttle.allow(a, variant, &usage) {
+			f.sender.delivery(a, d, variant, nil)
 			sent++
 		}
 	}
@@ -75,8 +108,10 @@ func (f *fanout) send(a *attachment, d *frame.Delivery, usage *outboundUsage) bo
 		if !a.has(frame.ModeSubscribe) || a.skipsEcho(d) {
 			return false
 		}
+	case a.usesRoster:
+		return false
 	case a.has(frame.ModePresenceSubscribe):
-	case a.has(frame.ModePresence):
+	case a.has(frame.ModePresence) && !a.entered:
 		if d = ownMembers(d, a.conn.session.id); d == nil {
 			return false
 		}
@@ -93,7 +128,7 @@ func (f *fanout) send(a *attachment, d *frame.Delivery, usage *outboundUsage) bo
 // sendVariant handles edits, annotations, filters and deltas.
 func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUsage) (sent bool) {
 	cache, variant := f.sender.cache.of(d), d
-	filtered := a.view != nil && a.view.filter != nil
+	filtered := a.view != nil && (a.view.filter != nil || a.view.selector != nil)
 	switch need := a.appends.need(d, filtered); {
 	case need == needNothing && a.has(frame.ModeSubscribe):
 		return false
@@ -117,7 +152,7 @@ func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUs
 		return sent
 	}
 	if filtered {
-		if variant = cache.variant(variantKey{of: variant, kind: matching, filter: a.view.filter}); variant == nil {
+		if variant = cache.variant(variantKey{of: variant, kind: matching, filter: a.view.filter, selector: a.view.selector}); variant == nil {
 			f.withheld(a)
 			a.appends.skipped(d)
 			return sent
@@ -140,7 +175,7 @@ func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUs
 // that they received.
 func (f *fanout) withheld(a *attachment) {
 	v := a.view
-	if v.behind = true; v.reportScheduled {
+	if v.behind = true; v.reportScheduled || v.filter == nil {
 		return
 	}
 	v.reportScheduled = true

@@ -24,7 +24,11 @@ type Gateway struct {
 	sockets   ws.Server
 	outboxes  ws.Group
 	conns     connTable
+	logins    loginDeadlines
 	sessions  sessionTable
+	channels  Channels
+	users     Users
+	relay     Relay
 	expiry    tokenExpiry
 	lobby     lobby
 	announcer *announcer
@@ -54,7 +58,7 @@ func New(cfg Config) *Gateway {
 	g := &Gateway{
 		cfg:       cfg,
 		started:   time.Now(),
-		admission: Admission{Gates: cfg.Gates, MaxMessageSize: cfg.MaxMessageSize},
+		admission: Admission{Gates: cfg.Gates, MaxMessageSize: cfg.MaxMessageSize, Hooks: cfg.Hooks},
 		sockets:   ws.Server{MaxMessageSize: cfg.MaxFrameSize, Brake: cfg.Brake},
 		outboxes:  ws.Group{Limit: cfg.OutboxBytes},
 		expiry:    tokenExpiry{keys: cfg.Auth, wake: make(chan struct{}, 1)},
@@ -63,12 +67,15 @@ func New(cfg Config) *Gateway {
 	}
 	g.sessions.init(&g.cfg)
 	g.hub = newHub(&g.cfg, &g.counters, &g.meters)
+	g.channels = Channels{g.hub}
+	g.users.nodes = cfg.Nodes
+	g.relay.init(g)
 	g.announcer = newAnnouncer(g)
 	for _, s := range g.hub.shards {
 		cfg.Turns.Join(s)
 		g.background.Go(func() { s.run(g.stop) })
 	}
-	g.background.Go(func() { sweep(&g.conns, g.stop) })
+	g.background.Go(func() { sweep(&g.conns, &g.logins, g.stop) })
 	g.background.Go(func() { g.expiry.run(g.stop) })
 	g.background.Go(g.announcer.run)
 	return g
@@ -79,6 +86,15 @@ func (g *Gateway) Config() Config { return g.cfg }
 
 // Admission returns the checks that every publish has to pass, for use by HTTP APIs.
 func (g *Gateway) Admission() *Admission { return &g.admission }
+
+// Channels returns the requests to owners that need no connection.
+func (g *Gateway) Channels() *Channels { return &g.channels }
+
+// Users returns the commands to a user's connections.
+func (g *Gateway) Users() *Users { return &g.users }
+
+// Relay returns the mechanism behind the HTTP transports.
+func (g *Gateway) Relay() *Relay { return &g.relay }
 
 // enter counts a new connection. It returns false if the gateway is closed.
 func (g *Gateway) enter() bool {

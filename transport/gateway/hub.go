@@ -145,7 +145,7 @@ func (h *hub) connectionClosed(attachments []*attachment) {
 		}
 		h.push(list[0].hash, func(s *shard) {
 			for _, a := range list {
-				s.attacher.remove(a, a.conn.closeReason().keepsMembers())
+				s.attacher.remove(a, !a.conn.noResume && a.conn.closeReason().keepsMembers())
 			}
 		})
 	}

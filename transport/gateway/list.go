@@ -15,11 +15,11 @@ const maxListPrefetch = 16
 // List returns up to limit open channels of an app ("" for all apps) after a position, in ring order. next is where to continue, or nil
 // at the end. It fails unless every partition in the range answers. Positions are hashes, so the number of partitions may change
 // meanwhile.
-func (g *Gateway) List(ctx context.Context, app string, after frame.Position, prefix string, limit int) (items []frame.Listed, next *frame.Position, err error) {
+func (c *Channels) List(ctx context.Context, app string, after frame.Position, prefix string, limit int) (items []frame.Listed, next *frame.Position, err error) {
 	if limit < 1 {
 		return nil, nil, nil
 	}
-	scan := ringScan{hub: g.hub, app: app, prefix: prefix}
+	scan := ringScan{hub: c.hub, app: app, prefix: prefix}
 	defer scan.cancel()
 	scan.query(0, after, limit)
 	for prefetch := 1; ; {

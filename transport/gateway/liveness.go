@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"sync/atomic"
 	"time"
 
 	"innkeeper/transport/ws"
@@ -30,6 +31,9 @@ type liveness struct {
 	heartbeats  bool  // constant
 	unanswered  uint8 // pings since the last sign of life
 	quietVisits uint16
+
+	ownLoginTimeout bool        // constant; see loginDeadlines
+	pongDue         atomic.Bool // see PingPolicy; cleared by the read loop
 }
 
 func newLiveness(idle time.Duration, heartbeats bool) liveness {
@@ -59,7 +63,7 @@ func (l *liveness) visit(alive bool) (dead, heartbeat bool) {
 }
 
 // sweep checks the liveness of all connections with one ticker, until stop is closed.
-func sweep(table *connTable, stop <-chan struct{}) {
+func sweep(table *connTable, logins *loginDeadlines, stop <-chan struct{}) {
 	ticker := time.NewTicker(sweepEvery)
 	defer ticker.Stop()
 	var batch ws.Batch
@@ -76,17 +80,15 @@ func sweep(table *connTable, stop <-chan struct{}) {
 			batch.Flush()
 			due[i] = nil
 		}
+		for _, w := range table.pingWheels() {
+			due = w.advance(due, &batch)
+		}
+		logins.expire(time.Now())
 	}
 }
 
 func checkLiveness(c *Conn, b *ws.Batch) {
-	if !c.isOpen() {
-		return
-	}
-	if !c.accepted.Load() { // no heartbeat yet: clients take the first message for the answer to their login
-		if time.Now().UnixMilli()-c.openedMs > loginTimeout.Milliseconds() {
-			c.Close(Closure{Reason: CloseSilent})
-		}
+	if !readyForPing(c) {
 		return
 	}
 	dead, heartbeat := c.liveness.visit(c.link.alive())
@@ -98,4 +100,16 @@ func checkLiveness(c *Conn, b *ws.Batch) {
 	if heartbeat {
 		c.sendIn(b, c.format.Encoder.AppendNotice(b.Buffer(), NoticeHeartbeat))
 	}
+}
+
+// readyForPing reports whether a connection is open and accepted: clients take the first message for the answer to their login. It
+// closes a connection that has taken too long to log in.
+func readyForPing(c *Conn) bool {
+	if c.accepted.Load() {
+		return c.isOpen()
+	}
+	if !c.liveness.ownLoginTimeout && time.Now().UnixMilli()-c.openedMs > loginTimeout.Milliseconds() {
+		c.Close(Closure{Reason: CloseSilent})
+	}
+	return false
 }

@@ -35,6 +35,7 @@ type localChannel struct {
 	presence       map[string]*presenceOwner // by connection ID
 	released       []frame.Hold              // connections whose members have left, not yet registered
 	nextSync       *memberSync               // has not sent its first page, so attachments can still join it
+	roster         *roster                   // nil unless an attachment folds presence by user
 
 	replays map[string][]func(*frame.HistoryResult) // by serial: those who wait for the deliveries after it
 }
@@ -65,11 +66,13 @@ func (ch *localChannel) remove(a *attachment) {
 
 // count adds an attachment to the channel's counts, or subtracts it if sign is -1.
 func (ch *localChannel) count(a *attachment, sign int32) {
-	counts := a.granted.modes.Counts()
+	counts := a.granted.counts()
 	for i, n := range counts {
 		ch.counts[i] += sign * n
 	}
-	a.use.withPresence += sign * counts[frame.PresenceConnections]
+	if a.has(frame.ModePresence) {
+		a.use.withPresence += sign
+	}
 	if a.isWatcher() {
 		ch.watchers += sign
 	}
@@ -90,6 +93,9 @@ func (ch *localChannel) cancelPending(a *attachment) {
 		return
 	}
 	i := slices.Index(ch.unconfirmed, a)
+	if i < 0 { // it waits for the roster
+		return
+	}
 	if i >= len(ch.unconfirmed)-ch.unregistered {
 		ch.unregistered--
 	}

@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -30,13 +33,7 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 	if l.Err == nil {
 		id := l.Identity
 		id.ClientID = strings.Clone(id.ClientID) // it may point into the request
-		resumeKey := l.ResumeKey
-		if c.openedFenced {
-			resumeKey = "" // other nodes cannot be asked for the session
-		}
-		c.session, resumeErr = g.sessions.open(&id, resumeKey)
-		c.identity.Store(&id)
-		g.sessions.register(c)
+		resumeErr = c.openSession(&id, l.ResumeKey)
 	}
 	refusal := l.Err
 	switch {
@@ -55,13 +52,51 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 		g.announcer.connectionRefused(c, r, l.Identity.App, refusal)
 		return false
 	}
-	c.sendAccepted(l.Ref, resumeErr)
-	g.checkCredentials(c) // a change since the authentication is seen here or by CredentialsChanged
+	accepted := c.describe(l.Ref)
+	accepted.ResumeErr, accepted.Data = resumeErr, l.Data
+	gather := l.Gather && len(l.Attach) > 0
+	if gather {
+		c.out.Hold()
+		c.accepted.Store(true)
+	} else {
+		c.sendAccepted(accepted)
+	}
+	c.checkCredentials() // a change since the authentication is seen here or by CredentialsChanged
 	g.announcer.connectionOpened(c, r)
+	if gather {
+		return gatherAttaches(c, l.Attach, accepted)
+	}
 	for i := range l.Attach {
 		c.Attach(l.Attach[i])
 	}
 	return true
+}
+
+// openSession gives the connection its ID and identity. The error explains a failed resume.
+func (c *Conn) openSession(id *auth.Identity, resumeKey string) (resumeErr *errcode.Error) {
+	if c.noResume {
+		c.session = session{id: newConnectionID(c.numericID), era: 1}
+		c.identity.Store(id)
+		return nil
+	}
+	if c.openedFenced {
+		resumeKey = "" // other nodes cannot be asked for the session
+	}
+	c.session, resumeErr = c.g.sessions.open(id, resumeKey)
+	c.identity.Store(id)
+	c.g.sessions.register(c)
+	return resumeErr
+}
+
+// newConnectionID returns a random ID. A numeric one has about 100 bits, in two numbers that fit into a float64.
+func newConnectionID(numeric bool) string {
+	if !numeric {
+		return auth.NewConnectionID()
+	}
+	var b [16]byte
+	rand.Read(b[:])
+	const least, count = 1e14, 9e14 // 15 digits
+	return fmt.Sprintf("%d.%d", least+binary.BigEndian.Uint64(b[:])%count, least+binary.BigEndian.Uint64(b[8:])%count)
 }
 
 // closeIfUnavailable sends the client to another node if this one has no lease or is stopping.
@@ -90,19 +125,22 @@ func (c *Conn) requireLogin() (ok bool) {
 	return ok
 }
 
-func (c *Conn) sendAccepted(ref int64, resumeErr *errcode.Error) {
+// describe returns the confirmation of the connection's current identity.
+func (c *Conn) describe(ref int64) Accepted {
 	cfg, id := &c.g.cfg, c.Identity()
-	c.Send(func(dst []byte) []byte {
-		return c.format.Encoder.AppendAccepted(dst, Accepted{
-			Ref: ref, ConnectionID: c.session.id, ClientID: id.ClientID, NodeID: cfg.NodeID,
-			ResumeKey: c.session.key, ResumeErr: resumeErr,
-			MaxMessageSize: c.g.admission.maxSize(id.App),
-			MaxFrameSize:   cfg.MaxFrameSize,
-			MaxInboundRate: int(limits.Tighter(int64(cfg.MaxInboundRate), c.limiter.gate.Single(limits.ConnectionInRate))),
-			IdleInterval:   time.Duration(c.liveness.idleMs) * time.Millisecond,
-			ResumeWithin:   cfg.ConnectionStateTTL,
-		})
-	})
+	return Accepted{
+		Ref: ref, ConnectionID: c.session.id, ClientID: id.ClientID, NodeID: cfg.NodeID,
+		ResumeKey: c.session.key, Session: c.link.address(),
+		MaxMessageSize: c.g.admission.maxSize(id.App),
+		MaxFrameSize:   cfg.MaxFrameSize,
+		MaxInboundRate: int(limits.Tighter(int64(cfg.MaxInboundRate), c.limiter.gate.Single(limits.ConnectionInRate))),
+		IdleInterval:   time.Duration(c.liveness.idleMs) * time.Millisecond,
+		ResumeWithin:   cfg.ConnectionStateTTL,
+	}
+}
+
+func (c *Conn) sendAccepted(a Accepted) {
+	c.Send(func(dst []byte) []byte { return c.format.Encoder.AppendAccepted(dst, a) })
 	c.accepted.Store(true)
 }
 
@@ -124,9 +162,19 @@ func (c *Conn) Reauthenticate(ref int64, id auth.Identity, err *errcode.Error) {
 		return
 	}
 	c.identity.Store(&id)
-	c.sendAccepted(ref, nil)
+	c.sendAccepted(c.describe(ref))
 	c.reauthorizeAttachments()
-	c.g.checkCredentials(c)
+	c.checkCredentials()
+}
+
+// SetIdentity is Reauthenticate without an answer, and allows another client ID. The app stays the same.
+func (c *Conn) SetIdentity(id auth.Identity) {
+	if c.requireLogin() {
+		id.App = c.Identity().App
+		c.identity.Store(&id)
+		c.reauthorizeAttachments()
+		c.checkCredentials()
+	}
 }
 
 // checkSameClient allows only one change of identity: from the wildcard to a particular client.
@@ -142,16 +190,26 @@ func checkSameClient(before, after *auth.Identity) *errcode.Error {
 
 // CredentialsChanged checks all connections again after keys or revocations have changed. Connections whose key is no longer valid
 // are closed; those whose token was revoked are closed or asked to renew it.
-func (g *Gateway) CredentialsChanged() { g.conns.each(g.checkCredentials) }
+func (g *Gateway) CredentialsChanged() {
+	g.conns.each(func(c *Conn) {
+		c.checkCredentials()
+		if r, ok := c.handler.(Revalidator); ok && c.Identity() != nil {
+			r.Revalidate(c)
+		}
+	})
+}
 
-func (g *Gateway) checkCredentials(c *Conn) {
-	id := c.Identity()
+// checkCredentials checks the identity's API key, if it comes from one, and schedules the expiry of its token.
+func (c *Conn) checkCredentials() {
+	g, id := c.g, c.Identity()
 	if id == nil {
 		return
 	}
-	if err := g.cfg.Auth.Refusal(id.KeyName); err != nil {
-		c.fail(CloseRevoked, err)
-		return
+	if id.KeyName != "" {
+		if err := g.cfg.Auth.Refusal(id.KeyName); err != nil {
+			c.fail(CloseRevoked, err)
+			return
+		}
 	}
 	g.expiry.watch(c)
 }

@@ -47,8 +47,15 @@ func (m *memberSync) closeToJoiners() {
 	}
 }
 
-// sync sends an attachment the presence set, if there may be members or if it was told that there are.
+// sync sends an attachment the presence set, if there may be members or if it was told that there are. An attachment that entered a
+// member gets that member's event instead, if the event preceded the answer.
 func (s *memberSyncer) sync(a *attachment) {
+	if o := a.channel.presence[a.conn.session.id]; o != nil && o.entrant == a {
+		if d := o.missedEnter; d != nil {
+			s.sender.delivery(a, d, d, nil)
+		}
+		o.entrant, o.missedEnter = nil, nil
+	}
 	if a.membersPromised || a.seesMembers() {
 		a.membersPromised = false
 		s.join(a)

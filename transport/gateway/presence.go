@@ -31,6 +31,36 @@ func (t *presenceTracker) change(a *attachment, r *request) {
 	})
 }
 
+// enter adds the member of an attachment's options, if it has one. The member travels in the channel's next registration, so the
+// owner has it when it confirms that.
+func (t *presenceTracker) enter(a *attachment) {
+	member := a.granted.member()
+	if member == nil {
+		return
+	}
+	o, m := t.ownerFor(a), *member
+	m.Action, m.ConnID = frame.Present, o.connID
+	m.ID = a.conn.messageIDBase(int64(t.channels.hub.nextRequestID())) + ":0"
+	if o.members == nil {
+		o.members = make(map[string]frame.Member, 1)
+	}
+	o.members[m.ClientID], o.changed, a.entered = m, true, true
+	if a.has(frame.ModePresenceSubscribe) && !a.granted.foldsUsers() {
+		o.entrant, o.missedEnter = a, nil
+	}
+	t.channels.touch(a.channel)
+}
+
+// noteEntrants keeps the Enter events of members whose attachments are not listening yet. See memberSyncer.sync.
+func (ch *localChannel) noteEntrants(d *frame.Delivery) {
+	for i := range d.Presence {
+		m := &d.Presence[i]
+		if o := ch.presence[m.ConnID]; o != nil && o.entrant != nil && m.Action == frame.Enter && !o.entrant.listening {
+			o.missedEnter = &frame.Delivery{App: d.App, Name: d.Name, ID: d.ID, TimeMs: d.TimeMs, Presence: []frame.Member{*m}}
+		}
+	}
+}
+
 // ownerFor returns the presenceOwner of an attachment's connection. It creates one, or takes over that of the previous socket.
 func (t *presenceTracker) ownerFor(a *attachment) *presenceOwner {
 	ch, c := a.channel, a.conn

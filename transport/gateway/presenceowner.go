@@ -28,6 +28,10 @@ type presenceOwner struct {
 	entering map[string]int          // how often pending enters each client ID
 	leaves   leaveLog
 
+	// For AttachOptions.Enter.
+	entrant     *attachment     // waits for its answer
+	missedEnter *frame.Delivery // the entrant's own event, if that arrived first
+
 	changed    bool // must be included in the next registration
 	diverged   bool // the channel's owner may have other members than these
 	reportedAt time.Time

@@ -31,6 +31,7 @@ func (c *Conn) Publish(req Request, d Draft) {
 	if err := c.attachments.checkMode(req.Name, d.Kind); err != nil {
 		d.Invalid = err
 	}
+	p.ConnID, d.conn = c.session.id, c
 	err := c.g.checkMetachannel(id.App, p.Name)
 	if err == nil {
 		err = c.g.admission.Admit(id, d)
@@ -44,14 +45,14 @@ func (c *Conn) Publish(req Request, d Draft) {
 	if !ok {
 		return
 	}
-	p.Req, p.ConnID = c.g.hub.nextRequestID(), c.session.id
+	p.Req = c.g.hub.nextRequestID()
 	if p.ID == "" {
 		p.ID = c.messageIDBase(p.MsgSerial)
 	}
 	c.g.hub.publish(&request{
 		id: p.Req, hash: ring.Hash(p.App, p.Name), message: p, span: c.g.cfg.Tracer.Publish(p),
 		conn: c, use: c.attachments.useOf(channelKey{p.App, p.Name}), slot: slot, messages: len(p.Messages), bytes: size,
-	}, !c.link.pipelined())
+	}, !c.pipelined)
 }
 
 // PresenceDraft is a presence change that a dialect has decoded.
@@ -150,7 +151,7 @@ func (c *Conn) sendResults(b *ws.Batch, scratch []Result) []Result {
 		} else {
 			c.g.counters.acks.Add(uint64(len(run)))
 		}
-		outcome = max(outcome, c.out.Append(b.Frame(c.format.Encoder.AppendResults(b.Buffer(), run), c.format.Framing)))
+		outcome = max(outcome, c.out.Append(c.format.frame(b, c.format.Encoder.AppendResults(b.Buffer(), run))))
 	})
 	b.Settle(&c.out, outcome) // outside the window's lock, because it may close the connection
 	return scratch

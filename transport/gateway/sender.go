@@ -20,8 +20,14 @@ type sender struct {
 	cache      eventCache
 	withResult []*Conn // connections whose results are sent at the end of the batch
 	results    []Result
+	lost       []lostAttachment // the attacher ends them after the current command
 
 	losses atomic.Uint64 // reports of possibly missed messages, for Stats
+}
+
+type lostAttachment struct {
+	attachment *attachment
+	err        *errcode.Error
 }
 
 // flush ends a batch.
@@ -47,6 +53,10 @@ func (s *sender) delivery(a *attachment, event, variant, base *frame.Delivery) {
 	key := frameKey{format: format, name: a.name, variant: variant, base: base, deltas: a.view != nil && a.view.deltas}
 	encoded, found := s.cache.of(event).frames.find(key)
 	if !found {
+		if !format.canEncode(variant) {
+			a.conn.fail(CloseUnencodable, errUnencodable(a))
+			return
+		}
 		view := View{Name: a.name, Channel: a.key.name, Deltas: key.deltas, Base: base}
 		encoded = s.share(key, format.Encoder.AppendDelivery(s.batch.Buffer(), view, variant))
 	}
@@ -81,7 +91,7 @@ func (s *sender) offerMembers(a *attachment, event *frame.PresencePage, page Mem
 
 // share frames an encoded message and caches it for the current event.
 func (s *sender) share(key frameKey, encoded []byte) []byte {
-	framed := s.batch.Frame(encoded, key.format.Framing)
+	framed := key.format.frame(&s.batch, encoded)
 	s.cache.frames.add(key, framed)
 	return framed
 }
@@ -97,7 +107,12 @@ func (s *sender) attached(a *attachment, m Attached) {
 		s.sequencer.unblock(a)
 	}
 	a.view.resetDeltas()
-	a.conn.sendIn(&s.batch, a.conn.format.Encoder.AppendAttached(s.batch.Buffer(), m))
+	if a.usesRoster {
+		m.Users = a.channel.roster.usersWith(a.granted.member())
+	}
+	if !a.conn.gathering().add(m) {
+		a.conn.sendIn(&s.batch, a.conn.format.Encoder.AppendAttached(s.batch.Buffer(), m))
+	}
 }
 
 // reattached confirms an attachment that is already attached. It has missed nothing, unless it is throttled.
@@ -112,13 +127,27 @@ func (s *sender) reattached(a *attachment, serial string) {
 		a.conn.limiter.gate.Single(limits.ConnectionOutRate), errcode.RateOutbound))
 }
 
-// continuityLost tells a client that it may have missed messages before serial.
+// continuityLost applies the LossPolicy of an attachment that may have missed messages before serial.
 func (s *sender) continuityLost(a *attachment, serial string, err *errcode.Error) {
 	s.losses.Add(1)
-	a.startAt(serial)
-	s.attached(a, Attached{Serial: serial, Err: err})
+	switch a.granted.onLoss() {
+	case LossReport:
+		a.startAt(serial)
+		s.attached(a, Attached{Serial: serial, Err: err})
+	case LossDetach:
+		a.stopListening()
+		s.lost = append(s.lost, lostAttachment{a, err})
+	case LossClose:
+		a.conn.disconnect(CloseContinuity, err)
+	}
 }
 
 func (s *sender) detached(c *Conn, d Detached) {
-	c.sendIn(&s.batch, c.format.Encoder.AppendDetached(s.batch.Buffer(), d))
+	if !c.gathering().fail(d) {
+		c.sendIn(&s.batch, c.format.Encoder.AppendDetached(s.batch.Buffer(), d))
+	}
+}
+
+func errUnencodable(a *attachment) *errcode.Error {
+	return errcode.Errorf(errcode.BadRequest, "a message on %q cannot be encoded in the connection's format, %s", a.name, a.conn.format.Name)
 }

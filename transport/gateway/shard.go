@@ -41,8 +41,10 @@ type shard struct {
 	members    memberSyncer
 	throttle   throttler
 	fanout     fanout
+	rosters    rosterKeeper
 	continuity continuity
 	replayer   replayer
+	recoverer  recoverer
 	attacher   attacher
 
 	staleFrames atomic.Uint64
@@ -62,14 +64,18 @@ func newShard(h *hub, index int) *shard {
 	s.members = memberSyncer{hub: h, sender: &s.sender, requests: &s.requests}
 	s.throttle = throttler{sender: &s.sender, members: &s.members}
 	s.fanout = fanout{hub: h, queue: s.queue, sender: &s.sender, throttle: &s.throttle}
-	s.continuity = continuity{tracer: h.cfg.Tracer, sender: &s.sender, requests: &s.requests, members: &s.members, fanout: &s.fanout}
+	s.rosters = rosterKeeper{queue: s.queue, requests: &s.requests, fanout: &s.fanout}
+	s.continuity = continuity{
+		tracer: h.cfg.Tracer, sender: &s.sender, requests: &s.requests, members: &s.members, fanout: &s.fanout, rosters: &s.rosters,
+	}
 	s.replayer = replayer{
 		cfg: h.cfg, sender: &s.sender, requests: &s.requests, members: &s.members, fanout: &s.fanout, continuity: &s.continuity,
 		onFailure: s.attacher.timeOut,
 	}
+	s.recoverer = recoverer{replayer: &s.replayer}
 	s.attacher = attacher{
 		cfg: h.cfg, channels: &s.channels, sequencer: &s.sequencer, sender: &s.sender, presence: &s.presence, members: &s.members,
-		continuity: &s.continuity, replayer: &s.replayer,
+		continuity: &s.continuity, replayer: &s.replayer, rosters: &s.rosters, recoverer: &s.recoverer,
 	}
 	return s
 }
@@ -144,6 +150,7 @@ func (s *shard) process(batch []command) {
 		default:
 			s.fromOwner(&batch[i])
 		}
+		s.attacher.endLost()
 		s.sequencer.runReady()
 		batch[i] = command{}
 		if (i+1)%maxBatch == 0 {
@@ -205,6 +212,7 @@ func (s *shard) tick(now time.Time) {
 	s.replayer.tick()
 	s.sequencer.runReady()
 	s.requests.tick(now)
+	s.attacher.endLost()
 }
 
 // openSession sends a new owner everything that this gateway holds in the partition, and repeats the unanswered requests.

@@ -20,8 +20,8 @@ type Stream interface {
 	Acknowledged(within time.Duration) bool
 }
 
-// ServeStream serves one client over a stream, until ctx ends or the connection is closed. The dialect's Login names the channels. A
-// Write may still be in progress when ServeStream returns. An error means that the gateway is closed and nothing was written.
+// ServeStream serves one client over a stream, until ctx ends or the connection is closed. The client's
+// messages, if any, arrive through Relay.Send. A Write may still be in progress when ServeStream returns. An error means that the gateway is closed and nothing was written.
 func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s Stream) *errcode.Error {
 	if !g.enter() {
 		return errDraining
@@ -42,7 +42,14 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	l := &streamLink{conn: Conn{g: g}, stream: s, remote: r.RemoteAddr, cancel: cancel}
 	l.conn.link = l
 	l.conn.out.Init(&g.outboxes, (*outboxOwner)(&l.conn), s)
-	l.conn.open(d, r)
+	h := l.conn.handshake(d, r)
+	if h.Handler != nil {
+		l.session = g.relay.sessions.add(&l.conn)
+		defer g.relay.sessions.remove(l.session)
+	}
+	stop := context.AfterFunc(ctx, func() { l.conn.Close(Closure{Reason: CloseGone}) }) // also interrupts a login that waits
+	defer stop()
+	l.conn.open(&h, r)
 	<-ctx.Done()
 	l.conn.release()
 	return nil
@@ -53,13 +60,15 @@ type streamLink struct {
 	conn    Conn
 	stream  Stream
 	remote  string
+	session string // see Accepted.Session
 	cancel  context.CancelFunc
 	lagging bool // the outbox had a backlog at the previous check; owned by the sweeper
 }
 
 func (l *streamLink) kind() string       { return l.stream.Kind() }
 func (l *streamLink) remoteAddr() string { return l.remote }
-func (l *streamLink) pipelined() bool    { return false }
+func (l *streamLink) address() string    { return l.session }
+func (l *streamLink) relax()             {}
 func (l *streamLink) ping(*ws.Batch)     {} // the heartbeat gives the client's kernel something to acknowledge
 func (l *streamLink) stop()              { l.cancel() }
 func (l *streamLink) close(bool)         {}

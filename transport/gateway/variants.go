@@ -10,9 +10,10 @@ import (
 
 // variantKey identifies a delivery that is derived from another. Each is computed once per event, for all attachments that need it.
 type variantKey struct {
-	of     *frame.Delivery
-	kind   variantKind
-	filter *filter.Filter // equal filters are the same pointer
+	of       *frame.Delivery
+	kind     variantKind
+	filter   *filter.Filter // equal filters are the same pointer
+	selector Selector
 }
 
 type variantKind uint8
@@ -20,7 +21,7 @@ type variantKind uint8
 const (
 	wholeMessages variantKind = iota // appends replaced by the whole message
 	summaries                        // annotations replaced by their summaries
-	matching                         // only the messages that pass a filter; nil if none does
+	matching                         // only the messages that pass a filter and a selector; nil if none does
 )
 
 // variant returns a variant of the current event.
@@ -35,14 +36,14 @@ func (c *eventCache) variant(key variantKey) *frame.Delivery {
 	case summaries:
 		v = annotations.Summaries(key.of)
 	case matching:
-		v = c.filter(key.of, key.filter)
+		v = c.filter(key.of, key.filter, key.selector)
 	}
 	c.variants.add(key, v)
 	return v
 }
 
-func (c *eventCache) filter(d *frame.Delivery, f *filter.Filter) *frame.Delivery {
-	if c.subjectsOf != d {
+func (c *eventCache) filter(d *frame.Delivery, f *filter.Filter, s Selector) *frame.Delivery {
+	if f != nil && c.subjectsOf != d {
 		clear(c.subjects)
 		c.subjectsOf, c.subjects = d, c.subjects[:0]
 		for i := range d.Messages {
@@ -53,9 +54,22 @@ func (c *eventCache) filter(d *frame.Delivery, f *filter.Filter) *frame.Delivery
 			c.subjects = append(c.subjects, filter.Subject{Name: m.Name, ClientID: m.ClientID, Extras: m.Extras})
 		}
 	}
+	return selectMessages(d, func(i int) bool {
+		return (f == nil || f.Matches(&c.subjects[i])) && (s == nil || s.Selects(&d.Messages[i]))
+	})
+}
+
+// selectMessages returns the part of a delivery with the selected messages, or nil if there are none.
+func selectMessages(d *frame.Delivery, selected func(i int) bool) *frame.Delivery {
+	if len(d.Messages) == 1 {
+		if selected(0) {
+			return d
+		}
+		return nil
+	}
 	var kept []frame.Message
 	for i := range d.Messages {
-		if f.Matches(&c.subjects[i]) {
+		if selected(i) {
 			kept = append(kept, standalone(d, i))
 		}
 	}
@@ -107,4 +121,17 @@ func ownMembers(d *frame.Delivery, connID string) *frame.Delivery {
 		return nil
 	}
 	return &own
+}
+
+// withoutUser returns a presence delivery without the events of one client ID, or nil if none are left.
+func withoutUser(d *frame.Delivery, clientID string) *frame.Delivery {
+	own := func(m frame.Member) bool { return m.ClientID == clientID }
+	if !slices.ContainsFunc(d.Presence, own) {
+		return d
+	}
+	others := *d
+	if others.Presence = slices.DeleteFunc(slices.Clone(d.Presence), own); len(others.Presence) == 0 {
+		return nil
+	}
+	return &others
 }

@@ -45,9 +45,8 @@ func (g *Gateway) WebSocketHandler(d Dialect) http.HandlerFunc {
 
 // socketLink connects a Conn to a WebSocket. It contains both, so that a connection is one allocation.
 type socketLink struct {
-	conn    Conn
-	socket  ws.Socket
-	handler Handler
+	conn   Conn
+	socket ws.Socket
 
 	// Owned by the sweeper.
 	lagging   bool   // the client had a backlog at the previous check
@@ -55,31 +54,30 @@ type socketLink struct {
 }
 
 func (l *socketLink) start(d Dialect, r *http.Request) {
-	l.handler = l.conn.open(d, r)
+	h := l.conn.handshake(d, r)
+	l.socket.SetMaxMessageSize(h.MaxFrameSize)
+	l.conn.open(&h, r)
 	l.socket.Start()
 }
 
 // HandleMessage implements ws.Handler.
 func (l *socketLink) HandleMessage(message []byte) {
-	if c := &l.conn; c.isOpen() {
-		c.g.counters.framesIn.Add(1)
-		c.g.counters.bytesIn.Add(uint64(len(message)))
-		l.handler.Receive(c, message)
-	}
+	l.conn.receive(message, l.socket.HasBufferedInput())
 }
 
 // HandleEnd implements ws.Handler.
 func (l *socketLink) HandleEnd(err error) {
 	c := &l.conn
 	if err == ws.ErrTooLarge {
-		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes", c.g.cfg.MaxFrameSize))
+		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes", l.socket.MaxMessageSize()))
 	}
 	c.release()
 }
 
 func (l *socketLink) kind() string       { return "web_socket" }
 func (l *socketLink) remoteAddr() string { return l.socket.RemoteAddr().String() }
-func (l *socketLink) pipelined() bool    { return l.socket.HasBufferedInput() }
+func (l *socketLink) address() string    { return "" }
+func (l *socketLink) relax()             { l.socket.Relax() }
 func (l *socketLink) ping(b *ws.Batch)   { l.socket.Ping(b) }
 func (l *socketLink) stop()              { l.socket.Stop() }
 func (l *socketLink) close(linger bool)  { l.socket.Close(linger) }

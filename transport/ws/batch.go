@@ -43,6 +43,24 @@ func (b *Batch) Frame(buf []byte, framing Framing) []byte {
 	return bytes.Clone(writeHeader(buf, framing))
 }
 
+// FrameLines is Frame for a buffer with one message per line. It returns their frames, concatenated, and skips empty lines.
+func (b *Batch) FrameLines(buf []byte, framing Framing) []byte {
+	lines := buf[maxServerHeader:]
+	if bytes.IndexByte(lines, '\n') < 0 {
+		return b.Frame(buf, framing)
+	}
+	b.encoded = buf
+	var frames []byte
+	for start := maxServerHeader; start < len(buf); {
+		line, _, _ := bytes.Cut(buf[start:], []byte{'\n'})
+		if len(line) > 0 { // the header overwrites the end of the previous line, which has been copied
+			frames = append(frames, writeHeader(buf[start-maxServerHeader:start+len(line)], framing)...)
+		}
+		start += len(line) + 1
+	}
+	return frames
+}
+
 // Send queues a frame, which is written by the next Flush at the latest. An empty frame is ignored.
 func (b *Batch) Send(o *Outbox, frame []byte) { b.Settle(o, o.Append(frame)) }
 

@@ -63,6 +63,7 @@ type Outbox struct {
 	reserved   int32         // bytes that callers of Reserve are about to append
 	writing    bool          // a writer is active and will check the queue again
 	sealed     bool          // the last frame is queued
+	held       bool          // nothing is written until Resume
 	failed     bool          // the sink has failed
 	progressed bool          // part of a backlog was written since the last call of Progress
 	idle       chan struct{} // closed when writing ends; nil unless Drain waits
@@ -178,18 +179,38 @@ func (o *Outbox) Send(frame []byte) {
 	b.Release()
 }
 
+// Hold stops writing. Frames are queued as usual until Resume, and dropped if the outbox is sealed first.
+func (o *Outbox) Hold() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.held = !o.sealed
+}
+
+// Resume ends Hold, and writes first before the frames that were queued meanwhile.
+func (o *Outbox) Resume(first []byte) {
+	o.mu.Lock()
+	if o.held && !o.failed && len(first) > 0 {
+		o.queue.prepend(first)
+	}
+	o.held = false
+	o.mu.Unlock()
+	b := GetBatch()
+	o.flush(b)
+	b.Release()
+}
+
 // Seal appends the last bytes regardless of the limit, flushes, and drops everything that is appended later. With discard, it first
 // drops the frames whose writing has not begun. Only the first call has an effect.
 func (o *Outbox) Seal(last []byte, discard bool) {
 	o.mu.Lock()
 	if !o.sealed && !o.failed {
-		if discard {
+		if discard || o.held {
 			o.queue.discard()
 		}
 		if len(last) > 0 {
 			o.queue.push(last)
 		}
-		o.sealed = true
+		o.sealed, o.held = true, false
 	}
 	o.mu.Unlock()
 	b := GetBatch()
@@ -228,7 +249,7 @@ func (o *Outbox) flush(b *Batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for !o.writing && !o.failed {
-		if len(o.queue.frames) == 0 {
+		if len(o.queue.frames) == 0 || o.held {
 			o.stopWriting()
 			return
 		}
@@ -280,7 +301,7 @@ func (o *Outbox) writeBacklog() {
 	defer o.mu.Unlock()
 	for {
 		encrypted, buf := int(o.tlsPending), []byte(nil)
-		if o.tlsPending = 0; encrypted == 0 {
+		if o.tlsPending = 0; encrypted == 0 && (!o.held || o.queue.partial != nil) {
 			buf = o.queue.pop(b)
 		}
 		if buf == nil && encrypted == 0 {

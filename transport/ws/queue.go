@@ -21,6 +21,13 @@ func (q *frameQueue) push(frame []byte) {
 	q.bytes += len(frame)
 }
 
+// prepend puts a frame before all others whose writing has not begun.
+func (q *frameQueue) prepend(frame []byte) {
+	q.push(frame)
+	copy(q.frames[1:], q.frames)
+	q.frames[0] = frame
+}
+
 // pop removes and returns the bytes of the next write, or nil. The result may be in the scratch buffer of b.
 func (q *frameQueue) pop(b *Batch) []byte {
 	if q.partial != nil {

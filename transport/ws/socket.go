@@ -2,9 +2,11 @@ package ws
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"sync"
@@ -58,6 +60,7 @@ type Socket struct {
 	// Owned by the read loop.
 	reader    Reader
 	idleSince int64 // Unix milliseconds; 0 before the read loop first went idle
+	limit     int32 // bytes of one message; 0 selects Server.MaxMessageSize
 	violated  bool  // reading ended with a protocol error
 
 	sentMessage atomic.Bool // the client has sent a message since the last Ping
@@ -88,6 +91,12 @@ func (s *Socket) conn() net.Conn { return s.reader.in.src.(net.Conn) }
 
 // RemoteAddr returns the client's address.
 func (s *Socket) RemoteAddr() net.Addr { return s.conn().RemoteAddr() }
+
+// SetMaxMessageSize replaces the server's limit for this socket, unless bytes is 0. It may be called only before Start.
+func (s *Socket) SetMaxMessageSize(bytes int) { s.limit = int32(min(bytes, math.MaxInt32)) }
+
+// MaxMessageSize returns the limit for one message from the client.
+func (s *Socket) MaxMessageSize() int { return cmp.Or(int(s.limit), s.server.MaxMessageSize) }
 
 // HasBufferedInput reports whether the client has already sent more than the current message. Only the read loop may call it.
 func (s *Socket) HasBufferedInput() bool { return len(s.reader.in.buffered) > 0 }
@@ -156,7 +165,7 @@ func (s *Socket) handleNext() error {
 	}
 	s.server.Brake.Wait()
 	buf := messagePool.Get().(*[]byte)
-	message, err := s.reader.readMessage((*buf)[:0], first, s.server.MaxMessageSize, s.pong)
+	message, err := s.reader.readMessage((*buf)[:0], first, s.MaxMessageSize(), s.pong)
 	if err == nil && !s.reader.in.stopped.Load() {
 		if !s.sentMessage.Load() {
 			s.sentMessage.Store(true)
@@ -209,10 +218,17 @@ func (s *Socket) Received() bool { return s.reader.in.received.Swap(false) }
 // Ping queues a ping, which every client answers by itself. It also lets the read loop go idle if the client has sent no message since
 // the previous call.
 func (s *Socket) Ping(b *Batch) {
-	if in := &s.reader.in; in.busy.Load() && !s.sentMessage.Swap(false) && in.rc != nil {
-		s.conn().SetReadDeadline(pastDeadline)
+	if s.reader.in.busy.Load() && !s.sentMessage.Swap(false) {
+		s.Relax()
 	}
 	b.Send(s.out, pingFrame)
+}
+
+// Relax lets a read loop that waits for input go idle.
+func (s *Socket) Relax() {
+	if in := &s.reader.in; in.busy.Load() && in.rc != nil {
+		s.conn().SetReadDeadline(pastDeadline)
+	}
 }
 
 // Close closes the connection. With linger, and after a protocol error, it first shuts down the sending side and waits briefly for

@@ -1,0 +1,131 @@
+package gateway
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/ws"
+)
+
+var (
+	errNoPong       = errcode.Errorf(errcode.Disconnected, "the client did not answer a ping in time; reconnect")
+	errLoginTimeout = errcode.Errorf(errcode.Unauthorized, "the client did not authenticate in time")
+)
+
+// Pong records the client's answer to a heartbeat of its PingPolicy. It reports whether one was unanswered.
+func (c *Conn) Pong() (expected bool) { return c.liveness.pongDue.Swap(false) }
+
+// ticks returns the policy in sweeper ticks. The timeout is at most the interval.
+func (p PingPolicy) ticks() (interval, timeout int) {
+	interval = max(int(min(p.Interval, maxIdleInterval)/sweepEvery), 1)
+	if p.Timeout > 0 {
+		timeout = min(int((p.Timeout+sweepEvery-1)/sweepEvery), interval)
+	}
+	return interval, timeout
+}
+
+// pingWheel is the timing wheel of the connections with one PingPolicy. It has one slot for each tick of the interval, so a connection
+// never changes its slot.
+type pingWheel struct {
+	slots   []connList
+	timeout int // ticks; 0 if no pong is expected
+
+	now   atomic.Int64 // the slot that was pinged last
+	added int          // guarded by the lock of the connTable
+}
+
+// nextSlot spreads the first pings of new connections over the second half of the interval.
+func (w *pingWheel) nextSlot() uint16 {
+	n := len(w.slots)
+	w.added = (w.added + 1) % ((n + 1) / 2)
+	return uint16((int(w.now.Load()) + n - w.added) % n)
+}
+
+// advance performs one tick. It returns scratch for reuse.
+func (w *pingWheel) advance(scratch []*Conn, b *ws.Batch) []*Conn {
+	n := len(w.slots)
+	now := (int(w.now.Load()) + 1) % n
+	w.now.Store(int64(now))
+	visit := func(ticksAfterPing int, f func(*Conn)) {
+		scratch = w.slots[(now+n-ticksAfterPing)%n].appendTo(scratch[:0])
+		for i, c := range scratch {
+			if readyForPing(c) {
+				f(c)
+				b.Flush()
+			}
+			scratch[i] = nil
+		}
+	}
+	if w.timeout > 0 {
+		visit(w.timeout, checkPong)
+		visit(n/2, func(c *Conn) { c.link.relax() }) // far from both pongs, which would otherwise keep the read loop busy
+	}
+	visit(0, func(c *Conn) { w.ping(c, b) })
+	return scratch
+}
+
+// checkPong spares a connection whose handler is blocked, for example by a hook, because its pong cannot have been read.
+func checkPong(c *Conn) {
+	if !c.handling() && c.liveness.pongDue.Load() {
+		c.disconnect(CloseNoPong, errNoPong)
+	}
+}
+
+func (w *pingWheel) ping(c *Conn, b *ws.Batch) {
+	l := &c.liveness
+	if w.timeout == 0 {
+		if c.link.alive() || c.handling() {
+			l.unanswered = 0
+		} else if l.unanswered++; int(l.unanswered-1)*len(w.slots) >= slowSlots {
+			c.Close(Closure{Reason: CloseSilent})
+			return
+		}
+		c.link.ping(b)
+	}
+	if l.pongDue.Swap(true) && w.timeout > 0 {
+		return // the previous ping was spared; a second one would be answered by an unexpected pong
+	}
+	c.sendIn(b, c.format.Encoder.AppendNotice(b.Buffer(), NoticeHeartbeat))
+}
+
+// loginDeadlines enforces Handshake.LoginTimeout. It holds a connection only until the first tick after its login.
+type loginDeadlines struct {
+	mu      sync.Mutex
+	waiting []loginDeadline
+}
+
+type loginDeadline struct {
+	conn *Conn
+	at   time.Time
+}
+
+func (l *loginDeadlines) add(c *Conn, timeout time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waiting = append(l.waiting, loginDeadline{c, time.Now().Add(timeout)})
+}
+
+func (l *loginDeadlines) expire(now time.Time) {
+	var late []*Conn
+	l.mu.Lock()
+	l.waiting = slices.DeleteFunc(l.waiting, func(d loginDeadline) bool {
+		switch {
+		case d.conn.accepted.Load() || !d.conn.isOpen():
+		case now.Before(d.at):
+			return false
+		default:
+			late = append(late, d.conn)
+		}
+		return true
+	})
+	if len(l.waiting) == 0 {
+		l.waiting = nil
+	}
+	l.mu.Unlock()
+	for _, c := range late {
+		c.fail(CloseLoginTimeout, errLoginTimeout)
+	}
+}

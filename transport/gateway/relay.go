@@ -1,0 +1,155 @@
+package gateway
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+
+	"innkeeper/transport/auth"
+)
+
+// Nodes carries requests to the gateways of other nodes, which are identified by the auth.BootTag of their boot.
+type Nodes interface {
+	// Others returns the live nodes, except for this one and those that are too old to serve requests.
+	Others() []uint64
+	// Ask passes a request to Relay.Answer on another node. It returns ErrNodeGone if that boot is not a live member.
+	Ask(ctx context.Context, boot uint64, request []byte) ([]byte, error)
+}
+
+var (
+	// ErrNodeGone reports that a boot has ended.
+	ErrNodeGone = errors.New("the node has left the cluster")
+	// ErrNoSession reports that a session does not exist, or that its connection has ended.
+	ErrNoSession = errors.New("the session does not exist or has ended")
+)
+
+// The first byte of a request to another node. Numbers are never reused.
+const (
+	opUserCommand = 1 // a userRequest as JSON
+	opSend        = 2 // a session, then a message
+)
+
+// The first byte of the answer to a request about a session.
+const (
+	sessionFound = 1
+	sessionGone  = 2
+)
+
+// Relay is the mechanism behind the HTTP transports. Such a connection lives on the node that accepted it, but a load balancer may send
+// its further requests anywhere. Its session names that node, so every node can forward them.
+type Relay struct {
+	g        *Gateway
+	sessions relaySessions
+}
+
+func (r *Relay) init(g *Gateway) {
+	r.g, r.sessions = g, relaySessions{boot: auth.BootTag(g.cfg.Boot), conns: map[string]*Conn{}}
+}
+
+// Send passes a message to the Handler of the connection with the given Accepted.Session, and waits until it has been handled. With an
+// error other than ErrNoSession, it is unknown whether it was.
+func (r *Relay) Send(ctx context.Context, session string, message []byte) error {
+	_, err := r.call(ctx, opSend, session, message)
+	return err
+}
+
+// call performs an operation on the node that holds a session.
+func (r *Relay) call(ctx context.Context, op byte, session string, payload []byte) ([]byte, error) {
+	boot, ok := bootOfSession(session)
+	switch {
+	case ok && boot == r.sessions.boot:
+		return r.perform(op, session, payload)
+	case !ok || r.g.cfg.Nodes == nil:
+		return nil, ErrNoSession
+	}
+	answer, err := r.g.cfg.Nodes.Ask(ctx, boot, append(append([]byte{op}, session...), payload...))
+	switch {
+	case errors.Is(err, ErrNodeGone):
+		return nil, ErrNoSession
+	case err != nil:
+		return nil, fmt.Errorf("forwarding to the node that holds the session: %w", err)
+	case len(answer) == 0 || answer[0] != sessionFound:
+		return nil, ErrNoSession
+	}
+	return answer[1:], nil
+}
+
+// Answer serves a request that another node has passed to Nodes.Ask.
+func (r *Relay) Answer(ctx context.Context, request []byte) ([]byte, error) {
+	switch {
+	case len(request) > 0 && request[0] == opUserCommand:
+		return r.g.users.answer(ctx, request[1:])
+	case len(request) < 1+sessionLength:
+		return nil, fmt.Errorf("a request about a session has only %d bytes", len(request))
+	}
+	result, err := r.perform(request[0], string(request[1:1+sessionLength]), request[1+sessionLength:])
+	if errors.Is(err, ErrNoSession) {
+		return []byte{sessionGone}, nil
+	}
+	return append([]byte{sessionFound}, result...), err
+}
+
+func (r *Relay) perform(op byte, session string, payload []byte) ([]byte, error) {
+	c := r.sessions.find(session)
+	switch {
+	case c == nil:
+		return nil, ErrNoSession
+	case op != opSend:
+		return nil, fmt.Errorf("unknown operation %d on a session", op)
+	case !c.receive(payload, false):
+		return nil, ErrNoSession
+	}
+	return nil, nil
+}
+
+// A session is a boot tag and 128 random bits, in base64. Knowing it is sufficient to act for the connection.
+const (
+	sessionBytes  = 8 + 16
+	sessionLength = sessionBytes / 3 * 4
+)
+
+func bootOfSession(session string) (boot uint64, ok bool) {
+	if len(session) != sessionLength {
+		return 0, false
+	}
+	b, err := base64.RawURLEncoding.DecodeString(session)
+	if err != nil || len(b) != sessionBytes {
+		return 0, false
+	}
+	return binary.BigEndian.Uint64(b), true
+}
+
+// relaySessions holds this gateway's connections whose input arrives in separate HTTP requests.
+type relaySessions struct {
+	boot uint64
+
+	mu    sync.Mutex
+	conns map[string]*Conn
+}
+
+func (s *relaySessions) add(c *Conn) string {
+	var b [sessionBytes]byte
+	binary.BigEndian.PutUint64(b[:], s.boot)
+	rand.Read(b[8:])
+	session := base64.RawURLEncoding.EncodeToString(b[:])
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns[session] = c
+	return session
+}
+
+func (s *relaySessions) remove(session string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.conns, session)
+}
+
+func (s *relaySessions) find(session string) *Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conns[session]
+}
