@@ -22,7 +22,7 @@ import (
 func (b *boot) newRules() {
 	b.lifecycle = &rules.Lifecycle{
 		Configured: terms.Lifecycles(b.node.inForce.Load().Apps), AppsAPI: b.node.cfg.Auth.AppsAPI, Apps: b.authority.Apps,
-		Gateway: func() rules.Gateway { return b.gateway }, Site: b.site,
+		Gateway: func() rules.Gateway { return b.gatewayWithChannels() }, Site: b.site,
 	}
 	b.taps = dispatch.NewTaps(dispatch.TapsConfig{
 		Source: channels{b}, Dial: b.node.net.Dial, Site: b.site, Keeps: b.keepsMessages, Debounce: b.node.cfg.Channels.OccupancyInterval, Logger: b.log, Complain: b.lifecycle.Complain,
@@ -138,7 +138,7 @@ func (b *boot) site() string {
 
 // occupancyOf is a channel's occupancy as integration rules report it.
 func (b *boot) occupancyOf(ctx context.Context, app, name string) (frame.Counts, error) {
-	r, err := b.gateway.Query(ctx, app, name)
+	r, err := b.gateway.Channels().Query(ctx, app, name)
 	return r.Counts, err
 }
 
@@ -146,11 +146,11 @@ func (b *boot) occupancyOf(ctx context.Context, app, name string) (frame.Counts,
 type channels struct{ b *boot }
 
 func (c channels) History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error) {
-	return c.b.gateway.History(ctx, app, name, q)
+	return c.b.gateway.Channels().History(ctx, app, name, q)
 }
 
 func (c channels) Query(ctx context.Context, app, name string) (frame.QueryResult, error) {
-	return c.b.gateway.Query(ctx, app, name)
+	return c.b.gateway.Channels().Query(ctx, app, name)
 }
 
 func (c channels) Told(part uint32, epoch uint64, app, name, serial string) {

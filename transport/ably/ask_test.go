@@ -25,11 +25,11 @@ func TestForgottenQuestionsAreNotAsked(t *testing.T) {
 		given := make(chan error)
 		for _, ask := range []func() error{
 			func() error {
-				_, err := w.g.Publish(ctx, "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "given up"}}})
+				_, err := w.g.Channels().Publish(ctx, "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "given up"}}})
 				return err
 			},
 			func() error {
-				_, _, err := w.g.List(ctx, "demo", frame.Position{}, "", 10)
+				_, _, err := w.g.Channels().List(ctx, "demo", frame.Position{}, "", 10)
 				return err
 			},
 		} {
@@ -44,7 +44,7 @@ func TestForgottenQuestionsAreNotAsked(t *testing.T) {
 		}
 		synctest.Wait()
 		w.route(gateway.Route{Node: "n1", Epoch: 1, Session: 2})
-		if _, err := w.g.Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "wanted"}}}); err != nil {
+		if _, err := w.g.Channels().Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "wanted"}}}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -79,13 +79,25 @@ func TestLongTextsStayHere(t *testing.T) {
 		}
 		ctx := t.Context()
 		for name, ask := range map[string]func() error{
-			"publish": func() error { _, err := w.g.Publish(ctx, "demo", "room", frame.Publish{ID: long}); return err },
-			"after":   func() error { _, err := w.g.History(ctx, "demo", "room", frame.History{After: long}); return err },
-			"until":   func() error { _, err := w.g.History(ctx, "demo", "room", frame.History{Until: long}); return err },
-			"lookup":  func() error { _, err := w.g.Lookup(ctx, "demo", "room", frame.Lookup{Serial: long}); return err },
-			"list":    func() error { _, _, err := w.g.List(ctx, "demo", frame.Position{}, long, 10); return err },
+			"publish": func() error {
+				_, err := w.g.Channels().Publish(ctx, "demo", "room", frame.Publish{ID: long})
+				return err
+			},
+			"after": func() error {
+				_, err := w.g.Channels().History(ctx, "demo", "room", frame.History{After: long})
+				return err
+			},
+			"until": func() error {
+				_, err := w.g.Channels().History(ctx, "demo", "room", frame.History{Until: long})
+				return err
+			},
+			"lookup": func() error {
+				_, err := w.g.Channels().Lookup(ctx, "demo", "room", frame.Lookup{Serial: long})
+				return err
+			},
+			"list": func() error { _, _, err := w.g.Channels().List(ctx, "demo", frame.Position{}, long, 10); return err },
 			"presence": func() error {
-				_, err := w.g.Presence(ctx, "demo", "room", frame.PresenceQuery{ClientID: long})
+				_, err := w.g.Channels().Presence(ctx, "demo", "room", frame.PresenceQuery{ClientID: long})
 				return err
 			},
 		} {

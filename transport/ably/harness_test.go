@@ -356,7 +356,7 @@ func (w *world) stall(name string) (resume func()) {
 	synctest.Wait()
 	proceed := make(chan struct{})
 	w.owner.stall.Store(&proceed)
-	go w.g.Lookup(context.Background(), "demo", name, frame.Lookup{})
+	go w.g.Channels().Lookup(context.Background(), "demo", name, frame.Lookup{})
 	synctest.Wait()
 	if w.owner.stall.Load() != nil {
 		w.t.Fatal("the shard is not blocked")
@@ -384,7 +384,7 @@ func (w *world) unroute() {
 func (w *world) warm(names ...string) {
 	w.t.Helper()
 	for _, name := range names {
-		if _, err := w.g.Query(context.Background(), "demo", name); err != nil {
+		if _, err := w.g.Channels().Query(context.Background(), "demo", name); err != nil {
 			w.t.Fatal(err)
 		}
 	}

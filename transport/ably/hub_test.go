@@ -895,19 +895,19 @@ func TestQuery(t *testing.T) {
 		c := w.connect("")
 		defer c.close()
 		c.attach("room", nil)
-		q, err := w.g.Query(t.Context(), "demo", "room")
+		q, err := w.g.Channels().Query(t.Context(), "demo", "room")
 		if err != nil || !q.Active || q.Counts[frame.Connections] != 1 {
 			t.Errorf("got %+v, %v", q, err)
 		}
 		w.owner.set(func(o *owner) { o.refuse = frame.NotOwner })
 		before := time.Now()
-		_, err = w.g.Query(t.Context(), "demo", "room")
+		_, err = w.g.Channels().Query(t.Context(), "demo", "room")
 		if info := errcode.From(err); info == nil || info.Code != 50003 || time.Since(before) < 9*time.Second {
 			t.Errorf("got %v after %v", err, time.Since(before))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err = w.g.Query(ctx, "demo", "room"); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err = w.g.Channels().Query(ctx, "demo", "room"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -920,13 +920,13 @@ func TestPublishForREST(t *testing.T) {
 		c := w.connect("")
 		defer c.close()
 		c.attach("room", nil)
-		serial, err := w.g.Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "x"}}})
+		published, err := w.g.Channels().Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "x"}}})
 		pm := c.expect(wire.ActionMessage)
-		if err != nil || pm.ChannelSerial != serial || pm.ID == "" || pm.ConnectionID != "" {
-			t.Errorf("serial %q, %v; message %+v", serial, err, pm)
+		if err != nil || pm.ChannelSerial != published.Serial || pm.ID == "" || pm.ConnectionID != "" {
+			t.Errorf("serial %q, %v; message %+v", published.Serial, err, pm)
 		}
 		w.owner.set(func(o *owner) { o.refuse = frame.Busy })
-		_, err = w.g.Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "x"}}})
+		_, err = w.g.Channels().Publish(t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Name: "x"}}})
 		if info := errcode.From(err); info == nil || info.Code != 50004 {
 			t.Errorf("got %v", err)
 		}
@@ -939,7 +939,7 @@ func TestClosedGatewayAnswersItsCallers(t *testing.T) {
 		w.owner.set(func(o *owner) { o.manual = true })
 		done := make(chan error)
 		go func() {
-			_, err := w.g.Query(context.Background(), "demo", "room")
+			_, err := w.g.Channels().Query(context.Background(), "demo", "room")
 			done <- err
 		}()
 		synctest.Wait()
@@ -947,7 +947,7 @@ func TestClosedGatewayAnswersItsCallers(t *testing.T) {
 		if err := <-done; err == nil {
 			t.Error("no error")
 		}
-		if _, err := w.g.Query(context.Background(), "demo", "room"); err == nil {
+		if _, err := w.g.Channels().Query(context.Background(), "demo", "room"); err == nil {
 			t.Error("no error after Close")
 		}
 		if w.g.FromOwner("n1", 0, 1, &frame.Occupancy{}) {

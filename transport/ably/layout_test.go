@@ -114,7 +114,7 @@ func TestListWhileTheRingIsCutAnew(t *testing.T) {
 			var got []frame.Listed
 			for after := (&frame.Position{}); after != nil; {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				items, next, err := l.g.List(ctx, "", *after, "", 1+rnd.IntN(60))
+				items, next, err := l.g.Channels().List(ctx, "", *after, "", 1+rnd.IntN(60))
 				cancel()
 				if err != nil {
 					t.Fatal(err)

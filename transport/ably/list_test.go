@@ -92,7 +92,7 @@ func TestListWalksAllPages(t *testing.T) {
 					}
 					after := frame.Position{}
 					for pages := 0; ; pages++ {
-						items, next, err := l.g.List(t.Context(), app, after, "room:", tc.limit)
+						items, next, err := l.g.Channels().List(t.Context(), app, after, "room:", tc.limit)
 						if err != nil || len(items) > tc.limit || (next != nil && len(items) != tc.limit) {
 							t.Fatalf("page %d: %d items, next %v, %v", pages, len(items), next, err)
 						}
@@ -117,13 +117,13 @@ func TestListIsNeverPartial(t *testing.T) {
 		l := newLibrary(t, 16, 100)
 		defer l.g.Close()
 		l.silent[11] = true
-		items, _, err := l.g.List(t.Context(), "", frame.Position{}, "", 1000)
+		items, _, err := l.g.Channels().List(t.Context(), "", frame.Position{}, "", 1000)
 		if info := errcode.From(err); info == nil || info.Code != 50003 || items != nil {
 			t.Errorf("%d items, %v", len(items), err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, _, err = l.g.List(ctx, "", frame.Position{}, "", 1000); !errors.Is(err, context.DeadlineExceeded) {
+		if _, _, err = l.g.Channels().List(ctx, "", frame.Position{}, "", 1000); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
 	})

@@ -131,7 +131,7 @@ func TestMetaMessageKeepsItsID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, false, nil)
 		defer w.close()
-		if err := w.g.PublishMeta(context.Background(), "demo", gateway.MetaChannelLifecycle, "channel.opened", "event-1",
+		if err := w.g.Channels().PublishMeta(context.Background(), "demo", gateway.MetaChannelLifecycle, "channel.opened", "event-1",
 			gateway.DetailsOf("room", "c", true, &frame.Counts{2, 1})); err != nil {
 			t.Fatal(err)
 		}

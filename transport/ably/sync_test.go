@@ -29,13 +29,13 @@ func (w *world) fill() (wait func()) {
 	var asking sync.WaitGroup
 	for range w.g.Config().RequestsMax {
 		asking.Go(func() {
-			if _, err := w.g.Query(context.Background(), "demo", "busy"); err != nil {
+			if _, err := w.g.Channels().Query(context.Background(), "demo", "busy"); err != nil {
 				w.t.Errorf("a request that was taken in: %v", err)
 			}
 		})
 	}
 	synctest.Wait()
-	if _, err := w.g.Query(context.Background(), "demo", "busy"); errcode.From(err).Code != errcode.Busy {
+	if _, err := w.g.Channels().Query(context.Background(), "demo", "busy"); errcode.From(err).Code != errcode.Busy {
 		w.t.Errorf("one request too many: %v", err)
 	}
 	return asking.Wait

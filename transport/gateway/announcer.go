@@ -109,7 +109,7 @@ func (a *announcer) publish(e announcement) {
 		a.count++
 		e.id = a.g.cfg.Boot + "-" + strconv.FormatUint(a.count, 36) + "_A"
 	}
-	if err := a.g.PublishMeta(ctx, e.app, e.meta, e.event, e.id, e.data); err != nil {
+	if err := a.g.channels.PublishMeta(ctx, e.app, e.meta, e.event, e.id, e.data); err != nil {
 		a.g.counters.unannounced.Add(1)
 		if !errors.Is(err, context.Canceled) {
 			a.g.cfg.Logger.Debug("not announced", "app", e.app, "metachannel", e.meta, "event", e.event, "err", err)

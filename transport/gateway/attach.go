@@ -167,6 +167,28 @@ func (c *Conn) Attachment(name string) (options *AttachOptions, ok bool) {
 	return nil, false
 }
 
+// AwaitAttachment blocks until the connection has no unanswered attach on the channel of the named attachment, or is closed.
+func (c *Conn) AwaitAttachment(name string) {
+	a := c.attachments.find(name)
+	if a == nil {
+		return
+	}
+	ctx, end := c.beginWait(nil)
+	defer end()
+	answered := make(chan struct{})
+	c.g.hub.push(a.hash, func(*shard) {
+		if a.use.blocked() {
+			a.use.whenUnblocked(func() { close(answered) })
+		} else {
+			close(answered)
+		}
+	})
+	select {
+	case <-answered:
+	case <-ctx.Done():
+	}
+}
+
 // Attachments iterates over the names and options that Attachment would return. The loop body may end the current attachment.
 func (c *Conn) Attachments() iter.Seq2[string, *AttachOptions] {
 	return func(yield func(string, *AttachOptions) bool) {

@@ -7,9 +7,10 @@ import (
 
 // eventCache holds what has been derived from the event that is being fanned out.
 type eventCache struct {
-	event    any // a pointer, compared by identity
-	frames   smallMap[frameKey, []byte]
-	variants smallMap[variantKey, *frame.Delivery]
+	event      any // a pointer, compared by identity
+	frames     smallMap[frameKey, []byte]
+	variants   smallMap[variantKey, *frame.Delivery]
+	selections smallMap[selectionKey, []*frame.Delivery]
 
 	// What filters see of the messages of subjectsOf.
 	subjectsOf *frame.Delivery
@@ -37,6 +38,7 @@ func (c *eventCache) of(event any) *eventCache {
 func (c *eventCache) reset(event any) {
 	c.frames.clear()
 	c.variants.clear()
+	c.selections.clear()
 	clear(c.subjects)
 	c.event, c.subjectsOf, c.subjects = event, nil, c.subjects[:0]
 }

@@ -26,7 +26,6 @@ type Conn struct {
 	graceMs      int32 // Handshake.PresenceGrace
 	openedFenced bool  // the node had no lease when the request was authenticated
 	noResume     bool
-	numericID    bool
 
 	// input is held while the Handler or a function passed to Do runs.
 	input     sync.Mutex
@@ -78,7 +77,7 @@ func (c *Conn) handshake(d Dialect, r *http.Request) Handshake {
 	c.openedFenced = c.g.fenced.Load() // before keys are looked up: without a lease, some may be unknown
 	h := d.Open(r)
 	c.format, c.graceMs, c.openedMs = h.Format, int32(h.PresenceGrace.Milliseconds()), time.Now().UnixMilli()
-	c.handler, c.noResume, c.numericID = h.Handler, h.NoResume, h.NumericID
+	c.handler, c.noResume = h.Handler, h.NoResume
 	if h.NoResume {
 		c.graceMs = 1 // owners take 0 for their default
 	}
@@ -98,7 +97,9 @@ func (c *Conn) open(h *Handshake, r *http.Request) {
 		c.g.logins.add(c, h.LoginTimeout)
 	}
 	if h.Login != nil {
-		c.login(h.Login, r)
+		if o, ok := c.handler.(Opener); c.login(h.Login, r) && ok {
+			o.Opened(c)
+		}
 	} else {
 		c.closeIfUnavailable()
 	}

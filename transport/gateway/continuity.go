@@ -51,6 +51,7 @@ func (c *continuity) registered(ch *localChannel, m *frame.Registered) {
 		}
 	}
 	ch.unverified = false
+	c.fanout.enterEpoch(ch, m.Epoch)
 	c.advance(ch, m.Serial)
 }
 

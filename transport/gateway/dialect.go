@@ -32,7 +32,6 @@ type Handshake struct {
 
 	// NoResume is for protocols in which every connection is new. There is no resume key, and members leave when the connection ends.
 	NoResume     bool
-	NumericID    bool          // the connection's ID is two decimal numbers with a dot between them
 	Ping         PingPolicy    // replaces IdleInterval and Heartbeats if its Interval is set
 	LoginTimeout time.Duration // closes the connection with CloseLoginTimeout unless it is accepted in time; 0 closes it silently after 30 s
 	MaxFrameSize int           // replaces Config.MaxFrameSize
@@ -59,12 +58,21 @@ type Login struct {
 	// closes the connection with CloseRefused if one fails.
 	Gather bool
 	Data   any // returned in Accepted
+
+	ID      string // with Handshake.NoResume, replaces the random connection ID; it must be unique in the cluster
+	Indexed bool   // calls Conn.SetUser with the client ID before the client is accepted
 }
 
 // Handler is a dialect's state for one connection. It should be small, and have no goroutine, timer or buffer.
 type Handler interface {
 	// Receive handles one message. It runs on the read loop, may block, and must not keep message.
 	Receive(c *Conn, message []byte)
+}
+
+// Opener is a Handler that acts before the client's first message.
+type Opener interface {
+	// Opened is called once Handshake.Login has been accepted, under the same rules as Receive.
+	Opened(c *Conn)
 }
 
 // Finalizer is a Handler that has something to release.

@@ -12,7 +12,7 @@
 // a bounded queue. One goroutine checks the liveness of all connections, one expires tokens, and one publishes on metachannels.
 // [Gateway.Close] stops them all and waits.
 //
-// Only read loops and callers of request methods such as [Gateway.Publish] may block. They wait for room in a shard's queue or in the
+// Only read loops and callers of request methods such as [Channels.Publish] may block. They wait for room in a shard's queue or in the
 // connection's publish window, which applies backpressure through TCP. Shards, Routed, Unrouted, Fence and FromOwner never block.
 //
 // # Guarantees

@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/filter"
 	"innkeeper/transport/limits"
 )
@@ -43,6 +45,12 @@ type fanout struct {
 
 // broadcast sends a delivery to the channel's listeners. A late delivery skips those that started after it.
 func (f *fanout) broadcast(ch *localChannel, d *frame.Delivery, late bool) {
+	if d.Epoch != ch.epoch {
+		f.enterEpoch(ch, d.Epoch)
+	}
+	if d.IsEmpty() {
+		return
+	}
 	if d.Presence != nil {
 		ch.noteEntrants(d)
 		if ch.roster != nil {
@@ -62,6 +70,22 @@ func (f *fanout) broadcast(ch *localChannel, d *frame.Delivery, late bool) {
 		f.deliveries.Add(uint64(sent))
 		usage.addTo(f.hub.meters.of(ch.key.app))
 	}
+}
+
+// enterEpoch records the epoch of a channel's stream, unless that is empty. A change makes the offsets of positioned listeners void.
+func (f *fanout) enterEpoch(ch *localChannel, epoch string) {
+	if epoch == "" || epoch == ch.epoch {
+		return
+	}
+	if ch.epoch != "" {
+		err := errcode.Errorf(errcode.ContinuityLost, "the channel's stream has a new epoch; messages may have been missed")
+		for _, a := range ch.attachments {
+			if a.listening && a.granted.recovery() != nil {
+				f.sender.continuityLost(a, a.position(), err)
+			}
+		}
+	}
+	ch.epoch = strings.Clone(epoch)
 }
 
 // broadcastUsers sends the first enters and last leaves of users to the listeners that fold presence. None gets those of its own user.
@@ -93,7 +117,7 @@ func (f *fanout) broadcastUsers(ch *localChannel, changes []frame.Member) {
 // unicast sends an earlier delivery to one attachment, without a rate limit.
 func (f *fanout) unicast(a *attachment, d *frame.Delivery) {
 	var usage outboundUsage
-	if f.send(a, d, &usage) {
+	if !d.IsEmpty() && f.send(a, d, &usage) {
 		f.deliveries.Add(1)
 		usage.addTo(a.conn.meter)
 	}
@@ -128,7 +152,7 @@ func (f *fanout) send(a *attachment, d *frame.Delivery, usage *outboundUsage) bo
 // sendVariant handles edits, annotations, filters and deltas.
 func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUsage) (sent bool) {
 	cache, variant := f.sender.cache.of(d), d
-	filtered := a.view != nil && (a.view.filter != nil || a.view.selector != nil)
+	filtered := a.view != nil && a.view.filter != nil
 	switch need := a.appends.need(d, filtered); {
 	case need == needNothing && a.has(frame.ModeSubscribe):
 		return false
@@ -152,17 +176,28 @@ func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUs
 		return sent
 	}
 	if filtered {
-		if variant = cache.variant(variantKey{of: variant, kind: matching, filter: a.view.filter, selector: a.view.selector}); variant == nil {
+		if variant = cache.variant(variantKey{of: variant, kind: matching, filter: a.view.filter}); variant == nil {
 			f.withheld(a)
 			a.appends.skipped(d)
 			return sent
 		}
 		a.view.behind = false
 	}
-	if !f.throttle.allow(a, variant, usage) {
-		return sent
+	if a.view == nil || a.view.selector == nil {
+		return f.sendMessages(a, d, variant, usage) || sent
 	}
-	a.appends.sent(d, filtered)
+	for _, run := range cache.selected(variant, a.view.selector) {
+		sent = a.pause == nil && f.sendMessages(a, d, run, usage) || sent
+	}
+	return sent
+}
+
+// sendMessages sends the final variant of a delivery, as a delta if the attachment asked for that.
+func (f *fanout) sendMessages(a *attachment, d, variant *frame.Delivery, usage *outboundUsage) bool {
+	if !f.throttle.allow(a, variant, usage) {
+		return false
+	}
+	a.appends.sent(d, a.view != nil && a.view.filter != nil)
 	var base *frame.Delivery
 	if a.view != nil && a.view.deltas {
 		base, a.view.deltaBase = a.view.deltaBase, variant
@@ -175,7 +210,7 @@ func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUs
 // that they received.
 func (f *fanout) withheld(a *attachment) {
 	v := a.view
-	if v.behind = true; v.reportScheduled || v.filter == nil {
+	if v.behind = true; v.reportScheduled {
 		return
 	}
 	v.reportScheduled = true
@@ -187,9 +222,10 @@ func (f *fanout) withheld(a *attachment) {
 	})
 }
 
-// skipsEcho reports whether a delivery is the connection's own and should not return to it.
+// skipsEcho reports whether a delivery is the connection's own and should not return to it, or excludes the connection.
 func (a *attachment) skipsEcho(d *frame.Delivery) bool {
-	return d.ConnID == a.conn.session.id && (a.granted.noEcho || frame.EchoUnwanted(d.Messages))
+	id := a.conn.session.id
+	return d.ConnID == id && (a.granted.noEcho || frame.EchoUnwanted(d.Messages)) || d.Exclude == id
 }
 
 func (a *attachment) wantsWholeAppends() bool {

@@ -14,7 +14,7 @@ const fixtureGrace = 15 * time.Second
 
 // Present makes members present on a channel without a connection, for as long as this gateway runs. Tests of client libraries expect
 // such fixtures. The members get their IDs here.
-func (g *Gateway) Present(app, name string, members []frame.Member) {
+func (c *Channels) Present(app, name string, members []frame.Member) {
 	o := &presenceOwner{
 		connID: auth.NewConnectionID(), fixture: true, grace: fixtureGrace,
 		members: make(map[string]frame.Member, len(members)), complete: true, taken: 1, changed: true,
@@ -24,7 +24,7 @@ func (g *Gateway) Present(app, name string, members []frame.Member) {
 		o.members[m.ClientID] = m
 	}
 	hash := ring.Hash(app, name)
-	g.hub.shardOf(hash).queue.post(func(s *shard) {
+	c.hub.shardOf(hash).queue.post(func(s *shard) {
 		ch := s.channels.open(hash, channelKey{app, name})
 		ch.addPresence(o)
 		s.channels.touch(ch)
@@ -32,8 +32,8 @@ func (g *Gateway) Present(app, name string, members []frame.Member) {
 }
 
 // Absent removes an app's fixtures from all channels.
-func (g *Gateway) Absent(app string) {
-	for _, s := range g.hub.shards {
+func (c *Channels) Absent(app string) {
+	for _, s := range c.hub.shards {
 		s.queue.post(func(s *shard) {
 			for _, p := range s.partitions.parts {
 				if p == nil {

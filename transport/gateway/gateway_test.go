@@ -226,7 +226,7 @@ func TestStream(t *testing.T) {
 		served := make(chan *errcode.Error)
 		go func() { served <- f.ServeStream(f.t.Context(), httptest.NewRequest("GET", "/", nil), s, s) }()
 		expect("accepted", "attached 0 room")
-		f.Publish(f.t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Data: []byte("hello")}}})
+		f.Channels().Publish(f.t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Data: []byte("hello")}}})
 		expect("message room hello", "heartbeat", "heartbeat", "heartbeat")
 
 		s.silent.Store(true)

@@ -26,6 +26,7 @@ type localChannel struct {
 
 	// Delivery; see continuity.
 	serial     string // the listeners have received everything up to here
+	epoch      string // of the channel's stream; empty if unknown
 	listeners  int
 	fillingGap bool // missed deliveries have been requested
 	unverified bool // the session has changed, and the new owner may not have what the listeners missed
@@ -37,7 +38,7 @@ type localChannel struct {
 	nextSync       *memberSync               // has not sent its first page, so attachments can still join it
 	roster         *roster                   // nil unless an attachment folds presence by user
 
-	replays map[string][]func(*frame.HistoryResult) // by serial: those who wait for the deliveries after it
+	replays map[string][]func(*frame.HistoryResult) // those who wait for the same history request; see replayer.fetchShared
 }
 
 // newer reports whether serial a is later than serial b.

@@ -1,9 +1,6 @@
 package gateway
 
 import (
-	"crypto/rand"
-	"encoding/binary"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -33,7 +30,7 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 	if l.Err == nil {
 		id := l.Identity
 		id.ClientID = strings.Clone(id.ClientID) // it may point into the request
-		resumeErr = c.openSession(&id, l.ResumeKey)
+		resumeErr = c.openSession(&id, l)
 	}
 	refusal := l.Err
 	switch {
@@ -51,6 +48,9 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 	if refusal != nil {
 		g.announcer.connectionRefused(c, r, l.Identity.App, refusal)
 		return false
+	}
+	if l.Indexed {
+		g.users.index.add(c, l.Identity.App, c.Identity().ClientID)
 	}
 	accepted := c.describe(l.Ref)
 	accepted.ResumeErr, accepted.Data = resumeErr, l.Data
@@ -73,12 +73,15 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 }
 
 // openSession gives the connection its ID and identity. The error explains a failed resume.
-func (c *Conn) openSession(id *auth.Identity, resumeKey string) (resumeErr *errcode.Error) {
+func (c *Conn) openSession(id *auth.Identity, l *Login) (resumeErr *errcode.Error) {
 	if c.noResume {
-		c.session = session{id: newConnectionID(c.numericID), era: 1}
+		if c.session = (session{id: l.ID, era: 1}); l.ID == "" {
+			c.session.id = auth.NewConnectionID()
+		}
 		c.identity.Store(id)
 		return nil
 	}
+	resumeKey := l.ResumeKey
 	if c.openedFenced {
 		resumeKey = "" // other nodes cannot be asked for the session
 	}
@@ -86,17 +89,6 @@ func (c *Conn) openSession(id *auth.Identity, resumeKey string) (resumeErr *errc
 	c.identity.Store(id)
 	c.g.sessions.register(c)
 	return resumeErr
-}
-
-// newConnectionID returns a random ID. A numeric one has about 100 bits, in two numbers that fit into a float64.
-func newConnectionID(numeric bool) string {
-	if !numeric {
-		return auth.NewConnectionID()
-	}
-	var b [16]byte
-	rand.Read(b[:])
-	const least, count = 1e14, 9e14 // 15 digits
-	return fmt.Sprintf("%d.%d", least+binary.BigEndian.Uint64(b[:])%count, least+binary.BigEndian.Uint64(b[8:])%count)
 }
 
 // closeIfUnavailable sends the client to another node if this one has no lease or is stopping.

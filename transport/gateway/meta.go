@@ -46,16 +46,16 @@ func (g *Gateway) checkMetachannel(app, channel string) *errcode.Error {
 
 // PublishMeta publishes an event on a metachannel and waits for the result. Events with the same id are published once. After an error,
 // the event may have been published anyway.
-func (g *Gateway) PublishMeta(ctx context.Context, app, meta, event, id string, data any) error {
+func (c *Channels) PublishMeta(ctx context.Context, app, meta, event, id string, data any) error {
 	text, err := json.Marshal(data)
 	if err != nil {
 		return err
 	}
 	p := &frame.Publish{
-		App: app, Name: metaPrefix + meta, Req: g.hub.nextRequestID(), ID: id,
+		App: app, Name: metaPrefix + meta, Req: c.hub.nextRequestID(), ID: id,
 		Messages: []frame.Message{{Name: event, Encoding: "json", Kind: frame.StringData, Data: text}},
 	}
-	_, err = callOwner[frame.Published](ctx, g.hub, app, p.Name, p.Req, p)
+	_, err = callOwner[frame.Published](ctx, c.hub, app, p.Name, p.Req, p)
 	return err
 }
 

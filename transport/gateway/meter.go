@@ -18,7 +18,7 @@ type AppStats struct {
 	ConnectsFailed  uint64 // for another reason, if the app is known
 	Realtime        uint64 // messages accepted from connections
 	RealtimeBytes   uint64
-	REST            uint64 // messages accepted through Gateway.Publish
+	REST            uint64 // messages accepted through Channels.Publish
 	RESTBytes       uint64
 	Out             uint64 // messages times the attachments that received them
 	OutBytes        uint64 // a delta counts as the whole message

@@ -31,14 +31,17 @@ type replay struct {
 func (r *replay) canceled() bool { return r.attachment.replay != r }
 
 // start begins the replay for an attachment that the owner has confirmed.
-func (p *replayer) start(a *attachment, m *frame.Registered) {
+func (p *replayer) start(a *attachment, m *frame.Registered) { p.fetch(p.begin(a, m)) }
+
+// begin marks an attachment as replaying.
+func (p *replayer) begin(a *attachment, m *frame.Registered) *replay {
 	a.replay = &replay{attachment: a, serial: a.resumeFrom}
 	a.startAt(a.resumeFrom)
 	a.appends.resumed = a.resumeFrom != ""
 	if a.watch != nil {
 		a.watch.counts = m.Counts
 	}
-	p.fetch(a.replay)
+	return a.replay
 }
 
 // fetch requests the next page of a resume, or the messages of a rewind.
@@ -57,23 +60,23 @@ func (p *replayer) fetch(r *replay) {
 		}
 	}
 	if resuming {
-		p.fetchAfter(a.channel, r.serial, onReply)
+		p.fetchShared(a.channel, "s"+r.serial, frame.History{After: r.serial, Raw: true}, onReply)
 	} else {
 		p.requests.queryHistory(a.channel, a.rewind.query(p.cfg.Auth.Clock.Now()), onReply)
 	}
 }
 
-// fetchAfter coalesces requests for the same position. When a node fails, its clients return together, mostly from one position.
-func (p *replayer) fetchAfter(ch *localChannel, serial string, onReply func(*frame.HistoryResult)) {
+// fetchShared coalesces requests with the same key. When a node fails, its clients return together, mostly from one position.
+func (p *replayer) fetchShared(ch *localChannel, key string, q frame.History, onReply func(*frame.HistoryResult)) {
 	if ch.replays == nil {
 		ch.replays = make(map[string][]func(*frame.HistoryResult))
 	}
-	if ch.replays[serial] = append(ch.replays[serial], onReply); len(ch.replays[serial]) > 1 {
+	if ch.replays[key] = append(ch.replays[key], onReply); len(ch.replays[key]) > 1 {
 		return
 	}
-	p.requests.queryHistory(ch, frame.History{After: serial, Raw: true}, func(result *frame.HistoryResult) {
-		waiting := ch.replays[serial]
-		if delete(ch.replays, serial); len(ch.replays) == 0 {
+	p.requests.queryHistory(ch, q, func(result *frame.HistoryResult) {
+		waiting := ch.replays[key]
+		if delete(ch.replays, key); len(ch.replays) == 0 {
 			ch.replays = nil
 		}
 		for _, onReply := range waiting {

@@ -110,8 +110,15 @@ func (s *sender) attached(a *attachment, m Attached) {
 	if a.usesRoster {
 		m.Users = a.channel.roster.usersWith(a.granted.member())
 	}
-	if !a.conn.gathering().add(m) {
-		a.conn.sendIn(&s.batch, a.conn.format.Encoder.AppendAttached(s.batch.Buffer(), m))
+	c := a.conn
+	if c.gathering().add(m) {
+		return
+	}
+	encoded := c.format.frame(&s.batch, c.format.Encoder.AppendAttached(s.batch.Buffer(), m))
+	if len(m.Users)+len(m.Backlog) > 0 {
+		s.batch.Settle(&c.out, c.out.AppendLarge(encoded))
+	} else {
+		s.batch.Send(&c.out, encoded)
 	}
 }
 

@@ -21,7 +21,7 @@ type Stats struct {
 	Connects         uint64 // including refused clients
 	FramesIn         uint64 // messages from clients
 	BytesIn          uint64 // their payload
-	MessagesIn       uint64 // accepted from connections and through Gateway.Publish
+	MessagesIn       uint64 // accepted from connections and through Channels.Publish
 	Deliveries       uint64 // publishes times the attachments that received them
 	BytesOut         uint64 // written to connections, including frame headers
 	Acks             uint64 // successful results

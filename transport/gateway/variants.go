@@ -10,10 +10,9 @@ import (
 
 // variantKey identifies a delivery that is derived from another. Each is computed once per event, for all attachments that need it.
 type variantKey struct {
-	of       *frame.Delivery
-	kind     variantKind
-	filter   *filter.Filter // equal filters are the same pointer
-	selector Selector
+	of     *frame.Delivery
+	kind   variantKind
+	filter *filter.Filter // equal filters are the same pointer
 }
 
 type variantKind uint8
@@ -21,7 +20,7 @@ type variantKind uint8
 const (
 	wholeMessages variantKind = iota // appends replaced by the whole message
 	summaries                        // annotations replaced by their summaries
-	matching                         // only the messages that pass a filter and a selector; nil if none does
+	matching                         // only the messages that pass a filter; nil if none does
 )
 
 // variant returns a variant of the current event.
@@ -36,14 +35,14 @@ func (c *eventCache) variant(key variantKey) *frame.Delivery {
 	case summaries:
 		v = annotations.Summaries(key.of)
 	case matching:
-		v = c.filter(key.of, key.filter, key.selector)
+		v = c.filter(key.of, key.filter)
 	}
 	c.variants.add(key, v)
 	return v
 }
 
-func (c *eventCache) filter(d *frame.Delivery, f *filter.Filter, s Selector) *frame.Delivery {
-	if f != nil && c.subjectsOf != d {
+func (c *eventCache) filter(d *frame.Delivery, f *filter.Filter) *frame.Delivery {
+	if c.subjectsOf != d {
 		clear(c.subjects)
 		c.subjectsOf, c.subjects = d, c.subjects[:0]
 		for i := range d.Messages {
@@ -54,22 +53,9 @@ func (c *eventCache) filter(d *frame.Delivery, f *filter.Filter, s Selector) *fr
 			c.subjects = append(c.subjects, filter.Subject{Name: m.Name, ClientID: m.ClientID, Extras: m.Extras})
 		}
 	}
-	return selectMessages(d, func(i int) bool {
-		return (f == nil || f.Matches(&c.subjects[i])) && (s == nil || s.Selects(&d.Messages[i]))
-	})
-}
-
-// selectMessages returns the part of a delivery with the selected messages, or nil if there are none.
-func selectMessages(d *frame.Delivery, selected func(i int) bool) *frame.Delivery {
-	if len(d.Messages) == 1 {
-		if selected(0) {
-			return d
-		}
-		return nil
-	}
 	var kept []frame.Message
 	for i := range d.Messages {
-		if selected(i) {
+		if f.Matches(&c.subjects[i]) {
 			kept = append(kept, standalone(d, i))
 		}
 	}
@@ -100,6 +86,9 @@ func standalone(d *frame.Delivery, i int) frame.Message {
 // lastMessages returns a copy of a delivery with only its last n messages.
 func lastMessages(d *frame.Delivery, n int) *frame.Delivery {
 	reduced := *d
+	if d.Offset != 0 {
+		reduced.Offset += uint64(len(d.Messages) - n)
+	}
 	reduced.Messages = make([]frame.Message, n)
 	for i := range n {
 		reduced.Messages[i] = standalone(d, len(d.Messages)-n+i)
@@ -134,4 +123,49 @@ func withoutUser(d *frame.Delivery, clientID string) *frame.Delivery {
 		return nil
 	}
 	return &others
+}
+
+// messageAt returns a delivery with only message i.
+func messageAt(d *frame.Delivery, i int) *frame.Delivery {
+	if len(d.Messages) == 1 {
+		return d
+	}
+	single := *d
+	if single.Messages = []frame.Message{standalone(d, i)}; d.Offset != 0 {
+		single.Offset += uint64(i)
+	}
+	return &single
+}
+
+// selectedRuns returns the messages of a delivery that s selects, or all if s is nil. A partial selection becomes one delivery for each
+// message, because the offsets within a delivery are consecutive.
+func selectedRuns(d *frame.Delivery, s Selector) (runs []*frame.Delivery) {
+	if s == nil {
+		return []*frame.Delivery{d}
+	}
+	for i := range d.Messages {
+		if s.Selects(&d.Messages[i]) {
+			runs = append(runs, messageAt(d, i))
+		}
+	}
+	if len(runs) > 1 && len(runs) == len(d.Messages) {
+		return append(runs[:0], d)
+	}
+	return runs
+}
+
+// selected returns selectedRuns for a variant of the current event.
+func (c *eventCache) selected(d *frame.Delivery, s Selector) []*frame.Delivery {
+	key := selectionKey{d, s}
+	runs, found := c.selections.find(key)
+	if !found {
+		runs = selectedRuns(d, s)
+		c.selections.add(key, runs)
+	}
+	return runs
+}
+
+type selectionKey struct {
+	of       *frame.Delivery
+	selector Selector
 }

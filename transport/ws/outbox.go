@@ -60,6 +60,7 @@ type Outbox struct {
 	queue      frameQueue
 	tlsPending int32         // plaintext bytes that tls has accepted but not yet written
 	allowance  int32         // bytes that may wait in addition to the limit
+	excused    int32         // bytes of AppendLarge and Resume since the queue was last empty; they do not count towards the limit
 	reserved   int32         // bytes that callers of Reserve are about to append
 	writing    bool          // a writer is active and will check the queue again
 	sealed     bool          // the last frame is queued
@@ -94,10 +95,29 @@ func (o *Outbox) Append(frame []byte) Outcome {
 	if o.sealed || o.failed || len(frame) == 0 {
 		return handled
 	}
-	if o.queue.bytes+min(len(frame), limit/2) > limit+int(o.allowance) || len(frame) > maxFrameFactor*limit {
+	if o.queue.bytes+min(len(frame), limit/2) > limit+int(o.allowance)+int(o.excused) || len(frame) > maxFrameFactor*limit {
 		return overflow
 	}
 	return o.push(frame)
+}
+
+// AppendLarge is Append for an answer that cannot be split and may exceed the limit. Such frames have a budget of their own, which is
+// restored when the queue is empty.
+func (o *Outbox) AppendLarge(frame []byte) Outcome {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case o.sealed || o.failed || len(frame) == 0:
+		return handled
+	case o.queue.bytes+len(frame) > maxFrameFactor*o.group.Limit:
+		return overflow
+	}
+	o.excuse(frame)
+	return o.push(frame)
+}
+
+func (o *Outbox) excuse(frame []byte) {
+	o.excused = int32(min(int(o.excused)+len(frame), maxFrameFactor*o.group.Limit, math.MaxInt32))
 }
 
 // Offer is Append for a frame that the caller can send later instead. It declines while more than a quarter of the limit is in use.
@@ -190,6 +210,7 @@ func (o *Outbox) Hold() {
 func (o *Outbox) Resume(first []byte) {
 	o.mu.Lock()
 	if o.held && !o.failed && len(first) > 0 {
+		o.excuse(first)
 		o.queue.prepend(first)
 	}
 	o.held = false
@@ -346,7 +367,9 @@ func (o *Outbox) write(b *Batch, buf []byte) (n int, err error) {
 }
 
 func (o *Outbox) stopWriting() {
-	o.writing = false
+	if o.writing = false; o.queue.bytes == 0 {
+		o.excused = 0
+	}
 	if o.idle != nil {
 		close(o.idle)
 		o.idle = nil

@@ -2,7 +2,6 @@ package eventstream
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/url"
 
@@ -81,7 +80,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, q *request, que
 	ctx, hangUp := context.WithCancel(r.Context())
 	defer hangUp()
 	s := &stream{
-		control: http.NewResponseController(w), acked: acknowledged(ctx), hangUp: hangUp,
+		control: http.NewResponseController(w), acked: gateway.Acknowledged(ctx), hangUp: hangUp,
 		response: newResponse(q, w, func(err *errcode.Error) { h.cfg.Refuse(w, r, err) }),
 	}
 	defer s.finish()
@@ -117,11 +116,4 @@ func (d dialect) Open(r *http.Request) gateway.Handshake {
 		login.Attach = append(login.Attach, ably.AttachRequest(&d.request.channels[i].attach, false))
 	}
 	return gateway.Handshake{Format: formats[d.request.encoder], Login: login, Heartbeats: true}
-}
-
-type socketKey struct{}
-
-// WithSocket keeps a connection's socket in the context of its requests. It is for http.Server.ConnContext.
-func WithSocket(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, socketKey{}, c)
 }

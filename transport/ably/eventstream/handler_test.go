@@ -37,7 +37,7 @@ func serve(t *testing.T, http2 bool) (*httptest.Server, *owner) {
 	o.g = gateway.New(gateway.Config{Owners: o, Auth: keys, Partitions: 1})
 	o.g.Routed(0, gateway.Route{Node: "n1", Epoch: 1})
 	srv := httptest.NewUnstartedServer(New(Config{Gateway: o.g}))
-	srv.Config.ConnContext = WithSocket
+	srv.Config.ConnContext = gateway.WithSocket
 	if srv.EnableHTTP2 = http2; http2 {
 		srv.StartTLS()
 	} else {

@@ -18,12 +18,12 @@ type absent struct {
 	reached string
 }
 
-func (b *absent) Publish(ctx context.Context, app, name string, p frame.Publish) (string, error) {
+func (b *absent) Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error) {
 	if name == b.reached {
 		return b.fakeBackend.Publish(ctx, app, name, p)
 	}
 	<-ctx.Done()
-	return "", ctx.Err()
+	return frame.Published{}, ctx.Err()
 }
 
 func (b *absent) Presence(ctx context.Context, _, _ string, _ frame.PresenceQuery) (frame.PresencePage, error) {

@@ -189,12 +189,12 @@ func (c *call) put(id auth.Identity, name channelname.Name, p frame.Publish) (se
 		return "", errcode.New(errcode.ForcedNack)
 	}
 	p.App, p.Name, p.Trace = id.App, name.Channel(), c.cfg.Tracer.Caller(c.r.Header)
-	serial, failure := c.cfg.Backend.Publish(c.r.Context(), p.App, p.Name, p)
+	published, failure := c.cfg.Backend.Publish(c.r.Context(), p.App, p.Name, p)
 	if failure != nil {
 		return "", c.backendError("publish", failure)
 	}
 	c.published.Add(uint64(len(p.Messages)))
-	return serial, nil
+	return published.Serial, nil
 }
 
 // annotate serves POST /channels/{c}/messages/{serial}/annotations: the body is an array of annotations.

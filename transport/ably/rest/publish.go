@@ -94,6 +94,7 @@ func (c *call) readPublish(id auth.Identity, name channelname.Name, in []wire.Me
 
 // admit applies the gateway's checks. Messages without IDs get a random base, so that the reply can name it.
 func (c *call) admit(id auth.Identity, draft gateway.Draft) (frame.Publish, *errcode.Error) {
+	draft.Context = c.r.Context()
 	err := c.cfg.Admission.Admit(&id, draft)
 	if err == nil && draft.Publish.ID == "" {
 		draft.Publish.ID = gateway.NewMessageIDBase()

@@ -30,7 +30,7 @@ import (
 // and end early with ctx.
 type Backend interface {
 	// Publish puts messages on a channel, all or none, and gives the channelSerial they got.
-	Publish(ctx context.Context, app, name string, p frame.Publish) (serial string, err error)
+	Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error)
 	// Query tells a channel's state without opening it.
 	Query(ctx context.Context, app, name string) (frame.QueryResult, error)
 	// History gives publishes that a channel keeps, without opening it.

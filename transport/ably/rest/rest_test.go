@@ -44,17 +44,17 @@ type fakeBackend struct {
 	err       error
 }
 
-func (b *fakeBackend) Publish(_ context.Context, app, name string, p frame.Publish) (string, error) {
+func (b *fakeBackend) Publish(_ context.Context, app, name string, p frame.Publish) (frame.Published, error) {
 	if b.err != nil {
-		return "", b.err
+		return frame.Published{}, b.err
 	}
 	if app != p.App || name != p.Name {
-		return "", fmt.Errorf("asked for %s/%s with a publish for %s/%s", app, name, p.App, p.Name)
+		return frame.Published{}, fmt.Errorf("asked for %s/%s with a publish for %s/%s", app, name, p.App, p.Name)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.published = append(b.published, p)
-	return "01726585978590-001@series", nil
+	return frame.Published{Serial: "01726585978590-001@series"}, nil
 }
 
 func (b *fakeBackend) Query(_ context.Context, app, name string) (frame.QueryResult, error) {

@@ -1,4 +1,4 @@
-package eventstream
+package gateway
 
 import (
 	"crypto/tls"
@@ -24,7 +24,7 @@ func TestSocketBelowLayers(t *testing.T) {
 	}
 	defer socket.Close()
 	for name, c := range map[string]net.Conn{"TCP": socket, "a layer": layer{socket}, "TLS on layers": tls.Server(layer{layer{socket}}, &tls.Config{})} {
-		if acknowledged(WithSocket(t.Context(), c)) == nil {
+		if Acknowledged(WithSocket(t.Context(), c)) == nil {
 			t.Errorf("%s: the socket is not found", name)
 		}
 	}

@@ -1,4 +1,4 @@
-package eventstream
+package gateway
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// acknowledged returns a function that says whether the client's kernel has acknowledged everything, or at least something
+// Acknowledged returns a function that says whether the client's kernel has acknowledged everything, or at least something
 // within a time. It is nil where that is not known: without WithSocket, or without TCP.
-func acknowledged(ctx context.Context) func(within time.Duration) bool {
+func Acknowledged(ctx context.Context) func(within time.Duration) bool {
 	c := ctx.Value(socketKey{})
 	for { // TLS may have layers below it
 		above, ok := c.(interface{ NetConn() net.Conn })
