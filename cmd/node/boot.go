@@ -274,7 +274,7 @@ func (b *boot) newChannels() {
 	b.registrar = b.hops.Owner(joined[registrar](n.opts.joints.registrar, b.host))
 	b.gateway = gateway.New(gateway.Config{
 		Owners: &owners{b, self, bootHash(self.Boot)}, Auth: b.keys, Partitions: c.Cluster.Partitions,
-		NodeID: self.Node, Boot: self.Boot, Peers: b.peers, Logger: b.log, Lifecycle: b.lifecycle.Of,
+		NodeID: self.Node, Boot: self.Boot, Peers: b.peers, Nodes: b.newRelay(), Logger: b.log, Lifecycle: b.lifecycle.Of,
 		Gates: b.limits.Gates, Purse: b.limits.Purse, MaxChannels: c.Channels.PerConnection,
 		Brake: &b.brake, Grace: b.graceOfClients, Tracer: n.tracer, Turns: &b.turns,
 	})

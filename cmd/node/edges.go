@@ -31,6 +31,7 @@ import (
 	"innkeeper/transport/dashboard"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/forwarded"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/peraddress"
 	"innkeeper/transport/pull"
@@ -97,7 +98,7 @@ func (b *boot) listen(l net.Listener, h http.Handler) {
 		MaxHeaderBytes:    headerBytes,
 		IdleTimeout:       2 * time.Minute,
 		ErrorLog:          log.New(quiet{b.log}, "", 0),
-		ConnContext:       eventstream.WithSocket,
+		ConnContext:       gateway.WithSocket,
 	}
 	b.servers = append(b.servers, s)
 	b.waiting.Go(func() {
@@ -122,7 +123,7 @@ func (b *boot) clientHandler() http.Handler {
 		fixtures = b.meter
 	}
 	api := rest.New(rest.Config{
-		Backend: b.gateway, Keys: b.keys, Authority: b.authority, Apps: b.node.cfg.Auth.AppsAPI, Stats: b.meter.Archive,
+		Backend: b.gateway.Channels(), Keys: b.keys, Authority: b.authority, Apps: b.node.cfg.Auth.AppsAPI, Stats: b.meter.Archive,
 		Gates: b.limits.Gates, Admission: b.gateway.Admission(), Fixtures: fixtures, Standing: b.standing, Watch: b.watch,
 		ServerID: b.node.disk.NodeID(), Logger: b.log, Observe: b.gateway.AnnounceRequest, Tracer: b.node.tracer,
 	})
@@ -289,7 +290,7 @@ func (b *boot) adminHandler() http.Handler {
 				Stale string `json:"stale,omitempty"`
 			}{b.overview.Rules(context.Background()), b.stale()}
 		},
-		Replay: b.replay, List: b.gateway.List, Operations: b.operations(),
+		Replay: b.replay, List: b.gateway.Channels().List, Operations: b.operations(),
 		Stored:      &admin.Stored{Node: b.node.ID(), List: b.storedStats, Largest: b.largestStored, Delete: b.messages.Delete, Backup: b.backupMessages, Deletions: b.deletions, AcceptLoss: b.messages.AcceptLoss},
 		Connections: &admin.Connections{Node: b.node.ID(), List: b.gateway.Connections, End: b.gateway.EndConnection}, Beside: besideAdmin, Gatherer: reg, Logger: b.log,
 	}))

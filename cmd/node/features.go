@@ -29,6 +29,7 @@ const (
 	kindLimits      = 13 // a limits.Sync for the leader, as JSON
 	kindWhereabouts = 20 // release this connection, and say what became of it (peers.Directory)
 	kindStored      = 22 // what do you have on disk? (stored.Messages)
+	kindRelay       = 40 // a command for connections of your gateway (gateway.Relay); level 3
 )
 
 // newFeatures makes what follows the tables of the partition log.
@@ -72,7 +73,7 @@ func (b *boot) newAuthority(static []auth.Key) *authority.Authority {
 		},
 		LimitNewApp: func(ctx context.Context, app string) error { return b.limits.LimitNewApp(ctx, app) },
 		UnlimitApp:  func(ctx context.Context, app string) error { return b.limits.UnlimitApp(ctx, app) },
-		Gateway:     func() authority.Gateway { return b.gateway }, Changed: func(before, now map[string]auth.App) { b.rules.Apply(before, now) },
+		Gateway:     func() authority.Gateway { return b.gateway.Channels() }, Changed: func(before, now map[string]auth.App) { b.rules.Apply(before, now) },
 	})
 }
 

@@ -30,6 +30,7 @@ var kindLevels = map[byte]int{
 	kindAttachments: int(raftstore.LevelReleased),
 	kindDisk:        int(raftstore.Level3),
 	kindStored:      int(raftstore.Level2),
+	kindRelay:       int(raftstore.Level3),
 	kindClock:       int(raftstore.Level3),
 }
 
