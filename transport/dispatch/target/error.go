@@ -1,8 +1,13 @@
 package target
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
+
+	"innkeeper/transport/redact"
 )
 
 // Class tells the dispatcher how to handle a failed Send.
@@ -53,4 +58,65 @@ func ClassOf(err error) Class {
 		return e.Class
 	}
 	return Retry
+}
+
+// Rejection returns the error for a response of the system. record may be nil.
+func Rejection(class Class, code string, record *Record, err error) *Error {
+	return &Error{Class: class, Stage: Response, Code: code, Record: record, Err: err}
+}
+
+// Oversized returns the error for a record that exceeds a known limit.
+func Oversized(r *Record, limit int, remedy string) *Error {
+	return Rejection(TooLarge, "", r, fmt.Errorf("an event of %d bytes exceeds the limit of %d bytes, including headers; %s", len(r.Body), limit, remedy))
+}
+
+// Request runs one request with the configured timeout. It returns nil or an *Error whose text contains no secrets.
+func (c *Config) Request(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no response within %v", c.Timeout))
+	defer cancel()
+	err := do(ctx)
+	if err == nil {
+		return nil
+	}
+	out := Error{Stage: Broken, Err: err}
+	if e, ok := errors.AsType[*Error](err); ok {
+		out = *e
+	}
+	if deadline, _ := ctx.Deadline(); out.Stage != Response && !time.Now().Before(deadline) {
+		<-ctx.Done() // a socket deadline can expire just before the context does
+	}
+	if out.Stage != Response && ctx.Err() != nil {
+		out = Error{Stage: Timeout, Err: context.Cause(ctx)}
+	}
+	out.Err = errors.New(c.hideSecrets(out.Err.Error()))
+	return &out
+}
+
+// maxErrorBytes bounds the text of an error, which can quote a response.
+const maxErrorBytes = 600
+
+// hideSecrets removes the target's credentials from a text, and shortens it.
+func (c *Config) hideSecrets(text string) string {
+	s := &c.Settings
+	secrets := []string{s.Password, s.AWS.SecretAccessKey, s.AWS.SessionToken, s.NATS.Token, s.NATS.Credentials}
+	if u, err := ParseURL(c.URL); err == nil {
+		secrets = append(secrets, u.Password)
+	}
+	for _, value := range c.Headers {
+		for word := range strings.FieldsSeq(value) {
+			if len(word) >= 8 { // shorter words, such as Bearer, are not credentials
+				secrets = append(secrets, word)
+			}
+		}
+	}
+	text = strings.ReplaceAll(text, c.URL, redact.URL(c.URL))
+	for _, secret := range secrets {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, redact.Hidden)
+		}
+	}
+	if len(text) > maxErrorBytes {
+		text = text[:maxErrorBytes] + "…"
+	}
+	return strings.Join(strings.Fields(strings.ToValidUTF8(text, "")), " ")
 }

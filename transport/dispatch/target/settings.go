@@ -22,6 +22,7 @@ type AWS struct {
 	DefaultCredentials bool
 	// RoleARN is a role to assume with the other credentials.
 	RoleARN, ExternalID string
+	STSEndpoint         string // default: the public endpoint in Region
 
 	// Async queues Lambda invocations instead of waiting for the function, which gives up ordering.
 	Async bool

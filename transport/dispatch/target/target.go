@@ -9,9 +9,13 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
+	"fmt"
 	"log/slog"
 	"net"
+	"strconv"
+	"strings"
 	"time"
+	"unicode"
 )
 
 // Target delivers the records of one rule.
@@ -71,8 +75,10 @@ type Kind struct {
 	MaxBatch int
 	// JSONOnly is set if bodies must be JSON documents.
 	JSONOnly bool
+	// Uses lists the settings that apply to this kind: names such as "password", or whole sections such as "aws".
+	Uses []string
 	// Check validates the URL and the settings without any I/O.
-	Check func(url string, s *Settings) []Problem
+	Check func(url string, s *Settings) Problems
 	// Open creates a target. It does not connect and starts no goroutine, so it succeeds while the system is unreachable.
 	Open func(Config) (Target, error)
 }
@@ -81,6 +87,31 @@ type Kind struct {
 type Problem struct {
 	Field string // relative to the rule's target, such as "aws.region"
 	Text  string // continues a sentence that starts with the field name; never contains a secret
+	// Warning is set if the setting is valid but weakens a guarantee.
+	Warning bool
+}
+
+// Problems collects the results of a Check.
+type Problems []Problem
+
+// Add records an invalid setting.
+func (p *Problems) Add(field, format string, args ...any) {
+	*p = append(*p, Problem{Field: field, Text: fmt.Sprintf(format, args...)})
+}
+
+// Warn records a valid setting that weakens a guarantee.
+func (p *Problems) Warn(field, text string) {
+	*p = append(*p, Problem{Field: field, Text: text, Warning: true})
+}
+
+// Err returns the first problem that is not a warning, or nil.
+func (p Problems) Err() error {
+	for _, one := range p {
+		if !one.Warning {
+			return fmt.Errorf("target.%s %s", one.Field, one.Text)
+		}
+	}
+	return nil
 }
 
 // DialFunc opens a TCP connection to host:port.
@@ -105,7 +136,6 @@ type Config struct {
 
 // Snapshot is the set of occupied channels at one position of the partition log.
 type Snapshot struct {
-	Series   string // event IDs are Series, a dash and the sequence number; it changes when a backup is restored
 	Seq      uint64 // the last event that the snapshot reflects
 	Channels []OccupiedChannel
 }
@@ -121,6 +151,40 @@ type OccupiedChannel struct {
 // channels.
 func (c *Config) DedupID(r *Record) string {
 	return Digest(c.App, c.Rule, r.Channel, r.ID)
+}
+
+// HeaderID is the header that carries a record's DedupID.
+const HeaderID = "innkeeper-id"
+
+// HeadersOf returns the headers to send with a record, with lower-case names. Control characters in values are escaped.
+func (c *Config) HeadersOf(r *Record) map[string]string {
+	headers := make(map[string]string, 2+len(r.Headers)+len(c.Headers))
+	if r.ContentType != "" {
+		headers["content-type"] = r.ContentType
+	}
+	for _, from := range []map[string]string{r.Headers, c.Headers} {
+		for name, value := range from {
+			if strings.ContainsFunc(value, unicode.IsControl) {
+				quoted := strconv.Quote(value)
+				value = quoted[1 : len(quoted)-1]
+			}
+			headers[strings.ToLower(name)] = value
+		}
+	}
+	headers[HeaderID] = c.DedupID(r)
+	return headers
+}
+
+// TLSFor returns the TLS configuration for a connection to host.
+func (c *Config) TLSFor(host string) *tls.Config {
+	config := c.TLS.Clone()
+	if config == nil {
+		config = &tls.Config{}
+	}
+	if config.ServerName == "" {
+		config.ServerName = host
+	}
+	return config
 }
 
 // Digest hashes a list of strings to 32 hexadecimal digits.

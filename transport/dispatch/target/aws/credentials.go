@@ -1,0 +1,88 @@
+package aws
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	sdkconfig "github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"innkeeper/transport/dispatch/target"
+)
+
+// refreshMargin is how long before their expiry temporary credentials are renewed.
+const refreshMargin = time.Minute
+
+// credentialSource creates its provider on first use, because the default chain reads files.
+type credentialSource struct {
+	settings *target.AWS
+	http     *http.Client // for STS
+
+	mu       sync.Mutex
+	provider sdk.CredentialsProvider
+}
+
+func (s *credentialSource) retrieve(ctx context.Context) (sdk.Credentials, error) {
+	provider, err := s.load(ctx)
+	if err != nil {
+		return sdk.Credentials{}, err
+	}
+	return provider.Retrieve(ctx)
+}
+
+func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.provider != nil {
+		return s.provider, nil
+	}
+	a := s.settings
+	refreshEarly := func(o *sdk.CredentialsCacheOptions) { o.ExpiryWindow = refreshMargin }
+	var provider sdk.CredentialsProvider = credentials.NewStaticCredentialsProvider(a.AccessKeyID, a.SecretAccessKey, a.SessionToken)
+	if a.DefaultCredentials {
+		loaded, err := sdkconfig.LoadDefaultConfig(ctx, sdkconfig.WithRegion(a.Region), sdkconfig.WithCredentialsCacheOptions(refreshEarly))
+		if err != nil {
+			return nil, err
+		}
+		provider = loaded.Credentials
+	}
+	if a.RoleARN != "" {
+		options := sts.Options{Region: a.Region, Credentials: provider, HTTPClient: s.http, Retryer: sdk.NopRetryer{}}
+		if a.STSEndpoint != "" {
+			options.BaseEndpoint = &a.STSEndpoint
+		}
+		provider = sdk.NewCredentialsCache(stscreds.NewAssumeRoleProvider(sts.New(options), a.RoleARN, func(o *stscreds.AssumeRoleOptions) {
+			o.RoleSessionName = "innkeeper"
+			if a.ExternalID != "" {
+				o.ExternalID = &a.ExternalID
+			}
+		}), refreshEarly)
+	}
+	s.provider = provider
+	return provider, nil
+}
+
+func checkCredentials(s *target.AWS, p *target.Problems) {
+	switch {
+	case s.DefaultCredentials:
+		if s.AccessKeyID+s.SecretAccessKey+s.SessionToken != "" {
+			p.Add("aws.default_credentials", "cannot be combined with fixed keys; remove one or the other")
+		}
+	case s.AccessKeyID == "":
+		p.Add("aws.access_key_id", "is missing; set it and secret_access_key, or set default_credentials: true to use the node's own AWS identity")
+	case s.SecretAccessKey == "":
+		p.Add("aws.secret_access_key", "is missing; access_key_id needs the secret that belongs to it")
+	}
+	if s.RoleARN != "" && (!strings.HasPrefix(s.RoleARN, "arn:") || !strings.Contains(s.RoleARN, ":role/")) {
+		p.Add("aws.role_arn", "%q is not the ARN of a role; it must look like arn:aws:iam::123456789012:role/innkeeper", s.RoleARN)
+	}
+	if s.RoleARN == "" && s.ExternalID+s.STSEndpoint != "" {
+		p.Add("aws.role_arn", "is missing; external_id and sts_endpoint apply only when a role is assumed")
+	}
+}

@@ -1,0 +1,118 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// Session is a client of a broker or database. One goroutine uses it at a time.
+type Session interface {
+	// Write returns nil once all records are accepted. When ctx ends, the session's sockets are reset.
+	Write(ctx context.Context, records []*Record) error
+	// Close releases the client. Its sockets are reset if that takes too long.
+	Close()
+}
+
+// closeTimeout bounds the closing handshake of idle sessions.
+const closeTimeout = time.Second
+
+// Pool is a Target that gives each concurrent Send its own Session. A session whose request failed or was abandoned is
+// discarded together with everything that it has buffered, so no client library retries in the background.
+type Pool struct {
+	config  *Config
+	split   func([]Record) [][]*Record
+	connect func(context.Context, *Sockets) (Session, error)
+
+	mu   sync.Mutex
+	idle []*pooledSession // at most one per concurrent Send
+}
+
+type pooledSession struct {
+	Session
+	sockets *Sockets
+}
+
+// NewPool returns a Pool without sessions. split is Rounds or Whole. connect must dial through the given Sockets.
+func NewPool(c *Config, split func([]Record) [][]*Record, connect func(context.Context, *Sockets) (Session, error)) *Pool {
+	return &Pool{config: c, split: split, connect: connect}
+}
+
+// Send implements Target.
+func (p *Pool) Send(ctx context.Context, batch []Record) error {
+	for _, records := range p.split(batch) {
+		s := p.take()
+		err := p.write(ctx, s, records)
+		if e, ok := errors.AsType[*Error](err); ok && s != nil && e.Stage == Broken {
+			err = p.write(ctx, nil, records) // the server may have closed the session while it was idle
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write makes one request. It connects first if s is nil.
+func (p *Pool) write(ctx context.Context, s *pooledSession, records []*Record) error {
+	if s == nil {
+		s = &pooledSession{sockets: NewSockets(p.config.Dial)}
+		err := p.request(ctx, s, func(ctx context.Context) (err error) {
+			s.Session, err = p.connect(ctx, s.sockets)
+			if _, classified := errors.AsType[*Error](err); err != nil && !classified {
+				return &Error{Stage: Connect, Err: err}
+			}
+			return err
+		})
+		if err != nil {
+			s.sockets.Reset()
+			return err
+		}
+	}
+	err := p.request(ctx, s, func(ctx context.Context) error { return s.Write(ctx, records) })
+	if class := ClassOf(err); err == nil || class == Refused || class == TooLarge {
+		p.mu.Lock()
+		p.idle = append(p.idle, s)
+		p.mu.Unlock()
+		return err
+	}
+	s.sockets.Reset()
+	s.Close()
+	return err
+}
+
+func (p *Pool) request(ctx context.Context, s *pooledSession, do func(context.Context) error) error {
+	return p.config.Request(ctx, func(ctx context.Context) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		defer context.AfterFunc(ctx, s.sockets.Reset)()
+		return do(ctx)
+	})
+}
+
+func (p *Pool) take() *pooledSession {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.idle) == 0 {
+		return nil
+	}
+	s := p.idle[len(p.idle)-1]
+	p.idle = p.idle[:len(p.idle)-1]
+	return s
+}
+
+// Close implements Target.
+func (p *Pool) Close() error {
+	var closing sync.WaitGroup
+	for s := p.take(); s != nil; s = p.take() {
+		closing.Go(func() {
+			defer time.AfterFunc(closeTimeout, s.sockets.Reset).Stop()
+			s.Close()
+			s.sockets.Reset()
+		})
+	}
+	closing.Wait()
+	return nil
+}
