@@ -303,7 +303,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	part := ring.Partition(ring.Hash("app", "chan-3"), len(v.Table.Slots))
 	done := make(chan error, 1)
-	s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{Vacated, "app", "chan-3", 5}, func(err error) { done <- err })
+	s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{Vacated, "app", "chan-3", 5, ""}, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func BenchmarkPropose(b *testing.B) {
 						wg.Done()
 						return
 					}
-					t := Transition{kind, "app", name, 1_700_000_000_000}
+					t := Transition{kind, "app", name, 1_700_000_000_000, ""}
 					kind = Occupied + Vacated - kind
 					s.Propose(part, epoch, t, done)
 				}
@@ -136,7 +136,7 @@ func BenchmarkApply(b *testing.B) {
 					w = &bodyWriter{}
 					byPart[part] = w
 				}
-				w.add(&Transition{Kind(j%2) + Occupied, "app", name, 1_700_000_000_000})
+				w.add(&Transition{Kind(j%2) + Occupied, "app", name, 1_700_000_000_000, ""})
 			}
 			entry = cmdRecords.head(entry[:0])
 			for part, w := range byPart {

@@ -130,7 +130,7 @@ type proposals struct {
 func (p *proposals) propose(s *Store, kind Kind, name string) {
 	part := ring.Partition(ring.Hash("app", name), testPartitions)
 	p.wg.Add(1)
-	s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli()}, func(err error) {
+	s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""}, func(err error) {
 		p.mu.Lock()
 		p.errs = append(p.errs, err)
 		p.mu.Unlock()
@@ -267,7 +267,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 						kind := Kind(confirmed[name]%2) + Occupied
 						mu.Unlock()
 						outcome := make(chan error, 1)
-						s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli()},
+						s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""},
 							func(err error) { outcome <- err })
 						if err := <-outcome; err != nil {
 							t.Errorf("round %d: %v", round, err)
@@ -351,7 +351,7 @@ func TestEpochOverEndsWhatWaits(t *testing.T) {
 		outcome := make(chan error, 1)
 		epoch := c.stores[owner].View().Table.Slots[0].Epoch
 		name := nameIn(0)
-		c.stores[owner].Propose(0, epoch, Transition{Occupied, "app", name, 1}, func(err error) { outcome <- err })
+		c.stores[owner].Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
 		time.Sleep(time.Second)
 		select {
 		case err := <-outcome:
@@ -362,7 +362,7 @@ func TestEpochOverEndsWhatWaits(t *testing.T) {
 		if err := <-outcome; !errors.Is(err, ErrEpochOver) {
 			t.Fatalf("got %v, want ErrEpochOver", err)
 		}
-		c.stores[owner].Propose(0, epoch, Transition{Occupied, "app", name, 1}, func(err error) { outcome <- err })
+		c.stores[owner].Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
 		if err := <-outcome; !errors.Is(err, ErrEpochOver) {
 			t.Fatalf("got %v, want ErrEpochOver", err)
 		}

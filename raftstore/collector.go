@@ -86,11 +86,14 @@ func (c *collector) take() []*batch {
 
 // fly takes one entry through raft and answers its batches.
 func (c *collector) fly(batches []*batch) {
-	size := 2
+	size, kind := 2, cmdRecords
 	for _, b := range batches {
 		size += len(b.records)
+		if kind == cmdRecords && hasMemberTransitions(b.records) {
+			kind = cmdMemberRecords
+		}
 	}
-	cmd := cmdRecords.head(make([]byte, 0, size))
+	cmd := kind.head(make([]byte, 0, size))
 	for _, b := range batches {
 		cmd = append(cmd, b.records...)
 	}

@@ -26,6 +26,8 @@ const (
 	cmdRepartition  command = 13
 	cmdNotice       command = 16
 	cmdTableSwap    command = 17
+	// cmdMemberRecords has the layout of cmdRecords. It is used for entries that contain a member transition.
+	cmdMemberRecords command = 18
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -65,6 +67,8 @@ func (c command) String() string {
 		return "notice"
 	case cmdTableSwap:
 		return "table-swap"
+	case cmdMemberRecords:
+		return "member-records"
 	case cmdPlanted:
 		return "planted"
 	}
@@ -242,7 +246,7 @@ func checkCommand(b []byte) error {
 		_, err = decodeInit(body)
 	case cmdMembership:
 		_, err = decodeMembership(body)
-	case cmdRecords:
+	case cmdRecords, cmdMemberRecords:
 		_, err = checkRecords(body)
 	case cmdCursorEnsure, cmdCursorSet, cmdCursorDrop, cmdCursorRewind:
 		_, err = decodeCursor(body)

@@ -26,6 +26,11 @@
 // An epoch goes up with each change of owner and of its boot, since n starts at 1 with it: a node that starts again must
 // not propose under the epoch it had.
 //
+// # Channel members
+//
+// MemberAdded and MemberRemoved are transitions of one user on one channel (channelmembers.go). They have a set of their own, and share
+// records, events, folds, snapshots and pages with the other transitions.
+//
 // # Connections
 //
 // Raft asks addresses for votes, not nodes. A connection says which node it is for (streamlayer.go), so that a new node at

@@ -11,7 +11,7 @@ import (
 // event, so that an event costs its own bytes plus four and is found without a search. An event is
 //
 //	kind, uvarint length, app, uvarint length, channel, varint time (unix ms),
-//	vacated and closed only: uvarint seq - ends, varint time - since
+//	events that end another: uvarint seq - ends, varint time - since
 
 const chunkEvents = 1024
 
@@ -107,9 +107,10 @@ func readEvent(d *decoder, seq uint64) rawEvent {
 	e.app = d.bytes(appBytesMax)
 	e.name = d.bytes(nameBytesMax)
 	e.timeMs = d.varint()
+	e.checkMemberKey(d)
 	switch e.kind {
-	case Occupied, Opened, LimitNear, LimitOver:
-	case Vacated, Closed:
+	case Occupied, Opened, LimitNear, LimitOver, MemberAdded:
+	case Vacated, Closed, MemberRemoved:
 		back := d.uvarint()
 		if back == 0 || back >= seq {
 			d.fail(fmt.Errorf("event %d ends event %d before it", seq, back))
@@ -150,9 +151,13 @@ func (v eventView) walkRaw(seq uint64, yield func(e *rawEvent, raw []byte) bool)
 
 // event makes the public form of e.
 func (e *rawEvent) event(ids eventIDs) Event {
+	channel, user := e.name, []byte(nil)
+	if e.kind.isMember() {
+		channel, user = splitMemberKey(e.name)
+	}
 	return Event{
 		Seq: e.seq, ID: ids.of(e.seq),
-		App: string(e.app), Channel: string(e.name),
+		App: string(e.app), Channel: string(channel), User: string(user),
 		Kind: e.kind, TimeMs: e.timeMs,
 		Ends: e.ends, SinceMs: e.sinceMs,
 	}

@@ -103,7 +103,7 @@ func TestCutLeaderCommitsNothing(t *testing.T) {
 		c.own(func(uint32) string { return leader })
 		c.net.isolate(leader, true)
 		outcome := make(chan error, 1)
-		s.Propose(0, s.View().Table.Slots[0].Epoch, Transition{Occupied, "app", nameIn(0), 1}, func(err error) { outcome <- err })
+		s.Propose(0, s.View().Table.Slots[0].Epoch, Transition{Occupied, "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
 		time.Sleep(5 * time.Second)
 		if s.IsLeader() || s.Verify(context.Background()) == nil {
 			t.Error("still leads")
@@ -135,7 +135,7 @@ func TestProposalsAreRefusedAtTheDoor(t *testing.T) {
 			s.Propose(part, epoch, tr, func(err error) { outcome <- err })
 			return <-outcome
 		}
-		ok := Transition{Occupied, "app", nameIn(0), 1}
+		ok := Transition{Occupied, "app", nameIn(0), 1, ""}
 		for _, step := range []struct {
 			part  uint32
 			epoch uint64
@@ -144,9 +144,9 @@ func TestProposalsAreRefusedAtTheDoor(t *testing.T) {
 		}{
 			{0, epoch - 1, ok, ErrEpochOver},
 			{testPartitions, epoch, ok, ErrEpochOver},
-			{0, epoch, Transition{Closed + 1, "app", "c", 1}, ErrInvalid},
-			{0, epoch, Transition{Occupied, "", "c", 1}, ErrInvalid},
-			{0, epoch, Transition{Occupied, "app", string(make([]byte, nameBytesMax+1)), 1}, ErrInvalid},
+			{0, epoch, Transition{Closed + 1, "app", "c", 1, ""}, ErrInvalid},
+			{0, epoch, Transition{Occupied, "", "c", 1, ""}, ErrInvalid},
+			{0, epoch, Transition{Occupied, "app", string(make([]byte, nameBytesMax+1)), 1, ""}, ErrInvalid},
 			{0, epoch, ok, nil},
 			{0, epoch, ok, nil}, // so already
 		} {

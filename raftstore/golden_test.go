@@ -61,11 +61,11 @@ func goldenCommands() []struct {
 	b    []byte
 } {
 	var w, w2 bodyWriter
-	w.add(&Transition{Occupied, "app", "chan", 1_700_000_000_000})
-	w.add(&Transition{Occupied, "app", "chän", 1_700_000_000_005})
-	w.add(&Transition{Vacated, "app", "chan", 1_700_000_000_003})
-	w.add(&Transition{Occupied, "other", "", 1_700_000_000_004})
-	w2.add(&Transition{Vacated, "app", "chän", 1_700_000_000_100})
+	w.add(&Transition{Occupied, "app", "chan", 1_700_000_000_000, ""})
+	w.add(&Transition{Occupied, "app", "chän", 1_700_000_000_005, ""})
+	w.add(&Transition{Vacated, "app", "chan", 1_700_000_000_003, ""})
+	w.add(&Transition{Occupied, "other", "", 1_700_000_000_004, ""})
+	w2.add(&Transition{Vacated, "app", "chän", 1_700_000_000_100, ""})
 	records := appendRecord(cmdRecords.head(nil), record{0, 1, 1, w.count, w.buf})
 	records = appendRecord(records, record{0, 1, 2, w2.count, w2.buf})
 	records = appendRecord(records, record{1, 7, 300, w2.count, w2.buf})
@@ -114,8 +114,8 @@ func TestGoldenCommands(t *testing.T) {
 	if got, want := s.slots[0], (ring.Slot{Owner: "node-a", Follower: "node-b", Epoch: 1}); got != want {
 		t.Errorf("slot is %+v", got)
 	}
-	if got, want := fmt.Sprint(allEvents(s)), "[{3 01234567-3 app chan vacated 1700000000003 1 1700000000000} "+
-		"{4 01234567-4 other  occupied 1700000000004 0 0} {5 01234567-5 app chän vacated 1700000000100 2 1700000000005}]"; got != want {
+	if got, want := fmt.Sprint(allEvents(s)), "[{3 01234567-3 app chan vacated 1700000000003 1 1700000000000 } "+
+		"{4 01234567-4 other  occupied 1700000000004 0 0 } {5 01234567-5 app chän vacated 1700000000100 2 1700000000005 }]"; got != want {
 		t.Errorf("events are %s", got)
 	}
 	if s.cursors["webhook"] != 2 || s.coldMs != 1_700_000_000_000 {
@@ -209,9 +209,9 @@ func TestGoldenOpen(t *testing.T) {
 		}
 	}
 	var w bodyWriter
-	w.add(&Transition{Opened, "app", "chan", 1_700_000_000_200})
-	w.add(&Transition{Opened, "app", "chän", 1_700_000_000_201})
-	w.add(&Transition{Closed, "app", "chan", 1_700_000_060_000})
+	w.add(&Transition{Opened, "app", "chan", 1_700_000_000_200, ""})
+	w.add(&Transition{Opened, "app", "chän", 1_700_000_000_201, ""})
+	w.add(&Transition{Closed, "app", "chan", 1_700_000_060_000, ""})
 	records := appendRecord(cmdRecords.head(nil), record{0, 1, 3, w.count, w.buf})
 	if _, _, err := s.apply(golden(t, filepath.Join("commands", "records-open"), records)); err != nil {
 		t.Fatal(err)

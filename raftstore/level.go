@@ -22,7 +22,7 @@ const (
 	LevelReleased Level = 1
 	// Level2 is the level of the second release, commit 5716b61.
 	Level2 Level = 2
-	// Level3 adds the detection and repair of stale and damaged nodes.
+	// Level3 adds the detection and repair of stale and damaged nodes, and member events.
 	Level3 Level = 3
 	// LevelNewest is what this version understands. Gate a feature on a numbered level, because this one changes with each release.
 	LevelNewest = Level3
@@ -46,6 +46,8 @@ var sinceLevel = [256]Level{
 	cmdRepartition:  LevelReleased,
 	cmdNotice:       LevelReleased,
 	cmdTableSwap:    LevelReleased,
+
+	cmdMemberRecords: Level3,
 }
 
 // The table of versions has a row for each node, which that node writes, and one for the level in force. Released nodes keep it

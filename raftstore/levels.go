@@ -16,6 +16,23 @@ const announceAgain = time.Second
 // Level is the level in force, as far as this node knows.
 func (s *Store) Level() Level { return max(s.knownLevel, s.View().Level) }
 
+// WaitLevel returns nil once the level in force is at least the given one.
+func (s *Store) WaitLevel(ctx context.Context, level Level) error {
+	for {
+		changed := s.tabled.wait()
+		if s.Level() >= level {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.ctx.Done():
+			return ErrClosed
+		}
+	}
+}
+
 // Readers lists the nodes that read the log, with what they announced.
 func (s *Store) Readers() []Reader {
 	announced := func(node string) (Reader, bool) {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 
 	"innkeeper/cluster/ring"
 )
@@ -106,129 +104,25 @@ func (s *Store) HasOccupied(app string) bool {
 // nil at the end. It is exact: later events are undone. ErrCompacted when they are not all retained, ErrAhead when this
 // node has not applied asOf yet.
 func (s *Store) OccupiedPage(asOf uint64, app, prefix string, after Position, limit int) (items []OccupiedItem, next *Position, err error) {
-	s.fsm.mu.Lock()
-	events := s.fsm.state.events.view()
-	parts := make([]frozen, len(s.fsm.state.parts))
-	for i := range parts {
-		parts[i] = s.fsm.state.parts[i].freeze()
-	}
-	s.fsm.mu.Unlock()
-	switch {
-	case asOf > events.last:
-		return nil, nil, fmt.Errorf("occupied as of %d: %w: at %d", asOf, ErrAhead, events.last)
-	case asOf+1 < events.first:
-		return nil, nil, fmt.Errorf("occupied as of %d: %w: first is %d", asOf, ErrCompacted, events.first)
-	}
-	if limit <= 0 {
-		limit = 1000
-	}
 	if after.App == "" {
 		after.App = app
 	}
 	p := page{
-		app: app, prefix: prefix, limit: limit,
+		begin: Occupied, end: Vacated, app: app, prefix: prefix, limit: limit,
 		after: key{hash: after.Hash, app: []byte(after.App), name: []byte(after.Name)},
 		start: after != Position{App: app},
 	}
-	p.undo(events, asOf)
-	p.fill(parts)
-	return p.items, p.next, nil
-}
-
-// page is an enumeration under way.
-type page struct {
-	app, prefix string
-	after       key
-	start       bool // after is a position; otherwise the page is the first
-	limit       int
-
-	changed map[string]struct{} // app, NUL, name of the channels with events after asOf
-	ended   []entry             // those of them that were occupied at asOf, in order
-	items   []OccupiedItem
-	next    *Position
-}
-
-func (p *page) wants(k key) bool {
-	return (p.app == "" || p.app == text(k.app)) && strings.HasPrefix(text(k.name), p.prefix) &&
-		(!p.start || k.compare(p.after) > 0)
-}
-
-// undo finds what the channels with events after asOf were at asOf: the first such event tells.
-func (p *page) undo(events eventView, asOf uint64) {
-	p.changed = map[string]struct{}{}
-	var buf []byte
-	events.walk(asOf+1, func(e *rawEvent) bool {
-		if e.kind != Occupied && e.kind != Vacated {
-			return true
-		}
-		if p.app != "" && p.app != text(e.app) || !strings.HasPrefix(text(e.name), p.prefix) {
-			return true
-		}
-		buf = append(append(append(buf[:0], e.app...), 0), e.name...)
-		if _, ok := p.changed[string(buf)]; ok {
-			return true
-		}
-		p.changed[string(buf)] = struct{}{}
-		k := key{hash: ring.Hash(text(e.app), text(e.name)), app: e.app, name: e.name}
-		if e.kind == Vacated && p.wants(k) {
-			p.ended = append(p.ended, entry{key: k, seq: e.ends, sinceMs: e.sinceMs})
-		}
-		return true
-	})
-	slices.SortFunc(p.ended, func(a, b entry) int { return a.compare(b.key) })
-}
-
-// fill merges what is occupied and had no event since with what has ended since.
-func (p *page) fill(parts []frozen) {
-	var buf []byte
-	for part := p.firstPart(len(parts)); part < len(parts); part++ {
-		from := key{}
-		if p.start {
-			from = p.after
-		}
-		whole := parts[part].after(from, func(e entry) bool {
-			if !p.wants(e.key) {
-				return true
-			}
-			buf = append(append(append(buf[:0], e.app...), 0), e.name...)
-			if _, ok := p.changed[string(buf)]; ok {
-				return true
-			}
-			for len(p.ended) > 0 && p.ended[0].compare(e.key) < 0 {
-				if !p.add(p.ended[0]) {
-					return false
-				}
-				p.ended = p.ended[1:]
-			}
-			return p.add(e)
-		})
-		if !whole {
-			return
-		}
+	if err := s.fillPage(&p, asOf); err != nil {
+		return nil, nil, fmt.Errorf("occupied as of %d: %w", asOf, err)
 	}
-	for _, e := range p.ended {
-		if !p.add(e) {
-			return
-		}
+	for _, e := range p.entries {
+		items = append(items, OccupiedItem{App: string(e.app), Name: string(e.name), Seq: e.seq, SinceMs: e.sinceMs})
 	}
-}
-
-func (p *page) firstPart(n int) int {
-	if !p.start || n == 0 {
-		return 0
+	if p.more {
+		last := items[len(items)-1]
+		next = &Position{Hash: ring.Hash(last.App, last.Name), App: last.App, Name: last.Name}
 	}
-	return int(ring.Partition(p.after.hash, n))
-}
-
-// add puts e on the page. It returns false when the page is full, and then next says where to go on.
-func (p *page) add(e entry) bool {
-	if len(p.items) == p.limit {
-		last := p.items[p.limit-1]
-		p.next = &Position{Hash: ring.Hash(last.App, last.Name), App: last.App, Name: last.Name}
-		return false
-	}
-	p.items = append(p.items, OccupiedItem{App: string(e.app), Name: string(e.name), Seq: e.seq, SinceMs: e.sinceMs})
-	return true
+	return items, next, nil
 }
 
 // Cursors lists the sinks and the seq up to which each has got.
@@ -285,9 +179,10 @@ func (s *Store) Stats() Stats {
 	state := s.fsm.state
 	st.Occupied, st.Open, st.FirstEvent, st.LastEvent = state.occupied, state.opened, state.events.first, state.events.last
 	st.EventBytes, st.Misplaced, st.Repetitive = state.events.bytes(), state.misplaced, state.repetitive
+	st.ChannelMembers = state.userCount
 	st.Folded, st.FoldedBytes = state.fold.count, state.fold.bytes()
 	for i := range state.parts {
-		st.OccupiedBytes += state.parts[i].bytes() + state.open[i].bytes()
+		st.OccupiedBytes += state.parts[i].bytes() + state.open[i].bytes() + state.users[i].bytes()
 	}
 	return st
 }

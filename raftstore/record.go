@@ -51,7 +51,11 @@ func (w *bodyWriter) add(t *Transition) {
 		w.buf = appendBytes(append(w.buf, flags), t.App)
 		w.app = t.App
 	}
-	w.buf = appendBytes(w.buf, t.Name)
+	if t.Kind.isMember() {
+		w.buf = appendBytes(w.buf, memberKey(t.Name, t.User))
+	} else {
+		w.buf = appendBytes(w.buf, t.Name)
+	}
 	w.buf = binary.AppendVarint(w.buf, t.TimeMs-w.timeMs)
 	w.timeMs = t.TimeMs
 	w.count++
@@ -96,6 +100,7 @@ func (t *rawTransition) read(d *decoder) {
 	}
 	t.name = d.bytes(nameBytesMax)
 	t.timeMs += d.varint()
+	t.checkMemberKey(d)
 }
 
 // checkRecords walks through all of b and says how many records it holds, or what is wrong with it. What passes can be

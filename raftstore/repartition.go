@@ -97,6 +97,7 @@ func (s *state) repartition(c *Repartition) error {
 	s.taken = make([]uint64, n)
 	s.parts = regroup(s.parts, n)
 	s.open = regroup(s.open, n)
+	s.users = regroup(s.users, n)
 	return nil
 }
 

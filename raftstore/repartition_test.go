@@ -32,8 +32,8 @@ func TestGoldenRepartition(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e", "f"}
 	var w bodyWriter
 	for i, name := range names {
-		w.add(&Transition{Occupied, "app", name, int64(i)})
-		w.add(&Transition{Opened, "app", name, int64(i)})
+		w.add(&Transition{Occupied, "app", name, int64(i), ""})
+		w.add(&Transition{Opened, "app", name, int64(i), ""})
 	}
 	if _, _, err := s.apply(appendRecord(cmdRecords.head(nil), record{0, 1, 3, w.count, w.buf})); err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestOldLayoutIsLate(t *testing.T) {
 	say := func(name string, epoch, n uint64) verdict {
 		t.Helper()
 		var w bodyWriter
-		w.add(&Transition{Occupied, "app", name, 1})
+		w.add(&Transition{Occupied, "app", name, 1, ""})
 		part := ring.Partition(ring.Hash("app", name), len(s.slots))
 		verdicts, err := s.records(appendRecord(nil, record{part, epoch, n, w.count, w.buf}))
 		if err != nil {

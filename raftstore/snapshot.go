@@ -30,7 +30,8 @@ import (
 //	former    cluster id, uvarint last seq, for each cluster whose log this was
 //	open      uvarint partition, entries of open channels in their laid-out form and order
 //	layout    uvarint first epoch of the layout, then the last epoch of each partition of the one before; absent in the first
-//	end       uvarint number of occupied channels, uvarint number of open ones (absent: none)
+//	users     uvarint partition, entries of channel members in their laid-out form and order; level 3
+//	end       uvarint number of occupied channels, of open ones and of channel members (the last two may be absent: none)
 const (
 	snapshotMagic      = "innkeeper log 1\n"
 	frameHead     byte = 1
@@ -44,6 +45,7 @@ const (
 	frameFormer   byte = 9
 	frameOpen     byte = 10
 	frameLayout   byte = 13
+	frameUsers    byte = 14
 
 	frameBytesMax    = 64 << 20
 	occupiedPerFrame = 32 << 10 // bytes
@@ -53,25 +55,27 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // snapshot is a state at one moment. The state goes on while this is written.
 type snapshot struct {
-	head     []byte
-	events   eventView
-	parts    []frozen
-	occupied int
-	open     []frozen
-	opened   int
-	tables   []frozenTable
-	nowMs    int64 // of the tables
-	fold     fold
-	rewound  []byte // payload of the frame; empty: no frame
-	former   []byte // likewise
-	layout   []byte // likewise
+	head      []byte
+	events    eventView
+	parts     []frozen
+	occupied  int
+	open      []frozen
+	opened    int
+	users     []frozen
+	userCount int
+	tables    []frozenTable
+	nowMs     int64 // of the tables
+	fold      fold
+	rewound   []byte // payload of the frame; empty: no frame
+	former    []byte // likewise
+	layout    []byte // likewise
 }
 
 // snapshot freezes s.
 func (s *state) snapshot() *snapshot {
 	f := &snapshot{
 		head: s.appendHead(nil), events: s.events.view(), occupied: s.occupied, tables: s.tables.freeze(), nowMs: s.tables.nowMs,
-		fold: s.fold, opened: s.opened, layout: s.appendLayout(nil),
+		fold: s.fold, opened: s.opened, userCount: s.userCount, layout: s.appendLayout(nil),
 	}
 	for _, sink := range slices.Sorted(maps.Keys(s.rewound)) {
 		f.rewound = binary.AppendUvarint(appendBytes(f.rewound, sink), s.rewound[sink])
@@ -79,14 +83,7 @@ func (s *state) snapshot() *snapshot {
 	for _, c := range s.former {
 		f.former = binary.AppendUvarint(appendBytes(f.former, c.id), c.last)
 	}
-	f.parts = make([]frozen, len(s.parts))
-	for i := range s.parts {
-		f.parts[i] = s.parts[i].freeze()
-	}
-	f.open = make([]frozen, len(s.open))
-	for i := range s.open {
-		f.open[i] = s.open[i].freeze()
-	}
+	f.parts, f.open, f.users = freezeAll(s.parts), freezeAll(s.open), freezeAll(s.users)
 	return f
 }
 
@@ -142,6 +139,7 @@ func (s *state) readHead(b []byte) error {
 	s.events.last = d.uvarint()
 	s.parts = make([]partition, len(s.slots))
 	s.open = make([]partition, len(s.slots))
+	s.users = make([]partition, len(s.slots))
 	if err := d.end(); err != nil {
 		return err
 	}
@@ -185,10 +183,16 @@ func (s *snapshot) write(w io.Writer) error {
 	for part, f := range s.open {
 		writeSet(&fw, frameOpen, uint64(part), f)
 	}
+	for part, f := range s.users {
+		writeSet(&fw, frameUsers, uint64(part), f)
+	}
 	writeTables(&fw, s.nowMs, s.tables)
 	end := binary.AppendUvarint(nil, uint64(s.occupied))
-	if s.opened > 0 {
+	if s.opened > 0 || s.userCount > 0 {
 		end = binary.AppendUvarint(end, uint64(s.opened))
+	}
+	if s.userCount > 0 {
+		end = binary.AppendUvarint(end, uint64(s.userCount))
 	}
 	fw.frame(frameEnd, nil, end)
 	return fw.err
@@ -333,6 +337,8 @@ func (l *loader) load(kind byte, b []byte) error {
 		return l.loadSet(kind, b, l.parts, &l.occupied)
 	case frameOpen:
 		return l.loadSet(kind, b, l.open, &l.opened)
+	case frameUsers:
+		return l.loadSet(kind, b, l.users, &l.userCount)
 	case frameTables:
 		return l.tables.loadClock(b)
 	case frameTable:
@@ -406,6 +412,13 @@ func (l *loader) end(b []byte) error {
 	occupied, opened := d.uvarint(), uint64(0)
 	if len(d.rest) > 0 {
 		opened = d.uvarint()
+	}
+	users := uint64(0)
+	if len(d.rest) > 0 {
+		users = d.uvarint()
+	}
+	if users != uint64(l.userCount) {
+		return fmt.Errorf("%d channel members, want %d", l.userCount, users)
 	}
 	if d.end() != nil || occupied != uint64(l.occupied) || opened != uint64(l.opened) {
 		return fmt.Errorf("%d occupied and %d open channels, want %d and %d", l.occupied, l.opened, occupied, opened)

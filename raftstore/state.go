@@ -16,6 +16,8 @@ type state struct {
 	occupied   int         // channels in parts
 	open       []partition // by partition as well: channels with an Opened that has not ended
 	opened     int         // channels in open
+	users      []partition // by partition: channel members
+	userCount  int         // entries in users
 	events     eventLog
 	cursors    cursors
 	rewound    map[string]uint64 // where a sink's cursor was that has not got there again since it was moved back
@@ -71,7 +73,7 @@ func (s *state) apply(b []byte) (result any, placed bool, err error) {
 		}
 		refused := s.place(c)
 		return refused, refused == nil, nil
-	case cmdRecords:
+	case cmdRecords, cmdMemberRecords:
 		verdicts, err := s.records(body)
 		if err != nil {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
@@ -129,6 +131,7 @@ func (s *state) init(c clusterInit) bool {
 	s.taken = make([]uint64, c.partitions)
 	s.parts = make([]partition, c.partitions)
 	s.open = make([]partition, c.partitions)
+	s.users = make([]partition, c.partitions)
 	return true
 }
 
@@ -222,15 +225,13 @@ func (s *state) take(r *record) error {
 
 // transition enforces alternation: what is already so is dropped.
 func (s *state) transition(part uint32, t *rawTransition) {
-	k := key{hash: ring.Hash(text(t.app), text(t.name)), app: t.app, name: t.name}
+	k := t.key()
 	if ring.Partition(k.hash, len(s.parts)) != part {
 		s.misplaced++
 		return
 	}
-	set, n := &s.parts[part], &s.occupied
-	if t.kind == Opened || t.kind == Closed {
-		set, n = &s.open[part], &s.opened
-	}
+	parts, n := s.setOf(t.kind)
+	set := &parts[part]
 	if t.kind.ends() {
 		seq, sinceMs, found := set.remove(k)
 		if !found {
@@ -247,4 +248,15 @@ func (s *state) transition(part uint32, t *rawTransition) {
 	}
 	*n++
 	s.events.append(t, 0, 0)
+}
+
+// setOf returns the set that transitions of a kind change, by partition, and its size.
+func (s *state) setOf(k Kind) (parts []partition, size *int) {
+	switch k {
+	case Opened, Closed:
+		return s.open, &s.opened
+	case MemberAdded, MemberRemoved:
+		return s.users, &s.userCount
+	}
+	return s.parts, &s.occupied
 }

@@ -85,7 +85,7 @@ func drawCommand(t *rapid.T, s *state) []byte {
 		var w bodyWriter
 		for range rapid.IntRange(1, 8).Draw(t, "transitions") {
 			w.add(&Transition{
-				Kind(rapid.IntRange(1, 4).Draw(t, "kind")), "app", fmt.Sprint(rapid.IntRange(0, 30).Draw(t, "name")), int64(s.index),
+				Kind(rapid.IntRange(1, 4).Draw(t, "kind")), "app", fmt.Sprint(rapid.IntRange(0, 30).Draw(t, "name")), int64(s.index), "",
 			})
 		}
 		r.count, r.body = w.count, w.buf
@@ -228,7 +228,7 @@ func TestSnapshotStaysWhileStateGoesOn(t *testing.T) {
 			name := fmt.Sprint("chan-", i)
 			part := ring.Partition(ring.Hash("app", name), 4)
 			var w bodyWriter
-			w.add(&Transition{kind, "app", name, int64(i)})
+			w.add(&Transition{kind, "app", name, int64(i), ""})
 			cmd := appendRecord(cmdRecords.head(nil), record{part, 0, s.taken[part] + 1, w.count, w.buf})
 			if _, _, err := s.apply(cmd); err != nil {
 				t.Fatal(err)
@@ -326,7 +326,7 @@ func TestRecordRules(t *testing.T) {
 	s.slots = []ring.Slot{{Owner: "n", Epoch: 3}}
 	one := func(epoch, n uint64, kind Kind) verdict {
 		var w bodyWriter
-		w.add(&Transition{kind, "app", "chan", int64(n)})
+		w.add(&Transition{kind, "app", "chan", int64(n), ""})
 		verdicts, err := s.records(appendRecord(nil, record{0, epoch, n, w.count, w.buf}))
 		if err != nil {
 			t.Fatal(err)

@@ -28,6 +28,7 @@ type Stats struct {
 	Fsyncs                  uint64    //
 	Snapshots               uint64    // written or installed
 	Occupied, Open          int       // channels; open by an Opened
+	ChannelMembers          int       // users on channels, for apps with member events
 	OccupiedBytes           int       // memory of the occupied set
 	FirstEvent, LastEvent   uint64    // seqs; first > last: none retained
 	EventBytes              int       // memory of the events

@@ -80,13 +80,17 @@ const (
 	// proposer wrote it, is nearly or entirely used up.
 	LimitNear Kind = 5
 	LimitOver Kind = 6
+
+	// MemberAdded and MemberRemoved alternate per channel and user. They require Level3.
+	MemberAdded   Kind = 7
+	MemberRemoved Kind = 8
 )
 
 // known reports whether channels of this version have the kind.
-func (k Kind) known() bool { return k >= Occupied && k <= Closed }
+func (k Kind) known() bool { return k >= Occupied && k <= Closed || k.isMember() }
 
 // ends reports whether a transition of this kind ends what one of another kind began.
-func (k Kind) ends() bool { return k == Vacated || k == Closed }
+func (k Kind) ends() bool { return k == Vacated || k == Closed || k == MemberRemoved }
 
 func (k Kind) String() string {
 	switch k {
@@ -102,6 +106,10 @@ func (k Kind) String() string {
 		return "limit.exceeded"
 	case Closed:
 		return "closed"
+	case MemberAdded:
+		return "member_added"
+	case MemberRemoved:
+		return "member_removed"
 	}
 	return "unknown"
 }
@@ -110,7 +118,8 @@ func (k Kind) String() string {
 type Transition struct {
 	Kind      Kind
 	App, Name string
-	TimeMs    int64 // when it was decided, unix ms
+	TimeMs    int64  // when it was decided, unix ms
+	User      string // MemberAdded and MemberRemoved only
 }
 
 // Event is a transition that took place: committed, numbered, alternating per channel.
@@ -120,8 +129,9 @@ type Event struct {
 	App, Channel string
 	Kind         Kind
 	TimeMs       int64
-	Ends         uint64 // vacated, closed: seq of the occupied or opened that it ends
-	SinceMs      int64  // vacated, closed: TimeMs of that event
+	Ends         uint64 // Vacated, Closed and MemberRemoved: seq of the event that it ends
+	SinceMs      int64  // TimeMs of that event
+	User         string // MemberAdded and MemberRemoved only
 }
 
 // Position is a place in the order of enumeration: by ring.Hash, then app, then name. The zero Position is before all.

@@ -23,10 +23,11 @@ type eventsCmd struct {
 
 type tailCmd struct {
 	clientFlags
-	After *uint64 `placeholder:"SEQ" help:"Start after this seq. 0 starts at the oldest retained event. Default: new events only."`
-	Rule  string  `placeholder:"ID" help:"Show only the events that this rule selects."`
-	Count int     `placeholder:"N" help:"Exit after this many events. Default: run until interrupted."`
-	JSON  bool    `name:"json" help:"Show each event as a line of JSON."`
+	After   *uint64 `placeholder:"SEQ" help:"Start after this seq. 0 starts at the oldest retained event. Default: new events only."`
+	Rule    string  `placeholder:"ID" xor:"selection" help:"Show only the events that this rule selects."`
+	Members bool    `xor:"selection" help:"Show member_added and member_removed events instead of state events."`
+	Count   int     `placeholder:"N" help:"Exit after this many events. Default: run until interrupted."`
+	JSON    bool    `name:"json" help:"Show each event as a line of JSON."`
 }
 
 func (tailCmd) Help() string {
@@ -92,6 +93,8 @@ func (t *tail) follow(ctx context.Context) error {
 func (t *tail) request(ctx context.Context, query url.Values) (*http.Request, error) {
 	if t.cmd.Rule != "" {
 		query.Set("rule", t.cmd.Rule)
+	} else if t.cmd.Members {
+		query.Set("types", "member_added,member_removed")
 	}
 	u := t.base.at("events")
 	u.RawQuery = query.Encode()
@@ -208,16 +211,19 @@ func (t *tail) print(data string) error {
 		return err
 	}
 	var e struct {
-		Seq, Ends     uint64
-		Channel, Type string
-		TimeMs        int64 `json:"time_ms"`
+		Seq, Ends           uint64
+		Channel, Type, User string
+		TimeMs              int64 `json:"time_ms"`
 	}
 	if err := json.Unmarshal([]byte(data), &e); err != nil {
 		return fmt.Errorf("event %.100q: %w", data, err)
 	}
 	ends := ""
+	if e.User != "" {
+		ends = "  " + printable(e.User)
+	}
 	if e.Ends > 0 {
-		ends = fmt.Sprintf("  (since %d)", e.Ends)
+		ends += fmt.Sprintf("  (since %d)", e.Ends)
 	}
 	_, err := fmt.Fprintf(t.world.stdout, "%s  %8d  %-8s  %s%s\n", time.UnixMilli(e.TimeMs).UTC().Format("2006-01-02T15:04:05.000Z"),
 		e.Seq, e.Type, printable(e.Channel), ends)

@@ -16,6 +16,7 @@ import (
 
 type presenceCmd struct {
 	List  presenceListCmd  `cmd:"" help:"List a channel's presence members."`
+	Users presenceUsersCmd `cmd:"" help:"List the users of all channels, as recorded by member events."`
 	Enter presenceEnterCmd `cmd:"" help:"Enter a channel's presence set until you press Ctrl-C."`
 }
 

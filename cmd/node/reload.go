@@ -143,6 +143,7 @@ func (b *boot) reloadRules() {
 	if err := b.rules.Reload(b.authority.Apps()); err != nil {
 		b.log.Error("some rules in the configuration could not be activated", "err", err) // a file of TLS is gone
 	}
+	b.memberEvents.Refresh()
 }
 
 // channelSettings are the settings of each channel.

@@ -20,7 +20,7 @@ type cursor struct {
 const (
 	cursorVersion = 1
 	cursorHead    = 1 + 8 + 8 + 8
-	cursorNameMax = 4096
+	cursorNameMax = 8192 // a channel name, or a channel name and a user
 )
 
 var errCursor = errors.New("pull: not a cursor")

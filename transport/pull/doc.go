@@ -1,5 +1,5 @@
 // Package pull lets a backend read what the event dispatcher would tell it, at its own pace: the stream of events from
-// any retained seq, and the set of occupied channels.
+// any retained seq, the set of occupied channels, and the set of channel members (members.go).
 //
 // It serves HTTP and knows nothing of the log but the small interface [Source]; the webhooks themselves are package
 // dispatch, whose Event and its JSON are used here, so that an event looks the same however it arrives.

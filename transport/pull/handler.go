@@ -26,7 +26,8 @@ const (
 
 // Config is what a Handler needs.
 type Config struct {
-	Source Source
+	Source  Source
+	Members MemberSource // nil: GET /members is not served
 	// Authorize says which app's view the request may read. Its errors go out as errcode.From makes them. lapsed reports
 	// whether the credentials of the request have ended since; streams end then.
 	Authorize func(*http.Request) (app string, lapsed func() bool, err error)
@@ -38,9 +39,10 @@ type Config struct {
 	Logger *slog.Logger // nil discards
 }
 
-// Handler serves GET /events and GET /occupied. It holds no state; its methods are http.HandlerFuncs.
+// Handler serves GET /events, GET /occupied and GET /members. It holds no state; its methods are http.HandlerFuncs.
 type Handler struct {
 	source    Source
+	members   MemberSource
 	authorize func(*http.Request) (string, func() bool, error)
 	rule      func(app, id string) (func(*dispatch.Event) bool, bool)
 	watch     *standing.Watch
@@ -55,7 +57,7 @@ func New(c Config) *Handler {
 	if c.Rule == nil {
 		c.Rule = func(string, string) (func(*dispatch.Event) bool, bool) { return nil, false }
 	}
-	return &Handler{source: c.Source, authorize: c.Authorize, rule: c.Rule, watch: c.Watch, logger: c.Logger}
+	return &Handler{source: c.Source, members: c.Members, authorize: c.Authorize, rule: c.Rule, watch: c.Watch, logger: c.Logger}
 }
 
 // Events serves GET /events?after=SEQ&limit=N&wait=20s&rule=ID&consistency=leader, and the same as a stream without limit
@@ -75,6 +77,13 @@ func (h *Handler) Events(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) Occupied(w http.ResponseWriter, r *http.Request) {
 	if !cors.Serve(w, r) {
 		h.serve(w, r, h.occupied)
+	}
+}
+
+// Members serves GET /members?limit=N&cursor=CURSOR&channel=NAME&prefix=PREFIX&consistency=leader.
+func (h *Handler) Members(w http.ResponseWriter, r *http.Request) {
+	if !cors.Serve(w, r) {
+		h.serve(w, r, h.listMembers)
 	}
 }
 
@@ -155,11 +164,14 @@ func typesOf(q url.Values) (types uint, err error) {
 	if !q.Has("types") {
 		return 1<<dispatch.Occupied | 1<<dispatch.Vacated, nil
 	}
-	known := []dispatch.Kind{dispatch.Occupied, dispatch.Vacated, dispatch.Opened, dispatch.Closed, dispatch.LimitNear, dispatch.LimitOver}
+	known := []dispatch.Kind{
+		dispatch.Occupied, dispatch.Vacated, dispatch.Opened, dispatch.Closed, dispatch.LimitNear, dispatch.LimitOver,
+		dispatch.MemberAdded, dispatch.MemberRemoved,
+	}
 	for _, name := range strings.Split(q.Get("types"), ",") {
 		i := slices.IndexFunc(known, func(k dispatch.Kind) bool { return k.String() == name })
 		if i < 0 {
-			return 0, errcode.Errorf(errcode.BadParamValue, "parameter types has %.100q; it must list some of occupied, vacated, opened, closed", name)
+			return 0, errcode.Errorf(errcode.BadParamValue, "parameter types has %.100q; it must list some of occupied, vacated, opened, closed, member_added, member_removed, limit.approaching, limit.exceeded", name)
 		}
 		types |= 1 << known[i]
 	}

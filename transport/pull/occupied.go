@@ -27,24 +27,13 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 		return nil, err
 	}
 	prefix := q.Get("prefix")
-	c := cursor{listing: listing(app, prefix)}
+	c, resumed, err := h.beginPage(r, listing(app, prefix))
+	if err != nil {
+		return nil, err
+	}
 	var after *Position
-	if text := q.Get("cursor"); text != "" {
-		if c, err = resume(text, c.listing); err != nil {
-			return nil, err
-		}
+	if resumed {
 		after = &c.at
-		if err := h.catchUp(r.Context(), c.asOf); err != nil {
-			return nil, err
-		}
-	} else {
-		// A table begins with this page, and an old one says of nothing that it is over.
-		if err := h.fresh(r.Context(), q, levelLeader); err != nil {
-			return nil, err
-		}
-		if c.asOf, err = h.newest(); err != nil {
-			return nil, err
-		}
 	}
 	channels, next, err := h.source.OccupiedPage(c.asOf, app, prefix, after, int(limit))
 	switch {
@@ -66,12 +55,34 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 	return answer, nil
 }
 
+// beginPage returns the cursor of the requested page of a listing, once this node can serve it. resumed is false for the first page.
+func (h *Handler) beginPage(r *http.Request, listing uint64) (c cursor, resumed bool, err error) {
+	q := r.URL.Query()
+	if text := q.Get("cursor"); text != "" {
+		if c, err = resume(text, listing); err != nil {
+			return c, false, err
+		}
+		return c, true, h.catchUp(r.Context(), c.asOf)
+	}
+	// Consumers build their tables from this page, so by default it must not be stale.
+	if err := h.fresh(r.Context(), q, levelLeader); err != nil {
+		return c, false, err
+	}
+	c.listing = listing
+	c.asOf, err = h.newest()
+	return c, false, err
+}
+
+func notACursor(text string) error {
+	return errcode.Errorf(errcode.BadParamValue,
+		"parameter cursor is %.100q, which is not a cursor; it must be the \"next\" of the page before", text)
+}
+
 // resume reads a cursor that a page of this listing gave.
 func resume(text string, listing uint64) (cursor, error) {
 	c, err := parseCursor(text)
 	if err != nil {
-		return c, errcode.Errorf(errcode.BadParamValue,
-			"parameter cursor is %.100q, which is not a cursor; it must be the \"next\" of the page before", text)
+		return c, notACursor(text)
 	}
 	if c.listing != listing {
 		return c, errcode.Errorf(errcode.BadParamValue,

@@ -66,6 +66,7 @@ var gated = map[string]struct {
 	"setting:namespaces.persist_bytes":    {raftstore.Level2, runtimeNamespace(auth.Namespace{Config: json.RawMessage(`{"id":"a","persist_bytes":1048576}`)})},
 	"field:namespaces.persisted":          {raftstore.Level2, runtimeNamespace(auth.Namespace{Persisted: true})},
 	"field:namespaces.persistLast":        {raftstore.Level2, runtimeNamespace(auth.Namespace{PersistLast: true})},
+	"setting:member_events":               {raftstore.Level3, Usage{MemberEvents: true}},
 	"table:configuration":                 {raftstore.Level2, Usage{Applied: &applied.Apps{By: "deploy"}}},
 }
 

@@ -25,6 +25,8 @@ type Usage struct {
 	Apps        []config.App        // from configuration files
 	RuntimeApps map[string]auth.App // created or extended through an API
 	Applied     *applied.Apps       // nil if each node uses its own file
+
+	MemberEvents bool // some app has member events
 }
 
 // Feature is something that nodes below Level would mishandle.
@@ -36,6 +38,8 @@ type Feature struct {
 
 // features is ordered by descending level.
 var features = []Feature{
+	// An older node stops at a member event in the partition log.
+	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
 	// An older owner or replica keeps messages in memory only, and acknowledges them all the same.
 	{"namespaces with persist", raftstore.Level2, usesPersist},
 	// An older node uses its own file, so it would accept keys that were removed.

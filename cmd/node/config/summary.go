@@ -71,6 +71,9 @@ func (a *App) parts() []part {
 	if a.Account != "" {
 		about = append(about, "account: "+a.Account)
 	}
+	if a.MemberEvents {
+		about = append(about, "member events")
+	}
 	if a.Lifecycle {
 		about = append(about, "lifecycle")
 	}

@@ -15,10 +15,10 @@ const (
 	retirePoll    = 100 * time.Millisecond
 )
 
-// stateRules lists the ids of an app's enabled rules that deliver occupied and vacated events.
+// stateRules lists the ids of an app's enabled rules that deliver state events or member events.
 func stateRules(app *auth.App) (ids []string) {
 	for _, rule := range app.Rules {
-		if !rule.Disabled && bytes.Contains(rule.Config, []byte(`"channel.state"`)) {
+		if !rule.Disabled && (bytes.Contains(rule.Config, []byte(`"channel.state"`)) || bytes.Contains(rule.Config, []byte(`"channel.members"`))) {
 			ids = append(ids, rule.ID)
 		}
 	}

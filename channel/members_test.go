@@ -1,0 +1,156 @@
+package channel
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"innkeeper/channel/frame"
+)
+
+// memberStand steps a state as its activation does, and compares member proposals and acknowledgments.
+type memberStand struct {
+	*stand
+	serial int64
+}
+
+func newMemberStand(t *testing.T, enabled bool) *memberStand {
+	settings := standSettings
+	settings.MemberEvents, settings.MembersMax = enabled, 3
+	return &memberStand{stand: newStand(t, settings)}
+}
+
+func (m *memberStand) do(in Input, want ...string) {
+	m.t.Helper()
+	effects := m.s.Step(m.now, in, nil)
+	effects = m.s.ledger.holdAcks(effects)
+	m.s.trim()
+	var got []string
+	for _, e := range effects {
+		switch answer, _ := e.Message.(*frame.Published); {
+		case e.Propose == AddMember:
+			got = append(got, "+"+e.User)
+		case e.Propose == RemoveMember:
+			got = append(got, "-"+e.User)
+		case answer != nil && answer.Refusal == frame.Accepted:
+			got = append(got, fmt.Sprint("ack ", answer.Req))
+		case answer != nil:
+			got = append(got, fmt.Sprint("nack ", answer.Req))
+		}
+	}
+	if strings.Join(got, ", ") != strings.Join(want, ", ") {
+		m.t.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+// change is a presence change. Requests are numbered from 1.
+func (m *memberStand) change(conn string, action frame.PresenceAction, user string) Input {
+	m.serial++
+	return Input{Kind: InPresence, From: gwA, Presence: &frame.PresenceChange{
+		Req: uint64(m.serial), ConnID: conn, MsgSerial: m.serial, ID: fmt.Sprintf("%s:%d", conn, m.serial),
+		Members: []frame.Member{{Action: action, ClientID: user}},
+	}}
+}
+
+func (m *memberStand) wait(d time.Duration, want ...string) {
+	m.t.Helper()
+	m.after(d)
+	if at := m.s.Wake(); len(want) > 0 && (at == 0 || at > m.now.Since) {
+		m.t.Fatalf("the channel wakes at %v, but has work at %v", at, m.now.Since)
+	}
+	m.do(Input{Kind: InTick}, want...)
+}
+
+func (m *memberStand) enable(on bool, want ...string) {
+	m.t.Helper()
+	profile := *m.s.profile
+	profile.MemberEvents = on
+	m.do(Input{Kind: InSettings, Profile: &profile}, want...)
+}
+
+var memberCommitted = Input{Kind: InCommitted, Done: AddMember}
+
+func TestMemberEventsFollowTheFirstAndLastConnection(t *testing.T) {
+	m := newMemberStand(t, true)
+	m.do(m.change("c1", frame.Enter, "ada"), "+ada")
+	m.do(m.change("c2", frame.Enter, "ada"))
+	m.do(m.change("c3", frame.Enter, "bob"), "+bob")
+	m.do(m.change("c4", frame.Enter, "over the limit"))
+	m.do(memberCommitted, "ack 1", "ack 2")
+	m.do(memberCommitted, "ack 3", "nack 4")
+	m.do(m.change("c1", frame.Update, "ada"), "ack 5")
+	m.do(m.change("c1", frame.Leave, "ada"), "ack 6")
+	m.wait(time.Minute)
+	m.do(m.change("c2", frame.Leave, "ada"), "ack 7")
+	m.wait(5*time.Second - 1)
+	m.wait(1, "-ada")
+	m.do(m.change("c1", frame.Enter, "ada"), "+ada")
+}
+
+func TestMemberReturningWithinTheDelayCausesNoEvent(t *testing.T) {
+	m := newMemberStand(t, true)
+	m.do(m.change("c1", frame.Enter, "ada"), "+ada")
+	m.do(memberCommitted, "ack 1")
+	m.do(m.change("c1", frame.Leave, "ada"), "ack 2")
+	m.wait(3 * time.Second)
+	m.do(m.change("c2", frame.Enter, "ada"), "ack 3")
+	m.do(m.change("c2", frame.Leave, "ada"), "ack 4")
+	m.wait(4 * time.Second)
+	m.wait(time.Second, "-ada")
+	if m.s.ledger != nil {
+		t.Error("the ledger outlives its last user")
+	}
+}
+
+func TestNewOwnerReconcilesMembers(t *testing.T) {
+	m := newMemberStand(t, true)
+	m.s.Restore(m.now, false)
+	m.s.RestoreMembers([]string{"gone", "stays"})
+	m.wait(time.Minute) // the barrier has not been passed
+	m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", Whole: true, Members: []frame.Member{{ClientID: "stays"}, {ClientID: "new"}}}))
+	m.now.Leased = false
+	m.do(opened)
+	m.now.Leased = true
+	m.wait(leaseRetry, "+new")
+	m.do(memberCommitted)
+	m.wait(5*time.Second, "-gone")
+	m.do(drop(gwA))
+	m.wait(remainDefault)
+	m.after(5 * time.Second)
+	m.s.Step(m.now, Input{Kind: InTick}, nil)
+	if !m.s.ledger.idle() {
+		t.Errorf("users of a dead node remain: %v", m.s.ledger.users)
+	}
+}
+
+func TestMembersHaveTheRestartGrace(t *testing.T) {
+	m := newMemberStand(t, true)
+	m.outage(30 * time.Second)
+	m.s.Restore(m.now, false)
+	m.s.RestoreMembers([]string{"before"})
+	m.do(opened)
+	m.do(m.change("c1", frame.Enter, "after"), "+after")
+	m.do(memberCommitted, "ack 1")
+	m.do(m.change("c1", frame.Leave, "after"), "ack 2")
+	m.wait(5*time.Second, "-after")
+	if m.s.Done() {
+		t.Error("the channel stops while it owes a removal")
+	}
+	m.wait(25*time.Second, "-before")
+}
+
+func TestMemberEventsSwitchedOnAndOff(t *testing.T) {
+	m := newMemberStand(t, false)
+	m.do(m.change("c1", frame.Enter, "ada"), "ack 1")
+	if m.s.extras != noExtras {
+		t.Error("a channel without member events allocates for them")
+	}
+	m.enable(true, "+ada")
+	m.do(memberCommitted)
+	m.do(m.change("c2", frame.Enter, ""), "ack 2")
+	m.enable(false)
+	m.do(m.change("c3", frame.Enter, "bob"), "ack 3")
+	m.do(m.change("c1", frame.Leave, "ada"), "ack 4")
+	m.wait(5*time.Second, "-ada")
+}
