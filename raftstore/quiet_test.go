@@ -87,7 +87,7 @@ func TestFollowersHearOfCommitsSoon(t *testing.T) {
 			time.Sleep(time.Duration(i) * 7 * time.Millisecond)
 			outcome := make(chan error)
 			began := time.Now()
-			s.Propose(0, epoch, Transition{[]Kind{Occupied, Vacated}[i%2], "app", nameIn(0), 1}, func(err error) { outcome <- err })
+			s.Propose(0, epoch, Transition{[]Kind{Occupied, Vacated}[i%2], "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
 			if err := <-outcome; err != nil {
 				t.Fatal(err)
 			}

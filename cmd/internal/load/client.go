@@ -233,6 +233,11 @@ func (c *Client) Enter(channel, clientID, data string) error {
 	return c.say(actionPresence, channel, fmt.Sprintf(`,"presence":[{"action":2,"clientId":%q,"data":`, clientID), data)
 }
 
+// Leave removes a member from the channel's presence set, and does not wait for the acknowledgement.
+func (c *Client) Leave(channel, clientID string) error {
+	return c.say(actionPresence, channel, fmt.Sprintf(`,"presence":[{"action":3,"clientId":%q,"data":`, clientID), "")
+}
+
 func (c *Client) say(action int, channel, item, data string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,6 +19,7 @@ type tuning struct {
 	secrets                 []string      // of the cluster
 	tls                     bool          // for clients
 	persist                 bool          // messages are kept on disk
+	memberEvents            bool
 }
 
 // cluster is one or several nodes, each a process.
@@ -48,13 +49,17 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 	if t.persist {
 		namespaces = "{id: bench, persist: 24h}"
 	}
+	features := ""
+	if t.memberEvents {
+		features = "member_events: true, "
+	}
 	if err == nil {
-		err = process.Configure(c.nodes, fmt.Sprintf(`%sapps: [{id: demo, keys: [{key: %q, capability: {"[*]*": ["*"]}}], namespaces: [%s]}]
+		err = process.Configure(c.nodes, fmt.Sprintf(`%sapps: [{id: demo, %skeys: [{key: %q, capability: {"[*]*": ["*"]}}], namespaces: [%s]}]
 state_events: {vacated_delay: %v}
 channels: {idle_close: %v, retention: %v}
 cluster: {secrets: [%s]}
 log: {level: warn}
-`, served, key, namespaces, t.vacatedDelay, t.idleClose, t.retention, strings.Join(t.secrets, ", ")))
+`, served, features, key, namespaces, t.vacatedDelay, t.idleClose, t.retention, strings.Join(t.secrets, ", ")))
 	}
 	for _, node := range c.nodes {
 		if err == nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -78,6 +79,22 @@ func (p *Process) CPU() (time.Duration, error) {
 		return 0, p.gone(err)
 	}
 	return parseCPU(text)
+}
+
+// CPUOf returns the CPU time that a process has used, and whether any of its threads is running, waiting for a CPU or waiting for a disk.
+func CPUOf(pid int) (used time.Duration, busy bool, err error) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, false, err
+	}
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	for _, path := range threads {
+		text, _ := os.ReadFile(path) // the thread may have ended
+		state := text[bytes.LastIndexByte(text, ')')+1:]
+		busy = busy || bytes.HasPrefix(state, []byte(" R")) || bytes.HasPrefix(state, []byte(" D"))
+	}
+	used, err = parseCPU(stat)
+	return used, busy, err
 }
 
 // parseCPU takes utime and stime, fields 14 and 15, out of a stat line. The second field may hold blanks and brackets.

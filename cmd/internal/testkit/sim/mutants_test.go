@@ -141,7 +141,7 @@ var mutants = []bug{
 	},
 	{
 		name: "a page shows the set as it is now",
-		file: "raftstore/read.go",
+		file: "raftstore/page.go",
 		old:  `	p.undo(events, asOf)`,
 		new:  `	p.changed, _ = map[string]struct{}{}, events`,
 		run:  "TestMoveWhileVacating", want: "G5",

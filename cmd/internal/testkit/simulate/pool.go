@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"innkeeper/cmd/internal/testkit/sim"
@@ -134,9 +133,6 @@ func (w *process) end() {
 	w.cmd.Wait()
 }
 
-// patience is how long a run may take for each simulated minute, and besides.
-const patience = 30 * time.Second
-
 // play has one case played. After an error the process is of no use any more.
 func (w *process) play(o order) (sim.Outcome, error) {
 	b, err := json.Marshal(o)
@@ -146,14 +142,10 @@ func (w *process) play(o order) (sim.Outcome, error) {
 	if _, err := w.in.Write(append(b, '\n')); err != nil {
 		return crashed(o.Case, "its process is gone", ""), err
 	}
-	hung := false
-	watch := time.AfterFunc(patience*time.Duration(2+o.Minutes), func() {
-		hung = true
-		w.cmd.Process.Signal(syscall.SIGQUIT) // prints what every goroutine does
-	})
+	stopWatchdog := watch(w.cmd.Process, cpuPerMinute*time.Duration(2+o.Minutes))
 	var said strings.Builder
 	for w.out.Scan() {
-		if line, ok := strings.CutPrefix(w.out.Text(), "outcome "); ok && watch.Stop() {
+		if line, ok := strings.CutPrefix(w.out.Text(), "outcome "); ok && stopWatchdog() == "" {
 			var out sim.Outcome
 			if err := json.Unmarshal([]byte(line), &out); err != nil {
 				return crashed(o.Case, err.Error(), line), err
@@ -162,11 +154,11 @@ func (w *process) play(o order) (sim.Outcome, error) {
 		}
 		fmt.Fprintln(&said, w.out.Text())
 	}
-	watch.Stop()
+	hang := stopWatchdog()
 	w.cmd.Wait()
 	what := "the process ended: " + fmt.Sprint(w.cmd.ProcessState)
-	if hung {
-		what = "the run hangs"
+	if hang != "" {
+		what = "the run hangs: " + hang
 	}
 	return crashed(o.Case, what, said.String()+w.words.String()), fmt.Errorf("%s", what)
 }
