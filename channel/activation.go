@@ -149,6 +149,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	if woken {
 		effects = a.state.Step(now, Input{Kind: InTick}, effects)
 	}
+	effects = a.state.ledger.holdAcks(effects)
 	a.state.trim()
 	if !a.spend(batch) {
 		a.recount()
@@ -285,12 +286,12 @@ func (a *activation) perform(effects []Effect, to *routes) {
 	}
 }
 
-// propose hands a transition to the log. The answer comes back through the mailbox, which always takes it: there are at
-// most two proposals of a channel under way.
+// propose hands a transition to the log. The answer comes back through the mailbox, which always takes it: a channel has
+// at most two proposals under way, besides those for its members.
 func (a *activation) propose(e *Effect) {
 	host := a.tenure.partition.host
 	host.counters.proposals.Add(1)
-	t := Transition{Kind: e.Propose, App: a.state.app, Name: a.state.name, TimeMs: e.TimeMs}
+	t := Transition{Kind: e.Propose, App: a.state.app, Name: a.state.name, TimeMs: e.TimeMs, User: e.User}
 	host.cfg.Log.Propose(a.tenure.partition.id, a.tenure.epoch, t, func(err error) {
 		in := Input{Kind: InCommitted, Done: t.Kind}
 		if err != nil {

@@ -19,13 +19,16 @@ const (
 	Vacate
 	Open // the channel's time of being open began; only where Settings.Lifecycle asks for it
 	Close
+	AddMember // a user became present; only where Settings.MemberEvents asks for it
+	RemoveMember
 )
 
 // Transition is one step of a channel between vacant and occupied, or closed and open.
 type Transition struct {
 	Kind      Kind
 	App, Name string
-	TimeMs    int64 // Unix milliseconds when it was decided
+	TimeMs    int64  // Unix milliseconds when it was decided
+	User      string // of AddMember and RemoveMember
 }
 
 // Held is an obligation in the log: a channel that is occupied until its vacated is committed, or open until its closed is.
@@ -45,7 +48,7 @@ type Log interface {
 	// Propose asks for a transition. It must not block. done is called exactly once, from any goroutine, never before
 	// Propose returns: with nil when the transition is committed (or was already so), with an error when this epoch
 	// is over. At most one proposal per channel and
-	// kind of state (occupied, open) is outstanding; those of a partition are taken in order.
+	// kind of state (occupied, open) is outstanding, and any number for members; those of a partition are taken in order.
 	Propose(part uint32, epoch uint64, t Transition, done func(error))
 }
 
@@ -63,6 +66,8 @@ type Lease interface{ Held() bool }
 type HostConfig struct {
 	Log      Log
 	Gateways Gateways
+	// Members yields the channel members that the log has for a partition. It is called when Log.Occupied is. Optional.
+	Members func(part uint32, yield func(app, name, user string) bool)
 	// Hosts, Records, Self and Replicas are for copies of what is published; without Hosts none are kept and an owner's history
 	// ends with its tenure. Both are called with the host's locks held and must not call back.
 	Hosts    Hosts

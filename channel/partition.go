@@ -99,6 +99,7 @@ func (p *partition) Receive([]Input, bool) actor.Next {
 		}
 		p.host.cfg.Log.Occupied(p.id, gather(&o.occupied))
 		p.host.cfg.Log.Opened(p.id, gather(&o.open))
+		o.members = p.loggedMembers()
 		for _, in := range p.open(t, o) {
 			p.host.FromGateway(p.host.roster.Load().ids[in.From-1], p.id, t.epoch, in.request())
 		}
@@ -286,7 +287,10 @@ func (p *partition) refuseAll(left unserved) {
 }
 
 // obligations are what the log says about a partition's channels.
-type obligations struct{ occupied, open []Held }
+type obligations struct {
+	occupied, open []Held
+	members        []loggedChannel
+}
 
 // open builds the channels from the obligations and everything the gateways said, and serves from now on. What waited for
 // that comes before anything else; it returns the requests that are still to be seen to.
@@ -321,6 +325,7 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 			a.tap.toldCounts = unknownCounts
 		}
 	}
+	p.restoreMembers(now, log.members)
 	t.inherit(now, history, timers)
 	for _, g := range p.roster.live {
 		if s := p.sessions[g]; s != nil && s.epoch == t.epoch {

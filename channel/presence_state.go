@@ -30,7 +30,9 @@ func (s *State) changePresence(now Moment, from Gateway, c *frame.PresenceChange
 	}
 	s.open, s.usedAt = true, now.Since
 	effects = s.tellPresence(now, effects)
+	effects = s.syncMembers(now, effects)
 	events, why := s.here().change(now, from, c, s.profile.MembersMax, s.past)
+	s.ledger.expectAck(from, c.Req)
 	if len(events) == 0 {
 		return s.settle(now, append(effects, Effect{To: from, Message: &frame.Published{Req: c.Req, Refusal: why}}))
 	}

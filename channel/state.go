@@ -14,6 +14,7 @@ type Settings struct {
 	Meta                  bool          // a metachannel: nobody is told that it is open or occupied, and it is not counted
 	Taps                  Taps          // what a Tap is told of
 	Lifecycle             bool          // the log learns when the channel opens and closes
+	MemberEvents          bool          // the log records which users are present; see memberLedger
 	ClosedWaits           bool          // it learns of closing only when the last counts have been told
 	OccupiedByConnections bool          // any attachment occupies; otherwise only subscribers do
 	Retention             time.Duration // publishes are kept and known again for this long; 0 keeps none
@@ -135,6 +136,7 @@ func (in *Input) opens() (app, name string, ok bool) {
 // replicas.
 type Effect struct {
 	Propose Kind     // 0: send
+	User    string   // of AddMember and RemoveMember
 	Ask     bool     // for leave to open
 	Old     bool     // Message was published before its copy began
 	Gone    bool     // Message is to be removed from the disk
@@ -242,7 +244,7 @@ func (s *State) Counts() frame.Counts { return s.sum }
 
 // Done reports that nothing would be lost if the state were forgotten.
 func (s *State) Done() bool {
-	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0
+	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && s.ledger.idle()
 }
 
 // Wake is when a tick is needed at the latest; 0 is never.
@@ -261,6 +263,9 @@ func (s *State) Wake() time.Duration {
 	} else {
 		if s.phase == delaying && s.asking == nil {
 			sooner(s.vacateAt)
+		}
+		if at := s.ledger.nextRemoval(); at > 0 && s.asking == nil {
+			sooner(at)
 		}
 		if s.rollAt > 0 {
 			sooner(s.rollAt)
@@ -392,6 +397,7 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 	}
 	effects = s.announce(now, effects)
 	effects = s.tellPresence(now, effects)
+	effects = s.reconcileMembers(now, effects)
 	effects = s.propose(now, effects)
 	effects = s.confirm(now, effects)
 	return s.tell(now, effects)
@@ -399,7 +405,7 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 
 // due reports that something would be said or proposed now if there were a lease.
 func (s *State) due(now Moment) bool {
-	return s.owed > 0 || s.watched > 0 || s.past.ripe() || s.present.due(now) ||
+	return s.owed > 0 || s.watched > 0 || s.past.ripe() || s.present.due(now) || s.membersDue(now) ||
 		s.life == unsaid && s.open && s.profile.Lifecycle || s.life == said && !s.open ||
 		s.phase == vacant && s.isHeld() || s.phase == delaying && now.Since >= s.vacateAt
 }
@@ -464,6 +470,11 @@ func (s *State) announce(now Moment, effects []Effect) []Effect {
 
 func (s *State) committed(done Kind) {
 	switch done {
+	case AddMember:
+		s.ledger.committed++
+		return
+	case RemoveMember:
+		return
 	case Open:
 		s.life = said
 		return
@@ -615,6 +626,7 @@ func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway
 	d.App, d.Name, d.Serial, d.Prev, d.TimeMs = s.app, s.name, s.last.serial(s.profile.Series), prev, now.UnixMs
 	if d.Presence != nil {
 		nameEvents(d, s.last.ms())
+		effects = s.recordMembers(now, d.Presence, effects)
 	}
 	live := d
 	switch {

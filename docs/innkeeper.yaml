@@ -125,6 +125,8 @@ apps:
 
   # Record when channels open and close, for subscribers of [meta]channel.lifecycle. A rule with the source channel.lifecycle also enables this.
   lifecycle: false
+  # Record which users are present on each channel, for GET /members and GET /events. A rule with the source channel.members also enables this.
+  member_events: false
 
   # Rules deliver events to targets (docs/webhooks.md). A rule that is added to this file starts with the oldest retained event.
   rules:

@@ -165,7 +165,7 @@ func TestGoldenLater(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, want := fmt.Sprint(allEvents(s)[last-2:]), "[{6 01234567-6 app text limit.exceeded 1700000300000 0 0} {7 01234567-7 other text limit.exceeded 1700000300000 0 0}]"; got != want {
+	if got, want := fmt.Sprint(allEvents(s)[last-2:]), "[{6 01234567-6 app text limit.exceeded 1700000300000 0 0 } {7 01234567-7 other text limit.exceeded 1700000300000 0 0 }]"; got != want {
 		t.Errorf("events are %s", got)
 	}
 	was := uint64(1)
@@ -216,8 +216,8 @@ func TestGoldenOpen(t *testing.T) {
 	if _, _, err := s.apply(golden(t, filepath.Join("commands", "records-open"), records)); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(allEvents(s)[3:]), "[{6 01234567-6 app chan opened 1700000000200 0 0} "+
-		"{7 01234567-7 app chän opened 1700000000201 0 0} {8 01234567-8 app chan closed 1700000060000 6 1700000000200}]"; got != want {
+	if got, want := fmt.Sprint(allEvents(s)[3:]), "[{6 01234567-6 app chan opened 1700000000200 0 0 } "+
+		"{7 01234567-7 app chän opened 1700000000201 0 0 } {8 01234567-8 app chan closed 1700000060000 6 1700000000200 }]"; got != want {
 		t.Errorf("events are %s", got)
 	}
 	b := golden(t, "snapshot-open", snapshotBytes(t, s))

@@ -25,6 +25,7 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/compat"
+	"innkeeper/cmd/node/memberevents"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/ably/rest"
@@ -70,6 +71,9 @@ type boot struct {
 	applied    *applied.Keeper
 	members    *membership
 	levelGate  *compat.Gate
+
+	memberEvents *memberevents.Switch
+
 	meter      *recorder.Recorder
 	requests   func() map[string]rest.Requests // of the REST API
 	limits     *enforcer.Enforcer
@@ -150,11 +154,13 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	fresh := !b.store.HasState()
 	b.newFeatures(static)
 	b.newRules()
+	b.memberEvents = b.newMemberEvents()
 	b.newChannels()
 	if b.dispatcher, err = b.newDispatcher(); err != nil {
 		b.close()
 		return nil, err
 	}
+	b.memberEvents.Refresh()
 	b.overview = b.newOverview()
 	b.audit = audit.New(audit.Config{Log: partitionLog{b.store}, Node: n.disk.NodeID(), Stale: b.stale, Now: b.clock.Now, Logger: b.log})
 	if planted != nil {
@@ -178,6 +184,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	b.waiting.Go(func() { b.followConfig(life, cfg) })
 	b.waiting.Go(func() { b.applied.Run(life) })
 	b.waiting.Go(func() { b.levelGate.Run(life, b.store, b.usage, b.log) })
+	b.waiting.Go(func() { b.memberEvents.Run(life) })
 	b.waiting.Go(func() { b.meter.Run(life) })
 	b.waiting.Go(func() { b.limits.Run(life) })
 	b.waiting.Go(func() { b.overview.Run(life) })
@@ -265,10 +272,10 @@ func (b *boot) newChannels() {
 	b.hops = hops.New(n.tracer)
 	log := joined[channel.Log](n.opts.joints.log, obligations{b.store})
 	b.host = channel.NewHost(channel.HostConfig{
-		Tap: b.taps, Clock: b.clock,
+		Tap: b.taps, Clock: b.clock, Members: b.store.ChannelMembers,
 		Log: b.hops.Log(log), Gateways: b.hops.Gateways(&gateways{b, self}), Hosts: hosts{b}, Self: self, Lease: lease{b.cluster},
 		Archive: b.archive(), Records: b.replicas, Replicas: *c.Channels.Replicas,
-		Settings: func(app, name string) channel.Settings { return (*b.settings.Load())(app, name) }, Admission: openings{b.limits, n.opts.Resources}, Room: b.room, Partitions: c.Cluster.Partitions,
+		Settings: b.settingsOfChannel, Admission: openings{b.limits, n.opts.Resources}, Room: b.room, Partitions: c.Cluster.Partitions,
 		RestartGraceUntil: b.graceEnd, Series: b.id, Logger: b.log, Turns: &b.turns,
 	})
 	b.registrar = b.hops.Owner(joined[registrar](n.opts.joints.registrar, b.host))

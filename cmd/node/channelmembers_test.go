@@ -28,7 +28,11 @@ func (r *running) enterAs(user, channel string) *client {
 	c.send(wire.AppendAttach(nil, c.format, &wire.Attach{Channel: channel, Flags: wire.ModePresence}))
 	c.expect(wire.ActionAttached)
 	c.send(wire.AppendClientPresence(nil, c.format, channel, 0, frame.Member{Action: frame.Enter, ClientID: user}))
-	c.expect(wire.ActionAck)
+	for pm := c.next(); pm.Action != wire.ActionAck; pm = c.next() {
+		if pm.Action != wire.ActionPresence && pm.Action != wire.ActionSync {
+			r.t.Fatalf("got %v (%v), want an acknowledgment", pm.Action, pm.Error)
+		}
+	}
 	return c
 }
 

@@ -130,6 +130,7 @@ func (b *boot) clientHandler() http.Handler {
 	b.requests = api.Requests
 	p := pull.New(pull.Config{
 		Source:    pullSource{eventLog{b.store}, b.standing},
+		Members:   b.memberEvents,
 		Authorize: func(r *http.Request) (string, func() bool, error) { return mayRead(api, b.keys, r) },
 		Rule:      b.dispatcher.Wants,
 		Watch:     b.watch,
@@ -152,6 +153,8 @@ func (b *boot) clientHandler() http.Handler {
 			p.Events(w, r)
 		case r.URL.Path == "/occupied":
 			p.Occupied(w, r)
+		case r.URL.Path == "/members":
+			p.Members(w, r)
 		case eventstream.Serves(r.URL.Path):
 			stream(w, r)
 		default:

@@ -73,7 +73,10 @@ func (b *boot) newAuthority(static []auth.Key) *authority.Authority {
 		},
 		LimitNewApp: func(ctx context.Context, app string) error { return b.limits.LimitNewApp(ctx, app) },
 		UnlimitApp:  func(ctx context.Context, app string) error { return b.limits.UnlimitApp(ctx, app) },
-		Gateway:     func() authority.Gateway { return b.gateway.Channels() }, Changed: func(before, now map[string]auth.App) { b.rules.Apply(before, now) },
+		Gateway:     func() authority.Gateway { return b.gateway.Channels() }, Changed: func(before, now map[string]auth.App) {
+			b.rules.Apply(before, now)
+			b.memberEvents.Refresh()
+		},
 	})
 }
 
@@ -130,6 +133,6 @@ func (b *boot) newControl() *provision.Service {
 	return provision.New(provision.Config{
 		Log: partitionLog{b.store}, Apps: b.authority, Limits: b.limits, Stats: b.meter, Schema: s, Configured: s.Configured(), Adopts: b.adopts.Load(),
 		Spread: b.spread, Clock: b.clock, Node: b.node.disk.NodeID(), Cluster: func() string { return b.store.View().ClusterID },
-		Occupied: b.store.HasOccupied, Logger: b.log,
+		Occupied: func(app string) bool { return b.store.HasOccupied(app) || b.store.HasChannelMembers(app) }, Logger: b.log,
 	})
 }

@@ -197,7 +197,7 @@ func (o obligations) Opened(part uint32, yield func(channel.Held) bool) {
 
 // Propose implements channel.Log.
 func (o obligations) Propose(part uint32, epoch uint64, t channel.Transition, done func(error)) {
-	o.store.Propose(part, epoch, raftstore.Transition{Kind: kindInLog[t.Kind], App: t.App, Name: t.Name, TimeMs: t.TimeMs}, done)
+	o.store.Propose(part, epoch, raftstore.Transition{Kind: kindInLog[t.Kind], App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
 }
 
 // The words of three rooms for one thing.
@@ -205,11 +205,13 @@ var (
 	kindInLog = [...]raftstore.Kind{
 		channel.Occupy: raftstore.Occupied, channel.Vacate: raftstore.Vacated,
 		channel.Open: raftstore.Opened, channel.Close: raftstore.Closed,
+		channel.AddMember: raftstore.MemberAdded, channel.RemoveMember: raftstore.MemberRemoved,
 	}
 	kindOut = [...]dispatch.Kind{
 		raftstore.Occupied: dispatch.Occupied, raftstore.Vacated: dispatch.Vacated,
 		raftstore.Opened: dispatch.Opened, raftstore.Closed: dispatch.Closed,
 		raftstore.LimitNear: dispatch.LimitNear, raftstore.LimitOver: dispatch.LimitOver,
+		raftstore.MemberAdded: dispatch.MemberAdded, raftstore.MemberRemoved: dispatch.MemberRemoved,
 	}
 )
 
@@ -250,7 +252,7 @@ func eventsOf(evs []raftstore.Event) []dispatch.Event {
 	}
 	events := make([]dispatch.Event, len(evs))
 	for i, e := range evs {
-		events[i] = dispatch.Event{Seq: e.Seq, ID: e.ID, App: e.App, Channel: e.Channel, Kind: kindOut[e.Kind], TimeMs: e.TimeMs, Ends: e.Ends}
+		events[i] = dispatch.Event{Seq: e.Seq, ID: e.ID, App: e.App, Channel: e.Channel, Kind: kindOut[e.Kind], TimeMs: e.TimeMs, Ends: e.Ends, User: e.User}
 		if e.Kind == raftstore.LimitNear || e.Kind == raftstore.LimitOver {
 			events[i].Channel, events[i].Limit = "", e.Channel
 		}

@@ -612,6 +612,74 @@ paths:
                     description: Cursor of the next page. Absent on the last page.
         default:
           $ref: '#/components/responses/Error'
+  /members:
+    get:
+      operationId: listMembers
+      summary: List the users on all channels as of one seq
+      description: Requires member events to be enabled for the app.
+      parameters:
+      - name: prefix
+        in: query
+        description: Include only names with this prefix.
+        schema:
+          type: string
+      - name: channel
+        in: query
+        description: Include only this channel.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: Page size.
+        schema:
+          type: integer
+      - name: cursor
+        in: query
+        description: The next value of the previous page.
+        schema:
+          type: string
+      - name: consistency
+        in: query
+        description: leader includes everything committed before the request. stale allows an isolated node to respond.
+        schema:
+          type: string
+          enum:
+          - leader
+          - stale
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                - as_of
+                - members
+                properties:
+                  as_of:
+                    type: integer
+                    description: The seq for which all pages are exact.
+                  members:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        channel:
+                          type: string
+                        user:
+                          type: string
+                        since_ms:
+                          type: integer
+                        seq:
+                          type: integer
+                  next:
+                    type: string
+                    description: Cursor of the next page. Absent on the last page.
+        '400':
+          $ref: '#/components/responses/Error'
+        default:
+          $ref: '#/components/responses/Error'
   /events:
     get:
       operationId: getEvents

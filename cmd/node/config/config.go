@@ -69,11 +69,12 @@ type App struct {
 	Account string `koanf:"account" help:"Account that the app belongs to. The apps of an account share limits and usage statistics. Default: default." example:"acme" reload:"yes"`
 	// Lifecycle has the log know when channels open and close, for [meta]channel.lifecycle. A rule with the source
 	// channel.lifecycle does it too.
-	Lifecycle  bool        `koanf:"lifecycle" help:"Record when channels open and close, for subscribers of [meta]channel.lifecycle. A rule with the source channel.lifecycle also enables this." reload:"yes"`
-	Keys       []Key       `koanf:"keys"`
-	Issuers    []Issuer    `koanf:"issuers"`
-	Namespaces []Namespace `koanf:"namespaces"`
-	Rules      []Rule      `koanf:"rules"`
+	Lifecycle    bool        `koanf:"lifecycle" help:"Record when channels open and close, for subscribers of [meta]channel.lifecycle. A rule with the source channel.lifecycle also enables this." reload:"yes"`
+	MemberEvents bool        `koanf:"member_events" help:"Record which users are present on each channel, for GET /members and GET /events. A rule with the source channel.members also enables this." reload:"yes"`
+	Keys         []Key       `koanf:"keys"`
+	Issuers      []Issuer    `koanf:"issuers"`
+	Namespaces   []Namespace `koanf:"namespaces"`
+	Rules        []Rule      `koanf:"rules"`
 }
 
 // Key is "appId.keyId:secret" and what it may do: resource → operations. Without a capability it may do everything on
@@ -118,7 +119,7 @@ type Namespace struct {
 // Rule sends events to a target.
 type Rule struct {
 	ID       string `koanf:"id" help:"Rule ID. Delivery progress is stored under this ID, so renaming a rule creates a new one." example:"state" reload:"yes"`
-	Source   string `koanf:"source" help:"Events to deliver: channel.state, channel.lifecycle, channel.message, channel.presence, channel.occupancy or limits." example:"channel.state" reload:"yes"`
+	Source   string `koanf:"source" help:"Events to deliver: channel.state, channel.lifecycle, channel.message, channel.presence, channel.occupancy, channel.members or limits." example:"channel.state" reload:"yes"`
 	Channels string `koanf:"channels" help:"Channels to include: an RE2 regular expression, or {glob: \"chat:*\"} with the same syntax as in capabilities. Default: all channels." example:"\"^chat:\"" reload:"yes"`
 	Target   Target `koanf:"target"`
 }

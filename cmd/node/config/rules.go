@@ -10,7 +10,7 @@ import (
 )
 
 // sources are what a rule can listen to.
-var sources = []string{"channel.state", "channel.lifecycle", "channel.message", "channel.presence", "channel.occupancy", "limits"}
+var sources = []string{"channel.state", "channel.lifecycle", "channel.message", "channel.presence", "channel.occupancy", "channel.members", "limits"}
 
 func (c checker) rules(at string, app *App) {
 	seen := map[string]int{}
@@ -55,8 +55,8 @@ func (c checker) form(at string, app *App, rule *Rule) {
 	switch state := rule.Source == "channel.state"; {
 	case t.Format == "ably" && state:
 		c.bad(at+".format", "ably does not support the source channel.state; write innkeeper or centrifugo, or take the source channel.lifecycle")
-	case t.Format == "ably" && rule.Source == dispatch.SourceLimits:
-		c.bad(at+".format", "ably does not support the source limits; write innkeeper")
+	case t.Format == "ably" && (rule.Source == dispatch.SourceLimits || rule.Source == dispatch.SourceChannelMembers):
+		c.bad(at+".format", "ably does not support the source %s; write innkeeper", rule.Source)
 	case t.Format != "ably" && dispatch.IsTap(rule.Source):
 		c.bad(at+".format", "the source %s has the format ably only; write format: ably", rule.Source)
 	case t.Format == "centrifugo" && !state:

@@ -4,7 +4,7 @@ import { path } from '../control.js';
 import { el, name, visible } from '../dom.js';
 import { link } from '../router.js';
 
-const sources = { 'channel.state': 'occupied and vacated', 'channel.lifecycle': 'opened and closed', 'channel.message': 'messages', 'channel.presence': 'presence', 'channel.occupancy': 'occupancy', limits: 'limits met' };
+const sources = { 'channel.state': 'occupied and vacated', 'channel.lifecycle': 'opened and closed', 'channel.message': 'messages', 'channel.presence': 'presence', 'channel.members': 'members added and removed', 'channel.occupancy': 'occupancy', limits: 'limits met' };
 
 export const rules = (app) => collection({
   where: path('apps', app, 'rules'), one: 'rule',
