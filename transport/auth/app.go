@@ -31,6 +31,8 @@ type App struct {
 	Namespaces []Namespace     `json:"namespaces"`
 	Channels   json.RawMessage `json:"channels,omitempty"` // fixtures, as they were given: an array
 	Limits     json.RawMessage `json:"limits,omitempty"`   // as they were given
+
+	Dialects map[string]json.RawMessage `json:"dialects,omitempty"` // the sections of further client protocols, by name
 }
 
 // AppKey is a key of a provisioned app.

@@ -155,6 +155,8 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 		d.items(path, v, out)
 	case reflect.Map:
 		d.mapping(path, v, out)
+	case reflect.Interface:
+		d.freeForm(path, v, out)
 	case reflect.String:
 		if s, ok := v.(string); ok {
 			if slices.Contains(caseless, withoutIndexes(path)) {

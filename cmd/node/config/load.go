@@ -42,7 +42,7 @@ const (
 )
 
 // ofCommands are variables that are no settings.
-var ofCommands = []string{FileEnv, TokenEnv, TokenEnv + FileSuffix, CAEnv, ClientCertEnv, ClientKeyEnv,
+var ofCommands = []string{FileEnv, CentrifugoFileEnv, TokenEnv, TokenEnv + FileSuffix, CAEnv, ClientCertEnv, ClientKeyEnv,
 	ContextEnv, URLEnv, KeyEnv, KeyEnv + FileSuffix, AdminEnv, JSONEnv}
 
 // FileSuffix ends the name of a variable that names a file with the value.
@@ -62,20 +62,12 @@ func LoadWarned(path string, environ []string, flags map[string]string) (cfg Con
 	if err != nil {
 		return Config{}, nil, err
 	}
-	return parse(path, text, environ, flags)
+	return parse(nil, path, text, environ, flags)
 }
 
 // Start is Generate and LoadWarned. It reads the file once, so that it may be a pipe.
 func Start(path string, environ []string, flags map[string]string) (cfg Config, made []Generated, warnings []Problem, err error) {
-	text, err := readConfig(path)
-	if err != nil {
-		return Config{}, nil, nil, err
-	}
-	if made, err = generate(text, environ); err != nil {
-		return Config{}, nil, nil, err
-	}
-	cfg, warnings, err = parse(path, text, environ, flags)
-	return cfg, made, warnings, err
+	return StartOver(nil, path, environ, flags)
 }
 
 // readConfig reads a configuration file; the path "" is none.
@@ -104,7 +96,7 @@ func (t textOf) ReadBytes() ([]byte, error) { return t, nil }
 func (textOf) Read() (map[string]any, error) { return nil, errors.ErrUnsupported }
 
 // parse is LoadWarned of a file that was read.
-func parse(path string, text []byte, environ []string, flags map[string]string) (cfg Config, warnings []Problem, err error) {
+func parse(base map[string]any, path string, text []byte, environ []string, flags map[string]string) (cfg Config, warnings []Problem, err error) {
 	k := koanf.New(".")
 	if path != "" {
 		fill := &filling{oneDocument: oneDocument{yaml.Parser()}, environ: environ, missing: invent}
@@ -114,6 +106,9 @@ func parse(path string, text []byte, environ []string, flags map[string]string) 
 		if len(k.Raw()) == 0 {
 			return Config{}, nil, fmt.Errorf("configuration %s: holds no settings, as after a copy that failed; write some, such as node: {data_dir: ./data}, or leave the file out", path)
 		}
+	}
+	if err := k.Load(confmap.Provider(base, ""), nil, koanf.WithMergeFunc(underlay)); err != nil {
+		return Config{}, nil, fmt.Errorf("configuration: %w", err)
 	}
 	return merge(k, Default(), path, environ, flags)
 }

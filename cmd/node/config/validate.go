@@ -78,6 +78,7 @@ func (c checker) node() {
 		c.bad("node.name", "%.80q cannot be shown as a name; use up to %d bytes of printable text, such as fra-1", n.Name, maxNodeName)
 	}
 	c.listeners()
+	c.centrifugoListeners()
 	c.advertise("node.cluster_advertise", n.ClusterAdvertise, "node.cluster_listen", n.ClusterListen)
 	c.advertise("node.gossip_advertise", n.GossipAdvertise, "node.gossip_listen", n.GossipListen)
 	c.listenTLS("node.tls", n.TLS.Files())
@@ -281,6 +282,7 @@ func (c checker) apps() {
 		c.rules(at, app)
 	}
 	c.distinctIssuers()
+	c.dialects()
 }
 
 // idForm is what an id may be: it stands in keys, in URLs and in the hash of a channel.
@@ -299,7 +301,7 @@ func (c checker) id(key, id, what string) bool {
 }
 
 func (c checker) keys(at string, app *App) {
-	if len(app.Keys) == 0 {
+	if len(app.Keys) == 0 && !app.HasDialects() {
 		c.warn(at+".keys", "is empty: clients of app %q connect with keys that are made with \"innkeeper keys create\"; a key in this file looks like %q", app.ID, cmp.Or(app.ID, "demo")+".root:a-long-secret")
 	}
 	seen := map[string]int{}

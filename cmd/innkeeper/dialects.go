@@ -1,0 +1,116 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+
+	"go.yaml.in/yaml/v3"
+)
+
+type dialectsCmd struct {
+	List   dialectsListCmd  `cmd:"" help:"List the dialects that are enabled for an app."`
+	Get    dialectGetCmd    `cmd:"" help:"Show the settings of a dialect, without secrets."`
+	Set    dialectSetCmd    `cmd:"" help:"Enable a dialect for an app, or replace its settings."`
+	Delete dialectDeleteCmd `cmd:"" help:"Disable a dialect for an app, and disconnect its clients."`
+}
+
+var dialectColumns = []column{{"DIALECT", "id"}, {definedIn, "kept_in"}}
+
+type dialectsListCmd struct {
+	controlFlags
+	App string `arg:"" help:"App ID."`
+}
+
+func (dialectsListCmd) Help() string { return "Example:\n  innkeeper dialects list shop" }
+
+// Run lists the dialects.
+func (c dialectsListCmd) Run(w world) error {
+	return c.show(w, dialectColumns, http.MethodGet, nil, "apps", c.App, "dialects")
+}
+
+type dialectArgs struct {
+	controlFlags
+	App     string `arg:"" help:"App ID."`
+	Dialect string `arg:"" help:"Name of the dialect: centrifugo or pusher."`
+}
+
+func (a dialectArgs) path() []string { return []string{"apps", a.App, "dialects", a.Dialect} }
+
+type dialectGetCmd struct{ dialectArgs }
+
+func (dialectGetCmd) Help() string { return "Example:\n  innkeeper dialects get shop centrifugo" }
+
+// Run prints the settings as YAML.
+func (c dialectGetCmd) Run(w world) error {
+	body, err := c.steer(w, http.MethodGet, nil, c.path()...)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		_, err := w.stdout.Write(body)
+		return err
+	}
+	var shown struct{ Settings json.RawMessage }
+	var settings any
+	if err := json.Unmarshal(body, &shown); err != nil {
+		return foreign(c.Admin, "admin", err)
+	}
+	if err := yaml.Unmarshal(shown.Settings, &settings); err != nil { // Unlike encoding/json, this keeps integers.
+		return foreign(c.Admin, "admin", err)
+	}
+	return writeYAML(w.stdout, settings)
+}
+
+type dialectSetCmd struct {
+	dialectArgs
+	File string `arg:"" help:"YAML or JSON file with the keys of the dialect's section in a configuration file, or - for standard input."`
+}
+
+func (dialectSetCmd) Help() string {
+	return `The settings take effect on all nodes. A dialect that is defined in the configuration file can be changed only there.
+
+Example:
+  innkeeper dialects set shop centrifugo settings.yaml`
+}
+
+// Run stores the settings.
+func (c dialectSetCmd) Run(w world) error {
+	text, err := readFileOrStdin(w, c.File)
+	if err != nil {
+		return err
+	}
+	var settings map[string]any
+	if err := yaml.Unmarshal(text, &settings); err != nil || settings == nil {
+		return fmt.Errorf("%s is not a YAML or JSON object; it must hold the keys below apps[].%s", c.File, c.Dialect)
+	}
+	return c.show(w, dialectColumns, http.MethodPut, settings, c.path()...)
+}
+
+type dialectDeleteCmd struct{ dialectArgs }
+
+func (dialectDeleteCmd) Help() string { return "Example:\n  innkeeper dialects delete shop centrifugo" }
+
+// Run removes the settings.
+func (c dialectDeleteCmd) Run(w world) error {
+	_, err := c.steer(w, http.MethodDelete, nil, c.path()...)
+	return err
+}
+
+func readFileOrStdin(w world, path string) ([]byte, error) {
+	if path == "-" && w.stdin != nil {
+		return io.ReadAll(w.stdin)
+	}
+	return os.ReadFile(path)
+}
+
+func writeYAML(out io.Writer, v any) error {
+	encoder := yaml.NewEncoder(out)
+	encoder.SetIndent(2)
+	if err := encoder.Encode(v); err != nil {
+		return err
+	}
+	return encoder.Close()
+}

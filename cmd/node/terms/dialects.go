@@ -1,0 +1,97 @@
+package terms
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/control"
+)
+
+// DialectApp is an app with the dialect sections that are in effect. A section in a file takes precedence over one that was set through
+// the control API. An app that is not in a file has only its ID and those sections.
+type DialectApp struct {
+	config.App
+	Disabled, Deleting bool
+}
+
+// DialectApps combines the apps of the configuration with those in the partition log. It omits the sections that it cannot decode, and
+// reports them in the error.
+func DialectApps(file []config.App, stored map[string]auth.App) (apps []DialectApp, err error) {
+	for _, app := range file {
+		apps = append(apps, DialectApp{App: app})
+	}
+	for _, id := range slices.Sorted(maps.Keys(stored)) {
+		i := slices.IndexFunc(file, func(app config.App) bool { return app.ID == id })
+		if i < 0 {
+			i, apps = len(apps), append(apps, DialectApp{App: config.App{ID: id}})
+		}
+		app := &apps[i]
+		app.Disabled, app.Deleting = stored[id].Disabled, stored[id].Deleting
+		for name, record := range stored[id].Dialects {
+			if !app.HasDialect(name) {
+				err = errors.Join(err, setDialect(&app.App, name, record))
+			}
+		}
+	}
+	return apps, err
+}
+
+func setDialect(app *config.App, name string, record json.RawMessage) error {
+	var section map[string]any
+	if err := json.Unmarshal(record, &section); err != nil {
+		return fmt.Errorf("app %s: %s: %w", app.ID, name, err)
+	}
+	next := *app
+	if problems := next.SetDialect(name, section); len(problems) > 0 {
+		return fmt.Errorf("app %s: %s: %s", app.ID, name, problems[0])
+	}
+	*app = next
+	return nil
+}
+
+// DialectSchema validates the dialect sections that operators set through the control API. It implements provision.DialectSchema.
+type DialectSchema struct {
+	File   []config.App
+	Stored func() map[string]auth.App
+}
+
+// Names lists the dialects.
+func (DialectSchema) Names() []string { return config.Dialects() }
+
+// InFile returns the section that the configuration defines, without its secrets, or nil.
+func (s DialectSchema) InFile(app, name string) map[string]any {
+	for i := range s.File {
+		if s.File[i].ID == app {
+			return s.File[i].ShowDialect(name)
+		}
+	}
+	return nil
+}
+
+// Show returns a stored section without its secrets.
+func (DialectSchema) Show(name string, record json.RawMessage) (map[string]any, error) {
+	var app config.App
+	err := setDialect(&app, name, record)
+	return app.ShowDialect(name), err
+}
+
+// Check validates a section, including conflicts with the other apps.
+func (s DialectSchema) Check(id, name string, section map[string]any) []control.Problem {
+	app := config.App{ID: id}
+	if problems := app.SetDialect(name, section); len(problems) > 0 {
+		return Problems(problems)
+	}
+	all, _ := DialectApps(s.File, s.Stored()) // A section that cannot be decoded is not served, so it conflicts with nothing.
+	var others []config.App
+	for _, other := range all {
+		if other.ID != id {
+			others = append(others, other.App)
+		}
+	}
+	return Problems(config.CheckDialect(app, others, name))
+}
