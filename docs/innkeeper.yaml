@@ -61,6 +61,14 @@ node:
   # cluster_advertise: 10.0.0.1:7900
   # gossip_advertise: 10.0.0.1:7910
 
+  # Separate listeners for Centrifugo's server API (docs/migrate/centrifugo.md). With api_listen, the client listener serves the HTTP API
+  # only for apps with http_api.external. client_ca_file makes a client certificate mandatory.
+  # centrifugo:
+  #   api_listen: 127.0.0.1:9000
+  #   api_tls: {cert_file: api.crt, key_file: api.key, client_ca_file: backends.crt}
+  #   grpc_listen: 127.0.0.1:10000
+  #   grpc_tls: {cert_file: api.crt, key_file: api.key, client_ca_file: backends.crt}
+
   # Gossip addresses of the nodes to join. All nodes can use the same list, even though it includes themselves.
   # join: ["10.0.0.1:7910", "10.0.0.2:7910", "10.0.0.3:7910"]
 
@@ -127,6 +135,14 @@ apps:
   lifecycle: false
   # Record which users are present on each channel, for GET /members and GET /events. A rule with the source channel.members also enables this.
   member_events: false
+
+  # Serve this app to Centrifugo clients and backends. The keys are those of Centrifugo v6, plus hosts and path_prefix, which select the
+  # app if there are several. "innkeeper config import centrifugo config.json" writes this section.
+  # centrifugo:
+  #   hosts: [chat.example.com]
+  #   http_api: {key: change-me}
+  #   client: {token: {hmac_secret_key: change-me}, allowed_origins: ["https://example.com"]}
+  #   channel: {namespaces: [{name: chat, presence: true}]}
 
   # Rules deliver events to targets (docs/webhooks.md). A rule that is added to this file starts with the oldest retained event.
   rules:

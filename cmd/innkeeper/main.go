@@ -60,6 +60,7 @@ type commands struct {
 	Keys       keysCmd       `cmd:"" group:"manage" help:"Manage API keys."`
 	Namespaces namespacesCmd `cmd:"" group:"manage" help:"Manage namespaces."`
 	Rules      rulesCmd      `cmd:"" group:"manage" help:"Manage the rules that deliver events to targets."`
+	Dialects   dialectsCmd   `cmd:"" group:"manage" help:"Manage the Centrifugo and Pusher settings of apps."`
 	Limits     limitsCmd     `cmd:"" group:"manage" help:"Manage the limits of apps and accounts."`
 
 	Backup  backupCmd  `cmd:"" group:"operate" help:"Back up a running cluster to a file."`

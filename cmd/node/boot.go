@@ -81,6 +81,7 @@ type boot struct {
 	lifecycle  *rules.Lifecycle
 	overview   *overview.Service
 	peers      *peers.Directory
+	dialects   dialectState
 	audit      *audit.Trail
 	orderer    *issuance.Orderer // nil without ACME
 	perAddress *peraddress.Limiter
@@ -156,6 +157,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	b.newRules()
 	b.memberEvents = b.newMemberEvents()
 	b.newChannels()
+	b.applyDialects()
 	if b.dispatcher, err = b.newDispatcher(); err != nil {
 		b.close()
 		return nil, err

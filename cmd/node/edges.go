@@ -258,6 +258,7 @@ func (b *boot) adminHandler() http.Handler {
 	access.Trusted = b.node.opts.TrustAdmin || b.node.cfg.Node.AdminTLS.ClientCAFile != ""
 	ops := b.newControl().Ops()
 	maps.Copy(ops, b.configurationOps())
+	maps.Copy(ops, b.dialectOps())
 	for id, op := range ops {
 		ops[id] = b.whenKnown(op)
 	}

@@ -74,6 +74,9 @@ func (b *boot) newAuthority(static []auth.Key) *authority.Authority {
 		LimitNewApp: func(ctx context.Context, app string) error { return b.limits.LimitNewApp(ctx, app) },
 		UnlimitApp:  func(ctx context.Context, app string) error { return b.limits.UnlimitApp(ctx, app) },
 		Gateway:     func() authority.Gateway { return b.gateway.Channels() }, Changed: func(before, now map[string]auth.App) {
+			if b.applyDialects() {
+				b.settingsChanged()
+			}
 			b.rules.Apply(before, now)
 			b.memberEvents.Refresh()
 		},

@@ -67,6 +67,8 @@ var gated = map[string]struct {
 	"field:namespaces.persisted":          {raftstore.Level2, runtimeNamespace(auth.Namespace{Persisted: true})},
 	"field:namespaces.persistLast":        {raftstore.Level2, runtimeNamespace(auth.Namespace{PersistLast: true})},
 	"setting:member_events":               {raftstore.Level3, Usage{MemberEvents: true}},
+	"setting:centrifugo":                  {raftstore.Level3, Usage{Apps: []config.App{{Centrifugo: map[string]any{}}}}},
+	"field:dialects":                      {raftstore.Level3, Usage{RuntimeApps: map[string]auth.App{"shop": {Dialects: map[string]json.RawMessage{"centrifugo": []byte("{}")}}}}},
 	"table:configuration":                 {raftstore.Level2, Usage{Applied: &applied.Apps{By: "deploy"}}},
 }
 

@@ -40,6 +40,8 @@ type Feature struct {
 var features = []Feature{
 	// An older node stops at a member event in the partition log.
 	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
+	// An older node does not serve the dialect, and cannot decode applied apps that have its section.
+	{"apps with the settings of a dialect", raftstore.Level3, usesDialects},
 	// An older owner or replica keeps messages in memory only, and acknowledges them all the same.
 	{"namespaces with persist", raftstore.Level2, usesPersist},
 	// An older node uses its own file, so it would accept keys that were removed.
@@ -54,6 +56,15 @@ func Required(u Usage) (Feature, bool) {
 		}
 	}
 	return Feature{}, false
+}
+
+func usesDialects(u Usage) bool {
+	for _, app := range u.RuntimeApps {
+		if len(app.Dialects) > 0 {
+			return true
+		}
+	}
+	return slices.ContainsFunc(u.Apps, func(app config.App) bool { return app.HasDialects() })
 }
 
 func usesPersist(u Usage) bool {

@@ -39,6 +39,8 @@ type Node struct {
 	// What other nodes are told instead of the listen addresses; needed when those are 0.0.0.0.
 	ClusterAdvertise string `koanf:"cluster_advertise" help:"Address that other nodes use to reach cluster_listen. Required if that is 0.0.0.0 or behind NAT." example:"10.0.0.1:7900"`
 	GossipAdvertise  string `koanf:"gossip_advertise" help:"Address that other nodes use to reach gossip_listen. Required if that is 0.0.0.0 or behind NAT." example:"10.0.0.1:7910"`
+
+	Centrifugo CentrifugoListeners `koanf:"centrifugo"`
 }
 
 // ListenTLS has the client listener speak TLS. Files are PEM, and are read again when they change.
@@ -75,6 +77,8 @@ type App struct {
 	Issuers      []Issuer    `koanf:"issuers"`
 	Namespaces   []Namespace `koanf:"namespaces"`
 	Rules        []Rule      `koanf:"rules"`
+
+	Centrifugo map[string]any `koanf:"centrifugo" help:"Serve the app to Centrifugo clients and backends. The keys are those of Centrifugo v6, plus hosts and path_prefix, which select the app. innkeeper config import centrifugo writes this section." example:"{http_api: {key: change-me}, client: {token: {hmac_secret_key: change-me}}}" reload:"yes"`
 }
 
 // Key is "appId.keyId:secret" and what it may do: resource → operations. Without a capability it may do everything on

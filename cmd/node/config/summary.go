@@ -77,7 +77,8 @@ func (a *App) parts() []part {
 	if a.Lifecycle {
 		about = append(about, "lifecycle")
 	}
-	list := []part{{"app " + a.ID, strings.Join(about, "  "), self}}
+	dialects := self.dialectParts()
+	list := append([]part{{"app " + a.ID, strings.Join(about, "  "), self}}, dialects...)
 	for _, k := range a.Keys {
 		name, _, _ := strings.Cut(k.Key, ":")
 		about := []string{}

@@ -82,16 +82,28 @@ func (DialectSchema) Show(name string, record json.RawMessage) (map[string]any, 
 
 // Check validates a section, including conflicts with the other apps.
 func (s DialectSchema) Check(id, name string, section map[string]any) []control.Problem {
+	stored := s.Stored()
+	all, _ := DialectApps(s.File, stored) // A section that cannot be decoded is not served, so it conflicts with nothing.
 	app := config.App{ID: id}
-	if problems := app.SetDialect(name, section); len(problems) > 0 {
-		return Problems(problems)
-	}
-	all, _ := DialectApps(s.File, s.Stored()) // A section that cannot be decoded is not served, so it conflicts with nothing.
 	var others []config.App
 	for _, other := range all {
-		if other.ID != id {
+		if other.ID == id {
+			app = other.App
+		} else {
 			others = append(others, other.App)
 		}
+	}
+	for _, n := range stored[id].Namespaces {
+		app.Namespaces = append(slices.Clip(app.Namespaces), config.Namespace{ID: n.ID})
+	}
+	for _, k := range stored[id].Keys {
+		key := config.Key{Key: id + "." + k.ID + ":" + k.Secret}
+		if json.Unmarshal([]byte(k.Capability), &key.Capability) == nil {
+			app.Keys = append(slices.Clip(app.Keys), key)
+		}
+	}
+	if problems := app.SetDialect(name, section); len(problems) > 0 {
+		return Problems(problems)
 	}
 	return Problems(config.CheckDialect(app, others, name))
 }
