@@ -44,6 +44,7 @@ type sea struct {
 	lossy    bool               // somebody may be told of lost continuity
 	replicas int                // beside the owner's
 	lasting  bool               // messages are on disk, and power fails everywhere at once
+	offsets  *offsetChecker     // nil unless the channel has a stream
 }
 
 // ship is one node: a host and a gateway that listens to one channel and publishes to it.
@@ -181,6 +182,10 @@ func (w *sea) boot(s *ship) *ship {
 		archive = s.disk
 		settings.Retention, settings.Known, settings.Persist = 7*time.Second, 3*time.Minute, Persist{Age: time.Hour}
 	}
+	if w.offsets != nil {
+		settings.Stream, settings.Retention = seaStream, 7*time.Second
+		settings.Known = 3 * time.Minute
+	}
 	s.host = NewHost(HostConfig{
 		Archive: archive,
 		Log:     w.log, Gateways: s, Hosts: s, Records: w.log, Replicas: w.replicas, Self: s.id, Lease: &s.lease, Partitions: len(w.table.Slots), Series: s.id.Boot, Workers: 2,
@@ -259,7 +264,7 @@ func (s *ship) say() {
 	if e := s.sea.edit(); e != nil {
 		p.Messages[0] = frame.Message{Name: "m", Kind: frame.StringData, Data: []byte{'x'}, ClientID: "c", Edit: e}
 	}
-	if s.sea.lasting { // ids of connections are known for longer than messages are in memory
+	if s.sea.lasting || s.sea.offsets != nil { // ids of connections are known for longer than messages are in memory
 		p.ConnID, p.MsgSerial = s.id.Boot, frame.NoSerial
 	}
 	s.asked = append(s.asked, p)
@@ -280,6 +285,7 @@ func (s *ship) told(from *ship, epoch uint64, m frame.ToGateway) {
 	if s.sunk || epoch != s.epoch || from != s.owner {
 		return
 	}
+	s.sea.offsets.see(m)
 	switch m := m.(type) {
 	case *frame.Registered:
 		if m.Lost {
@@ -307,7 +313,8 @@ func (s *ship) told(from *ship, epoch uint64, m frame.ToGateway) {
 			s.later(s.mend)
 			return
 		}
-		if !m.Complete {
+		// With the short retention of these streams, a new owner without a disk cannot confirm that an idle channel was silent.
+		if !m.Complete && (s.sea.offsets == nil || s.sea.lasting) {
 			s.sea.Errorf("%v: nothing is known behind %s", s.id, s.serial)
 		}
 		for _, d := range m.Deliveries {
@@ -375,7 +382,9 @@ func (s *ship) mend() {
 
 func (s *ship) hear(d *frame.Delivery) {
 	s.serial = d.Serial
-	s.log = append(s.log, d.ID)
+	if d.ID != "" { // otherwise it only begins an epoch
+		s.log = append(s.log, d.ID)
+	}
 }
 
 func (w *sea) ack(id, serial string) {
@@ -391,7 +400,7 @@ func (w *sea) ack(id, serial string) {
 func (w *sea) edit() *frame.Edit {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.created) == 0 || w.rnd.IntN(2) == 0 {
+	if len(w.created) == 0 || w.offsets != nil || w.rnd.IntN(2) == 0 {
 		return nil
 	}
 	e := &frame.Edit{Action: frame.MessageAppend, Serial: w.created[max(0, len(w.created)-1-w.rnd.IntN(5))]}
@@ -773,6 +782,7 @@ func (w *sea) judgeDisk() {
 func (w *sea) rest() {
 	w.settled()
 	w.judgeChanges()
+	w.judgeStream()
 	if w.lasting {
 		w.judgeDisk()
 	}
@@ -836,10 +846,13 @@ func playSeas(t *testing.T, lasting bool) {
 	}
 }
 
-func playSea(t *testing.T, seed uint64, lasting bool) {
+func playSea(t *testing.T, seed uint64, lasting bool, options ...func(*sea)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &sea{T: t, lasting: lasting, rnd: rand.New(rand.NewPCG(seed, 11)), links: map[[2]string]*simLink{}, acked: map[string]string{}, changed: map[string]int{}, replicas: 1 + int(seed%2), table: ring.Table{Slots: make([]ring.Slot, 1)}}
 		w.log = newFakeLog(t, time.Millisecond)
+		for _, apply := range options {
+			apply(w)
+		}
 		for range 2 + w.replicas {
 			w.launch().founder = true
 		}

@@ -142,6 +142,14 @@ func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
 		effects = s.copyPresence(to, effects)
 	}
 	if s.past != nil {
+		bytes := 0
+		for d := range s.past.retained(in.Copied) {
+			if bytes >= replication.BatchBytes {
+				return effects
+			}
+			bytes += deliverySize(d)
+			effects = append(effects, Effect{Copy: to, Old: true, Message: d})
+		}
 		list := s.past.entries
 		i, _ := slices.BinarySearchFunc(list, in.Copied, func(e entry, after Stamp) int {
 			if after.less(e.stamp) {
@@ -149,7 +157,7 @@ func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
 			}
 			return -1
 		})
-		for bytes := 0; i < len(list); i++ {
+		for ; i < len(list); i++ {
 			if bytes >= replication.BatchBytes {
 				return effects
 			}

@@ -20,6 +20,8 @@ type stored struct {
 	cold   bool              // the last publishes have to be read before anything else
 	loaded bool              // they were, and are not taken in yet
 	recent []*frame.Delivery // these are they
+	stream *storedStream     // read along with them; nil if it was not needed
+	fresh  bool              // the channel has just been activated, and may have to read its stream
 	held   []Input
 	busy   bool          // something is read for the first of held
 	pause  time.Duration // before it is read again; 0 unless that has failed
@@ -132,6 +134,9 @@ func (a *activation) admit(now Moment, batch []Input) (ready []Input, ok bool) {
 	}
 	defer a.mu.Unlock()
 	a.state.expireHistory(now) // the step to come finds what is here now
+	if d.fresh {
+		d.fresh, d.cold = false, d.cold || a.state.streamNeedsDisk(now)
+	}
 	absent := func(in *Input) bool { return in.Page == nil && len(a.state.absent(in.Publish)) > 0 }
 	if !d.cold && !d.loaded && len(d.held) == 0 && !slices.ContainsFunc(batch, func(in Input) bool { return absent(&in) }) {
 		return batch, true
@@ -145,10 +150,18 @@ func (a *activation) admit(now Moment, batch []Input) (ready []Input, ok bool) {
 	case d.cold:
 		d.busy = true
 		known := now.UnixMs - a.state.profile.idRetention().Milliseconds()
+		p, settings, needsStream := a.tenure.partition, &a.state.profile.Settings, a.state.streamNeedsDisk(now)
+		completeSince := func() Stamp { return host.cfg.Archive.CompleteSince(p.of.began, p.id) }
 		var read func()
 		read = func() {
 			list, err := inTurn(&host.readers, func() ([]*frame.Delivery, error) { return readRecent(host.cfg.Archive, a.position(), known) })
-			a.found(err, func() { d.cold, d.loaded, d.recent = false, true, list }, read)
+			var stream *storedStream
+			if err == nil && needsStream {
+				stream, err = inTurn(&host.readers, func() (*storedStream, error) {
+					return readStream(host.cfg.Archive, a.position(), completeSince, settings, now.UnixMs)
+				})
+			}
+			a.found(err, func() { d.cold, d.loaded, d.recent, d.stream = false, true, list, stream }, read)
 		}
 		host.readers.run(read)
 		return nil, false
@@ -292,8 +305,10 @@ func (a *activation) withDisk(now *Moment, to *routes, effects []Effect) []Effec
 		now.Age = max(now.Age, time.Duration(now.UnixMs-since.ms())*time.Millisecond)
 	}
 	if d.loaded {
+		inherited := a.state.stream()
 		effects = a.state.recollect(*now, d.recent, effects)
-		d.loaded, d.recent, d.recovered = false, nil, now.Disk.Recovered
+		a.state.mergeStream(inherited, d.stream)
+		d.loaded, d.recent, d.stream, d.recovered = false, nil, nil, now.Disk.Recovered
 		if d.given = (Stamp{}); a.state.joined(diskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Copy&(1<<len(to.streams)) != 0 }) {
 			d.given = a.state.last // else the disk lacks some, which are among the effects
 		}
@@ -313,7 +328,7 @@ func (a *activation) write(effects []Effect, place CopySet) {
 	late := int32(0)
 	for i := range effects {
 		if e := &effects[i]; e.Copy&place != 0 {
-			one := storedOf(e.Message.(*frame.Delivery))
+			one := a.tenure.partition.host.stored(e.Message.(*frame.Delivery))
 			if e.Old || e.Gone {
 				late = 1
 			}
@@ -350,7 +365,7 @@ func (a *activation) saveRest() {
 	var list []Stored
 	for i := range a.state.past.entries {
 		if e := &a.state.past.entries[i]; a.disk.given.less(e.stamp) {
-			list = append(list, storedOf(e.d))
+			list = append(list, a.tenure.partition.host.stored(e.d))
 		}
 	}
 	if a.tap != nil {

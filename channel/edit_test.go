@@ -405,7 +405,7 @@ func TestSuccessorKnowsWhatBecameOfMessages(t *testing.T) {
 		if copied == nil {
 			return
 		}
-		copied.outlive(st.now.Since)
+		copied.outlive(st.now.Since, st.now.UnixMs)
 		next.adopt(copied)
 		none := func(effects []Effect) (a *frame.Published) {
 			a, _ = effects[len(effects)-1].Message.(*frame.Published)

@@ -124,7 +124,7 @@ func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 	switch {
 	case left == d:
 		return data, nil
-	case len(left.Messages)+len(left.Presence) == 0:
+	case left.IsEmpty() && !hasState(left): // a mark stays, or its offsets could be used again after a restart
 		return nil, nil
 	default:
 		return frame.AppendToGateway(nil, left), nil
@@ -133,6 +133,7 @@ func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 
 // forget deletes messages, and all that was worked out from them.
 func (h *history) forget(f *Forgotten) {
+	h.stream.forget(f)
 	changed, live := false, map[int]*frame.Delivery{}
 	for i := range h.entries {
 		e := &h.entries[i]

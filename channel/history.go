@@ -46,6 +46,7 @@ type history struct {
 	turns   turns             // nil unless owners before, of whose histories there is no copy, may have taken publishes
 	acks    []ack             // of each copy, while there are several
 	older   *history          // messages that are not in entries any more and that clients change; nil when there are none
+	stream  *stream           // nil unless the channel has an epoch or idempotency keys
 
 	survivors map[string]*entry // by serial: messages that are not in entries any more, while changes of them are; see survivors.go
 }
@@ -81,6 +82,7 @@ type wait struct {
 	number uint64
 	from   Gateway
 	req    uint64
+	reply  *frame.Published // nil: the answer is that of the publish itself
 }
 
 // deliverySize is what a Delivery takes in memory, by estimate.
@@ -138,6 +140,7 @@ func (h *history) add(stamp Stamp, at time.Duration, d *frame.Delivery) (lost St
 	h.entries = append(h.entries, e)
 	h.last = stamp
 	h.bytes += e.size
+	h.observe(streamRecord{d, stamp})
 	if h.index != nil {
 		h.index[e.key] = h.first + uint64(len(h.entries)-1)
 	} else if len(h.entries) > indexFrom {
@@ -172,6 +175,7 @@ func (h *history) cut(after Stamp) {
 	}
 	clear(h.entries[n:])
 	h.entries, h.last, h.shown = h.entries[:n], after, min(h.shown, n)
+	h.truncateStream(after)
 	if h.index != nil {
 		clear(h.index)
 		for i := range h.entries {
@@ -185,6 +189,7 @@ func (h *history) drop(n int) {
 	for i := range n {
 		e := &h.entries[i]
 		h.outlive(e, h.first+uint64(n))
+		h.stream.left(e)
 		h.bytes -= e.size
 		if h.index != nil && h.index[e.key] == h.first+uint64(i) {
 			delete(h.index, e.key)
@@ -217,7 +222,9 @@ func (h *history) fresh(before, known time.Duration) bool {
 }
 
 // empty says that nothing is left of it.
-func (h *history) empty() bool { return len(h.entries) == 0 && h.old == nil && h.older == nil }
+func (h *history) empty() bool {
+	return len(h.entries) == 0 && h.old == nil && h.older == nil && h.stream == nil
+}
 
 // has reports whether a publish with this stamp is kept.
 func (h *history) has(p Stamp) bool {
@@ -267,13 +274,11 @@ func (s *State) expireHistory(now Moment) {
 		h.turns = nil // nothing is retried any more that an owner before may have accepted
 	}
 	before, known := now.Since-s.profile.Retention, now.Since-s.profile.idRetention()
-	if h.fresh(before, known) {
-		if h.empty() {
-			s.past = nil
-		}
-		return
+	if !h.fresh(before, known) {
+		s.expired = maxStamp(s.expired, h.expire(before, known))
 	}
-	s.expired = maxStamp(s.expired, h.expire(before, known))
+	h.expireStream(now.UnixMs)
+	s.scheduleStream(now)
 	if h.empty() {
 		s.past = nil
 	}
@@ -302,6 +307,9 @@ func (s *State) recall(now Moment, in *Input) Effect {
 	var survivors []entry
 	if !q.Raw && now.Disk == nil {
 		survivors = s.past.surviving()
+	}
+	if now.Disk == nil && !s.profile.Mutable && len(survivors) == 0 && (q.Backwards || !q.Raw) {
+		survivors = s.beforeEntries(now)
 	}
 	list := s.past.visible()
 	for i := range len(survivors) + len(list) {
@@ -407,10 +415,13 @@ func (s *State) release(effects []Effect) []Effect {
 		effects = s.deliver(h.reveal(h.shown-1), effects)
 		left := h.waits[:0]
 		for _, w := range h.waits {
-			if w.number == number {
-				effects = append(effects, Effect{To: w.from, Message: &frame.Published{Req: w.req, Serial: e.d.Serial}})
-			} else {
+			switch {
+			case w.number != number:
 				left = append(left, w)
+			case w.reply != nil:
+				effects = append(effects, Effect{To: w.from, Message: w.reply})
+			default:
+				effects = append(effects, Effect{To: w.from, Message: published(w.req, e.d)})
 			}
 		}
 		clear(h.waits[len(left):])

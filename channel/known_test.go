@@ -119,7 +119,7 @@ func TestCopyKnowsIDs(t *testing.T) {
 		next := newStand(t, resending)
 		next.now = st.now
 		next.after(at - 10*time.Second)
-		if r.sweep(next.now.Since, func(replicaKey, *copied) {}); len(r.channels) != 1 {
+		if r.sweep(next.now.Since, next.now.UnixMs, func(replicaKey, *copied) {}); len(r.channels) != 1 {
 			t.Fatalf("after %v: the copy is let go", at)
 		}
 		c := *r.channels[replicaKey{"app", "room"}]

@@ -76,8 +76,10 @@ type HostConfig struct {
 	Replicas int // in-sync replicas of each partition that are kept beside the owner's
 	// Archive has the channels whose settings say Persist; nil: none are kept on disk.
 	Archive Archive
-	Lease   Lease
-	Clock   *clock.Clock // source of serials and timestamps; nil: the local clock
+	// Level returns the cluster's feature level. Below level 3, offsets and epochs are not written to disk. nil: the newest level.
+	Level func() int
+	Lease Lease
+	Clock *clock.Clock // source of serials and timestamps; nil: the local clock
 	// Tap is told of news on channels whose settings want it; nil: nobody is.
 	Tap Tap
 	// Settings gives a channel's settings. It is asked when the channel's actor is made and must not block.

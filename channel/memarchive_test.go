@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/channel/frame"
@@ -17,7 +18,8 @@ type MemoryArchive struct {
 	// Peer is the archive of another node, nil while that is down. What it has of a partition is taken over at once.
 	Peer func(node string) *MemoryArchive
 
-	latency time.Duration
+	latency    time.Duration
+	unverified atomic.Bool
 
 	mu      sync.Mutex
 	disk    memoryRows
@@ -236,6 +238,14 @@ func (m *MemoryArchive) Since(layout uint64, part uint32) Stamp {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.disk.since[[2]uint64{layout, uint64(part)}]
+}
+
+// CompleteSince implements Archive.
+func (m *MemoryArchive) CompleteSince(layout uint64, part uint32) Stamp {
+	if m.unverified.Load() {
+		return Stamp{}
+	}
+	return m.Since(layout, part)
 }
 
 // SetSince implements Archive.

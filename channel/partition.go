@@ -381,7 +381,7 @@ func (p *partition) activate(pos frame.Position, prepare func(*State)) *activati
 	}
 	if p.host.keepsOnDisk(&a.state.profile.Settings) {
 		// Publishes may be retried that are not among what was taken over.
-		a.disk = &stored{cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.ms() < a.state.profile.idRetention().Milliseconds()}
+		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.ms() < a.state.profile.idRetention().Milliseconds()}
 	}
 	a.Init(p.host.sys, a)
 	if prepare != nil {
@@ -458,7 +458,7 @@ func (p *partition) history(g Gateway, epoch uint64, m *frame.History) *frame.Hi
 	if passed {
 		return nil
 	}
-	return &frame.HistoryResult{Req: m.Req, Refusal: refusal, Complete: m.After == ""}
+	return &frame.HistoryResult{Req: m.Req, Refusal: refusal, Complete: m.After == "" && m.ByOffset == nil}
 }
 
 // lookup does the same with a question for one message.
@@ -494,8 +494,10 @@ func (p *partition) ask(g Gateway, epoch uint64, app, name string, in Input) (re
 	if a := p.channels.find(pos); a != nil {
 		outcome = a.Offer(in, p.host.cfg.Mailbox)
 	}
-	if outcome == actor.Stopped && p.isStored(&in, app, name) {
-		_, outcome = p.offer(pos, in, p.host.cfg.Mailbox)
+	if outcome == actor.Stopped && (p.isStored(&in, app, name) || p.isStreamQuery(&in, app, name)) {
+		if outcome = actor.Full; p.host.room(&in) {
+			_, outcome = p.offer(pos, in, p.host.cfg.Mailbox)
+		}
 	}
 	switch outcome {
 	case actor.Accepted:
@@ -514,6 +516,15 @@ func (p *partition) isStored(in *Input, app, name string) bool {
 	}
 	settings := p.host.cfg.Settings(app, name)
 	return p.host.keepsOnDisk(&settings)
+}
+
+// isStreamQuery reports whether a question needs the epoch of a stream, which an actor must then begin.
+func (p *partition) isStreamQuery(in *Input, app, name string) bool {
+	if in.Kind != InHistory || in.History.ByOffset == nil {
+		return false
+	}
+	settings := p.host.cfg.Settings(app, name)
+	return settings.streams()
 }
 
 // listing is a List that waits for an answer.

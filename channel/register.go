@@ -93,6 +93,9 @@ func (s *State) unknown(seen Stamp) {
 	default:
 		above = pointAt(seen.ms())
 	}
+	if !seen.isPoint() {
+		s.stream().distrustBefore(seen)
+	}
 	if s.guessed {
 		s.guessed, s.shown = false, above
 	}

@@ -53,6 +53,11 @@ func (r *replica) add(m *frame.CopyPart, of Settings, now time.Duration, unixMs 
 			continue
 		}
 		stamp := parseSerial(d.Serial)
+		if isRetained(d) {
+			c.restore(streamRecord{withRetained(d, 0), stamp}, d.Mark.Retained)
+			r.floor = maxStamp(r.floor, stamp)
+			continue
+		}
 		if n := len(c.entries); n > 0 && !c.entries[n-1].stamp.less(stamp) {
 			continue
 		}
@@ -65,17 +70,20 @@ func (r *replica) add(m *frame.CopyPart, of Settings, now time.Duration, unixMs 
 		c.shown = len(c.entries)
 		r.floor = maxStamp(r.floor, stamp)
 	}
-	c.outlive(now)
+	c.outlive(now, unixMs)
 	return c
 }
 
 // outlive forgets what is too old.
-func (c *copied) outlive(now time.Duration) { c.expire(now-c.retention, now-c.known) }
+func (c *copied) outlive(now time.Duration, unixMs int64) {
+	c.expire(now-c.retention, now-c.known)
+	c.expireStream(unixMs)
+}
 
 // sweep forgets what is too old, and shows forget what goes.
-func (r *replica) sweep(now time.Duration, forget func(replicaKey, *copied)) {
+func (r *replica) sweep(now time.Duration, unixMs int64, forget func(replicaKey, *copied)) {
 	for key, c := range r.channels {
-		if c.outlive(now); c.history.empty() && c.since == (Stamp{}) && c.present.len() == 0 {
+		if c.outlive(now, unixMs); c.history.empty() && c.since == (Stamp{}) && c.present.len() == 0 {
 			forget(key, c)
 			delete(r.channels, key)
 		}
@@ -96,7 +104,7 @@ func (s *State) adopt(c *copied) {
 		s.guessed, s.shown = false, c.entries[n-1].stamp
 		s.last = maxStamp(s.last, s.shown)
 		s.expired = parseSerial(c.entries[0].d.Prev) // whoever has seen that one misses none before these
-	} else if c.old != nil {
+	} else if c.old != nil || c.stream != nil {
 		s.past = &c.history
 	}
 }

@@ -26,7 +26,7 @@ func TestReplicaKeepsMessagesWhateverItsClock(t *testing.T) {
 			after time.Duration
 			want  []string
 		}{{59 * time.Second, []string{"a minute old", "live"}}, {61 * time.Second, []string{"live"}}, {119 * time.Second, []string{"live"}}, {121 * time.Second, nil}} {
-			r.sweep(now+c.after, func(replicaKey, *copied) {})
+			r.sweep(now+c.after, 0, func(replicaKey, *copied) {})
 			var got []string
 			if c := r.channels[replicaKey{"app", "room"}]; c != nil {
 				for _, e := range c.entries {

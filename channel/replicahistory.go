@@ -37,12 +37,12 @@ func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
 	var list []Stored
 	if !c.stored && !m.Old { // the channel has just become persisted, so its earlier publishes are written too
 		for i := range c.entries {
-			list = append(list, storedOf(c.entries[i].d))
+			list = append(list, h.host.stored(c.entries[i].d))
 		}
 	} else {
 		for _, d := range m.Deliveries {
-			if d.Serial != "" {
-				list = append(list, storedOf(d))
+			if d.Serial != "" && !isRetained(d) {
+				list = append(list, h.host.stored(d))
 			}
 		}
 	}
@@ -85,7 +85,7 @@ func (h *replicaHistory) truncateOnDisk(app, name string, c *copied, after Stamp
 		if e := &c.entries[i]; now.Since-e.at > recent || now.UnixMs-e.stamp.ms() > recent.Milliseconds() {
 			break
 		}
-		removal := storedOf(c.entries[i].d)
+		removal := h.host.stored(c.entries[i].d)
 		removal.Data = nil
 		list = append(list, removal)
 	}
@@ -123,7 +123,7 @@ func (h *replicaHistory) Clear() { h.channels = make(map[replicaKey]*copied) }
 
 // Expire saves the rule cursor of each persisted channel that leaves memory.
 func (h *replicaHistory) Expire() {
-	h.sweep(h.host.elapsed(), func(key replicaKey, c *copied) {
+	h.sweep(h.host.elapsed(), h.host.cfg.Clock.Now().UnixMilli(), func(key replicaKey, c *copied) {
 		if !c.stored || c.told == (Stamp{}) {
 			return
 		}
@@ -139,13 +139,16 @@ func (c *copied) Offsets() (since, last, cursor replication.Offset) {
 }
 
 // Empty implements replication.Channel.
-func (c *copied) Empty() bool { return len(c.entries) == 0 && c.present.len() == 0 }
+func (c *copied) Empty() bool { return len(c.entries) == 0 && c.stream == nil && c.present.len() == 0 }
 
 // Members implements replication.Channel.
 func (c *copied) Members(yield func(*frame.Delivery)) { c.present.deliveries(yield) }
 
 // Publishes implements replication.Channel.
 func (c *copied) Publishes(after replication.Offset, yield func(*frame.Delivery)) {
+	for d := range c.retained(parseSerial(after)) {
+		yield(d)
+	}
 	for _, e := range c.entries[len(c.entries)-countBehind(c.entries, parseSerial(after)):] {
 		yield(e.d)
 	}

@@ -14,6 +14,10 @@ func (h *Host) room(in *Input) bool {
 		if !in.Publish.Ephemeral {
 			size = entryCost + messagesSize(in.Publish.Messages)
 		}
+	case InHistory:
+		if in.History.ByOffset != nil {
+			size = entryCost // it may begin an epoch
+		}
 	case InPresence:
 		for i := range in.Presence.Members {
 			if m := &in.Presence.Members[i]; m.Action != frame.Leave {

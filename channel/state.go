@@ -288,6 +288,9 @@ func (s *State) Wake() time.Duration {
 		if h.old != nil {
 			sooner(h.old.list[0].at + s.profile.idRetention() + slack)
 		}
+		if h.stream != nil && h.stream.wakeAt > 0 {
+			sooner(h.stream.wakeAt)
+		}
 		if h.older != nil && len(h.entries) == 0 {
 			sooner(h.older.entries[0].at + olderKept)
 		}
@@ -330,6 +333,9 @@ func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
 	case InQuery:
 		return append(effects, Effect{To: in.From, Message: s.query(now, in.Query)})
 	case InHistory:
+		if in.History.ByOffset != nil {
+			return s.queryStream(now, in.From, in.History, effects)
+		}
 		return append(effects, s.recall(now, &in))
 	case InPresence:
 		return s.changePresence(now, in.From, in.Presence, effects)
@@ -396,6 +402,9 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 		effects = s.release(effects)
 	}
 	effects = s.announce(now, effects)
+	if s.attached() {
+		effects = s.useStream(now, effects)
+	}
 	effects = s.tellPresence(now, effects)
 	effects = s.reconcileMembers(now, effects)
 	effects = s.propose(now, effects)
@@ -495,14 +504,14 @@ func (s *State) confirm(now Moment, effects []Effect) []Effect {
 	if s.owed == 0 || s.isHeld() && s.phase != occupied {
 		return effects
 	}
-	serial := s.point(now).serial(s.profile.Series)
+	serial, view := s.point(now).serial(s.profile.Series), s.viewStream(now)
 	for i := s.held.len() - 1; i >= 0; i-- {
 		v := s.held.at(i)
 		if !v.confirm {
 			continue
 		}
 		effects = append(effects, Effect{To: v.gateway, Message: &frame.Registered{
-			App: s.app, Name: s.name, Version: v.version, Serial: serial, Counts: s.sum, Lost: v.lost,
+			App: s.app, Name: s.name, Version: v.version, Serial: serial, Counts: s.sum, Lost: v.lost, Offset: view.top, Epoch: view.epoch,
 		}})
 		v.confirm, v.lost = false, false
 		s.owed--
@@ -579,13 +588,16 @@ func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Ef
 	if s.past != nil {
 		if e, number := s.past.find(p.ID); e != nil && e.same(p) {
 			if number >= s.past.first+uint64(s.past.shown) {
-				s.past.waits = append(s.past.waits, wait{number, from, p.Req})
+				s.past.waits = append(s.past.waits, wait{number: number, from: from, req: p.Req})
 				return effects
 			}
-			return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Serial: e.d.Serial}})
+			return append(effects, Effect{To: from, Message: published(p.Req, e.d)})
 		}
 		if serial, known := s.past.old.find(p); known {
-			return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Serial: serial}})
+			return append(effects, Effect{To: from, Message: s.publishedAt(p.Req, serial)})
+		}
+		if reply := s.superseded(now, p); reply != nil {
+			return s.answerWhenShown(from, reply, effects)
 		}
 	}
 	if s.turnPassed(now, p) {
@@ -602,8 +614,13 @@ func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Ef
 			return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Refusal: refusal}})
 		}
 	}
+	if p.RemoveHistory {
+		return s.removeHistory(now, from, p, effects)
+	}
 	s.open, s.usedAt = true, now.Since
-	effects = s.emit(now, &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace}, p.Ephemeral, from, p.Req, effects)
+	d := &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace}
+	s.number(now, p, d)
+	effects = s.emit(now, d, p.Ephemeral, from, p.Req, effects)
 	s.takeTurn(now, p)
 	return effects
 }
@@ -636,7 +653,7 @@ func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway
 		d = d.Light()
 	}
 	if s.keep(now, d) {
-		w := wait{s.past.first + uint64(len(s.past.entries)-1), from, req}
+		w := wait{number: s.past.first + uint64(len(s.past.entries)-1), from: from, req: req}
 		switch {
 		case frame.Edits(d.Messages):
 			d = s.past.keepEdit(now, s.profile.Retention)
@@ -665,7 +682,7 @@ func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway
 		return effects
 	}
 	// The answer comes last: a publisher that reads it knows the message to be on its way everywhere.
-	return append(effects, Effect{To: from, Message: &frame.Published{Req: req, Serial: d.Serial}})
+	return append(effects, Effect{To: from, Message: published(req, d)})
 }
 
 // prev is the position of the publish before the one to come, or where the channel stands when there was none.

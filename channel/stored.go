@@ -38,6 +38,9 @@ type Archive interface {
 	// Since says since when the disk has all that was acknowledged in a partition while this node was in sync; zero: unknown.
 	// It is known without reading the disk.
 	Since(layout uint64, part uint32) Stamp
+	// CompleteSince is Since if reads are known to return everything that was acknowledged after it. It is zero while they may not, because
+	// the disk is unverified and a member that it must be compared with is unreachable.
+	CompleteSince(layout uint64, part uint32) Stamp
 	// SetSince says that the disk gets all that is acknowledged behind a stamp, and that others have what was before, as far as it is kept. done, unless it is nil, is called from another goroutine when that can be read here, be it from those nodes. It is on disk
 	// before anything that is written later.
 	SetSince(layout uint64, part uint32, since Stamp, from []Holders, done func())
@@ -115,6 +118,14 @@ func storedOf(d *frame.Delivery) Stored {
 	bare.App, bare.Name, bare.Trace = "", "", nil
 	out.Data = frame.AppendToGateway(nil, &bare)
 	return out
+}
+
+// stored is storedOf in a format that every node which may still join the cluster can read.
+func (h *Host) stored(d *frame.Delivery) Stored {
+	if h.cfg.Level != nil {
+		d = frame.Downgrade(d, h.cfg.Level)
+	}
+	return storedOf(d)
 }
 
 // Restore makes a publish that was read from an Archive ready for another one.

@@ -24,7 +24,7 @@ func serialOf(p channel.Stamp) archive.Serial {
 func stampOf(s archive.Serial) channel.Stamp { return channel.StampOf(s.Ms, s.N) }
 
 func entryOf(one channel.Stored) archive.Entry {
-	e := archive.Entry{At: serialOf(one.At), Data: one.Data, Aside: frame.IsPresence(one.Data), Sent: one.Sent}
+	e := archive.Entry{At: serialOf(one.At), Data: one.Data, Aside: kindOf(one.Data) == archive.Aside, Sent: one.Sent}
 	for _, of := range one.Of {
 		e.Of = append(e.Of, serialOf(of))
 	}
@@ -33,7 +33,7 @@ func entryOf(one channel.Stored) archive.Entry {
 
 func kindOf(data []byte) archive.Kind {
 	switch {
-	case frame.IsPresence(data):
+	case frame.IsPresence(data), frame.IsMarker(data):
 		return archive.Aside
 	case frame.IsChange(data):
 		return archive.Change

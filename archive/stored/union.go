@@ -116,7 +116,22 @@ func (rd *reader) readPeers(hash uint64) []string {
 	rd.catalog.mu.RLock()
 	nodes := rd.catalog.unmerged(place{table.Began, ring.Partition(hash, len(table.Slots))})
 	rd.catalog.mu.RUnlock()
-	return slices.DeleteFunc(nodes, func(node string) bool { return !rd.Cluster.IsLive(node) || rd.client.outages.prolonged(node) })
+	return slices.DeleteFunc(nodes, rd.unreachable)
+}
+
+// CompleteSince implements channel.Archive.
+func (rd *reader) CompleteSince(layout uint64, part uint32) channel.Stamp {
+	rd.catalog.mu.RLock()
+	unmerged := rd.catalog.unmerged(place{layout, part})
+	rd.catalog.mu.RUnlock()
+	if slices.ContainsFunc(unmerged, rd.unreachable) {
+		return channel.Stamp{}
+	}
+	return rd.catalog.Since(layout, part)
+}
+
+func (rd *reader) unreachable(node string) bool {
+	return !rd.Cluster.IsLive(node) || rd.client.outages.prolonged(node)
 }
 
 // mergeScans is a k-way merge. A row that several scans have is taken from the first of them; first reports whether that is scans[0].

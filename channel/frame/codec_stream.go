@@ -32,11 +32,11 @@ func (w *writer) publishOptions(m *Publish) {
 		return
 	}
 	fields := make(writer, 0, 96)
-	fields.text(m.Exclude)
+	fields.text(Bounded(m.Exclude))
 	fields.bool(m.SkipHistory)
-	fields.text(m.IdempotencyKey)
+	fields.text(Bounded(m.IdempotencyKey))
 	fields.uint(m.Version)
-	fields.text(m.VersionEpoch)
+	fields.text(Bounded(m.VersionEpoch))
 	fields.bool(m.RemoveHistory)
 	w.extension(fields)
 }
@@ -48,7 +48,7 @@ func (w *writer) offsetQuery(q *OffsetQuery) {
 	fields := make(writer, 0, 32)
 	fields.bool(q.Since)
 	fields.uint(q.Offset)
-	fields.text(q.Epoch)
+	fields.text(Bounded(q.Epoch))
 	fields.int(int64(min(max(q.Limit, -1), math.MaxInt32)))
 	fields.bool(q.Reverse)
 	w.extension(fields)

@@ -1,5 +1,19 @@
 package frame
 
+import (
+	"crypto/sha256"
+	"encoding/hex"
+)
+
+// Bounded replaces a long text with its hash. It is for texts from clients that are only compared, such as idempotency keys.
+func Bounded(s string) string {
+	if len(s) <= 128 {
+		return s
+	}
+	sum := sha256.Sum256([]byte(s))
+	return hex.EncodeToString(sum[:])
+}
+
 // OffsetQuery selects messages of a channel's stream.
 //
 // The HistoryResult always has the stream's epoch and top offset. Its deliveries are cut to the selected messages, and the messages

@@ -276,7 +276,7 @@ func (b *boot) newChannels() {
 	b.host = channel.NewHost(channel.HostConfig{
 		Tap: b.taps, Clock: b.clock, Members: b.store.ChannelMembers,
 		Log: b.hops.Log(log), Gateways: b.hops.Gateways(&gateways{b, self}), Hosts: hosts{b}, Self: self, Lease: lease{b.cluster},
-		Archive: b.archive(), Records: b.replicas, Replicas: *c.Channels.Replicas,
+		Archive: b.archive(), Level: b.level, Records: b.replicas, Replicas: *c.Channels.Replicas,
 		Settings: b.settingsOfChannel, Admission: openings{b.limits, n.opts.Resources}, Room: b.room, Partitions: c.Cluster.Partitions,
 		RestartGraceUntil: b.graceEnd, Series: b.id, Logger: b.log, Turns: &b.turns,
 	})

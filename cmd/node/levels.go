@@ -38,6 +38,17 @@ var kindLevels = map[byte]int{
 // long as the boot.
 var planted func(*boot) (run func(life context.Context))
 
+// level is the feature level in force.
+func (b *boot) level() int { return int(b.store.Level()) }
+
+// peerLevel is the level that a node is known to understand. The level in force applies also while there is no link from that node.
+func (b *boot) peerLevel(node string) int {
+	if level := b.cluster.PeerLevel(node); level != 0 {
+		return level
+	}
+	return b.level()
+}
+
 // send sends a channel's frame, behind its envelope, unless the node's version does not know it.
 func (b *boot) send(node string, session uint64, kind byte, payload []byte) bool {
 	payload, ok := b.legible(node, payload)
@@ -53,7 +64,7 @@ func (b *boot) send(node string, session uint64, kind byte, payload []byte) bool
 // know the frame.
 func (b *boot) legible(node string, payload []byte) (as []byte, ok bool) {
 	level := frame.Level(payload[envelopeBytes:])
-	if level <= int(raftstore.LevelReleased) || b.cluster.PeerLevel(node) >= level {
+	if level <= int(raftstore.LevelReleased) || b.peerLevel(node) >= level {
 		return payload, true
 	}
 	plain := frame.Untraced(payload[envelopeBytes:])

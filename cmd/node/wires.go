@@ -66,6 +66,7 @@ func (o *owners) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
 		o.b.cluster.ResetLink(o.self.Node)
 		return false
 	}
+	m = frame.Downgrade(m, func() int { return o.b.peerLevel(r.Node) })
 	payload := frame.AppendToOwner(envelope{part, r.Epoch, o.hash}.append(make([]byte, 0, 128)), m)
 	return o.b.send(r.Node, r.Session, kindToOwner, payload)
 }
@@ -109,6 +110,7 @@ func (g *gateways) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fr
 		return false
 	}
 	m = frame.WithKnownRefusal(m, func() int { return g.b.cluster.PeerLevel(to.Node) })
+	m = frame.Downgrade(m, func() int { return g.b.peerLevel(to.Node) })
 	payload := frame.AppendToGateway(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
 	return g.b.send(to.Node, 0, kindToGateway, payload)
 }
@@ -146,6 +148,7 @@ type hosts struct{ b *boot }
 
 // ToHost implements channel.Hosts. It never blocks.
 func (h hosts) ToHost(to frame.GatewayID, session uint64, part uint32, epoch uint64, m frame.ToHost) bool {
+	m = frame.Downgrade(m, func() int { return h.b.peerLevel(to.Node) })
 	payload := frame.AppendToHost(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
 	payload, ok := h.b.legible(to.Node, payload)
 	if !ok {

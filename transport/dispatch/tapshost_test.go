@@ -238,6 +238,11 @@ func (w *hostWorld) Changes(frame.Position, channel.Stamp, channel.Stamp, func(_
 	return nil
 }
 
+// CompleteSince implements channel.Archive.
+func (w *hostWorld) CompleteSince(layout uint64, part uint32) channel.Stamp {
+	return w.Since(layout, part)
+}
+
 // Sent implements channel.Archive.
 func (w *hostWorld) Sent(frame.Position) channel.Stamp {
 	w.mu.Lock()

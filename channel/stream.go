@@ -1,0 +1,293 @@
+package channel
+
+import (
+	"iter"
+	"slices"
+	"sort"
+	"time"
+
+	"innkeeper/channel/frame"
+)
+
+const (
+	// streamBytes bounds the estimated size of a stream's messages. The oldest are evicted first.
+	streamBytes = 16 << 20
+	// keyLifetime is how long an idempotency key is remembered, and keysMax how many of them a channel remembers.
+	keyLifetime = 5 * time.Minute
+	keysMax     = 1 << 16
+)
+
+// stream holds the numbered messages of a channel, its latest frame.Mark and its idempotency keys. All of these outlive history.entries.
+//
+// It is derived from the deliveries alone, so owners and replicas build the same stream without consulting settings. Whatever is still in
+// history.entries may be unacknowledged and can be truncated, so only records up to base are evicted.
+type stream struct {
+	tip  streamRecord // the latest delivery of the current epoch; zero if there is no epoch
+	base streamRecord // the latest one that has left history.entries
+
+	log   []streamRecord // the deliveries of the current epoch that have offsets
+	bytes int            // of log
+
+	keys  []streamRecord // without messages
+	byKey map[string]streamRecord
+
+	observed Stamp // deliveries up to here have been applied
+	// suspect means that offsets above the tip's may have been shown, so the epoch must not continue.
+	suspect bool
+	wakeAt  time.Duration // on an owner: when something expires or the epoch must be renewed; 0 is never
+}
+
+type streamRecord struct {
+	d     *frame.Delivery
+	stamp Stamp
+}
+
+// firstAfter returns the index of the first record after a stamp.
+func firstAfter(list []streamRecord, p Stamp) int {
+	return sort.Search(len(list), func(i int) bool { return p.less(list[i].stamp) })
+}
+
+// unnumbered reports whether a delivery has messages that bypassed the stream, because it was disabled or the owner was of an earlier
+// release. The epoch ends there: a client that recovered across such messages would miss them.
+func unnumbered(d *frame.Delivery) bool {
+	return d.Epoch == "" && len(d.Messages) > 0 && !frame.Edits(d.Messages)
+}
+
+// hasState reports whether a delivery carries the state of a stream.
+func hasState(d *frame.Delivery) bool { return d.Epoch != "" && d.Mark != nil }
+
+// topBefore returns the stream's top offset just before a delivery that has state.
+func topBefore(d *frame.Delivery) uint64 {
+	if d.Offset > 0 {
+		return d.Offset - 1
+	}
+	return d.Mark.Top
+}
+
+// observe applies a delivery that has been added to the entries.
+func (h *history) observe(r streamRecord) {
+	if h.stream == nil {
+		if r.d.Mark == nil {
+			return
+		}
+		h.stream = &stream{}
+	}
+	st := h.stream
+	if !st.observed.less(r.stamp) {
+		return
+	}
+	st.observed = r.stamp
+	st.addKey(r)
+	if hasState(r.d) {
+		st.advance(r)
+	} else if unnumbered(r.d) {
+		st.endEpoch()
+	}
+}
+
+// restore applies a delivery that is older than the entries.
+func (h *history) restore(r streamRecord, parts frame.Retained) {
+	if h.stream == nil {
+		h.stream = &stream{}
+	}
+	st := h.stream
+	if !st.observed.less(r.stamp) {
+		return
+	}
+	st.observed, h.last = r.stamp, maxStamp(h.last, r.stamp)
+	if parts&frame.RetainedKey != 0 {
+		st.addKey(r)
+	}
+	if parts&^frame.RetainedKey != 0 && hasState(r.d) {
+		st.advance(r)
+		st.base = r
+	}
+}
+
+func (st *stream) advance(r streamRecord) {
+	switch tip := st.tip.d; {
+	case tip == nil || tip.Epoch != r.d.Epoch:
+		st.endEpoch()
+	case topBefore(r.d) < tip.Mark.Top: // a disk has an unacknowledged delivery with the same offset
+		st.endEpoch()
+		st.suspect = true
+	}
+	st.tip = r
+	if r.d.Offset > 0 && len(r.d.Messages) > 0 {
+		st.log = append(st.log, r)
+		st.bytes += deliverySize(r.d)
+	}
+}
+
+func (st *stream) endEpoch() {
+	st.tip, st.base, st.log, st.bytes, st.suspect = streamRecord{}, streamRecord{}, nil, 0, false
+}
+
+func (st *stream) addKey(r streamRecord) {
+	if r.d.Mark == nil || r.d.Mark.Key == "" {
+		return
+	}
+	if st.byKey == nil {
+		st.byKey = map[string]streamRecord{}
+	}
+	r.d = r.d.Light()
+	st.keys, st.byKey[r.d.Mark.Key] = append(st.keys, r), r
+}
+
+func (st *stream) removeKey(r *streamRecord) {
+	if key := r.d.Mark.Key; st.byKey[key].stamp == r.stamp {
+		delete(st.byKey, key)
+	}
+	*r = streamRecord{}
+}
+
+// left notes that a delivery has left the entries. st may be nil.
+func (st *stream) left(e *entry) {
+	if st != nil && st.tip.d != nil && e.d.Epoch == st.tip.d.Epoch && st.base.stamp.less(e.stamp) {
+		st.base = streamRecord{e.d, e.stamp}
+	}
+}
+
+// truncateStream undoes the deliveries after a stamp, which have been removed from the entries.
+func (h *history) truncateStream(after Stamp) {
+	st := h.stream
+	if st == nil || !after.less(st.observed) {
+		return
+	}
+	if after.less(st.base.stamp) {
+		h.stream = nil // the state before base is not known any more
+		return
+	}
+	st.observed = after
+	for n := len(st.keys); n > 0 && after.less(st.keys[n-1].stamp); n-- {
+		st.removeKey(&st.keys[n-1])
+		st.keys = st.keys[:n-1]
+	}
+	if st.tip.d == nil {
+		return
+	}
+	if st.tip = h.lastState(len(h.entries)); st.tip.d == nil {
+		st.endEpoch()
+	}
+	st.setLog(slices.Delete(st.log, firstAfter(st.log, after), len(st.log)))
+}
+
+// lastState returns the latest record of the tip's epoch among base and the first n entries, or the zero record.
+func (h *history) lastState(n int) streamRecord {
+	st := h.stream
+	for i := n - 1; i >= 0 && st.base.stamp.less(h.entries[i].stamp); i-- {
+		if e := &h.entries[i]; hasState(e.d) && e.d.Epoch == st.tip.d.Epoch {
+			return streamRecord{e.d, e.stamp}
+		}
+	}
+	return st.base
+}
+
+func (st *stream) setLog(log []streamRecord) {
+	st.log, st.bytes = log, 0
+	for _, r := range log {
+		st.bytes += deliverySize(r.d)
+	}
+}
+
+// expireStream removes what is no longer needed at a Unix time.
+func (h *history) expireStream(unixMs int64) {
+	st := h.stream
+	if st == nil {
+		return
+	}
+	for len(st.keys) > keysMax || len(st.keys) > 0 && unixMs >= st.keys[0].d.TimeMs+keyLifetime.Milliseconds() {
+		st.removeKey(&st.keys[0])
+		st.keys = st.keys[1:]
+	}
+	if len(st.keys) == 0 {
+		st.keys, st.byKey = nil, nil
+	}
+	for len(st.log) > 0 && !st.base.stamp.less(st.log[0].stamp) {
+		d := st.log[0].d
+		if d.Mark.Top > st.base.d.Mark.Floor && unixMs < st.tip.d.Mark.ExpiresMs && st.bytes <= streamBytes {
+			break
+		}
+		st.bytes -= deliverySize(d)
+		st.log[0], st.log = streamRecord{}, st.log[1:]
+	}
+	if st.idle() && len(st.log) == 0 {
+		st.log = nil
+		st.stripEnds()
+	}
+	if st.idle() && unixMs >= st.tip.d.Mark.ForgetMs {
+		st.endEpoch()
+	}
+	if st.tip.d == nil && st.keys == nil {
+		h.stream = nil
+	}
+}
+
+// idle reports whether the epoch's latest delivery has left the entries.
+func (st *stream) idle() bool { return st.tip.d != nil && st.tip.stamp == st.base.stamp }
+
+// stripEnds releases the messages of tip and base, of which only the marks are needed.
+func (st *stream) stripEnds() {
+	for _, r := range [...]*streamRecord{&st.tip, &st.base} {
+		if r.d != nil && !r.d.IsEmpty() {
+			r.d = r.d.Light()
+		}
+	}
+}
+
+// forget deletes messages. Their offsets stay used. st may be nil.
+func (st *stream) forget(f *Forgotten) {
+	if st == nil {
+		return
+	}
+	for i := range st.log {
+		st.log[i].d = f.from(st.log[i].d)
+	}
+	st.setLog(slices.DeleteFunc(st.log, func(r streamRecord) bool { return r.d.IsEmpty() }))
+	st.stripEnds()
+}
+
+// retained yields, in order, the records after a stamp that a replica needs in addition to the entries.
+func (h *history) retained(after Stamp) iter.Seq[*frame.Delivery] {
+	return func(yield func(*frame.Delivery) bool) {
+		st := h.stream
+		if st == nil {
+			return
+		}
+		lists := [...]struct {
+			part    frame.Retained
+			records []streamRecord
+		}{{frame.RetainedMessages, st.log}, {frame.RetainedKey, st.keys}, {frame.RetainedState, []streamRecord{st.base}}}
+		for {
+			var next streamRecord
+			var parts frame.Retained
+			for _, l := range lists {
+				switch i := firstAfter(l.records, after); {
+				case i == len(l.records):
+				case parts == 0 || l.records[i].stamp.less(next.stamp):
+					next, parts = l.records[i], l.part
+				case l.records[i].stamp == next.stamp:
+					parts |= l.part
+				}
+			}
+			if parts == 0 || len(h.entries) > 0 && !next.stamp.less(h.entries[0].stamp) {
+				return
+			}
+			if parts&frame.RetainedMessages == 0 {
+				next.d = next.d.Light()
+			}
+			if after = next.stamp; !yield(withRetained(next.d, parts)) {
+				return
+			}
+		}
+	}
+}
+
+// withRetained returns a copy of a delivery whose mark has the given parts.
+func withRetained(d *frame.Delivery, parts frame.Retained) *frame.Delivery {
+	c, mark := *d, *d.Mark
+	mark.Retained, c.Mark = parts, &mark
+	return &c
+}
+
+func isRetained(d *frame.Delivery) bool { return d.Mark != nil && d.Mark.Retained != 0 }

@@ -1,0 +1,114 @@
+package channel
+
+import (
+	"cmp"
+	"slices"
+
+	"innkeeper/channel/frame"
+)
+
+// storedStream is the end of a channel's stream as read from disk.
+type storedStream struct {
+	records  []streamRecord // of one epoch, oldest first
+	conflict bool           // two records have the same offset, so one of them was never acknowledged
+	complete bool           // the disk is known to have every acknowledged delivery after the last record
+}
+
+// streamNeedsDisk reports whether a persisted channel that has just been activated must read its stream from disk.
+func (s *State) streamNeedsDisk(now Moment) bool {
+	if st := s.stream(); st.trusted() {
+		m := st.tip.d.Mark
+		v := streamView{floor: s.floor(now, m), top: m.Top, log: st.log}
+		return s.profile.streams() && !v.hasAllAfter(v.floor)
+	}
+	return s.profile.streams()
+}
+
+// readStream reads the latest epoch backwards, as far as its messages and idempotency keys are still needed. completeSince is
+// Archive.CompleteSince of the channel's partition.
+func readStream(archive Archive, c frame.Position, completeSince func() Stamp, of *Settings, unixMs int64) (*storedStream, error) {
+	r, stored, bytes := newReader(archive, c, Stamp{}), &storedStream{}, 0
+	before := completeSince()
+	span := StoredRange{After: pointAt(unixMs - of.epochLifetime().Milliseconds()), Backwards: true}
+	err := archive.Read(c, span, func(at Stamp, data []byte) bool {
+		if frame.IsPresence(data) || frame.IsChange(data) {
+			return true
+		}
+		d := r.decode(data)
+		if d == nil || !hasState(d) {
+			return d != nil && !unnumbered(d)
+		}
+		if n := len(stored.records); n > 0 {
+			tip, next := stored.records[0].d, stored.records[n-1].d
+			if d.Epoch != tip.Epoch {
+				return false
+			}
+			stored.conflict = d.Mark.Top > topBefore(next)
+			removed := d.Mark.Top <= tip.Mark.Floor || unixMs >= tip.Mark.ExpiresMs
+			if stored.conflict || removed && unixMs >= d.TimeMs+keyLifetime.Milliseconds() {
+				return false
+			}
+		}
+		stored.records = append(stored.records, streamRecord{d, at})
+		bytes += deliverySize(d)
+		return bytes < streamBytes
+	})
+	if since := completeSince(); len(stored.records) > 0 && before != (Stamp{}) && since != (Stamp{}) {
+		tip := stored.records[0]
+		stored.complete = tip.d.Mark.Durable && !tip.stamp.less(since)
+	}
+	slices.Reverse(stored.records)
+	return stored, cmp.Or(r.err, err)
+}
+
+// mergeStream rebuilds the stream after the entries have been loaded from disk. inherited is the stream that the channel had before, and
+// stored is nil if the disk was not needed.
+func (s *State) mergeStream(inherited *stream, stored *storedStream) {
+	if s.past == nil {
+		if stored == nil || len(stored.records) == 0 {
+			return
+		}
+		s.past = &history{first: 1}
+	}
+	h, trusted := s.past, inherited.trusted()
+	switch h.stream = inherited; {
+	case stored == nil:
+	case trusted:
+		inherited.prepend(stored)
+	default:
+		h.stream = nil
+		for _, r := range stored.records {
+			if len(h.entries) == 0 || r.stamp.less(h.entries[0].stamp) {
+				h.restore(r, frame.RetainedMessages|frame.RetainedKey)
+			}
+		}
+	}
+	var tip Stamp
+	if trusted {
+		tip = inherited.tip.stamp
+	}
+	for i := range h.entries {
+		h.observe(streamRecord{h.entries[i].d, h.entries[i].stamp})
+	}
+	switch st := h.stream; {
+	case st == nil:
+	case trusted && st.tip.stamp != tip: // only this disk has the later offsets, so the next owner could assign them again
+		st.suspect = true
+	case !trusted && (stored == nil || stored.conflict || !stored.complete):
+		st.suspect = true
+	}
+}
+
+// prepend adds the older messages that the disk has and memory lacks.
+func (st *stream) prepend(stored *storedStream) {
+	first := st.tip.d.Mark.Top + 1
+	if len(st.log) > 0 {
+		first = st.log[0].d.Offset
+	}
+	older := slices.DeleteFunc(stored.records, func(r streamRecord) bool {
+		return r.d.Epoch != st.tip.d.Epoch || r.d.Offset == 0 || r.d.IsEmpty() || r.d.Mark.Top >= first
+	})
+	if n := len(older); n > 0 && !stored.conflict {
+		st.setLog(append(older, st.log...))
+	}
+}
