@@ -100,14 +100,26 @@ func Decode(d *frame.Delivery, i int, forJSON bool) (p *protocol.Publication, de
 	if len(p.Data) == 0 && forJSON {
 		p.Data = protocol.Raw("null")
 	}
-	p.Offset = offsetOf(d, i)
+	if d.Offset > 0 {
+		p.Offset = d.Offset + uint64(i)
+	}
 	if d.ConnID != "" || m.ClientID != "" {
-		p.Info = &protocol.ClientInfo{User: m.ClientID, Client: d.ConnID, ConnInfo: a.ConnInfo, ChanInfo: a.ChanInfo}
+		p.Info = &protocol.ClientInfo{
+			User: m.ClientID, Client: d.ConnID, ConnInfo: infoPayload(a.ConnInfo, forJSON), ChanInfo: infoPayload(a.ChanInfo, forJSON),
+		}
 	}
 	return p, a.Delta
 }
 
-func offsetOf(d *frame.Delivery, i int) uint64 { return 0 }
+// Opaque reports whether a Centrifugo publisher sent data that JSON clients cannot receive.
+func Opaque(m *frame.Message) bool {
+	return m.Kind == frame.BinaryData && decodeExtras(m.Extras).Privileged.Centrifugo.Opaque
+}
+
+func infoPayload(info []byte, forJSON bool) []byte {
+	kind, encoding := classify(info)
+	return payload(kind, encoding, info, forJSON)
+}
 
 // From returns the publications of a delivery. See Decode for forJSON.
 func From(d *frame.Delivery, forJSON bool) []*protocol.Publication {
@@ -177,11 +189,10 @@ type Presence struct {
 // presence of a channel unreadable.
 func Info(m *frame.Member, forJSON bool) Presence {
 	a := decodeExtras(m.Extras).Privileged.Centrifugo
-	kind, encoding := classify(a.ChanInfo)
 	return Presence{
 		Info: &protocol.ClientInfo{
 			User: m.ClientID, Client: m.ConnID,
-			ConnInfo: payload(m.Kind, m.Encoding, m.Data, forJSON), ChanInfo: payload(kind, encoding, a.ChanInfo, forJSON),
+			ConnInfo: payload(m.Kind, m.Encoding, m.Data, forJSON), ChanInfo: infoPayload(a.ChanInfo, forJSON),
 		},
 		Listed: !a.Unlisted, Announced: !a.Silent,
 	}

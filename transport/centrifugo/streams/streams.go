@@ -1,0 +1,116 @@
+// Package streams reads the history and the presence of channels, for clients and for the server API.
+package streams
+
+import (
+	"context"
+
+	"github.com/centrifugal/protocol"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/publication"
+)
+
+// Channels asks the owners of channels. *gateway.Channels implements it.
+type Channels interface {
+	History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error)
+	Members(ctx context.Context, app, name string) ([]frame.Member, error)
+}
+
+// Reader reads the channels of one app. Its errors are of type *codes.Error. For forJSON, see publication.Decode.
+type Reader struct {
+	Channels Channels
+	App      string
+}
+
+// Query selects publications.
+type Query struct {
+	Since   *protocol.StreamPosition // excluded; nil starts at the oldest publication, or with Reverse at the newest
+	Limit   int                      // 0 returns only the position, and a negative limit all publications
+	Reverse bool
+}
+
+// History returns publications and the current position of a channel's stream.
+func (r Reader) History(ctx context.Context, channel string, q Query, forJSON bool) (*protocol.HistoryResult, error) {
+	page := frame.OffsetQuery{Limit: q.Limit, Reverse: q.Reverse}
+	if q.Since != nil {
+		if q.Reverse && q.Since.Offset == 0 {
+			return nil, codes.BadRequest
+		}
+		page.Since, page.Offset, page.Epoch = true, q.Since.Offset, q.Since.Epoch
+	}
+	result := new(protocol.HistoryResult)
+	for {
+		query := page // the gateway may keep it after ctx ends
+		answer, err := r.Channels.History(ctx, r.App, channel, frame.History{ByOffset: &query})
+		switch {
+		case err != nil:
+			return nil, codes.FromGateway(err)
+		case answer.Epoch == "":
+			return nil, codes.Internal // the owner has not applied the namespace yet, or the cluster is being upgraded
+		case page.Epoch != "" && page.Epoch != answer.Epoch:
+			return nil, codes.UnrecoverablePosition
+		}
+		result.Offset, result.Epoch = answer.Offset, answer.Epoch
+		before := len(result.Publications)
+		for _, d := range answer.Deliveries {
+			result.Publications = appendPage(result.Publications, publication.From(d, forJSON), &page)
+		}
+		n := len(result.Publications)
+		if !answer.More || n == before || page.Limit == 0 {
+			return result, nil
+		}
+		page.Since, page.Offset, page.Epoch = true, result.Publications[n-1].Offset, answer.Epoch
+	}
+}
+
+// appendPage appends the publications of one delivery that are within the bounds of the query, and lowers its limit accordingly. A
+// batch from another dialect is one delivery, and can extend beyond either bound.
+func appendPage(dst, batch []*protocol.Publication, q *frame.OffsetQuery) []*protocol.Publication {
+	for i, p := range batch {
+		beyondStart := p.Offset > q.Offset
+		if q.Reverse {
+			p = batch[len(batch)-1-i]
+			beyondStart = p.Offset < q.Offset
+		}
+		if q.Limit != 0 && (beyondStart || !q.Since) {
+			dst = append(dst, p)
+			q.Limit--
+		}
+	}
+	return dst
+}
+
+// Presence returns the clients of a channel by their IDs.
+func (r Reader) Presence(ctx context.Context, channel string, forJSON bool) (map[string]*protocol.ClientInfo, error) {
+	members, err := r.Channels.Members(ctx, r.App, channel)
+	if err != nil {
+		return nil, codes.FromGateway(err)
+	}
+	clients := make(map[string]*protocol.ClientInfo, len(members))
+	for i := range members {
+		member := publication.Info(&members[i], forJSON)
+		if !member.Listed {
+			continue
+		}
+		key := member.Info.Client
+		if clients[key] != nil { // an Ably connection can have several members
+			key += ":" + member.Info.User
+		}
+		clients[key] = member.Info
+	}
+	return clients, nil
+}
+
+// PresenceStats counts the clients and the distinct users of a channel.
+func (r Reader) PresenceStats(ctx context.Context, channel string) (*protocol.PresenceStatsResult, error) {
+	clients, err := r.Presence(ctx, channel, false)
+	if err != nil {
+		return nil, err
+	}
+	users := make(map[string]struct{}, len(clients))
+	for _, info := range clients {
+		users[info.User] = struct{}{}
+	}
+	return &protocol.PresenceStatsResult{NumClients: uint32(len(clients)), NumUsers: uint32(len(users))}, nil
+}
