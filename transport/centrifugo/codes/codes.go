@@ -97,6 +97,8 @@ func FromGateway(err error) *Error {
 	switch e.Code {
 	case errcode.NoCapability, errcode.AppDisabled:
 		return PermissionDenied
+	case errcode.PositionExpired:
+		return UnrecoverablePosition
 	case errcode.TooLarge, errcode.TooManyChannels:
 		return LimitExceeded
 	case errcode.ChannelLimit, errcode.ConnectionLimit, errcode.AppConnectionLimit, errcode.TooManyMembers, errcode.MembersTooLarge:

@@ -3,6 +3,7 @@ package streams
 
 import (
 	"context"
+	"slices"
 
 	"github.com/centrifugal/protocol"
 
@@ -54,31 +55,18 @@ func (r Reader) History(ctx context.Context, channel string, q Query, forJSON bo
 		result.Offset, result.Epoch = answer.Offset, answer.Epoch
 		before := len(result.Publications)
 		for _, d := range answer.Deliveries {
-			result.Publications = appendPage(result.Publications, publication.From(d, forJSON), &page)
+			batch := publication.From(d, forJSON)
+			if q.Reverse {
+				slices.Reverse(batch)
+			}
+			result.Publications = append(result.Publications, batch...)
 		}
 		n := len(result.Publications)
-		if !answer.More || n == before || page.Limit == 0 {
+		if page.Limit -= n - before; !answer.More || n == before || page.Limit == 0 {
 			return result, nil
 		}
 		page.Since, page.Offset, page.Epoch = true, result.Publications[n-1].Offset, answer.Epoch
 	}
-}
-
-// appendPage appends the publications of one delivery that are within the bounds of the query, and lowers its limit accordingly. A
-// batch from another dialect is one delivery, and can extend beyond either bound.
-func appendPage(dst, batch []*protocol.Publication, q *frame.OffsetQuery) []*protocol.Publication {
-	for i, p := range batch {
-		beyondStart := p.Offset > q.Offset
-		if q.Reverse {
-			p = batch[len(batch)-1-i]
-			beyondStart = p.Offset < q.Offset
-		}
-		if q.Limit != 0 && (beyondStart || !q.Since) {
-			dst = append(dst, p)
-			q.Limit--
-		}
-	}
-	return dst
 }
 
 // Presence returns the clients of a channel by their IDs.

@@ -1,0 +1,114 @@
+package client
+
+import (
+	"errors"
+	"math"
+
+	"github.com/centrifugal/protocol"
+
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/permission"
+	"innkeeper/transport/centrifugo/proxy"
+	"innkeeper/transport/centrifugo/publication"
+	"innkeeper/transport/centrifugo/wire"
+	"innkeeper/transport/gateway"
+)
+
+// exchange is the context of one command, timer or API call on a connection.
+type exchange struct {
+	*session
+	*policy
+	conn *gateway.Conn
+	id   uint32 // of the command
+}
+
+func (s *session) exchange(c *gateway.Conn) exchange {
+	return exchange{session: s, policy: s.app.policy.Load(), conn: c}
+}
+
+func (x exchange) now() int64   { return x.app.cfg.Now().Unix() }
+func (x exchange) user() string { return x.conn.Identity().ClientID }
+
+// ttl returns the seconds until a time, or 0 if the time is 0.
+func (x exchange) ttl(expireAt int64) uint32 {
+	return uint32(min(max(expireAt-x.now(), 0), maxTTL))
+}
+
+// maxTTL is the longest delay, in seconds, that a JavaScript timer can hold.
+const maxTTL = math.MaxInt32 / 1000
+
+func (x exchange) send(r *protocol.Reply) {
+	r.Id = x.id
+	x.conn.Send(func(dst []byte) []byte { return x.codec.AppendReply(dst, r) })
+}
+
+// fail sends an error reply or closes the connection, according to the type of err. It does nothing if err is nil.
+func (x exchange) fail(err error) {
+	if d, ok := errors.AsType[*codes.Disconnect](err); ok {
+		x.disconnect(d)
+	} else if err != nil {
+		x.send(wire.ErrorReply(x.id, codes.FromGateway(err)))
+	}
+}
+
+// closeReasons classify disconnects for metrics and events. The others are decisions of the backend.
+var closeReasons = map[*codes.Disconnect]gateway.CloseReason{
+	codes.DisconnectShutdown:              gateway.CloseDrained,
+	codes.DisconnectExpired:               gateway.CloseExpired,
+	codes.DisconnectSubExpired:            gateway.CloseExpired,
+	codes.DisconnectInsufficientState:     gateway.CloseContinuity,
+	codes.DisconnectInvalidToken:          gateway.CloseRefused,
+	codes.DisconnectPermissionDenied:      gateway.CloseRefused,
+	codes.DisconnectBadRequest:            gateway.CloseProtocol,
+	codes.DisconnectNotAvailable:          gateway.CloseProtocol,
+	codes.DisconnectConnectionLimit:       gateway.CloseLimited,
+	codes.DisconnectChannelLimit:          gateway.CloseLimited,
+	codes.DisconnectInappropriateProtocol: gateway.CloseUnencodable,
+}
+
+func (x exchange) disconnect(d *codes.Disconnect) {
+	reason, ok := closeReasons[d]
+	if !ok {
+		reason = gateway.CloseBackend
+	}
+	x.conn.Close(gateway.Closure{Reason: reason, Reconnect: d.Reconnects(), Code: uint16(d.Code), Text: d.Reason})
+}
+
+// checkPayload refuses data that the connection's encoding cannot carry.
+func (x exchange) checkPayload(data []byte) error {
+	if len(data) > 0 && !x.codec.Protobuf && !publication.IsJSON(data) {
+		return codes.DisconnectInappropriateProtocol
+	}
+	return nil
+}
+
+// caller describes the connection to a proxy.
+func (x exchange) caller() proxy.Caller {
+	c := proxy.Caller{Transport: x.codec.Transport, Protocol: x.codec.Protocol()}
+	if x.handshake != nil {
+		c.Headers = x.handshake.headers
+	}
+	if current := x.credentials.Load(); current != nil {
+		c.Client, c.User, c.Meta = x.conn.ID(), x.user(), current.extra.meta
+	}
+	return c
+}
+
+// subscription returns the connection's subscription to a channel, or nil. It first waits for the answer to a pending subscribe, so
+// that the commands for a channel take effect in order.
+func (x exchange) subscription(channel string) *subscription {
+	x.conn.AwaitAttachment(channel)
+	if options, ok := x.conn.Attachment(channel); ok {
+		return options.Data.(*subscription)
+	}
+	return nil
+}
+
+// client describes the connection for a permission check. sub may be nil.
+func (x exchange) client(channel string, sub *subscription) permission.Client {
+	c := permission.Client{User: x.user(), Granted: x.credentials.Load().extra.caps.Ops(channel)}
+	if sub != nil {
+		c.Subscribed, c.Granted = true, c.Granted|sub.allow
+	}
+	return c
+}

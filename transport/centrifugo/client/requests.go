@@ -1,0 +1,159 @@
+package client
+
+import (
+	"context"
+
+	"github.com/centrifugal/protocol"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/permission"
+	"innkeeper/transport/centrifugo/proxy"
+	"innkeeper/transport/centrifugo/publication"
+	"innkeeper/transport/centrifugo/streams"
+	"innkeeper/transport/gateway"
+)
+
+func publish(x exchange, r *protocol.PublishRequest) error {
+	ch, err := permission.ResolveForClient(x.settings, r.Channel)
+	switch {
+	case err != nil:
+		return err
+	case r.Type != 0: // map subscriptions
+		return codes.NotAvailable
+	case !ch.ValidData(r.Data):
+		return codes.BadRequest
+	}
+	sub, p := x.subscription(ch.Name), new(proxy.PublishResult)
+	if ch.PublishProxyEnabled {
+		if p, err = x.proxies.Publish(x.app.ctx, x.caller(), ch.ChannelOptions, ch.Name, r.Data); err != nil {
+			return err
+		}
+	} else if !ch.MayPublish(x.client(ch.Name, sub)) {
+		return codes.PermissionDenied
+	}
+	data := []byte(r.Data)
+	if len(p.Data) > 0 {
+		data = p.Data
+	}
+	info := &protocol.ClientInfo{User: x.user(), ConnInfo: x.credentials.Load().info}
+	if sub != nil {
+		info.ChanInfo = sub.info
+	}
+	x.publishes++
+	// The request names no attachment, because the permission does not depend on its modes.
+	x.conn.Publish(gateway.Request{Ref: int64(x.id), Items: 1}, gateway.Draft{Publish: &frame.Publish{
+		Name: ch.Name, MsgSerial: x.publishes, Messages: []frame.Message{publication.Message(data, p.Tags, info, p.Delta || ch.DeltaPublish)},
+		SkipHistory: p.SkipHistory, IdempotencyKey: frame.Bounded(p.IdempotencyKey), Version: p.Version, VersionEpoch: frame.Bounded(p.VersionEpoch),
+	}})
+	return nil
+}
+
+func checkPresenceAccess(x exchange, channel string) error {
+	ch, err := permission.ResolveForClient(x.settings, channel)
+	switch {
+	case err != nil:
+		return err
+	case !ch.Presence:
+		return codes.NotAvailable
+	case !ch.MayReadPresence(x.client(channel, x.subscription(channel))):
+		return codes.PermissionDenied
+	}
+	return nil
+}
+
+func presence(x exchange, r *protocol.PresenceRequest) error {
+	if err := checkPresenceAccess(x, r.Channel); err != nil {
+		return err
+	}
+	read(x, func(ctx context.Context, channels streams.Reader) (*protocol.Reply, error) {
+		clients, err := channels.Presence(ctx, r.Channel, !x.codec.Protobuf)
+		return &protocol.Reply{Presence: &protocol.PresenceResult{Presence: clients}}, err
+	})
+	return nil
+}
+
+func presenceStats(x exchange, r *protocol.PresenceStatsRequest) error {
+	if err := checkPresenceAccess(x, r.Channel); err != nil {
+		return err
+	}
+	read(x, func(ctx context.Context, channels streams.Reader) (*protocol.Reply, error) {
+		stats, err := channels.PresenceStats(ctx, r.Channel)
+		return &protocol.Reply{PresenceStats: stats}, err
+	})
+	return nil
+}
+
+func history(x exchange, r *protocol.HistoryRequest) error {
+	ch, err := permission.ResolveForClient(x.settings, r.Channel)
+	switch {
+	case err != nil:
+		return err
+	case !ch.HasHistory():
+		return codes.NotAvailable
+	case !ch.MayReadHistory(x.client(ch.Name, x.subscription(ch.Name))):
+		return codes.PermissionDenied
+	}
+	q := streams.Query{Since: r.Since, Limit: int(r.Limit), Reverse: r.Reverse}
+	if limit := x.settings.Client.HistoryMaxPublicationLimit; limit > 0 && (q.Limit < 0 || q.Limit > limit) {
+		q.Limit = limit
+	}
+	read(x, func(ctx context.Context, channels streams.Reader) (*protocol.Reply, error) {
+		result, err := channels.History(ctx, ch.Name, q, !x.codec.Protobuf)
+		for _, p := range result.GetPublications() {
+			if err := x.checkPayload(p.Data); err != nil {
+				return nil, err
+			}
+		}
+		return &protocol.Reply{History: result}, err
+	})
+	return nil
+}
+
+func rpc(x exchange, r *protocol.RPCRequest) {
+	caller := x.caller()
+	answer(x, func() (*protocol.Reply, error) {
+		data, err := x.proxies.RPC(x.app.ctx, caller, r.Method, r.Data)
+		if err != nil {
+			return nil, err
+		}
+		return &protocol.Reply{Rpc: &protocol.RPCResult{Data: data}}, x.checkPayload(data)
+	})
+}
+
+// read answers a command from the owner of a channel.
+func read(x exchange, f func(context.Context, streams.Reader) (*protocol.Reply, error)) {
+	answer(x, func() (*protocol.Reply, error) {
+		ctx, cancel := context.WithTimeout(x.app.ctx, clusterTimeout)
+		defer cancel()
+		return f(ctx, streams.Reader{Channels: x.app.cfg.Gateway.Channels(), App: x.app.cfg.App})
+	})
+}
+
+// maxConcurrency bounds client.concurrency.
+const maxConcurrency = 1024
+
+// answer sends the outcome of f. With client.concurrency, f runs beside later commands, so it must not change the session.
+func answer(x exchange, f func() (*protocol.Reply, error)) {
+	run := func() {
+		if reply, err := f(); err != nil {
+			x.fail(err)
+		} else {
+			x.send(reply)
+		}
+	}
+	concurrency := x.settings.Client.Concurrency
+	if concurrency <= 1 {
+		run()
+		return
+	}
+	if x.workers == nil {
+		x.workers = make(chan struct{}, min(concurrency, maxConcurrency))
+	}
+	workers := x.workers
+	workers <- struct{}{}
+	go func() {
+		defer func() { <-workers }()
+		run()
+	}()
+}

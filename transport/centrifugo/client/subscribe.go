@@ -1,0 +1,111 @@
+package client
+
+import (
+	"maps"
+
+	"github.com/centrifugal/protocol"
+
+	"innkeeper/transport/centrifugo/capability"
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/permission"
+	"innkeeper/transport/centrifugo/token"
+	"innkeeper/transport/gateway"
+)
+
+func subscribe(x exchange, r *protocol.SubscribeRequest) error {
+	ch, err := permission.ResolveForClient(x.settings, r.Channel)
+	switch {
+	case err != nil:
+		return err
+	case r.Type != 0: // map and shared poll subscriptions
+		return codes.NotAvailable
+	case x.subscription(ch.Name) != nil:
+		return codes.AlreadySubscribed
+	}
+	p := subscriptionPlan{channel: ch, request: r, client: x.client(ch.Name, nil), connectionInfo: x.credentials.Load().info}
+	var t *token.Subscription
+	switch decision := ch.Subscribe(p.client); {
+	case r.Token != "":
+		if t, err = verifySubscriptionToken(x, ch.Name, r.Token, codes.PermissionDenied); err != nil {
+			return err
+		}
+		p.grant, p.source = t.Subscription, fromToken
+	case decision == permission.AskProxy:
+		if p.grant, err = x.proxies.Subscribe(x.app.ctx, x.caller(), ch.ChannelOptions, ch.Name, r.Token, r.Data); err != nil {
+			return err
+		}
+		p.source = fromProxy
+	case decision == permission.Deny:
+		return codes.PermissionDenied
+	case p.client.Granted&capability.Subscribe != 0:
+		p.source = fromCaps
+	}
+	attach, err := planSubscription(x, p)
+	if err != nil {
+		return err
+	}
+	attach.Ref = int64(x.id)
+	x.conn.Attach(attach)
+	if t != nil {
+		retainToken(x, t)
+	}
+	if p.grant.ExpireAt > 0 {
+		scheduleExpiry(x)
+	}
+	return nil
+}
+
+func unsubscribe(x exchange, r *protocol.UnsubscribeRequest) error {
+	if r.Channel == "" {
+		return codes.DisconnectBadRequest
+	}
+	x.conn.AwaitAttachment(r.Channel)
+	x.conn.Detach(int64(x.id), r.Channel)
+	return nil
+}
+
+// endSubscription unsubscribes a client on the server's initiative.
+func endSubscription(x exchange, channel string, why codes.Unsubscribe) {
+	x.conn.AwaitAttachment(channel)
+	x.conn.EndAttachment(gateway.Detached{Name: channel, Data: why})
+}
+
+func verifySubscriptionToken(x exchange, channel, text string, ifInvalid error) (*token.Subscription, error) {
+	t, err := x.subscriptionTokens.Subscription(text, x.app.cfg.Now())
+	switch {
+	case err != nil:
+		return nil, tokenError(x, err, codes.TokenExpired, ifInvalid)
+	case t.Channel != channel || t.User != x.user() || t.Client != "" && t.Client != x.conn.ID():
+		return nil, codes.DisconnectInvalidToken
+	}
+	return t, checkRevocation(x, t.User, t.Identifier, channel)
+}
+
+// retainToken records a subscription's token for Revalidate, and forgets those of subscriptions that have ended.
+func retainToken(x exchange, t *token.Subscription) {
+	next := *x.credentials.Load()
+	extra := *next.extra
+	extra.tokens = make(map[string]token.Identifier, len(extra.tokens)+1)
+	maps.Copy(extra.tokens, next.extra.tokens)
+	extra.tokens[t.Channel] = t.Identifier
+	maps.DeleteFunc(extra.tokens, func(channel string, _ token.Identifier) bool {
+		_, subscribed := x.conn.Attachment(channel)
+		return !subscribed
+	})
+	next.extra = &extra
+	x.credentials.Store(&next)
+	if x.app.revoked(t.User, t.Identifier, t.Channel) != nil { // since it was verified
+		endRevokedSubscriptions(x)
+	}
+}
+
+func endRevokedSubscriptions(x exchange) {
+	for channel, t := range x.credentials.Load().extra.tokens {
+		if x.app.revoked(x.user(), t, channel) == nil {
+			continue
+		}
+		if sub := x.subscription(channel); sub != nil && sub.source == fromToken {
+			endSubscription(x, channel, codes.UnsubscribeExpired)
+		}
+	}
+}
