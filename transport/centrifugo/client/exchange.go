@@ -2,7 +2,6 @@ package client
 
 import (
 	"errors"
-	"math"
 
 	"github.com/centrifugal/protocol"
 
@@ -34,8 +33,8 @@ func (x exchange) ttl(expireAt int64) uint32 {
 	return uint32(min(max(expireAt-x.now(), 0), maxTTL))
 }
 
-// maxTTL is the longest delay, in seconds, that a JavaScript timer can hold.
-const maxTTL = math.MaxInt32 / 1000
+// maxTTL is the longest time to live that is reported, in seconds.
+const maxTTL = 365 * 24 * 60 * 60
 
 func (x exchange) send(r *protocol.Reply) {
 	r.Id = x.id
