@@ -203,7 +203,7 @@ func (c *Cluster) leave(ctx context.Context) {
 	others := slices.DeleteFunc(c.cfg.Log.View().live(), func(p Peer) bool { return p.Node == c.me.Node })
 	if ctx.Err() == nil && c.cfg.Log.IsLeader() && len(others) > 0 {
 		if err := c.cfg.Log.Transfer(ctx, ""); err != nil {
-			c.log.Info("leadership was not handed over", "reason", err)
+			c.log.Info("leadership transfer failed", "reason", err)
 		}
 	}
 }
@@ -274,7 +274,7 @@ func (c *Cluster) condemn(why string) {
 	if c.leaving.Load() || c.dead.Swap(true) {
 		return
 	}
-	c.log.Warn("this boot is declared dead", "boot", c.me.Boot, "reason", why)
+	c.log.Warn("this node was declared dead and rejoins with a new boot ID", "boot", c.me.Boot, "reason", why)
 	c.loseLease(c.lease.end)
 }
 

@@ -304,7 +304,7 @@ func TestNodeRejectedStepByStepGivesItsLeaseBack(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		if !v.LeaseHeld() || v.Stats().LeasesLost != 0 {
-			t.Fatal("the lease is lost although the leader renews it\n" + w.dump())
+			t.Fatal("lease lost although the leader renews it\n" + w.dump())
 		}
 		return v, leader, rest
 	}

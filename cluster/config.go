@@ -169,7 +169,7 @@ func advertised(what, set string, listens net.Addr) (string, error) {
 		return "", fmt.Errorf("cluster: %s address: %w", what, err)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return "", fmt.Errorf("cluster: others cannot reach %s: set an address to advertise for %s", addr, what)
+		return "", fmt.Errorf("cluster: other nodes cannot connect to %s; set the advertise address for %s", addr, what)
 	}
 	if len(addr) > idMax {
 		return "", fmt.Errorf("cluster: %s address %q is longer than %d bytes", what, addr, idMax)

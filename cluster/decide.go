@@ -198,7 +198,7 @@ func (d *desk) committed(term uint64, change MembershipChange, causes map[Peer]s
 func (d *desk) announce(change MembershipChange, causes map[Peer]string) {
 	for _, m := range change.Members {
 		if m.State == Alive {
-			d.c.log.Info("member of the cluster", "member", m.Node, "boot", m.Boot, "address", m.Cluster)
+			d.c.log.Info("member joined the cluster", "member", m.Node, "boot", m.Boot, "address", m.Cluster)
 		}
 		if m.State == Leaving {
 			d.c.log.Info("member is leaving", "member", m.Node, "boot", m.Boot)
@@ -212,6 +212,6 @@ func (d *desk) announce(change MembershipChange, causes map[Peer]string) {
 		d.c.log.Log(context.Background(), level, "member is dead", "member", p.Node, "boot", p.Boot, "reason", cause)
 	}
 	if len(change.Slots) > 0 {
-		d.c.log.Info("partitions placed", "changed", len(change.Slots), "cold", change.Cold)
+		d.c.log.Info("partition owners assigned", "changed", len(change.Slots), "cold", change.Cold)
 	}
 }

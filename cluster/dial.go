@@ -17,7 +17,7 @@ const dialStagger = 250 * time.Millisecond
 // address behind that drops packets. at is the address that answered, "" if none did.
 func dialAny(ctx context.Context, n Net, addrs []string) (conn net.Conn, at string, err error) {
 	if len(addrs) == 0 {
-		return nil, "", errors.New("cluster: no address of the peer is known")
+		return nil, "", errors.New("cluster: the peer's address is unknown")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends attempts, not connections

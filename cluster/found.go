@@ -116,14 +116,14 @@ func (c *Cluster) tryFound(others []gossipNode) {
 	}
 	err := c.gatherPromises(p)
 	if err == nil && c.cfg.Boottime()-began > proposeFor {
-		err = errors.New("cluster: the promises came too late")
+		err = errors.New("cluster: the other nodes confirmed the bootstrap too late")
 	}
 	if err == nil {
 		err = c.found(founders(p.nodes))
 	}
 	if err != nil {
 		c.promise.release(c.me)
-		c.log.Info("the cluster cannot be founded yet", "nodes", len(p.nodes), "reason", err)
+		c.log.Info("cluster bootstrap postponed", "nodes", len(p.nodes), "reason", err)
 	}
 }
 
@@ -159,10 +159,10 @@ func (c *Cluster) serveProposal(_ context.Context, from Peer, body []byte) ([]by
 	}
 	mine, ok := proposed(c.server(), c.cfg.BootstrapExpect, c.gossip.nodes())
 	if !ok || !mine.equal(p) || p.nodes[0].ID != from.Node {
-		return nil, errors.New("this node sees other founders")
+		return nil, errors.New("this node expects a different set of bootstrap nodes")
 	}
 	if !c.promise.give(from, p, c.cfg.Boottime()) {
-		return nil, errors.New("this node has promised itself to others")
+		return nil, errors.New("this node is already bootstrapping with other nodes")
 	}
 	return nil, nil
 }

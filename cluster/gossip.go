@@ -264,7 +264,7 @@ type gossipDelegate struct {
 	over atomic.Bool // its memberlist was shut down, of which some timers may still come
 }
 
-var errForeign = errors.New("cluster: not of this cluster")
+var errForeign = errors.New("cluster: the node belongs to a different cluster")
 
 // NotifyAlive keeps nodes of other clusters and versions out.
 func (d *gossipDelegate) NotifyAlive(n *memberlist.Node) error {
@@ -290,7 +290,7 @@ func (d *gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	g.mu.Unlock()
 	if first {
-		g.log.Warn("gossip about a foreign node ignored", "member", n.Name, "address", n.Address(), "reason", err)
+		g.log.Warn("ignored gossip about a node of a different cluster or protocol version", "member", n.Name, "address", n.Address(), "reason", err)
 	}
 	return err
 }

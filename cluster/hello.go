@@ -53,7 +53,7 @@ func (r refusal) String() string {
 	case refusedClosed:
 		return "not ready for links"
 	case refusedLevel:
-		return "the cluster uses what this version does not know"
+		return "this version is below the cluster's feature level"
 	case refusedSecret:
 		return secure.Required
 	}

@@ -32,7 +32,7 @@ func (p *peerLink) receive(ctx context.Context, in *inbound) error {
 	select {
 	case <-in.pair:
 	case <-timer.C:
-		return errors.New("cluster: no way back to the peer")
+		return errors.New("cluster: no outgoing connection to the peer")
 	case <-ctx.Done():
 		return ctx.Err()
 	}

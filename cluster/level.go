@@ -96,7 +96,7 @@ func (l *links) refuseOlder(from Peer, level int) (needs, bool) {
 	}
 	l.mu.Unlock()
 	if first {
-		l.log.Warn("refused a node: its version does not know what the cluster uses; upgrade that node", "peer", from.Node, "boot", from.Boot,
+		l.log.Warn("refused a node whose version is below the cluster's feature level; upgrade that node", "peer", from.Node, "boot", from.Boot,
 			"needed", "innkeeper "+cmp.Or(need.release, "as on the other nodes"), "level", level, "needed_level", need.level)
 	}
 	return need, true

@@ -115,7 +115,7 @@ func TestTooOldNodesAreRefused(t *testing.T) {
 			want  string
 		}{
 			{"n2", 1, "another protocol version"},
-			{"n3", 2, "the cluster uses what this version does not know; upgrade this node to innkeeper 0.3.0 or later"},
+			{"n3", 2, "this version is below the cluster's feature level; upgrade this node to innkeeper 0.3.0 or later"},
 			{"n4", 3, ""},
 		} {
 			e := p.open(c.node, "b1", "c", func(cfg *Config) { cfg.Level = c.level })

@@ -19,9 +19,9 @@ import (
 // Why a link ended, where the network does not say.
 var (
 	errLinkReset    = errors.New("cluster: link reset")
-	errLinkOverflow = errors.New("cluster: too much waits for the peer")
+	errLinkOverflow = errors.New("cluster: the send queue for the peer is full")
 	errLinkSilent   = errors.New("cluster: the peer does not answer pings")
-	errLinkRestart  = errors.New("cluster: the peer runs under another boot")
+	errLinkRestart  = errors.New("cluster: the peer has restarted")
 )
 
 const (
@@ -133,7 +133,7 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 	if waits+frameHeader+n > room {
 		p.mu.Unlock()
 		if isLarge {
-			p.links.log.Error("a large frame was not sent, since too many wait for the peer; if it was the full sync of a partition, that partition is closed until it is sent, which is tried every 30 s: if that does not help, move clients of this node to others",
+			p.links.log.Error("large frame dropped because the send queue for the peer is full. If it was a full sync, its partition is unavailable until a retry succeeds, every 30 s. If this persists, move some of this node's clients to other nodes",
 				"peer", p.node, "kind", kind, "bytes", len(payload), "waiting", waits, "limit", room)
 			return false
 		}

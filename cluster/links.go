@@ -373,7 +373,7 @@ func (l *links) send(node string, session uint64, typ frameType, kind byte, pref
 		return false
 	}
 	if len(payload) > l.frameMax && len(payload) > l.limitOf(p, typ) {
-		l.log.Error("a frame is too large to be sent; if it was the full sync of a partition, that partition is closed until a smaller one is sent, which is tried every 30 s: move clients of this node to others",
+		l.log.Error("a frame is too large to be sent. If it was a full sync, its partition is unavailable until a retry is small enough, every 30 s. Move some of this node's clients to other nodes",
 			"peer", node, "kind", kind, "bytes", len(payload), "limit", l.limitOf(p, typ))
 		return false
 	}

@@ -207,7 +207,7 @@ func (l *kinListener) Accept() (net.Conn, error) {
 		conn.Close()
 		l.c.count.linksRefused.Add(1)
 		l.warn.Do(func() {
-			l.c.log.Warn("refused Raft of another cluster, which seems to have had a member at this address; remove that member there",
+			l.c.log.Warn("refused a Raft connection from another cluster, which probably had a member at this address; remove that member from the other cluster",
 				"from", conn.RemoteAddr(), "cluster", theirs, "here", mine)
 		})
 	}

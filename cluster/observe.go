@@ -29,7 +29,7 @@ func (c *Cluster) runObserver() {
 			if c.leaving.Load() {
 				c.log.Debug("the lease is given back")
 			} else {
-				c.log.Warn("the lease is lost", "reason", c.whyLost())
+				c.log.Warn("lease lost", "reason", c.whyLost())
 			}
 		}
 		told.bring(c.placementView(), up, held, c.dead.Load() && c.suspension.Load() == nil)

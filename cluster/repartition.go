@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNotLeader is what Repartition returns where another node leads.
-var ErrNotLeader = errors.New("cluster: this node does not lead")
+var ErrNotLeader = errors.New("cluster: this node is not the leader")
 
 // Layout is a new cut of the ring, as a leader commits it. The log gives all of its partitions an epoch above all before.
 type Layout struct {
@@ -34,7 +34,7 @@ func (c *Cluster) Repartition(ctx context.Context, n int) error {
 		view := c.placementView()
 		switch have := len(view.Table.Slots); have {
 		case 0:
-			return errors.New("the cluster is not founded yet")
+			return errors.New("the cluster is not bootstrapped yet")
 		case n:
 			return fmt.Errorf("there are %d partitions already", n)
 		}

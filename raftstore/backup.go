@@ -51,8 +51,7 @@ func decodeBackupInfo(b []byte) (BackupInfo, error) {
 
 // Backup writes what this node has applied, as it is at one moment, while the log goes on. That is its last snapshot until a
 // leader has told it, since it was opened, how far the log is committed: entries on its disk may not be. Call ReadIndex
-// before for all events that were committed until then; cursors and rows of tables may lack the last moments of a node that
-// does not lead. ErrNoCluster on a node that belongs to no cluster yet.
+// before to include everything that was committed until then. ErrNoCluster on a node that belongs to no cluster yet.
 func (s *Store) Backup(w io.Writer) (BackupInfo, error) {
 	s.fsm.mu.Lock()
 	state := s.fsm.state
@@ -127,7 +126,7 @@ func parseBackup(f io.ReadSeeker) (info BackupInfo, s *state, err error) {
 	}
 	magic := make([]byte, len(backupMagic))
 	if _, err := io.ReadFull(f, magic); err != nil || string(magic) != backupMagic {
-		return info, nil, errors.New("it is no backup of this version")
+		return info, nil, errors.New("the file is not a backup, or was written by a newer version")
 	}
 	size -= sha256.Size
 	if size < int64(len(backupMagic)) {
@@ -143,7 +142,7 @@ func parseBackup(f io.ReadSeeker) (info BackupInfo, s *state, err error) {
 		return info, nil, unexpected(err)
 	}
 	if !bytes.Equal(sum.Sum(nil), want) {
-		return info, nil, errors.New("its checksum is wrong: it is damaged, or was not written to the end")
+		return info, nil, errors.New("checksum mismatch: the file is damaged or incomplete")
 	}
 	if _, err := f.Seek(int64(len(magic)), io.SeekStart); err != nil {
 		return info, nil, err
@@ -167,10 +166,10 @@ func decodeBackup(r *bufio.Reader) (info BackupInfo, s *state, err error) {
 		return info, nil, unexpected(err)
 	}
 	if _, err := r.ReadByte(); err != io.EOF {
-		return info, nil, errors.New("something follows its end")
+		return info, nil, errors.New("it has unexpected data after its end")
 	}
 	if s.clusterID != info.ClusterID || s.events.last != info.LastSeq || s.occupied != info.Occupied || len(s.slots) != info.Partitions {
-		return info, nil, errors.New("its head does not say what is in it")
+		return info, nil, errors.New("its header does not match its contents")
 	}
 	return info, s, nil
 }

@@ -14,7 +14,7 @@ func CopyBackup(to io.Writer, from io.Reader) error {
 	r := bufio.NewReaderSize(from, 64<<10)
 	if magic, err := r.Peek(len(backupMagic)); string(magic) != backupMagic {
 		if err == nil || err == io.EOF {
-			err = errors.New("it is no backup of this version")
+			err = errors.New("the file is not a backup, or was written by a newer version")
 		}
 		return err
 	}
@@ -27,7 +27,7 @@ func CopyBackup(to io.Writer, from io.Reader) error {
 		}
 		if readErr == io.EOF {
 			if !bytes.Equal(ahead[len(body):], sum.Sum(nil)) {
-				return errors.New("its checksum is wrong: it is damaged, or was not written to the end")
+				return errors.New("checksum mismatch: the file is damaged or incomplete")
 			}
 			_, err := to.Write(ahead[len(body):])
 			return err

@@ -129,7 +129,7 @@ func (d *dir) start() (session, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.inUse {
-		return nil, fmt.Errorf("data dir %s: %w", d.path, errors.New("this process uses it already"))
+		return nil, fmt.Errorf("data dir %s: %w", d.path, errors.New("it is already open in this process"))
 	}
 	if d.db == nil {
 		if err := d.open(); err != nil {
@@ -217,7 +217,7 @@ func lockDir(path string) (*os.File, error) {
 		}
 		if time.Since(start) >= lockTimeout {
 			f.Close()
-			return nil, fmt.Errorf("data dir %s is %w: stop that one, or give this node a directory of its own", path, ErrInUse)
+			return nil, fmt.Errorf("data dir %s is %w: stop that process, or give this node its own data directory", path, ErrInUse)
 		}
 	}
 }

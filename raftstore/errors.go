@@ -17,17 +17,17 @@ var (
 	// later, or never.
 	ErrUnknownOutcome = errors.New("outcome unknown")
 	// ErrConflict says that members or table changed since the version the change was planned on. Nothing was done.
-	ErrConflict = errors.New("planned on a stale version")
+	ErrConflict = errors.New("the cluster changed after this change was planned")
 	// ErrNotInitialised says that the log has no cluster id yet.
 	ErrNotInitialised = errors.New("the cluster is not initialised")
 	// ErrHasState refuses a bootstrap of a node that has a log already.
-	ErrHasState = errors.New("node has raft state already")
+	ErrHasState = errors.New("the node already has Raft state")
 	// ErrCompacted says that events which are needed for the answer are no longer retained.
 	ErrCompacted = errors.New("events are no longer retained")
 	// ErrNoCluster says that the node belongs to no cluster yet.
 	ErrNoCluster = errors.New("this node belongs to no cluster")
 	// ErrRestoring says that a restore into a directory is running, or was interrupted.
-	ErrRestoring = errors.New("a backup was not restored into it to the end; empty the directory, and run innkeeper restore again")
+	ErrRestoring = errors.New("a restore into this directory was interrupted; empty the directory and run innkeeper restore again")
 	// ErrNotEmpty says that a directory is in use.
 	ErrNotEmpty = errors.New("the directory is not empty")
 	// ErrAhead says that this node has not yet applied the seq that was asked for.

@@ -10,7 +10,8 @@ import (
 //
 //	records   records one after the other
 //	init      the init command of a bootstrapped cluster, as it will stand in the log
-//	newest    nothing more
+//	newest    nothing more; sent by nodes below Level3
+//	index     nothing more; for leaders of Level3. The answer has the status newest, with the applied Raft index in place of a seq
 //	table     a table command, as it stands in the log but for the time
 //	report    the id of the node that asks. Any server of Level3 answers it, not only the leader
 //
@@ -29,6 +30,7 @@ const (
 	forwardNewest  byte = 3
 	forwardTable   byte = 4
 	forwardReport  byte = 5
+	forwardIndex   byte = 6
 	forwardVersion      = 1
 
 	statusAnswered  byte = 1
@@ -44,7 +46,7 @@ func splitForward(b []byte) (kind byte, body []byte, err error) {
 	if len(b) < 2 {
 		return 0, nil, errShort
 	}
-	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardReport {
+	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardIndex {
 		return 0, nil, fmt.Errorf("unknown kind %d version %d", b[0], b[1])
 	}
 	return b[0], b[2:], nil
@@ -94,7 +96,7 @@ func decodeAnswer(b []byte) ([]verdict, error) {
 	case statusNotLeader:
 		return nil, &NotLeaderError{Leader: string(d.rest)}
 	case statusUnknown:
-		return nil, fmt.Errorf("%w: leader says %s", ErrUnknownOutcome, d.rest)
+		return nil, fmt.Errorf("%w: the leader reported: %s", ErrUnknownOutcome, d.rest)
 	case statusOlder:
 		return nil, &OlderError{string(d.rest)}
 	default:

@@ -62,7 +62,7 @@ func (g *guardedDisk) watched(op string, extra time.Duration, fn func() error) e
 		if g.abdicated() || !g.leading() && (passed < followerPatience*g.timeout+extra || !g.led()) {
 			return false
 		}
-		g.stop(&FatalError{FatalDisk, fmt.Errorf("%s: %s has not returned for %v", g.file(), op, passed)})
+		g.stop(&FatalError{FatalDisk, fmt.Errorf("%s: %s has been blocked for %v", g.file(), op, passed)})
 		return true
 	})
 	defer w.done()

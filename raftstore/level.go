@@ -91,7 +91,7 @@ func (f inForce) beyond(mine Level) error {
 	if f.level <= mine {
 		return nil
 	}
-	return fmt.Errorf("the cluster uses what this version does not know (level %d, here %d); upgrade this node to innkeeper %s or later",
+	return fmt.Errorf("the cluster uses feature level %d, but this version supports only level %d; upgrade this node to innkeeper %s or later",
 		f.level, mine, cmp.Or(f.release, "of the other nodes"))
 }
 
@@ -161,6 +161,6 @@ func refuseOlder(what string, level Level, readers []Reader) error {
 	if len(older) == 0 {
 		return nil
 	}
-	return &OlderError{fmt.Sprintf("%s, which does not know %s; upgrade it, or remove it from the cluster if it is gone for good",
+	return &OlderError{fmt.Sprintf("%s, which does not support %s; upgrade it, or remove it from the cluster if it will not return",
 		strings.Join(older, ", "), what)}
 }

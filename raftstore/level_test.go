@@ -27,7 +27,7 @@ var released = struct {
 // newer has what came later besides commands. Whoever adds to it makes sure that the code which writes it asks first: for frames of
 // snapshots state.inForce, for the others Store.Understood.
 var newer = struct{ kinds, notices, frames, forwards []byte }{
-	kinds: []byte{byte(MemberAdded), byte(MemberRemoved)}, frames: []byte{frameUsers}, forwards: []byte{forwardReport},
+	kinds: []byte{byte(MemberAdded), byte(MemberRemoved)}, frames: []byte{frameUsers}, forwards: []byte{forwardReport, forwardIndex},
 }
 
 // TestReleasedLanguage tries every number: what a released node does not know has a level above it, and so is proposed only when
@@ -143,7 +143,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		})
 		for _, id := range []string{"n0", "n1"} {
 			err := c.stores[id].putPlanted("early")
-			if older, ok := errors.AsType[*OlderError](err); !ok || !strings.HasPrefix(older.Reason, "node n2 runs an older version, which does not know the command planted; upgrade it") {
+			if older, ok := errors.AsType[*OlderError](err); !ok || !strings.HasPrefix(older.Reason, "node n2 runs an older version, which does not support the command planted; upgrade it") {
 				t.Errorf("%s: got %v", id, err)
 			}
 			if got := c.stores[id].Level(); got != LevelReleased {
@@ -240,7 +240,7 @@ func TestReaders(t *testing.T) {
 		return 0
 	})
 	err := refuseOlder("it", 3, readers)
-	want := "node a runs 0.2.0, node b runs an older version, node d runs an older version, node e runs an older version, which does not know it"
+	want := "node a runs 0.2.0, node b runs an older version, node d runs an older version, node e runs an older version, which does not support it"
 	if err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}

@@ -150,7 +150,7 @@ func (s *Store) TransferTo(ctx context.Context, id string) error {
 			}))
 		}
 	}
-	return fmt.Errorf("transfer leadership: %w: node %s has no vote", ErrInvalid, id)
+	return fmt.Errorf("transfer leadership: %w: node %s is not a voter", ErrInvalid, id)
 }
 
 // Snapshot stores all that this node has applied, so that it knows it after a start without a majority, too. One that takes

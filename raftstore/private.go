@@ -59,7 +59,7 @@ func restrict(path string) error {
 	}
 	// Some file systems accept a mode and disregard it.
 	if info, err = os.Stat(path); err == nil && info.Mode()&notPrivate != 0 {
-		return fmt.Errorf("%s keeps the mode %v", path, info.Mode().Perm())
+		return fmt.Errorf("the permissions of %s cannot be changed from %v", path, info.Mode().Perm())
 	}
 	return err
 }

@@ -31,12 +31,15 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 		return nil, fmt.Errorf("forwarded request: %w: %w", ErrInvalid, err)
 	}
 	switch kind {
-	case forwardNewest:
-		seq, err := s.newestHere(ctx)
+	case forwardNewest, forwardIndex:
+		view, err := s.confirmedView(ctx)
 		if err != nil {
 			return appendRefusal(nil, err), nil
 		}
-		return appendNewest(nil, seq), nil
+		if kind == forwardNewest {
+			return appendNewest(nil, view.LastSeq), nil
+		}
+		return appendNewest(nil, view.Index), nil
 	case forwardReport:
 		return s.reportTo(string(body)).append(nil), nil
 	case forwardTable:

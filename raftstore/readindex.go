@@ -11,7 +11,10 @@ import (
 // readAgain is the wait before a leader that did not answer, or is not known, is asked again.
 const readAgain = 50 * time.Millisecond
 
-// reads shares questions for the newest event among those who ask at the same time. An answer counts for everybody who
+// keyReadBarrier is the row of the versions table that serves as a barrier while the leader is below Level3.
+const keyReadBarrier = "read-barrier"
+
+// reads shares questions for the leader's applied index among those who ask at the same time. An answer counts for everybody who
 // asked before the question was sent, so at most one question of a node is under way, however many readers there are.
 type reads struct {
 	mu      sync.Mutex
@@ -19,21 +22,21 @@ type reads struct {
 	running bool  // guarded by mu
 }
 
-// read is one question. seq and err are set before done is closed.
+// read is one question. index and err are set before done is closed.
 type read struct {
-	done chan struct{}
-	seq  uint64
-	err  error
+	done  chan struct{}
+	index uint64
+	err   error
 }
 
-// ReadIndex returns when this node has applied every event that was committed, anywhere in the cluster, before the call.
+// ReadIndex returns when this node has applied everything that was committed before the call: events, cursors, members and table rows.
 // What is read here afterwards is no older than that. It costs an entry in the log and, on a node that does not lead,
 // a request to the leader; calls at the same time share both. While there is no leader it goes on trying until ctx ends.
 func (s *Store) ReadIndex(ctx context.Context) error {
 	for {
-		seq, err := s.newest(ctx)
+		index, err := s.leaderIndex(ctx)
 		if err == nil {
-			return s.WaitApplied(ctx, seq)
+			return s.waitIndex(ctx, index)
 		}
 		if ctx.Err() != nil || !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknownOutcome) {
 			return fmt.Errorf("read index: %w", err)
@@ -51,15 +54,32 @@ func (s *Store) ReadIndex(ctx context.Context) error {
 	}
 }
 
-// newest is the seq of an event that is no older than any committed before the call.
-func (s *Store) newest(ctx context.Context) (uint64, error) {
+// waitIndex returns when the state machine has applied a Raft index.
+func (s *Store) waitIndex(ctx context.Context, index uint64) error {
+	for {
+		advanced := s.advanced.wait()
+		if s.View().Index >= index {
+			return nil
+		}
+		select {
+		case <-advanced:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for Raft index %d: %w", index, ctx.Err())
+		case <-s.ctx.Done():
+			return fmt.Errorf("wait for Raft index %d: %w", index, ErrClosed)
+		}
+	}
+}
+
+// leaderIndex returns a Raft index that covers every command committed before the call.
+func (s *Store) leaderIndex(ctx context.Context) (uint64, error) {
 	r, err := s.joinRead()
 	if err != nil {
 		return 0, err
 	}
 	select {
 	case <-r.done:
-		return r.seq, r.err
+		return r.index, r.err
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
@@ -94,34 +114,40 @@ func (s *Store) answerReads() {
 		if r == nil {
 			return
 		}
-		r.seq, r.err = s.askNewest(s.ctx)
+		r.index, r.err = s.askIndex(s.ctx)
 		close(r.done)
 	}
 }
 
-func (s *Store) askNewest(ctx context.Context) (uint64, error) {
+func (s *Store) askIndex(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.ApplyTimeout)
 	defer cancel()
-	switch leader := s.Leader(); {
-	case leader == s.config.NodeID:
-		return s.newestHere(ctx)
-	case leader == "" || s.config.Forward == nil:
-		return 0, &NotLeaderError{Leader: leader}
-	default:
-		answer, err := s.config.Forward.Forward(ctx, leader, []byte{forwardNewest, forwardVersion})
+	leader := s.Leader()
+	if leader == s.config.NodeID {
+		view, err := s.confirmedView(ctx)
 		if err != nil {
-			return 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+			return 0, err
 		}
-		return decodeNewest(answer)
+		return view.Index, nil
 	}
+	if leader == "" || s.config.Forward == nil {
+		return 0, &NotLeaderError{Leader: leader}
+	}
+	if level := s.config.Linked(leader); level != 0 && level < Level3 {
+		// An older leader reports only its newest event. A write returns when it is applied here, and so is everything before it.
+		_, err := s.Put(ctx, Put{Table: tableVersions, Key: keyReadBarrier})
+		return s.View().Index, err
+	}
+	answer, err := s.config.Forward.Forward(ctx, leader, []byte{forwardIndex, forwardVersion})
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+	}
+	return decodeNewest(answer)
 }
 
-// newestHere is the leader's side. A barrier that commits proves that this node still leads, and that it has applied all
+// confirmedView is the leader's side. A barrier that commits proves that this node still leads, and that it has applied all
 // that earlier leaders committed; what it knew before as leader may be neither.
-func (s *Store) newestHere(ctx context.Context) (uint64, error) {
+func (s *Store) confirmedView(ctx context.Context) (*View, error) {
 	err := s.await(ctx, func() error { return s.raft.Barrier(s.config.ApplyTimeout).Error() })
-	if err != nil {
-		return 0, err
-	}
-	return s.View().LastSeq, nil
+	return s.View(), err
 }

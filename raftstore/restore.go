@@ -64,7 +64,7 @@ func vacant(dir string) error {
 	}
 	for _, e := range entries {
 		if !ofFileSystem(e) && e.Name() != restoring && e.Name() != lockFile {
-			return fmt.Errorf("%w: %s has %s in it", ErrNotEmpty, dir, e.Name())
+			return fmt.Errorf("%w: %s contains %s", ErrNotEmpty, dir, e.Name())
 		}
 	}
 	return nil

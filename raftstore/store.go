@@ -47,6 +47,7 @@ type Store struct {
 	placed         chan struct{} // cap 1, from the FSM to watch
 	applied        signal        // fired after each batch with events
 	tabled         signal        // fired after each batch with table commands
+	advanced       signal        // an entry was applied
 	tablesChanged  chan struct{} // cap 1, for TablesChanged
 	leveled        chan struct{} // cap 1, from the FSM to keepLevels: members or the level in force changed
 
@@ -97,7 +98,7 @@ func Open(config Config) (*Store, error) {
 		stop:     s.fail,
 		stopping: s.cut.Load,
 		postpone: func(err error) {
-			s.log.Warn("snapshot of the partition log postponed: no file descriptors, memory or disk space; the node goes on with a longer log", "error", err)
+			s.log.Warn("snapshot of the partition log postponed: no file descriptors, memory or disk space; the node keeps a longer log meanwhile", "error", err)
 		},
 	}
 	s.fsm = newFSM(s.fail, s.onApplied)
@@ -119,7 +120,7 @@ func (s *Store) start() error {
 		return err
 	}
 	if want := s.config.ClusterID; want != "" && len(id) > 0 && string(id) != want {
-		return fmt.Errorf("%s %w: it is of cluster %s, this node is configured for %s", s.disk.file(), ErrWrongCluster, id, want)
+		return fmt.Errorf("%s %w: its cluster ID is %s, but this node is configured for %s", s.disk.file(), ErrWrongCluster, id, want)
 	}
 	pending, err := s.disk.session.Get(keyPending)
 	if err != nil {
@@ -227,7 +228,7 @@ func (s *Store) fail(err *FatalError) {
 	if !first || !s.started.Load() { // a store that does not start says so by the error of Open
 		return
 	}
-	s.log.Error("partition log stops", "error", err)
+	s.log.Error("partition log stopped after a fatal error", "error", err)
 	go s.config.OnFatal(err) // not waited for: it may wait for Close
 	go s.stop(false)         // Close waits for its end
 }
@@ -278,7 +279,7 @@ func (s *Store) stop(graceful bool) {
 	s.cutOff()
 	ok = ok && waitFor(func() { s.raft.Shutdown().Error() }) && waitFor(s.loops.Wait)
 	if !ok {
-		s.err = fmt.Errorf("partition log: %s does not return; left open", s.disk.file())
+		s.err = fmt.Errorf("partition log: an operation on %s is blocked, so the file was left open", s.disk.file())
 		return
 	}
 	s.err = s.disk.close()
@@ -292,7 +293,7 @@ func (s *Store) handOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.Election)
 	defer cancel()
 	if err := s.Transfer(ctx); err != nil {
-		s.log.Info("leadership not handed over", "error", err)
+		s.log.Info("leadership transfer failed", "error", err)
 	}
 }
 

@@ -76,7 +76,7 @@ func (s *stream) Accept() (net.Conn, error) {
 	return s.track(&streamConn{Conn: c, unread: true, patience: s.patience})
 }
 
-var errNoServer = errors.New("it is not a server of the log")
+var errNoServer = errors.New("it is not in the Raft configuration")
 
 // Dial connects to a node; see byNodeID.
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -95,7 +95,7 @@ func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	sc, err := s.track(&streamConn{Conn: c, greeting: greeting, level: level})
 	if err == nil && level < s.levels.inForce() { // it rose meanwhile, and closeOlder may have come before
 		sc.Close()
-		return nil, fmt.Errorf("dial %s: the level in force rose", to)
+		return nil, fmt.Errorf("dial %s: the cluster's feature level was raised", to)
 	}
 	return sc, err
 }

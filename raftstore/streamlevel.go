@@ -48,16 +48,16 @@ func (c *streamConn) judgeLevel(version byte) error {
 	// The level is read after it is noted: closeOlder misses no connection that passes here.
 	if now := l.inForce(); theirs < now {
 		l.theirs.Do(func() {
-			l.log.Warn("refused Raft of a node whose version does not know what the cluster uses; upgrade that node",
+			l.log.Warn("refused a Raft connection from a node whose version is below the cluster's feature level; upgrade that node",
 				"from", c.RemoteAddr(), "level", int(theirs), "needed", int(now))
 		})
-		return fmt.Errorf("connection of a node that understands level %d, the cluster uses %d", theirs, now)
+		return fmt.Errorf("the connecting node supports feature level %d, but the cluster uses %d", theirs, now)
 	}
 	if force > l.mine {
 		l.ours.Do(func() {
-			l.log.Error("the cluster uses what this version does not know; upgrade this node", "level", int(l.mine), "needed", int(force))
+			l.log.Error("this version is below the cluster's feature level; upgrade this node", "level", int(l.mine), "needed", int(force))
 		})
-		return fmt.Errorf("the cluster uses level %d, this node understands %d", force, l.mine)
+		return fmt.Errorf("the cluster uses feature level %d, but this node supports only %d", force, l.mine)
 	}
 	return nil
 }

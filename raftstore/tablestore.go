@@ -26,7 +26,7 @@ type Row struct {
 }
 
 // ErrExists refuses a Put with IfAbsent.
-var ErrExists = errors.New("the row is there already")
+var ErrExists = errors.New("the row already exists")
 
 // A write that found no leader, or one too busy, is tried again after a pause, each time one twice as long.
 const (

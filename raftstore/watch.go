@@ -36,6 +36,7 @@ func (s *signal) fire() {
 func (s *Store) onApplied(n notes) {
 	s.calls.committed(n.index)
 	s.witness.saw(s.config.NodeID, n.index)
+	s.advanced.fire()
 	s.stats.entries.Add(n.entries)
 	s.stats.bytes.Add(n.bytes)
 	if n.placement {
@@ -95,7 +96,7 @@ func (s *Store) remember(known, id string) string {
 		s.disk.Set(keyCluster, []byte(id))
 		return id
 	default:
-		s.fail(&FatalError{FatalCluster, fmt.Errorf("%s %w: it is of cluster %s, the log is of %s", s.disk.file(), ErrWrongCluster, known, id)})
+		s.fail(&FatalError{FatalCluster, fmt.Errorf("%s %w: its cluster ID is %s, but the partition log has %s", s.disk.file(), ErrWrongCluster, known, id)})
 	}
 	return known
 }

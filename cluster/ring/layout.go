@@ -13,7 +13,7 @@ const (
 // grouped by the leading bits of the hash (eight groups at most) never has to be grouped anew.
 func CheckPartitions(n int) error {
 	if n < PartitionsMin || n > PartitionsMax || n&(n-1) != 0 {
-		return fmt.Errorf("%d partitions: want a power of two from %d to %d", n, PartitionsMin, PartitionsMax)
+		return fmt.Errorf("%d partitions: the number must be a power of two from %d to %d", n, PartitionsMin, PartitionsMax)
 	}
 	return nil
 }

@@ -113,14 +113,14 @@ func (c *conn) accepted() {
 	case first[0] == recordHandshake && len(l.keys) == 0:
 		c.keys.peers.offered(c.RemoteAddr())
 		c.refuse(in, refusal)
-		c.err = errors.New("secure: a node with a cluster secret connects, and this one has none")
+		c.err = errors.New("secure: the connecting node has a cluster secret, but this node has none")
 		return
 	case first[0] == recordHandshake:
 		cfg, with := l.accept()
 		secured := tls.Server(buffered{c.Conn, bufio.NewReaderSize(in, bufferSize)}, cfg)
 		if err := secured.Handshake(); err != nil {
 			if *with == nil || errors.Is(err, errNoProof) {
-				c.keys.peers.refused(c.RemoteAddr(), errors.New("it has another cluster secret"))
+				c.keys.peers.refused(c.RemoteAddr(), errors.New("it has a different cluster secret"))
 			}
 			c.err = fmt.Errorf("secure: %w", err)
 			return

@@ -23,10 +23,10 @@ const (
 )
 
 var (
-	errOtherSecret = errors.New("its cluster.secrets are others, or it has none")
+	errOtherSecret = errors.New("its cluster.secrets are different or not set")
 	errNoSecret    = errors.New("it ended the connection, as nodes without cluster.secrets do")
 	errRequired    = errors.New(Required)
-	errNoProof     = errors.New("secure: the peer does not prove that it has the secret")
+	errNoProof     = errors.New("secure: the peer did not prove that it has the cluster secret")
 )
 
 // base is what both ends of a handshake have in common.

@@ -120,7 +120,7 @@ func (k *Keys) Mode() Mode {
 // derive computes the keys of one secret.
 func derive(secret string) (*key, error) {
 	if len(secret) < MinLength {
-		return nil, fmt.Errorf("a cluster secret has %d characters; it must have %d at least", len(secret), MinLength)
+		return nil, fmt.Errorf("a cluster secret has %d characters; it must have at least %d", len(secret), MinLength)
 	}
 	from := func(use string, n int) []byte {
 		b, err := hkdf.Key(sha256.New, []byte(secret), nil, "innkeeper cluster 1: "+use, n)

@@ -46,7 +46,7 @@ func (p *peers) refused(from net.Addr, why error) {
 // offered notes that a peer has a secret while this node has none. It may accept plain text as well.
 func (p *peers) offered(from net.Addr) {
 	if host, first := p.meet(from, "offer"); first {
-		p.log.Info("another node has a cluster secret, and this one has none", "from", host)
+		p.log.Info("another node has a cluster secret, but this node has none", "from", host)
 	}
 }
 
@@ -90,7 +90,7 @@ func (p *peers) refuses(addr string, why error) {
 	r.told = r.told || tell
 	p.mu.Unlock()
 	if tell {
-		p.log.Warn("another node does not let this one into the cluster", "address", addr, "reason", why)
+		p.log.Warn("another node rejected this node's connection", "address", addr, "reason", why)
 	}
 }
 

@@ -107,9 +107,9 @@ func TestWhoMeets(t *testing.T) {
 		{name: "changing, from the old secret", dials: []string{secretA}, takes: []string{secretB, secretA}, secured: true},
 		{name: "changing, towards the new secret", dials: []string{secretB, secretA}, takes: []string{secretB}, secured: true},
 		{name: "no secret", takes: []string{secretA}, refused: [2]string{Required, "it has no cluster secret"}},
-		{name: "nobody else has one", dials: []string{secretA}, refused: [2]string{errOtherSecret.Error(), "this one has none"}},
-		{name: "another secret", dials: []string{secretB}, takes: []string{secretA}, refused: [2]string{errOtherSecret.Error(), "it has another cluster secret"}},
-		{name: "another secret, closing", dials: []string{secretB, Plaintext}, takes: []string{secretA}, refused: [2]string{errOtherSecret.Error(), "it has another cluster secret"}},
+		{name: "nobody else has one", dials: []string{secretA}, refused: [2]string{errOtherSecret.Error(), "this node has none"}},
+		{name: "another secret", dials: []string{secretB}, takes: []string{secretA}, refused: [2]string{errOtherSecret.Error(), "it has a different cluster secret"}},
+		{name: "another secret, closing", dials: []string{secretB, Plaintext}, takes: []string{secretA}, refused: [2]string{errOtherSecret.Error(), "it has a different cluster secret"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dials, takes := newSide(t, c.dials...), newSide(t, c.takes...)

@@ -145,7 +145,7 @@ func (f *Follower) Spread(ctx context.Context, table string, version uint64) err
 	for _, node := range f.Peers.Others() {
 		all.Go(func() {
 			if err := f.Peers.Applied(ctx, node, question); err != nil {
-				f.Logger.Warn("a change has not been applied on another node yet; it has to catch up first", "peer", node, "table", table, "err", err)
+				f.Logger.Warn("a peer has not applied a change yet; it takes effect there when the peer has caught up", "peer", node, "table", table, "err", err)
 			}
 		})
 	}

@@ -18,7 +18,7 @@ func TestRepartitionCommand(t *testing.T) {
 		switch {
 		case r.Method == http.MethodPost && r.URL.Query().Get("partitions") == "24":
 			w.WriteHeader(http.StatusBadRequest)
-			fmt.Fprint(w, `{"error":{"message":"24 partitions: want a power of two from 8 to 4096","statusCode":400}}`)
+			fmt.Fprint(w, `{"error":{"message":"24 partitions: the number must be a power of two from 8 to 4096","statusCode":400}}`)
 			return
 		case r.Method == http.MethodPost:
 			fmt.Fprint(w, `{"partitions":16,"open":0,"before":8}`)
@@ -42,7 +42,7 @@ func TestRepartitionCommand(t *testing.T) {
 	if code, out, errs := command("cluster", "repartition", "16", "--wait", "0s", "--admin", server.URL); code != exitOK || out != "16 partitions instead of 8\n" {
 		t.Errorf("without waiting: code %d, %s%s", code, out, errs)
 	}
-	if code, _, errs := command("cluster", "repartition", "24", "--admin", server.URL); code == exitOK || !strings.Contains(errs, "24 partitions: want a power of two") {
+	if code, _, errs := command("cluster", "repartition", "24", "--admin", server.URL); code == exitOK || !strings.Contains(errs, "24 partitions: the number must be a power of two") {
 		t.Errorf("24: code %d, %s", code, errs)
 	}
 	if code, _, errs := command("cluster", "repartition", "16", "--wait=-1s", "--admin", server.URL); code != exitUsage || !strings.Contains(errs, "-1s is negative") {

@@ -138,14 +138,14 @@ func TestStrangers(t *testing.T) {
 		theirs, ours string
 	}{
 		{"without a secret", closed, nil, secure.Required, "it has no cluster secret"},
-		{"with another secret", closed, []string{secretB}, "its cluster.secrets are others, or it has none", "it has another cluster secret"},
-		{"in an open cluster", open, []string{secretB}, "its cluster.secrets are others, or it has none", "this one has none"},
+		{"with another secret", closed, []string{secretB}, "its cluster.secrets are different or not set", "it has a different cluster secret"},
+		{"in an open cluster", open, []string{secretB}, "its cluster.secrets are different or not set", "this node has none"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			stranger := run(t, with(joining(t.TempDir(), c.to), c.secrets...))
 			stranger.until("reason", func() bool {
 				err := stranger.Ready()
-				return err != nil && strings.Contains(err.Error(), "do not let this one into the cluster") && strings.Contains(err.Error(), c.theirs)
+				return err != nil && strings.Contains(err.Error(), "reject this node's connections") && strings.Contains(err.Error(), c.theirs)
 			})
 			for _, n := range []struct {
 				*running

@@ -188,7 +188,7 @@ func TestNobodyToJoin(t *testing.T) {
 	if err := n.end(); err != nil {
 		t.Error(err)
 	}
-	if log := n.log.String(); strings.Contains(log, "handed over") {
+	if log := n.log.String(); strings.Contains(log, "handed over") || strings.Contains(log, "leadership transfer") {
 		t.Errorf("it had nothing to hand over:\n%s", log)
 	}
 }

@@ -52,7 +52,7 @@ func (r Readiness) Reasons() []string {
 		reasons = append(reasons, "no other node answers, neither those of node.join nor members: "+strings.Join(r.Unanswered, ", "))
 	}
 	if !r.LeaseHeld && r.Refused != "" {
-		reasons = append(reasons, "other nodes do not let this one into the cluster: "+r.Refused)
+		reasons = append(reasons, "other nodes reject this node's connections: "+r.Refused)
 	}
 	if !r.LeaseHeld && len(r.Unlinked) > 0 {
 		reasons = append(reasons, "no link with running nodes: "+strings.Join(r.Unlinked, ", "))

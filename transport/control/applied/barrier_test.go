@@ -10,7 +10,7 @@ import (
 	"innkeeper/cluster/tables/tablestest"
 )
 
-// replayingLog is the log of a node that has just started. Its rows appear only after a write has made it catch up.
+// replayingLog is the log of a node that has just started. Its rows appear only after a read index has made it catch up.
 type replayingLog struct {
 	*tablestest.Log
 	caughtUp bool
@@ -23,9 +23,9 @@ func (l *replayingLog) Rows(table string) ([]tables.Row, uint64) {
 	return l.Log.Rows(table)
 }
 
-func (l *replayingLog) Delete(ctx context.Context, table, key string) (uint64, error) {
+func (l *replayingLog) ReadIndex(ctx context.Context) error {
 	l.caughtUp = true
-	return l.Log.Delete(ctx, table, key)
+	return l.Log.ReadIndex(ctx)
 }
 
 func TestFileIsJudgedAfterTheLogIsReplayed(t *testing.T) {

@@ -26,10 +26,10 @@ const (
 
 // Log is what a Keeper needs of the partition log.
 type Log interface {
+	ReadIndex(context.Context) error // returns when this node has applied what was committed before the call
 	Rows(table string) ([]tables.Row, uint64)
 	Put(context.Context, tables.Put) (version uint64, err error)
 	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }
 
 // File is the configuration file of this node.
@@ -210,9 +210,7 @@ func (k *Keeper) Apply(ctx context.Context, apps Apps) error {
 
 // state is what the log holds as of the call, not only what has reached this node.
 func (k *Keeper) state(ctx context.Context) (State, error) {
-	// A write returns when this node has applied the table up to it, so deleting a row that never exists is a barrier. The
-	// log's read index is not enough: it waits for events only.
-	if _, err := k.Log.Delete(ctx, Table, "barrier"); err != nil {
+	if err := k.Log.ReadIndex(ctx); err != nil {
 		return State{}, err
 	}
 	return k.State()

@@ -21,10 +21,10 @@ const (
 	oldWay  = "way=old"
 	newWay  = "way=new"
 	greeted = `msg="planted frame"`
-	refused = "refused a node: its version does not know what the cluster uses"
+	refused = "refused a node whose version is below the cluster's feature level"
 
-	refusesItself = "the cluster uses what this version does not know"
-	refusedRaft   = "refused Raft of a node whose version does not know what the cluster uses"
+	refusesItself = "the cluster uses what this version does not know" // logged by the second release
+	refusedRaft   = "refused a Raft connection from a node whose version is below the cluster's feature level"
 )
 
 // buildPlanted builds this version with the planted feature from the sources in dir.
