@@ -136,6 +136,22 @@ apps:
   # Record which users are present on each channel, for GET /members and GET /events. A rule with the source channel.members also enables this.
   member_events: false
 
+  # Serve this app to Pusher clients and backends, with the credentials that they already have (docs/migrate/pusher.md).
+  # pusher:
+  #   app_id: "4711"
+  #   key: oldkey
+  #   secret: change-me
+  #   public_channels: true      # anyone who knows the key can subscribe to the namespace public
+  #   client_events: false
+  #   subscription_count: false
+  #   watchlist: false
+  #   authorize_within: 30s      # close connections that present no valid signature in this time; no limit by default
+  #   webhooks:
+  #   - url: https://backend.example.com/pusher
+  #     events: [member_added, member_removed]   # all by default
+  #     encrypted_channels: false
+  #     batch_size: 1            # headers, timeout and tls are as for targets below
+
   # Serve this app to Centrifugo clients and backends. The keys are those of Centrifugo v6, plus hosts and path_prefix, which select the
   # app if there are several. "innkeeper config import centrifugo config.json" writes this section.
   # centrifugo:

@@ -28,7 +28,7 @@ type devCmd struct {
 	Listen        string       `default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Client address of the first node. Node i uses port + i for clients and port + 100 + i for the admin API. Default: ${default}."`
 	DataDir       string       `name:"data-dir" placeholder:"DIR" help:"Data directory. Default: a temporary directory that is removed on exit."`
 	Webhook       string       `placeholder:"URL" help:"Send the occupied and vacated events of all channels to this URL."`
-	WebhookFormat string       `name:"webhook-format" default:"" enum:",innkeeper,centrifugo" placeholder:"FORMAT" help:"Webhook format: innkeeper or centrifugo. Default: centrifugo for gRPC URLs, otherwise innkeeper."`
+	WebhookFormat string       `name:"webhook-format" default:"" enum:",innkeeper,centrifugo,pusher" placeholder:"FORMAT" help:"Webhook format: innkeeper, centrifugo, or pusher for all Pusher webhooks. Default: centrifugo for gRPC URLs, otherwise innkeeper."`
 	Settings      kong.Plugins `embed:""`
 }
 
@@ -111,7 +111,10 @@ func (c devCmd) general(environ []string) (config.Config, error) {
 	}
 	base := devDefault()
 	app := config.App{ID: "demo", Lifecycle: true, Keys: []config.Key{{Key: devKey, Capability: map[string][]string{"[*]*": {"*"}}}}}
-	if c.Webhook != "" {
+	app.Pusher = devPusher()
+	if c.Webhook != "" && c.format() == dispatch.Pusher {
+		app.Pusher.Webhooks = []config.PusherWebhook{{URL: c.Webhook}}
+	} else if c.Webhook != "" {
 		app.Rules = []config.Rule{{ID: "webhook", Source: "channel.state", Target: config.Target{URL: c.Webhook, Format: c.WebhookFormat}}}
 	}
 	base.Apps = []config.App{app}
@@ -126,7 +129,7 @@ func (c devCmd) general(environ []string) (config.Config, error) {
 func (c devCmd) nameFlags(err *config.Error) {
 	for i := range err.Problems {
 		switch p := &err.Problems[i]; p.Key {
-		case "apps[0].rules[0].target.url":
+		case "apps[0].rules[0].target.url", "apps[0].pusher.webhooks[0].url":
 			p.Key = "--webhook"
 		case "apps[0].rules[0].target.format":
 			p.Key = "--webhook-format"

@@ -98,6 +98,7 @@ JavaScript (npm install ably; save as hello.mjs; node hello.mjs):
   await channel.subscribe((m) => console.log(m.name, m.data));
   await channel.publish('greeting', 'hello');
 
+%s
 curl:
 
   # publish
@@ -113,7 +114,7 @@ curl:
 Stop with Ctrl-C.
 
 `, len(s.nodes), devKey, urls, reachable(s.nodes[0].AdminAddr()), events, s.dir, kept, programName(), elsewhere, programName(), elsewhere,
-		devKey, host, port, devKey, last, devKey, first, devKey, first, devKey, first, devKey, first)
+		devKey, host, port, pusherGreeting(host, port), devKey, last, devKey, first, devKey, first, devKey, first, devKey, first)
 }
 
 // programName is how to call the program again.

@@ -9,12 +9,15 @@ import (
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/control"
+	"innkeeper/transport/pusher"
 )
 
 // dialectState remembers the apps that the dialects were last given.
 type dialectState struct {
 	mu   sync.Mutex
 	apps []terms.DialectApp
+
+	pusher pusher.Apps
 }
 
 // applyDialects passes the apps in effect to each dialect that has per-app settings, and reports whether they have changed.
@@ -35,6 +38,7 @@ func (b *boot) applyDialects() (changed bool) {
 		return false
 	}
 	b.dialects.apps = apps
+	b.applyPusher(apps)
 	return true
 }
 

@@ -47,7 +47,7 @@ func (b *boot) keepsMessages(app, name string) time.Duration {
 func (b *boot) configuredRules() []dispatch.Rule {
 	list, unread := terms.Rules(b.node.inForce.Load().Apps, b.node.targetTLS)
 	b.complainOfFiles(unread)
-	return list
+	return append(list, b.pusherRules()...)
 }
 
 // complainOfFiles logs what terms.Rules could not read.

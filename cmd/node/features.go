@@ -75,6 +75,7 @@ func (b *boot) newAuthority(static []auth.Key) *authority.Authority {
 		UnlimitApp:  func(ctx context.Context, app string) error { return b.limits.UnlimitApp(ctx, app) },
 		Gateway:     func() authority.Gateway { return b.gateway.Channels() }, Changed: func(before, now map[string]auth.App) {
 			if b.applyDialects() {
+				b.reloadRules()
 				b.settingsChanged()
 			}
 			b.rules.Apply(before, now)

@@ -17,7 +17,7 @@ type rosterKeeper struct {
 }
 
 func errTooManyUsers(limit int) *errcode.Error {
-	return errcode.Errorf(errcode.Refused(frame.TooManyMembers).Code, "the channel already has the maximum of %d users", limit)
+	return errcode.Errorf(errcode.Refused(frame.TooManyMembers).Code, "the channel already has the maximum of %d users; raise channels.presence_members", limit)
 }
 
 // needsRosterToEnter reports whether the attachment's member may enter only after the users have been counted.

@@ -67,6 +67,7 @@ var gated = map[string]struct {
 	"field:namespaces.persisted":          {raftstore.Level2, runtimeNamespace(auth.Namespace{Persisted: true})},
 	"field:namespaces.persistLast":        {raftstore.Level2, runtimeNamespace(auth.Namespace{PersistLast: true})},
 	"setting:member_events":               {raftstore.Level3, Usage{MemberEvents: true}},
+	"setting:pusher":                      {raftstore.Level3, Usage{Apps: []config.App{{Pusher: &config.Pusher{}}}}},
 	"setting:centrifugo":                  {raftstore.Level3, Usage{Apps: []config.App{{Centrifugo: map[string]any{}}}}},
 	"field:dialects":                      {raftstore.Level3, Usage{RuntimeApps: map[string]auth.App{"shop": {Dialects: map[string]json.RawMessage{"centrifugo": []byte("{}")}}}}},
 	"table:configuration":                 {raftstore.Level2, Usage{Applied: &applied.Apps{By: "deploy"}}},
@@ -110,7 +111,7 @@ func leaves(t reflect.Type, tag, prefix string) (paths []string) {
 		for inner.Kind() == reflect.Pointer || inner.Kind() == reflect.Slice {
 			inner = inner.Elem()
 		}
-		if inner.Kind() == reflect.Struct {
+		if inner.Kind() == reflect.Struct && !slices.Contains(config.Dialects(), name) { // a dialect is gated as a whole
 			paths = append(paths, leaves(inner, tag, prefix+name+".")...)
 		} else {
 			paths = append(paths, prefix+name)

@@ -17,6 +17,7 @@ type dialect struct {
 
 var dialects = []dialect{
 	{"centrifugo", checker.centrifugo, showCentrifugo, summarizeCentrifugo},
+	{"pusher", checker.pusher, showPusher, summarizePusher},
 }
 
 // Dialects lists the client protocols that have a section in App.

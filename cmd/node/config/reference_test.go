@@ -48,6 +48,9 @@ func sections(t reflect.Type, v reflect.Value, at string, add func(section strin
 		case f.Type.Kind() == reflect.Struct:
 			below = append(below, func() { sections(f.Type, v.Field(i), path, add) })
 			continue
+		case f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct:
+			below = append(below, func() { sections(f.Type.Elem(), reflect.Zero(f.Type.Elem()), path, add) })
+			continue
 		case list:
 			below = append(below, func() { sections(f.Type.Elem(), reflect.Zero(f.Type.Elem()), path+"[]", add) })
 			continue

@@ -73,6 +73,8 @@ func knownPaths() []string {
 			switch {
 			case f.Type.Kind() == reflect.Struct:
 				visit(f.Type, path)
+			case f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct:
+				visit(f.Type.Elem(), path)
 			case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
 				visit(f.Type.Elem(), path+"[]")
 			}

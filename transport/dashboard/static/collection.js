@@ -9,7 +9,7 @@ const most = 100; // rows; a search finds the others
 const inFile = (item) => (item.keptIn ?? item.kept_in) === 'configuration';
 
 // confirmed asks before something is deleted that cannot be had back.
-function confirmed(question, verb) {
+export function confirmed(question, verb) {
   const dialog = el('dialog', { 'aria-labelledby': 'question' }, el('form', { method: 'dialog', class: 'stack' }, el('h2', { id: 'question' }, question),
     el('div', { class: 'controls' }, el('button', { class: 'danger', value: 'yes' }, verb), el('button', { value: 'no', autofocus: true }, 'Cancel'))));
   document.body.append(dialog);

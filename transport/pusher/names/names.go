@@ -22,9 +22,8 @@ const (
 
 	// UserPrefix starts the name of the channel on which backends reach one user.
 	UserPrefix = "#server-to-user-"
-	// Notices is the Innkeeper channel that carries webhook events which no other channel retains. The leading colon makes the name
-	// invalid for clients.
-	Notices = ":pusher:webhooks"
+	// CacheMisses is the Innkeeper channel that carries cache misses to webhooks. The leading colon makes the name invalid for clients.
+	CacheMisses = ":pusher:cache-misses"
 
 	rootPrefix    = "private-ablyroot-"
 	userNamespace = "pusher-user:"

@@ -5,7 +5,6 @@ package webhook
 
 import (
 	"bytes"
-	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
@@ -118,14 +117,15 @@ func Count(channel string, counts *frame.Counts) []byte {
 	return append(strconv.AppendInt(b, int64(counts[frame.Subscribers]), 10), '}')
 }
 
-// Messages returns the items that the endpoint gets for a publish: its client events, or the notices in it.
+// Messages returns the items that the endpoint gets for a publish: its client events, or on names.CacheMisses, the misses of the
+// channels that its messages name.
 func (e Endpoint) Messages(d *frame.Delivery) (items [][]byte) {
 	for i := range d.Messages {
 		m := &d.Messages[i]
 		switch {
-		case d.Name == names.Notices:
-			if e.wantsNotice(m.Data) {
-				items = append(items, m.Data)
+		case d.Name == names.CacheMisses:
+			if channel := string(m.Data); e.Wants(CacheMiss, channel) {
+				items = append(items, append(appendField(startItem(CacheMiss, channel), "id", frame.MessageID(d.ID, i)), '}'))
 			}
 		case isClientEvent(d, m) && e.Wants(ClientEvent, d.Name):
 			items = append(items, clientEventItem(d.Name, d.ConnID, frame.MessageID(d.ID, i), m))
@@ -139,30 +139,6 @@ func (e Endpoint) Messages(d *frame.Delivery) (items [][]byte) {
 func isClientEvent(d *frame.Delivery, m *frame.Message) bool {
 	_, _, expressible := wire.EventOf(m)
 	return expressible && names.IsClientEvent(m.Name) && d.ConnID != "" && strings.HasPrefix(d.ID, d.ConnID+":")
-}
-
-func (e Endpoint) wantsNotice(item []byte) bool {
-	var notice struct{ Name, Channel string }
-	if json.Unmarshal(item, &notice) != nil {
-		return false
-	}
-	name, err := names.Parse(notice.Channel)
-	kind := slices.Index(kindNames, notice.Name)
-	return err == nil && kind >= int(ClientEvent) && e.Wants(Kind(kind), name.Channel)
-}
-
-// CacheMissNotice returns the message for names.Notices that causes a cache_miss event.
-func CacheMissNotice(channel, id string) frame.Message {
-	return notice(id, append(appendField(startItem(CacheMiss, channel), "id", id), '}'))
-}
-
-// ClientEventNotice returns the message for names.Notices that reports a client event which its own channel does not retain.
-func ClientEventNotice(channel, connectionID, id string, m *frame.Message) frame.Message {
-	return notice(id, clientEventItem(channel, connectionID, id, m))
-}
-
-func notice(id string, item []byte) frame.Message {
-	return frame.Message{ID: id, Kind: frame.StringData, Data: item}
 }
 
 func clientEventItem(channel, connectionID, id string, m *frame.Message) []byte {

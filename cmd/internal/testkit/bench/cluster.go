@@ -20,6 +20,7 @@ type tuning struct {
 	tls                     bool          // for clients
 	persist                 bool          // messages are kept on disk
 	memberEvents            bool
+	pusher                  bool // the app serves Pusher clients; see pusherApp
 }
 
 // cluster is one or several nodes, each a process.
@@ -52,6 +53,10 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 	features := ""
 	if t.memberEvents {
 		features = "member_events: true, "
+	}
+	if t.pusher {
+		features += fmt.Sprintf("pusher: {app_id: %q, key: %q, secret: %q}, ", pusherApp.ID, pusherApp.Key, pusherApp.Secret)
+		namespaces = fmt.Sprintf("{id: presence, presence_members: %d}", crowdUsers)
 	}
 	if err == nil {
 		err = process.Configure(c.nodes, fmt.Sprintf(`%sapps: [{id: demo, %skeys: [{key: %q, capability: {"[*]*": ["*"]}}], namespaces: [%s]}]

@@ -164,7 +164,7 @@ func caller() string {
 	var lines []string
 	for line := range strings.Lines(string(debug.Stack())) {
 		file, _, _ := strings.Cut(strings.TrimSpace(line), " +")
-		if i := strings.LastIndex(file, "/section"); i >= 0 && strings.Contains(file, "_test.go:") {
+		if i := max(strings.LastIndex(file, "/section"), strings.LastIndex(file, "/pusher")); i >= 0 && strings.Contains(file, "_test.go:") {
 			lines = append(lines, file[i+1:])
 		}
 	}

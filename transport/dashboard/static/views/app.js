@@ -3,10 +3,11 @@ import { el, name, visible } from '../dom.js';
 import { link } from '../router.js';
 import { keys } from './keys.js';
 import { namespaces } from './namespaces.js';
+import { pusher } from './pusher.js';
 import { rules } from './rules.js';
 import { setLimits } from './setlimits.js';
 
-const parts = { keys: ['Keys', keys], namespaces: ['Namespaces', namespaces], rules: ['Rules', rules], limits: ['Limits', (id) => setLimits('apps', id)] };
+const parts = { keys: ['Keys', keys], namespaces: ['Namespaces', namespaces], rules: ['Rules', rules], pusher: ['Pusher', pusher], limits: ['Limits', (id) => setLimits('apps', id)] };
 
 export function app({ id = '', part = 'keys' }) {
   const [title, show] = parts[part] ?? parts.keys;

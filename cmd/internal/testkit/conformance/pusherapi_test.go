@@ -1,0 +1,165 @@
+package conformance
+
+import (
+	"encoding/json"
+	"net/url"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestPusherAPI(t *testing.T) {
+	runPusher(t, nil,
+		pusherCheck{"queries", pusherQueries},
+		pusherCheck{"triggers", pusherTriggers},
+		pusherCheck{"invalid requests", pusherInvalidRequests},
+		pusherCheck{"authentication", pusherAuthentication},
+		pusherCheck{"PHP, Go and Python", pusherLibraries},
+		pusherCheck{"settings and limits at run time", pusherAtRunTime},
+	)
+}
+
+func pusherQueries(e pusherEnv) {
+	e.answered(200, `{"channels":{}}`)(e.get("/channels", nil))
+	e.answered(200, `{"occupied":false}`)(e.get("/channels/unused", nil))
+	e.answered(200, `{"users":[]}`)(e.get("/channels/presence-unused/users", nil))
+	e.join(0).subscribe("news").subscribe("private-a").enter("presence-a", `{"user_id":7}`)
+	e.join(1).signIn(`{"id":"7"}`).subscribe("#server-to-user-7").enter("presence-a", `{"user_id":"7"}`)
+	e.trigger("without-subscribers", "e", "x")
+	e.sleep(2)
+	e.answered(200, `{"channels":{"news":{},"presence-a":{},"private-a":{}}}`)(e.get("/channels", nil))
+	e.answered(200, `{"channels":{"presence-a":{},"private-a":{}}}`)(e.get("/channels", map[string]string{"filter_by_prefix": "pr"}))
+	e.answered(200, `{"channels":{"presence-a":{"user_count":1}}}`)(e.get("/channels", map[string]string{"filter_by_prefix": "presence-", "info": "user_count"}))
+	e.answered(200, `{"occupied":true,"subscription_count":2,"user_count":1}`)(e.get("/channels/presence-a", map[string]string{"info": "user_count,subscription_count"}))
+	e.answered(200, `{"users":[{"id":"7"}]}`)(e.get("/channels/presence-a/users", nil))
+	e.answered(400, "filter_by_prefix=presence-")(e.get("/channels", map[string]string{"info": "user_count"}))
+	e.answered(400, `"news" is not one`)(e.get("/channels/news", map[string]string{"info": "user_count"}))
+	e.answered(400, `"news" is not one`)(e.get("/channels/news/users", nil))
+}
+
+func pusherTriggers(e pusherEnv) {
+	a, b := e.join(0).subscribe("t1"), e.join(1).subscribe("t1")
+	e.answered(200, "{}")(e.post("/events", `{"name":"App\\Events\\Shipped","channels":["t1","t1","t2"],"data":"{ \"é\":\n\"\\u00e9\" }","socket_id":"`+a.SocketID+`"}`))
+	b.expectData(`App\Events\Shipped`, "t1", "{ \"é\":\n\"\\u00e9\" }")
+	a.idle()
+	b.CloseNow()
+	e.sleep(2)
+	for _, gone := range []string{b.SocketID, "99999999999999999999.1"} {
+		e.answered(200, `{"channels":{"t1":{"subscription_count":1}}}`)(e.post("/events",
+			`{"name":"e","channel":"t1","data":"","socket_id":"`+gone+`","info":"subscription_count,user_count"}`))
+		a.expectData("e", "t1", "")
+	}
+	e.answered(200, `{"batch":[{},{"subscription_count":0},{}]}`)(e.post("/batch_events",
+		`{"batch":[{"name":"e","channel":"t1","data":"1"},{"name":"e","channel":"t2","data":"x","info":"subscription_count"},{"name":"e","channel":"t1","data":"2"}]}`))
+	a.expectData("e", "t1", "1")
+	a.expectData("e", "t1", "2")
+
+	// The limit applies to the data, which escaping doubles in the request.
+	e.trigger("t1", "e", strings.Repeat(`"`, 60_000))
+	e.is("size", len(a.expect("e", "t1").Data), 60_000)
+	e.answered(413, "the limit is 65536")(e.post("/batch_events",
+		`{"batch":[{"name":"e","channel":"t1","data":"1"},{"name":"e","channel":"t1","data":"`+strings.Repeat("x", 70_000)+`"}]}`))
+	a.idle()
+}
+
+func pusherInvalidRequests(e pusherEnv) {
+	many, _ := json.Marshal(strings.Split(strings.Repeat("c,", 100)+"c", ","))
+	for body, text := range map[string]string{
+		`{`: "not valid JSON", `{"channel":"c","data":"x"}`: "event name is missing", `{"name":"e","data":"x"}`: "neither channel nor channels",
+		`{"name":"e","channel":"c"}`: "no data", `{"name":"e","channel":"a:b","data":"x"}`: "contains ':'",
+		`{"name":"pusher:error","channel":"c","data":"x"}`:               "reserved",
+		`{"name":"e","channel":"c","data":"x","socket_id":"1"}`:          "invalid socket_id",
+		`{"name":"e","channels":["c","private-encrypted-c"],"data":"x"}`: "only channel",
+		`{"name":"e","channels":` + string(many) + `,"data":"x"}`:        "101 channels",
+	} {
+		e.answered(400, text)(e.post("/events", body))
+	}
+	e.answered(404, "not an endpoint")(e.post("/nothing", "{}"))
+	e.answered(405, "POST")(e.get("/events", nil))
+}
+
+func pusherAuthentication(e pusherEnv) {
+	const path, body = "/apps/4711/events", `{"name":"e","channel":"guarded","data":"x"}`
+	p, app, ctx := e.join(0).subscribe("guarded"), e.backend(1), e.t.Context()
+	wrong, other := app, e.strict(1)
+	wrong.Secret = "wrong"
+	stamped := func(offset time.Duration) string {
+		return app.SignedQuery("POST", path, map[string]string{"auth_timestamp": strconv.FormatInt(time.Now().Add(offset).Unix(), 10)}, body)
+	}
+	for query, text := range map[string]string{
+		"": "auth_key is missing", "auth_key=nobody": `"nobody"`,
+		wrong.SignedQuery("POST", path, nil, body):   "invalid signature",
+		app.SignedQuery("GET", path, nil, body):      "invalid signature",
+		other.SignedQuery("POST", path, nil, body):   `belongs to the app ID "4712"`,
+		app.SignedQuery("POST", path, nil, body+" "): "body_md5",
+		app.SignedQuery("POST", path, nil, ""):       "body_md5",
+		stamped(-11 * time.Minute):                   "auth_timestamp",
+		stamped(11 * time.Minute):                    "auth_timestamp",
+	} {
+		e.answered(401, text)(app.Request(ctx, "POST", path+"?"+query, body))
+	}
+	p.idle()
+	e.answered(200, "{}")(app.Request(ctx, "POST", path+"?"+stamped(-9*time.Minute), body))
+	p.expect("e", "guarded")
+}
+
+func pusherLibraries(e pusherEnv) {
+	const path, want = "/apps/4711/channels", `{"channels":{"lib;a@b":{}}}`
+	e.join(0).subscribe("lib;a@b")
+	app, ctx := e.backend(1), e.t.Context()
+	query := app.SignedQuery("GET", path, map[string]string{"filter_by_prefix": "lib;a@"}, "")
+	// Go sends values as they are. PHP escapes them, and does not sign its path prefix.
+	e.answered(200, want)(app.Request(ctx, "GET", path+"?"+query, ""))
+	e.answered(200, want)(app.Request(ctx, "GET", "/ws"+path+"?"+strings.Replace(query, "lib;a@", url.QueryEscape("lib;a@"), 1), ""))
+	// Python sends the digest of an empty body.
+	e.answered(200, want)(e.get("/channels", map[string]string{"filter_by_prefix": "lib", "body_md5": "d41d8cd98f00b204e9800998ecf8427e"}))
+}
+
+func pusherAtRunTime(e pusherEnv) {
+	control := func(method, path, body string, wantStatus int) string {
+		admin := e.backend(0)
+		admin.URL = "http://" + e.nodes[0].ip + ":" + number(adminPort)
+		status, answer, err := admin.Request(e.t.Context(), method, "/v1"+path, body)
+		if err != nil || status != wantStatus {
+			e.fatalf("%s %s: %d %s, %v", method, path, status, answer, err)
+		}
+		return answer
+	}
+	const settings = "/apps/shop/dialects/pusher"
+	control("POST", "/accounts/default/apps", `{"id":"shop"}`, 201)
+	e.ok("a key in use is refused", strings.Contains(control("PUT", settings, `{"app_id":"1","key":"key","secret":"secret"}`, 400), "keys must differ"))
+	control("POST", "/apps/shop/namespaces", `{"id":"public"}`, 201)
+	e.ok("existing channels are not exposed", strings.Contains(control("PUT", settings, `{"app_id":"1","key":"shop","secret":"secret"}`, 400), "public_channels"))
+	shown := control("PUT", settings, `{"app_id":"1","key":"shop","secret":"secret","public_channels":true,"client_events":true,
+		"webhooks":[{"url":"http://`+pusherHookAddr+`/shop"}]}`, 200)
+	e.ok("the secret is hidden", !strings.Contains(shown, "secret"))
+
+	app := e.backend(1)
+	app.ID, app.Key = "1", "shop"
+	p := e.joinApp(app)
+	p.enter("presence-shop", pusherUser("ann"))
+	e.hookedInOrder("presence-shop", "member", "member_added ann")
+	e.hookedInOrder("presence-shop", "channel", "channel_occupied")
+
+	control("PATCH", "/apps/shop/limits", `{"connections":{"hard":1},"connectionInRate":{"hard":1}}`, 200)
+	e.sleep(3)
+	p.send("client-x", "presence-shop", "1")
+	p.send("client-x", "presence-shop", "2")
+	p.expectError(4301, "client event rejected")
+	conn, err := app.Dial(e.t.Context(), "protocol=7")
+	e.must(err)
+	e.is("close code over the quota", e.follow(conn).expectClose(), 4004)
+	control("PATCH", "/apps/shop/limits", `{"connections":null}`, 200)
+
+	control("PATCH", settings, `{"public_channels":false}`, 200)
+	e.is("close code after a restriction", p.expectClose(), 4100)
+	p = e.joinApp(app)
+	control("PATCH", "/apps/shop", `{"status":"disabled"}`, 200)
+	e.is("close code of a disabled app", p.expectClose(), 4003)
+	e.answered(403, "disabled")(app.Call(e.t.Context(), "GET", "/channels", nil, ""))
+	control("PATCH", "/apps/shop", `{"status":"enabled"}`, 200)
+	p = e.joinApp(app)
+	control("DELETE", settings, "", 204)
+	e.is("close code after the key is removed", p.expectClose(), 4001)
+}

@@ -1,0 +1,170 @@
+package config
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"innkeeper/transport/pusher/webhook"
+	"innkeeper/transport/redact"
+)
+
+// Pusher enables Pusher's protocol for an app.
+type Pusher struct {
+	AppID             string          `koanf:"app_id" help:"Pusher app ID, which backends put into the paths of the HTTP API." example:"\"4711\"" reload:"yes"`
+	Key               string          `koanf:"key" help:"Pusher key. It is public, identifies the app to clients, and must be unique in the cluster." example:"oldkey" reload:"yes"`
+	Secret            string          `koanf:"secret" help:"Pusher secret, which signs subscriptions, API requests and webhooks." example:"${PUSHER_SECRET}" reload:"yes"`
+	PublicChannels    *bool           `koanf:"public_channels" help:"Allow anyone who knows the key to subscribe to public channels, which are the namespace public. Default: true; it must be set if the app already configures that namespace." example:"false" reload:"yes"`
+	ClientEvents      bool            `koanf:"client_events" help:"Allow clients to send events on private and presence channels." reload:"yes"`
+	SubscriptionCount bool            `koanf:"subscription_count" help:"Send the number of subscribers to clients and webhooks, except on presence channels." reload:"yes"`
+	Watchlist         bool            `koanf:"watchlist" help:"Tell signed-in users when the users on their watchlist go online and offline." reload:"yes"`
+	AuthorizeWithin   *time.Duration  `koanf:"authorize_within" help:"Close connections that neither sign in nor subscribe to a private or presence channel in this time. Default: no limit." example:"30s" reload:"yes"`
+	Webhooks          []PusherWebhook `koanf:"webhooks"`
+}
+
+// PusherWebhook is a receiver of Pusher's webhooks.
+type PusherWebhook struct {
+	URL               string            `koanf:"url" help:"Endpoint that receives the events: http:// or https://. Delivery progress is stored per URL." example:"https://backend.example.com/pusher" reload:"yes"`
+	Events            []string          `koanf:"events" help:"Events to deliver: channel_occupied, channel_vacated, member_added, member_removed, client_event, cache_miss or subscription_count. Default: all." example:"[member_added, member_removed]" reload:"yes"`
+	EncryptedChannels bool              `koanf:"encrypted_channels" help:"Include events of private-encrypted- channels. Pusher's PHP and Go libraries fail on them." reload:"yes"`
+	BatchSize         *int              `koanf:"batch_size" help:"Maximum number of events per request, 1 to 1000. Default: 1, because some receivers read only the first event." example:"100" reload:"yes"`
+	Headers           map[string]string `koanf:"headers" help:"Headers to add to every request." example:"{Authorization: \"Bearer abc\"}" reload:"yes"`
+	Timeout           *time.Duration    `koanf:"timeout" help:"Request timeout, at most 30s. Default: 3s." example:"5s" reload:"yes"`
+	TLS               TLS               `koanf:"tls"`
+}
+
+// Target returns the webhook as the target of a rule, without a format.
+func (w *PusherWebhook) Target() Target {
+	t := Target{URL: w.URL, Headers: w.Headers, Timeout: w.Timeout, BatchSize: w.BatchSize, TLS: w.TLS}
+	preset(&t.BatchSize, 1)
+	return t
+}
+
+// RulePrefix starts the IDs of the rules that serve the webhook. It follows from the URL and not from the position in the list, so
+// that removing one webhook does not hand its delivery progress to another.
+func (w *PusherWebhook) RulePrefix() string {
+	digest := sha256.Sum256([]byte(w.URL))
+	return fmt.Sprintf("pusher-%x-", digest[:4])
+}
+
+// pusherName excludes the characters that delimit a key or an app ID in paths, queries and signatures.
+var pusherName = regexp.MustCompile(`^[A-Za-z0-9_.@~=-]{1,128}$`)
+
+func (c checker) pusher() {
+	keys := map[string]string{} // to the ID of the first app that has each
+	for i := range c.cfg.Apps {
+		app, at := &c.cfg.Apps[i], fmt.Sprintf("apps[%d].pusher", i)
+		if app.Pusher == nil {
+			continue
+		}
+		c.pusherOf(at, app)
+		if key := app.Pusher.Key; keys[key] == "" {
+			keys[key] = app.ID
+		} else if key != "" {
+			c.bad(at+".key", "%q is also the Pusher key of the app %q; keys must differ, because clients send nothing else", key, keys[key])
+		}
+	}
+}
+
+func (c checker) pusherOf(at string, app *App) {
+	p := app.Pusher
+	for _, field := range [][2]string{{"app_id", p.AppID}, {"key", p.Key}} {
+		if key, value := at+"."+field[0], field[1]; value == "" {
+			c.bad(key, "is missing; use the value that your clients and backends already have")
+		} else if !pusherName.MatchString(value) {
+			c.bad(key, "%q is not valid; it must be 1 to 128 letters, digits or _ . @ ~ = -", value)
+		}
+	}
+	switch {
+	case p.Secret == "":
+		c.bad(at+".secret", "is missing; use the secret that your backends already have")
+	case p.Secret == p.Key:
+		c.bad(at+".secret", "equals the key, which is public; use a different secret")
+	case strings.TrimSpace(p.Secret) != p.Secret:
+		c.bad(at+".secret", "begins or ends with white space; remove it")
+	}
+	if d := p.AuthorizeWithin; d != nil && (*d < time.Second || *d > time.Hour) {
+		c.bad(at+".authorize_within", "%v is out of range; it must be from 1s to 1h, or left out for no limit", *d)
+	}
+	if use := app.publicNamespaceUse(); use != "" && p.PublicChannels == nil {
+		c.bad(at+".public_channels", "must be set, because %s: with true, anyone who knows the Pusher key can subscribe to the channels "+
+			"that start with \"public:\"; with false, Pusher clients can use only private and presence channels", use)
+	}
+	for i := range p.Webhooks {
+		c.pusherWebhook(fmt.Sprintf("%s.webhooks[%d]", at, i), app, i)
+	}
+}
+
+// publicNamespaceUse describes a sign that the app has channels which Pusher's public channels would expose, or returns "".
+func (a *App) publicNamespaceUse() string {
+	if slices.ContainsFunc(a.Namespaces, func(n Namespace) bool { return n.ID == "public" }) {
+		return "the app has a namespace named public"
+	}
+	for _, k := range a.Keys {
+		for _, resource := range slices.Sorted(maps.Keys(k.Capability)) {
+			if strings.HasPrefix(resource, "public:") {
+				return fmt.Sprintf("a key of the app has a capability for %q", resource)
+			}
+		}
+	}
+	return ""
+}
+
+func (c checker) pusherWebhook(at string, app *App, index int) {
+	p := app.Pusher
+	w := &p.Webhooks[index]
+	switch {
+	case !hasScheme(w.URL, "http", "https"):
+		c.bad(at+".url", "%q is not an HTTP URL; it must look like https://backend.example.com/pusher", redact.URL(w.URL))
+	case strings.Contains(w.URL, redact.Hidden):
+		c.bad(at+".url", "contains %s, which stands for a hidden secret; write the complete URL", redact.Hidden)
+	default:
+		c.target(at, new(w.Target()))
+	}
+	if first := slices.IndexFunc(p.Webhooks, func(o PusherWebhook) bool { return o.URL == w.URL }); first < index {
+		c.bad(at+".url", "is also the URL of webhooks[%d]; list all events for one URL in one entry", first)
+	}
+	if i := slices.IndexFunc(app.Rules, func(r Rule) bool { return strings.HasPrefix(r.ID, w.RulePrefix()) }); i >= 0 {
+		c.bad(at+".url", "needs the rule IDs that start with %s, but rules[%d] has one; rename that rule", w.RulePrefix(), i)
+	}
+	for i, event := range w.Events {
+		key := fmt.Sprintf("%s.events[%d]", at, i)
+		c.oneOf(key, event, webhook.KindNames()...)
+		if event == "client_event" && !p.ClientEvents {
+			c.warn(key, "client_event is never sent, because pusher.client_events is off")
+		}
+		if event == "subscription_count" && !p.SubscriptionCount {
+			c.warn(key, "subscription_count is never sent, because pusher.subscription_count is off")
+		}
+	}
+}
+
+func showPusher(a *App) map[string]any {
+	p := *a.Pusher
+	p.Secret, p.Webhooks = "", slices.Clone(p.Webhooks)
+	for i := range p.Webhooks {
+		w := &p.Webhooks[i]
+		w.URL, w.Headers = redact.URL(w.URL), maps.Clone(w.Headers)
+		for name := range w.Headers {
+			w.Headers[name] = redact.Hidden
+		}
+	}
+	return Document(p)
+}
+
+func summarizePusher(a *App) string {
+	about, shown := []string{"app_id: " + a.Pusher.AppID, "key: " + a.Pusher.Key}, showPusher(a)
+	for _, key := range slices.Sorted(maps.Keys(shown)) {
+		if key != "app_id" && key != "key" && key != "webhooks" {
+			about = append(about, fmt.Sprintf("%s: %v", key, shown[key]))
+		}
+	}
+	for _, w := range a.Pusher.Webhooks {
+		about = append(about, "webhook → "+redact.URL(w.URL))
+	}
+	return strings.Join(about, "  ")
+}

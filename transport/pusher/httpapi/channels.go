@@ -1,0 +1,114 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/pusher"
+	"innkeeper/transport/pusher/names"
+)
+
+const (
+	listPage = 1000
+	// maxListed bounds the answer of GET /channels, which has no pages.
+	maxListed = 200_000
+)
+
+func listChannels(r *request) (any, error) {
+	prefix := r.query["filter_by_prefix"]
+	wanted, err := parseAttributes(r.query["info"])
+	switch {
+	case err != nil:
+		return nil, invalid(err)
+	case wanted&userCount != 0 && !strings.HasPrefix(prefix, "presence-"):
+		return nil, invalid(errors.New("user_count exists only for presence channels; add filter_by_prefix=presence-"))
+	case wanted&cache != 0:
+		return nil, invalid(errors.New("cache is available only for a single channel; use /channels/NAME"))
+	}
+	list, err := occupiedChannels(r, prefix)
+	if err != nil {
+		return nil, err
+	}
+	infos := make([]channelInfo, len(list))
+	err = inParallel(len(list), func(i int) (err error) {
+		if infos[i], err = queryChannel(r, list[i].name, wanted&userCount); err == nil && wanted&subscriptionCount != 0 {
+			infos[i]["subscription_count"] = list[i].subscribers
+		}
+		return err
+	})
+	channels := make(map[string]channelInfo, len(list))
+	for i := range list {
+		channels[list[i].name.Pusher] = infos[i]
+	}
+	return map[string]any{"channels": channels}, err
+}
+
+type occupiedChannel struct {
+	name        names.Name
+	subscribers int32
+}
+
+func occupiedChannels(r *request, prefix string) (list []occupiedChannel, err error) {
+	for after := new(frame.Position); after != nil; {
+		var page []frame.Listed
+		if page, after, err = r.gateway.Channels().List(r.Context(), r.app.ID, *after, names.ChannelPrefix(prefix), listPage); err != nil {
+			return nil, err
+		}
+		for _, ch := range page {
+			subscribers := ch.Counts[frame.Subscribers]
+			if name, ok := names.FromChannel(ch.Name); ok && subscribers > 0 && strings.HasPrefix(name.Pusher, prefix) {
+				list = append(list, occupiedChannel{name, subscribers})
+			}
+		}
+		if len(list) > maxListed {
+			return nil, failure(http.StatusBadRequest, "more than %d channels match; narrow filter_by_prefix", maxListed)
+		}
+	}
+	return list, nil
+}
+
+func describeChannel(r *request) (any, error) {
+	name, err := names.Parse(r.operand)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	wanted, err := parseAttributes(r.query["info"])
+	switch inapplicable := wanted &^ wanted.applicableTo(name); {
+	case err != nil:
+		return nil, invalid(err)
+	case inapplicable&userCount != 0:
+		return nil, invalid(fmt.Errorf("user_count exists only for presence channels, and %q is not one", name.Pusher))
+	case inapplicable&cache != 0:
+		return nil, invalid(fmt.Errorf("cache exists only for cache channels, and %q is not one", name.Pusher))
+	}
+	return queryChannel(r, name, wanted|occupied)
+}
+
+func listUsers(r *request) (any, error) {
+	name, err := names.Parse(r.operand)
+	if err == nil && name.Kind != names.Presence {
+		err = fmt.Errorf("only presence channels have users, and %q is not one", name.Pusher)
+	}
+	if err != nil {
+		return nil, invalid(err)
+	}
+	ids, err := userIDs(r, name)
+	users := make([]map[string]string, len(ids))
+	for i, id := range ids {
+		users[i] = map[string]string{"id": id}
+	}
+	return map[string]any{"users": users}, err
+}
+
+func terminate(r *request) (any, error) {
+	if err := names.CheckUserID(r.operand); err != nil {
+		return nil, invalid(err)
+	}
+	if err := pusher.Terminate(r.Context(), r.gateway, r.app.ID, r.operand); err != nil {
+		return nil, failure(http.StatusServiceUnavailable, "a node did not answer, so some of the user's connections may still be open; try again: %v", err)
+	}
+	return struct{}{}, nil
+}

@@ -1,0 +1,159 @@
+// Package httpapi serves Pusher's signed HTTP API, which backends use to trigger events and to query channels.
+package httpapi
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/pusher"
+	"innkeeper/transport/pusher/signature"
+	"innkeeper/transport/standing"
+)
+
+const (
+	// maxBodyBytes leaves room for the escaping in a batch of large events. The size limit of an event applies to its decoded data.
+	maxBodyBytes = 4 << 20
+	// maxParallel bounds the calls to channel owners that one request has in flight.
+	maxParallel = 16
+)
+
+// Handler serves the API. All fields are required.
+type Handler struct {
+	Apps     *pusher.Apps
+	Gateway  *gateway.Gateway
+	Standing func() standing.Standing
+}
+
+// request is an authenticated request.
+type request struct {
+	*http.Request
+	gateway *gateway.Gateway
+	app     *pusher.App
+	query   signature.Query
+	body    []byte
+	operand string // the channel name or user ID in the path
+}
+
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	answer, err := h.serve(w, r)
+	if err != nil {
+		Fail(w, r, errcode.From(err))
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	body, _ := json.Marshal(answer) // maps and structs of plain values
+	w.Write(body)                   // always 200 and an object: the PHP library throws on anything else
+}
+
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
+	route, _ := parseRoute(r.URL)
+	switch {
+	case route.endpoint == nil:
+		return nil, failure(http.StatusNotFound, "%.200q is not an endpoint of Pusher's HTTP API", r.URL.Path)
+	case r.Method != route.endpoint.method:
+		w.Header().Set("Allow", route.endpoint.method)
+		return nil, failure(http.StatusMethodNotAllowed, "%.200q needs the method %s", r.URL.Path, route.endpoint.method)
+	}
+	req := &request{Request: r, gateway: h.Gateway, query: signature.ParseQuery(r.URL.RawQuery), operand: route.operand}
+	var err error
+	if req.app, err = h.authenticate(r.Method, route, req.query); err != nil {
+		return nil, err
+	}
+	if refusal := h.Gateway.Config().Gates.Of(req.app.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
+		return nil, refusal.Info()
+	}
+	if req.body, err = readBody(w, r); err != nil {
+		return nil, err
+	}
+	if err := req.query.VerifyBody(req.body); err != nil {
+		return nil, failure(http.StatusUnauthorized, "%v", err)
+	}
+	return route.endpoint.serve(req)
+}
+
+func (h *Handler) authenticate(method string, route route, q signature.Query) (*pusher.App, error) {
+	app := h.Apps.ByKey(q["auth_key"])
+	switch {
+	case q["auth_key"] == "":
+		return nil, failure(http.StatusUnauthorized, "auth_key is missing; requests must be signed, as Pusher's server libraries do")
+	case app == nil:
+		if err := h.Standing().Known(); err != nil {
+			return nil, err
+		}
+		return nil, failure(http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", q["auth_key"])
+	}
+	if err := q.Verify(app.Secret, method, route.signedPaths, h.Gateway.Config().Auth.Clock.Now()); err != nil {
+		return nil, failure(http.StatusUnauthorized, "%v", err)
+	}
+	switch {
+	case app.PusherID != route.appID:
+		return nil, failure(http.StatusUnauthorized, "the key %q belongs to the app ID %q, but the path has %.80q", app.Key, app.PusherID, route.appID)
+	case app.Disabled:
+		return nil, failure(http.StatusForbidden, "the app is disabled")
+	}
+	return app, nil
+}
+
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, failure(http.StatusRequestEntityTooLarge, "the request body exceeds %d bytes; send fewer events per batch", maxBodyBytes)
+	}
+	if _, refused := errors.AsType[*errcode.Error](err); err != nil && !refused {
+		return nil, invalid(fmt.Errorf("the request body cannot be read: %w", err))
+	}
+	return body, err
+}
+
+func failure(status int, format string, args ...any) *errcode.Error {
+	return &errcode.Error{StatusCode: status, Code: status * 100, Message: fmt.Sprintf(format, args...)}
+}
+
+func invalid(err error) *errcode.Error { return failure(http.StatusBadRequest, "%v", err) }
+
+// Fail writes an error as plain text, which is how Pusher's libraries show it.
+func Fail(w http.ResponseWriter, _ *http.Request, err *errcode.Error) {
+	status := err.StatusCode
+	switch err.Code {
+	case errcode.TooLarge:
+		status = http.StatusRequestEntityTooLarge
+	case errcode.ChannelLimit:
+		status = http.StatusForbidden
+	case errcode.Timeout, errcode.Busy:
+		status = http.StatusServiceUnavailable
+	}
+	http.Error(w, strings.ToValidUTF8(err.Message, "\uFFFD"), status)
+}
+
+// inParallel calls f for 0 to n-1, and returns the error with the lowest index.
+func inParallel(n int, f func(i int) error) error {
+	if n == 1 {
+		return f(0)
+	}
+	errs := make([]error, n)
+	var workers sync.WaitGroup
+	for worker := range min(n, maxParallel) {
+		workers.Go(func() {
+			for i := worker; i < n; i += maxParallel {
+				if errs[i] = f(i); errs[i] != nil {
+					return
+				}
+			}
+		})
+	}
+	workers.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package httpapi
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/pusher"
+	"innkeeper/transport/pusher/names"
+)
+
+// attributes is the set that an info parameter asks for.
+type attributes uint8
+
+const (
+	userCount attributes = 1 << iota
+	subscriptionCount
+	cache
+	occupied // implied by the request for one channel
+)
+
+var attributeNames = map[string]attributes{"user_count": userCount, "subscription_count": subscriptionCount, "cache": cache}
+
+func parseAttributes(info string) (set attributes, err error) {
+	for name := range strings.SplitSeq(info, ",") {
+		if name = strings.TrimSpace(name); name != "" && attributeNames[name] == 0 {
+			return 0, fmt.Errorf("info has the unknown attribute %.40q; use user_count, subscription_count or cache", name)
+		}
+		set |= attributeNames[name]
+	}
+	return set, nil
+}
+
+func (a attributes) applicableTo(name names.Name) attributes {
+	if name.Kind != names.Presence {
+		a &^= userCount
+	}
+	if !name.Cache {
+		a &^= cache
+	}
+	return a
+}
+
+// channelInfo is the JSON object with a channel's attributes. It is never nil, because libraries expect an object.
+type channelInfo map[string]any
+
+func queryChannel(r *request, name names.Name, wanted attributes) (channelInfo, error) {
+	info := channelInfo{}
+	if wanted&(subscriptionCount|occupied) != 0 {
+		state, err := r.gateway.Channels().Query(r.Context(), r.app.ID, name.Channel)
+		if err != nil {
+			return nil, err
+		}
+		if wanted&subscriptionCount != 0 {
+			info["subscription_count"] = state.Counts[frame.Subscribers]
+		}
+		if wanted&occupied != 0 {
+			info["occupied"] = state.Counts[frame.Subscribers] > 0
+		}
+	}
+	if wanted&userCount != 0 {
+		ids, err := userIDs(r, name)
+		if err != nil {
+			return nil, err
+		}
+		info["user_count"] = len(ids)
+	}
+	if wanted&cache != 0 {
+		data, expires, ok, err := pusher.CachedEvent(r.Context(), r.gateway, r.app.ID, name.Channel)
+		if err != nil {
+			return nil, err
+		}
+		info["cache"] = nil
+		if ttl := expires.Sub(r.gateway.Config().Auth.Clock.Now()); ok {
+			info["cache"] = map[string]any{"data": string(data), "ttl": max(int(ttl.Seconds()), 0)}
+		}
+	}
+	return info, nil
+}
+
+// userIDs returns the distinct users of a presence channel, sorted.
+func userIDs(r *request, name names.Name) ([]string, error) {
+	members, err := r.gateway.Channels().Members(r.Context(), r.app.ID, name.Channel)
+	ids := map[string]bool{}
+	for i := range members {
+		ids[members[i].ClientID] = true
+	}
+	return slices.Sorted(maps.Keys(ids)), err
+}

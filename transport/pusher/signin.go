@@ -1,0 +1,69 @@
+package pusher
+
+import (
+	"fmt"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/pusher/names"
+	"innkeeper/transport/pusher/signature"
+	"innkeeper/transport/pusher/wire"
+)
+
+const maxWatchlist = 100
+
+// Watchlists are built on presence: a signed-in connection is a member of its user's channel, and watchers receive the first enter and
+// the last leave there. Clients cannot use these attachment names, because they are not valid channel names.
+const (
+	onlineAttachment = "#online"
+	watchPrefix      = "#watch-"
+)
+
+var watchOptions = &gateway.AttachOptions{OnLoss: gateway.LossClose, Users: true, Hidden: true}
+
+func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
+	user, err := authenticate(wire.SocketID(c.ID()), app, req)
+	if err == nil && h.user != nil && h.user.ID != user.ID {
+		err = fmt.Errorf("the connection is already signed in as %.80q; reconnect to sign in as another user", h.user.ID)
+	}
+	if err != nil {
+		sendError(c, wire.CodeUnauthorized, "sign-in failed: "+err.Error())
+		return
+	}
+	first := h.user == nil
+	if first {
+		h.user = &wire.User{ID: user.ID, Info: user.Info}
+		h.stopDeadline()
+		c.SetUser(user.ID)
+	}
+	c.Send(func(dst []byte) []byte { return wire.AppendSignedIn(dst, req.UserData) })
+	if first && app.Watchlist {
+		watch(c, user)
+	}
+}
+
+func authenticate(socketID string, app *App, req wire.Request) (wire.User, error) {
+	if err := signature.CheckAuth(app.Key, app.Secret, signature.SignIn(socketID, req.UserData), req.Auth); err != nil {
+		return wire.User{}, err
+	}
+	return wire.ParseUserData(req.UserData)
+}
+
+// watch marks the user as online, and starts watching the users on the watchlist.
+func watch(c *gateway.Conn, user wire.User) {
+	c.Attach(gateway.AttachRequest{
+		Ref: requested, Name: onlineAttachment, Channel: names.UserChannel(user.ID), Modes: frame.ModePresence,
+		Options: &gateway.AttachOptions{OnLoss: gateway.LossClose, Hidden: true, Enter: &frame.Member{Action: frame.Enter, ClientID: user.ID}},
+	})
+	if n := len(user.Watchlist); n > maxWatchlist {
+		sendError(c, wire.CodeWatchlistTooLong, fmt.Sprintf("the watchlist has %d users; only the first %d are watched", n, maxWatchlist))
+		user.Watchlist = user.Watchlist[:maxWatchlist]
+	}
+	for _, id := range user.Watchlist {
+		if _, watched := c.Attachment(watchPrefix + id); !watched {
+			c.Attach(gateway.AttachRequest{
+				Ref: requested, Name: watchPrefix + id, Channel: names.UserChannel(id), Modes: frame.ModePresenceSubscribe, Options: watchOptions,
+			})
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package pusher
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/pusher/names"
+	"innkeeper/transport/pusher/signature"
+	"innkeeper/transport/pusher/wire"
+)
+
+// requested is the Ref of every attach. Pusher's requests have no IDs, but the encoder has to tell answers from the reports that the
+// gateway sends by itself, which have Ref 0.
+const requested = 1
+
+// Clients never retry a subscription and cannot resume, so every attachment closes its connection if it is lost or misses messages.
+// Attachments share these options, which keeps idle connections small.
+var (
+	plainOptions   = &gateway.AttachOptions{OnLoss: gateway.LossClose, NoMemberSync: true}
+	countedOptions = &gateway.AttachOptions{OnLoss: gateway.LossClose, NoMemberSync: true, Occupancy: true, Category: frame.Subscribers}
+	userOptions    = &gateway.AttachOptions{OnLoss: gateway.LossClose, NoMemberSync: true, Hidden: true}
+
+	lastEvent = &gateway.Recovery{Recover: true, Latest: true}
+)
+
+func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
+	name, err := names.Parse(req.Channel)
+	if err != nil {
+		refuseSubscription(c, req.Channel, http.StatusBadRequest, err)
+		return nil
+	}
+	if _, subscribed := c.Attachment(name.Pusher); subscribed {
+		return fmt.Errorf("the connection is already subscribed to %q", name.Pusher)
+	}
+	member, err := h.authorize(wire.SocketID(c.ID()), app, name, req)
+	if err != nil {
+		refuseSubscription(c, name.Pusher, http.StatusUnauthorized, err)
+		return nil
+	}
+	if name.Kind != names.Public {
+		h.stopDeadline()
+	}
+	c.Attach(h.dialect.attachRequest(app, name, member))
+	if name.Cache {
+		h.dialect.reportCacheMiss(app, name.Channel)
+	}
+	return nil
+}
+
+func refuseSubscription(c *gateway.Conn, channel string, status int, err error) {
+	c.Send(func(dst []byte) []byte { return wire.AppendSubscriptionError(dst, channel, status, err.Error()) })
+}
+
+// authorize checks a subscription. For a presence channel, it returns the member.
+func (h *handler) authorize(socketID string, app *App, name names.Name, req wire.Request) (*wire.User, error) {
+	switch name.Kind {
+	case names.Public:
+		if !app.PublicChannels {
+			return nil, fmt.Errorf("%q is a public channel, and pusher.public_channels is off for this app; use a private channel", name.Pusher)
+		}
+		return nil, nil
+	case names.User:
+		if h.user == nil || name.Pusher != names.UserPrefix+h.user.ID {
+			return nil, fmt.Errorf("%q is available only to a connection that is signed in as that user", name.Pusher)
+		}
+		return nil, nil
+	}
+	text := signature.Subscription(socketID, name.Pusher, req.ChannelData)
+	switch err := signature.CheckAuth(app.Key, app.Secret, text, req.Auth); {
+	case err != nil || name.Kind == names.Private:
+		return nil, err
+	case req.ChannelData != "":
+		member, err := wire.ParseChannelData(req.ChannelData)
+		return &member, err
+	case h.user == nil:
+		return nil, errors.New("a presence channel needs channel_data with a user_id, or a signed-in user")
+	}
+	return h.user, nil
+}
+
+func (d *Dialect) attachRequest(app *App, name names.Name, member *wire.User) gateway.AttachRequest {
+	// NoEcho covers client events, and triggers that name this connection in socket_id.
+	req := gateway.AttachRequest{Ref: requested, Name: name.Pusher, Channel: name.Channel, Modes: frame.ModeSubscribe, NoEcho: true, Options: plainOptions}
+	if app.SubscriptionCount {
+		req.Options = countedOptions
+	}
+	switch name.Kind {
+	case names.Private:
+		req.Modes |= frame.ModePublish
+	case names.Presence:
+		req.Modes |= frame.ModePublish | frame.ModePresence | frame.ModePresenceSubscribe
+		req.Options = &gateway.AttachOptions{
+			OnLoss: gateway.LossClose, Users: true, Enter: new(member.Member()), MaxUsers: d.MaxUsers(app.ID, name.Channel),
+		}
+	case names.User:
+		req.Options = userOptions
+	}
+	if name.Cache {
+		req.Options = new(*req.Options)
+		req.Options.Recovery = lastEvent
+	}
+	return req
+}
+
+func unsubscribe(c *gateway.Conn, channel string) error {
+	if _, err := names.Parse(channel); err != nil { // also protects the attachments of a sign-in
+		return err
+	}
+	c.Detach(requested, channel)
+	return nil
+}
+
+func isPresence(name string) bool { return strings.HasPrefix(name, "presence-") }
