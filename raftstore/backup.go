@@ -52,7 +52,13 @@ func decodeBackupInfo(b []byte) (BackupInfo, error) {
 // Backup writes what this node has applied, as it is at one moment, while the log goes on. That is its last snapshot until a
 // leader has told it, since it was opened, how far the log is committed: entries on its disk may not be. Call ReadIndex
 // before to include everything that was committed until then. ErrNoCluster on a node that belongs to no cluster yet.
-func (s *Store) Backup(w io.Writer) (BackupInfo, error) {
+func (s *Store) Backup(w io.Writer) (BackupInfo, error) { return s.BackupWith(w, nil) }
+
+// RowValue returns the value that a row of a table is to have in a backup.
+type RowValue func(table string, row Row) ([]byte, error)
+
+// BackupWith is Backup for tables whose rows refer to data outside the log. value, unless nil, supplies that data one row at a time.
+func (s *Store) BackupWith(w io.Writer, value RowValue) (BackupInfo, error) {
 	s.fsm.mu.Lock()
 	state := s.fsm.state
 	if state.clusterID == "" {
@@ -64,6 +70,7 @@ func (s *Store) Backup(w io.Writer) (BackupInfo, error) {
 		Partitions: len(state.slots), Occupied: state.occupied,
 	}
 	frozen := state.snapshot()
+	frozen.rowValue = value
 	s.fsm.mu.Unlock()
 	return info, s.op("backup", writeBackup(w, info, frozen))
 }

@@ -55,6 +55,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // snapshot is a state at one moment. The state goes on while this is written.
 type snapshot struct {
+	rowValue RowValue // nil except in a backup
+
 	head      []byte
 	events    eventView
 	parts     []frozen
@@ -186,7 +188,7 @@ func (s *snapshot) write(w io.Writer) error {
 	for part, f := range s.users {
 		writeSet(&fw, frameUsers, uint64(part), f)
 	}
-	writeTables(&fw, s.nowMs, s.tables)
+	writeTables(&fw, s.nowMs, s.tables, s.rowValue)
 	end := binary.AppendUvarint(nil, uint64(s.occupied))
 	if s.opened > 0 || s.userCount > 0 {
 		end = binary.AppendUvarint(end, uint64(s.opened))

@@ -222,7 +222,7 @@ func (f *frozenTable) list() []Row {
 
 // In a snapshot there is one frame with the clock, unless no command ever moved it, and then each table has one or more:
 // name, uvarint version, rows; a row is its key, its value, varint time of expiry, uvarint version.
-func writeTables(fw *frameWriter, nowMs int64, list []frozenTable) {
+func writeTables(fw *frameWriter, nowMs int64, list []frozenTable, value RowValue) {
 	if nowMs != 0 {
 		fw.frame(frameTables, nil, binary.AppendVarint(nil, nowMs))
 	}
@@ -232,6 +232,9 @@ func writeTables(fw *frameWriter, nowMs int64, list []frozenTable) {
 		var buf []byte
 		written := false
 		for _, r := range list[i].list() {
+			if value != nil && fw.err == nil {
+				r.Value, fw.err = value(list[i].name, r)
+			}
 			buf = appendBytes(buf, r.Key)
 			buf = appendBytes(buf, r.Value)
 			buf = binary.AppendVarint(buf, r.ExpireMs)

@@ -2,9 +2,12 @@ package meter
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 	"sync"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // Log is what an Archive reads: a node's copy of the log. Values are shared and never written to.
@@ -16,11 +19,14 @@ type Log interface {
 // Archive answers what was measured. It reads the log again only when it has changed. It is safe for concurrent use.
 type Archive struct {
 	log Log
+	// ReadFile returns the content of a block's file. It may be nil if no block is ever moved to a file.
+	ReadFile func(BlockFile) ([]byte, error)
 
 	mu       sync.Mutex
 	versions map[string]uint64 // by table: what the rest is made of
 	groups   map[string][]past // of TableRows
 	packs    [numUnits][]past
+	blocks   [numUnits][]block // by window
 	state    *states
 	running  map[part]map[string]*series // rows of the state that were asked for
 }
@@ -30,6 +36,14 @@ type past struct {
 	start int64
 	term  uint64 // of the leader that wrote it
 	value []byte
+}
+
+// Forget drops the archive's copies of the log. Without it, rows that were compacted would stay in memory until the next query.
+func (a *Archive) Forget() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	clear(a.versions)
+	a.groups, a.packs, a.blocks, a.state, a.running = nil, [numUnits][]past{}, [numUnits][]block{}, nil, nil
 }
 
 // NewArchive makes one.
@@ -60,17 +74,37 @@ type candidate struct {
 	now  *Entry // the interval is not over
 }
 
+// block is a row of TableBlocks.
+type block struct {
+	blockKey
+	row Stored
+}
+
+// blockCache holds the uncompressed records of blocks, by key, for a series of queries.
+type blockCache map[string][]byte
+
+// blockCacheMax bounds the number of blocks in a cache.
+const blockCacheMax = 256
+
 // Find gives the intervals in which something was open or done. more says that there are others behind them.
-func (a *Archive) Find(q Query) (list []Entry, more bool, err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if err := a.refresh(); err != nil {
-		return nil, false, err
-	}
-	candidates, err := a.candidates(q)
+func (a *Archive) Find(q Query) (list []Entry, more bool, err error) { return a.find(q, nil) }
+
+func (a *Archive) find(q Query, cache blockCache) (list []Entry, more bool, err error) {
+	candidates, blocks, err := a.candidates(q)
 	if err != nil {
 		return nil, false, err
 	}
+	if candidates, err = a.addBlocks(q, candidates, blocks, cache); err != nil {
+		return nil, false, err
+	}
+	// Of one interval the latest term comes first, and the running one last: the log may already have all of it.
+	slices.SortStableFunc(candidates, func(x, y candidate) int {
+		byTime := cmp.Compare(x.start, y.start)
+		if !q.Forwards {
+			byTime = -byTime
+		}
+		return cmp.Or(byTime, cmp.Compare(y.term, x.term))
+	})
 	for _, c := range candidates {
 		if n := len(list); n > 0 && list[n-1].StartMs == c.start {
 			continue // of two terms the later counts
@@ -99,9 +133,80 @@ func (a *Archive) Find(q Query) (list []Entry, more bool, err error) {
 	return list, false, nil
 }
 
-// candidates are in the order of the question. Of one interval the latest term comes first, and what is not over last: the log may
-// have the whole of it already.
-func (a *Archive) candidates(q Query) (list []candidate, err error) {
+// addBlocks reads blocks in the order of the query, and stops after the window that exceeds its limit.
+func (a *Archive) addBlocks(q Query, list []candidate, blocks []block, cache blockCache) ([]candidate, error) {
+	if !q.Forwards {
+		slices.Reverse(blocks)
+	}
+	found := map[int64]bool{}
+	for i, b := range blocks {
+		if len(found) > q.Limit && b.window != blocks[i-1].window {
+			break
+		}
+		records, err := a.readBlock(b.row, cache)
+		if err != nil {
+			return nil, err
+		}
+		if err := eachRecord(records, b.window, func(r record) {
+			if string(r.series) == q.Series && r.start >= q.FromMs && r.start <= q.ToMs {
+				r.value, found[r.start] = slices.Clone(r.value), true
+				list = append(list, candidate{past: r.past})
+			}
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// readBlock returns the uncompressed records of a block.
+func (a *Archive) readBlock(row Stored, cache blockCache) ([]byte, error) {
+	if records, ok := cache[row.Key]; ok {
+		return records, nil
+	}
+	value, err := a.BlockContent(row)
+	if err != nil {
+		return nil, err
+	}
+	records, err := decompressBlock(value)
+	if err == nil && cache != nil {
+		if len(cache) >= blockCacheMax {
+			clear(cache)
+		}
+		cache[row.Key] = records
+	}
+	return records, err
+}
+
+// BlockContent returns the value that a row of TableBlocks had before it was moved to a file.
+func (a *Archive) BlockContent(row Stored) ([]byte, error) {
+	if len(row.Value) > 0 && row.Value[0] == inlineBlock {
+		return row.Value, nil
+	}
+	file, _, err := FileOf(row)
+	if err != nil {
+		return nil, err
+	}
+	if a.ReadFile == nil {
+		return nil, errors.New("past usage is kept in files, and this node has no data directory; ask another node")
+	}
+	return a.ReadFile(file)
+}
+
+// candidates returns the intervals in memory and the blocks that may answer a query.
+func (a *Archive) candidates(q Query) (list []candidate, blocks []block, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.refresh(); err != nil {
+		return nil, nil, err
+	}
+	all, hash := a.blocks[q.Unit], xxhash.Sum64String(q.Series)
+	first, _ := slices.BinarySearchFunc(all, q.FromMs-windowMs[q.Unit]+1, func(b block, ms int64) int { return cmp.Compare(b.window, ms) })
+	for i := first; i < len(all) && all[i].window <= q.ToMs; i++ {
+		if hash%uint64(all[i].buckets) == uint64(all[i].bucket) {
+			blocks = append(blocks, all[i])
+		}
+	}
 	within := func(all []past) []past {
 		from := func(ms int64) int {
 			i, _ := slices.BinarySearchFunc(all, ms, func(p past, ms int64) int { return cmp.Compare(p.start, ms) })
@@ -120,19 +225,23 @@ func (a *Archive) candidates(q Query) (list []candidate, err error) {
 	}
 	s, err := a.series(q.Series)
 	if s != nil {
-		e := &Entry{Series: q.Series, Unit: q.Unit, StartMs: q.Unit.Start(s.atMs), AsOfMs: s.atMs, Row: s.running(q.Unit)}
+		e := new(s.entry(q.Series, q.Unit))
 		if e.StartMs >= q.FromMs && e.StartMs <= q.ToMs && e.Row.Active() {
 			list = append(list, candidate{past: past{start: e.StartMs}, now: e})
 		}
 	}
-	slices.SortStableFunc(list, func(x, y candidate) int {
-		byTime := cmp.Compare(x.start, y.start)
-		if !q.Forwards {
-			byTime = -byTime
-		}
-		return cmp.Or(byTime, cmp.Compare(y.term, x.term))
-	})
-	return list, err
+	return list, blocks, err
+}
+
+// Running returns the current interval of a series as it was last committed. It is empty if the series has none, or cannot be read.
+func (a *Archive) Running(name string, u Unit) Entry {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.refreshState() != nil {
+		return Entry{}
+	}
+	s, _ := a.series(name)
+	return s.entry(name, u)
 }
 
 // series is the state of a series, nil if it has none.
@@ -151,9 +260,8 @@ func (a *Archive) series(name string) (*series, error) {
 	return a.running[p][name], nil
 }
 
-// refresh reads what has changed.
-func (a *Archive) refresh() error {
-	// The states first: a row that is older than the state is missing at no time.
+// refreshState reads TableState if it has changed.
+func (a *Archive) refreshState() error {
 	if rows, changed := a.changed(TableState); changed {
 		state, err := readStates(rows, math.MaxUint64)
 		if err != nil {
@@ -161,6 +269,15 @@ func (a *Archive) refresh() error {
 			return err
 		}
 		a.state, a.running = state, map[part]map[string]*series{}
+	}
+	return nil
+}
+
+// refresh reads what has changed.
+func (a *Archive) refresh() error {
+	// The states first: a row that is older than the state is missing at no time.
+	if err := a.refreshState(); err != nil {
+		return err
 	}
 	if rows, changed := a.changed(TablePacks); changed {
 		a.packs = [numUnits][]past{}
@@ -184,6 +301,15 @@ func (a *Archive) refresh() error {
 				continue
 			}
 			a.groups[group] = append(list, p)
+		}
+	}
+	// The blocks last: they are committed before the rows that they replace are deleted.
+	if rows, changed := a.changed(TableBlocks); changed {
+		a.blocks = [numUnits][]block{}
+		for _, row := range rows {
+			if key, ok := parseBlockKey(row.Key); ok {
+				a.blocks[key.unit] = append(a.blocks[key.unit], block{key, row})
+			}
 		}
 	}
 	return nil

@@ -164,14 +164,18 @@ func (b *Board) Flows() map[string]Flow {
 	return boots
 }
 
+// counted returns the partitions whose channels count.
+func (b *Board) counted() map[uint32]Partition {
+	if b.former != nil {
+		return b.former
+	}
+	return b.parts
+}
+
 // Apps is what each app has open.
 func (b *Board) Apps() map[string]Now {
 	apps := map[string]Now{}
-	parts := b.parts
-	if b.former != nil {
-		parts = b.former
-	}
-	for _, p := range parts {
+	for _, p := range b.counted() {
 		for app, n := range p.Open {
 			v := apps[app]
 			v.Channels += n

@@ -52,31 +52,37 @@ func (c *Counters) sub(o *Counters) {
 	}
 }
 
-// since is how much each counter grew over base. One that went back did not.
-func (c *Counters) since(base *Counters) (d Counters, grew bool) {
-	for i, v := range c {
-		if v > base[i] {
-			d[i], grew = v-base[i], true
-		}
-	}
-	return d, grew
-}
-
 // append writes the number of counters that are not zero, then each with its number.
-func (c *Counters) append(dst []byte) []byte {
-	n := 0
-	for _, v := range c {
-		if v != 0 {
-			n++
-		}
-	}
-	dst = binary.AppendUvarint(dst, uint64(n))
+// The values of extra follow as counters from firstExtra on. All numbers but the values are below 128, and so take one byte.
+func (c *Counters) append(dst []byte, extra ...uint64) []byte {
+	count := len(dst)
+	dst = append(dst, 0)
 	for i, v := range c {
 		if v != 0 {
-			dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(i)), v)
+			dst = binary.AppendUvarint(append(dst, byte(i)), v)
+			dst[count]++
+		}
+	}
+	for i, v := range extra {
+		if v != 0 {
+			dst = binary.AppendUvarint(append(dst, byte(firstExtra+i)), v)
+			dst[count]++
 		}
 	}
 	return dst
+}
+
+// firstExtra numbers values that are stored like counters, because released versions skip the counters that they do not know.
+const firstExtra = 100
+
+// Messages is the number of messages published plus those delivered.
+func (c *Counters) Messages() uint64 {
+	return c[InboundRealtime] + c[InboundREST] + c[OutboundRealtime]
+}
+
+// Bytes is the size of the messages published plus those delivered.
+func (c *Counters) Bytes() uint64 {
+	return c[InboundRealtimeBytes] + c[InboundRESTBytes] + c[OutboundRealtimeBytes]
 }
 
 var errBad = errors.New("meter: cannot be read: cut short, or not written by this version")
@@ -126,11 +132,13 @@ func (r *reader) version(want uint64) {
 }
 
 // counters skips those that this version does not know.
-func (r *reader) counters() (c Counters) {
+func (r *reader) counters(extra ...*int64) (c Counters) {
 	for range r.count(2) {
 		i, v := r.uvarint(), r.uvarint()
 		if i < uint64(numCounters) {
 			c[i] = v
+		} else if i -= firstExtra; i < uint64(len(extra)) {
+			*extra[i] = int64(v)
 		}
 	}
 	return c

@@ -3,7 +3,6 @@ package meter
 import (
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,8 @@ const (
 	TableState = "meter" // what the next leader goes on with
 	TableRows  = "stats" // what was measured, a series and interval each
 	TablePacks = "usage" // what was measured, an interval of many series each
+	// TableBlocks holds compressed ranges of past intervals, or references to files that contain them.
+	TableBlocks = "usage-blocks"
 )
 
 const (
@@ -61,11 +62,12 @@ type Meter struct {
 	term      uint64
 	retention Retention
 	account   func(app string) string
-	homes     map[string]string // series of each app's account, as of the last sample
-	chunks    []chunk           // by the hash of a series' name
-	pending   []Put             // rows of what is over; written before a state without them is
-	minutes   []Entry           // those of apps that are in pending
-	old       []string          // keys of rows of TableState that others replace, until all of these were written
+	sampler   sampler
+	forgotMs  int64
+	chunks    []chunk  // by the hash of a series' name
+	pending   []Put    // rows of what is over; written before a state without them is
+	minutes   []Entry  // those of apps that are in pending
+	old       []string // keys of rows of TableState that others replace, until all of these were written
 	packer    packer
 }
 
@@ -97,7 +99,7 @@ func Resume(term uint64, rows []Stored, retention Retention, account func(app st
 		}
 		for name, s := range list {
 			if newest, _ := state.newest(name); newest == p {
-				m.chunk(name).series[name] = s
+				m.keep(name, s)
 			}
 		}
 	}
@@ -115,6 +117,15 @@ func newChunks(n int, foreign bool) []chunk {
 
 func (m *Meter) chunk(name string) *chunk { return &m.chunks[hashed(name, len(m.chunks))] }
 
+// keep adds a series to its chunk.
+func (m *Meter) keep(name string, s *series) {
+	s.name, s.chunk = name, m.chunk(name)
+	s.chunk.series[name] = s
+}
+
+// Running returns the current interval of a series, including what is not committed yet.
+func (m *Meter) Running(name string, u Unit) Entry { return m.chunk(name).series[name].entry(name, u) }
+
 // Split spreads the state over four times as many rows, which nodes of the first release cannot read. It reports whether it did.
 func (m *Meter) Split() bool {
 	if len(m.chunks) >= chunksMax {
@@ -127,7 +138,7 @@ func (m *Meter) Split() bool {
 	m.chunks = newChunks(4*len(before), true)
 	for i := range before {
 		for name, s := range before[i].series {
-			m.chunk(name).series[name] = s
+			m.keep(name, s)
 		}
 	}
 	return true
@@ -165,6 +176,9 @@ func TermOf(table, key string) (term uint64) {
 	case TablePacks:
 		_, p, _ := parsePackKey(key)
 		term = p.term
+	case TableBlocks:
+		b, _ := parseBlockKey(key)
+		term = b.term
 	}
 	if term == fixtureTerm {
 		return 0
@@ -173,80 +187,6 @@ func TermOf(table, key string) (term uint64) {
 }
 
 func rowGroup(u Unit, name string) string { return string(unitLetters[u]) + "/" + name }
-
-// Sample looks at the board. A clock that goes back stands still.
-func (m *Meter) Sample(nowMs int64, b *Board) {
-	apps := b.Apps()
-	all := make(map[string]Now, 2*len(apps))
-	homes := make(map[string]string, len(apps))
-	for app, v := range apps {
-		all[AppSeries(app)] = v
-		account := AccountSeries(m.account(app)) // asked once: it may change before the counters are looked at
-		homes[app] = account
-		sum := all[account]
-		all[account] = Now{sum.Channels + v.Channels, sum.Connections + v.Connections}
-	}
-	for i := range m.chunks {
-		c := &m.chunks[i]
-		for name := range c.series {
-			if _, ok := all[name]; !ok {
-				all[name] = Now{}
-			}
-		}
-	}
-	late := b.Late(nowMs)
-	for name, v := range all {
-		if s := m.chunk(name).series[name]; late && s != nil {
-			v.Connections = s.last.Connections // until it is known who is there
-		}
-		m.sample(nowMs, name, v)
-	}
-	for app, account := range homes {
-		if was, ok := m.homes[app]; ok && was != account {
-			m.move(app, was, account)
-		}
-	}
-	m.homes = homes
-	for id, k := range b.boots {
-		sums := map[string]*Counters{}
-		for i := range k.apps {
-			a := &k.apps[i]
-			m.count(nowMs, AppSeries(a.ID), id, &a.Counters)
-			account := homes[a.ID]
-			if sums[account] == nil {
-				sums[account] = new(Counters)
-			}
-			sums[account].Add(&a.Counters)
-		}
-		for name, c := range sums {
-			m.count(nowMs, name, id, c)
-		}
-	}
-	m.forget(nowMs)
-	m.pack()
-}
-
-func (m *Meter) sample(nowMs int64, name string, v Now) {
-	c := m.chunk(name)
-	s := c.series[name]
-	if s == nil {
-		s = newSeries(nowMs)
-		c.series[name] = s
-	}
-	nowMs = max(nowMs, s.atMs)
-	done := s.pass(nowMs, nil)
-	for i := range done {
-		if done[i].row.Active() {
-			m.ended(name, &done[i])
-		}
-	}
-	was := s.last
-	extreme := s.sample(nowMs, v)
-	if extreme || len(done) > 0 || v != was || v != (Now{}) {
-		c.changed, c.urgent = true, c.urgent || extreme
-		c.tick++
-	}
-}
 
 // ended keeps what a series did in an interval that is over until it is written.
 func (m *Meter) ended(name string, d *closed) {
@@ -262,49 +202,6 @@ func (m *Meter) ended(name string, d *closed) {
 }
 
 func (m *Meter) expiry(u Unit, start int64) int64 { return start + m.retention[u].Milliseconds() }
-
-func (m *Meter) count(nowMs int64, name, boot string, n *Counters) {
-	c := m.chunk(name)
-	if c.series[name].count(nowMs, boot, n) {
-		c.changed = true
-		c.tick++
-	}
-}
-
-// move hands an app over to another account: what its boots counted for it stands in the sums of the apps of that account
-// from now on, and no more in those of the account that had it. The rows stay as they are: what is in them was done for
-// that one.
-func (m *Meter) move(app, from, to string) {
-	app = AppSeries(app)
-	for boot, n := range m.chunk(app).series[app].boots {
-		m.amend(from, boot, n, (*Counters).sub)
-		m.amend(to, boot, n, (*Counters).Add)
-	}
-}
-
-func (m *Meter) amend(account, boot string, n *sum, by func(c, o *Counters)) {
-	c := m.chunk(account)
-	if s := c.series[account]; s != nil {
-		by(&s.boot(boot, n.seenMs).counted, &n.counted)
-		c.changed, c.urgent = true, true
-		c.tick++
-	}
-}
-
-// forget drops what nobody asks for: boots that are long gone, series in which nothing happens.
-func (m *Meter) forget(nowMs int64) {
-	for i := range m.chunks {
-		c := &m.chunks[i]
-		for name, s := range c.series {
-			maps.DeleteFunc(s.boots, func(_ string, b *sum) bool { return nowMs-b.seenMs > bootsKept })
-			if s.idle() {
-				delete(c.series, name)
-				c.changed = true
-				c.tick++
-			}
-		}
-	}
-}
 
 // Batch is what is to be written. The rows of what is over come first, in any order, then those of the state, in any order, and
 // then deletes.
@@ -342,7 +239,7 @@ func (m *Meter) Due(nowMs int64, all bool) *Batch {
 		if !c.changed || !all && waited >= 0 && waited < writeEvery && (!c.urgent || waited < int64(bytes/stateRate)) {
 			continue
 		}
-		value := c.append(nil)
+		value := c.append(make([]byte, 0, c.bytes+c.bytes/16))
 		c.bytes = len(value)
 		b.Crowded = b.Crowded || len(value) > rowMax*3/4
 		if len(value) > rowMax {

@@ -273,9 +273,9 @@ func (w *world) second(nowMs int64) {
 		w.minutes[Minute.Start(nowMs)] = row
 	}
 	if unknown && nowMs > Minute.Start(nowMs) {
-		row.sample(Now{}, 0) // what nobody ever spoke of was not there
+		row.sample(Now{}, 0, 0) // what nobody ever spoke of was not there
 	}
-	row.sample(v, 0)
+	row.sample(v, 0, 0)
 	w.log.write(w.meter, nowMs)
 }
 

@@ -19,6 +19,7 @@ const packSeries = 256
 // packer makes packs of what ends at the same time.
 type packer struct {
 	on   bool
+	all  bool                // days and months too
 	ends map[packed][]string // names and rows in turn
 	made uint64              // makes keys unique
 }
@@ -31,9 +32,12 @@ type packed struct {
 // Pack says whether all nodes understand packs. Until then each minute and hour of a series is a row of its own.
 func (m *Meter) Pack(on bool) { m.packer.on = on }
 
+// PackAll packs days and months too. Call it once the cluster uses blocks, and so cannot return to the first release.
+func (m *Meter) PackAll() { m.packer.all = true }
+
 // take keeps an interval for pack, if it belongs into one.
 func (k *packer) take(name string, d *closed) bool {
-	if !k.on || d.unit > Hour {
+	if !k.on || d.unit > Hour && !k.all {
 		return false
 	}
 	if k.ends == nil {

@@ -1,6 +1,9 @@
 package meter
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // Report is what one boot of a node says each second. It is whole: what is not in it is zero.
 type Report struct {
@@ -52,6 +55,11 @@ func (r *Report) Append(dst []byte) []byte {
 // DecodeReport reads what Append wrote. It keeps nothing of b.
 func DecodeReport(b []byte) (*Report, error) {
 	d := reader{rest: b}
+	text := string(b) // all names share this copy
+	name := func() string {
+		n := len(d.bytes())
+		return text[len(b)-len(d.rest)-n:][:n]
+	}
 	d.version(reportVersion)
 	r := &Report{N: d.uvarint(), Layout: d.uvarint()}
 	for range d.count(3) {
@@ -59,14 +67,16 @@ func DecodeReport(b []byte) (*Report, error) {
 		if n := d.count(2); n > 0 {
 			p.Open = make(map[string]int64, n)
 			for range n {
-				app := d.string()
+				app := name()
 				p.Open[app] = d.int()
 			}
 		}
 		r.Partitions = append(r.Partitions, p)
 	}
-	for range d.count(3) {
-		r.Apps = append(r.Apps, App{ID: d.string(), Connections: d.int(), Counters: d.counters()})
+	apps := d.count(3)
+	r.Apps = slices.Grow(r.Apps, apps)
+	for range apps {
+		r.Apps = append(r.Apps, App{ID: name(), Connections: d.int(), Counters: d.counters()})
 	}
 	return r, d.end()
 }

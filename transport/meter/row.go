@@ -9,6 +9,9 @@ type Row struct {
 	Channels    Gauge
 	Connections Gauge
 	Counters    Counters
+	// ChannelsPeakAt and ConnectionsPeakAt are when each peak was first reached, in Unix seconds. They are 0 if the peak is 0, or if a
+	// released version measured it.
+	ChannelsPeakAt, ConnectionsPeakAt int64
 }
 
 // Gauge is what became of a number that goes up and down.
@@ -30,9 +33,18 @@ func (r *Row) Active() bool {
 	return r.Channels.Peak > 0 || r.Connections.Peak > 0 || r.Counters != Counters{}
 }
 
-// sample adds what was seen, which stands for so many ms.
-func (r *Row) sample(v Now, ms int64) {
-	r.Merge(&Row{Samples: 1, Ms: ms, Channels: Gauge{v.Channels, v.Channels, v.Channels * ms}, Connections: Gauge{v.Connections, v.Connections, v.Connections * ms}})
+// sample adds the gauges seen at atMs, which stand for a period of ms.
+func (r *Row) sample(v Now, ms, atMs int64) {
+	if v.Channels > r.Channels.Peak {
+		r.ChannelsPeakAt = atMs / 1000
+	}
+	if v.Connections > r.Connections.Peak {
+		r.ConnectionsPeakAt = atMs / 1000
+	}
+	r.Channels.merge(&Gauge{v.Channels, v.Channels, v.Channels * ms}, r.Samples == 0)
+	r.Connections.merge(&Gauge{v.Connections, v.Connections, v.Connections * ms}, r.Samples == 0)
+	r.Samples++
+	r.Ms += ms
 }
 
 // Merge makes the row stand for the time of o as well.
@@ -42,6 +54,12 @@ func (r *Row) Merge(o *Row) {
 		return
 	}
 	first := r.Samples == 0
+	if o.Channels.Peak > r.Channels.Peak || o.Channels.Peak == r.Channels.Peak && o.ChannelsPeakAt < r.ChannelsPeakAt {
+		r.ChannelsPeakAt = o.ChannelsPeakAt
+	}
+	if o.Connections.Peak > r.Connections.Peak || o.Connections.Peak == r.Connections.Peak && o.ConnectionsPeakAt < r.ConnectionsPeakAt {
+		r.ConnectionsPeakAt = o.ConnectionsPeakAt
+	}
 	r.Channels.merge(&o.Channels, first)
 	r.Connections.merge(&o.Connections, first)
 	r.Samples += o.Samples
@@ -68,7 +86,7 @@ func (r *Row) append(dst []byte) []byte {
 	} {
 		dst = binary.AppendUvarint(dst, uint64(v))
 	}
-	return r.Counters.append(dst)
+	return r.Counters.append(dst, uint64(r.ChannelsPeakAt), uint64(r.ConnectionsPeakAt))
 }
 
 func (r *reader) row() (w Row) {
@@ -78,6 +96,6 @@ func (r *reader) row() (w Row) {
 	} {
 		*v = r.int()
 	}
-	w.Counters = r.counters()
+	w.Counters = r.counters(&w.ChannelsPeakAt, &w.ConnectionsPeakAt)
 	return w
 }

@@ -16,6 +16,13 @@ type series struct {
 	last  Now             // then
 	now   [numUnits]Row   // of the running interval of each unit, without that of the finer units
 	boots map[string]*sum // of what each boot counted for the app, or for all apps of the account, what is in rows
+
+	// These fields are the Meter's and are not stored.
+	name     string
+	chunk    *chunk // nil once the series is dropped
+	next     Now    // the gauges of the sample in progress
+	fresh    bool   // created for the sample in progress
+	sumIndex int    // of an account: its place in sampler.sums, if it has one
 }
 
 type sum struct {
@@ -27,7 +34,7 @@ type sum struct {
 func newSeries(nowMs int64) *series {
 	s := &series{atMs: nowMs, boots: map[string]*sum{}}
 	if since := nowMs - Minute.Start(nowMs); since > 0 {
-		s.now[Minute].sample(Now{}, since)
+		s.now[Minute].sample(Now{}, since, nowMs)
 	}
 	return s
 }
@@ -47,7 +54,7 @@ func (s *series) pass(nowMs int64, done []closed) []closed {
 		return done
 	}
 	if nowMs-s.atMs <= gapMax && s.now[Minute].Samples > 0 {
-		s.now[Minute].sample(s.last, end-s.atMs)
+		s.now[Minute].sample(s.last, end-s.atMs, s.atMs)
 	}
 	for u := Minute; u < numUnits; u++ {
 		start := u.Start(s.atMs)
@@ -80,7 +87,7 @@ func (s *series) sample(nowMs int64, v Now) (extreme bool) {
 	if ms > gapMax {
 		ms = 0
 	}
-	r.sample(v, ms)
+	r.sample(v, ms, nowMs)
 	s.atMs, s.last = nowMs, v
 	return extreme
 }
@@ -99,9 +106,16 @@ func (s *series) boot(id string, seenMs int64) *sum {
 func (s *series) count(nowMs int64, id string, c *Counters) (grew bool) {
 	b := s.boot(id, nowMs)
 	b.seenMs = nowMs
-	d, grew := c.since(&b.counted)
+	if *c == b.counted {
+		return false
+	}
+	for i, v := range c {
+		if v > b.counted[i] { // a counter that went back did not grow
+			s.now[Minute].Counters[i] += v - b.counted[i]
+			grew = true
+		}
+	}
 	if grew {
-		s.now[Minute].Counters.Add(&d)
 		b.counted = *c
 	}
 	return grew
@@ -116,10 +130,21 @@ func (s *series) running(u Unit) Row {
 	return r
 }
 
+// entry returns the running interval of a unit. It is empty if s is nil.
+func (s *series) entry(name string, u Unit) Entry {
+	if s == nil {
+		return Entry{}
+	}
+	return Entry{Series: name, Unit: u, StartMs: u.Start(s.atMs), AsOfMs: s.atMs, Row: s.running(u)}
+}
+
 // idle says that nothing would be lost if the series were forgotten.
 func (s *series) idle() bool {
+	if s.last != (Now{}) || len(s.boots) > 0 {
+		return false
+	}
 	r := s.running(Month)
-	return !r.Active() && s.last == Now{} && len(s.boots) == 0
+	return !r.Active()
 }
 
 func (s *series) append(dst []byte) []byte {

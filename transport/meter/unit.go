@@ -40,6 +40,8 @@ func ParseUnit(text string) (Unit, error) {
 	return 0, fmt.Errorf("unit has to be minute, hour, day or month, this is %.40q", text)
 }
 
+const minuteMs = 60_000
+
 // Start is when the interval began that a moment lies in, UTC. Both are in unix ms.
 func (u Unit) Start(ms int64) int64 {
 	t := time.UnixMilli(ms).UTC()

@@ -20,6 +20,7 @@ import (
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter"
+	"innkeeper/transport/meter/history"
 )
 
 // Log is what a Recorder needs of the partition log.
@@ -74,6 +75,9 @@ type Config struct {
 	Understood func(what string) error
 	Require    func(ctx context.Context, what string) error
 
+	// History holds past usage that has left the log. It may be nil.
+	History *history.Keeper
+
 	Retention meter.Retention
 	Logger    *slog.Logger
 	Clock     *clock.Clock // nil: the local clock
@@ -96,7 +100,11 @@ type Recorder struct {
 
 // New makes a Recorder that has heard of nothing.
 func New(c Config) *Recorder {
-	return &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
+	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
+	if c.History != nil {
+		r.ReadFile = c.History.Files().Read
+	}
+	return r
 }
 
 // archiveLog is the partition log as an archive reads it.
@@ -132,6 +140,9 @@ func untilSecond(now time.Time) time.Duration {
 func (r *Recorder) Run(ctx context.Context) {
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(ctx) })
+	if r.c.History != nil {
+		writing.Go(func() { r.c.History.Run(ctx) })
+	}
 	defer writing.Wait()
 	timer := time.NewTimer(untilSecond(r.c.Clock.Earliest()))
 	defer timer.Stop()
@@ -215,6 +226,28 @@ func (r *Recorder) Open() (apps map[string]meter.Now, whole bool) {
 	defer r.mu.Unlock()
 	return r.board.Apps(), r.board.Complete()
 }
+
+// Month returns the counters of a series in the current month, which began at startMs. On the leader they include the last second;
+// on other nodes they are up to five seconds old.
+func (r *Recorder) Month(series string, startMs int64) meter.Counters {
+	var e meter.Entry
+	r.mu.Lock()
+	leading := r.meter != nil && r.c.Cluster.Term() == r.term
+	if leading {
+		e = r.meter.Running(series, meter.Month)
+	}
+	r.mu.Unlock()
+	if !leading {
+		e = r.Archive.Running(series, meter.Month)
+	}
+	if e.StartMs < startMs {
+		return meter.Counters{}
+	}
+	return e.Row.Counters
+}
+
+// MissingFiles is the number of files with past usage that this node has yet to fetch.
+func (r *Recorder) MissingFiles() int64 { return r.c.History.Missing() }
 
 // Totals are the open channels of the cluster and what each boot holds and did; whole says that all partitions were heard of.
 func (r *Recorder) Totals() (channels int64, boots map[string]meter.Flow, whole bool) {

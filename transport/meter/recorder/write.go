@@ -39,6 +39,9 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	packs := r.packs()
 	r.mu.Lock()
 	leading.Pack(packs)
+	if r.c.History != nil && r.c.History.Active() {
+		leading.PackAll()
+	}
 	batch := leading.Due(r.c.Clock.Earliest().UnixMilli(), false)
 	r.mu.Unlock()
 	if err := r.put(ctx, batch.Puts[:batch.Rows]); err != nil {

@@ -1,0 +1,62 @@
+package meter
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// SeriesOf returns the names of all series that were active in the months of a period, in order. They include deleted apps.
+func (a *Archive) SeriesOf(p Period) ([]string, error) {
+	p.FromMs = Month.Start(p.FromMs)
+	names := map[string]bool{}
+	add := func(r record) {
+		if r.start >= p.FromMs && r.start < p.ToMs {
+			names[string(r.series)] = true
+		}
+	}
+	blocks, err := a.eachMonth(add)
+	for _, b := range blocks {
+		if err != nil || b.window >= p.ToMs || b.window+windowMs[Month] <= p.FromMs {
+			continue
+		}
+		var records []byte
+		if records, err = a.readBlock(b.row, nil); err == nil {
+			err = eachRecord(records, b.window, add)
+		}
+	}
+	return slices.Sorted(maps.Keys(names)), err
+}
+
+// eachMonth calls yield for the months that are in memory, running or past, and returns the blocks of the others.
+func (a *Archive) eachMonth(yield func(record)) ([]block, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.refresh(); err != nil {
+		return nil, err
+	}
+	for group, months := range a.groups {
+		if name, ok := strings.CutPrefix(group, rowGroup(Month, "")); ok {
+			for _, month := range months {
+				yield(record{[]byte(name), month})
+			}
+		}
+	}
+	for _, pack := range a.packs[Month] {
+		if err := eachPacked(pack, yield); err != nil {
+			return nil, err
+		}
+	}
+	for _, value := range a.state.rows {
+		running, err := decodeChunk(value)
+		if err != nil {
+			return nil, err
+		}
+		for name, s := range running {
+			if month := s.entry(name, Month); month.Row.Active() {
+				yield(record{[]byte(name), past{start: month.StartMs}})
+			}
+		}
+	}
+	return a.blocks[Month], nil
+}
