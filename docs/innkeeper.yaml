@@ -257,6 +257,8 @@ admin:
   #   scopes: [profile, email, groups]            # optional; groups is requested by default if the provider offers it
 
 limits:
+  # The plan that apps created at run time refer to.
+  new_apps_plan: ""
   # Initial limits of apps created at run time (docs/limits.md). They are copied when an app is created, so a change here affects only later
   # apps. Change an existing app with "innkeeper limits update".
   new_apps: {}
@@ -276,6 +278,8 @@ meter:
   hours: 2160h
   days: 19200h
   months: 87840h
+  # Above this size, past statistics are compressed and moved to the data directory.
+  memory_bytes: 33554432
 
 # OpenTelemetry traces of publishes and state events, off by default (docs/monitoring.md#traces). The standard OTEL_ variables
 # provide defaults, but they do not enable tracing.

@@ -4,17 +4,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/limits"
 )
 
 // controlFlags are what commands take that use the control API.
@@ -25,6 +23,11 @@ type controlFlags struct {
 
 // steer makes a request to the control API and returns the body of a good answer.
 func (f controlFlags) steer(w world, method string, body any, path ...string) ([]byte, error) {
+	return f.request(w, method, nil, body, path...)
+}
+
+// request is steer with query parameters.
+func (f controlFlags) request(w world, method string, query url.Values, body any, path ...string) ([]byte, error) {
 	base, err := f.open(w, "admin", f.Admin)
 	if err != nil {
 		return nil, err
@@ -49,6 +52,7 @@ func (f controlFlags) steer(w world, method string, body any, path ...string) ([
 	if err != nil {
 		return nil, err
 	}
+	r.URL.RawQuery = query.Encode()
 	if content != nil {
 		r.Header.Set("Content-Type", "application/json")
 	}
@@ -113,6 +117,8 @@ func cell(item map[string]any, path string) string {
 		return "-"
 	case string:
 		return orDash(printable(v))
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64)
 	case map[string]any, []any:
 		b, _ := json.Marshal(v)
 		return string(b) // escapes what would do things to a terminal
@@ -412,7 +418,10 @@ func (k kind) columns() []column {
 	if k == "rules" {
 		return []column{{"RULE", "id"}, {"SOURCE", "source"}, {"CHANNELS", "channels"}, {"ENABLED", "enabled"}, {definedIn, "kept_in"}, {"FORMAT", "target.format"}, {"TARGET", "target.url"}}
 	}
-	return []column{{"NAMESPACE", "id"}, {"OCCUPIED BY", "occupied_by"}, {"VACATED DELAY", "vacated_delay"}, {"PRESENCE MEMBERS", "presence_members"}, {definedIn, "kept_in"}}
+	return []column{
+		{"NAMESPACE", "id"}, {"OCCUPIED BY", "occupied_by"}, {"VACATED DELAY", "vacated_delay"}, {"PRESENCE MEMBERS", "presence_members"}, {definedIn, "kept_in"},
+		{"PERSIST", "persist"}, {"PERSIST MESSAGES", "persist_messages"}, {"PERSIST BYTES", "persist_bytes"}, {"PERSIST LAST", "persist_last"}, {"MUTABLE", "mutable_messages"},
+	}
 }
 
 // settings are those that one has.
@@ -495,139 +504,4 @@ func (c partDeleteCmd) Run(w world, k kind) error {
 	}
 	_, err := c.steer(w, "DELETE", nil, "apps", c.App, string(k), c.ID)
 	return deleted(w, c.ID, err)
-}
-
-// Limits.
-
-type limitsCmd struct {
-	List   limitsListCmd   `cmd:"" help:"List all limits with their current values."`
-	Get    limitsGetCmd    `cmd:"" help:"Show the limits of an app or account."`
-	Update limitsUpdateCmd `cmd:"" help:"Set limits, such as: innkeeper limits update app/demo channels.hard=10000 channels.soft=8000"`
-	Delete limitsDeleteCmd `cmd:"" help:"Remove all limits of an app or account."`
-}
-
-const limitsHelp = `SCOPE is app/ID or account/ID. Set NAME.hard to reject requests above a limit. An empty value removes the limit.
-
-Totals for the scope are channels, connections, and the per-second rates channelRate, connectionRate, messageRate and apiRequestRate. These also accept NAME.soft, which triggers rules with the source "limits".
-
-Limits for a single channel, connection or message are channelMessageRate, connectionInRate and connectionOutRate (messages per second), presenceMembers, and messageSize (bytes).`
-
-// shownLimits is the answer about a scope.
-type shownLimits struct {
-	Scope, ID string
-	Limits    map[string]struct{ Soft, Hard int64 }
-	Now       map[string]struct {
-		Value int64
-		Level string
-	}
-}
-
-// showLimits draws one line for each limit.
-func (f controlFlags) showLimits(w world, body []byte, err error) error {
-	if err != nil {
-		return err
-	}
-	if f.JSON {
-		_, err := w.stdout.Write(body)
-		return err
-	}
-	var list []shownLimits
-	if json.Unmarshal(body, &list) != nil {
-		list = make([]shownLimits, 1)
-		if err := json.Unmarshal(body, &list[0]); err != nil {
-			return foreign(f.Admin, "admin", err)
-		}
-	}
-	out := tabwriter.NewWriter(w.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, "SCOPE\tLIMIT\tNOW\tSOFT\tHARD\tLEVEL")
-	none := func(n int64) string {
-		if n == 0 {
-			return "-"
-		}
-		return fmt.Sprint(n)
-	}
-	for _, l := range list {
-		names := make([]string, 0, len(l.Limits))
-		for name := range l.Limits {
-			names = append(names, name)
-		}
-		slices.Sort(names)
-		for _, name := range names {
-			now := fmt.Sprint(l.Now[name].Value)
-			if n, err := limits.ParseName(name); err == nil && n.Single() { // it has no value of all together
-				now = "-"
-			}
-			fmt.Fprintf(out, "%s/%s\t%s\t%s\t%s\t%s\t%s\n", l.Scope, l.ID, name, now, none(l.Limits[name].Soft), none(l.Limits[name].Hard), l.Now[name].Level)
-		}
-	}
-	return out.Flush()
-}
-
-// scopePath is where the limits of app/ID or account/ID are.
-func scopePath(scope string) ([]string, error) {
-	what, id, _ := strings.Cut(scope, "/")
-	if id == "" || what != "app" && what != "account" {
-		return nil, &exitError{exitUsage, errors.New("the scope must be app/ID or account/ID, such as app/demo")}
-	}
-	return []string{what + "s", id, "limits"}, nil
-}
-
-type limitsListCmd struct{ controlFlags }
-
-// Run lists limits.
-func (c limitsListCmd) Run(w world) error {
-	body, err := c.steer(w, "GET", nil, "limits")
-	return c.showLimits(w, body, err)
-}
-
-type limitsGetCmd struct {
-	controlFlags
-	Scope string `arg:"" help:"app/ID or account/ID."`
-}
-
-// Run shows the limits of a scope.
-func (c limitsGetCmd) Run(w world) error {
-	path, err := scopePath(c.Scope)
-	if err != nil {
-		return err
-	}
-	body, err := c.steer(w, "GET", nil, path...)
-	return c.showLimits(w, body, err)
-}
-
-type limitsUpdateCmd struct {
-	controlFlags
-	Scope string   `arg:"" help:"app/ID or account/ID."`
-	Set   []string `arg:"" name:"limit=number" help:"Limits, such as channels.hard=10000."`
-}
-
-func (limitsUpdateCmd) Help() string { return limitsHelp }
-
-// Run changes limits.
-func (c limitsUpdateCmd) Run(w world) error {
-	path, err := scopePath(c.Scope)
-	if err != nil {
-		return err
-	}
-	change, err := keyValues(c.Set, nil)
-	if err != nil {
-		return err
-	}
-	body, err := c.steer(w, "PATCH", change, path...)
-	return c.showLimits(w, body, err)
-}
-
-type limitsDeleteCmd struct {
-	controlFlags
-	Scope string `arg:"" help:"app/ID or account/ID."`
-}
-
-// Run removes the limits of a scope.
-func (c limitsDeleteCmd) Run(w world) error {
-	path, err := scopePath(c.Scope)
-	if err != nil {
-		return err
-	}
-	_, err = c.steer(w, "DELETE", nil, path...)
-	return deleted(w, "what limits "+c.Scope, err)
 }

@@ -59,7 +59,20 @@ func TestControlCommands(t *testing.T) {
 		{[]string{"limits", "update", "shop", "channels.hard=1"}, exitUsage, []string{"app/ID or account/ID"}},
 		{[]string{"limits", "list"}, exitOK, []string{"account/default", "app/shop"}},
 		{[]string{"limits", "get", "app/shop"}, exitOK, []string{"SCOPE", "messageRate"}},
-		{[]string{"limits", "delete", "app/shop"}, exitOK, []string{"app/shop is deleted"}},
+		{[]string{"limits", "get", "account/default"}, exitOK, []string{"4000  5000"}}, // the default soft threshold
+		{[]string{"plans", "create", "2026", "monthlyBytes.hard=2GB", "channels.hard=7"}, exitOK, []string{"monthlyBytes", "2147483648"}},
+		{[]string{"plans", "create", "2026"}, exitRefused, []string{"already exists"}},
+		{[]string{"limits", "update", "app/shop", "plan=2026"}, exitOK, []string{"FROM PLAN", "2147483648  calm   2026", "100         calm   -"}},
+		{[]string{"plans", "update", "2026", "monthlyBytes.hard=3000000000"}, exitOK, []string{"3000000000"}},
+		{[]string{"limits", "get", "app/shop"}, exitOK, []string{"3000000000"}},
+		{[]string{"plans", "list"}, exitOK, []string{"2026  1"}},
+		{[]string{"usage"}, exitOK, []string{"in progress", "PEAK CHANNELS", "(all apps)", "shop"}},
+		{[]string{"usage", "--csv", "--app", "shop", "--month", "2020-02"}, exitOK, []string{"\r\napp,default,shop,", ",2026,2020-02-01 00:00:00,2020-03-01 00:00:00,0,"}},
+		{[]string{"usage", "--json", "--account", "nobody"}, exitRefused, []string{"nobody"}},
+		{[]string{"usage", "--month", "02/2020"}, exitRefused, []string{"write it like 2026-01"}},
+		{[]string{"namespaces", "create", "shop", "kept", "persist=1h"}, exitOK, []string{"PERSIST", "1h"}},
+		{[]string{"limits", "delete", "app/shop"}, exitOK, []string{"limits of app/shop are deleted"}},
+		{[]string{"plans", "delete", "2026"}, exitOK, []string{"plan 2026 is deleted"}},
 		{[]string{"apps", "delete", "shop"}, exitOK, []string{"app shop is deleted"}},
 	} {
 		code, out, errs := command(append(c.args, "--admin", s.admin)...)

@@ -62,6 +62,8 @@ type commands struct {
 	Rules      rulesCmd      `cmd:"" group:"manage" help:"Manage the rules that deliver events to targets."`
 	Dialects   dialectsCmd   `cmd:"" group:"manage" help:"Manage the Centrifugo and Pusher settings of apps."`
 	Limits     limitsCmd     `cmd:"" group:"manage" help:"Manage the limits of apps and accounts."`
+	Plans      plansCmd      `cmd:"" group:"manage" help:"Manage plans, which are named sets of limits."`
+	Usage      usageCmd      `cmd:"" group:"manage" help:"Report the usage of each account and app, for billing."`
 
 	Backup  backupCmd  `cmd:"" group:"operate" help:"Back up a running cluster to a file."`
 	Restore restoreCmd `cmd:"" group:"run" help:"Create the data directory of a new cluster from a backup."`

@@ -235,7 +235,7 @@ var besideAdmin = append(slices.Clip(admin.LiveEndpoints),
 // adminHandler is everything on the admin listener.
 func (b *boot) adminHandler() http.Handler {
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), admin.NewCollector(b.sources()), admin.AppCollector(b.meter.Open), admin.AddressCollector(b.perAddress.Stats))
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), admin.NewCollector(b.sources()), admin.AppCollector(b.meter.Open), admin.UsageFilesMissing(b.meter.MissingFiles), admin.AddressCollector(b.perAddress.Stats))
 	reg.MustRegister(b.node.certs.began()...)
 	if m := b.node.opts.Resources; m != nil {
 		reg.MustRegister(admin.ResourceCollector(m.Stats))
@@ -256,7 +256,9 @@ func (b *boot) adminHandler() http.Handler {
 	access.Clock = b.clock
 	access.SignedOut = signedOut{partitionLog{b.store}}
 	access.Trusted = b.node.opts.TrustAdmin || b.node.cfg.Node.AdminTLS.ClientCAFile != ""
-	ops := b.newControl().Ops()
+	provisioning := b.newControl()
+	ops := provisioning.Ops()
+	ops["getUsage"] = b.newUsage(provisioning).Get
 	maps.Copy(ops, b.configurationOps())
 	maps.Copy(ops, b.dialectOps())
 	for id, op := range ops {

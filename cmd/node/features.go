@@ -1,15 +1,12 @@
 package node
 
 import (
-	"cmp"
 	"context"
 
 	"innkeeper/archive/stored"
 	"innkeeper/cluster"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/terms"
-	"innkeeper/raftstore"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/certs/issuance"
@@ -18,7 +15,6 @@ import (
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
-	"innkeeper/transport/meter/recorder"
 	"innkeeper/transport/peers"
 )
 
@@ -47,6 +43,7 @@ func (b *boot) newFeatures(static []auth.Key) {
 			{Table: authority.TableApps, After: []string{applied.Table}, Apply: b.authority.ApplyApps},
 			{Table: authority.TableRevocations, Apply: b.authority.ApplyRevocations},
 			{Table: enforcer.Table, After: []string{authority.TableApps}, Apply: b.limits.Apply}, // accounts have limits, too
+			{Table: enforcer.TableLevels, After: []string{enforcer.Table}, Apply: b.limits.ApplyLevels},
 			{Table: issuance.Table, Apply: b.applyCertificates},
 			{Table: stored.TableDeletions, Apply: b.messages.ApplyDeletions},
 		},
@@ -94,32 +91,18 @@ func (b *boot) newLimits() *enforcer.Enforcer {
 		Connections: func(has func(string) bool) int64 { return b.gateway.ConnectionsOf(has) },
 		ChannelsOf:  func(app string) int64 { return b.host.OpenOfApp(app) }, ConnectionsOf: func(app string) int64 { return b.gateway.ConnectionsOfApp(app) },
 		Open: func() (map[string]meter.Now, bool) { return b.meter.Open() }, Apps: b.authority.IDs, Accounts: b.authority.Accounts,
-		NewApps: func() (limits.Set, error) { return b.node.inForce.Load().Limits.OfNewApps() }, Changed: b.settingsChanged,
+		NewApps: func() (limits.Entry, error) {
+			settings := &b.node.inForce.Load().Limits
+			own, err := settings.OfNewApps()
+			return limits.Entry{Plan: settings.NewAppsPlan, Own: own}, err
+		},
+		Month:        func(series string, startMs int64) meter.Counters { return b.meter.Month(series, startMs) },
+		RequireLevel: b.requireForRequest, Changed: b.settingsChanged, Clock: b.clock,
 	})
 	b.cluster.HandleRequest(kindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return e.Answer(from.Boot, request)
 	})
 	return e
-}
-
-func (b *boot) newMeter() *recorder.Recorder {
-	kept, most := b.node.cfg.Meter, meter.DefaultRetention
-	r := recorder.New(recorder.Config{
-		Log: partitionLog{b.store}, Cluster: clusterView{b}, Spread: b.spread, CatchUp: func() { b.tables.Update() }, Logger: b.log, Clock: b.clock,
-		Host: func() recorder.Host { return b.host }, Gateway: func() recorder.Gateway { return b.gateway },
-		Requests: func() map[string]rest.Requests { return b.requests() }, RefusedChannels: b.limits.RefusedChannels,
-		Account:    func(app string) string { return b.limits.Gates.Account(app).ID() },
-		Understood: func(what string) error { return b.store.Understood(what, raftstore.Level2) },
-		Require:    func(ctx context.Context, what string) error { return b.store.Require(ctx, what, raftstore.Level2) },
-		Retention: meter.Retention{
-			cmp.Or(kept.Minutes, most[meter.Minute]), cmp.Or(kept.Hours, most[meter.Hour]),
-			cmp.Or(kept.Days, most[meter.Day]), cmp.Or(kept.Months, most[meter.Month]),
-		},
-	})
-	b.cluster.Handle(kindMeter, func(from cluster.Peer, report []byte) {
-		r.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
-	})
-	return r
 }
 
 func (b *boot) newPeers() *peers.Directory {

@@ -31,6 +31,8 @@ var kindLevels = map[byte]int{
 	kindDisk:        int(raftstore.Level3),
 	kindStored:      int(raftstore.Level2),
 	kindRelay:       int(raftstore.Level3),
+	kindUsageFiles:  int(raftstore.Level3),
+	kindStoredBytes: int(raftstore.Level3),
 	kindClock:       int(raftstore.Level3),
 }
 

@@ -161,7 +161,7 @@ func (b *boot) backup(ctx context.Context, stale bool) (func(io.Writer) error, e
 		if late != nil && stale {
 			b.log.Warn("the backup holds the last snapshot only: this node has had no quorum since it started, so it cannot tell what else was committed")
 		}
-		info, err := b.store.Backup(w)
+		info, err := b.store.BackupWith(w, b.backupValue)
 		if err == nil {
 			b.log.Info("backup written", "seq", info.LastSeq, "occupied", info.Occupied, "stale", stale)
 		}

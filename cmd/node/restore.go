@@ -72,7 +72,7 @@ func restoredRows(node string, rows func(table string) []raftstore.Row) (puts []
 
 // restoredTerm is the last term in which a leader of the old cluster wrote usage down: see meter.TermOf.
 func restoredTerm(rows func(table string) []raftstore.Row) (term uint64) {
-	for _, table := range []string{meter.TableState, meter.TableRows, meter.TablePacks} {
+	for _, table := range []string{meter.TableState, meter.TableRows, meter.TablePacks, meter.TableBlocks} {
 		for _, r := range rows(table) {
 			term = max(term, meter.TermOf(table, r.Key))
 		}

@@ -12,6 +12,13 @@ var (
 	appConnections = prometheus.NewDesc("innkeeper_app_connections", "Client connections of the app across the cluster, sampled every second.", []string{"app"}, nil)
 )
 
+// UsageFilesMissing exports how many files with past usage a node lacks.
+func UsageFilesMissing(count func() int64) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "innkeeper_usage_files_missing", Help: "Files with past usage statistics that this node has yet to fetch from other nodes.",
+	}, func() float64 { return float64(count()) })
+}
+
 // AppCollector exports what each app has open in the cluster, read at each scrape.
 type AppCollector func() (apps map[string]meter.Now, whole bool)
 

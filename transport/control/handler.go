@@ -94,6 +94,12 @@ type created struct{ body any }
 // Created is the answer to an operation that made something.
 func Created(body any) any { return created{body} }
 
+// Download is the answer of an operation that returns a file instead of JSON.
+type Download struct {
+	Name, ContentType string
+	Content           []byte
+}
+
 // NoContent is the answer of an operation with nothing to say.
 var NoContent any = struct{ noContent bool }{}
 
@@ -208,6 +214,13 @@ func (h *handler) serve(route route, op Op) http.Handler {
 		}
 		if err != nil {
 			h.fail(w, err)
+			return
+		}
+		if file, ok := answer.(Download); ok {
+			w.Header().Set("Content-Type", file.ContentType)
+			w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": file.Name}))
+			w.Header().Set("Cache-Control", "no-store")
+			w.Write(file.Content)
 			return
 		}
 		status := http.StatusOK

@@ -28,6 +28,7 @@ const (
 	IdentityMismatch   = 40102 // clientId against the credentials
 	NoBasicOverPlain   = 40103
 	ConnectionLimit    = 40111 // of the account
+	MonthlyQuota       = 40112 // of an app or account
 	ChannelLimit       = 40114
 	AppDisabled        = 40120
 	KeyRevoked         = 40131
@@ -126,6 +127,7 @@ var codeTable = map[int]codeEntry{
 	IdentityMismatch:   {401, "clientId does not agree with the credentials"},
 	NoBasicOverPlain:   {401, "basic auth needs TLS"},
 	ConnectionLimit:    {401, "connection limit exceeded"},
+	MonthlyQuota:       {401, "monthly quota exceeded"},
 	ChannelLimit:       {401, "channel limit exceeded"},
 	AppDisabled:        {403, "application disabled"},
 	KeyRevoked:         {401, "key revoked"},

@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,9 +15,10 @@ type Gates struct {
 
 	limited atomic.Bool // something is
 
-	mu     sync.Mutex
-	config Config
-	known  map[Scope]*scope
+	mu        sync.Mutex
+	config    Config
+	known     map[Scope]*scope
+	exhausted map[Scope]Name // monthly limits that are used up
 }
 
 // Config is what limits there are.
@@ -51,11 +53,12 @@ type Gate struct {
 }
 
 type view struct {
-	scopes []*scope // with limits: the app's, the account's
-	atOnce [NumNames]bool
-	rates  [NumNames]bool  // limited or watched
-	single [NumNames]int64 // the tighter hard threshold
-	tight  [NumNames]Scope // whose it is
+	scopes    []*scope // with limits: the app's, the account's
+	atOnce    [NumNames]bool
+	rates     [NumNames]bool  // limited or watched
+	single    [NumNames]int64 // the tighter hard threshold
+	tight     [NumNames]Scope // whose it is
+	exhausted *Refusal        // a monthly limit that is used up
 }
 
 // NewGates makes gates that let everything through.
@@ -112,6 +115,20 @@ func (g *Gates) Set(c Config) {
 	g.limited.Store(len(g.known) > 0)
 }
 
+// Exhaust sets the scopes that have used up a monthly limit. Their publishes are refused.
+func (g *Gates) Exhaust(scopes map[Scope]Name) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if maps.Equal(g.exhausted, scopes) {
+		return
+	}
+	g.exhausted = scopes
+	g.byApp.Range(func(_, one any) bool {
+		g.look(one.(*Gate))
+		return true
+	})
+}
+
 // look brings a gate up to date; g.mu is held.
 func (g *Gates) look(one *Gate) {
 	var v view
@@ -121,6 +138,9 @@ func (g *Gates) look(one *Gate) {
 			continue
 		}
 		v.scopes = append(v.scopes, s)
+		if n, ok := g.exhausted[id]; ok && s.limits[n].Hard > 0 {
+			v.exhausted = &Refusal{Name: n, Scope: id, Hard: s.limits[n].Hard}
+		}
 		for n := range NumNames {
 			hard := s.limits[n].Hard
 			switch {
@@ -176,6 +196,10 @@ type Refusal struct {
 // Spend takes n of a rate, in all scopes that limit it, or of none. nil: they are there. The refusal is counted.
 func (o *Gate) Spend(name Name, n int) *Refusal {
 	v := o.view.Load()
+	if v != nil && v.exhausted != nil && name == MessageRate {
+		o.gates.Refused(Key{v.exhausted.Scope, v.exhausted.Name})
+		return v.exhausted
+	}
 	if v == nil || !v.rates[name] {
 		return nil
 	}
@@ -310,10 +334,13 @@ func (g *Gates) Hard(s Scope, n Name) int64 {
 }
 
 // Account is the scope of an app's account.
-func (g *Gates) Account(app string) Scope {
+func (g *Gates) Account(app string) Scope { return AccountScope(g.AccountID(app)) }
+
+// AccountID is the id of an app's account.
+func (g *Gates) AccountID(app string) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return AccountScope(g.config.Account(app))
+	return g.config.Account(app)
 }
 
 // ScopeLimits are the limits of one scope.

@@ -24,19 +24,22 @@ const (
 	PresenceMembers                // of one channel
 	MessageSize                    // bytes of one publish
 	APIRequestRate                 // REST requests per second
+	MonthlyMessages                // published plus delivered in a calendar month
+	MonthlyBytes                   // of those messages
 
 	NumNames
 )
 
 var names = [NumNames]string{
 	"channels", "channelRate", "connections", "connectionRate", "messageRate", "channelMessageRate", "connectionInRate",
-	"connectionOutRate", "presenceMembers", "messageSize", "apiRequestRate",
+	"connectionOutRate", "presenceMembers", "messageSize", "apiRequestRate", "monthlyMessages", "monthlyBytes",
 }
 
 var units = [NumNames]string{
 	"open at once", "opened per second", "at once", "opened per second", "messages published per second",
 	"messages published per second on one channel", "messages published per second by one connection",
 	"messages delivered per second to one connection", "members of one channel", "bytes of one publish", "requests per second",
+	"messages published and delivered per month", "bytes published and delivered per month",
 }
 
 // String is the name in JSON and on the command line.
@@ -70,6 +73,9 @@ func (n Name) Rate() bool {
 // AtOnce says whether the limit is of what is there at one moment, in all of a scope together.
 func (n Name) AtOnce() bool { return n == Channels || n == Connections }
 
+// Monthly reports whether the limit applies to a scope's total in a calendar month, in UTC.
+func (n Name) Monthly() bool { return n == MonthlyMessages || n == MonthlyBytes }
+
 // Limit is two thresholds; 0 is none.
 type Limit struct {
 	Soft int64 `json:"soft,omitempty"` // who asked for it is told when this is reached
@@ -90,9 +96,13 @@ type Set [NumNames]Limit
 // Empty says that nothing is limited.
 func (s *Set) Empty() bool { return *s == Set{} }
 
+// HasMonthly reports whether the set has a monthly limit.
+func (s *Set) HasMonthly() bool { return s[MonthlyMessages] != Limit{} || s[MonthlyBytes] != Limit{} }
+
 // Bounds of what can be set.
 const (
 	limitMax   = 1_000_000_000
+	monthlyMax = 1 << 53 // JSON numbers are exact up to here
 	sizeMin    = 1024
 	sizeMax    = 65536 // what a node takes anyway
 	membersMax = 100_000
@@ -172,6 +182,8 @@ func (l Limit) check(n Name) error {
 		low, high = sizeMin, sizeMax
 	case PresenceMembers:
 		high = membersMax
+	case MonthlyMessages, MonthlyBytes:
+		high = monthlyMax
 	}
 	for _, part := range []struct {
 		name  string
@@ -219,7 +231,13 @@ func AppScope(app string) Scope { return Scope("app/" + app) }
 // AccountScope is that of an account: all its apps together.
 func AccountScope(account string) Scope { return Scope("account/" + account) }
 
-// Kind is "app" or "account".
+// PlanScope names a plan. A plan is stored like the limits of a scope, but applies only to the apps and accounts that refer to it.
+func PlanScope(plan string) Scope { return Scope("plan/" + plan) }
+
+// IsPlan reports whether s names a plan.
+func (s Scope) IsPlan() bool { return s.Kind() == "plan" }
+
+// Kind is "app", "account" or "plan".
 func (s Scope) Kind() string { kind, _, _ := strings.Cut(string(s), "/"); return kind }
 
 // App is the id of the app, if the scope is that of one.

@@ -94,6 +94,7 @@ var ungated = map[string]string{
 
 	"table:versions":     "holds the levels; a node without a row counts as the first release",
 	"table:usage":        "the meter calls Require before it writes a row that an older leader would miss",
+	"table:usage-blocks": "the leader calls Require before it writes a row",
 	"table:replicas":     "owners detect a row that an older owner has not maintained by its epoch",
 	"table:forgotten":    "matters only for stored messages, which are gated",
 	"table:full-disks":   "matters only for stored messages, which are gated",

@@ -218,7 +218,8 @@ func (a AdminAccess) String() string { return a.Name + " (" + a.Role + ")" }
 type Limits struct {
 	// NewApps are those of an app that is made while the cluster runs: name → soft and hard, as in the control API. They are
 	// written to the log when the app is made, and are changed there.
-	NewApps map[string]map[string]int `koanf:"new_apps" help:"Initial limits of apps created at run time, by limit name. Existing apps are not affected." example:"{channels: {soft: 8000, hard: 10000}, messageSize: {hard: 16KB}}" reload:"yes"`
+	NewApps     map[string]map[string]int `koanf:"new_apps" help:"Initial limits of apps created at run time, by limit name. Existing apps are not affected." example:"{channels: {soft: 8000, hard: 10000}, messageSize: {hard: 16KB}}" reload:"yes"`
+	NewAppsPlan string                    `koanf:"new_apps_plan" help:"Plan that apps created at run time refer to. Existing apps are not affected." example:"free" reload:"yes"`
 	// Of each client address, as node.trusted_proxies lets it be known.
 	AddressConnections int `koanf:"address_connections" help:"Maximum new connections per second from one IP address to one node, with bursts of ten times that. 0 means no limit." reload:"yes"`
 	AddressRequests    int `koanf:"address_requests" help:"Maximum REST requests per second from one IP address to one node, with bursts of ten times that. 0 means no limit." reload:"yes"`
@@ -230,6 +231,8 @@ type Meter struct {
 	Hours   time.Duration `koanf:"hours" help:"Retention of hourly usage statistics."`
 	Days    time.Duration `koanf:"days" help:"Retention of daily usage statistics."`
 	Months  time.Duration `koanf:"months" help:"Retention of monthly usage statistics. It must be the longest of the four."`
+
+	MemoryBytes int `koanf:"memory_bytes" help:"Memory that past usage statistics may take. Above it, they are compressed and moved to the data directory."`
 }
 
 // Tracing sends traces of publishes and state events to an OpenTelemetry collector. Nil and "" mean the standard variables of OpenTelemetry,

@@ -42,7 +42,8 @@ func Default() Config {
 		Admin:    Admin{Anonymous: "viewer"},
 		Limits:   Limits{NewApps: map[string]map[string]int{}},
 		Meter: Meter{
-			Minutes: meter.DefaultRetention[meter.Minute], Hours: meter.DefaultRetention[meter.Hour],
+			MemoryBytes: 32 << 20,
+			Minutes:     meter.DefaultRetention[meter.Minute], Hours: meter.DefaultRetention[meter.Hour],
 			Days: meter.DefaultRetention[meter.Day], Months: meter.DefaultRetention[meter.Month],
 		},
 		Cluster: Cluster{Partitions: 128, TrustRefused: new(true)},

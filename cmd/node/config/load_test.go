@@ -72,8 +72,8 @@ state_events: {vacated_delay: 6s, restart_grace: 31s, retention: 5000, retention
 channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_connection: 5000, retention: 3m, replicas: 2}
 admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics,
   oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre], scopes: [groups]}}
-limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, address_connections: 50, address_requests: 500}
-meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h}
+limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, new_apps_plan: free, address_connections: 50, address_requests: 500}
+meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h, memory_bytes: 4096}
 tracing: {enabled: false, endpoint: "https://collector:4318", sample: 2.5%, service_name: chat, headers: {X-Key: abc}, tls: {server_name: c}}
 cluster: {partitions: 64, trust_refused: false, id: abc, secrets: [a-cluster-secret-that-is-long-enough, plaintext]}
 log: {level: debug, format: json}
@@ -112,8 +112,8 @@ log: {level: debug, format: json}
 		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OIDC: AdminOIDC{
 			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
 		}},
-		Limits: Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, AddressConnections: 50, AddressRequests: 500},
-		Meter:  Meter{Minutes: 48 * time.Hour, Hours: 72 * time.Hour, Days: 96 * time.Hour, Months: 120 * time.Hour},
+		Limits: Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, NewAppsPlan: "free", AddressConnections: 50, AddressRequests: 500},
+		Meter:  Meter{Minutes: 48 * time.Hour, Hours: 72 * time.Hour, Days: 96 * time.Hour, Months: 120 * time.Hour, MemoryBytes: 4096},
 		Tracing: Tracing{
 			Enabled: new(false), Endpoint: "https://collector:4318", Sample: new(0.025), ServiceName: "chat", Headers: map[string]string{"X-Key": "abc"},
 			TLS: TracingTLS{ServerName: "c"},

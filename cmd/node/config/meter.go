@@ -2,7 +2,7 @@ package config
 
 import "time"
 
-// Bounds of what the meter keeps. Every node has all of it in memory.
+// Bounds of what the meter keeps.
 const (
 	minMeterRetention = time.Hour
 	maxMeterRetention = 100 * 366 * 24 * time.Hour
@@ -12,6 +12,9 @@ const (
 // meter checks that coarse figures are there for at least as long as fine ones.
 func (c checker) meter() {
 	m := &c.cfg.Meter
+	if m.MemoryBytes < 0 {
+		c.bad("meter.memory_bytes", "%d is negative; give a number of bytes, such as 32MB", m.MemoryBytes)
+	}
 	shorter := minMeterRetention
 	for _, k := range []struct {
 		key   string

@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
 	"innkeeper/transport/meter"
+	"innkeeper/transport/meter/usage"
 )
 
 // me describes the caller, and the node that answers.
@@ -69,6 +70,15 @@ func (s *Service) apps() ([]shownApp, error) {
 		list = append(list, showIn(account(id), file, &app))
 	}
 	return list, nil
+}
+
+// UsageApps lists the apps for usage reports.
+func (s *Service) UsageApps() (list []usage.App, err error) {
+	apps, err := s.apps()
+	for _, app := range apps {
+		list = append(list, usage.App{ID: app.ID, Account: app.Account, Name: app.Name})
+	}
+	return list, err
 }
 
 func (s *Service) listApps(*control.Request) (any, error) { return s.apps() }

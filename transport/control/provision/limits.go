@@ -1,8 +1,11 @@
 package provision
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/control"
@@ -27,7 +30,9 @@ func (s *Service) accountScope(r *control.Request) (limits.Scope, error) {
 type shownLimits struct {
 	Scope  string                 `json:"scope"` // app or account
 	ID     string                 `json:"id"`
-	Limits limits.Set             `json:"limits"`
+	Plan   string                 `json:"plan,omitempty"`
+	Limits limits.Set             `json:"limits"`        // those that apply, including the plan's
+	Own    *limits.Set            `json:"own,omitempty"` // with a plan: those that replace the plan's
 	Now    map[string]limitsUsage `json:"now"`
 }
 
@@ -38,25 +43,32 @@ type limitsUsage struct {
 	SinceMs int64  `json:"since_ms,omitempty"`
 }
 
-func (s *Service) showLimits(scope limits.Scope, set limits.Set) shownLimits {
-	out := shownLimits{Scope: scope.Kind(), ID: scope.ID(), Limits: set, Now: map[string]limitsUsage{}}
+func (s *Service) showLimits(scope limits.Scope) (shownLimits, error) {
+	out := shownLimits{Scope: scope.Kind(), ID: scope.ID(), Now: map[string]limitsUsage{}}
+	entry, _, err := s.c.Limits.Entry(scope)
+	if err == nil {
+		out.Limits, _, err = s.c.Limits.Read(scope)
+	}
+	if entry.Plan != "" {
+		out.Plan, out.Own = entry.Plan, &entry.Own
+	}
 	for n := range limits.NumNames {
-		if set[n] != (limits.Limit{}) {
+		if out.Limits[n] != (limits.Limit{}) {
 			u := s.c.Limits.Usage(limits.Key{Scope: scope, Name: n})
 			out.Now[n.String()] = limitsUsage{u.Value, u.Level.String(), u.SinceMs}
 		}
 	}
-	return out
+	return out, err
 }
 
 func (s *Service) listLimits(*control.Request) (any, error) {
 	list := []shownLimits{}
 	for _, scope := range s.c.Limits.Scopes() {
-		set, _, err := s.c.Limits.Read(scope)
+		shown, err := s.showLimits(scope)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, s.showLimits(scope, set))
+		list = append(list, shown)
 	}
 	return list, nil
 }
@@ -66,8 +78,7 @@ func (s *Service) getLimits(r *control.Request, of func(*control.Request) (limit
 	if err != nil {
 		return nil, err
 	}
-	set, _, err := s.c.Limits.Read(scope)
-	return s.showLimits(scope, set), err
+	return s.showLimits(scope)
 }
 
 func (s *Service) updateLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
@@ -75,37 +86,56 @@ func (s *Service) updateLimits(r *control.Request, of func(*control.Request) (li
 	if err != nil {
 		return nil, err
 	}
+	change, err := r.Map()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.patchEntry(r.Context(), scope, change, func(entry limits.Entry, _ bool) error {
+		if _, named := change["plan"]; !named || entry.Plan == "" || slices.Contains(s.c.Limits.Plans(), limits.PlanScope(entry.Plan)) {
+			return nil
+		}
+		return control.Invalid(control.Problem{Field: "plan", Message: fmt.Sprintf("%.60q does not exist; create it with: innkeeper plans create", entry.Plan)})
+	}); err != nil {
+		return nil, err
+	}
+	shown, err := s.showLimits(scope)
+	if err != nil {
+		return nil, err
+	}
+	return shown, enforcer.ForgetLevels(r.Context(), s.c.Log, scope, shown.Limits)
+}
+
+// patchEntry changes the row of a scope or a plan by compare and swap, and returns when all nodes have applied it. check may refuse the
+// result.
+func (s *Service) patchEntry(ctx context.Context, scope limits.Scope, change map[string]any, check func(next limits.Entry, existed bool) error) error {
 	for range changeTries {
-		if err := s.c.Log.ReadIndex(r.Context()); err != nil {
-			return nil, err
+		if err := s.c.Log.ReadIndex(ctx); err != nil {
+			return err
 		}
-		set, was, err := s.c.Limits.Read(scope)
+		entry, was, err := s.c.Limits.Entry(scope)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		change, err := r.Map()
-		if err != nil {
-			return nil, err
+		entry, err = entry.Patch(change)
+		if p, ok := limits.AsProblem(err); ok {
+			return control.Invalid(control.Problem{Field: p.Field, Message: p.Text})
 		}
-		if set, err = set.Patch(change); err != nil {
-			if p, ok := limits.AsProblem(err); ok {
-				return nil, control.Invalid(control.Problem{Field: p.Field, Message: p.Text})
-			}
-			return nil, err
+		if err = cmp.Or(err, check(entry, was != 0)); err != nil {
+			return err
 		}
-		version, err := s.swap(r.Context(), enforcer.Table, string(scope), set, was)
+		if err := s.c.Limits.Prepare(ctx, scope, entry); err != nil {
+			return err
+		}
+		version, err := s.swap(ctx, enforcer.Table, string(scope), entry, was)
 		if errors.Is(err, tables.ErrExists) {
 			continue
 		}
-		if err == nil {
-			err = s.c.Spread(r.Context(), enforcer.Table, version)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, set)
-		}
-		return s.showLimits(scope, set), err
+		return s.c.Spread(ctx, enforcer.Table, version)
 	}
-	return nil, control.Conflict("the limits are being changed by others all the time; try again")
+	return control.Conflict("the limits are being changed by others all the time; try again")
 }
 
 func (s *Service) deleteLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {

@@ -48,6 +48,9 @@ type Apps interface {
 type Limits interface {
 	Scopes() []limits.Scope
 	Read(limits.Scope) (set limits.Set, version uint64, err error)
+	Plans() []limits.Scope
+	Entry(limits.Scope) (entry limits.Entry, version uint64, err error)
+	Prepare(context.Context, limits.Scope, limits.Entry) error
 	Usage(limits.Key) enforcer.State
 	LimitNewApp(ctx context.Context, app string) error
 	UnlimitApp(ctx context.Context, app string) error
@@ -143,6 +146,11 @@ func (s *Service) Ops() map[string]control.Op {
 		"getRule":             s.getRule,
 		"updateRule":          s.updateRule,
 		"deleteRule":          s.deleteRule,
+		"listPlans":           s.listPlans,
+		"createPlan":          s.createPlan,
+		"getPlan":             s.getPlan,
+		"updatePlan":          s.updatePlan,
+		"deletePlan":          s.deletePlan,
 		"listLimits":          s.listLimits,
 		"getAppLimits":        func(r *control.Request) (any, error) { return s.getLimits(r, s.appScope) },
 		"updateAppLimits":     func(r *control.Request) (any, error) { return s.updateLimits(r, s.appScope) },

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -64,6 +65,14 @@ func (noLimits) LimitNewApp(context.Context, string) error { return nil }
 func (l noLimits) UnlimitApp(ctx context.Context, app string) error {
 	_, err := l.log.Delete(ctx, enforcer.Table, string(limits.AppScope(app)))
 	return err
+}
+
+func (noLimits) Plans() []limits.Scope                                     { return nil }
+func (noLimits) Prepare(context.Context, limits.Scope, limits.Entry) error { return nil }
+
+func (l noLimits) Entry(s limits.Scope) (limits.Entry, uint64, error) {
+	set, version, err := l.Read(s)
+	return limits.Entry{Own: set}, version, err
 }
 
 func (l noLimits) Read(s limits.Scope) (set limits.Set, version uint64, err error) {
@@ -135,8 +144,10 @@ func newWorld(t *testing.T) *world {
 		Node:   "a", Cluster: func() string { return "c" },
 	})
 	ops := s.Ops()
-	for _, id := range []string{"getConfiguration", "compareConfiguration", "applyConfiguration"} { // the node's own
-		ops[id] = func(*control.Request) (any, error) { return control.NoContent, nil }
+	for _, match := range regexp.MustCompile(`"operationId": "(\w+)"`).FindAllSubmatch(control.OpenAPI, -1) {
+		if id := string(match[1]); ops[id] == nil { // another package implements it
+			ops[id] = func(*control.Request) (any, error) { return control.NoContent, nil }
+		}
 	}
 	api, err := control.New(control.Config{Access: &control.Access{Trusted: true}, Ops: ops, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -4,6 +4,7 @@
 //   - enforcer.go: admission of channels, and the loop that renews the node's quota lease.
 //   - leader.go: the request to the leader, and the leader's answer.
 //   - sets.go: limits as operators set them, rows of the partition log.
+//   - monthly.go: monthly quotas.
 //   - levels.go: how each limit stands, and who is notified of a change.
 package enforcer
 
@@ -16,6 +17,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/meter"
@@ -60,12 +62,17 @@ type Config struct {
 	ChannelsOf, ConnectionsOf func(app string) int64
 	// Open is what each app has open in the cluster; whole says that all nodes have reported.
 	Open func() (apps map[string]meter.Now, whole bool)
+	// Month returns the counters of a series in the month that begins at startMs.
+	Month func(series string, startMs int64) meter.Counters
+	// RequireLevel makes the cluster refuse releases that know neither monthly limits nor plans. It fails while one is a member.
+	RequireLevel func(ctx context.Context, what string) error
+	Clock        *clock.Clock // nil: the local clock
 	// Apps are the ids of all apps, in order.
 	Apps func() []string
 	// Accounts returns the account of each app, as of the call.
 	Accounts func() func(app string) string
 	// NewApps are the limits of apps that are created at run time.
-	NewApps func() (limits.Set, error)
+	NewApps func() (limits.Entry, error)
 	// Changed is called when other limits apply.
 	Changed func()
 	Logger  *slog.Logger
@@ -75,9 +82,10 @@ type Config struct {
 // channel.Admission. Run has to be called once.
 type Enforcer struct {
 	Config
-	Gates *limits.Gates
-	Purse *limits.Purse
-	short chan struct{} // capacity 1: a request for quota waits
+	Gates   *limits.Gates
+	Purse   *limits.Purse
+	monthly monthly
+	short   chan struct{} // capacity 1: a request for quota waits
 
 	refusedChannels sync.Map // app → *atomic.Uint64: channels that were not opened
 
@@ -93,6 +101,7 @@ type Enforcer struct {
 // New makes an Enforcer that knows no limits yet.
 func New(c Config) *Enforcer {
 	e := &Enforcer{Config: c, Gates: limits.NewGates(), short: make(chan struct{}, 1)}
+	e.monthly.c, e.monthly.gates = &e.Config, e.Gates
 	e.Purse = limits.NewPurse(e.Gates, e.used, func() {
 		select {
 		case e.short <- struct{}{}:
@@ -176,6 +185,9 @@ func (e *Enforcer) OfChannel(app string) (members, rate int) {
 
 // Run renews the quota lease until ctx ends.
 func (e *Enforcer) Run(ctx context.Context) {
+	var quotas sync.WaitGroup
+	quotas.Go(func() { e.monthly.run(ctx) })
+	defer quotas.Wait()
 	tick := time.NewTicker(limitsEvery)
 	defer tick.Stop()
 	again := time.NewTimer(time.Hour)

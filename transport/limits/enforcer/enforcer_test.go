@@ -96,7 +96,7 @@ func start(count int, newApps string) *nodes {
 			},
 			Apps:     func() []string { return []string{"other", "shop"} },
 			Accounts: func() func(string) string { return func(string) string { return "acme" } },
-			NewApps: func() (set limits.Set, err error) {
+			NewApps: func() (set limits.Entry, err error) {
 				return set, json.Unmarshal([]byte(newApps), &set)
 			},
 			Changed: func() {}, Logger: slog.New(slog.DiscardHandler),

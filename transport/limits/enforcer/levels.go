@@ -11,12 +11,15 @@ import (
 	"innkeeper/transport/meter"
 )
 
-// tableLevels holds the level of each limit: scope and name → a byte with the level, then levelRow as JSON.
-const tableLevels = "limit-levels"
+// TableLevels holds the level of each limit: scope and name → a byte with the level, then levelRow as JSON.
+const TableLevels = "limit-levels"
 
 // levelRow is the rest of what is known about a limit's level.
 type levelRow struct {
 	SinceMs int64 `json:"since_ms"`
+	// Of a monthly limit: see limits.Milestone.
+	MonthMs   int64 `json:"month_ms,omitempty"`
+	Threshold int64 `json:"threshold,omitempty"`
 }
 
 // Change is the change of a limit's level, as the partition log takes it: a row, and an event for some apps.
@@ -52,7 +55,7 @@ func levelKey(k limits.Key) string { return string(k.Scope) + "/" + k.Name.Strin
 
 // level is the level of a limit, as the leader saw it last, and since when; 0 is unknown.
 func (e *Enforcer) level(k limits.Key) (level limits.Level, sinceMs int64) {
-	row, ok := e.Log.Row(tableLevels, levelKey(k))
+	row, ok := e.Log.Row(TableLevels, levelKey(k))
 	if !ok || len(row.Value) == 0 {
 		return limits.Calm, 0
 	}
@@ -74,6 +77,9 @@ type State struct {
 // Usage is how a limit stands. It leaves out the thresholds and what was refused.
 func (e *Enforcer) Usage(k limits.Key) State {
 	level, since := e.level(k)
+	if k.Name.Monthly() {
+		return State{Key: k, Value: e.monthly.used(k, e.monthly.month()), Level: level, SinceMs: since}
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return State{Key: k, Value: e.values[k], Level: level, SinceMs: since}
@@ -113,7 +119,7 @@ func (e *Enforcer) watch(ctx context.Context, now time.Time) {
 	}
 	for _, s := range e.Gates.Scopes() {
 		for n := range limits.NumNames {
-			if s.Limits[n] == (limits.Limit{}) {
+			if s.Limits[n] == (limits.Limit{}) || n.Monthly() {
 				continue
 			}
 			k := limits.Key{Scope: s.ID, Name: n}
@@ -177,7 +183,7 @@ func (e *Enforcer) value(k limits.Key, apps map[string]meter.Now, met uint64, ha
 func (e *Enforcer) look(now time.Time, k limits.Key, s limits.ScopeLimits, value int64, met uint64) *Change {
 	w := e.watches[k]
 	if w != nil && w.Level != limits.Calm {
-		if _, ok := e.Log.Row(tableLevels, levelKey(k)); !ok {
+		if _, ok := e.Log.Row(TableLevels, levelKey(k)); !ok {
 			w = nil // the limit was removed, and set again
 		}
 	}
@@ -199,8 +205,8 @@ func (e *Enforcer) look(now time.Time, k limits.Key, s limits.ScopeLimits, value
 	if !w.See(now, limit, seen, met > 0) {
 		return nil
 	}
-	about, _ := json.Marshal(levelRow{now.UnixMilli()})
-	c := &Change{Table: tableLevels, Key: levelKey(k), Level: w.Level, About: about}
+	about, _ := json.Marshal(levelRow{SinceMs: now.UnixMilli()})
+	c := &Change{Table: TableLevels, Key: levelKey(k), Level: w.Level, About: about}
 	e.Logger.Info("the level of a limit has changed", "scope", k.Scope, "limit", k.Name, "level", w.Level, "was", was, "value", value)
 	if w.Level < was {
 		return c // back to normal: no app is notified
@@ -209,12 +215,17 @@ func (e *Enforcer) look(now time.Time, k limits.Key, s limits.ScopeLimits, value
 	if w.Level == limits.Near {
 		notice.Threshold = s.Limits[k.Name].Near()
 	}
+	c.notify(e.Apps(), s, notice)
+	return c
+}
+
+// notify addresses the change to those of the apps that are in a scope.
+func (c *Change) notify(apps []string, s limits.ScopeLimits, notice Notice) {
 	text, _ := json.Marshal(notice)
 	c.Text = string(text)
-	for _, app := range e.Apps() {
+	for _, app := range apps {
 		if s.Has(app) {
 			c.Apps = append(c.Apps, app)
 		}
 	}
-	return c
 }

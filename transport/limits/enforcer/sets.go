@@ -4,40 +4,65 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
 )
 
-// Table is the table of the partition log that holds the limits of apps and accounts: scope → limits.Set as JSON.
+// Table is the table of the partition log that holds the limits of apps, accounts and plans: scope → limits.Entry as JSON.
 const Table = "limits"
 
 // Apply applies the rows of Table.
 func (e *Enforcer) Apply(rows []tables.Row) {
-	sets := map[limits.Scope]limits.Set{}
+	entries := map[limits.Scope]limits.Entry{}
 	for _, r := range rows {
-		var set limits.Set
-		if err := json.Unmarshal(r.Value, &set); err != nil {
+		var entry limits.Entry
+		if err := json.Unmarshal(r.Value, &entry); err != nil {
 			e.Logger.Error("limits ignored: their entry in the log cannot be read", "scope", r.Key, "err", err)
 			continue
 		}
-		sets[limits.Scope(r.Key)] = set
+		entries[limits.Scope(r.Key)] = entry
+	}
+	sets := map[limits.Scope]limits.Set{}
+	for scope, entry := range entries {
+		if !scope.IsPlan() {
+			sets[scope] = entry.Over(entries[limits.PlanScope(entry.Plan)].Own)
+		}
 	}
 	e.Gates.Set(limits.Config{Sets: sets, Account: e.Accounts()})
 	e.Changed()
 }
 
-// Read returns the limits of a scope and the version of their row, 0 if there are none.
-func (e *Enforcer) Read(scope limits.Scope) (set limits.Set, version uint64, err error) {
+// Entry returns what is set for a scope or a plan, and the version of its row, 0 if there is none.
+func (e *Enforcer) Entry(scope limits.Scope) (entry limits.Entry, version uint64, err error) {
 	row, ok := e.Log.Row(Table, string(scope))
 	if !ok {
-		return set, 0, nil
+		return entry, 0, nil
 	}
-	return set, row.Version, json.Unmarshal(row.Value, &set)
+	err = json.Unmarshal(row.Value, &entry)
+	return entry, row.Version, err
+}
+
+// Read returns the limits that apply to a scope, including those of its plan, and the version of its row.
+func (e *Enforcer) Read(scope limits.Scope) (set limits.Set, version uint64, err error) {
+	entry, version, err := e.Entry(scope)
+	if err != nil || entry.Plan == "" {
+		return entry.Own, version, err
+	}
+	plan, _, err := e.Entry(limits.PlanScope(entry.Plan))
+	return entry.Over(plan.Own), version, err
 }
 
 // Scopes are all apps and accounts with a row in Table, in order.
-func (e *Enforcer) Scopes() []limits.Scope {
+func (e *Enforcer) Scopes() []limits.Scope { return slices.DeleteFunc(e.keys(), limits.Scope.IsPlan) }
+
+// Plans are all plans, in order.
+func (e *Enforcer) Plans() []limits.Scope {
+	return slices.DeleteFunc(e.keys(), func(s limits.Scope) bool { return !s.IsPlan() })
+}
+
+func (e *Enforcer) keys() []limits.Scope {
 	rows, _ := e.Log.Rows(Table)
 	scopes := make([]limits.Scope, len(rows))
 	for i, row := range rows {
@@ -46,13 +71,25 @@ func (e *Enforcer) Scopes() []limits.Scope {
 	return scopes
 }
 
+// Prepare must succeed before an entry is written. A released version would ignore all limits of a scope whose entry has a plan or a
+// monthly limit, so such nodes are ruled out first.
+func (e *Enforcer) Prepare(ctx context.Context, scope limits.Scope, entry limits.Entry) error {
+	if !scope.IsPlan() && entry.Plan == "" && !entry.Own.HasMonthly() {
+		return nil
+	}
+	return e.RequireLevel(ctx, "plans and monthly limits")
+}
+
 // LimitNewApp sets the limits of an app that was just created. All nodes have applied them when it returns.
 func (e *Enforcer) LimitNewApp(ctx context.Context, app string) error {
-	set, err := e.NewApps()
-	if err != nil || set.Empty() {
+	entry, err := e.NewApps()
+	if err != nil || entry == (limits.Entry{}) {
 		return err
 	}
-	value, err := json.Marshal(set)
+	if err := e.Prepare(ctx, limits.AppScope(app), entry); err != nil {
+		return err
+	}
+	value, err := json.Marshal(entry)
 	if err != nil {
 		return err
 	}
@@ -83,10 +120,10 @@ func ForgetLevels(ctx context.Context, log interface {
 }, scope limits.Scope, set limits.Set) error {
 	for n := range limits.NumNames {
 		key := levelKey(limits.Key{Scope: scope, Name: n})
-		if _, ok := log.Row(tableLevels, key); !ok || set[n] != (limits.Limit{}) {
+		if _, ok := log.Row(TableLevels, key); !ok || set[n] != (limits.Limit{}) {
 			continue
 		}
-		if _, err := log.Delete(ctx, tableLevels, key); err != nil {
+		if _, err := log.Delete(ctx, TableLevels, key); err != nil {
 			return err
 		}
 	}

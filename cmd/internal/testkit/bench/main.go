@@ -24,7 +24,7 @@ type commands struct {
 
 // bench is one run of scenarios.
 type bench struct {
-	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, moves, log, connections, dialects, crowd, channels, list, memory, growth, persist, stored, blackout. Default: all but stored, which takes 5 GB of disk."`
+	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, moves, log, connections, dialects, crowd, channels, list, memory, growth, persist, meter, stored, blackout. Default: all but stored, which takes 5 GB of disk."`
 	Quick     bool          `help:"Smaller and shorter: to see that it works, not to compare."`
 	Bin       string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
@@ -59,6 +59,7 @@ func (b *bench) all() []scenario {
 		{"memory", b.memory},
 		{"growth", b.growth},
 		{"persist", b.persist},
+		{"meter", b.meter},
 		{"blackout", b.blackout},
 		{"stored", b.stored},
 	}

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"text/tabwriter"
+	"time"
+
+	"innkeeper/transport/meter/usage"
+)
+
+type usageCmd struct {
+	controlFlags
+	Month   string `placeholder:"YYYY-MM" help:"Calendar month, in UTC. Default: the current month."`
+	Start   string `placeholder:"TIME" aliases:"from" help:"Start of another period: a month, a day, or a time such as 2026-01-15T12:00Z."`
+	End     string `placeholder:"TIME" aliases:"to" help:"End of that period. A month or a day is included; a time is excluded. Default: now."`
+	Account string `placeholder:"ID" help:"Show only this account and its apps."`
+	App     string `placeholder:"ID" help:"Show only this app."`
+	CSV     bool   `name:"csv" help:"Print CSV for a spreadsheet."`
+}
+
+func (usageCmd) Help() string {
+	return `Prints one row for each account and app. Messages and bytes count those published plus those delivered. An account's peak is that of its apps together, so it can be lower than the sum of their peaks. STORED is the current size of the stored messages on all replicas. Times are in UTC.
+
+Examples:
+  innkeeper usage
+  innkeeper usage --month 2026-01 --csv
+  innkeeper usage --start 2026-01-15 --end 2026-02-14 --account acme`
+}
+
+// Run prints the report.
+func (c usageCmd) Run(w world) error {
+	if c.CSV && c.JSON {
+		return &exitError{exitUsage, errors.New("--csv and --json cannot be combined; choose one")}
+	}
+	query := url.Values{}
+	for name, value := range map[string]string{"month": c.Month, "start": c.Start, "end": c.End, "account": c.Account, "app": c.App} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	body, err := c.request(w, "GET", query, nil, "usage")
+	if err != nil {
+		return err
+	}
+	var report usage.Report
+	if err := json.Unmarshal(body, &report); err != nil {
+		return foreign(c.Admin, "admin", err)
+	}
+	if report.StoredBytesIncomplete {
+		fmt.Fprintln(w.stderr, "warning: a node did not answer, so the stored bytes may be too low")
+	}
+	switch {
+	case c.CSV:
+		_, err = w.stdout.Write(report.CSV())
+	case c.JSON:
+		_, err = w.stdout.Write(body)
+	default:
+		err = drawUsage(w, &report)
+	}
+	return err
+}
+
+func drawUsage(w world, report *usage.Report) error {
+	const minutes = "2006-01-02 15:04"
+	state := ""
+	if report.InProgress {
+		state = " (in progress)"
+	}
+	fmt.Fprintf(w.stdout, "Usage from %s to %s UTC%s\n\n", report.Start.Format(minutes), report.End.Format(minutes), state)
+	out := tabwriter.NewWriter(w.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(out, "ACCOUNT\tAPP\tPEAK CHANNELS\tAT\tPEAK CONNECTIONS\tAT\tCHANNEL-MIN\tCONNECTION-MIN\tMESSAGES\tBYTES\tSTORED")
+	peak := func(g usage.Gauge) string {
+		if g.PeakAt.IsZero() {
+			return fmt.Sprint(g.Peak, "\t-")
+		}
+		return fmt.Sprint(g.Peak, "\t", g.PeakAt.Format(time.DateTime))
+	}
+	for _, row := range report.Rows {
+		app := printable(row.App)
+		if row.Scope == "account" {
+			app = "(all apps)"
+		} else if row.Deleted {
+			app += " (deleted)"
+		}
+		fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%.1f\t%.1f\t%d\t%d\t%d\n", orDash(printable(row.Account)), app, peak(row.Channels), peak(row.Connections),
+			row.Channels.Minutes, row.Connections.Minutes, row.Messages.Total, row.Bytes.Total, row.StoredBytes)
+	}
+	return out.Flush()
+}

@@ -1,0 +1,50 @@
+package usage_test
+
+import (
+	"bytes"
+	"encoding/csv"
+	"strings"
+	"testing"
+	"time"
+
+	"innkeeper/transport/meter/usage"
+)
+
+func TestCSVKeepsNamesAsText(t *testing.T) {
+	for name, want := range map[string]string{
+		"Café, \"Zürich\"":    "Café, \"Zürich\"",
+		"a-b=c":               "a-b=c",
+		`=HYPERLINK("x","y")`: `'=HYPERLINK("x","y")`,
+		"+1":                  "'+1",
+		"-1":                  "'-1",
+		"@SUM(A1)":            "'@SUM(A1)",
+		"\t=1":                "\t'=1",
+		"  =1":                "  '=1",
+		"＝1":                  "'＝1",
+		"shop;=1+1":           "shop;'=1+1",
+		"two\n=lines":         "two\n'=lines",
+	} {
+		peakAt := time.Date(2026, 1, 17, 19, 2, 11, 0, time.UTC)
+		report := usage.Report{Rows: []usage.Row{{
+			Scope: "app", Account: name, App: name, Name: name, Plan: name,
+			Channels: usage.Gauge{Peak: 7, PeakAt: peakAt, Minutes: 12345678.25}, Bytes: usage.Traffic{Total: 1 << 50},
+		}}}
+		text, marked := bytes.CutPrefix(report.CSV(), []byte("\xef\xbb\xbf"))
+		records, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
+		if err != nil || !marked || len(records) != 2 || !bytes.HasSuffix(text, []byte("\r\n")) {
+			t.Fatalf("%q: %v", text, err)
+		}
+		cells := map[string]string{}
+		for i, column := range records[0] {
+			cells[column] = records[1][i]
+		}
+		for _, column := range strings.Fields("account app name plan") {
+			if cells[column] != want {
+				t.Errorf("%s is %q, want %q", column, cells[column], want)
+			}
+		}
+		if got := cells["peak_channels_at_utc"] + "|" + cells["channel_minutes"] + "|" + cells["bytes"] + "|" + cells["peak_connections_at_utc"]; got != "2026-01-17 19:02:11|12345678.25|1125899906842624|" {
+			t.Errorf("figures: %s", got)
+		}
+	}
+}
