@@ -30,8 +30,9 @@ const (
 
 // Config is what a Dispatcher needs and what can be tuned.
 type Config struct {
-	Log   EventLog
-	Rules []Rule // that there are from the beginning; Put and Remove change them
+	Log    EventLog
+	Parked ParkedStore // nil: parked events are not stored, so they hold back their rule's cursor
+	Rules  []Rule      // that there are from the beginning; Put and Remove change them
 	// Settled returns when all rules were Put here that were made anywhere before the call; before, no cursor is taken for one
 	// that nobody needs. nil: Rules and Put are all there is.
 	Settled func(ctx context.Context) error
@@ -364,6 +365,7 @@ func (d *Dispatcher) dropOld(ctx context.Context) {
 		}
 		d.config.Logger.Info("dropped the cursor of a removed rule", "cursor", name)
 	}
+	d.dropOrphanedRows(ctx)
 }
 
 // serves says whether there is a rule with that cursor.

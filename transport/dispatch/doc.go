@@ -24,15 +24,15 @@
 //
 // At least once, in order per channel: an event is sent again under the same id and seq until its sink accepted it. A
 // channel belongs to one lane of its rule and a lane has one request in flight, so an event is never sent before the
-// earlier ones of its channel were accepted. The cursor in the log is the contiguous prefix of accepted and filtered
-// events: it never passes a failure. It is committed lazily, so after a crash or a change of leadership the sink sees some
+// earlier ones of its channel were accepted. The cursor in the log is the contiguous prefix of accepted, filtered
+// and stored parked events. It is committed lazily, so after a crash or a change of leadership the sink sees some
 // events again (up to a window of them, usually a tenth of a second's worth). What a
 // leader was sending when it lost the leadership is fenced in three ways. It gives the request up and resets the connection, so
 // that nothing is delivered from the kernel's buffers later (dial.go). It begins none without its lease, by the clock. And where the
 // target is slow, the next leader repeats what may have been in flight only when the target must have finished it (overlap.go).
 //
 // Requests carry the headers of Standard Webhooks. Where the rule has secrets each signs id, time and body. The id names
-// the batch by the events in it, and a batch that failed is sent again as it was, unless it was too large: a receiver that has seen an id has seen
+// the batch by the events in it, and a batch that failed is sent again as it was, unless it was too large or is being bisected: a receiver that has seen an id has seen
 // all that is in it. After a change of leadership batches may be cut differently, so only the events' own ids tell for
 // certain what is new.
 //
@@ -42,9 +42,9 @@
 //
 // # When things go wrong
 //
-// A failed request is tried again after 100 ms, doubling up to 20 s, jittered, without end. An event that its sink never
-// accepts holds its lane for good, and the whole rule once the window behind it is full: that is the order that was
-// promised, and [Dispatcher.Status] shows it. While a sink is down a rule holds one window of events in memory; the rest
+// A failed request is tried again after 100 ms, doubling up to 20 s, jittered, without end. If the target keeps rejecting a batch,
+// the lane bisects it (isolate.go) and parks the channel that causes it (parking.go). Parked events are stored in the partition log
+// (parkedrow.go), so the cursor can pass them. While a sink is down a rule holds one window of events in memory; the rest
 // stays in the log, which keeps whatever a cursor has not passed up to a bound.
 //
 // Beyond that bound the log gives events up and keeps them folded ([EventLog].Folded). A sink that is that far behind is

@@ -76,6 +76,12 @@ func tooLarge(err error) bool {
 	return ok && f.size
 }
 
+// isRejection reports whether the events in a request may have caused its failure.
+func isRejection(err error) bool {
+	f, ok := errors.AsType[*failure](err)
+	return ok && f.rejected
+}
+
 // kindOf is the kind of a failed request; what a sink did not classify is a broken connection.
 func kindOf(err error) FailureKind {
 	if f, ok := errors.AsType[*failure](err); ok {

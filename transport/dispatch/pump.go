@@ -25,6 +25,12 @@ type lane struct {
 	failures int       // in a row
 	ready    time.Time // not before: linger or backoff
 	clear    time.Time // not before, however much waits: see overlap
+
+	// See isolate.go.
+	rejections int    // consecutive
+	suspects   int    // events at the head of the queue, one of which the target rejects; 0 unless the lane is bisecting
+	accepts    uint64 // pump.accepts at the first rejection
+	reordered  bool   // the head of the queue may not be its oldest event
 }
 
 // pump is what there is to know about sending one rule's events: which are read, which lane they wait in, which are in
@@ -38,6 +44,9 @@ type pump struct {
 	hold   hold
 	asked  int // lane of the last request
 	before overlap
+
+	parking parking
+	accepts uint64 // requests that the target has accepted
 
 	committed  uint64    // the cursor in the log
 	delivered  bool      // something was sent since the last commit
@@ -73,6 +82,9 @@ func (p *pump) reach() uint64 { return p.committed + p.limits.reach }
 // take queues one event to be sent. Events come in order of seq; drop is for those nobody wants.
 func (p *pump) take(now time.Time, e Event) {
 	p.prefix.add(e.Seq)
+	if p.divert(&e) {
+		return
+	}
 	l := &p.lanes[laneOf(e.App, e.Channel, len(p.lanes))]
 	if len(l.queue) == 0 {
 		l.ready = now.Add(p.limits.linger)
@@ -92,7 +104,7 @@ func (p *pump) drop(seq uint64) {
 
 // next returns a batch that is to be sent now, and its lane. The lane is in flight from here until sent or failed.
 func (p *pump) next(now time.Time) (lane int, batch []Event, ok bool) {
-	if p.hold.on && !p.hold.allows(now, p.inFlight()) {
+	if p.hold.on && !p.hold.allows(now, p.inFlight()) || p.lanesBlocked() {
 		return 0, nil, false
 	}
 	for n := range p.lanes {
@@ -113,11 +125,22 @@ func (p *pump) next(now time.Time) (lane int, batch []Event, ok bool) {
 		}
 		if l.busy = l.tried; l.busy == 0 {
 			l.busy = min(len(l.queue), p.batch.now)
+			if l.suspects > 0 {
+				l.busy = min(l.busy, (l.suspects+1)/2)
+			}
 		}
 		p.asked = i
 		return i, l.queue[:l.busy:l.busy], true
 	}
 	return 0, nil, false
+}
+
+// saturated reports whether the rule has as many requests in flight as it may. A retry of a parked channel counts as one.
+func (p *pump) saturated() bool { return p.inFlight() >= len(p.lanes) }
+
+// lanesBlocked reports whether parked channels keep all lanes from sending.
+func (p *pump) lanesBlocked() bool {
+	return len(p.parking.channels) > 0 && (p.ordered() || p.saturated())
 }
 
 // sent says that the lane's request was accepted. A lane that comes back to life wakes the others that wait for a retry:
@@ -128,17 +151,30 @@ func (p *pump) sent(now time.Time, lane int) {
 		p.prefix.finish(e.Seq)
 	}
 	if l.queue = l.queue[l.busy:]; len(l.queue) == 0 {
-		l.queue = nil
+		l.queue, l.reordered = nil, false
 	}
 	if l.busy >= p.batch.now {
 		p.batch.accepted()
 	}
-	recovered := p.hold.accepted(now) || l.failures > 0
+	recovered := l.failures > 0
+	l.suspects, l.rejections = max(l.suspects-l.busy, 0), 0
 	l.busy, l.tried, l.failures, l.ready = 0, 0, 0, now
+	p.accepted(now, recovered)
+}
+
+// accepted records that the target accepted a request. recovered is set if the previous attempt had failed.
+func (p *pump) accepted(now time.Time, recovered bool) {
+	p.accepts++
 	p.delivered = true
-	if !recovered {
-		return
+	p.parking.targetAccepted(now)
+	p.wakeProbes(now)
+	if p.hold.accepted(now) || recovered {
+		p.wakeLanes(now)
 	}
+}
+
+// wakeLanes ends the backoff of all lanes.
+func (p *pump) wakeLanes(now time.Time) {
 	for i := range p.lanes {
 		if o := &p.lanes[i]; o.busy == 0 && o.failures > 0 && o.ready.After(now) {
 			o.ready = now
@@ -161,16 +197,18 @@ func (p *pump) refused(now time.Time, lane int, err error, jitter float64) {
 	if l := &p.lanes[lane]; tooLarge(err) && l.tried > 1 {
 		p.batch.refused(l.tried)
 		l.tried /= 2
+	} else if isRejection(err) {
+		p.isolate(now, l, err, jitter)
 	}
 	if p.hold.refused(now, err, holdMax) {
 		p.lanes[lane].ready = p.hold.until
 	}
 }
 
-// commit returns the cursor that is to be committed now. The commit is in flight from here until settled.
+// commit returns the cursor that is to be committed now, which is unchanged if only the parked set has to be saved. The commit is in flight from here until settled.
 func (p *pump) commit(now time.Time) (seq uint64, ok bool) {
 	seq = p.prefix.cursor()
-	if p.committing || seq <= p.committed {
+	if p.committing || seq <= p.committed && !p.parking.dirty {
 		return 0, false
 	}
 	urgent := p.commitFail == 0 && seq-p.committed >= p.limits.commitAfter
@@ -184,7 +222,7 @@ func (p *pump) commit(now time.Time) (seq uint64, ok bool) {
 // commitDue is when the next commit may be made. Where only events that nobody wants were passed there is no hurry: all
 // that is saved is reading them again.
 func (p *pump) commitDue() time.Time {
-	if p.delivered || p.commitFail > 0 {
+	if p.delivered || p.parking.dirty || p.commitFail > 0 {
 		return p.commitAt
 	}
 	return p.commitAt.Add(9 * p.limits.commitEvery)
@@ -211,9 +249,14 @@ func (p *pump) wake() time.Time {
 			at = t
 		}
 	}
-	flying := p.inFlight()
+	flying, blocked := p.inFlight(), p.lanesBlocked()
+	if c, due := p.parking.due(); c != nil && !p.saturated() {
+		if due = p.hold.earliest(due, flying); !due.IsZero() {
+			earlier(due)
+		}
+	}
 	for i := range p.lanes {
-		if l := &p.lanes[i]; l.busy == 0 && len(l.queue) > 0 {
+		if l := &p.lanes[i]; l.busy == 0 && len(l.queue) > 0 && !blocked {
 			at := l.ready
 			if l.clear.After(at) {
 				at = l.clear
@@ -223,20 +266,20 @@ func (p *pump) wake() time.Time {
 			}
 		}
 	}
-	if !p.committing && p.prefix.cursor() > p.committed {
+	if !p.committing && (p.prefix.cursor() > p.committed || p.parking.dirty) {
 		earlier(p.commitDue())
 	}
 	return at
 }
 
-// waiting says whether a lane waits for a retry.
+// waiting says whether a lane or a parked channel waits for a retry.
 func (p *pump) waiting() bool {
 	for i := range p.lanes {
 		if l := &p.lanes[i]; l.failures > 0 && l.busy == 0 {
 			return true
 		}
 	}
-	return false
+	return len(p.parking.channels) > 0
 }
 
 // failing says whether a lane's last request was not accepted, also while it is made again.
@@ -246,17 +289,26 @@ func (p *pump) failing() bool {
 			return true
 		}
 	}
-	return false
+	return p.parking.unconfirmed > 0
 }
 
 // oldest is when the oldest event that is read and not accepted was decided, Unix milliseconds; ok is false if there is
-// none. Every lane has its own in order.
+// none.
 func (p *pump) oldest() (timeMs int64, ok bool) {
 	var first *Event
-	for i := range p.lanes {
-		if q := p.lanes[i].queue; len(q) > 0 && (first == nil || q[0].Seq < first.Seq) {
-			first = &q[0]
+	older := func(e *Event) {
+		if first == nil || e.Seq < first.Seq {
+			first = e
 		}
+	}
+	for i := range p.lanes {
+		l := &p.lanes[i]
+		for j := 0; j < len(l.queue) && (j == 0 || l.reordered); j++ {
+			older(&l.queue[j])
+		}
+	}
+	for _, c := range p.parking.channels {
+		older(&c.events[0])
 	}
 	if first == nil {
 		return 0, false
@@ -266,6 +318,9 @@ func (p *pump) oldest() (timeMs int64, ok bool) {
 
 // inFlight is how many requests are.
 func (p *pump) inFlight() (n int) {
+	if p.parking.flying != nil {
+		n++
+	}
 	for i := range p.lanes {
 		if p.lanes[i].busy > 0 {
 			n++

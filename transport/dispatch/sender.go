@@ -17,8 +17,9 @@ type sender struct {
 	config *Config
 	rule   Rule
 
-	replays  chan replay // not buffered: taken by a pass
-	tally    tally       // what Status shows; over all terms
+	replays  chan replay      // not buffered: taken by a pass
+	commands chan func(*work) // likewise
+	tally    tally            // what Status shows; over all terms
 	attempts AttemptLog
 }
 
@@ -30,7 +31,7 @@ type replay struct {
 
 // newSender takes a validated rule.
 func newSender(c *Config, r Rule) (*sender, error) {
-	s := &sender{config: c, rule: r, replays: make(chan replay)}
+	s := &sender{config: c, rule: r, replays: make(chan replay), commands: make(chan func(*work))}
 	sink, err := openSink(c, &s.rule, nil) // what cannot be opened shall show now, not when this node leads
 	if err != nil {
 		return nil, fmt.Errorf("dispatch: rule %q of app %q: %w", r.ID, r.App, err)
@@ -58,8 +59,9 @@ type (
 		err  error
 	}
 	commitDone struct {
-		seq uint64
-		err error
+		seq   uint64
+		saved bool // it included the parked set
+		err   error
 	}
 	gapDone struct{ err error }
 )
@@ -82,6 +84,11 @@ type work struct {
 	gap     gap
 	skip    uint64 // events up to here belong to a gap of which nothing is sent
 	dropped uint64 // what the cursor was to be set to when it turned out to be gone; 0 while it is there
+
+	complained bool      // a failure was reported, and its end was not
+	row        parkedRow // used by the one commit in flight
+	stale      bool      // the row is not what this pass read or wrote
+	exhausted  bool      // the log says that the parked set is full
 }
 
 // run sends the rule's events until ctx ends. All it started has ended when it returns.
@@ -113,10 +120,14 @@ func (s *sender) pass(ctx context.Context, sink *sink, from begin) begin {
 	working, stop := context.WithCancel(ctx)
 	w := &work{
 		sender: s, ctx: working, term: ctx, pump: newPump(s.rule.limits(s.config), cursor), sink: sink,
-		reports: make(chan any, s.rule.Lanes+3),
+		reports: make(chan any, s.rule.Lanes+4), row: parkedRow{store: s.config.Parked, key: s.rule.Cursor()},
 	}
 	if from.flying && !fresh {
 		w.pump.before = s.overlap(time.Now(), cursor)
+	}
+	if w.restoreParked(cursor, fresh) != nil {
+		stop()
+		return from
 	}
 	if missed.To > 0 {
 		w.gap.open(&missed, s.rule.App, time.Now())
@@ -153,6 +164,7 @@ func (w *work) loop() *replay {
 	for {
 		w.act(time.Now())
 		w.tally.watch(w.pump, &w.gap)
+		w.warnIfExhausted()
 		wait := timer.C
 		if at := w.wake(); at.IsZero() {
 			wait = nil
@@ -164,9 +176,11 @@ func (w *work) loop() *replay {
 			return nil
 		case r := <-w.replays:
 			return &r
+		case command := <-w.commands:
+			command(w)
 		case r := <-w.reports:
 			w.report(time.Now(), r)
-			if w.dropped > 0 {
+			if w.dropped > 0 || w.stale {
 				return nil
 			}
 		case <-wait:
@@ -182,30 +196,46 @@ func (w *work) act(now time.Time) {
 		w.helpers.Go(func() { w.reports <- w.read(after, bound, n) })
 	}
 	w.tellGap(now)
+	w.retryParked(now)
 	for {
 		lane, batch, ok := w.pump.next(now)
 		if !ok {
 			break
 		}
-		w.helpers.Go(func() {
-			if w.config.Holds != nil && !w.config.Holds() {
-				w.reports <- sendDone{lane: lane, err: errNoLease}
-				return
-			}
-			w.tally.attempt()
-			err := w.sink.send(w.ctx, batch)
-			w.reports <- sendDone{lane, len(batch), batch[len(batch)-1].Seq, err}
-		})
+		w.helpers.Go(func() { w.reports <- sendDone{lane, len(batch), batch[len(batch)-1].Seq, w.request(batch)} })
 	}
 	if seq, ok := w.pump.commit(now); ok {
-		w.helpers.Go(func() {
-			// Not given up when the pass ends: it must not happen after the cursor was moved back.
-			err := bounded(w.term, func(ctx context.Context) error {
-				return w.config.Log.SetCursor(ctx, w.rule.Cursor(), seq)
-			})
-			w.reports <- commitDone{seq, err}
-		})
+		w.commit(seq)
 	}
+}
+
+// request sends a batch, unless this node has lost its lease. Helper goroutine.
+func (w *work) request(batch []Event) error {
+	if w.config.Holds != nil && !w.config.Holds() {
+		return errNoLease
+	}
+	w.tally.attempt()
+	return w.sink.send(w.ctx, batch)
+}
+
+// commit saves the parked set and then moves the cursor, so that the stored set is never older than the cursor.
+func (w *work) commit(seq uint64) {
+	k := &w.pump.parking
+	var row []byte
+	save := k.dirty
+	if save {
+		row, k.dirty = k.encode(), false
+	}
+	w.helpers.Go(func() {
+		// Not given up when the pass ends: it must not happen after the cursor was moved back.
+		err := bounded(w.term, func(ctx context.Context) error {
+			if err := w.row.save(ctx, row, save); err != nil {
+				return err
+			}
+			return w.config.Log.SetCursor(ctx, w.rule.Cursor(), seq)
+		})
+		w.reports <- commitDone{seq, save, err}
+	})
 }
 
 // wake is when act may have something to do without a report; the zero time if never.
@@ -261,10 +291,14 @@ func (w *work) report(now time.Time, r any) {
 		w.onRead(now, r)
 	case sendDone:
 		w.onSend(now, r)
+	case retryDone:
+		w.onRetry(now, r.err)
 	case gapDone:
 		w.onGapTold(now, r.err)
 	case commitDone:
 		w.pump.settled(now, r.seq, r.err, w.config.Rand())
+		w.pump.parking.dirty = w.pump.parking.dirty || r.saved && r.err != nil
+		w.stale = errors.Is(r.err, errRowChanged)
 		if errors.Is(r.err, ErrNoCursor) {
 			w.dropped = r.seq
 		}
@@ -324,8 +358,12 @@ func (w *work) onSend(now time.Time, r sendDone) {
 // recovered notes that the sink accepted something. It has recovered when there is nothing that it refused last.
 func (w *work) recovered() {
 	w.paused = false
-	if w.limp && !w.pump.failing() && w.gap.failures == 0 {
-		w.limp, w.advised = false, false
+	if w.pump.failing() || w.gap.failures > 0 {
+		return
+	}
+	w.limp, w.advised = false, false
+	if w.complained && len(w.pump.parking.channels) == 0 {
+		w.complained = false
 		w.config.Logger.Info("target accepts events again", "app", w.rule.App, "rule", w.rule.ID)
 		if w.config.Complain != nil {
 			w.config.Complain(w.rule.App, w.rule.ID, nil)
@@ -338,11 +376,11 @@ func (w *work) complain(now time.Time, err error) {
 	w.tally.failed(now, err)
 	log, limped := w.config.Logger, w.limp
 	advise := needsChange(err) && !w.advised
-	w.limp, w.advised = true, w.advised || advise
+	w.limp, w.complained, w.advised = true, true, w.advised || advise
 	switch pump := w.pump; {
 	case pump.hold.gone && !w.paused:
 		w.paused = true
-		log.Warn("target answered 410 Gone: rule paused, its events wait in the log; to send them now, run innkeeper events replay with these values",
+		log.Warn("target answered 410 Gone: rule paused, its events wait in the log; to send them now, run innkeeper rules retry",
 			"app", w.rule.App, "rule", w.rule.ID, "from", pump.prefix.cursor()+1, "next_attempt", pump.hold.until)
 	case !limped || advise:
 		log.Warn("target does not accept events; retrying", "app", w.rule.App, "rule", w.rule.ID, "err", err)

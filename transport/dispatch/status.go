@@ -41,6 +41,11 @@ type RuleStatus struct {
 	LastError string                 `json:"last_error,omitempty"`
 	ErrorTime time.Time              `json:"last_error_time,omitzero"`
 
+	ParkedEvents   int  `json:"parked_events"`
+	ParkedChannels int  `json:"parked_channels"`
+	ParkedFull     bool `json:"parked_full,omitempty"` // further rejected events block other channels
+	Failing        bool `json:"failing,omitempty"`     // the last request of some lane failed
+
 	waits    bool  // there is an oldest event
 	oldestMs int64 // when it was decided
 }
@@ -95,6 +100,8 @@ func (t *tally) watch(p *pump, g *gap) {
 			s.oldestMs, s.waits = since, true
 		}
 		s.InBackoff = s.InBackoff || g.failures > 0 && g.waits()
+		s.ParkedEvents, s.ParkedChannels, s.ParkedFull = p.parking.size(), len(p.parking.channels), p.parking.exhausted()
+		s.Failing = p.failing() || g.failures > 0
 		s.pause(&p.hold)
 	})
 }
@@ -106,6 +113,7 @@ func (s *RuleStatus) pause(h *hold) { s.Paused, s.NextTry = h.gone, h.until }
 func (t *tally) leave() {
 	t.with(func(s *RuleStatus) {
 		s.Cursor, s.Last, s.Held, s.InFlight, s.InBackoff, s.waits = 0, 0, 0, 0, false, false
+		s.ParkedEvents, s.ParkedChannels, s.ParkedFull, s.Failing = 0, 0, false, false
 		s.pause(&hold{})
 	})
 }

@@ -254,6 +254,7 @@ func (t *Taps) Status() []RuleStatus {
 		s := k.tally.copy()
 		s.App, s.Rule, s.Format = k.rule.App, k.rule.ID, k.rule.Format
 		s.Held, s.InFlight, s.InBackoff = len(k.queue.entries), k.queue.inFlight, k.queue.inBackoff()
+		s.Failing = k.limp || len(k.queue.apart) > 0
 		s.pause(&k.queue.hold)
 		list = append(list, s)
 	}
