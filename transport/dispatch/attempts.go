@@ -22,6 +22,7 @@ const (
 type Attempt struct {
 	Time      time.Time `json:"time"`
 	Node      string    `json:"node,omitempty"`
+	Test      bool      `json:"test,omitempty"` // it sent a sample event
 	Accepted  bool      `json:"accepted"`
 	Status    string    `json:"status,omitempty"` // the HTTP status or the target's error code; empty without a response
 	LatencyMs float64   `json:"latency_ms"`

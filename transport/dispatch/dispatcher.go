@@ -200,7 +200,7 @@ func (d *Dispatcher) Put(r Rule) error {
 	var before <-chan struct{}
 	rules := make([]*sender, 0, len(d.rules)+1)
 	for _, old := range d.rules {
-		if old.rule.same(&s.rule) {
+		if old.rule.Same(&s.rule) {
 			return nil
 		}
 		if old.rule.Cursor() == s.rule.Cursor() {

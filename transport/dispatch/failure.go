@@ -56,6 +56,9 @@ func classify(err error) error {
 	}
 }
 
+// InvalidResponse marks an error as a successful response with an unusable body.
+func InvalidResponse(err error) error { return failed(FailedAnswer, err) }
+
 // RetryAfter returns the pause that a target asked for in a failed request, or 0.
 func RetryAfter(err error) time.Duration {
 	if f, ok := errors.AsType[*failure](classify(err)); ok {

@@ -11,6 +11,9 @@ import (
 // rejectionsBeforeSplit is how often a batch is rejected unchanged before the lane looks for the cause in its events.
 const rejectionsBeforeSplit = 3
 
+// streakMax is how many channels a lane parks in a row before it needs new evidence that the target works.
+const streakMax = 16
+
 // ordered reports whether the rule promises a total order. Then a parked event blocks all later ones, and is parked only so that an
 // operator can see and skip it.
 func (p *pump) ordered() bool { return len(p.lanes) == 1 }
@@ -38,9 +41,14 @@ func (p *pump) isolate(now time.Time, l *lane, err error, jitter float64) {
 		l.probe(jitter)
 	default:
 		p.park(now, l, name, err, jitter)
-		if l.ready = soon; targetWorks || p.ordered() || len(l.queue) == 0 {
-			l.tried, l.failures, l.rejections, l.suspects = 0, 0, 0, 0
-		} else {
+		l.ready, l.tried = soon, 0
+		l.streak++
+		switch {
+		case p.ordered() || len(l.queue) == 0 || targetWorks && l.streak >= streakMax:
+			l.failures, l.rejections, l.suspects, l.streak = 0, 0, 0, 0
+		case targetWorks: // rejected channels often come in runs, so try the next event alone
+			l.failures, l.suspects = 0, 1
+		default:
 			l.probe(jitter)
 		}
 	}
@@ -64,6 +72,9 @@ func (p *pump) park(now time.Time, l *lane, name string, err error, jitter float
 	c := &parkedChannel{
 		name: name, sinceMs: now.UnixMilli(), accepts: l.accepts, batch: 1, failures: rejectionsBeforeSplit, lastError: err.Error(),
 		ready: now.Add(backoff(rejectionsBeforeSplit, jitter)),
+	}
+	if l.streak > 0 {
+		c.accepts = p.accepts
 	}
 	var rest []Event
 	for i, e := range l.queue {

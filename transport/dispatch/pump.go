@@ -30,6 +30,7 @@ type lane struct {
 	rejections int    // consecutive
 	suspects   int    // events at the head of the queue, one of which the target rejects; 0 unless the lane is bisecting
 	accepts    uint64 // pump.accepts at the first rejection
+	streak     int    // channels parked since the lane's last accepted request
 	reordered  bool   // the head of the queue may not be its oldest event
 }
 
@@ -157,7 +158,7 @@ func (p *pump) sent(now time.Time, lane int) {
 		p.batch.accepted()
 	}
 	recovered := l.failures > 0
-	l.suspects, l.rejections = max(l.suspects-l.busy, 0), 0
+	l.suspects, l.rejections, l.streak = max(l.suspects-l.busy, 0), 0, 0
 	l.busy, l.tried, l.failures, l.ready = 0, 0, 0, now
 	p.accepted(now, recovered)
 }

@@ -31,6 +31,20 @@ const (
 	SourceLimits           = "limits"            // limits that are nearly or entirely used up
 )
 
+// SourceBeforePublish makes a rule a hook. Package hook serves such rules.
+const SourceBeforePublish = "channel.before_publish"
+
+// OnEveryNode reports whether each node serves the rules of a source for its own channels or clients. Such rules have no cursor.
+func OnEveryNode(source string) bool { return IsTap(source) || source == SourceBeforePublish }
+
+// HookPolicy holds the settings of a rule with SourceBeforePublish.
+type HookPolicy struct {
+	Rooms            *regexp.Regexp // restricts the hook to chat rooms with a matching name; may be nil
+	Retries          int            // after the first attempt
+	RetryRateLimited bool           // also after status 429
+	PublishOnFailure bool           // accept a publish for which there is no verdict
+}
+
 // sources are all that a rule can have.
 var sources = []string{SourceChannelState, SourceChannelLifecycle, SourceChannelMessage, SourceChannelPresence, SourceChannelOccupancy, SourceChannelMembers, SourceLimits}
 
@@ -83,6 +97,7 @@ type Rule struct {
 	// Kind is the type of the target; nil is HTTP or gRPC. The caller validates URL and Settings with Kind.Check.
 	Kind     *target.Kind
 	Settings target.Settings
+	Hook     HookPolicy
 
 	// After is where a rule begins that has no cursor yet: behind this seq, or with the oldest event there is if that is later.
 	After uint64
@@ -118,8 +133,8 @@ func (r *Rule) Matches(e *Event) bool {
 	return r.Channels == nil || e.Limit != "" || r.Channels.MatchString(e.Channel)
 }
 
-// same says whether two rules come to the same requests.
-func (r *Rule) same(as *Rule) bool {
+// Same says whether two rules come to the same requests.
+func (r *Rule) Same(as *Rule) bool {
 	a, b := *r, *as
 	if !sameTLS(a.TLS, b.TLS) {
 		return false
@@ -127,6 +142,9 @@ func (r *Rule) same(as *Rule) bool {
 	a.TLS, b.TLS = nil, nil
 	if a.Channels != nil && b.Channels != nil && a.Channels.String() == b.Channels.String() {
 		a.Channels, b.Channels = nil, nil
+	}
+	if a.Hook.Rooms != nil && b.Hook.Rooms != nil && a.Hook.Rooms.String() == b.Hook.Rooms.String() {
+		a.Hook.Rooms, b.Hook.Rooms = nil, nil
 	}
 	return reflect.DeepEqual(a, b)
 }

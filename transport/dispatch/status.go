@@ -17,6 +17,7 @@ type RuleStatus struct {
 	App    string `json:"app"`
 	Rule   string `json:"rule"`
 	Format Format `json:"format"`
+	Hook   bool   `json:"hook,omitempty"` // it is a before-publish hook
 
 	Cursor uint64 `json:"cursor"`   // everything up to this seq is done
 	Last   uint64 `json:"last_seq"` // last seq of the log
@@ -127,13 +128,16 @@ func (t *tally) accepted(n int, last uint64) {
 }
 
 func (t *tally) failed(now time.Time, err error) {
-	t.with(func(s *RuleStatus) {
-		s.Failures++
-		s.ByKind = maps.Clone(s.ByKind) // copies of the status share the old one
-		if s.ByKind == nil {
-			s.ByKind = make(map[FailureKind]uint64)
-		}
-		s.ByKind[kindOf(err)]++
-		s.LastError, s.ErrorTime = err.Error(), now
-	})
+	t.with(func(s *RuleStatus) { s.CountFailure(now, err) })
+}
+
+// CountFailure records a failed request.
+func (s *RuleStatus) CountFailure(now time.Time, err error) {
+	s.Failures++
+	s.ByKind = maps.Clone(s.ByKind) // copies of the status share the old one
+	if s.ByKind == nil {
+		s.ByKind = make(map[FailureKind]uint64)
+	}
+	s.ByKind[kindOf(classify(err))]++
+	s.LastError, s.ErrorTime = err.Error(), now
 }

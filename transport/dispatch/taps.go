@@ -131,7 +131,7 @@ func (t *Taps) Set(rules []Rule) error {
 		if err := r.validate(); err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(before, func(k *tapper) bool { return k.rule.same(&r) }); i >= 0 {
+		if i := slices.IndexFunc(before, func(k *tapper) bool { return k.rule.Same(&r) }); i >= 0 {
 			next = append(next, before[i])
 			continue
 		}

@@ -140,16 +140,16 @@ func TestRuleWithReplacedFiles(t *testing.T) {
 		"no verification": func(c *tls.Config) { c.InsecureSkipVerify = true },
 		"files that lack": func(c *tls.Config) { c.VerifyConnection = func(tls.ConnectionState) error { return nil } },
 	} {
-		if same := was.same(read(change)); same != (name == "") {
+		if same := was.Same(read(change)); same != (name == "") {
 			t.Errorf("changed %q: the same is %v", name, same)
 		}
 	}
 	moved := read(func(*tls.Config) {})
 	moved.ClientCert = [2]string{"renewed.crt", "renewed.key"}
-	if was.same(moved) {
+	if was.Same(moved) {
 		t.Error("a rule goes on with files that the configuration names no more")
 	}
-	if plain := rule(); was.same(&plain) || plain.same(was) {
+	if plain := rule(); was.Same(&plain) || plain.same(was) {
 		t.Error("a rule without TLS settings is the same as one with them")
 	}
 }
