@@ -380,7 +380,9 @@ func ruleState(leading bool, r dispatch.RuleStatus) string {
 		return "unknown"
 	case r.Paused:
 		return "paused"
-	case r.InBackoff:
+	case r.ParkedChannels > 0 && !r.Failing && !r.ParkedFull:
+		return "degraded"
+	case r.InBackoff || r.Failing:
 		return "failing"
 	case r.Held > 0:
 		return "sending"

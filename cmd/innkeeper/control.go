@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"innkeeper/cmd/node/config"
 )
@@ -19,6 +21,8 @@ import (
 type controlFlags struct {
 	operatorFlags
 	JSON bool `name:"json" help:"Print the node's JSON response."`
+
+	timeout time.Duration // of a request; apiTimeout if zero
 }
 
 // steer makes a request to the control API and returns the body of a good answer.
@@ -42,7 +46,7 @@ func (f controlFlags) request(w world, method string, query url.Values, body any
 	}
 	ctx, cancel := w.untilSignal()
 	defer cancel()
-	ctx, cancelTimeout := context.WithTimeout(ctx, apiTimeout)
+	ctx, cancelTimeout := context.WithTimeout(ctx, cmp.Or(f.timeout, apiTimeout))
 	defer cancelTimeout()
 	escaped := make([]string, len(path))
 	for i, p := range path {
@@ -404,11 +408,18 @@ type namespacesCmd struct {
 }
 
 type rulesCmd struct {
-	List   partsListCmd   `cmd:"" help:"List the rules of an app. To see their lag, run innkeeper cluster rules."`
+	List   partsListCmd   `cmd:"" help:"List the rules of an app, with their health."`
 	Get    partGetCmd     `cmd:"" help:"Show a rule."`
 	Create partsCreateCmd `cmd:"" help:"Create a rule, such as: innkeeper rules create demo state source=channel.state target.url=http://127.0.0.1:9000/events"`
 	Update partUpdateCmd  `cmd:"" help:"Change a rule, such as: innkeeper rules update demo state enabled=false"`
 	Delete partDeleteCmd  `cmd:"" help:"Delete a rule. Events that its target has not accepted are dropped."`
+
+	Test           rulesTestCmd           `cmd:"" help:"Send a sample event to a rule's target and show the response."`
+	Attempts       rulesAttemptsCmd       `cmd:"" help:"List the recent requests to a rule's target, with status, latency and response."`
+	Parked         rulesParkedCmd         `cmd:"" help:"List the channels whose events the target rejects."`
+	Retry          rulesRetryCmd          `cmd:"" help:"Retry now, without waiting for a backoff or pause to end."`
+	Skip           rulesSkipCmd           `cmd:"" help:"Skip parked events and send a gap marker instead."`
+	GenerateSecret rulesGenerateSecretCmd `cmd:"" help:"Generate, set and print a signing secret."`
 }
 
 // kind is namespaces or rules, by the command that was called.
@@ -416,7 +427,8 @@ type kind string
 
 func (k kind) columns() []column {
 	if k == "rules" {
-		return []column{{"RULE", "id"}, {"SOURCE", "source"}, {"CHANNELS", "channels"}, {"ENABLED", "enabled"}, {definedIn, "kept_in"}, {"FORMAT", "target.format"}, {"TARGET", "target.url"}}
+		return []column{{"RULE", "id"}, {"SOURCE", "source"}, {"CHANNELS", "channels"}, {"ENABLED", "enabled"}, {definedIn, "kept_in"}, {"FORMAT", "target.format"}, {"TARGET", "target.url"},
+			{"HEALTH", "health.state"}, {"PARKED", "health.parked_events"}}
 	}
 	return []column{
 		{"NAMESPACE", "id"}, {"OCCUPIED BY", "occupied_by"}, {"VACATED DELAY", "vacated_delay"}, {"PRESENCE MEMBERS", "presence_members"}, {definedIn, "kept_in"},

@@ -52,6 +52,13 @@ var examples = map[string]string{
 	"rules update": "innkeeper rules update shop state enabled=false",
 	"rules delete": "innkeeper rules delete shop state",
 
+	"rules test":            "innkeeper rules test shop state",
+	"rules attempts":        "innkeeper rules attempts shop state --failed",
+	"rules parked":          "innkeeper rules parked shop state",
+	"rules retry":           "innkeeper rules retry shop state",
+	"rules skip":            "innkeeper rules skip shop state --channel chat:lobby",
+	"rules generate-secret": "innkeeper rules generate-secret shop state",
+
 	"limits list":   "innkeeper limits list",
 	"limits get":    "innkeeper limits get app/shop",
 	"limits update": "innkeeper limits update app/shop channels.hard=10000 channels.soft=8000",

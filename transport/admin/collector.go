@@ -57,6 +57,7 @@ type RuleStats struct {
 	Gaps      uint64            // gaps that the sink was told of, or that its format has no word for
 	InBackoff bool              // waiting before it tries again
 	Paused    bool              // its target answered 410 Gone
+	Parked    int               // events that its target rejects
 	Events    bool              // it is about events of the log; only then is there a Lag
 }
 
@@ -177,6 +178,7 @@ var (
 	ruleSkipped      = desc("rule_skipped_events_total", "Events that expired before this node could send them.", "app", "rule")
 	ruleGaps         = desc("rule_gaps_total", "Gaps in the events that the rule's target received.", "app", "rule")
 	ruleBackoff      = desc("rule_in_backoff", "1 while requests to the rule's target wait for a retry, else 0.", "app", "rule")
+	ruleParked       = desc("rule_parked_events", "Events in channels that are parked because the target rejects them. Only the leader reports a value above 0.", "app", "rule")
 	rulePaused       = desc("rule_paused", "1 while the rule is paused because its target answered 410 Gone, else 0.", "app", "rule")
 	linkUp           = desc("link_up", "1 while the link to the other node is up, else 0.", "node")
 	linkBytes        = desc("link_bytes_total", "Bytes sent to (out) and received from (in) other nodes.", "direction")
@@ -301,6 +303,7 @@ func collectRule(out chan<- prometheus.Metric, s RuleStats) {
 	counter(out, ruleGaps, s.Gaps, s.App, s.Rule)
 	gauge(out, ruleBackoff, one(s.InBackoff), s.App, s.Rule)
 	gauge(out, rulePaused, one(s.Paused), s.App, s.Rule)
+	gauge(out, ruleParked, float64(s.Parked), s.App, s.Rule)
 }
 
 func collectLimit(out chan<- prometheus.Metric, s LimitStats) {

@@ -100,6 +100,12 @@ type Download struct {
 	Content           []byte
 }
 
+// CreatedBody returns the body of an answer that Created made, or nil.
+func CreatedBody(answer any) any {
+	c, _ := answer.(created)
+	return c.body
+}
+
 // NoContent is the answer of an operation with nothing to say.
 var NoContent any = struct{ noContent bool }{}
 

@@ -91,6 +91,9 @@ func needed(r *http.Request) Role {
 
 // neededFor is the role for an operation of the control API. Keys and rules hold secrets.
 func neededFor(method, path string) Role {
+	if strings.Contains(path, "/rules/{rule}/") { // attempts, parked events and tests show no secrets
+		return Operator
+	}
 	if method != http.MethodGet || strings.Contains(path, "/keys") || strings.Contains(path, "/rules") {
 		return Admin
 	}

@@ -149,7 +149,7 @@ func TestRuleWithReplacedFiles(t *testing.T) {
 	if was.Same(moved) {
 		t.Error("a rule goes on with files that the configuration names no more")
 	}
-	if plain := rule(); was.Same(&plain) || plain.same(was) {
+	if plain := rule(); was.Same(&plain) || plain.Same(was) {
 		t.Error("a rule without TLS settings is the same as one with them")
 	}
 }

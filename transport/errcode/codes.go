@@ -50,6 +50,7 @@ const (
 	RateSystem         = 42910
 	RateConnection     = 42911
 	EnumerationRunning = 42912
+	RejectedByRule     = 42211 // by a before-publish hook
 	RateChannel        = 42913
 	RateOutbound       = 42915
 	RateMessages       = 42917 // of an app or account
@@ -149,6 +150,7 @@ var codeTable = map[int]codeEntry{
 	RateSystem:         {429, "rate limit exceeded"},
 	RateConnection:     {429, "connection's publish rate exceeded"},
 	EnumerationRunning: {429, "another enumeration is running"},
+	RejectedByRule:     {422, "the message was rejected by a before-publish rule"},
 	RateChannel:        {429, "channel's publish rate exceeded"},
 	RateOutbound:       {429, "connection's delivery rate exceeded"},
 	RateMessages:       {429, "message rate exceeded"},

@@ -51,7 +51,7 @@ func combined(sends dispatch.Status, taps map[string][]dispatch.RuleStatus) Rule
 		for i := range node {
 			key := id{node[i].App, node[i].Rule}
 			if sums[key] == nil {
-				sums[key] = &ruleStatus{RuleStatus: dispatch.RuleStatus{App: key.app, Rule: key.rule, Format: node[i].Format}}
+				sums[key] = &ruleStatus{RuleStatus: dispatch.RuleStatus{App: key.app, Rule: key.rule, Format: node[i].Format, Hook: node[i].Hook}}
 			}
 			sums[key].add(&node[i])
 		}
@@ -70,7 +70,7 @@ func combined(sends dispatch.Status, taps map[string][]dispatch.RuleStatus) Rule
 // there were, and how many of them fail.
 func (r *Rules) cut() (set, failing int) {
 	wait := func(one *ruleStatus) float64 {
-		if one.Paused || one.InBackoff {
+		if one.Paused || one.InBackoff || one.Failing {
 			return math.Inf(1)
 		}
 		return one.LagSeconds
@@ -99,6 +99,7 @@ func (r *ruleStatus) add(one *dispatch.RuleStatus) {
 	r.Held += one.Held
 	r.InFlight += one.InFlight
 	r.InBackoff = r.InBackoff || one.InBackoff
+	r.Failing = r.Failing || one.Failing
 	r.Paused = r.Paused || one.Paused
 	for kind, n := range one.ByKind {
 		if r.ByKind == nil {

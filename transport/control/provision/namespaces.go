@@ -25,7 +25,7 @@ func shownPart(id string, about map[string]any, source string, createdMs, modifi
 
 // settled removes the fields that only the API adds, so that an answer can be sent back as a request.
 func settled(in map[string]any) map[string]any {
-	for _, key := range []string{"kept_in", "created", "modified", "problem", "warning"} {
+	for _, key := range []string{"kept_in", "created", "modified", "problem", "warning", "health"} {
 		delete(in, key)
 	}
 	return in

@@ -17,12 +17,14 @@ const figures = [
   ['Requests', (r) => count(r.attempts)],
   ['Failed requests', (r) => count(r.failures)],
   ['In flight', (r) => count(r.in_flight)],
-  ['Expired', (r) => count(r.skipped)],
+  ['Skipped', (r) => count(r.skipped)],
 ];
 
 // judge is [level, text] of a rule.
 export function judge(r) {
   if (r.paused) return ['bad', `paused: the target returned 410 Gone; next attempt ${when(Date.parse(r.next_attempt))}`];
+  if (r.hook) return r.failing ? ['bad', 'failing'] : ['good', 'healthy'];
+  if (r.parked_channels && !r.failing && !r.parked_full) return ['warn', `${count(r.parked_channels)} channel${r.parked_channels === 1 ? '' : 's'} parked`];
   if (r.in_backoff) return ['bad', 'failing, retrying'];
   if (!r.leading && !r.owners) return ['warn', 'no node is delivering'];
   if (r.lag_seconds > 5) return ['warn', 'behind'];
@@ -56,7 +58,7 @@ export function targets({ app, rule }) {
       (r) => el('section', { class: 'rule', 'aria-label': `Rule ${visible(r.rule)}` },
         el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.format}`)), el('span')),
         el('dl', { class: 'pairs' }, ...figures.map(([label]) => el('div', {}, el('dt', {}, label), el('dd')))),
-        note()),
+        note(), note(el('a', { href: link('deliveries', { app: r.app, rule: r.rule }) }, 'Attempts and parked events'))),
       (node, r) => {
         const [head, pairs, error] = node.children;
         const [cls, text] = judge(r);
