@@ -37,8 +37,10 @@ import (
 	"innkeeper/transport/certs/issuance"
 	"innkeeper/transport/control/applied"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/inspect"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/hook"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/limits/peraddress"
 	"innkeeper/transport/meter/recorder"
@@ -65,6 +67,8 @@ type boot struct {
 	turns      turn.Turns
 	dispatcher *dispatch.Dispatcher
 	taps       *dispatch.Taps
+	hooks      *hook.Set
+	inspector  *inspect.Service
 	keys       *auth.Keys
 	authority  *authority.Authority
 	tables     *tables.Follower
@@ -164,6 +168,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	}
 	b.memberEvents.Refresh()
 	b.overview = b.newOverview()
+	b.inspector = b.newInspector()
 	b.audit = audit.New(audit.Config{Log: partitionLog{b.store}, Node: n.disk.NodeID(), Stale: b.stale, Now: b.clock.Now, Logger: b.log})
 	if planted != nil {
 		run := planted(b)
@@ -285,7 +290,7 @@ func (b *boot) newChannels() {
 		Owners: &owners{b, self, bootHash(self.Boot)}, Auth: b.keys, Partitions: c.Cluster.Partitions,
 		NodeID: self.Node, Boot: self.Boot, Peers: b.peers, Nodes: b.newRelay(), Logger: b.log, Lifecycle: b.lifecycle.Of,
 		Gates: b.limits.Gates, Purse: b.limits.Purse, MaxChannels: c.Channels.PerConnection,
-		Brake: &b.brake, Grace: b.graceOfClients, Tracer: n.tracer, Turns: &b.turns,
+		Brake: &b.brake, Grace: b.graceOfClients, Tracer: n.tracer, Turns: &b.turns, Hooks: b.hooks.For,
 	})
 	b.gateway.Fence(false) // until there is a lease: before, neither owners nor keys made at run time are known
 }
@@ -377,6 +382,7 @@ func (b *boot) close() error {
 		b.dispatcher.Close()
 	}
 	b.taps.Close()
+	b.hooks.Close()
 	b.cluster.Stop(false)
 	b.gateway.Close()
 	b.host.Close()

@@ -16,6 +16,7 @@ import (
 	"innkeeper/transport/control/applied"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/rules"
+	"innkeeper/transport/hook"
 )
 
 // newRules makes the taps and what supplies them and the dispatcher with rules.
@@ -28,8 +29,9 @@ func (b *boot) newRules() {
 		Source: channels{b}, Dial: b.node.net.Dial, Site: b.site, Keeps: b.keepsMessages, Debounce: b.node.cfg.Channels.OccupancyInterval, Logger: b.log, Complain: b.lifecycle.Complain,
 		Tracer: b.node.tracer, Clock: b.clock,
 	})
+	b.hooks = hook.NewSet(hook.Config{Dial: b.node.net.Dial, Site: b.site, Clock: b.clock, Logger: b.log})
 	b.rules = rules.New(rules.Config{
-		Dispatcher: func() rules.Dispatcher { return b.dispatcher }, Taps: b.taps, Lifecycle: b.lifecycle, Logger: b.log,
+		Dispatcher: func() rules.Dispatcher { return b.dispatcher }, Taps: b.nodeRules(), Lifecycle: b.lifecycle, Logger: b.log,
 		Configured: b.configuredRules, Made: b.rulesOfApp,
 	})
 }
@@ -77,7 +79,7 @@ func (b *boot) newDispatcher() (*dispatch.Dispatcher, error) {
 	}
 	return dispatch.New(dispatch.Config{
 		Log:   joined[dispatch.EventLog](b.node.opts.joints.events, eventLog{b.store}),
-		Rules: events, Settled: b.rulesSettled, Unserved: b.unserved, Dial: b.node.net.Dial, Logger: b.log,
+		Rules: events, Parked: partitionLog{b.store}, Settled: b.rulesSettled, Unserved: b.unserved, Dial: b.node.net.Dial, Logger: b.log,
 		Counts: b.occupancyOf, Site: b.site, Complain: b.lifecycle.Complain, Holds: b.cluster.LeaseHeld, Tracer: b.node.tracer, Clock: b.clock,
 	})
 }

@@ -261,6 +261,7 @@ func (b *boot) adminHandler() http.Handler {
 	ops["getUsage"] = b.newUsage(provisioning).Get
 	maps.Copy(ops, b.configurationOps())
 	maps.Copy(ops, b.dialectOps())
+	b.inspector.Extend(ops)
 	for id, op := range ops {
 		ops[id] = b.whenKnown(op)
 	}

@@ -33,6 +33,7 @@ var kindLevels = map[byte]int{
 	kindRelay:       int(raftstore.Level3),
 	kindUsageFiles:  int(raftstore.Level3),
 	kindStoredBytes: int(raftstore.Level3),
+	kindDelivery:    int(raftstore.Level3),
 	kindClock:       int(raftstore.Level3),
 }
 

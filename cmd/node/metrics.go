@@ -46,7 +46,7 @@ func (b *boot) logStats() admin.LogStats {
 func (b *boot) ruleStats() []admin.RuleStats {
 	events := b.dispatcher.Status()
 	out := rulesOf(events.Rules, true, events.Leading)
-	return append(out, rulesOf(b.taps.Status(), false, false)...)
+	return append(out, rulesOf(b.nodeRules().Status(), false, false)...)
 }
 
 // rulesOf are rules about events of the log, or those about messages, presence and occupancy, of which this node serves a part.
@@ -60,7 +60,7 @@ func rulesOf(rules []dispatch.RuleStatus, events, leading bool) (out []admin.Rul
 			App: r.App, Rule: r.Rule, Events: events, Lag: r.Lag, Leading: leading,
 			LagTime:  time.Duration(r.LagSeconds * float64(time.Second)),
 			LastSent: r.LastSent, Sent: r.Sent, Attempts: r.Attempts, Failures: failures,
-			Skipped: r.Skipped, Gaps: r.Gaps, InBackoff: r.InBackoff, Paused: r.Paused,
+			Skipped: r.Skipped, Gaps: r.Gaps, InBackoff: r.InBackoff, Paused: r.Paused, Parked: r.ParkedEvents,
 		})
 	}
 	return out

@@ -16,7 +16,7 @@ const (
 
 func (b *boot) newOverview() *overview.Service {
 	s := overview.New(overview.Config{
-		Cluster: clusterView{b}, Gateway: b.gatewayWithChannels(), Host: b.host, Rules: b.dispatcher, Taps: b.taps, Limits: b.limits, Meter: b.meter, Log: eventLog{b.store},
+		Cluster: clusterView{b}, Gateway: b.gatewayWithChannels(), Host: b.host, Rules: b.dispatcher, Taps: b.nodeRules(), Limits: b.limits, Meter: b.meter, Log: eventLog{b.store},
 		Name: b.node.name(), Version: b.node.release(), Reasons: func() []string { return b.readiness().Reasons() }, Stale: b.stale, Stopping: b.stopping.Load, Short: func() []string { return b.node.opts.Resources.Stats().Short() }, Stalled: b.stalled,
 		Security: b.node.security, Fetching: b.messages.Fetching,
 	})

@@ -43,9 +43,9 @@ func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool) (Re
 		return response, nil
 	case err != nil:
 		err = transportFailure(ctx, err)
-		return response, failed(kindOf(err), fmt.Errorf("answer cut short: %w", err))
+		return response, failed(kindOf(err), fmt.Errorf("incomplete response: %w", err))
 	case len(answer) > answerMax:
-		return response, failed(FailedAnswer, fmt.Errorf("answer longer than %d bytes", answerMax))
+		return response, failed(FailedAnswer, fmt.Errorf("response longer than %d bytes", answerMax))
 	case !needBody:
 		if err := accepted(r.Redact(answer)); err != nil {
 			return response, &failure{kind: FailedAnswer, err: err, rejected: true}

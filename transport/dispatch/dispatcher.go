@@ -171,7 +171,7 @@ func New(c Config) (*Dispatcher, error) {
 			return nil, err
 		}
 		if slices.ContainsFunc(d.rules, func(o *sender) bool { return o.rule.Cursor() == s.rule.Cursor() }) {
-			return nil, fmt.Errorf("dispatch: two rules have the cursor %q (app id, slash, rule id)", s.rule.Cursor())
+			return nil, fmt.Errorf("dispatch: two rules have the cursor %q (APP/RULE)", s.rule.Cursor())
 		}
 		s.rule.warnOfSecrets(c.Logger)
 		d.rules = append(d.rules, s)

@@ -244,8 +244,8 @@ func TestAnswersThatAreFailures(t *testing.T) {
 			return nil, io.ErrUnexpectedEOF
 		}, "unexpected EOF"},
 		{"500", Centrifugo, always(500, `{"result":{}}`), "answered 500"},
-		{"error", Centrifugo, always(200, `{"error":{"code":1,"message":"no"}}`), "the answer has an error"},
-		{"error of another type", Centrifugo, always(200, `{"error":"no"}`), "the answer has an error"},
+		{"error", Centrifugo, always(200, `{"error":{"code":1,"message":"no"}}`), "the response contains an error"},
+		{"error of another type", Centrifugo, always(200, `{"error":"no"}`), "the response contains an error"},
 		{"empty", Centrifugo, always(200, ""), "not a JSON object"},
 		{"not JSON", Centrifugo, always(200, "OK"), "not a JSON object"},
 		{"array", Centrifugo, always(200, "[]"), "not a JSON object"},
@@ -256,12 +256,12 @@ func TestAnswersThatAreFailures(t *testing.T) {
 			resp := reply(200, "")
 			resp.Body = cut{bytes.NewBufferString(`{"result":{}}`)}
 			return resp, nil
-		}, "answer cut short: connection reset"},
+		}, "incomplete response: connection reset"},
 		{"body hangs", Centrifugo, func(r *http.Request, _ []received) (*http.Response, error) {
 			resp := reply(200, "")
 			resp.Body = slow{r.Context()}
 			return resp, nil
-		}, "answer cut short: no answer within 3s"},
+		}, "incomplete response: no answer within 3s"},
 	} {
 		t.Run(string(test.format)+" "+test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -32,7 +32,7 @@ func (w *work) tellGap(now time.Time) {
 		return
 	}
 	if g.failures == 0 {
-		w.config.Logger.Warn("events skipped for a target: they expired before it accepted them, or its rule was off",
+		w.config.Logger.Warn("events skipped for a target: they expired before it accepted them, or its rule was disabled",
 			"app", w.rule.App, "rule", w.rule.ID, "from", g.marker.From, "to", g.marker.To)
 	}
 	g.flying = true

@@ -91,7 +91,7 @@ func TestGRPCFailuresAreRetried(t *testing.T) {
 		}, FailedAnswer, `code 1000, "disk full"`},
 		"empty error": {func(s *proxyServer) func(context.Context, []received) (proto.Message, error) {
 			return func(context.Context, []received) (proto.Message, error) { return s.response(`error {}`), nil }
-		}, FailedAnswer, "has an error"},
+		}, FailedAnswer, "contains an error"},
 		"status": {func(*proxyServer) func(context.Context, []received) (proto.Message, error) {
 			return func(context.Context, []received) (proto.Message, error) {
 				return nil, status.Error(codes.PermissionDenied, "who are you")

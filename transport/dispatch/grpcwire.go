@@ -74,7 +74,7 @@ func notifyAccepted(b []byte) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("the answer is not a NotifyChannelStateResponse: %w", err)
+		return fmt.Errorf("the response is not a NotifyChannelStateResponse: %w", err)
 	}
 	return refusal
 }
@@ -95,7 +95,7 @@ func proxyError(b []byte) (refusal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return fmt.Errorf("the answer has an error: code %d, %s", code, excerpt(message)), nil
+	return fmt.Errorf("the response contains an error: code %d, %s", code, excerpt(message)), nil
 }
 
 var errWire = errors.New("malformed protobuf")

@@ -103,7 +103,7 @@ func TestGonePausesTheRule(t *testing.T) {
 		if s := old.Status().Rules[0]; !s.Paused || !strings.Contains(s.LastError, `answered 410 Gone, which pauses the rule: "no such endpoint"`) {
 			t.Errorf("status = %+v", s)
 		}
-		if !strings.Contains(said.String(), "410 Gone: rule paused") || !strings.Contains(said.String(), "from=1") {
+		if !strings.Contains(said.String(), "rule paused because") || !strings.Contains(said.String(), "from=1") {
 			t.Errorf("the log says %s", said)
 		}
 		old.Lead(false)

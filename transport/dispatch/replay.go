@@ -9,9 +9,9 @@ import (
 // Errors of Replay.
 var (
 	// ErrNotLeading says that this node does not send events now.
-	ErrNotLeading = errors.New("this node does not lead")
+	ErrNotLeading = errors.New("this node is not the leader")
 	// ErrNoRule says that there is no such rule. Taps have no cursor in the log to move back.
-	ErrNoRule = errors.New("no such rule about channel.state, channel.lifecycle, channel.members or limits")
+	ErrNoRule = errors.New("no such rule with the source channel.state, channel.lifecycle, channel.members or limits")
 )
 
 // RangeError says that the events that were asked for cannot be sent again.
@@ -21,9 +21,9 @@ type RangeError struct {
 
 func (e *RangeError) Error() string {
 	if e.From < e.First {
-		return fmt.Sprintf("the events from seq %d on are not all retained, the oldest is %d", e.From, e.First)
+		return fmt.Sprintf("cannot replay from seq %d: the oldest retained event is %d", e.From, e.First)
 	}
-	return fmt.Sprintf("the rule has got to seq %d only; there is nothing to send again from %d on", e.Done, e.From)
+	return fmt.Sprintf("the rule has delivered events only up to seq %d, so there is nothing to send again from seq %d", e.Done, e.From)
 }
 
 // Replay has a rule send again all events from seq from on, under the ids they had. Requests in flight are given up, and a rule that

@@ -210,10 +210,10 @@ func (r *Rule) validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if r.ID == "" {
-		bad("it has no id")
+		bad("the rule has no id")
 	}
 	if r.App == "" && r.Deliver == nil {
-		bad("it has no app")
+		bad("the rule has no app")
 	}
 	if !slices.Contains(sources, r.Source) {
 		bad("source %q is unknown (want one of %s)", r.Source, strings.Join(sources, ", "))
@@ -269,7 +269,7 @@ func (r *Rule) validateGRPC(u *url.URL) (errs []error) {
 		bad("gRPC supports only the format %q", Centrifugo)
 	}
 	if len(r.Secrets) > 0 {
-		bad("secrets sign HTTP requests; over gRPC send a header, or use a client certificate")
+		bad("secrets sign HTTP requests only; over gRPC send a header, or use a client certificate")
 	}
 	for name, value := range r.Headers {
 		lower := strings.ToLower(name)

@@ -24,7 +24,7 @@ func TestNewRefusesBadRules(t *testing.T) {
 		{"header name", func(r *Rule) { r.Headers = map[string]string{"a b": "c"} }, `header name "a b"`},
 		{"header value", func(r *Rule) { r.Headers = map[string]string{"a": "b\r\nc"} }, "control characters"},
 		{"header that is ours", func(r *Rule) { r.Headers = map[string]string{"webhook-ID": "x"} }, `header "webhook-ID" is set by the dispatcher itself`},
-		{"short secret", func(r *Rule) { r.Secrets = []string{newSecret, "geheim"} }, "secret 2 stands for a key of 6 bytes"},
+		{"short secret", func(r *Rule) { r.Secrets = []string{newSecret, "geheim"} }, "secret 2 is a key of 6 bytes"},
 	} {
 		r := rule()
 		test.bend(&r)

@@ -96,7 +96,7 @@ func (s *sender) run(ctx context.Context) {
 	defer s.tally.leave()
 	sink, err := openSink(s.config, &s.rule, &s.attempts)
 	if err != nil { // it was opened before
-		s.config.Logger.Error("the target of a rule cannot be used", "app", s.rule.App, "rule", s.rule.ID, "err", err)
+		s.config.Logger.Error("cannot open the target of a rule", "app", s.rule.App, "rule", s.rule.ID, "err", err)
 		return
 	}
 	defer sink.close()
@@ -303,7 +303,7 @@ func (w *work) report(now time.Time, r any) {
 			w.dropped = r.seq
 		}
 		if r.err != nil && w.ctx.Err() == nil {
-			w.config.Logger.Warn("cannot commit a cursor; trying again",
+			w.config.Logger.Warn("cannot commit a cursor; retrying",
 				"cursor", w.rule.Cursor(), "seq", r.seq, "err", r.err)
 		}
 	}
@@ -314,7 +314,7 @@ func (w *work) onRead(now time.Time, r readDone) {
 		w.badRead++
 		w.readAt = now.Add(backoff(w.badRead, w.config.Rand()))
 		if w.ctx.Err() == nil {
-			w.config.Logger.Warn("cannot read events; trying again", "cursor", w.rule.Cursor(), "err", r.err)
+			w.config.Logger.Warn("cannot read events; retrying", "cursor", w.rule.Cursor(), "err", r.err)
 		}
 		return
 	}
@@ -380,7 +380,7 @@ func (w *work) complain(now time.Time, err error) {
 	switch pump := w.pump; {
 	case pump.hold.gone && !w.paused:
 		w.paused = true
-		log.Warn("target answered 410 Gone: rule paused, its events wait in the log; to send them now, run innkeeper rules retry",
+		log.Warn("rule paused because its target answered 410 Gone; its events are retained; to resume now, run innkeeper rules retry",
 			"app", w.rule.App, "rule", w.rule.ID, "from", pump.prefix.cursor()+1, "next_attempt", pump.hold.until)
 	case !limped || advise:
 		log.Warn("target does not accept events; retrying", "app", w.rule.App, "rule", w.rule.ID, "err", err)

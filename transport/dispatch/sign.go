@@ -36,7 +36,7 @@ func ParseSecret(text string) (keys [][]byte, err error) {
 	if prefixed {
 		key, err := base64.RawStdEncoding.Strict().DecodeString(strings.TrimRight(encoded, "="))
 		if err != nil {
-			return nil, errors.New("is not base64 behind " + secretPrefix)
+			return nil, errors.New("is not valid base64 after " + secretPrefix)
 		}
 		return [][]byte{key}, checkKey(key)
 	}
@@ -52,7 +52,7 @@ func ParseSecret(text string) (keys [][]byte, err error) {
 
 func checkKey(key []byte) error {
 	if len(key) < secretBytesMin || len(key) > secretBytesMax {
-		return fmt.Errorf("stands for a key of %d bytes; it must be %d to %d", len(key), secretBytesMin, secretBytesMax)
+		return fmt.Errorf("is a key of %d bytes; it must be %d to %d bytes long", len(key), secretBytesMin, secretBytesMax)
 	}
 	return nil
 }
@@ -61,7 +61,7 @@ func checkKey(key []byte) error {
 func (r *Rule) warnOfSecrets(log *slog.Logger) {
 	for i, text := range r.Secrets {
 		if keys, err := ParseSecret(text); err == nil && len(keys) == 1 && !strings.HasPrefix(text, secretPrefix) {
-			log.Warn("a secret is not base64: libraries of Standard Webhooks cannot verify what it signs; make one with: echo whsec_$(openssl rand -base64 24)",
+			log.Warn("a signing secret is not base64, so Standard Webhooks libraries cannot verify its signatures; generate one with: echo whsec_$(openssl rand -base64 24)",
 				"app", r.App, "rule", r.ID, "secret", i+1)
 		}
 	}

@@ -30,7 +30,7 @@ func (k *tapper) mourn(lost int) {
 	}
 	k.tally.skip(uint64(lost))
 	if !k.crowded.Swap(true) {
-		k.taps.cfg.Logger.Warn("too many channels wait for a target; messages of those that have waited longest are not sent to it",
+		k.taps.cfg.Logger.Warn("too many channels are waiting for a target; dropping the events of the longest-waiting channels",
 			"app", k.rule.App, "rule", k.rule.ID, "channels_max", tapChannelsMax)
 	}
 }

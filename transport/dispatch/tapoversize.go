@@ -93,7 +93,7 @@ func (k *tapper) replaceOversized(items []Item, turn *tapTurn) {
 // noteOversized has the log say that a gap was accepted in the place of an item.
 func (k *tapper) noteOversized(gap *Item) {
 	if gap.Of != "" {
-		k.taps.cfg.Logger.Warn("message skipped for a target that answers 413 to it alone; raise the target's limit on request bodies",
+		k.taps.cfg.Logger.Warn("message skipped because the target rejects it as too large; raise the target's limit on request bodies",
 			"app", k.rule.App, "rule", k.rule.ID, "channel", gap.Channel, "message", gap.Of)
 	}
 }

@@ -476,12 +476,12 @@ func (k *tapper) report(now time.Time, limped, limps bool, failure error) {
 	case failure != nil:
 		k.tally.failed(now, failure)
 		if advise := needsChange(failure) && !k.advised.Swap(true); advise || !limped {
-			log.Warn("target does not accept messages, presence or counts; retrying until they expire", "app", k.rule.App, "rule", k.rule.ID, "err", failure)
+			log.Warn("target does not accept message, presence or occupancy events; retrying until they expire", "app", k.rule.App, "rule", k.rule.ID, "err", failure)
 		}
 	case limped && !limps:
 		k.advised.Store(false)
 		k.crowded.Store(false)
-		log.Info("target accepts messages, presence and counts again", "app", k.rule.App, "rule", k.rule.ID)
+		log.Info("target accepts message, presence and occupancy events again", "app", k.rule.App, "rule", k.rule.ID)
 	}
 	if c := k.taps.cfg.Complain; c != nil && limped != limps {
 		c(k.rule.App, k.rule.ID, failure)

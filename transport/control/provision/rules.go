@@ -200,6 +200,10 @@ func (s *Service) followOn(app string, was, is *auth.Rule) {
 		if was.GapFrom == 0 || cursor > was.After { // if not, it was not even told of the gap before
 			is.GapFrom = cursor + 1
 		}
+		row, _ := s.c.Log.Row(dispatch.ParkedTable, app+"/"+is.ID)
+		if parked := dispatch.OldestParked(row.Value); parked != 0 { // these events are dropped with the cursor
+			is.GapFrom = min(is.GapFrom, parked)
+		}
 	case off && on:
 		is.After = s.c.Log.LastSeq()
 		if is.GapFrom > is.After {
@@ -213,7 +217,7 @@ func followsEvents(r *auth.Rule) bool {
 	var kept struct {
 		Source string `json:"source"`
 	}
-	return !r.Disabled && json.Unmarshal(r.Config, &kept) == nil && !dispatch.IsTap(kept.Source)
+	return !r.Disabled && json.Unmarshal(r.Config, &kept) == nil && !dispatch.OnEveryNode(kept.Source)
 }
 
 func (s *Service) deleteRule(r *control.Request) (any, error) {

@@ -97,7 +97,7 @@ func (s *Set) Reload(apps map[string]auth.App) (err error) {
 // split separates the rules that taps serve from those of the dispatcher.
 func split(rules []dispatch.Rule) (taps, events []dispatch.Rule) {
 	for _, r := range rules {
-		if dispatch.IsTap(r.Source) {
+		if dispatch.OnEveryNode(r.Source) {
 			taps = append(taps, r)
 		} else {
 			events = append(events, r)
