@@ -7,6 +7,7 @@
 //   - package frame: what gateways, owners and replicas say to each other.
 //   - [State] is one channel, pure: [State.Step] takes an input and a [Moment] and returns [Effect] values.
 //   - history (history.go) is what a State keeps of its publishes.
+//   - stream (stream.go) numbers a channel's messages by offset, and keeps them beyond the retention.
 //   - [Barrier] says when a new owner has heard everybody. Pure as well.
 //   - [Host] runs the channels of all partitions of this node: one actor per channel (activation.go), one registry,
 //     barrier and set of sessions per partition (partition.go, session.go).

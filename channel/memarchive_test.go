@@ -20,6 +20,7 @@ type MemoryArchive struct {
 
 	latency    time.Duration
 	unverified atomic.Bool
+	holders    atomic.Pointer[[]Holders] // of the last SetSince
 
 	mu      sync.Mutex
 	disk    memoryRows
@@ -250,6 +251,7 @@ func (m *MemoryArchive) CompleteSince(layout uint64, part uint32) Stamp {
 
 // SetSince implements Archive.
 func (m *MemoryArchive) SetSince(layout uint64, part uint32, since Stamp, from []Holders, done func()) {
+	m.holders.Store(&from)
 	theirs := make([]*memoryRows, len(from))
 	read := func() {
 		for i := range from {

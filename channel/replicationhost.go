@@ -41,7 +41,10 @@ func (r replicationHost) NewHistory(since, floor replication.Offset) replication
 func (r replicationHost) MarkInSync(h replication.History, owner string) {
 	p, history := r.p, h.(*replicaHistory)
 	if archive := p.host.cfg.Archive; archive != nil {
-		archive.SetSince(p.of.began, p.id, history.begun, []Holders{p.of.holders(p.id, []string{owner})}, nil)
+		record, _ := p.host.cfg.Records.Record(p.of.began, p.id)
+		holders := p.of.holders(p.id, []string{owner})
+		holders.Spares = history.spares(&record, owner, p.host.now())
+		archive.SetSince(p.of.began, p.id, history.begun, []Holders{holders}, nil)
 		history.stores = true
 	}
 }

@@ -76,6 +76,8 @@ type Holders struct {
 	Part        uint32
 	First, Last uint64 // hashes of the channels
 	Nodes       []string
+	// Spares have those messages too, except for recent ones that the asking node has itself. It may be one of them.
+	Spares []string `json:",omitempty"`
 }
 
 // Stored is one publish for an Archive.

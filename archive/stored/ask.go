@@ -24,6 +24,7 @@ const (
 	askFenced              // a session and then a request of package remote, refused if that session is over (level 3)
 	askSalvaged            // askArchive, also answered by a damaged store (level 3)
 	askErased              // which deletions are not yet erased from your files? (level 3)
+	askPart                // which messages of a partition do you have, and who has the rest? Then a question; the answer is a part (level 3)
 )
 
 // errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text, which released versions send too.
@@ -70,8 +71,10 @@ func (ps *peerServer) Answer(ctx context.Context, asker string, request []byte) 
 		return ps.eraser.erasureStatus().encode(), nil
 	case request[0] == askFenced && s != nil && len(request) > 8:
 		return ps.serveFenced(s, binary.BigEndian.Uint64(request[1:]), request[9:])
-	case request[0] != askSince && request[0] != askVerified || len(request) != questionBytes:
+	case request[0] != askSince && request[0] != askVerified && request[0] != askPart || len(request) != questionBytes:
 		return nil, errNoStore
+	case s == nil && request[0] == askPart:
+		return nil, nil
 	case s == nil:
 		return answer{}.encode(request[0]), nil
 	}
@@ -79,17 +82,33 @@ func (ps *peerServer) Answer(ctx context.Context, asker string, request []byte) 
 	if err := ps.guard.checkPartition(s, q.place); err != nil {
 		return nil, err
 	}
-	ps.catalog.mu.RLock()
-	a, err := ps.catalog.parts[q.place].upTo(q.until, asker)
-	a.verified, a.session = ps.catalog.verified(q.place), ps.catalog.session
-	ps.catalog.mu.RUnlock()
+	reply, err := ps.describe(request[0], q, asker)
 	if err != nil {
 		return nil, err
 	}
 	if err := s.Sync(ctx); err != nil { // what was sent to the other node as it came is not all that was published before
 		return nil, err
 	}
-	return a.encode(request[0]), nil
+	return reply, nil
+}
+
+// describe answers askSince, askVerified or askPart.
+func (ps *peerServer) describe(kind byte, q question, asker string) ([]byte, error) {
+	ps.catalog.mu.RLock()
+	defer ps.catalog.mu.RUnlock()
+	p := ps.catalog.parts[q.place]
+	if kind == askPart {
+		if p == nil {
+			return nil, nil
+		}
+		return p.encode(), nil
+	}
+	a, err := p.upTo(q.until, asker)
+	if kind == askVerified && errors.Is(err, errFetching) {
+		a, err = answer{older: stillFetching}, nil
+	}
+	a.verified, a.session = ps.catalog.verified(q.place), ps.catalog.session
+	return a.encode(kind), err
 }
 
 // serveFenced answers a node that removes messages which are missing from the answer. The session is a fencing token: it changes when this
@@ -124,15 +143,51 @@ type peerClient struct {
 	outages outages
 }
 
-// ask asks another node what it has.
-func (pc *peerClient) ask(ctx context.Context, node string, q question) (answer, error) {
+// livePoll is how often a request or a transfer checks that its node is still live.
+const livePoll = 100 * time.Millisecond
+
+var errNodeFailed = errors.New("the node has failed")
+
+// request sends a request, and gives up as soon as a live node is declared dead: a node whose disk hangs stays linked but never answers.
+func (pc *peerClient) request(ctx context.Context, node string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	if pc.Cluster.IsLive(node) {
+		var watch func()
+		watch = func() {
+			if !pc.Cluster.IsLive(node) {
+				cancel()
+			} else if ctx.Err() == nil {
+				time.AfterFunc(livePoll, watch)
+			}
+		}
+		defer time.AfterFunc(livePoll, watch).Stop()
+	}
+	return pc.Cluster.Ask(ctx, node, request)
+}
+
+// partOn returns what a live node has of a partition, or nil.
+func (pc *peerClient) partOn(node string, at place) *part {
+	if !pc.Cluster.IsLive(node) || !pc.Cluster.VerifiesMessages(node) {
+		return nil
+	}
+	b, err := pc.request(pc.life, node, question{place: at}.encode(askPart))
+	if err != nil {
+		return nil
+	}
+	return readPart(b)
+}
+
+// ask asks another node what it has. The error is errFetching if that node is still fetching it.
+func (pc *peerClient) ask(ctx context.Context, node string, q question) (answer, error) {
 	kind := byte(askSince)
 	if pc.Cluster.VerifiesMessages(node) {
 		kind = askVerified
 	}
-	b, err := pc.Cluster.Ask(ctx, node, q.encode(kind))
+	b, err := pc.request(ctx, node, q.encode(kind))
+	if kind == askSince && err != nil && strings.Contains(err.Error(), errFetching.Error()) {
+		return answer{}, errFetching // released versions have no typed answer for it
+	}
 	if want := len(answer{}.encode(kind)); err == nil && len(b) != want {
 		err = fmt.Errorf("it answers with %d bytes, want %d", len(b), want)
 	}
@@ -140,6 +195,9 @@ func (pc *peerClient) ask(ctx context.Context, node string, q question) (answer,
 		return answer{}, err
 	}
 	a := answer{since: readSerial(b), older: whose(b[serialBytes])}
+	if a.older == stillFetching {
+		return answer{}, errFetching
+	}
 	if kind == askVerified {
 		a.verified, a.session = b[serialBytes+1] == 1, binary.BigEndian.Uint64(b[serialBytes+2:])
 	}
@@ -158,8 +216,6 @@ func (pc *peerClient) fencedArchiveOf(node string, session uint64) remote.Archiv
 
 func (pc *peerClient) remoteArchive(node string, header []byte) remote.Archive {
 	return remote.Archive{Ask: func(request []byte) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(pc.life, askTimeout)
-		defer cancel()
-		return pc.Cluster.Ask(ctx, node, slices.Concat(header, request))
+		return pc.request(pc.life, node, slices.Concat(header, request))
 	}}
 }

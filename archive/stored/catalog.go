@@ -34,6 +34,33 @@ func (cat *catalog) spans(hash uint64, after archive.Serial) []span {
 	return cat.parts[place{table.Began, ring.Partition(hash, len(table.Slots))}].spans(hash, after)
 }
 
+// locate returns the node from which a source is read, or "" for this disk. Stand-ins are unverified, so reads include them anyway.
+// It returns a channel.UnlocatedError while no node is known, or one that was chosen has failed.
+func (cat *catalog) locate(s *source) (node string, err error) {
+	if s == nil {
+		return "", nil
+	}
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	switch {
+	case !s.isKnown():
+		return "", &channel.UnlocatedError{Nodes: s.Nodes, Known: s.known}
+	case s.copied:
+		return "", nil
+	case slices.ContainsFunc(s.live, func(node string) bool { return !cat.Cluster.IsLive(node) }):
+		return "", &channel.UnlocatedError{Nodes: s.live, Known: s.moved}
+	case s.standIns != nil:
+		return "", nil
+	}
+	return s.node, nil
+}
+
+// hasFailed reports whether a node that was chosen for a source has died since.
+func (cat *catalog) hasFailed(s *source) bool {
+	_, err := cat.locate(s)
+	return err != nil
+}
+
 // Since implements channel.Archive.
 func (cat *catalog) Since(layout uint64, part uint32) channel.Stamp {
 	cat.mu.RLock()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -82,7 +81,9 @@ func (fe *fetcher) fetchAll(s *archive.Store, at place, p *part, from *source) b
 			}
 			began = time.Now() // that node was there until now, at least
 		}
-		fe.catalog.setError(from, err)
+		fe.catalog.mu.Lock()
+		from.err, from.copied = err, err == nil && found && fe.catalog.parts[at] == p
+		fe.catalog.mu.Unlock()
 		if err == nil || fe.life.Err() != nil || !fe.catalog.isCurrent(at, p) {
 			return fe.life.Err() == nil
 		}
@@ -93,8 +94,10 @@ func (fe *fetcher) fetchAll(s *archive.Store, at place, p *part, from *source) b
 		if !errors.Is(err, errFetching) {
 			again = fetchAgain
 		}
-		if !fe.pause(again) {
-			return false
+		for waited := time.Duration(0); waited < again && !(found && fe.catalog.hasFailed(from)); waited += livePoll {
+			if !fe.pause(livePoll) {
+				return false
+			}
 		}
 		again = min(2*again, fetchWaits)
 	}
@@ -139,18 +142,15 @@ func (fe *fetcher) Settle(ctx context.Context, report func(partitions int, why e
 	}
 }
 
-// find looks for a node that has what is lacking. It is false when there is nothing to be had, also because the nodes that do not answer are
+// find looks for nodes that have what is lacking. It is false when there is nothing to be had, also because the nodes that do not answer are
 // given up.
 func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 	q, left := question{place{s.Layout, s.Part}, s.until}, false
 	var removed []string
 	best, bestNode := answer{}, ""
-	// Live nodes come first: one that has left because its disk hangs is still linked, and a request to it would only time out.
-	live := slices.DeleteFunc(slices.Clone(s.Nodes), func(node string) bool { return !fe.Cluster.IsLive(node) })
-	down := slices.DeleteFunc(slices.Clone(s.Nodes), func(node string) bool { return slices.Contains(live, node) })
-	for _, node := range append(live, down...) {
+	try := func(node string) {
 		if !fe.Cluster.KeepsMessages(node) || bestNode != "" && (best.older == withNobody || !fe.Cluster.IsLive(node)) {
-			continue
+			return
 		}
 		a, failure := fe.client.ask(fe.life, node, q)
 		if failure != nil {
@@ -160,20 +160,34 @@ func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 				removed = append(removed, node)
 			}
 			err = errors.Join(err, fmt.Errorf("node %s: %w", node, failure))
-			continue
+			return
 		}
 		// A node whose store was wiped has only recent messages, so prefer one that has all of them.
 		if a.since != (archive.Serial{}) && (bestNode == "" || a.older == withNobody) {
 			best, bestNode = a, node
 		}
 	}
-	if bestNode == "" && s.err != nil { // not at the first attempt: most fetches end quickly
-		best, bestNode = fe.findUpstream(q, err)
+	live := slices.DeleteFunc(slices.Clone(s.Nodes), func(node string) bool { return !fe.Cluster.IsLive(node) })
+	for _, node := range live {
+		try(node)
+	}
+	// A source that is fetching itself gets one more attempt, because most fetches end quickly.
+	waits := s.err == nil && (bestNode != "" || errors.Is(err, errFetching))
+	if (bestNode == "" || best.older == withAnother) && !waits && fe.findStandIns(s) {
+		return true, nil
+	}
+	// Other nodes come last: one that has left because its disk hangs is still linked, and a request to it would only time out.
+	for _, node := range s.Nodes {
+		if !slices.Contains(live, node) {
+			try(node)
+		}
 	}
 	if bestNode != "" {
 		fe.catalog.mu.Lock()
 		defer fe.catalog.mu.Unlock()
-		s.found(bestNode, best)
+		if s.found(bestNode, best); slices.Contains(live, bestNode) {
+			s.live = []string{bestNode}
+		}
 		return true, nil
 	}
 	if left && !giveUp {
@@ -191,35 +205,45 @@ func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 	return false, nil
 }
 
-// findUpstream looks for the node from which a source is still fetching, so that a source that is short of space does not make the partition
-// unavailable. The refusal of the source names that node. It may lack the newest messages, so it counts as unverified: reads then include
-// all members, and a merge follows the fetch.
-func (fe *fetcher) findUpstream(q question, refusal error) (answer, string) {
-	if refusal == nil {
-		return answer{}, ""
-	}
-	for line := range strings.Lines(refusal.Error()) {
-		_, nodes, _ := strings.Cut(strings.TrimSpace(line), errFetching.Error()+" from ")
-		for node := range strings.SplitSeq(nodes, " or ") {
-			if node == fe.Node || !fe.Cluster.IsLive(node) {
-				continue
-			}
-			if a, err := fe.client.ask(fe.life, node, q); err == nil && a.since != (archive.Serial{}) && a.older == withNobody {
-				a.verified = false
-				return a, node
-			}
+// findStandIns looks for live nodes that together have what a source would provide. None of them can prove that a message was never
+// acknowledged, so they count as unverified: reads then include all members, and a merge follows the fetch.
+func (fe *fetcher) findStandIns(s *source) bool {
+	parts := map[visit]*part{}
+	c := coverage{partOf: func(node string, at place) *part {
+		key := visit{node: node, at: at}
+		if _, asked := parts[key]; asked {
+			return parts[key]
 		}
+		if node != fe.Node {
+			parts[key] = fe.client.partOn(node, at)
+			return parts[key]
+		}
+		fe.catalog.mu.RLock()
+		defer fe.catalog.mu.RUnlock()
+		return fe.catalog.parts[at]
+	}}
+	nodes, since, local := c.ofSource(s)
+	if since == (archive.Serial{}) {
+		return false
 	}
-	return answer{}, ""
+	a := answer{since: since}
+	if local {
+		a.older = withAsker
+	}
+	slices.Sort(nodes)
+	nodes = slices.DeleteFunc(slices.Compact(nodes), func(node string) bool { return node == fe.Node })
+	fe.catalog.mu.Lock()
+	defer fe.catalog.mu.Unlock()
+	s.found(fe.Node, a)
+	s.standIns, s.live = append([]string{}, nodes...), nodes
+	return true
 }
 
 func (fe *fetcher) fetchFrom(s *archive.Store, at place, p *part, from *source) error {
-	select {
-	case fe.slots <- struct{}{}:
-		defer func() { <-fe.slots }()
-	case <-fe.life.Done():
-		return fe.life.Err()
+	if err := fe.takeSlot(from); err != nil {
+		return err
 	}
+	defer func() { <-fe.slots }()
 	if !fe.catalog.isCurrent(at, p) {
 		return nil
 	}
@@ -227,14 +251,45 @@ func (fe *fetcher) fetchFrom(s *archive.Store, at place, p *part, from *source) 
 		return err
 	}
 	plan := fe.plan(s, at, p, from)
+	fetch := func(a remote.Archive) error {
+		return remote.Fetch(fe.life, s, remote.Archive{Ask: func(request []byte) ([]byte, error) {
+			if fe.catalog.hasFailed(from) {
+				return nil, errNodeFailed
+			}
+			return a.Ask(request)
+		}}, plan)
+	}
 	if from.verified {
 		plan.Whole = from.since
-		return remote.Fetch(fe.life, s, fe.client.fencedArchiveOf(from.node, from.session), plan)
+		return fetch(fe.client.fencedArchiveOf(from.node, from.session))
 	}
 	plan.Disputed = func(c archive.Channel, keep archive.Keep, kept []archive.Serial) error {
 		return fe.dedup.removeRetried(s, c, keep, kept)
 	}
-	return remote.Fetch(fe.life, s, fe.client.archiveOf(from.node), plan)
+	if from.standIns == nil {
+		return fetch(fe.client.archiveOf(from.node))
+	}
+	plan.Merge, plan.Entry = true, fe.dedup.newImporter(s).entry
+	for _, node := range from.standIns {
+		if err := fetch(fe.client.archiveOf(node)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeSlot waits for the turn of a transfer, unless its source fails meanwhile.
+func (fe *fetcher) takeSlot(from *source) error {
+	for !fe.catalog.hasFailed(from) {
+		select {
+		case fe.slots <- struct{}{}:
+			return nil
+		case <-time.After(livePoll):
+		case <-fe.life.Done():
+			return fe.life.Err()
+		}
+	}
+	return errNodeFailed
 }
 
 // plan describes a transfer from a source that removes nothing from this disk.
@@ -270,7 +325,7 @@ func (fe *fetcher) awaitRoom(s *archive.Store, at place, p *part, from *source) 
 			fe.catalog.setError(from, short)
 			fe.Logger.Warn("the disk has little room: messages of a partition are fetched from other nodes when a seventh of it is free, or 14 GB", "partition", at.part, "err", short)
 		}
-		if !fe.pause(roomEvery) || !fe.catalog.isCurrent(at, p) {
+		if !fe.pause(roomEvery) || !fe.catalog.isCurrent(at, p) || from.isKnown() && fe.catalog.hasFailed(from) {
 			return short
 		}
 	}

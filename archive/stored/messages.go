@@ -6,6 +6,7 @@
 //   - channel.go: what channels write.
 //   - part.go: what a disk has of a partition, and which nodes have the rest. Pure.
 //   - ask.go, fetch.go: what nodes ask one another, and how a disk gets what it lacks.
+//   - coverage.go: which nodes can stand in for one that is down. Pure.
 //   - verify.go, union.go, retries.go: how a disk that may be stale is verified, and read in the meantime.
 //   - room.go, bounds.go: when no more can be kept, and how changed limits are applied.
 //   - damage.go, repair.go: which reads a damaged store may answer, and how it is repaired from other nodes.

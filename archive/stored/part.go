@@ -33,11 +33,16 @@ type part struct {
 type source struct {
 	channel.Holders
 	until archive.Serial
+	local archive.Serial // if not zero, this disk is a spare: it has the messages after this serial, and earlier sources have the rest
 	answer
-	node  string        // which answered
-	none  bool          // they have nothing on disk
-	known chan struct{} // closed when node or none is set
-	err   error         // why it cannot be fetched from at the moment
+	node     string        // which answered
+	standIns []string      // if not nil, these nodes together replace node; see coverage
+	live     []string      // those of them all that were live when they were chosen
+	none     bool          // they have nothing on disk
+	copied   bool          // everything has been fetched
+	known    chan struct{} // closed when node, standIns or none is set
+	moved    chan struct{} // closed and replaced whenever one of them is set
+	err      error         // why it cannot be fetched from at the moment
 }
 
 // answer is what a node has of a partition, up to when it was asked for.
@@ -53,20 +58,23 @@ type answer struct {
 type whose byte
 
 const (
-	withNobody  whose = iota // there are none
-	withAsker                // the node that asks, or one that it has asked before
-	withAnother              // the node that is asked is about to fetch them
+	withNobody    whose = iota // there are none
+	withAsker                  // the node that asks, or one that it has asked before
+	withAnother                // the node that is asked is about to fetch them
+	stillFetching              // it is also still fetching the messages that are asked for; only in the answer to askVerified
 )
 
 var errFetching = errors.New("they are still being fetched")
 
 func newSource(h channel.Holders, until archive.Serial) *source {
-	return &source{Holders: h, until: until, known: make(chan struct{})}
+	return &source{Holders: h, until: until, known: make(chan struct{}), moved: make(chan struct{})}
 }
 
 // found notes which node has what; "" is none. catalog.mu is held.
 func (s *source) found(node string, a answer) {
-	s.node, s.answer, s.none = node, a, node == ""
+	s.node, s.answer, s.none, s.standIns, s.live = node, a, node == "", nil, nil
+	close(s.moved)
+	s.moved = make(chan struct{})
 	if !s.isKnown() {
 		close(s.known)
 	}
@@ -81,19 +89,16 @@ func (s *source) isKnown() bool {
 	}
 }
 
-// located returns an error while it is not known which node has the messages.
-func (s *source) located() error {
-	if s.isKnown() {
-		return nil
-	}
-	return &channel.UnlocatedError{Nodes: s.Nodes, Known: s.known}
-}
-
 // next is what this disk has when it gets everything from now on. p is what it had, nil for nothing; from are those who have what was before.
-func (p *part) next(now archive.Serial, from []channel.Holders) *part {
+func (p *part) next(self string, now archive.Serial, from []channel.Holders) *part {
 	n := &part{since: now}
 	for _, h := range from {
-		n.lacks = append(n.lacks, newSource(h, now))
+		s := newSource(h, now)
+		if p != nil && slices.Contains(h.Spares, self) {
+			s.local = p.since
+		}
+		s.Spares = slices.DeleteFunc(slices.Clone(h.Spares), func(node string) bool { return node == self })
+		n.lacks = append(n.lacks, s)
 	}
 	if p == nil {
 		return n
@@ -102,10 +107,18 @@ func (p *part) next(now archive.Serial, from []channel.Holders) *part {
 	if len(from) == 0 {
 		return n
 	}
-	for i, s := range p.lacks { // of the same nodes the oldest is enough beside the new one
-		if !slices.ContainsFunc(p.lacks[i+1:], func(o *source) bool { return slices.Equal(o.Nodes, s.Nodes) && o.First == s.First }) {
-			n.lacks = append(n.lacks, newSource(s.Holders, s.until))
+	var merged []*source // of the same nodes the oldest is enough beside the new one
+	for i, s := range p.lacks {
+		same := func(o *source) bool { return slices.Equal(o.Nodes, s.Nodes) && o.First == s.First }
+		if slices.ContainsFunc(p.lacks[i+1:], same) {
+			merged = append(merged, s)
+			continue
 		}
+		kept := newSource(s.Holders, s.until)
+		if kept.local = s.local; slices.ContainsFunc(merged, func(o *source) bool { return same(o) && o.local == (archive.Serial{}) }) {
+			kept.local, kept.Spares = archive.Serial{}, nil // its spares do not cover the later source that it replaces
+		}
+		n.lacks = append(n.lacks, kept)
 	}
 	return n
 }
@@ -232,7 +245,8 @@ func readSerial(b []byte) archive.Serial {
 type saved struct {
 	channel.Holders
 	Until, Since []byte
-	Older        whose `json:",omitempty"`
+	Older        whose  `json:",omitempty"`
+	Local        []byte `json:",omitempty"`
 }
 
 func (p *part) encode() []byte {
@@ -242,7 +256,10 @@ func (p *part) encode() []byte {
 	}
 	list := make([]saved, len(p.lacks))
 	for i, s := range p.lacks {
-		list[i] = saved{s.Holders, appendSerial(nil, s.until), appendSerial(nil, s.since), s.older}
+		list[i] = saved{s.Holders, appendSerial(nil, s.until), appendSerial(nil, s.since), s.older, nil}
+		if s.local != (archive.Serial{}) {
+			list[i].Local = appendSerial(nil, s.local)
+		}
 	}
 	text, err := json.Marshal(list)
 	if err != nil {
@@ -270,6 +287,9 @@ func readPart(b []byte) *part {
 		}
 		one := newSource(s.Holders, readSerial(s.Until))
 		one.answer = answer{since: readSerial(s.Since), older: s.Older}
+		if len(s.Local) == serialBytes {
+			one.local = readSerial(s.Local)
+		}
 		p.lacks = append(p.lacks, one)
 	}
 	return p

@@ -117,7 +117,7 @@ func TestWhatAnotherNodeIsTold(t *testing.T) {
 
 // A partition that changes hands before anything was fetched remembers whom to ask, once each.
 func TestSourcesAreRemembered(t *testing.T) {
-	p := (*part)(nil).next(at(10), []channel.Holders{everything("a")}).next(at(20), []channel.Holders{everything("b")}).next(at(30), []channel.Holders{everything("a")})
+	p := (*part)(nil).next("self", at(10), []channel.Holders{everything("a")}).next("self", at(20), []channel.Holders{everything("b")}).next("self", at(30), []channel.Holders{everything("a")})
 	var got []string
 	for _, s := range p.lacks {
 		got = append(got, fmt.Sprint(s.Nodes, " ", s.until.Ms))
@@ -125,7 +125,7 @@ func TestSourcesAreRemembered(t *testing.T) {
 	if want := "[a] 30 [b] 20 [a] 10"; strings.Join(got, " ") != want || p.since != at(30) || p.had != at(20) {
 		t.Errorf("%v, since %v, had %v; want %s", got, p.since, p.had, want)
 	}
-	if p = p.next(at(40), nil); p.lacks != nil {
+	if p = p.next("self", at(40), nil); p.lacks != nil {
 		t.Errorf("a node that has everything lacks %v", p.lacks)
 	}
 }

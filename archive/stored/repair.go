@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -120,7 +119,7 @@ func (rp *repairer) askCopy(node string, at place, silent map[string]bool) copyS
 	switch {
 	case err == nil && a.since != (archive.Serial{}) && a.older == withNobody:
 		return state
-	case err == nil || strings.Contains(err.Error(), errFetching.Error()):
+	case err == nil || errors.Is(err, errFetching):
 		return copyPartial
 	}
 	silent[node] = !isDamaged(err)

@@ -211,19 +211,18 @@ func (rd *reader) readSpans(c frame.Position, r channel.StoredRange, yield func(
 		if !ok {
 			continue
 		}
-		if span.source != nil {
-			if err := span.source.located(); err != nil {
-				return err
-			}
+		node, err := rd.catalog.locate(span.source)
+		if err != nil {
+			return err
 		}
-		more, redact := true, rd.eraser.erasure.redactor(channelOf(c), span.source != nil)
-		err := rd.at(s, span.source).Read(channelOf(c), part, func(at archive.Serial, data []byte) bool {
+		more, redact := true, rd.eraser.erasure.redactor(channelOf(c), node != "")
+		err = rd.at(s, node).Read(channelOf(c), part, func(at archive.Serial, data []byte) bool {
 			if data = redact(data); data != nil {
 				more = yield(stampOf(at), data)
 			}
 			return more
 		})
-		if span.source == nil {
+		if node == "" {
 			rd.check(err)
 		}
 		if err != nil || !more {
@@ -250,13 +249,14 @@ func (rd *reader) readChanges(c frame.Position, from, to channel.Stamp, yield fu
 		})
 	}
 	for _, span := range rd.catalog.spans(c.Hash, serialOf(from)) {
-		if span.source == nil {
-			continue
-		}
-		if err := span.source.located(); err != nil {
+		node, err := rd.catalog.locate(span.source)
+		if err != nil {
 			return err
 		}
-		if err := read(rd.at(s, span.source), false); err != nil || !more {
+		if node == "" {
+			continue
+		}
+		if err := read(rd.at(s, node), false); err != nil || !more {
 			return err
 		}
 	}
@@ -265,12 +265,10 @@ func (rd *reader) readChanges(c frame.Position, from, to channel.Stamp, yield fu
 	return err
 }
 
-// at is where a span is read.
-func (rd *reader) at(here *archive.Store, s *source) remote.Source {
-	if s == nil {
+// at returns the archive of a node, or this one if node is "".
+func (rd *reader) at(here *archive.Store, node string) remote.Source {
+	if node == "" {
 		return here
 	}
-	rd.catalog.mu.RLock()
-	defer rd.catalog.mu.RUnlock()
-	return rd.client.archiveOf(s.node)
+	return rd.client.archiveOf(node)
 }

@@ -243,7 +243,7 @@ func (vf *verifier) SetSince(layout uint64, number uint32, since channel.Stamp, 
 		from = nil // no node keeps anything yet
 	}
 	removed, wasRemoved := vf.catalog.removed[at] // a surplus copy may have been removed while the replica was being sent
-	p := vf.catalog.parts[at].next(later(serialOf(since), removed), from)
+	p := vf.catalog.parts[at].next(vf.Node, later(serialOf(since), removed), from)
 	delete(vf.catalog.removed, at)
 	v := &verification{merging: len(p.lacks) == 0}
 	vf.catalog.parts[at], vf.catalog.verifications[at] = p, v

@@ -37,6 +37,7 @@ type world struct {
 	began int64        // Unix time in ms
 	most  atomic.Int64 // bytes of an app
 	waits atomic.Int64 // for nodes that are down, in ns
+	hung  sync.Map     // nodes that do not answer
 
 	mu      sync.Mutex
 	runs    map[string]*Messages
@@ -86,6 +87,9 @@ func (p peers) IsLive(node string) bool {
 }
 
 func (p peers) Ask(ctx context.Context, node string, request []byte) ([]byte, error) {
+	if err := p.awaitHung(ctx, node); err != nil {
+		return nil, err
+	}
 	p.mu.Lock()
 	other := p.runs[node]
 	if p.gone[node] {

@@ -18,6 +18,32 @@ type Record struct {
 	// Epoch is that of the last ownership term which showed or acknowledged anything, or was about to. 0: there was none.
 	Epoch  uint64
 	InSync []Replica // have every message acknowledged until then
+
+	// While the owner is the only in-sync replica, Former names the nodes that left last. Their disks have what was acknowledged before
+	// FormerUntil. Releases below level 3 ignore both fields and do not write them.
+	Former      []string
+	FormerUntil Offset
+}
+
+// Nodes lists the nodes of the in-sync replicas.
+func (r *Record) Nodes() (nodes []string) {
+	for _, x := range r.InSync {
+		nodes = append(nodes, x.Node)
+	}
+	return nodes
+}
+
+// successor returns the record that replaces r with another in-sync replica set.
+func (r *Record) successor(epoch uint64, inSync []Replica, now Offset) Record {
+	next := Record{Epoch: epoch, InSync: inSync}
+	if len(inSync) != 1 {
+		return next
+	}
+	next.Former, next.FormerUntil = slices.DeleteFunc(r.Nodes(), func(node string) bool { return node == inSync[0].Node }), now
+	if len(next.Former) == 0 {
+		next.Former, next.FormerUntil = r.Former, r.FormerUntil
+	}
+	return next
 }
 
 // Find returns the in-sync replica on one boot of a node.
@@ -52,6 +78,12 @@ func (r *Record) Append(dst []byte) []byte {
 		b = binary.AppendUvarint(b, x.Stream)
 		dst = appendText(dst, string(b))
 	}
+	if len(r.Former) > 0 {
+		dst = binary.AppendUvarint(appendText(dst, r.FormerUntil), uint64(len(r.Former)))
+		for _, node := range r.Former {
+			dst = appendText(dst, node)
+		}
+	}
 	return dst
 }
 
@@ -70,6 +102,13 @@ func DecodeRecord(b []byte) (r Record, ok bool) {
 	}
 	if d.failed {
 		return Record{}, false
+	}
+	until, former := d.text(), []string(nil)
+	for n := d.uvarint(); n > 0 && !d.failed; n-- {
+		former = append(former, d.text())
+	}
+	if !d.failed && len(former) > 0 {
+		r.Former, r.FormerUntil = former, until
 	}
 	return r, true
 }

@@ -111,7 +111,8 @@ func (s *Sender) apply() {
 		s.open(peer)
 	}
 	if plan.Propose != nil {
-		s.env.Records.Commit(s.env.layout.Began, s.env.id, Record{Epoch: s.epoch, InSync: plan.Propose}, func(inForce bool) {
+		previous, _ := s.env.Records.Record(s.env.layout.Began, s.env.id)
+		s.env.Records.Commit(s.env.layout.Began, s.env.id, previous.successor(s.epoch, plan.Propose, s.env.host.Floor()), func(inForce bool) {
 			if inForce {
 				s.env.host.Locked(s.committed)
 			}

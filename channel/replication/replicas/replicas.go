@@ -123,6 +123,7 @@ func Restored(node string, row []byte) []byte {
 		return nil
 	}
 	r.InSync = []replication.Replica{{GatewayID: frame.GatewayID{Node: node, Boot: "restored"}}} // a boot that is over
+	r.Former = nil
 	return r.Append(nil)
 }
 

@@ -31,7 +31,7 @@ const quickFaults = "^hang-leader$"
 func injecting(name string, faults ...fault) faultScenario {
 	return faultScenario{name, faults[0].kind.needsVolume(), faults[0].release, func(ctx context.Context, in *injector) error {
 		for _, f := range faults {
-			if err := in.prepare(ctx, f.kind); err != nil {
+			if err := in.prepare(ctx); err != nil {
 				return err
 			}
 			leader, err := in.striker.ps.leading()
@@ -91,7 +91,7 @@ func faultScenarios() []faultScenario {
 // coversAllFiles fails if a data directory has a kind of file that the damage scenarios do not know.
 func coversAllFiles(ctx context.Context, in *injector) error {
 	p := in.striker.ps.procs[0]
-	if err := errors.Join(in.prepare(ctx, ""), in.stop(ctx, p)); err != nil {
+	if err := errors.Join(in.prepare(ctx), in.stop(ctx, p)); err != nil {
 		return err
 	}
 	names, err := damage.Unknown(p.dataDir())

@@ -18,7 +18,7 @@ import (
 const (
 	// slowWrite is how long a slow disk stays frozen between two moments in which writes pass.
 	slowWrite = 700 * time.Millisecond
-	// replicateWait lets new replicas fetch older messages, so that a disk is not lost while it has the only copy.
+	// replicateWait lets partitions regain their in-sync replicas after nodes have started.
 	replicateWait = 3 * time.Second
 )
 
@@ -40,17 +40,13 @@ func (p *proc) setSkew(d time.Duration) error {
 }
 
 // prepare corrects all clocks and waits until the cluster is healthy.
-func (in *injector) prepare(ctx context.Context, next kind) error {
+func (in *injector) prepare(ctx context.Context) error {
 	for _, p := range in.striker.ps.procs {
 		if err := p.setSkew(0); err != nil {
 			return err
 		}
 	}
-	err := in.load.awaitHealthy(ctx)
-	if next.destroysData() {
-		pass(ctx, replicateWait)
-	}
-	return err
+	return in.load.awaitHealthy(ctx)
 }
 
 // inject applies the fault to the blow's node and returns when that node is ready again.
@@ -211,7 +207,7 @@ func (in *injector) ensureFile(ctx context.Context, b *blow, p *proc) error {
 	if b.file.AfterStop || b.file.Newest(p.dataDir()) != "" {
 		return nil
 	}
-	return errors.Join(in.killAndRestart([]*proc{p}, nil), in.striker.serving(ctx, p), in.prepare(ctx, b.kind))
+	return errors.Join(in.killAndRestart([]*proc{p}, nil), in.striker.serving(ctx, p), in.prepare(ctx))
 }
 
 // corrupt flips bits in one file or truncates it.

@@ -72,7 +72,7 @@ func (s *striker) run(ctx context.Context, faults []fault) {
 		}
 		if f.kind.isNodeFault() {
 			under.Wait()
-			if err := s.injector.prepare(ctx, f.kind); err != nil && ctx.Err() == nil {
+			if err := s.injector.prepare(ctx); err != nil && ctx.Err() == nil {
 				s.broke("before %s: %v", f.title(), err)
 			}
 		}

@@ -178,6 +178,16 @@ var mutants = []bug{
 		run: "TestContinuity", want: "G7",
 	},
 	{
+		name: "a new owner assigns the last offset again",
+		file: "channel/term.go",
+		old:  `	a.state.stream().distrustBefore(a.tenure.since)`,
+		new: `	if st := a.state.stream(); st.trusted() && st.tip.d.Offset > 0 {
+		st.tip.d = withRetained(st.tip.d, 0)
+		st.tip.d.Mark.Top--
+	}`,
+		run: "TestOffsetsSurviveFailoversAndMoves", in: "./channel", want: `stream_world_test\.go:\d+`,
+	},
+	{
 		name: "a connection takes no turns with an owner that knows nothing",
 		file: "channel/turns.go",
 		old:  `return last != nil && p.MsgSerial < *last`,

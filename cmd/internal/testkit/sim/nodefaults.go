@@ -44,7 +44,7 @@ const (
 	recoverWait = 90 * time.Second
 	// restartDelay is how long the supervisor waits before it restarts a process that has exited.
 	restartDelay = 2 * time.Second
-	// replicateWait lets new replicas fetch older messages, so that a disk is not lost while it has the only copy.
+	// replicateWait lets partitions regain their in-sync replicas after nodes have started.
 	replicateWait = 5 * time.Second
 )
 
@@ -53,9 +53,6 @@ func (s *Sim) injectNodeFault(f Fault) {
 	s.resetClocks()
 	if !s.awaitHealthy() {
 		return
-	}
-	if f.Name.destroysData() {
-		time.Sleep(replicateWait)
 	}
 	n := s.Nodes()[f.Node]
 	if f.Leader {

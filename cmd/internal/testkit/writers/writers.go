@@ -144,19 +144,18 @@ func (g *Group) Accepting(since time.Time) bool {
 	return len(accepted) == len(g.channels)
 }
 
-// Replicated returns nil if the node at an admin address has finished copying stored messages from and to other nodes. Until
-// then the cluster is still recovering from its previous fault.
+// Replicated returns nil if the node at an admin address has a full in-sync replica set for each of its partitions. New replicas may
+// still be fetching older messages.
 func (g *Group) Replicated(ctx context.Context, adminAddr string) error {
 	var state struct {
-		Lacking int `json:"partitions_lacking"`
 		Copying int `json:"partitions_copying"`
 	}
 	operator := client.Endpoint{HTTP: g.cfg.Endpoint.HTTP}
 	if _, err := operator.Call(ctx, "GET", adminAddr, "/messages", &state); err != nil {
 		return err
 	}
-	if state.Lacking+state.Copying > 0 {
-		return fmt.Errorf("%s is still fetching %d partitions and replicating %d", adminAddr, state.Lacking, state.Copying)
+	if state.Copying > 0 {
+		return fmt.Errorf("%s is still replicating %d partitions", adminAddr, state.Copying)
 	}
 	return nil
 }
