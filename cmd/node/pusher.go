@@ -27,12 +27,12 @@ func (b *boot) pusherRules() []dispatch.Rule {
 }
 
 // withPusher serves Pusher's clients and backends, and passes all other requests on.
-func (b *boot) withPusher(next http.Handler) http.Handler {
+func (b *boot) withPusher(count func(app string, failed, limited bool), next http.Handler) http.Handler {
 	dialect := &pusher.Dialect{
 		Apps: &b.dialects.pusher, Gateway: b.gateway, Logger: b.log,
 		MaxUsers: func(app, channel string) int { return (*b.settings.Load())(app, channel).MembersMax },
 	}
-	api, guard := &httpapi.Handler{Apps: &b.dialects.pusher, Gateway: b.gateway, Standing: b.standing}, b.node.opts.Resources
+	api, guard := &httpapi.Handler{Apps: &b.dialects.pusher, Gateway: b.gateway, Standing: b.standing, Count: count}, b.node.opts.Resources
 	connect := b.perAddress.Clients(guard.Clients(b.gateway.WebSocketHandler(dialect), httpapi.Fail), httpapi.Fail)
 	request := b.perAddress.Clients(guard.Bodies(api, httpapi.Fail), httpapi.Fail)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

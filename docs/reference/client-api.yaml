@@ -3,7 +3,8 @@ info:
   title: Innkeeper client API
   version: '1'
   description: The REST API on node.listen. Bodies can also be MessagePack. Paginated responses have a Link header unless they contain a cursor.
-    The WebSocket protocol at / and the sandbox routes of auth.apps_api are not described here.
+    The WebSocket protocol at / and the sandbox routes of auth.apps_api are not described here. Neither is Pusher's API below
+    /apps/{app_id}/, which pusher-compatibility.md covers.
 servers:
 - url: http://127.0.0.1:8080
 security:

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"
@@ -105,7 +106,7 @@ func (encoder) AppendResults(dst []byte, run []gateway.Result) []byte {
 			continue
 		}
 		code := wire.NoCode
-		if r.Err.StatusCode == http.StatusTooManyRequests {
+		if r.Err.StatusCode == http.StatusTooManyRequests || r.Err.Code == errcode.MonthlyQuota {
 			code = wire.CodeClientEventRate
 		}
 		dst = wire.AppendError(dst, code, "client event rejected: "+r.Err.Message)

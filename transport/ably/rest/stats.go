@@ -74,24 +74,32 @@ func (c *call) served(err *errcode.Error) {
 	if c.app == "" {
 		return
 	}
-	v, ok := c.byApp.Load(c.app)
-	if !ok {
-		v, _ = c.byApp.LoadOrStore(c.app, new(requestCounters))
-	}
-	n := v.(*requestCounters)
-	kind, end := 0, 0
-	if c.forToken {
-		kind = 1
-	}
-	if c.over {
-		end = 2
-	} else if err != nil {
-		end = 1
-	}
-	n[kind][end].Add(1)
+	c.count(c.app, c.forToken, err != nil, c.over)
 	if c.cfg.Observe != nil {
 		c.cfg.Observe(c.r, c.app, err)
 	}
+}
+
+// CountRequest adds a request to the HTTP API of another dialect to the app's statistics. limited means that apiRequestRate refused it.
+func (h *Handler) CountRequest(app string, failed, limited bool) {
+	h.count(app, false, failed, limited)
+}
+
+func (h *Handler) count(app string, forToken, failed, limited bool) {
+	v, ok := h.byApp.Load(app)
+	if !ok {
+		v, _ = h.byApp.LoadOrStore(app, new(requestCounters))
+	}
+	kind, end := 0, 0
+	if forToken {
+		kind = 1
+	}
+	if limited {
+		end = 2
+	} else if failed {
+		end = 1
+	}
+	v.(*requestCounters)[kind][end].Add(1)
 }
 
 // stats serves GET /stats: what the app had open and did, per minute or a longer unit.

@@ -30,6 +30,8 @@ type Handler struct {
 	Apps     *pusher.Apps
 	Gateway  *gateway.Gateway
 	Standing func() standing.Standing
+	// Count meters an authenticated request. limited means that the app's request rate refused it.
+	Count func(app string, failed, limited bool)
 }
 
 // request is an authenticated request.
@@ -68,15 +70,22 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, err
 	}
 	if refusal := h.Gateway.Config().Gates.Of(req.app.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
+		h.Count(req.app.ID, true, true)
 		return nil, refusal.Info()
 	}
-	if req.body, err = readBody(w, r); err != nil {
+	answer, err := req.run(w, route.endpoint)
+	h.Count(req.app.ID, err != nil, false)
+	return answer, err
+}
+
+func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error) {
+	if r.body, err = readBody(w, r.Request); err != nil {
 		return nil, err
 	}
-	if err := req.query.VerifyBody(req.body); err != nil {
+	if err := r.query.VerifyBody(r.body); err != nil {
 		return nil, failure(http.StatusUnauthorized, "%v", err)
 	}
-	return route.endpoint.serve(req)
+	return e.serve(r)
 }
 
 func (h *Handler) authenticate(method string, route route, q signature.Query) (*pusher.App, error) {
@@ -125,7 +134,7 @@ func Fail(w http.ResponseWriter, _ *http.Request, err *errcode.Error) {
 	switch err.Code {
 	case errcode.TooLarge:
 		status = http.StatusRequestEntityTooLarge
-	case errcode.ChannelLimit:
+	case errcode.ChannelLimit, errcode.MonthlyQuota:
 		status = http.StatusForbidden
 	case errcode.Timeout, errcode.Busy:
 		status = http.StatusServiceUnavailable

@@ -16,6 +16,7 @@ func TestPusherAPI(t *testing.T) {
 		pusherCheck{"invalid requests", pusherInvalidRequests},
 		pusherCheck{"authentication", pusherAuthentication},
 		pusherCheck{"PHP, Go and Python", pusherLibraries},
+		pusherCheck{"usage and quotas", pusherUsage},
 		pusherCheck{"settings and limits at run time", pusherAtRunTime},
 	)
 }
@@ -116,22 +117,47 @@ func pusherLibraries(e pusherEnv) {
 	e.answered(200, want)(e.get("/channels", map[string]string{"filter_by_prefix": "lib", "body_md5": "d41d8cd98f00b204e9800998ecf8427e"}))
 }
 
-func pusherAtRunTime(e pusherEnv) {
-	control := func(method, path, body string, wantStatus int) string {
-		admin := e.backend(0)
-		admin.URL = "http://" + e.nodes[0].ip + ":" + number(adminPort)
-		status, answer, err := admin.Request(e.t.Context(), method, "/v1"+path, body)
-		if err != nil || status != wantStatus {
-			e.fatalf("%s %s: %d %s, %v", method, path, status, answer, err)
-		}
-		return answer
+func pusherUsage(e pusherEnv) {
+	e.control("POST", "/accounts/default/apps", `{"id":"metered"}`, 201)
+	e.control("PUT", "/apps/metered/dialects/pusher", `{"app_id":"1","key":"metered","secret":"secret","client_events":true}`, 200)
+	e.control("PATCH", "/apps/metered/limits", `{"monthlyMessages":{"hard":4}}`, 200)
+	app := e.backend(1)
+	app.ID, app.Key = "1", "metered"
+	p := e.joinApp(app).subscribe("private-a")
+	for range 2 { // each is published and delivered
+		e.must(app.Trigger(e.t.Context(), "private-a", "e", "x"))
+		p.expect("e", "private-a")
 	}
+	e.sleep(90)
+	var stats []struct{ Entries map[string]float64 }
+	body := e.control("GET", "/apps/metered/stats?unit=hour", "", 200)
+	e.must(json.Unmarshal([]byte(body), &stats))
+	for entry, want := range map[string]float64{"connections.all.peak": 1, "messages.all.all.count": 4, "apiRequests.all.succeeded": 2} {
+		e.ok(entry+" in "+body, len(stats) == 1 && stats[0].Entries[entry] == want)
+	}
+	e.answered(403, "monthlyMessages")(app.Call(e.t.Context(), "POST", "/events", nil, `{"name":"e","channel":"private-a","data":"x"}`))
+	p.send("client-x", "private-a", "x")
+	p.expectError(4301, "monthlyMessages")
+}
+
+// control calls the control API.
+func (e pusherEnv) control(method, path, body string, wantStatus int) string {
+	admin := e.backend(0)
+	admin.URL = "http://" + e.nodes[0].ip + ":" + number(adminPort)
+	status, answer, err := admin.Request(e.t.Context(), method, "/v1"+path, body)
+	if err != nil || status != wantStatus {
+		e.fatalf("%s %s: %d %s, %v", method, path, status, answer, err)
+	}
+	return answer
+}
+
+func pusherAtRunTime(e pusherEnv) {
 	const settings = "/apps/shop/dialects/pusher"
-	control("POST", "/accounts/default/apps", `{"id":"shop"}`, 201)
-	e.ok("a key in use is refused", strings.Contains(control("PUT", settings, `{"app_id":"1","key":"key","secret":"secret"}`, 400), "keys must differ"))
-	control("POST", "/apps/shop/namespaces", `{"id":"public"}`, 201)
-	e.ok("existing channels are not exposed", strings.Contains(control("PUT", settings, `{"app_id":"1","key":"shop","secret":"secret"}`, 400), "public_channels"))
-	shown := control("PUT", settings, `{"app_id":"1","key":"shop","secret":"secret","public_channels":true,"client_events":true,
+	e.control("POST", "/accounts/default/apps", `{"id":"shop"}`, 201)
+	e.ok("a key in use is refused", strings.Contains(e.control("PUT", settings, `{"app_id":"1","key":"key","secret":"secret"}`, 400), "keys must differ"))
+	e.control("POST", "/apps/shop/namespaces", `{"id":"public"}`, 201)
+	e.ok("existing channels are not exposed", strings.Contains(e.control("PUT", settings, `{"app_id":"1","key":"shop","secret":"secret"}`, 400), "public_channels"))
+	shown := e.control("PUT", settings, `{"app_id":"1","key":"shop","secret":"secret","public_channels":true,"client_events":true,
 		"webhooks":[{"url":"http://`+pusherHookAddr+`/shop"}]}`, 200)
 	e.ok("the secret is hidden", !strings.Contains(shown, "secret"))
 
@@ -142,7 +168,7 @@ func pusherAtRunTime(e pusherEnv) {
 	e.hookedInOrder("presence-shop", "member", "member_added ann")
 	e.hookedInOrder("presence-shop", "channel", "channel_occupied")
 
-	control("PATCH", "/apps/shop/limits", `{"connections":{"hard":1},"connectionInRate":{"hard":1}}`, 200)
+	e.control("PATCH", "/apps/shop/limits", `{"connections":{"hard":1},"connectionInRate":{"hard":1}}`, 200)
 	e.sleep(3)
 	p.send("client-x", "presence-shop", "1")
 	p.send("client-x", "presence-shop", "2")
@@ -150,16 +176,16 @@ func pusherAtRunTime(e pusherEnv) {
 	conn, err := app.Dial(e.t.Context(), "protocol=7")
 	e.must(err)
 	e.is("close code over the quota", e.follow(conn).expectClose(), 4004)
-	control("PATCH", "/apps/shop/limits", `{"connections":null}`, 200)
+	e.control("PATCH", "/apps/shop/limits", `{"connections":null}`, 200)
 
-	control("PATCH", settings, `{"public_channels":false}`, 200)
+	e.control("PATCH", settings, `{"public_channels":false}`, 200)
 	e.is("close code after a restriction", p.expectClose(), 4100)
 	p = e.joinApp(app)
-	control("PATCH", "/apps/shop", `{"status":"disabled"}`, 200)
+	e.control("PATCH", "/apps/shop", `{"status":"disabled"}`, 200)
 	e.is("close code of a disabled app", p.expectClose(), 4003)
 	e.answered(403, "disabled")(app.Call(e.t.Context(), "GET", "/channels", nil, ""))
-	control("PATCH", "/apps/shop", `{"status":"enabled"}`, 200)
+	e.control("PATCH", "/apps/shop", `{"status":"enabled"}`, 200)
 	p = e.joinApp(app)
-	control("DELETE", settings, "", 204)
+	e.control("DELETE", settings, "", 204)
 	e.is("close code after the key is removed", p.expectClose(), 4001)
 }

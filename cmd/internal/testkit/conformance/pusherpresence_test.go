@@ -129,6 +129,27 @@ func TestPusherNodeDeath(t *testing.T) {
 	}})
 }
 
+// TestPusherFullRestart kills all nodes while the receiver of an app that was configured at run time is down.
+func TestPusherFullRestart(t *testing.T) {
+	runPusher(t, nil, pusherCheck{"no webhook is lost", func(e pusherEnv) {
+		e.hooks.setDown(true)
+		e.control("POST", "/accounts/default/apps", `{"id":"shop"}`, 201)
+		e.control("PUT", "/apps/shop/dialects/pusher", `{"app_id":"1","key":"shop","secret":"secret","webhooks":[{"url":"http://`+pusherHookAddr+`/shop"}]}`, 200)
+		app := e.backend(1)
+		app.Key = "shop"
+		e.joinApp(app).enter("presence-shop", pusherUser("ann"))
+		for _, step := range []func(*machine){(*machine).kill, (*machine).start, (*machine).ready} {
+			for _, node := range e.nodes {
+				step(node)
+			}
+		}
+		e.hooks.setDown(false)
+		e.hookedInOrder("presence-shop", "member", "member_added ann", "member_removed ann")
+		e.hookedInOrder("presence-shop", "channel", "channel_occupied", "channel_vacated")
+		e.joinApp(app).subscribe("news")
+	}})
+}
+
 // TestPusherLargePresence has one Ably connection enter the users, which keeps the test quick. The bench scenario "crowd" opens a
 // connection for each.
 func TestPusherLargePresence(t *testing.T) {

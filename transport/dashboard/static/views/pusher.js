@@ -25,14 +25,16 @@ function describe(settings) {
   const facts = [
     ['App ID', name(settings.app_id)], ['Key', name(settings.key)],
     ...switches.map((s) => [s.label, settings[s.name] ? 'on' : 'off']),
-    ...(settings.webhooks ?? []).map((w) => ['Webhook', name(w.url), ` (${visible(w.events?.join(', ') ?? 'all events')})`]),
   ];
-  return el('dl', { class: 'pairs' }, ...facts.map(([title, ...value]) => el('div', {}, el('dt', {}, title), el('dd', {}, ...value))));
+  return [
+    el('dl', { class: 'pairs' }, ...facts.map(([title, value]) => el('div', {}, el('dt', {}, title), el('dd', {}, value)))),
+    ...(settings.webhooks ?? []).map((w) => el('p', {}, 'Webhook ', name(w.url), ` receives ${visible(w.events?.join(', ') ?? 'all events')}.`)),
+  ];
 }
 
 export function pusher(app) {
   const where = path('apps', app, 'dialects', 'pusher');
-  const answer = el('div', { role: 'status' }), shown = el('div', {}, note('Loading…'));
+  const answer = el('div', { role: 'status' }), shown = el('div', { class: 'stack' }, note('Loading…'));
   const button = (label, onclick) => el('button', { type: 'button', onclick }, label);
 
   function edit(settings) {
@@ -69,8 +71,8 @@ export function pusher(app) {
     if (!found) return shown.replaceChildren(note('This app does not serve Pusher clients.'), el('div', { class: 'controls' }, button('Enable Pusher', () => edit(null))));
     const settings = { public_channels: true, ...found.settings };
     const actions = found.kept_in === 'configuration' ? note('These settings are in the configuration file.') : el('div', { class: 'controls' }, button('Edit', () => edit(settings)), button('Disable', disable));
-    shown.replaceChildren(describe(settings), actions);
+    shown.replaceChildren(...describe(settings), actions);
   }
   load();
-  return el('div', {}, note('Pusher clients and Laravel Echo connect with this key, and backends sign their requests with the secret.'), answer, shown);
+  return el('div', { class: 'stack' }, note('Pusher clients and Laravel Echo connect with this key, and backends sign their requests with the secret.'), answer, shown);
 }
