@@ -71,6 +71,15 @@ func (b *boot) applyFile(r *control.Request, apply bool) (any, error) {
 	if older := b.olderNode(); older != "" {
 		return nil, control.Conflict("node %s runs an older version, which goes by its own file; upgrade that node first, or change the file of each node and restart it", older)
 	}
+	for _, app := range apps {
+		for i := range app.Rules {
+			if feature := app.Rules[i].Level3Feature(); feature != "" {
+				if err := b.supportsLevel3(feature); err != nil {
+					return nil, control.Conflict("rule %s of app %s: %v", app.Rules[i].ID, app.ID, err)
+				}
+			}
+		}
+	}
 	now, digest := b.node.inForce.Load().Apps, config.AppsDigest(apps)
 	state, _ := b.applied.State() // if it cannot be read, nothing is applied either
 	others := state.Replaced(b.node.disk.NodeID(), digest, b.nodes())

@@ -73,6 +73,7 @@ func fillLists(cfg *Config) {
 
 // fill sets the defaults of a target.
 func (t *Target) fill() {
+	t.separatePassword()
 	if t.Format == "" {
 		t.Format = "innkeeper"
 		if t.grpc() {

@@ -396,7 +396,7 @@ func TestRefused(t *testing.T) {
 		{"URL scheme", rule("target: {url: 'ftp://a/'}"), []string{"apps[0].rules[0].target.url", `"ftp"`, "http, https, grpc or grpcs"}},
 		{"URL without host", rule("target: {url: 'http:///x'}"), []string{"names no host"}},
 		{"URL broken", rule("target: {url: 'http://a b/'}"), []string{"is not a URL"}},
-		{"format", rule("target: {url: 'http://a/', format: xml}"), []string{`apps[0].rules[0].target.format: "xml"`, "innkeeper, centrifugo or ably"}},
+		{"format", rule("target: {url: 'http://a/', format: xml}"), []string{`apps[0].rules[0].target.format: "xml"`, "innkeeper, cloudevents, centrifugo or ably"}},
 		{"timeout", rule("target: {url: 'http://a/', timeout: 31s}"), []string{"apps[0].rules[0].target.timeout: 31s is out of range", "at most 30s"}},
 		{"no time", rule("target: {url: 'http://a/', timeout: 0s}"), []string{"target.timeout: 0s is out of range", "more than 0s"}},
 		{"no time, without a unit", rule("target: {url: 'http://a/', timeout: 0}"), []string{"target.timeout: 0s is out of range"}},

@@ -112,7 +112,7 @@ func document(v reflect.Value, secrets bool) map[string]any {
 	out := map[string]any{}
 	for i := range v.NumField() {
 		f, key := v.Field(i), v.Type().Field(i).Tag.Get("koanf")
-		if f.IsZero() || key == "" || key == "secrets" && !secrets {
+		if f.IsZero() || key == "" || isTargetSecret(key) && !secrets {
 			continue
 		}
 		if f.Kind() == reflect.Pointer {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/dispatch/target/kinds"
 	"innkeeper/transport/redact"
 )
 
@@ -24,17 +26,25 @@ const (
 func (t *Target) grpc() bool { return hasScheme(t.URL, "grpc", "grpcs") }
 
 // encrypted says whether the target is spoken to over TLS.
-func (t *Target) encrypted() bool { return hasScheme(t.URL, "https", "grpcs") }
+func (t *Target) encrypted() bool {
+	return kinds.Of(t.URL) != nil || hasScheme(t.URL, "https", "grpcs")
+}
 
 func hasScheme(text string, schemes ...string) bool {
 	u, err := url.Parse(text)
 	return err == nil && slices.Contains(schemes, u.Scheme)
 }
 
+// tlsSchemes maps the schemes of unencrypted brokers to their encrypted counterparts.
+var tlsSchemes = map[string]string{"kafka": "kafkas", "nats": "natss", "amqp": "amqps"}
+
+// tlsScheme returns the scheme that the target needs for TLS, or "" if it has no other.
+func (t *Target) tlsScheme() string { return tlsSchemes[target.Scheme(t.URL)] }
+
 func (c checker) target(at string, t *Target) {
 	c.url(at+".url", t)
 	if t.Format != "" {
-		c.oneOf(at+".format", t.Format, "innkeeper", "centrifugo", "ably")
+		c.oneOf(at+".format", t.Format, "innkeeper", "cloudevents", "centrifugo", "ably")
 	}
 	if t.grpc() && t.Format != "" && t.Format != "centrifugo" {
 		c.bad(at+".format", "%s is not known over gRPC; write centrifugo, or leave it out", t.Format)
@@ -102,10 +112,11 @@ func (c checker) url(at string, t *Target) {
 	}
 	u, err := url.Parse(t.URL)
 	switch {
+	case kinds.Of(t.URL) != nil: // see targetKind
 	case err != nil:
 		c.bad(at, "%q is not a URL; it must look like %s", redact.URL(t.URL), example)
 	case !slices.Contains([]string{"http", "https", "grpc", "grpcs"}, u.Scheme):
-		c.bad(at, "%q has the scheme %q; it must be http, https, grpc or grpcs", redact.URL(t.URL), u.Scheme)
+		c.bad(at, "%q has the scheme %q; it must be http, https, grpc or grpcs, or one of %s", redact.URL(t.URL), u.Scheme, strings.Join(kinds.Schemes(), ", "))
 	case u.Hostname() == "":
 		c.bad(at, "%q names no host; it must look like %s", redact.URL(t.URL), example)
 	case t.grpc() && u.Port() == "":

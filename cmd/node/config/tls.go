@@ -108,6 +108,9 @@ func (c checker) tls(at string, target *Target) {
 	case hasScheme(target.URL, "http", "grpc"):
 		c.bad(at, "is set, but %q is not encrypted; write https or grpcs, or remove tls", redact.URL(target.URL))
 		return
+	case target.tlsScheme() != "":
+		c.bad(at, "is set, but %q is not encrypted; write %s, or remove tls", redact.URL(target.URL), target.tlsScheme())
+		return
 	case !target.encrypted():
 		return // the URL is the problem
 	}

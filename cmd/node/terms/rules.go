@@ -10,6 +10,7 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/target/kinds"
 )
 
 // Rules are the dispatcher's rules. The configuration was validated: patterns compile. Files may have changed since, and apps that were
@@ -27,7 +28,7 @@ func Rules(apps []config.App, read func(config.TLS) (*tls.Config, error)) (rules
 			out := dispatch.Rule{
 				ID: r.ID, App: app.ID, Source: r.Source, URL: t.URL, Format: dispatch.Format(t.Format),
 				Headers: t.Headers, Secrets: t.Secrets, TLS: secure, Timeout: orZero(t.Timeout), Lanes: orZero(t.Lanes), Batch: orZero(t.BatchSize),
-				ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile},
+				ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile}, Kind: kinds.Of(t.URL), Settings: t.Settings(),
 			}
 			if out.Format == dispatch.Ably {
 				out.Ably = dispatch.AblyForm{Single: t.Mode == "single" || t.Mode == "plain", Plain: t.Mode == "plain"}
@@ -85,6 +86,16 @@ func ruleOf(app config.App, r *auth.Rule) (config.Rule, error) {
 		return rule, errors.New(problems[0].String())
 	}
 	return rule, nil
+}
+
+// Level3Feature is config.Rule.Level3Feature for a rule of the log, whether or not the rule is valid.
+func Level3Feature(r *auth.Rule) string {
+	given, err := readRecord(r.Config)
+	if err != nil {
+		return ""
+	}
+	rule, _ := config.KeptRule(config.App{}, given)
+	return rule.Level3Feature()
 }
 
 // Lifecycles says which apps of the configuration ask for openings and closings of channels.

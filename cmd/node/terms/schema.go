@@ -21,6 +21,8 @@ import (
 type Schema struct {
 	Apps  []config.App
 	Older func() string // a node of the first release, "" if there is none
+	// Level3 returns an error if some node does not support a feature of level 3. It may be nil.
+	Level3 func(feature string) error
 }
 
 // releasedTimeout is what targets' timeouts have to stay below for nodes of the first release. They do not serve a rule that they cannot
@@ -62,6 +64,11 @@ func (s Schema) Rule(app *auth.App, given map[string]any) (provision.Part, []con
 		if node := s.Older(); node != "" {
 			problems = append(problems, config.Problem{Key: "target.timeout", Text: fmt.Sprintf(
 				"%v is too long for node %s, which runs an older version; upgrade that node, or set less than %v", *t, node, releasedTimeout)})
+		}
+	}
+	if feature := r.Level3Feature(); len(problems) == 0 && feature != "" && s.Level3 != nil {
+		if err := s.Level3(feature); err != nil {
+			problems = append(problems, config.Problem{Key: "target", Text: err.Error()})
 		}
 	}
 	part := partOf(r.ID, r)

@@ -8,6 +8,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/target"
 )
 
 // ruleOf reads a rule of the log.
@@ -28,13 +29,23 @@ func (s *Service) showRule(app *auth.App, r *auth.Rule) map[string]any {
 		if kept, err := decodeMap(r.Config); err == nil {
 			about = kept
 		}
-		if target, ok := about["target"].(map[string]any); ok {
-			delete(target, "secrets")
-		}
+		deleteSecrets(about["target"])
 		about["problem"] = problems[0].Field + ": " + problems[0].Message
 	}
 	about["enabled"] = !r.Disabled
 	return shownPart(r.ID, about, inLog, r.CreatedMs, r.ModifiedMs)
+}
+
+// deleteSecrets removes the credentials from a stored target.
+func deleteSecrets(section any) {
+	settings, _ := section.(map[string]any)
+	for key, value := range settings {
+		if slices.Contains(target.SecretSettings, key) {
+			delete(settings, key)
+		} else if key != "headers" {
+			deleteSecrets(value)
+		}
+	}
 }
 
 // signedWith returns the rules, disabled ones too, whose requests a key signs.
@@ -128,6 +139,9 @@ func (s *Service) createRule(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if in, err = nativeRule(in); err != nil {
+		return nil, err
+	}
 	if _, ok := in["id"]; !ok {
 		in["id"] = randomText(6)
 	}
@@ -156,6 +170,10 @@ func (s *Service) updateRule(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	replacesTarget := isAblyRule(change) && change["target"] != nil
+	if change, err = nativeRule(change); err != nil {
+		return nil, err
+	}
 	id := r.Path("rule")
 	if given, ok := change["id"]; ok && given != id {
 		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed, since the rule's place in the events goes by it; make another rule"})
@@ -174,6 +192,9 @@ func (s *Service) updateRule(r *control.Request) (any, error) {
 			return err
 		}
 		doc["enabled"] = !one.Disabled
+		if replacesTarget {
+			delete(doc, "target")
+		}
 		next, err := s.readRule(app, patch(doc, change))
 		if err != nil {
 			return err

@@ -2,7 +2,7 @@ package target
 
 // Settings are a target's options besides its URL. Each kind uses some of them.
 type Settings struct {
-	Username, Password string // override those in the URL
+	Username, Password string // used unless the URL has them
 	RoutingKey         string // a template; the default depends on the kind
 
 	AWS      AWS
@@ -11,6 +11,9 @@ type Settings struct {
 	AMQP     AMQP
 	Postgres Postgres
 }
+
+// SecretSettings are the keys of a target's configuration whose values are never shown.
+var SecretSettings = []string{"secrets", "password", "secret_access_key", "session_token", "token", "credentials"}
 
 // AWS configures Lambda, SQS and Kinesis targets.
 type AWS struct {

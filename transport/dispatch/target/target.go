@@ -9,6 +9,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Target delivers the records of one rule.
@@ -61,6 +63,19 @@ type Record struct {
 	Message Message // only for messages and presence
 }
 
+// JSON returns the body as a JSON document. A bare payload that is not JSON becomes a string, in base64 if it is not text.
+func (r *Record) JSON() []byte {
+	if json.Valid(r.Body) {
+		return r.Body
+	}
+	var value any = r.Body
+	if utf8.Valid(r.Body) {
+		value = string(r.Body)
+	}
+	text, _ := json.Marshal(value) // strings always encode
+	return text
+}
+
 // Message holds the fields of a message that routing keys can refer to.
 type Message struct {
 	ID, Name, ClientID string
@@ -73,7 +88,7 @@ type Kind struct {
 	Schemes []string
 	// MaxBatch limits the number of records in one Send. 0 means no limit.
 	MaxBatch int
-	// JSONOnly is set if bodies must be JSON documents.
+	// JSONOnly is set if the system accepts only JSON; see Record.JSON.
 	JSONOnly bool
 	// Uses lists the settings that apply to this kind: names such as "password", or whole sections such as "aws".
 	Uses []string

@@ -59,6 +59,16 @@ func ParseURL(text string) (u URL, err error) {
 	return u, nil
 }
 
+// CutPassword returns a URL without its password, and the decoded password. It returns an invalid URL unchanged.
+func CutPassword(text string) (rest, password string) {
+	u, err := ParseURL(text)
+	if err != nil || u.Password == "" {
+		return text, ""
+	}
+	start, at := strings.Index(text, "://")+len("://"), strings.LastIndexByte(text, '@')
+	return text[:start+strings.IndexByte(text[start:], ':')] + text[at:], u.Password
+}
+
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
 
 // Servers interprets the authority as a comma-separated list, and returns each server as host:port.
@@ -96,7 +106,7 @@ func ParseEndpoint(text string, s *Settings, defaultPort, example string, p *Pro
 		p.Add("url", "%v; it must look like %s", err, example)
 		return e, false
 	}
-	e.User, e.Password = cmp.Or(s.Username, e.User), cmp.Or(s.Password, e.Password)
+	e.User, e.Password = cmp.Or(e.User, s.Username), cmp.Or(e.Password, s.Password)
 	if e.User == "" && e.Password != "" {
 		p.Add("username", "is missing; a password needs a user name")
 	}

@@ -80,7 +80,7 @@ func (f *Function) Send(ctx context.Context, batch []target.Record) error {
 		invocation = "Event"
 	}
 	for i := range batch {
-		if _, err := f.invoke(ctx, invocation, batch[i].Body); err != nil {
+		if _, err := f.invoke(ctx, invocation, batch[i].JSON()); err != nil {
 			return blame(err, []*target.Record{&batch[i]})
 		}
 	}

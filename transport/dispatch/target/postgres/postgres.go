@@ -46,8 +46,8 @@ var Kind = target.Kind{
 	},
 }
 
-// DefaultTable is the table of events unless a rule names another one.
-const DefaultTable = "innkeeper_events"
+// defaultEventsName is the table of events unless a rule names another one.
+const defaultEventsName = "innkeeper_events"
 
 // urlParameters are the libpq parameters that a URL may have, with their values. nil allows any value.
 var urlParameters = map[string][]string{
@@ -71,7 +71,7 @@ type database struct {
 
 func parse(text string, s *target.Settings, p *target.Problems) *database {
 	const example = "postgres://USER@host:5432/DATABASE"
-	events, occupied := cmp.Or(s.Postgres.Table, DefaultTable), s.Postgres.OccupiedTable
+	events, occupied := cmp.Or(s.Postgres.Table, defaultEventsName), s.Postgres.OccupiedTable
 	for _, table := range [][2]string{{"postgres.table", events}, {"postgres.occupied_table", occupied}} {
 		if table[1] != "" && !tableName.MatchString(table[1]) {
 			p.Add(table[0], "%q is not a table name; it must be TABLE or SCHEMA.TABLE, with at most 54 letters, digits or underscores", table[1])

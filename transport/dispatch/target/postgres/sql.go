@@ -179,7 +179,7 @@ func (e *eventRows) add(id string, r *target.Record) {
 	e.channels.add(r.Channel)
 	e.seqs.add(r.Seq)
 	e.times.add(uint64(r.TimeMs))
-	e.bodies.add(string(r.Body))
+	e.bodies.add(string(r.JSON()))
 }
 
 func (e *eventRows) params(c *target.Config) []param {
