@@ -163,15 +163,16 @@ apps:
   # Rules deliver events to targets (docs/webhooks.md). A rule that is added to this file starts with the oldest retained event.
   rules:
   - id: state
-    # channel.state (occupied and vacated), channel.lifecycle (opened and closed) or limits. With the ably format, also channel.message,
+    # channel.state (occupied and vacated), channel.lifecycle (opened and closed), limits, channel.message,
     # channel.presence or channel.occupancy.
     source: channel.state
     # An RE2 regular expression, or {glob: "chat:*"} with the same syntax as in capabilities. Omit it to include all channels.
     channels: "^chat:"
     target:
       # http:// or https://, or grpc://host:port or grpcs://host:port for Centrifugo's proxy protocol.
+      # For Lambda, SQS, Kinesis, Kafka, NATS JetStream, AMQP and PostgreSQL, see targets.md.
       url: http://127.0.0.1:9000/events
-      # innkeeper, centrifugo (required for gRPC) or ably. The ably format does not support channel.state, and has these options:
+      # innkeeper, cloudevents, centrifugo (required for gRPC) or ably. The ably format does not support channel.state, and has these options:
       #   mode: batched            # or single (one event per request), or plain (only the payload)
       #   encoding: json           # or msgpack; not used in plain mode
       #   signing_key: root        # ID of the app's key that signs requests; unsigned by default
@@ -189,7 +190,18 @@ apps:
       batch_size: 100            # events per request, 1 to 1000; messages from one publish stay together
       linger: 5ms                # how long to wait for more events before sending a batch
 
-      # For https and grpcs. Changed files are reloaded automatically.
+      # For Kafka, NATS, AMQP and PostgreSQL.
+      # username: innkeeper
+      # password: "…"
+      # routing_key: "#{channelName}"   # not for PostgreSQL; also for Kinesis
+      # aws: {region: eu-west-1, endpoint: "…", access_key_id: "…", secret_access_key: "…", session_token: "…",
+      #   default_credentials: false, role_arn: "…", external_id: "…", sts_endpoint: "…", async: false}
+      # kafka: {sasl: scram-sha-512, max_message_bytes: 1000012}
+      # nats: {token: "…", credentials: "…"}
+      # amqp: {exchange: events, message_ttl: 1h, allow_unroutable: false}
+      # postgres: {table: innkeeper_events, occupied_table: occupied_channels}
+
+      # For encrypted connections. Changed files are reloaded automatically.
       # tls:
       #   ca_file: ca.pem              # CAs to trust; the default is the system's
       #   cert_file: client.pem        # client certificate

@@ -80,7 +80,7 @@ func (b *boot) newDispatcher() (*dispatch.Dispatcher, error) {
 	return dispatch.New(dispatch.Config{
 		Log:   joined[dispatch.EventLog](b.node.opts.joints.events, eventLog{b.store}),
 		Rules: events, Parked: partitionLog{b.store}, Settled: b.rulesSettled, Unserved: b.unserved, Dial: b.node.net.Dial, Logger: b.log,
-		Counts: b.occupancyOf, Site: b.site, Complain: b.lifecycle.Complain, Holds: b.cluster.LeaseHeld, Tracer: b.node.tracer, Clock: b.clock,
+		Counts: b.occupancyOf, Occupied: b.occupiedSnapshot, Site: b.site, Complain: b.lifecycle.Complain, Holds: b.cluster.LeaseHeld, Tracer: b.node.tracer, Clock: b.clock,
 	})
 }
 

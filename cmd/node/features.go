@@ -116,7 +116,7 @@ func (b *boot) newPeers() *peers.Directory {
 }
 
 func (b *boot) newControl() *provision.Service {
-	s := terms.Schema{Apps: b.node.inForce.Load().Apps, Older: b.olderNode}
+	s := terms.Schema{Apps: b.node.inForce.Load().Apps, Older: b.olderNode, Level3: b.supportsLevel3}
 	return provision.New(provision.Config{
 		Log: partitionLog{b.store}, Apps: b.authority, Limits: b.limits, Stats: b.meter, Schema: s, Configured: s.Configured(), Adopts: b.adopts.Load(),
 		Spread: b.spread, Clock: b.clock, Node: b.node.disk.NodeID(), Cluster: func() string { return b.store.View().ClusterID },

@@ -139,3 +139,8 @@ func (b *boot) status() cluster.Status {
 	}
 	return s
 }
+
+// supportsLevel3 returns an error that names the nodes which are too old for a feature of level 3.
+func (b *boot) supportsLevel3(feature string) error {
+	return b.store.Understood(feature, raftstore.Level3)
+}

@@ -147,7 +147,7 @@ func tables(t *testing.T) (names []string) {
 
 func TestEveryFeatureHasAVersionDecision(t *testing.T) {
 	found := slices.Concat(leaves(reflect.TypeFor[config.App](), "koanf", "setting:"), leaves(reflect.TypeFor[auth.App](), "json", "field:"), tables(t))
-	decided := slices.Concat(firstRelease, slices.Collect(maps.Keys(gated)), slices.Collect(maps.Keys(ungated)))
+	decided := slices.Concat(firstRelease, targetSettings(), slices.Collect(maps.Keys(gated)), slices.Collect(maps.Keys(ungated)))
 	for _, name := range found {
 		if !slices.Contains(decided, name) {
 			t.Errorf("%s has no version decision. If an older node would do harm by ignoring it, add it to features and gated; otherwise give the reason in ungated", name)

@@ -42,6 +42,8 @@ var features = []Feature{
 	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
 	// An older node does not serve the dialect, and cannot decode applied apps that have its section.
 	{"apps with the settings of a dialect", raftstore.Level3, usesDialects},
+	// An older node does not serve such a rule, and as leader it drops the rule's cursor.
+	{"rules with new targets, formats or sources", raftstore.Level3, usesLevel3Rules},
 	// An older owner or replica keeps messages in memory only, and acknowledges them all the same.
 	{"namespaces with persist", raftstore.Level2, usesPersist},
 	// An older node uses its own file, so it would accept keys that were removed.

@@ -131,8 +131,8 @@ type Rule struct {
 
 // Target is where a rule's events go. Nil means the default, and so does "".
 type Target struct {
-	URL    string `koanf:"url" help:"Endpoint that receives the events: http:// or https://, or grpc://host:port or grpcs://host:port for Centrifugo's proxy protocol." example:"http://127.0.0.1:9000/events" reload:"yes"`
-	Format string `koanf:"format" help:"Request format: innkeeper, centrifugo or ably. Default: innkeeper, or centrifugo over gRPC." example:"innkeeper" reload:"yes"`
+	URL    string `koanf:"url" help:"Endpoint that receives the events: http:// or https://, grpc:// or grpcs:// for Centrifugo's proxy protocol, or lambda://, sqs://, kinesis://, kafka://, kafkas://, nats://, natss://, amqp://, amqps:// or postgres://." example:"http://127.0.0.1:9000/events" reload:"yes"`
+	Format string `koanf:"format" help:"Request format: innkeeper, cloudevents, centrifugo or ably. Default: innkeeper, or centrifugo over gRPC." example:"innkeeper" reload:"yes"`
 	// With the format ably: one request for many events (batched, the default), or for each one, in an envelope or not.
 	Mode       string            `koanf:"mode" help:"For the ably format: batched (several events per request), single (one event in an envelope) or plain (only the payload). Default: batched." example:"single" reload:"yes"`
 	Encoding   string            `koanf:"encoding" help:"For the ably format: json or msgpack. Default: json." example:"msgpack" reload:"yes"`
@@ -143,7 +143,16 @@ type Target struct {
 	Lanes      *int              `koanf:"lanes" help:"Number of concurrent requests, 1 to 256. Each channel's events stay in order. With 1, all events do. Default: 8." example:"1" reload:"yes"`
 	BatchSize  *int              `koanf:"batch_size" help:"Maximum number of events per request, 1 to 1000. Default: 100." example:"500" reload:"yes"`
 	Linger     *time.Duration    `koanf:"linger" help:"How long to wait for more events before sending a batch, at most 10s. Default: 5ms." example:"50ms" reload:"yes"`
-	TLS        TLS               `koanf:"tls"` // for https and grpcs
+	TLS        TLS               `koanf:"tls"` // for encrypted connections
+
+	Username   string         `koanf:"username" help:"User name for Kafka, NATS, AMQP or PostgreSQL, unless the URL has one." example:"innkeeper" reload:"yes"`
+	Password   string         `koanf:"password" help:"Password for the user name, unless the URL has one." example:"${file:/etc/innkeeper/target.secret}" reload:"yes"`
+	RoutingKey string         `koanf:"routing_key" help:"Template for the Kafka key, Kinesis partition key, AMQP routing key or the end of the NATS subject. Default: #{channelName}." example:"\"#{event.type}.#{channelName}\"" reload:"yes"`
+	AWS        TargetAWS      `koanf:"aws"`
+	Kafka      TargetKafka    `koanf:"kafka"`
+	NATS       TargetNATS     `koanf:"nats"`
+	AMQP       TargetAMQP     `koanf:"amqp"`
+	Postgres   TargetPostgres `koanf:"postgres"`
 }
 
 // TLS says whom to trust and who to be. Files are PEM and are read when the node starts or reloads; CertFile and KeyFile for each

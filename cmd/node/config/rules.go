@@ -39,6 +39,7 @@ func (c checker) rules(at string, app *App) {
 			c.warn(at+".channels", "%s", text)
 		}
 		c.target(at+".target", &rule.Target)
+		c.targetKind(at+".target", rule)
 		c.form(at, app, rule)
 	}
 }
@@ -57,8 +58,6 @@ func (c checker) form(at string, app *App, rule *Rule) {
 		c.bad(at+".format", "ably does not support the source channel.state; write innkeeper or centrifugo, or take the source channel.lifecycle")
 	case t.Format == "ably" && (rule.Source == dispatch.SourceLimits || rule.Source == dispatch.SourceChannelMembers):
 		c.bad(at+".format", "ably does not support the source %s; write innkeeper", rule.Source)
-	case t.Format != "ably" && dispatch.IsTap(rule.Source):
-		c.bad(at+".format", "the source %s has the format ably only; write format: ably", rule.Source)
 	case t.Format == "centrifugo" && !state:
 		c.bad(at+".format", "centrifugo supports only the source channel.state; write innkeeper or ably")
 	}
