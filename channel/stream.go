@@ -113,7 +113,7 @@ func (st *stream) advance(r streamRecord) {
 		st.suspect = true
 	}
 	st.tip = r
-	if r.d.Offset > 0 && len(r.d.Messages) > 0 {
+	if r.d.Offset > 0 && len(r.d.Messages) > 0 && r.d.Mark.Top-r.d.Offset == uint64(len(r.d.Messages)-1) {
 		st.log = append(st.log, r)
 		st.bytes += deliverySize(r.d)
 	}
@@ -202,6 +202,9 @@ func (h *history) expireStream(unixMs int64) {
 	}
 	if len(st.keys) == 0 {
 		st.keys, st.byKey = nil, nil
+	}
+	if len(h.entries) == 0 || st.tip.stamp.less(h.entries[0].stamp) {
+		st.base = st.tip // also if the entries were rebuilt from disk without it
 	}
 	for len(st.log) > 0 && !st.base.stamp.less(st.log[0].stamp) {
 		d := st.log[0].d

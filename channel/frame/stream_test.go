@@ -2,7 +2,9 @@ package frame
 
 import (
 	"bytes"
+	"encoding/hex"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -48,6 +50,15 @@ func TestLevel3FieldsSurviveEncoding(t *testing.T) {
 				t.Errorf("%T cut to %d bytes decodes", m, n)
 			}
 		}
+	}
+}
+
+// Deliveries are stored on disk in this layout.
+func TestStoredLayoutOfAMark(t *testing.T) {
+	const want = "e115" + "00" + "07" + "0165" + "04636f6e6e" + "01" + "0702" + "0608" + "05" + "0176" + "01" + "016b" + "00"
+	encoded, _ := encodeAny(level3Frames()[0])
+	if got := hex.EncodeToString(encoded); !strings.HasPrefix(got, want) {
+		t.Errorf("the frame is %s, want the prefix %s", got, want)
 	}
 }
 
