@@ -9,9 +9,10 @@ import (
 )
 
 type configCmd struct {
-	Check   checkCmd       `cmd:"" help:"Validate a configuration file and show the effective settings."`
-	Example exampleCmd     `cmd:"" help:"Print a starter configuration file."`
-	Apply   configApplyCmd `cmd:"" help:"Apply the apps in a configuration file to all nodes."`
+	Check   checkCmd        `cmd:"" help:"Validate a configuration file and show the effective settings."`
+	Example exampleCmd      `cmd:"" help:"Print a starter configuration file."`
+	Import  configImportCmd `cmd:"" help:"Convert the configuration of another server."`
+	Apply   configApplyCmd  `cmd:"" help:"Apply the apps in a configuration file to all nodes."`
 }
 
 type checkCmd struct {

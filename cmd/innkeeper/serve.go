@@ -11,11 +11,13 @@ import (
 
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/centrifugo/importer"
 )
 
 type serveCmd struct {
-	Config   string       `short:"c" placeholder:"FILE" help:"Configuration file; also as $INNKEEPER_CONFIG."`
-	Settings kong.Plugins `embed:""`
+	Config           string       `short:"c" placeholder:"FILE" help:"Configuration file; also as $INNKEEPER_CONFIG."`
+	CentrifugoConfig string       `placeholder:"FILE" help:"Centrifugo configuration file, which defines an app and the client listener; also as $INNKEEPER_CENTRIFUGO_CONFIG. All other sources override it."`
+	Settings         kong.Plugins `embed:""`
 }
 
 func (serveCmd) Help() string {
@@ -25,13 +27,14 @@ Flags override environment variables, which override the file. Apps can be set o
 
 Examples:
   innkeeper serve --config n1.yaml
+  innkeeper serve --centrifugo-config config.json
   innkeeper serve --config n1.yaml --node.listen 0.0.0.0:8080 --log.format json
   INNKEEPER_NODE_JOIN=10.0.0.1:7910,10.0.0.2:7910 innkeeper serve --config n3.yaml`
 }
 
 // Run runs one node until a signal or a failure.
 func (c serveCmd) Run(w world) error {
-	cfg, warnings, err := c.load(w)
+	cfg, warnings, storage, err := c.load(w)
 	if err != nil {
 		return err
 	}
@@ -41,6 +44,9 @@ func (c serveCmd) Run(w world) error {
 	log := slog.New(newHandler(cfg.Log, w.stderr, level))
 	warnOfSecrets(log, c.Settings)
 	warnOf(log, warnings)
+	if len(storage) > 0 {
+		log.Info("ignoring Centrifugo's engine and storage settings; Innkeeper needs no Redis", "settings", listed(storage))
+	}
 	guard, stopGuard, err := guardResources(log)
 	if err != nil {
 		return err
@@ -72,13 +78,23 @@ func (c serveCmd) Run(w world) error {
 	return explain(err, cfg)
 }
 
-func (c serveCmd) load(w world) (cfg config.Config, warnings []config.Problem, err error) {
+// load reads all sources. storage names the settings of a Centrifugo configuration that configure an external store.
+func (c serveCmd) load(w world) (cfg config.Config, warnings []config.Problem, storage []string, err error) {
+	var imported importer.Result
+	if path := cmp.Or(c.CentrifugoConfig, w.variable(config.CentrifugoFileEnv)); path != "" {
+		if imported, err = importCentrifugo(w, path, centrifugoApp); err != nil {
+			return cfg, nil, nil, err
+		}
+	}
 	path := cmp.Or(c.Config, w.variable(config.FileEnv))
-	cfg, made, warnings, err := config.Start(path, w.environ, given(c.Settings))
+	cfg, made, warnings, err := config.StartOver(imported.Config, path, w.environ, given(c.Settings))
 	if err == nil {
 		announce(w.stdout, made, cfg)
 	}
-	return cfg, warnings, err
+	for _, p := range imported.Warnings {
+		warnings = append(warnings, config.Problem{Key: p.Key, Text: p.Text})
+	}
+	return cfg, warnings, imported.Storage, err
 }
 
 // warnOf logs what a configuration has that is accepted and probably a mistake.
@@ -104,7 +120,7 @@ func announce(to io.Writer, made []config.Generated, cfg config.Config) {
 
 // reload reads the configuration again and has the node take over what it can.
 func (c serveCmd) reload(w world, n runner, log *slog.Logger, level *slog.LevelVar) {
-	cfg, warnings, err := c.load(w)
+	cfg, warnings, _, err := c.load(w)
 	var changed, restart []string
 	if err == nil {
 		changed, restart, err = n.Reload(cfg)

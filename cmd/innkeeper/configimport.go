@@ -1,0 +1,95 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/centrifugo/importer"
+)
+
+type configImportCmd struct {
+	Centrifugo importCentrifugoCmd `cmd:"" help:"Print the Innkeeper configuration that is equivalent to a Centrifugo configuration."`
+}
+
+// centrifugoApp is the ID of the app that a Centrifugo configuration defines.
+const centrifugoApp = "centrifugo"
+
+type importCentrifugoCmd struct {
+	File       string   `arg:"" help:"Centrifugo v6 or v5 configuration in JSON, YAML or TOML, or - for standard input."`
+	App        string   `default:"centrifugo" placeholder:"ID" help:"App ID. Default: ${default}."`
+	Host       []string `placeholder:"NAME" help:"Serve the app only for requests to this host name. The flag can be repeated."`
+	PathPrefix string   `placeholder:"PATH" help:"Serve the app below this path, such as /shop."`
+}
+
+func (importCentrifugoCmd) Help() string {
+	return `CENTRIFUGO_ environment variables override the file, as they do in Centrifugo. The output contains the secrets. Notes about ignored options go to standard error.
+
+To serve several Centrifugo installations from one cluster, import each with its own --app and either --host or --path-prefix, and combine the apps in one file.
+
+Examples:
+  (umask 077; innkeeper config import centrifugo config.json > innkeeper.yaml)
+  innkeeper config import centrifugo shop.toml --app shop --host realtime.shop.example`
+}
+
+// Run prints the converted configuration.
+func (c importCentrifugoCmd) Run(w world) error {
+	if problem := config.CheckID(c.App); problem != "" {
+		return &exitError{exitUsage, fmt.Errorf("--app: %q is not an app ID; %s", c.App, problem)}
+	}
+	// The routing keys are ordinary settings, so they can be passed as variables and are validated with the rest.
+	w.environ = append(w.environ[:len(w.environ):len(w.environ)], "CENTRIFUGO_HOSTS="+strings.Join(c.Host, " "), "CENTRIFUGO_PATH_PREFIX="+c.PathPrefix)
+	imported, err := importCentrifugo(w, c.File, c.App)
+	if err != nil {
+		return err
+	}
+	var notes []string
+	if len(imported.Storage) > 0 {
+		notes = append(notes, strings.Join(imported.Storage, ", ")+": ignored, because Innkeeper needs no Redis or other external store")
+	}
+	for _, warning := range imported.Warnings {
+		notes = append(notes, warning.String())
+	}
+	return printImported(w, imported.Config, notes)
+}
+
+func importCentrifugo(w world, path, app string) (importer.Result, error) {
+	full, err := config.ExpandHome(path)
+	if err != nil {
+		return importer.Result{}, err
+	}
+	text, err := readFileOrStdin(w, full)
+	if err != nil {
+		return importer.Result{}, fmt.Errorf("cannot read the Centrifugo configuration: %w", err)
+	}
+	return importer.Import(importer.Source{Name: path, Text: text, Environ: w.environ}, app)
+}
+
+// printImported writes a configuration to standard output, and notes about the conversion to standard error.
+func printImported(w world, doc map[string]any, notes []string) error {
+	for _, note := range notes {
+		fmt.Fprintf(w.stderr, "note: %s\n", printable(note))
+	}
+	return writeYAML(w.stdout, escapeReferences(doc))
+}
+
+// escapeReferences keeps text such as ${NAME} from being replaced when the configuration is loaded.
+func escapeReferences(v any) any {
+	switch v := v.(type) {
+	case map[string]any:
+		out := make(map[string]any, len(v))
+		for key, item := range v {
+			out[escapeReferences(key).(string)] = escapeReferences(item)
+		}
+		return out
+	case []any:
+		out := make([]any, len(v))
+		for i, item := range v {
+			out[i] = escapeReferences(item)
+		}
+		return out
+	case string:
+		return strings.ReplaceAll(v, "${", "$${")
+	}
+	return v
+}

@@ -1,0 +1,148 @@
+package importer
+
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"innkeeper/transport/centrifugo/settings"
+)
+
+const variablePrefix = "CENTRIFUGO_"
+
+// variables are the CENTRIFUGO_ environment variables, by their lower-case names without the prefix.
+type variables struct {
+	values map[string]string
+	custom map[string]string // CENTRIFUGO_VAR_ variables, by their full names
+}
+
+// serviceLink matches the variables that Kubernetes defines for a service whose name starts with centrifugo.
+var serviceLink = regexp.MustCompile(`(^|_)(SERVICE_(HOST|PORT\w*)|PORT_\d+_(TCP|UDP)\w*)=|(^|_)PORT=(tcp|udp)://`)
+
+func readVariables(environ []string) variables {
+	v := variables{map[string]string{}, map[string]string{}}
+	for _, entry := range environ {
+		rest, ours := strings.CutPrefix(entry, variablePrefix)
+		name, value, _ := strings.Cut(rest, "=")
+		switch {
+		case !ours, serviceLink.MatchString(rest):
+		case strings.HasPrefix(name, "VAR_"):
+			v.custom[variablePrefix+name] = value
+		case value != "":
+			v.values[strings.ToLower(name)] = value
+		}
+	}
+	return v
+}
+
+// unused reports the variables that no setting has consumed.
+func (v variables) unused(report func(name, path string, value any)) {
+	for _, name := range slices.Sorted(maps.Keys(v.values)) {
+		report(variablePrefix+strings.ToUpper(name), name, v.values[name])
+	}
+}
+
+// leaves returns the types of the settings below a struct, by dotted path. A list is one setting.
+func leaves(t reflect.Type) map[string]reflect.Type {
+	found := map[string]reflect.Type{}
+	for _, f := range settings.Fields(t) {
+		if f.Type.Kind() != reflect.Struct {
+			found[f.Key] = f.Type
+			continue
+		}
+		for path, leaf := range leaves(f.Type) {
+			found[f.Key+"."+path] = leaf
+		}
+	}
+	return found
+}
+
+// known lists the v6 settings that are converted.
+var known = mergedLeaves(reflect.TypeFor[settings.Settings](), reflect.TypeFor[server]())
+
+// namedLists are the lists whose items have variables of their own, such as CENTRIFUGO_CHANNEL_NAMESPACES_CHAT_PRESENCE.
+var namedLists = map[string]map[string]reflect.Type{
+	"channel.namespaces": mergedLeaves(reflect.TypeFor[settings.Namespace](), reflect.TypeFor[stateOptions]()),
+	"rpc.namespaces":     leaves(reflect.TypeFor[settings.RPCNamespace]()),
+	"proxies":            leaves(reflect.TypeFor[settings.NamedProxy]()),
+	"consumers":          leaves(reflect.TypeFor[consumer]()),
+}
+
+func mergedLeaves(a, b reflect.Type) map[string]reflect.Type {
+	all := leaves(a)
+	maps.Copy(all, leaves(b))
+	return all
+}
+
+var toVariable = strings.NewReplacer(".", "_", "-", "_")
+
+// applyVariables sets the values of v6 variables in doc, and removes those variables from env.
+func (c *conversion) applyVariables(doc map[string]any, env variables) {
+	apply := func(section map[string]any, prefix string, types map[string]reflect.Type) {
+		for _, path := range slices.Sorted(maps.Keys(types)) {
+			name := strings.ToLower(toVariable.Replace(prefix + path))
+			if text, ok := env.values[name]; ok {
+				delete(env.values, name)
+				put(section, path, c.variableValue(name, text, types[path]))
+			}
+		}
+	}
+	apply(doc, "", known)
+	for path, types := range namedLists {
+		for _, item := range objects(get(doc, path)) {
+			if name, ok := item["name"].(string); ok {
+				apply(item, path+"."+name+".", types)
+			}
+		}
+	}
+}
+
+// variableValue converts the text of a variable. Lists of strings are separated by spaces, and other lists and maps are JSON.
+func (c *conversion) variableValue(name, text string, t reflect.Type) (value any) {
+	switch {
+	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.String:
+		var list []any
+		for field := range strings.FieldsSeq(text) {
+			list = append(list, field)
+		}
+		return list
+	case t.Kind() == reflect.Slice, t.Kind() == reflect.Map:
+		if json.Unmarshal([]byte(text), &value) != nil {
+			c.refuse(variablePrefix+strings.ToUpper(name), "must be JSON")
+		}
+		return value
+	}
+	return text
+}
+
+var customVariable = regexp.MustCompile(`\$\{(CENTRIFUGO_VAR_[^}]+)}`)
+
+// expandVariables replaces ${CENTRIFUGO_VAR_NAME} in static headers and metadata, the only places where Centrifugo does.
+func (c *conversion) expandVariables(path string, value any, env variables) any {
+	switch value := value.(type) {
+	case map[string]any:
+		for key, item := range value {
+			value[key] = c.expandVariables(strings.TrimPrefix(path+"."+key, "."), item, env)
+		}
+	case []any:
+		for i, item := range value {
+			value[i] = c.expandVariables(path, item, env)
+		}
+	case string:
+		if !strings.Contains(path, ".static_") {
+			break
+		}
+		return customVariable.ReplaceAllStringFunc(value, func(reference string) string {
+			name := reference[len("${") : len(reference)-1]
+			text, ok := env.custom[name]
+			if !ok {
+				c.refuse(path, "refers to the variable %s, which is not set", name)
+			}
+			return text
+		})
+	}
+	return value
+}

@@ -1,0 +1,153 @@
+// Package revocation keeps the blocked users and revoked tokens of Centrifugo apps in the partition log, so that they apply on all nodes
+// and survive restarts.
+package revocation
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/centrifugo/codes"
+)
+
+// Table holds one row per entry. The key is "APP DIGEST", where the digest covers the kind and the subject, and for token invalidations
+// is followed by the value in hex. The value is the expiry and the issued-before time, in Unix seconds, as two big-endian int64.
+const Table = "centrifugo-revocations"
+
+// MaxEntries is how many entries one app can have.
+const MaxEntries = 100_000
+
+// Log is the part of the partition log that a List writes to.
+type Log interface {
+	Put(context.Context, tables.Put) (version uint64, err error)
+	Delete(ctx context.Context, table, key string) (version uint64, err error)
+}
+
+// Config connects a List to its node.
+type Config struct {
+	Log Log
+	// Spread returns when all nodes have applied a version of a table.
+	Spread func(ctx context.Context, table string, version uint64) error
+	Now    func() time.Time
+}
+
+// List is safe for concurrent use. Expiry times are Unix seconds, and 0 means never.
+type List struct {
+	cfg     Config
+	applied atomic.Pointer[snapshot]
+}
+
+type snapshot struct {
+	entries map[string][]entry // by "APP DIGEST"
+	counts  map[string]int     // by app
+}
+
+type entry struct{ expireAt, issuedBefore int64 }
+
+// New returns an empty list.
+func New(c Config) *List {
+	l := &List{cfg: c}
+	l.applied.Store(new(snapshot))
+	return l
+}
+
+func blockKey(app, user string) string           { return key(app, "block", user) }
+func tokenKey(app, id string) string             { return key(app, "token", id) }
+func issuedKey(app, user, channel string) string { return key(app, "issued", user, channel) }
+
+func key(app string, subject ...string) string {
+	digest := sha256.Sum256(fmt.Appendf(nil, "%q", subject))
+	return app + " " + hex.EncodeToString(digest[:16])
+}
+
+// Block refuses all connections of a user. It replaces an earlier block.
+func (l *List) Block(ctx context.Context, app, user string, expireAt int64) error {
+	return l.put(ctx, app, blockKey(app, user), entry{expireAt: expireAt})
+}
+
+// Unblock removes a user's block, if there is one.
+func (l *List) Unblock(ctx context.Context, app, user string) error {
+	version, err := l.cfg.Log.Delete(ctx, Table, blockKey(app, user))
+	if err != nil {
+		return err
+	}
+	return l.cfg.Spread(ctx, Table, version)
+}
+
+// RevokeToken refuses the token with a jti claim.
+func (l *List) RevokeToken(ctx context.Context, app, id string, expireAt int64) error {
+	return l.put(ctx, app, tokenKey(app, id), entry{expireAt: expireAt})
+}
+
+// InvalidateTokens refuses a user's tokens whose iat claim is before a time: the subscription tokens for channel, or the connection tokens
+// if channel is empty. Each call adds an entry, so that a later call cannot make tokens valid again.
+func (l *List) InvalidateTokens(ctx context.Context, app, user, channel string, issuedBefore, expireAt int64) error {
+	e := entry{expireAt, issuedBefore}
+	return l.put(ctx, app, issuedKey(app, user, channel)+" "+hex.EncodeToString(e.encode()), e)
+}
+
+func (e entry) encode() []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(e.expireAt)), uint64(e.issuedBefore))
+}
+
+func (l *List) put(ctx context.Context, app, key string, e entry) error {
+	if e.expireAt < 0 || e.expireAt > math.MaxInt64/1000 {
+		return codes.BadRequest
+	}
+	if now := l.applied.Load(); now.counts[app] >= MaxEntries && now.entries[key] == nil {
+		return codes.LimitExceeded
+	}
+	version, err := l.cfg.Log.Put(ctx, tables.Put{Table: Table, Key: key, Value: e.encode(), ExpireMs: e.expireAt * 1000})
+	if err != nil {
+		return err
+	}
+	return l.cfg.Spread(ctx, Table, version)
+}
+
+// Apply replaces the entries with the rows of Table.
+func (l *List) Apply(rows []tables.Row) {
+	next := &snapshot{make(map[string][]entry, len(rows)), map[string]int{}}
+	for _, row := range rows {
+		app, rest, _ := strings.Cut(row.Key, " ")
+		digest, _, _ := strings.Cut(rest, " ")
+		if len(row.Value) < 16 || digest == "" {
+			continue
+		}
+		key := row.Key[:len(app)+1+len(digest)]
+		next.entries[key] = append(next.entries[key], entry{int64(binary.BigEndian.Uint64(row.Value)), int64(binary.BigEndian.Uint64(row.Value[8:]))})
+		next.counts[app]++
+	}
+	l.applied.Store(next)
+}
+
+// Check returns the disconnect for a blocked user or a revoked token, or nil. channel is empty for a connection, and otherwise names the
+// channel of a subscription token. tokenID and issuedAt are zero if the token lacks the claim. Check does not block.
+func (l *List) Check(app, user, tokenID string, issuedAt int64, channel string) *codes.Disconnect {
+	applied := l.applied.Load()
+	if applied.counts[app] == 0 {
+		return nil
+	}
+	now := l.cfg.Now().Unix()
+	has := func(key string, issuedAt int64) bool {
+		for _, e := range applied.entries[key] {
+			if (e.expireAt == 0 || now < e.expireAt) && issuedAt < e.issuedBefore {
+				return true
+			}
+		}
+		return false
+	}
+	switch {
+	case user != "" && has(blockKey(app, user), -1):
+		return codes.DisconnectForce
+	case tokenID != "" && has(tokenKey(app, tokenID), -1), issuedAt != 0 && has(issuedKey(app, user, channel), issuedAt):
+		return codes.DisconnectExpired // SDKs then ask the backend for a new token.
+	}
+	return nil
+}
