@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/centrifugo/importer"
+	"innkeeper/transport/centrifugo/configfile"
 )
 
 type configImportCmd struct {
@@ -53,16 +53,16 @@ func (c importCentrifugoCmd) Run(w world) error {
 	return printImported(w, imported.Config, notes)
 }
 
-func importCentrifugo(w world, path, app string) (importer.Result, error) {
+func importCentrifugo(w world, path, app string) (configfile.Result, error) {
 	full, err := config.ExpandHome(path)
 	if err != nil {
-		return importer.Result{}, err
+		return configfile.Result{}, err
 	}
 	text, err := readFileOrStdin(w, full)
 	if err != nil {
-		return importer.Result{}, fmt.Errorf("cannot read the Centrifugo configuration: %w", err)
+		return configfile.Result{}, fmt.Errorf("cannot read the Centrifugo configuration: %w", err)
 	}
-	return importer.Import(importer.Source{Name: path, Text: text, Environ: w.environ}, app)
+	return configfile.Import(configfile.Source{Name: path, Text: text, Environ: w.environ}, app)
 }
 
 // printImported writes a configuration to standard output, and notes about the conversion to standard error.

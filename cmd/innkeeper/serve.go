@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/centrifugo/importer"
+	"innkeeper/transport/centrifugo/configfile"
 )
 
 type serveCmd struct {
@@ -80,7 +80,7 @@ func (c serveCmd) Run(w world) error {
 
 // load reads all sources. storage names the settings of a Centrifugo configuration that configure an external store.
 func (c serveCmd) load(w world) (cfg config.Config, warnings []config.Problem, storage []string, err error) {
-	var imported importer.Result
+	var imported configfile.Result
 	if path := cmp.Or(c.CentrifugoConfig, w.variable(config.CentrifugoFileEnv)); path != "" {
 		if imported, err = importCentrifugo(w, path, centrifugoApp); err != nil {
 			return cfg, nil, nil, err

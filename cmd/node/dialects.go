@@ -39,6 +39,7 @@ func (b *boot) applyDialects() (changed bool) {
 	}
 	b.dialects.apps = apps
 	b.applyPusher(apps)
+	b.centrifugo.apply(apps)
 	return true
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"innkeeper/transport/centrifugo/server"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/certs"
 )
@@ -61,7 +62,7 @@ func (c checker) centrifugo() {
 		if len(problems) > 0 {
 			continue
 		}
-		if err := checkCentrifugoCredentials(s); err != nil {
+		if err := server.Check(s); err != nil {
 			c.add(at, "%v", err)
 		}
 		for _, route := range centrifugoRoutes(s) {
@@ -96,9 +97,4 @@ func showCentrifugo(a *App) map[string]any { return settings.Redact(a.Centrifugo
 func summarizeCentrifugo(a *App) string {
 	s, _ := settings.Parse(a.Centrifugo)
 	return fmt.Sprintf("at %s  namespaces: %d", strings.Join(centrifugoRoutes(s), ", "), len(s.Channel.Namespaces))
-}
-
-// checkCentrifugoCredentials loads the public keys and TLS files that the settings refer to.
-func checkCentrifugoCredentials(s *settings.Settings) error {
-	return nil
 }

@@ -2,7 +2,8 @@
 // for both HTTP and gRPC. Generated code cannot do that, because Centrifugo embeds bytes fields as raw JSON.
 //
 // The tag pb holds the field number. Fields may be booleans, integers, float64, strings, byte slices, structs, pointers to structs, slices
-// of strings or structs, and maps with string keys. The fields of an embedded struct without a tag belong to the enclosing message.
+// of strings, bytes or structs, and maps with string keys. For encoding, an interface may hold a struct.
+// The fields of an embedded struct without a tag belong to the enclosing message.
 package pbstruct
 
 import (
@@ -27,9 +28,10 @@ type Codec struct{}
 func (Codec) Name() string { return "proto" }
 
 // Marshal encodes the struct that v points to.
-func (Codec) Marshal(v any) ([]byte, error) {
-	return appendMessage(nil, reflect.ValueOf(v).Elem()), nil
-}
+func (Codec) Marshal(v any) ([]byte, error) { return Marshal(v), nil }
+
+// Marshal encodes the struct that v points to.
+func Marshal(v any) []byte { return appendMessage(nil, reflect.ValueOf(v).Elem()) }
 
 // Unmarshal decodes into the struct that v points to. It skips unknown fields, and does not retain data.
 func (Codec) Unmarshal(data []byte, v any) error {
@@ -106,6 +108,9 @@ func appendField(b []byte, number protowire.Number, v reflect.Value) []byte {
 		return protowire.AppendString(b, v.String())
 	case reflect.Slice:
 		return protowire.AppendBytes(b, v.Bytes())
+	}
+	if v.Kind() == reflect.Interface {
+		v = v.Elem()
 	}
 	if v = reflect.Indirect(v); !v.IsValid() {
 		return protowire.AppendBytes(b, nil)

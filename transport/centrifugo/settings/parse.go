@@ -70,6 +70,11 @@ func (s *Settings) routes() []route {
 	}
 }
 
+// HasRoute reports whether a path is at or below any handler_prefix, enabled or not.
+func (s *Settings) HasRoute(path string) bool {
+	return slices.ContainsFunc(s.routes(), func(r route) bool { return path == *r.path || strings.HasPrefix(path, *r.path+"/") })
+}
+
 // complete normalizes values and fills in those that depend on other settings.
 func (s *Settings) complete() {
 	for _, r := range s.routes() {

@@ -1,7 +1,7 @@
-// Package importer converts a Centrifugo configuration, in the layout of v6 or v5, to Innkeeper's.
+// Package configfile converts a Centrifugo configuration, in the layout of v6 or v5, to Innkeeper's.
 //
 // Each option is converted, ignored with a note, or refused. Options that restrict access are never ignored.
-package importer
+package configfile
 
 import (
 	"fmt"

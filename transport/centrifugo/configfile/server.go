@@ -1,9 +1,10 @@
-package importer
+package configfile
 
 import (
 	"cmp"
 	"fmt"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -83,6 +84,8 @@ func (s *server) channelState() channelState {
 	return channelState{cmp.Or(presence.VacatedEventDelay, engine.VacatedEventDelay), cmp.Or(presence.NumPartitions, engine.NumPartitions)}
 }
 
+var adminToken = regexp.MustCompile(`^[!-~]{16,}$`)
+
 var logLevels = map[string]string{"trace": "debug", "debug": "debug", "info": "info", "warn": "warn", "error": "error", "fatal": "error", "none": "error"}
 
 // nodeSettings converts the listeners, the log level and the admin password.
@@ -114,7 +117,12 @@ func (c *conversion) nodeSettings(app *settings.Settings, srv *server) {
 	if a := srv.Admin; a.Enabled {
 		c.warn("admin.enabled", "Centrifugo's admin UI is replaced by the dashboard on node.admin_listen; admin.password, if set, is its token")
 		if !a.Insecure && a.Password != "" {
-			put(c.Config, "admin", map[string]any{"tokens": []any{a.Password}, "anonymous": "metrics"})
+			put(c.Config, "admin.anonymous", "metrics")
+		}
+		if !a.Insecure && adminToken.MatchString(a.Password) {
+			put(c.Config, "admin.tokens", []any{a.Password})
+		} else if !a.Insecure && a.Password != "" {
+			c.warn("admin.password", "cannot be a token, which needs 16 printable ASCII characters or more; set admin.tokens to open the dashboard")
 		}
 	}
 	for i, consumer := range srv.Consumers {

@@ -1,0 +1,185 @@
+// Package api implements Centrifugo's server API for one app, over HTTP and gRPC.
+//
+// The table methods defines every method once. The transports decode a request into a call, run it, and encode its response.
+package api
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/centrifugal/protocol"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/centrifugo/client"
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/grant"
+	"innkeeper/transport/centrifugo/revocation"
+	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/centrifugo/streams"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+)
+
+const (
+	// MaxRequestSize bounds the body of an HTTP request and a gRPC message.
+	MaxRequestSize = 16 << 20
+	// MaxItems bounds the commands of a batch and the channels of a broadcast.
+	MaxItems = 100_000
+	// concurrency is how many commands of a parallel batch, or channels of a broadcast, are in flight at once.
+	concurrency = 128
+)
+
+// Channels asks the owners of channels. *gateway.Channels implements it.
+type Channels interface {
+	streams.Channels
+	Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error)
+	List(ctx context.Context, app string, after frame.Position, prefix string, limit int) ([]frame.Listed, *frame.Position, error)
+}
+
+// Clients acts on connections on all nodes. *client.App implements it.
+type Clients interface {
+	Subscribe(ctx context.Context, t client.Target, channel string, g grant.Subscription, since *protocol.StreamPosition) error
+	Unsubscribe(ctx context.Context, t client.Target, channel string) error
+	Disconnect(ctx context.Context, t client.Target, d codes.Disconnect) error
+	Refresh(ctx context.Context, t client.Target, r grant.Refresh) error
+	Connections(ctx context.Context, t client.Target) ([]client.Connection, error)
+}
+
+// App is the server API of one app. It is immutable, so a reload creates a new one.
+type App struct {
+	ID          string
+	Settings    *settings.Settings
+	Channels    Channels
+	Admit       func(*auth.Identity, gateway.Draft) *errcode.Error
+	Clients     Clients
+	Revocations *revocation.List
+	Nodes       func(context.Context) []Node
+	Now         func() time.Time
+}
+
+// scope is the app and the format of one request.
+type scope struct {
+	*App
+	forJSON bool
+}
+
+// call is a decoded request.
+type call func(context.Context, scope) response
+
+type method struct {
+	name   string // in HTTP paths and in batches
+	rpc    string // in gRPC
+	field  int    // in the Protobuf messages of a batch
+	legacy int    // in the deprecated POST /api
+	decode func(unmarshal func(any) error) (call, error)
+}
+
+var methods = []method{
+	{"publish", "Publish", 4, 0, handle(publish)},
+	{"broadcast", "Broadcast", 5, 1, handle(broadcast)},
+	{"subscribe", "Subscribe", 6, 11, handle(subscribe)},
+	{"unsubscribe", "Unsubscribe", 7, 2, handle(unsubscribe)},
+	{"disconnect", "Disconnect", 8, 3, handle(disconnect)},
+	{"presence", "Presence", 9, 4, handle(presence)},
+	{"presence_stats", "PresenceStats", 10, 5, handle(presenceStats)},
+	{"history", "History", 11, 6, handle(history)},
+	{"history_remove", "HistoryRemove", 12, 7, handle(historyRemove)},
+	{"info", "Info", 13, 9, handle(info)},
+	{"rpc", "RPC", 14, 10, handle(rpc)},
+	{"refresh", "Refresh", 15, 12, handle(refresh)},
+	{"channels", "Channels", 16, 8, handle(channels)},
+	{"connections", "Connections", 17, 14, handle(connections)},
+	{"block_user", "BlockUser", 21, 18, handle(blockUser)},
+	{"unblock_user", "UnblockUser", 22, 19, handle(unblockUser)},
+	{"revoke_token", "RevokeToken", 23, 20, handle(revokeToken)},
+	{"invalidate_user_tokens", "InvalidateUserTokens", 24, 21, handle(invalidateUserTokens)},
+}
+
+// findMethod returns the first method that matches, or nil.
+func findMethod(matches func(*method) bool) *method {
+	for i := range methods {
+		if matches(&methods[i]) {
+			return &methods[i]
+		}
+	}
+	return nil
+}
+
+func handle[Request, Result any](f func(context.Context, scope, *Request) (*Result, error)) func(func(any) error) (call, error) {
+	return func(unmarshal func(any) error) (call, error) {
+		request := new(Request)
+		if err := unmarshal(request); err != nil {
+			return nil, err
+		}
+		return func(ctx context.Context, s scope) response { return respond(f(ctx, s, request)) }, nil
+	}
+}
+
+func respond[Result any](result *Result, err error) response {
+	if err != nil {
+		e := codes.FromGateway(err)
+		return response{Error: &apiError{e.Code, e.Message}}
+	}
+	return response{Result: result}
+}
+
+// errNotFound has the code of codes.MethodNotFound, and the message that the server API uses.
+var errNotFound = &codes.Error{Code: codes.MethodNotFound.Code, Message: "not found"}
+
+// command is one element of a batch.
+type command struct {
+	method *method // nil if it is unknown
+	call   call
+}
+
+func runBatch(ctx context.Context, s scope, commands []command, parallel bool) []response {
+	workers := 1
+	if parallel {
+		workers = concurrency
+	}
+	return collect(len(commands), workers, func(i int) response {
+		if commands[i].method == nil {
+			return respond[empty](nil, errNotFound)
+		}
+		return commands[i].call(ctx, s)
+	})
+}
+
+// collect returns the results of f for 0 to n-1. With one worker, the calls run in order.
+func collect(n, workers int, f func(int) response) []response {
+	responses := make([]response, n)
+	var next atomic.Int64
+	var running sync.WaitGroup
+	for range min(n, workers) {
+		running.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+				responses[i] = f(i)
+			}
+		})
+	}
+	running.Wait()
+	return responses
+}
+
+// sameKey compares in constant time. An empty key matches nothing.
+func sameKey(key, given string) bool {
+	a, b := sha256.Sum256([]byte(key)), sha256.Sum256([]byte(given))
+	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && key != ""
+}
+
+func info(ctx context.Context, s scope, _ *empty) (*infoResult, error) {
+	return &infoResult{s.Nodes(ctx)}, nil
+}
+
+// rpc serves extensions of the server API, of which there are none.
+func rpc(_ context.Context, _ scope, r *rpcRequest) (*empty, error) {
+	if r.Method == "" {
+		return nil, codes.BadRequest
+	}
+	return nil, errNotFound
+}

@@ -1,0 +1,183 @@
+package api
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+
+	"github.com/centrifugal/protocol"
+	"github.com/gobwas/glob"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/permission"
+	"innkeeper/transport/centrifugo/publication"
+	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/centrifugo/streams"
+	"innkeeper/transport/gateway"
+)
+
+const (
+	listPageSize   = 1000
+	maxPatternSize = 1024
+)
+
+// backendCapability lets the holder of the API key publish anywhere.
+var backendCapability = auth.AllowAll()
+
+// options returns the options of a channel for which a feature must be enabled.
+func (s scope) options(channel string, enabled func(*settings.ChannelOptions) bool) (*settings.ChannelOptions, error) {
+	if _, err := permission.Resolve(s.Settings, channel); err != nil {
+		return nil, err
+	}
+	o, _, _ := s.Settings.ChannelOptions(channel)
+	if enabled != nil && !enabled(o) {
+		return nil, codes.NotAvailable
+	}
+	return o, nil
+}
+
+func hasPresence(o *settings.ChannelOptions) bool { return o.Presence }
+
+func (s scope) reader() streams.Reader { return streams.Reader{Channels: s.Channels, App: s.ID} }
+
+// decodeBytes returns the base64 variant of a field if it is set, and otherwise the plain one.
+func decodeBytes(plain []byte, encoded string) ([]byte, error) {
+	if encoded == "" {
+		return plain, nil
+	}
+	decoded, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil {
+		return nil, codes.BadRequest
+	}
+	return decoded, nil
+}
+
+func publish(ctx context.Context, s scope, r *publishRequest) (*position, error) {
+	data, err := decodeBytes(r.Data, r.B64Data)
+	if err != nil {
+		return nil, err
+	}
+	return publishData(ctx, s, r.Channel, data, &r.publishOptions)
+}
+
+func broadcast(ctx context.Context, s scope, r *broadcastRequest) (*broadcastResult, error) {
+	data, err := decodeBytes(r.Data, r.B64Data)
+	switch {
+	case err != nil, len(r.Channels) == 0:
+		return nil, codes.BadRequest
+	case len(r.Channels) > MaxItems:
+		return nil, codes.LimitExceeded
+	}
+	return &broadcastResult{collect(len(r.Channels), concurrency, func(i int) response {
+		return respond(publishData(ctx, s, r.Channels[i], data, &r.publishOptions))
+	})}, nil
+}
+
+func publishData(ctx context.Context, s scope, channel string, data []byte, r *publishOptions) (*position, error) {
+	o, err := s.options(channel, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !o.ValidData(data) {
+		return nil, codes.BadRequest
+	}
+	p := frame.Publish{
+		Name: channel, MsgSerial: frame.NoSerial, Messages: []frame.Message{publication.Message(data, r.Tags, nil, r.Delta || o.DeltaPublish)},
+		SkipHistory: r.SkipHistory, IdempotencyKey: frame.Bounded(r.IdempotencyKey), Version: r.Version, VersionEpoch: frame.Bounded(r.VersionEpoch),
+	}
+	if refusal := s.Admit(&auth.Identity{App: s.ID, Capability: backendCapability}, gateway.Draft{Publish: &p, Context: ctx}); refusal != nil {
+		return nil, refusal
+	}
+	published, err := s.Channels.Publish(ctx, s.ID, channel, p)
+	return &position{published.Offset, published.Epoch}, err
+}
+
+func history(ctx context.Context, s scope, r *historyRequest) (*historyResult, error) {
+	if _, err := s.options(r.Channel, (*settings.ChannelOptions).HasHistory); err != nil {
+		return nil, err
+	}
+	found, err := s.reader().History(ctx, r.Channel, streams.Query{Since: r.Since.toProtocol(), Limit: int(r.Limit), Reverse: r.Reverse}, s.forJSON)
+	if err != nil {
+		return nil, err
+	}
+	result := &historyResult{Publications: make([]historyEntry, len(found.Publications)), Epoch: found.Epoch, Offset: found.Offset}
+	for i, p := range found.Publications {
+		result.Publications[i] = historyEntry{Data: json.RawMessage(p.Data), Info: infoOf(p.Info), Offset: p.Offset, Tags: p.Tags}
+	}
+	return result, nil
+}
+
+func (p *position) toProtocol() *protocol.StreamPosition {
+	if p == nil {
+		return nil
+	}
+	return &protocol.StreamPosition{Offset: p.Offset, Epoch: p.Epoch}
+}
+
+func infoOf(info *protocol.ClientInfo) *clientInfo {
+	if info == nil {
+		return nil
+	}
+	return &clientInfo{info.User, info.Client, json.RawMessage(info.ConnInfo), json.RawMessage(info.ChanInfo)}
+}
+
+func historyRemove(ctx context.Context, s scope, r *channelRequest) (*empty, error) {
+	if _, err := s.options(r.Channel, (*settings.ChannelOptions).HasHistory); err != nil {
+		return nil, err
+	}
+	_, err := s.Channels.Publish(ctx, s.ID, r.Channel, frame.Publish{MsgSerial: frame.NoSerial, RemoveHistory: true})
+	return &empty{}, err
+}
+
+func presence(ctx context.Context, s scope, r *channelRequest) (*presenceResult, error) {
+	if _, err := s.options(r.Channel, hasPresence); err != nil {
+		return nil, err
+	}
+	clients, err := s.reader().Presence(ctx, r.Channel, s.forJSON)
+	result := &presenceResult{make(map[string]*clientInfo, len(clients))}
+	for id, info := range clients {
+		result.Presence[id] = infoOf(info)
+	}
+	return result, err
+}
+
+func presenceStats(ctx context.Context, s scope, r *channelRequest) (*presenceStatsResult, error) {
+	if _, err := s.options(r.Channel, hasPresence); err != nil {
+		return nil, err
+	}
+	stats, err := s.reader().PresenceStats(ctx, r.Channel)
+	if err != nil {
+		return nil, err
+	}
+	return &presenceStatsResult{stats.NumClients, stats.NumUsers}, nil
+}
+
+func channels(ctx context.Context, s scope, r *channelsRequest) (*channelsResult, error) {
+	if len(r.Pattern) > maxPatternSize {
+		return nil, codes.BadRequest
+	}
+	pattern, err := glob.Compile(r.Pattern)
+	if err != nil && r.Pattern != "" {
+		return nil, codes.BadRequest
+	}
+	prefix := r.Pattern
+	if i := strings.IndexAny(prefix, `*?[{\`); i >= 0 {
+		prefix = prefix[:i]
+	}
+	result := &channelsResult{map[string]channelInfo{}}
+	for after := new(frame.Position); after != nil; {
+		var page []frame.Listed
+		if page, after, err = s.Channels.List(ctx, s.ID, *after, prefix, listPageSize); err != nil {
+			return nil, err
+		}
+		for _, ch := range page {
+			if n := ch.Counts[frame.Subscribers]; n > 0 && !gateway.IsMeta(ch.Name) && (r.Pattern == "" || pattern.Match(ch.Name)) {
+				result.Channels[ch.Name] = channelInfo{uint32(n)}
+			}
+		}
+	}
+	return result, nil
+}

@@ -1,0 +1,130 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	spb "google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/grpc"
+	grpccodes "google.golang.org/grpc/codes"
+	_ "google.golang.org/grpc/encoding/gzip" // accepts compressed requests
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/pbstruct"
+)
+
+const grpcPackage = "centrifugal.centrifugo.api"
+
+// grpcStatuses are the status codes of errors in transport error mode. All others are Internal.
+var grpcStatuses = map[uint32]grpccodes.Code{
+	codes.UnknownChannel.Code:        grpccodes.NotFound,
+	codes.PermissionDenied.Code:      grpccodes.PermissionDenied,
+	codes.MethodNotFound.Code:        grpccodes.NotFound,
+	codes.LimitExceeded.Code:         grpccodes.InvalidArgument,
+	codes.BadRequest.Code:            grpccodes.InvalidArgument,
+	codes.NotAvailable.Code:          grpccodes.InvalidArgument,
+	codes.TooManyRequests.Code:       grpccodes.ResourceExhausted,
+	codes.UnrecoverablePosition.Code: grpccodes.OutOfRange,
+}
+
+// HasGRPCKey reports whether key is the app's key for the gRPC API.
+func (a *App) HasGRPCKey(key string) bool {
+	return a.Settings.GRPCAPI.Enabled && sameKey(a.Settings.GRPCAPI.Key, key)
+}
+
+// NewGRPCServer returns a server for the gRPC API. authenticate returns the app for a request's authority and API key, or nil.
+func NewGRPCServer(authenticate func(authority, key string) *App, options ...grpc.ServerOption) *grpc.Server {
+	service := grpc.ServiceDesc{ServiceName: grpcPackage + ".CentrifugoApi"}
+	add := func(name string, serve func(context.Context, scope, func(any) error) (any, error)) {
+		// As a stream, the handler runs before the request is read, so that unauthenticated callers cannot make the node buffer it.
+		service.Streams = append(service.Streams, grpc.StreamDesc{StreamName: name, Handler: func(_ any, stream grpc.ServerStream) error {
+			ctx := stream.Context()
+			key, _ := strings.CutPrefix(metadataValue(ctx, "authorization"), "apikey ")
+			app := authenticate(metadataValue(ctx, ":authority"), key)
+			if app == nil {
+				return status.Error(grpccodes.Unauthenticated, "unauthenticated")
+			}
+			answer, err := serve(ctx, scope{App: app}, stream.RecvMsg)
+			if err != nil {
+				return err
+			}
+			return stream.SendMsg(answer)
+		}})
+	}
+	add("Batch", serveGRPCBatch)
+	for i := range methods {
+		add(methods[i].rpc, methods[i].serveGRPC)
+	}
+	server := grpc.NewServer(append(options, grpc.ForceServerCodec(pbstruct.Codec{}), grpc.MaxRecvMsgSize(MaxRequestSize), grpc.WaitForHandlers(true))...)
+	server.RegisterService(&service, nil)
+	return server
+}
+
+func metadataValue(ctx context.Context, key string) string {
+	if values := metadata.ValueFromIncomingContext(ctx, key); len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+func (m *method) serveGRPC(ctx context.Context, s scope, receive func(any) error) (any, error) {
+	run, err := m.decode(receive)
+	if err != nil {
+		return nil, err
+	}
+	answer := run(ctx, s)
+	if e := answer.Error; e != nil && (s.Settings.GRPCAPI.ErrorMode == "transport" || metadataValue(ctx, "x-centrifugo-error-mode") == "transport") {
+		return nil, status.ErrorProto(&spb.Status{
+			Code: int32(cmp.Or(grpcStatuses[e.Code], grpccodes.Internal)), Message: e.Message,
+			Details: []*anypb.Any{{TypeUrl: "type.googleapis.com/" + grpcPackage + ".Error", Value: pbstruct.Marshal(e)}},
+		})
+	}
+	return &answer, nil
+}
+
+// serveGRPCBatch serves Batch. Each command and each reply is a message with one field, whose number identifies the method.
+func serveGRPCBatch(ctx context.Context, s scope, receive func(any) error) (any, error) {
+	var batch struct {
+		Commands [][]byte `pb:"1"`
+		Parallel bool     `pb:"2"`
+	}
+	if err := receive(&batch); err != nil {
+		return nil, err
+	}
+	if len(batch.Commands) > MaxItems {
+		return nil, status.Error(grpccodes.InvalidArgument, errTooManyCommands.Error())
+	}
+	commands := make([]command, len(batch.Commands))
+	for i, encoded := range batch.Commands {
+		number, typ, n := protowire.ConsumeTag(encoded)
+		c := &commands[i]
+		if c.method = findMethod(func(m *method) bool { return n > 0 && typ == protowire.BytesType && m.field == int(number) }); c.method == nil {
+			continue
+		}
+		params, size := protowire.ConsumeBytes(encoded[n:])
+		err := protowire.ParseError(size)
+		if err == nil {
+			c.call, err = c.method.decode(func(request any) error { return pbstruct.Codec{}.Unmarshal(params, request) })
+		}
+		if err != nil {
+			return nil, status.Errorf(grpccodes.InvalidArgument, "command %d: %v", i, err)
+		}
+	}
+	var result struct {
+		Replies [][]byte `pb:"1"`
+	}
+	for i, answer := range runBatch(ctx, s, commands, batch.Parallel) {
+		const errorField = 2
+		number, content := errorField, any(answer.Error)
+		if answer.Error == nil {
+			number, content = commands[i].method.field, answer.Result
+		}
+		result.Replies = append(result.Replies, protowire.AppendBytes(protowire.AppendTag(nil, protowire.Number(number), protowire.BytesType), pbstruct.Marshal(content)))
+	}
+	return &result, nil
+}

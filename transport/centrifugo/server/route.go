@@ -1,0 +1,134 @@
+package server
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"innkeeper/transport/centrifugo/api"
+)
+
+// Route returns the handler for a request on the client listener, or nil if no app serves it. connects means that the request opens a
+// connection.
+func (s *Server) Route(r *http.Request) (h http.HandlerFunc, connects bool) {
+	a, path := s.find(r.Host, r.URL.Path)
+	switch {
+	case a == nil:
+		return nil, false
+	case a.clients == nil:
+		return a.refusal(path), false
+	}
+	if h, connects = a.clients.Route(path); h != nil {
+		return h, connects
+	}
+	if init := a.settings.Init; init.Enabled && path == init.HandlerPrefix {
+		return serveEmpty, false // Browsers call it only to open an HTTP connection.
+	}
+	return s.backendRoute(a, path, !s.cfg.InternalAPI || a.settings.HTTPAPI.External), false
+}
+
+// ServeInternal serves the separate listener of the HTTP API.
+func (s *Server) ServeInternal(w http.ResponseWriter, r *http.Request) {
+	var h http.HandlerFunc
+	if a, path := s.find(r.Host, r.URL.Path); a != nil && a.clients == nil {
+		h = a.refusal(path)
+	} else if a != nil {
+		h = s.backendRoute(a, path, true)
+	}
+	if h == nil {
+		h = http.NotFound
+	}
+	h(w, r)
+}
+
+func (s *Server) backendRoute(a *app, path string, withAPI bool) http.HandlerFunc {
+	switch {
+	case a.settings.Health.Enabled && path == a.settings.Health.HandlerPrefix:
+		return s.serveHealth
+	case withAPI:
+		return a.api.Route(path)
+	}
+	return nil
+}
+
+func (s *Server) serveHealth(w http.ResponseWriter, r *http.Request) {
+	if reason := s.cfg.Unavailable(); reason != "" {
+		http.Error(w, reason, http.StatusServiceUnavailable)
+		return
+	}
+	serveEmpty(w, r)
+}
+
+func serveEmpty(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	io.WriteString(w, "{}")
+}
+
+// refusal returns the handler of an app that is not being served, or nil if the path is not one of the app's.
+func (a *app) refusal(path string) http.HandlerFunc {
+	if !a.settings.HasRoute(path) {
+		return nil
+	}
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if a.Disabled {
+			http.Error(w, "the app is disabled", http.StatusForbidden)
+		} else {
+			http.Error(w, "this node cannot use the app's Centrifugo settings; see its log", http.StatusServiceUnavailable)
+		}
+	}
+}
+
+// GRPCApp returns the app for a gRPC request, or nil. The key selects the app. An app without a key, which Centrifugo serves without
+// authentication, is selected by the authority.
+func (s *Server) GRPCApp(authority, key string) *api.App {
+	for _, a := range *s.apps.Load() {
+		if a.api != nil && a.api.HasGRPCKey(key) {
+			return a.api
+		}
+	}
+	if a, _ := s.find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
+		return a.api
+	}
+	return nil
+}
+
+// find returns the app with the most specific host and, among those, the longest path prefix. rest is the path without that prefix.
+func (s *Server) find(host, path string) (best *app, rest string) {
+	apps := *s.apps.Load()
+	if len(apps) == 0 {
+		return nil, ""
+	}
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	host = strings.TrimSuffix(strings.ToLower(host), ".")
+	var bestRank []int
+	for _, a := range apps {
+		below, ok := strings.CutPrefix(path, a.settings.PathPrefix)
+		if !ok || below != "" && below[0] != '/' {
+			continue
+		}
+		rank := []int{hostRank(a.settings.Hosts, host), len(a.settings.PathPrefix)}
+		// Ties are refused when apps are configured, but concurrent changes can produce one. All nodes then choose the same app.
+		if order := slices.Compare(rank, bestRank); rank[0] >= 0 && (order > 0 || order == 0 && a.ID < best.ID) {
+			best, bestRank, rest = a, rank, below
+		}
+	}
+	return best, rest
+}
+
+// hostRank is negative if no pattern matches, 0 if there are no patterns, and otherwise higher for more specific patterns.
+func hostRank(patterns []string, host string) int {
+	if len(patterns) == 0 {
+		return 0
+	}
+	rank := -1
+	for _, pattern := range patterns {
+		if suffix, wildcard := strings.CutPrefix(pattern, "*"); pattern == host || wildcard && strings.HasSuffix(host, suffix) {
+			rank = max(rank, len(suffix))
+		}
+	}
+	return rank
+}

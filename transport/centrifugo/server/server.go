@@ -1,0 +1,193 @@
+// Package server runs the Centrifugo apps of a node: it follows their settings, and selects the app for each request.
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/transport/centrifugo/api"
+	"innkeeper/transport/centrifugo/client"
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/centrifugo/proxy"
+	"innkeeper/transport/centrifugo/revocation"
+	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/gateway"
+)
+
+// Config connects a Server to its node.
+type Config struct {
+	Gateway     func() *gateway.Gateway // first called by Apply
+	Revocations *revocation.List
+	Nodes       func(context.Context) []api.Node
+	Unavailable func() string // why the node cannot serve clients, or ""
+	// InternalAPI means that the HTTP API has its own listener, so that only apps with http_api.external serve it to everybody.
+	InternalAPI bool
+	Version     string
+	Now         func() time.Time
+	Dial        func(ctx context.Context, address string) (net.Conn, error)
+	Logger      *slog.Logger
+}
+
+// Definition is the configuration of one app.
+type Definition struct {
+	ID       string
+	Section  map[string]any // the input of settings.Parse
+	Disabled bool           // the app keeps its routes and its history, but serves nobody
+}
+
+// Server is safe for concurrent use.
+type Server struct {
+	cfg  Config
+	apps atomic.Pointer[map[string]*app]
+
+	mu     sync.Mutex // serializes Apply and Close
+	closed bool
+}
+
+// app is immutable.
+type app struct {
+	Definition
+	settings *settings.Settings
+	// The remaining fields are nil if the app is disabled, or if its settings cannot be used on this node.
+	proxies *proxy.Set
+	clients *client.App
+	api     *api.App
+}
+
+// New returns a Server without apps.
+func New(c Config) *Server {
+	s := &Server{cfg: c}
+	s.apps.Store(&map[string]*app{})
+	return s
+}
+
+// Check reports what would keep an app from being served: invalid public keys or origins, and unreadable TLS files.
+func Check(s *settings.Settings) error {
+	if _, err := proxy.New(s, proxy.Options{}); err != nil {
+		return err
+	}
+	return client.Check(s)
+}
+
+// Apply replaces the apps. Clients of an app that remains stay connected. The caller must then call Gateway.CredentialsChanged, which
+// disconnects the clients of removed and disabled apps.
+func (s *Server) Apply(definitions []Definition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.apply(definitions)
+	}
+}
+
+// Close releases all apps.
+func (s *Server) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	for _, a := range *s.apps.Load() {
+		a.release(nil)
+	}
+}
+
+func (s *Server) apply(definitions []Definition) {
+	previous, next := *s.apps.Load(), map[string]*app{}
+	for _, d := range definitions {
+		if old := previous[d.ID]; old != nil && reflect.DeepEqual(old.Definition, d) {
+			next[d.ID] = old
+			continue
+		}
+		a := &app{Definition: d}
+		next[d.ID] = a
+		// Keeping the previous settings would leave a replaced key valid, so an app with unusable settings is not served.
+		if err := s.start(a, previous[d.ID]); err != nil {
+			s.cfg.Logger.Error("Centrifugo app is not served on this node, because its settings cannot be used", "app", d.ID, "err", err)
+		}
+	}
+	s.apps.Store(&next)
+	for id, old := range previous {
+		if old != next[id] {
+			old.release(next[id])
+		}
+	}
+}
+
+// start completes a, and takes over the clients of old, which may be nil.
+func (s *Server) start(a, old *app) error {
+	var problems []settings.Problem
+	if a.settings, problems = settings.Parse(a.Section); len(problems) > 0 {
+		return errors.New(problems[0].String())
+	}
+	if a.Disabled {
+		return nil
+	}
+	gw, log := s.cfg.Gateway(), s.cfg.Logger.With("app", a.ID)
+	proxies, err := proxy.New(a.settings, proxy.Options{
+		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return s.cfg.Dial(ctx, address) }, Now: s.cfg.Now, Logger: log,
+	})
+	if err != nil {
+		return err
+	}
+	var clients *client.App
+	if old != nil && old.clients != nil {
+		clients, err = old.clients, old.clients.Update(a.settings, proxies)
+	} else {
+		id := a.ID
+		clients, err = client.New(client.Config{
+			App: id, Gateway: gw, Version: s.cfg.Version, Now: s.cfg.Now, Dial: s.cfg.Dial, Logger: s.cfg.Logger,
+			Revoked: func(user, tokenID string, issuedAt int64, channel string) *codes.Disconnect {
+				return s.cfg.Revocations.Check(id, user, tokenID, issuedAt, channel)
+			},
+		}, a.settings, proxies)
+	}
+	if err != nil {
+		return err
+	}
+	a.proxies, a.clients = proxies, clients
+	a.api = &api.App{
+		ID: a.ID, Settings: a.settings, Channels: gw.Channels(), Admit: gw.Admission().Admit, Clients: clients,
+		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now,
+	}
+	return nil
+}
+
+// release frees what successor, which may be nil, has not taken over.
+func (a *app) release(successor *app) {
+	if a.clients == nil {
+		return
+	}
+	a.proxies.Close()
+	if successor == nil || successor.clients != a.clients {
+		a.clients.Close()
+	}
+}
+
+// ChannelSettings adds what an app's Centrifugo namespace implies to the settings of a channel. general holds the node's defaults: values
+// that a native namespace or a limit has changed take precedence.
+func (s *Server) ChannelSettings(appID, name string, c, general channel.Settings) channel.Settings {
+	a := (*s.apps.Load())[appID]
+	if a == nil || c.Meta {
+		return c
+	}
+	if delay := a.settings.Channel.VacatedEventDelay; delay != nil && c.VacateDelay == general.VacateDelay {
+		c.VacateDelay = *delay
+	}
+	o, _, ok := a.settings.ChannelOptions(name)
+	if !ok {
+		return c
+	}
+	if o.HasHistory() {
+		c.Stream = channel.Stream{Size: o.HistorySize, TTL: o.HistoryTTL, MetaTTL: o.HistoryMetaTTL}
+		c.Retention = max(c.Retention, time.Minute) // A stream depends on retained messages.
+	}
+	if (o.Presence || o.JoinLeave) && c.MembersMax == general.MembersMax {
+		c.MembersMax = 0 // Every subscriber is a member.
+	}
+	return c
+}
