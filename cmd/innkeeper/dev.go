@@ -111,7 +111,7 @@ func (c devCmd) general(environ []string) (config.Config, error) {
 	}
 	base := devDefault()
 	app := config.App{ID: "demo", Lifecycle: true, Keys: []config.Key{{Key: devKey, Capability: map[string][]string{"[*]*": {"*"}}}}}
-	app.Pusher = devPusher()
+	app.Pusher, app.Centrifugo = devPusher(), devCentrifugo()
 	if c.Webhook != "" && c.format() == dispatch.Pusher {
 		app.Pusher.Webhooks = []config.PusherWebhook{{URL: c.Webhook}}
 	} else if c.Webhook != "" {

@@ -114,7 +114,7 @@ curl:
 Stop with Ctrl-C.
 
 `, len(s.nodes), devKey, urls, reachable(s.nodes[0].AdminAddr()), events, s.dir, kept, programName(), elsewhere, programName(), elsewhere,
-		devKey, host, port, pusherGreeting(host, port), devKey, last, devKey, first, devKey, first, devKey, first, devKey, first)
+		devKey, host, port, centrifugoGreeting(first)+"\n"+pusherGreeting(host, port), devKey, last, devKey, first, devKey, first, devKey, first, devKey, first)
 }
 
 // programName is how to call the program again.

@@ -86,6 +86,7 @@ type boot struct {
 	overview   *overview.Service
 	peers      *peers.Directory
 	dialects   dialectState
+	centrifugo centrifugoDialect
 	audit      *audit.Trail
 	orderer    *issuance.Orderer // nil without ACME
 	perAddress *peraddress.Limiter
@@ -187,6 +188,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	b.waiting.Go(func() { b.watchDisk(life) })
 	b.waiting.Go(func() { b.tables.Run(life) })
 	b.serve(e)
+	b.serveCentrifugo(life, e)
 	b.unrelieve = b.relieve()
 	b.waiting.Go(func() { b.followConfig(life, cfg) })
 	b.waiting.Go(func() { b.applied.Run(life) })
@@ -378,6 +380,7 @@ func (b *boot) close() error {
 		b.unrelieve()
 	}
 	b.waiting.Wait()
+	b.centrifugo.Close()
 	if b.dispatcher != nil {
 		b.dispatcher.Close()
 	}

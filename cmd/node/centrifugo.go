@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/centrifugo/api"
@@ -53,6 +54,14 @@ func (d centrifugoDialect) apply(apps []terms.DialectApp) {
 		}
 	}
 	d.Apply(definitions)
+}
+
+// over adds the history and presence options of Centrifugo namespaces to the settings of channels.
+func (d centrifugoDialect) over(native channelSettings, cfg *config.Config) channelSettings {
+	general := channel.Settings{VacateDelay: cfg.StateEvents.VacatedDelay, MembersMax: cfg.Channels.PresenceMembers}
+	return func(app, name string) channel.Settings {
+		return d.ChannelSettings(app, name, native(app, name), general)
+	}
 }
 
 // before serves the requests of Centrifugo apps, and passes all others to next.

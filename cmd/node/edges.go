@@ -78,7 +78,9 @@ func (b *boot) newPerAddress(proxies forwarded.Trusted) *peraddress.Limiter {
 			l := b.node.inForce.Load().Limits
 			return l.AddressConnections, l.AddressRequests
 		},
-		Connects: func(r *http.Request) bool { return handshake.Asked(r) || eventstream.Serves(r.URL.Path) },
+		Connects: func(r *http.Request) bool {
+			return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || b.centrifugo.connects(r)
+		},
 		Wrong: func(key string) bool {
 			_, err := b.keys.Authenticate(auth.Credentials{Key: key})
 			return err != nil && err.Code == errcode.Unauthorized && b.standing().Known() == nil // where keys may be missing, none is wrong
@@ -161,7 +163,7 @@ func (b *boot) clientHandler() http.Handler {
 			request(w, r)
 		}
 	})
-	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(routes, api.Fail)), api.Fail, b.log)
+	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.before(routes, guard, api.Fail), api.Fail)), api.Fail, b.log)
 }
 
 // mayRead authorizes a reader of events: the same right that lists an app's channels. lapsed reports whether its key or token

@@ -9,6 +9,7 @@ import (
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/certs/issuance"
 	"innkeeper/transport/control/applied"
 	"innkeeper/transport/control/provision"
@@ -36,6 +37,7 @@ func (b *boot) newFeatures(static []auth.Key) {
 	b.peers = b.newPeers()
 	b.orderer = b.newOrderer()
 	b.applied = b.newKeeper()
+	b.centrifugo = b.newCentrifugo()
 	b.tables = tables.NewFollower(tables.FollowerConfig{
 		Tables: partitionLog{b.store}, Peers: clusterView{b}, Logger: b.log,
 		Handlers: []tables.Handler{
@@ -44,6 +46,7 @@ func (b *boot) newFeatures(static []auth.Key) {
 			{Table: authority.TableRevocations, Apply: b.authority.ApplyRevocations},
 			{Table: enforcer.Table, After: []string{authority.TableApps}, Apply: b.limits.Apply}, // accounts have limits, too
 			{Table: enforcer.TableLevels, After: []string{enforcer.Table}, Apply: b.limits.ApplyLevels},
+			{Table: revocation.Table, Apply: b.centrifugo.revocations.Apply},
 			{Table: issuance.Table, Apply: b.applyCertificates},
 			{Table: stored.TableDeletions, Apply: b.messages.ApplyDeletions},
 		},

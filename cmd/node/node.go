@@ -108,10 +108,11 @@ type addresses struct{ client, admin, cluster, gossip string }
 type ears struct {
 	client, admin, cluster, gossip net.Listener
 	packet                         net.PacketConn
+	centrifugoAPI, centrifugoGRPC  apiListener
 }
 
 func (e *ears) close() {
-	for _, c := range []io.Closer{e.client, e.admin, e.cluster, e.gossip, e.packet} {
+	for _, c := range []io.Closer{e.client, e.admin, e.cluster, e.gossip, e.packet, e.centrifugoAPI.Listener, e.centrifugoGRPC.Listener} {
 		if c != nil {
 			c.Close()
 		}
@@ -206,6 +207,9 @@ func (n *Node) bind() (*ears, error) {
 	}
 	if err != nil {
 		failed("node.gossip_listen", addr.gossip, " (TCP and UDP)", err)
+	}
+	if err := n.bindCentrifugo(e); err != nil {
+		errs = append(errs, err)
 	}
 	n.addr.Store(&addr)
 	if len(errs) == 0 {

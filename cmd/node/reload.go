@@ -157,6 +157,7 @@ func (b *boot) setSettings(cfg *config.Config) {
 	}
 	settings := channelSettings(terms.Settings(*cfg, b.authority.Namespace, b.taps.Wants, b.limits.OfChannel, b.lifecycle.Of))
 	settings = terms.WithPusher(settings, &b.dialects.pusher)
+	settings = b.centrifugo.over(settings, cfg)
 	b.settings.Store(&settings)
 }
 

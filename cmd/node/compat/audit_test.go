@@ -92,8 +92,10 @@ var ungated = map[string]string{
 
 	"field:deleting": "an older owner keeps the normal vacate delay while the app is deleted",
 
-	"table:versions":     "holds the levels; a node without a row counts as the first release",
-	"table:parked":       "the dispatcher calls Require before it writes a row",
+	"table:versions":               "holds the levels; a node without a row counts as the first release",
+	"table:parked":                 "the dispatcher calls Require before it writes a row",
+	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
+
 	"table:usage":        "the meter calls Require before it writes a row that an older leader would miss",
 	"table:usage-blocks": "the leader calls Require before it writes a row",
 	"table:replicas":     "owners detect a row that an older owner has not maintained by its epoch",
