@@ -9,11 +9,11 @@ import (
 )
 
 // newRelay connects this node's gateway to those of the other nodes.
-func (b *boot) newRelay() peers.Nodes {
+func (b *boot) newRelay() *peers.Nodes {
 	b.cluster.HandleRequest(kindRelay, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
 		return b.gateway.Relay().Answer(ctx, request)
 	})
-	return peers.Nodes{
+	return &peers.Nodes{
 		Directory: b.peers,
 		Request: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return b.cluster.Request(ctx, node, kindRelay, request)

@@ -21,8 +21,11 @@ const (
 	maxPresenceGrace = 15 * time.Second
 )
 
-// Dialect serves Ably's realtime protocol over WebSocket.
-type Dialect struct{ Keys *auth.Keys }
+// Dialect serves Ably's realtime protocol.
+type Dialect struct {
+	Keys  *auth.Keys
+	Comet bool // for the comet transport instead of WebSocket: JSON only, and always with heartbeats
+}
 
 // Subprotocols implements gateway.Dialect. Ably uses none.
 func (Dialect) Subprotocols() []string { return nil }
@@ -31,6 +34,10 @@ func (Dialect) Subprotocols() []string { return nil }
 func (d Dialect) Open(r *http.Request) gateway.Handshake {
 	query, queryErr := url.ParseQuery(r.URL.RawQuery)
 	format, knownFormat := wire.ParseFormat(query.Get("format"))
+	generations := formats[format]
+	if d.Comet {
+		format, generations = wire.JSON, cometFormats
+	}
 	version, served := wire.ParseVersion(query.Get("v"))
 	if !wire.NamesSDK(query, r.Header.Get("Ably-Agent")) {
 		version = 0
@@ -53,11 +60,11 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 		login.ResumeKey = cmp.Or(query.Get("resume"), query.Get("recover"))
 	}
 	return gateway.Handshake{
-		Format:        formatFor(format, version),
+		Format:        generations.of(version),
 		Handler:       &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0},
 		Login:         login,
 		IdleInterval:  parseIdleInterval(query.Get("heartbeatInterval")),
-		Heartbeats:    needsHeartbeats(query, r.Header),
+		Heartbeats:    d.Comet || needsHeartbeats(query, r.Header),
 		PresenceGrace: grace,
 	}
 }

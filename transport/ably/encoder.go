@@ -10,26 +10,32 @@ import (
 	"innkeeper/transport/ws"
 )
 
-// formats is indexed by the wire format, and then by the generation of the protocol: current, before appends, before version objects.
-var formats = func() (all [2][3]gateway.Format) {
-	for f, framing := range map[wire.Format]ws.Framing{wire.JSON: ws.Text, wire.MsgPack: ws.Binary} {
-		for generation := range all[f] {
-			all[f][generation] = gateway.Format{
-				Name: f.String(), Framing: framing, Encoder: &encoder{format: f, v3: generation == 2}, WholeAppends: generation > 0,
-			}
+var (
+	formats      = [2]*generations{wire.JSON: newGenerations(wire.JSON, ws.Text), wire.MsgPack: newGenerations(wire.MsgPack, ws.Binary)}
+	cometFormats = newGenerations(wire.JSON, ws.Comma)
+)
+
+// generations holds one format for each generation of the protocol: current, before appends, before version objects.
+type generations [3]gateway.Format
+
+func newGenerations(f wire.Format, framing ws.Framing) *generations {
+	all := new(generations)
+	for generation := range all {
+		all[generation] = gateway.Format{
+			Name: f.String(), Framing: framing, Encoder: &encoder{format: f, v3: generation == 2}, WholeAppends: generation > 0,
 		}
 	}
 	return all
-}()
+}
 
-func formatFor(f wire.Format, v wire.Version) *gateway.Format {
+func (g *generations) of(v wire.Version) *gateway.Format {
 	switch {
 	case v.Before(wire.VersionObject):
-		return &formats[f][2]
+		return &g[2]
 	case v.Before(wire.VersionAppends):
-		return &formats[f][1]
+		return &g[1]
 	}
-	return &formats[f][0]
+	return &g[0]
 }
 
 // encoder implements gateway.Encoder with Ably's frames.

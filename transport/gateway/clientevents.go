@@ -52,8 +52,8 @@ const (
 
 // Events omit these, because they can hold credentials or resume keys. A dialect that adds such a field must list it here.
 var (
-	secretHeaders = []string{"authorization", "proxy-authorization", "cookie", "sec-websocket-key", "last-event-id", "x-ably-errorcode"}
-	secretParams  = []string{"key", "accesstoken", "access_token", "resume", "recover", "connectionkey", "lastevent"}
+	secretHeaders = []string{"authorization", "proxy-authorization", "cookie", "sec-websocket-key", "last-event-id", "x-ably-errorcode", "x-api-key"}
+	secretParams  = []string{"key", "accesstoken", "access_token", "resume", "recover", "connectionkey", "lastevent", "cf_connect"}
 )
 
 var connectionMetachannels = []string{MetaClientConnections, MetaConnectionLifecycle}

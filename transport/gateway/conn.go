@@ -43,7 +43,7 @@ type Conn struct {
 	closed   atomic.Uint32 // a CloseReason
 
 	out         ws.Outbox
-	window      publishWindow
+	window      lazyWindow
 	attachments attachmentSet
 	limiter     rateLimiter
 	liveness    liveness
@@ -56,6 +56,8 @@ type link interface {
 	// kind names the transport in connection events.
 	kind() string
 	remoteAddr() string
+	// opened is called when the opening request has been handled.
+	opened()
 	// address returns Accepted.Session.
 	address() string
 	// relax lets the read loop go idle.
@@ -86,10 +88,12 @@ func (c *Conn) handshake(d Dialect, r *http.Request) Handshake {
 	return h
 }
 
-// open makes the connection known to the gateway, and logs the client in if the request has credentials.
+// open makes the connection known to the gateway, and logs the client in if the request has credentials. The link's opened
+// method runs before the connection can be released.
 func (c *Conn) open(h *Handshake, r *http.Request) {
 	c.input.Lock()
 	defer c.input.Unlock()
+	defer c.link.opened()
 	c.g.counters.connects.Add(1)
 	// From here on, a fence or drain that login does not see will find the connection in the table.
 	c.g.conns.add(c, h.Ping)

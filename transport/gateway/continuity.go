@@ -36,7 +36,7 @@ func (c *continuity) deliver(ch *localChannel, d *frame.Delivery) {
 	c.fanout.broadcast(ch, d, ch.fillingGap)
 	if span != nil {
 		span.Channel(ch.key.app, ch.key.name)
-		span.Count("innkeeper.subscribers", ch.listeners)
+		span.Count("innkeeper.subscribers", int(ch.listeners))
 		span.End(nil)
 	}
 }

@@ -1,9 +1,9 @@
 package gateway
 
 import (
-	"strings"
 	"sync/atomic"
 	"time"
+	"unique"
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
@@ -45,9 +45,7 @@ type fanout struct {
 
 // broadcast sends a delivery to the channel's listeners. A late delivery skips those that started after it.
 func (f *fanout) broadcast(ch *localChannel, d *frame.Delivery, late bool) {
-	if d.Epoch != ch.epoch {
-		f.enterEpoch(ch, d.Epoch)
-	}
+	f.enterEpoch(ch, d.Epoch)
 	if d.IsEmpty() {
 		return
 	}
@@ -74,10 +72,11 @@ func (f *fanout) broadcast(ch *localChannel, d *frame.Delivery, late bool) {
 
 // enterEpoch records the epoch of a channel's stream, unless that is empty. A change makes the offsets of positioned listeners void.
 func (f *fanout) enterEpoch(ch *localChannel, epoch string) {
-	if epoch == "" || epoch == ch.epoch {
+	known := ch.epoch != unique.Handle[string]{}
+	if epoch == "" || known && epoch == ch.epoch.Value() {
 		return
 	}
-	if ch.epoch != "" {
+	if known {
 		err := errcode.Errorf(errcode.ContinuityLost, "the channel's stream has a new epoch; messages may have been missed")
 		for _, a := range ch.attachments {
 			if a.listening && a.granted.recovery() != nil {
@@ -85,7 +84,7 @@ func (f *fanout) enterEpoch(ch *localChannel, epoch string) {
 			}
 		}
 	}
-	ch.epoch = strings.Clone(epoch)
+	ch.epoch = unique.Make(epoch)
 }
 
 // broadcastUsers sends the first enters and last leaves of users to the listeners that fold presence. None gets those of its own user.

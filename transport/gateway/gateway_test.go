@@ -104,7 +104,7 @@ func TestDeliveryIsEncodedOncePerFormat(t *testing.T) {
 		var clients []*client
 		for i := range 10 {
 			if i == 5 {
-				f.dialect.format = &Format{Name: "second", Encoder: f.encoder}
+				f.dialect = lineDialect{f.cfg.Auth, &Format{Name: "second", Encoder: f.encoder}}
 			}
 			clients = append(clients, f.login(rootKey).subscribe("room"))
 		}

@@ -36,6 +36,9 @@ type fakeOwner struct {
 	history map[string][]*frame.Delivery
 	members map[string][]frame.Member
 	holds   map[string]frame.HoldState // the latest state of each connection's members
+	epoch   string                     // of all streams; empty if there are none
+	evicted uint64                     // the streams no longer have offsets up to this one
+	queries int                        // by offset
 }
 
 func (o *fakeOwner) ToOwner(part uint32, r Route, m frame.ToOwner) bool {
@@ -53,15 +56,19 @@ func (o *fakeOwner) ToOwner(part uint32, r Route, m frame.ToOwner) bool {
 	case *frame.Register:
 		o.register(m, send)
 	case *frame.Publish:
-		send(o.append(&frame.Delivery{Name: m.Name, ConnID: m.ConnID, Messages: m.Messages}))
+		send(o.append(&frame.Delivery{Name: m.Name, ConnID: m.ConnID, Messages: m.Messages, Exclude: m.Exclude}))
 		send(&frame.Published{Req: m.Req, Serial: o.serial(m.Name)})
 	case *frame.PresenceChange:
 		o.members[m.Name] = append(o.members[m.Name], m.Members...)
 		send(o.append(&frame.Delivery{Name: m.Name, ConnID: m.ConnID, Presence: m.Members}))
 		send(&frame.Published{Req: m.Req})
 	case *frame.PresenceQuery:
-		send(&frame.PresencePage{Req: m.Req, Members: slices.Clone(o.members[m.Name])})
+		send(o.page(m))
 	case *frame.History:
+		if m.ByOffset != nil {
+			send(o.byOffset(m))
+			break
+		}
 		later := slices.DeleteFunc(slices.Clone(o.history[m.Name]), func(d *frame.Delivery) bool { return !newer(d.Serial, m.After) })
 		send(&frame.HistoryResult{Req: m.Req, Serial: o.serial(m.Name), Complete: true, Deliveries: later})
 	case *frame.Query:
@@ -73,11 +80,62 @@ func (o *fakeOwner) ToOwner(part uint32, r Route, m frame.ToOwner) bool {
 func (o *fakeOwner) register(r *frame.Register, send func(frame.ToGateway)) {
 	for _, h := range r.Holds {
 		o.holds[h.ConnID] = h.State
+		if events := o.applyHold(r.Name, h); len(events) > 0 {
+			send(o.append(&frame.Delivery{Name: r.Name, Presence: events}))
+		}
 	}
 	if r.Confirm {
 		counts := r.Counts
 		counts[frame.PresenceMembers] = int32(len(o.members[r.Name]))
-		send(&frame.Registered{App: r.App, Name: r.Name, Version: r.Version, Serial: o.serial(r.Name), Counts: counts})
+		send(&frame.Registered{App: r.App, Name: r.Name, Version: r.Version, Serial: o.serial(r.Name), Counts: counts, Epoch: o.epoch, Offset: o.top(r.Name)})
+	}
+}
+
+// applyHold makes the new members of a connection enter, or all of them leave.
+func (o *fakeOwner) applyHold(name string, h frame.Hold) (events []frame.Member) {
+	for _, m := range h.Members {
+		if !slices.ContainsFunc(o.members[name], func(x frame.Member) bool { return x.ConnID == m.ConnID && x.ClientID == m.ClientID }) {
+			o.members[name] = append(o.members[name], m)
+			m.Action = frame.Enter
+			events = append(events, m)
+		}
+	}
+	o.members[name] = slices.DeleteFunc(o.members[name], func(m frame.Member) bool {
+		leaves := h.State == frame.HoldOver && m.ConnID == h.ConnID
+		if m.Action = frame.Leave; leaves {
+			events = append(events, m)
+		}
+		return leaves
+	})
+	return events
+}
+
+func (o *fakeOwner) page(q *frame.PresenceQuery) *frame.PresencePage {
+	members := slices.DeleteFunc(slices.Clone(o.members[q.Name]), func(m frame.Member) bool { return q.AfterConn != "" && m.ConnID <= q.AfterConn })
+	slices.SortStableFunc(members, func(a, b frame.Member) int { return strings.Compare(a.ConnID, b.ConnID) })
+	return &frame.PresencePage{Req: q.Req, Members: members[:min(len(members), 1000)], More: len(members) > 1000}
+}
+
+func (o *fakeOwner) top(name string) (offset uint64) {
+	for _, d := range o.history[name] {
+		if d.Offset > 0 {
+			offset = d.Offset + uint64(len(d.Messages)) - 1
+		}
+	}
+	return offset
+}
+
+// byOffset answers with at most two deliveries, so that recoveries need several pages.
+func (o *fakeOwner) byOffset(m *frame.History) *frame.HistoryResult {
+	o.queries++
+	q := m.ByOffset
+	kept := slices.DeleteFunc(slices.Clone(o.history[m.Name]), func(d *frame.Delivery) bool { return d.Offset <= max(q.Offset, o.evicted) })
+	if q.Reverse {
+		slices.Reverse(kept)
+	}
+	return &frame.HistoryResult{
+		Req: m.Req, Serial: o.serial(m.Name), Epoch: o.epoch, Offset: o.top(m.Name),
+		Complete: q.Offset >= o.evicted, Deliveries: kept[:min(len(kept), 2)], More: len(kept) > 2,
 	}
 }
 
@@ -87,6 +145,9 @@ func (o *fakeOwner) serial(name string) string { return serialAt(len(o.history[n
 
 func (o *fakeOwner) append(d *frame.Delivery) *frame.Delivery {
 	d.App, d.Prev, d.Serial = "demo", channel.SerialPosition(o.serial(d.Name)), serialAt(len(o.history[d.Name])+1)
+	if o.epoch != "" && len(d.Messages) > 0 {
+		d.Epoch, d.Offset = o.epoch, o.top(d.Name)+1
+	}
 	o.history[d.Name] = append(o.history[d.Name], d)
 	return d
 }
@@ -104,22 +165,28 @@ type fixture struct {
 	t       *testing.T
 	owner   *fakeOwner
 	encoder *lineEncoder
-	dialect lineDialect
+	dialect Dialect
 	session uint64
 }
 
 func runGateway(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{t: t, encoder: new(lineEncoder), owner: &fakeOwner{
-			history: map[string][]*frame.Delivery{}, members: map[string][]frame.Member{}, holds: map[string]frame.HoldState{},
-		}}
-		keys := auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})
-		f.Gateway = New(Config{Owners: f.owner, Auth: keys, Partitions: 4, Boot: "boot"})
+		f := newFixture(t, Config{Boot: "boot"})
 		defer f.Close()
-		f.owner.g, f.dialect = f.Gateway, lineDialect{keys, &Format{Name: "lines", Encoder: f.encoder}}
-		f.newSession()
 		test(f)
 	})
+}
+
+func newFixture(t *testing.T, cfg Config) *fixture {
+	f := &fixture{t: t, encoder: new(lineEncoder), owner: &fakeOwner{
+		history: map[string][]*frame.Delivery{}, members: map[string][]frame.Member{}, holds: map[string]frame.HoldState{},
+	}}
+	keys := auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})
+	cfg.Owners, cfg.Auth, cfg.Partitions = f.owner, keys, 4
+	f.Gateway = New(cfg)
+	f.owner.g, f.dialect = f.Gateway, lineDialect{keys, &Format{Name: "lines", Encoder: f.encoder}}
+	f.newSession()
+	return f
 }
 
 func (f *fixture) newSession() {

@@ -108,7 +108,7 @@ func readyForPing(c *Conn) bool {
 	if c.accepted.Load() {
 		return c.isOpen()
 	}
-	if !c.liveness.ownLoginTimeout && time.Now().UnixMilli()-c.openedMs > loginTimeout.Milliseconds() {
+	if !c.liveness.ownLoginTimeout && time.Now().UnixMilli()-c.openedMs > loginTimeout.Milliseconds() && !c.handling() {
 		c.Close(Closure{Reason: CloseSilent})
 	}
 	return false

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"slices"
+	"unique"
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
@@ -25,9 +26,9 @@ type localChannel struct {
 	unregistered    int           // how many at the end of unconfirmed have no version yet
 
 	// Delivery; see continuity.
-	serial     string // the listeners have received everything up to here
-	epoch      string // of the channel's stream; empty if unknown
-	listeners  int
+	serial     string                // the listeners have received everything up to here
+	epoch      unique.Handle[string] // of the channel's stream; the zero value if unknown
+	listeners  int32
 	fillingGap bool // missed deliveries have been requested
 	unverified bool // the session has changed, and the new owner may not have what the listeners missed
 

@@ -114,7 +114,7 @@ func (l *loginDeadlines) expire(now time.Time) {
 	l.waiting = slices.DeleteFunc(l.waiting, func(d loginDeadline) bool {
 		switch {
 		case d.conn.accepted.Load() || !d.conn.isOpen():
-		case now.Before(d.at):
+		case now.Before(d.at) || d.conn.handling(): // a login that is in progress may take longer
 			return false
 		default:
 			late = append(late, d.conn)

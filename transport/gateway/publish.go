@@ -121,7 +121,7 @@ func (c *Conn) Reject(req Request, err *errcode.Error) {
 		return
 	}
 	c.meter.realtime.countFailure(err, req.Items)
-	if slot, ok := c.window.add(req, 0, &c.g.cfg); ok && c.window.resolve(slot, Result{Err: err}) {
+	if slot, ok := c.window.get().add(req, 0, &c.g.cfg); ok && c.window.get().resolve(slot, Result{Err: err}) {
 		b := ws.GetBatch()
 		c.sendResults(b, nil)
 		b.Release()
@@ -137,7 +137,7 @@ func (c *Conn) reserve(req Request, cost inboundCost, size int) (slot windowSlot
 	case err != nil:
 		c.Reject(req, err)
 	default:
-		return c.window.add(req, size, &c.g.cfg)
+		return c.window.get().add(req, size, &c.g.cfg)
 	}
 	return slot, false
 }
@@ -145,7 +145,7 @@ func (c *Conn) reserve(req Request, cost inboundCost, size int) (slot windowSlot
 // sendResults sends the results that are ready. It returns scratch for reuse.
 func (c *Conn) sendResults(b *ws.Batch, scratch []Result) []Result {
 	var outcome ws.Outcome
-	scratch = c.window.takeReady(scratch, func(run []Result) {
+	scratch = c.window.get().takeReady(scratch, func(run []Result) {
 		if run[0].Err != nil {
 			c.g.counters.nacks.Add(uint64(len(run)))
 		} else {

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -31,6 +32,10 @@ var (
 const (
 	opUserCommand = 1 // a userRequest as JSON
 	opSend        = 2 // a session, then a message
+	opTake        = 3 // a session, then the boot tag of the node that waits for its output
+	opWake        = 4 // a session that has output; sent to the node that waits for it
+	opConfirm     = 5 // a session whose last output has been written to its client
+	opAbandon     = 6 // a session whose client has given up a poll
 )
 
 // The first byte of the answer to a request about a session.
@@ -44,6 +49,7 @@ const (
 type Relay struct {
 	g        *Gateway
 	sessions relaySessions
+	waiters  pollWaiters
 }
 
 func (r *Relay) init(g *Gateway) {
@@ -94,23 +100,44 @@ func (r *Relay) Answer(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 func (r *Relay) perform(op byte, session string, payload []byte) ([]byte, error) {
+	if op == opWake {
+		r.waiters.wake(session)
+		return nil, nil
+	}
 	c := r.sessions.find(session)
-	switch {
-	case c == nil:
+	if c == nil {
 		return nil, ErrNoSession
-	case op != opSend:
+	}
+	switch l, polled := c.link.(*pollLink); {
+	case op == opSend:
+		if !c.receive(payload, false) {
+			return nil, ErrNoSession
+		}
+	case !polled:
+		return nil, ErrNoSession
+	case op == opTake && len(payload) == 8:
+		return l.take(binary.BigEndian.Uint64(payload))
+	case op == opConfirm:
+		l.confirm()
+	case op == opAbandon:
+		l.abandon()
+	default:
 		return nil, fmt.Errorf("unknown operation %d on a session", op)
-	case !c.receive(payload, false):
-		return nil, ErrNoSession
 	}
 	return nil, nil
 }
 
-// A session is a boot tag and 128 random bits, in base64. Knowing it is sufficient to act for the connection.
+// A session is a boot tag and 128 secret bits, in base64. Knowing it is sufficient to act for the connection.
 const (
 	sessionBytes  = 8 + 16
 	sessionLength = sessionBytes / 3 * 4
 )
+
+// SessionOf returns the session of a polled connection, given its Accepted.ResumeKey and the boot tag in that key.
+func SessionOf(boot uint64, resumeKey string) string {
+	sum := sha256.Sum256([]byte(resumeKey))
+	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint64(nil, boot), sum[:sessionBytes-8]...))
+}
 
 func bootOfSession(session string) (boot uint64, ok bool) {
 	if len(session) != sessionLength {
@@ -131,11 +158,12 @@ type relaySessions struct {
 	conns map[string]*Conn
 }
 
-func (s *relaySessions) add(c *Conn) string {
-	var b [sessionBytes]byte
-	binary.BigEndian.PutUint64(b[:], s.boot)
-	rand.Read(b[8:])
-	session := base64.RawURLEncoding.EncodeToString(b[:])
+// add registers a connection under the session of a resume key, or under a random one if that is empty.
+func (s *relaySessions) add(c *Conn, resumeKey string) string {
+	if resumeKey == "" {
+		resumeKey = rand.Text()
+	}
+	session := SessionOf(s.boot, resumeKey)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.conns[session] = c

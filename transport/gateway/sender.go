@@ -42,7 +42,7 @@ func (s *sender) flush() {
 }
 
 func (s *sender) result(c *Conn, slot windowSlot, r Result) {
-	if c.window.resolve(slot, r) {
+	if c.window.get().resolve(slot, r) {
 		s.withResult = append(s.withResult, c)
 	}
 }

@@ -23,8 +23,32 @@ type Stream interface {
 // ServeStream serves one client over a stream, until ctx ends or the connection is closed. The client's
 // messages, if any, arrive through Relay.Send. A Write may still be in progress when ServeStream returns. An error means that the gateway is closed and nothing was written.
 func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s Stream) *errcode.Error {
+	if entered, err := enterRequest(ctx, g); !entered {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	l := &streamLink{conn: Conn{g: g}, stream: s, remote: r.RemoteAddr, cancel: cancel}
+	l.conn.link = l
+	l.conn.out.Init(&g.outboxes, (*outboxOwner)(&l.conn), s)
+	h := l.conn.handshake(d, r)
+	if h.Handler != nil {
+		l.session = g.relay.sessions.add(&l.conn, "")
+		defer g.relay.sessions.remove(l.session)
+	}
+	stop := context.AfterFunc(ctx, func() { l.conn.Close(Closure{Reason: CloseGone}) }) // also interrupts a login that waits
+	defer stop()
+	l.conn.open(&h, r)
+	<-ctx.Done()
+	l.conn.release()
+	return nil
+}
+
+// enterRequest counts the connection of an HTTP request, and lets it wait in the lobby if the node has no lease. It returns false if the
+// gateway is closed, which is an error, or if ctx has ended.
+func enterRequest(ctx context.Context, g *Gateway) (bool, *errcode.Error) {
 	if !g.enter() {
-		return errDraining
+		return false, errDraining
 	}
 	if lobby, leave, wait := g.joinLobby(); wait {
 		select {
@@ -35,24 +59,9 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	}
 	if ctx.Err() != nil {
 		g.active.Done()
-		return nil
+		return false, nil
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	l := &streamLink{conn: Conn{g: g}, stream: s, remote: r.RemoteAddr, cancel: cancel}
-	l.conn.link = l
-	l.conn.out.Init(&g.outboxes, (*outboxOwner)(&l.conn), s)
-	h := l.conn.handshake(d, r)
-	if h.Handler != nil {
-		l.session = g.relay.sessions.add(&l.conn)
-		defer g.relay.sessions.remove(l.session)
-	}
-	stop := context.AfterFunc(ctx, func() { l.conn.Close(Closure{Reason: CloseGone}) }) // also interrupts a login that waits
-	defer stop()
-	l.conn.open(&h, r)
-	<-ctx.Done()
-	l.conn.release()
-	return nil
+	return true, nil
 }
 
 // streamLink connects a Conn to a Stream.
@@ -68,6 +77,7 @@ type streamLink struct {
 func (l *streamLink) kind() string       { return l.stream.Kind() }
 func (l *streamLink) remoteAddr() string { return l.remote }
 func (l *streamLink) address() string    { return l.session }
+func (l *streamLink) opened()            {}
 func (l *streamLink) relax()             {}
 func (l *streamLink) ping(*ws.Batch)     {} // the heartbeat gives the client's kernel something to acknowledge
 func (l *streamLink) stop()              { l.cancel() }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // maxIdleCapacity is the capacity that an empty slice may keep.
@@ -164,5 +165,25 @@ func (w *publishWindow) wake() {
 	if w.room != nil {
 		close(w.room)
 		w.room = nil
+	}
+}
+
+// lazyWindow allocates a publishWindow with the connection's first request. Most connections only subscribe.
+type lazyWindow struct{ window atomic.Pointer[publishWindow] }
+
+// closedWindow stands in for the window of a connection that was closed before its first request.
+var closedWindow = &publishWindow{closed: true}
+
+func (l *lazyWindow) get() *publishWindow {
+	if w := l.window.Load(); w != nil {
+		return w
+	}
+	l.window.CompareAndSwap(nil, new(publishWindow))
+	return l.window.Load()
+}
+
+func (l *lazyWindow) close() {
+	if !l.window.CompareAndSwap(nil, closedWindow) {
+		l.window.Load().close()
 	}
 }

@@ -48,6 +48,7 @@ const (
 	Text     Framing = iota // a WebSocket text frame
 	Binary                  // a WebSocket binary frame
 	Unframed                // the payload alone, for transports other than WebSocket
+	Comma                   // the payload and a comma, for transports that join messages into a JSON array
 )
 
 // reserveHeader truncates b and reserves room for a frame header. The caller appends the payload.
@@ -62,6 +63,8 @@ func writeHeader(b []byte, framing Framing) []byte {
 	switch {
 	case framing == Unframed:
 		return b[maxServerHeader:]
+	case framing == Comma:
+		return append(b[maxServerHeader:], ',')
 	case n < 126:
 		b = b[maxServerHeader-2:]
 		b[1] = byte(n)
