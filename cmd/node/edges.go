@@ -21,6 +21,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/raftstore"
 	"innkeeper/transport/ably"
+	"innkeeper/transport/ably/comet"
 	"innkeeper/transport/ably/eventstream"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin"
@@ -79,7 +80,7 @@ func (b *boot) newPerAddress(proxies forwarded.Trusted) *peraddress.Limiter {
 			return l.AddressConnections, l.AddressRequests
 		},
 		Connects: func(r *http.Request) bool {
-			return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || b.centrifugo.connects(r)
+			return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || b.centrifugo.connects(r) || comet.Connects(r.URL.Path)
 		},
 		Wrong: func(key string) bool {
 			_, err := b.keys.Authenticate(auth.Credentials{Key: key})
@@ -144,6 +145,8 @@ func (b *boot) clientHandler() http.Handler {
 	guard := b.node.opts.Resources
 	connect, stream := guard.Clients(b.gateway.WebSocketHandler(ably.Dialect{Keys: b.keys}), api.Fail), guard.Clients(streams.ServeHTTP, api.Fail)
 	request := guard.Bodies(api, api.Fail)
+	polling, fail := &comet.Handler{Gateway: b.gateway, Authorize: api.Authorize}, comet.Failing(api.Fail)
+	pollConnect, pollRequest := guard.Clients(polling.ServeHTTP, fail), guard.Bodies(polling, fail)
 	// No ServeMux: it would redirect channel names with "//" or ".." in them.
 	routes := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -159,11 +162,15 @@ func (b *boot) clientHandler() http.Handler {
 			p.Members(w, r)
 		case eventstream.Serves(r.URL.Path):
 			stream(w, r)
+		case comet.Connects(r.URL.Path):
+			pollConnect(w, r)
+		case comet.Serves(r.URL.Path):
+			pollRequest(w, r)
 		default:
 			request(w, r)
 		}
 	})
-	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.before(routes, guard, api.Fail), api.Fail)), api.Fail, b.log)
+	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.before(routes, guard, api.Fail), fail)), api.Fail, b.log)
 }
 
 // mayRead authorizes a reader of events: the same right that lists an app's channels. lapsed reports whether its key or token

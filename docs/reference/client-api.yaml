@@ -42,6 +42,101 @@ paths:
                 type: string
         default:
           $ref: '#/components/responses/Error'
+  /comet/connect:
+    get:
+      operationId: cometConnect
+      summary: Open a realtime connection that uses long polling
+      responses:
+        '200':
+          description: Protocol messages.
+          content:
+            application/json:
+              schema:
+                type: array
+        default:
+          $ref: '#/components/responses/Error'
+  /comet/{connectionKey}/recv:
+    parameters:
+    - name: connectionKey
+      in: path
+      required: true
+      schema:
+        type: string
+      example: KEY
+    get:
+      operationId: cometReceive
+      summary: Wait for protocol messages
+      responses:
+        '200':
+          description: Protocol messages.
+          content:
+            application/json:
+              schema:
+                type: array
+        '400':
+          description: The connection key is invalid.
+        default:
+          $ref: '#/components/responses/Error'
+  /comet/{connectionKey}/send:
+    parameters:
+    - name: connectionKey
+      in: path
+      required: true
+      schema:
+        type: string
+      example: KEY
+    post:
+      operationId: cometSend
+      summary: Send protocol messages
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: array
+            example: []
+      responses:
+        '204':
+          description: Success.
+        '400':
+          description: The connection key is invalid.
+        default:
+          $ref: '#/components/responses/Error'
+  /comet/{connectionKey}/close:
+    parameters:
+    - name: connectionKey
+      in: path
+      required: true
+      schema:
+        type: string
+      example: KEY
+    get:
+      operationId: cometClose
+      summary: Close the connection
+      responses:
+        '204':
+          description: Success.
+        '400':
+          description: The connection key is invalid.
+        default:
+          $ref: '#/components/responses/Error'
+  /comet/{connectionKey}/disconnect:
+    parameters:
+    - name: connectionKey
+      in: path
+      required: true
+      schema:
+        type: string
+      example: KEY
+    get:
+      operationId: cometDisconnect
+      summary: End the connection but allow a resume
+      responses:
+        '204':
+          description: Success.
+        '400':
+          description: The connection key is invalid.
+        default:
+          $ref: '#/components/responses/Error'
   /sse:
     get:
       operationId: subscribeSSE

@@ -63,7 +63,7 @@ func parseOptions(name channelname.Name, frameParams map[string]string) (*gatewa
 		case !ok:
 			continue
 		case len(value) > maxParamBytes:
-			return nil, errcode.Errorf(errcode.BadParamValue, "the channel param %s has %d bytes, the limit is %d", key, len(value), maxParamBytes)
+			return nil, errcode.Errorf(errcode.BadParamValue, "channel parameter %s has %d bytes, the limit is %d", key, len(value), maxParamBytes)
 		case params == nil:
 			params = map[string]string{}
 		}
@@ -103,14 +103,14 @@ func parseRewind(params map[string]string) (*gateway.Rewind, *errcode.Error) {
 	}
 	n, err := strconv.ParseUint(digits, 10, 31)
 	if err != nil {
-		return nil, errcode.Errorf(errcode.BadParamValue, "rewind is a number of messages, or of seconds or minutes with s or m behind it; this is %.40q", text)
+		return nil, errcode.Errorf(errcode.BadParamValue, "rewind must be a number of messages, or a duration such as 30s or 2m; got %.40q", text)
 	}
 	messages, age := n, time.Duration(0)
 	if unit > 0 {
 		messages, age = math.MaxInt32, min(time.Duration(n), maxRewindAge/unit)*unit
 		if limit, ok := params["rewindLimit"]; ok {
 			if messages, err = strconv.ParseUint(limit, 10, 31); err != nil {
-				return nil, errcode.Errorf(errcode.BadParamValue, "rewindLimit is a number of messages; this is %.40q", limit)
+				return nil, errcode.Errorf(errcode.BadParamValue, "rewindLimit must be a number of messages, got %.40q", limit)
 			}
 		}
 	}

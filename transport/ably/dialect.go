@@ -46,11 +46,11 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 	switch {
 	case err != nil:
 	case queryErr != nil:
-		err = errcode.Errorf(errcode.BadRequest, "the query of the URL cannot be read")
+		err = errcode.Errorf(errcode.BadRequest, "the URL has an invalid query string")
 	case !knownFormat:
-		err = errcode.Errorf(errcode.BadParamValue, "unknown format %q (want json or msgpack)", query.Get("format"))
+		err = errcode.Errorf(errcode.BadParamValue, "unknown format %q (use json or msgpack)", query.Get("format"))
 	case !served:
-		err = errcode.Errorf(errcode.BadVersion, "protocol version %q is not served (want 2 or newer)", query.Get("v"))
+		err = errcode.Errorf(errcode.BadVersion, "protocol version %q is not supported; use version 2 or later", query.Get("v"))
 	}
 	var login *gateway.Login
 	if err != nil {
@@ -121,7 +121,7 @@ func parsePresenceGrace(text string) (time.Duration, *errcode.Error) {
 	least, most := minPresenceGrace.Milliseconds(), maxPresenceGrace.Milliseconds()
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, errcode.Errorf(errcode.BadParamValue, "remainPresentFor is a number of milliseconds from %d to %d, this is %.40q", least, most, text)
+		return 0, errcode.Errorf(errcode.BadParamValue, "remainPresentFor must be a number of milliseconds from %d to %d, got %.40q", least, most, text)
 	}
 	return time.Duration(min(max(ms, least), most)) * time.Millisecond, nil
 }

@@ -84,7 +84,7 @@ func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage) {
 func writableChannel(written string) (string, *errcode.Error) {
 	name, err := channelname.Parse(written)
 	if err == nil && name.Qualifier == channelname.QualifierFilter {
-		err = errcode.Errorf(errcode.BadChannelName, "a filtered channel can only be subscribed to: use %q for this", name.Base)
+		err = errcode.Errorf(errcode.BadChannelName, "a filtered channel can only be subscribed to: use %q for other operations", name.Base)
 	}
 	return name.Channel(), err
 }
@@ -99,7 +99,7 @@ func decodeMembers(pm *wire.ProtocolMessage, connID string) ([]frame.Member, *er
 // authenticate checks the token of an AUTH frame.
 func (h *handler) authenticate(current *auth.Identity, token string) (auth.Identity, *errcode.Error) {
 	if token == "" {
-		return auth.Identity{}, errcode.Errorf(errcode.Unauthorized, "AUTH without an accessToken")
+		return auth.Identity{}, errcode.Errorf(errcode.Unauthorized, "the AUTH message has no accessToken")
 	}
 	credentials := auth.Credentials{Token: token}
 	if current.Concrete() {

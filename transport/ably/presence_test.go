@@ -488,7 +488,7 @@ func TestPresenceFrameIsMeasured(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.send(b)
-			refused("4845 bytes together, the limit is 4000")
+			refused("4845 bytes in total, the limit is 4000")
 		}
 	})
 }

@@ -113,7 +113,7 @@ func TestReauthKeepsTheIdentity(t *testing.T) {
 			{"no client", withToken(format, issue("demo.root", "alice", 0, "")), "demo.root", "", "", 40102},
 			{"any client, which includes it", withToken(format, issue("demo.root", "alice", 0, "")), "demo.root", "*", "", 0},
 			{"another key of the app", withToken(format, issue("demo.root", "alice", 0, "")), "demo.rev", "alice", "", 0},
-			{"another app", withToken(format, issue("demo.root", "alice", 0, "")), "other.root", "alice", "", 40102},
+			{"a different app", withToken(format, issue("demo.root", "alice", 0, "")), "other.root", "alice", "", 40102},
 			{"unidentified stays so", withToken(format, issue("demo.root", "", 0, "")), "demo.root", "", "", 0},
 			{"unidentified becomes somebody", withToken(format, issue("demo.root", "", 0, "")), "demo.root", "alice", "", 40102},
 			{"a key for alice, then her token", format + "&clientId=alice", "demo.root", "alice", "", 0},

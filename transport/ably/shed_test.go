@@ -49,7 +49,7 @@ func TestShed(t *testing.T) {
 		if n := w.g.Shed(100_000); n != 1 {
 			t.Errorf("%d clients disconnected, want the slow one", n)
 		}
-		if last, _ := io.ReadAll(late); !bytes.Contains(last, []byte("more than 100000 bytes waited")) {
+		if last, _ := io.ReadAll(late); !bytes.Contains(last, []byte("more than 100000 bytes were queued")) {
 			t.Errorf("the slow client read %d bytes, of which the last are %q", len(last), last[max(0, len(last)-200):])
 		}
 		if n := w.g.Shed(0); n != 0 {

@@ -63,7 +63,7 @@ func Refused(r frame.Refusal) *Error {
 	case frame.DiskFull:
 		return Errorf(Busy, "the message cannot be stored: the disk of a node that stores this channel is full; try again, and have the operator free disk space")
 	case frame.DiskBehind:
-		return Errorf(Busy, "the message cannot be stored: the disk of the channel's node does not keep up with the writes; try again later")
+		return Errorf(Busy, "the message cannot be stored: the disk of the channel's node cannot keep up with writes; try again later")
 	case frame.Damaged:
 		return Errorf(Busy, "stored messages of the channel are damaged, and no intact copy has been found yet; try again, and if this persists, have the operator start the nodes that are down or run innkeeper messages accept-loss")
 	case frame.StorageLimit:
@@ -75,15 +75,15 @@ func Refused(r frame.Refusal) *Error {
 	case frame.MembersTooLarge:
 		return New(MembersTooLarge)
 	case frame.Overtaken:
-		return Errorf(Presence, "refused earlier, while later changes of this connection were accepted; send it again as a new request")
+		return Errorf(Presence, "this presence change was rejected earlier, and later changes from this connection have been accepted; send it again as a new request")
 	case frame.OutOfTurn:
-		return Errorf(ContinuityLost, "outcome unknown: later publishes of this connection were accepted. Publish it again if it is needed")
+		return Errorf(ContinuityLost, "the outcome of this publish is unknown, and later publishes from this connection have been accepted; publish it again if needed")
 	case frame.NotMutable:
 		return New(NotMutable)
 	case frame.NotFound:
 		return Errorf(NotFound, "no such message: its serial is unknown, or it has expired")
 	case frame.NotOwn:
-		return Errorf(NoCapability, "operation not permitted with the provided capability: the message is another client's")
+		return Errorf(NoCapability, "operation not permitted with the provided capability: the message belongs to another client")
 	case frame.NotAppendable:
 		return Errorf(BadData, "text can be appended only to text of the same encoding")
 	case frame.TooLarge:
@@ -93,9 +93,9 @@ func Refused(r frame.Refusal) *Error {
 	case frame.TooManyChannels, frame.AccountChannels:
 		return New(ChannelLimit)
 	case frame.OpenedTooFast:
-		return Errorf(ChannelRate, "channels are opened faster than the limit channelRate allows; try again later")
+		return Errorf(ChannelRate, "channels are being opened faster than the channelRate limit allows; try again later")
 	case frame.TooFast:
-		return Errorf(RateChannel, "the channel exceeds the limit channelMessageRate; try again later")
+		return Errorf(RateChannel, "the channel exceeds the channelMessageRate limit; try again later")
 	}
 	return Errorf(Internal, "the channel refused the request (%d)", r)
 }
@@ -121,7 +121,7 @@ func From(err error) *Error {
 		return Refused(frame.NotOwner)
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return Errorf(Timeout, "the request took too long")
+		return Errorf(Timeout, "the request timed out")
 	}
 	return New(Internal)
 }

@@ -132,7 +132,7 @@ func authorize(id *auth.Identity, kind PublishKind, channel string) *errcode.Err
 	}
 	switch {
 	case IsMeta(channel):
-		return errcode.Errorf(errcode.NoCapability, "operation not permitted: nothing can be published on a metachannel, this is %q", channel)
+		return errcode.Errorf(errcode.NoCapability, "operation not permitted: clients cannot publish on the metachannel %q", channel)
 	case kind != KindEdit && !id.Capability.Allows(channel, op):
 		return auth.Denied(op, channel)
 	}
@@ -151,12 +151,12 @@ func (a *Admission) admitMembers(id *auth.Identity, channel string, members []fr
 			if len(members) > 1 {
 				which = fmt.Sprintf("message %d: ", i)
 			}
-			return a.tooLarge(id.App, "%sthe presence of a member has %d bytes, the limit is %d", which, size, maxSize)
+			return a.tooLarge(id.App, "%sthe presence member has %d bytes, the limit is %d", which, size, maxSize)
 		}
 	}
 	if total > maxTotal { // possible, because a binary format can be shorter than what it encodes
 		return errcode.Errorf(errcode.TooLarge,
-			"the members of the frame have %d bytes together, the limit is %d; send them in several frames", total, maxTotal)
+			"the presence members in the frame have %d bytes in total, the limit is %d; send them in several frames", total, maxTotal)
 	}
 	if err := id.ClaimMembers(members); err != nil {
 		return err

@@ -112,7 +112,7 @@ func (a *announcer) publish(e announcement) {
 	if err := a.g.channels.PublishMeta(ctx, e.app, e.meta, e.event, e.id, e.data); err != nil {
 		a.g.counters.unannounced.Add(1)
 		if !errors.Is(err, context.Canceled) {
-			a.g.cfg.Logger.Debug("not announced", "app", e.app, "metachannel", e.meta, "event", e.event, "err", err)
+			a.g.cfg.Logger.Debug("metachannel event could not be published", "app", e.app, "metachannel", e.meta, "event", e.event, "err", err)
 		}
 	}
 }

@@ -131,7 +131,7 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 		return granted, auth.Denied(auth.ChannelMetadata, resource)
 	case isNew && !wanted.hidden() && !c.attachments.makeRoom(maxChannels):
 		return granted, errcode.Errorf(errcode.TooManyChannels,
-			"a connection may attach to %d channels at most (channels.per_connection); detach from some, or use another connection", maxChannels)
+			"a connection can attach to at most %d channels (channels.per_connection); detach from some, or use another connection", maxChannels)
 	}
 	return granted, nil
 }

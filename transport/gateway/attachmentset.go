@@ -145,7 +145,7 @@ func (s *attachmentSet) checkMode(name string, kind PublishKind) *errcode.Error 
 }
 
 func errModeMissing(name string, mode frame.Modes) *errcode.Error {
-	return errcode.Errorf(errcode.ModeNotRequested, "the attachment to %q was made without the mode %s", name, mode)
+	return errcode.Errorf(errcode.ModeNotRequested, "the attachment to %q does not have the %s mode", name, mode)
 }
 
 func (x *attachmentIndex) add(a *attachment, position int) {

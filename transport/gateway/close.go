@@ -165,5 +165,5 @@ func (o *outboxOwner) Overflowed() {
 func (o *outboxOwner) WriteFailed() { (*Conn)(o).Close(Closure{Reason: CloseGone}) }
 
 func errTooSlow(limit int) *errcode.Error {
-	return errcode.Errorf(errcode.Disconnected, "the connection was not read fast enough: more than %d bytes waited to be sent; reconnect", limit)
+	return errcode.Errorf(errcode.Disconnected, "the client is reading too slowly: more than %d bytes were queued for it; reconnect", limit)
 }

@@ -124,7 +124,7 @@ func (c *continuity) gapFetched(ch *localChannel, r *frame.HistoryResult) {
 }
 
 func (c *continuity) reportLoss(ch *localChannel) {
-	err := errcode.Errorf(errcode.ContinuityLost, "the cluster lost messages of the channel; some may have been missed")
+	err := errcode.Errorf(errcode.ContinuityLost, "the cluster lost messages on this channel; the client may have missed some")
 	c.rosters.reload(ch)
 	for _, a := range ch.attachments {
 		if a.listening {

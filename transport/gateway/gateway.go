@@ -10,9 +10,9 @@ import (
 )
 
 var (
-	errClosed   = errcode.Errorf(errcode.Timeout, "the node is being stopped").WithStatus(503)
+	errClosed   = errcode.Errorf(errcode.Timeout, "the node is shutting down").WithStatus(503)
 	errFenced   = errcode.Errorf(errcode.Disconnected, "the node cannot reach the cluster; reconnect")
-	errDraining = errcode.Errorf(errcode.Disconnected, "the node is being stopped; reconnect")
+	errDraining = errcode.Errorf(errcode.Disconnected, "the node is shutting down; reconnect")
 )
 
 // Gateway holds the client connections of one boot of a node. All methods are safe for concurrent use.

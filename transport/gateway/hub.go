@@ -35,7 +35,7 @@ func (g *Gateway) Unrouted(part uint32) {
 func (g *Gateway) Layout(partitions int) {
 	h := g.hub
 	if partitions%len(h.shards) != 0 { // possible only in a cluster that was created before such numbers were rejected
-		g.cfg.Logger.Error("the cluster's number of partitions is not a multiple of the gateway's shards; change it", "partitions", partitions, "shards", len(h.shards))
+		g.cfg.Logger.Error("partition count is not a multiple of the gateway's shard count; change the number of partitions", "partitions", partitions, "shards", len(h.shards))
 		return
 	}
 	h.partitions.Store(int64(partitions))

@@ -173,9 +173,9 @@ func (c *Conn) SetIdentity(id auth.Identity) {
 func checkSameClient(before, after *auth.Identity) *errcode.Error {
 	switch {
 	case after.App != before.App:
-		return errcode.Errorf(errcode.IdentityMismatch, "the token belongs to another app than the connection")
+		return errcode.Errorf(errcode.IdentityMismatch, "the token belongs to a different app than the connection")
 	case after.ClientID != before.ClientID && before.ClientID != auth.Wildcard:
-		return errcode.Errorf(errcode.IdentityMismatch, "the clientId of the token differs from that of the connection")
+		return errcode.Errorf(errcode.IdentityMismatch, "the token's clientId does not match the connection's clientId")
 	}
 	return nil
 }

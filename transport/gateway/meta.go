@@ -36,10 +36,10 @@ func (g *Gateway) checkMetachannel(app, channel string) *errcode.Error {
 	switch meta, isMeta := strings.CutPrefix(channel, metaPrefix); {
 	case !isMeta:
 	case !slices.Contains(metachannels, meta):
-		return errcode.Errorf(errcode.BadChannelName, "there is no metachannel %q; known are %s", channel, strings.Join(metachannels, ", "))
+		return errcode.Errorf(errcode.BadChannelName, "unknown metachannel %q; use one of %s", channel, strings.Join(metachannels, ", "))
 	case meta == MetaChannelLifecycle && g.cfg.Lifecycle != nil && !g.cfg.Lifecycle(app):
 		return errcode.Errorf(errcode.BadChannelName,
-			"nothing is announced on %q: lifecycle is off for the app %q; the operator turns it on in its configuration (apps: lifecycle: true)", channel, app)
+			"%q is unavailable because lifecycle events are disabled for app %q; set lifecycle: true in the app's configuration", channel, app)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"innkeeper/transport/errcode"
 )
 
-var errDetached = errcode.Errorf(errcode.PresenceState, "the channel was detached, or attached again without the mode presence")
+var errDetached = errcode.Errorf(errcode.PresenceState, "the channel was detached, or reattached without the presence mode")
 
 // presenceTracker ties members to connections. It forwards presence changes, moves a presenceOwner to the new socket when its connection
 // is resumed, and makes its members leave when the connection detaches or does not return.

@@ -106,7 +106,7 @@ func (c *Conn) admitPresence(a *attachment, name string, d PresenceDraft) *errco
 	case !id.Capability.Allows(d.Channel, auth.Presence):
 		return auth.Denied(auth.Presence, d.Channel)
 	case a == nil:
-		return errcode.Errorf(errcode.PresenceState, "the connection is not attached to %q: presence needs an attached channel", name)
+		return errcode.Errorf(errcode.PresenceState, "the connection is not attached to %q: presence requires an attached channel", name)
 	case !a.permitted.Has(frame.ModePresence):
 		return errModeMissing(name, frame.ModePresence)
 	case d.Invalid != nil:

@@ -65,7 +65,7 @@ func (l *rateLimiter) takeInbound(now time.Duration, limit int64, cost inboundCo
 	if _, ok := l.inbound.attempts.Take(now, cost.attempted, floodFactor*rate, floodFactor*rate); !ok && cost.attempted > 0 {
 		l.gate.Refuse(limits.ConnectionInRate)
 		return errcode.Errorf(errcode.Flood,
-			"the connection published more than %d times the limit of %d messages per second and is ended", floodFactor, limit), true
+			"the connection published more than %d times the limit of %d messages per second and was closed", floodFactor, limit), true
 	}
 	if cost.limited > 0 {
 		if _, ok := l.inbound.accepted.Take(now, cost.limited, rate, rate); !ok {

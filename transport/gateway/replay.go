@@ -141,7 +141,7 @@ func (p *replayer) rewind(r *replay, result *frame.HistoryResult) {
 		}
 	}
 	if truncated {
-		answer.Err = errcode.Errorf(errcode.BacklogTooLarge, "rewind was cut to %d messages", messages)
+		answer.Err = errcode.Errorf(errcode.BacklogTooLarge, "rewind was truncated to %d messages", messages)
 	}
 	p.answer(r, answer)
 	for _, d := range deliveries {

@@ -83,7 +83,7 @@ func (t *sessionTable) open(id *auth.Identity, resumeKey string) (session, *errc
 func (t *sessionTable) claim(id *auth.Identity, resumeKey string) (auth.ConnectionKey, *errcode.Error) {
 	key, err := t.cfg.Auth.ReadConnectionKey(id.App, id.KeyName, resumeKey)
 	if err == nil && key.ClientID != id.ClientID && key.ClientID != auth.Wildcard {
-		err = errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it is another client's")
+		err = errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it belongs to another client")
 	}
 	if err == nil {
 		err = t.takeOver(key.ID, key.Boot)
@@ -105,13 +105,13 @@ func (t *sessionTable) takeOver(id string, boot uint64) *errcode.Error {
 		} else if t.cfg.Peers != nil {
 			var err error
 			if w, err = t.cfg.Peers.Release(ctx, boot, id); err != nil {
-				t.cfg.Logger.Debug("resuming a connection without an answer from its previous node", "connection", id, "err", err)
+				t.cfg.Logger.Debug("previous node did not respond; resuming the connection anyway", "connection", id, "err", err)
 				return nil
 			}
 		}
 		switch ttl := t.cfg.ConnectionStateTTL; {
 		case w.Fate == Dropped && w.Ago > ttl:
-			return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it was gone for longer than %v", ttl)
+			return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it was disconnected for longer than %v", ttl)
 		case w.Fate == Closed:
 			return errcode.Errorf(errcode.ConnectionClosed, "the connection cannot be resumed: it was closed")
 		case w.Fate == Forgotten:

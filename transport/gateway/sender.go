@@ -130,7 +130,7 @@ func (s *sender) reattached(a *attachment, serial string) {
 	}
 	a.endPause()
 	s.continuityLost(a, serial, errcode.Errorf(errcode.ContinuityLost,
-		"more than the limit of %d messages per second came for the connection (%d); some of them were left out",
+		"deliveries to the connection exceeded the limit of %d messages per second (%d); some messages were dropped",
 		a.conn.limiter.gate.Single(limits.ConnectionOutRate), errcode.RateOutbound))
 }
 

@@ -13,7 +13,7 @@ func (g *Gateway) WebSocketHandler(d Dialect) http.HandlerFunc {
 	subprotocols := d.Subprotocols()
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !g.enter() {
-			http.Error(w, "the node is being stopped", http.StatusServiceUnavailable)
+			http.Error(w, "the node is shutting down", http.StatusServiceUnavailable)
 			return
 		}
 		l := &socketLink{conn: Conn{g: g}}

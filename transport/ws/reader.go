@@ -73,7 +73,7 @@ func (r *Reader) nextDataFrame(mayIdle bool, onPing func([]byte)) (header, error
 				return h, err
 			}
 		default:
-			return h, protocolError(fmt.Sprintf("a frame has the unknown opcode %d", h.op))
+			return h, protocolError(fmt.Sprintf("a frame has unknown opcode %d", h.op))
 		}
 	}
 }

@@ -45,11 +45,11 @@ func wantsEvents(r *http.Request) bool {
 func parseRequest(r *http.Request) (*request, url.Values, *errcode.Error) {
 	query, bad := url.ParseQuery(r.URL.RawQuery)
 	if bad != nil {
-		return nil, nil, errcode.Errorf(errcode.BadParamValue, "the query cannot be read: %v", bad)
+		return nil, nil, errcode.Errorf(errcode.BadParamValue, "invalid query string: %v", bad)
 	}
 	if v := query.Get("v"); v != "" {
 		if n, err := strconv.ParseFloat(v, 64); err != nil || !(n >= 1) {
-			return nil, nil, errcode.Errorf(errcode.BadVersion, "version %.40q is not served; use v=1.2", v)
+			return nil, nil, errcode.Errorf(errcode.BadVersion, "version %.40q is not supported; use v=1.2", v)
 		}
 	}
 	q := &request{encoder: encoder{sse: wantsEvents(r)}}
@@ -117,7 +117,7 @@ func (q *request) subscribe(query url.Values) *errcode.Error {
 		if modes, given := options["modes"]; given {
 			allowed := wire.ParseModes(modes) & readable
 			if allowed == 0 {
-				return errcode.Errorf(errcode.BadParamValue, "modes is %.100q; a stream can have subscribe and presence_subscribe", modes)
+				return errcode.Errorf(errcode.BadParamValue, "invalid modes %.100q; an event stream supports only subscribe and presence_subscribe", modes)
 			}
 			options["modes"] = wire.ModeNames(allowed)
 		}

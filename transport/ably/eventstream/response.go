@@ -105,7 +105,7 @@ func (r *response) start() {
 	r.keepalive()
 	if r.request.lost != "" {
 		r.event("", r.request.errorEvent(errcode.Errorf(errcode.PositionExpired,
-			"%.100q is not the id of an event of this server; messages may have been missed", r.request.lost)))
+			"%.100q is not a valid event ID; messages may have been missed", r.request.lost)))
 	}
 }
 

@@ -18,7 +18,7 @@ func appFixtures(a *auth.App) ([]auth.ChannelFixture, *errcode.Error) {
 	}
 	if len(a.Channels) > 0 {
 		if err := json.Unmarshal(a.Channels, &in); err != nil {
-			return nil, errcode.Errorf(errcode.BadBody, "channels has to be an array of {name, presence}: %v", err)
+			return nil, errcode.Errorf(errcode.BadBody, "channels must be an array of {name, presence}: %v", err)
 		}
 	}
 	var list []auth.ChannelFixture

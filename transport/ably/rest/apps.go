@@ -115,7 +115,7 @@ func (c *call) deleteApp(escaped string) *errcode.Error {
 	case err != nil:
 		return err
 	case id.Token != nil:
-		return errcode.Errorf(errcode.BasicOnly, "an app is deleted with one of its API keys, not with a token")
+		return errcode.Errorf(errcode.BasicOnly, "deleting an app requires one of its API keys, not a token")
 	case id.App != app:
 		return errcode.Errorf(errcode.OtherKey, "the key belongs to another app")
 	case !id.Capability.AllowsEverywhere(auth.AllOps):
@@ -124,7 +124,7 @@ func (c *call) deleteApp(escaped string) *errcode.Error {
 	failure := c.cfg.Authority.DeleteApp(c.r.Context(), app)
 	switch {
 	case errors.Is(failure, auth.ErrNotProvisioned):
-		return errcode.Errorf(errcode.Forbidden, "app %s stands in the configuration and is not deleted by a request", app)
+		return errcode.Errorf(errcode.Forbidden, "app %s is defined in the configuration file and cannot be deleted through the API", app)
 	case failure != nil:
 		return c.backendError("delete an app", failure)
 	}

@@ -79,7 +79,7 @@ func checkBatch(specs []wire.BatchSpec) *errcode.Error {
 	case len(channels) > wire.BatchChannelsMax:
 		return errcode.Errorf(errcode.TooManyChannels, "the batch names more than %d channels", wire.BatchChannelsMax)
 	case mentions > wire.BatchMentionsMax:
-		return errcode.Errorf(errcode.TooManyChannels, "the batch names its channels more than %d times", wire.BatchMentionsMax)
+		return errcode.Errorf(errcode.TooManyChannels, "the batch has more than %d channel entries, counting repeated ones", wire.BatchMentionsMax)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (c *call) readPage(app string) (p page, err *errcode.Error) {
 	if text := c.query.Get("limit"); text != "" {
 		n, bad := strconv.Atoi(text)
 		if bad != nil || n < 1 || n > limitMax {
-			return p, errcode.Errorf(errcode.BadParamValue, "limit has to be a number from 1 to %d, this is %q", limitMax, text)
+			return p, errcode.Errorf(errcode.BadParamValue, "limit must be a number from 1 to %d, got %q", limitMax, text)
 		}
 		p.limit = n
 	}
@@ -102,7 +102,7 @@ func (c *call) readPage(app string) (p page, err *errcode.Error) {
 			p.by = "value"
 		}
 	default:
-		return p, errcode.Errorf(errcode.BadParamValue, `by has to be "id" or "value", this is %q`, p.by)
+		return p, errcode.Errorf(errcode.BadParamValue, `by must be "id" or "value", got %q`, p.by)
 	}
 	if text := c.query.Get("cursor"); text != "" {
 		p.after, err = parseCursor(text, app)

@@ -36,7 +36,7 @@ func (c *call) serveChat(path string) *errcode.Error {
 		return c.notFound()
 	}
 	if version != chatVersion {
-		return errcode.Errorf(errcode.NotFound, "messages of chat rooms are served in version %s of the Chat API, not in version %s: use an SDK that speaks it", chatVersion, version)
+		return errcode.Errorf(errcode.NotFound, "chat messages require version %s of the Chat API, got version %s; use an SDK that supports it", chatVersion, version)
 	}
 	switch {
 	case below == "" && get:
@@ -226,7 +226,7 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 func (c *call) inRoomNow(id auth.Identity, serial string, name channelname.Name) (chat.Message, *errcode.Error) {
 	r, failure := c.cfg.Backend.Lookup(c.r.Context(), id.App, name.Channel(), frame.Lookup{What: frame.LookupMessage, Serial: serial})
 	if failure != nil {
-		return chat.Message{}, c.backendError("look a message up", failure)
+		return chat.Message{}, c.backendError("look up a message", failure)
 	}
 	if err := errcode.Refused(r.Refusal); err != nil {
 		return chat.Message{}, err

@@ -33,7 +33,7 @@ func (c *call) partOfClient(serial string, name channelname.Name) (map[string]an
 		client = id.ClientID
 	}
 	if client == "" || client == auth.Wildcard {
-		return nil, errcode.Errorf(errcode.BadClientID, "forClientId has to name one client, since the credentials do not; this is %q", client)
+		return nil, errcode.Errorf(errcode.BadClientID, "forClientId must name one client because the credentials have no clientId, got %q", client)
 	}
 	message, err := c.lookup(name, frame.Lookup{What: frame.LookupMessage, Serial: serial}, auth.Subscribe)
 	if err != nil {

@@ -27,14 +27,14 @@ func formatCursor(p frame.Position) string {
 func parseCursor(text, app string) (frame.Position, *errcode.Error) {
 	b, ok := opaque.Bytes(text)
 	if !ok || len(b) < 1+8+1 {
-		return frame.Position{}, errcode.Errorf(errcode.BadParamValue, "cursor %.100q is not one this server gave", text)
+		return frame.Position{}, errcode.Errorf(errcode.BadParamValue, "invalid cursor %.100q; start again from the first page", text)
 	}
 	if b[0] != cursorVersion {
 		return frame.Position{}, errcode.New(errcode.StalePage)
 	}
 	gotApp, name, ok := strings.Cut(string(b[9:]), "\x00")
 	if !ok || gotApp != app && gotApp != "" {
-		return frame.Position{}, errcode.Errorf(errcode.BadParamValue, "cursor %.100q is not one this server gave for this app", text)
+		return frame.Position{}, errcode.Errorf(errcode.BadParamValue, "cursor %.100q is not valid for this app; start again from the first page", text)
 	}
 	return frame.Position{Hash: binary.BigEndian.Uint64(b[1:9]), App: gotApp, Name: name}, nil
 }

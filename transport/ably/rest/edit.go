@@ -67,7 +67,7 @@ func (c *call) lookup(name channelname.Name, q frame.Lookup, ops ...auth.OpSet) 
 	}
 	result, failure := c.cfg.Backend.Lookup(c.r.Context(), id.App, name.Channel(), q)
 	if failure != nil {
-		return result, c.backendError("look a message up", failure)
+		return result, c.backendError("look up a message", failure)
 	}
 	return result, errcode.Refused(result.Refusal)
 }
@@ -123,7 +123,7 @@ func (c *call) listOf(last string, name channelname.Name, q frame.Lookup, ops ..
 		return r, err
 	}
 	if d := c.query.Get("direction"); d != "" && d != "forwards" {
-		return r, errcode.Errorf(errcode.BadParamValue, `%s are listed with direction "forwards" only, this is %.40q`, last, d)
+		return r, errcode.Errorf(errcode.BadParamValue, `%s can be listed only with direction "forwards", got %.40q`, last, d)
 	}
 	if r, err = c.lookup(name, q, ops...); err != nil {
 		return r, err
@@ -161,13 +161,13 @@ func (c *call) change(serial string, name channelname.Name, unnamed wire.Message
 	}
 	switch {
 	case len(in) != 1:
-		return errcode.Errorf(errcode.BadBody, "the body has to be one message")
+		return errcode.Errorf(errcode.BadBody, "the body must be one message")
 	case in[0].Err == nil && !wire.Changes(in):
-		return errcode.Errorf(errcode.BadParamValue, "a message is changed with the action 1 (update), 2 (delete) or 5 (append), this is %d", in[0].Action)
+		return errcode.Errorf(errcode.BadParamValue, "the action of a message change must be 1 (update), 2 (delete) or 5 (append), got %d", in[0].Action)
 	case in[0].Serial == "":
 		in[0].Serial = serial
 	case in[0].Serial != serial:
-		return errcode.Errorf(errcode.BadParamValue, "the serial %.100q is not that of the path", in[0].Serial)
+		return errcode.Errorf(errcode.BadParamValue, "serial %.100q does not match the serial in the path", in[0].Serial)
 	}
 	draft := ably.MessagesDraft(name.Channel(), in, false)
 	draft.Kind = gateway.KindEdit // also if the action could not be read

@@ -174,7 +174,7 @@ func (c *call) readPast() (p past, err *errcode.Error) {
 	case "forwards":
 		p.forwards = true
 	default:
-		return p, errcode.Errorf(errcode.BadParamValue, `direction has to be "backwards" or "forwards", this is %.40q`, direction)
+		return p, errcode.Errorf(errcode.BadParamValue, `direction must be "backwards" or "forwards", got %.40q`, direction)
 	}
 	if p.until = c.query.Get("from_serial"); p.until == "" {
 		p.until = c.query.Get("fromSerial")
@@ -183,7 +183,7 @@ func (c *call) readPast() (p past, err *errcode.Error) {
 		position, skip, ok := strings.Cut(text, ":")
 		n, bad := strconv.Atoi(skip)
 		if !ok || position == "" || bad != nil || n < 0 || n > limitMax {
-			return p, errcode.Errorf(errcode.BadParamValue, "cursor %.100q is not one this server gave", text)
+			return p, errcode.Errorf(errcode.BadParamValue, "invalid cursor %.100q; start again from the first page", text)
 		}
 		p.cursor, p.skip = position, n
 	}
@@ -198,7 +198,7 @@ func (c *call) number(key string, missing, least, most int) (int, *errcode.Error
 	}
 	n, bad := strconv.Atoi(text)
 	if bad != nil || n < least || n > most {
-		return 0, errcode.Errorf(errcode.BadParamValue, "%s has to be a number from %d to %d, this is %.40q", key, least, most, text)
+		return 0, errcode.Errorf(errcode.BadParamValue, "%s must be a number from %d to %d, got %.40q", key, least, most, text)
 	}
 	return n, nil
 }

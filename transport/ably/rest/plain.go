@@ -57,10 +57,10 @@ func setShape(m *wire.Message, contentType string) *errcode.Error {
 		m.Shape = wire.ShapeBinary
 		return nil
 	case !utf8.Valid(m.Data):
-		return errcode.Errorf(errcode.BadBody, "the body is not valid UTF-8, which the Content-Type %q has to be; send binary data as application/octet-stream", contentType)
+		return errcode.Errorf(errcode.BadBody, "the body is not valid UTF-8, which Content-Type %q requires; send binary data as application/octet-stream", contentType)
 	case isJSON(media) && m.Encoding == "":
 		if !json.Valid(m.Data) {
-			return errcode.Errorf(errcode.BadBody, "the body is not valid JSON, as the Content-Type %q says; send other text as text/plain", contentType)
+			return errcode.Errorf(errcode.BadBody, "the body is not valid JSON, which Content-Type %q requires; send other text as text/plain", contentType)
 		}
 		m.Encoding = "json"
 	}
@@ -97,7 +97,7 @@ func isForm(contentType string, body []byte) bool {
 func fromForm(body []byte) (m wire.Message, err *errcode.Error) {
 	form, bad := url.ParseQuery(string(body))
 	if bad != nil {
-		return m, errcode.Errorf(errcode.BadBody, "the form cannot be read: %v", bad)
+		return m, errcode.Errorf(errcode.BadBody, "invalid form data: %v", bad)
 	}
 	known := map[string]*string{
 		"id": &m.ID, "name": &m.Name, "clientId": &m.ClientID, "connectionKey": &m.ConnectionKey, "encoding": &m.Encoding,
@@ -106,13 +106,13 @@ func fromForm(body []byte) (m wire.Message, err *errcode.Error) {
 		field := known[key]
 		switch {
 		case len(values) > 1:
-			return m, errcode.Errorf(errcode.BadBody, "the form has %.100q %d times", key, len(values))
+			return m, errcode.Errorf(errcode.BadBody, "form field %.100q appears %d times; send it once", key, len(values))
 		case key == "data":
 			m.Data, m.Shape = []byte(values[0]), wire.ShapeString
 		case field != nil:
 			*field = values[0]
 		default:
-			return m, errcode.Errorf(errcode.BadBody, "a form has no field %.100q for a message; send JSON, or the form as it is with enveloped=false", key)
+			return m, errcode.Errorf(errcode.BadBody, "form field %.100q is not a message field; send JSON, or use enveloped=false to publish the whole form as data", key)
 		}
 	}
 	if !utf8.Valid(m.Data) {

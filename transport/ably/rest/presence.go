@@ -90,7 +90,7 @@ func (c *call) members(ctx context.Context, app, name string, p roster, room *in
 		}
 		if *room -= wire.MembersSize(page.Members); *room < 0 {
 			return nil, false, errcode.Errorf(errcode.TooLarge,
-				"the members asked for have more than %d bytes; ask for fewer channels, or page by page with limit at /channels/{channel}/presence", membersBytes)
+				"the requested members exceed %d bytes; request fewer channels, or paginate with limit at /channels/{channel}/presence", membersBytes)
 		}
 		members = append(members, page.Members...)
 		if more = page.More; more {
@@ -124,7 +124,7 @@ func parseMember(text string) (after [2]string, err *errcode.Error) {
 	b, read := opaque.Bytes(text)
 	conn, client, ok := strings.Cut(string(b), "\x00")
 	if !read || !ok || conn == "" {
-		return after, errcode.Errorf(errcode.BadParamValue, "cursor %.100q is not one this server gave", text)
+		return after, errcode.Errorf(errcode.BadParamValue, "invalid cursor %.100q; start again from the first page", text)
 	}
 	return [2]string{conn, client}, nil
 }
@@ -142,7 +142,7 @@ func (c *call) presenceBatch() *errcode.Error {
 	}
 	text := c.query.Get("channels")
 	if text == "" {
-		return errcode.Errorf(errcode.BadParamValue, "channels has to name the channels, joined by %q", separator)
+		return errcode.Errorf(errcode.BadParamValue, "parameter channels must list the channel names, separated by %q", separator)
 	}
 	names := distinct(strings.Split(text, separator))
 	if len(names) > batchMax {

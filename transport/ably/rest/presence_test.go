@@ -125,7 +125,7 @@ func TestAnswersOfMembersHaveABound(t *testing.T) {
 	}
 	w := do(h, "GET", "/presence?channels=a,b", "", "X-Ably-Version: 3")
 	if s := w.Body.String(); w.Code != 200 || !strings.Contains(s, `"successCount":1,"failureCount":1`) ||
-		!strings.Contains(s, `"code":40009`) || !strings.Contains(s, "have more than 8388608 bytes; ask for fewer channels") {
+		!strings.Contains(s, `"code":40009`) || !strings.Contains(s, "exceed 8388608 bytes; request fewer channels") {
 		t.Errorf("%d with %d bytes", w.Code, len(s))
 	}
 	b.members["a"] = append(b.members["a"], b.members["b"]...)

@@ -44,7 +44,7 @@ func (c *call) publish(given string, name channelname.Name) *errcode.Error {
 // mayBePublishedOn refuses metachannels.
 func mayBePublishedOn(name channelname.Name) *errcode.Error {
 	if name.Qualifier != "" {
-		return errcode.Errorf(errcode.NoCapability, "operation not permitted: nothing can be published on [%s]", name.Qualifier)
+		return errcode.Errorf(errcode.NoCapability, "operation not permitted: clients cannot publish on [%s] channels", name.Qualifier)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (c *call) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, str
 	key := ""
 	for i := range in {
 		if i > 0 && in[i].ConnectionKey != key {
-			return id, "", errcode.Errorf(errcode.BadConnectionID, "message %d: all messages of a publish have to be for one connectionKey", i)
+			return id, "", errcode.Errorf(errcode.BadConnectionID, "message %d: all messages in a publish must have the same connectionKey", i)
 		}
 		key = in[i].ConnectionKey
 	}
@@ -121,14 +121,14 @@ func (c *call) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, str
 	}
 	for i := range in {
 		if in[i].ConnectionID != "" && in[i].ConnectionID != of.ID {
-			return id, "", errcode.Errorf(errcode.BadConnectionID, "message %d: connectionId %.60q is not that of the connection of connectionKey; leave it out", i, in[i].ConnectionID)
+			return id, "", errcode.Errorf(errcode.BadConnectionID, "message %d: connectionId %.60q does not match connectionKey; omit connectionId", i, in[i].ConnectionID)
 		}
 	}
 	switch {
 	case id.ClientID == auth.Wildcard:
 		id.ClientID = of.ClientID
 	case of.ClientID != auth.Wildcard && of.ClientID != id.ClientID:
-		return id, "", errcode.Errorf(errcode.BadClientID, "the connection of connectionKey is another client's")
+		return id, "", errcode.Errorf(errcode.BadClientID, "connectionKey belongs to another client")
 	}
 	return id, of.ID, nil
 }

@@ -164,7 +164,7 @@ func (h *Handler) newCall(w http.ResponseWriter, r *http.Request) (*call, *errco
 		}
 	}
 	if bad != nil {
-		return c, errcode.Errorf(errcode.BadParamValue, "the query cannot be read: %v", bad)
+		return c, errcode.Errorf(errcode.BadParamValue, "invalid query string: %v", bad)
 	}
 	var err *errcode.Error
 	header, param := r.Header.Get("X-Ably-Version"), query.Get("v")
@@ -201,7 +201,7 @@ func clientVersion(header, param string) (int, *errcode.Error) {
 	whole, _, _ := strings.Cut(text, ".")
 	v, err := strconv.Atoi(whole)
 	if err != nil || v < 0 {
-		return 0, errcode.Errorf(errcode.BadVersion, "%q is no protocol version", text)
+		return 0, errcode.Errorf(errcode.BadVersion, "invalid protocol version %q", text)
 	}
 	return v, nil
 }
@@ -291,7 +291,7 @@ func hasSubresource(rest string) bool {
 }
 
 func (c *call) notFound() *errcode.Error {
-	return errcode.Errorf(errcode.NotFound, "nothing at %s %.200s", c.r.Method, c.r.URL.EscapedPath())
+	return errcode.Errorf(errcode.NotFound, "no route for %s %.200s", c.r.Method, c.r.URL.EscapedPath())
 }
 
 // onChannel runs do for the channel that an escaped name means.

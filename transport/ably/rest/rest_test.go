@@ -298,7 +298,7 @@ func TestErrors(t *testing.T) {
 		{"bad name", "POST", "/channels/:hell/messages", `{}`, nil, 400, 40010, ""},
 		{"bad name to look at", "GET", "/channels/%5Bnope%5Dx", ``, nil, 400, 40010, "does not exist"},
 		{"line break", "GET", "/channels/a%0Ab", ``, nil, 400, 40010, "line break"},
-		{"metachannel", "POST", "/channels/%5Bmeta%5Dlog/messages", `{}`, nil, 401, 40160, "nothing can be published"},
+		{"metachannel", "POST", "/channels/%5Bmeta%5Dlog/messages", `{}`, nil, 401, 40160, "clients cannot publish"},
 		{"broken body", "POST", publish, `{"name":`, nil, 400, 40001, "invalid JSON"},
 		{"empty body", "POST", publish, ``, nil, 400, 40001, ""},
 		{"body is a string", "POST", publish, `"x"`, nil, 400, 40001, "a string"},

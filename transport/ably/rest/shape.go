@@ -41,7 +41,7 @@ func (c *call) shaped(body []byte) ([]byte, *errcode.Error) {
 		}
 		if f.room < 0 {
 			return nil, errcode.Errorf(errcode.BadParamValue,
-				"the reply has keys too long to repeat them in front of each value below them; use fields, a smaller limit, or neither flatten nor select")
+				"the flattened response would be too large because its keys are long; use fields or a smaller limit, or omit flatten and select")
 		}
 		v = f.values
 	}

@@ -214,7 +214,7 @@ func (c *call) addStats() *errcode.Error {
 	case err != nil:
 		return err
 	case id.Token != nil:
-		return errcode.Errorf(errcode.BasicOnly, "stats are made up with an API key, not with a token")
+		return errcode.Errorf(errcode.BasicOnly, "creating test statistics requires an API key, not a token")
 	case !id.Capability.AllowsEverywhere(auth.Stats):
 		return auth.Denied(auth.Stats, "*")
 	}

@@ -86,7 +86,7 @@ func (c *call) requestToken(keyName string) *errcode.Error {
 		case failure != nil:
 			return c.backendError("claim a nonce", failure)
 		case !fresh:
-			return errcode.Errorf(errcode.NonceReplayed, "the nonce of the token request was used before")
+			return errcode.Errorf(errcode.NonceReplayed, "the nonce of the token request has already been used")
 		}
 	}
 	return c.replyDocument(http.StatusCreated, details)
@@ -129,16 +129,16 @@ func (c *call) revokeTokens(keyName string) *errcode.Error {
 	}
 	var request revocationRequest
 	if bad := json.Unmarshal(text, &request); bad != nil {
-		return errcode.Errorf(errcode.BadBody, "the revocation cannot be read: %v", bad)
+		return errcode.Errorf(errcode.BadBody, "invalid revocation request: %v", bad)
 	}
 	now := c.cfg.Keys.Clock.Now()
 	if n := len(request.Targets); n < 1 || n > revokeTargetsMax {
-		return errcode.Errorf(errcode.BadParamValue, "targets has to list 1 to %d targets, these are %d", revokeTargetsMax, n)
+		return errcode.Errorf(errcode.BadParamValue, "targets must have 1 to %d entries, got %d", revokeTargetsMax, n)
 	}
 	before := now.UnixMilli()
 	if at := request.IssuedBefore; at != nil {
 		if *at > before || *at < now.Add(-revokePast).UnixMilli() {
-			return errcode.Errorf(errcode.BadParamValue, "issuedBefore has to lie within the last hour")
+			return errcode.Errorf(errcode.BadParamValue, "issuedBefore must be within the last hour")
 		}
 		before = *at
 	}
@@ -151,7 +151,7 @@ func (c *call) revokeTokens(keyName string) *errcode.Error {
 	for i, target := range request.Targets {
 		if !knownTarget(target) {
 			results[i] = revocationResult{Target: target, Error: &resultError{
-				Message: "the target has to be clientId:…, revocationKey:… or channel:…", Code: errcode.BadRequest, StatusCode: http.StatusBadRequest,
+				Message: "the target must be clientId:…, revocationKey:… or channel:…", Code: errcode.BadRequest, StatusCode: http.StatusBadRequest,
 			}}
 			continue
 		}
@@ -180,9 +180,9 @@ func (c *call) mayRevoke(keyName string) *errcode.Error {
 	case err != nil:
 		return err
 	case id.Token != nil:
-		return errcode.Errorf(errcode.BasicOnly, "tokens are revoked with the API key, not with a token")
+		return errcode.Errorf(errcode.BasicOnly, "revoking tokens requires an API key, not a token")
 	case id.KeyName != keyName:
-		return errcode.Errorf(errcode.OtherKey, "tokens are revoked with the key that issued them")
+		return errcode.Errorf(errcode.OtherKey, "tokens can be revoked only with the key that issued them")
 	}
 	if key, _ := c.cfg.Keys.LookupName(keyName); !key.Revocable {
 		return errcode.Errorf(errcode.NotRevocable, "tokens of this key cannot be revoked")

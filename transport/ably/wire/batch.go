@@ -32,12 +32,12 @@ func DecodeBatch(f Format, b []byte) (specs []BatchSpec, alone bool, err *errcod
 		for d.src.more() {
 			if len(specs) == BatchSpecsMax {
 				d.src.skip()
-				d.refuse("a batch has %d specs at most", BatchSpecsMax)
+				d.refuse("a batch can have at most %d specs", BatchSpecsMax)
 				continue
 			}
 			if k := d.src.kind(); k != kindMap {
 				d.src.skip()
-				d.refuse("a spec of a batch has to be an object, this is %s", k)
+				d.refuse("a batch spec must be an object, got %s", k)
 				continue
 			}
 			spec := d.batchSpec(room)
@@ -46,7 +46,7 @@ func DecodeBatch(f Format, b []byte) (specs []BatchSpec, alone bool, err *errcod
 		}
 	case kindNone:
 	default:
-		return nil, false, errcode.Errorf(errcode.BadBody, "the body has to be a batch spec or an array of them, this is %s", k)
+		return nil, false, errcode.Errorf(errcode.BadBody, "the body must be a batch spec or an array of them, got %s", k)
 	}
 	if err := d.finish(); err != nil {
 		return nil, false, bodyError(err)

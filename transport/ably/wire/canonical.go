@@ -71,7 +71,7 @@ func canonicalMessage(out *frame.Message, in *Message) *errcode.Error {
 	case in.Err != nil:
 		return in.Err
 	case in.Action != MessageCreate && !in.changes():
-		return errcode.Errorf(errcode.BadParamValue, "a client cannot publish a message of action %d", in.Action)
+		return errcode.Errorf(errcode.BadParamValue, "clients cannot publish a message with action %d", in.Action)
 	case len(in.ID) > idBytesMax:
 		return errcode.Errorf(errcode.BadMessageID, "the message id is longer than %d bytes", idBytesMax)
 	case len(in.Encoding) > encodingBytesMax:
@@ -91,12 +91,12 @@ func canonicalData(out *frame.Message, in *Message) *errcode.Error {
 		out.Kind, out.Data = frame.BinaryData, in.Data
 	case ShapeJSON:
 		if in.Encoding != "" && in.Encoding != "json" {
-			return errcode.Errorf(errcode.BadData, "data is an object or an array, so its encoding can only be json, this is %.100q", in.Encoding)
+			return errcode.Errorf(errcode.BadData, "data is an object or an array, so its encoding can only be json, got %.100q", in.Encoding)
 		}
 		out.Kind, out.Data, out.Encoding = frame.StringData, in.Data, "json"
 		return nil
 	default:
-		return errcode.Errorf(errcode.BadData, "data has to be a string, binary, an object or an array, this is %.40s", in.Data)
+		return errcode.Errorf(errcode.BadData, "data must be a string, binary, an object or an array, got %.40s", in.Data)
 	}
 	rest, ok := outermostBase64(in.Encoding)
 	if !ok {

@@ -20,7 +20,7 @@ func Decode(f Format, b []byte) (*ProtocolMessage, error) {
 		return nil, err
 	}
 	if k := d.src.kind(); k != kindMap && k != kindNone {
-		return nil, errcode.Errorf(errcode.ProtocolError, "a frame has to be an object, this is %s", k)
+		return nil, errcode.Errorf(errcode.ProtocolError, "a frame must be an object, got %s", k)
 	}
 	pm := &ProtocolMessage{}
 	d.src.openMap()
@@ -47,7 +47,7 @@ func DecodeMessages(f Format, b []byte) (messages []Message, tooMany bool, err *
 		messages, tooMany = d.messages("message")
 	case kindNone:
 	default:
-		return nil, false, errcode.Errorf(errcode.BadBody, "the body has to be a message or an array of messages, this is %s", k)
+		return nil, false, errcode.Errorf(errcode.BadBody, "the body must be a message or an array of messages, got %s", k)
 	}
 	if err := d.finish(); err != nil {
 		return nil, false, bodyError(err)
@@ -152,7 +152,7 @@ func (d *decoder) field(pm *ProtocolMessage) {
 
 func (d *decoder) wrong(field, want string) {
 	if k := d.src.kind(); d.err == nil && k != kindNone {
-		d.err = errcode.Errorf(errcode.BadRequest, "%s has to be %s, this is %s", field, want, k)
+		d.err = errcode.Errorf(errcode.BadRequest, "%s must be %s, got %s", field, want, k)
 	}
 	d.src.skip()
 }
@@ -176,7 +176,7 @@ func (d *decoder) int(field string) int64 {
 	case kindNumber:
 		v, ok := d.src.number().int64()
 		if !ok && d.err == nil {
-			d.err = errcode.Errorf(errcode.BadRequest, "%s has to be an integer of 64 bits", field)
+			d.err = errcode.Errorf(errcode.BadRequest, "%s must be a 64-bit integer", field)
 		}
 		return v
 	case kindNull:

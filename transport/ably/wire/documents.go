@@ -18,7 +18,7 @@ func DocumentJSON(f Format, body []byte) ([]byte, *errcode.Error) {
 		return nil, bodyError(err)
 	}
 	if !whole {
-		return nil, errcode.Errorf(errcode.BadBody, "the body holds what JSON has no form for, such as binary data")
+		return nil, errcode.Errorf(errcode.BadBody, "the body contains a value that JSON cannot represent, such as binary data")
 	}
 	return w.b, nil
 }

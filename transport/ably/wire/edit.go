@@ -29,7 +29,7 @@ func (m *Message) changes() bool {
 func change(out *frame.Message, in *Message, alone bool) *errcode.Error {
 	switch {
 	case !alone:
-		return errcode.Errorf(errcode.BadPublish, "a publish that updates, deletes or appends to a message has that one message alone")
+		return errcode.Errorf(errcode.BadPublish, "a publish that updates, deletes or appends to a message must contain only that message")
 	case in.Serial == "":
 		return errcode.Errorf(errcode.BadParamValue, "the message to change has no serial")
 	case len(in.Serial) > idBytesMax:
@@ -84,19 +84,19 @@ func annotation(out *frame.Message, in *Message) *errcode.Error {
 	case in.Action == 1:
 		edit.Action = frame.Unannotate
 	case in.Action != 0:
-		return errcode.Errorf(errcode.BadParamValue, "the action of an annotation is 0 or 1, this is %d", in.Action)
+		return errcode.Errorf(errcode.BadParamValue, "the action of an annotation must be 0 or 1, got %d", in.Action)
 	}
 	switch {
 	case in.MessageSerial == "":
 		return errcode.Errorf(errcode.BadParamValue, "the annotation has no messageSerial")
 	case len(in.MessageSerial) > idBytesMax || len(in.Type) > typeBytesMax || len(in.Name) > idBytesMax || len(in.ID) > idBytesMax:
-		return errcode.Errorf(errcode.BadParamValue, "a text of the annotation is too long")
+		return errcode.Errorf(errcode.BadParamValue, "a string field of the annotation is too long")
 	case in.Type == "":
 		return errcode.Errorf(errcode.BadParamValue, "the annotation has no type; use <namespace>:<method>, such as reactions:distinct.v1, or any name for annotations without a summary")
 	case method == "" && asksForSummary(in.Type):
-		return errcode.Errorf(errcode.BadParamValue, "the annotation type %.100q asks for a summary that does not exist; use <namespace>:<method> with a namespace without colons and the method total.v1, flag.v1, distinct.v1, unique.v1 or multiple.v1", in.Type)
+		return errcode.Errorf(errcode.BadParamValue, "the annotation type %.100q has an unknown summary method; use <namespace>:<method> with a namespace without colons and the method total.v1, flag.v1, distinct.v1, unique.v1 or multiple.v1", in.Type)
 	case in.Count < 0 || in.Count > 1<<31-1:
-		return errcode.Errorf(errcode.BadParamValue, "the count of an annotation has to be from 1 to %d, this is %d", 1<<31-1, in.Count)
+		return errcode.Errorf(errcode.BadParamValue, "the count of an annotation must be from 1 to %d, got %d", 1<<31-1, in.Count)
 	case in.Name == "" && needsName(method, edit.Action):
 		return errcode.Errorf(errcode.BadParamValue, "an annotation of type %.100q needs a name", in.Type)
 	case len(in.Encoding) > encodingBytesMax:
@@ -250,7 +250,7 @@ func DecodeAnnotations(f Format, b []byte, serial string) (list []Message, tooMa
 		return nil, false, bodyError(err)
 	}
 	if k := d.src.kind(); k != kindArray && k != kindNone {
-		return nil, false, errcode.Errorf(errcode.BadBody, "the body has to be an array of annotations, this is %s", k)
+		return nil, false, errcode.Errorf(errcode.BadBody, "the body must be an array of annotations, got %s", k)
 	}
 	list, tooMany = d.messages("annotation")
 	if err := d.finish(); err != nil {
@@ -262,7 +262,7 @@ func DecodeAnnotations(f Format, b []byte, serial string) (list []Message, tooMa
 			m.MessageSerial = serial
 		}
 		if m.MessageSerial != serial {
-			m.wrong(errcode.BadParamValue, "messageSerial %.100q is not that of the path", m.MessageSerial)
+			m.wrong(errcode.BadParamValue, "messageSerial %.100q does not match the serial in the path", m.MessageSerial)
 		}
 	}
 	return list, tooMany, nil

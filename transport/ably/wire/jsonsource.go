@@ -61,7 +61,7 @@ func (s *jsonSource) kind() kind {
 	case '-', '0', '1', '2', '3', '4', '5', '6', '7', '8', '9':
 		return kindNumber
 	case 0:
-		s.fail("the text ends where a value should stand")
+		s.fail("unexpected end of input, expected a value")
 	default:
 		s.fail("%q cannot begin a value", c)
 	}
@@ -109,12 +109,12 @@ func (s *jsonSource) more() bool {
 		s.fresh = false
 		return true
 	case c != ',':
-		s.fail("',' or %q expected, there is %q", closer, c)
+		s.fail("expected ',' or %q, got %q", closer, c)
 		return false
 	}
 	s.i++
 	if s.peek() == closer {
-		s.fail("',' before %q", closer)
+		s.fail("trailing ',' before %q", closer)
 		return false
 	}
 	return true
@@ -126,7 +126,7 @@ func (s *jsonSource) key() []byte {
 		return nil
 	}
 	if s.peek() != ':' {
-		s.fail("':' expected after a key")
+		s.fail("expected ':' after a key")
 		return nil
 	}
 	s.i++
@@ -138,7 +138,7 @@ func (s *jsonSource) str() []byte {
 		return nil
 	}
 	if s.peek() != '"' {
-		s.fail("a string expected")
+		s.fail("expected a string")
 		return nil
 	}
 	s.i++
@@ -156,7 +156,7 @@ func (s *jsonSource) str() []byte {
 		}
 		s.i++
 	}
-	s.fail("a string does not end")
+	s.fail("unterminated string")
 	return nil
 }
 
@@ -182,14 +182,14 @@ func (s *jsonSource) escaped(start int) []byte {
 			}
 		}
 	}
-	s.fail("a string does not end")
+	s.fail("unterminated string")
 	return nil
 }
 
 func (s *jsonSource) escape(out []byte) []byte {
 	s.i++
 	if s.i == len(s.b) {
-		s.fail("a string ends within an escape")
+		s.fail("unterminated escape sequence")
 		return nil
 	}
 	c := s.b[s.i]
@@ -225,7 +225,7 @@ func (s *jsonSource) escape(out []byte) []byte {
 		}
 		return utf8.AppendRune(out, r)
 	}
-	s.fail("the escape \\%c does not exist", c)
+	s.fail("invalid escape sequence \\%c", c)
 	return nil
 }
 
@@ -258,7 +258,7 @@ func (s *jsonSource) bin() []byte {
 
 // ext never finds anything either.
 func (s *jsonSource) ext() (int8, []byte) {
-	s.fail("an extension expected")
+	s.fail("expected an extension")
 	return 0, nil
 }
 
@@ -379,8 +379,8 @@ func (s *jsonSource) skip() {
 
 func (s *jsonSource) end() {
 	if s.err == nil && s.peek() != 0 {
-		s.fail("text after the end")
+		s.fail("unexpected text after the value")
 	} else if s.err == nil && s.i < len(s.b) {
-		s.fail("a zero byte after the end")
+		s.fail("unexpected zero byte after the value")
 	}
 }

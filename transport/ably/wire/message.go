@@ -24,7 +24,7 @@ func (d *decoder) messages(what string) (messages []Message, tooMany bool) {
 		d.src.skip()
 	default:
 		d.src.skip()
-		messages = []Message{{Err: errcode.Errorf(errcode.BadPublish, "%ss has to be an array, this is %s", what, k)}}
+		messages = []Message{{Err: errcode.Errorf(errcode.BadPublish, "%ss must be an array, got %s", what, k)}}
 	}
 	return messages, tooMany
 }
@@ -32,7 +32,7 @@ func (d *decoder) messages(what string) (messages []Message, tooMany bool) {
 func (d *decoder) message() (m Message) {
 	if k := d.src.kind(); k != kindMap {
 		d.src.skip()
-		m.wrong(errcode.BadPublish, "a message has to be an object, this is %s", k)
+		m.wrong(errcode.BadPublish, "a message must be an object, got %s", k)
 		return m
 	}
 	d.src.openMap()
@@ -98,7 +98,7 @@ func (d *decoder) messageString(m *Message, field string, code int) string {
 		d.src.skip()
 	default:
 		d.src.skip()
-		m.wrong(code, "%s has to be a string, this is %s", field, k)
+		m.wrong(code, "%s must be a string, got %s", field, k)
 	}
 	return ""
 }
@@ -108,14 +108,14 @@ func (d *decoder) messageInt(m *Message, field string) int64 {
 	case kindNumber:
 		v, ok := d.src.number().int64()
 		if !ok {
-			m.wrong(errcode.BadParamValue, "%s has to be an integer of 64 bits", field)
+			m.wrong(errcode.BadParamValue, "%s must be a 64-bit integer", field)
 		}
 		return v
 	case kindNull:
 		d.src.skip()
 	default:
 		d.src.skip()
-		m.wrong(errcode.BadParamValue, "%s has to be an integer, this is %s", field, k)
+		m.wrong(errcode.BadParamValue, "%s must be an integer, got %s", field, k)
 	}
 	return 0
 }
@@ -126,7 +126,7 @@ func (d *decoder) data(m *Message) {
 	case kindString:
 		text := d.src.str()
 		if !utf8.Valid(text) {
-			m.wrong(errcode.BadData, "data is a string that is not valid UTF-8; binary data has to be sent as binary")
+			m.wrong(errcode.BadData, "data is a string that is not valid UTF-8; binary data must be sent as binary")
 			return
 		}
 		m.Shape, m.Data = ShapeString, append([]byte{}, text...)
@@ -140,7 +140,7 @@ func (d *decoder) data(m *Message) {
 		d.src.skip()
 	default:
 		d.src.skip()
-		m.wrong(errcode.BadData, "data has to be a string, binary, an object or an array, this is %s", k)
+		m.wrong(errcode.BadData, "data must be a string, binary, an object or an array, got %s", k)
 	}
 }
 
@@ -149,7 +149,7 @@ func (d *decoder) data(m *Message) {
 func (d *decoder) jsonText(m *Message, field string, code int) []byte {
 	w := writer{f: JSON, plain: true}
 	if !transcode(&w, d.src) {
-		m.wrong(code, "%s holds a value that JSON cannot express, such as NaN or an unknown msgpack extension", field)
+		m.wrong(code, "%s contains a value that JSON cannot represent, such as NaN or an unknown msgpack extension", field)
 	}
 	return w.b
 }
@@ -163,7 +163,7 @@ func (d *decoder) extras(m *Message) {
 		d.src.skip()
 	default:
 		d.src.skip()
-		m.wrong(errcode.BadExtras, "extras has to be an object, this is %s", k)
+		m.wrong(errcode.BadExtras, "extras must be an object, got %s", k)
 	}
 }
 
@@ -200,7 +200,7 @@ func (d *decoder) metadata(m *Message) []byte {
 		d.src.skip()
 	default:
 		d.src.skip()
-		m.wrong(errcode.BadParamValue, "version.metadata has to be an object, this is %s", k)
+		m.wrong(errcode.BadParamValue, "version.metadata must be an object, got %s", k)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (s *msgpackSource) kind() kind {
 		return kindNone
 	}
 	if s.i == len(s.b) {
-		s.fail("the input ends where a value should stand")
+		s.fail("unexpected end of input, expected a value")
 		return kindNone
 	}
 	switch c := s.b[s.i]; {
@@ -54,7 +54,7 @@ func (s *msgpackSource) kind() kind {
 	case c >= 0xc7 && c <= 0xc9, c >= 0xd4 && c <= 0xd8:
 		return kindExt
 	}
-	s.fail("the byte 0xc1 has no meaning")
+	s.fail("invalid type byte 0xc1")
 	return kindNone
 }
 
@@ -64,7 +64,7 @@ func (s *msgpackSource) take(n int) []byte {
 		return nil
 	}
 	if n < 0 || n > len(s.b)-s.i {
-		s.fail("%d bytes announced, %d left", n, len(s.b)-s.i)
+		s.fail("a length of %d bytes exceeds the remaining %d", n, len(s.b)-s.i)
 		return nil
 	}
 	b := s.b[s.i : s.i+n]
@@ -91,7 +91,7 @@ func (s *msgpackSource) uint(size int) uint64 {
 
 func (s *msgpackSource) openMap() {
 	if s.kind() != kindMap {
-		s.fail("an object expected")
+		s.fail("expected an object")
 		return
 	}
 	s.open(0x8f, 0xde, 2)
@@ -99,7 +99,7 @@ func (s *msgpackSource) openMap() {
 
 func (s *msgpackSource) openArray() {
 	if s.kind() != kindArray {
-		s.fail("an array expected")
+		s.fail("expected an array")
 		return
 	}
 	s.open(0x9f, 0xdc, 1)
@@ -117,7 +117,7 @@ func (s *msgpackSource) open(fix, wide byte, perEntry int) {
 	switch {
 	case s.err != nil:
 	case n > (len(s.b)-s.i)/perEntry:
-		s.fail("a container of %d entries in %d bytes", n, len(s.b)-s.i)
+		s.fail("a container of %d entries does not fit into the remaining %d bytes", n, len(s.b)-s.i)
 	case s.depth == MaxDepth:
 		s.fail("nested deeper than %d levels", MaxDepth)
 	default:
@@ -166,7 +166,7 @@ func (s *msgpackSource) key() []byte {
 
 func (s *msgpackSource) str() []byte {
 	if s.kind() != kindString {
-		s.fail("a string expected")
+		s.fail("expected a string")
 		return nil
 	}
 	c := s.b[s.i]
@@ -190,7 +190,7 @@ func (s *msgpackSource) bin() []byte {
 
 func (s *msgpackSource) ext() (typ int8, data []byte) {
 	if s.kind() != kindExt {
-		s.fail("an extension expected")
+		s.fail("expected an extension")
 		return 0, nil
 	}
 	c := s.b[s.i]
@@ -209,7 +209,7 @@ func (s *msgpackSource) ext() (typ int8, data []byte) {
 
 func (s *msgpackSource) boolean() bool {
 	if s.kind() != kindBool {
-		s.fail("a boolean expected")
+		s.fail("expected a boolean")
 		return false
 	}
 	s.i++
@@ -218,7 +218,7 @@ func (s *msgpackSource) boolean() bool {
 
 func (s *msgpackSource) number() number {
 	if s.kind() != kindNumber {
-		s.fail("a number expected")
+		s.fail("expected a number")
 		return number{}
 	}
 	c := s.b[s.i]
@@ -268,6 +268,6 @@ func (s *msgpackSource) skip() {
 
 func (s *msgpackSource) end() {
 	if s.err == nil && s.i < len(s.b) {
-		s.fail("%d bytes after the end", len(s.b)-s.i)
+		s.fail("%d unexpected bytes after the value", len(s.b)-s.i)
 	}
 }

@@ -28,9 +28,9 @@ func canonicalMember(out *frame.Member, in *Message, connID string) *errcode.Err
 	case in.Err != nil:
 		return in.Err
 	case in.Action < MessageAction(frame.Present) || in.Action > MessageAction(frame.Update):
-		return errcode.Errorf(errcode.Presence, "a client cannot send presence of action %d (want 2 enter, 3 leave or 4 update)", in.Action)
+		return errcode.Errorf(errcode.Presence, "clients cannot send presence action %d; use 2 (enter), 3 (leave) or 4 (update)", in.Action)
 	case in.ConnectionID != "" && in.ConnectionID != connID:
-		return errcode.Errorf(errcode.BadConnectionID, "connectionId %.60q is not that of the connection", in.ConnectionID)
+		return errcode.Errorf(errcode.BadConnectionID, "connectionId %.60q does not match the ID of this connection", in.ConnectionID)
 	case len(in.Encoding) > encodingBytesMax:
 		return errcode.Errorf(errcode.BadData, "the encoding is longer than %d bytes", encodingBytesMax)
 	}

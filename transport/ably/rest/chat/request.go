@@ -25,7 +25,7 @@ func read(body []byte) (fields, *errcode.Error) {
 		return f, nil
 	}
 	if json.Unmarshal(body, &f) != nil {
-		return nil, errcode.Errorf(errcode.BadBody, "the body has to be an object")
+		return nil, errcode.Errorf(errcode.BadBody, "the body must be an object")
 	}
 	return f, nil
 }
@@ -37,7 +37,7 @@ func (f fields) text(name string) (s string, given bool, err *errcode.Error) {
 		return "", false, nil
 	}
 	if json.Unmarshal(raw, &s) != nil {
-		return "", false, errcode.Errorf(errcode.BadBody, "%s has to be a string, this is %.40s", name, raw)
+		return "", false, errcode.Errorf(errcode.BadBody, "%s must be a string, got %.40s", name, raw)
 	}
 	return s, true, nil
 }
@@ -49,7 +49,7 @@ func (f fields) object(name string) (json.RawMessage, *errcode.Error) {
 	case isNull(raw):
 		return nil, nil
 	case raw[0] != '{':
-		return nil, errcode.Errorf(errcode.BadBody, "%s has to be an object, this is %.40s", name, raw)
+		return nil, errcode.Errorf(errcode.BadBody, "%s must be an object, got %.40s", name, raw)
 	case tooDeep(raw):
 		return nil, errcode.Errorf(errcode.BadBody, "%s is nested deeper than %d levels", name, depthMax)
 	}
@@ -146,7 +146,7 @@ func (f fields) content() (m wire.Message, err *errcode.Error) {
 	flat, _ := read(headers)
 	for name, value := range flat {
 		if value[0] == '{' || value[0] == '[' {
-			return m, errcode.Errorf(errcode.BadBody, "the header %.100q has to be a string, a number, a boolean or null", name)
+			return m, errcode.Errorf(errcode.BadBody, "the header %.100q must be a string, a number, a boolean or null", name)
 		}
 	}
 	return wire.Message{
@@ -223,7 +223,7 @@ func React(body []byte, serial string) (wire.Message, *errcode.Error) {
 		case m.Type != typeMultiple:
 			err = errcode.Errorf(errcode.BadParamValue, "a reaction of type %q has no count; only those of type \"multiple\" do", kind)
 		case json.Unmarshal(raw, &m.Count) != nil || m.Count < 1:
-			err = errcode.Errorf(errcode.BadParamValue, "the count of a reaction has to be a whole number from 1, this is %.40s", raw)
+			err = errcode.Errorf(errcode.BadParamValue, "the count of a reaction must be a positive integer, got %.40s", raw)
 		}
 	}
 	return m, err
@@ -240,7 +240,7 @@ func Unreact(query url.Values, serial string) (wire.Message, *errcode.Error) {
 func reaction(kind, name, serial string) (wire.Message, *errcode.Error) {
 	typ, known := kinds[kind]
 	if !known {
-		return wire.Message{}, errcode.Errorf(errcode.BadParamValue, `the type of a reaction has to be "unique", "distinct" or "multiple", this is %.40q`, kind)
+		return wire.Message{}, errcode.Errorf(errcode.BadParamValue, `the type of a reaction must be "unique", "distinct" or "multiple", got %.40q`, kind)
 	}
 	return wire.Message{MessageSerial: serial, Type: typ, Name: name}, nil
 }
