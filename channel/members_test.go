@@ -154,3 +154,19 @@ func TestMemberEventsSwitchedOnAndOff(t *testing.T) {
 	m.do(m.change("c1", frame.Leave, "ada"), "ack 4")
 	m.wait(5*time.Second, "-ada")
 }
+
+// A connection breaks after its gateway's full sync, but before the new owner has heard from all gateways.
+func TestMemberLostDuringATakeoverIsRemoved(t *testing.T) {
+	m := newMemberStand(t, true)
+	m.s.profile.Retention = time.Minute
+	m.s.Restore(m.now, false)
+	m.s.RestoreMembers([]string{"ada"})
+	ada := frame.Member{ClientID: "ada", ConnID: "c1", ID: "c1:0:0"}
+	m.s.adopt(&copied{present: presence{members: []*frame.Member{&ada}}})
+	m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", Whole: true, Members: []frame.Member{ada}}))
+	m.do(holds(gwA, 2, "", frame.Hold{ConnID: "c1", State: frame.HoldLost}))
+	m.do(Input{Kind: InOpened, Heir: true})
+	m.wait(remainDefault)
+	m.present()
+	m.wait(5*time.Second, "-ada")
+}

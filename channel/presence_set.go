@@ -382,7 +382,7 @@ func (p *presence) opened(now Moment, heir bool) {
 		return
 	}
 	if heir {
-		p.heard = slices.DeleteFunc(p.heard, func(w heard) bool { return w.hold.State == frame.HoldLost })
+		p.heard = withoutEarlierLosses(p.heard)
 	}
 	slices.SortStableFunc(p.heard, func(a, b heard) int {
 		return cmp.Or(cmp.Compare(a.hold.ConnID, b.hold.ConnID), cmp.Compare(b.hold.Era, a.hold.Era))
