@@ -60,20 +60,7 @@ func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int) (_ 
 	}
 	for i := range nodes {
 		file := filepath.Join(dir, fmt.Sprintf("centrifugo%d.json", i))
-		text, err := json.Marshal(map[string]any{
-			"http_server": map[string]any{"address": "127.0.0.1", "port": strconv.Itoa(ports[i])},
-			"client":      map[string]any{"insecure": true, "allowed_origins": []string{"*"}},
-			"channel": map[string]any{"namespaces": []any{map[string]any{
-				"name": "bench", "history_size": 1000, "history_ttl": "120s", "force_recovery": true,
-				"allow_subscribe_for_client": true, "allow_subscribe_for_anonymous": true, "allow_publish_for_client": true, "allow_publish_for_anonymous": true,
-			}}},
-			"engine": engine,
-			"health": map[string]any{"enabled": true},
-			"log":    map[string]any{"level": "warn"},
-		})
-		if err == nil {
-			err = os.WriteFile(file, text, 0o600)
-		}
+		err := writeCentrifugoConfig(file, ports[i], engine)
 		if err == nil {
 			err = start(fmt.Sprintf("centrifugo%d.log", i), bin, "--config", file)
 		}
@@ -89,6 +76,24 @@ func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int) (_ 
 		return connectCentrifugo(ctx, fmt.Sprintf("127.0.0.1:%d", ports[node]), onMessage)
 	}
 	return b, nil
+}
+
+func writeCentrifugoConfig(file string, port int, engine map[string]any) error {
+	text, err := json.Marshal(map[string]any{
+		"http_server": map[string]any{"address": "127.0.0.1", "port": strconv.Itoa(port)},
+		"client":      map[string]any{"insecure": true, "allowed_origins": []string{"*"}},
+		"channel": map[string]any{"namespaces": []any{map[string]any{
+			"name": "bench", "history_size": 1000, "history_ttl": "120s", "force_recovery": true,
+			"allow_subscribe_for_client": true, "allow_subscribe_for_anonymous": true, "allow_publish_for_client": true, "allow_publish_for_anonymous": true,
+		}}},
+		"engine": engine,
+		"health": map[string]any{"enabled": true},
+		"log":    map[string]any{"level": "warn"},
+	})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(file, text, 0o600)
 }
 
 // await asks until the answer is yes or a server has ended.

@@ -28,6 +28,7 @@ type versus struct {
 	Rounds     int           `default:"5" help:"How often each figure is measured on both sides. The median counts."`
 	Nodes      []int         `default:"3,1" help:"On how many nodes to measure."`
 	Only       string        `help:"Measure only cases whose name contains this."`
+	Clients    int           `default:"10000" help:"Connections in the cases with the same config.json."`
 	Timeout    time.Duration `default:"20m" help:"Give up after this long."`
 
 	names [3]string // of the sides
@@ -158,6 +159,8 @@ func (v *versus) Run() error {
 	switch {
 	case v.Rounds < 1:
 		return fmt.Errorf("--rounds: %d is out of range; it must be 1 or more", v.Rounds)
+	case v.Clients < 1:
+		return fmt.Errorf("--clients: %d is out of range; it must be 1 or more", v.Clients)
 	case v.Other == "" && v.Centrifugo == "":
 		return errors.New("there is nothing to compare with; run scripts/bench --peer, or name a program with --centrifugo or --other")
 	case v.Other == "" && v.Redis == "" && slices.Max(v.Nodes) > 1:
@@ -167,6 +170,11 @@ func (v *versus) Run() error {
 	}
 	for _, nodes := range v.Nodes {
 		if err := v.on(ctx, nodes); err != nil {
+			return err
+		}
+	}
+	if v.Other == "" && slices.Contains(v.Nodes, 1) {
+		if err := sameConfig(ctx, v); err != nil {
 			return err
 		}
 	}

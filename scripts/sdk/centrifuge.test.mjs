@@ -1,0 +1,218 @@
+// The npm package centrifuge, in Node and Chromium, and centrifuge-go, all unmodified, against three nodes.
+import { test, before, after } from 'node:test';
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import Ably from 'ably';
+import { Centrifuge } from 'centrifuge';
+import { Centrifuge as ProtobufCentrifuge } from 'centrifuge/build/protobuf';
+import { EventSource } from 'eventsource';
+import WebSocket from 'ws';
+import { secret, startCentrifugoCluster, token } from './centrifuge-cluster.mjs';
+import { session } from './centrifuge-session.mjs';
+import { launchChromium } from './chromium.mjs';
+import { key, queue } from './server.mjs';
+
+const patience = 60_000;
+const options = { timeout: 2 * patience };
+
+let cluster, browser, site;
+before(async () => {
+  site = createServer((_, res) => res.setHeader('content-type', 'text/html').end('<!doctype html><title>test</title>'));
+  await once(site.listen(0, '127.0.0.1'), 'listening');
+  browser = await launchChromium();
+  cluster = await startCentrifugoCluster();
+});
+after(async () => {
+  await browser?.close();
+  site?.close();
+  await cluster?.stop();
+});
+
+async function newPage(t) {
+  const page = await browser.context.newPage();
+  t.after(() => page.close());
+  await page.goto(`http://127.0.0.1:${site.address().port}`);
+  return page;
+}
+
+const runtimes = {
+  Node: (_, args) =>
+    session({ ...args, Centrifuge: args.protobuf ? ProtobufCentrifuge : Centrifuge, dependencies: { websocket: WebSocket, eventsource: EventSource } }),
+  async Chromium(t, args) {
+    const page = await newPage(t);
+    await page.addScriptTag({ path: join(import.meta.dirname, 'node_modules/centrifuge/dist', args.protobuf ? 'centrifuge.protobuf.js' : 'centrifuge.js') });
+    return page.evaluate(session, args);
+  },
+};
+
+for (const [runtime, run] of Object.entries(runtimes)) {
+  for (const [transport, protobuf] of [['websocket', false], ['websocket', true], ['http_stream', false], ['http_stream', true], ['sse', false]]) {
+    test(`${runtime}, ${transport}, ${protobuf ? 'Protobuf' : 'JSON'}`, options, async (t) => {
+      const seen = await run(t, {
+        transport,
+        protobuf,
+        addresses: [0, 1, 2].map(cluster.address),
+        tokens: ['ann', 'bob'].map((sub, seat) => token({ sub, info: { seat } })),
+        channel: `room:${runtime}-${transport}-${protobuf}`,
+      });
+      assert.deepEqual(seen, {
+        received: ['1 bob é', '2 bob è', '3 bob a', '4 bob b', '5 bob c'],
+        present: ['ann 0', 'bob 1'],
+        numUsers: 2,
+        left: 'bob',
+        recovered: true,
+        history: [5, 4],
+        refusal: 103,
+      });
+    });
+  }
+}
+
+// connect returns a client that tries the given nodes in turn.
+function connect(t, nodes, more) {
+  const endpoints = nodes.map((i) => ({ transport: 'websocket', endpoint: `ws://${cluster.address(i)}/connection/websocket` }));
+  const client = new Centrifuge(endpoints, { websocket: WebSocket, timeout: patience, minReconnectDelay: 50, maxReconnectDelay: 500, ...more });
+  t.after(() => client.disconnect());
+  client.connect();
+  return client;
+}
+
+function events(emitter, name) {
+  const q = queue(name);
+  emitter.on(name, q.push);
+  return () => q.next(patience);
+}
+
+test('a browser needs no SDK for uni_sse', options, async (t) => {
+  const page = await newPage(t);
+  const pushes = queue('pushes');
+  await page.exposeFunction('report', pushes.push);
+  const url = `http://${cluster.address(0)}/connection/uni_sse?cf_connect=${encodeURIComponent(JSON.stringify({ token: token({ sub: 'uni', channels: ['log:uni'] }) }))}`;
+  await page.evaluate((url) => {
+    new globalThis.EventSource(url, { withCredentials: true }).onmessage = (e) => globalThis.report(JSON.parse(e.data));
+  }, url);
+  await pushes.until((p) => p.connect, patience);
+  await cluster.api(1, 'publish', { channel: 'log:uni', data: { n: 1 } });
+  assert.deepEqual(await pushes.until((p) => p.pub, patience), { channel: 'log:uni', pub: { data: { n: 1 }, offset: 1 } });
+});
+
+test('expired tokens are replaced, and expiring ones refreshed', options, async (t) => {
+  // tokens returns an expired token, then one that expires soon, then one that never does.
+  const tokens = (claims) => {
+    const lifetimes = [-60, 2];
+    const last = queue('the last token');
+    const getToken = async () => {
+      const lifetime = lifetimes.shift();
+      if (!lifetime) last.push();
+      return token({ ...claims, exp: lifetime && Date.now() / 1000 + lifetime });
+    };
+    return { getToken, used: () => last.next(patience) };
+  };
+  const [connection, subscription] = [tokens({ sub: 'ann' }), tokens({ sub: 'ann', channel: '$room:private' })];
+  const sub = connect(t, [0], { getToken: connection.getToken }).newSubscription('$room:private', { getToken: subscription.getToken });
+  const publication = events(sub, 'publication');
+  sub.subscribe();
+  await Promise.all([connection.used(), subscription.used()]);
+  await sub.publish('still here');
+  assert.equal((await publication()).data, 'still here');
+});
+
+test('the server API reaches a connection on another node', options, async (t) => {
+  const client = connect(t, [0], { token: token({ sub: 'carl' }) });
+  const [connected, publication, unsubscribed, disconnected] = ['connected', 'publication', 'unsubscribed', 'disconnected'].map((name) => events(client, name));
+  await connected();
+  await cluster.api(1, 'subscribe', { user: 'carl', channel: 'log:carl' });
+  await cluster.api(2, 'publish', { channel: 'log:carl', data: 1 });
+  assert.equal((await publication()).data, 1);
+  await cluster.api(1, 'disconnect', { user: 'carl', disconnect: { code: 4000, reason: 'again' } });
+  await connected();
+  await cluster.api(2, 'subscribe', { user: 'carl', channel: 'log:carl2' });
+  await cluster.api(1, 'unsubscribe', { user: 'carl', channel: 'log:carl2' });
+  while ((await unsubscribed()).channel !== 'log:carl2');
+  await cluster.api(2, 'disconnect', { user: 'carl' });
+  assert.equal((await disconnected()).code, 3503);
+});
+
+test('a tags filter selects publications', options, async (t) => {
+  const sub = connect(t, [0], { token: token({ sub: 'ann' }) }).newSubscription('log:tags', { tagsFilter: { key: 'city', cmp: 'eq', val: 'Oslo' } });
+  const publication = events(sub, 'publication');
+  sub.subscribe();
+  await sub.ready();
+  for (const city of ['Rome', 'Oslo']) await cluster.api(1, 'publish', { channel: 'log:tags', data: city, tags: { city } });
+  assert.equal((await publication()).data, 'Oslo');
+});
+
+test('centrifuge and ably-js share a channel', options, async (t) => {
+  const sub = connect(t, [0], { token: token({ sub: 'ann', info: { seat: 1 } }) }).newSubscription('room:shared', { joinLeave: true });
+  const [publication, joined] = ['publication', 'join'].map((name) => events(sub, name));
+  sub.subscribe();
+  await joined();
+  const ably = new Ably.Realtime({ key, clientId: 'bob', endpoint: '127.0.0.1', port: cluster.port(1), tls: false, logLevel: 0, echoMessages: false });
+  t.after(() => ably.close());
+  const channel = ably.channels.get('room:shared');
+  const messages = queue('messages');
+  await channel.subscribe(messages.push);
+  await channel.presence.enter({ seat: 2 });
+  const { info } = await joined();
+  assert.deepEqual([info.user, info.connInfo], ['bob', { seat: 2 }]);
+  assert.deepEqual((await channel.presence.get()).map((m) => `${m.clientId} ${m.data.seat}`).sort(), ['ann 1', 'bob 2']);
+
+  await channel.publish('greeting', { from: 'ably' });
+  const p = await publication();
+  assert.deepEqual([p.data, p.tags, p.info.user, p.offset], [{ from: 'ably' }, { name: 'greeting' }, 'bob', 1]);
+  await sub.publish({ from: 'centrifuge' });
+  const m = await messages.next(patience);
+  assert.deepEqual([m.data, m.clientId], [{ from: 'centrifuge' }, 'ann']);
+});
+
+test('centrifuge-go', async () => {
+  const env = { ...process.env, INNKEEPER_ADDRESSES: [0, 1].map(cluster.address).join(' '), INNKEEPER_TOKEN_SECRET: secret };
+  const child = spawn('go', ['test', '-count=1', '-vet=off', '.'], { cwd: join(import.meta.dirname, 'centrifuge-go'), env });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (d) => (output += d));
+  const [code] = await once(child, 'close');
+  assert.equal(code, 0, output);
+});
+
+// This test is the last one, because it leaves two nodes.
+test('a client whose node is killed recovers every publication on another node', options, async (t) => {
+  const channels = Array.from({ length: 6 }, (_, i) => `log:failover${i}`); // most likely, the killed node owns one of them
+  const publish = async (channel, n) => {
+    for (;;) {
+      try {
+        return await cluster.api(1, 'publish', { channel, data: n, idempotency_key: String(n) });
+      } catch (err) {
+        if (err.code !== 100) throw err;
+      }
+    }
+  };
+  // The SDK keeps an endpoint that has worked, so the address changes behind it, as it does behind a load balancer.
+  let node = 0;
+  class Balanced extends WebSocket {
+    constructor(_, protocols) {
+      super(`ws://${cluster.address(node)}/connection/websocket`, protocols);
+    }
+  }
+  const client = connect(t, [0], { token: token({ sub: 'ann' }), websocket: Balanced });
+  const subs = channels.map((channel) => {
+    const sub = client.newSubscription(channel);
+    const watched = { channel, subscribed: events(sub, 'subscribed'), publication: events(sub, 'publication') };
+    sub.subscribe();
+    return watched;
+  });
+  await Promise.all(subs.map((s) => s.subscribed().then(() => publish(s.channel, 1))));
+  await cluster.kill(0);
+  await Promise.all(subs.map((s) => publish(s.channel, 2)));
+  node = 2;
+  for (const s of subs) {
+    assert.equal((await s.subscribed()).recovered, true, s.channel);
+    await publish(s.channel, 3);
+    for (const n of [1, 2, 3]) {
+      const p = await s.publication();
+      assert.deepEqual([p.data, p.offset], [n, n], s.channel);
+    }
+  }
+});
