@@ -99,7 +99,7 @@ func FromGateway(err error) *Error {
 		return PermissionDenied
 	case errcode.PositionExpired:
 		return UnrecoverablePosition
-	case errcode.TooLarge, errcode.TooManyChannels:
+	case errcode.TooLarge, errcode.TooManyChannels, errcode.MonthlyQuota:
 		return LimitExceeded
 	case errcode.ChannelLimit, errcode.ConnectionLimit, errcode.AppConnectionLimit, errcode.TooManyMembers, errcode.MembersTooLarge:
 		return TooManyRequests // these quotas are shared, so other clients can free them

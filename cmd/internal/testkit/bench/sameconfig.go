@@ -113,8 +113,8 @@ func startWithCentrifugoConfig(ctx context.Context, v *versus, side int) (*broke
 	}
 	var p *process.Process
 	if err = writeCentrifugoConfig(file, ports[0], map[string]any{"type": "memory"}); err == nil {
-		p, err = process.Start(filepath.Join(dir, "log"), v.Bin, "serve", "--centrifugo-config", file, "--node.data-dir", filepath.Join(dir, "data"),
-			"--node.admin-listen", n.Admin, "--node.cluster-listen", n.Cluster, "--node.gossip-listen", n.Gossip)
+		p, err = process.Start(filepath.Join(dir, "log"), v.Bin, "serve", "--centrifugo-config", file, "--node.data_dir", filepath.Join(dir, "data"),
+			"--node.admin_listen", n.Admin, "--node.cluster_listen", n.Cluster, "--node.gossip_listen", n.Gossip)
 	}
 	if err == nil {
 		b.servers = append(b.servers, p)
