@@ -2,7 +2,6 @@
 package capability
 
 import (
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -28,14 +27,6 @@ func ParseOps(names []string) (ops Ops) {
 		ops |= opNames[name]
 	}
 	return ops
-}
-
-// UnmarshalJSON reads an allow list.
-func (o *Ops) UnmarshalJSON(b []byte) error {
-	var names []string
-	err := json.Unmarshal(b, &names)
-	*o = ParseOps(names)
-	return err
 }
 
 // Rule is one element of a caps claim.

@@ -56,7 +56,7 @@ type subscriptionClaims struct {
 	Base64Info []byte               `json:"b64info"`
 	Data       json.RawMessage      `json:"data"`
 	Base64Data []byte               `json:"b64data"`
-	Allow      capability.Ops       `json:"allow"`
+	Allow      []string             `json:"allow"`
 	Override   map[string]*override `json:"override"`
 }
 
@@ -125,7 +125,7 @@ func prefer(binary, text []byte) []byte {
 func (c *subscriptionClaims) grant() grant.Subscription {
 	o := c.Override
 	return grant.Subscription{
-		Info: prefer(c.Base64Info, c.Info), Data: prefer(c.Base64Data, c.Data), Allow: c.Allow,
+		Info: prefer(c.Base64Info, c.Info), Data: prefer(c.Base64Data, c.Data), Allow: capability.ParseOps(c.Allow),
 		Override: grant.Override{
 			Presence: o["presence"].value(), JoinLeave: o["join_leave"].value(), ForcePushJoinLeave: o["force_push_join_leave"].value(),
 			ForcePositioning: o["force_positioning"].value(), ForceRecovery: o["force_recovery"].value(),

@@ -38,6 +38,13 @@ func TestTransientConditionsLetClientsRetry(t *testing.T) {
 	}
 }
 
+func TestMonthlyQuotaIsLimitExceeded(t *testing.T) {
+	got := WebSocketJSON.AppendResults(nil, []gateway.Result{{Ref: 2, Err: errcode.New(errcode.MonthlyQuota)}})
+	if want := `{"id":2,"error":{"code":106,"message":"limit exceeded"}}`; string(got) != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestCloseReasonFitsTheFrame(t *testing.T) {
 	for _, text := range []string{"", strings.Repeat("é", 100)} {
 		_, status, reason := WebSocketJSON.AppendClose(nil, gateway.Closure{Code: 4500, Text: text})
