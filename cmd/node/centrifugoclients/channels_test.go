@@ -51,7 +51,7 @@ func TestCapabilities(t *testing.T) {
 		c.refused("history", `{"channel":"closed:ab"}`, 103)
 		c.refused("subscribe", `{"channel":"closed:b"}`, 103)
 		c.call("subscribe", fmt.Sprintf(`{"channel":"closed:b","token":%q}`, w.token(`{"sub":"a","channel":"closed:b","allow":["hst"]}`)), `{}`)
-		c.call("history", `{"channel":"closed:b"}`, `{"epoch":"E"}`)
+		c.call("history", `{"channel":"closed:b"}`, `{"publications":[],"epoch":"E","offset":0}`)
 		c.call("refresh", fmt.Sprintf(`{"token":%q}`, w.token(`{"sub":"a"}`)), `{}`)
 		c.expect(`{"push":{"channel":"closed:ab","unsubscribe":{"code":2500,"reason":"insufficient state"}}}`)
 		c.refused("subscribe", `{"channel":"closed:ab"}`, 103)
@@ -125,17 +125,17 @@ func TestHistory(t *testing.T) {
 		w.publishNumbers("log:x", 1, 7)
 		c := w.connect(`{"sub":"a","channels":["log:x"]}`)
 		for query, publications := range map[string]string{
-			`"limit":0`:                "",
-			`"limit":-1`:               numbered(3, 4, 5, 6) + ",",
-			`"limit":2,"reverse":true`: numbered(7, 6) + ",",
-			fmt.Sprintf(`"limit":2,"since":{"offset":1,"epoch":%q}`, c.epoch): numbered(3, 4) + ",",
-			`"limit":9,"since":{"offset":5},"reverse":true`:                   numbered(4, 3) + ",",
+			`"limit":0`:                numbered(),
+			`"limit":-1`:               numbered(3, 4, 5, 6),
+			`"limit":2,"reverse":true`: numbered(7, 6),
+			fmt.Sprintf(`"limit":2,"since":{"offset":1,"epoch":%q}`, c.epoch): numbered(3, 4),
+			`"limit":9,"since":{"offset":5},"reverse":true`:                   numbered(4, 3),
 		} {
-			c.call("history", `{"channel":"log:x",`+query+`}`, `{`+publications+`"epoch":"E","offset":7}`)
+			c.call("history", `{"channel":"log:x",`+query+`}`, `{`+publications+`,"epoch":"E","offset":7}`)
 		}
 		c.refused("history", `{"channel":"log:x","since":{"offset":1,"epoch":"other"}}`, 112)
 		time.Sleep(70 * time.Second)
-		c.call("history", `{"channel":"log:x","limit":-1}`, `{"epoch":"E","offset":7}`)
+		c.call("history", `{"channel":"log:x","limit":-1}`, `{"publications":[],"epoch":"E","offset":7}`)
 	})
 }
 

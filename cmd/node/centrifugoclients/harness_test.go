@@ -43,6 +43,7 @@ type world struct {
 func run(t *testing.T, settings string, test func(*world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Minute) // in fake time, for net/http to finish closing its connections
 		network := memnet.New(1)
 		defer network.Close()
 		clients := network.Host("10.0.0.2")
@@ -64,7 +65,9 @@ func run(t *testing.T, settings string, test func(*world)) {
 		go func() { ended <- n.Run(t.Context()) }()
 		defer func() {
 			n.Kill()
-			<-ended
+			if err := <-ended; t.Failed() {
+				t.Logf("the node ended with: %v", err)
+			}
 		}()
 		for n.Ready() != nil {
 			if time.Since(began) > patience {
@@ -91,7 +94,7 @@ func (w *world) config(settings string) config.Config {
 	c := config.Default()
 	c.Node.DataDir = w.TempDir()
 	c.Node.Listen, c.Node.AdminListen, c.Node.ClusterListen, c.Node.GossipListen = nodeAddr, "10.0.0.1:8001", "10.0.0.1:8002", "10.0.0.1:8003"
-	c.Cluster.Partitions = 4
+	c.Cluster.Partitions = 8
 	c.Apps = []config.App{{ID: "demo", Centrifugo: section, Keys: []config.Key{
 		{Key: ablyKey, Capability: map[string][]string{"*": {"publish", "subscribe", "presence", "history", "channel-metadata"}}},
 	}}}

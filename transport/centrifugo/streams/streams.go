@@ -40,7 +40,7 @@ func (r Reader) History(ctx context.Context, channel string, q Query, forJSON bo
 		}
 		page.Since, page.Offset, page.Epoch = true, q.Since.Offset, q.Since.Epoch
 	}
-	result := new(protocol.HistoryResult)
+	result := &protocol.HistoryResult{Publications: []*protocol.Publication{}} // nil would be encoded as null
 	for {
 		query := page // the gateway may keep it after ctx ends
 		answer, err := r.Channels.History(ctx, r.App, channel, frame.History{ByOffset: &query})
