@@ -26,6 +26,8 @@ const (
 	// stateRate bounds the bytes per ms that urgent writes of the state put into the log. A state that fits the rows of the first
 	// release, 4 MB, is written each second if need be.
 	stateRate = 5 << 10
+	// urgentBytes is the largest state that is written early for a new peak. It is that of about 6,000 busy apps.
+	urgentBytes = 1000 * stateRate
 )
 
 // Put is a row to be written to a table of the log.
@@ -63,7 +65,6 @@ type Meter struct {
 	retention Retention
 	account   func(app string) string
 	sampler   sampler
-	forgotMs  int64
 	chunks    []chunk  // by the hash of a series' name
 	pending   []Put    // rows of what is over; written before a state without them is
 	minutes   []Entry  // those of apps that are in pending
@@ -89,6 +90,7 @@ func Resume(term uint64, rows []Stored, retention Retention, account func(app st
 		return nil, err
 	}
 	m := &Meter{term: term, retention: retention, account: account, chunks: newChunks(state.chunks(), len(rows) > 0)}
+	m.sampler.apps = map[string]*appLink{}
 	for p, value := range state.rows {
 		if p.term < term || p.of != len(m.chunks) {
 			m.old = append(m.old, p.key())
@@ -236,7 +238,7 @@ func (m *Meter) Due(nowMs int64, all bool) *Batch {
 	for i := range m.chunks {
 		c := &m.chunks[i]
 		waited := nowMs - c.wroteMs
-		if !c.changed || !all && waited >= 0 && waited < writeEvery && (!c.urgent || waited < int64(bytes/stateRate)) {
+		if !c.changed || !all && waited >= 0 && waited < writeEvery && (!c.urgent || bytes > urgentBytes || waited < int64(bytes/stateRate)) {
 			continue
 		}
 		value := c.append(make([]byte, 0, c.bytes+c.bytes/16))

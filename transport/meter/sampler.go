@@ -2,104 +2,115 @@ package meter
 
 import (
 	"maps"
+	"slices"
 	"strings"
 )
 
-// sampler holds what Sample reuses from one second to the next, so that a sample does not allocate or hash per app.
+// sampler holds what Sample reuses from one second to the next. With many apps, a sample's cost is cache misses. So it first collects
+// the board's figures in the small appLinks, and then visits each series once.
 type sampler struct {
-	apps  map[string]*appLink
-	round uint64
-	links []*appLink // of the boots' apps, in the order in which they were visited
-	sums  []accountSum
+	apps     map[string]*appLink
+	round    uint64
+	linked   []*appLink // in this round
+	boots    []string   // of this round
+	last     []*appLink // the links of the last report, which the next one most likely repeats
+	forgotMs int64
 }
 
-// appLink connects an app to its own series and to its account's.
+// appLink connects an app to its own series and to its account's, and holds its figures of one round.
 type appLink struct {
-	own, account *series
-	accountID    string
 	round        uint64 // of the last sample that had the app
+	name         string
+	now          Now
+	counters     []*Counters // by position in sampler.boots; nil for a boot without the app
+	accountID    string
+	own, account *series
+	sibling      *appLink // the next app of the account in this round
 }
-
-// accountSum is what one boot has counted for all apps of an account.
-type accountSum struct {
-	account  *series
-	counters Counters
-}
-
-// transfer is an app that has changed its account.
-type transfer struct{ app, from, to *series }
 
 // Sample records the state of the board. If the clock goes back, time stands still until it has caught up.
 func (m *Meter) Sample(nowMs int64, b *Board) {
 	k := &m.sampler
 	k.round++
-	var transfers []transfer
-	link := func(app string) *appLink {
-		l := k.apps[app]
-		if l == nil || l.round != k.round {
-			l = m.link(nowMs, app, l, &transfers)
+	k.linked = k.linked[:0]
+	k.boots = slices.AppendSeq(k.boots[:0], maps.Keys(b.boots))
+	var moves []func()
+	for position, id := range k.boots {
+		boot := b.boots[id]
+		k.last = append(k.last, make([]*appLink, max(0, len(boot.apps)-len(k.last)))...)
+		for i := range boot.apps {
+			app, l := &boot.apps[i], k.last[i]
+			if l == nil || l.name != app.ID {
+				l = k.apps[app.ID]
+			}
+			l = m.link(nowMs, app.ID, l, &moves)
+			k.last[i], l.counters[position] = l, &app.Counters
+			if boot.goneMs == 0 {
+				l.now.Connections += app.Connections
+			}
 		}
-		return l
 	}
 	for _, p := range b.counted() {
 		for app, n := range p.Open {
-			l := link(app)
-			l.own.next.Channels += n
-			l.account.next.Channels += n
+			m.link(nowMs, app, k.apps[app], &moves).now.Channels += n
 		}
 	}
-	boots := make([]string, 0, len(b.boots))
-	k.links = k.links[:0]
-	for id, boot := range b.boots {
-		boots = append(boots, id)
-		for i := range boot.apps {
-			l := link(boot.apps[i].ID)
-			k.links = append(k.links, l)
-			if boot.goneMs == 0 {
-				l.own.next.Connections += boot.apps[i].Connections
-				l.account.next.Connections += boot.apps[i].Connections
-			}
-		}
+	for _, move := range moves {
+		move()
 	}
 	late := b.Late(nowMs)
+	unvisited := 0
 	for i := range m.chunks {
-		for _, s := range m.chunks[i].series {
-			if late && !s.fresh {
-				s.next.Connections = s.last.Connections // until it is known which nodes are alive
-			}
-			m.advance(nowMs, s)
+		unvisited += len(m.chunks[i].series)
+	}
+	visit := func(s *series) {
+		if s.round != k.round {
+			s.round = k.round
+			unvisited--
+			m.visit(nowMs, s, late)
 		}
 	}
-	for _, t := range transfers {
-		t.apply()
+	for _, l := range k.linked { // in the order of the reports, and so of memory
+		visit(l.own)
+		visit(l.account)
 	}
-	links := k.links
-	for _, id := range boots {
-		apps := b.boots[id].apps
-		k.count(nowMs, id, apps, links)
-		links = links[len(apps):]
+	for i := 0; i < len(m.chunks) && unvisited > 0; i++ {
+		for _, s := range m.chunks[i].series {
+			visit(s)
+		}
 	}
 	m.forget(nowMs)
 	m.pack()
 }
 
-// link updates an app's link, which may be nil, for this round. It asks for the account only once, because the answer may change.
-func (m *Meter) link(nowMs int64, app string, l *appLink, transfers *[]transfer) *appLink {
+// link returns an app's link for this round, given its previous one or nil. It asks for the account once per round, because the answer
+// may change at any time.
+func (m *Meter) link(nowMs int64, app string, l *appLink, moves *[]func()) *appLink {
 	k := &m.sampler
+	if l != nil && l.round+1 < k.round { // it may have been replaced
+		l = k.apps[app]
+	}
+	if l != nil && l.round == k.round {
+		return l
+	}
 	account := m.account(app)
 	switch {
 	case l == nil || l.round+1 != k.round || l.own.chunk == nil || l.account.chunk == nil:
-		l = &appLink{own: m.series(nowMs, AppSeries(app)), account: m.series(nowMs, AccountSeries(account))}
-		if k.apps == nil {
-			k.apps = map[string]*appLink{}
+		if l != nil {
+			l.round = 0
 		}
-		k.apps[strings.Clone(app)] = l // the name is part of a whole report
+		name := strings.Clone(app) // app is part of a whole report
+		l = &appLink{name: name, own: m.series(nowMs, AppSeries(name)), account: m.series(nowMs, AccountSeries(account))}
+		k.apps[name] = l
 	case l.accountID != account:
-		to := m.series(nowMs, AccountSeries(account))
-		*transfers = append(*transfers, transfer{l.own, l.account, to})
-		l.account = to
+		from := l.account
+		l.account = m.series(nowMs, AccountSeries(account))
+		*moves = append(*moves, func() { moveBaselines(l.own, from, l.account) })
 	}
-	l.accountID, l.round = account, k.round
+	l.accountID, l.round, l.now = account, k.round, Now{}
+	l.counters = append(l.counters[:0], make([]*Counters, len(k.boots))...)
+	k.linked = append(k.linked, l)
+	l.own.apps, l.sibling, l.account.apps = l, l.account.apps, l
 	return l
 }
 
@@ -114,71 +125,75 @@ func (m *Meter) series(nowMs int64, name string) *series {
 	return s
 }
 
-// advance closes the intervals of a series that have ended, and records the gauges of this round.
-func (m *Meter) advance(nowMs int64, s *series) {
-	nowMs = max(nowMs, s.atMs)
-	var buffer [numUnits]closed
-	done := buffer[:0]
-	if nowMs/minuteMs != s.atMs/minuteMs {
-		done = s.pass(nowMs, done)
+// eachApp yields the links of the apps that count toward a series in this round.
+func (s *series) eachApp(yield func(*appLink) bool) {
+	for l := s.apps; l != nil && yield(l) && l.own != s; l = l.sibling {
 	}
-	for i := range done {
-		if done[i].row.Active() {
-			m.ended(s.name, &done[i])
+}
+
+// visit closes the intervals of a series that have ended, and records the figures of this round. While a node is late, the number of
+// connections stays as it is.
+func (m *Meter) visit(nowMs int64, s *series, late bool) {
+	var now Now
+	for l := range s.eachApp {
+		now = Now{now.Channels + l.now.Channels, now.Connections + l.now.Connections}
+	}
+	if late && !s.fresh {
+		now.Connections = s.last.Connections
+	}
+	at, was := max(nowMs, s.atMs), s.last
+	changed := now != was || now != (Now{})
+	if at/minuteMs != s.atMs/minuteMs {
+		for _, done := range s.pass(at, nil) {
+			if changed = true; done.row.Active() {
+				m.ended(s.name, &done)
+			}
 		}
 	}
-	was, now := s.last, s.next
-	s.next, s.fresh = Now{}, false
-	if extreme := s.sample(nowMs, now); extreme || len(done) > 0 || now != was || now != (Now{}) {
+	extreme := s.sample(at, now)
+	for position, boot := range m.sampler.boots {
+		var total Counters
+		reported := false
+		for l := range s.eachApp {
+			if c := l.counters[position]; c != nil {
+				total.Add(c)
+				reported = true
+			}
+		}
+		if reported && s.count(nowMs, boot, &total) {
+			changed = true
+		}
+	}
+	if s.apps, s.fresh = nil, false; changed || extreme {
 		s.chunk.touch(extreme)
 	}
 }
 
-// count adds the increase of one boot's counters to its apps and their accounts. links[i] belongs to apps[i].
-func (k *sampler) count(nowMs int64, boot string, apps []App, links []*appLink) {
-	k.sums = k.sums[:0]
-	for i := range apps {
-		l := links[i]
-		if l.own.count(nowMs, boot, &apps[i].Counters) {
-			l.own.chunk.touch(false)
-		}
-		if at := l.account.sumIndex; at < len(k.sums) && k.sums[at].account == l.account {
-			k.sums[at].counters.Add(&apps[i].Counters)
-		} else {
-			l.account.sumIndex = len(k.sums)
-			k.sums = append(k.sums, accountSum{l.account, apps[i].Counters})
-		}
-	}
-	for i := range k.sums {
-		if sum := &k.sums[i]; sum.account.count(nowMs, boot, &sum.counters) {
-			sum.account.chunk.touch(false)
-		}
-	}
-}
-
-// apply moves the app's counter baselines to its new account. Past usage stays with the previous account.
-func (t transfer) apply() {
-	for boot, n := range t.app.boots {
-		t.from.boot(boot, n.seenMs).counted.sub(&n.counted)
-		t.to.boot(boot, n.seenMs).counted.Add(&n.counted)
-		t.from.chunk.touch(true)
-		t.to.chunk.touch(true)
+// moveBaselines moves what an app's boots have counted so far to its new account. Past usage stays with the previous account.
+func moveBaselines(app, from, to *series) {
+	for i := range app.boots {
+		n := &app.boots[i]
+		from.boot(n.id, n.seenMs).counted.sub(&n.counted)
+		to.boot(n.id, n.seenMs).counted.Add(&n.counted)
+		from.chunk.touch(true)
+		to.chunk.touch(true)
 	}
 }
 
 // forgetEveryMs is how often unused boots and series are dropped.
-const forgetEveryMs = 10_000
+const forgetEveryMs = 30_000
 
 // forget drops boots that have long been gone, and series without activity.
 func (m *Meter) forget(nowMs int64) {
-	if nowMs/forgetEveryMs == m.forgotMs/forgetEveryMs {
+	k := &m.sampler
+	if nowMs/forgetEveryMs == k.forgotMs/forgetEveryMs {
 		return
 	}
-	m.forgotMs = nowMs
+	k.forgotMs = nowMs
 	for i := range m.chunks {
 		c := &m.chunks[i]
 		for name, s := range c.series {
-			maps.DeleteFunc(s.boots, func(_ string, b *sum) bool { return nowMs-b.seenMs > bootsKept })
+			s.boots = slices.DeleteFunc(s.boots, func(b sum) bool { return nowMs-b.seenMs > bootsKept })
 			if s.idle() {
 				delete(c.series, name)
 				s.chunk = nil
@@ -186,7 +201,8 @@ func (m *Meter) forget(nowMs int64) {
 			}
 		}
 	}
-	maps.DeleteFunc(m.sampler.apps, func(_ string, l *appLink) bool { return l.round != m.sampler.round })
+	maps.DeleteFunc(k.apps, func(_ string, l *appLink) bool { return l.round != k.round })
+	k.last = nil
 }
 
 // touch marks a chunk as changed.

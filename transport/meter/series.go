@@ -1,6 +1,9 @@
 package meter
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"unique"
+)
 
 const (
 	// gapMax is how long after a sample nobody knows any more what was open, in ms. Longer silences, as when the whole
@@ -12,27 +15,28 @@ const (
 
 // series is what is kept of one app or one account.
 type series struct {
-	atMs  int64           // of the last sample
-	last  Now             // then
-	now   [numUnits]Row   // of the running interval of each unit, without that of the finer units
-	boots map[string]*sum // of what each boot counted for the app, or for all apps of the account, what is in rows
+	// These five fields are the Meter's and are not stored.
+	name  string
+	chunk *chunk   // nil once the series is dropped
+	apps  *appLink // during a sample: the app, or the first app of the account
+	round uint64   // of the last sample
+	fresh bool     // created for the sample in progress
 
-	// These fields are the Meter's and are not stored.
-	name     string
-	chunk    *chunk // nil once the series is dropped
-	next     Now    // the gauges of the sample in progress
-	fresh    bool   // created for the sample in progress
-	sumIndex int    // of an account: its place in sampler.sums, if it has one
+	boots []sum         // of what each boot counted for the app, or for all apps of the account, what is in rows
+	atMs  int64         // of the last sample
+	last  Now           // then
+	now   [numUnits]Row // of the running interval of each unit, without that of the finer units
 }
 
 type sum struct {
-	counted Counters
+	id      string // of the boot
 	seenMs  int64
+	counted Counters
 }
 
 // newSeries begins one. It had nothing open before, which is known for the running minute.
 func newSeries(nowMs int64) *series {
-	s := &series{atMs: nowMs, boots: map[string]*sum{}}
+	s := &series{atMs: nowMs}
 	if since := nowMs - Minute.Start(nowMs); since > 0 {
 		s.now[Minute].sample(Now{}, since, nowMs)
 	}
@@ -94,21 +98,19 @@ func (s *series) sample(nowMs int64, v Now) (extreme bool) {
 
 // boot is what of a boot is in the rows. One that is new here was seen at seenMs.
 func (s *series) boot(id string, seenMs int64) *sum {
-	b := s.boots[id]
-	if b == nil {
-		b = &sum{seenMs: seenMs}
-		s.boots[id] = b
+	for i := range s.boots {
+		if s.boots[i].id == id {
+			return &s.boots[i]
+		}
 	}
-	return b
+	s.boots = append(s.boots, sum{id: id, seenMs: seenMs})
+	return &s.boots[len(s.boots)-1]
 }
 
 // count adds what a boot counted since it was looked at last.
 func (s *series) count(nowMs int64, id string, c *Counters) (grew bool) {
 	b := s.boot(id, nowMs)
 	b.seenMs = nowMs
-	if *c == b.counted {
-		return false
-	}
 	for i, v := range c {
 		if v > b.counted[i] { // a counter that went back did not grow
 			s.now[Minute].Counters[i] += v - b.counted[i]
@@ -155,22 +157,22 @@ func (s *series) append(dst []byte) []byte {
 		dst = s.now[u].append(dst)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.boots)))
-	for id, b := range s.boots {
-		dst = binary.AppendUvarint(appendString(dst, id), uint64(b.seenMs))
+	for i := range s.boots {
+		b := &s.boots[i]
+		dst = binary.AppendUvarint(appendString(dst, b.id), uint64(b.seenMs))
 		dst = b.counted.append(dst)
 	}
 	return dst
 }
 
 func (r *reader) series() *series {
-	s := &series{boots: map[string]*sum{}}
+	s := new(series)
 	s.atMs, s.last = r.int(), Now{r.int(), r.int()}
 	for u := range s.now {
 		s.now[u] = r.row()
 	}
 	for range r.count(3) {
-		id := r.string()
-		s.boots[id] = &sum{seenMs: r.int(), counted: r.counters()}
+		s.boots = append(s.boots, sum{id: unique.Make(r.string()).Value(), seenMs: r.int(), counted: r.counters()})
 	}
 	return s
 }
