@@ -29,6 +29,7 @@ import (
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/ably/rest"
+	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/arrivals"
@@ -78,6 +79,7 @@ type boot struct {
 
 	memberEvents *memberevents.Switch
 
+	adminRelay *admin.Relay
 	meter      *recorder.Recorder
 	requests   func() map[string]rest.Requests // of the REST API
 	limits     *enforcer.Enforcer

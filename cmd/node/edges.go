@@ -308,6 +308,7 @@ func (b *boot) adminHandler() http.Handler {
 		},
 		Replay: b.replay, List: b.gateway.Channels().List, Operations: b.operations(),
 		Stored:      &admin.Stored{Node: b.node.ID(), List: b.storedStats, Largest: b.largestStored, Delete: b.messages.Delete, Backup: b.backupMessages, Deletions: b.deletions, AcceptLoss: b.messages.AcceptLoss},
+		Relay:       b.adminRelay,
 		Connections: &admin.Connections{Node: b.node.ID(), List: b.gateway.Connections, End: b.gateway.EndConnection}, Beside: besideAdmin, Gatherer: reg, Logger: b.log,
 	}))
 	// The admin listener is for operators only; a profile is how they and we find out where time and memory go.

@@ -34,6 +34,7 @@ var kindLevels = map[byte]int{
 	kindUsageFiles:  int(raftstore.Level3),
 	kindStoredBytes: int(raftstore.Level3),
 	kindDelivery:    int(raftstore.Level3),
+	kindAdminRelay:  int(raftstore.Level3),
 	kindClock:       int(raftstore.Level3),
 }
 

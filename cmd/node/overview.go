@@ -12,6 +12,7 @@ import (
 const (
 	kindFigures     = 11 // what do you count?
 	kindAttachments = 21 // who is attached to that channel at your gateway?
+	kindAdminRelay  = 62 // serve this request of the admin API (admin.Relay)
 )
 
 func (b *boot) newOverview() *overview.Service {
@@ -23,6 +24,12 @@ func (b *boot) newOverview() *overview.Service {
 	b.cluster.HandleRequest(kindFigures, func(context.Context, cluster.Peer, []byte) ([]byte, error) { return s.Figures() })
 	b.cluster.HandleRequest(kindAttachments, func(_ context.Context, _ cluster.Peer, question []byte) ([]byte, error) {
 		return s.Attachments(question)
+	})
+	b.adminRelay = &admin.Relay{Self: b.node.ID(), Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
+		return b.cluster.Request(ctx, node, kindAdminRelay, request)
+	}}
+	b.cluster.HandleRequest(kindAdminRelay, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
+		return b.adminRelay.Answer(ctx, request)
 	})
 	return s
 }

@@ -278,6 +278,16 @@ paths:
       operationId: listConnections
       summary: List this node's connections, slowest readers first
       parameters:
+      - name: node
+        in: query
+        description: ID of the node to ask. The default is this node.
+        schema:
+          type: string
+      - name: contains
+        in: query
+        description: Part of the client ID, the connection ID or the remote address, in any letter case.
+        schema:
+          type: string
       - name: app
         in: query
         description: App ID.
@@ -309,6 +319,11 @@ paths:
       operationId: endConnection
       summary: Close a connection on this node
       parameters:
+      - name: node
+        in: query
+        description: ID of the node to ask. The default is this node.
+        schema:
+          type: string
       - name: reconnect
         in: query
         description: Let the client reconnect immediately.
@@ -364,6 +379,11 @@ paths:
       operationId: getStoredUsage
       summary: Show this node's stored messages by namespace
       parameters:
+      - name: node
+        in: query
+        description: ID of the node to ask. The default is this node.
+        schema:
+          type: string
       - name: channels
         in: query
         description: Also list this many of the largest channels.

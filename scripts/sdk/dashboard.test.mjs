@@ -272,7 +272,7 @@ test('the nodes show what they have on disk, by namespace', async () => {
   for (let i = 0; i < 60; i++) await ably.channels.get(`kept:${i}`).publish('m', 'x'); // each node has some of them
   await open('nodes');
   await region('Stored messages').getByRole('row').filter({ hasText: 'kept:' }).filter({ hasText: 'demo' }).waitFor();
-  await page.getByText('This node has').waitFor();
+  await page.getByText('The cluster has').waitFor();
 });
 
 test('a hidden page has no stream, and catches up when it is shown', async () => {
@@ -362,13 +362,13 @@ test('limits are shown with how they stand, those that are met on top', async ()
   assert.equal((await patch({ channels: { soft: 1, hard: 100000 }, messageRate: { hard: 5000 } })).status, 200);
   const c = realtime(0);
   await c.channels.get('limited').attach();
-  await status('warn', 'Limit channels of app demo is nearly reached').click();
+  await status('info', 'Limit channels of app demo is nearly reached').click();
   const line = page.locator('#limits-table tr.chosen').filter({ hasText: 'open at once' });
   await line.getByText('near').waitFor();
   await line.getByText('100,000').waitFor();
   await page.locator('#limits-table tr').filter({ hasText: 'messageRate' }).getByText('within').waitFor();
   assert.equal((await patch({ channels: { hard: 1 } })).status, 200);
-  await status('bad', 'Limit channels of app demo is exceeded').waitFor();
+  await status('warn', 'Limit channels of app demo is exceeded').waitFor();
   await open('events');
   await page.locator('#event-table tbody tr').filter({ hasText: 'limit.approaching' }).filter({ hasText: 'channels of app demo' }).waitFor();
   assert.equal((await patch({ channels: null, messageRate: null })).status, 200);

@@ -3,6 +3,7 @@ package admin
 import (
 	"net/http"
 	"strconv"
+	"strings"
 
 	"innkeeper/transport/gateway"
 )
@@ -24,7 +25,7 @@ type connectionsPage struct {
 	Connections []gateway.ConnectionInfo `json:"connections"`
 }
 
-// connections answers GET /connections?app=…&client_id=…&limit=100.
+// connections answers GET /connections?app=…&client_id=…&contains=…&limit=100.
 func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	limit := limitDefault
@@ -37,8 +38,10 @@ func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 		limit = n
 	}
 	page := connectionsPage{Node: h.Connections.Node, Connections: []gateway.ConnectionInfo{}}
+	app, client, text := q.Get("app"), q.Get("client_id"), strings.ToLower(q.Get("contains"))
 	for _, c := range h.Connections.List(int(^uint(0) >> 1)) {
-		if app, client := q.Get("app"), q.Get("client_id"); app != "" && c.App != app || client != "" && c.ClientID != client || c.Ending != "" {
+		if app != "" && c.App != app || client != "" && c.ClientID != client || c.Ending != "" ||
+			text != "" && !strings.Contains(strings.ToLower(c.ClientID+"\n"+c.ID+"\n"+c.Remote), text) {
 			continue
 		}
 		if page.Total++; len(page.Connections) < limit {

@@ -28,6 +28,7 @@ type Config struct {
 	// Replay has a rule send again all events from seq from on. An *Elsewhere sends the client to the leader.
 	Replay func(ctx context.Context, app, rule string, from uint64) error
 	Operations
+	Relay       *Relay              // nil: the parameter node is ignored
 	Connections *Connections        // nil: not served
 	Stored      *Stored             // nil: not served
 	Beside      []Endpoint          // what else the listener serves, for GET /
@@ -62,7 +63,7 @@ var endpoints = []Endpoint{
 	{Path: "/messages/delete", Is: "permanently delete messages on all nodes; parameters app, channel, client_id", Method: "POST"},
 	{Path: "/messages/deletions", Is: "message deletions, and the nodes that have not yet erased them"},
 	{Path: "/messages/accept-loss", Is: "discard this node's damaged messages of which no copy is reachable", Method: "POST"},
-	{Path: "/connections", Is: "clients connected to this node, those that read slowest first; parameters app, client_id, limit"},
+	{Path: "/connections", Is: "clients connected to this node, those that read slowest first; parameters app, client_id, contains, limit, node"},
 	{Path: "/connections/{id}/end", Is: "end a connection to this node; parameter reconnect: true lets the client reconnect immediately", Method: "POST"},
 	{Path: "/rules/{app}/{rule}/replay", Is: "send events again; parameter from: the seq of the first", Method: "POST"},
 }
@@ -98,15 +99,15 @@ func New(c Config) http.Handler {
 	mux.HandleFunc("/cluster/members/{node}/drain", only(h.drain, http.MethodPost))
 	mux.HandleFunc("/cluster/members/{node}/remove", only(h.remove, http.MethodPost))
 	if c.Stored != nil {
-		mux.HandleFunc("/messages", only(h.stored, http.MethodGet, http.MethodHead))
+		mux.HandleFunc(c.Relay.route("/messages", only(h.stored, http.MethodGet, http.MethodHead)))
 		mux.HandleFunc("/backup/messages", only(h.backupStored, http.MethodGet, http.MethodHead))
 		mux.HandleFunc("/messages/delete", only(h.deleteStored, http.MethodPost))
 		mux.HandleFunc("/messages/deletions", only(h.deletions, http.MethodGet, http.MethodHead))
 		mux.HandleFunc("/messages/accept-loss", only(h.acceptLoss, http.MethodPost))
 	}
 	if c.Connections != nil {
-		mux.HandleFunc("/connections", only(h.connections, http.MethodGet, http.MethodHead))
-		mux.HandleFunc("/connections/{id}/end", only(h.endConnection, http.MethodPost))
+		mux.HandleFunc(c.Relay.route("/connections", only(h.connections, http.MethodGet, http.MethodHead)))
+		mux.HandleFunc(c.Relay.route("/connections/{id}/end", only(h.endConnection, http.MethodPost)))
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, "there is no %s here; GET / lists what there is", r.URL.Path)

@@ -14,12 +14,14 @@ import { apps } from './views/apps.js';
 import { channel } from './views/channel.js';
 import { channels } from './views/channels.js';
 import { deliveries } from './views/deliveries.js';
+import { connections } from './views/connections.js';
 import { events } from './views/events.js';
 import { limits } from './views/limits.js';
 import { nodes, notice } from './views/nodes.js';
 import { overview } from './views/overview.js';
 import { targets } from './views/targets.js';
 import { trial } from './views/try.js';
+import { usage } from './views/usage.js';
 
 // What views share: the last summary, sums over the nodes, samples of the last minutes, and events.
 const world = { summary: null, sums: null, past: memory(), feed: feed() };
@@ -28,7 +30,7 @@ const back = sessionStorage.getItem('view'); // before signing in elsewhere
 sessionStorage.removeItem('view');
 if (back && !location.hash) history.replaceState(null, '', back);
 
-const view = route({ '': overview, channels, channel, events, nodes, targets, deliveries, limits, apps, app, account, try: trial }, world);
+const view = route({ '': overview, channels, channel, connections, events, nodes, targets, usage, deliveries, limits, apps, app, account, try: trial }, world);
 const slow = 5000; // ms that figures may be behind
 let connection = { state: 'connecting' }, heard = 0, missed = true; // heard: when the figures were gathered; missed: samples of the last minutes are to be read
 let least = Infinity, late = 0; // ms between the clocks of node and page at the best summary of this connection, and how much longer the last one took

@@ -20,9 +20,10 @@ async function ask(method, path, body) {
   if (used) headers.authorization = `Bearer ${used}`;
   if (body !== undefined) headers['content-type'] = 'application/json';
   const signal = method === 'GET' ? AbortSignal.timeout(patience) : undefined; // the outcome of a change is worth waiting for
-  const r = await fetch(`../v1/${path}`, { method, headers, signal, body: body === undefined ? undefined : JSON.stringify(body) })
+  const r = await fetch(path.startsWith('../') ? path : `../v1/${path}`, { method, headers, signal, body: body === undefined ? undefined : JSON.stringify(body) })
     .catch((e) => { throw Object.assign(e, { unknown: method !== 'GET' }); }); // a change whose answer is lost may have been made
   if (r.status === 204) return null;
+  if (r.ok && r.headers.has('content-disposition')) return r.blob();
   const answer = await r.json().catch(() => null);
   if (r.status === 401 && token === used) token = ''; // else it would keep the session from being used
   if (!r.ok) throw new Refusal(r.status, answer?.error);

@@ -7,6 +7,7 @@ import { link } from './router.js';
 const certificateDays = 14; // before the end of a certificate
 const day = 86_400_000;
 const shown = 6;
+const levels = ['bad', 'warn', 'info']; // a customer's limit is not a fault of the cluster
 
 // soon says whether a certificate is about to end. One that lives for less than two months is renewed later: its last quarter counts.
 const soon = ({ certificate_from_ms: from = 0, certificate_until_ms: until }, now) => until - now < Math.min(certificateDays * day, (until - from) / 4);
@@ -50,11 +51,11 @@ export function problems(s) {
   const list = [
     ...ofNodes(s),
     ...grouped('bad', rules.filter((r) => r.paused || r.in_backoff), (r) => `Target ${visible(r.rule)} of ${visible(r.app)} is failing`, (n) => `${n} targets are failing`, targets, s.rules_failing),
-    ...grouped('bad', met('exceeded'), (l) => `Limit ${ofLimit(l)} is exceeded`, (n) => `${n} limits are exceeded`, limits, s.limits_exceeded),
-    ...grouped('warn', met('approaching'), (l) => `Limit ${ofLimit(l)} is nearly reached`, (n) => `${n} limits are nearly reached`, limits, s.limits_approaching),
+    ...grouped('warn', met('exceeded'), (l) => `Limit ${ofLimit(l)} is exceeded`, (n) => `${n} limits are exceeded`, limits, s.limits_exceeded),
+    ...grouped('info', met('approaching'), (l) => `Limit ${ofLimit(l)} is nearly reached`, (n) => `${n} limits are nearly reached`, limits, s.limits_approaching),
   ];
-  if (s.not_ready.length && !list.length) list.push({ level: 'warn', text: `Node ${visible(nodeName(s.node))} is not ready`, href: link('nodes', { node: s.node }) });
-  return list.sort((a, b) => (a.level === b.level ? 0 : a.level === 'bad' ? -1 : 1));
+  if (s.not_ready.length && list.every((p) => p.level === 'info')) list.push({ level: 'warn', text: `Node ${visible(nodeName(s.node))} is not ready`, href: link('nodes', { node: s.node }) });
+  return list.sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
 }
 
 // showStatus fills the line. lost is text while nothing is heard, else "".

@@ -16,6 +16,7 @@ export function app({ id = '', part = 'keys' }) {
     heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('apps') }, 'Apps'), ' /'), el('h1', {}, name(id))),
     parts: [
       el('nav', { class: 'parts', 'aria-label': 'Parts of the app' }, ...Object.entries(parts).map(([p, [text]]) => el('a', { href: link('app', { id, part: p }), 'aria-current': text === title && 'page' }, text)),
+        el('a', { href: link('usage', { of: `app/${id}` }) }, 'Usage'),
         el('a', { href: link('channels', { app: id }) }, 'Open channels')),
       el('section', { 'aria-label': title }, show(id)),
     ],

@@ -145,16 +145,17 @@ function movesList() {
   };
 }
 
-export function nodes({ node }) {
+export function nodes({ node }, world) {
   const parts = [membersTable(node), trafficTable(), partitions(), movesList()];
   const [members, traffic, grid, list] = parts;
-  const remedy = note(), disk = stored();
+  const remedy = note(), disk = stored(world);
   return {
     title: 'Nodes',
     parts: [section('Members', {}, members.node, remedy), section('Traffic', {}, traffic.node, note('Rates are averaged over the last 5 seconds.')), el('div', { class: 'columns' }, grid.node, list.node), disk.node],
     end: disk.end,
     summary(s, sums) {
       members.show(s);
+      disk.summary();
       const dead = current(s.members).find((m) => m.state === 'dead');
       say(remedy, dead ? `Restart a dead node on its own disk. If it is permanently lost, run: innkeeper cluster remove ${dead.node}` : '');
       traffic.show(sums);

@@ -12,25 +12,28 @@ export function setLimits(kind, id) {
   const list = table('Limits to set', ['Limit', ['Now', 'number minor'], 'Soft', 'Hard', ['State', 'minor']]);
   const answer = el('p', { class: 'note', role: 'status' }), button = el('button', { class: 'first' }, 'Save');
   const body = el('form', { novalidate: true }, note('Loading…'));
+  const plan = el('select');
   let rows = []; // {name, soft, hard, was}
 
-  function show(got, texts) {
+  function show(got, plans, texts) {
     rows = Object.entries(texts).map(([name, about]) => {
-      const was = got.limits[name] ?? {}, now = got.now[name];
-      const input = (which) => el('input', { inputmode: 'numeric', autocomplete: 'off', size: 8, value: was[which] || '', placeholder: 'none', 'aria-label': `${which === 'soft' ? 'Soft' : 'Hard'} limit ${name}` });
+      const was = (got.own ?? got.limits)[name] ?? {}, planned = (!was.soft && !was.hard && got.limits[name]) || {}, now = got.now[name];
+      const input = (which) => el('input', { inputmode: 'numeric', autocomplete: 'off', size: 8, value: was[which] || '', placeholder: planned[which] ?? 'none', 'aria-label': `${which === 'soft' ? 'Soft' : 'Hard'} limit ${name}` });
       const [cls, text] = states[now?.level] ?? ['', ''];
       const r = { name, was, soft: input('soft'), hard: input('hard') };
       r.node = el('tr', {}, el('th', { scope: 'row' }, name, el('small', {}, ` ${about}`)), el('td', { class: 'number minor' }, now ? used(name, now.value) : ''), el('td', {}, r.soft), el('td', {}, r.hard), el('td', { class: 'minor' }, el('span', { class: `state ${cls}` }, text)));
       return r;
     });
     list.body.replaceChildren(...rows.map((r) => r.node));
-    body.replaceChildren(list.node, el('div', { class: 'controls' }, button), answer);
+    plan.was = got.plan ?? '';
+    plan.replaceChildren(...['', ...plans.map((p) => p.id)].map((p) => el('option', { value: p, selected: p === plan.was }, p || 'none')));
+    body.replaceChildren(el('div', { class: 'controls', hidden: !plans.length }, el('label', {}, 'Plan ', plan), note('The plan supplies the limits that are left empty below.')), list.node, el('div', { class: 'controls' }, button), answer);
   }
 
   const value = (input) => { const t = input.value.trim(); return t === '' ? null : /^\d+$/.test(t) ? Number(t) : t; };
   body.addEventListener('submit', async (e) => {
     e.preventDefault();
-    const set = {};
+    const set = plan.value === plan.was ? {} : { plan: plan.value || null };
     for (const r of rows) {
       for (const part of ['soft', 'hard']) { // one that is as it was may have been changed by somebody else since
         const to = value(r[part]);
@@ -56,8 +59,8 @@ export function setLimits(kind, id) {
 
   async function load() {
     try {
-      const [got, api] = await Promise.all([look(where), read('../openapi.json')]);
-      show(got, Object.fromEntries(Object.entries(api.components.schemas.LimitSet.properties).map(([k, v]) => [k, v.description])));
+      const [got, plans, api] = await Promise.all([look(where), look('plans'), read('../openapi.json')]);
+      show(got, plans, Object.fromEntries(Object.entries(api.components.schemas.LimitSet.properties).filter(([k]) => k !== 'plan').map(([k, v]) => [k, v.description])));
     } catch (e) {
       body.replaceChildren(locked(e, load), answer);
     }

@@ -1,37 +1,62 @@
-// What this node has on disk of namespaces with persist, and what it still fetches from other nodes.
-import { read, repeat } from '../api.js';
+// The stored messages of the cluster, by namespace, by channel and by node.
+import { repeat } from '../api.js';
+import { eachNode } from '../cluster.js';
 import { cells, el, name, note, rows, say, section, table } from '../dom.js';
 import { bytes, count } from '../format.js';
+import { nodeLink } from '../nodes.js';
 import { link } from '../router.js';
 
-// stored shows nothing while no namespace has persist.
-export function stored() {
-  const state = note();
-  const list = table('Stored messages', ['App', 'Namespace', ['Channels', 'number'], ['Publishes', 'number'], ['Size', 'number', 'Before compression']], { id: 'stored' });
-  const largest = table('Channels with most stored messages', ['Channel', 'App', ['Publishes', 'number'], ['Size', 'number', 'Before compression']], { id: 'stored-channels' });
-  const node = section('Stored messages', { hidden: true }, state, list.node, largest.node);
+const numbers = (n) => Array.from({ length: n }, () => el('td', { class: 'number' }));
+const total = (list, field) => list.reduce((sum, item) => sum + item[field], 0);
+const grouped = (list, key) => [...list.reduce((groups, item) => groups.set(key(item), [...groups.get(key(item)) ?? [], item]), new Map()).values()];
+const namespaceKey = (m) => JSON.stringify([m.app, m.namespace]);
+const channelKey = (c) => JSON.stringify([c.app, c.channel]);
 
-  function show(page) {
-    node.hidden = !page.disk_bytes && !page.messages.length;
-    const lacks = page.partitions_lacking;
-    say(state, [`This node has ${bytes(page.disk_bytes)} on disk.`,
-      lacks && `It still fetches older messages of ${count(lacks)} ${lacks === 1 ? 'partition' : 'partitions'} from other nodes; ${bytes(page.fetched_bytes)} have arrived since its start.`,
-      page.refusing && 'It is rejecting new messages because its disk is almost full or too slow.'].filter(Boolean).join(' '), page.refusing ? 'note bad' : 'note');
-    rows(list.body, page.messages.sort((a, b) => b.bytes - a.bytes), 'Nothing is stored.', (m) => JSON.stringify([m.app, m.namespace]),
-      (m) => el('tr', {}, el('td', {}, el('a', { href: link('app', { id: m.app, part: 'namespaces' }) }, name(m.app))), el('td', {}, name(`${m.namespace}:`)), ...Array.from({ length: 3 }, () => el('td', { class: 'number' }))),
+function condition(page) {
+  const lacks = page.partitions_lacking;
+  if (page.refusing) return 'Rejecting new messages: the disk is almost full or too slow';
+  return lacks ? `Fetching ${count(lacks)} ${lacks === 1 ? 'partition' : 'partitions'}; ${bytes(page.fetched_bytes)} so far` : 'OK';
+}
+
+// stored shows nothing while no namespace has persist.
+export function stored(world) {
+  const state = note();
+  const size = ['Size', 'number', 'Before compression'];
+  const list = table('Stored messages', ['App', 'Namespace', ['Channels', 'number'], ['Publishes', 'number'], size], { id: 'stored' });
+  const largest = table('Channels with most stored messages', ['Channel', 'App', ['Publishes', 'number'], size], { id: 'stored-channels' });
+  const byNode = table('Disks of the nodes', ['Node', ['Publishes', 'number'], size, ['On disk', 'number'], 'State'], { id: 'stored-nodes' });
+  const node = section('Stored messages', { hidden: true }, state, list.node, largest.node, byNode.node);
+
+  function show({ pages, warning }) {
+    const all = pages.flatMap((page) => page.messages);
+    node.hidden = !total(pages, 'disk_bytes') && !all.length;
+    say(state, `The cluster has ${bytes(total(pages, 'disk_bytes'))} on disk. The totals count every replica. ${warning}`.trim(), warning ? 'note bad' : 'note');
+    const namespaces = grouped(all, namespaceKey)
+      .map((same) => ({ ...same[0], channels: total(same, 'channels'), publishes: total(same, 'publishes'), bytes: total(same, 'bytes') }));
+    const empty = warning ? 'The nodes that answered store nothing.' : 'Nothing is stored.';
+    rows(list.body, namespaces.sort((a, b) => b.bytes - a.bytes), empty, namespaceKey,
+      (m) => el('tr', {}, el('td', {}, el('a', { href: link('app', { id: m.app, part: 'namespaces' }) }, name(m.app))), el('td', {}, name(`${m.namespace}:`)), ...numbers(3)),
       (row, m) => cells(row, 2, [count(m.channels), count(m.publishes), bytes(m.bytes)]));
-    rows(largest.body, page.largest_channels ?? [], 'Nothing is stored.', (c) => JSON.stringify([c.app, c.channel]),
-      (c) => el('tr', {}, el('td', {}, el('a', { href: link('channel', { app: c.app, channel: c.channel }) }, name(c.channel))), el('td', {}, name(c.app)), ...Array.from({ length: 2 }, () => el('td', { class: 'number' }))),
+    const channels = grouped(pages.flatMap((page) => page.largest_channels ?? []).sort((a, b) => b.bytes - a.bytes), channelKey).map((replicas) => replicas[0]);
+    rows(largest.body, channels.slice(0, 10), empty, channelKey,
+      (c) => el('tr', {}, el('td', {}, el('a', { href: link('channel', { app: c.app, channel: c.channel }) }, name(c.channel))), el('td', {}, name(c.app)), ...numbers(2)),
       (row, c) => cells(row, 2, [count(c.publishes), bytes(c.bytes)]));
+    rows(byNode.body, pages, '', (page) => page.node, (page) => el('tr', {}, el('td', {}, nodeLink(page.node)), ...numbers(3), el('td')),
+      (row, page) => cells(row, 1, [count(total(page.messages, 'publishes')), bytes(total(page.messages, 'bytes')), bytes(page.disk_bytes), condition(page)]));
   }
 
+  let started = Boolean(world.summary);
   const polling = repeat(async (signal) => {
     try {
-      const page = await read('../messages?channels=10', signal);
-      if (!signal.aborted) show(page);
+      const answers = await eachNode(world.summary.members, 'messages', { channels: '10' }, signal);
+      if (!signal.aborted) show(answers);
     } catch {
-      return false; // an older node; the view says by itself when this one is lost
+      return false; // no summary yet, or an older node; the view says by itself when this one is lost
     }
   }, 5000);
-  return { node, end: polling.end };
+  const summary = () => {
+    if (!started) polling.now();
+    started = true;
+  };
+  return { node, summary, end: polling.end };
 }

@@ -1,0 +1,123 @@
+// The Usage and Connections pages, and the totals of stored messages, in Chromium against three nodes.
+import { test, before, after } from 'node:test';
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { launchChromium } from './chromium.mjs';
+import { start } from './server.mjs';
+
+const pictures = process.env.SCREENSHOTS; // a directory, to inspect the pages
+const hostile = '<img src=x onerror="window.hacked=1">';
+
+let cluster, browser, page;
+const errors = [];
+
+before(async () => {
+  cluster = await start({ nodes: 3 });
+  browser = await launchChromium();
+  page = await browser.context.newPage();
+  page.setDefaultTimeout(60_000);
+  page.on('pageerror', (e) => errors.push(String(e)));
+  page.on('console', (m) => /Security Policy|Trusted/i.test(m.text()) && errors.push(m.text()));
+});
+after(async () => {
+  await browser?.close();
+  await cluster?.stop();
+});
+
+const open = (view) => page.goto(`${cluster.admin(0)}/dashboard/#/${view}`);
+const row = (region, text) => page.getByRole('region', { name: region, exact: true }).getByRole('row').filter({ hasText: text });
+
+async function control(method, path, body) {
+  const response = await fetch(`${cluster.admin(0)}/v1/${path}`, { method, headers: { 'content-type': 'application/json' }, body: body && JSON.stringify(body) });
+  assert.ok(response.ok, await response.clone().text());
+  return response.json();
+}
+
+// polls until check resolves to true, because usage is committed every few seconds and nothing announces it.
+async function until(what, check) {
+  for (const deadline = Date.now() + 60_000; !(await check());) {
+    assert.ok(Date.now() < deadline, `timed out waiting for ${what}`);
+    await new Promise((resolve) => setTimeout(resolve, 200));
+  }
+}
+
+async function checkLayouts(name) {
+  for (const [layout, colorScheme, width] of [['light', 'light', 1280], ['dark', 'dark', 1280], ['phone', 'light', 375]]) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize({ width, height: 800 });
+    await page.waitForFunction(() => globalThis.document.documentElement.scrollWidth <= globalThis.innerWidth);
+    if (pictures) await page.screenshot({ path: join(pictures, `${name}-${layout}.png`), fullPage: true });
+  }
+  await page.setViewportSize({ width: 1280, height: 800 });
+}
+
+async function connect(node, clientId) {
+  const client = cluster.realtime(node, { clientId });
+  await client.channels.get('room').attach();
+  return client;
+}
+
+let bob;
+
+test('the Usage page shows peaks and limits, and downloads CSV', async () => {
+  await control('POST', 'plans', { id: 'free', connections: { hard: 5 }, monthlyMessages: { hard: 1000 } });
+  await control('PATCH', 'apps/demo/limits', { plan: 'free' });
+  await control('POST', 'accounts/default/apps', { id: 'other', name: '=1+1' });
+  bob = await Promise.all([connect(1, 'Bob'), connect(2, 'Bob')]);
+  await Promise.all([connect(0, 'ann'), connect(2, hostile)]);
+  for (let i = 0; i < 10; i++) await cluster.rest(i % 3).channels.get('room').publish('n', 'x');
+  await until('the usage', async () => {
+    const [demo] = (await control('GET', 'usage?app=demo')).rows;
+    return demo.messages.total === 50 && demo.connections.peak === 4;
+  });
+
+  await open('usage?of=app/demo&period=hour');
+  await page.getByRole('heading', { name: 'Limits of plan free' }).waitFor();
+  await page.getByText('4 of 5', { exact: true }).waitFor();
+  await page.getByText('50 of 1,000', { exact: true }).waitFor();
+  const [minimum, , peak, peakAt] = await row('Minimum, mean and peak', 'Connections').getByRole('cell').allTextContents();
+  assert.deepEqual([minimum, peak], ['0', '4']);
+  assert.ok(Math.abs(Date.parse(peakAt) - Date.now()) < 300_000, peakAt);
+  await page.locator('#status[data-level=info]').getByText('Limit connections of app demo is nearly reached').waitFor();
+  await checkLayouts('usage');
+
+  await page.getByLabel('Account or app').selectOption('account/default');
+  await page.getByText('No limit applies').waitFor();
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
+  const lines = (await readFile(await download.path(), 'utf8')).trim().split('\r\n');
+  assert.equal(lines.length, 4);
+  assert.match(lines[2], /^app,default,demo,demo,free,.*,50,10,40,/);
+  assert.match(lines[3], /^app,default,other,'=1\+1,/);
+
+  await page.getByRole('combobox', { name: 'Period' }).selectOption('custom');
+  await page.getByLabel('Last day').fill('2020-01-01');
+  await page.getByText('the first day must not be after the last').waitFor();
+});
+
+test('the Connections page finds a client on all nodes and disconnects it', async () => {
+  await open('connections');
+  await page.getByText('4 connections.').waitFor();
+  await row('Connections', hostile).waitFor();
+  await checkLayouts('connections');
+  await page.getByLabel('Search connections').fill('bob');
+  await page.getByText('2 connections.').waitFor();
+  const failed = bob.map((client) => client.connection.once('failed'));
+  await row('Connections', 'Bob').first().getByRole('button', { name: 'Disconnect' }).click();
+  await page.getByRole('dialog', { name: 'Close 2 connections of client “Bob” in app demo?' }).getByRole('button', { name: 'Close' }).click();
+  await page.getByText('Closed 2 connections.').waitFor();
+  await Promise.all(failed);
+  await page.getByLabel('Search connections').fill('');
+  await page.getByText('2 connections.', { exact: true }).waitFor();
+  await row('Connections', 'ann').first().waitFor();
+});
+
+test('stored messages are totaled over all nodes', async () => {
+  await control('POST', 'apps/demo/namespaces', { id: 'kept', persist: '1h' });
+  await cluster.rest(0).channels.get('kept:a').publish('n', 'x');
+  await open('nodes');
+  await row('Stored messages', 'kept:').getByRole('cell', { name: '2', exact: true }).first().waitFor(); // two replicas
+  assert.equal(await row('Disks of the nodes', 'OK').count(), 3);
+  assert.equal(await page.evaluate('window.hacked'), undefined);
+  assert.deepEqual(errors, []);
+});

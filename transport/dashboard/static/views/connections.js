@@ -1,0 +1,114 @@
+// The client connections of all nodes, with search and a way to close them.
+import { repeat } from '../api.js';
+import { eachNode } from '../cluster.js';
+import { confirmed } from '../collection.js';
+import { change } from '../control.js';
+import { cells, el, moment, name, rows, say, table, visible } from '../dom.js';
+import { bytes, count, failed } from '../format.js';
+import { nodeLink } from '../nodes.js';
+import { moved } from '../router.js';
+
+/**
+ * @typedef {object} Connection
+ * @property {string} id
+ * @property {string} node
+ * @property {string} app
+ * @property {string} [client_id]
+ * @property {string} remote
+ * @property {string} since
+ * @property {number} attachments
+ * @property {number} outbox_bytes
+ */
+
+const pageSize = 100;
+const mostPerNode = 10_000; // the limit of GET /connections
+
+/**
+ * @param {{search?: string, app?: string}} params
+ * @param {{summary: any}} world
+ */
+export function connections(params, world) {
+  const field = { type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 1024 };
+  const search = el('input', { ...field, value: params.search, placeholder: 'client ID, connection ID or address' });
+  const app = el('input', { ...field, value: params.app, placeholder: 'all' });
+  const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search connections ', search), el('label', {}, 'App ', app));
+  const state = el('p', { class: 'note' }, 'Loading…'), outcome = el('p', { class: 'note', role: 'status' });
+  const list = table('Connections', [
+    'Client', ['App', 'minor'], ['Connection', 'minor least'], ['Address', 'minor'], ['Node', 'minor least'], 'Since', ['Channels', 'number minor'],
+    ['Queued', 'number minor', 'Data that the client has not read yet'], ['', 'actions'],
+  ]);
+
+  /** @type {(query: Record<string, string>, signal: AbortSignal) => Promise<{found: Connection[], total: number, warning: string}>} */
+  const find = async (query, signal) => {
+    const { pages, warning } = await eachNode(world.summary.members, 'connections', query, signal);
+    const found = pages.flatMap((page) => page.connections.map((/** @type {Connection} */ c) => ({ ...c, node: page.node })));
+    return { found, total: pages.reduce((sum, page) => sum + page.total, 0), warning };
+  };
+
+  /**
+   * Closes all connections of the client, or the one connection if it is anonymous.
+   * @param {Connection} chosen
+   */
+  async function disconnect(chosen) {
+    let closed = 0;
+    try {
+      const { found, warning } = chosen.client_id
+        ? await find({ app: chosen.app, client_id: chosen.client_id, limit: String(mostPerNode) }, new AbortController().signal)
+        : { found: [chosen], warning: '' };
+      const whose = chosen.client_id ? `${amount(found.length)} of client “${visible(chosen.client_id)}”` : `connection ${chosen.id}`;
+      if (!(await confirmed(`Close ${whose} in app ${visible(chosen.app)}?`, 'Close'))) return;
+      for (const c of found) {
+        await change('POST', `../connections/${encodeURIComponent(c.id)}/end?${new URLSearchParams({ node: c.node })}`)
+          .then(() => closed++, (e) => { if (e.status !== 404) throw e; }); // 404: it has ended by itself
+      }
+      say(outcome, `Closed ${amount(closed)}. ${warning}`, warning ? 'note bad' : 'note good');
+    } catch (e) {
+      say(outcome, `${closed ? `Closed ${amount(closed)}. ` : ''}${failed('closed', e)}`, 'note bad');
+    }
+    polling.now();
+  }
+
+  /** @param {Connection} c */
+  const row = (c) => el('tr', {},
+    el('td', {}, c.client_id ? name(c.client_id) : 'anonymous'), el('td', { class: 'minor' }, name(c.app)), el('td', { class: 'id minor least' }, c.id),
+    el('td', { class: 'id minor' }, c.remote), el('td', { class: 'minor least' }, nodeLink(c.node)), moment(Date.parse(c.since)),
+    el('td', { class: 'number minor' }), el('td', { class: 'number minor' }),
+    el('td', { class: 'actions' }, el('button', { type: 'button', class: 'link', onclick: () => disconnect(c) }, 'Disconnect')));
+
+  const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
+    if (!world.summary) return false;
+    try {
+      const { found, total, warning } = await find({ contains: search.value.trim(), app: app.value.trim(), limit: String(pageSize) }, signal);
+      if (signal.aborted) return true;
+      found.sort((a, b) => b.outbox_bytes - a.outbox_bytes || Date.parse(b.since) - Date.parse(a.since) || a.id.localeCompare(b.id));
+      const part = total > pageSize ? ` Showing ${pageSize}, slowest readers first; search to find others.` : '';
+      say(state, `${amount(total)}.${part} ${warning}`.trim(), warning ? 'note bad' : 'note');
+      rows(list.body, found.slice(0, pageSize), 'No connections.', (/** @type {Connection} */ c) => `${c.node} ${c.id}`, row,
+        (/** @type {HTMLElement} */ tr, /** @type {Connection} */ c) => cells(tr, 6, [count(c.attachments), bytes(c.outbox_bytes)]));
+      return true;
+    } catch (e) {
+      if (!signal.aborted) say(state, `The connections cannot be listed: ${/** @type {Error} */ (e).message}. Trying again…`, 'note bad');
+      return false;
+    }
+  }, 3000);
+
+  let typing = 0, started = Boolean(world.summary);
+  const renew = () => {
+    moved('connections', { search: search.value, app: app.value });
+    polling.now();
+  };
+  form.addEventListener('submit', (/** @type {Event} */ e) => { e.preventDefault(); renew(); });
+  form.addEventListener('input', () => { clearTimeout(typing); typing = setTimeout(renew, 250); });
+  return {
+    title: 'Connections',
+    parts: [el('section', { 'aria-label': 'Client connections' }, form, state, outcome, list.node)],
+    summary() {
+      if (!started) polling.now();
+      started = true;
+    },
+    end() { clearTimeout(typing); polling.end(); },
+  };
+}
+
+/** @param {number} n */
+const amount = (n) => `${count(n)} ${n === 1 ? 'connection' : 'connections'}`;

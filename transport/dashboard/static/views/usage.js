@@ -1,0 +1,180 @@
+// The usage of one account or app over a period, compared with its limits.
+import { locked, look, path } from '../control.js';
+import { el, note, say, section, table, tiles, visible } from '../dom.js';
+import { bytes, count, failed, rate } from '../format.js';
+import { rangeChart } from '../ranges.js';
+import { moved } from '../router.js';
+
+/** @import {Range} from '../ranges.js' */
+/** @typedef {{start: Date, end: Date, unit: 'minute' | 'hour' | 'day' | 'month'}} Period */
+
+const minute = 60_000, hour = 60 * minute, day = 24 * hour;
+const idLength = { minute: 16, hour: 13, day: 10, month: 7 }; // of an interval's ID, such as 2026-01-31:12
+const presets = { month: 'This month', previous: 'Last month', hour: 'Last hour', day: 'Last 24 hours', year: 'Last 12 months', custom: 'Other days…' };
+
+/** @type {(t: Date, months: number) => Date} */
+const monthAfter = (t, months) => new Date(Date.UTC(t.getUTCFullYear(), t.getUTCMonth() + months));
+
+/**
+ * @param {string} preset
+ * @param {string} from the first day of a custom period
+ * @param {string} to its last day
+ * @returns {Period}
+ */
+function periodOf(preset, from, to) {
+  const now = new Date();
+  /** @type {(length: number, n: number) => {start: Date, end: Date}} */
+  const last = (length, n) => {
+    const end = (Math.floor(+now / length) + 1) * length;
+    return { start: new Date(end - n * length), end: new Date(end) };
+  };
+  if (preset === 'hour') return { ...last(minute, 60), unit: 'minute' };
+  if (preset === 'day') return { ...last(hour, 24), unit: 'hour' };
+  if (preset === 'year') return { start: monthAfter(now, -11), end: monthAfter(now, 1), unit: 'month' };
+  if (preset !== 'custom') return { start: monthAfter(now, preset === 'previous' ? -1 : 0), end: monthAfter(now, preset === 'previous' ? 0 : 1), unit: 'day' };
+  const start = new Date(from), end = new Date(Date.parse(to) + day);
+  if (!(start < end)) throw new Error('the first day must not be after the last');
+  if (+end - +start > 1000 * day) throw new Error('a period can have at most 1,000 days');
+  return { start, end, unit: 'day' };
+}
+
+/**
+ * Returns the entries of every interval of the period that has begun. An interval without activity has none.
+ * @param {Period} period
+ * @param {{intervalId: string, entries: Record<string, number>}[]} stats
+ * @returns {{label: string, entries: Record<string, number>}[]}
+ */
+function intervals({ start, end, unit }, stats) {
+  const byId = new Map(stats.map((s) => [s.intervalId, s.entries])), list = [];
+  for (let t = start; t < end; t = unit === 'month' ? monthAfter(t, 1) : new Date(+t + { minute, hour, day }[unit])) {
+    const iso = t.toISOString(), id = iso.replace('T', ':').slice(0, idLength[unit]);
+    if (t > new Date() && !byId.has(id)) break;
+    list.push({ label: { month: id, day: iso.slice(5, 10), hour: iso.slice(11, 16), minute: iso.slice(11, 16) }[unit], entries: byId.get(id) ?? {} });
+  }
+  return list;
+}
+
+/** @param {string} [time] */
+const utc = (time) => (time ? `${time.slice(0, 19).replace('T', ' ')} UTC` : '');
+
+/**
+ * Returns a bar for each limit that has a total.
+ * @param {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string}} set
+ * @param {any} row the scope's usage in the period
+ */
+function limitBars(set, row) {
+  /** @type {[string, string, number | undefined, (n: number) => string][]} */
+  const totals = [
+    ['channels', 'Peak channels in the period', row.channels.peak, count], ['connections', 'Peak connections in the period', row.connections.peak, count],
+    ['monthlyMessages', 'Messages this month', set.now.monthlyMessages?.value, count], ['monthlyBytes', 'Data this month', set.now.monthlyBytes?.value, bytes],
+  ];
+  const bars = totals.filter(([limit]) => set.limits[limit]).map(([limit, label, value = 0, format]) => {
+    const { soft, hard } = set.limits[limit], max = hard ?? soft ?? 1, near = soft ?? 0.8 * max;
+    const level = hard && value >= hard ? 'bad' : value >= near ? 'warn' : 'good';
+    return el('label', { class: `quota ${level}` }, el('span', {}, label), el('span', {}, `${format(value)} of ${format(max)}${hard ? '' : ' (soft)'}`), el('progress', { value, max }));
+  });
+  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', {}, bars.length ? el('div', { class: 'charts' }, bars) : note('No limit applies to channels, connections or the month.'));
+}
+
+/**
+ * Returns the figures and charts of a period.
+ * @param {Period} period
+ * @param {any} row the scope's usage in the period
+ * @param {any[]} stats
+ */
+function figures(period, row, stats) {
+  const all = intervals(period, stats), begun = Math.max(all.length, 1);
+  const minutes = Math.max(1, (Math.min(+period.end, Date.now()) - +period.start) / minute);
+  /** @type {(key: string) => Range[]} */
+  const gauge = (key) => all.map(({ label, entries: e }) => ({ label, min: e[`${key}.min`] ?? 0, mean: e[`${key}.mean`] ?? 0, peak: e[`${key}.peak`] ?? 0 }));
+  const channels = gauge('channels'), connections = gauge('connections.all');
+  const messages = all.map(({ label, entries }) => { const n = entries['messages.all.all.count'] ?? 0; return { label, min: 0, mean: n, peak: n }; });
+  const least = (/** @type {number[]} */ values) => (values.length ? Math.min(...values) : 0);
+  const busiest = messages.reduce((a, r) => (r.peak > a.peak ? r : a), { label: '', peak: 0 });
+
+  const totals = el('dl', { class: 'tiles main' });
+  tiles(totals, [['Messages', count(row.messages.total)], ['Data', bytes(row.bytes.total)],
+    ['Channel-minutes', count(row.channels.minutes)], ['Connection-minutes', count(row.connections.minutes)]]);
+  const summary = table('Minimum, mean and peak', ['', ['Minimum', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak at', 'minor']]);
+  /** @type {[string, number, number, number, string][]} */
+  const lines = [
+    ['Channels', least(channels.map((r) => r.min)), row.channels.minutes / minutes, row.channels.peak, utc(row.channels.peakAt)],
+    ['Connections', least(connections.map((r) => r.min)), row.connections.minutes / minutes, row.connections.peak, utc(row.connections.peakAt)],
+    [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), row.messages.total / begun, busiest.peak, busiest.label],
+  ];
+  summary.body.append(...lines.map(([title, min, mean, peak, at]) => el('tr', {}, el('th', { scope: 'row' }, title),
+    [count(min), rate(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));
+  const charts = [rangeChart('Channels', channels), rangeChart('Connections', connections), rangeChart('Messages', messages)];
+  const legend = note(el('span', { class: 'key band' }), 'minimum to ', el('span', { class: 'key' }), 'peak ', el('span', { class: 'key mark' }), 'mean. Times are in UTC.');
+  return { charts, totals, detail: section(`By ${period.unit}`, {}, summary.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)), legend) };
+}
+
+/** @param {{of?: string, period?: string, from?: string, to?: string}} params */
+export function usage(params) {
+  const today = new Date().toISOString().slice(0, 10);
+  const scope = el('select');
+  const preset = el('select', {}, Object.entries(presets).map(([value, text]) => el('option', { value, selected: value === params.period }, text)));
+  const from = el('input', { type: 'date', value: params.from ?? `${today.slice(0, 8)}01` }), to = el('input', { type: 'date', value: params.to ?? today });
+  const days = [el('label', {}, 'First day ', from), el('label', {}, 'Last day ', to)];
+  const outcome = el('p', { class: 'note bad', role: 'alert' }), shown = el('div', { class: 'stack' }, note('Loading…'));
+  const form = el('form', { class: 'controls', onchange: load }, el('label', {}, 'Account or app ', scope), el('label', {}, 'Period ', preset), days,
+    el('button', { type: 'button', onclick: () => download(true) }, 'Download CSV'), el('button', { type: 'button', onclick: () => download(false) }, 'CSV of all accounts'), outcome);
+  /** @type {{end: () => void}[]} */
+  let charts = [];
+  let latest = 0;
+
+  /** @param {boolean} chosenOnly */
+  function query(chosenOnly) {
+    const period = periodOf(preset.value, from.value, to.value), [kind, id] = scope.value.split('/');
+    return { period, kind, id, text: new URLSearchParams({ start: period.start.toISOString(), end: period.end.toISOString(), ...(chosenOnly && { [kind]: id }) }) };
+  }
+
+  /** @param {boolean} chosenOnly */
+  async function download(chosenOnly) {
+    try {
+      const { period, id, text } = query(chosenOnly), href = URL.createObjectURL(await look(`usage?${text}&format=csv`));
+      el('a', { href, download: `usage-${chosenOnly ? id : 'all'}-${period.start.toISOString().slice(0, 10)}.csv` }).click();
+      setTimeout(() => URL.revokeObjectURL(href), minute);
+      say(outcome, '');
+    } catch (e) {
+      say(outcome, failed('downloaded', e));
+    }
+  }
+
+  async function listScopes() {
+    /** @type {{id: string, apps: string[]}[]} */
+    const accounts = await look('accounts');
+    const option = (/** @type {string} */ value) => el('option', { value, selected: value === params.of }, visible(value.replace('/', ' ')));
+    scope.replaceChildren(...accounts.filter((a) => a.apps.length).flatMap((a) => [option(`account/${a.id}`), ...a.apps.map((id) => option(`app/${id}`))]));
+  }
+
+  async function load() {
+    const mine = ++latest, custom = preset.value === 'custom';
+    for (const label of days) label.hidden = !custom;
+    try {
+      if (!scope.length) await listScopes();
+      if (!scope.length) throw new Error('there are no apps yet');
+      const { period, kind, id, text } = query(true), where = path(`${kind}s`, id);
+      const [report, stats, limits] = await Promise.all([look(`usage?${text}`),
+        look(`${where}/stats?unit=${period.unit}&start=${+period.start}&end=${+period.end - 1}&limit=1000`), look(`${where}/limits`)]);
+      if (mine !== latest) return;
+      moved('usage', { of: scope.value, period: preset.value, ...(custom && { from: from.value, to: to.value }) });
+      const made = figures(period, report.rows[0], stats);
+      for (const chart of charts) chart.end();
+      charts = made.charts;
+      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail);
+    } catch (e) {
+      if (mine === latest) shown.replaceChildren(locked(e, load));
+    }
+  }
+
+  load();
+  return {
+    title: 'Usage',
+    parts: [el('section', { 'aria-label': 'Scope and period' }, form), shown],
+    end() {
+      latest++;
+      for (const chart of charts) chart.end();
+    },
+  };
+}
