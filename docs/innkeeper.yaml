@@ -168,6 +168,12 @@ apps:
     source: channel.state
     # An RE2 regular expression, or {glob: "chat:*"} with the same syntax as in capabilities. Omit it to include all channels.
     channels: "^chat:"
+    # With source: channel.before_publish, the rule is a hook that accepts, rejects or replaces messages, and has these options:
+    # before_publish:
+    #   on_failure: reject           # or publish; applies if the hook returns no valid verdict in time
+    #   retries: 2                   # after a 5xx status or a connection failure
+    #   retry_rate_limited: false    # also retry after status 429
+    #   chat_rooms: "^public-"       # check only chat rooms with a matching name
     target:
       # http:// or https://, or grpc://host:port or grpcs://host:port for Centrifugo's proxy protocol.
       # For Lambda, SQS, Kinesis, Kafka, NATS JetStream, AMQP and PostgreSQL, see targets.md.

@@ -36,7 +36,7 @@ func ParseSecret(text string) (keys [][]byte, err error) {
 	if prefixed {
 		key, err := base64.RawStdEncoding.Strict().DecodeString(strings.TrimRight(encoded, "="))
 		if err != nil {
-			return nil, errors.New("is not valid base64 after " + secretPrefix)
+			return nil, errors.New("is not base64 after " + secretPrefix)
 		}
 		return [][]byte{key}, checkKey(key)
 	}

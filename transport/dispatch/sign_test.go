@@ -196,7 +196,7 @@ func TestParseSecret(t *testing.T) {
 		strings.Repeat("x", 15):                    "a key of 15 bytes; it must be 16 to 256",
 		strings.Repeat("x", 257):                   "a key of 257 bytes",
 		"whsec_AAAA":                               "a key of 3 bytes",
-		"whsec_geheim!":                            "is not valid base64 after whsec_",
+		"whsec_geheim!":                            "is not base64 after whsec_",
 		"":                                         "a key of 0 bytes",
 	} {
 		_, err := ParseSecret(text)

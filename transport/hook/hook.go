@@ -23,10 +23,11 @@ const (
 	MaxTimeout = 10 * time.Second
 	// DefaultRetries and MaxRetries count the attempts after the first.
 	DefaultRetries, MaxRetries = 2, 10
+	// DefaultConcurrency limits the requests of one hook on one node.
+	DefaultConcurrency = 256
 
-	defaultTimeout     = 3 * time.Second
-	defaultConcurrency = 256
-	firstBackoff       = 50 * time.Millisecond
+	defaultTimeout = 3 * time.Second
+	firstBackoff   = 50 * time.Millisecond
 )
 
 // protocol is the format of a hook's requests and verdicts.
@@ -61,7 +62,7 @@ type hook struct {
 }
 
 func withDefaults(r dispatch.Rule) dispatch.Rule {
-	r.Format, r.Timeout, r.Lanes = cmp.Or(r.Format, dispatch.Innkeeper), cmp.Or(r.Timeout, defaultTimeout), cmp.Or(r.Lanes, defaultConcurrency)
+	r.Format, r.Timeout, r.Lanes = cmp.Or(r.Format, dispatch.Innkeeper), cmp.Or(r.Timeout, defaultTimeout), cmp.Or(r.Lanes, DefaultConcurrency)
 	return r
 }
 
@@ -100,7 +101,7 @@ func (h *hook) check(ctx context.Context, id *auth.Identity, p *frame.Publish) *
 		case err != nil && h.rule.Hook.PublishOnFailure:
 		case err != nil:
 			refusal := errcode.Errorf(errcode.RejectedByRule, "the message could not be checked by the before-publish rule %q; try again later", h.rule.ID)
-			refusal.Detail = map[string]string{"cause": "hook_unavailable"}
+			refusal.Detail = map[string]string{"cause": errcode.CauseHookUnavailable}
 			return refusal
 		case v.reject:
 			refusal := errcode.Errorf(errcode.RejectedByRule, "the message was rejected by a before-publish rule")

@@ -14,7 +14,7 @@ import (
 
 // targetSettings lists the settings that the configuration accepts only with a target that needs level 3.
 func targetSettings() []string {
-	var names []string
+	names := leaves(reflect.TypeFor[config.BeforePublish](), "koanf", "setting:rules.before_publish.") // only with a source that needs level 3
 	for _, name := range leaves(reflect.TypeFor[config.Target](), "koanf", "setting:rules.target.") {
 		section, _, _ := strings.Cut(strings.TrimPrefix(name, "setting:rules.target."), ".")
 		if slices.Contains([]string{"username", "password", "routing_key", "aws", "kafka", "nats", "amqp", "postgres"}, section) {
@@ -33,6 +33,7 @@ func TestNewTargetsAndFormatsRequireLevel3(t *testing.T) {
 		{"channel.message", "http://127.0.0.1:1", "ably", false},
 		{"channel.message", "http://127.0.0.1:1", "innkeeper", true},
 		{"channel.state", "http://127.0.0.1:1", "cloudevents", true},
+		{"channel.before_publish", "http://127.0.0.1:1", "innkeeper", true},
 		{"channel.state", "lambda://f", "innkeeper", true},
 		{"channel.state", "sqs://123456789012/q", "innkeeper", true},
 		{"channel.state", "kinesis://s", "innkeeper", true},

@@ -66,7 +66,7 @@ func fillLists(cfg *Config) {
 			}
 		}
 		for r := range app.Rules {
-			app.Rules[r].Target.fill()
+			app.Rules[r].fill()
 		}
 	}
 }

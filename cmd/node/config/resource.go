@@ -21,7 +21,7 @@ func readRule(app App, in map[string]any, kept bool) (Rule, []Problem) {
 	var r Rule
 	problems := read(in, "apps[0].rules[0].", &r, func(c checker) {
 		c.kept = kept
-		r.Target.fill()
+		r.fill()
 		app.Rules = []Rule{r}
 		c.rules("apps[0]", &app)
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 // sources are what a rule can listen to.
-var sources = []string{"channel.state", "channel.lifecycle", "channel.message", "channel.presence", "channel.occupancy", "channel.members", "limits"}
+var sources = []string{"channel.state", "channel.lifecycle", "channel.message", "channel.presence", "channel.occupancy", "channel.members", "limits", dispatch.SourceBeforePublish}
 
 func (c checker) rules(at string, app *App) {
 	seen := map[string]int{}
@@ -41,6 +41,7 @@ func (c checker) rules(at string, app *App) {
 		c.target(at+".target", &rule.Target)
 		c.targetKind(at+".target", rule)
 		c.form(at, app, rule)
+		c.hook(at, rule)
 	}
 }
 

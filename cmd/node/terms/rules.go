@@ -28,7 +28,7 @@ func Rules(apps []config.App, read func(config.TLS) (*tls.Config, error)) (rules
 			out := dispatch.Rule{
 				ID: r.ID, App: app.ID, Source: r.Source, URL: t.URL, Format: dispatch.Format(t.Format),
 				Headers: t.Headers, Secrets: t.Secrets, TLS: secure, Timeout: orZero(t.Timeout), Lanes: orZero(t.Lanes), Batch: orZero(t.BatchSize),
-				ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile}, Kind: kinds.Of(t.URL), Settings: t.Settings(),
+				ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile}, Kind: kinds.Of(t.URL), Settings: t.Settings(), Hook: r.BeforePublish.Policy(),
 			}
 			if out.Format == dispatch.Ably {
 				out.Ably = dispatch.AblyForm{Single: t.Mode == "single" || t.Mode == "plain", Plain: t.Mode == "plain"}

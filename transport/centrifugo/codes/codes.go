@@ -97,6 +97,10 @@ func FromGateway(err error) *Error {
 	switch e.Code {
 	case errcode.NoCapability, errcode.AppDisabled:
 		return PermissionDenied
+	case errcode.RejectedByRule:
+		if e.Detail["cause"] != errcode.CauseHookUnavailable {
+			return &Error{Code: http.StatusUnprocessableEntity, Message: e.Message} // in Centrifugo's range for application errors
+		}
 	case errcode.PositionExpired:
 		return UnrecoverablePosition
 	case errcode.TooLarge, errcode.TooManyChannels, errcode.MonthlyQuota:

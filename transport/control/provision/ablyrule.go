@@ -20,6 +20,7 @@ type ablyRule struct {
 		ChannelFilter *string
 	}
 	Target *ablyTarget
+	ablyHook
 }
 
 // ablyTarget has the fields of all supported rule types.
@@ -82,6 +83,8 @@ func nativeRule(in map[string]any) (map[string]any, error) {
 		return nil, invalidField(e.Field, "has the wrong type for a rule in Ably's format")
 	}
 	out := object{"id": r.ID}.compact()
+	var isHook bool
+	r.RuleType, isHook = strings.CutSuffix(r.RuleType, ablyHookSuffix)
 	switch r.Status {
 	case "":
 	case "enabled", "disabled":
@@ -103,6 +106,9 @@ func nativeRule(in map[string]any) (map[string]any, error) {
 			return nil, err
 		}
 		out["target"] = target.compact()
+	}
+	if isHook {
+		return out, r.translate(out)
 	}
 	return out, nil
 }
@@ -146,7 +152,7 @@ func (r *ablyRule) nativeTarget() (object, error) {
 		}
 		out["url"], out["routing_key"], out["amqp"] = t.URL, t.RoutingKey, amqp
 	default:
-		return nil, invalidField("ruleType", "%q is not supported; it must be http, aws/lambda, aws/sqs, aws/kinesis, kafka or amqp/external", r.RuleType)
+		return nil, invalidField("ruleType", "%q is not supported; it must be http, aws/lambda, aws/sqs, aws/kinesis, kafka, amqp/external, http/before-publish or aws/lambda/before-publish", r.RuleType)
 	}
 	return out, nil
 }
