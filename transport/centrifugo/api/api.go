@@ -60,6 +60,9 @@ type App struct {
 	Revocations *revocation.List
 	Nodes       func(context.Context) []Node
 	Now         func() time.Time
+	// Throttle refuses a request that exceeds the app's request rate, and Count meters each request.
+	Throttle func() *errcode.Error
+	Count    func(failed, limited bool)
 }
 
 // scope is the app and the format of one request.
@@ -116,7 +119,16 @@ func handle[Request, Result any](f func(context.Context, scope, *Request) (*Resu
 		if err := unmarshal(request); err != nil {
 			return nil, err
 		}
-		return func(ctx context.Context, s scope) response { return respond(f(ctx, s, request)) }, nil
+		return func(ctx context.Context, s scope) response {
+			// Each command of a batch counts as a request, so that batches do not evade the limit.
+			if refusal := s.Throttle(); refusal != nil {
+				s.Count(true, true)
+				return respond[Result](nil, refusal)
+			}
+			answer := respond(f(ctx, s, request))
+			s.Count(answer.Error != nil, false)
+			return answer
+		}, nil
 	}
 }
 

@@ -18,15 +18,18 @@ import (
 	"innkeeper/transport/centrifugo/proxy"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits"
 )
 
 // Config connects a Server to its node.
 type Config struct {
-	Gateway     func() *gateway.Gateway // first called by Apply
-	Revocations *revocation.List
-	Nodes       func(context.Context) []api.Node
-	Unavailable func() string // why the node cannot serve clients, or ""
+	Gateway      func() *gateway.Gateway // first called by Apply
+	Revocations  *revocation.List
+	Nodes        func(context.Context) []api.Node
+	CountRequest func(app string, failed, limited bool)
+	Unavailable  func() string // why the node cannot serve clients, or ""
 	// InternalAPI means that the HTTP API has its own listener, so that only apps with http_api.external serve it to everybody.
 	InternalAPI bool
 	Version     string
@@ -153,6 +156,13 @@ func (s *Server) start(a, old *app) error {
 	a.api = &api.App{
 		ID: a.ID, Settings: a.settings, Channels: gw.Channels(), Admit: gw.Admission().Admit, Clients: clients,
 		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now,
+		Count: func(failed, limited bool) { s.cfg.CountRequest(a.ID, failed, limited) },
+		Throttle: func() *errcode.Error {
+			if refusal := gw.Config().Gates.Of(a.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
+				return refusal.Info()
+			}
+			return nil
+		},
 	}
 	return nil
 }
