@@ -14,7 +14,7 @@ import (
 )
 
 // requested is the Ref of every attach. Pusher's requests have no IDs, but the encoder has to tell answers from the reports that the
-// gateway sends by itself, which have Ref 0.
+// gateway sends unasked, which have Ref 0.
 const requested = 1
 
 // Clients never retry a subscription and cannot resume, so every attachment closes its connection if it is lost or misses messages.

@@ -87,5 +87,6 @@ func userIDs(r *request, name names.Name) ([]string, error) {
 	for i := range members {
 		ids[members[i].ClientID] = true
 	}
+	delete(ids, "") // anonymous Centrifugo clients are members, but not users
 	return slices.Sorted(maps.Keys(ids)), err
 }

@@ -64,7 +64,7 @@ type Endpoint struct {
 	Key, Secret string
 	Events      Kinds
 	// Encrypted includes private-encrypted- channels. Pusher's PHP and Go libraries try to decrypt every event of such a channel, and
-	// fail on those without data, which would block the events behind them.
+	// fail on those without data, which would block later events.
 	Encrypted bool
 }
 

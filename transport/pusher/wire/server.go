@@ -11,7 +11,7 @@ import (
 // can be split into WebSocket frames.
 
 // Codes of close frames and of pusher:error. Clients give up after 4000 to 4099, reconnect after a pause after 4100 to 4199, and
-// reconnect at once after 4200 to 4299.
+// reconnect immediately after 4200 to 4299.
 const (
 	NoCode                  = 0 // sent as null
 	CodeUnknownKey          = 4001

@@ -267,8 +267,8 @@ func pusherAndAbly(e pusherEnv) {
 	e.is("Pusher member", []string{seen.str("clientId"), seen.str("data"), seen.str("encoding")}, []string{"7", `{"a":1}`, "json"})
 
 	p.send("client-hi", name, map[string]int{"n": 1})
-	heard := ably.hear(channel)
-	e.is("client event", []string{heard.str("name"), heard.str("clientId"), heard.str("encoding")}, []string{"client-hi", "7", "json"})
+	received := ably.hear(channel)
+	e.is("client event", []string{received.str("name"), received.str("clientId"), received.str("encoding")}, []string{"client-hi", "7", "json"})
 	ably.enters(channel, member(update, "ann", "data", "back"))
 	ably.publish(channel, text(pusherAdded, "forged"), m{"name": "binary", "data": "AA==", "encoding": "base64"}, text("one", "1"), m{"data": "2"})
 	p.expectData("one", name, "1")

@@ -5,6 +5,10 @@ import { el, name, note, visible } from '../dom.js';
 import { form } from '../form.js';
 import { failed } from '../format.js';
 
+/** @typedef {{url: string, events?: string[]}} Webhook */
+/** @typedef {{app_id: string, key: string, webhooks?: Webhook[], [name: string]: unknown}} Settings */
+/** @typedef {{id: string, kept_in: string, settings: Settings}} Dialect */
+
 const switches = [
   { name: 'public_channels', label: 'Public channels', kind: 'check', start: true, about: 'Anyone who knows the key can subscribe to the channels whose names start with “public:”.' },
   { name: 'client_events', label: 'Client events', kind: 'check' },
@@ -18,9 +22,10 @@ const fields = [
   { name: 'secret', label: 'Secret', kind: 'text', about: 'The secret is never displayed. Leave this empty to keep the current one.' },
   { name: 'authorize_within', label: 'Close unauthorized connections after', kind: 'text', hint: 'never' },
   ...switches,
-  { name: 'webhooks', label: 'Webhooks', kind: 'json', hint: '[{"url": "https://backend.example.com/pusher"}]' },
+  { name: 'webhooks', label: 'Webhooks', kind: 'json', hint: '[{"url": "URL of your backend", "events": ["member_removed"]}]' },
 ];
 
+/** @param {Settings} settings */
 function describe(settings) {
   const facts = [
     ['App ID', name(settings.app_id)], ['Key', name(settings.key)],
@@ -32,15 +37,19 @@ function describe(settings) {
   ];
 }
 
+/** @param {string} app */
 export function pusher(app) {
   const where = path('apps', app, 'dialects', 'pusher');
   const answer = el('div', { role: 'status' }), shown = el('div', { class: 'stack' }, note('Loading…'));
+  /** @type {(label: string, onclick: () => unknown) => Node} */
   const button = (label, onclick) => el('button', { type: 'button', onclick }, label);
 
+  /** @param {Settings | null} settings */
   function edit(settings) {
     answer.replaceChildren();
     shown.replaceChildren(form({
       fields, item: settings, title: 'Pusher settings', verb: 'Save', cancel: load,
+      /** @param {object} input */
       async save(input) {
         await change(settings ? 'PATCH' : 'PUT', where, input);
         answer.replaceChildren(el('p', { class: 'notice good' }, 'Saved the Pusher settings.'));
@@ -62,12 +71,14 @@ export function pusher(app) {
   }
 
   async function load() {
-    let found;
+    /** @type {Dialect[]} */
+    let dialects;
     try {
-      found = (await look(path('apps', app, 'dialects'))).find((d) => d.id === 'pusher');
+      dialects = await look(path('apps', app, 'dialects'));
     } catch (e) {
       return shown.replaceChildren(locked(e, load));
     }
+    const found = dialects.find((d) => d.id === 'pusher');
     if (!found) return shown.replaceChildren(note('This app does not serve Pusher clients.'), el('div', { class: 'controls' }, button('Enable Pusher', () => edit(null))));
     const settings = { public_channels: true, ...found.settings };
     const actions = found.kept_in === 'configuration' ? note('These settings are in the configuration file.') : el('div', { class: 'controls' }, button('Edit', () => edit(settings)), button('Disable', disable));
