@@ -22,7 +22,7 @@ const (
 	exitFailed  = 3 // failed while running, or did not stop in time
 )
 
-const description = `A clustered realtime message broker with exact occupancy tracking. Clients connect with Ably SDKs.
+const description = `A clustered realtime message broker with exact occupancy tracking. Clients connect with Ably, Centrifugo or Pusher SDKs.
 
 To try it, run each command in a separate terminal:
   innkeeper dev

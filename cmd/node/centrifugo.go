@@ -28,13 +28,15 @@ import (
 // centrifugoDialect holds the parts of a boot that serve Centrifugo apps.
 type centrifugoDialect struct {
 	*server.Server
-	revocations *revocation.List
+	revocations  *revocation.List
+	countRequest func(app string, failed, limited bool) // set before any listener is served
 }
 
 func (b *boot) newCentrifugo() centrifugoDialect {
 	revocations := revocation.New(revocation.Config{Log: partitionLog{b.store}, Spread: b.spread, Now: b.clock.Now})
-	return centrifugoDialect{server.New(server.Config{
+	return centrifugoDialect{revocations: revocations, Server: server.New(server.Config{
 		Gateway: func() *gateway.Gateway { return b.gateway }, Revocations: revocations, Nodes: b.centrifugoNodes,
+		CountRequest: func(app string, failed, limited bool) { b.centrifugo.countRequest(app, failed, limited) },
 		Unavailable: func() string {
 			if b.stopping.Load() {
 				return "this node is stopping; use another one"
@@ -43,10 +45,10 @@ func (b *boot) newCentrifugo() centrifugoDialect {
 		},
 		InternalAPI: b.node.cfg.Node.Centrifugo.APIListen != "",
 		Version:     b.node.release(), Now: b.clock.Now, Dial: b.node.net.Dial, Logger: b.log,
-	}), revocations}
+	})}
 }
 
-func (d centrifugoDialect) apply(apps []terms.DialectApp) {
+func (d *centrifugoDialect) apply(apps []terms.DialectApp) {
 	var definitions []server.Definition
 	for _, app := range apps {
 		if app.Centrifugo != nil {
@@ -57,7 +59,7 @@ func (d centrifugoDialect) apply(apps []terms.DialectApp) {
 }
 
 // over adds the history and presence options of Centrifugo namespaces to the settings of channels.
-func (d centrifugoDialect) over(native channelSettings, cfg *config.Config) channelSettings {
+func (d *centrifugoDialect) over(native channelSettings, cfg *config.Config) channelSettings {
 	general := channel.Settings{VacateDelay: cfg.StateEvents.VacatedDelay, MembersMax: cfg.Channels.PresenceMembers}
 	return func(app, name string) channel.Settings {
 		return d.ChannelSettings(app, name, native(app, name), general)
@@ -65,7 +67,7 @@ func (d centrifugoDialect) over(native channelSettings, cfg *config.Config) chan
 }
 
 // before serves the requests of Centrifugo apps, and passes all others to next.
-func (d centrifugoDialect) before(next http.Handler, guard *resources.Guard, fail resources.Fail) http.Handler {
+func (d *centrifugoDialect) before(next http.Handler, guard *resources.Guard, fail resources.Fail) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch h, connects := d.Route(r); {
 		case h == nil:
@@ -78,7 +80,7 @@ func (d centrifugoDialect) before(next http.Handler, guard *resources.Guard, fai
 	})
 }
 
-func (d centrifugoDialect) connects(r *http.Request) bool {
+func (d *centrifugoDialect) connects(r *http.Request) bool {
 	_, connects := d.Route(r)
 	return connects
 }

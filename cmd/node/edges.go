@@ -130,7 +130,7 @@ func (b *boot) clientHandler() http.Handler {
 		Gates: b.limits.Gates, Admission: b.gateway.Admission(), Fixtures: fixtures, Standing: b.standing, Watch: b.watch,
 		ServerID: b.node.disk.NodeID(), Logger: b.log, Observe: b.gateway.AnnounceRequest, Tracer: b.node.tracer,
 	})
-	b.requests = api.Requests
+	b.requests, b.centrifugo.countRequest = api.Requests, api.CountRequest
 	p := pull.New(pull.Config{
 		Source:    pullSource{eventLog{b.store}, b.standing},
 		Members:   b.memberEvents,

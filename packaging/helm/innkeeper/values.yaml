@@ -19,6 +19,9 @@ config:
   cluster:
     secrets: ["${file:/run/secrets/innkeeper/cluster-secret}"]   # authenticates nodes and encrypts their traffic
 
+# The content of a Centrifugo config.json. It adds the app "centrifugo". The chart's addresses and config take precedence.
+centrifugoConfig: {}
+
 # The configuration reads secrets as ${file:/run/secrets/innkeeper/NAME}. root-secret, admin-token and cluster-secret are generated
 # when the chart is installed, and kept by upgrades.
 secrets: {}                     # additional secrets, or your own values for these three, as NAME: text

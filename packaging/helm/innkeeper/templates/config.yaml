@@ -5,3 +5,6 @@ metadata:
   name: {{ include "innkeeper.fullname" . }}-config
   labels: {{- include "innkeeper.labels" . | nindent 4 }}
 stringData: {{- dict "innkeeper.yaml" (include "innkeeper.config" .) | toYaml | nindent 2 }}
+  {{- with .Values.centrifugoConfig }}
+  {{- dict "centrifugo.json" (toJson .) | toYaml | nindent 2 }}
+  {{- end }}

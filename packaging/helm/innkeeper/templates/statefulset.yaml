@@ -16,6 +16,9 @@ spec:
       labels: {{- mustMergeOverwrite (deepCopy .Values.podLabels) (include "innkeeper.selector" . | fromYaml) | toYaml | nindent 8 }}
       annotations:
         checksum/config: {{ print (include "innkeeper.config" .) (toJson .Values.secrets) | sha256sum }}
+        {{- with .Values.centrifugoConfig }}
+        checksum/centrifugo: {{ toJson . | sha256sum }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -77,6 +80,9 @@ spec:
         args: [serve]
         env:
         - {name: INNKEEPER_CONFIG, value: /etc/innkeeper/innkeeper.yaml}
+        {{- if .Values.centrifugoConfig }}
+        - {name: INNKEEPER_CENTRIFUGO_CONFIG, value: /etc/innkeeper/centrifugo.json}
+        {{- end }}
         - {name: INNKEEPER_ADMIN_TOKEN_FILE, value: /run/secrets/innkeeper/admin-token}   # for commands in the pod
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
