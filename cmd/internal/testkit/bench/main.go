@@ -24,7 +24,7 @@ type commands struct {
 
 // bench is one run of scenarios.
 type bench struct {
-	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, moves, log, connections, dialects, crowd, channels, list, memory, growth, persist, meter, stored, blackout. Default: all but stored, which takes 5 GB of disk."`
+	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, moves, log, connections, dialects, crowd, channels, list, memory, growth, persist, meter, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, and targets, which needs servers."`
 	Quick     bool          `help:"Smaller and shorter: to see that it works, not to compare."`
 	Bin       string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
@@ -62,6 +62,7 @@ func (b *bench) all() []scenario {
 		{"meter", b.meter},
 		{"blackout", b.blackout},
 		{"stored", b.stored},
+		{"targets", b.targets},
 	}
 }
 
@@ -90,7 +91,7 @@ func (b *bench) Run() error {
 	}
 	var failed []string
 	for _, s := range all {
-		if len(b.Scenarios) > 0 && !slices.Contains(b.Scenarios, s.name) || len(b.Scenarios) == 0 && s.name == "stored" {
+		if len(b.Scenarios) > 0 && !slices.Contains(b.Scenarios, s.name) || len(b.Scenarios) == 0 && (s.name == "stored" || s.name == "targets") {
 			continue
 		}
 		b.progress("— %s", s.name)

@@ -1,0 +1,377 @@
+package backends
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cmd/internal/client"
+	"innkeeper/cmd/internal/testkit/process"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/dispatch/target/targettest"
+)
+
+var (
+	binary     = flag.String("innkeeper", "", "the innkeeper program; default: build it")
+	eventCount = flag.Uint64("events", 10_000, "state events in TestFailover")
+)
+
+const appKey = "demo.root:a-secret-for-tests"
+
+var api = client.Endpoint{Key: appKey, HTTP: process.Web}
+
+// eventually polls until check succeeds. It fails the test with the last error.
+func eventually(t *testing.T, check func() error) {
+	t.Helper()
+	poll := time.NewTicker(100 * time.Millisecond)
+	defer poll.Stop()
+	for deadline := time.Now().Add(5 * time.Minute); ; <-poll.C {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// allDestinations creates a destination in every installed backend.
+func allDestinations(t *testing.T) map[string]Destination {
+	if os.Getenv(BinVariable) == "" {
+		t.Skip(ErrNotInstalled)
+	}
+	var starting sync.WaitGroup
+	for _, start := range servers {
+		starting.Go(func() { start() })
+	}
+	starting.Wait()
+	all := map[string]Destination{}
+	for name, start := range servers {
+		if _, err := start(); optional(name, err) {
+			t.Logf("%s is left out: %v", name, err)
+			continue
+		}
+		all[name] = create(t, server(t, name))
+	}
+	return all
+}
+
+func startCluster(t *testing.T, size int, rules []config.Rule) []*process.Node {
+	dir, bin := t.TempDir(), *binary
+	if bin == "" {
+		bin = filepath.Join(dir, "innkeeper")
+		if out, err := exec.Command("go", "build", "-o", bin, "innkeeper/cmd/innkeeper").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	apps, err := json.Marshal([]any{config.Record(config.App{ID: "demo", Keys: []config.Key{{Key: appKey, Capability: map[string][]string{"*": {"*"}}}}, Rules: rules})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes, err := process.Local(dir, size, func(int) string { return "127.0.0.1" })
+	if err == nil {
+		err = process.Configure(nodes, fmt.Sprintf("apps: %s\nstate_events: {vacated_delay: 10ms}\nchannels: {per_connection: 1000}\n", apps))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		process.Kill(nodes...)
+		for _, n := range nodes {
+			log, _ := os.ReadFile(filepath.Join(n.Dir, "log"))
+			if strings.Contains(string(log), password) {
+				t.Errorf("the log of %s shows a target's secret", n.Name)
+			}
+			if t.Failed() {
+				t.Logf("end of the log of %s:\n%s", n.Name, log[max(0, len(log)-6000):])
+			}
+		}
+	})
+	for _, n := range nodes {
+		if err := n.Start(bin); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	for _, n := range nodes {
+		if err := n.AwaitReady(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return nodes
+}
+
+// connect returns a client that reconnects to any of the nodes. Its methods need its lock.
+func connect(t *testing.T, nodes []*process.Node) *client.Client {
+	attempt := 0
+	c := client.New(client.Options{
+		Endpoint: client.Endpoint{Key: appKey}, On: client.Ignore{}, SyncAge: time.Minute,
+		Next:  func() string { attempt++; return nodes[attempt%len(nodes)].Client },
+		Retry: func(bool) time.Duration { return 100 * time.Millisecond },
+	})
+	var running sync.WaitGroup
+	running.Go(func() { c.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	c.Lock()
+	defer c.Unlock()
+	c.Connect()
+	return c
+}
+
+// occupied returns the result of GET /occupied as sorted "channel seq" lines.
+func occupied(ctx context.Context, n *process.Node) (asOf uint64, lines []string, err error) {
+	var page struct {
+		AsOf     uint64 `json:"as_of"`
+		Next     string
+		Channels []struct {
+			Channel string
+			Seq     uint64
+		}
+	}
+	if _, err := api.Call(ctx, "GET", n.Client, "/occupied?limit=1000", &page); err != nil || page.Next != "" {
+		return 0, nil, errors.Join(err, errors.New("no complete list of occupied channels"))
+	}
+	for _, c := range page.Channels {
+		lines = append(lines, fmt.Sprint(c.Channel, " ", c.Seq))
+	}
+	slices.Sort(lines)
+	return page.AsOf, lines, nil
+}
+
+// stateEvents returns the cluster's own log of events up to last.
+func stateEvents(ctx context.Context, n *process.Node, last uint64) (events []targettest.Event, err error) {
+	for after := uint64(0); after < last; after = events[len(events)-1].Seq {
+		var page struct{ Events []targettest.Event }
+		if _, err := api.Call(ctx, "GET", n.Client, fmt.Sprintf("/events?consistency=leader&limit=1000&after=%d", after), &page); err != nil || len(page.Events) == 0 {
+			return nil, errors.Join(err, fmt.Errorf("no events after %d", after))
+		}
+		events = append(events, page.Events...)
+	}
+	return events, nil
+}
+
+func leaderOf(t *testing.T, nodes []*process.Node) (leader int) {
+	eventually(t, func() error {
+		for i, n := range nodes {
+			var status struct{ Node, Leader string }
+			if _, err := (client.Endpoint{HTTP: process.Web}).Call(t.Context(), "GET", n.Admin, "/cluster", &status); err == nil && status.Node == status.Leader {
+				leader = i
+				return nil
+			}
+		}
+		return errors.New("no leader")
+	})
+	return leader
+}
+
+// TestFailover delivers state events to all targets at once, while the leader is killed and every target crashes and restarts.
+func TestFailover(t *testing.T) {
+	const channels = 500
+	destinations := allDestinations(t)
+	var rules []config.Rule
+	for name, d := range destinations {
+		if name == "postgres" {
+			d.Target.Postgres.OccupiedTable = d.Target.Postgres.Table + "_occupied"
+			destinations[name] = d
+		}
+		rules = append(rules, config.Rule{ID: name, Source: "channel.state", Target: d.Target})
+	}
+	nodes := startCluster(t, 3, rules)
+	c := connect(t, nodes)
+
+	// moto takes time in proportion to the length of a queue, so the queue is consumed all along.
+	consuming, stop := context.WithCancel(t.Context())
+	var background sync.WaitGroup
+	defer background.Wait()
+	defer stop()
+	if queue, ok := destinations["sqs"]; ok {
+		background.Go(func() {
+			for poll := time.Tick(100 * time.Millisecond); consuming.Err() == nil; <-poll {
+				queue.Read(t.Context())
+			}
+		})
+	}
+
+	// change attaches to the first n channels and detaches from the others. settle waits for the resulting events.
+	attached, last := 0, uint64(0)
+	change := func(n int) {
+		c.Lock()
+		defer c.Unlock()
+		for i := range channels {
+			if name := fmt.Sprint("room.", i); i < n {
+				c.Attach(name, 0)
+			} else {
+				c.Detach(name)
+			}
+		}
+		attached = n
+	}
+	settle := func() {
+		eventually(t, func() error {
+			asOf, lines, err := occupied(t.Context(), nodes[0])
+			if last = max(last, asOf); err == nil && len(lines) != attached {
+				err = fmt.Errorf("%d channels are occupied, want %d", len(lines), attached)
+			}
+			return err
+		})
+	}
+	churnUntil := func(seq uint64) {
+		for last < seq {
+			change(channels - attached)
+			settle()
+		}
+	}
+	awaitProgress := func(beyond uint64) {
+		for name, d := range destinations {
+			eventually(t, func() error {
+				bodies, err := d.Read(t.Context())
+				if err == nil && !slices.ContainsFunc(bodies, func(body []byte) bool {
+					var e targettest.Event
+					return json.Unmarshal(body, &e) == nil && e.Seq > beyond
+				}) {
+					err = fmt.Errorf("%s has no event after %d", name, beyond)
+				}
+				return err
+			})
+		}
+	}
+
+	churnUntil(*eventCount / 4)
+	awaitProgress(0)
+	leader := leaderOf(t, nodes)
+	change(channels - attached)
+	process.Kill(nodes[leader])
+	t.Logf("killed the leader after event %d", last)
+	nodes = slices.Delete(slices.Clone(nodes), leader, leader+1)
+	settle()
+	killedAt := last
+
+	churnUntil(max(*eventCount/2, last+1))
+	awaitProgress(killedAt)
+	change(channels - attached)
+	for name := range destinations {
+		server(t, name).Crash()
+	}
+	t.Logf("crashed the targets after event %d", last)
+	settle()
+	churnUntil(max(*eventCount*3/4, last+1))
+	var restarting sync.WaitGroup
+	defer restarting.Wait()
+	for name := range destinations {
+		s := server(t, name)
+		restarting.Go(func() {
+			if err := s.Start(t.Context()); err != nil {
+				t.Error(name, err)
+			}
+		})
+	}
+	churnUntil(*eventCount)
+	change(channels / 2)
+	settle()
+	if restarting.Wait(); t.Failed() {
+		return
+	}
+
+	// An overloaded machine can disconnect the client and cause more events, so each check compares with the current state.
+	for _, name := range slices.Sorted(maps.Keys(destinations)) {
+		d := destinations[name]
+		eventually(t, func() error {
+			asOf, lines, err := occupied(t.Context(), nodes[0])
+			if err != nil {
+				return err
+			}
+			var status struct {
+				Rules []struct {
+					Rule      string
+					Cursor    uint64
+					LastError string `json:"last_error"`
+				}
+			}
+			if _, err := (client.Endpoint{HTTP: process.Web}).Call(t.Context(), "GET", nodes[leaderOf(t, nodes)].Admin, "/rules", &status); err != nil {
+				return err
+			}
+			for _, s := range status.Rules {
+				if s.Rule == name && s.Cursor < asOf {
+					return fmt.Errorf("rule %s is at %d of %d: %s", name, s.Cursor, asOf, s.LastError)
+				}
+			}
+			want, err := stateEvents(t.Context(), nodes[0], asOf)
+			if err != nil {
+				return err
+			}
+			got, err := d.Read(t.Context())
+			if err != nil {
+				return err
+			}
+			// moto forgets the deduplication ID of a message that was consumed, which SQS does not.
+			if err := targettest.Verify(want, got, systems[name].Deduplicates && name != "sqs"); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			if table := d.Target.Postgres.OccupiedTable; table != "" {
+				if rows := tableRows(t, table); !slices.Equal(rows, lines) {
+					return fmt.Errorf("the table has %d rows and differs from the %d of GET /occupied", len(rows), len(lines))
+				}
+				t.Logf("the table equals GET /occupied: %d channels", len(lines))
+			}
+			t.Logf("%s: all %d events in order, %d duplicates", name, len(want), len(got)-len(want))
+			return nil
+		})
+	}
+}
+
+// TestEverySourceReachesEveryTarget also covers each format once.
+func TestEverySourceReachesEveryTarget(t *testing.T) {
+	cases := []struct{ source, format, want string }{
+		{"channel.state", "innkeeper", `"type":"occupied"`},
+		{"channel.state", "cloudevents", `"type":"innkeeper.channel.state.occupied"`},
+		{"channel.state", "centrifugo", `{"channel":"lobby","type":"occupied"`},
+		{"channel.lifecycle", "innkeeper", `"type":"opened"`},
+		{"channel.members", "innkeeper", `"user":"ada"`},
+		{"channel.message", "innkeeper", `"greeting"`},
+		{"channel.message", "ably", `"messages":[`},
+		{"channel.presence", "innkeeper", `"ada"`},
+		{"channel.occupancy", "innkeeper", `"connections":1`},
+	}
+	destinations := allDestinations(t)
+	var rules []config.Rule
+	for name, d := range destinations {
+		for i, c := range cases {
+			d.Target.Format = c.format
+			rules = append(rules, config.Rule{ID: fmt.Sprint(name, "-", i), Source: c.source, Target: d.Target})
+		}
+	}
+	c := connect(t, startCluster(t, 1, rules))
+	c.Lock()
+	c.Attach("lobby", 0)
+	c.Announce("lobby", frame.Member{Action: frame.Enter, ClientID: "ada"})
+	c.Publish("lobby", frame.Message{Name: "greeting"})
+	c.Unlock()
+	for name, d := range destinations {
+		eventually(t, func() error {
+			bodies, err := d.Read(t.Context())
+			for i, c := range cases {
+				if !slices.ContainsFunc(bodies, func(body []byte) bool {
+					fromRule := c.format == "centrifugo" || strings.Contains(string(body), fmt.Sprintf(`%s-%d"`, name, i)) // that format names no rule
+					return fromRule && strings.Contains(string(body), c.want)
+				}) {
+					return errors.Join(err, fmt.Errorf("%s has no event of %s in the format %s: %s", name, c.source, c.format, bodies))
+				}
+			}
+			return nil
+		})
+	}
+}
