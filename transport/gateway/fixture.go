@@ -17,7 +17,7 @@ const fixtureGrace = 15 * time.Second
 func (c *Channels) Present(app, name string, members []frame.Member) {
 	o := &presenceOwner{
 		connID: auth.NewConnectionID(), fixture: true, grace: fixtureGrace,
-		members: make(map[string]frame.Member, len(members)), complete: true, taken: 1, changed: true,
+		members: make(map[string]frame.Member, len(members)), complete: true, taken: 1,
 	}
 	for i, m := range members {
 		m.Action, m.ConnID, m.ID = frame.Present, o.connID, o.connID+":0:"+strconv.Itoa(i)
@@ -27,6 +27,7 @@ func (c *Channels) Present(app, name string, members []frame.Member) {
 	c.hub.shardOf(hash).queue.post(func(s *shard) {
 		ch := s.channels.open(hash, channelKey{app, name})
 		ch.addPresence(o)
+		o.markChanged()
 		s.channels.touch(ch)
 	})
 }

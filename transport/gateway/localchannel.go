@@ -35,6 +35,7 @@ type localChannel struct {
 	// Presence; see presenceTracker and memberSyncer.
 	mayHaveMembers bool
 	presence       map[string]*presenceOwner // by connection ID
+	changed        *presenceOwner            // a linked list of those to include in the next registration
 	released       []frame.Hold              // connections whose members have left, not yet registered
 	nextSync       *memberSync               // has not sent its first page, so attachments can still join it
 	roster         *roster                   // nil unless an attachment folds presence by user
@@ -125,8 +126,15 @@ func (ch *localChannel) registration(version uint64, snapshot bool) frame.Regist
 	if !snapshot {
 		r.Holds = ch.released
 	}
-	for _, o := range ch.presence {
-		if snapshot || o.changed {
+	for ch.changed != nil {
+		o := ch.changed
+		ch.changed, o.nextChanged, o.changed = o.nextChanged, nil, false
+		if !snapshot && ch.presence[o.connID] == o {
+			r.Holds = append(r.Holds, o.report())
+		}
+	}
+	if snapshot {
+		for _, o := range ch.presence {
 			r.Holds = append(r.Holds, o.report())
 		}
 	}

@@ -375,3 +375,21 @@ func TestHookDelaysOnlyItsPublisher(t *testing.T) {
 		<-canceled
 	})
 }
+
+func TestSlowHookDoesNotMakeItsPublisherLookDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, Config{Hooks: func(string, string) PublishHook {
+			return hookFunc(func(context.Context, Draft) *errcode.Error {
+				time.Sleep(3 * sweepRound) // fake time
+				return nil
+			})
+		}})
+		defer f.Close()
+		p := f.open(Handshake{Login: loginAs("1", "")})
+		synctest.Wait()
+		p.conn.Do(func() {
+			p.conn.Publish(Request{Ref: 1}, Draft{Publish: &frame.Publish{Name: "room", Messages: []frame.Message{{}}}})
+		})
+		p.expect("accepted", "result 1 error=0")
+	})
+}

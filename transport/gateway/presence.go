@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"time"
 
 	"innkeeper/channel/frame"
@@ -41,10 +42,9 @@ func (t *presenceTracker) enter(a *attachment) {
 	o, m := t.ownerFor(a), *member
 	m.Action, m.ConnID = frame.Present, o.connID
 	m.ID = a.conn.messageIDBase(int64(t.channels.hub.nextRequestID())) + ":0"
-	if o.members == nil {
-		o.members = make(map[string]frame.Member, 1)
-	}
-	o.members[m.ClientID], o.changed, a.entered = m, true, true
+	o.entered = append(slices.DeleteFunc(o.entered, func(old frame.Member) bool { return old.ClientID == m.ClientID }), m)
+	o.markChanged()
+	a.entered = true
 	if a.has(frame.ModePresenceSubscribe) && !a.granted.foldsUsers() {
 		o.entrant, o.missedEnter = a, nil
 	}
@@ -81,7 +81,8 @@ func (t *presenceTracker) ownerFor(a *attachment) *presenceOwner {
 			o.graceTimer = nil
 		}
 	}
-	o.conn, o.era, o.grace, o.graceEnd, o.changed = c, c.session.era, time.Duration(c.graceMs)*time.Millisecond, time.Time{}, true
+	o.conn, o.era, o.grace, o.graceEnd = c, c.session.era, time.Duration(c.graceMs)*time.Millisecond, time.Time{}
+	o.markChanged()
 	t.channels.touch(ch)
 	return o
 }
@@ -116,7 +117,8 @@ func (t *presenceTracker) startGrace(o *presenceOwner) {
 	ch := o.channel
 	t.channels.touch(ch)
 	t.abandonChanges(o, errDetached)
-	o.conn, o.changed, o.graceEnd = nil, true, time.Now().Add(o.grace)
+	o.conn, o.graceEnd = nil, time.Now().Add(o.grace)
+	o.markChanged()
 	o.graceTimer = t.queue.postAfter(o.grace, func(*shard) {
 		if o.conn == nil && ch.presence[o.connID] == o && !time.Now().Before(o.graceEnd) {
 			delete(ch.presence, o.connID)

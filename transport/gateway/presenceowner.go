@@ -29,16 +29,25 @@ type presenceOwner struct {
 	leaves   leaveLog
 
 	// For AttachOptions.Enter.
+	entered     []frame.Member  // reported in addition to members
 	entrant     *attachment     // waits for its answer
 	missedEnter *frame.Delivery // the entrant's own event, if that arrived first
 
-	changed    bool // must be included in the next registration
-	diverged   bool // the channel's owner may have other members than these
-	reportedAt time.Time
+	changed     bool           // must be included in the next registration
+	nextChanged *presenceOwner // see localChannel.changed
+	diverged    bool           // the channel's owner may have other members than these
+	reportedAt  time.Time
 
 	grace      time.Duration
 	graceEnd   time.Time
 	graceTimer *time.Timer
+}
+
+// markChanged includes the members in the channel's next registration.
+func (o *presenceOwner) markChanged() {
+	if !o.changed {
+		o.changed, o.nextChanged, o.channel.changed = true, o.channel.changed, o
+	}
 }
 
 // begin adds a change to the pending ones.
@@ -65,7 +74,9 @@ func (o *presenceOwner) settle(r *request, succeeded bool) (register bool) {
 	}
 	// A report makes the remaining pending changes uncertain too, hence the rate limit.
 	register = o.diverged && o.complete && o.channel.presence[o.connID] == o && (len(o.pending) == 0 || time.Since(o.reportedAt) >= correctEvery)
-	o.changed = o.changed || register
+	if register {
+		o.markChanged()
+	}
 	return register
 }
 
@@ -92,7 +103,7 @@ func (o *presenceOwner) outcomeUnknown(change *frame.PresenceChange) {
 
 // report describes the members to the channel's owner, including the changes that have been sent.
 func (o *presenceOwner) report() frame.Hold {
-	o.changed, o.diverged, o.reportedAt = false, false, time.Now()
+	o.diverged, o.reportedAt = false, time.Now()
 	hold := frame.Hold{ConnID: o.connID, Era: o.era, RemainMs: o.grace.Milliseconds(), Taken: o.taken, Whole: o.complete}
 	if o.conn == nil && !o.fixture {
 		hold.State, hold.RemainMs = frame.HoldLost, max(time.Until(o.graceEnd).Milliseconds(), 1)
@@ -111,6 +122,7 @@ func (o *presenceOwner) report() frame.Hold {
 	for _, clientID := range slices.Sorted(maps.Keys(members)) {
 		hold.Members = append(hold.Members, members[clientID])
 	}
+	hold.Members = append(hold.Members, o.entered...)
 	return hold
 }
 
