@@ -17,7 +17,7 @@ const memberKeyMax = 8000
 // AddMember for a user's first connection, and RemoveMember when the user has had none for the vacate delay.
 //
 // The log takes a partition's proposals in order, so the ledger tracks the state after all of its proposals and never waits for one. Only
-// acknowledgments wait: a client's enter is confirmed after its AddMember is committed.
+// acknowledgments wait: a client's enter, or an attach that carries a member, is confirmed after its AddMember is committed.
 type memberLedger struct {
 	users    map[string]*ledgerUser // in the log, or proposed to it
 	removals removalQueue           // at most one entry per user
@@ -26,7 +26,8 @@ type memberLedger struct {
 
 	proposed, committed uint64 // numbers of AddMember proposals
 	expected            map[ackKey]struct{}
-	held                []heldAck // in the order in which they were produced
+	held                []heldAck                 // in the order in which they were produced
+	confirms            map[Gateway][]heldConfirm // in order of version
 }
 
 type ledgerUser struct {
@@ -49,6 +50,9 @@ type heldAck struct {
 	answer frame.ToGateway
 	needs  uint64
 }
+
+// heldConfirm is a version of a gateway's registration that can be confirmed when a number of AddMember proposals are committed.
+type heldConfirm struct{ version, needs uint64 }
 
 // removal is a timer. It may fire before the user's removeAt, or after the user has returned.
 type removal struct {
@@ -128,9 +132,34 @@ func (l *memberLedger) holdAcks(effects []Effect) []Effect {
 		l.held = l.held[1:]
 	}
 	if l.committed == l.proposed {
-		l.expected, l.held = nil, nil
+		l.expected, l.held, l.confirms = nil, nil, nil
 	}
 	return effects
+}
+
+// confirmable returns the latest version of a gateway's registration whose members are all committed, if that has not been returned
+// before. Confirming earlier versions keeps a steady flow of new users from delaying all attaches indefinitely.
+func (l *memberLedger) confirmable(g Gateway, latest uint64) (version uint64, ok bool) {
+	if l == nil || l.committed == l.proposed {
+		return latest, true
+	}
+	// A gateway that has dropped the channel in between starts its versions again.
+	queue := slices.DeleteFunc(l.confirms[g], func(c heldConfirm) bool { return c.version > latest })
+	switch last := len(queue) - 1; {
+	case last >= 0 && queue[last].version == latest:
+	case last >= 0 && queue[last].needs == l.proposed:
+		queue[last].version = latest
+	default:
+		queue = append(queue, heldConfirm{latest, l.proposed})
+	}
+	for len(queue) > 0 && queue[0].needs <= l.committed {
+		version, ok, queue = queue[0].version, true, queue[1:]
+	}
+	if l.confirms == nil {
+		l.confirms = make(map[Gateway][]heldConfirm)
+	}
+	l.confirms[g] = queue
+	return version, ok
 }
 
 // RestoreMembers tells a restored channel which users the log has. Those that turn out to have no connection are removed after the delay.

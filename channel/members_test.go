@@ -38,6 +38,9 @@ func (m *memberStand) do(in Input, want ...string) {
 		case answer != nil:
 			got = append(got, fmt.Sprint("nack ", answer.Req))
 		}
+		if r, ok := e.Message.(*frame.Registered); ok {
+			got = append(got, fmt.Sprint("confirm ", r.Version))
+		}
 	}
 	if strings.Join(got, ", ") != strings.Join(want, ", ") {
 		m.t.Fatalf("got %q, want %q", got, want)
@@ -169,4 +172,21 @@ func TestMemberLostDuringATakeoverIsRemoved(t *testing.T) {
 	m.wait(remainDefault)
 	m.present()
 	m.wait(5*time.Second, "-ada")
+}
+
+// Pusher and Centrifugo clients enter with their attach.
+func TestAttachWithAMemberIsConfirmedAfterTheCommit(t *testing.T) {
+	m := newMemberStand(t, true)
+	m.do(reg(gwA, 1, 1, 1, "c"))
+	m.do(committed, "confirm 1")
+	entering := func(version uint64, user string) Input {
+		return holds(gwA, version, "c", frame.Hold{ConnID: user, Whole: true, Members: []frame.Member{{ClientID: user}}})
+	}
+	m.do(entering(2, "ada"), "+ada")
+	m.do(reg(gwA, 3, 2, 2, "c"))
+	m.do(entering(4, "bob"), "+bob")
+	m.do(memberCommitted, "confirm 3")
+	m.wait(time.Second)
+	m.do(memberCommitted, "confirm 4")
+	m.do(reg(gwA, 5, 3, 3, "c"), "confirm 5")
 }

@@ -510,18 +510,23 @@ func (s *State) confirm(now Moment, effects []Effect) []Effect {
 		if !v.confirm {
 			continue
 		}
+		version, ok := s.ledger.confirmable(v.gateway, v.version)
+		if !ok {
+			continue
+		}
 		effects = append(effects, Effect{To: v.gateway, Message: &frame.Registered{
-			App: s.app, Name: s.name, Version: v.version, Serial: serial, Counts: s.sum, Lost: v.lost, Offset: view.top, Epoch: view.epoch,
+			App: s.app, Name: s.name, Version: version, Serial: serial, Counts: s.sum, Lost: v.lost, Offset: view.top, Epoch: view.epoch,
 		}})
-		v.confirm, v.lost = false, false
-		s.owed--
+		if v.confirm, v.lost = version != v.version, false; !v.confirm {
+			s.owed--
+		}
 		if w := v.watch; w != nil {
 			if w.seeded {
 				w.seeded, w.known, w.told = false, true, s.sum
 			}
 			w.split = w.split || w.known && w.told != s.sum
 		}
-		if v.holdsNothing() {
+		if !v.confirm && v.holdsNothing() {
 			s.held.remove(i)
 		}
 	}
