@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/dialects"
 	"innkeeper/cmd/internal/testkit/process"
 )
 
@@ -48,6 +49,7 @@ type campaign struct {
 	rotation *rotation // nil without secrets
 	pullers  []*puller
 	sdk      *flapper
+	dialects *dialects.Group // nil in runs other than campaigns
 	sdkWhy   string // why no SDK takes part
 	names    []string
 	began    time.Time
@@ -179,6 +181,12 @@ func (c *campaign) play(ctx context.Context) error {
 	defer func() { leave(); close(stop); running.Wait() }()
 	running.Go(func() { c.pulse.run(stop) })
 	running.Go(func() { c.striker.watch(stop) })
+	var err error
+	workload := dialects.Config{Seed: c.seed, Clients: 8, Channels: 4, Every: 250 * time.Millisecond}
+	if c.dialects, err = startDialects(ctx, c.ps.procs, c.recv.url, workload); err != nil {
+		return err
+	}
+	defer c.dialects.Stop()
 	c.began = time.Now()
 	for _, a := range c.agents(rng) {
 		running.Go(func() { a.run(clients, calm) })
@@ -220,16 +228,20 @@ func (c *campaign) play(ctx context.Context) error {
 	c.calm = time.Now()
 	c.say("the last fault is over; %d attachments asked for so far", len(c.witness.attachments()))
 	close(calm)
+	c.dialects.Calm()
 	if c.sdk != nil {
 		c.sdk.calm()
 	}
 	if err := c.settle(ctx); err != nil {
 		return err
 	}
+	observed := c.dialects.Observed()
+	c.found = append(c.found, observed.Check()...)
+	c.say("%v", observed)
 	if err := c.judge(); err != nil || !c.nodeFaults {
 		return err
 	}
-	var err error
+	c.dialects.Stop()
 	if c.stored, err = c.striker.injector.audit(ctx, c.ps.procs...); err != nil {
 		c.broken = append(c.broken, err.Error())
 	}
@@ -280,7 +292,7 @@ func (c *campaign) settle(ctx context.Context) error {
 	pass(ctx, settle) // what must not come gets its chance
 	c.ended = time.Now()
 	c.history = &checker.History{
-		App: "demo", Attachments: c.witness.attachments(), Outages: c.striker.outages, Delay: delayOf, End: c.ended,
+		App: "demo", Attachments: c.attachments(), Outages: c.striker.outages, Delay: delayOf, End: c.ended,
 		Late: func(t time.Time) time.Duration { return 2 * c.pulse.worst(t.Add(-2*vacateDelay), t.Add(time.Second)) },
 	}
 	return nil
@@ -293,7 +305,10 @@ func (c *campaign) unsettled() string {
 			return p.Name + " is not ready"
 		}
 	}
-	log, err := pull(c.ps.procs[0])
+	if c.dialects != nil && c.dialects.Unsettled() != "" {
+		return c.dialects.Unsettled()
+	}
+	log, err := c.pull(c.ps.procs[0])
 	if err != nil {
 		return err.Error()
 	}
@@ -309,11 +324,11 @@ func (c *campaign) unsettled() string {
 		open[e.Channel] = e.Type == "occupied"
 	}
 	for _, p := range c.pullers {
-		if why := p.behind(log); why != "" {
+		if why := p.behind(checker.OfMembers(log, false)); why != "" {
 			return why
 		}
 	}
-	held := c.witness.holders()
+	held := holders(c.attachments())
 	for name, is := range open {
 		if is != (held[name] > 0) {
 			return fmt.Sprintf("%s is held by %d and the log says occupied: %v", name, held[name], is)
@@ -326,7 +341,7 @@ func (c *campaign) unsettled() string {
 func (c *campaign) judge() error {
 	counts := map[string]map[string]int{}
 	for i, p := range c.ps.procs {
-		log, err := pull(p)
+		log, err := c.pull(p)
 		if err != nil {
 			return err
 		}
@@ -356,7 +371,7 @@ func (c *campaign) judge() error {
 		}
 	}
 	disorder, unknown := checker.Linear(c.history, first)
-	c.found = append(c.found, disorder...)
+	c.found = checker.LabelMembers(append(c.found, disorder...))
 	c.unjudged = unknown
 	c.broken = append(c.broken, c.striker.deaths...)
 	for _, b := range c.striker.blows {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/dialects"
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/ably/wire"
 )
@@ -103,6 +104,11 @@ func (c *continuity) run(ctx context.Context, dir string) (report string, violat
 	meeting, disperse := context.WithCancel(ctx)
 	party := assemble(meeting, ps.procs, c.present)
 	defer func() { disperse(); party.watching.Wait() }()
+	others, err := startDialects(ctx, ps.procs, "", dialects.Config{Clients: 2 * c.nodes, Channels: c.nodes, Every: 50 * time.Millisecond})
+	if err != nil {
+		return "", nil, err
+	}
+	defer others.Stop()
 	silence := talkers.talk(ctx)
 	whole := &copies{procs: ps.procs}
 	watching, blind := context.WithCancel(ctx)
@@ -118,6 +124,7 @@ func (c *continuity) run(ctx context.Context, dir string) (report string, violat
 		return "", nil, err
 	}
 
+	othersSaid, violations := finishDialects(ctx, others)
 	violations = append(violations, party.end(ctx, disperse)...)
 	talkers.hush(ctx)
 	leave()
@@ -138,7 +145,7 @@ func (c *continuity) run(ctx context.Context, dir string) (report string, violat
 		violations = append(violations, trouble...)
 		sdkSaid = fmt.Sprintf("%d clients of ably-js on %d channels heard %d messages", len(listeners), len(theirs), heard)
 	}
-	return c.report(talkers, all, kills, lasted, whole.String()+"\n"+sdkSaid+"\n"+party.String()), violations, nil
+	return c.report(talkers, all, kills, lasted, whole.String()+"\n"+sdkSaid+"\n"+party.String()+"\n"+othersSaid), violations, nil
 }
 
 // talkers are the clients: at each node each channel has one that publishes and subscribes.

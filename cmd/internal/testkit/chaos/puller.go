@@ -103,11 +103,12 @@ func (p *puller) behind(log []checker.Event) string {
 func (p *puller) judge(log []checker.Event) (found []checker.Violation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(log) > 0 && p.table.Seq != log[len(log)-1].Seq {
+	state := checker.OfMembers(log, false) // the consumer may or may not have passed trailing member events
+	if len(state) > 0 && (p.table.Seq < state[len(state)-1].Seq || p.table.Seq > log[len(log)-1].Seq) {
 		found = append(found, checker.Violation{Promise: "G5", App: "demo", What: fmt.Sprintf("a consumer that pulls ended at %d of %d", p.table.Seq, log[len(log)-1].Seq)})
 	}
 	for _, t := range append(p.seen, p.table) {
-		truth := checker.Replay(log, t.Seq)
+		truth := checker.Replay(state, t.Seq)
 		if !maps.EqualFunc(truth, t.Channels, func(e checker.Event, seq uint64) bool { return e.Seq == seq }) {
 			found = append(found, checker.Violation{Promise: "G5", App: "demo", Seq: t.Seq,
 				What: fmt.Sprintf("a consumer that pulls had %d channels as of %d, and %d were occupied", len(t.Channels), t.Seq, len(truth))})

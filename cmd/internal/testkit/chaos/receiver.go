@@ -71,7 +71,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.requests[m]++
 	if m != fails {
 		for _, e := range batch.Events {
-			e.at = now
+			e.Event, e.at = e.AsState(), now
 			r.received = append(r.received, e)
 		}
 	}

@@ -23,7 +23,9 @@ var promises = []struct{ name, by string }{
 	{"G4", "every event of the log was received, in order per channel"},
 	{"G5", "every table of consumers that pull is what the whole log says as of its seq"},
 	{"G6", "at the end every node counts what clients hold"},
+	{"G7", "Centrifugo clients that are told recovered: true have every publication exactly once"},
 	{"G9", "clients of a node that was cut off were sent away before the others decided anything about their channels"},
+	{"G11", "G1 to G4 for member_added and member_removed, per user and channel, with Ably, Pusher and Centrifugo clients"},
 }
 
 // report is the campaign in Markdown. picture is the name of the timeline's file.
@@ -47,6 +49,9 @@ func (c *campaign) report(picture string) string {
 	}
 	p("Load: %d clients of ours and %s: %d attaches asked for, %d confirmed, %d occupied and vacated decided.\n",
 		max(6, c.channels*3/10), sdk, f.all, f.confirmed, f.events)
+	if c.dialects != nil {
+		p("Besides: %v.\n", c.dialects.Observed())
+	}
 	p("![Timeline](%s)\n", picture)
 
 	p("**Violations: %d.**\n", len(c.found))

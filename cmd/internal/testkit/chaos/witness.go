@@ -104,9 +104,11 @@ func (w *witness) attachments() []checker.Attachment {
 }
 
 // held is how many hold each channel now.
-func (w *witness) holders() map[string]int {
+func (w *witness) holders() map[string]int { return holders(w.attachments()) }
+
+func holders(attachments []checker.Attachment) map[string]int {
 	held := map[string]int{}
-	for _, a := range w.attachments() {
+	for _, a := range attachments {
 		if !a.Confirmed.IsZero() && a.Left.IsZero() {
 			held[a.Channel]++
 		}

@@ -8,7 +8,7 @@ import (
 
 // Violation is one broken promise.
 type Violation struct {
-	Promise string // G1 to G10; tests have more
+	Promise string // G1 to G11; tests have more
 	App     string // "" where there is only one
 	Channel string // "" when it is not about one
 	Seq     uint64 // of the event that shows it

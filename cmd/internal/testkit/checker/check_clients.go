@@ -151,7 +151,7 @@ func Counts(h *History, said map[string]map[string]int) []Violation {
 			}
 		}
 		for _, channel := range slices.Sorted(maps.Keys(held)) {
-			if _, ok := said[node][channel]; !ok {
+			if _, ok := said[node][channel]; !ok && !IsMemberChannel(channel) {
 				f.addChannel("G6", h, channel, "%s does not know it, and %d hold it", node, held[channel])
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/checker"
 )
 
 // Case is what decides a run: a seed, or what is left of it after faults and clients were taken away.
@@ -33,6 +35,8 @@ type Outcome struct {
 type Tally struct {
 	Faults, Attaches, Events, Requests, Gaps, Snapshots, Messages, Heard, Resumes, Lost int
 
+	Sessions, MemberEvents, Recoveries int // of the multi-protocol workload
+
 	NodeFaults, Stored int           // Stored counts acknowledged messages that were looked up in history
 	LongestOutage      time.Duration // of a channel during a fault with a time limit
 }
@@ -42,7 +46,7 @@ const calm = 75 * time.Second
 
 // Options is the kind of cluster that the case plays on.
 func (c Case) Options() Options {
-	o := Options{Nodes: c.Nodes, Idle: c.Idle}
+	o := Options{Nodes: c.Nodes, Idle: c.Idle, Dialects: 2}
 	if o.Nodes == 0 {
 		o.Nodes = 3 + int(c.Seed%5)
 	}
@@ -52,7 +56,7 @@ func (c Case) Options() Options {
 		o.Persist, o.Hasty, o.Clients, o.Channels = true, true, 6, 12 // G10's time limit assumes real election timeouts
 	}
 	if c.Seed/4%3 == 1 {
-		o.EventsMax = 40
+		o.EventsMax = 50
 	}
 	o.RestartGrace = []time.Duration{10 * time.Second, 20 * time.Second}[c.Seed/12%2]
 	o.VacateDelay = []time.Duration{3 * time.Second, 5 * time.Second}[c.Seed/24%2]
@@ -111,6 +115,9 @@ func (c Case) Conclude(h *History, found []Violation, timeline bool) Outcome {
 
 func tallyOf(h *History, schedule Schedule) Tally {
 	t := Tally{Faults: len(schedule), Attaches: len(h.Attachments), Events: len(h.Log()), Requests: len(h.Receipts), Snapshots: len(h.Snapshots)}
+	if h.Dialects != nil {
+		t.Sessions, t.Recoveries, t.MemberEvents = len(h.Dialects.Sessions), h.Dialects.Recoveries(), len(checker.OfMembers(h.Log(), true))
+	}
 	t.countContainment(h.Containment, schedule)
 	for _, r := range h.Receipts {
 		for _, e := range r.Events {
@@ -139,6 +146,9 @@ func (t *Tally) Add(o Tally) {
 	t.Faults += o.Faults
 	t.NodeFaults += o.NodeFaults
 	t.Stored += o.Stored
+	t.Sessions += o.Sessions
+	t.MemberEvents += o.MemberEvents
+	t.Recoveries += o.Recoveries
 	t.LongestOutage = max(t.LongestOutage, o.LongestOutage)
 	t.Attaches += o.Attaches
 	t.Events += o.Events
@@ -154,6 +164,7 @@ func (t *Tally) Add(o Tally) {
 func (t Tally) String() string {
 	text := fmt.Sprintf("%d faults, %d attaches, %d events, %d webhook requests, %d gaps told, %d snapshots, %d messages, heard %d times, %d resumptions, %d told of a gap",
 		t.Faults, t.Attaches, t.Events, t.Requests, t.Gaps, t.Snapshots, t.Messages, t.Heard, t.Resumes, t.Lost)
+	text += fmt.Sprintf("; %d presence sessions in three dialects, %d member events, %d Centrifugo recoveries", t.Sessions, t.MemberEvents, t.Recoveries)
 	if t.NodeFaults > 0 {
 		text += fmt.Sprintf("; %d node faults, %d stored messages checked, longest publish outage %v", t.NodeFaults, t.Stored, t.LongestOutage.Round(time.Millisecond))
 	}

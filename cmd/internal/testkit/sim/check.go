@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/checker"
 )
 
 // Checkers are all of them, by name. Each is a pure function over a History.
@@ -20,6 +22,7 @@ var Checkers = []struct {
 	{"pull", CheckPull},
 	{"counts", CheckCounts},
 	{"continuity", CheckContinuity},
+	{"dialects", CheckDialects},
 	{"owners", CheckOwners},
 	{"sent away", CheckSentAway},
 	{"buried", CheckBuried},
@@ -32,7 +35,7 @@ func Check(h *History) []Violation {
 	for _, c := range Checkers {
 		out = append(out, c.Run(h)...)
 	}
-	return out
+	return checker.LabelMembers(out)
 }
 
 // list builds violations of one promise.

@@ -15,7 +15,7 @@ const lagMax = 45 * time.Second
 // seen is what clients saw, as package checker takes it. Only attachments that occupy their channel count.
 func (h *History) seen() *checker.History {
 	out := &checker.History{Log: h.Log(), Delay: h.Delay, Lag: lagMax, End: h.End}
-	for _, a := range h.Attachments {
+	for _, a := range h.allAttachments() {
 		if h.Holds(a.Channel, a.Modes) {
 			out.Attachments = append(out.Attachments, checker.Attachment{
 				Client: fmt.Sprint(a.Client), Node: fmt.Sprint(a.Node), Channel: a.Channel,
@@ -41,5 +41,6 @@ func CheckFalseVacated(h *History) []Violation { return plain(checker.FalseVacat
 // The search is bounded by the clock, so it must run outside a bubble. How many channels were too much for it is returned
 // besides.
 func CheckOrder(h *History) (found []Violation, unknown int) {
-	return checker.Linear(h.seen(), h.received())
+	found, unknown = checker.Linear(h.seen(), h.received())
+	return checker.LabelMembers(found), unknown
 }

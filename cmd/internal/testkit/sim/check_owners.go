@@ -55,7 +55,7 @@ func CheckSentAway(h *History) []Violation {
 		if end.IsZero() {
 			end = h.End
 		}
-		for _, a := range h.Attachments {
+		for _, a := range h.allAttachments() {
 			kept := a.Node == o.Node && !a.Confirmed.IsZero() && a.Confirmed.Before(end) && (a.Left.IsZero() || a.Left.After(limit))
 			if kept && !deaf(a, h.Outages, o.From, end) {
 				l.add(a.Channel, "node %d was cut off from %s to %s and client %d was attached there from %s to %s",

@@ -17,7 +17,7 @@ func CheckPull(h *History) []Violation {
 		if seq := told.before(s.Asked); s.AsOf < seq {
 			l.add("", "a snapshot of node %d is as of %d, and %d had been told before it was asked for", s.Node, s.AsOf, seq)
 		}
-		want := checker.Replay(log, s.AsOf)
+		want := checker.Replay(checker.OfMembers(log, s.Members), s.AsOf)
 		last := uint64(0)
 		if len(log) > 0 {
 			last = log[len(log)-1].Seq

@@ -66,6 +66,9 @@ func (s *Sim) audit(h *History, absent ...*Node) []Violation {
 	for _, c := range s.Clients() {
 		c.Drop(false)
 	}
+	if s.dialects != nil {
+		s.dialects.Stop()
+	}
 	s.readHistory("at the end")
 	s.killAndRestart(s.Nodes(), func() {})
 	s.readHistory("after a restart of all nodes")

@@ -202,6 +202,31 @@ var mutants = []bug{
 		run:  "TestPresence", want: "presence",
 	},
 	{
+		name: "a new owner ignores the logged members, so member_removed is lost",
+		file: "channel/members_restore.go",
+		old:  `a.state.RestoreMembers(c.users)`,
+		new:  `_ = a`,
+		run:  "TestDialectFailovers", want: "G11",
+	},
+	{
+		name: "a new owner ignores connected users, so member_removed is false",
+		file: "channel/members.go",
+		old:  `effects = s.countConnection(now, m.ClientID, effects)
+	}
+	for _, name :=`,
+		new:  `_ = m
+	}
+	for _, name :=`,
+		run:  "TestDialectFailovers", want: "G11",
+	},
+	{
+		name: "a recovery omits the first publication",
+		file: "transport/gateway/recovery.go",
+		old:  `c.fetchAfter(r, r.Epoch, r.Offset)`,
+		new:  `c.fetchAfter(r, r.Epoch, min(r.Offset+1, top.offset))`,
+		run:  "TestDialectFailovers", want: "G7",
+	},
+	{
 		name: "a write that failed is taken for done",
 		file: "raftstore/guard.go",
 		old: `		g.stop(&FatalError{FatalDisk, fmt.Errorf("%s: %w", op, err)})

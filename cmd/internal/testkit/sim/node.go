@@ -108,9 +108,12 @@ func (n *Node) config() config.Config {
 	}
 	for _, r := range o.rules() {
 		app.Rules = append(app.Rules, config.Rule{
-			ID: r.id, Source: "channel.state", Channels: r.pattern,
+			ID: r.id, Source: r.source(), Channels: r.pattern,
 			Target: config.Target{URL: hookURL + r.id, Format: r.format, Timeout: new(config.DefaultTargetTimeout)},
 		})
+	}
+	if o.Dialects > 0 {
+		enableDialects(&app)
 	}
 	cfg.Apps = []config.App{app}
 	cfg.StateEvents.VacatedDelay = o.VacateDelay

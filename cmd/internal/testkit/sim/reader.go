@@ -38,20 +38,42 @@ func (r *Reader) get(ctx context.Context, node int, pathQuery string, into any) 
 func (r *Reader) Events(ctx context.Context, node int, after uint64) ([]Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
-	return checker.FetchEvents(ctx, r.endpoint(), r.sim.Addresses()[node], after)
+	return checker.FetchWithMembers(ctx, r.endpoint(), r.sim.Addresses()[node], after)
 }
 
 // Snapshot reads all occupied channels of a node, in pages of a size.
 func (r *Reader) Snapshot(ctx context.Context, node, limit int) (Snapshot, error) {
-	s := Snapshot{Node: node, Asked: time.Now()}
+	return r.listing(ctx, "/occupied", Snapshot{Node: node, Asked: time.Now()}, limit)
+}
+
+// Members reads all channel members of a node, as a snapshot of pseudo-channels.
+func (r *Reader) Members(ctx context.Context, node, limit int) (Snapshot, error) {
+	return r.listing(ctx, "/members", Snapshot{Node: node, Asked: time.Now(), Members: true}, limit)
+}
+
+// recordMembers adds a snapshot of the members to the history, if there are member events and the node answers.
+func (r *Reader) recordMembers(ctx context.Context, node, limit int) {
+	if r.sim.Options.Dialects == 0 {
+		return
+	}
+	if snap, err := r.Members(ctx, node, limit); err == nil {
+		r.sim.rec.record(func(h *History) { h.Snapshots = append(h.Snapshots, snap) })
+	}
+}
+
+func (r *Reader) listing(ctx context.Context, path string, s Snapshot, limit int) (Snapshot, error) {
 	cursor := ""
 	for first := true; ; first = false {
 		var page struct {
 			AsOf     uint64    `json:"as_of"`
 			Channels []Holding `json:"channels"`
 			Next     string    `json:"next"`
+			Members []struct {
+				Holding
+				User string
+			}
 		}
-		if _, err := r.get(ctx, node, fmt.Sprintf("/occupied?limit=%d&cursor=%s", limit, url.QueryEscape(cursor)), &page); err != nil {
+		if _, err := r.get(ctx, s.Node, fmt.Sprintf("%s?limit=%d&cursor=%s", path, limit, url.QueryEscape(cursor)), &page); err != nil {
 			return s, err
 		}
 		if !first && page.AsOf != s.AsOf {
@@ -59,6 +81,10 @@ func (r *Reader) Snapshot(ctx context.Context, node, limit int) (Snapshot, error
 		}
 		s.AsOf = page.AsOf
 		s.Channels = append(s.Channels, page.Channels...)
+		for _, m := range page.Members {
+			m.Channel = checker.MemberChannel(m.Channel, m.User)
+			s.Channels = append(s.Channels, m.Holding)
+		}
 		if page.Next == "" {
 			s.At = time.Now()
 			return s, nil
@@ -108,6 +134,9 @@ func (r *Reader) follow(ctx context.Context, every time.Duration) {
 		for turn := 0; !pause(ctx.Done(), every); turn++ {
 			if snap, err := r.Snapshot(ctx, turn%len(r.sim.Addresses()), 5+turn%7); err == nil {
 				r.sim.rec.record(func(h *History) { h.Snapshots = append(h.Snapshots, snap) })
+			}
+			if turn%4 == 0 {
+				r.recordMembers(ctx, turn%len(r.sim.Addresses()), 3)
 			}
 			r.web.CloseIdleConnections() // what a node comes to is not to hang on an old connection
 		}

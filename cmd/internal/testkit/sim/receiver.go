@@ -77,6 +77,9 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	for i, e := range batch.Events {
+		batch.Events[i] = e.AsState()
+	}
 	r.mu.Lock()
 	mode := r.mode
 	r.mu.Unlock()

@@ -52,9 +52,11 @@ func (s *Sim) Run(schedule Schedule) (*History, []Violation) {
 		wg.Go(func() { s.script(churn, c, rng) })
 	}
 	s.Follow()
+	s.startDialects()
 	s.startWriters()
 	s.Play(schedule)
 	s.note("all faults are over")
+	s.calmDialects()
 	healed := s.healedBy()
 	s.stopWriters()
 	time.Sleep(time.Until(healed))
@@ -116,6 +118,7 @@ func (s *Sim) Finish() (*History, []Violation) {
 	time.Sleep(time.Second)
 	s.count()
 	time.Sleep(s.Options.VacateDelay + 5*time.Second)
+	s.finishDialects()
 	s.drain()
 	h := s.collect()
 	return h, append(Check(h), s.Failures()...)
@@ -181,6 +184,7 @@ func (s *Sim) collect() *History {
 		if snap, err := s.Reader.Snapshot(s.ctx, n.Index, 10); err == nil {
 			s.rec.record(func(h *History) { h.Snapshots = append(h.Snapshots, snap) })
 		}
+		s.Reader.recordMembers(s.ctx, n.Index, 2)
 	}
 	wanted := make(map[int][]Want)
 	for _, c := range s.Clients() {

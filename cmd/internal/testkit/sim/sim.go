@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/dialects"
 	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/internal/testkit/writers"
 	"innkeeper/raftstore"
@@ -35,6 +37,7 @@ type Options struct {
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
 	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
 	LogFiles     bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
+	Dialects int // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 }
 
@@ -84,11 +87,22 @@ func (o Options) rules() []hookRule {
 	if o.NoHooks {
 		return nil
 	}
-	return []hookRule{
+	rules := []hookRule{
 		{"all", "", "innkeeper"},
 		{"fast", "^fast:", "innkeeper"},
 		{"plain", "^(room|conn):", "centrifugo"},
 	}
+	if o.Dialects > 0 {
+		rules = append(rules, hookRule{memberRule, "", "innkeeper"})
+	}
+	return rules
+}
+
+func (r hookRule) source() string {
+	if r.id == memberRule {
+		return "channel.members"
+	}
+	return "channel.state"
 }
 
 // delay is the vacate delay of a channel.
@@ -132,6 +146,7 @@ type Sim struct {
 
 	unfollow func() // ends Follow; set by it
 
+	dialects *dialects.Group // the multi-protocol workload; nil until startDialects
 	writers   *writers.Group // the G10 workload; nil until startWriters
 	unhealthy atomic.Bool    // the cluster did not recover from a fault, which has been reported
 	damaged   atomic.Int64   // files that were damaged
@@ -158,7 +173,10 @@ func New(seed uint64, o Options) (*Sim, error) {
 	s.rec.h.Rules = make(map[string]Rule)
 	for _, r := range s.Options.rules() {
 		re := regexp.MustCompile(r.pattern)
-		s.rec.h.Rules[r.id] = Rule{ID: r.id, Match: re.MatchString, Plain: r.format != "innkeeper"}
+		match := func(channel string) bool {
+			return checker.IsMemberChannel(channel) == (r.id == memberRule) && re.MatchString(channel)
+		}
+		s.rec.h.Rules[r.id] = Rule{ID: r.id, Match: match, Plain: r.format != "innkeeper"}
 	}
 	s.rec.h.Delay = s.Options.delay
 	s.rec.h.Holds = s.Options.holds
@@ -229,6 +247,9 @@ func (s *Sim) Close() {
 	s.end()
 	if s.writers != nil {
 		s.writers.Stop()
+	}
+	if s.dialects != nil {
+		s.dialects.Stop()
 	}
 	s.Hooks.Close()
 	for _, n := range s.Nodes() {

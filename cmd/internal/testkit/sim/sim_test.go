@@ -130,6 +130,9 @@ func optionsOf(seed uint64) Options {
 	case 6:
 		o.RestartGrace = 20 * time.Second
 	}
+	if o.Clients == 0 {
+		o.Dialects = 2
+	}
 	return o
 }
 

@@ -26,7 +26,7 @@ func Timeline(w io.Writer, h *History, channels map[string]bool) {
 	for _, n := range h.Notes {
 		add(n.At, "%s", n.Text)
 	}
-	for _, a := range h.Attachments {
+	for _, a := range h.allAttachments() {
 		if !channels[a.Channel] {
 			continue
 		}
