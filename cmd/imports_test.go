@@ -50,10 +50,11 @@ var rooms = []struct {
 	{"transport/tracing", []string{"channel/frame"}, "spans are recorded and sent without knowing who does what they are about"},
 	{"transport/tracing/hops", []string{"channel", "channel/frame", "transport", "transport/tracing"}, "it stands between packages that know nothing of traces, and passes on what they say"},
 	{"cluster/tables", nil, "features read and write rows through its types, so that their tests run on a log in memory"},
-	{"transport/limits/enforcer", []string{"channel", "channel/frame", "transport", "cluster/tables"}, "limits are applied with what the log and the members say; the node passes both in"},
+	{"transport/limits/enforcer", []string{"cluster/clock", "channel", "channel/frame", "transport", "cluster/tables"}, "limits are applied with what the log and the members say; the node passes both in"},
 	{"transport/auth/authority", []string{"cluster/clock", "channel/frame", "transport", "cluster/tables"}, "apps, revocations and nonces are rows of the log; package auth, which judges credentials, does no I/O"},
-	{"transport/control/provision", []string{"cluster/clock", "transport", "cluster/tables", "transport/auth/authority", "transport/limits/enforcer"}, "what operators change are rows of the log; how the configuration is checked comes in through an interface"},
+	{"transport/control/provision", []string{"transport/meter/usage", "cluster/clock", "transport", "cluster/tables", "transport/auth/authority", "transport/limits/enforcer"}, "what operators change are rows of the log; how the configuration is checked comes in through an interface"},
 	{"transport/control/applied", []string{"cluster/clock", "cluster/tables"}, "apps of files are rows of the log; what is in them is up to who passes them in"},
+	{"transport/meter/usage", []string{"cluster/clock", "channel", "cluster/ring", "cluster/tables", "transport", "transport/limits/enforcer", "transport/meter/recorder"}, "reports read the meter; the simulated month also runs the recorder and the enforcer"},
 	{"transport/meter/recorder", []string{"cluster/clock", "channel", "channel/frame", "cluster/ring", "transport", "cluster/tables"}, "package meter counts without clock or network; this one reports, samples and writes"},
 	{"transport/peers", []string{"transport", "cluster/tables"}, "a gateway asks for connections of other nodes through an interface; this is what answers"},
 	{"transport/dispatch/rules", []string{"channel/frame", "transport"}, "the dispatcher serves the rules that it is given; where they come from and how they change is decided here"},
@@ -63,7 +64,7 @@ var rooms = []struct {
 	{"docs/examples", nil, "people copy them, and speak to a node as they do, over HTTP"},
 	{"cmd", []string{
 		"archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/rawsocket", "cluster/ring", "cluster/secure", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
-		"transport/control/applied", "transport/control/provision", "transport/meter/recorder", "transport/dispatch/rules", "transport/admin/overview", "transport/admin/audit", "transport/peers",
+		"transport/control/applied", "transport/control/provision", "transport/meter/usage", "transport/meter/recorder", "transport/dispatch/rules", "transport/admin/overview", "transport/admin/audit", "transport/peers",
 		"transport/certs", "transport/certs/issuance", "transport/tracing", "transport/tracing/hops",
 	}, "it builds everything from its parts"},
 }

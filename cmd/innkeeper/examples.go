@@ -59,6 +59,11 @@ var examples = map[string]string{
 	"rules skip":            "innkeeper rules skip shop state --channel chat:lobby",
 	"rules generate-secret": "innkeeper rules generate-secret shop state",
 
+	"plans list":    "innkeeper plans list",
+	"plans get":     "innkeeper plans get free",
+	"plans create":  "innkeeper plans create free connections.hard=200 monthlyMessages.hard=6000000",
+	"plans update":  "innkeeper plans update free monthlyBytes.hard=5GB",
+	"plans delete":  "innkeeper plans delete free",
 	"limits list":   "innkeeper limits list",
 	"limits get":    "innkeeper limits get app/shop",
 	"limits update": "innkeeper limits update app/shop channels.hard=10000 channels.soft=8000",

@@ -50,7 +50,7 @@ func TestUnreadableFrames(t *testing.T) {
 		code   int
 		says   []string
 	}{
-		{"json: empty", "json", socket.OpText, nil, 80013, []string{"ends"}},
+		{"json: empty", "json", socket.OpText, nil, 80013, []string{"unexpected end"}},
 		{"json: white space", "json", socket.OpText, []byte(" \n"), 80013, nil},
 		{"json: truncated", "json", socket.OpText, []byte(`{"action":10,"channel":"ch`), 80013, nil},
 		{"json: truncated after a key", "json", socket.OpText, []byte(`{"action"`), 80013, nil},
@@ -65,7 +65,7 @@ func TestUnreadableFrames(t *testing.T) {
 		{"json: deep", "json", socket.OpText, []byte(`{"x":` + strings.Repeat(`[`, 100_000)), 80013, []string{"64"}},
 		{"json: deep objects", "json", socket.OpText, []byte(strings.Repeat(`{"x":`, 50_000)), 80013, []string{"64"}},
 		{"json: a msgpack frame", "json", socket.OpBinary, attach, 80013, nil},
-		{"msgpack: empty", "msgpack", socket.OpBinary, nil, 80013, []string{"ends"}},
+		{"msgpack: empty", "msgpack", socket.OpBinary, nil, 80013, []string{"unexpected end"}},
 		{"msgpack: truncated", "msgpack", socket.OpBinary, attach[:len(attach)-3], 80013, nil},
 		{"msgpack: truncated number", "msgpack", socket.OpBinary, []byte{0x81, 0xa6, 'a', 'c', 't', 'i', 'o', 'n', 0xcf, 0, 0}, 80013, nil},
 		{"msgpack: two values", "msgpack", socket.OpBinary, append(mp(t, object{"action": 0}), 0xc0), 80013, nil},

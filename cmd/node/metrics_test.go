@@ -124,7 +124,8 @@ func TestMetricsArePublished(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range regexp.MustCompile(`\binnkeeper_[a-z_]+`).FindAll(text, -1) {
-			if there[string(bytes.TrimSuffix(name, []byte("_")))] == "" {
+			const postgresTable = "innkeeper_events"
+			if there[string(bytes.TrimSuffix(name, []byte("_")))] == "" && string(name) != postgresTable {
 				t.Errorf("%s names %s, which is not there", path, name)
 			}
 		}

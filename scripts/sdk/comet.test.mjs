@@ -135,7 +135,7 @@ test('a page on another origin uses xhr_polling', async (t) => {
   const fromPage = await subscribe(cluster.realtime(2), 'page');
   const seen = await page.evaluate(
     async ({ key, port }) => {
-      const client = new Ably.Realtime({ key, clientId: 'page', endpoint: '127.0.0.1', port, tls: false, transports: ['xhr_polling'] });
+      const client = new globalThis.Ably.Realtime({ key, clientId: 'page', endpoint: '127.0.0.1', port, tls: false, transports: ['xhr_polling'] });
       const channel = client.channels.get('page');
       let echo;
       const echoed = new Promise((resolve) => (echo = resolve));

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coder/websocket"
+
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/auth"
@@ -363,7 +365,11 @@ func TestHookDelaysOnlyItsPublisher(t *testing.T) {
 		defer f.Close()
 		listener, slow, fast := f.login(rootKey).subscribe("room"), f.login(rootKey), f.login(rootKey)
 		slow.send("pub 1 room slow")
-		go slow.send("pub 2 room second")
+		go func() {
+			if err := slow.ws.Write(t.Context(), websocket.MessageText, []byte("pub 2 room second")); err != nil {
+				t.Error(err)
+			}
+		}()
 		fast.send("pub 1 room fast", "pub 2 room reject", "pub 3 room grow", "pub 4 other reject")
 		fast.expect("result 1 error=0", fmt.Sprint("result 2 error=", errcode.ForcedNack), fmt.Sprint("result 3 error=", errcode.TooLarge), "result 4 error=0")
 		listener.expect("message room fast")

@@ -168,7 +168,7 @@ func CheckEvent(name string) error {
 	case n > MaxLength:
 		return fmt.Errorf("the event name %.60q has %d characters, the limit is %d", name, n, MaxLength)
 	case IsReservedEvent(name):
-		return fmt.Errorf("the event name %q is reserved; use a name that does not start with pusher: or pusher_internal:", name)
+		return fmt.Errorf("the event name %q is reserved; use a name that does not start with %q or %q", name, "pusher:", "pusher_internal:")
 	}
 	return nil
 }

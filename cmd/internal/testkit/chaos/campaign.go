@@ -50,7 +50,7 @@ type campaign struct {
 	pullers  []*puller
 	sdk      *flapper
 	dialects *dialects.Group // nil in runs other than campaigns
-	sdkWhy   string // why no SDK takes part
+	sdkWhy   string          // why no SDK takes part
 	names    []string
 	began    time.Time
 	calm     time.Time     // the last fault was taken back

@@ -16,7 +16,7 @@ type Event struct {
 	Type    string `json:"type"`
 	TimeMs  int64  `json:"time_ms"`
 	Ends    uint64 `json:"ends,omitempty"`
-	User string `json:"user,omitempty"` // of a member event; see AsState
+	User    string `json:"user,omitempty"` // of a member event; see AsState
 	From    uint64 `json:"from,omitempty"` // of a Gap
 	To      uint64 `json:"to,omitempty"`
 }

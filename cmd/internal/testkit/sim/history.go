@@ -95,7 +95,7 @@ type Snapshot struct {
 	At       time.Time
 	Node     int
 	AsOf     uint64
-	Members bool // it lists the pseudo-channels of users
+	Members  bool // it lists the pseudo-channels of users
 	Channels []Holding
 }
 
@@ -151,7 +151,7 @@ type History struct {
 	Notes       []Note
 	NodeLog     []byte               // what the nodes logged at level INFO and above; only with Options.Persist
 	Containment *checker.Containment // nil unless Options.Persist is set
-	Dialects *dialects.Observed // nil unless Options.Dialects is set
+	Dialects    *dialects.Observed   // nil unless Options.Dialects is set
 	Logs        [][]Event            // the event log as each node told it at the end
 	Wanted      map[int][]Want       // per client, what it wants attached at the end
 	Rules       map[string]Rule      // by id

@@ -211,13 +211,13 @@ var mutants = []bug{
 	{
 		name: "a new owner ignores connected users, so member_removed is false",
 		file: "channel/members.go",
-		old:  `effects = s.countConnection(now, m.ClientID, effects)
+		old: `effects = s.countConnection(now, m.ClientID, effects)
 	}
 	for _, name :=`,
-		new:  `_ = m
+		new: `_ = m
 	}
 	for _, name :=`,
-		run:  "TestDialectFailovers", want: "G11",
+		run: "TestDialectFailovers", want: "G11",
 	},
 	{
 		name: "a recovery omits the first publication",

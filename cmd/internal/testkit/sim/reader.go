@@ -68,7 +68,7 @@ func (r *Reader) listing(ctx context.Context, path string, s Snapshot, limit int
 			AsOf     uint64    `json:"as_of"`
 			Channels []Holding `json:"channels"`
 			Next     string    `json:"next"`
-			Members []struct {
+			Members  []struct {
 				Holding
 				User string
 			}

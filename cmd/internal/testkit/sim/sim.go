@@ -37,7 +37,7 @@ type Options struct {
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
 	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
 	LogFiles     bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
-	Dialects int // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
+	Dialects     int           // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 }
 
@@ -146,10 +146,10 @@ type Sim struct {
 
 	unfollow func() // ends Follow; set by it
 
-	dialects *dialects.Group // the multi-protocol workload; nil until startDialects
-	writers   *writers.Group // the G10 workload; nil until startWriters
-	unhealthy atomic.Bool    // the cluster did not recover from a fault, which has been reported
-	damaged   atomic.Int64   // files that were damaged
+	dialects  *dialects.Group // the multi-protocol workload; nil until startDialects
+	writers   *writers.Group  // the G10 workload; nil until startWriters
+	unhealthy atomic.Bool     // the cluster did not recover from a fault, which has been reported
+	damaged   atomic.Int64    // files that were damaged
 }
 
 // New builds a cluster and starts all of it. It must be called in the bubble that it is to run in.
