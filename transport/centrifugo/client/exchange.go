@@ -97,6 +97,11 @@ func (x exchange) caller() proxy.Caller {
 // that the commands for a channel take effect in order.
 func (x exchange) subscription(channel string) *subscription {
 	x.conn.AwaitAttachment(channel)
+	return x.pendingOrActive(channel)
+}
+
+// pendingOrActive is subscription without the wait, which takes a round trip to the channel's shard.
+func (x exchange) pendingOrActive(channel string) *subscription {
 	if options, ok := x.conn.Attachment(channel); ok {
 		return options.Data.(*subscription)
 	}

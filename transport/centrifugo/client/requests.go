@@ -24,7 +24,7 @@ func publish(x exchange, r *protocol.PublishRequest) error {
 	case !ch.ValidData(r.Data):
 		return codes.BadRequest
 	}
-	sub, p := x.subscription(ch.Name), new(proxy.PublishResult)
+	sub, p := x.pendingOrActive(ch.Name), new(proxy.PublishResult) // the gateway orders the publish after a pending subscribe
 	if ch.PublishProxyEnabled {
 		if p, err = x.proxies.Publish(x.app.ctx, x.caller(), ch.ChannelOptions, ch.Name, r.Data); err != nil {
 			return err
