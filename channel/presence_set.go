@@ -355,9 +355,11 @@ func (p *presence) only(now Moment, from Gateway, named []frame.Hold) {
 	if p == nil {
 		return
 	}
-	p.expel(now, slices.DeleteFunc(p.heldBy(from), func(conn string) bool {
-		return slices.ContainsFunc(named, func(r frame.Hold) bool { return r.ConnID == conn })
-	})...)
+	kept := make(map[string]bool, len(named))
+	for i := range named {
+		kept[named[i].ConnID] = true
+	}
+	p.expel(now, slices.DeleteFunc(p.heldBy(from), func(conn string) bool { return kept[conn] })...)
 }
 
 // dead notes that a gateway is no more. Its connections may come back elsewhere.

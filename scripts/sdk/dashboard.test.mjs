@@ -85,7 +85,9 @@ const region = (name) => page.getByRole('region', { name, exact: true });
 const status = (level, text) => page.locator(`#status[data-level=${level}]`).getByRole('link', { name: text });
 
 function observe(p) {
-  p.on('console', (m) => ['error', 'warning'].includes(m.type()) && trouble.push(m.text()));
+  // A node that was just killed cannot report its stored messages, and the page says so.
+  const ofAnotherNode = (m) => m.location().url.includes('/messages?channels=');
+  p.on('console', (m) => ['error', 'warning'].includes(m.type()) && !ofAnotherNode(m) && trouble.push(m.text()));
   p.on('pageerror', (e) => trouble.push(String(e)));
   p.on('request', (r) => requests.add(new URL(r.url()).origin));
 }

@@ -409,7 +409,7 @@ func TestRefused(t *testing.T) {
 		{"gRPC header value", rule("target: {url: 'grpc://a:1', headers: {x: ü}}"), []string{"target.headers[x]", "beyond ASCII"}},
 		{"gRPC secret", rule("target: {url: 'grpc://a:1', secrets: [geheimgeheimgeheim]}"), []string{"target.secrets: sign HTTP requests only"}},
 		{"short secret", rule("target: {url: 'http://a/', secrets: [geheim]}"), []string{"target.secrets[0]: is a key of 6 bytes", "openssl rand"}},
-		{"secret that is no base64", rule("target: {url: 'http://a/', secrets: ['whsec_geheim!']}"), []string{"target.secrets[0]: is not valid base64"}},
+		{"secret that is no base64", rule("target: {url: 'http://a/', secrets: ['whsec_geheim!']}"), []string{"target.secrets[0]: is not base64"}},
 		{"secret that is no list", rule("target: {url: 'http://a/', secrets: geheim}"), []string{"target.secrets: is text, but it must be a list"}},
 		{"webhook header", rule("target: {url: 'http://a/', headers: {Webhook-Id: z}}"), []string{"target.headers[Webhook-Id]", "set secrets"}},
 		{"lanes", rule("target: {url: 'http://a/', lanes: 257}"), []string{"target.lanes: 257 is out of range", "1 to 256"}},

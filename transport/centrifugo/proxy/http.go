@@ -49,6 +49,7 @@ func (b *httpBackend) call(ctx context.Context, _ string, h Headers, request, re
 	if err := encoder.Encode(request); err != nil {
 		return fmt.Errorf("the client's payload is not JSON; set binary_encoding for this proxy: %w", err)
 	}
+	body.Truncate(body.Len() - 1) // the encoder's line feed
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, b.proxy.Endpoint, &body)
 	if err != nil {
 		return err

@@ -83,13 +83,13 @@ func TestCluster(t *testing.T) {
 
 	t.Run("an app from the control API", func(t *testing.T) {
 		control := func(method, path, body string) string {
-			code, text := request(method, "http://"+nodes[0].AdminAddr()+"/v1/apps"+path, body, "Content-Type", "application/json")
+			code, text := request(method, "http://"+nodes[0].AdminAddr()+"/v1"+path, body, "Content-Type", "application/json")
 			return fmt.Sprint(code, " ", text)
 		}
-		const path = "/shop/dialects/centrifugo"
-		expectContains(t, control(http.MethodPost, "", `{"id":"shop","name":"shop"}`), "201")
+		const path = "/apps/shop/dialects/centrifugo"
+		expectContains(t, control(http.MethodPost, "/accounts/default/apps", `{"id":"shop","name":"shop"}`), "201")
 		expectContains(t, control(http.MethodPut, path, `{}`), "already serves Centrifugo")
-		expectContains(t, control(http.MethodPut, "/centrifugo/dialects/centrifugo", `{}`), "409")
+		expectContains(t, control(http.MethodPut, "/apps/centrifugo/dialects/centrifugo", `{}`), "409")
 		expectContains(t, control(http.MethodPut, path, `{"path_prefix":"/shop","http_api":{"key":"xxxxx"}}`), "placeholder")
 		shown := control(http.MethodPut, path, `{"path_prefix":"/shop","http_api":{"key":"shop-key"},"client":{"token":{"hmac_secret_key":"shop-secret"}}}`)
 		if expectContains(t, shown, "200", "/shop"); strings.Contains(shown, "shop-key") || strings.Contains(shown, "shop-secret") {

@@ -144,6 +144,10 @@ func canonical(text string) string {
 				if _, isText := value.(string); key == "version" && isText || key == "ttl" {
 					v[key] = "*"
 				}
+				if pub, ok := value.(map[string]any); ok && key == "pub" { // a difference that the compatibility page lists
+					delete(pub, "epoch")
+					delete(pub, "version")
+				}
 				mask(value)
 			}
 		case []any:
