@@ -23,6 +23,7 @@ import (
 	"innkeeper/transport/certs"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/resources"
+	"innkeeper/transport/standing"
 )
 
 // centrifugoDialect holds the parts of a boot that serve Centrifugo apps.
@@ -67,9 +68,12 @@ func (d *centrifugoDialect) over(native channelSettings, cfg *config.Config) cha
 }
 
 // before serves the requests of Centrifugo apps, and passes all others to next.
-func (d *centrifugoDialect) before(next http.Handler, guard *resources.Guard, fail resources.Fail) http.Handler {
+func (d *centrifugoDialect) before(next http.Handler, guard *resources.Guard, fail resources.Fail, stands func() standing.Standing) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		starting := stands().Known() // before routing: apps that were configured at run time appear only once the log is read
 		switch h, connects := d.Route(r); {
+		case h == nil && starting != nil && server.HasDefaultPath(r):
+			fail(w, r, starting)
 		case h == nil:
 			next.ServeHTTP(w, r)
 		case connects:

@@ -170,7 +170,7 @@ func (b *boot) clientHandler() http.Handler {
 			request(w, r)
 		}
 	})
-	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.before(routes, guard, api.Fail), fail)), api.Fail, b.log)
+	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.before(routes, guard, api.Fail, b.standing), fail)), api.Fail, b.log)
 }
 
 // mayRead authorizes a reader of events: the same right that lists an app's channels. lapsed reports whether its key or token

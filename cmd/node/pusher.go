@@ -29,7 +29,7 @@ func (b *boot) pusherRules() []dispatch.Rule {
 // withPusher serves Pusher's clients and backends, and passes all other requests on.
 func (b *boot) withPusher(count func(app string, failed, limited bool), next http.Handler) http.Handler {
 	dialect := &pusher.Dialect{
-		Apps: &b.dialects.pusher, Gateway: b.gateway, Logger: b.log,
+		Apps: &b.dialects.pusher, Gateway: b.gateway, Logger: b.log, Starting: func() bool { return b.standing().Known() != nil },
 		MaxUsers: func(app, channel string) int { return (*b.settings.Load())(app, channel).MembersMax },
 	}
 	api, guard := &httpapi.Handler{Apps: &b.dialects.pusher, Gateway: b.gateway, Standing: b.standing, Count: count}, b.node.opts.Resources

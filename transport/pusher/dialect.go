@@ -25,6 +25,8 @@ type Dialect struct {
 	Gateway *gateway.Gateway
 	// MaxUsers returns how many users a presence channel may have.
 	MaxUsers func(app, channel string) int
+	// Starting reports that Apps may still lack the apps that were configured at run time. It may be nil.
+	Starting func() bool
 	Logger   *slog.Logger
 }
 
@@ -51,8 +53,12 @@ func (*Dialect) Subprotocols() []string { return []string{"pusher-channels-proto
 // Open implements gateway.Dialect.
 func (d *Dialect) Open(r *http.Request) gateway.Handshake {
 	key, _ := keyInPath(r.URL.Path)
+	starting := d.Starting != nil && d.Starting()
 	app := d.Apps.ByKey(key)
 	login := &gateway.Login{Err: checkProtocol(r.URL.Query().Get("protocol"))}
+	if login.Err == nil && app == nil && starting { // clients give up after an unknown key
+		login.Err = closeError(wire.CodeOverCapacity, http.StatusServiceUnavailable, "this node is still starting; reconnect")
+	}
 	if login.Err == nil {
 		login.Err = checkApp(app, key)
 	}

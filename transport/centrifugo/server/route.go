@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -27,6 +28,12 @@ func (s *Server) Route(r *http.Request) (h http.HandlerFunc, connects bool) {
 		return serveEmpty, false // Browsers call it only to open an HTTP connection.
 	}
 	return s.backendRoute(a, path, !s.cfg.InternalAPI || a.settings.HTTPAPI.External), false
+}
+
+// HasDefaultPath reports whether a request is for a default path of Centrifugo's transports or API, below any prefix.
+func HasDefaultPath(r *http.Request) bool {
+	parent := path.Base(path.Dir(r.URL.Path))
+	return !strings.HasPrefix(r.URL.Path, "/channels/") && (parent == "connection" || parent == "api" || path.Base(r.URL.Path) == "emulation")
 }
 
 // ServeInternal serves the separate listener of the HTTP API.

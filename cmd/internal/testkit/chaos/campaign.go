@@ -120,7 +120,7 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 			return err
 		}
 	}
-	if pl.nodeFaults && pl.network {
+	if pl.network {
 		if err := issueToken(c.ps.procs); err != nil {
 			return err
 		}
