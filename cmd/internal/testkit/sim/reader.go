@@ -90,6 +90,9 @@ func (r *Reader) listing(ctx context.Context, path string, s Snapshot, limit int
 			return s, nil
 		}
 		cursor = page.Next
+		if d := r.sim.Options.PagePause; d > 0 && pause(ctx.Done(), d) {
+			return s, ctx.Err()
+		}
 	}
 }
 

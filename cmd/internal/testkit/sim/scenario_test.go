@@ -154,7 +154,7 @@ func TestMoveWhileVacating(t *testing.T) {
 	if brief() {
 		rounds = 2
 	}
-	scenario(t, 7, Options{Nodes: 5, Channels: 10, NoHooks: true}, func(s *Sim) (*History, []Violation) { return s.MoveWhileVacating(rounds) })
+	scenario(t, 7, Options{Nodes: 5, Channels: 10, NoHooks: true, PagePause: 50 * time.Millisecond}, func(s *Sim) (*History, []Violation) { return s.MoveWhileVacating(rounds) })
 }
 
 func TestBadDisks(t *testing.T) {

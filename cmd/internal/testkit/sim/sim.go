@@ -37,6 +37,7 @@ type Options struct {
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
 	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
 	LogFiles     bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
+	PagePause    time.Duration // between the pages of a snapshot, so that the set changes while it is read
 	Dialects     int           // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 }
