@@ -255,6 +255,7 @@ test('a hostile name is text: in the list, among the events, on its own page', a
   await page.locator('#event-table tbody').getByRole('link', { name: shown, exact: true }).waitFor();
   await open('channels');
   await search(hostile.slice(3, 12));
+  await page.getByText('in the name').waitFor(); // the search has replaced the list and the address
   await row(shown).getByRole('link').click();
   await page.getByText('App demo: open, occupied for').waitFor();
   assert.equal(await page.locator('h1').textContent(), shown);
