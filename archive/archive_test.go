@@ -567,10 +567,10 @@ func TestReasonOfFailure(t *testing.T) {
 	var got error
 	l := logger{&Options{Dir: "messages", Fatal: func(err error) { got = err }}}
 	l.Fatalf("MANIFEST sync failed: %v", &os.PathError{Op: "sync", Path: "MANIFEST-1", Err: syscall.ENOSPC})
-	if want := "message archive in messages: sync MANIFEST-1: no space left on device"; !errors.Is(got, syscall.ENOSPC) || got.Error() != want {
+	if want := "message store in messages: sync MANIFEST-1: no space left on device"; !errors.Is(got, syscall.ENOSPC) || got.Error() != want {
 		t.Errorf("the reason is %v, want %s", got, want)
 	}
-	if l.Fatalf("table %d is %s", 7, "broken"); got.Error() != "message archive in messages: table 7 is broken" {
+	if l.Fatalf("table %d is %s", 7, "broken"); got.Error() != "message store in messages: table 7 is broken" {
 		t.Errorf("the reason is %v", got)
 	}
 }

@@ -239,9 +239,9 @@ func (l logger) Errorf(format string, args ...any) {
 func (l logger) Fatalf(format string, args ...any) {
 	if len(args) == 1 {
 		if err, ok := args[0].(error); ok { // keep the error, so that callers can recognize a full disk
-			l.opt.Fatal(fmt.Errorf("message archive in %s: %w", l.opt.Dir, err))
+			l.opt.Fatal(fmt.Errorf("message store in %s: %w", l.opt.Dir, err))
 			return
 		}
 	}
-	l.opt.Fatal(fmt.Errorf("message archive in %s: %s", l.opt.Dir, fmt.Sprintf(format, args...)))
+	l.opt.Fatal(fmt.Errorf("message store in %s: %s", l.opt.Dir, fmt.Sprintf(format, args...)))
 }

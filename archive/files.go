@@ -71,7 +71,7 @@ func (f *engineFS) retry(name string, err error) bool {
 			}
 		}
 	}
-	f.opt.Fatal(fmt.Errorf("message archive in %s: %w", f.opt.Dir, err))
+	f.opt.Fatal(fmt.Errorf("message store in %s: %w", f.opt.Dir, err))
 	return false
 }
 

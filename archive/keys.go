@@ -81,7 +81,7 @@ func appendText(b []byte, s string) []byte {
 	return append(b, 0, 1)
 }
 
-var errKey = errors.New("a key of the message archive is malformed")
+var errKey = errors.New("malformed key in the message store")
 
 // cutText takes what appendText wrote from the front.
 func cutText(b []byte) (s string, rest []byte, err error) {

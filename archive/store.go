@@ -84,9 +84,9 @@ type Store struct {
 
 var (
 	// ErrBusy says that more waits to be written than there is room for.
-	ErrBusy = errors.New("the disk does not keep up with what is to be stored")
+	ErrBusy = errors.New("the disk is too slow for the rate of stored messages")
 	// ErrClosed says that the archive was closed.
-	ErrClosed = errors.New("the message archive is closed")
+	ErrClosed = errors.New("the message store is closed")
 )
 
 // Open opens the archive in a directory, or makes one that only this user can read. Damaged files do not make it fail; see
@@ -125,14 +125,14 @@ func Open(opt Options) (*Store, error) {
 		s.lock, err = pebble.LockDirectory(opt.Dir, opt.FS)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening the message archive in %s: %w", opt.Dir, err)
+		return nil, fmt.Errorf("opening the message store in %s: %w", opt.Dir, err)
 	}
 	if free, _, err := s.Free(); err == nil {
 		s.ReleaseBallast(free)
 	}
 	w, err := s.start()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("opening the message archive in %s: %w", opt.Dir, err), s.lock.Close())
+		return nil, errors.Join(fmt.Errorf("opening the message store in %s: %w", opt.Dir, err), s.lock.Close())
 	}
 	go func() { s.ended <- s.run(w) }()
 	return s, nil

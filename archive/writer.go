@@ -162,7 +162,7 @@ func (s *Store) run(w *writer) error {
 		s.mu.Unlock()
 		var err error
 		if w, err = s.replace(marks); err != nil {
-			err = fmt.Errorf("replacing the damaged message archive in %s: %w", s.opt.Dir, err)
+			err = fmt.Errorf("replacing the damaged message store in %s: %w", s.opt.Dir, err)
 			s.opt.Fatal(err)
 			return err
 		}
@@ -261,7 +261,7 @@ func (w *writer) commit(ops []op, late bool) error {
 	if err != nil {
 		clear(w.rows) // they say what was to be
 		w.committed = before
-		return fmt.Errorf("writing to the message archive: %w", err)
+		return fmt.Errorf("writing to the message store: %w", err)
 	}
 	if len(w.discarded) > 0 {
 		w.garbage.add(w.discarded)

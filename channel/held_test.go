@@ -146,7 +146,7 @@ func TestRetriedChangeNeedsNoMessage(t *testing.T) {
 	st.s.adopt(&copied{history: *historyOf([]*frame.Delivery{d}, st.now.Since)})
 	for id, want := range map[string]int{"retried": 0, "new": 1} {
 		if got := st.s.absent(&frame.Publish{ID: id, Messages: d.Messages}); len(got) != want {
-			t.Errorf("%s: %q has to be read, want %d messages", id, got, want)
+			t.Errorf("%s: %q must be read, want %d messages", id, got, want)
 		}
 	}
 }

@@ -217,7 +217,7 @@ func (c *Cluster) Send(node string, session uint64, kind byte, payload []byte) b
 		return c.links.local.send(session, kind, payload)
 	}
 	if err := c.links.checkKind(node, kind); err != nil {
-		c.log.Error("a frame was not sent", "reason", err)
+		c.log.Error("frame dropped", "reason", err)
 		return false
 	}
 	return c.links.send(node, session, frameMessage, kind, nil, payload)
@@ -309,10 +309,10 @@ func (c *Cluster) learn(view *View) {
 	case m.Boot != c.me.Boot:
 		// Until the view has shown this boot, it may be one from before, even if the leader has granted a lease.
 		if c.seen.Load() {
-			c.condemn("another boot of this node is a member now")
+			c.condemn("a newer process of this node has joined the cluster")
 		}
 	case m.State == Dead:
-		c.condemn("the cluster gave it up")
+		c.condemn("the cluster declared it dead")
 	default:
 		c.seen.Store(true)
 		c.admitted.CompareAndSwap(0, max(1, int64(c.cfg.Boottime())))

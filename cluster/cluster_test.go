@@ -281,7 +281,7 @@ func TestRejectedNodeGivesItsLeaseBack(t *testing.T) {
 			r.mu.Unlock()
 		}
 		w.net.reject(v.host.ip)
-		took := w.await(time.Second, "the lease is given back", func() bool { return !v.rec.lease() })
+		took := w.await(time.Second, "the lease was released", func() bool { return !v.rec.lease() })
 		t.Logf("gave its lease back after %v", took)
 		took = w.await(time.Second, "the others serve all", func() bool { return w.serving(rest...) })
 		t.Logf("took over after %v more", took)
@@ -327,7 +327,7 @@ func TestNodeRejectedStepByStepGivesItsLeaseBack(t *testing.T) {
 			if err := leader.logs.Transfer(t.Context(), rest[0]); err != nil {
 				t.Fatal(err)
 			}
-			took := w.await(fakeElection+200*time.Millisecond, "the lease is given back", func() bool { return !v.rec.lease() })
+			took := w.await(fakeElection+200*time.Millisecond, "the lease was released", func() bool { return !v.rec.lease() })
 			t.Logf("gave its lease back after %v", took)
 		})
 	})

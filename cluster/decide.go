@@ -55,12 +55,12 @@ func (d *desk) deaths(view *View, now time.Duration) map[Peer]string {
 			causes[p] = cmp.Or(d.leaving[p][0].reason, causeLeft)
 		case p == d.c.me:
 		case d.overtaken(p, now):
-			causes[p] = "another boot of the node runs"
+			causes[p] = "the node has restarted"
 		case cfg.TrustRefused && refused(refusers(view, reports, p, now), d.c.me.Node, p,
 			d.rosters.known(p, reports[p.Node], now, cfg.LeaseTTL+cfg.LeaseMargin)):
-			causes[p] = "its connections broke and its address refuses new ones"
+			causes[p] = "its connections closed and its address refuses new ones"
 		case now >= max(d.heard[p], d.since)+cfg.LeaseTTL+cfg.LeaseMargin:
-			causes[p] = "its lease ran out"
+			causes[p] = "its lease expired"
 		}
 	}
 	return causes

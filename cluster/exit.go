@@ -26,7 +26,7 @@ func (c *Cluster) AwaitExit(ctx context.Context, told func()) error {
 		if time.Since(asked) >= retryEvery {
 			if me, _ := view.Member(c.me.Node); me.State != Leaving {
 				if _, err := c.renew.tellLeader(ctx, kindWithdraw); err != nil {
-					c.log.Debug("the leader was not told that this node leaves", "reason", err)
+					c.log.Debug("could not notify the leader that this node is leaving", "reason", err)
 				}
 			} else if voter != "" && c.cfg.Log.IsLeader() {
 				if err := c.cfg.Log.Transfer(ctx, voter); err != nil {

@@ -94,7 +94,7 @@ func (d *desk) needed(view *View, now time.Duration) bool {
 				d.spare = view.Version // a change of members or owners since makes it void
 				return
 			}
-			d.c.log.Debug("members that are gone are kept, since their disks may be needed", "reason", err)
+			d.c.log.Debug("keeping dead members because their disks may hold stored messages", "reason", err)
 		}
 	})
 	return true

@@ -25,7 +25,7 @@ type OlderPeerError struct {
 }
 
 func (e *OlderPeerError) Error() string {
-	return fmt.Sprintf("node %s runs an older version, which does not know frames of kind %d; upgrade it", e.Node, e.Kind)
+	return fmt.Sprintf("node %s runs an older version, which does not support frames of kind %d; upgrade it", e.Node, e.Kind)
 }
 
 // needs is what a node has to understand to take part.

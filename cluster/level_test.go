@@ -31,7 +31,7 @@ func TestReleasedFrames(t *testing.T) {
 		for kind := kindReserved; kind < 256; kind++ {
 			old := kind <= 0xf4
 			if known := c.links.servers[kind] != nil || c.links.handlers[kind] != nil; known != old && c.links.kinds[kind] <= levelReleased {
-				t.Errorf("kind %#x is handled: %v; released nodes: %v. A new one has to be in links.kinds with its level", kind, known, old)
+				t.Errorf("kind %#x is handled: %v; released nodes: %v. A new one must be in links.kinds with its level", kind, known, old)
 			}
 		}
 	})

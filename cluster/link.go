@@ -305,7 +305,7 @@ func (p *peerLink) logRefusal(err error) {
 		if refused.Reason == refusedNode.String() {
 			level = refusedNode.level()
 		}
-		p.links.log.Log(p.links.ctx, level, "no link with a peer", "peer", p.node, "addresses", addrs, "reason", err)
+		p.links.log.Log(p.links.ctx, level, "cannot connect to a peer", "peer", p.node, "addresses", addrs, "reason", err)
 	}
 }
 

@@ -189,7 +189,7 @@ func (l *links) accept(conn net.Conn) {
 	conn.SetDeadline(time.Now().Add(l.timeout))
 	said, h, err := readHello(conn)
 	if err != nil {
-		l.log.Debug("no hello on a link", "from", conn.RemoteAddr(), "reason", err)
+		l.log.Debug("no handshake on a cluster connection", "from", conn.RemoteAddr(), "reason", err)
 		return
 	}
 	me := l.hello("")

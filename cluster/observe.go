@@ -27,7 +27,7 @@ func (c *Cluster) runObserver() {
 		if told.held && !held {
 			c.count.leasesLost.Add(1)
 			if c.leaving.Load() {
-				c.log.Debug("the lease is given back")
+				c.log.Debug("the lease was released")
 			} else {
 				c.log.Warn("lease lost", "reason", c.whyLost())
 			}

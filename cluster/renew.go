@@ -242,7 +242,7 @@ func leastAsked(nodes []string, asking map[string]int) string {
 func (r *renewer) take(res renewed) {
 	c := r.c
 	if res.err != nil {
-		c.log.Debug("no answer to a renewal", "peer", res.node, "reason", res.err)
+		c.log.Debug("lease renewal timed out", "peer", res.node, "reason", res.err)
 		r.hint = ""
 		r.soon(retryEvery)
 		return
@@ -262,14 +262,14 @@ func (r *renewer) take(res renewed) {
 		r.hint = ""
 		r.soon(retryEvery)
 	case verdictDead:
-		c.condemn("the leader says so")
+		c.condemn("the leader reports it")
 	case verdictChallenge:
 		switch at := c.admitted.Load(); {
 		case at == 0 && a.boot != c.me.Boot:
 			r.replaces = a.boot
 			r.soon(0)
 		case at != 0 && int64(res.ticket.at) > at:
-			c.condemn("another boot of this node was made a member")
+			c.condemn("another process of this node has joined the cluster")
 		default:
 			r.soon(retryEvery)
 		}

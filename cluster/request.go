@@ -194,7 +194,7 @@ func (l *links) request(ctx context.Context, node string, kind byte, payload []b
 func (l *links) requestSelf(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
 	fn := l.servers[kind]
 	if fn == nil {
-		return nil, &RemoteError{fmt.Sprintf("cluster: nobody serves requests of kind %d", kind)}
+		return nil, &RemoteError{fmt.Sprintf("cluster: no handler for requests of kind %d", kind)}
 	}
 	return fn(ctx, l.me, payload)
 }
@@ -216,7 +216,7 @@ func (l *links) serveRequest(ctx context.Context, from Peer, f frame) {
 	switch {
 	case fn == nil:
 		l.count.framesUnhandled.Add(1)
-		respond(statusError, fmt.Appendf(nil, "cluster: nobody serves requests of kind %d", f.kind))
+		respond(statusError, fmt.Appendf(nil, "cluster: no handler for requests of kind %d", f.kind))
 		return
 	case !l.requests.enter(at):
 		l.count.requestsRefused.Add(1)

@@ -214,7 +214,7 @@ func (g *gossip) move(to netip.AddrPort) {
 	g.mu.Unlock()
 	old := g.self.Swap(&to)
 	if err := g.open(); err != nil {
-		g.log.Error("cannot gossip under the new address; trying again", "address", to, "reason", err)
+		g.log.Error("cannot restart gossip on the new address; trying again", "address", to, "reason", err)
 		g.self.Store(old)
 	}
 	for _, n := range others {

@@ -52,7 +52,7 @@ func (d *desk) serverChange() {
 func (d *desk) tellStuck(stuck []string) {
 	reasons := strings.Join(stuck, "; ")
 	if reasons != d.stuck && reasons != "" {
-		d.c.log.Info("changes of Raft servers failed or are postponed", "reason", reasons)
+		d.c.log.Info("Raft configuration change failed or postponed", "reason", reasons)
 	}
 	d.stuck = reasons
 }
@@ -150,7 +150,7 @@ const (
 	actPlace   serverAct = "place" // at an address; who is no server yet becomes one, without a vote
 	actRemove  serverAct = "remove"
 	actPromote serverAct = "promote"
-	actDemote  serverAct = "take the vote of"
+	actDemote  serverAct = "demote"
 )
 
 func (s serverStep) do(ctx context.Context, log Log) error {
@@ -216,7 +216,7 @@ func addressSteps(servers []Server, want map[string]string, nobody func(Server) 
 		case circular(node), replaced(holder, node):
 			steps = append(steps, serverStep{actPlace, holder.ID, nowhere(holder.ID)})
 		default:
-			stuck = append(stuck, fmt.Sprintf("place %s at %s: the address of %s; if that node is gone for good, remove it", node, addr, holder.ID))
+			stuck = append(stuck, fmt.Sprintf("place %s at %s: the address of %s; if that node is permanently lost, remove it", node, addr, holder.ID))
 		}
 	}
 	return steps, stuck

@@ -46,10 +46,10 @@ func (c *Cluster) unsettled(ctx context.Context) string {
 		return "this node is not a member of the cluster yet"
 	}
 	if step, ok := voteStep(seatsToCome(view, c.cfg.Log.Servers()), awayFor); ok {
-		return fmt.Sprintf("the votes of the cluster are being moved to the nodes that run (next: %v)", step)
+		return fmt.Sprintf("the Raft configuration is changing to the running nodes (next: %v)", step)
 	}
 	if list, _ := moves(view); len(list) > 0 {
-		return fmt.Sprintf("%d partitions are still to move to another node", len(list))
+		return fmt.Sprintf("%d partitions have not moved to their new owner yet", len(list))
 	}
 	questions := map[string]*question{}
 	for part, slot := range view.Table.Slots {

@@ -33,7 +33,7 @@ type TwinError struct {
 
 func (e *TwinError) Error() string {
 	return fmt.Sprintf("the node id is in use by another live process, at %s: two processes run on copies of one data directory; "+
-		"remove the copy, a new node needs an empty directory", e.Addr)
+		"remove the copy; a new node needs an empty directory", e.Addr)
 }
 
 // twins is what a node knows of other processes under its id.

@@ -64,7 +64,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 		}
 		if me.State != Leaving && time.Since(asked) >= retryEvery {
 			if _, err := c.renew.tellLeader(ctx, kindWithdraw); err != nil {
-				c.log.Debug("the leader was not told that this node withdraws", "reason", err)
+				c.log.Debug("could not notify the leader that this node is withdrawing", "reason", err)
 			}
 			asked = time.Now()
 		}

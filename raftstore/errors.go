@@ -118,7 +118,7 @@ type FatalError struct {
 func (e *FatalError) Error() string {
 	switch e.Kind {
 	case FatalDisk:
-		return fmt.Sprintf("disk failed, stopping rather than trusting it: %v", e.Cause)
+		return fmt.Sprintf("stopping after a disk failure: %v", e.Cause)
 	case FatalCorrupt:
 		return fmt.Sprintf("stored log is damaged: %v", e.Cause)
 	case FatalCommand:

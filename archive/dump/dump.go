@@ -71,11 +71,11 @@ const batchBytes = 1 << 20
 func Load(from io.Reader, into *archive.Store) (n Counts, err error) {
 	zip, err := gzip.NewReader(bufio.NewReader(from))
 	if err != nil {
-		return n, fmt.Errorf("this is no backup of messages: %w", err)
+		return n, fmt.Errorf("not a message backup: %w", err)
 	}
 	dec := msgpack.NewDecoder(zip)
 	if text, err := dec.DecodeString(); err != nil || text != header {
-		return n, fmt.Errorf("this is no backup of messages that this version reads: it begins with %.40q, not with %q", text, header)
+		return n, fmt.Errorf("unsupported message backup format: the file begins with %.40q, not with %q", text, header)
 	}
 	var at archive.Channel
 	var keep archive.Keep

@@ -25,7 +25,7 @@ type Source interface {
 }
 
 // errNoDigests is the answer of a node whose version has none.
-var errNoDigests = errors.New("the node gives no digests of stored messages")
+var errNoDigests = errors.New("the node does not provide digests of stored messages")
 
 type op uint8
 

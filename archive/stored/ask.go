@@ -189,7 +189,7 @@ func (pc *peerClient) ask(ctx context.Context, node string, q question) (answer,
 		return answer{}, errFetching // released versions have no typed answer for it
 	}
 	if want := len(answer{}.encode(kind)); err == nil && len(b) != want {
-		err = fmt.Errorf("it answers with %d bytes, want %d", len(b), want)
+		err = fmt.Errorf("the response has %d bytes, want %d", len(b), want)
 	}
 	if err != nil {
 		return answer{}, err

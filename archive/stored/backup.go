@@ -27,7 +27,7 @@ type backupWriter struct {
 func (bw *backupWriter) Backup(ctx context.Context) (func(io.Writer) error, error) {
 	s := bw.store.Load()
 	if s == nil {
-		return nil, errors.New("no messages are stored: no namespace has persist")
+		return nil, errors.New("no messages are stored: no namespace sets persist")
 	}
 	table := bw.Cluster.Table()
 	from := make([]remote.Source, len(table.Slots))
@@ -55,7 +55,7 @@ func (bw *backupWriter) Backup(ctx context.Context) (func(io.Writer) error, erro
 				return errors.Join(fmt.Errorf("partition %d: the copy on node %s changed during the backup; try again", i, table.Slots[i].Owner), err)
 			}
 		}
-		bw.Logger.Info("backup of messages written", "channels", w.Channels, "publishes", w.Publishes)
+		bw.Logger.Info("message backup written", "channels", w.Channels, "publishes", w.Publishes)
 		return w.Close()
 	}, nil
 }

@@ -258,7 +258,7 @@ func (er *eraser) deleteIn(s *archive.Store, c archive.Channel, keep archive.Kee
 		}
 	}
 	if unreadable != nil {
-		er.Logger.Error("some stored messages cannot be read, and are not deleted", "app", c.App, "channel", c.Name, "err", unreadable)
+		er.Logger.Error("unreadable stored messages were not deleted", "app", c.App, "channel", c.Name, "err", unreadable)
 	}
 	return nil
 }
@@ -272,7 +272,7 @@ func (er *eraser) ApplyDeletions(rows []tables.Row) {
 	for _, row := range rows {
 		d := deletion{key: row.Key}
 		if err := json.Unmarshal(row.Value, &d.Forgotten); err != nil {
-			er.Logger.Error("a deletion of messages cannot be read", "key", row.Key, "err", err)
+			er.Logger.Error("cannot decode a message deletion request", "key", row.Key, "err", err)
 			continue
 		}
 		er.forgetInMemory(d.Forgotten)

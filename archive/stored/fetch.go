@@ -89,7 +89,7 @@ func (fe *fetcher) fetchAll(s *archive.Store, at place, p *part, from *source) b
 		}
 		if !told {
 			told = true
-			fe.Logger.Info("older messages of a partition are on other nodes' disks, and cannot be fetched yet", "partition", at.part, "err", err)
+			fe.Logger.Info("cannot fetch a partition's stored messages from other nodes yet", "partition", at.part, "err", err)
 		}
 		if !errors.Is(err, errFetching) {
 			again = fetchAgain
@@ -127,7 +127,7 @@ func (fe *fetcher) Settle(ctx context.Context, report func(partitions int, why e
 			return nil
 		}
 		if time.Since(moved) >= settleStill {
-			fe.Logger.Warn("stored messages of some partitions cannot be fetched now: remove no node before this one has them", "partitions", n, "err", why)
+			fe.Logger.Warn("cannot fetch the stored messages of some partitions; do not remove any node until this node has them", "partitions", n, "err", why)
 			return nil
 		}
 		if now := fmt.Sprint(n, why); now != last {
@@ -194,10 +194,10 @@ func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 		return false, err
 	}
 	if left {
-		fe.Logger.Error("stored messages are given up: no node that has them came back within channels.persist_wait", "partition", s.Part, "nodes", s.Nodes, "err", err)
+		fe.Logger.Error("stored messages discarded: no node with a copy returned within channels.persist_wait", "partition", s.Part, "nodes", s.Nodes, "err", err)
 	}
 	if !left && len(removed) > 0 {
-		fe.Logger.Warn("stored messages that only removed nodes have are given up", "partition", s.Part, "nodes", removed)
+		fe.Logger.Warn("stored messages discarded: only removed nodes had a copy", "partition", s.Part, "nodes", removed)
 	}
 	fe.catalog.mu.Lock()
 	defer fe.catalog.mu.Unlock()
@@ -319,11 +319,11 @@ func (fe *fetcher) awaitRoom(s *archive.Store, at place, p *part, from *source) 
 		if err != nil || free >= share(total, least) {
 			break
 		}
-		short := fmt.Errorf("%d of %d bytes are free on the disk of %s: make room, or keep messages for a shorter time", free, total, fe.Dir)
+		short := fmt.Errorf("%d of %d bytes are free on the disk of %s: free disk space or shorten persist", free, total, fe.Dir)
 		if least == roomFetched {
 			least = roomWarned // so that it does not stop again at once
 			fe.catalog.setError(from, short)
-			fe.Logger.Warn("the disk has little room: messages of a partition are fetched from other nodes when a seventh of it is free, or 14 GB", "partition", at.part, "err", short)
+			fe.Logger.Warn("low disk space: fetching stored messages from other nodes is paused until 14% of the disk or 14 GB is free", "partition", at.part, "err", short)
 		}
 		if !fe.pause(roomEvery) || !fe.catalog.isCurrent(at, p) || from.isKnown() && fe.catalog.hasFailed(from) {
 			return short
@@ -331,7 +331,7 @@ func (fe *fetcher) awaitRoom(s *archive.Store, at place, p *part, from *source) 
 	}
 	if least == roomWarned {
 		fe.catalog.setError(from, nil)
-		fe.Logger.Info("the disk has room again: messages of a partition are fetched", "partition", at.part)
+		fe.Logger.Info("disk space recovered: fetching stored messages again", "partition", at.part)
 	}
 	return nil
 }

@@ -187,7 +187,7 @@ func (m *Messages) openArchive() error {
 		return nil
 	}
 	if err := m.FS.MkdirAll(m.Dir, 0o700); err != nil {
-		return fmt.Errorf("node.data_dir: no place for messages: %w", err)
+		return fmt.Errorf("node.data_dir: cannot create the message store: %w", err)
 	}
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,

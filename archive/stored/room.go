@@ -121,11 +121,11 @@ func (sm *spaceMonitor) watchDisk(s *archive.Store, warned bool) bool {
 	full, little := free < share(total, roomLeft), free < share(total, roomWarned)
 	switch was := sm.room.none.Swap(full); {
 	case full && !was:
-		sm.Logger.Error("the disk is almost full: messages of namespaces with persist are refused; make room, or keep them for a shorter time", "dir", sm.Dir, "free_bytes", free)
+		sm.Logger.Error("the disk is almost full: publishes to persistent namespaces are rejected; free disk space or shorten persist", "dir", sm.Dir, "free_bytes", free)
 	case was && !full:
-		sm.Logger.Info("the disk has room for messages again", "dir", sm.Dir, "free_bytes", free)
+		sm.Logger.Info("disk space recovered: accepting stored messages again", "dir", sm.Dir, "free_bytes", free)
 	case little && !warned:
-		sm.Logger.Warn("the disk with stored messages fills up; they are refused when a twentieth of it is left, or 5 GB", "dir", sm.Dir, "free_bytes", free)
+		sm.Logger.Warn("low disk space: stored messages will be rejected when only 5% of the disk or 5 GB is free", "dir", sm.Dir, "free_bytes", free)
 	}
 	return little
 }
@@ -152,7 +152,7 @@ func (sm *spaceMonitor) watchNodes() {
 	full := make(map[string]bool, len(rows))
 	for _, row := range rows {
 		if full[row.Key] = true; row.Key != sm.Node && !sm.FullAt(row.Key) {
-			sm.Logger.Warn("the disk of another node is almost full: messages of namespaces with persist are refused on channels that it replicates; make room there", "replica", row.Key)
+			sm.Logger.Warn("the disk of another node is almost full: publishes to the persistent channels that it replicates are rejected; free disk space on that node", "replica", row.Key)
 		}
 	}
 	sm.room.nodes.Store(&full)
@@ -175,7 +175,7 @@ func (sm *spaceMonitor) watchApps(s *archive.Store) {
 			continue
 		}
 		if full[app] = true; was == nil || !(*was)[app] {
-			sm.Logger.Warn("stored messages of an app reached channels.persist_app_bytes: new ones are refused; delete some, keep them for a shorter time, or raise the limit",
+			sm.Logger.Warn("stored messages of an app reached channels.persist_app_bytes: new ones are rejected; delete messages, shorten persist or raise the limit",
 				"app", app, "bytes", n, "limit", limit)
 		}
 	}

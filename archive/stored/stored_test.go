@@ -504,7 +504,7 @@ func TestFetchWaitsForRoom(t *testing.T) {
 func TestShareOfTheDisk(t *testing.T) {
 	for total, want := range map[uint64]uint64{0: 0, 40e9: 2e9, 100e9: 5e9, 4e12: 5e9} {
 		if got := share(total, roomLeft); got != want {
-			t.Errorf("%d of %d bytes have to be free, want %d", got, total, want)
+			t.Errorf("%d of %d bytes must be free, want %d", got, total, want)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func extrasFlag(extras []byte, key string) (value, given bool, err error) {
 	case string(raw) == "false":
 		return false, true, nil
 	}
-	return false, false, fmt.Errorf("extras.%s has to be true or false, this is %.40s", key, raw)
+	return false, false, fmt.Errorf("extras.%s must be true or false, not %.40s", key, raw)
 }
 
 // Ephemeral says whether a publish is to be delivered and not kept: extras.ephemeral of all its messages or of none.
@@ -45,7 +45,7 @@ func Ephemeral(messages []Message) (bool, error) {
 			return false, err
 		}
 		if i > 0 && is != all {
-			return false, fmt.Errorf("extras.ephemeral has to be the same for all messages of a publish")
+			return false, fmt.Errorf("extras.ephemeral must be the same for all messages of a publish")
 		}
 		all = is
 	}

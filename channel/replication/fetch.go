@@ -54,7 +54,7 @@ func (f *historyFetch) step(e *env, epoch uint64, record *Record, registered boo
 		if slices.ContainsFunc(record.InSync, func(r Replica) bool { return r.Node == e.Self.Node }) {
 			level = slog.LevelDebug // an earlier boot of this node was in the set, so the whole cluster has restarted
 		}
-		e.Logger.Log(context.Background(), level, "no in-sync replica of a partition is left: its clients are told that messages may be missing", "partition", e.id, "epoch", epoch)
+		e.Logger.Log(context.Background(), level, "no in-sync replica of a partition is left; notifying its clients that messages may be missing", "partition", e.id, "epoch", epoch)
 		f.exhausted = true
 		f.finish()
 	default:

@@ -24,7 +24,7 @@ const (
 
 var (
 	errOtherSecret = errors.New("its cluster.secrets are different or not set")
-	errNoSecret    = errors.New("it ended the connection, as nodes without cluster.secrets do")
+	errNoSecret    = errors.New("it closed the connection, which usually means that it has no cluster.secrets")
 	errRequired    = errors.New(Required)
 	errNoProof     = errors.New("secure: the peer did not prove that it has the cluster secret")
 )

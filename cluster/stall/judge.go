@@ -20,9 +20,9 @@ var causes = [numCauses]struct{ name, text string }{
 	None:      {"none", "nothing"},
 	Suspended: {"suspended", "the machine was suspended"},
 	Throttled: {"throttled", "its CPU quota was used up"},
-	Busy:      {"busy", "it had more to do than its CPUs can"},
-	Crowded:   {"crowded", "other processes had the CPUs"},
-	Stopped:   {"stopped", "it was stopped, or its virtual machine was"},
+	Busy:      {"busy", "it was overloaded"},
+	Crowded:   {"crowded", "other processes used the CPUs"},
+	Stopped:   {"stopped", "the process or its virtual machine was paused"},
 }
 
 // Name is the cause for programs.

@@ -117,7 +117,7 @@ func (b *watchedBody) Close() error {
 
 // foreign is the error of an answer that cannot be read, from an address that was taken for the client or admin address of a node.
 func foreign(at, which string, err error) error {
-	return fmt.Errorf("%s answers something else than a node of this version: %w; is it the %s address?", at, err, which)
+	return fmt.Errorf("unexpected response from %s: %w; is it the %s address?", at, err, which)
 }
 
 // refusal is an answer that is no success.

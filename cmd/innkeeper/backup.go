@@ -48,7 +48,7 @@ func (c backupCmd) Run(w world) error {
 			return err
 		}
 		if _, err := os.Lstat(*path); *path != "" && *path != "-" && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s is there already", *path)
+			return fmt.Errorf("%s already exists", *path)
 		}
 	}
 	u := base.at("backup")
@@ -143,7 +143,7 @@ func download(from io.Reader, path string) (file string, err error) {
 	_, err = io.Copy(f, from)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(f.Name())
-		return "", fmt.Errorf("the backup broke off: %w", err)
+		return "", fmt.Errorf("the backup was interrupted: %w", err)
 	}
 	return f.Name(), nil
 }
@@ -201,7 +201,7 @@ func (c restoreCmd) Run(w world) (err error) {
 		return err
 	}
 	if err := handOver(c.DataDir); err != nil {
-		fmt.Fprintf(w.stderr, "innkeeper: the restored files belong to root: %v\ngive them to the user of the node, such as with: chown -R --reference=%[2]s %[2]s\n", err, c.DataDir)
+		fmt.Fprintf(w.stderr, "innkeeper: the restored files belong to root: %v\nchange their owner to the user that runs the node, for example with: chown -R --reference=%[2]s %[2]s\n", err, c.DataDir)
 	}
 	if c.Messages != "" {
 		fmt.Fprintf(w.stdout, "restored %d publishes on %d channels\n", n.Publishes, n.Channels)

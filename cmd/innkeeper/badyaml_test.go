@@ -13,7 +13,7 @@ func TestWrongYAML(t *testing.T) {
 		text string
 		says []string
 	}{
-		"empty":            {"", []string{"holds no settings", "leave the file out"}},
+		"empty":            {"", []string{"the file is empty", "run without a file"}},
 		"string not ended": {"node:\n  listen: \"127.0.0.1:1\napps: []\n", []string{"not valid YAML", "line 2"}},
 		"tab":              {"node:\n\tlisten: x\n", []string{"line 2 is indented with a tab"}},
 		"no map":           {"hello\n", []string{"map of sections"}},
@@ -43,7 +43,7 @@ func TestWrongYAML(t *testing.T) {
 		return // root reads everything
 	}
 	p := program(t, "serve", "--config", locked)
-	p.refused(exitRefused, locked, "may not be read")
+	p.refused(exitRefused, locked, "is not readable")
 	if strings.Contains(p.err.String(), "geheim") {
 		t.Error("a secret was shown")
 	}

@@ -101,7 +101,7 @@ func TestStatusFailsWithoutAMajority(t *testing.T) {
 		says   string
 	}{
 		{"whole", whole, ""},
-		{"alone", alone, "no majority: 2 of its 3 voting nodes are not seen; start 1 of them"},
+		{"alone", alone, "no quorum: 2 of its 3 voters are unreachable; start 1 of them"},
 		{"headless", headless, "no leader"},
 	} {
 		admin := fakeAdmin(t, c.status, dispatch.Status{}).URL

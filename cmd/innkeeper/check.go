@@ -38,6 +38,6 @@ func (c checkCmd) Run(w world) error {
 	for _, one := range warnings {
 		fmt.Fprintf(w.stderr, "warning: %s\n", one)
 	}
-	fmt.Fprintf(w.stdout, "%s is in order. In effect:\n\n%s\n", c.File, strings.TrimSpace(cfg.Summary()))
+	fmt.Fprintf(w.stdout, "%s is valid. Effective configuration:\n\n%s\n", c.File, strings.TrimSpace(cfg.Summary()))
 	return nil
 }

@@ -60,7 +60,7 @@ func (c tokenCreateCmd) Run(w world) error {
 		return err
 	}
 	if !isKey(key) {
-		return &exitError{exitUsage, errors.New("a token cannot create another: give the key itself")}
+		return &exitError{exitUsage, errors.New("a token cannot create another token; use an API key")}
 	}
 	capability, err := c.capability()
 	if err != nil {

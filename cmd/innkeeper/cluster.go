@@ -98,7 +98,7 @@ func works(s cluster.Status) error {
 	voters, unseen := votes(s)
 	switch missing := voters/2 + 1 - (voters - unseen); {
 	case voters > 0 && missing > 0:
-		return fmt.Errorf("the cluster has no majority: %d of its %d voting nodes are not seen; start %d of them, or repair the network between them", unseen, voters, missing)
+		return fmt.Errorf("the cluster has no quorum: %d of its %d voters are unreachable; start %d of them, or repair the network between them", unseen, voters, missing)
 	case s.Leader == "":
 		return errors.New("the cluster has no leader: it is starting, electing one, or this node is cut off from the others")
 	}
@@ -155,7 +155,7 @@ func (c clusterStatusCmd) Run(w world) error {
 			fmt.Fprintf(out, "clients of this node\t%s\n", served(s, time.Now()))
 		}
 		fmt.Fprintf(out, "links from this node down\t%d\n", linksDown)
-		fmt.Fprintf(out, "partitions\t%d, %d without an owner, %d without a copy (table version %d)\n", len(s.Table), unowned, alone, s.Version)
+		fmt.Fprintf(out, "partitions\t%d, %d without an owner, %d without a replica (table version %d)\n", len(s.Table), unowned, alone, s.Version)
 		if s.ColdMs > 0 {
 			fmt.Fprintf(out, "last full stop\t%s\n", time.UnixMilli(s.ColdMs).UTC().Format(time.RFC3339))
 		}
@@ -174,7 +174,7 @@ func served(s guardedStatus, now time.Time) string {
 	if !s.Security.TLS {
 		here := func(m cluster.MemberStatus) bool { return m.Node == s.Node && node.Loopback(m.Client) }
 		if slices.ContainsFunc(s.Members, here) {
-			return "plain text; only this machine reaches it"
+			return "plain text; reachable from this machine only"
 		}
 		return "PLAIN TEXT: set node.tls, unless a proxy serves TLS"
 	}
@@ -201,7 +201,7 @@ func secret(s cluster.Status) string {
 		return m.State != "dead" && !(node.Loopback(m.Cluster) && node.Loopback(m.Gossip))
 	}
 	if !slices.ContainsFunc(s.Members, reached) {
-		return "none; only this machine reaches the cluster"
+		return "none; the cluster is reachable from this machine only"
 	}
 	return "NONE: " + node.OpenCluster
 }
@@ -256,11 +256,11 @@ func margin(s cluster.Status) string {
 	voters, unseen := votes(s)
 	text := fmt.Sprintf("%d servers, %d vote", len(s.Servers), voters)
 	if unseen > 0 {
-		text += fmt.Sprintf(", %d of these not seen", unseen)
+		text += fmt.Sprintf(", %d of them unreachable", unseen)
 	}
 	spare := voters - unseen - (voters/2 + 1)
 	if voters > 0 && spare < 0 {
-		return text + fmt.Sprintf(": no majority, %d must come back", -spare)
+		return text + fmt.Sprintf(": no quorum, %d more needed", -spare)
 	}
 	return text + fmt.Sprintf(", %d may fail", max(spare, 0))
 }
@@ -338,7 +338,7 @@ func (c clusterRulesCmd) Run(w world) error {
 			}
 		}
 		if !s.Leading {
-			fmt.Fprintln(out, "no leader could be asked; cursors are as of the node that was, and nothing is being sent as far as it knows")
+			fmt.Fprintln(out, "the leader is unreachable; these are the last cursors known to the queried node, and delivery may have stopped")
 		}
 		fmt.Fprintln(out, "APP\tRULE\tFORMAT\tSTATE\tCURSOR\tLAST\tBEHIND\tOLDEST\tSENT\tREQUESTS\tFAILED\tLAST ERROR")
 		for _, r := range s.Rules {

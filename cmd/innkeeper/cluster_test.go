@@ -75,9 +75,9 @@ func TestClusterTables(t *testing.T) {
 		"status degraded", "problem node n3 is down; start it, or if it is permanently lost, run: innkeeper cluster remove n3",
 		"problem 1 partition without an owner; if that lasts, see the leader's log",
 		"cluster c0ffee", "seen by n1 (boot b1)", "leader n2 (term 7)", "lease of this node held, 3.5s left", "members 2 alive, 1 dead",
-		"log 4 servers, 3 vote, 1 of these not seen, 0 may fail",
+		"log 4 servers, 3 vote, 1 of them unreachable, 0 may fail",
 		"versions 0.2.0 on 1, an older version on 1; new features wait until n2 is upgraded (feature level 1)", "secret NONE: "+node.OpenCluster, "links from this node down 0",
-		"partitions 4, 1 without an owner, 2 without a copy (table version 12)")
+		"partitions 4, 1 without an owner, 2 without a replica (table version 12)")
 	expectLines(t, show("members"),
 		"NODE STATE LOG PARTITIONS LINK GOSSIP CLIENTS ADMIN CLUSTER VERSION NAME",
 		"n1 alive votes 2 self seen 10.0.0.1:8080 10.0.0.1:8180 10.0.0.1:7900 0.2.0 fra-1",
@@ -107,13 +107,13 @@ func TestMargin(t *testing.T) {
 		{"alone", []who{self}, "1 servers, 1 vote, 0 may fail"},
 		{"three", []who{self, up("b"), up("c")}, "3 servers, 3 vote, 1 may fail"},
 		{"one that has no vote does not count", []who{self, up("b"), up("c"), {"d", "alive", "up", false}}, "4 servers, 3 vote, 1 may fail"},
-		{"one dead", []who{self, up("b"), {"c", "dead", "down", true}}, "3 servers, 3 vote, 1 of these not seen, 0 may fail"},
-		{"one gone that nobody has buried", []who{self, up("b"), {"c", "alive", "refused", true}}, "3 servers, 3 vote, 1 of these not seen, 0 may fail"},
-		{"two gone", []who{self, {"b", "alive", "down", true}, {"c", "dead", "down", true}}, "3 servers, 3 vote, 2 of these not seen: no majority, 1 must come back"},
-		{"one that hangs", []who{self, up("b"), {"c", "dead", "up", true}}, "3 servers, 3 vote, 1 of these not seen, 0 may fail"},
+		{"one dead", []who{self, up("b"), {"c", "dead", "down", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
+		{"one gone that nobody has buried", []who{self, up("b"), {"c", "alive", "refused", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
+		{"two gone", []who{self, {"b", "alive", "down", true}, {"c", "dead", "down", true}}, "3 servers, 3 vote, 2 of them unreachable: no quorum, 1 more needed"},
+		{"one that hangs", []who{self, up("b"), {"c", "dead", "up", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
 		{"one that leaves votes to the end", []who{self, up("b"), {"c", "leaving", "up", true}}, "3 servers, 3 vote, 1 may fail"},
 		{"one that comes back", []who{self, up("b"), {"c", "dead", "up", true}, {"c", "joining", "up", false}}, "3 servers, 3 vote, 1 may fail"},
-		{"two of five gone", []who{self, up("b"), up("c"), {"d", "dead", "down", true}, {"e", "dead", "down", true}}, "5 servers, 5 vote, 2 of these not seen, 0 may fail"},
+		{"two of five gone", []who{self, up("b"), up("c"), {"d", "dead", "down", true}, {"e", "dead", "down", true}}, "5 servers, 5 vote, 2 of them unreachable, 0 may fail"},
 		{"nothing known yet", nil, "0 servers, 0 vote, 0 may fail"},
 	} {
 		var s cluster.Status
@@ -155,7 +155,7 @@ func TestClusterRulesAreTheLeaders(t *testing.T) {
 	}
 	leader.Close()
 	_, out, _ := command("cluster", "rules", "--admin", follower.URL)
-	if got := lines(out); !strings.HasPrefix(got[0], "no leader could be asked") || got[2] != "demo state innkeeper unknown 10 12 2 - 0 0 0 -" {
+	if got := lines(out); !strings.HasPrefix(got[0], "the leader is unreachable") || got[2] != "demo state innkeeper unknown 10 12 2 - 0 0 0 -" {
 		t.Errorf("without a leader:\n%s", out)
 	}
 }
@@ -187,7 +187,7 @@ func TestSecretInStatus(t *testing.T) {
 		{"closed", []cluster.MemberStatus{there}, "required"},
 		{"closing", []cluster.MemberStatus{there}, "not required yet; remove plaintext"},
 		{"open", []cluster.MemberStatus{here, there}, "NONE: anyone who can reach"},
-		{"open", []cluster.MemberStatus{here, gone}, "none; only this machine"},
+		{"open", []cluster.MemberStatus{here, gone}, "none; the cluster is reachable from this machine only"},
 	} {
 		if got := secret(cluster.Status{Secret: c.mode, Members: c.members}); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.mode, got, c.want)
@@ -201,7 +201,7 @@ func TestSecretInStatus(t *testing.T) {
 		want     string
 	}{
 		{"10.0.0.1:8080", admin.Security{}, until, "PLAIN TEXT: set node.tls, unless a proxy serves TLS"},
-		{"127.0.0.1:8080", admin.Security{}, until, "plain text; only this machine reaches it"},
+		{"127.0.0.1:8080", admin.Security{}, until, "plain text; reachable from this machine only"},
 		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(-time.Hour), "TLS, certificate valid until 2027-01-02T03:04:05Z"},
 		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(time.Hour), "TLS, CERTIFICATE EXPIRED on 2027-01-02T03:04:05Z"},
 		{"10.0.0.1:8080", admin.Security{TLS: true}, until, "TLS, NO CERTIFICATE from the authority yet; see its log for the reason"},

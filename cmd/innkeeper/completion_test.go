@@ -104,7 +104,7 @@ func TestTokenCreate(t *testing.T) {
 		says string
 	}{
 		{[]string{"publish", "other", "hello", "--key", token}, exitRefused, "other"},
-		{[]string{"token", "create", "--key", token}, exitUsage, "the key itself"},
+		{[]string{"token", "create", "--key", token}, exitUsage, "use an API key"},
 		{[]string{"token", "create", "--allow", "chat"}, exitUsage, "CHANNELS=OPERATIONS"},
 		{[]string{"token", "create", "--allow", "a=publish", "--capability", "{}"}, exitUsage, "choose one"},
 		{[]string{"token", "create", "--allow", "a=fly"}, exitRefused, "fly"},

@@ -80,7 +80,7 @@ func (c configApplyCmd) Run(w world) error {
 	case c.DryRun:
 		fmt.Fprintln(w.stdout, "\nNothing was changed (--dry-run).")
 	default:
-		fmt.Fprintln(w.stdout, "\nIn force on all nodes.")
+		fmt.Fprintln(w.stdout, "\nApplied on all nodes.")
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func TestConfigApply(t *testing.T) {
 	if got := s.answers(t, "demo.root:geheim"); got != http.StatusOK {
 		t.Errorf("after --dry-run the key gets %d", got)
 	}
-	if said := apply(exitOK); said != changes+"In force on all nodes.\n" {
+	if said := apply(exitOK); said != changes+"Applied on all nodes.\n" {
 		t.Errorf("says %q", said)
 	}
 	if old, now := s.answers(t, "demo.root:geheim"), s.answers(t, "demo.root:geheim2"); old != http.StatusUnauthorized || now != http.StatusOK {

@@ -162,7 +162,7 @@ func (c connectionsEndCmd) Run(w world) error {
 	case errors.Is(err, errFound) && c.JSON:
 		return writeJSON(w.stdout, map[string]string{"ended": c.ID})
 	case errors.Is(err, errFound):
-		_, err = fmt.Fprintf(w.stdout, "connection %s is ended\n", c.ID)
+		_, err = fmt.Fprintf(w.stdout, "Ended connection %s\n", c.ID)
 		return err
 	case err != nil:
 		return err

@@ -46,7 +46,7 @@ func (w world) contextPath() (string, error) {
 	if !filepath.IsAbs(dir) {
 		home := w.variable("HOME")
 		if home == "" {
-			return "", errors.New("contexts have no place to be kept: neither $XDG_CONFIG_HOME nor $HOME is set")
+			return "", errors.New("cannot store contexts: neither $XDG_CONFIG_HOME nor $HOME is set")
 		}
 		dir = filepath.Join(home, ".config")
 	}
@@ -221,10 +221,10 @@ func (c contextAddCmd) Run(w world) error {
 		return err
 	}
 	if existed {
-		_, err = fmt.Fprintf(w.stdout, "context %s is changed\n", c.Name)
+		_, err = fmt.Fprintf(w.stdout, "Updated context %s\n", c.Name)
 		return err
 	}
-	_, err = fmt.Fprintf(w.stdout, "context %s is added. Use it with --context %s, or for all commands: innkeeper context use %s\n", c.Name, c.Name, c.Name)
+	_, err = fmt.Fprintf(w.stdout, "Added context %s. Use it with --context %s, or for all commands: innkeeper context use %s\n", c.Name, c.Name, c.Name)
 	return err
 }
 
@@ -284,7 +284,7 @@ func (c contextUseCmd) Run(w world) error {
 	if err != nil {
 		return err
 	}
-	text := "commands without --context, --url and --admin mean this machine\n"
+	text := "Commands without --context, --url or --admin now use this machine\n"
 	if c.Name != "" {
 		if _, err := f.find(c.Name); err != nil {
 			return err
@@ -319,6 +319,6 @@ func (c contextRemoveCmd) Run(w world) error {
 	if err := w.saveContexts(f); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(w.stdout, "context %s is removed\n", c.Name)
+	_, err = fmt.Fprintf(w.stdout, "Removed context %s\n", c.Name)
 	return err
 }

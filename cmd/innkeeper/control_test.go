@@ -20,14 +20,14 @@ func TestControlCommands(t *testing.T) {
 		says []string // parts of the output, or of what is wrong
 	}{
 		{[]string{"apps", "create", "shop", "--name", "Shop"}, exitOK, []string{"APP", "shop", "default", "enabled", "api"}},
-		{[]string{"apps", "create", "shop"}, exitRefused, []string{`"shop" already; change that one`}},
+		{[]string{"apps", "create", "shop"}, exitRefused, []string{`"shop" already exists; update it`}},
 		{[]string{"apps", "list"}, exitOK, []string{"shop", "configuration"}},
 		{[]string{"apps", "update", "shop", "--status", "asleep"}, exitRefused, []string{"enabled or disabled"}},
 		{[]string{"apps", "update", "shop", "--status", "disabled"}, exitOK, []string{"disabled"}},
 		{[]string{"apps", "get", "none"}, exitRefused, []string{`no app "none"`}},
 		{[]string{"keys", "create", "shop", "--id", "web", "--capability", `{"chat:*":["subscribe"]}`, "--revocable"}, exitOK, []string{"shop.web:", "true", `{"chat:*":["subscribe"]}`}},
 		{[]string{"keys", "create", "shop", "--capability", "all"}, exitUsage, []string{"is not JSON"}},
-		{[]string{"keys", "create", "shop", "--capability", `{"[chat]*":["subscribe"]}`}, exitRefused, []string{"capability[[chat]*]", "name the rooms themselves"}},
+		{[]string{"keys", "create", "shop", "--capability", `{"[chat]*":["subscribe"]}`}, exitRefused, []string{"capability[[chat]*]", "name the rooms directly"}},
 		{[]string{"keys", "update", "shop", "web", "--no-revocable"}, exitOK, []string{"false"}},
 		{[]string{"keys", "list", "shop"}, exitOK, []string{"web", "enabled"}},
 		{[]string{"keys", "get", "shop", "web"}, exitOK, []string{"shop.web:"}},

@@ -109,7 +109,7 @@ func (d *drainWatch) see(s cluster.Status) (gone bool) {
 			if d.left > 0 {
 				fmt.Fprintf(d.w.stdout, "  %d partitions left\n", d.left)
 			} else {
-				fmt.Fprintln(d.w.stdout, "  all partitions are with others; its clients are sent there")
+				fmt.Fprintln(d.w.stdout, "  all partitions have moved; redirecting clients to other nodes")
 			}
 		}
 		return false

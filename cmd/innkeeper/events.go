@@ -120,7 +120,7 @@ func (t *tail) newest(ctx context.Context) (uint64, error) {
 	}
 	var answer struct{ Last uint64 }
 	if err := json.Unmarshal(body, &answer); err != nil {
-		return 0, fmt.Errorf("%s answers something else than a node: %w", t.base.Redacted(), err)
+		return 0, fmt.Errorf("unexpected response from %s: %w", t.base.Redacted(), err)
 	}
 	return answer.Last, nil
 }
@@ -279,7 +279,7 @@ func (c replayCmd) Run(w world) error {
 		return err
 	}
 	return c.tell(w, map[string]any{"app": app, "rule": c.Rule, "from": c.From},
-		"Rule %s of app %s sends its events again from seq %d on. Watch it with: innkeeper cluster rules\n", c.Rule, app, c.From)
+		"Rule %s of app %s is replaying its events from seq %d. Watch it with: innkeeper cluster rules\n", c.Rule, app, c.From)
 }
 
 // app finds the app of the rule.

@@ -157,7 +157,7 @@ func TestReplayCommand(t *testing.T) {
 	replay := func(args ...string) (int, string, string) {
 		return command(append([]string{"events", "replay", "--admin", server.URL}, args...)...)
 	}
-	if code, out, errs := replay("--rule", "state", "--from", "12"); code != exitOK || posted != "/rules/demo/state/replay?from=12" || !strings.Contains(out, "again from seq 12") {
+	if code, out, errs := replay("--rule", "state", "--from", "12"); code != exitOK || posted != "/rules/demo/state/replay?from=12" || !strings.Contains(out, "its events from seq 12") {
 		t.Errorf("code %d, posted %s, out %s, errors %s", code, posted, out, errs)
 	}
 	if code, _, _ := replay("--rule", "both", "--app", "other", "--from", "12"); code != exitOK || posted != "/rules/other/both/replay?from=12" {

@@ -139,7 +139,7 @@ func TestVerdict(t *testing.T) {
 		"a broken link":  {func(s *cluster.Status) { s.Members[2].Link = "down" }, "degraded [node fra-c (c) is unreachable from fra-a (a)"},
 		"a wrong clock":  {func(s *cluster.Status) { s.Members[1].ClockOffsetMs = new(int64(-7_200_000)) }, "degraded [the clock of node fra-b (b) is off by 2h0m0s"},
 		"a full disk":    {func(s *cluster.Status) { s.Members[1].Disk = "full" }, "degraded [node fra-b (b) has a disk problem"},
-		"no quorum":      {func(s *cluster.Status) { s.Members[1].Link, s.Members[2].Link = "down", "down" }, "unavailable [the cluster has no majority"},
+		"no quorum":      {func(s *cluster.Status) { s.Members[1].Link, s.Members[2].Link = "down", "down" }, "unavailable [the cluster has no quorum"},
 	} {
 		s := cluster.Status{Node: "a", Leader: "a", LeaseMs: 1}
 		for _, id := range []string{"a", "b", "c"} {

@@ -49,12 +49,12 @@ func TestFullDisk(t *testing.T) {
 	said, _ := io.ReadAll(conn)
 	confirmed := regexp.MustCompile(`"action":11,"channel":"([^"]+)"`).FindAllSubmatch(said, -1)
 	file := filepath.Join(s.dir, "log.db")
-	p.refused(exitFailed, file, "no space left on device", "make room on the file system of "+s.dir)
+	p.refused(exitFailed, file, "no space left on device", "free space on the file system of "+s.dir)
 	t.Logf("%d attaches confirmed on the way", len(confirmed))
 
 	p = s.serve(t)
 	<-p.done
-	p.refused(p.cmd.ProcessState.ExitCode(), file, "no space left on device", "make room on the file system of "+s.dir)
+	p.refused(p.cmd.ProcessState.ExitCode(), file, "no space left on device", "free space on the file system of "+s.dir)
 	if code := p.cmd.ProcessState.ExitCode(); code != exitRefused && code != exitFailed { // sooner or later
 		t.Errorf("exit code %d", code)
 	}

@@ -42,7 +42,7 @@ func (w world) serveOutput(cfg config.Log) func() uint64 {
 	}
 	log.note = func(lines uint64) []byte {
 		var b bytes.Buffer
-		slog.New(newHandler(cfg, &b, slog.LevelWarn)).Warn("log lines are missing here, as their reader was gone or too slow", "lines", lines)
+		slog.New(newHandler(cfg, &b, slog.LevelWarn)).Warn("log lines dropped: the log output was closed or too slow", "lines", lines)
 		return b.Bytes()
 	}
 	log.detach()

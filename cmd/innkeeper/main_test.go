@@ -340,7 +340,7 @@ func TestCommandLines(t *testing.T) {
 		{"serve help", []string{"serve", "--help"}, nil, exitOK, []string{"--node.listen=TEXT", "--state_events.vacated_delay=DURATION", "Examples:"}, nil},
 		{"dev help", []string{"dev", "--help"}, nil, exitOK, []string{"--nodes=N", "--state_events.vacated_delay=DURATION", "Examples:"}, nil},
 		{"version", []string{"version"}, nil, exitOK, []string{"innkeeper ", "go1.", "revision"}, nil},
-		{"check good", []string{"config", "check", good}, nil, exitOK, []string{"is in order", "127.0.0.1:8081", "app demo", "demo.root:***"}, nil},
+		{"check good", []string{"config", "check", good}, nil, exitOK, []string{"is valid", "127.0.0.1:8081", "app demo", "demo.root:***"}, nil},
 		{"check bad", []string{"config", "check", bad}, nil, exitRefused, nil, []string{"node.listn: unknown key", "node.listen"}},
 		{"check with a bad variable", []string{"config", "check", good}, []string{"INNKEEPER_LOG_LEVEL=loud"}, exitRefused, nil, []string{"INNKEEPER_LOG_LEVEL"}},
 		{"check nothing", []string{"config", "check", "/nowhere.yaml"}, nil, exitRefused, nil, []string{"no such file"}},

@@ -49,7 +49,7 @@ func (f operatorFlags) eachNode(ctx context.Context, w world, ask func(m cluster
 		}
 	}
 	if len(problems) > 0 {
-		text := "not all nodes could be asked; ask these at their own admin addresses:"
+		text := "some nodes are unreachable; query them at their own admin addresses:"
 		for _, node := range slices.Sorted(maps.Keys(problems)) {
 			text += "\n" + node + ": " + problems[node]
 		}
@@ -60,5 +60,5 @@ func (f operatorFlags) eachNode(ctx context.Context, w world, ask func(m cluster
 
 // anotherAt is the error of an address at which another node answers than the one that announces it, as with a loopback address.
 func anotherAt(at remote) error {
-	return fmt.Errorf("%s is another node's admin address as seen from here", at.Host)
+	return fmt.Errorf("from this machine, %s reaches a different node", at.Host)
 }

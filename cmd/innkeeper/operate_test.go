@@ -29,7 +29,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
-	if code, _, errs := command("backup", file, "--admin", s.admin); code != exitRefused || !strings.Contains(errs, "is there already") {
+	if code, _, errs := command("backup", file, "--admin", s.admin); code != exitRefused || !strings.Contains(errs, "already exists") {
 		t.Errorf("once more: code %d, %s", code, errs)
 	}
 	nowhere := filepath.Join(dir, "none", "backup")
@@ -155,9 +155,9 @@ func TestDrainIsWatched(t *testing.T) {
 		says   string
 	}{
 		"another": {[]string{"n2"}, []string{status("n1", "alive", 3), status("n1", "leaving", 3), status("n1", "leaving", 1), status("n1", "leaving", 0), status("n1", "dead", 0)}, exitOK,
-			"n2 is being drained\n  3 partitions left\n  1 partitions left\n  all partitions are with others; its clients are sent there\nn2 has stopped"},
+			"n2 is being drained\n  3 partitions left\n  1 partitions left\n  all partitions have moved; redirecting clients to other nodes\nn2 has stopped"},
 		"another, while the one asked fails once": {[]string{"n2"}, []string{status("n1", "leaving", 0), "", status("n1", "leaving", 0), status("n1", "dead", 0)}, exitOK, "n2 has stopped"},
-		"the one asked": {nil, []string{status("n2", "leaving", 2), status("n2", "leaving", 0)}, exitOK, "clients are sent there\nn2 has stopped"},
+		"the one asked": {nil, []string{status("n2", "leaving", 2), status("n2", "leaving", 0)}, exitOK, "redirecting clients to other nodes\nn2 has stopped"},
 		"removed":       {nil, []string{`{"members":[]}`}, exitOK, "n2 has stopped"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,7 @@ const (
 )
 
 // errReaderGone ends a command whose output nobody reads any more, as "| head" does. That is no failure.
-var errReaderGone = errors.New("the reader of the output is gone")
+var errReaderGone = errors.New("the output was closed")
 
 // output is standard output or standard error. At first it writes directly, as commands that end by themselves need it. After
 // detach no write blocks or fails: a node serves on while the reader of its log is stuck or gone. What cannot be written

@@ -67,7 +67,7 @@ func TestLostLinesAreCounted(t *testing.T) {
 
 // TestNoteOfLostLines: the note has the form of the lines around it.
 func TestNoteOfLostLines(t *testing.T) {
-	for format, want := range map[string]string{"text": "level=WARN msg=\"log lines are missing here", "json": `"lines":7}`} {
+	for format, want := range map[string]string{"text": "level=WARN msg=\"log lines dropped", "json": `"lines":7}`} {
 		o := &output{to: io.Discard}
 		lost := (world{stderr: o}).serveOutput(config.Log{Level: "error", Format: format})
 		if note := string(o.note(7)); !strings.Contains(note, want) || !strings.HasSuffix(note, "\n") || lost() != 0 {

@@ -128,7 +128,7 @@ apps: [{id: demo, keys: [{key: "demo.root:geheim"}], namespaces: [{id: chat, per
 	if strings.Join(got, " ") != strings.Join(said, " ") {
 		t.Errorf("restored are\n%v, want\n%v", got, said)
 	}
-	if log := p.err.String(); strings.Contains(log, "given up") || strings.Contains(log, "no in-sync replica") {
+	if log := p.err.String(); strings.Contains(log, "stored messages discarded") || strings.Contains(log, "no in-sync replica") {
 		t.Errorf("the log says that messages are lost:\n%s", log)
 	}
 }

@@ -49,7 +49,7 @@ func loadPlace(dir string, nodes int, avoid map[int]bool) (*place, error) {
 		nodes = max(known, 1)
 	}
 	if nodes < known {
-		return nil, fmt.Errorf("%s holds a cluster of %d nodes, which could lose its majority with %d; use --nodes %d or another --data-dir", dir, known, nodes, known)
+		return nil, fmt.Errorf("%s holds a cluster of %d nodes, which could lose its quorum with %d; use --nodes %d or another --data-dir", dir, known, nodes, known)
 	}
 	for _, n := range p.Nodes {
 		for _, addr := range []string{n.Cluster, n.Gossip} {
@@ -128,7 +128,7 @@ func edges(listen string, n int) ([]edge, error) {
 	}
 	port, err := strconv.Atoi(text)
 	if err != nil || port < 0 || port+adminOffset+n > 65536 {
-		return nil, fmt.Errorf("--listen: the port %q cannot be used; it must be a number up to %d, for node i uses port + i and port + %d + i", text, 65536-adminOffset-n, adminOffset)
+		return nil, fmt.Errorf("--listen: the port %q cannot be used; it must be at most %d, because node i uses port + i and port + %d + i", text, 65536-adminOffset-n, adminOffset)
 	}
 	if port > 0 {
 		return edgesAt(host, port, n)
@@ -138,7 +138,7 @@ func edges(listen string, n int) ([]edge, error) {
 			return list, nil
 		}
 	}
-	return nil, fmt.Errorf("--listen: no run of %d free ports on %q", n, host)
+	return nil, fmt.Errorf("--listen: no range of %d free ports on %q", n, host)
 }
 
 // edgesAt checks all the ports before any node starts, so that all that are taken are told at once.

@@ -47,7 +47,7 @@ func (c publishCmd) Run(w world) error {
 	}
 	fromStdin := c.Data == nil || *c.Data == "-"
 	if c.Lines && (!fromStdin || c.Count > 1) {
-		return &exitError{exitUsage, errors.New("--lines reads the standard input; it goes with neither DATA nor --count")}
+		return &exitError{exitUsage, errors.New("--lines reads the standard input; it cannot be combined with DATA or --count")}
 	}
 	base, key, err := c.open(w)
 	if err != nil {
@@ -166,7 +166,7 @@ func (p *publisher) publish(ctx context.Context, data []byte) error {
 	}
 	answer, err := rest(ctx, p.base, p.key, http.MethodPost, body, "channels", p.cmd.Channel, "messages")
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%w\nwhether the message was published is unknown; look with: innkeeper subscribe %s --rewind 1", err, p.cmd.Channel)
+		return fmt.Errorf("%w\nthe message may have been published; check with: innkeeper subscribe %s --rewind 1", err, p.cmd.Channel)
 	}
 	if err != nil {
 		return err

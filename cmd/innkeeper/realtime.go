@@ -115,7 +115,7 @@ func (r *realtime) refused(err error) {
 		if json.Unmarshal(rejected.Body, &body) == nil && body.Error.Message != "" {
 			err = errors.New(body.Error.Message)
 		} else {
-			err = fmt.Errorf("%s answers, but not as a node does to clients (status %d)\nis it the client address of a node?", r.base.Host, rejected.Status)
+			err = fmt.Errorf("unexpected response from %s (status %d)\nis it the client address of a node?", r.base.Host, rejected.Status)
 		}
 		r.end(err)
 		return
@@ -139,7 +139,7 @@ func explainKey(status int, err error, key string) error {
 // Connected implements client.Events.
 func (r *realtime) Connected(_ *wire.ProtocolMessage, resumed bool) {
 	if r.lost {
-		text := "connected again; nothing is missing"
+		text := "reconnected; no messages were missed"
 		if !resumed {
 			text = "connected again"
 		}

@@ -89,7 +89,7 @@ func restoreOwner(w world, dir string, failure error) {
 		return
 	}
 	if err := handOver(dir); err != nil {
-		fmt.Fprintf(w.stderr, "innkeeper: the new files belong to root: %v\ngive them to the user of the node, such as with: chown -R --reference=%[2]s %[2]s\n", err, dir)
+		fmt.Fprintf(w.stderr, "innkeeper: the new files belong to root: %v\nchange their owner to the user that runs the node, for example with: chown -R --reference=%[2]s %[2]s\n", err, dir)
 	}
 }
 

@@ -86,7 +86,7 @@ func (f trustFlags) config(own *x509.Certificate) (*tls.Config, error) {
 	c, err := config.TLS{CAFile: f.CAFile, CertFile: f.ClientCert, KeyFile: f.ClientKey}.Config()
 	switch {
 	case (f.ClientCert == "") != (f.ClientKey == ""):
-		return nil, &exitError{exitUsage, errors.New("--client-cert and --client-key belong together; give both, or neither")}
+		return nil, &exitError{exitUsage, errors.New("--client-cert and --client-key must be used together")}
 	case err != nil:
 		return nil, fmt.Errorf("TLS: %w", err)
 	case c == nil:
@@ -170,11 +170,11 @@ func withRemedy(err error) error {
 		err = &timeout{}
 		remedy = "the node is overloaded or hangs, or a firewall drops the packets; try another node"
 	case unknown:
-		remedy = "give the authority of the node's certificate with --ca-file FILE, or in the variable " + config.CAEnv
+		remedy = "specify the CA of the node's certificate with --ca-file FILE, or in the variable " + config.CAEnv
 	case name:
-		remedy = "use a name that the certificate has, or issue one that has this name"
+		remedy = "use a host name from the certificate, or issue a certificate for this name"
 	case strings.Contains(err.Error(), plainServer):
-		remedy = "the node speaks no TLS there; write http://"
+		remedy = "this address does not use TLS; use http://"
 	case errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP response"), errors.Is(err, syscall.ECONNRESET):
 		remedy = "this may be a port for other nodes, or one with TLS; clients use node.listen, --admin uses node.admin_listen"
 	}

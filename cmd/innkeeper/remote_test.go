@@ -59,9 +59,9 @@ func TestCommandsOverTLS(t *testing.T) {
 		{trusts, append([]string{"stats"}, key...), exitOK, ""},
 		{"", append(status, "--ca-file", ca), exitOK, "leader"},
 		{"", status, exitRefused, "this address speaks TLS only; use https://"},
-		{"", []string{"cluster", "status", "--admin", "https://" + s.admin}, exitRefused, "give the authority of the node's certificate with --ca-file FILE"},
+		{"", []string{"cluster", "status", "--admin", "https://" + s.admin}, exitRefused, "specify the CA of the node's certificate with --ca-file FILE"},
 		{"", append(status, "--ca-file", "/nowhere"), exitRefused, "ca_file: there is no file /nowhere"},
-		{"", append(status, "--client-cert", ca), exitUsage, "--client-cert and --client-key belong together"},
+		{"", append(status, "--client-cert", ca), exitUsage, "--client-cert and --client-key must be used together"},
 	} {
 		if code, said := asOperator(c.variable, c.args...); code != c.code || !strings.Contains(said, c.want) {
 			t.Errorf("%s %v: code %d: %s", c.variable, c.args, code, said)

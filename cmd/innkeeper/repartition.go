@@ -83,7 +83,7 @@ func (c clusterRepartitionCmd) follow(w world, began time.Time) error {
 // unfinished says how far it was when waiting ended.
 func (c clusterRepartitionCmd) unfinished(open int, last error) error {
 	if open < 0 {
-		return fmt.Errorf("the number is changed, but %s could not be asked how far the partitions are: %w", c.Admin, last)
+		return fmt.Errorf("the partition count changed, but %s did not report the progress: %w", c.Admin, last)
 	}
-	return fmt.Errorf("the number is changed, but only %d of %d partitions are open; innkeeper cluster members shows who is missing", open, c.Partitions)
+	return fmt.Errorf("the partition count changed, but only %d of %d partitions are open; run innkeeper cluster members to find unavailable nodes", open, c.Partitions)
 }

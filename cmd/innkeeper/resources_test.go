@@ -56,7 +56,7 @@ func TestMoreClientsThanDescriptors(t *testing.T) {
 		res.Body.Close()
 		return bytes.Contains(text, []byte(`innkeeper_short{resource="descriptors"} 1`))
 	})
-	p.says("clients are refused: the node runs out of file descriptors")
+	p.says("rejecting clients: the node is running out of file descriptors")
 	if answer := say(t, held, `{"action":0}`); !strings.Contains(answer, `"action":0`) {
 		t.Errorf("a client that was there gets %q", answer)
 	}
@@ -136,7 +136,7 @@ func TestMemoryRunsShort(t *testing.T) {
 	if peak > limit+program {
 		t.Errorf("the node took %d MB, its limit is %d MB", peak>>20, limit>>20)
 	}
-	p.says("clients are refused: the node runs out of memory")
+	p.says("rejecting clients: the node is running out of memory")
 
 	stream := func() *http.Response {
 		res, err := http.Get("http://" + s.client + "/sse?key=demo.root:geheim&channels=x")

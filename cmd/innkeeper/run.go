@@ -178,7 +178,7 @@ func drain(w world, nodes []runner, ends <-chan ended, running int, limit time.D
 			for _, n := range nodes {
 				go n.Kill()
 			}
-			return &exitError{exitFailed, fmt.Errorf("%d of %d nodes did not stop within %v and were ended; nothing confirmed is lost", running, len(nodes), limit)}
+			return &exitError{exitFailed, fmt.Errorf("%d of %d nodes did not stop within %v and were terminated; no acknowledged data is lost", running, len(nodes), limit)}
 		}
 	}
 	return why
@@ -197,9 +197,9 @@ func explain(err error, cfg config.Config) error {
 	case errors.Is(err, syscall.EMFILE):
 		return fmt.Errorf("%w\nraise the limit of open files of this process: ulimit -n, or LimitNOFILE= of systemd", err)
 	case errors.Is(err, syscall.ENFILE):
-		return fmt.Errorf("%w\nall files that this machine may have open are in use: raise fs.file-max, or find out who has them", err)
+		return fmt.Errorf("%w\nthe system-wide limit of open files is reached: raise fs.file-max, or find the process that uses them", err)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return fmt.Errorf("%w\nmake room on the file system of %s and start the node again; nothing that was confirmed is lost", err, cfg.Node.DataDir)
+		return fmt.Errorf("%w\nfree space on the file system of %s and restart the node; no acknowledged data is lost", err, cfg.Node.DataDir)
 	}
 	return err
 }

@@ -107,7 +107,7 @@ func warnOf(log *slog.Logger, warnings []config.Problem) {
 // announce shows keys whose secrets were generated. This is the only time that they are shown.
 func announce(to io.Writer, made []config.Generated, cfg config.Config) {
 	for _, g := range made {
-		fmt.Fprintf(to, "Generated a secret, kept in %s\n", g.Path)
+		fmt.Fprintf(to, "Generated a secret and saved it in %s\n", g.Path)
 		for _, app := range cfg.Apps {
 			for _, key := range app.Keys {
 				if strings.HasSuffix(key.Key, ":"+g.Secret) {

@@ -24,7 +24,7 @@ func settingFlags(base config.Config, take func(path string) bool) kong.Plugins 
 			help += " Default: " + s.Default + "."
 		}
 		if s.Secret() {
-			help += " Other users of the machine can see it here; better name a file that holds it in $" + s.Env + config.FileSuffix + "."
+			help += " Other users of this machine can see flags; prefer a file, named in $" + s.Env + config.FileSuffix + "."
 		}
 		section, _, _ := strings.Cut(s.Path, ".")
 		fields = append(fields, reflect.StructField{

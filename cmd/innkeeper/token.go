@@ -102,5 +102,5 @@ const plainServer = "server gave HTTP response to HTTPS client"
 type plainNode struct{ host string }
 
 func (e *plainNode) Error() string {
-	return fmt.Sprintf("the leader serves its admin API at %s without TLS, as versions without node.admin_tls do\nupgrade that node first, or ask it with --admin http://%[1]s, which shows a token to the network", e.host)
+	return fmt.Sprintf("the leader serves its admin API at %s without TLS, as versions without node.admin_tls do\nupgrade that node first, or ask it with --admin http://%[1]s, which sends the token unencrypted", e.host)
 }

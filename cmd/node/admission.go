@@ -49,7 +49,7 @@ const slowBytes = 64 << 10
 func (b *boot) relieve() (stop func()) {
 	return b.node.opts.Resources.Relieve(func() {
 		if n := b.gateway.Shed(slowBytes); n > 0 {
-			b.log.Warn("clients that read too slowly are disconnected: the node runs out of memory", "clients", n)
+			b.log.Warn("disconnecting slow clients: the node is low on memory", "clients", n)
 		}
 	})
 }

@@ -69,7 +69,7 @@ func (b *boot) applyFile(r *control.Request, apply bool) (any, error) {
 		return nil, control.Invalid(terms.Problems(problems)...)
 	}
 	if older := b.olderNode(); older != "" {
-		return nil, control.Conflict("node %s runs an older version, which goes by its own file; upgrade that node first, or change the file of each node and restart it", older)
+		return nil, control.Conflict("node %s runs an older version, which reads apps only from its own file; upgrade that node first, or change the file of each node and restart it", older)
 	}
 	for _, app := range apps {
 		for i := range app.Rules {
@@ -107,7 +107,7 @@ func (b *boot) applyFile(r *control.Request, apply bool) (any, error) {
 		if len(now) == 0 {
 			what = "those in the files of " + strings.Join(others, ", ")
 		}
-		return nil, control.Invalid(control.Problem{Field: "apps", Message: "is empty, and would remove " + what + "; set removeAll (--remove-all) if that is meant"})
+		return nil, control.Invalid(control.Problem{Field: "apps", Message: "is empty, and would remove " + what + "; set removeAll (--remove-all) if you intend that"})
 	}
 	records, err := json.Marshal(config.AppRecords(apps))
 	if err != nil {
@@ -115,7 +115,7 @@ func (b *boot) applyFile(r *control.Request, apply bool) (any, error) {
 	}
 	err = b.applied.Apply(r.Context(), applied.Apps{Digest: digest, By: r.Token, Apps: records})
 	if errors.Is(err, tables.ErrInvalid) {
-		err = control.Invalid(control.Problem{Field: "apps", Message: "are too large for the partition log, even compressed; make some of the apps with innkeeper apps create instead"})
+		err = control.Invalid(control.Problem{Field: "apps", Message: "are too large for the partition log, even compressed; create some of the apps with innkeeper apps create instead"})
 	}
 	return out, err
 }
@@ -143,9 +143,9 @@ func (b *boot) changesOfMade(before, now []config.App) (list []config.AppChange)
 		case !was && is:
 			op, text = "add", "what the control API has added to app "+app.ID+"  ("+parts+")"
 		case was && hasFile && !hadFile:
-			op, text = "change", "app "+app.ID+"  (made by the control API, whose keys, namespaces and rules stay beside those of the file)"
+			op, text = "change", "app "+app.ID+"  (created with the control API; its keys, namespaces and rules are kept in addition to those in the file)"
 		case was && hadFile && !hasFile:
-			op, text = "change", "app "+app.ID+"  (made by the control API, so it stays, with "+parts+")"
+			op, text = "change", "app "+app.ID+"  (created with the control API, so it is kept, with "+parts+")"
 		default:
 			continue
 		}

@@ -172,7 +172,7 @@ func TestRefusedOnOneChannel(t *testing.T) {
 		{rootKey, "a\nb", 40010, "line break"},
 		{rootKey, "[unknown]a", 40010, "[unknown]a"},
 		{rootKey, "[meta", 40010, "[meta"},
-		{rootKey, "[?rewind=1]", 40010, "behind its qualifier"},
+		{rootKey, "[?rewind=1]", 40010, "after its qualifier"},
 		{rootKey, long, 40010, "2048"},
 		{readerKey, "secret:a", 40160, "secret:a"},
 	} {

@@ -366,7 +366,7 @@ func (b *boot) stop(graceful bool) (err error) {
 	case broke := <-closed:
 		return cmp.Or(err, broke)
 	case <-b.hung.Done():
-		b.log.Error("the failed node did not stop in time and is left behind", "timeout", failedTimeout)
+		b.log.Error("the failed node did not stop in time; abandoning it", "timeout", failedTimeout)
 		return cmp.Or(err, context.Cause(b.hung))
 	}
 }

@@ -273,7 +273,7 @@ func TestRefusedOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	if body, _ := io.ReadAll(res.Body); res.StatusCode != 503 || !strings.Contains(string(body), "takes no more") {
+	if body, _ := io.ReadAll(res.Body); res.StatusCode != 503 || !strings.Contains(string(body), "which is its limit") {
 		t.Errorf("%s %s", res.Status, body)
 	}
 }

@@ -159,7 +159,7 @@ func (d diskControl) TransferLeadership(ctx context.Context, to string) {
 		return
 	}
 	if err := d.b.store.TransferTo(ctx, to); err != nil {
-		d.b.log.Info("leadership was not handed over", "to", to, "reason", err)
+		d.b.log.Info("leadership transfer failed", "to", to, "reason", err)
 	}
 }
 

@@ -55,7 +55,7 @@ func (b *boot) configuredRules() []dispatch.Rule {
 // complainOfFiles logs what terms.Rules could not read.
 func (b *boot) complainOfFiles(unread error) {
 	if unread != nil {
-		b.log.Error("requests of a rule fail: this node cannot read its files; copy them to this node and send SIGHUP", "err", unread)
+		b.log.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "err", unread)
 	}
 }
 

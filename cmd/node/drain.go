@@ -37,7 +37,7 @@ func (b *boot) drain(ctx context.Context, node string) (string, error) {
 	case state == 0:
 		return "", &admin.Refusal{Status: http.StatusNotFound, Err: fmt.Errorf("there is no node %s", node)}
 	case state == raftstore.Dead:
-		return "", conflict("node %s is dead already", node)
+		return "", conflict("node %s is already dead", node)
 	case others == 0:
 		return "", conflict("no other node is alive that could take over from %s; to stop the cluster, send its process SIGTERM", node)
 	}
@@ -55,14 +55,14 @@ func (b *boot) drain(ctx context.Context, node string) (string, error) {
 		return node, nil
 	}
 	if _, err := b.cluster.Request(ctx, node, kindDrain, nil); err != nil {
-		return "", conflict("node %s does not answer (%v); ask it itself", node, err)
+		return "", conflict("node %s is unreachable (%v); send the request to its own admin address", node, err)
 	}
 	return node, nil
 }
 
 // onDrain takes another node's word that an operator wants this one to stop.
 func (b *boot) onDrain(_ context.Context, from cluster.Peer, _ []byte) ([]byte, error) {
-	b.log.Info("this node is to be drained", "asked_by", from.Node)
+	b.log.Info("drain requested", "asked_by", from.Node)
 	b.node.beginDrain()
 	return nil, nil
 }

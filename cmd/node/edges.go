@@ -232,13 +232,13 @@ const clientsAt = "/client/"
 
 // besideAdmin is what adminHandler serves beside package admin.
 var besideAdmin = append(slices.Clip(admin.LiveEndpoints),
-	admin.Endpoint{Path: dashboardAt, Is: "all of this as a page for browsers"},
-	admin.Endpoint{Path: control.Prefix + "/apps", Is: "the control API begins here: apps, keys, namespaces, rules and limits at run time"},
-	admin.Endpoint{Path: "/openapi.json", Is: "describes all of the control API"},
+	admin.Endpoint{Path: dashboardAt, Is: "the dashboard"},
+	admin.Endpoint{Path: control.Prefix + "/apps", Is: "the control API: manage apps, keys, namespaces, rules and limits at run time"},
+	admin.Endpoint{Path: "/openapi.json", Is: "the OpenAPI description of the control API"},
 	admin.Endpoint{Path: "/debug/pprof/", Is: "profiles of this process"},
-	admin.Endpoint{Path: control.AuditPath, Is: "who changed what through this API, the newest first; parameter limit"},
-	admin.Endpoint{Path: clientsAt + "time", Is: "below " + clientsAt + ", what clients get on their address: WebSocket and reads, with a key or token; for the dashboard"},
-	admin.Endpoint{Path: control.SessionPath, Is: "whether a browser may read the dashboard; POST with a token signs in, DELETE signs out"},
+	admin.Endpoint{Path: control.AuditPath, Is: "the audit log, newest entry first; parameter limit"},
+	admin.Endpoint{Path: clientsAt + "time", Is: "below " + clientsAt + ", the client API (WebSocket and reads) for the dashboard; needs a key or token"},
+	admin.Endpoint{Path: control.SessionPath, Is: "the dashboard session; POST with a token signs in, DELETE signs out"},
 )
 
 // adminHandler is everything on the admin listener.

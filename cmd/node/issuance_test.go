@@ -229,7 +229,7 @@ func TestForgottenAccount(t *testing.T) {
 	n := run(t, cfg).ready()
 	n.until("certificate", func() bool { return a.served(n) != "" })
 	a.forget(t)
-	n.until("failure", func() bool { return strings.Contains(n.log.String(), "the next order makes another one") })
+	n.until("failure", func() bool { return strings.Contains(n.log.String(), "the next order creates a new one") })
 	n.until("certificate with another account", func() bool { return a.served(n) != "" })
 }
 
@@ -247,7 +247,7 @@ func TestFailedOrders(t *testing.T) {
 		settings config.ACME
 		want     []string
 	}{
-		{config.ACME{Domains: []string{"refused.test"}, CA: a.url, CAFile: a.caFile}, []string{"domain=refused.test", "issues no certificate for refused.test; correct node.tls.acme.domains"}},
+		{config.ACME{Domains: []string{"refused.test"}, CA: a.url, CAFile: a.caFile}, []string{"domain=refused.test", "does not issue certificates for refused.test; correct node.tls.acme.domains"}},
 		{config.ACME{Domains: []string{domain}, CA: a.url, CAFile: a.caFile}, []string{"domain=" + domain, "let the CA connect to " + domain + " on port 443"}},
 		{config.ACME{Domains: []string{domain}, CA: a.url}, []string{"node.tls.acme.ca_file"}},
 		{config.ACME{Domains: []string{domain}, CA: "https://" + nobody + "/dir"}, []string{"check node.tls.acme.ca, and that this node can connect to it"}},
@@ -260,7 +260,7 @@ func TestFailedOrders(t *testing.T) {
 	}
 	for i, c := range cases {
 		n := nodes[i].ready()
-		const failed = "no certificate from the CA"
+		const failed = "certificate order failed"
 		n.until("failure", func() bool { return strings.Contains(n.log.String(), failed) })
 		for _, part := range c.want {
 			if !strings.Contains(n.log.String(), part) {

@@ -30,7 +30,7 @@ func TestWhereTheLeaderIs(t *testing.T) {
 			continue
 		}
 		if refused {
-			if text := refusal.Error(); !strings.Contains(text, "which is n2 on the host 10.0.0.2") || !strings.Contains(text, "run the command there") {
+			if text := refusal.Error(); !strings.Contains(text, "the leader is n2 on the host 10.0.0.2") || !strings.Contains(text, "run the command there") {
 				t.Errorf("%s: %s", name, text)
 			}
 		} else if e, _ := errors.AsType[*admin.Elsewhere](err); e.Admin != c.want {

@@ -82,7 +82,7 @@ func (b *boot) keepAll(whole context.Context) {
 	ctx, cancel := context.WithTimeout(whole, snapshotTimeout)
 	defer cancel()
 	if err := b.store.Snapshot(ctx); err != nil && whole.Err() == nil {
-		b.log.Info("no final snapshot was written; after a start without a majority, this node has the one before", "reason", err)
+		b.log.Info("final snapshot failed; if this node restarts without a quorum, it uses the previous snapshot", "reason", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func (b *boot) awaitExit(whole context.Context) {
 		b.log.Warn("stopping, although the other nodes have no quorum without this one; start it or another stopped node again",
 			"voters", b.voters(), "waited", time.Since(began).Round(time.Millisecond))
 	case waits:
-		b.log.Info("the other nodes no longer need this one", "waited", time.Since(began).Round(time.Millisecond))
+		b.log.Info("the other nodes no longer depend on this node", "waited", time.Since(began).Round(time.Millisecond))
 	}
 }
 
@@ -135,7 +135,7 @@ func (b *boot) handOver(ctx context.Context, limit time.Duration) bool {
 	case errors.Is(err, cluster.ErrNobodyElse):
 		return false
 	case errors.Is(err, cluster.ErrNoLeader):
-		b.log.Warn("not all partitions were handed over: this node has no contact with a majority of the cluster",
+		b.log.Warn("not all partitions were handed over: this node cannot reach a quorum",
 			"took", time.Since(began).Round(time.Millisecond))
 		return false
 	default:
@@ -153,6 +153,6 @@ func (b *boot) handLead(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	if _, err := b.transfer(ctx); err != nil {
-		b.log.Info("leadership was not handed over", "reason", err)
+		b.log.Info("leadership transfer failed", "reason", err)
 	}
 }

@@ -57,7 +57,7 @@ func (b *boot) peerLevel(node string) int {
 func (b *boot) send(node string, session uint64, kind byte, payload []byte) bool {
 	payload, ok := b.legible(node, payload)
 	if !ok {
-		b.log.Error("a frame was not sent: the node runs an older version, which does not know it; upgrade that node", "peer", node,
+		b.log.Error("frame dropped: the destination runs an older version that does not support it; upgrade that node", "peer", node,
 			"frame", payload[envelopeBytes])
 		return false
 	}

@@ -9,7 +9,7 @@ import (
 // listenRemedy is what can be done about an address that cannot be listened on, in parentheses; "" where the error says all.
 func listenRemedy(err error) string {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
-		return " (no address is known for " + dns.Name + "; write an address of this machine, or a name that stands for one)"
+		return " (cannot resolve " + dns.Name + "; use an address or host name of this machine)"
 	}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -17,7 +17,7 @@ func listenRemedy(err error) string {
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return " (this machine does not have that address; write one that it has, or 0.0.0.0 for all of them)"
 	case errors.Is(err, syscall.EACCES):
-		return " (this user may not use that port; choose one from 1024 on, or allow it to the process)"
+		return " (this user may not use that port; choose a port from 1024 up, or grant CAP_NET_BIND_SERVICE)"
 	}
 	return ""
 }

@@ -348,7 +348,7 @@ func (n *Node) broke(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("node %s cannot go on: %w", n.disk.NodeID(), err)
+	return fmt.Errorf("node %s failed: %w", n.disk.NodeID(), err)
 }
 
 // takeEars hands over what New bound, or binds the same addresses again for a later boot.

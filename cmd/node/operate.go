@@ -58,7 +58,7 @@ func (b *boot) transfer(ctx context.Context) (leader string, err error) {
 		}
 		for leader = b.store.Leader(); leader == "" || leader == self; leader = b.store.Leader() {
 			if err := pause(ctx, 10*time.Millisecond); err != nil {
-				return fmt.Errorf("leadership was given up, and no new leader is known yet: %w", err)
+				return fmt.Errorf("the leader stepped down, but no new leader has been elected yet: %w", err)
 			}
 		}
 		return nil
@@ -102,7 +102,7 @@ func (b *boot) remove(ctx context.Context, node string, force bool) error {
 		}
 		for part, slot := range view.Table.Slots {
 			if slot.Owner == node {
-				return conflict("partition %d is still to move away from node %s; try again", part, node)
+				return conflict("partition %d has not moved off node %s yet; try again", part, node)
 			}
 		}
 		if !force {
@@ -115,7 +115,7 @@ func (b *boot) remove(ctx context.Context, node string, force bool) error {
 				IfVersion: view.Table.Version, Forget: []string{node}, TimeMs: time.Now().UnixMilli(),
 			})
 			if errors.Is(err, raftstore.ErrConflict) {
-				return conflict("the members changed meanwhile; try again")
+				return conflict("the membership changed during the request; try again")
 			}
 			if err != nil {
 				return err
@@ -133,7 +133,7 @@ func (b *boot) remove(ctx context.Context, node string, force bool) error {
 func (b *boot) unseen(node string) error {
 	for _, m := range b.cluster.Status().Members {
 		if m.Node == node && (m.Link == "up" || m.State == "joining") {
-			return conflict("node %s is dead by agreement, but it seems to run (link %s) and would join again; stop it first, or force it",
+			return conflict("node %s was declared dead, but it appears to be running (link %s) and would rejoin; stop it first, or use --force",
 				node, m.Link)
 		}
 	}
@@ -146,16 +146,16 @@ func (b *boot) backup(ctx context.Context, stale bool) (func(io.Writer) error, e
 		ctx, cancel := context.WithTimeout(ctx, operateTimeout)
 		defer cancel()
 		if err := b.store.ReadIndex(ctx); err != nil {
-			return nil, fmt.Errorf("the leader cannot say what is newest (%w); with consistency=stale, or innkeeper backup --stale, this node gives what it has", err)
+			return nil, fmt.Errorf("cannot confirm the latest state with the leader (%w); use consistency=stale or innkeeper backup --stale to back up this node's copy", err)
 		}
 	}
 	late := b.standing().Known()
 	if b.store.View().ClusterID == "" && late != nil && b.store.HasState() {
-		return nil, conflict("this node has nothing that it could save: since its start it has heard from no majority, and without " +
-			"one it cannot tell what of its log was agreed on; start as many of the other nodes, on their own disks, as make one")
+		return nil, conflict("this node has nothing to back up: it has not reached a quorum since it started, so " +
+			"it does not know which log entries are committed; start enough of the other nodes, with their own disks, to form a quorum")
 	}
 	if b.store.View().ClusterID == "" {
-		return nil, conflict("this node belongs to no cluster yet")
+		return nil, conflict("this node has not joined a cluster yet")
 	}
 	return func(w io.Writer) error {
 		if late != nil && stale {

@@ -38,7 +38,7 @@ func (b *boot) readiness() admin.Readiness {
 // settle notes what a node with a new data directory still waits for, until the cluster has taken it in.
 func (b *boot) settle(life context.Context) {
 	waits := func(reason string) {
-		b.log.Debug("the cluster takes this node in", "waits_for", reason)
+		b.log.Debug("this node is joining the cluster", "waits_for", reason)
 		b.unsettled.Store(&reason)
 	}
 	if b.cluster.Settle(life, waits) == nil {

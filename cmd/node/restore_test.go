@@ -33,7 +33,7 @@ func TestRestoreIsWholeOrNothing(t *testing.T) {
 	if _, _, err := Restore(stopped, backup, damaged, dir); !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped: %v", err)
 	}
-	if _, _, err := Restore(t.Context(), backup, damaged, dir); err == nil || !strings.Contains(err.Error(), damaged+": this is no backup of messages") {
+	if _, _, err := Restore(t.Context(), backup, damaged, dir); err == nil || !strings.Contains(err.Error(), damaged+": not a message backup") {
 		t.Errorf("damaged messages: %v", err)
 	}
 	if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {

@@ -20,7 +20,7 @@ func (n *Node) warnOpen() {
 	case secure.Open:
 		n.log.Warn("the cluster has no secret: " + OpenCluster)
 	case secure.Closing:
-		n.log.Warn("nodes without a secret are let into the cluster; remove " + secure.Plaintext + " from cluster.secrets when all nodes have the secret")
+		n.log.Warn("nodes without a secret can join the cluster; remove " + secure.Plaintext + " from cluster.secrets when all nodes have the secret")
 	}
 }
 

@@ -13,7 +13,7 @@ groups:
     labels: {severity: page}
     annotations:
       summary: "{{ $labels.job }}: no leader. Clients are disconnected, and no channel becomes occupied or vacated"
-      action: "Start the nodes that are down, on their own disks. docs/operations.md, The majority is lost"
+      action: "Start the nodes that are down, on their own disks. docs/operations.md, Quorum loss"
   # The first line is for a target that does not answer. The rest is for a node that service discovery has dropped, as Kubernetes
   # does with a pod that has no address: the job has lost a target, and no remaining node has a link to that member.
   - alert: InnkeeperNodeDown
@@ -33,21 +33,21 @@ groups:
     for: 1m
     labels: {severity: page}
     annotations:
-      summary: "{{ $labels.instance }} runs, but is cut off from the majority and serves nobody"
-      action: "Run innkeeper health on it, which names the reason"
+      summary: "{{ $labels.instance }} is running but cannot reach a quorum, so it serves no clients"
+      action: "Run innkeeper health on that node to see the reason"
   - alert: InnkeeperPartitionsNotServed
     expr: sum by (job) (innkeeper_partitions{state="rebuilding"}) > 0
     for: 1m
     labels: {severity: page}
     annotations:
-      summary: "{{ $labels.job }}: {{ $value }} partitions have been without service for a minute"
-      action: "Run innkeeper cluster members: a node that is listed as alive may not answer the others"
+      summary: "{{ $labels.job }}: {{ $value }} partitions have been unavailable for a minute"
+      action: "Run innkeeper cluster members: a node that is listed as alive may be unreachable from the others"
   - alert: InnkeeperNoReplica
     expr: sum by (job) (innkeeper_partitions_uncopied) > 0 and count by (job) (innkeeper_lease_held == 1) > 1
     for: 5m
     labels: {severity: ticket}
     annotations:
-      summary: "{{ $labels.job }}: {{ $value }} partitions lack a replica, so the next lost node may take messages along"
+      summary: "{{ $labels.job }}: {{ $value }} partitions have no replica, so another node failure may lose messages"
       action: "Check the links between the nodes: innkeeper cluster status"
   - alert: InnkeeperShortOfCPU
     expr: sum by (job, instance, cause) (rate(innkeeper_cpu_stalled_seconds_total[5m])) > 0.05
@@ -55,7 +55,7 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "{{ $labels.instance }} gets no CPU for {{ $value | humanizePercentage }} of the time ({{ $labels.cause }}) and may miss its lease"
-      action: "throttled: raise its CPU quota; crowded: move its neighbours; busy: add nodes"
+      action: "If the cause is throttled, raise the CPU quota. If crowded, move other workloads off the machine. If busy, add nodes"
   - alert: InnkeeperRefusesClients
     expr: max by (job, instance, resource) (innkeeper_short) == 1
     for: 1m
@@ -69,14 +69,14 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) is {{ $value | humanizeDuration }} behind"
-      action: "innkeeper cluster rules shows its last error. Events wait within the bounds of state_events"
+      action: "innkeeper cluster rules shows its last error. Events are retained up to the limits in state_events"
   - alert: InnkeeperWebhookFailing
     expr: max by (job, app, rule) (innkeeper_rule_in_backoff) == 1 unless on (job, app, rule) innkeeper_rule_lag_events
     for: 5m
     labels: {severity: ticket}
     annotations:
       summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) does not accept messages, presence or counts"
-      action: "innkeeper cluster rules shows its last error. Messages wait for channels.retention"
+      action: "innkeeper cluster rules shows its last error. Messages are retried for channels.retention"
   - alert: InnkeeperWebhookPaused
     expr: max by (job, app, rule) (innkeeper_rule_paused) == 1
     labels: {severity: ticket}
@@ -87,15 +87,15 @@ groups:
     expr: max by (job, app, rule) (increase(innkeeper_rule_gaps_total[15m])) > 0
     labels: {severity: ticket}
     annotations:
-      summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) was away for longer than events are kept"
-      action: "If it needs each event, have it rebuild its table. docs/pulling.md"
+      summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) missed events because it was down for longer than the retention"
+      action: "If the backend mirrors channel state, resynchronize it from GET /occupied. docs/pulling.md"
   - alert: InnkeeperLimitExceeded
     expr: max by (job, scope, id, limit) (innkeeper_limit_level) == 2
     for: 5m
     labels: {severity: ticket}
     annotations:
-      summary: "{{ $labels.scope }} {{ $labels.id }} is refused {{ $labels.limit }}"
-      action: "Raise the limit, or talk to the customer: innkeeper limits get {{ $labels.scope }}/{{ $labels.id }}"
+      summary: "{{ $labels.scope }} {{ $labels.id }} has exceeded its limit {{ $labels.limit }}"
+      action: "Review the usage and raise the limit if appropriate: innkeeper limits get {{ $labels.scope }}/{{ $labels.id }}"
   - alert: InnkeeperCertificateExpires
     # A certificate that lives for less is renewed later: its last quarter counts.
     expr: |
@@ -106,7 +106,7 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} is missing, has expired, or expires soon"
-      action: "Renew it. docs/security.md, Certificates"
+      action: "Renew it. docs/tls.md"
   - alert: InnkeeperClockOffset
     expr: abs(innkeeper_clock_offset_seconds) > 1
     for: 5m
@@ -134,7 +134,7 @@ groups:
     labels: {severity: page}
     annotations:
       summary: "{{ $labels.instance }} has handed over its work because its disk is slow, hung or full"
-      action: "Run innkeeper health on it, which names the cause. The node rejoins when the disk recovers"
+      action: "Run innkeeper health on that node to see the cause. The node rejoins when the disk recovers"
   - alert: InnkeeperDiskUnstable
     expr: increase(innkeeper_disk_handovers_total[1h]) > 2
     labels: {severity: ticket}

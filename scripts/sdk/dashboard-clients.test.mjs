@@ -285,7 +285,7 @@ test('no wait is told while no node sends', async () => {
 
 test('why a node refuses the stream is shown', async () => {
   const second = await browser.context.newPage();
-  const stream = /\/live(\?|$)/, message = '128 pages look at this node already; look at another node';
+  const stream = /\/live(\?|$)/, message = 'this node already serves 128 dashboard streams; use another node';
   await second.route(stream, (r) => r.fulfill({ status: 503, json: { error: { message } } }));
   await second.goto(`${node.admin(0)}/dashboard/`);
   await second.getByText(`No connection: ${message}. Trying again…`).waitFor();

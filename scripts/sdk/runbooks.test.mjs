@@ -181,7 +181,7 @@ story('replace a dead node', async (s, a, b, c) => {
   const dead = await c.id();
   await assert.rejects(a.cli('cluster', 'remove', dead), /alive/, 'a node that is alive is refused');
   await c.stop('SIGKILL');
-  await until('dead by agreement', async () => (await a.members()).members.some((m) => m.node === dead && m.state === 'dead'));
+  await until('was declared dead', async () => (await a.members()).members.some((m) => m.node === dead && m.state === 'dead'));
   assert.equal(await a.cli('cluster', 'remove', dead), `${dead} is removed\n`);
   await until('no longer a member', async () => !(await a.members()).servers.some((m) => m.node === dead));
   await rm(c.data, { recursive: true });
@@ -302,7 +302,7 @@ story('the majority is lost', async (s, a, b, c) => {
   await Promise.all([a, b].map((m) => m.stop('SIGKILL')));
   for (const m of [a, b]) await rm(m.data, { recursive: true });
   await until('no leader', async () => /leader +-/.test(await c.status()));
-  assert.match(await c.status(), /2 of these not seen: no majority, 1 must come back/);
+  assert.match(await c.status(), /2 of them unreachable: no quorum, 1 more needed/);
   const readyz = await fetch(`http://${c.admin}/readyz`);
   assert.equal(readyz.status, 503);
   assert.match(await readyz.text(), /leader/);

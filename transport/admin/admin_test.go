@@ -63,15 +63,15 @@ func TestReadiness(t *testing.T) {
 	}{
 		{"ready", func(*Readiness) {}, ""},
 		{"owns nothing", func(r *Readiness) { r.Partitions, r.Open = 0, 0 }, ""},
-		{"no lease", func(r *Readiness) { r.LeaseHeld = false }, "no contact with a majority"},
+		{"no lease", func(r *Readiness) { r.LeaseHeld = false }, "cannot reach a quorum"},
 		{"no leader", func(r *Readiness) { r.Leader = "" }, "no leader is known"},
 		{"rebuilding", func(r *Readiness) { r.Open = 40 }, "3 of the node's 43 partitions"},
 		{"stopping", func(r *Readiness) { r.Stopping = true }, "stopping"},
-		{"votes missing", func(r *Readiness) { r.Leader, r.Awaited = "", []string{"n2 (b:7900)", "n3 (c:7900)"} }, "do not answer: n2 (b:7900), n3 (c:7900)"},
+		{"votes missing", func(r *Readiness) { r.Leader, r.Awaited = "", []string{"n2 (b:7900)", "n3 (c:7900)"} }, "are unreachable: n2 (b:7900), n3 (c:7900)"},
 		{"the last one missing", func(r *Readiness) { r.Leader, r.Awaited, r.Sole = "", []string{"n2 (b:7900)"}, true }, "start node n2 (b:7900), which stopped last"},
 		{"its port is closed", func(r *Readiness) { r.LeaseHeld, r.Unlinked = false, []string{"n2 at b:7900 (timeout)"} }, "no link with running nodes: n2 at b:7900 (timeout)"},
 		{"one of the others is cut off from it", func(r *Readiness) { r.Unlinked = []string{"n2 at b:7900 (timeout)"} }, ""},
-		{"new", func(r *Readiness) { r.Unsettled = "3 partitions are still to move" }, "no other node may be stopped yet: 3 partitions"},
+		{"new", func(r *Readiness) { r.Unsettled = "3 partitions are still to move" }, "it is not yet safe to stop another node: 3 partitions"},
 	} {
 		r := well
 		test.bend(&r)
@@ -183,7 +183,7 @@ func TestIndexNamesWhatExists(t *testing.T) {
 }
 
 func TestWrongPathsAndMethodsAreErrorsInJSON(t *testing.T) {
-	if got := message(t, ask(t, Config{}, "GET", "/nowhere", 404)); !strings.Contains(got, "no /nowhere here") {
+	if got := message(t, ask(t, Config{}, "GET", "/nowhere", 404)); !strings.Contains(got, "/nowhere was not found") {
 		t.Errorf("message %q", got)
 	}
 	if got := message(t, ask(t, Config{}, "GET", "/cluster/x", 404)); got == "" {
@@ -193,7 +193,7 @@ func TestWrongPathsAndMethodsAreErrorsInJSON(t *testing.T) {
 		t.Errorf("message %q", got)
 	}
 	unshowable := Config{Cluster: func() any { return func() {} }}
-	if got := message(t, ask(t, unshowable, "GET", "/cluster", 500)); !strings.Contains(got, "cannot show this") {
+	if got := message(t, ask(t, unshowable, "GET", "/cluster", 500)); !strings.Contains(got, "cannot encode the response") {
 		t.Errorf("message %q", got)
 	}
 }

@@ -80,7 +80,7 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	if text := q.Get("cursor"); text != "" {
 		var err error
 		if after, err = parseCursor(version, text); err != nil {
-			refuse(w, http.StatusBadRequest, "parameter cursor is %.100q; it must be the \"next\" of the page before", text)
+			refuse(w, http.StatusBadRequest, "parameter cursor is %.100q; it must be the \"next\" of the previous page", text)
 			return
 		}
 	}
@@ -104,7 +104,7 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		warn(h.Logger, r, "cannot list channels", err)
-		refuse(w, http.StatusServiceUnavailable, "the channels cannot be listed completely now, and a part would mislead: %v", err)
+		refuse(w, http.StatusServiceUnavailable, "a complete list of channels is temporarily unavailable: %v", err)
 		return
 	}
 	answer := page{Channels: make([]item, 0, len(listed)), Total: total}

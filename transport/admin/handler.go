@@ -45,27 +45,27 @@ type Endpoint struct {
 
 // endpoints is what this handler serves.
 var endpoints = []Endpoint{
-	{Path: "/healthz", Is: "200 while the process answers"},
-	{Path: "/readyz", Is: "200 while this node may serve clients, else 503 with the reasons"},
+	{Path: "/healthz", Is: "liveness: 200 while the process is running"},
+	{Path: "/readyz", Is: "readiness: 200 if this node can serve clients, otherwise 503 with the reasons"},
 	{Path: "/metrics", Is: "metrics for Prometheus"},
 	{Path: "/cluster", Is: "members, partitions, leader and epochs as this node knows them"},
 	{Path: "/channels", Is: "open channels of the cluster; parameters app, prefix, contains, sort (subscribers, name, …), limit, cursor"},
 	{Path: "/rules", Is: "rules with their lag and their last error"},
 	{Path: "/backup", Is: "a backup of the cluster; parameter consistency: leader (default) or stale"},
-	{Path: "/cluster/repartition", Is: "how many partitions there are and how many are open"},
+	{Path: "/cluster/repartition", Is: "the total and open partition counts"},
 	{Path: "/cluster/repartition", Is: "change the number of partitions; parameter partitions", Method: "POST"},
-	{Path: "/cluster/leader/transfer", Is: "hand leadership to another node", Method: "POST"},
+	{Path: "/cluster/leader/transfer", Is: "transfer leadership to another node", Method: "POST"},
 	{Path: "/cluster/drain", Is: "hand over the partitions and clients of this node, and stop it", Method: "POST"},
 	{Path: "/cluster/members/{node}/drain", Is: "hand over the partitions and clients of a node, and stop it", Method: "POST"},
-	{Path: "/cluster/members/{node}/remove", Is: "forget a dead node; parameter force: true for one that seems to run", Method: "POST"},
-	{Path: "/backup/messages", Is: "a backup of the messages of namespaces with persist"},
-	{Path: "/messages", Is: "how many messages of namespaces with persist this node has on disk"},
+	{Path: "/cluster/members/{node}/remove", Is: "remove a dead node; parameter force: true if it appears to be running", Method: "POST"},
+	{Path: "/backup/messages", Is: "a backup of stored messages"},
+	{Path: "/messages", Is: "the size of the stored messages on this node"},
 	{Path: "/messages/delete", Is: "permanently delete messages on all nodes; parameters app, channel, client_id", Method: "POST"},
 	{Path: "/messages/deletions", Is: "message deletions, and the nodes that have not yet erased them"},
 	{Path: "/messages/accept-loss", Is: "discard this node's damaged messages of which no copy is reachable", Method: "POST"},
 	{Path: "/connections", Is: "clients connected to this node, those that read slowest first; parameters app, client_id, contains, limit, node"},
 	{Path: "/connections/{id}/end", Is: "end a connection to this node; parameter reconnect: true lets the client reconnect immediately", Method: "POST"},
-	{Path: "/rules/{app}/{rule}/replay", Is: "send events again; parameter from: the seq of the first", Method: "POST"},
+	{Path: "/rules/{app}/{rule}/replay", Is: "replay events; parameter from: the first seq to send", Method: "POST"},
 }
 
 type handler struct {
@@ -110,12 +110,12 @@ func New(c Config) http.Handler {
 		mux.HandleFunc(c.Relay.route("/connections/{id}/end", only(h.endConnection, http.MethodPost)))
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, http.StatusNotFound, "there is no %s here; GET / lists what there is", r.URL.Path)
+		refuse(w, http.StatusNotFound, "%s was not found; GET / lists the routes", r.URL.Path)
 	})
 	// Credentials may not be asked for: a page in the browser of somebody who can reach this must not be able to change things.
 	guard := http.NewCrossOriginProtection()
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, http.StatusForbidden, "requests that change something are not taken from web pages of other origins")
+		refuse(w, http.StatusForbidden, "cross-origin requests that change state are not allowed")
 	}))
 	return guard.Handler(mux)
 }
@@ -149,7 +149,7 @@ func respond(w http.ResponseWriter, status int, v any) {
 	if err := enc.Encode(v); err != nil {
 		status = http.StatusInternalServerError
 		b.Reset()
-		enc.Encode(failure(status, fmt.Sprintf("cannot show this: %v", err)))
+		enc.Encode(failure(status, fmt.Sprintf("cannot encode the response: %v", err)))
 	}
 	respondText(w, status, b.Bytes())
 }

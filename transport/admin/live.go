@@ -30,7 +30,7 @@ const (
 var LiveEndpoints = []Endpoint{
 	{Path: "/live", Is: "a summary of the cluster each second, and events as they happen, as server-sent events"},
 	{Path: "/channel", Is: "one channel: who is attached and present, and its last events; parameters app, channel, and for further pages attached and present"},
-	{Path: "/meter", Is: "what was open in the newest intervals; parameters unit (minute, hour, day or month), app, and consistency: stale for what a node that is cut off has"},
+	{Path: "/meter", Is: "usage in recent intervals; parameters unit (minute, hour, day or month), app, and consistency: stale to read this node's copy without a quorum"},
 	{Path: "/recent", Is: "open channels, connections and messages per second of the last ten minutes"},
 }
 
@@ -213,7 +213,7 @@ func NewLive(c LiveConfig) http.Handler {
 func (h *live) stream(w http.ResponseWriter, r *http.Request) {
 	defer h.readers.Add(-1)
 	if h.readers.Add(1) > liveReaders {
-		refuse(w, http.StatusServiceUnavailable, "%d pages look at this node already; look at another node", liveReaders)
+		refuse(w, http.StatusServiceUnavailable, "this node already serves %d dashboard streams; use another node", liveReaders)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -319,7 +319,7 @@ func (h *live) channel(w http.ResponseWriter, r *http.Request) {
 	for name, into := range map[string]**Holder{"attached": &ask.Attached, "present": &ask.Present} {
 		after, ok := parseHolder(q.Get(name))
 		if !ok {
-			refuse(w, http.StatusBadRequest, "parameter %s is %.100q; it must be the \"next_%s\" of the page before", name, q.Get(name), name)
+			refuse(w, http.StatusBadRequest, "parameter %s is %.100q; it must be the \"next_%s\" of the previous page", name, q.Get(name), name)
 			return
 		}
 		*into = after
@@ -327,7 +327,7 @@ func (h *live) channel(w http.ResponseWriter, r *http.Request) {
 	open, counts, err := h.Query(r.Context(), answer.App, answer.Channel)
 	if err != nil {
 		warn(h.Logger, r, "cannot query a channel", err)
-		refuse(w, http.StatusServiceUnavailable, "the owner of the channel cannot be asked now: %v", err)
+		refuse(w, http.StatusServiceUnavailable, "the channel's owner is unreachable: %v", err)
 		return
 	}
 	answer.Open, answer.Occupancy = open, occupancyOf(counts)

@@ -58,7 +58,7 @@ func (h *handler) ranked(ctx context.Context, q *ranking) (page []frame.Listed, 
 	case h.rank <- struct{}{}:
 		defer func() { <-h.rank }()
 	case <-ctx.Done():
-		return nil, 0, false, errors.New("others are looking for channels; try again")
+		return nil, 0, false, errors.New("too many channel searches are running; try again")
 	}
 	var last *frame.Position // of a full page: what is behind it need not be sorted
 	keep := func() {

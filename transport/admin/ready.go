@@ -46,10 +46,10 @@ func (r Readiness) Reasons() []string {
 		return reasons // the node gave up its lease, so the reasons below would mislead
 	}
 	if !r.LeaseHeld {
-		reasons = append(reasons, "no contact with a majority of the cluster")
+		reasons = append(reasons, "cannot reach a quorum")
 	}
 	if !r.LeaseHeld && len(r.Unanswered) > 0 {
-		reasons = append(reasons, "no other node answers, neither those of node.join nor members: "+strings.Join(r.Unanswered, ", "))
+		reasons = append(reasons, "no member and no address in node.join is reachable: "+strings.Join(r.Unanswered, ", "))
 	}
 	if !r.LeaseHeld && r.Refused != "" {
 		reasons = append(reasons, "other nodes reject this node's connections: "+r.Refused)
@@ -64,14 +64,14 @@ func (r Readiness) Reasons() []string {
 	case r.Sole:
 		reasons = append(reasons, fmt.Sprintf("no leader is known: start node %s, which stopped last and is the only voter", r.Awaited[0]))
 	default:
-		reasons = append(reasons, "no leader is known, and these nodes with a vote do not answer: "+strings.Join(r.Awaited, ", "))
+		reasons = append(reasons, "no leader is known, and these voters are unreachable: "+strings.Join(r.Awaited, ", "))
 	}
 	if r.Open < r.Partitions {
 		reasons = append(reasons, fmt.Sprintf("%d of the node's %d partitions are still being rebuilt",
 			r.Partitions-r.Open, r.Partitions))
 	}
 	if r.LeaseHeld && r.Leader != "" && r.Unsettled != "" {
-		reasons = append(reasons, "no other node may be stopped yet: "+r.Unsettled)
+		reasons = append(reasons, "it is not yet safe to stop another node: "+r.Unsettled)
 	}
 	return reasons
 }

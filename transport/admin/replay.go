@@ -16,7 +16,7 @@ func (e *Elsewhere) Error() string {
 	if e.Leader == "" {
 		return "only the leader can do this, and no leader is known; try again"
 	}
-	return "only the leader can do this, which is " + e.Leader
+	return "only the leader can do this; the leader is " + e.Leader
 }
 
 // Refusal is an error that has a status.

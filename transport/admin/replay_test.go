@@ -38,7 +38,7 @@ func TestReplay(t *testing.T) {
 	}{
 		{&Refusal{409, errors.New("the oldest is 9")}, 409, "the oldest is 9"},
 		{&Elsewhere{}, 503, "no leader is known"},
-		{&Elsewhere{Leader: "n2"}, 503, "which is n2"},
+		{&Elsewhere{Leader: "n2"}, 503, "the leader is n2"},
 		{&Elsewhere{Leader: "n2", Admin: "10.0.0.2:8180"}, 307, "at http://10.0.0.2:8180"},
 		{errors.New("disk on fire"), 503, "disk on fire"},
 	} {
@@ -84,7 +84,7 @@ func TestWebPagesChangeNothing(t *testing.T) {
 	r, w := httptest.NewRequest("POST", "http://127.0.0.1:8180/rules/demo/state/replay?from=1", nil), httptest.NewRecorder()
 	r.Header.Set("Origin", "https://evil.example")
 	h.ServeHTTP(w, r)
-	if w.Code != 403 || !strings.Contains(w.Body.String(), "web pages") {
+	if w.Code != 403 || !strings.Contains(w.Body.String(), "cross-origin") {
 		t.Errorf("answered %d %s", w.Code, w.Body)
 	}
 }

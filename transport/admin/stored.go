@@ -79,7 +79,7 @@ func (h *handler) deleteStored(w http.ResponseWriter, r *http.Request) {
 	app, channel, client := q.Get("app"), q.Get("channel"), q.Get("client_id")
 	empty := func(name string) bool { return q.Has(name) && q.Get(name) == "" } // a value got lost; it does not mean any
 	if app == "" || channel == "" && client == "" || empty("channel") || empty("client_id") {
-		refuse(w, http.StatusBadRequest, "parameter app is %.100q, channel %.100q and client_id %.100q; name the app, and a channel, a client or both, and leave out the other", app, channel, client)
+		refuse(w, http.StatusBadRequest, "parameter app is %.100q, channel %.100q and client_id %.100q; specify the app and at least one of channel and client_id, and omit empty parameters", app, channel, client)
 		return
 	}
 	if !h.knows(app) {

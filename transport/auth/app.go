@@ -114,9 +114,9 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 		case !namespaceForm.MatchString(n.ID):
 			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: %.100q is not a valid id", i, n.ID)
 		case n.OccupiedBy != "" && n.OccupiedBy != "subscribers" && n.OccupiedBy != "connections":
-			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: occupiedBy has to be subscribers or connections", i)
+			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: occupiedBy must be subscribers or connections", i)
 		case n.VacatedDelayMs != nil && (*n.VacatedDelayMs < 0 || *n.VacatedDelayMs > 1<<40):
-			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: vacatedDelay has to be a number of milliseconds, 0 or more", i)
+			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: vacatedDelay must be a number of milliseconds, 0 or more", i)
 		}
 	}
 	return app, nil

@@ -166,7 +166,7 @@ func parseResource(resource string) (rule, error) {
 		switch r.kind {
 		case "*", "meta", "queue", "filter":
 		case "chat":
-			return r, errors.New("chat rooms have no [chat] any more: name the rooms themselves, such as dms:* or *")
+			return r, errors.New("the [chat] qualifier is no longer used; name the rooms directly, such as dms:* or *")
 		default:
 			return r, fmt.Errorf("there is no kind of resource [%s]", r.kind)
 		}

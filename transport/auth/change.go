@@ -15,14 +15,14 @@ func (i Identity) Change(m *frame.Message, resource string) (ownOnly bool, err *
 	case e.By == "" && i.Concrete():
 		e.By = i.ClientID
 	case e.By == Wildcard:
-		return false, errcode.Errorf(errcode.BadClientID, "version.clientId %q stands for any client and cannot change a message", e.By)
+		return false, errcode.Errorf(errcode.BadClientID, "version.clientId %q is the wildcard client ID and cannot change a message", e.By)
 	case e.By == "" || e.By == i.ClientID:
 	case i.ClientID == Wildcard:
 		if err := CheckClientID(e.By); err != nil {
 			return false, err
 		}
 	default:
-		return false, errcode.Errorf(errcode.BadClientID, "version.clientId %.100q is not that of the publisher", e.By)
+		return false, errcode.Errorf(errcode.BadClientID, "version.clientId %.100q does not match the publisher's", e.By)
 	}
 	own, all := MessageUpdateOwn, MessageUpdateAny
 	if e.Action == frame.MessageDelete {

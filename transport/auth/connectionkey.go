@@ -82,7 +82,7 @@ func (k *Keys) ReadConnectionKey(app, keyName, text string) (*ConnectionKey, *er
 		return nil, err
 	}
 	if hint := appHint(app); !bytes.HasSuffix(signed, hint[:]) {
-		return nil, errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it is another app's")
+		return nil, errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it belongs to another app")
 	}
 	proves := func(key *Key) bool {
 		return key.App == app && hmac.Equal(mac, key.signConnection(c.ID, signed, c.ClientID))
@@ -95,14 +95,14 @@ func (k *Keys) ReadConnectionKey(app, keyName, text string) (*ConnectionKey, *er
 			return c, nil
 		}
 	}
-	return nil, errcode.Errorf(errcode.BadConnectionKey, "the connection cannot be resumed: its key was not issued by this cluster, or the API key behind it is gone")
+	return nil, errcode.Errorf(errcode.BadConnectionKey, "the connection cannot be resumed: its key was not issued by this cluster, or its API key was deleted")
 }
 
 // ReadConnectionKeyOf does the same where the connection is to be published for (40006).
 func (k *Keys) ReadConnectionKeyOf(app, text string) (*ConnectionKey, *errcode.Error) {
 	c, err := k.ReadConnectionKey(app, "", text)
 	if err != nil {
-		return nil, errcode.Errorf(errcode.BadConnectionID, "connectionKey is not one of a connection of this app")
+		return nil, errcode.Errorf(errcode.BadConnectionID, "connectionKey does not belong to a connection of this app")
 	}
 	return c, nil
 }

@@ -91,7 +91,7 @@ func (c *Credentials) authorization(h string) *errcode.Error {
 			c.Key, c.Token = "", text
 		}
 	default:
-		return errcode.Errorf(errcode.BadCredential, "header Authorization: the scheme has to be Basic or Bearer").WithStatus(401)
+		return errcode.Errorf(errcode.BadCredential, "header Authorization: the scheme must be Basic or Bearer").WithStatus(401)
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	case t.ClientID == Wildcard:
 		id.ClientID = c.ClientID
 	default:
-		return Identity{}, errcode.Errorf(errcode.IdentityMismatch, "clientId %.100q is not that of the token", c.ClientID)
+		return Identity{}, errcode.Errorf(errcode.IdentityMismatch, "clientId %.100q does not match the token's", c.ClientID)
 	}
 	return id, nil
 }
@@ -185,7 +185,7 @@ func (k *Keys) readText(text string, now time.Time, inner bool) (*Token, Key, *e
 	case strings.Contains(text, "."):
 		return k.readToken(text)
 	}
-	return nil, Key{}, errcode.Errorf(errcode.BadCredential, "the text is neither a token nor a JWT").WithStatus(401)
+	return nil, Key{}, errcode.Errorf(errcode.BadCredential, "the credential is neither a token nor a JWT").WithStatus(401)
 }
 
 // AuthenticateREST is Authenticate with the two differences that REST clients expect: an unknown key of a known app is
@@ -227,7 +227,7 @@ func (i Identity) Claim(messages []frame.Message) *errcode.Error {
 		m := &messages[n]
 		switch {
 		case m.ClientID == Wildcard:
-			return errcode.Errorf(errcode.BadClientID, "message %d: clientId %q stands for any client and cannot publish", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "message %d: clientId %q is the wildcard client ID and cannot publish", n, m.ClientID)
 		case m.ClientID == "" && i.Concrete():
 			m.ClientID = i.ClientID
 		case m.ClientID == "" || m.ClientID == i.ClientID:
@@ -238,7 +238,7 @@ func (i Identity) Claim(messages []frame.Message) *errcode.Error {
 		case i.ClientID == "":
 			return errcode.Errorf(errcode.BadClientID, "message %d: an unidentified client cannot publish as %.100q", n, m.ClientID)
 		default:
-			return errcode.Errorf(errcode.BadClientID, "message %d: clientId %.100q is not that of the publisher", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "message %d: clientId %.100q does not match the publisher's", n, m.ClientID)
 		}
 	}
 	return nil
@@ -251,7 +251,7 @@ func (i Identity) ClaimMembers(members []frame.Member) *errcode.Error {
 		m := &members[n]
 		switch {
 		case m.ClientID == Wildcard:
-			return errcode.Errorf(errcode.BadClientID, "member %d: clientId %q stands for any client and cannot be present", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "member %d: clientId %q is the wildcard client ID and cannot be present", n, m.ClientID)
 		case m.ClientID == "" && i.Concrete():
 			m.ClientID = i.ClientID
 		case m.ClientID == "":
@@ -259,7 +259,7 @@ func (i Identity) ClaimMembers(members []frame.Member) *errcode.Error {
 		case i.ClientID == "":
 			return errcode.Errorf(errcode.BadClientID, "member %d: an unidentified client cannot be present as %.100q", n, m.ClientID)
 		case i.ClientID != Wildcard && m.ClientID != i.ClientID:
-			return errcode.Errorf(errcode.BadClientID, "member %d: clientId %.100q is not that of the connection", n, m.ClientID)
+			return errcode.Errorf(errcode.BadClientID, "member %d: clientId %.100q does not match the connection's", n, m.ClientID)
 		}
 		if err := CheckClientID(m.ClientID); err != nil {
 			return err

@@ -135,16 +135,16 @@ func (i *Issuer) clientID(claims jwt.MapClaims) (id, why string) {
 	case json.Number:
 		id = v.String()
 	case nil:
-		return "", fmt.Sprintf("the claim %.100s, which has the clientId, is missing", name)
+		return "", fmt.Sprintf("the claim %.100s, which holds the clientId, is missing", name)
 	default:
-		return "", fmt.Sprintf("the claim %.100s, which has the clientId, has to be a string or a number", name)
+		return "", fmt.Sprintf("the claim %.100s, which holds the clientId, must be a string or a number", name)
 	}
 	switch {
 	case name == claimClientID:
 	case id == "":
-		return "", fmt.Sprintf("the claim %.100s, which has the clientId, is empty", name)
+		return "", fmt.Sprintf("the claim %.100s, which holds the clientId, is empty", name)
 	case id == Wildcard:
-		return "", fmt.Sprintf("the claim %.100s is %q, which stands for any client; only %s may say so", name, id, claimClientID)
+		return "", fmt.Sprintf("the claim %.100s is %q, the wildcard client ID, which only %s may grant", name, id, claimClientID)
 	}
 	return id, ""
 }
@@ -159,7 +159,7 @@ func (i *Issuer) capability(claims jwt.MapClaims, t *Token) (why string) {
 	v := claims[name]
 	if v == nil {
 		if i.CapabilityClaim != "" {
-			return fmt.Sprintf("the claim %.100s, which has the capability, is missing", name)
+			return fmt.Sprintf("the claim %.100s, which holds the capability, is missing", name)
 		}
 		return ""
 	}

@@ -76,7 +76,7 @@ func (k *Keys) readJWT(text string, now time.Time, inner bool) (*Token, Key, *er
 	}
 	switch {
 	case ok && inner:
-		return nil, Key{}, badJWT("a token within a token within a token")
+		return nil, Key{}, badJWT("tokens are nested more than one level deep")
 	case ok:
 		return k.readCarrier(carried, claims, now)
 	case encrypted:
@@ -106,7 +106,7 @@ func tooEarly(claims map[string]any, now time.Time) (why string) {
 	}
 	switch begins, ok := millis(nbf); {
 	case !ok:
-		return "the claim nbf has to be a number of seconds"
+		return "the claim nbf must be a number of seconds"
 	case begins > now.Add(issuedLeeway).UnixMilli():
 		return fmt.Sprintf("it is not valid before %s (claim nbf)", time.UnixMilli(begins).UTC().Format(time.RFC3339))
 	}
@@ -135,7 +135,7 @@ func (k *Keys) signer(parts []string, header map[string]any) (Key, *errcode.Erro
 	kid, _ := header["kid"].(string)
 	app, id, ok := strings.Cut(kid, ".")
 	if !ok || app == "" || id == "" {
-		return Key{}, badJWT("the header kid has to be the name of a key, appId.keyId")
+		return Key{}, badJWT("the header kid must be the name of a key, appId.keyId")
 	}
 	key, known := k.find(app, id)
 	if !known {
@@ -143,7 +143,7 @@ func (k *Keys) signer(parts []string, header map[string]any) (Key, *errcode.Erro
 	}
 	signature, ok := decodeBase64(parts[2])
 	if !ok || header["alg"] != "HS256" || jwt.SigningMethodHS256.Verify(parts[0]+"."+parts[1], []byte(signature), []byte(key.Secret)) != nil {
-		return Key{}, badJWT("the signature is not that of the key (HS256)")
+		return Key{}, badJWT("the signature does not match the key (HS256)")
 	}
 	return key, key.refusal()
 }
@@ -162,10 +162,10 @@ func (k *Keys) readCarrier(carried string, claims map[string]any, now time.Time)
 	}
 	expires, ok := millis(claims["exp"])
 	if !ok {
-		return nil, Key{}, badJWT("the claim exp has to be a number of seconds")
+		return nil, Key{}, badJWT("the claim exp must be a number of seconds")
 	}
 	if expires > t.ExpiresMs+carrierLeeway.Milliseconds() {
-		return nil, Key{}, badJWT("the claim exp is later than the end of the token inside")
+		return nil, Key{}, badJWT("the claim exp is later than the expiry of the embedded token")
 	}
 	t.ExpiresMs = min(t.ExpiresMs, expires)
 	return t, key, nil
@@ -179,13 +179,13 @@ func tokenOfClaims(claims jwt.MapClaims, key *Key, now time.Time) (t *Token, why
 	var ok bool
 	if v, there := claims[claimClientID]; there && v != nil {
 		if t.ClientID, ok = v.(string); !ok {
-			return nil, "the claim " + claimClientID + " has to be a string"
+			return nil, "the claim " + claimClientID + " must be a string"
 		}
 	}
 	if v, there := claims[claimCapability]; there && v != nil {
 		text, ok := v.(string)
 		if !ok {
-			return nil, "the claim " + claimCapability + " has to be JSON as a string"
+			return nil, "the claim " + claimCapability + " must be JSON as a string"
 		}
 		c, err := ParseCapabilityJSON(text)
 		if err != nil {
@@ -200,18 +200,18 @@ func tokenOfClaims(claims jwt.MapClaims, key *Key, now time.Time) (t *Token, why
 func (t *Token) readClaims(claims jwt.MapClaims, now time.Time) (why string) {
 	var ok bool
 	if t.IssuedMs, ok = millis(claims["iat"]); !ok {
-		return "the claim iat is missing or no number of seconds"
+		return "the claim iat is missing or not a number of seconds"
 	}
 	t.inSeconds = t.IssuedMs%1000 == 0
 	if t.ExpiresMs, ok = millis(claims["exp"]); !ok {
-		return "the claim exp is missing or no number of seconds"
+		return "the claim exp is missing or not a number of seconds"
 	}
 	if t.IssuedMs > now.Add(issuedLeeway).UnixMilli() {
 		return "the claim iat is in the future"
 	}
 	if v, there := claims[claimRevocation]; there && v != nil {
 		if t.RevocationKey, ok = v.(string); !ok {
-			return "the claim " + claimRevocation + " has to be a string"
+			return "the claim " + claimRevocation + " must be a string"
 		}
 	}
 	t.userClaims, why = readUserClaims(claims)

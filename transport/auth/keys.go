@@ -69,7 +69,7 @@ func ParseKey(text string) (app, id, secret string, err error) {
 	case app == "" || id == "" || secret == "":
 		return "", "", "", fmt.Errorf("key: the form is appId.keyId:secret, one part is empty")
 	case strings.ContainsAny(text, " \t\r\n\v\f\x00"):
-		return "", "", "", fmt.Errorf("key: white space or a zero byte in it")
+		return "", "", "", fmt.Errorf("key: contains white space or a zero byte")
 	}
 	return app, id, secret, nil
 }

@@ -117,7 +117,7 @@ func (k *Keys) readToken(text string) (*Token, Key, *errcode.Error) {
 	}
 	plain, err := sealer(&key).Open(nil, r.rest[:tokenNonce], r.rest[tokenNonce:], []byte(app+string(b[:open])))
 	if err != nil {
-		return nil, Key{}, errcode.Errorf(errcode.TokenUnknown, "token unrecognised: it is not one of its key")
+		return nil, Key{}, errcode.Errorf(errcode.TokenUnknown, "token unrecognised: it was not issued by its key")
 	}
 	if err := key.refusal(); err != nil {
 		return nil, Key{}, err

@@ -33,7 +33,7 @@ func ParseTokenRequest(text []byte) (*TokenRequest, *errcode.Error) {
 	}
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(text, &fields); err != nil {
-		return nil, errcode.Errorf(errcode.BadBody, "a token request has to be an object")
+		return nil, errcode.Errorf(errcode.BadBody, "a token request must be an object")
 	}
 	for name, to := range map[string]*string{
 		"keyName": &r.KeyName, "capability": &r.Capability, "clientId": &r.ClientID, "nonce": &r.Nonce, "mac": &r.MAC,
@@ -107,7 +107,7 @@ func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Tim
 			return nil, errcode.Errorf(errcode.BadParamValue, "%v", bad)
 		}
 		if t.Capability = asked.Intersect(key.Capability); t.Capability.Empty() {
-			return nil, errcode.Errorf(errcode.NoCapability, "the key's capability allows nothing of what the token is to be capable of")
+			return nil, errcode.Errorf(errcode.NoCapability, "the key's capability allows none of the requested operations")
 		}
 		t.Whole, text = false, t.Capability.String()
 	}
@@ -123,25 +123,25 @@ func (r *TokenRequest) proven(key *Key, by *Identity, now time.Time) *errcode.Er
 	}
 	if r.MAC == "" {
 		if by == nil || by.Token != nil || by.KeyName != key.Name() {
-			return errcode.Errorf(errcode.Unauthorized, "a token request without a mac has to come with the key itself")
+			return errcode.Errorf(errcode.Unauthorized, "a token request without a mac must be authenticated with the key")
 		}
 		return nil
 	}
 	if !secretEqual(strings.TrimRight(r.MAC, "="), strings.TrimRight(r.mac(key.Secret), "=")) {
-		return errcode.Errorf(errcode.Unauthorized, "the mac of the token request is not that of the key")
+		return errcode.Errorf(errcode.Unauthorized, "the mac of the token request does not match the key")
 	}
 	if err := key.refusal(); err != nil {
 		return err
 	}
 	at, bad := strconv.ParseInt(r.Timestamp, 10, 64)
 	if bad != nil {
-		return errcode.Errorf(errcode.BadParamValue, "timestamp of a token request has to be a number of milliseconds")
+		return errcode.Errorf(errcode.BadParamValue, "timestamp of a token request must be a number of milliseconds")
 	}
 	if off := now.UnixMilli() - at; off > TimestampWindow.Milliseconds() || off < -TimestampWindow.Milliseconds() {
 		return errcode.Errorf(errcode.ClockSkew, "timestamp of the token request is not current: it is off by %d ms", off)
 	}
 	if len(r.Nonce) < nonceMin || len(r.Nonce) > nonceMax {
-		return errcode.Errorf(errcode.BadParamValue, "nonce of a token request has to be of %d to %d characters", nonceMin, nonceMax)
+		return errcode.Errorf(errcode.BadParamValue, "nonce of a token request must have %d to %d characters", nonceMin, nonceMax)
 	}
 	return nil
 }
@@ -158,9 +158,9 @@ func (r *TokenRequest) life(key *Key) (time.Duration, *errcode.Error) {
 	ms, bad := strconv.ParseInt(r.TTL, 10, 64)
 	switch {
 	case bad != nil:
-		return 0, errcode.Errorf(errcode.BadParamValue, "ttl has to be a number of milliseconds")
+		return 0, errcode.Errorf(errcode.BadParamValue, "ttl must be a number of milliseconds")
 	case ms < 0 || ms > longest.Milliseconds():
-		return 0, errcode.Errorf(errcode.BadParamValue, "ttl has to be from 0 to %d ms for this key", longest.Milliseconds())
+		return 0, errcode.Errorf(errcode.BadParamValue, "ttl must be from 0 to %d ms for this key", longest.Milliseconds())
 	case ms == 0:
 		return min(TTLDefault, longest), nil
 	}

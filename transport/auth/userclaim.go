@@ -50,7 +50,7 @@ func readUserClaims(claims jwt.MapClaims) (list []userClaim, why string) {
 		case pattern == "" || strings.HasPrefix(pattern, "["):
 			return nil, fmt.Sprintf("the claim %.100s has to name channels, such as %schat:*, or chat rooms, such as %sdms:*", name, claimUser, claimRoomUser)
 		case !isText || len(text) > userClaimBytesMax:
-			return nil, fmt.Sprintf("the claim %.100s has to be a string of at most %d bytes", name, userClaimBytesMax)
+			return nil, fmt.Sprintf("the claim %.100s must be a string of at most %d bytes", name, userClaimBytesMax)
 		}
 		list = append(list, userClaim{ofRoom, strings.Split(pattern, ":"), text})
 	}

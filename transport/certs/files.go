@@ -101,7 +101,7 @@ func read(setting, path string) ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, wrong(setting, "there is no file %s; check the path, which is relative to where the node is started", path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, wrong(setting, "%s may not be read by this user; check its owner and mode, and those of its directories", path)
+		return nil, wrong(setting, "%s is not readable by this user; check its owner and mode, and those of its directories", path)
 	case err != nil:
 		return nil, wrong(setting, "%w", err)
 	case bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")):
@@ -125,7 +125,7 @@ func (f Files) pair(cert, key []byte) (tls.Certificate, error) {
 	others, keys := blocks(key)
 	switch {
 	case len(keys) == 0 && len(others) > 0:
-		return none, wrong(keyFile, "%s holds a certificate and no private key; are cert_file and key_file exchanged?", f.Key)
+		return none, wrong(keyFile, "%s holds a certificate and no private key; are cert_file and key_file swapped?", f.Key)
 	case len(keys) == 0:
 		return none, wrong(keyFile, "%s holds no private key in PEM form, with a line such as BEGIN PRIVATE KEY%s", f.Key, der(key, "openssl pkey", f.Key))
 	case strings.HasPrefix(keys[0].Type, "ENCRYPTED") || keys[0].Headers["DEK-Info"] != "":
@@ -179,7 +179,7 @@ func blocks(text []byte) (certs, keys []*pem.Block) {
 
 func noCertificate(path string, text []byte) string {
 	if _, keys := blocks(text); len(keys) > 0 {
-		return fmt.Sprintf("%s holds a private key and no certificate; are cert_file and key_file exchanged?", path)
+		return fmt.Sprintf("%s holds a private key and no certificate; are cert_file and key_file swapped?", path)
 	}
 	return fmt.Sprintf("%s holds no certificate in PEM form, with a line BEGIN CERTIFICATE%s", path, der(text, "openssl x509", path))
 }

@@ -39,8 +39,8 @@ func TestLoad(t *testing.T) {
 		{"joined without line breaks", slices.Concat(bytes.TrimSpace(chain), root.PEM()), slices.Concat(bytes.TrimSpace(root.PEM()), key), nil},
 		{"both in one file", slices.Concat(key, chain), slices.Concat(key, chain), nil},
 		{"UTF-16", wide, key, []string{"cert_file: ", "tls.crt is in UTF-16", "save it as UTF-8"}},
-		{"exchanged", key, chain, []string{"cert_file: ", "are cert_file and key_file exchanged?"}},
-		{"the certificate twice", chain, chain, []string{"key_file: ", "are cert_file and key_file exchanged?"}},
+		{"swapped", key, chain, []string{"cert_file: ", "are cert_file and key_file swapped?"}},
+		{"the certificate twice", chain, chain, []string{"key_file: ", "are cert_file and key_file swapped?"}},
 		{"the key of another", chain, other.KeyPEM(t), []string{"key_file: the private key in ", "tls.key does not belong to the certificate in ", "tls.crt"}},
 		{"the intermediate first", slices.Concat(between.PEM(), server.PEM()), key, []string{"cert_file: ", "wrong order", "number 2, must come first"}},
 		{"the root before the intermediate", slices.Concat(server.PEM(), root.PEM(), between.PEM()), key, []string{"certificate 1 was signed by number 3"}},
@@ -90,7 +90,7 @@ func TestLoadNamesFiles(t *testing.T) {
 	if err := os.Chmod(key, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (Files{Cert: cert, Key: key}).Load(); err == nil || !strings.Contains(err.Error(), filepath.Base(key)+" may not be read by this user; check its owner and mode") {
+	if _, err := (Files{Cert: cert, Key: key}).Load(); err == nil || !strings.Contains(err.Error(), filepath.Base(key)+" is not readable by this user; check its owner and mode") {
 		t.Error(err)
 	}
 }

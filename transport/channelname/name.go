@@ -77,7 +77,7 @@ func Parse(name string) (Name, *errcode.Error) {
 	}
 	end := strings.IndexByte(name, ']')
 	if end < 0 {
-		return Name{}, badName("%q opens a qualifier that never ends", name)
+		return Name{}, badName("%q has an unterminated qualifier", name)
 	}
 	inner, base := name[1:end], name[end+1:]
 	qualifier, query, _ := strings.Cut(inner, "?")
@@ -86,7 +86,7 @@ func Parse(name string) (Name, *errcode.Error) {
 		return Name{}, err
 	}
 	if base == "" {
-		return Name{}, badName("%q has nothing behind its qualifier", name)
+		return Name{}, badName("%q has no name after its qualifier", name)
 	}
 	if base[0] == '[' {
 		return Name{}, badName("%q has two qualifiers", name)
@@ -120,7 +120,7 @@ func checkQualifier(name, qualifier, filter string, hasFilter bool, query string
 	case qualifier == QualifierFilter && filter == "":
 		return badName("%q has a filter without an expression", name)
 	case qualifier == QualifierMeta && hasFilter, qualifier != "" && qualifier != QualifierMeta && qualifier != QualifierFilter:
-		return badName("%q opens with a qualifier that does not exist", name)
+		return badName("%q begins with an unknown qualifier", name)
 	}
 	return nil
 }

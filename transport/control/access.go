@@ -146,18 +146,18 @@ func checkLoopback(r *http.Request) error {
 	}
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !peer.Addr().Unmap().IsLoopback() {
-		return refuse("the control API is open to this machine only")
+		return refuse("the control API accepts requests only from this machine")
 	}
 	host := r.Host
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
 	}
 	if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); host != "localhost" && (err != nil || !ip.IsLoopback()) {
-		return refuse("the control API is asked for by the name of this machine only, localhost or 127.0.0.1")
+		return refuse("the control API accepts only the host names localhost and 127.0.0.1")
 	}
 	for _, header := range []string{"Forwarded", "X-Forwarded-For"} {
 		if r.Header.Get(header) != "" {
-			return refuse("the request comes through a proxy, which may speak for anybody")
+			return refuse("the request came through a proxy, so its origin is unknown")
 		}
 	}
 	return nil

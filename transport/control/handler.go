@@ -196,11 +196,11 @@ func New(c Config) (http.Handler, error) {
 		w.Write(OpenAPI)
 	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		h.fail(w, &Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf("there is no %s here; /openapi.json describes what there is", r.URL.Path)})
+		h.fail(w, &Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf("%s was not found; /openapi.json describes the routes", r.URL.Path)})
 	})
 	guard := http.NewCrossOriginProtection()
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		h.fail(w, &Error{Status: http.StatusForbidden, Code: 40300, Message: "requests that change something are not taken from web pages of other origins"})
+		h.fail(w, &Error{Status: http.StatusForbidden, Code: 40300, Message: "cross-origin requests that change state are not allowed"})
 	}))
 	return guard.Handler(mux), nil
 }
@@ -256,7 +256,7 @@ func readBody(r *http.Request, most int64) ([]byte, error) {
 	}
 	if given := r.Header.Get("Content-Type"); given != "" {
 		if media, _, err := mime.ParseMediaType(given); err != nil || media != "application/json" && media != "application/merge-patch+json" {
-			return nil, &Error{Status: http.StatusUnsupportedMediaType, Code: 40004, Message: fmt.Sprintf("Content-Type %.60q is not taken; send application/json", given)}
+			return nil, &Error{Status: http.StatusUnsupportedMediaType, Code: 40004, Message: fmt.Sprintf("Content-Type %.60q is not supported; send application/json", given)}
 		}
 	}
 	b, err := io.ReadAll(io.LimitReader(r.Body, most+1))
@@ -300,7 +300,7 @@ func reply(w http.ResponseWriter, status int, v any) {
 	if err := enc.Encode(v); err != nil {
 		status = http.StatusInternalServerError
 		b.Reset()
-		fmt.Fprintf(&b, `{"error":{"message":"this cannot be shown","code":50000,"statusCode":500}}`)
+		fmt.Fprintf(&b, `{"error":{"message":"cannot encode the response","code":50000,"statusCode":500}}`)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")

@@ -112,7 +112,7 @@ func (a *Access) Session() http.Handler {
 	guard := http.NewCrossOriginProtection()
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		h.fail(w, &Error{Status: http.StatusForbidden, Code: 40300,
-			Message: "pages of other origins cannot sign in; a proxy before this node must pass on the Host header, or serve https"})
+			Message: "cross-origin sign-in is not allowed; a proxy in front of this node must forward the Host header or serve https"})
 	}))
 	return guard.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		value, age := "", -time.Second
@@ -139,7 +139,7 @@ func (a *Access) Session() http.Handler {
 				if err := a.SignedOut.Add(r.Context(), who.session, who.Until); err != nil {
 					setSession(w, "", age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://"))
 					h.fail(w, &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf(
-						"this browser is signed out, but the cluster could not note it: a copy of its cookie is valid until %s (%v)", who.Until.UTC().Format(time.RFC3339), err)})
+						"this browser is signed out, but the cluster could not record it: a copy of its cookie is valid until %s (%v)", who.Until.UTC().Format(time.RFC3339), err)})
 					return
 				}
 			}

@@ -75,7 +75,7 @@ func New(prefix string) http.Handler {
 		}
 		f, ok := files[name]
 		if !ok {
-			http.Error(w, "there is no such file here; the dashboard is at "+prefix, http.StatusNotFound)
+			http.Error(w, "file not found; the dashboard is at "+prefix, http.StatusNotFound)
 			return
 		}
 		head.Set("Content-Type", f.kind)

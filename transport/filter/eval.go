@@ -90,7 +90,7 @@ func field(name string) (eval, error) {
 	case "clientId":
 		return func(s *Subject) any { return text(s.ClientID) }, nil
 	case "headers":
-		return nil, fmt.Errorf("headers has to be followed by a header's name: %w", errField)
+		return nil, fmt.Errorf("headers must be followed by a header's name: %w", errField)
 	}
 	return nil, fmt.Errorf("there is no field %q: %w (text is written as '%s')", name, errField, name)
 }
@@ -118,7 +118,7 @@ func literal(v any) (eval, error) {
 		return false
 	}
 	if list, ok := v.([]any); !scalar(v) && (!ok || slices.ContainsFunc(list, func(v any) bool { return !scalar(v) })) {
-		return nil, errors.New("a literal has to be text, a number, true, false, null, or an array of these")
+		return nil, errors.New("a literal must be text, a number, true, false, null, or an array of these")
 	}
 	return func(*Subject) any { return v }, nil
 }

@@ -32,7 +32,7 @@ func parsePrefix(text string) (netip.Prefix, error) {
 	case err != nil || p.Addr().Is4In6():
 		return p, fmt.Errorf("%q is neither an IP address nor a range; write one such as 10.0.0.7, 10.0.0.0/8 or fd00::/8", text)
 	case p != p.Masked():
-		return p, fmt.Errorf("%q has bits behind its range; write %s, or the address without /%s", text, p.Masked(), text[strings.IndexByte(text, '/')+1:])
+		return p, fmt.Errorf("%q has host bits set; write %s, or the address without /%s", text, p.Masked(), text[strings.IndexByte(text, '/')+1:])
 	}
 	return p, nil
 }

@@ -61,7 +61,7 @@ func RefuseBroken(next http.Handler, fail func(http.ResponseWriter, *http.Reques
 		})
 		w.Header().Set("Connection", "Upgrade")
 		w.Header().Set("Upgrade", "websocket")
-		fail(w, r, errcode.Errorf(errcode.BadHeader, "the WebSocket handshake arrived %s: a proxy in between drops it. %s", lost, remedy).
+		fail(w, r, errcode.Errorf(errcode.BadHeader, "the WebSocket handshake arrived %s: a proxy removed the header. %s", lost, remedy).
 			WithStatus(http.StatusUpgradeRequired))
 	})
 }

@@ -195,7 +195,7 @@ func (l Limit) check(n Name) error {
 	}
 	switch {
 	case n.Single() && l.Soft > 0:
-		return &Problem{n.String() + ".soft", fmt.Sprintf("is %d; %s has no soft threshold, since it is of one thing and not of all together; set hard", l.Soft, n)}
+		return &Problem{n.String() + ".soft", fmt.Sprintf("is %d; %s has no soft threshold, because it applies to each channel or connection separately; set hard", l.Soft, n)}
 	case l.Soft > 0 && l.Hard > 0 && l.Soft > l.Hard:
 		return &Problem{n.String() + ".soft", fmt.Sprintf("is %d, above the hard threshold %d; it must be lower, so that the warning comes before requests are rejected", l.Soft, l.Hard)}
 	}

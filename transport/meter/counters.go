@@ -85,7 +85,7 @@ func (c *Counters) Bytes() uint64 {
 	return c[InboundRealtimeBytes] + c[InboundRESTBytes] + c[OutboundRealtimeBytes]
 }
 
-var errBad = errors.New("meter: cannot be read: cut short, or not written by this version")
+var errBad = errors.New("meter: the data is truncated or has an unknown format")
 
 // reader takes apart what the append functions wrote. After an error all reads give zero.
 type reader struct {

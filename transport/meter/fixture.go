@@ -45,7 +45,7 @@ type gauge struct {
 func ParseFixtures(text []byte) ([]Entry, error) {
 	var list []fixture
 	if err := json.Unmarshal(text, &list); err != nil {
-		return nil, fmt.Errorf("stats have to be an array of intervals: %w", err)
+		return nil, fmt.Errorf("stats must be an array of intervals: %w", err)
 	}
 	entries := make([]Entry, 0, len(list))
 	for i := range list {

@@ -39,13 +39,13 @@ func (q *Query) Read(v url.Values) *BadParam {
 		}
 	}
 	if q.FromMs > q.ToMs {
-		return &BadParam{"start", "start lies behind end"}
+		return &BadParam{"start", "start is later than end"}
 	}
 	q.FromMs = q.Unit.Start(q.FromMs) // the interval that it lies in is meant, too
 	if text := v.Get("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > limitMax {
-			return &BadParam{"limit", fmt.Sprintf("limit has to be a number from 1 to %d, this is %.40q", limitMax, text)}
+			return &BadParam{"limit", fmt.Sprintf("limit must be a number from 1 to %d, not %.40q", limitMax, text)}
 		}
 		q.Limit = n
 	}
@@ -54,7 +54,7 @@ func (q *Query) Read(v url.Values) *BadParam {
 	case "forwards":
 		q.Forwards = true
 	default:
-		return &BadParam{"direction", fmt.Sprintf(`direction has to be "backwards" or "forwards", this is %.40q`, text)}
+		return &BadParam{"direction", fmt.Sprintf(`direction must be "backwards" or "forwards", this is %.40q`, text)}
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func ParseUnit(text string) (Unit, error) {
 			return Unit(u), nil
 		}
 	}
-	return 0, fmt.Errorf("unit has to be minute, hour, day or month, this is %.40q", text)
+	return 0, fmt.Errorf("unit must be minute, hour, day or month, not %.40q", text)
 }
 
 const minuteMs = 60_000

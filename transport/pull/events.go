@@ -77,7 +77,7 @@ func (h *Handler) scan(want func(*dispatch.Event) bool, after uint64, limit int)
 		}
 		if at > 0 && first > at+1 {
 			return answer, errcode.Errorf(errcode.StalePage,
-				"the events behind seq %d are no longer retained, the oldest is %d; "+
+				"the events after seq %d are no longer retained; the oldest is %d; "+
 					"start again: read /occupied (or /members) and continue with after set to its as_of", at, first)
 		}
 		if err != nil {

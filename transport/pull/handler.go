@@ -208,7 +208,7 @@ func (h *Handler) fresh(ctx context.Context, q url.Values, otherwise string) err
 		defer cancel()
 		err := h.source.ReadIndex(limited)
 		if err != nil && ctx.Err() == nil {
-			h.logger.Warn("cannot read what the leader has", "err", err)
+			h.logger.Warn("cannot read the leader's state", "err", err)
 			return errcode.Errorf(errcode.Timeout,
 				"the leader did not answer in time; retry, or ask another node").
 				WithStatus(http.StatusServiceUnavailable)

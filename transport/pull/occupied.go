@@ -39,7 +39,7 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 	switch {
 	case errors.Is(err, ErrCompacted):
 		return nil, errcode.Errorf(errcode.StalePage,
-			"this listing has expired: the log can no longer tell what was occupied as of seq %d; "+
+			"this listing has expired: the state as of seq %d is no longer retained; "+
 				"start again without a cursor", c.asOf)
 	case err != nil:
 		return nil, err
@@ -75,7 +75,7 @@ func (h *Handler) beginPage(r *http.Request, listing uint64) (c cursor, resumed 
 
 func notACursor(text string) error {
 	return errcode.Errorf(errcode.BadParamValue,
-		"parameter cursor is %.100q, which is not a cursor; it must be the \"next\" of the page before", text)
+		"parameter cursor is %.100q, which is not a cursor; it must be the \"next\" of the previous page", text)
 }
 
 // resume reads a cursor that a page of this listing gave.
@@ -86,7 +86,7 @@ func resume(text string, listing uint64) (cursor, error) {
 	}
 	if c.listing != listing {
 		return c, errcode.Errorf(errcode.BadParamValue,
-			"parameter cursor is of another listing; keep the prefix and the app the same from page to page")
+			"parameter cursor belongs to another listing; keep the prefix and the app the same from page to page")
 	}
 	return c, nil
 }

@@ -117,7 +117,7 @@ func testForgotten(t *testing.T, strict bool) {
 	s.retain(6)
 	h := handler(s)
 	got := get[errorBody](t, h.Events, "after=4", 400)
-	if got.Error.Code != 40011 || !strings.Contains(got.Error.Message, "behind seq 4 are no longer retained, the oldest is 6") {
+	if got.Error.Code != 40011 || !strings.Contains(got.Error.Message, "after seq 4 are no longer retained; the oldest is 6") {
 		t.Errorf("error = %+v", got.Error)
 	}
 	if got := get[eventsBody](t, h.Events, "after=5", 200); len(got.Events) != 5 {
@@ -219,7 +219,7 @@ func TestBadRequests(t *testing.T) {
 		{h.Events, "wait=20", 400, 40003, `parameter wait is "20"`},
 		{h.Occupied, "limit=x", 400, 40003, `parameter limit is "x"`},
 		{h.Occupied, "cursor=nonsense", 400, 40003, `parameter cursor is "nonsense", which is not a cursor`},
-		{h.Occupied, "prefix=game:&cursor=" + foreign.text(), 400, 40003, "of another listing"},
+		{h.Occupied, "prefix=game:&cursor=" + foreign.text(), 400, 40003, "to another listing"},
 	} {
 		got := get[errorBody](t, test.serve, test.query, test.status)
 		if got.Error.Code != test.code || got.Error.StatusCode != test.status || !strings.Contains(got.Error.Message, test.want) ||

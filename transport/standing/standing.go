@@ -33,7 +33,7 @@ func (s Standing) Known() *errcode.Error {
 // milliseconds.
 func (s Standing) Current() *errcode.Error {
 	if s == CutOff {
-		return refuse("this node is cut off from the majority of the cluster, so what it has may be old; ask another node")
+		return refuse("this node cannot reach a quorum, so its data may be stale; use another node")
 	}
 	return s.Known()
 }

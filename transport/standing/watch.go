@@ -45,7 +45,7 @@ func (w *Watch) Set(held bool) {
 }
 
 // errCutOff is the cause of contexts that a Watch has ended, and the answer to their requests.
-var errCutOff = refuse("this node is cut off from the majority of the cluster and cannot serve this request; use another node")
+var errCutOff = refuse("this node cannot reach a quorum and cannot serve this request; use another node")
 
 // Refusal is the answer to requests that need the cluster while the node is cut off from it, else nil.
 func (w *Watch) Refusal() *errcode.Error {

@@ -129,7 +129,7 @@ func (e *exporter) report(err error) {
 	switch log, host := e.tracer.cfg.Logger, e.collector.Host; {
 	case err != nil && !e.failing:
 		message := strings.ReplaceAll(err.Error(), host+e.collector.EscapedPath(), host) // the path may hold a secret
-		log.Warn("the collector does not accept traces; spans are dropped when too many wait", "collector", host, "err", fmt.Sprintf("%.400s", message))
+		log.Warn("the collector does not accept traces; spans are dropped when the queue is full", "collector", host, "err", fmt.Sprintf("%.400s", message))
 	case err == nil && e.failing:
 		log.Info("the collector accepts traces again", "collector", host)
 	}

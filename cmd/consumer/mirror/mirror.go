@@ -98,7 +98,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 
 // The reasons to begin anew.
 var (
-	errForgotten     = errors.New("the log has forgotten the events behind the table")
+	errForgotten     = errors.New("the events after the table's position are no longer retained")
 	errContradiction = errors.New("an event contradicts the table")
 )
 

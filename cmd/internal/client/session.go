@@ -127,7 +127,7 @@ func (c *Client) check(ctx context.Context, conn *Conn) {
 
 func (c *Client) repeat(now time.Time) {
 	if c.idleMax > 0 && now.Sub(c.received) > c.idleMax+idleGrace {
-		c.lose(ByConnection, "silent for too long")
+		c.lose(ByConnection, "the connection timed out")
 		return
 	}
 	for _, ch := range c.sorted() {

@@ -32,7 +32,7 @@ func (c checker) admin() {
 		}
 		c.token(at+".token", access.Token)
 		if first, ok := tokens[access.Token]; ok {
-			c.bad(at+".token", "is also the token of admin.access[%d]; each needs one of its own", first)
+			c.bad(at+".token", "is also the token of admin.access[%d]; each entry needs its own token", first)
 		} else {
 			tokens[access.Token] = i
 		}
@@ -54,12 +54,12 @@ func (c checker) oidc() {
 	for _, address := range []struct{ key, value string }{{"issuer", o.Issuer}, {"url", o.URL}} {
 		u, err := url.Parse(address.value)
 		if err != nil || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil || u.Scheme != "https" && !(u.Scheme == "http" && hostKey(u.Hostname()) == "loopback") {
-			c.bad("admin.oidc."+address.key, "%q is not usable; it must look like https://ops.example.com/innkeeper, and http is for this machine only", redact.URL(address.value))
+			c.bad("admin.oidc."+address.key, "%q is not usable; it must look like https://ops.example.com/innkeeper, and http is allowed only for loopback addresses", redact.URL(address.value))
 		}
 	}
 	for _, needed := range []struct{ key, value, is string }{
-		{"client_id", o.ClientID, "the id under which the identity provider knows the dashboard"},
-		{"claim", o.Claim, "the claim that says who may read the dashboard, such as groups or email"},
+		{"client_id", o.ClientID, "the dashboard's client ID at the identity provider"},
+		{"claim", o.Claim, "the claim that grants access to the dashboard, such as groups or email"},
 		{"values", strings.Join(o.Values, ""), "the values of admin.oidc.claim that grant access"},
 	} {
 		if needed.value == "" {
@@ -67,18 +67,18 @@ func (c checker) oidc() {
 		}
 	}
 	if len(o.ClientSecret) < minTokenLength {
-		c.bad("admin.oidc.client_secret", "has %d characters; it must have %d at least, since it also signs the sessions of browsers", len(o.ClientSecret), minTokenLength)
+		c.bad("admin.oidc.client_secret", "has %d characters; it needs at least %d, because it also signs the sessions of browsers", len(o.ClientSecret), minTokenLength)
 	}
 	if len(c.cfg.Admin.Tokens)+len(c.cfg.Admin.Access) == 0 {
-		c.bad("admin.oidc", "needs admin.tokens or admin.access as well, since commands cannot sign in there")
+		c.bad("admin.oidc", "needs admin.tokens or admin.access as well, because the CLI cannot use single sign-on")
 	}
 }
 
 func (c checker) token(key, token string) {
 	switch {
 	case len(token) < minTokenLength:
-		c.bad(key, "has %d characters; it must have %d at least, such as from: openssl rand -base64 24", len(token), minTokenLength)
+		c.bad(key, "has %d characters; it needs at least %d; generate one with: openssl rand -base64 24", len(token), minTokenLength)
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
-		c.bad(key, "holds white space or characters beyond ASCII, which a header cannot carry")
+		c.bad(key, "contains white space or non-ASCII characters, which are not allowed in a header")
 	}
 }

@@ -68,7 +68,7 @@ func (d decoder) unknown(section, name string, here []string) {
 	parent, key := splitPath(path)
 	nearParent, leaf := splitPath(near)
 	if !alike(key, leaf) {
-		d.add(path, "unknown key; known in this place: %s", strings.Join(here, ", "))
+		d.add(path, "unknown key; valid keys here: %s", strings.Join(here, ", "))
 		return
 	}
 	if nearParent == withoutIndexes(parent) {
@@ -110,7 +110,7 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 		d.add(path, "%s", string(text))
 		return
 	case doubtful:
-		const why = "holds more than a name in ${…}, such as ${NAME:-default}, which is not replaced; write ${NAME}, or $${ for the text ${ itself"
+		const why = "uses unsupported syntax in ${…}, such as ${NAME:-default}; write ${NAME}, or $${ for a literal ${"
 		if !tookLiterally(path, text[0]) {
 			d.add(path, why)
 			return
@@ -122,7 +122,7 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 		plain, err := parseText(path, out.Type(), string(text))
 		switch {
 		case err != nil && isSecret(path):
-			d.add(path, "the value that was filled in is no %s", kindName(out.Type()))
+			d.add(path, "the substituted value is not a valid %s", kindName(out.Type()))
 			return
 		case err != nil:
 			d.add(path, "%v", err)

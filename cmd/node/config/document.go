@@ -19,7 +19,7 @@ func (p oneDocument) Unmarshal(b []byte) (map[string]any, error) {
 		return nil, err
 	}
 	if line := beginOfSecond(string(b)); line > 0 {
-		return nil, &lineError{line, "begins a second document, of which nothing would be read; put all settings into one, without a line of --- or ... between them"}
+		return nil, &lineError{line, "begins a second YAML document, which would be ignored; remove the --- or ... line between the settings"}
 	}
 	return out, nil
 }

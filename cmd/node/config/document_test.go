@@ -35,7 +35,7 @@ func TestOneDocument(t *testing.T) {
 		}
 	}
 	_, err := Load(write(t, strings.TrimSpace(app)+"\n---\nnode: {data_dir: zzz, foo: 1}\n"), nil, nil)
-	if err == nil || !strings.Contains(err.Error(), "n1.yaml: line 3 begins a second document") {
+	if err == nil || !strings.Contains(err.Error(), "n1.yaml: line 3 begins a second YAML document") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -99,7 +99,7 @@ func (f *filling) mapping(at []any, in map[string]any) map[string]any {
 		case err != nil:
 			out[key] = unfilled(fmt.Sprintf("line %d: %v", f.line(at), err))
 		case twice:
-			out[name] = unfilled(fmt.Sprintf("line %d: %q names a key that is there already; remove one", f.line(at), key))
+			out[name] = unfilled(fmt.Sprintf("line %d: %q is a duplicate key; remove one", f.line(at), key))
 		case hasForeign(key):
 			out[name] = doubtful{f.value(at, in[key])}
 		default:
@@ -203,7 +203,7 @@ func readFile(path string) ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("there is no file %s; check the path, which is relative to where the node is started", path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("%s may not be read by this user; check its owner and mode", path)
+		return nil, fmt.Errorf("%s is not readable by this user; check its owner and mode", path)
 	case err != nil:
 		return nil, err
 	}

@@ -88,17 +88,17 @@ func TestReferencesThatFail(t *testing.T) {
 	}{
 		"unset": {"apps:\n- id: demo\n  keys:\n  - key: demo.a:b\n  - key: demo.root:${NO_SECRET}\n",
 			[]string{"n1.yaml: apps[0].keys[1].key: line 5: the variable NO_SECRET is not set; set it", "write $${NO_SECRET} for"}},
-		"secret in the wrong place": {"apps: [{id: demo, keys: [{key: 'demo.a:b', revocable_tokens: '${SECRET}'}]}]", []string{"keys[0].revocable_tokens: the value that was filled in is no true|false"}},
+		"secret in the wrong place": {"apps: [{id: demo, keys: [{key: 'demo.a:b', revocable_tokens: '${SECRET}'}]}]", []string{"keys[0].revocable_tokens: the substituted value is not a valid true|false"}},
 		"unset number":              {"cluster:\n  partitions: ${N}" + app, []string{"cluster.partitions: line 2: the variable N"}},
 		"unset in a name":           {"apps:\n- {id: demo, keys: [{key: 'demo.root:s', capability: {\n  '${N}:*': ['*']}}]}", []string{"capability[${N}:*]: line 3: the variable N"}},
 		"no such file":              {"admin: {tokens: ['${file:/no/such}']}" + app, []string{"admin.tokens[0]: line 1: there is no file /no/such; check the path"}},
 		"no path":                   {"admin: {tokens: ['${file:}']}" + app, []string{"admin.tokens[0]: line 1: the path of the file is empty"}},
 		"no number":                 {"cluster: {partitions: 'x${SET}'}" + app, []string{`cluster.partitions: "x1" is not a whole number`}},
-		"key twice":                 {"node: {listen: 'a:1', '${LISTEN}': 'a:2'}" + app, []string{`node.listen: line 1: `, "there already"}},
-		"default, as in shells":     {"node: {data_dir: '${DATA_DIR:-/var/lib/innkeeper}'}" + app, []string{"node.data_dir: holds more than a name in ${…}", "write ${NAME}, or $${ for"}},
-		"error, as in shells":       {"cluster: {secrets: ['${CLUSTER_SECRET:?is-not-set-here}']}" + app, []string{"cluster.secrets[0]: holds more than a name in ${…}"}},
-		"default beside a variable": {"node: {listen: '${HOST:-localhost}:8${SET}'}" + app, []string{"node.listen: holds more than a name in ${…}"}},
-		"locked":                    {"admin: {tokens: ['${file:" + locked + "}']}" + app, []string{locked + " may not be read by this user; check its owner and mode"}},
+		"key twice":                 {"node: {listen: 'a:1', '${LISTEN}': 'a:2'}" + app, []string{`node.listen: line 1: `, "duplicate key"}},
+		"default, as in shells":     {"node: {data_dir: '${DATA_DIR:-/var/lib/innkeeper}'}" + app, []string{"node.data_dir: uses unsupported syntax in ${…}", "write ${NAME}, or $${ for"}},
+		"error, as in shells":       {"cluster: {secrets: ['${CLUSTER_SECRET:?is-not-set-here}']}" + app, []string{"cluster.secrets[0]: uses unsupported syntax in ${…}"}},
+		"default beside a variable": {"node: {listen: '${HOST:-localhost}:8${SET}'}" + app, []string{"node.listen: uses unsupported syntax in ${…}"}},
+		"locked":                    {"admin: {tokens: ['${file:" + locked + "}']}" + app, []string{locked + " is not readable by this user; check its owner and mode"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name == "locked" && os.Getuid() == 0 {

@@ -45,7 +45,7 @@ func (c checker) issuers(at string, app *App) {
 		switch _, _, ok := app.signingKey(i.Key); {
 		case len(ids) == 0: // the keys are the problem
 		case i.Key == "":
-			c.bad(at+".key", "is missing; it must be the id of the key that bounds what the tokens may do: %s", or(ids))
+			c.bad(at+".key", "is missing; it must be the id of the key whose capability limits the tokens: %s", or(ids))
 		case !ok:
 			c.bad(at+".key", "%q is not the id of a key of app %q; it must be %s", i.Key, app.ID, or(ids))
 		}

@@ -124,7 +124,7 @@ func wrongDomain(name string) string {
 	case net.ParseIP(name) != nil:
 		return "is an IP address; list host names, or use node.tls.cert_file"
 	case len(name) > 253 || !domainForm.MatchString(name):
-		return "is not a host name; write it in lower case, without scheme, port or path, and letters beyond ASCII as xn--"
+		return "is not a host name; write it in lower case, without scheme, port or path, and non-ASCII names in Punycode (xn--)"
 	}
 	return ""
 }

@@ -104,7 +104,7 @@ func parse(base map[string]any, path string, text []byte, environ []string, flag
 			return Config{}, nil, fileError(path, text, err)
 		}
 		if len(k.Raw()) == 0 {
-			return Config{}, nil, fmt.Errorf("configuration %s: holds no settings, as after a copy that failed; write some, such as node: {data_dir: ./data}, or leave the file out", path)
+			return Config{}, nil, fmt.Errorf("configuration %s: the file is empty; add settings, such as node: {data_dir: ./data}, or run without a file", path)
 		}
 	}
 	if err := k.Load(confmap.Provider(base, ""), nil, koanf.WithMergeFunc(underlay)); err != nil {
@@ -178,14 +178,14 @@ func fileError(path string, content []byte, err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("configuration %s: there is no such file; check the path, or start from docs/innkeeper.yaml", path)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("configuration %s: may not be read by this user; check the owner and mode of the file", path)
+		return fmt.Errorf("configuration %s: is not readable by this user; check the owner and mode of the file", path)
 	}
 	if e, ok := errors.AsType[*lineError](err); ok {
 		return fmt.Errorf("configuration %s: %w", path, e)
 	}
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
 	if m := anchor.FindStringSubmatch(text); m != nil {
-		text = "a value begins with *, which stands for an anchor that the file does not have; put the value in quotes"
+		text = "a value begins with *, which refers to an undefined YAML anchor; put the value in quotes"
 		if line := lineWith(content, "*"+m[1]); line > 0 {
 			text = fmt.Sprintf("line %d: %s", line, text)
 		}

@@ -256,7 +256,7 @@ func TestRefused(t *testing.T) {
 	}{
 		// Keys that nobody knows.
 		{"misspelt", "node: {listn: 'a:1'}" + app, []string{"node.listn: unknown key", "nearest known one is node.listen"}},
-		{"of another product", "engine: {type: redis}" + app, []string{"engine: unknown key; known in this place: admin, apps, auth, "}},
+		{"of another product", "engine: {type: redis}" + app, []string{"engine: unknown key; valid keys here: admin, apps, auth, "}},
 		{"swapped letters", "state_events: {vacated_dealy: 1s}" + app, []string{"state_events.vacated_dealy", "state_events.vacated_delay"}},
 		{"in the wrong section", "vacated_delay: 1s" + app, []string{"vacated_delay: unknown key", "state_events.vacated_delay"}},
 		{"misspelt section", "channel: {idle_close: 1s}" + app, []string{"channel: unknown key", "known one is channels"}},
@@ -321,8 +321,8 @@ func TestRefused(t *testing.T) {
 		{"everybody at an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client}}" + app, []string{"admin.oidc.values: is missing"}},
 		{"no claim of an identity provider", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, client_secret: a-secret-of-the-client, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc.claim: is missing"}},
 		{"an identity provider without tokens", "admin: {oidc: {issuer: 'https://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc: needs admin.tokens or admin.access"}},
-		{"a token with a space", "admin: {tokens: ['a token that is long']}" + app, []string{"admin.tokens[0]: holds white space"}},
-		{"a short cluster secret", "cluster: {secrets: [plaintext, short]}" + app, []string{"cluster.secrets[1]: has 5 characters; it must have 32 at least", "innkeeper secret"}},
+		{"a token with a space", "admin: {tokens: ['a token that is long']}" + app, []string{"admin.tokens[0]: contains white space"}},
+		{"a short cluster secret", "cluster: {secrets: [plaintext, short]}" + app, []string{"cluster.secrets[1]: has 5 characters; it needs at least 32", "innkeeper secret"}},
 		{"ACME without domains", "node: {tls: {acme: {email: a@b.example}}}" + app, []string{"node.tls.acme.domains: is empty", "remove the other settings"}},
 		{"a wildcard", "node: {tls: {acme: {domains: ['*.a.example']}}}" + app, []string{`node.tls.acme.domains[0]: "*.a.example" is a wildcard`}},
 		{"an address as domain", "node: {tls: {acme: {domains: [a.example, 10.0.0.1]}}}" + app, []string{`node.tls.acme.domains[1]: "10.0.0.1" is an IP address`}},
@@ -349,7 +349,7 @@ func TestRefused(t *testing.T) {
 		{"less than none", "tracing: {sample: -1%}" + app, []string{"tracing.sample: -0.01 is out of range"}},
 		{"no share", "tracing: {sample: some}" + app, []string{`tracing.sample: "some" is not a share`}},
 		{"TLS to a collector without", "tracing: {endpoint: 'http://a', tls: {server_name: x}}" + app, []string{"tracing.tls: is set, but", "is not encrypted"}},
-		{"line break for a collector", `tracing: {endpoint: 'http://a', headers: {x: "a\nb"}}` + app, []string{"tracing.headers[x]: holds a line break"}},
+		{"line break for a collector", `tracing: {endpoint: 'http://a', headers: {x: "a\nb"}}` + app, []string{"tracing.headers[x]: contains a line break"}},
 		{"hours shorter than minutes", "meter: {hours: 100h}" + app, []string{"meter.hours: 100h0m0s is shorter than the 168h0m0s"}},
 		{"too many replicas", "channels: {replicas: 5}" + app, []string{"channels.replicas: 5 is out of range", "from 0 to 4 nodes"}},
 		{"no channels", "channels: {per_connection: 0}" + app, []string{"channels.per_connection: 0 is out of range", "from 1 to 100000 channels"}},
@@ -357,7 +357,7 @@ func TestRefused(t *testing.T) {
 		{"long interval", "channels: {occupancy_interval: 1m}" + app, []string{"channels.occupancy_interval: 1m0s is too long", "15s"}},
 		{"no retention", "state_events: {retention: 0}" + app, []string{"state_events.retention: 0 is out of range"}},
 		{"bound below the retention", "state_events: {retention: 5000, retention_max: 4999}" + app, []string{"state_events.retention_max: 4999 is out of range", "5000"}},
-		{"few bytes", "state_events: {retention_max_bytes: 1}" + app, []string{"state_events.retention_max_bytes: 1 is too little"}},
+		{"few bytes", "state_events: {retention_max_bytes: 1}" + app, []string{"state_events.retention_max_bytes: 1 is too small"}},
 		{"negative age", "state_events: {retention_age: -1h}" + app, []string{"state_events.retention_age: -1h0m0s is negative"}},
 		{"level", "log: {level: loud}" + app, []string{`log.level: "loud" is not known`, "debug, info, warn or error"}},
 		{"log format", "log: {format: xml}" + app, []string{`log.format: "xml"`, "text or json"}},
@@ -380,7 +380,7 @@ func TestRefused(t *testing.T) {
 		{"star among others", capability(`{"*": ["*", publish]}`), []string{"must stand alone"}},
 		{"grants nothing", capability(`{"*": []}`), []string{"grants nothing"}},
 		{"no resource", capability(`{"": [publish]}`), []string{"names no channel"}},
-		{"a resource of another kind", capability(`{"[chat]*": [publish]}`), []string{"apps[0].keys[0].capability[[chat]*]: chat rooms have no [chat]", "name the rooms themselves"}},
+		{"a resource of another kind", capability(`{"[chat]*": [publish]}`), []string{"apps[0].keys[0].capability[[chat]*]: the [chat] qualifier is no longer used", "name the rooms directly"}},
 		{"a kind without a name", capability(`{"[meta]": [subscribe]}`), []string{"apps[0].keys[0].capability[[meta]]: the resource has no name"}},
 
 		// Namespaces and rules.
@@ -404,9 +404,9 @@ func TestRefused(t *testing.T) {
 		{"no batch", rule("target: {url: 'http://a/', batch_size: 0}"), []string{"target.batch_size: 0 is out of range", "1 to 1000"}},
 		{"gRPC without port", rule("target: {url: 'grpc://a'}"), []string{"target.url", "names no port"}},
 		{"gRPC with path", rule("target: {url: 'grpc://a:1/x'}"), []string{"target.url", "more than host and port"}},
-		{"gRPC format", rule("target: {url: 'grpc://a:1', format: innkeeper}"), []string{"target.format: innkeeper is not known over gRPC"}},
+		{"gRPC format", rule("target: {url: 'grpc://a:1', format: innkeeper}"), []string{"target.format: innkeeper is not supported over gRPC"}},
 		{"gRPC header", rule("target: {url: 'grpc://a:1', headers: {grpc-x: z}}"), []string{"target.headers[grpc-x]", "cannot be sent over gRPC"}},
-		{"gRPC header value", rule("target: {url: 'grpc://a:1', headers: {x: ü}}"), []string{"target.headers[x]", "beyond ASCII"}},
+		{"gRPC header value", rule("target: {url: 'grpc://a:1', headers: {x: ü}}"), []string{"target.headers[x]", "non-ASCII"}},
 		{"gRPC secret", rule("target: {url: 'grpc://a:1', secrets: [geheimgeheimgeheim]}"), []string{"target.secrets: sign HTTP requests only"}},
 		{"short secret", rule("target: {url: 'http://a/', secrets: [geheim]}"), []string{"target.secrets[0]: is a key of 6 bytes", "openssl rand"}},
 		{"secret that is no base64", rule("target: {url: 'http://a/', secrets: ['whsec_geheim!']}"), []string{"target.secrets[0]: is not base64"}},
@@ -421,7 +421,7 @@ func TestRefused(t *testing.T) {
 		{"encoding", "apps: [{id: a, keys: [{key: 'a.b:c'}], rules: [{id: x, source: channel.message, target: {url: 'http://a/', format: ably, encoding: xml}}]}]", []string{`target.encoding: "xml"`, "json or msgpack"}},
 		{"encoding of plain requests", "apps: [{id: a, keys: [{key: 'a.b:c'}], rules: [{id: x, source: channel.message, target: {url: 'http://a/', format: ably, mode: plain, encoding: msgpack}}]}]", []string{"target.encoding: msgpack cannot be used with the mode plain"}},
 		{"signing key of another format", rule("target: {url: 'http://a/', signing_key: root}"), []string{`target.signing_key: "root" belongs to the format ably`, "secrets"}},
-		{"ably over gRPC", rule("target: {url: 'grpc://a:1', format: ably}"), []string{"target.format: ably is not known over gRPC"}},
+		{"ably over gRPC", rule("target: {url: 'grpc://a:1', format: ably}"), []string{"target.format: ably is not supported over gRPC"}},
 		{"TLS without TLS", rule("target: {url: 'http://a/', tls: {server_name: x}}"), []string{"target.tls: is set, but", "is not encrypted"}},
 		{"trust nobody and anybody", rule("target: {url: 'https://a/', tls: {insecure_skip_verify: true, server_name: x}}"), []string{"tls.insecure_skip_verify: true skips verification"}},
 		// Issuers.
@@ -446,7 +446,7 @@ func TestRefused(t *testing.T) {
 		{"header name", rule("target: {url: 'http://a/', headers: {'X Y': z}}"), []string{"apps[0].rules[0].target.headers[X Y]"}},
 		{"header value", rule(`target: {url: 'http://a/', headers: {X: "a\nb"}}`), []string{"headers[X]", "line break"}},
 
-		{"an empty file", "# nothing\n", []string{"holds no settings"}},
+		{"an empty file", "# nothing\n", []string{"the file is empty"}},
 
 		// Not even YAML.
 		{"broken", "node: {listen", []string{"n1.yaml: not valid YAML", "line 1"}},

@@ -51,7 +51,7 @@ func globExpression(pattern string) (string, error) {
 	case pattern == "":
 		return "", errors.New(`is empty; write a pattern, such as "chat:*", or "*" for all channels`)
 	case strings.HasPrefix(pattern, "["):
-		return "", fmt.Errorf("%q begins with a kind of resource, as in capabilities; rules are for ordinary channels, so leave it out", pattern)
+		return "", fmt.Errorf("%q begins with a resource type, as in a capability; rules apply only to ordinary channels, so remove it", pattern)
 	}
 	parts := strings.Split(pattern, ":")
 	for i, part := range parts {
@@ -84,7 +84,7 @@ func (r *Rule) Doubt() string {
 func doubt(expression string) string {
 	switch {
 	case len(expression) > 2 && expression[0] == '/' && expression[len(expression)-1] == '/':
-		return fmt.Sprintf("%q matches names that hold the slashes; remove them: %q", expression, expression[1:len(expression)-1])
+		return fmt.Sprintf("%q matches only names that contain the slashes; remove them: %q", expression, expression[1:len(expression)-1])
 	case repeatedLetter.MatchString(sets.ReplaceAllString(expression, ".")):
 		meant := "chat:*"
 		if glob := strings.Trim(expression, "^$"); isGlob(glob) {

@@ -102,7 +102,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"a code fence within":               {"node:\n  listen: 'a:1'\n```\nand more\n", "line 3 is a code fence"},
 		"a tab":                             {"node:\n  listen: 'a:1'\n\tadmin_listen: 'a:2'\n", "line 3 is indented with a tab; use spaces"},
 		"a no-break space":                  {"node:\n  listen:\u00a0 'a:1'\n  admin_listen: 'a:2'\n", "line 2 holds a no-break space"},
-		"a second document in another code": {"\ufeff---\na: 1\n---\nb: 2\n", "line 3 begins a second document"},
+		"a second document in another code": {"\ufeff---\na: 1\n---\nb: 2\n", "line 3 begins a second YAML document"},
 	} {
 		if _, err := Load(write(t, c.text), nil, nil); err == nil || !strings.Contains(err.Error(), "n1.yaml: "+c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
@@ -142,9 +142,9 @@ func TestGlobs(t *testing.T) {
 	for channels, want := range map[string]string{
 		`"*"`:               `write {glob: "*"}`,
 		`{}`:                `is an empty map; write a pattern`,
-		`{glbo: "a:*"}`:     `glbo: unknown key; known in this place: glob`,
+		`{glbo: "a:*"}`:     `glbo: unknown key; valid keys here: glob`,
 		`{glob: "chat*"}`:   `"chat*" has "*" within a part`,
-		`{glob: "[meta]*"}`: `leave it out`,
+		`{glob: "[meta]*"}`: `remove it`,
 		`{glob: ""}`:        `is empty`,
 	} {
 		_, problems := ReadRule(App{ID: "a"}, ruleDocument(t, channels))

@@ -47,7 +47,7 @@ func (c checker) target(at string, t *Target) {
 		c.oneOf(at+".format", t.Format, "innkeeper", "cloudevents", "centrifugo", "ably")
 	}
 	if t.grpc() && t.Format != "" && t.Format != "centrifugo" {
-		c.bad(at+".format", "%s is not known over gRPC; write centrifugo, or leave it out", t.Format)
+		c.bad(at+".format", "%s is not supported over gRPC; use centrifugo, or omit the setting", t.Format)
 	}
 	c.headers(at, t)
 	c.secrets(at, t)
@@ -75,14 +75,14 @@ func (c checker) headers(at string, t *Target) {
 		case !headerForm.MatchString(name):
 			c.bad(key, "%q is not the name of a header; it must be letters, digits and dashes", name)
 		case strings.HasPrefix(lower, "webhook-"):
-			c.bad(key, "%q is set by the node itself; to have requests signed, set secrets", name)
+			c.bad(key, "%q is set by Innkeeper; to sign requests, set secrets", name)
 		case t.grpc() && (!grpcHeaderForm.MatchString(lower) || strings.HasPrefix(lower, "grpc-") || strings.HasSuffix(lower, "-bin") || slices.Contains(grpcReserved, lower)):
 			c.bad(key, "%q cannot be sent over gRPC; it must be letters, digits, dashes and dots, and none of gRPC's own", name)
 		}
 		if strings.ContainsFunc(t.Headers[name], isControl) {
-			c.bad(key, "holds a line break or another control character, which a header cannot carry")
+			c.bad(key, "contains a line break or another control character, which is not allowed in a header")
 		} else if t.grpc() && strings.ContainsFunc(t.Headers[name], func(r rune) bool { return r > '~' }) {
-			c.bad(key, "holds characters beyond ASCII, which gRPC cannot carry")
+			c.bad(key, "contains non-ASCII characters, which gRPC does not allow")
 		}
 	}
 }
@@ -95,11 +95,11 @@ var (
 // secrets are never repeated.
 func (c checker) secrets(at string, t *Target) {
 	if t.grpc() && len(t.Secrets) > 0 {
-		c.bad(at+".secrets", "sign HTTP requests only; over gRPC send a header, or show a certificate (tls.cert_file)")
+		c.bad(at+".secrets", "sign HTTP requests only; over gRPC send a header, or use a client certificate (tls.cert_file)")
 	}
 	for i, text := range t.Secrets {
 		if _, err := dispatch.ParseSecret(text); err != nil {
-			c.bad(fmt.Sprintf("%s.secrets[%d]", at, i), "%v; write whsec_ and at least 16 random bytes in base64, such as from: echo whsec_$(openssl rand -base64 24)", err)
+			c.bad(fmt.Sprintf("%s.secrets[%d]", at, i), "%v; write whsec_ and at least 16 random bytes in base64, or generate a secret with: echo whsec_$(openssl rand -base64 24)", err)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func remedy(text, problem string) *lineError {
 			continue
 		}
 		if isFence(line) {
-			return &lineError{i + 1, "is a code fence (```) and no part of the configuration; remove it"}
+			return &lineError{i + 1, "is a code fence (```) and not part of the configuration; remove it"}
 		}
 		indent := line[:len(line)-len(strings.TrimLeft(line, " \t\u00a0"))]
 		if strings.Contains(indent, "\u00a0") || strings.Contains(line, ":\u00a0") {

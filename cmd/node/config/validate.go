@@ -230,7 +230,7 @@ func (c checker) durations() {
 		c.bad("state_events.retention_max", "%d is out of range; it must be from %d (state_events.retention) to %d events", s.RetentionMax, s.Retention, maxRetention)
 	}
 	if s.RetentionMaxBytes < minRetentionBytes {
-		c.bad("state_events.retention_max_bytes", "%d is too little; it must be %d or more", s.RetentionMaxBytes, minRetentionBytes)
+		c.bad("state_events.retention_max_bytes", "%d is too small; it must be %d or more", s.RetentionMaxBytes, minRetentionBytes)
 	}
 	c.delay("state_events.retention_age", s.RetentionAge)
 }
@@ -255,9 +255,9 @@ func (c checker) cluster() {
 		switch {
 		case secret == secure.Plaintext:
 		case len(secret) < secure.MinLength:
-			c.bad(key, "has %d characters; it must have %d at least, such as from: innkeeper secret", len(secret), secure.MinLength)
+			c.bad(key, "has %d characters; it needs at least %d; generate one with: innkeeper secret", len(secret), secure.MinLength)
 		case strings.ContainsFunc(secret, unicode.IsSpace):
-			c.bad(key, "holds white space; use letters, digits, - and _, such as from: innkeeper secret")
+			c.bad(key, "holds white space; use letters, digits, - and _, or generate one with: innkeeper secret")
 		}
 	}
 }
@@ -406,7 +406,7 @@ func (c checker) namespaces(at string, app *App) {
 		}
 		for key, n := range map[string]*int{"persist_messages": ns.PersistMessages, "persist_bytes": ns.PersistBytes} {
 			if n != nil && *n < 0 {
-				c.bad(at+"."+key, "%d is negative; it must be 0 (no bound) or more", *n)
+				c.bad(at+"."+key, "%d is negative; it must be 0 (no limit) or more", *n)
 			}
 		}
 	}

@@ -45,7 +45,7 @@ func (s Schema) Namespace(app string, given map[string]any) (provision.Part, []c
 	n, problems := config.ReadNamespace(config.App{ID: app}, given)
 	if n.Persist != nil || n.PersistMessages != nil || n.PersistBytes != nil || n.PersistLast != nil {
 		if node := s.Older(); node != "" { // it would leave the whole namespace out
-			problems = append(problems, config.Problem{Key: "persist", Text: fmt.Sprintf("node %s runs an older version, which keeps messages in memory only; upgrade that node first", node)})
+			problems = append(problems, config.Problem{Key: "persist", Text: fmt.Sprintf("node %s runs an older version, which cannot store messages on disk; upgrade that node first", node)})
 		}
 	}
 	return partOf(n.ID, n), Problems(problems)

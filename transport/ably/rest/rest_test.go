@@ -296,7 +296,7 @@ func TestErrors(t *testing.T) {
 		{"no capability to look", "GET", "/channels/a", ``, []string{"Authorization: " + basic("demo.sub:secret")}, 401, 40160, "channel-metadata"},
 		{"no capability to enumerate", "GET", "/channels", ``, []string{"Authorization: " + basic("demo.foo:secret")}, 401, 40160, "channel-metadata"},
 		{"bad name", "POST", "/channels/:hell/messages", `{}`, nil, 400, 40010, ""},
-		{"bad name to look at", "GET", "/channels/%5Bnope%5Dx", ``, nil, 400, 40010, "does not exist"},
+		{"bad name to look at", "GET", "/channels/%5Bnope%5Dx", ``, nil, 400, 40010, "unknown qualifier"},
 		{"line break", "GET", "/channels/a%0Ab", ``, nil, 400, 40010, "line break"},
 		{"metachannel", "POST", "/channels/%5Bmeta%5Dlog/messages", `{}`, nil, 401, 40160, "clients cannot publish"},
 		{"broken body", "POST", publish, `{"name":`, nil, 400, 40001, "invalid JSON"},

@@ -109,7 +109,7 @@ func (t *Trail) Record(who func(*http.Request) string, next http.Handler) http.H
 			e := Entry{By: who(r), From: host(r.RemoteAddr), Change: change(r), Status: answer.status}
 			e.Made, e.Problem = answer.says()
 			if !whole {
-				e.Problem = "the answer broke off"
+				e.Problem = "the response was interrupted"
 			}
 			t.write(r.Context(), e)
 		}()

@@ -160,7 +160,7 @@ func TestBrokenOff(t *testing.T) {
 		}()
 		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/backup", nil))
 	}()
-	if list := entries(t, n, ""); len(list) != 1 || list[0].Problem != "the answer broke off" {
+	if list := entries(t, n, ""); len(list) != 1 || list[0].Problem != "the response was interrupted" {
 		t.Errorf("entries %+v", list)
 	}
 }

@@ -138,7 +138,7 @@ func (s *Service) present(ctx context.Context, app, name string, q admin.Holders
 	}
 	page, err := s.c.Gateway.Presence(ctx, app, name, ask)
 	if err == nil && page.Refusal != frame.Accepted {
-		err = errors.New("its owner does not serve it now")
+		err = errors.New("its owner is not serving it")
 	}
 	if err != nil {
 		h.Unknown = err.Error()

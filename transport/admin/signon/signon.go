@@ -123,7 +123,7 @@ func (p *Provider) secure() bool { return strings.HasPrefix(strings.ToLower(p.UR
 func (p *Provider) Start(w http.ResponseWriter, r *http.Request) {
 	found, err := p.discover()
 	if err != nil {
-		p.fail(w, http.StatusBadGateway, fmt.Errorf("the identity provider %s does not answer as it should: %w", p.Issuer, err))
+		p.fail(w, http.StatusBadGateway, fmt.Errorf("unexpected response from the identity provider %s: %w", p.Issuer, err))
 		return
 	}
 	state, nonce, verifier := rand.Text(), rand.Text(), oauth2.GenerateVerifier()
@@ -150,23 +150,23 @@ func (p *Provider) Finish(w http.ResponseWriter, r *http.Request) {
 func (p *Provider) person(r *http.Request) (name string, status int, err error) {
 	kept, err := r.Cookie(stateCookie)
 	if err != nil {
-		return "", http.StatusBadRequest, fmt.Errorf("this browser did not begin to sign in at %s, or did so more than %v ago", p.URL, stateLength)
+		return "", http.StatusBadRequest, fmt.Errorf("the sign-in was not started at %s in this browser, or is older than %v", p.URL, stateLength)
 	}
 	parts, query := strings.Split(kept.Value, "."), r.URL.Query()
 	if len(parts) != 3 || subtle.ConstantTimeCompare([]byte(parts[0]), []byte(query.Get("state"))) != 1 {
-		return "", http.StatusBadRequest, fmt.Errorf("the answer belongs to another attempt to sign in")
+		return "", http.StatusBadRequest, fmt.Errorf("the response belongs to another sign-in attempt")
 	}
 	if code := query.Get("error"); code != "" {
 		return "", http.StatusForbidden, fmt.Errorf("the identity provider says %.50q: %.300q", code, query.Get("error_description"))
 	}
 	found, err := p.discover()
 	if err != nil {
-		return "", http.StatusBadGateway, fmt.Errorf("the identity provider %s does not answer as it should: %w", p.Issuer, err)
+		return "", http.StatusBadGateway, fmt.Errorf("unexpected response from the identity provider %s: %w", p.Issuer, err)
 	}
 	ctx := oidc.ClientContext(r.Context(), p.client)
 	tokens, err := p.flow(found).Exchange(ctx, query.Get("code"), oauth2.VerifierOption(parts[2]))
 	if err != nil {
-		return "", http.StatusBadGateway, fmt.Errorf("the identity provider does not exchange the code: %w", err)
+		return "", http.StatusBadGateway, fmt.Errorf("the identity provider rejected the authorization code: %w", err)
 	}
 	text, _ := tokens.Extra("id_token").(string)
 	token, err := found.VerifierContext(ctx, &oidc.Config{ClientID: p.ClientID}).Verify(ctx, text)
@@ -174,7 +174,7 @@ func (p *Provider) person(r *http.Request) (name string, status int, err error) 
 		return "", http.StatusBadGateway, fmt.Errorf("the identity token is not valid: %w", err)
 	}
 	if subtle.ConstantTimeCompare([]byte(token.Nonce), []byte(parts[1])) != 1 {
-		return "", http.StatusBadGateway, fmt.Errorf("the identity token belongs to another attempt to sign in")
+		return "", http.StatusBadGateway, fmt.Errorf("the identity token belongs to another sign-in attempt")
 	}
 	claims := map[string]any{}
 	if err := token.Claims(&claims); err != nil {

@@ -154,7 +154,7 @@ func TestWhoIsSignedIn(t *testing.T) {
 		"a token for another app": {p.claims, "groups", []string{"sre"}, func(c jwt.MapClaims) { c["aud"] = "other" }, "!not valid"},
 		"of another issuer":       {p.claims, "groups", []string{"sre"}, func(c jwt.MapClaims) { c["iss"] = "https://elsewhere.example" }, "!not valid"},
 		"an expired token":        {p.claims, "groups", []string{"sre"}, func(c jwt.MapClaims) { c["exp"] = time.Now().Add(-time.Hour).Unix() }, "!not valid"},
-		"an earlier token":        {p.claims, "groups", []string{"sre"}, func(c jwt.MapClaims) { c["nonce"] = "another" }, "!another attempt"},
+		"an earlier token":        {p.claims, "groups", []string{"sre"}, func(c jwt.MapClaims) { c["nonce"] = "another" }, "!another sign-in attempt"},
 	} {
 		p.claims, p.bend = c.claims, c.bend
 		at, signedIn := dashboard(t, Config{Issuer: p.URL, Claim: c.claim, Values: c.values})
@@ -169,13 +169,13 @@ func TestWhoIsSignedIn(t *testing.T) {
 func TestOtherEnds(t *testing.T) {
 	p := newIDP(t)
 	at, signedIn := dashboard(t, Config{Issuer: p.URL, Claim: "groups", Values: []string{"sre"}})
-	if status, text := open(t, newBrowser(), at+"/signed-on?code=a-code&state="); status != 400 || !strings.Contains(text, "did not begin") {
+	if status, text := open(t, newBrowser(), at+"/signed-on?code=a-code&state="); status != 400 || !strings.Contains(text, "was not started") {
 		t.Errorf("a link from elsewhere: %d %s", status, text)
 	}
 	begun := newBrowser()
 	begun.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	open(t, begun, at+"/sign-on")
-	if status, text := open(t, begun, at+"/signed-on?code=a-code&state=x"); status != 400 || !strings.Contains(text, "another attempt") {
+	if status, text := open(t, begun, at+"/signed-on?code=a-code&state=x"); status != 400 || !strings.Contains(text, "another sign-in attempt") {
 		t.Errorf("an answer for somebody else: %d %s", status, text)
 	}
 	p.refuse = true
@@ -183,7 +183,7 @@ func TestOtherEnds(t *testing.T) {
 		t.Errorf("refused by the provider: %d %s", status, text)
 	}
 	gone, _ := dashboard(t, Config{Issuer: p.URL + "/nothing", Claim: "groups", Values: []string{"sre"}})
-	if status, text := open(t, newBrowser(), gone+"/sign-on"); status != 502 || !strings.Contains(text, "does not answer as it should") {
+	if status, text := open(t, newBrowser(), gone+"/sign-on"); status != 502 || !strings.Contains(text, "unexpected response from the identity provider") {
 		t.Errorf("no provider: %d %s", status, text)
 	}
 	if *signedIn != "" {

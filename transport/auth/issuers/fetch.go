@@ -90,7 +90,7 @@ func readDiscovery(text []byte, issuer string) (string, error) {
 		return "", fmt.Errorf("not a discovery document: %w", err)
 	}
 	if document.Issuer != issuer {
-		return "", fmt.Errorf("it is of the issuer %.200q; write that in the configuration, exactly as it is, in place of %q", document.Issuer, issuer)
+		return "", fmt.Errorf("it names the issuer %.200q; use exactly that value in the configuration instead of %q", document.Issuer, issuer)
 	}
 	u, err := url.Parse(document.Keys)
 	if err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || strings.HasPrefix(strings.ToLower(issuer), "https:")) {

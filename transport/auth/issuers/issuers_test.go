@@ -214,7 +214,7 @@ func TestKeysOutliveTheirAddress(t *testing.T) {
 func TestReadDiscovery(t *testing.T) {
 	for text, c := range map[string]struct{ issuer, want, says string }{
 		`{"issuer":"https://a/","jwks_uri":"https://b/keys"}`: {"https://a/", "https://b/keys", ""},
-		`{"issuer":"https://a","jwks_uri":"https://b/keys"}`:  {"https://a/", "", "exactly as it is"},
+		`{"issuer":"https://a","jwks_uri":"https://b/keys"}`:  {"https://a/", "", "exactly that value"},
 		`{"issuer":"https://a/","jwks_uri":"http://b/keys"}`:  {"https://a/", "", "https"},
 		`{"issuer":"HTTPS://a/","jwks_uri":"http://b/keys"}`:  {"HTTPS://a/", "", "https"},
 		`{"issuer":"https://a/","jwks_uri":"file:///keys"}`:   {"https://a/", "", "https"},

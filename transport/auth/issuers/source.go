@@ -75,9 +75,9 @@ func (s *source) run(life context.Context) {
 		wait := refreshEvery
 		if err != nil {
 			wait, retry = retry, min(2*retry, refreshEvery)
-			effect := "those fetched before stay in use"
+			effect := "still using the previous keys"
 			if s.set.Load() == nil {
-				effect = "its tokens are refused until they are"
+				effect = "its tokens are rejected until the keys are available"
 			}
 			s.log.Warn("public keys of a token issuer could not be fetched; "+effect, "err", err, "retry", wait)
 			failing = true

@@ -9,9 +9,9 @@ import (
 
 // Reasons why a signature is not accepted.
 var (
-	ErrUnknownKey = errors.New("no known key of the issuer made its signature") // the issuer may have published a newer key
-	ErrSignature  = errors.New("its signature is not that of the key in its header kid")
-	ErrAlgorithm  = errors.New("the key in its header kid is not for its algorithm")
+	ErrUnknownKey = errors.New("it was not signed by any known key of the issuer") // the issuer may have published a newer key
+	ErrSignature  = errors.New("its signature does not match the key named in its kid header")
+	ErrAlgorithm  = errors.New("the key named in its kid header does not support its algorithm")
 )
 
 // family is what keys must have in common to serve the same algorithms.

@@ -103,7 +103,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	row, _ := o.Log.Row(Table, leaseKey(o.CA, domain))
 	was, err := decode[lease](row)
 	if err != nil {
-		o.Logger.Warn("a lease of certificates is replaced", "domain", domain, "err", err)
+		o.Logger.Warn("taking over the lease of a certificate order", "domain", domain, "err", err)
 	}
 	if until := time.UnixMilli(was.UntilMs); until.After(now) && was.Node != o.Node { // its own lease is of an earlier boot
 		return until
@@ -135,9 +135,9 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	}
 	pause := max(pauseAfter(was.Failures+1), limits.remaining())
 	next := o.Clock.Now().Add(pause)
-	o.Logger.Error("no certificate from the CA; the order will be repeated", "domain", domain, "ca", o.CA, "err", err, "remedy", remedy(err, domain), "failures", was.Failures+1, "next", next.UTC().Format(time.RFC3339))
+	o.Logger.Error("certificate order failed; retrying later", "domain", domain, "ca", o.CA, "err", err, "remedy", remedy(err, domain), "failures", was.Failures+1, "next", next.UTC().Format(time.RFC3339))
 	if _, err := o.take(ctx, domain, lease{UntilMs: next.UnixMilli(), Failures: was.Failures + 1}, version); err != nil && !errors.Is(err, tables.ErrExists) {
-		o.Logger.Warn("other nodes may repeat an order early: the partition log has not taken a failure", "domain", domain, "err", err)
+		o.Logger.Warn("could not record a failed certificate order; other nodes may retry it early", "domain", domain, "err", err)
 	}
 	return next
 }
@@ -191,6 +191,6 @@ func (o *Orderer) take(ctx context.Context, domain string, l lease, was uint64) 
 // release ends this node's lease. If it cannot, the lease runs out.
 func (o *Orderer) release(ctx context.Context, domain string, version uint64) {
 	if _, err := o.Log.Swap(ctx, tables.Put{Table: Table, Key: leaseKey(o.CA, domain)}, version, true); err != nil {
-		o.Logger.Debug("the lease of a certificate was not released and runs out", "domain", domain, "err", err)
+		o.Logger.Debug("could not release the lease of a certificate order; it will expire", "domain", domain, "err", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	otherName  = "this CA issues no certificate for DOMAIN; correct node.tls.acme.domains, or name another CA in node.tls.acme.ca"
+	otherName  = "this CA does not issue certificates for DOMAIN; correct node.tls.acme.domains, or name another CA in node.tls.acme.ca"
 	otherEmail = "correct node.tls.acme.email"
 	openPort   = "let the CA connect to DOMAIN on port 443, which must lead to node.listen of this cluster without a proxy that terminates TLS"
 )
@@ -19,7 +19,7 @@ const (
 // remedies are what to do about the problems that a CA reports.
 var remedies = map[string]string{
 	acme.ProblemTypeConnection:              openPort,
-	acme.ProblemTypeDNS:                     "create address records for DOMAIN that lead to the nodes, or to a load balancer before them",
+	acme.ProblemTypeDNS:                     "create DNS records for DOMAIN that point to the nodes or their load balancer",
 	acme.ProblemTypeTLS:                     openPort,
 	acme.ProblemTypeUnauthorized:            openPort,
 	acme.ProblemTypeIncorrectResponse:       openPort,
@@ -29,8 +29,8 @@ var remedies = map[string]string{
 	acme.ProblemTypeUnsupportedIdentifier:   otherName,
 	acme.ProblemTypeInvalidContact:          otherEmail,
 	acme.ProblemTypeUnsupportedContact:      otherEmail,
-	acme.ProblemTypeExternalAccountRequired: "this CA requires accounts that were made beforehand, which Innkeeper does not support; name another CA in node.tls.acme.ca",
-	acme.ProblemTypeAccountDoesNotExist:     "wait: the CA has forgotten the account of this cluster, and the next order makes another one",
+	acme.ProblemTypeExternalAccountRequired: "this CA requires external account binding, which Innkeeper does not support; name another CA in node.tls.acme.ca",
+	acme.ProblemTypeAccountDoesNotExist:     "wait: the CA no longer knows this cluster's account, and the next order creates a new one",
 }
 
 // remedy is what to do about a failed order.
@@ -45,7 +45,7 @@ func remedy(err error, domain string) string {
 		return "correct the clock of this machine"
 	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		return "name the authority of the CA's own address in node.tls.acme.ca_file"
+		return "set node.tls.acme.ca_file to the root certificate of the CA's HTTPS endpoint"
 	}
 	if _, silent := errors.AsType[*tables.Unavailable](err); silent {
 		return "wait until the cluster has a leader"

@@ -175,7 +175,7 @@ func (s *Served) await(ctx context.Context, domain string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-timer.C:
-		return fmt.Errorf("this node has no certificate for %q and is not in touch with the cluster", domain)
+		return fmt.Errorf("this node has no certificate for %q and cannot reach the cluster", domain)
 	}
 }
 
@@ -200,7 +200,7 @@ func (s *Served) choose(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if c := now.challenges[name]; c != nil {
 		return c, nil
 	}
-	return nil, fmt.Errorf("no order of this cluster asks for a proof of %q", hello.ServerName)
+	return nil, fmt.Errorf("no pending order has a challenge for %q", hello.ServerName)
 }
 
 // Validity is from when until when the certificate is valid that ends first: 1970 while one is missing.

@@ -119,7 +119,7 @@ func (k *Keeper) Run(ctx context.Context) {
 				k.Logger.Error("the apps in this node's file are too large for the partition log; only this node has them", "err", err)
 				err = nil
 			} else if err != nil {
-				k.Logger.Debug("the configuration file is not taken up yet", "err", err)
+				k.Logger.Debug("the configuration file has not been applied yet", "err", err)
 				retry.Reset(again)
 				continue
 			}
@@ -177,7 +177,7 @@ func (k *Keeper) takeUp(ctx context.Context, file File, reloaded bool) error {
 		}
 		return k.note(ctx, keyFile, cmp.Or(file.Digest, noApps))
 	}
-	return errors.New("others change the apps all the time")
+	return errors.New("too many concurrent changes to the apps")
 }
 
 // note writes one of this node's own rows.
@@ -205,7 +205,7 @@ func (k *Keeper) Apply(ctx context.Context, apps Apps) error {
 			return err
 		}
 	}
-	return errors.New("others change the apps all the time; try again")
+	return errors.New("too many concurrent changes to the apps; try again")
 }
 
 // state is what the log holds as of the call, not only what has reached this node.

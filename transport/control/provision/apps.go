@@ -140,7 +140,7 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 		if _, _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
 			return nil, control.Conflict("%v", err)
 		}
-		return nil, control.Conflict("there is an app %q already; change that one, or choose another id", app.ID)
+		return nil, control.Conflict("app %q already exists; update it, or choose another id", app.ID)
 	}
 	if err == nil {
 		err = s.c.Limits.LimitNewApp(r.Context(), app.ID)
@@ -207,7 +207,7 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 			return nil, err
 		}
 		if file, app, was, err = s.look(id); err == nil && !app.Deleting {
-			return nil, control.Conflict("the status of app %q was changed meanwhile; look at it, and try again", id)
+			return nil, control.Conflict("the status of app %q was changed concurrently; review it and try again", id)
 		}
 	}
 	switch {
@@ -219,7 +219,7 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 	}
 	version, err := s.c.Log.Swap(r.Context(), tables.Put{Table: authority.TableApps, Key: id}, was, true)
 	if errors.Is(err, tables.ErrExists) {
-		return nil, control.Conflict("app %q was changed meanwhile; look at it, and try again", id)
+		return nil, control.Conflict("app %q was changed concurrently; review it and try again", id)
 	}
 	if err == nil {
 		err = s.c.Limits.UnlimitApp(r.Context(), id)

@@ -121,10 +121,10 @@ func (s *Service) createKey(r *control.Request) (any, error) {
 	}
 	app, err := s.change(r.Context(), r.Path("app"), func(file *App, app *auth.App) error {
 		if fileHasKey(file, k.ID) != nil || findKey(app, k.ID) != nil {
-			return control.Conflict("there is a key %q already; choose another id", k.ID)
+			return control.Conflict("key %q already exists; choose another id", k.ID)
 		}
 		if len(app.Keys) >= keysMax {
-			return control.Conflict("the app has %d keys, which is the most; delete one", len(app.Keys))
+			return control.Conflict("the app has %d keys, which is the maximum; delete one", len(app.Keys))
 		}
 		app.Keys = append(app.Keys, k)
 		return nil
@@ -177,7 +177,7 @@ func (s *Service) updateKey(r *control.Request) (any, error) {
 		return nil, err
 	}
 	if in.ID != nil {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed; make another key"})
+		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed; create another key"})
 	}
 	var out shownKey
 	_, err := s.changeKey(r, func(app *auth.App, k *auth.AppKey) error {
@@ -201,7 +201,7 @@ func (s *Service) revokeKey(r *control.Request) (any, error) {
 func (s *Service) deleteKey(r *control.Request) (any, error) {
 	_, err := s.changeKey(r, func(app *auth.App, k *auth.AppKey) error {
 		if rules := signedWith(app, k.ID); len(rules) > 0 {
-			return control.Conflict("key %q signs what these rules send: %s; change their target.signing_key or delete them, then delete the key", k.ID, strings.Join(rules, ", "))
+			return control.Conflict("key %q signs the requests of these rules: %s; change their target.signing_key or delete them, then delete the key", k.ID, strings.Join(rules, ", "))
 		}
 		app.Keys = slices.DeleteFunc(app.Keys, func(one auth.AppKey) bool { return one.ID == k.ID })
 		return nil

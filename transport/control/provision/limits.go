@@ -135,7 +135,7 @@ func (s *Service) patchEntry(ctx context.Context, scope limits.Scope, change map
 		}
 		return s.c.Spread(ctx, enforcer.Table, version)
 	}
-	return control.Conflict("the limits are being changed by others all the time; try again")
+	return control.Conflict("too many concurrent changes to the limits; try again")
 }
 
 func (s *Service) deleteLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {

@@ -131,10 +131,10 @@ func (s *Service) createNamespace(r *control.Request) (any, error) {
 	n.CreatedMs = s.c.Clock.Now().UnixMilli()
 	_, err = s.change(r.Context(), r.Path("app"), func(file *App, app *auth.App) error {
 		if findPart(fileNamespaces(file), n.ID) != nil || findNamespace(app, n.ID) != nil {
-			return control.Conflict("there is a namespace %q already; change that one", n.ID)
+			return control.Conflict("namespace %q already exists; update it instead", n.ID)
 		}
 		if len(app.Namespaces) >= namespacesMax {
-			return control.Conflict("the app has %d namespaces, which is the most; delete one", len(app.Namespaces))
+			return control.Conflict("the app has %d namespaces, which is the maximum; delete one", len(app.Namespaces))
 		}
 		app.Namespaces = append(app.Namespaces, n)
 		return nil
@@ -168,7 +168,7 @@ func (s *Service) updateNamespace(r *control.Request) (any, error) {
 	}
 	id := r.Path("namespace")
 	if given, ok := change["id"]; ok && given != id {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed; make another namespace"})
+		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed; create another namespace"})
 	}
 	var out map[string]any
 	_, err = s.change(r.Context(), r.Path("app"), func(file *App, app *auth.App) error {

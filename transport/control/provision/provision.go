@@ -231,7 +231,7 @@ func (s *Service) change(ctx context.Context, id string, do func(file *App, app 
 		}
 		return app, s.c.Spread(ctx, authority.TableApps, version)
 	}
-	return auth.App{}, control.Conflict("app %q is being changed by others all the time; try again", id)
+	return auth.App{}, control.Conflict("too many concurrent changes to app %q; try again", id)
 }
 
 func (s *Service) swap(ctx context.Context, table, key string, v any, was uint64) (uint64, error) {
@@ -241,7 +241,7 @@ func (s *Service) swap(ctx context.Context, table, key string, v any, was uint64
 	}
 	version, err := s.c.Log.Swap(ctx, tables.Put{Table: table, Key: key, Value: value}, was, false)
 	if errors.Is(err, tables.ErrInvalid) {
-		return 0, control.Invalid(control.Problem{Message: fmt.Sprintf("all of it together is %d bytes, which is too much for one app; remove something, or make another app", len(value))})
+		return 0, control.Invalid(control.Problem{Message: fmt.Sprintf("the app's settings total %d bytes, which exceeds the limit; remove some, or create another app", len(value))})
 	}
 	return version, err
 }

@@ -152,10 +152,10 @@ func (s *Service) createRule(r *control.Request) (any, error) {
 			return err
 		}
 		if findPart(fileRules(file), next.ID) != nil || findRule(app, next.ID) != nil {
-			return control.Conflict("there is a rule %q already; change that one, or choose another id", next.ID)
+			return control.Conflict("rule %q already exists; update it, or choose another id", next.ID)
 		}
 		if len(app.Rules) >= rulesMax {
-			return control.Conflict("the app has %d rules, which is the most; delete one", len(app.Rules))
+			return control.Conflict("the app has %d rules, which is the maximum; delete one", len(app.Rules))
 		}
 		next.CreatedMs, next.After = s.c.Clock.Now().UnixMilli(), s.c.Log.LastSeq()
 		app.Rules = append(app.Rules, next)
@@ -176,7 +176,7 @@ func (s *Service) updateRule(r *control.Request) (any, error) {
 	}
 	id := r.Path("rule")
 	if given, ok := change["id"]; ok && given != id {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed, since the rule's place in the events goes by it; make another rule"})
+		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed, because it identifies the rule's cursor; create another rule"})
 	}
 	var out map[string]any
 	_, err = s.change(r.Context(), r.Path("app"), func(file *App, app *auth.App) error {

@@ -119,7 +119,7 @@ func (l *Lifecycle) Complain(app, rule string, failure error) {
 	name, data := "rule.recovered", report{"info", time.Now().UnixMilli(), rule, "the target accepts events again"}
 	if failure != nil {
 		name, data.Level = "rule.failed", "error"
-		data.Message = "the target does not accept events; they are sent again until it does: " + failure.Error()
+		data.Message = "the target does not accept events; retrying until it does: " + failure.Error()
 	}
 	l.Gateway().Announce(app, gateway.MetaLog, name, data)
 }

@@ -25,7 +25,7 @@ func (e *Enforcer) sync(ctx context.Context, whole bool) {
 	defer cancel()
 	a, err := e.ask(ctx, s)
 	if err != nil {
-		e.Logger.Debug("the leader did not answer about limits", "err", err)
+		e.Logger.Debug("the leader did not answer the limit request", "err", err)
 		e.Purse.End(time.Now(), nil)
 		return
 	}
@@ -78,7 +78,7 @@ func (e *Enforcer) Answer(boot string, request []byte) ([]byte, error) {
 // allocate gives a boot its quota. Only the leader does.
 func (e *Enforcer) allocate(boot string, s *limits.Sync) (*limits.Answer, error) {
 	if !e.Cluster.Leads() {
-		return nil, errors.New("this node does not lead")
+		return nil, errors.New("this node is not the leader")
 	}
 	c := limits.Cluster{
 		Hard: func(k limits.Key) int64 { return e.Gates.Hard(k.Scope, k.Name) },

@@ -95,7 +95,7 @@ func (g *Guard) Admit(k Kind, bytes int) *Refusal {
 		return nil
 	}
 	g.refused[k].Add(1)
-	return &Refusal{"this node has no memory left for this", retryAfter}
+	return &Refusal{"this node does not have enough memory for this request", retryAfter}
 }
 
 // Short says whether a kind may be refused for want of memory.

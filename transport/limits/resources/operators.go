@@ -25,7 +25,7 @@ func (c *count) Admit(Kind, int) *Refusal {
 	if c.open.Load() < c.most {
 		return nil
 	}
-	return &Refusal{Reason: fmt.Sprintf("the admin listener of this node has %d connections open and takes no more", c.most), RetryAfter: time.Second}
+	return &Refusal{Reason: fmt.Sprintf("the admin listener of this node has %d connections open, which is its limit", c.most), RetryAfter: time.Second}
 }
 
 // Operators bounds the sockets of the admin listener. above is what lies over it; nil: nothing.

@@ -28,13 +28,13 @@ func (r *report) update(log *slog.Logger, now time.Time, short bool, refused uin
 	r.counted = refused
 	switch {
 	case !r.refusing && refused != r.told:
-		log.Warn("clients are refused: the node runs out of "+r.what, append(attrs, "refused", refused-r.told)...)
+		log.Warn("rejecting clients: the node is running out of "+r.what, append(attrs, "refused", refused-r.told)...)
 	case r.refusing && now.Sub(r.last) >= reportAfter:
-		log.Info("clients are admitted again: the node has "+r.what, append(attrs, "refused", refused-r.told)...)
+		log.Info("accepting clients again: the node has "+r.what, append(attrs, "refused", refused-r.told)...)
 		r.refusing, r.told = false, refused
 		return
 	case r.refusing && refused != r.told && now.Sub(r.at) >= reportEvery:
-		log.Warn("clients are still refused: the node runs out of "+r.what, append(attrs, "refused", refused-r.told)...)
+		log.Warn("still rejecting clients: the node is running out of "+r.what, append(attrs, "refused", refused-r.told)...)
 	default:
 		return
 	}

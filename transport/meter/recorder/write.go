@@ -102,7 +102,7 @@ func (r *Recorder) split(ctx context.Context, leading *meter.Meter, left int) {
 		if done {
 			return
 		}
-		err = errors.New("a cluster meters some 100,000 apps and accounts; move some to another one")
+		err = errors.New("a cluster can meter about 100,000 apps and accounts; move some to another cluster")
 	}
 	if left > 0 && time.Since(r.warned) >= warnAgain {
 		r.warned = time.Now()

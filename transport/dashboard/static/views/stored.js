@@ -18,7 +18,7 @@ function condition(page) {
   return lacks ? `Fetching ${count(lacks)} ${lacks === 1 ? 'partition' : 'partitions'}; ${bytes(page.fetched_bytes)} so far` : 'OK';
 }
 
-// stored shows nothing while no namespace has persist.
+// stored shows nothing while no namespace sets persist.
 export function stored(world) {
   const state = note();
   const size = ['Size', 'number', 'Before compression'];
