@@ -88,3 +88,16 @@ func TestSignIns(t *testing.T) {
 		t.Error("after a while there is not just one more")
 	}
 }
+
+func TestWrongGuessesDoNotEvictACorrectSecret(t *testing.T) {
+	s, now, client := NewSignIns(), time.Now(), ClientOf("192.0.2.7:1")
+	s.Wait(client, "a.b", "right", now, func() bool { return true })
+	for i := range 10 * judgedSecrets {
+		now = now.Add(GuessEvery)
+		s.Wait(client, "a.b", fmt.Sprint(i), now, func() bool { return false })
+	}
+	s.Wait(client, "a.b", "right", now, func() bool {
+		t.Error("the correct secret was evicted")
+		return true
+	})
+}

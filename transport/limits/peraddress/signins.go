@@ -21,8 +21,10 @@ const judgedSecrets = 1 << 15
 type SignIns struct {
 	seed    maphash.Seed
 	wrong   *Rate
-	judging sync.Mutex                   // so that many guesses at once are counted one by one
-	judged  [judgedSecrets]atomic.Uint64 // hashes of client, name and secret that were checked lately, right or wrong
+	judging sync.Mutex // so that many guesses at once are counted one by one
+	// Hashes of the recently checked combinations of client, name and secret. The caches are separate so that wrong guesses
+	// cannot evict a correct secret.
+	accepted, rejected [judgedSecrets]atomic.Uint64
 }
 
 // NewSignIns returns a SignIns that has seen nothing.
@@ -46,8 +48,8 @@ func (s *SignIns) Wait(client Client, name, secret string, now time.Time, right 
 	}
 	who := guessed{client, name}
 	h := maphash.Comparable(s.seed, judged{who, secret}) | 1 // 0 is none
-	slot := &s.judged[(h>>1)%judgedSecrets]
-	if slot.Load() == h {
+	slot := (h >> 1) % judgedSecrets
+	if s.accepted[slot].Load() == h || s.rejected[slot].Load() == h {
 		return 0
 	}
 	s.judging.Lock()
@@ -55,9 +57,11 @@ func (s *SignIns) Wait(client Client, name, secret string, now time.Time, right 
 	if wait := s.wrong.Wait(who, now, GuessEvery, GuessBurst); wait > 0 {
 		return wait
 	}
-	if !right() {
+	if right() {
+		s.accepted[slot].Store(h)
+	} else {
 		s.wrong.Take(who, now, GuessEvery, GuessBurst)
+		s.rejected[slot].Store(h)
 	}
-	slot.Store(h)
 	return 0
 }
