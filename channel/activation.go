@@ -149,7 +149,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	if woken {
 		effects = a.state.Step(now, Input{Kind: InTick}, effects)
 	}
-	effects = a.state.ledger.holdAcks(effects)
+	effects = a.state.tracker.holdAcks(effects)
 	a.state.trim()
 	if !a.spend(batch) {
 		a.recount()

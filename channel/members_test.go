@@ -24,7 +24,7 @@ func newMemberStand(t *testing.T, enabled bool) *memberStand {
 func (m *memberStand) do(in Input, want ...string) {
 	m.t.Helper()
 	effects := m.s.Step(m.now, in, nil)
-	effects = m.s.ledger.holdAcks(effects)
+	effects = m.s.tracker.holdAcks(effects)
 	m.s.trim()
 	var got []string
 	for _, e := range effects {
@@ -101,8 +101,8 @@ func TestMemberReturningWithinTheDelayCausesNoEvent(t *testing.T) {
 	m.do(m.change("c2", frame.Leave, "ada"), "ack 4")
 	m.wait(4 * time.Second)
 	m.wait(time.Second, "-ada")
-	if m.s.ledger != nil {
-		t.Error("the ledger outlives its last user")
+	if m.s.tracker != nil {
+		t.Error("the tracker outlives its last user")
 	}
 }
 
@@ -122,8 +122,8 @@ func TestNewOwnerReconcilesMembers(t *testing.T) {
 	m.wait(remainDefault)
 	m.after(5 * time.Second)
 	m.s.Step(m.now, Input{Kind: InTick}, nil)
-	if !m.s.ledger.idle() {
-		t.Errorf("users of a dead node remain: %v", m.s.ledger.users)
+	if !m.s.tracker.idle() {
+		t.Errorf("users of a dead node remain: %v", m.s.tracker.users)
 	}
 }
 
@@ -189,4 +189,49 @@ func TestAttachWithAMemberIsConfirmedAfterTheCommit(t *testing.T) {
 	m.wait(time.Second)
 	m.do(memberCommitted, "confirm 4")
 	m.do(reg(gwA, 5, 3, 3, "c"), "confirm 5")
+}
+
+// inherit starts a takeover with one presence member per user, on a connection of the same name.
+func (m *memberStand) inherit(users ...string) {
+	m.s.profile.Retention = time.Minute
+	m.s.Restore(m.now, false)
+	c := &copied{}
+	for _, user := range users {
+		c.present.put(frame.Member{ClientID: user, ConnID: user, ID: user + ":0:0"})
+	}
+	m.s.adopt(c)
+}
+
+// A replica can be older than the log, and a gateway can remember a connection that was resumed elsewhere and has left since.
+func TestRemovedUsersAreNotAddedWithoutALiveConnection(t *testing.T) {
+	for name, heir := range map[string]bool{"with the previous history": true, "without it": false} {
+		t.Run(name, func(t *testing.T) {
+			m := newMemberStand(t, true)
+			m.inherit("inherited")
+			m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", State: frame.HoldLost, Members: []frame.Member{{ClientID: "lost"}}}))
+			m.do(Input{Kind: InOpened, Heir: heir})
+			m.wait(remainDefault)
+			m.wait(time.Minute)
+			if m.s.tracker != nil {
+				t.Errorf("users remain: %v", m.s.tracker.users)
+			}
+		})
+	}
+}
+
+func TestInheritedUsersAreAddedWhenTheyReturn(t *testing.T) {
+	m := newMemberStand(t, true)
+	m.s.profile.MembersMax = 0
+	m.inherit("reconnects", "resumes", "updates")
+	m.do(Input{Kind: InOpened, Heir: true})
+	m.do(holds(gwA, 1, "", frame.Hold{ConnID: "resumes", Era: 1}), "+resumes")
+	m.do(m.change("updates", frame.Update, "updates"), "+updates")
+	m.do(memberCommitted)
+	m.do(memberCommitted, "ack 1")
+	m.do(m.change("new", frame.Enter, "reconnects"), "+reconnects")
+	m.do(memberCommitted, "ack 2")
+	m.wait(remainDefault) // the inherited connection of "reconnects" leaves
+	m.wait(time.Minute)
+	m.do(m.change("new", frame.Leave, "reconnects"), "ack 3")
+	m.wait(5*time.Second, "-reconnects")
 }

@@ -340,7 +340,7 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 		if a.tap != nil {
 			a.tap.inherited = true // nothing has run yet
 		}
-		a.Offer(Input{Kind: InOpened, Heir: history != nil}, actor.NoLimit)
+		a.Offer(Input{Kind: InOpened, Heir: history != nil && !history.outdated}, actor.NoLimit)
 		return true
 	})
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,

@@ -19,13 +19,14 @@ const (
 // presence is who is present on a channel, and on whose word. It is pure: what it decides is left in events for who
 // keeps it.
 type presence struct {
-	members []*frame.Member  // by connection, then client; what is pointed to is never written to
-	holds   map[string]*hold // by connection
-	bytes   int              // of members, by estimate
-	soonest time.Duration    // no hold is over before; 0: none will be
-	events  []frame.Member   // happened, and not told yet
-	owed    []string         // connections whose gateways wait for PresenceHeld
-	heard   []heard          // while gateways are still to be heard: what they said
+	members  []*frame.Member  // by connection, then client; what is pointed to is never written to
+	holds    map[string]*hold // by connection
+	bytes    int              // of members, by estimate
+	soonest  time.Duration    // no hold is over before; 0: none will be
+	events   []frame.Member   // happened, and not told yet
+	owed     []string         // connections whose gateways wait for PresenceHeld
+	heard    []heard          // while gateways are still to be heard: what they said
+	outdated []*frame.Member  // during a takeover: the set of an outdated history; see dropOutdated
 }
 
 // heard is a gateway's word on a connection.
@@ -62,6 +63,21 @@ func (p *presence) of(conn string) (from, to int) {
 		to++
 	}
 	return from, to
+}
+
+// membersOf returns a connection's members.
+func (p *presence) membersOf(conn string) []*frame.Member {
+	if p == nil {
+		return nil
+	}
+	from, to := p.of(conn)
+	return p.members[from:to]
+}
+
+// live reports whether a gateway has the connection open.
+func (p *presence) live(conn string) bool {
+	h := p.holds[conn]
+	return h != nil && h.gateway != 0 && h.until == 0
 }
 
 func (p *presence) len() int {
@@ -407,11 +423,23 @@ func (p *presence) opened(now Moment, heir bool) {
 		}
 	}
 	p.heard = nil
+	p.dropOutdated(now)
 	for _, h := range p.holds {
 		if h.gateway == 0 && h.until == 0 {
 			p.lose(now, h)
 		}
 	}
+}
+
+// dropOutdated emits a leave for each member of an outdated history that no gateway has reported. Such members may have left long ago, so
+// they get no grace period. The leave is needed because the history still has their enter, and replicas derive their set from the history.
+func (p *presence) dropOutdated(now Moment) {
+	for _, m := range p.outdated {
+		if _, found := p.find(m.ConnID, m.ClientID); !found {
+			p.events = append(p.events, m.Gone(now.UnixMs))
+		}
+	}
+	p.outdated = nil
 }
 
 // expire lets the members of lost connections go whose time is over.

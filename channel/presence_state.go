@@ -32,7 +32,8 @@ func (s *State) changePresence(now Moment, from Gateway, c *frame.PresenceChange
 	effects = s.tellPresence(now, effects)
 	effects = s.syncMembers(now, effects)
 	events, why := s.here().change(now, from, c, s.profile.MembersMax, s.past)
-	s.ledger.expectAck(from, c.Req)
+	s.tracker.expectAck(from, c.Req)
+	s.tracker.claim(c.ConnID)
 	if len(events) == 0 {
 		return s.settle(now, append(effects, Effect{To: from, Message: &frame.Published{Req: c.Req, Refusal: why}}))
 	}
@@ -59,6 +60,7 @@ func (s *State) registerPresence(now Moment, in Input) {
 	}
 	for i := range r.Holds {
 		p.register(now, in.From, &r.Holds[i])
+		s.tracker.claim(r.Holds[i].ConnID)
 	}
 }
 

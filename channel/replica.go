@@ -10,6 +10,7 @@ import (
 // Guarded by the partition's lock.
 type replica struct {
 	stores   bool  // some channels are persisted
+	outdated bool  // a later term has served, and its history is lost
 	since    Stamp // no publish after this stamp is missing
 	floor    Stamp // above all serials given
 	begun    Stamp // floor when the replica began
@@ -25,6 +26,7 @@ type copied struct {
 	known     time.Duration // likewise: of ids
 	present   presence      // its members alone
 	told      Stamp         // what was told to a Tap
+	outdated  bool          // as in replica
 	stored    bool          // this node's disk has all of it
 }
 
@@ -93,7 +95,11 @@ func (r *replica) sweep(now time.Duration, unixMs int64, forget func(replicaKey,
 // adopt gives a channel the past that another owner has left.
 func (s *State) adopt(c *copied) {
 	s.since = maxStamp(s.since, c.since)
-	if c.present.len() > 0 {
+	switch {
+	case c.present.len() == 0:
+	case c.outdated:
+		s.here().outdated = c.present.members
+	default:
 		s.present = &c.present
 		s.present.inherited()
 		s.setMembers(s.present.len())

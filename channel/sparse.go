@@ -21,12 +21,12 @@ type occupants struct {
 
 // extras are what a channel has that waits for something, or that a limit or a tap applies to.
 type extras struct {
-	retryAt    time.Duration // when to look for a lease again; 0: not needed
-	asking     *asking       // nil unless it waits for leave to open
-	parked     []Input       // what publishers asked for while there was no lease
-	ledger     *memberLedger // nil unless the channel has member events
-	rate       *bucket       // nil unless publishes are limited
-	toldCounts *frame.Counts // what everybody has accepted who is told of its counts; nil where nobody is. The shell writes it between steps
+	retryAt    time.Duration  // when to look for a lease again; 0: not needed
+	asking     *asking        // nil unless it waits for leave to open
+	parked     []Input        // what publishers asked for while there was no lease
+	tracker    *memberTracker // nil unless the channel has member events
+	rate       *bucket        // nil unless publishes are limited
+	toldCounts *frame.Counts  // what everybody has accepted who is told of its counts; nil where nobody is. The shell writes it between steps
 }
 
 var (
@@ -76,10 +76,10 @@ func (s *State) trim() {
 	if s.held.len() == 0 && s.rollAt == 0 && s.sum == (frame.Counts{}) {
 		s.occupants = noOccupants
 	}
-	if s.ledger != nil && s.ledger.idle() && (!s.profile.MemberEvents || s.present.len() == 0) {
-		s.ledger = nil
+	if s.tracker != nil && s.tracker.idle() && (!s.profile.MemberEvents || s.present.len() == 0) {
+		s.tracker = nil
 	}
-	if s.ledger == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && s.rate == nil && s.toldCounts == nil {
+	if s.tracker == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && s.rate == nil && s.toldCounts == nil {
 		s.extras = noExtras
 	}
 }

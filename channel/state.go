@@ -14,7 +14,7 @@ type Settings struct {
 	Meta                  bool          // a metachannel: nobody is told that it is open or occupied, and it is not counted
 	Taps                  Taps          // what a Tap is told of
 	Lifecycle             bool          // the log learns when the channel opens and closes
-	MemberEvents          bool          // the log records which users are present; see memberLedger
+	MemberEvents          bool          // the log records which users are present; see memberTracker
 	ClosedWaits           bool          // it learns of closing only when the last counts have been told
 	OccupiedByConnections bool          // any attachment occupies; otherwise only subscribers do
 	Retention             time.Duration // publishes are kept and known again for this long; 0 keeps none
@@ -244,7 +244,7 @@ func (s *State) Counts() frame.Counts { return s.sum }
 
 // Done reports that nothing would be lost if the state were forgotten.
 func (s *State) Done() bool {
-	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && s.ledger.idle()
+	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && s.tracker.idle()
 }
 
 // Wake is when a tick is needed at the latest; 0 is never.
@@ -264,7 +264,7 @@ func (s *State) Wake() time.Duration {
 		if s.phase == delaying && s.asking == nil {
 			sooner(s.vacateAt)
 		}
-		if at := s.ledger.nextRemoval(); at > 0 && s.asking == nil {
+		if at := s.tracker.nextRemoval(); at > 0 && s.asking == nil {
 			sooner(at)
 		}
 		if s.rollAt > 0 {
@@ -480,7 +480,7 @@ func (s *State) announce(now Moment, effects []Effect) []Effect {
 func (s *State) committed(done Kind) {
 	switch done {
 	case AddMember:
-		s.ledger.committed++
+		s.tracker.committed++
 		return
 	case RemoveMember:
 		return
@@ -510,7 +510,7 @@ func (s *State) confirm(now Moment, effects []Effect) []Effect {
 		if !v.confirm {
 			continue
 		}
-		version, ok := s.ledger.confirmable(v.gateway, v.version)
+		version, ok := s.tracker.confirmable(v.gateway, v.version)
 		if !ok {
 			continue
 		}

@@ -14,13 +14,15 @@ type replicationTerm struct{ *tenure }
 func (t replicationTerm) Since() replication.Offset { return t.since.position() }
 
 // Adopt removes the messages that were deleted while the history was on its way to this node.
-func (t replicationTerm) Adopt(history replication.History) {
+func (t replicationTerm) Adopt(history replication.History, outdated bool) {
+	r := history.(*replicaHistory)
+	r.outdated = r.outdated || outdated
 	h := t.partition.host
 	h.mu.Lock()
 	deleted := slices.Clone(h.deleted)
 	h.mu.Unlock()
 	for i := range deleted {
-		history.(*replicaHistory).forget(&deleted[i])
+		r.forget(&deleted[i])
 	}
 }
 
@@ -120,6 +122,7 @@ func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) 
 	if history != nil {
 		for key, c := range history.channels {
 			if a := restore(key.app, key.name); a != nil {
+				c.outdated = history.outdated
 				a.adopt(c)
 			}
 		}

@@ -80,8 +80,8 @@ type Host interface {
 type Term interface {
 	// Since is the offset after which the term has every publish.
 	Since() Offset
-	// Adopt is called with the history that the term will start from.
-	Adopt(History)
+	// Adopt is called with the history that the term will start from. An outdated one is from before the last term that served.
+	Adopt(h History, outdated bool)
 	// StoreReady prepares the message store for the term and reports whether it has finished. It wakes the partition when it has.
 	StoreReady() bool
 

@@ -67,6 +67,7 @@ func (t *takeover) findHistory(registered bool) bool {
 			return false
 		}
 	}
+	outdated := false
 	if t.history == nil && len(t.env.layout.Before) > 0 {
 		if t.layout == nil {
 			t.layout = newLayoutSearch(t.env, t.sender.epoch)
@@ -74,12 +75,13 @@ func (t *takeover) findHistory(registered bool) bool {
 		if t.history = t.layout.step(t.record.Epoch != 0 || t.local.current != nil, registered); t.history == nil {
 			return false
 		}
+		outdated = t.layout.served
 		if t.layout = nil; !t.history.complete {
 			t.history.history.Raise(t.sender.term.Since(), "")
 		}
 	}
 	if t.found = true; t.history != nil {
-		t.sender.term.Adopt(t.history.history)
+		t.sender.term.Adopt(t.history.history, outdated)
 	}
 	return true
 }

@@ -16,7 +16,6 @@ type Case struct {
 	Minutes    float64     `json:"minutes"`               // simulated, from the start of the cluster until it is judged
 	NodeFaults []NodeFault `json:"node_faults,omitempty"` // mixed into the schedule; with any, nodes store messages
 	Without    []int       `json:"without,omitempty"`     // faults of the seed's schedule that do not take place
-	Dialects   bool        `json:"dialects,omitempty"`    // add Pusher and Centrifugo clients, and member events
 	Idle       []int       `json:"idle,omitempty"`        // clients that do nothing
 	Log        bool        `json:"log,omitempty"`         // the nodes say what they do, on stderr
 }
@@ -47,10 +46,7 @@ const calm = 75 * time.Second
 
 // Options is the kind of cluster that the case plays on.
 func (c Case) Options() Options {
-	o := Options{Nodes: c.Nodes, Idle: c.Idle}
-	if c.Dialects {
-		o.Dialects = 2
-	}
+	o := Options{Nodes: c.Nodes, Idle: c.Idle, Dialects: 2}
 	if o.Nodes == 0 {
 		o.Nodes = 3 + int(c.Seed%5)
 	}

@@ -211,7 +211,7 @@ var mutants = []bug{
 	{
 		name: "a new owner ignores connected users, so member_removed is false",
 		file: "channel/members.go",
-		old: `effects = s.countConnection(now, m.ClientID, effects)
+		old: `effects = s.countConnection(now, m, effects)
 	}
 	for _, name :=`,
 		new: `_ = m

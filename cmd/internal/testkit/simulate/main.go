@@ -35,7 +35,6 @@ type flags struct {
 	ShrinkFor  time.Duration `help:"How long to look for a smaller schedule that fails." default:"5m"`
 	Tries      int           `help:"How often a smaller schedule may pass before it counts as passing: goroutines are not part of a seed." default:"2"`
 	Without    []int         `help:"With --seed: faults of its schedule that shall not take place."`
-	Dialects   bool          `help:"Add Pusher and Centrifugo clients, and check member events and recovery."`
 	Idle       []int         `help:"With --seed: clients that shall do nothing."`
 	Log        bool          `help:"With --seed: print what the nodes say."`
 	Reports    string        `help:"Directory for the reports of failures." default:"${reports}"`
@@ -88,7 +87,7 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 }
 
 func (f *flags) of(seed uint64) sim.Case {
-	c := sim.Case{Dialects: f.Dialects, Seed: seed, Nodes: f.Nodes, Minutes: f.Minutes}
+	c := sim.Case{Seed: seed, Nodes: f.Nodes, Minutes: f.Minutes}
 	for _, name := range sim.NodeFaults {
 		if slices.Contains(f.NodeFaults, "all") || slices.Contains(f.NodeFaults, string(name)) {
 			c.NodeFaults = append(c.NodeFaults, name)
@@ -166,9 +165,6 @@ func (f *flags) shrink(p *pool, out sim.Outcome) {
 // replayLine is how to play a case again.
 func replayLine(c sim.Case) string {
 	line := fmt.Sprintf("again: scripts/simulate --seed %d --nodes %d --minutes %v", c.Seed, c.Nodes, c.Minutes)
-	if c.Dialects {
-		line += " --dialects"
-	}
 	if len(c.NodeFaults) > 0 {
 		line += " --node-faults " + joined(c.NodeFaults)
 	}
