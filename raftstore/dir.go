@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -207,11 +207,11 @@ func lockDir(path string) (*os.File, error) {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
+		locked, err := tryLock(f)
+		if locked {
 			return f, nil
 		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) {
+		if err != nil {
 			f.Close()
 			return nil, fmt.Errorf("data dir %s: lock: %w", path, err)
 		}
@@ -227,7 +227,7 @@ func (d *dir) openDB() (err error) {
 	defer func() {
 		if d.db == nil && file != nil {
 			// bbolt forgets both when it panics; the mapping it leaves behind would keep the lock.
-			syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+			unlock(file)
 			file.Close()
 		}
 	}()
@@ -360,6 +360,9 @@ func writeFileAtomic(dir, name string, content []byte) error {
 }
 
 func syncDir(path string) error {
+	if runtime.GOOS == "windows" { // it cannot sync directories
+		return nil
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // The log holds keys and signing secrets of the apps that were made at run time, so its files are for the node's user alone,
@@ -20,6 +21,9 @@ const (
 // opens a directory even where that fails, as on file systems without modes; the error is for a warning. The directory itself
 // keeps the mode that its operator gave it, and so does everything else in it.
 func Restrict(path string) error {
+	if runtime.GOOS == "windows" { // files have no modes, and inherit the directory's access control list
+		return nil
+	}
 	var errs []error
 	for _, name := range []string{lockFile, logFile, nodeFile, nodeFile + ".tmp", manifestFile} {
 		errs = append(errs, restrict(filepath.Join(path, name)))

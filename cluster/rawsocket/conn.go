@@ -14,9 +14,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"syscall"
 )
+
+// Supported is false on Windows, where Go uses overlapped I/O instead of non-blocking sockets. Callers then use the net.Conn.
+const Supported = runtime.GOOS != "windows"
 
 // Conn is a TCP connection that reads and writes without notifying the scheduler. One difference to net.TCPConn: a write after the deadline
 // succeeds if the socket has room.
@@ -39,7 +43,7 @@ type Conn struct {
 // New wraps a TCP connection. It returns other connections unchanged.
 func New(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
-	if !ok {
+	if !ok || !Supported {
 		return c
 	}
 	rc, err := tcp.SyscallConn()

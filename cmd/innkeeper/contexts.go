@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -43,6 +44,9 @@ type contextFile struct {
 // contextPath is where the file is: in the user's configuration directory.
 func (w world) contextPath() (string, error) {
 	dir := w.variable("XDG_CONFIG_HOME")
+	if !filepath.IsAbs(dir) && runtime.GOOS == "windows" {
+		dir = w.variable("APPDATA")
+	}
 	if !filepath.IsAbs(dir) {
 		home := w.variable("HOME")
 		if home == "" {

@@ -106,6 +106,7 @@ func (e *exitError) Error() string { return e.err.Error() }
 func (e *exitError) Unwrap() error { return e.err }
 
 func main() {
+	enableEscapeSequences()
 	signals := make(chan os.Signal, 2) // the second one must not be lost while the first is handled
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	signal.Ignore(syscall.SIGPIPE) // writes fail instead, which ends the command in order

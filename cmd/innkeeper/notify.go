@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // notifyTimeout bounds one notification. systemd reads them at once; while it does not, the node goes on.
@@ -56,9 +54,7 @@ func (n *notifier) alive() {
 // reload reports that reload runs. Before the node is ready there is nothing to report: READY=1 would end its start.
 func (n *notifier) reload(reload func()) {
 	if n.ready {
-		var now unix.Timespec
-		unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
-		n.send(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d", now.Nano()/1000))
+		n.send(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d", monotonicClock().Microseconds()))
 		defer n.send("READY=1")
 	}
 	reload()

@@ -43,7 +43,7 @@ func (o *output) Write(p []byte) (int, error) {
 	defer o.mu.Unlock()
 	if o.changed == nil {
 		n, err := o.to.Write(p)
-		if errors.Is(err, syscall.EPIPE) {
+		if isBrokenPipe(err) {
 			err = errReaderGone
 		}
 		return n, err

@@ -3,7 +3,6 @@ package main
 import (
 	"io/fs"
 	"os"
-	"syscall"
 )
 
 // handOver gives what root has restored into a data directory to the owner of the directory: the user of the node, who could not open
@@ -13,8 +12,8 @@ func handOver(dir string) error {
 	if err != nil {
 		return err
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || os.Geteuid() != 0 || owner.Uid == 0 {
+	uid, gid, ok := fileOwner(info)
+	if !ok || os.Geteuid() != 0 || uid == 0 {
 		return nil
 	}
 	root, err := os.OpenRoot(dir)
@@ -29,6 +28,6 @@ func handOver(dir string) error {
 		case path == "lost+found" || path == ".snapshot": // of the file system
 			return fs.SkipDir
 		}
-		return root.Lchown(path, int(owner.Uid), int(owner.Gid))
+		return root.Lchown(path, uid, gid)
 	})
 }

@@ -10,7 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
+
+	"innkeeper/cmd/internal/neterr"
 )
 
 // place is where a development cluster lives: the addresses between its nodes. They are part of what the nodes agreed
@@ -159,7 +160,7 @@ func edgesAt(host string, port, n int) ([]edge, error) {
 	}
 	if len(errs) > 0 {
 		remedy := "choose an address of this machine, and ports that this user may use, with --listen HOST:PORT"
-		if err := errors.Join(errs...); errors.Is(err, syscall.EADDRINUSE) {
+		if err := errors.Join(errs...); errors.Is(err, neterr.AddrInUse) {
 			remedy = "stop the process that uses the port, or choose another with --listen HOST:PORT"
 		}
 		errs = append(errs, errors.New(remedy+" (node i uses port + i and port + 100 + i)"))

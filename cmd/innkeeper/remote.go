@@ -13,8 +13,8 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
-	"syscall"
 
+	"innkeeper/cmd/internal/neterr"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/certs"
 )
@@ -158,7 +158,7 @@ func withRemedy(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted")
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, neterr.ConnRefused):
 		err = errors.New("connection refused: nothing listens there")
 		if ip, bad := netip.ParseAddrPort(where); bad == nil && ip.Addr().IsLoopback() {
 			remedy = "is a node listening there? Start one with \"innkeeper dev\", or name another with --url, --admin or --context"
@@ -175,7 +175,7 @@ func withRemedy(err error) error {
 		remedy = "use a host name from the certificate, or issue a certificate for this name"
 	case strings.Contains(err.Error(), plainServer):
 		remedy = "this address does not use TLS; use http://"
-	case errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP response"), errors.Is(err, syscall.ECONNRESET):
+	case errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP response"), errors.Is(err, neterr.ConnReset):
 		remedy = "this may be a port for other nodes, or one with TLS; clients use node.listen, --admin uses node.admin_listen"
 	}
 	return fmt.Errorf("%s: %w\n%s", where, err, remedy)

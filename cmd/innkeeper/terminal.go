@@ -8,11 +8,9 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/mattn/go-isatty"
-	"golang.org/x/sys/unix"
 )
 
 // fileOf is the file behind an output or input, nil for none.
@@ -23,9 +21,6 @@ func fileOf(stream any) *os.File {
 	f, _ := stream.(*os.File)
 	return f
 }
-
-// pipeLook is how often a command that waits looks whether its output is still read.
-const pipeLook = 200 * time.Millisecond
 
 // whileRead is a context that ends with the first signal, and when the reader of a piped output is gone, as behind "| head":
 // a command that waits would notice only with its next line.
@@ -39,12 +34,8 @@ func (w world) whileRead() (context.Context, context.CancelFunc) {
 		return ctx, cancel
 	}
 	go func() {
-		for ctx.Err() == nil {
-			look := []unix.PollFd{{Fd: int32(f.Fd())}}
-			if n, _ := unix.Poll(look, int(pipeLook.Milliseconds())); n > 0 && look[0].Revents != 0 {
-				cancel()
-			}
-		}
+		awaitReaderGone(ctx, f)
+		cancel()
 	}()
 	return ctx, cancel
 }

@@ -11,13 +11,13 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"innkeeper/archive"
 	"innkeeper/cluster"
 	"innkeeper/cluster/secure"
 	"innkeeper/cluster/stall"
+	"innkeeper/cmd/internal/neterr"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/ownnames"
 	"innkeeper/raftstore"
@@ -226,7 +226,7 @@ func (n *Node) bind() (*ears, error) {
 // configured address allows another one. A node listens again after it waited for a name, and at each later boot.
 func taken(configured string, err error) bool {
 	_, port, _ := net.SplitHostPort(configured)
-	return port == "0" && errors.Is(err, syscall.EADDRINUSE)
+	return port == "0" && errors.Is(err, neterr.AddrInUse)
 }
 
 // bindGossip binds one port for both TCP and UDP. With port 0 the first choice may be taken on the other protocol,

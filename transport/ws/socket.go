@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/cluster/rawsocket"
 	"innkeeper/transport/arrivals"
 )
 
@@ -70,7 +71,7 @@ type Socket struct {
 func (s *Socket) bind(conn net.Conn) {
 	s.reader.in.src = conn
 	var rc syscall.RawConn
-	if sc, ok := conn.(syscall.Conn); ok {
+	if sc, ok := conn.(syscall.Conn); ok && rawsocket.Supported {
 		if raw, err := sc.SyscallConn(); err == nil {
 			rc = raw
 		}

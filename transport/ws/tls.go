@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"syscall"
+
+	"innkeeper/cluster/rawsocket"
 )
 
 // diverter is a connection below TLS that can pass what TLS writes to a function instead of the socket.
@@ -31,7 +33,7 @@ func divertTLS(conn net.Conn) *tlsWriter {
 	for {
 		if d, ok := conn.(diverter); ok {
 			socket, ok := d.NetConn().(syscall.Conn)
-			if !ok {
+			if !ok || !rawsocket.Supported {
 				return nil
 			}
 			rc, err := socket.SyscallConn()

@@ -12,8 +12,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"innkeeper/cmd/internal/neterr"
 )
 
 const (
@@ -93,7 +94,7 @@ func passing(addr string, err error) bool {
 		return false
 	}
 	_, unresolved := errors.AsType[*net.DNSError](err)
-	return unresolved || errors.Is(err, syscall.EADDRNOTAVAIL)
+	return unresolved || errors.Is(err, neterr.AddrNotAvailable)
 }
 
 // Wait returns true when all names can be used, or fail in a way that is not the name's fault, and false when ctx ends.

@@ -1,10 +1,6 @@
 package resources
 
-import (
-	"fmt"
-	"os"
-	"syscall"
-)
+import "os"
 
 const (
 	// descriptorsMin is the least limit that a node starts with. It has some 20 descriptors open by itself and 6 for each
@@ -21,16 +17,6 @@ const (
 func socketsMax(limit, others int) int {
 	reserve := min(max(limit/16, reserveMin), reserveMax)
 	return max(limit-others-reserve, 0)
-}
-
-// descriptorLimit is how many descriptors this process may have open. Go raises the soft limit to the hard one when a program
-// starts, and gives the old one to child processes.
-func descriptorLimit() (int, error) {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
-		return 0, fmt.Errorf("file descriptor limit: %w", err)
-	}
-	return int(min(l.Cur, 1<<30)), nil
 }
 
 // openDescriptors counts what is open. Linux knows the number without listing them since 6.2.

@@ -1,0 +1,47 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// pipeLook is how often a waiting command checks whether its output is still read.
+const pipeLook = 200 * time.Millisecond
+
+// awaitReaderGone blocks until the read end of a pipe is closed or ctx ends.
+func awaitReaderGone(ctx context.Context, pipe *os.File) {
+	for ctx.Err() == nil {
+		fds := []unix.PollFd{{Fd: int32(pipe.Fd())}}
+		if n, _ := unix.Poll(fds, int(pipeLook.Milliseconds())); n > 0 && fds[0].Revents != 0 {
+			return
+		}
+	}
+}
+
+func isBrokenPipe(err error) bool { return errors.Is(err, syscall.EPIPE) }
+
+func fileOwner(info fs.FileInfo) (uid, gid int, ok bool) {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
+		return 0, 0, false
+	}
+	return int(stat.Uid), int(stat.Gid), true
+}
+
+// monotonicClock reads the clock that systemd uses.
+func monotonicClock() time.Duration {
+	var now unix.Timespec
+	unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
+	return time.Duration(now.Nano())
+}
+
+// enableEscapeSequences does nothing, because Unix terminals always interpret them.
+func enableEscapeSequences() {}
