@@ -45,7 +45,7 @@ func TestBareCluster(t *testing.T) {
 	if err := run.closedLoop(ctx, 10, 4); err != nil {
 		t.Error(err)
 	}
-	if took := run.took.Quantile(0.5); took <= 0 {
+	if took := run.took.Load().Quantile(0.5); took <= 0 {
 		t.Errorf("a message took %v", took)
 	}
 }

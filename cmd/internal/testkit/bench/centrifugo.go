@@ -1,11 +1,14 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -19,9 +22,13 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 )
 
-// startCentrifugo starts one node with the engine in memory, or several with Redis. Channels keep messages for two minutes and clients
-// can recover them, as with Innkeeper.
-func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int) (_ *broker, err error) {
+// startCentrifugo is startCentrifugoWith, with history.
+func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int) (*broker, error) {
+	return startCentrifugoWith(ctx, bin, redis, dir, nodes, true)
+}
+
+// startCentrifugoWith starts one node with the memory engine, or several with Redis.
+func startCentrifugoWith(ctx context.Context, bin, redis, dir string, nodes int, history bool) (_ *broker, err error) {
 	if dir, err = os.MkdirTemp(dir, "innkeeper-bench-"); err != nil {
 		return nil, err
 	}
@@ -60,7 +67,7 @@ func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int) (_ 
 	}
 	for i := range nodes {
 		file := filepath.Join(dir, fmt.Sprintf("centrifugo%d.json", i))
-		err := writeCentrifugoConfig(file, ports[i], engine)
+		err := writeCentrifugoConfig(file, ports[i], engine, history)
 		if err == nil {
 			err = start(fmt.Sprintf("centrifugo%d.log", i), bin, "--config", file)
 		}
@@ -78,18 +85,31 @@ func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int) (_ 
 	return b, nil
 }
 
-func writeCentrifugoConfig(file string, port int, engine map[string]any) error {
-	text, err := json.Marshal(map[string]any{
+// centrifugoApp returns the client and channel settings. With history, channels retain messages for two minutes and clients can
+// recover them, which matches Innkeeper's defaults.
+func centrifugoApp(history bool) map[string]any {
+	namespace := map[string]any{
+		"name":                       "bench",
+		"allow_subscribe_for_client": true, "allow_subscribe_for_anonymous": true, "allow_publish_for_client": true, "allow_publish_for_anonymous": true,
+	}
+	if history {
+		maps.Copy(namespace, map[string]any{"history_size": 1000, "history_ttl": "120s", "force_recovery": true})
+	}
+	return map[string]any{
+		"client":  map[string]any{"insecure": true, "allowed_origins": []string{"*"}},
+		"channel": map[string]any{"namespaces": []any{namespace}},
+	}
+}
+
+func writeCentrifugoConfig(file string, port int, engine map[string]any, history bool) error {
+	config := centrifugoApp(history)
+	maps.Copy(config, map[string]any{
 		"http_server": map[string]any{"address": "127.0.0.1", "port": strconv.Itoa(port)},
-		"client":      map[string]any{"insecure": true, "allowed_origins": []string{"*"}},
-		"channel": map[string]any{"namespaces": []any{map[string]any{
-			"name": "bench", "history_size": 1000, "history_ttl": "120s", "force_recovery": true,
-			"allow_subscribe_for_client": true, "allow_subscribe_for_anonymous": true, "allow_publish_for_client": true, "allow_publish_for_anonymous": true,
-		}}},
-		"engine": engine,
-		"health": map[string]any{"enabled": true},
-		"log":    map[string]any{"level": "warn"},
+		"engine":      engine,
+		"health":      map[string]any{"enabled": true},
+		"log":         map[string]any{"level": "warn"},
 	})
+	text, err := json.Marshal(config)
 	if err != nil {
 		return err
 	}
@@ -145,8 +165,22 @@ type centrifugoClient struct {
 	id  int
 }
 
+// dialCentrifugo opens a WebSocket, over TLS if the address begins with overTLS.
+func dialCentrifugo(ctx context.Context, addr string) (net.Conn, *bufio.Reader, error) {
+	const path = "/connection/websocket"
+	node := nodeAt(addr)
+	if node.TLS == nil {
+		return socket.Dial(addr, path, peerBuffer)
+	}
+	conn, err := (&tls.Dialer{Config: node.TLS}).DialContext(ctx, "tcp", node.Addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	return socket.Upgrade(conn, node.Addr, path, peerBuffer)
+}
+
 func connectCentrifugo(ctx context.Context, addr string, onMessage func([]byte)) (speaker, error) {
-	conn, r, err := socket.Dial(addr, "/connection/websocket", 4<<10)
+	conn, r, err := dialCentrifugo(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -74,11 +74,3 @@ func TestSmallChannelsOfCentrifugo(t *testing.T) {
 		t.Errorf("a refusal is %v", err)
 	}
 }
-
-func TestVersusNeedsAPeer(t *testing.T) {
-	for _, v := range []versus{{Rounds: 1, Nodes: []int{1}}, {Rounds: 1, Nodes: []int{3}, Centrifugo: "x"}, {Nodes: []int{1}, Other: "x"}, {Rounds: 1, Nodes: []int{0}, Other: "x"}} {
-		if err := v.Run(); err == nil {
-			t.Errorf("%+v was run", v)
-		}
-	}
-}

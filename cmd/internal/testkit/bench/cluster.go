@@ -20,7 +20,8 @@ type tuning struct {
 	tls                     bool          // for clients
 	persist                 bool          // messages are kept on disk
 	memberEvents            bool
-	pusher                  bool // the app serves Pusher clients; see pusherApp
+	pusher                  bool   // the app serves Pusher clients; see pusherApp
+	centrifugo              []byte // the app's Centrifugo settings as JSON; nil if it does not serve such clients
 }
 
 // cluster is one or several nodes, each a process.
@@ -53,6 +54,9 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 	features := ""
 	if t.memberEvents {
 		features = "member_events: true, "
+	}
+	if t.centrifugo != nil {
+		features += fmt.Sprintf("centrifugo: %s, ", t.centrifugo)
 	}
 	if t.pusher {
 		features += fmt.Sprintf("pusher: {app_id: %q, key: %q, secret: %q}, ", pusherApp.ID, pusherApp.Key, pusherApp.Secret)

@@ -90,10 +90,15 @@ func (b *bench) memory(ctx context.Context) error {
 
 // inUse is the memory that a node has in use after a garbage collection.
 func inUse(ctx context.Context, c *cluster) (int64, error) {
-	admin := "http://" + c.nodes[0].Admin
 	if err := sleep(ctx, settle); err != nil {
 		return 0, err
 	}
+	return collectedHeap(ctx, c)
+}
+
+// collectedHeap is inUse without the time to settle.
+func collectedHeap(ctx context.Context, c *cluster) (int64, error) {
+	admin := "http://" + c.nodes[0].Admin
 	for range 2 { // what has a finalizer or is pooled goes with the second
 		if err := fetch(ctx, admin+"/debug/pprof/heap?gc=1", nil); err != nil {
 			return 0, err
