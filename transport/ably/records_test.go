@@ -2,6 +2,7 @@ package ably
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -17,15 +18,22 @@ func (l divertible) Accept() (net.Conn, error) {
 
 type diverted struct {
 	net.Conn
-	write func([]byte) (int, error)
+	rw io.ReadWriter
 }
 
-func (d *diverted) NetConn() net.Conn                      { return d.Conn }
-func (d *diverted) Divert(write func([]byte) (int, error)) { d.write = write }
+func (d *diverted) NetConn() net.Conn       { return d.Conn }
+func (d *diverted) Divert(rw io.ReadWriter) { d.rw = rw }
+
+func (d *diverted) Read(p []byte) (int, error) {
+	if d.rw != nil {
+		return d.rw.Read(p)
+	}
+	return d.Conn.Read(p)
+}
 
 func (d *diverted) Write(p []byte) (int, error) {
-	if d.write != nil {
-		return d.write(p)
+	if d.rw != nil {
+		return d.rw.Write(p)
 	}
 	return d.Conn.Write(p)
 }

@@ -72,6 +72,7 @@ func (k *Keeper) use(s *Set) {
 		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, s.clients
 		c.SessionTicketsDisabled = true // a session must not outlive the authority of its certificate
 	}
+	ShareTickets(c)
 	k.now.Store(&force{s, c})
 	k.warned = time.Time{}
 	k.log.Info("certificate loaded", "file", s.files.Cert, "names", strings.Join(s.names(), ","), "until", day(s.expiresFirst().NotAfter))

@@ -30,20 +30,20 @@ func (l listener) Accept() (net.Conn, error) {
 
 type conn struct {
 	net.Conn
-	begun bool                      // owned by the reader
-	write func([]byte) (int, error) // in place of Conn.Write; nil: that one
+	begun    bool          // owned by the reader
+	diverted io.ReadWriter // replaces Conn for reads and writes, unless it is nil
 }
 
 // NetConn returns the connection below, as that of tls.Conn does.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// Divert has what TLS writes from now on passed to a function. Nobody may write meanwhile. The function gets whole records.
-func (c *conn) Divert(write func([]byte) (int, error)) { c.write = write }
+// Divert passes all further reads and writes of TLS to rw. Each write consists of whole records. Nothing may use c during the call.
+func (c *conn) Divert(rw io.ReadWriter) { c.diverted = rw }
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) {
-	if c.write != nil {
-		return c.write(p)
+	if c.diverted != nil {
+		return c.diverted.Write(p)
 	}
 	return c.Conn.Write(p)
 }
@@ -53,6 +53,9 @@ var errPlain = errors.New("the client speaks HTTP without TLS")
 
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) {
+	if c.diverted != nil {
+		return c.diverted.Read(p)
+	}
 	n, err := c.Conn.Read(p)
 	if c.begun || n == 0 {
 		return n, err

@@ -17,7 +17,7 @@ type Batch struct {
 	encoded []byte // reused by Buffer and Frame
 	scratch []byte // joined frames; allocated on first use
 	joined  bool   // the result of the last join is in scratch
-	records []byte // reused by tlsWriter
+	records []byte // reused by tlsSocket
 	raw     rawsocket.Writer
 }
 

@@ -31,10 +31,11 @@ const (
 )
 
 const (
-	finalBit     = 0x80 // in the first byte of a frame
-	reservedBits = 0x70
-	opcodeBits   = 0x0f
-	maskBit      = 0x80 // in the second byte
+	finalBit      = 0x80 // in the first byte of a frame
+	compressedBit = 0x40 // RSV1, which permessage-deflate sets on the first frame of a message
+	reservedBits  = 0x30
+	opcodeBits    = 0x0f
+	maskBit       = 0x80 // in the second byte
 
 	maxControlPayload = 125
 	maxServerHeader   = 10 // servers do not mask
@@ -102,22 +103,27 @@ func AppendClose(dst []byte, status uint16, reason string) []byte {
 
 // header is the parsed header of a client's frame.
 type header struct {
-	op    Opcode
-	final bool
-	mask  [4]byte
-	size  int
+	op         Opcode
+	final      bool
+	compressed bool
+	mask       [4]byte
+	size       int
 }
 
 // parseHeader parses the frame header at the start of b and returns its length, or 0 if b does not hold all of it yet.
-func parseHeader(b []byte) (h header, n int, err error) {
+// deflate tells whether permessage-deflate was negotiated.
+func parseHeader(b []byte, deflate bool) (h header, n int, err error) {
 	if len(b) < 2 {
 		return h, 0, nil
 	}
 	h.op, h.final, n = Opcode(b[0]&opcodeBits), b[0]&finalBit != 0, 2
+	h.compressed = b[0]&compressedBit != 0
 	size := uint64(b[1] &^ maskBit)
 	switch {
-	case b[0]&reservedBits != 0:
-		return h, 0, protocolError("a frame uses reserved bits, but no extension was negotiated")
+	case b[0]&reservedBits != 0, h.compressed && !deflate:
+		return h, 0, protocolError("a frame uses a reserved bit that no negotiated extension defines")
+	case h.compressed && h.op != OpText && h.op != OpBinary:
+		return h, 0, protocolError("a control or continuation frame is marked as compressed")
 	case b[1]&maskBit == 0:
 		return h, 0, protocolError("a frame is not masked")
 	case h.op.isControl() && (!h.final || size > maxControlPayload):
@@ -158,7 +164,7 @@ func unmask(b []byte, mask [4]byte) {
 // onlyPongs reports whether b consists of complete pong frames.
 func onlyPongs(b []byte) bool {
 	for len(b) > 0 {
-		h, n, err := parseHeader(b)
+		h, n, err := parseHeader(b, false)
 		if err != nil || n == 0 || h.op != OpPong || len(b) < n+h.size {
 			return false
 		}

@@ -23,24 +23,32 @@ const (
 var readAheadPool = sync.Pool{New: func() any { b := make([]byte, readAheadBytes); return &b }}
 
 // errIdle reports that no input is available and that the read loop may exit until there is some.
-var errIdle = errors.New("ws: nothing to read")
+var errIdle error = idleError{}
+
+// idleError is a temporary net.Error, like an expired deadline, so a tls.Conn passes it on and remains usable.
+type idleError struct{}
+
+func (idleError) Error() string   { return "ws: nothing to read" }
+func (idleError) Timeout() bool   { return true }
+func (idleError) Temporary() bool { return true }
 
 // pastDeadline interrupts a blocked read when it is set as the read deadline.
 var pastDeadline = time.Unix(1, 0)
 
 // input buffers the bytes of one connection, and holds as little memory as possible while it waits for more. The read loop owns
-// all fields but the atomic ones.
+// all fields but the atomic ones; while the socket is parked, the poller does.
 type input struct {
 	src      io.Reader
-	rc       syscall.RawConn // nil unless the descriptor can be read directly
+	rc       syscall.RawConn // nil unless the descriptor can be read directly, which allows parking
 	buffered []byte          // read but not consumed
 	pooled   *[]byte         // backs buffered, if that is a pooled buffer
 	wait     *[waitBufferBytes]byte
 
-	tryRead func(fd uintptr) bool // readDescriptor, bound once
+	tryRead func(fd uintptr) bool // readDescriptor, bound once; nil if bytes have to be read through src
 	tryErr  error
-	mayIdle bool // readDescriptor reports errIdle instead of waiting
+	mayIdle bool // reads of the descriptor report errIdle instead of waiting
 	filled  bool // the last blocking read filled its buffer
+	deflate bool // permessage-deflate was negotiated; kept here because it fits into padding
 
 	received atomic.Bool // bytes have arrived since the flag was last cleared
 	busy     atomic.Bool // the client sends often, so the read loop blocks instead of exiting
@@ -68,14 +76,13 @@ func (in *input) fill(mayIdle bool) error {
 	in.consume(len(in.buffered))
 	for len(in.buffered) == 0 {
 		var err error
-		if in.rc != nil {
-			in.mayIdle, in.tryErr = mayIdle && !in.busy.Load() && len(partial) == 0, nil
-			if err = in.rc.Read(in.tryRead); err == nil {
-				err = in.tryErr
-			}
-		} else {
-			err = in.readBlocking()
+		in.mayIdle = mayIdle && in.rc != nil && !in.busy.Load() && len(partial) == 0
+		if in.tryRead == nil {
+			err = in.readSource()
+		} else if err = in.rc.Read(in.tryRead); err == nil {
+			err = in.tryErr
 		}
+		in.mayIdle, in.tryErr = false, nil
 		if err != nil && !in.canRetry(err) {
 			return err
 		}
@@ -98,6 +105,11 @@ func (in *input) readDescriptor(fd uintptr) bool {
 		return true
 	}
 	readAheadPool.Put(buf)
+	return in.endRead(err)
+}
+
+// endRead sets tryErr after a read of the descriptor that returned no bytes. It returns false if the caller has to wait for readiness.
+func (in *input) endRead(err error) bool {
 	switch {
 	case err == syscall.EAGAIN && in.mayIdle:
 		err = errIdle
@@ -110,9 +122,10 @@ func (in *input) readDescriptor(fd uintptr) bool {
 	return true
 }
 
-// readBlocking waits with a small buffer. A client that fills it probably has more to send, so the next read uses a pooled one.
-func (in *input) readBlocking() error {
-	if in.filled {
+// readSource waits with a small buffer. A client that fills it probably has more to send, so the next read uses a pooled one, as does
+// a read that will not wait.
+func (in *input) readSource() error {
+	if in.filled || in.mayIdle {
 		buf := readAheadPool.Get().(*[]byte)
 		n, err := in.src.Read(*buf)
 		in.noteReceived(n)
@@ -134,6 +147,9 @@ func (in *input) readBlocking() error {
 	}
 	return err
 }
+
+// encrypted reports whether the descriptor carries TLS records, which a tlsSocket reads on behalf of src.
+func (in *input) encrypted() bool { return in.rc != nil && in.tryRead == nil }
 
 // appendN appends the next n bytes to dst. The slice grows as bytes arrive, so announcing a large frame allocates nothing.
 func (in *input) appendN(dst []byte, n int) ([]byte, error) {

@@ -54,7 +54,7 @@ type Outbox struct {
 	owner Owner
 	sink  Sink
 	rc    syscall.RawConn // allows non-blocking writes to a plain socket
-	tls   *tlsWriter      // allows them through TLS
+	tls   *tlsSocket      // allows them through TLS
 
 	mu         sync.Mutex
 	queue      frameQueue
@@ -63,6 +63,7 @@ type Outbox struct {
 	excused    int32         // bytes of AppendLarge and Resume since the queue was last empty; they do not count towards the limit
 	reserved   int32         // bytes that callers of Reserve are about to append
 	writing    bool          // a writer is active and will check the queue again
+	opening    bool          // the queue begins with the response to the opening handshake, and nobody is due to flush it
 	sealed     bool          // the last frame is queued
 	held       bool          // nothing is written until Resume
 	failed     bool          // the sink has failed
@@ -137,7 +138,7 @@ func (o *Outbox) Offer(frame []byte) (outcome Outcome, accepted bool) {
 }
 
 func (o *Outbox) push(frame []byte) Outcome {
-	wasEmpty := len(o.queue.frames) == 0
+	wasEmpty := len(o.queue.frames) == 0 || o.opening
 	o.queue.push(frame)
 	switch {
 	case o.writing:
@@ -201,6 +202,7 @@ func (o *Outbox) Send(frame []byte) {
 
 // Hold stops writing. Frames are queued as usual until Resume, and dropped if the outbox is sealed first.
 func (o *Outbox) Hold() {
+	o.flushResponse()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.held = !o.sealed
@@ -223,6 +225,7 @@ func (o *Outbox) Resume(first []byte) {
 // Seal appends the last bytes regardless of the limit, flushes, and drops everything that is appended later. With discard, it first
 // drops the frames whose writing has not begun. Only the first call has an effect.
 func (o *Outbox) Seal(last []byte, discard bool) {
+	o.flushResponse()
 	o.mu.Lock()
 	if !o.sealed && !o.failed {
 		if discard || o.held {
@@ -274,7 +277,7 @@ func (o *Outbox) flush(b *Batch) {
 			o.stopWriting()
 			return
 		}
-		o.writing = true
+		o.writing, o.opening = true, false
 		if o.rc == nil && o.tls == nil {
 			o.group.writers.Go(o.writeBacklog)
 			return
@@ -303,7 +306,7 @@ func (o *Outbox) flush(b *Batch) {
 }
 
 // tryWrite writes without blocking. With TLS, a buffer that the socket did not accept completely counts as unwritten, although the
-// TLS writer has taken it over.
+// tlsSocket has taken it over.
 func (o *Outbox) tryWrite(b *Batch, buf []byte) (n int, err error) {
 	if o.tls == nil {
 		return b.raw.Write(o.rc, buf)

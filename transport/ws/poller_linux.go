@@ -12,12 +12,18 @@ import (
 	"innkeeper/transport/arrivals"
 )
 
+// pollerBufferBytes is the most that the poller reads from one socket.
+const pollerBufferBytes = 2 << 10
+
 // poller watches the sockets that have no read loop, with one epoll instance and one goroutine. The goroutine waits for the epoll
 // descriptor through Go's network poller, so it does not block a thread. It consumes pongs itself; any other input restarts the
 // socket's read loop. The zero value is ready and starts with the first socket.
+//
+// A socket stays registered with epoll when its read loop restarts, because most loops handle one message and exit again. It is
+// unregistered only if more input arrives while the loop runs.
 type poller struct {
 	mu      sync.Mutex
-	sockets []*Socket // indexed by file descriptor
+	sockets []*Socket // the registered ones, indexed by file descriptor
 	epoll   *os.File
 	rc      syscall.RawConn // of epoll
 	closed  bool            // also set if the poller could not start
@@ -38,8 +44,8 @@ func (p *poller) add(s *Socket) (ok bool) {
 		for int(fd) >= len(p.sockets) {
 			p.sockets = append(p.sockets, make([]*Socket, max(len(p.sockets), 64))...)
 		}
-		if ok = p.control(unix.EPOLL_CTL_ADD, fd); ok {
-			p.sockets[fd] = s
+		if ok = p.sockets[fd] == s || p.control(unix.EPOLL_CTL_ADD, fd); ok {
+			p.sockets[fd], s.parked = s, true
 		}
 	})
 	return ok
@@ -47,23 +53,25 @@ func (p *poller) add(s *Socket) (ok bool) {
 
 // remove stops watching a socket. It returns true if the socket was watched; the caller must then restart its read loop.
 func (p *poller) remove(s *Socket) (ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ok, s.parked = s.parked, false
+	return ok
+}
+
+// forget drops the reference to a socket that is about to be closed. Closing it ends the registration with epoll.
+func (p *poller) forget(s *Socket) {
 	rc := s.reader.in.rc
 	if rc == nil {
-		return false
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	rc.Control(func(fd uintptr) {
-		if ok = int(fd) < len(p.sockets) && p.sockets[fd] == s; ok {
-			p.unregister(fd)
+		if int(fd) < len(p.sockets) && p.sockets[fd] == s {
+			p.sockets[fd] = nil
 		}
 	})
-	return ok
-}
-
-func (p *poller) unregister(fd uintptr) {
-	p.sockets[fd] = nil
-	p.control(unix.EPOLL_CTL_DEL, fd)
 }
 
 func (p *poller) control(op int, fd uintptr) (ok bool) {
@@ -103,7 +111,7 @@ func (p *poller) close() {
 func (p *poller) run(brake *arrivals.Brake) {
 	defer close(p.done)
 	events := make([]unix.EpollEvent, 256)
-	buf := make([]byte, waitBufferBytes)
+	buf := make([]byte, pollerBufferBytes)
 	for {
 		n := 0
 		err := p.rc.Read(func(epoll uintptr) bool {
@@ -127,20 +135,32 @@ func (p *poller) read(fd int, buf []byte) *Socket {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.sockets[fd]
-	if s == nil {
-		return nil // removed since the event
+	if s == nil || !s.parked {
+		p.sockets[fd] = nil
+		p.control(unix.EPOLL_CTL_DEL, uintptr(fd))
+		return nil
 	}
-	n, err := rawsocket.Read(fd, buf)
-	if err == syscall.EAGAIN {
+	in := &s.reader.in
+	var n int
+	var drained bool // nothing more is to be expected without another event
+	if in.encrypted() {
+		n, drained = s.out.tls.poll(buf)
+	} else {
+		var err error
+		n, err = rawsocket.Read(fd, buf)
+		drained = n > 0 || err == syscall.EAGAIN
+	}
+	n = max(n, 0)
+	in.noteReceived(n)
+	if drained && onlyPongs(buf[:n]) {
+		if in.encrypted() {
+			s.out.tls.release()
+		}
 		return nil
 	}
 	if n > 0 {
-		s.reader.in.noteReceived(n)
-		if onlyPongs(buf[:n]) {
-			return nil
-		}
-		s.reader.in.buffered = bytes.Clone(buf[:n])
+		in.buffered = bytes.Clone(buf[:n])
 	}
-	p.unregister(uintptr(fd))
+	s.parked = false
 	return s
 }

@@ -3,7 +3,6 @@ package ws
 import (
 	"bufio"
 	"io"
-	"slices"
 	"testing"
 )
 
@@ -11,7 +10,7 @@ func (p *echoPeer) parked() bool {
 	poller := &p.server.poller
 	poller.mu.Lock()
 	defer poller.mu.Unlock()
-	return slices.Contains(poller.sockets, &p.Socket)
+	return p.Socket.parked
 }
 
 func TestIdleSocketHasNoReadLoop(t *testing.T) {

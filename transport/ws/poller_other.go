@@ -7,4 +7,5 @@ type poller struct{}
 
 func (*poller) add(*Socket) bool    { return false }
 func (*poller) remove(*Socket) bool { return false }
+func (*poller) forget(*Socket)      {}
 func (*poller) close()              {}

@@ -11,6 +11,15 @@ import (
 // ErrTooLarge reports a message that exceeds the size limit.
 var ErrTooLarge = errors.New("ws: message too large")
 
+// ErrExpandsTooMuch reports a compressed message whose content exceeds the size limit.
+var ErrExpandsTooMuch = errors.New("ws: message too large after decompression")
+
+// sizeLimit bounds one message, in bytes.
+type sizeLimit struct {
+	message      int
+	decompressed int // if set, message applies to a compressed message before decompression; otherwise, after it
+}
+
 // ProtocolError reports input that violates RFC 6455. The connection must be closed with Status.
 type ProtocolError struct {
 	Status uint16
@@ -39,14 +48,14 @@ type Reader struct{ in input }
 func NewReader(src io.Reader) *Reader { return &Reader{in: input{src: src}} }
 
 // ReadMessage appends the next message, of at most limit bytes, to dst. It returns OpText or OpBinary, and calls onPing with the
-// payload of each ping that precedes or interrupts the message. The error is a *CloseError, a *ProtocolError, ErrTooLarge or
-// an error of the source.
+// payload of each ping that precedes or interrupts the message. The error is a *CloseError, a *ProtocolError, ErrTooLarge,
+// ErrExpandsTooMuch or an error of the source.
 func (r *Reader) ReadMessage(dst []byte, limit int, onPing func(payload []byte)) (Opcode, []byte, error) {
 	first, err := r.nextDataFrame(false, onPing)
 	if err != nil {
 		return 0, dst, err
 	}
-	dst, err = r.readMessage(dst, first, limit, onPing)
+	dst, err = r.readMessage(dst, first, sizeLimit{message: limit}, onPing)
 	return first.op, dst, err
 }
 
@@ -54,7 +63,7 @@ func (r *Reader) ReadMessage(dst []byte, limit int, onPing func(payload []byte))
 // errIdle instead of blocking at a frame boundary.
 func (r *Reader) nextDataFrame(mayIdle bool, onPing func([]byte)) (header, error) {
 	for {
-		h, n, err := parseHeader(r.in.buffered)
+		h, n, err := parseHeader(r.in.buffered, r.in.deflate)
 		if err != nil {
 			return h, err
 		}
@@ -114,7 +123,24 @@ func validStatus(code uint16) bool {
 }
 
 // readMessage appends the message whose first frame has the header h.
-func (r *Reader) readMessage(dst []byte, h header, limit int, onPing func([]byte)) ([]byte, error) {
+func (r *Reader) readMessage(dst []byte, h header, limit sizeLimit, onPing func([]byte)) ([]byte, error) {
+	if !h.compressed {
+		return r.readFragments(dst, h, limit.message, onPing)
+	}
+	if limit.decompressed == 0 {
+		limit = sizeLimit{maxDeflatedSize(limit.message), limit.message}
+	}
+	// The whole message is read first, so that a slow client cannot hold on to a decompressor.
+	start := len(dst)
+	dst, err := r.readFragments(dst, h, limit.message, onPing)
+	if err != nil {
+		return dst, err
+	}
+	return inflate(dst, start, limit.decompressed)
+}
+
+// readFragments appends the payloads of a message's frames.
+func (r *Reader) readFragments(dst []byte, h header, limit int, onPing func([]byte)) ([]byte, error) {
 	if h.op == OpContinuation {
 		return dst, protocolError("a message begins with a continuation frame")
 	}

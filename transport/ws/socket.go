@@ -59,33 +59,47 @@ type Socket struct {
 	out     *Outbox
 
 	// Owned by the read loop.
-	reader    Reader
-	idleSince int64 // Unix milliseconds; 0 before the read loop first went idle
-	limit     int32 // bytes of one message; 0 selects Server.MaxMessageSize
-	violated  bool  // reading ended with a protocol error
+	reader       Reader
+	idleSince    int64 // Unix milliseconds; 0 before the read loop first went idle
+	limit        int32 // bytes of one message; 0 selects Server.MaxMessageSize
+	inflateLimit int32 // Compression.MaxDecompressed
+	violated     bool  // reading ended with a protocol error
+
+	parked bool // the poller stands in for the read loop; guarded by its mutex
 
 	sentMessage atomic.Bool // the client has sent a message since the last Ping
 }
 
 // bind connects the socket and its outbox to an upgraded connection.
 func (s *Socket) bind(conn net.Conn) {
-	s.reader.in.src = conn
-	var rc syscall.RawConn
-	if sc, ok := conn.(syscall.Conn); ok && rawsocket.Supported {
-		if raw, err := sc.SyscallConn(); err == nil {
-			rc = raw
-		}
-	}
-	s.out.sink, s.out.rc = conn, rc
+	in, rc := &s.reader.in, rawConn(conn)
+	in.src, s.out.sink, s.out.rc = conn, conn, rc
 	if rc == nil {
-		s.out.tls = divertTLS(conn)
-		return
-	}
-	_, layered := conn.(interface{ NetConn() net.Conn }) // a layer above the socket may have read ahead
-	if d, ok := conn.(interface{ Direct() bool }); !layered || ok && d.Direct() {
-		s.reader.in.readDirectly(rc)
+		s.out.tls = divertTLS(conn, in)
+	} else if isDirect(conn) {
+		in.readDirectly(rc)
 	}
 }
+
+// rawConn returns nil if conn has no descriptor.
+func rawConn(conn net.Conn) syscall.RawConn {
+	if sc, ok := conn.(syscall.Conn); ok && rawsocket.Supported {
+		if rc, err := sc.SyscallConn(); err == nil {
+			return rc
+		}
+	}
+	return nil
+}
+
+// isDirect reports whether reading the descriptor of conn is the same as reading conn. A layer above the socket may have read ahead.
+func isDirect(conn net.Conn) bool {
+	_, layered := conn.(interface{ NetConn() net.Conn })
+	d, ok := conn.(interface{ Direct() bool })
+	return !layered || ok && d.Direct()
+}
+
+// Compressed reports whether permessage-deflate was negotiated, so that the client accepts the frames of Compression.Compress.
+func (s *Socket) Compressed() bool { return s.reader.in.deflate }
 
 // conn returns the connection that bind stored. It has no field of its own, to keep a Socket small.
 func (s *Socket) conn() net.Conn { return s.reader.in.src.(net.Conn) }
@@ -99,12 +113,19 @@ func (s *Socket) SetMaxMessageSize(bytes int) { s.limit = int32(min(bytes, math.
 // MaxMessageSize returns the limit for one message from the client.
 func (s *Socket) MaxMessageSize() int { return cmp.Or(int(s.limit), s.server.MaxMessageSize) }
 
+// SetMaxDecompressedSize applies Compression.MaxDecompressed. It may be called only before Start.
+func (s *Socket) SetMaxDecompressedSize(bytes int) { s.inflateLimit = int32(min(bytes, math.MaxInt32)) }
+
+// MaxDecompressedSize returns the limit for the content of a compressed message from the client.
+func (s *Socket) MaxDecompressedSize() int { return cmp.Or(int(s.inflateLimit), s.MaxMessageSize()) }
+
 // HasBufferedInput reports whether the client has already sent more than the current message. Only the read loop may call it.
 func (s *Socket) HasBufferedInput() bool { return len(s.reader.in.buffered) > 0 }
 
 // AwaitInput blocks until ctx ends or the client sends something. It returns false if the client has disconnected. It may be called
 // only before Start.
 func (s *Socket) AwaitInput(ctx context.Context) bool {
+	s.out.flushResponse()
 	if s.HasBufferedInput() {
 		return true
 	}
@@ -127,7 +148,10 @@ func (s *Socket) AwaitInput(ctx context.Context) bool {
 
 // Start begins to deliver messages to the handler. It does not block.
 func (s *Socket) Start() {
-	if !s.park() {
+	s.out.flushResponse()
+	// TLS may have read ahead, which the poller would not notice. If this read fails, so does the read loop's.
+	in := &s.reader.in
+	if in.encrypted() && len(in.buffered) == 0 && in.fill(true) != errIdle || !s.park() {
 		go s.readLoop()
 	}
 }
@@ -166,7 +190,7 @@ func (s *Socket) handleNext() error {
 	}
 	s.server.Brake.Wait()
 	buf := messagePool.Get().(*[]byte)
-	message, err := s.reader.readMessage((*buf)[:0], first, s.MaxMessageSize(), s.pong)
+	message, err := s.reader.readMessage((*buf)[:0], first, sizeLimit{s.MaxMessageSize(), int(s.inflateLimit)}, s.pong)
 	if err == nil && !s.reader.in.stopped.Load() {
 		if !s.sentMessage.Load() {
 			s.sentMessage.Store(true)
@@ -200,7 +224,13 @@ func (s *Socket) replyTo(err error) {
 // park hands the socket to the poller. If it returns true, the caller must exit: another read loop may already be running.
 func (s *Socket) park() bool {
 	in := &s.reader.in
-	if in.rc == nil || len(in.buffered) > 0 || in.stopped.Load() || !s.server.poller.add(s) {
+	if in.rc == nil || len(in.buffered) > 0 || in.stopped.Load() {
+		return false
+	}
+	if in.encrypted() {
+		s.out.tls.release()
+	}
+	if !s.server.poller.add(s) {
 		return false
 	}
 	// Stop sets the flag before it looks for the socket in the poller, so at least one side sees the other.
@@ -241,6 +271,7 @@ func (s *Socket) Close(linger bool) {
 		}
 		s.discardInput()
 	}
+	s.server.poller.forget(s)
 	s.conn().Close()
 }
 

@@ -2,6 +2,7 @@ package ws
 
 import (
 	"bytes"
+	"crypto/tls"
 	"io"
 	"net"
 	"sync"
@@ -10,50 +11,109 @@ import (
 	"innkeeper/cluster/rawsocket"
 )
 
-// diverter is a connection below TLS that can pass what TLS writes to a function instead of the socket.
+// diverter is a connection below TLS that can pass the reads and writes of TLS to rw instead of the socket.
 type diverter interface {
 	net.Conn
-	Divert(write func([]byte) (int, error))
+	Divert(rw io.ReadWriter)
 	NetConn() net.Conn
 }
 
-// tlsWriter makes non-blocking writes possible through crypto/tls, which cannot resume a partial write. It sits between TLS and the
-// socket, accepts every record, and keeps what the socket does not accept at once. The records of one write leave in one system call.
-type tlsWriter struct {
+// tlsSocket sits between crypto/tls and the socket, and makes non-blocking I/O possible through it.
+//
+// crypto/tls cannot resume a partial write, so tlsSocket accepts every record and keeps what the socket does not accept at once. The
+// records of one write leave in one system call. A read can be resumed, so tlsSocket reports errIdle when the input allows that.
+type tlsSocket struct {
 	rc     syscall.RawConn
 	socket net.Conn
+	conn   *tls.Conn // nil if another implementation is above
+
+	// Owned by the reader.
+	in      *input
+	tryRead func(fd uintptr) bool // readDescriptor, bound once; nil if a layer below has read ahead
+	dst     []byte                // its argument, which it truncates to the result
+	polling bool                  // poll is active
+	polled  bool                  // and has read the socket
 
 	mu      sync.Mutex
 	buf     []byte // records for the socket
 	claimed bool   // send or drain is active and will write buf
 }
 
-// divertTLS installs a tlsWriter below conn. It returns nil if conn has no diverter or no socket. Nothing may write to conn meanwhile.
-func divertTLS(conn net.Conn) *tlsWriter {
+// divertTLS installs a tlsSocket below conn, the source of in. It returns nil if conn has no diverter or no socket. Nothing may use
+// conn meanwhile.
+func divertTLS(conn net.Conn, in *input) *tlsSocket {
+	w := &tlsSocket{in: in}
 	for {
 		if d, ok := conn.(diverter); ok {
-			socket, ok := d.NetConn().(syscall.Conn)
-			if !ok || !rawsocket.Supported {
+			w.socket = d.NetConn()
+			if w.rc = rawConn(w.socket); w.rc == nil {
 				return nil
 			}
-			rc, err := socket.SyscallConn()
-			if err != nil {
-				return nil
+			if isDirect(w.socket) {
+				in.rc, w.tryRead = w.rc, w.readDescriptor
 			}
-			w := &tlsWriter{rc: rc, socket: d.NetConn()}
-			d.Divert(w.collect)
+			d.Divert(w)
 			return w
 		}
 		layer, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
 			return nil
 		}
+		w.conn, _ = conn.(*tls.Conn)
 		conn = layer.NetConn()
 	}
 }
 
-// collect receives records from TLS: during send, and during reads for alerts and key updates.
-func (w *tlsWriter) collect(records []byte) (int, error) {
+// Read supplies TLS with records.
+func (w *tlsSocket) Read(p []byte) (n int, err error) {
+	if w.tryRead == nil {
+		return w.socket.Read(p)
+	}
+	if w.polled {
+		return 0, errIdle
+	}
+	w.dst, w.polled = p, w.polling
+	if err = w.rc.Read(w.tryRead); err == nil {
+		n, err = len(w.dst), w.in.tryErr
+	}
+	w.dst, w.in.tryErr = nil, nil
+	return n, err
+}
+
+// readDescriptor returns false if the caller has to wait for readiness.
+func (w *tlsSocket) readDescriptor(fd uintptr) bool {
+	n, err := rawsocket.Read(int(fd), w.dst)
+	if n <= 0 && !w.in.endRead(err) {
+		return false
+	}
+	w.dst = w.dst[:max(n, 0)]
+	return true
+}
+
+// poll reads plaintext on behalf of the poller, and reports whether TLS has no complete record left. It never blocks, and reads the
+// socket only once, which bounds the time that one client can take from the others. epoll reports the rest again.
+func (w *tlsSocket) poll(buf []byte) (n int, drained bool) {
+	w.in.mayIdle, w.polling = true, true
+	var err error
+	for err == nil && n < len(buf) {
+		var more int
+		more, err = w.in.src.Read(buf[n:])
+		n += more
+	}
+	w.in.mayIdle, w.polling, w.polled = false, false, false
+	return n, err == errIdle
+}
+
+// release frees the read buffers of a connection whose last read has returned errIdle.
+func (w *tlsSocket) release() {
+	w.in.wait = nil
+	if w.conn != nil {
+		releaseTLSBuffers(w.conn)
+	}
+}
+
+// Write receives records from TLS: during send, and during reads for alerts and key updates.
+func (w *tlsSocket) Write(records []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.buf = append(w.buf, records...)
@@ -70,12 +130,12 @@ func (w *tlsWriter) collect(records []byte) (int, error) {
 }
 
 // send encrypts plaintext and writes what the socket accepts now. Unless that was everything, the caller must call drain.
-func (w *tlsWriter) send(tls io.Writer, b *Batch, plaintext []byte) (complete bool, err error) {
+func (w *tlsSocket) send(conn io.Writer, b *Batch, plaintext []byte) (complete bool, err error) {
 	w.mu.Lock()
 	w.claimed = true
 	w.buf = append(b.records[:0], w.buf...)
 	w.mu.Unlock()
-	_, err = tls.Write(plaintext)
+	_, err = conn.Write(plaintext)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.claimed = false
@@ -94,7 +154,7 @@ func (w *tlsWriter) send(tls io.Writer, b *Batch, plaintext []byte) (complete bo
 }
 
 // drain blocks until the socket has accepted all records. It must not run concurrently with send.
-func (w *tlsWriter) drain() error {
+func (w *tlsSocket) drain() error {
 	for {
 		w.mu.Lock()
 		buf := w.buf

@@ -38,9 +38,10 @@ func Default() Config {
 			VacatedDelay: 5 * time.Second, RestartGrace: 30 * time.Second,
 			Retention: 1_000_000, RetentionMax: 4_000_000, RetentionMaxBytes: 512 << 20,
 		},
-		Channels: Channels{IdleClose: time.Minute, OccupancyInterval: time.Second, PresenceMembers: 200, PerConnection: 200, Retention: 2 * time.Minute, Replicas: new(1)},
-		Admin:    Admin{Anonymous: "viewer"},
-		Limits:   Limits{NewApps: map[string]map[string]int{}},
+		Channels:  Channels{IdleClose: time.Minute, OccupancyInterval: time.Second, PresenceMembers: 200, PerConnection: 200, Retention: 2 * time.Minute, Replicas: new(1)},
+		WebSocket: WebSocket{CompressionLevel: 1, CompressionMinSize: 256},
+		Admin:     Admin{Anonymous: "viewer"},
+		Limits:    Limits{NewApps: map[string]map[string]int{}},
 		Meter: Meter{
 			MemoryBytes: 32 << 20,
 			Minutes:     meter.DefaultRetention[meter.Minute], Hours: meter.DefaultRetention[meter.Hour],

@@ -73,6 +73,7 @@ channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_c
 admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics,
   oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre], scopes: [groups]}}
 limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, new_apps_plan: free, address_connections: 50, address_requests: 500}
+websocket: {compression: true, compression_level: 6, compression_min_size: 100}
 meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h, memory_bytes: 4096}
 tracing: {enabled: false, endpoint: "https://collector:4318", sample: 2.5%, service_name: chat, headers: {X-Key: abc}, tls: {server_name: c}}
 cluster: {partitions: 64, trust_refused: false, id: abc, secrets: [a-cluster-secret-that-is-long-enough, plaintext]}
@@ -112,8 +113,9 @@ log: {level: debug, format: json}
 		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OIDC: AdminOIDC{
 			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
 		}},
-		Limits: Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, NewAppsPlan: "free", AddressConnections: 50, AddressRequests: 500},
-		Meter:  Meter{Minutes: 48 * time.Hour, Hours: 72 * time.Hour, Days: 96 * time.Hour, Months: 120 * time.Hour, MemoryBytes: 4096},
+		Limits:    Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, NewAppsPlan: "free", AddressConnections: 50, AddressRequests: 500},
+		WebSocket: WebSocket{Compression: true, CompressionLevel: 6, CompressionMinSize: 100},
+		Meter:     Meter{Minutes: 48 * time.Hour, Hours: 72 * time.Hour, Days: 96 * time.Hour, Months: 120 * time.Hour, MemoryBytes: 4096},
 		Tracing: Tracing{
 			Enabled: new(false), Endpoint: "https://collector:4318", Sample: new(0.025), ServiceName: "chat", Headers: map[string]string{"X-Key": "abc"},
 			TLS: TracingTLS{ServerName: "c"},
@@ -341,6 +343,7 @@ func TestRefused(t *testing.T) {
 		{"soft of one thing", "limits: {new_apps: {messageSize: {soft: 2000}}}" + app, []string{"limits.new_apps.messageSize.soft", "set hard"}},
 		{"a limit that is a number", "limits: {new_apps: {channels: 5}}" + app, []string{"limits.new_apps[channels]: 5 is a number"}},
 		{"neither soft nor hard", "limits: {new_apps: {channels: {firm: 5}}}" + app, []string{"limits.new_apps.channels.firm: is not known; a limit has soft and hard"}},
+		{"compression level", "websocket: {compression: true, compression_level: 10}" + app, []string{"websocket.compression_level: 10 is out of range", "1 to 9"}},
 		{"minutes for ever", "meter: {minutes: 9000h}" + app, []string{"meter.minutes: 9000h0m0s is out of range", "to 1488h0m0s"}},
 		{"collector without scheme", "tracing: {endpoint: 'collector:4318'}" + app, []string{`tracing.endpoint: "collector:4318" is not the address`, "http://localhost:4318"}},
 		{"collector over gRPC", "tracing: {endpoint: 'grpc://collector:4317'}" + app, []string{"tracing.endpoint: ", "http://localhost:4318"}},

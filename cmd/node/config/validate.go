@@ -50,6 +50,7 @@ func (c checker) all() {
 	c.cluster()
 	c.limits()
 	c.meter()
+	c.websocket()
 	c.admin()
 	c.tracing()
 	c.oneOf("log.level", c.cfg.Log.Level, "debug", "info", "warn", "error")

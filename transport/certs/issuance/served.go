@@ -110,6 +110,7 @@ func (s *Served) Apply(rows []tables.Row) {
 		pairs = []tls.Certificate{s.standIn}
 	}
 	next.clients = &tls.Config{Certificates: pairs, NextProtos: []string{"http/1.1"}} // WebSocket needs it
+	certs.ShareTickets(next.clients)
 	if was != nil && sameCertificates(was.clients, next.clients) {
 		next.clients = was.clients // with the keys of its session tickets
 	}
