@@ -123,7 +123,7 @@ async function exchange(t, node, runtime, { session, sdk, global, script, binary
     await page.goto(`http://127.0.0.1:${site.address().port}`);
     await page.addScriptTag({ path: join(import.meta.dirname, 'node_modules', script) });
     await page.exposeFunction('trigger', trigger);
-    assert.equal(await page.evaluate(`(${session})(${global}, ${JSON.stringify(args)}, undefined, () => trigger())`), text);
+    assert.equal(await page.evaluate(`(${session})(${global}, ${JSON.stringify(args)}, WebSocket, () => trigger())`), text);
   }
   return { sentLess: counts.sent < size, receivedLess: counts.received < size };
 }
