@@ -289,6 +289,12 @@ limits:
   address_connections: 0
   address_requests: 0
 
+# permessage-deflate for the clients of all dialects (docs/compression.md).
+websocket:
+  compression: false
+  compression_level: 1           # 1 (fastest) to 9 (smallest)
+  compression_min_size: 256      # bytes; shorter messages are sent uncompressed
+
 # Retention of usage statistics, by interval. Every node keeps them in memory, at about 100 bytes per app and interval. A shorter retention
 # applies only to new measurements.
 meter:

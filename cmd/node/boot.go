@@ -48,6 +48,7 @@ import (
 	"innkeeper/transport/peers"
 	"innkeeper/transport/standing"
 	"innkeeper/transport/tracing/hops"
+	"innkeeper/transport/ws"
 )
 
 // boot is one life of a node: from a fresh boot id to its stop, or to being declared dead.
@@ -295,6 +296,7 @@ func (b *boot) newChannels() {
 		NodeID: self.Node, Boot: self.Boot, Peers: b.peers, Nodes: b.newRelay(), Logger: b.log, Lifecycle: b.lifecycle.Of,
 		Gates: b.limits.Gates, Purse: b.limits.Purse, MaxChannels: c.Channels.PerConnection,
 		Brake: &b.brake, Grace: b.graceOfClients, Tracer: n.tracer, Turns: &b.turns, Hooks: b.hooks.For,
+		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
 	})
 	b.gateway.Fence(false) // until there is a lease: before, neither owners nor keys made at run time are known
 }

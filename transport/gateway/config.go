@@ -13,6 +13,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/tracing"
+	"innkeeper/transport/ws"
 )
 
 const (
@@ -42,6 +43,8 @@ type Config struct {
 	Brake     *arrivals.Brake                       // delays reading while the node is overloaded; optional
 	Lifecycle func(app string) bool                 // reports whether an app has channel lifecycle events; nil means that all do
 	Grace     func() time.Duration                  // how long connections survive the loss of the lease; nil means not at all
+
+	Compression ws.Compression // for WebSocket clients; a CompressingDialect can replace it
 
 	Shards             int           // upper bound; defaults to the number of CPUs, at most 8
 	OutboxBytes        int           // bytes queued for one connection; 1 MiB

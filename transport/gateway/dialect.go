@@ -96,14 +96,16 @@ type Format struct {
 	SplitLines   bool // each line of the Encoder's output is a WebSocket message of its own
 	// CanEncode, if set, reports whether the format can carry a delivery. If not, its recipients are closed with CloseUnencodable.
 	CanEncode func(*frame.Delivery) bool
+
+	compression ws.Compression // set in the copies that compressedFormats makes
 }
 
 // frame wraps what the Encoder has appended to b.Buffer().
 func (f *Format) frame(b *ws.Batch, encoded []byte) []byte {
 	if f.SplitLines && f.Framing != ws.Unframed {
-		return b.FrameLines(encoded, f.Framing)
+		return f.compression.Compress(b.FrameLines(encoded, f.Framing))
 	}
-	return b.Frame(encoded, f.Framing)
+	return f.compression.Compress(b.Frame(encoded, f.Framing))
 }
 
 func (f *Format) canEncode(d *frame.Delivery) bool { return f.CanEncode == nil || f.CanEncode(d) }

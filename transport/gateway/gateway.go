@@ -23,6 +23,7 @@ type Gateway struct {
 	admission Admission
 	sockets   ws.Server
 	outboxes  ws.Group
+	deflating compressedFormats
 	conns     connTable
 	logins    loginDeadlines
 	sessions  sessionTable

@@ -216,12 +216,33 @@ func (p pipeResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return p.conn, bufio.NewReadWriter(bufio.NewReader(p.conn), bufio.NewWriter(p.conn)), nil
 }
 
+// handshakeConn keeps the first write, which is the HTTP response, because a write to a pipe would wait for the client.
+type handshakeConn struct {
+	net.Conn
+	response string
+}
+
+func (c *handshakeConn) Write(b []byte) (int, error) {
+	if c.response == "" {
+		c.response = string(b)
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
 // RoundTrip connects a WebSocket client to the gateway.
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	client, server := net.Pipe()
-	w := pipeResponse{httptest.NewRecorder(), server}
+	conn := &handshakeConn{Conn: server}
+	w := pipeResponse{httptest.NewRecorder(), conn}
 	f.WebSocketHandler(f.dialect)(w, r)
-	response := w.Result()
+	if conn.response == "" {
+		return w.Result(), nil
+	}
+	response, err := http.ReadResponse(bufio.NewReader(strings.NewReader(conn.response)), r)
+	if err != nil {
+		return nil, err
+	}
 	response.Body = client
 	return response, nil
 }

@@ -10,7 +10,7 @@ import (
 // WebSocketHandler returns a handler that upgrades requests and serves them with a dialect. The handler returns once the connection
 // is open. Clients that will be refused are upgraded too, because browsers and SDKs cannot read the reason from an HTTP error.
 func (g *Gateway) WebSocketHandler(d Dialect) http.HandlerFunc {
-	subprotocols := d.Subprotocols()
+	options := ws.Options{Subprotocols: d.Subprotocols(), Compression: g.compressionOf(d).Enabled}
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !g.enter() {
 			http.Error(w, "the node is shutting down", http.StatusServiceUnavailable)
@@ -19,7 +19,7 @@ func (g *Gateway) WebSocketHandler(d Dialect) http.HandlerFunc {
 		l := &socketLink{conn: Conn{g: g}}
 		l.conn.link = l
 		l.conn.out.Init(&g.outboxes, (*outboxOwner)(&l.conn), nil)
-		if err := g.sockets.Upgrade(w, r, subprotocols, &l.socket, &l.conn.out, l); err != nil {
+		if err := g.sockets.Upgrade(w, r, options, &l.socket, &l.conn.out, l); err != nil {
 			g.active.Done()
 			g.cfg.Logger.Debug("upgrade failed", "error", err, "remote", r.RemoteAddr)
 			return
@@ -56,6 +56,11 @@ type socketLink struct {
 func (l *socketLink) start(d Dialect, r *http.Request) {
 	h := l.conn.handshake(d, r)
 	l.socket.SetMaxMessageSize(h.MaxFrameSize)
+	if g := l.conn.g; l.socket.Compressed() {
+		compression := g.compressionOf(d)
+		l.conn.format = g.deflating.of(h.Format, compression)
+		l.socket.SetMaxDecompressedSize(compression.MaxDecompressed)
+	}
 	l.conn.open(&h, r)
 	l.socket.Start()
 }
@@ -68,8 +73,11 @@ func (l *socketLink) HandleMessage(message []byte) {
 // HandleEnd implements ws.Handler.
 func (l *socketLink) HandleEnd(err error) {
 	c := &l.conn
-	if err == ws.ErrTooLarge {
+	switch err {
+	case ws.ErrTooLarge:
 		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes", l.socket.MaxMessageSize()))
+	case ws.ErrExpandsTooMuch:
+		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes after decompression", l.socket.MaxDecompressedSize()))
 	}
 	c.release()
 }

@@ -3,7 +3,11 @@ package ws
 import (
 	"bufio"
 	"bytes"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"io"
 	"net"
 	"reflect"
 	"runtime"
@@ -11,10 +15,18 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"innkeeper/transport/certs"
-	"innkeeper/transport/certs/certstest"
 )
+
+// divertible is the server's socket, as package certs provides it.
+type divertible struct {
+	net.Conn
+	rw io.ReadWriter
+}
+
+func (d *divertible) Read(p []byte) (int, error)  { return d.rw.Read(p) }
+func (d *divertible) Write(p []byte) (int, error) { return d.rw.Write(p) }
+func (d *divertible) Divert(rw io.ReadWriter)     { d.rw = rw }
+func (d *divertible) NetConn() net.Conn           { return d.Conn }
 
 // recordTap is the client's socket. While hold is set, it collects records instead of sending them.
 type recordTap struct {
@@ -60,12 +72,12 @@ func (c tlsClient) expect(t *testing.T, want string) {
 
 // overTLS runs a test with both ends of a connection, for each version of TLS. The server side is not started.
 func overTLS(t *testing.T, test func(*testing.T, tlsClient, *echoPeer)) {
-	root := certstest.Root(t, "root")
-	leaf := root.Issue(t, "server")
-	pair, err := tls.X509KeyPair(leaf.Chain(), leaf.KeyPEM(t))
+	key, template := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), new(x509.Certificate)
+	leaf, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
 	}
+	pairs := []tls.Certificate{{Certificate: [][]byte{leaf}, PrivateKey: key}}
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
 			l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -79,19 +91,18 @@ func overTLS(t *testing.T, test func(*testing.T, tlsClient, *echoPeer)) {
 			}
 			defer socket.Close()
 			socket.SetDeadline(time.Now().Add(time.Minute))
-			conn, err := certs.Listen(l, func(*tls.ClientHelloInfo) (*tls.Config, error) {
-				return &tls.Config{Certificates: []tls.Certificate{pair}, MaxVersion: version}, nil
-			}).Accept()
+			accepted, err := l.Accept()
 			if err != nil {
 				t.Fatal(err)
 			}
+			conn := tls.Server(&divertible{accepted, accepted}, &tls.Config{Certificates: pairs, MaxVersion: version})
 			defer conn.Close()
 			client := tlsClient{socket: &recordTap{Conn: socket}}
 			client.Conn = tls.Client(client.socket, &tls.Config{InsecureSkipVerify: true, DynamicRecordSizingDisabled: true})
 			client.replies = bufio.NewReader(client)
 			done := make(chan error, 1)
 			go func() { done <- client.Handshake() }()
-			if err := conn.(*tls.Conn).Handshake(); err != nil || <-done != nil {
+			if err := conn.Handshake(); err != nil || <-done != nil {
 				t.Fatal("the handshake failed:", err)
 			}
 			p := &echoPeer{ended: make(chan error, 1)}

@@ -10,6 +10,7 @@ type Config struct {
 	Apps        []App       `koanf:"apps" reload:"yes"`
 	StateEvents StateEvents `koanf:"state_events"`
 	Channels    Channels    `koanf:"channels"`
+	WebSocket   WebSocket   `koanf:"websocket"`
 	Auth        Auth        `koanf:"auth"`
 	Admin       Admin       `koanf:"admin"`
 	Limits      Limits      `koanf:"limits"`

@@ -65,6 +65,7 @@ type opening struct {
 	subprotocols []string
 	input        []byte
 	messageLimit int
+	websocket    *settings.WebSocketOptions
 }
 
 func (o *opening) Subprotocols() []string { return o.subprotocols }
@@ -118,12 +119,12 @@ func (t transports) serveWebSocket(w http.ResponseWriter, r *http.Request) {
 		strings.Contains(offered, protobufSubprotocol) && !strings.Contains(offered, jsonSubprotocol) {
 		codec, subprotocol = wire.WebSocketProtobuf, protobufSubprotocol
 	}
-	t.upgrade(w, r, codec, opening{subprotocols: []string{subprotocol}, messageLimit: messageLimit(t.settings.WebSocket.MessageSizeLimit)})
+	t.upgrade(w, r, codec, opening{websocket: &t.settings.WebSocket.WebSocketOptions, subprotocols: []string{subprotocol}, messageLimit: messageLimit(t.settings.WebSocket.MessageSizeLimit)})
 }
 
 func (t transports) serveUniWebSocket(w http.ResponseWriter, r *http.Request) {
 	s := &t.settings.UniWebSocket
-	codec, options := wire.UniWebSocket, opening{messageLimit: messageLimit(s.MessageSizeLimit)}
+	codec, options := wire.UniWebSocket, opening{websocket: &s.WebSocketOptions, messageLimit: messageLimit(s.MessageSizeLimit)}
 	if s.DisableDisconnectPush {
 		codec = wire.UniWebSocketCloseOnly
 	}

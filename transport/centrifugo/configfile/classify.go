@@ -45,7 +45,7 @@ var unconverted = []struct {
 	{match(`^(uni_grpc|webtransport|sockjs|prometheus|debug|opentelemetry|graphite|swagger|clickhouse_analytics|user_status|distributed_rate_limit|push_notifications)_`), harmless, ""},
 	{match(`^(admin|usage_stats|shutdown|license|consumers|shared_poll|singleflight|use_singleflight|enable_unreleased_features|node_info|\$schema)`), harmless, ""},
 	{match(`^(client_rate_limit|\w+_command_rate_limit|client_error_limits)|subscribe_stream|_tls_(server_name|server_ca_pem|root_ca\w*)$|tls_autocert_`), harmless, ""},
-	{match(`websocket_(compression_level|\w+_buffer_\w+|write_timeout|decompressed_message_size_limit|disable_closing_handshake)$`), harmless, ""},
+	{match(`websocket_(\w+_buffer_\w+|write_timeout|disable_closing_handshake)$`), harmless, ""},
 	{match(`^client_(queue_\w+|presence_update_interval|channel_position_\w+|write_delay|reply_without_queue|max_messages_in_frame)$|max_receive_message_size$`), harmless, ""},
 }
 

@@ -313,7 +313,10 @@ type WebSocketOptions struct {
 	HandlerPrefix      string `key:"handler_prefix"`
 	Compression        bool   `key:"compression"`
 	CompressionMinSize int    `key:"compression_min_size"`
+	CompressionLevel   int    `key:"compression_level" default:"1"`
 	MessageSizeLimit   int    `key:"message_size_limit" default:"65536"`
+	// DecompressedMessageSizeLimit defaults to ten times MessageSizeLimit.
+	DecompressedMessageSizeLimit int `key:"decompressed_message_size_limit"`
 }
 
 // WebSocket configures the bidirectional WebSocket transport.

@@ -1,0 +1,41 @@
+package gateway
+
+import (
+	"sync"
+
+	"innkeeper/transport/ws"
+)
+
+// CompressingDialect is a Dialect with compression settings of its own. If they are enabled, they replace Config.Compression.
+type CompressingDialect interface {
+	Compression() ws.Compression
+}
+
+func (g *Gateway) compressionOf(d Dialect) ws.Compression {
+	if own, ok := d.(CompressingDialect); ok && own.Compression().Enabled {
+		return own.Compression()
+	}
+	return g.cfg.Compression
+}
+
+// compressedFormats holds a compressing copy of each Format, for connections that have negotiated permessage-deflate. Connections with
+// the same *Format share frames, so each message is compressed once for all of them.
+type compressedFormats struct {
+	copies sync.Map // compressedFormatKey to *Format; it grows only with the number of distinct settings
+}
+
+type compressedFormatKey struct {
+	format      *Format
+	compression ws.Compression
+}
+
+func (c *compressedFormats) of(f *Format, compression ws.Compression) *Format {
+	key := compressedFormatKey{f, compression}
+	found, ok := c.copies.Load(key)
+	if !ok {
+		compressing := *f
+		compressing.compression = compression
+		found, _ = c.copies.LoadOrStore(key, &compressing)
+	}
+	return found.(*Format)
+}
