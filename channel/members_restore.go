@@ -37,7 +37,7 @@ func (p *partition) restoreMembers(now Moment, channels []loggedChannel) {
 
 // withoutEarlierLosses drops the reports of connections that were lost before the takeover. It keeps those of connections that the same
 // gateway has reported as alive during the takeover, because their members would otherwise never leave.
-func withoutEarlierLosses(reports []heard) []heard {
+func withoutEarlierLosses(reports []holdReport) []holdReport {
 	type connection struct {
 		gateway Gateway
 		id      string

@@ -158,7 +158,7 @@ func TestMemberEventsSwitchedOnAndOff(t *testing.T) {
 	m.wait(5*time.Second, "-ada")
 }
 
-// A connection breaks after its gateway's full sync, but before the new owner has heard from all gateways.
+// A connection breaks after its gateway's full sync, but before the new owner has received the full syncs of all gateways.
 func TestMemberLostDuringATakeoverIsRemoved(t *testing.T) {
 	m := newMemberStand(t, true)
 	m.s.profile.Retention = time.Minute

@@ -25,12 +25,12 @@ type presence struct {
 	soonest  time.Duration    // no hold is over before; 0: none will be
 	events   []frame.Member   // happened, and not told yet
 	owed     []string         // connections whose gateways wait for PresenceHeld
-	heard    []heard          // while gateways are still to be heard: what they said
+	heard    []holdReport     // while gateways are still to be heard: what they said
 	outdated []*frame.Member  // during a takeover: the set of an outdated history; see dropOutdated
 }
 
-// heard is a gateway's word on a connection.
-type heard struct {
+// holdReport is what one gateway has reported about a connection.
+type holdReport struct {
 	from Gateway
 	hold frame.Hold
 }
@@ -402,10 +402,10 @@ func (p *presence) opened(now Moment, heir bool) {
 	if heir {
 		p.heard = withoutEarlierLosses(p.heard)
 	}
-	slices.SortStableFunc(p.heard, func(a, b heard) int {
+	slices.SortStableFunc(p.heard, func(a, b holdReport) int {
 		return cmp.Or(cmp.Compare(a.hold.ConnID, b.hold.ConnID), cmp.Compare(b.hold.Era, a.hold.Era))
 	})
-	var latest *heard
+	var latest *holdReport
 	for i := range p.heard {
 		w := &p.heard[i]
 		if latest == nil || latest.hold.ConnID != w.hold.ConnID || latest.from == w.from && latest.hold.Era == w.hold.Era {

@@ -51,7 +51,7 @@ func (s *State) registerPresence(now Moment, in Input) {
 	p := s.here()
 	if s.waiting {
 		for _, h := range r.Holds {
-			p.heard = append(p.heard, heard{in.From, h})
+			p.heard = append(p.heard, holdReport{in.From, h})
 		}
 		return
 	}

@@ -280,12 +280,12 @@ func TestPresenceAgrees(t *testing.T) {
 							old := *c
 							old.era--
 							old.means = map[string]string{"m9": c.id + ":0:0|stale"}
-							p.heard = append(p.heard, heard{Gateway(i + 1), *hold(&old, frame.HoldLost, true)})
+							p.heard = append(p.heard, holdReport{Gateway(i + 1), *hold(&old, frame.HoldLost, true)})
 						case c.at == Gateway(i+1):
-							p.heard = append(p.heard, heard{c.at, *hold(c, frame.HoldHere, true)})
+							p.heard = append(p.heard, holdReport{c.at, *hold(c, frame.HoldHere, true)})
 						case c.at != 0 || int(c.era)%3 != i:
 						case now.Since-c.lostAt < 15*time.Second && rapid.Bool().Draw(t, "its gateway lives"):
-							p.heard = append(p.heard, heard{Gateway(i + 1), *hold(c, frame.HoldLost, true)})
+							p.heard = append(p.heard, holdReport{Gateway(i + 1), *hold(c, frame.HoldLost, true)})
 						case !hasCopy:
 							c.means, c.lostAt = map[string]string{}, -time.Hour // nobody knows of its members
 						}

@@ -14,7 +14,10 @@ const (
 )
 
 func devPusher() *config.Pusher {
-	return &config.Pusher{AppID: devPusherID, Key: devPusherKey, Secret: devPusherSecret, ClientEvents: true, SubscriptionCount: true, Watchlist: true}
+	return &config.Pusher{
+		AppID: devPusherID, Key: devPusherKey, Secret: devPusherSecret,
+		PublicChannels: new(true), ClientEvents: true, SubscriptionCount: true, Watchlist: true,
+	}
 }
 
 // pusherGreeting shows how to connect a Laravel application and pusher-js to a node.

@@ -165,6 +165,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	b.newRules()
 	b.memberEvents = b.newMemberEvents()
 	b.newChannels()
+	publicGuard := b.guardPusher()
 	b.applyDialects()
 	if b.dispatcher, err = b.newDispatcher(); err != nil {
 		b.close()
@@ -197,6 +198,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	b.waiting.Go(func() { b.applied.Run(life) })
 	b.waiting.Go(func() { b.levelGate.Run(life, b.store, b.usage, b.log) })
 	b.waiting.Go(func() { b.memberEvents.Run(life) })
+	b.waiting.Go(func() { publicGuard.Run(life) })
 	b.waiting.Go(func() { b.meter.Run(life) })
 	b.waiting.Go(func() { b.limits.Run(life) })
 	b.waiting.Go(func() { b.overview.Run(life) })

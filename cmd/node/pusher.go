@@ -3,12 +3,22 @@ package node
 import (
 	"net/http"
 
+	"innkeeper/cmd/node/publicguard"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/handshake"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/httpapi"
 )
+
+// guardPusher protects the existing channels of apps that enable Pusher. It must be called before applyPusher.
+func (b *boot) guardPusher() *publicguard.Guard {
+	guard := publicguard.New(publicguard.Config{
+		Log: b.store, List: b.gateway.Channels().List, Serving: func() bool { return b.standing().Known() == nil }, Now: b.clock.Now, Logger: b.log,
+	})
+	b.dialects.pusher.Guard = guard
+	return guard
+}
 
 // applyPusher passes the apps in effect to the Pusher dialect and its open connections.
 func (b *boot) applyPusher(apps []terms.DialectApp) {

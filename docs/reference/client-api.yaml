@@ -4,7 +4,7 @@ info:
   version: '1'
   description: The REST API on node.listen. Bodies can also be MessagePack. Paginated responses have a Link header unless they contain a cursor.
     The WebSocket protocol at / and the sandbox routes of auth.apps_api are not described here. Neither is Pusher's API below
-    /apps/{app_id}/, which pusher-compatibility.md covers.
+    /apps/{app_id}/, because OpenAPI cannot express its request signature; pusher-compatibility.md covers it.
 servers:
 - url: http://127.0.0.1:8080
 security:

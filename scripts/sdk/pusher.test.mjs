@@ -154,13 +154,13 @@ test('refusals reach the application with their cause', async () => {
 });
 
 test('Pusher and Ably clients share messages and presence', async () => {
-  const ably = cluster.realtime(0, { clientId: 'ably' }).channels.get('presence:mixed'), heard = queue('a message');
-  await ably.subscribe((m) => heard.push(m));
+  const ably = cluster.realtime(0, { clientId: 'ably' }).channels.get('presence:mixed'), received = queue('a message');
+  await ably.subscribe((m) => received.push(m));
   await ably.presence.enter({ name: 'Ably' });
   const channel = await subscribe(connect(1, 'pusher'), 'presence-mixed'), greeting = listen(channel, 'greeting');
   assert.deepEqual(channel.members.get('ably').info, { name: 'Ably' });
   channel.trigger('client-wave', { hand: 'left' });
-  const wave = await heard.next(patience);
+  const wave = await received.next(patience);
   assert.deepEqual([wave.name, wave.clientId, wave.data], ['client-wave', 'pusher', { hand: 'left' }]);
   assert.deepEqual((await ably.presence.get({ clientId: 'pusher' }))[0].data, { name: 'pusher' });
   await ably.publish('greeting', { from: 'ably' });

@@ -1,6 +1,7 @@
 package pusher
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -16,12 +17,30 @@ type App struct {
 	Secret   string
 	Disabled bool
 
-	PublicChannels    bool
+	PublicChannels    PublicAccess
 	ClientEvents      bool
 	SubscriptionCount bool
 	Watchlist         bool
 	AuthorizeWithin   time.Duration // if not 0, closes connections that present no valid signature in this time
 	Webhooks          webhook.Kinds // the events that any webhook wants
+}
+
+// PublicAccess says whether clients may subscribe to public channels. Greater values allow more.
+type PublicAccess uint8
+
+// The values of App.PublicChannels.
+const (
+	PublicOff     PublicAccess = iota
+	PublicGuarded              // on, unless that would expose existing channels
+	PublicOn
+)
+
+// PublicGuard detects apps that used the namespace public before they served Pusher clients.
+type PublicGuard interface {
+	// Watch sets the apps that are guarded. It does not block.
+	Watch(apps []string)
+	// InUse returns why the namespace may have been in use, or "" if it was not. It blocks until that is known.
+	InUse(ctx context.Context, app string) (reason string, err error)
 }
 
 var everything = auth.AllowAll()
@@ -34,6 +53,9 @@ func (a *App) Identity() auth.Identity {
 
 // Apps holds the apps that serve Pusher's protocol. The zero value is empty. It is safe for concurrent use.
 type Apps struct {
+	// Guard is required if any app has PublicGuarded. It must be set before the first Replace.
+	Guard PublicGuard
+
 	index atomic.Pointer[appIndex]
 }
 
@@ -43,12 +65,19 @@ type appIndex struct{ byKey, byID map[string]*App }
 // Gateway.CredentialsChanged afterwards, to apply the change to open connections.
 func (a *Apps) Replace(list []App) (ignored []App) {
 	index := &appIndex{byKey: map[string]*App{}, byID: map[string]*App{}}
+	var guarded []string
 	for _, app := range list {
 		if index.byKey[app.Key] != nil {
 			ignored = append(ignored, app)
 			continue
 		}
 		index.byKey[app.Key], index.byID[app.ID] = &app, &app
+		if app.PublicChannels == PublicGuarded {
+			guarded = append(guarded, app.ID)
+		}
+	}
+	if a.Guard != nil {
+		a.Guard.Watch(guarded)
 	}
 	a.index.Store(index)
 	return ignored
@@ -66,4 +95,20 @@ func (a *Apps) ByKey(key string) *App {
 func (a *Apps) Has(id string) bool {
 	index := a.index.Load()
 	return index != nil && index.byID[id] != nil
+}
+
+// PublicRefusal returns why the app's clients may not subscribe to public channels, or "" if they may. It can block when the app has just
+// been enabled.
+func (a *Apps) PublicRefusal(ctx context.Context, app *App) (string, error) {
+	switch app.PublicChannels {
+	case PublicOn:
+		return "", nil
+	case PublicOff:
+		return "pusher.public_channels is off for this app; use a private channel", nil
+	}
+	// The reason is logged, and not sent to the client: it names a channel that the client may not know of.
+	if reason, err := a.Guard.InUse(ctx, app.ID); reason == "" {
+		return "", err
+	}
+	return "the app may have other channels that start with \"public:\"; set pusher.public_channels to true to open all of them", nil
 }

@@ -42,3 +42,13 @@ func TestClientsReturnAfterTemporaryFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownKeyIsTemporaryWhileTheNodeStarts(t *testing.T) {
+	for starting, want := range map[bool]int{true: 4100, false: 4001} {
+		d := &Dialect{Apps: &Apps{}, Starting: func() bool { return starting }}
+		login := d.Open(httptest.NewRequest("GET", "/app/k?protocol=7", nil)).Login
+		if got := closeCode(gateway.Closure{Reason: gateway.CloseRefused, Err: login.Err}); got != want {
+			t.Errorf("starting: %v; the close code is %d, want %d", starting, got, want)
+		}
+	}
+}

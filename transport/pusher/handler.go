@@ -75,7 +75,7 @@ func (h *handler) currentApp(c *gateway.Conn) *App {
 		c.Close(gateway.Closure{Reason: gateway.CloseRevoked, Err: err})
 		return nil
 	}
-	if app.ID != h.app.ID || app.Secret != h.app.Secret || h.app.PublicChannels && !app.PublicChannels {
+	if app.ID != h.app.ID || app.Secret != h.app.Secret || app.PublicChannels < h.app.PublicChannels {
 		err := closeError(wire.CodeOverCapacity, http.StatusUnauthorized, "the app's Pusher settings have changed; reconnect")
 		c.Close(gateway.Closure{Reason: gateway.CloseRevoked, Err: err, Reconnect: true})
 		return nil

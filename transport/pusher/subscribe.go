@@ -1,6 +1,7 @@
 package pusher
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -36,6 +37,9 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	if _, subscribed := c.Attachment(name.Pusher); subscribed {
 		return fmt.Errorf("the connection is already subscribed to %q", name.Pusher)
 	}
+	if name.Kind == names.Public && !h.admitPublic(c, app, name) {
+		return nil
+	}
 	member, err := h.authorize(wire.SocketID(c.ID()), app, name, req)
 	if err != nil {
 		refuseSubscription(c, name.Pusher, http.StatusUnauthorized, err)
@@ -51,6 +55,19 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	return nil
 }
 
+// admitPublic reports whether the client may subscribe to a public channel. If not, it answers the client.
+func (h *handler) admitPublic(c *gateway.Conn, app *App, name names.Name) bool {
+	refusal, err := h.dialect.Apps.PublicRefusal(context.Background(), app) // the guard limits the wait
+	switch {
+	case err != nil:
+		retry := closeError(wire.CodeOverCapacity, http.StatusServiceUnavailable, "%v; reconnect", err)
+		c.Close(gateway.Closure{Reason: gateway.CloseContinuity, Err: retry, Reconnect: true})
+	case refusal != "":
+		refuseSubscription(c, name.Pusher, http.StatusUnauthorized, fmt.Errorf("%q is a public channel, and %s", name.Pusher, refusal))
+	}
+	return err == nil && refusal == ""
+}
+
 func refuseSubscription(c *gateway.Conn, channel string, status int, err error) {
 	c.Send(func(dst []byte) []byte { return wire.AppendSubscriptionError(dst, channel, status, err.Error()) })
 }
@@ -58,10 +75,7 @@ func refuseSubscription(c *gateway.Conn, channel string, status int, err error) 
 // authorize checks a subscription. For a presence channel, it returns the member.
 func (h *handler) authorize(socketID string, app *App, name names.Name, req wire.Request) (*wire.User, error) {
 	switch name.Kind {
-	case names.Public:
-		if !app.PublicChannels {
-			return nil, fmt.Errorf("%q is a public channel, and pusher.public_channels is off for this app; use a private channel", name.Pusher)
-		}
+	case names.Public: // see admitPublic
 		return nil, nil
 	case names.User:
 		if h.user == nil || name.Pusher != names.UserPrefix+h.user.ID {

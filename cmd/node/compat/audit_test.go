@@ -94,6 +94,7 @@ var ungated = map[string]string{
 
 	"table:versions":               "holds the levels; a node without a row counts as the first release",
 	"table:parked":                 "the dispatcher calls Require before it writes a row",
+	"table:pusher-public":          "matters only for Pusher apps, which are gated",
 	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
 
 	"table:usage":        "the meter calls Require before it writes a row that an older leader would miss",

@@ -25,7 +25,7 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 		}
 		app := pusher.App{
 			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, Disabled: a.Disabled || a.Deleting,
-			PublicChannels: p.PublicChannels == nil || *p.PublicChannels, ClientEvents: p.ClientEvents,
+			PublicChannels: publicAccess(p.PublicChannels), ClientEvents: p.ClientEvents,
 			SubscriptionCount: p.SubscriptionCount, Watchlist: p.Watchlist, AuthorizeWithin: orZero(p.AuthorizeWithin),
 		}
 		for i := range p.Webhooks {
@@ -34,6 +34,16 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 		list = append(list, app)
 	}
 	return list
+}
+
+func publicAccess(setting *bool) pusher.PublicAccess {
+	switch {
+	case setting == nil:
+		return pusher.PublicGuarded
+	case *setting:
+		return pusher.PublicOn
+	}
+	return pusher.PublicOff
 }
 
 // pusherEvents returns the events that a webhook wants and that the app can produce.

@@ -38,6 +38,7 @@ type Handler struct {
 type request struct {
 	*http.Request
 	gateway *gateway.Gateway
+	apps    *pusher.Apps
 	app     *pusher.App
 	query   signature.Query
 	body    []byte
@@ -64,7 +65,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 		w.Header().Set("Allow", route.endpoint.method)
 		return nil, failure(http.StatusMethodNotAllowed, "%.200q needs the method %s", r.URL.Path, route.endpoint.method)
 	}
-	req := &request{Request: r, gateway: h.Gateway, query: signature.ParseQuery(r.URL.RawQuery), operand: route.operand}
+	req := &request{Request: r, gateway: h.Gateway, apps: h.Apps, query: signature.ParseQuery(r.URL.RawQuery), operand: route.operand}
 	var err error
 	if req.app, err = h.authenticate(r.Method, route, req.query); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"innkeeper/channel/frame"
@@ -161,6 +162,12 @@ func triggerBatch(r *request) (any, error) {
 
 // publishAll publishes nothing unless every event is admitted. Different channels proceed in parallel, and each keeps its order.
 func publishAll(r *request, list []publication) error {
+	if slices.ContainsFunc(list, func(p publication) bool { return p.name.Kind == names.Public }) {
+		// Backends may always publish, but the guard must not take this channel for one that existed before Pusher was enabled.
+		if _, err := r.apps.PublicRefusal(r.Context(), r.app); err != nil {
+			return failure(http.StatusServiceUnavailable, "%v; try again", err)
+		}
+	}
 	id := r.app.Identity()
 	err := inParallel(len(list), func(i int) error {
 		if err := r.gateway.Admission().Admit(&id, gateway.Draft{Publish: &list[i].publish, Context: r.Context()}); err != nil {

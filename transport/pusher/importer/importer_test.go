@@ -34,6 +34,8 @@ func TestConversions(t *testing.T) {
 			`"channels":{"presence_members":500},"node":{"listen":":6002"}}`, []string{"maxConnections 100", "filter", `"other"`, "Lambda", `"old" is disabled`, "adapter"}},
 		{Soketi, soketiEnv, `{"apps":[{"id":"my-app","pusher":{"app_id":"my.app","key":"k","secret":"app-secret",` +
 			`"webhooks":[{"events":["channel_vacated"],"url":"http://b/h"}]}}],"node":{"listen":":6001"}}`, []string{"default secret"}},
+		{Soketi, `{"port": 6003.0, "appManager.array.apps": [{"id": "a", "key": null, "secret": "s"}]}`,
+			`{"apps":[{"id":"a","pusher":{"app_id":"a","key":"app-key","secret":"s"}}],"node":{"listen":":6003"}}`, []string{"has no key, so it gets soketi's default, app-key"}},
 		{Laravel, laravelEnv, `{"apps":[{"id":"my-shop","pusher":{"app_id":"7","client_events":true,"key":"k","secret":"a$BC"}}]}`, []string{"REVERB_HOST"}},
 	} {
 		r, err := c.convert(c.input)
@@ -55,6 +57,10 @@ func TestErrorsNameTheCause(t *testing.T) {
 	}{
 		{Soketi, `{"appManager":{"driver":"mysql"}}`, "the apps are in mysql"},
 		{Soketi, `{"port":`, "invalid JSON"},
+		{Soketi, "{\n\"port\": 1,\n}", "invalid JSON in line 3"},
+		{Soketi, "// soketi\n" + soketiFile, "text before the opening {"},
+		{Soketi, soketiFile + "}", "more text follows"},
+		{Soketi, soketiEnv + "\nSOKETI_PORT=60.5", `port "60.5"`},
 		{Soketi, "", "no enabled app"},
 		{Laravel, "PUSHER_APP_ID=1\nPUSHER_APP_KEY=k\nPUSHER_APP_SECRET=", "PUSHER_APP_SECRET is not set"},
 		{Laravel, "PUSHER_APP_ID=1\nPUSHER_APP_KEY=k\nPUSHER_APP_SECRET=${VAULT}", "does not define"},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -65,7 +66,11 @@ func Soketi(text string) (Result, error) {
 	if r.Document["apps"] == nil {
 		return Result{}, errors.New("the file defines no enabled app; it needs appManager.array.apps or SOKETI_DEFAULT_APP_KEY")
 	}
-	r.set("node", "listen", ":"+cmp.Or(o["port"], "6001"))
+	port, err := strconv.ParseFloat(strings.TrimSpace(cmp.Or(o["port"], "6001")), 64) // JSON may write it as 6001.0
+	if err != nil || !(port >= 1 && port <= 65535) || port != math.Trunc(port) {
+		return Result{}, fmt.Errorf("the port %.40q is not valid; it must be a whole number from 1 to 65535", o["port"])
+	}
+	r.set("node", "listen", fmt.Sprintf(":%d", int(port)))
 	if o["ssl.certPath"] != "" {
 		r.set("node", "tls", map[string]any{"cert_file": o["ssl.certPath"], "key_file": o["ssl.keyPath"]})
 	}
@@ -81,12 +86,17 @@ func Soketi(text string) (Result, error) {
 	return r, nil
 }
 
+var jsonStart = regexp.MustCompile(`(?m)^\s*\{`)
+
 func readOptions(text string) (options, error) {
 	o := options{}
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		return o, o.addJSON("", text)
 	}
 	vars, err := parseEnv(text)
+	if err != nil && jsonStart.MatchString(text) {
+		return nil, errors.New("invalid JSON: the file has text before the opening {; remove comments and Markdown fences")
+	}
 	for name, path := range soketiVariables {
 		switch value := cmp.Or(vars["SOKETI_"+name], vars[name]); {
 		case value == "":
@@ -105,8 +115,15 @@ func (o options) addJSON(path, text string) error {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber() // app IDs may be long numbers
 	var value any
-	if err := decoder.Decode(&value); err != nil {
+	err := decoder.Decode(&value)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Errorf("invalid JSON in line %d: %w", strings.Count(text[:min(int(syntax.Offset), len(text))], "\n")+1, err)
+	}
+	if err != nil {
 		return fmt.Errorf("invalid JSON: %w", err)
+	}
+	if strings.TrimSpace(text[decoder.InputOffset():]) != "" {
+		return errors.New("invalid JSON: more text follows the end of the value; remove it")
 	}
 	o.add(path, value)
 	return nil
@@ -174,6 +191,11 @@ func (r *Result) addSoketiApp(app, global options) {
 		return
 	}
 	pusher := map[string]any{"app_id": id, "key": cmp.Or(app["key"], "app-key"), "secret": cmp.Or(app["secret"], "app-secret")}
+	for _, field := range []string{"id", "key"} {
+		if app[field] == "" {
+			r.note("The app %q has no %s, so it gets soketi's default, app-%[2]s. Check that your clients and backend use that.", id, field)
+		}
+	}
 	if pusher["secret"] == "app-secret" {
 		r.note("The app %q has soketi's default secret, which is publicly known. Replace it here and in your backend.", id)
 	}

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -57,22 +58,38 @@ func AppendSubscribed(dst []byte, channel string) []byte {
 }
 
 // AppendPresenceSubscribed confirms a subscription to a presence channel. users has one member per user.
+//
+// Every subscriber gets the whole list, which dominates the cost of a large channel. The list is therefore written in its escaped form
+// directly, instead of being encoded and then escaped.
 func AppendPresenceSubscribed(dst []byte, channel string, users []frame.Member) []byte {
-	size := 64
+	size := 128 + len(channel)
 	for i := range users {
-		size += 2*len(users[i].ClientID) + len(users[i].Data) + 12
+		size += 2*len(users[i].ClientID) + len(users[i].Data) + 16
 	}
-	data := append(make([]byte, 0, size), `{"presence":{"ids":[`...)
+	dst = AppendString(append(slices.Grow(dst, size), `{"event":"`+eventSubscribed+`","channel":`...), channel)
+	dst = append(dst, `,"data":"{\"presence\":{\"ids\":[`...)
 	for i := range users {
-		data = AppendString(appendComma(data, i), users[i].ClientID)
+		dst = appendNestedString(appendComma(dst, i), users[i].ClientID)
 	}
-	data = append(data, `],"hash":{`...)
+	dst = append(dst, `],\"hash\":{`...)
+	var info []byte
 	for i := range users {
-		data = AppendString(appendComma(data, i), users[i].ClientID)
-		data = appendUserInfo(append(data, ':'), &users[i])
+		dst = appendNestedString(appendComma(dst, i), users[i].ClientID)
+		info = appendUserInfo(info[:0], &users[i])
+		dst = appendEscaped(append(dst, ':'), info)
 	}
-	data = strconv.AppendInt(append(data, `},"count":`...), int64(len(users)), 10)
-	return AppendEvent(dst, eventSubscribed, channel, append(data, "}}"...), "")
+	dst = strconv.AppendInt(append(dst, `},\"count\":`...), int64(len(users)), 10)
+	return append(dst, `}}"}`+"\n"...)
+}
+
+// appendNestedString appends a JSON string within JSON text that is itself in a string.
+func appendNestedString(dst []byte, s string) []byte {
+	for i := range len(s) {
+		if !isPlain(s[i]) {
+			return appendEscaped(dst, AppendString(nil, s))
+		}
+	}
+	return append(append(append(dst, '\\', '"'), s...), '\\', '"')
 }
 
 // AppendMemberAdded announces a user's first connection on a presence channel.
@@ -142,12 +159,19 @@ func appendComma(dst []byte, index int) []byte {
 
 // AppendString appends a JSON string, without a newline. Invalid UTF-8 becomes U+FFFD, because browsers close the connection on it.
 func AppendString[T string | []byte](dst []byte, s T) []byte {
+	return append(appendEscaped(append(dst, '"'), s), '"')
+}
+
+// isPlain reports whether a byte is ASCII and needs no escape in a JSON string.
+func isPlain(c byte) bool { return c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' }
+
+// appendEscaped appends the content of a JSON string.
+func appendEscaped[T string | []byte](dst []byte, s T) []byte {
 	const hex = "0123456789abcdef"
-	dst = append(dst, '"')
 	start := 0
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
+		if isPlain(c) {
 			continue
 		}
 		if c >= utf8.RuneSelf {
@@ -166,5 +190,5 @@ func AppendString[T string | []byte](dst []byte, s T) []byte {
 			dst = append(dst, '\\', c)
 		}
 	}
-	return append(append(dst, s[start:]...), '"')
+	return append(dst, s[start:]...)
 }

@@ -48,6 +48,7 @@ func FuzzDecode(f *testing.F) {
 func FuzzEncode(f *testing.F) {
 	f.Add(`App\Event`, "a\n\"\x00\u2028é\xff")
 	f.Add("\"", `1},"admin":{`)
+	f.Add("ann", "{\"a\":\n\"\\\"\"}")
 	f.Fuzz(func(t *testing.T, name, data string) {
 		if got := dataOf(t, AppendEvent(nil, name, name, []byte(data), name)); got != string([]rune(data)) {
 			t.Fatalf("data %q arrives as %q", data, got)

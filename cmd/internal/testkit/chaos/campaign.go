@@ -228,7 +228,7 @@ func (c *campaign) play(ctx context.Context) error {
 	c.calm = time.Now()
 	c.say("the last fault is over; %d attachments asked for so far", len(c.witness.attachments()))
 	close(calm)
-	c.dialects.Calm()
+	c.dialects.EndChurn()
 	if c.sdk != nil {
 		c.sdk.calm()
 	}

@@ -57,7 +57,7 @@ func enableMemberEvents(ctx context.Context, procs []*proc, webhook string) erro
 
 // finishDialects ends the workload and returns its summary and the violations that need no event log.
 func finishDialects(ctx context.Context, g *dialects.Group) (summary string, violations []string) {
-	g.Calm()
+	g.EndChurn()
 	if !poll(ctx, 30*time.Second, func() bool { return g.Unsettled() == "" }) {
 		violations = append(violations, g.Unsettled())
 	}

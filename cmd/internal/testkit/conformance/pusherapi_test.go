@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/pusherclient"
 )
 
 func TestPusherAPI(t *testing.T) {
@@ -18,6 +20,7 @@ func TestPusherAPI(t *testing.T) {
 		pusherCheck{"PHP, Go and Python", pusherLibraries},
 		pusherCheck{"usage and quotas", pusherUsage},
 		pusherCheck{"settings and limits at run time", pusherAtRunTime},
+		pusherCheck{"existing public channels", pusherExistingChannels},
 	)
 }
 
@@ -89,7 +92,7 @@ func pusherAuthentication(e pusherEnv) {
 		return app.SignedQuery("POST", path, map[string]string{"auth_timestamp": strconv.FormatInt(time.Now().Add(offset).Unix(), 10)}, body)
 	}
 	for query, text := range map[string]string{
-		"": "auth_key is missing", "auth_key=nobody": `"nobody"`,
+		"": "auth_key is missing", "auth_key=unknown": `"unknown"`,
 		wrong.SignedQuery("POST", path, nil, body):   "invalid signature",
 		app.SignedQuery("GET", path, nil, body):      "invalid signature",
 		other.SignedQuery("POST", path, nil, body):   `belongs to the app ID "4712"`,
@@ -188,4 +191,43 @@ func pusherAtRunTime(e pusherEnv) {
 	p = e.joinApp(app)
 	e.control("DELETE", settings, "", 204)
 	e.is("close code after the key is removed", p.expectClose(), 4001)
+}
+
+// pusherExistingChannels enables Pusher for apps whose only key has a wildcard capability, so their settings do not show what they use.
+func pusherExistingChannels(e pusherEnv) {
+	enable := func(id string, use func(key string)) (key string, app pusherclient.App) {
+		e.control("POST", "/accounts/default/apps", `{"id":"`+id+`"}`, 201)
+		var created struct{ Key string }
+		e.must(json.Unmarshal([]byte(e.control("POST", "/apps/"+id+"/keys", `{"capability":{"*":["*"]}}`, 201)), &created))
+		use(created.Key)
+		e.sleep(1)
+		e.control("PUT", "/apps/"+id+"/dialects/pusher", `{"app_id":"1","key":"`+id+`","secret":"secret"}`, 200)
+		app = e.backend(1)
+		app.ID, app.Key = "1", id
+		return created.Key, app
+	}
+	publish := func(key string) {
+		e.is("status of the publish", e.rest(2, "POST", "/channels/public:news/messages", text("a", "b"), "Authorization: "+basic(key)).status, 201)
+	}
+	for id, use := range map[string]func(string){
+		"subscribed": func(key string) { e.connect(0, "key="+key).attach("public:news") },
+		"published":  publish,
+	} {
+		key, app := enable(id, use)
+		p := e.joinApp(app).subscribe("private-news")
+		p.request("news", "")
+		p.expectRefusal("news", "set pusher.public_channels to true")
+		publish(key)
+		p.idle()
+
+		e.control("PATCH", "/apps/"+id+"/dialects/pusher", `{"public_channels":true}`, 200)
+		p.subscribe("news")
+		publish(key)
+		p.expectData("a", "news", "b")
+	}
+
+	key, app := enable("unrelated", func(key string) { e.connect(0, "key="+key).attach("news") })
+	p := e.joinApp(app).subscribe("news")
+	publish(key)
+	p.expectData("a", "news", "b")
 }

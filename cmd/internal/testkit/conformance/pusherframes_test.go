@@ -29,7 +29,7 @@ func pusherRefusals(e pusherEnv) {
 		key, query, text string
 		code             int
 	}{
-		{"nobody", "protocol=7", `"nobody"`, 4001}, {"key", "protocol=x", `"x"`, 4006}, {"key", "protocol=4", "version 4", 4007},
+		{"unknown", "protocol=7", `"unknown"`, 4001}, {"key", "protocol=x", `"x"`, 4006}, {"key", "protocol=4", "version 4", 4007},
 		{"key", "protocol=8", "version 8", 4007}, {"key", "client=js", "missing", 4008},
 	} {
 		app := e.backend(0)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cmd/internal/testkit/pusherclient"
 	"innkeeper/cmd/node/config"
 )
 
@@ -138,10 +139,25 @@ func TestPusherFullRestart(t *testing.T) {
 		app := e.backend(1)
 		app.Key = "shop"
 		e.joinApp(app).enter("presence-shop", pusherUser("ann"))
-		for _, step := range []func(*machine){(*machine).kill, (*machine).start, (*machine).ready} {
-			for _, node := range e.nodes {
-				step(node)
-			}
+		for _, node := range e.nodes {
+			node.kill()
+		}
+
+		// A node that is starting cannot know whether a key exists. Clients would give up after 4001, and backends after 401.
+		e.nodes[1].start()
+		unknown := app
+		unknown.Key = "created-meanwhile"
+		for _, app := range []pusherclient.App{app, unknown} {
+			conn, err := app.Dial(e.t.Context(), "protocol=7")
+			e.must(err)
+			e.is("close code of a node that is starting", e.follow(conn).expectClose(), 4100)
+		}
+		e.answered(503, "just started")(unknown.Call(e.t.Context(), "GET", "/channels", nil, ""))
+
+		e.nodes[0].start()
+		e.nodes[2].start()
+		for _, node := range e.nodes {
+			node.ready()
 		}
 		e.hooks.setDown(false)
 		e.hookedInOrder("presence-shop", "member", "member_added ann", "member_removed ann")

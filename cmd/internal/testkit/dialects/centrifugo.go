@@ -141,11 +141,11 @@ func (c centrifugoConn) leave(context.Context) {
 // publishTimeout bounds one attempt to publish.
 const publishTimeout = 3 * time.Second
 
-// publish sends numbered messages to a stream until Calm. A message is retried on other nodes, with the same idempotency key, until it is
+// publish sends numbered messages to a stream until EndChurn. A message is retried on other nodes, with the same idempotency key, until it is
 // acknowledged.
 func (g *Group) publish(stream int) {
 	channel, rng := streamChannel(stream), g.random(500+stream)
-	for n := stream + 1; sleep(g.calm, g.cfg.Every); n += g.cfg.Channels {
+	for n := stream + 1; sleep(g.churn, g.cfg.Every); n += g.cfg.Channels {
 		for sent := time.Now(); ; {
 			nodes := g.cfg.Nodes()
 			if p, ok := g.tryPublish(nodes[rng.IntN(len(nodes))], channel, n); ok {
@@ -154,7 +154,7 @@ func (g *Group) publish(stream int) {
 				})
 				break
 			}
-			if !sleep(g.calm, min(g.cfg.Every, 250*time.Millisecond)) {
+			if !sleep(g.churn, min(g.cfg.Every, 250*time.Millisecond)) {
 				return
 			}
 		}
@@ -162,7 +162,7 @@ func (g *Group) publish(stream int) {
 }
 
 func (g *Group) tryPublish(addr, channel string, n int) (p checker.Publication, ok bool) {
-	ctx, cancel := context.WithTimeout(g.calm, publishTimeout)
+	ctx, cancel := context.WithTimeout(g.churn, publishTimeout)
 	defer cancel()
 	body := fmt.Sprintf(`{"channel":%q,"data":{"n":%d},"idempotency_key":"key-%[2]d"}`, channel, n)
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/api/publish", strings.NewReader(body))

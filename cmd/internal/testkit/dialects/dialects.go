@@ -88,13 +88,13 @@ func (o *Observed) String() string {
 
 // Group is a running workload. Its methods are safe for concurrent use.
 type Group struct {
-	cfg     Config
-	began   time.Time
-	users   []*user
-	calm    context.Context
-	Calm    context.CancelFunc // ends the churn and the publishing; every other client stays connected
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	cfg      Config
+	began    time.Time
+	users    []*user
+	churn    context.Context
+	EndChurn context.CancelFunc // ends the churn and the publishing; every other client stays connected
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
 
 	mu   sync.Mutex
 	seen Observed
@@ -104,7 +104,7 @@ type Group struct {
 func Start(ctx context.Context, cfg Config) *Group {
 	g := &Group{cfg: cfg, began: time.Now()}
 	ctx, g.cancel = context.WithCancel(ctx)
-	g.calm, g.Calm = context.WithCancel(ctx)
+	g.churn, g.EndChurn = context.WithCancel(ctx)
 	for i := range cfg.Clients {
 		channel := i % cfg.Channels
 		for _, u := range []*user{
@@ -145,7 +145,7 @@ func (g *Group) Stop() {
 	g.cfg.HTTP.CloseIdleConnections()
 }
 
-// Unsettled names a client that has not reached its final state after Calm. It returns "" if all have.
+// Unsettled names a client that has not reached its final state after EndChurn. It returns "" if all have.
 func (g *Group) Unsettled() (what string) {
 	g.record(func(o *Observed) {
 		last := map[string]Session{}

@@ -44,7 +44,7 @@ type user struct {
 	protocol protocol
 	name     string
 	channel  string
-	stays    bool // it remains connected after Calm
+	stays    bool // it remains connected after EndChurn
 	rng      *rand.Rand
 	id       string // of the current session
 	lastEnd  string // guarded by group.mu
@@ -55,7 +55,7 @@ func (u *user) between(least, most time.Duration) time.Duration {
 }
 
 func (u *user) run(ctx context.Context) {
-	life := u.group.calm
+	life := u.group.churn
 	if u.stays {
 		life = ctx
 	}
@@ -132,7 +132,7 @@ func (u *user) stay(ctx, life context.Context, conn connection, confirmed <-chan
 			if !wasConfirmed {
 				return false, errors.New("no confirmation")
 			}
-			if u.group.calm.Err() == nil {
+			if u.group.churn.Err() == nil {
 				return true, errors.New("left")
 			}
 		case <-ping.C:

@@ -51,7 +51,7 @@ func (s *Sim) startDialects() {
 // calmDialects ends the workload's churn.
 func (s *Sim) calmDialects() {
 	if s.dialects != nil {
-		s.dialects.Calm()
+		s.dialects.EndChurn()
 	}
 }
 

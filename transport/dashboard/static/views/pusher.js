@@ -10,7 +10,7 @@ import { failed } from '../format.js';
 /** @typedef {{id: string, kept_in: string, settings: Settings}} Dialect */
 
 const switches = [
-  { name: 'public_channels', label: 'Public channels', kind: 'check', start: true, about: 'Anyone who knows the key can subscribe to the channels whose names start with “public:”.' },
+  { name: 'public_channels', label: 'Public channels', kind: 'check', about: 'Anyone who knows the key can subscribe to the channels whose names start with “public:”.' },
   { name: 'client_events', label: 'Client events', kind: 'check' },
   { name: 'subscription_count', label: 'Subscription counts', kind: 'check' },
   { name: 'watchlist', label: 'Watchlists', kind: 'check' },
@@ -29,7 +29,7 @@ const fields = [
 function describe(settings) {
   const facts = [
     ['App ID', name(settings.app_id)], ['Key', name(settings.key)],
-    ...switches.map((s) => [s.label, settings[s.name] ? 'on' : 'off']),
+    ...switches.map((s) => [s.label, settings[s.name] ? 'on' : s.name === 'public_channels' && !(s.name in settings) ? 'on, unless the app used them before' : 'off']),
   ];
   return [
     el('dl', { class: 'pairs' }, ...facts.map(([title, value]) => el('div', {}, el('dt', {}, title), el('dd', {}, value)))),
@@ -80,7 +80,7 @@ export function pusher(app) {
     }
     const found = dialects.find((d) => d.id === 'pusher');
     if (!found) return shown.replaceChildren(note('This app does not serve Pusher clients.'), el('div', { class: 'controls' }, button('Enable Pusher', () => edit(null))));
-    const settings = { public_channels: true, ...found.settings };
+    const { settings } = found;
     const actions = found.kept_in === 'configuration' ? note('These settings are in the configuration file.') : el('div', { class: 'controls' }, button('Edit', () => edit(settings)), button('Disable', disable));
     shown.replaceChildren(...describe(settings), actions);
   }

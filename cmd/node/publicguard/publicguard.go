@@ -1,0 +1,267 @@
+// Package publicguard keeps Pusher's public channels from exposing channels that an app already had.
+//
+// Pusher's public channels are the namespace public, and anyone can subscribe to them. Tokens and wildcard capabilities do not reveal whether
+// an app uses that namespace, so the guard looks at the app's channels when Pusher is enabled. It stores the result in the partition log,
+// because later use of the namespace says nothing: it may come from Pusher clients.
+package publicguard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/raftstore"
+)
+
+// table has one row per app. The value is unused, or a sentence that says why the namespace may be in use.
+const table = "pusher-public"
+
+const (
+	unused = "unused"
+	prefix = "public:"
+
+	pageSize      = 10_000
+	decideTimeout = 10 * time.Second
+	retryEvery    = time.Second
+)
+
+// Log is the part of the partition log that a Guard uses.
+type Log interface {
+	ReadIndex(ctx context.Context) error
+	Row(table, key string) (raftstore.Row, bool)
+	Put(ctx context.Context, p raftstore.Put) (uint64, error)
+	Events(after uint64, limit int) (first, last uint64, events []raftstore.Event, err error)
+	OccupiedPage(asOf uint64, app, prefix string, after raftstore.Position, limit int) ([]raftstore.OccupiedItem, *raftstore.Position, error)
+}
+
+// Config holds the dependencies of a Guard. All are required.
+type Config struct {
+	Log Log
+	// List returns a page of an app's open channels.
+	List func(ctx context.Context, app string, after frame.Position, prefix string, limit int) ([]frame.Listed, *frame.Position, error)
+	// Serving reports whether the node has caught up with the cluster since it started.
+	Serving func() bool
+	Now     func() time.Time
+	Logger  *slog.Logger
+}
+
+// Guard implements pusher.PublicGuard. It is safe for concurrent use.
+type Guard struct {
+	cfg      Config
+	wake     chan struct{}
+	deciding chan struct{} // a semaphore: one scan of the log at a time
+	results  sync.Map      // app ID to the value of its row, which never changes
+
+	mu      sync.Mutex
+	enabled map[string]enabling
+}
+
+// enabling is when this node learned that an app serves Pusher clients.
+type enabling struct {
+	unixMs    int64
+	atRunTime bool // otherwise the node started with the setting, and no channel was open before
+}
+
+// New returns a Guard without apps.
+func New(cfg Config) *Guard {
+	return &Guard{cfg: cfg, wake: make(chan struct{}, 1), deciding: make(chan struct{}, 1)}
+}
+
+// Watch sets the apps that are guarded.
+func (g *Guard) Watch(apps []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	next := make(map[string]enabling, len(apps))
+	for _, app := range apps {
+		e, known := g.enabled[app]
+		if !known {
+			e = enabling{g.cfg.Now().UnixMilli(), g.cfg.Serving()}
+		}
+		next[app] = e
+	}
+	g.enabled = next
+	select {
+	case g.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run decides for each new app without waiting for its first Pusher client, until ctx ends.
+func (g *Guard) Run(ctx context.Context) {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-g.wake:
+		case <-retry:
+		case <-ctx.Done():
+			return
+		}
+		g.mu.Lock()
+		apps := slices.Sorted(maps.Keys(g.enabled))
+		g.mu.Unlock()
+		retry = nil
+		for _, app := range apps {
+			if _, err := g.InUse(ctx, app); err != nil {
+				retry = time.After(retryEvery)
+				break
+			}
+		}
+	}
+}
+
+// InUse returns why the app may have used the namespace before Pusher was enabled, or "" if it has not. The first call for an app needs
+// a quorum.
+func (g *Guard) InUse(ctx context.Context, app string) (reason string, err error) {
+	result, ok := g.stored(app)
+	if !ok {
+		if result, err = g.decide(ctx, app); err != nil {
+			return "", fmt.Errorf("cannot check whether the app already uses the namespace public: %w", err)
+		}
+	}
+	if result == unused {
+		return "", nil
+	}
+	return result, nil
+}
+
+func (g *Guard) stored(app string) (result string, ok bool) {
+	if cached, ok := g.results.Load(app); ok {
+		return cached.(string), true
+	}
+	row, ok := g.cfg.Log.Row(table, app)
+	if !ok {
+		return "", false
+	}
+	result = string(row.Value)
+	if _, known := g.results.LoadOrStore(app, result); !known && result != unused {
+		g.cfg.Logger.Warn("Pusher's public channels are off; set pusher.public_channels to true or false", "app", app, "reason", result)
+	}
+	return result, true
+}
+
+// decide inspects the app and stores the result. If several nodes do so, the first write wins.
+func (g *Guard) decide(ctx context.Context, app string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
+	defer cancel()
+	select {
+	case g.deciding <- struct{}{}:
+		defer func() { <-g.deciding }()
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+	if result, ok := g.stored(app); ok {
+		return result, nil
+	}
+	if err := g.cfg.Log.ReadIndex(ctx); err != nil {
+		return "", err
+	}
+	if result, ok := g.stored(app); ok {
+		return result, nil
+	}
+	result, err := g.inspect(ctx, app)
+	if err == nil {
+		_, err = g.cfg.Log.Put(ctx, raftstore.Put{Table: table, Key: app, Value: []byte(result), IfAbsent: true})
+	}
+	if errors.Is(err, raftstore.ErrExists) {
+		err = g.cfg.Log.ReadIndex(ctx)
+	}
+	if result, ok := g.stored(app); ok {
+		return result, nil
+	}
+	return "", errors.Join(errors.New("the result was not stored"), err)
+}
+
+// inspect returns the value of the app's row.
+func (g *Guard) inspect(ctx context.Context, app string) (string, error) {
+	g.mu.Lock()
+	e, ok := g.enabled[app]
+	g.mu.Unlock()
+	if !ok {
+		return "", errors.New("the app's Pusher settings have changed")
+	}
+	past, err := readPast(g.cfg.Log, app, e.unixMs)
+	if err == nil && past.public == "" && e.atRunTime {
+		past.public, err = g.openWithoutSubscribers(ctx, app)
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case past.public != "":
+		return fmt.Sprintf("the app used the channel %.200q before Pusher was enabled", past.public), nil
+	case past.active && past.truncated:
+		return "the app was in use before Pusher was enabled, and its oldest state events are no longer retained", nil
+	}
+	return unused, nil
+}
+
+// openWithoutSubscribers returns a channel of the namespace that is only published to, and so has no state events. It returns "" if there is none.
+func (g *Guard) openWithoutSubscribers(ctx context.Context, app string) (string, error) {
+	for after := new(frame.Position); after != nil; {
+		page, next, err := g.cfg.List(ctx, app, *after, prefix, 1000)
+		if err != nil {
+			return "", err
+		}
+		for _, ch := range page {
+			if ch.Counts[frame.Subscribers] == 0 {
+				return ch.Name, nil
+			}
+		}
+		after = next
+	}
+	return "", nil
+}
+
+// past is what the partition log shows of an app before some time.
+type past struct {
+	active    bool   // it had channels
+	public    string // one of them in the namespace, or ""
+	truncated bool   // the log has discarded events
+}
+
+func (p *past) note(channel string) {
+	p.active = true
+	if strings.HasPrefix(channel, prefix) {
+		p.public = channel
+	}
+}
+
+// readPast reads the retained events and the occupied channels.
+func readPast(log Log, app string, beforeMs int64) (p past, err error) {
+	var after, end uint64
+	for started := false; p.public == "" && (!started || after < end); started = true {
+		first, last, events, err := log.Events(after, pageSize)
+		if !started {
+			end = last
+		}
+		switch {
+		case errors.Is(err, raftstore.ErrCompacted):
+			p.truncated, after = true, first-1
+		case err != nil:
+			return p, err
+		}
+		for _, e := range events {
+			if after = e.Seq; e.App == app && e.TimeMs < beforeMs {
+				p.note(e.Channel)
+			}
+		}
+	}
+	for next := new(raftstore.Position); next != nil && p.public == "" && p.truncated; {
+		var page []raftstore.OccupiedItem
+		if page, next, err = log.OccupiedPage(end, app, "", *next, pageSize); err != nil {
+			return p, err
+		}
+		for _, ch := range page {
+			if ch.SinceMs < beforeMs {
+				p.note(ch.Name)
+			}
+		}
+	}
+	return p, nil
+}
