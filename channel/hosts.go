@@ -40,9 +40,10 @@ func (h *Host) FromHost(from frame.GatewayID, part uint32, epoch uint64, m frame
 
 // Follow says which other members can be reached, in the order in which they are to keep replicas of an owned partition. It is
 // called by the goroutine that calls Acquire, after each Acquire and again whenever the list is another one.
-func (h *Host) Follow(part uint32, order []replication.Peer) {
+// local names the members in this node's failure domain.
+func (h *Host) Follow(part uint32, order []replication.Peer, local ...string) {
 	p := &h.layout.Load().parts[part]
-	p.withSender(func(s *replication.Sender) { s.SetPeers(order) })
+	p.withSender(func(s *replication.Sender) { s.SetPeers(order, local...) })
 	p.nudge()
 }
 

@@ -181,6 +181,7 @@ func FuzzHello(f *testing.F) {
 
 func FuzzRenewal(f *testing.F) {
 	f.Add(appendRenewal(nil, goldenRenewal))
+	f.Add(appendRenewal(nil, renewal{member: Member{Node: "n", Boot: "b", Attributes: Attributes{Region: "eu", Zone: "a"}}}))
 	f.Add(appendRenewal(nil, renewal{member: Member{Node: "n", Boot: "b"}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := decodeRenewal(b)

@@ -30,6 +30,8 @@ type Config struct {
 	ClientAddr       string // optional: told to others
 	AdminAddr        string // optional: told to others
 
+	Attributes Attributes // optional
+
 	ClusterListener net.Listener   // Raft and links
 	GossipListener  net.Listener   // gossip's streams
 	GossipPacket    net.PacketConn // gossip's packets, on the port of GossipListener
@@ -120,7 +122,10 @@ func (c *Config) fill() error {
 	if err := validID("boot id", c.BootID); err != nil {
 		return err
 	}
-	var err error
+	err := c.Attributes.validate()
+	if err != nil {
+		return err
+	}
 	if c.ClusterAdvertise, err = advertised("cluster", c.ClusterAdvertise, c.ClusterListener.Addr()); err != nil {
 		return err
 	}

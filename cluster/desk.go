@@ -326,7 +326,7 @@ func (d *desk) member(view *View, m Member, a ask) {
 	d.reports[a.from.Node] = report{boot: a.from.Boot, gone: r.gone, at: a.arrived, version: r.version}
 	d.cold.renewed(a.from, r.recovering && r.coldMs == view.ColdMs)
 	delete(d.joiners, a.from.Node)
-	if want := r.member; want.Cluster != m.Cluster || want.Gossip != m.Gossip || want.Client != m.Client || want.Admin != m.Admin {
+	if want := r.member; want.Cluster != m.Cluster || want.Gossip != m.Gossip || want.Client != m.Client || want.Admin != m.Admin || want.Attributes != m.Attributes {
 		d.joiners[a.from.Node] = &joiner{member: want, last: a.arrived}
 	}
 	d.waiting = append(d.waiting, a)

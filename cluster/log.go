@@ -40,6 +40,7 @@ type Member struct {
 	Node, Boot                     string
 	State                          MemberState
 	Cluster, Gossip, Client, Admin string // advertised addresses, "host:port"
+	Attributes                     Attributes
 }
 
 // Left says whether the node was stopped in order, or was about to be when it died. Such a member has no gossip address: it

@@ -1,6 +1,9 @@
 package cluster
 
-import "innkeeper/cluster/ring"
+import (
+	"innkeeper/cluster/ring"
+	"innkeeper/cluster/topology"
+)
 
 // A planned move takes a partition from a member that lives to another. Nothing hurries it, so it is made in steps, each
 // a change of its own: the member that will own the partition becomes its follower; when it has a whole copy, it becomes
@@ -34,10 +37,10 @@ func eligible(members []Member) []string {
 
 // stage is ring.Place without what can wait: a partition whose owner lives stays with it, and the one that it should go to
 // becomes its follower. live says who will be.
-func stage(table ring.Table, owners []string, live, bounced map[string]bool, inSync func(part uint32) []string) []ring.Change {
+func stage(t topology.Topology, table ring.Table, owners []string, live, bounced map[string]bool, inSync func(part uint32) []string) []ring.Change {
 	var urgent []ring.Change
 	bump := map[uint32]bool{}
-	for _, c := range ring.Place(table, owners, bounced, inSync) {
+	for _, c := range t.Place(table, owners, bounced, inSync) {
 		if was := table.Slots[c.Part].Owner; was != c.Owner && live[was] {
 			c = ring.Change{Part: c.Part, Owner: was, Follower: table.Slots[c.Part].Follower, Bump: bounced[was]}
 		}
@@ -46,7 +49,7 @@ func stage(table ring.Table, owners []string, live, bounced map[string]bool, inS
 	}
 	// What is urgent takes room, so the rest is placed on what it leaves.
 	next := table.Apply(urgent)
-	for _, c := range ring.Place(next, owners, nil, nil) {
+	for _, c := range t.Place(next, owners, nil, nil) {
 		slot := &next.Slots[c.Part]
 		if slot.Follower = c.Follower; slot.Owner != c.Owner {
 			slot.Follower = c.Owner
@@ -68,7 +71,7 @@ func moves(view *View) (list []move, changes []ring.Change) {
 	for _, p := range view.live() {
 		live[p.Node] = true
 	}
-	for _, c := range ring.Place(view.Table, view.uncordoned(eligible(view.Members)), nil, nil) {
+	for _, c := range topologyOf(view.Members).Place(view.Table, view.uncordoned(eligible(view.Members)), nil, nil) {
 		slot := view.Table.Slots[c.Part]
 		if slot.Owner != c.Owner && live[slot.Owner] {
 			list = append(list, move{part: c.Part, epoch: slot.Epoch, from: slot.Owner, to: c.Owner})

@@ -183,7 +183,8 @@ func (t *told) bringFollowers(view *View) {
 	if !wants {
 		return
 	}
-	staying, live := eligible(view.Members), view.live()
+	staying, live, domains := eligible(view.Members), view.live(), topologyOf(view.Members)
+	reachable := slices.DeleteFunc(slices.Clone(staying), func(node string) bool { _, ok := t.replicas[node]; return !ok })
 	for part, slot := range view.Table.Slots {
 		if t.owned[part] == 0 {
 			continue
@@ -191,14 +192,16 @@ func (t *told) bringFollowers(view *View) {
 		order := []Link{}
 		add := func(node string) {
 			if s, ok := t.replicas[node]; ok && node != t.me.Node {
-				order = append(order, Link{Peer{node, s.boot}, s.session})
+				order = append(order, Link{Peer: Peer{node, s.boot}, Session: s.session, SameDomain: domains.Together(t.me.Node, node)})
 			}
 		}
 		add(slot.Follower)
-		for _, node := range ring.Order(uint32(part), staying) {
-			if node != slot.Follower {
-				add(node)
-			}
+		placed := []string{t.me.Node}
+		if len(order) > 0 {
+			placed = append(placed, slot.Follower)
+		}
+		for _, node := range domains.Replicas(uint32(part), placed, reachable) {
+			add(node)
 		}
 		for _, p := range live {
 			if p.Node != slot.Follower && !slices.Contains(staying, p.Node) {

@@ -41,6 +41,8 @@ type Observer interface {
 type Link struct {
 	Peer
 	Session uint64
+	// SameDomain is set if the member is in this node's failure domain, so that its replica alone does not protect a partition.
+	SameDomain bool
 }
 
 // FollowObserver is an Observer that also wants to know where replicas of what this node owns are to be kept.

@@ -69,7 +69,7 @@ func plan(view *View, f findings) MembershipChange {
 	for _, node := range view.cordoned {
 		live[node] = live[node] && slices.Contains(candidates, node) // it refuses publishes, so its partitions cannot wait for a planned move
 	}
-	change.Slots = stage(view.Table, candidates, live, bounced, f.inSync)
+	change.Slots = stage(topologyOf(members), view.Table, candidates, live, bounced, f.inSync)
 	change.Cold = f.cold != nil && f.cold.completes(members)
 	return change
 }

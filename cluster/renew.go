@@ -183,7 +183,7 @@ func (r *renewer) ask(now time.Time) {
 	word, view := r.word(), c.cfg.Log.View()
 	r.live = view.live()
 	body := appendRenewal(nil, renewal{
-		member: c.member(), replaces: r.replaces, version: view.Version, gone: r.said,
+		member: c.memberFor(node), replaces: r.replaces, version: view.Version, gone: r.said,
 		recovering: word.recovering, coldMs: word.coldMs,
 	})
 	t := c.lease.ask(c.cfg.Boottime())

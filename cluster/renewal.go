@@ -32,7 +32,7 @@ func appendRenewal(dst []byte, r renewal) []byte {
 		dst = appendPeer(dst, p)
 	}
 	dst = appendBool(dst, r.recovering)
-	return binary.AppendUvarint(dst, uint64(r.coldMs))
+	return appendAttributes(binary.AppendUvarint(dst, uint64(r.coldMs)), r.member.Attributes)
 }
 
 func decodeRenewal(b []byte) (renewal, error) {
@@ -49,6 +49,7 @@ func decodeRenewal(b []byte) (renewal, error) {
 	}
 	v.recovering = r.bool()
 	v.coldMs = int64(r.uvarint())
+	v.member.Attributes = r.attributes()
 	if r.err == nil && (p.Node == "" || p.Boot == "") {
 		r.fail()
 	}

@@ -56,7 +56,7 @@ func (c *Cluster) Repartition(ctx context.Context, n int) error {
 
 // planLayout places n partitions over those that may own some: what is owned by whoever lives stays there.
 func planLayout(view *View, n int, nowMs int64) Layout {
-	return Layout{IfVersion: view.Version, Slots: ring.Recut(view.Table, n, view.uncordoned(owners(view.Members))), TimeMs: nowMs}
+	return Layout{IfVersion: view.Version, Slots: ring.Recut(view.Table, n, topologyOf(view.Members).Owners(view.uncordoned(owners(view.Members)))), TimeMs: nowMs}
 }
 
 // owners are the nodes that partitions may be placed on.

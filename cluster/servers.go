@@ -78,7 +78,7 @@ func (d *desk) serverSteps() (steps []serverStep, stuck []string) {
 		return known && m.State == Dead && d.joiners[s.ID] == nil && d.c.links.sessionOf(by) != 0 // the link shows who answers there
 	})
 	seats := d.seats(view, servers, now)
-	if step, ok := voteStep(seats, now); ok && (step.act != actDemote || step.node != d.c.me.Node) {
+	if step, ok := nextVoteStep(seats, topologyOf(view.Members), now); ok && (step.act != actDemote || step.node != d.c.me.Node) {
 		steps = append(steps, step) // a leader that leaves hands over first: see AwaitExit
 	}
 	for _, s := range seats {

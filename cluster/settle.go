@@ -45,7 +45,14 @@ func (c *Cluster) unsettled(ctx context.Context) string {
 	if !view.holds(c.me) || !c.LeaseHeld() {
 		return "this node is not a member of the cluster yet"
 	}
-	if step, ok := voteStep(seatsToCome(view, c.cfg.Log.Servers()), awayFor); ok {
+	leader, seats := c.cfg.Log.Leader(), seatsToCome(view, c.cfg.Log.Servers())
+	for i := range seats {
+		seats[i].leads = seats[i].ID == leader
+	}
+	if !c.supports(leader, levelAttributes) {
+		view = view.withoutTopology() // do not wait for changes that an older leader never makes
+	}
+	if step, ok := nextVoteStep(seats, topologyOf(view.Members), awayFor); ok {
 		return fmt.Sprintf("the Raft configuration is changing to the running nodes (next: %v)", step)
 	}
 	if list, _ := moves(view); len(list) > 0 {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/topology"
 )
 
 // Status is what a node knows about the cluster, for people.
@@ -24,6 +25,8 @@ type Status struct {
 
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
+
+	Zones []topology.Outlook `json:"zones,omitempty"` // what the loss of each zone would mean
 }
 
 // MemberStatus is one node: a member, or one that gossip has heard of.
@@ -46,6 +49,8 @@ type MemberStatus struct {
 	Level      int    `json:"level,omitempty"`   // what it understands; 0: it does not read the log
 
 	ClockOffsetMs *int64 `json:"clock_offset_ms,omitempty"` // of its wall clock from cluster time; nil if it was not measured
+
+	Zone string `json:"zone,omitempty"`
 }
 
 // ServerStatus is one server of the log.
@@ -85,6 +90,7 @@ func (c *Cluster) Status() Status {
 		ms := MemberStatus{
 			Node: m.Node, Boot: m.Boot, State: m.State.String(),
 			Cluster: m.Cluster, Gossip: m.Gossip, Client: m.Client, Admin: m.Admin, Owned: owned[m.Node],
+			Zone: m.Attributes.Zone,
 		}
 		ms.Link, ms.Session = c.linkState(m.Node)
 		if age, ok := ages[m.Peer()]; ok {
@@ -108,6 +114,7 @@ func (c *Cluster) Status() Status {
 	for _, srv := range log.Servers() {
 		s.Servers = append(s.Servers, ServerStatus{srv.ID, srv.Addr, srv.Voter})
 	}
+	c.assessDomains(view, &s)
 	return s
 }
 

@@ -48,6 +48,8 @@ type seat struct {
 	since  time.Duration // when the leader learned of the role
 	joined time.Duration // when it learned of the node
 	leads  bool
+	// unwanted is set for a server that should not vote because of its failure domain.
+	unwanted bool
 }
 
 // voteStep gives the next change of votes, if one is due. Raft changes one server at a time.
@@ -73,7 +75,7 @@ func voteStep(servers []seat, now time.Duration) (serverStep, bool) {
 			told = max(told, s.since)
 		}
 		if !s.Voter {
-			if s.role == roleStaying {
+			if s.role == roleStaying && !s.unwanted {
 				spares = append(spares, s)
 			}
 			continue

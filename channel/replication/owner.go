@@ -37,6 +37,9 @@ type Owner struct {
 	need int    // copies that are to be in sync
 	want []Peer // where they are to be
 
+	local   []string // nodes in the owner's failure domain
+	outside bool     // the set should include a copy outside that domain
+
 	copies    []Copy // in the order in which they were begun
 	known     bool   // the log has a set of this term
 	committed []uint64
@@ -48,8 +51,22 @@ type Owner struct {
 func NewOwner(self frame.GatewayID) *Owner { return &Owner{self: self} }
 
 // Want says where n copies are to be kept: with the first that can be reached, which all of order can.
-func (o *Owner) Want(order []Peer, n int) {
-	o.need, o.want = n, slices.Clone(order[:min(n, len(order))])
+//
+// local names the nodes in the owner's failure domain. If the first n are all among them, as during a move within a zone, the first
+// node outside the domain gets an additional copy.
+func (o *Owner) Want(order []Peer, n int, local ...string) {
+	o.need, o.want, o.local = n, slices.Clone(order[:min(n, len(order))]), local
+	first := slices.IndexFunc(order, o.isOutside)
+	if o.outside = n > 0 && len(local) > 0 && first >= 0; o.outside && first >= n {
+		o.want = append(o.want, order[first])
+	}
+}
+
+func (o *Owner) isOutside(p Peer) bool { return !slices.Contains(o.local, p.Node) }
+
+// hasOutside reports whether one of the streams is a reachable copy outside the owner's failure domain.
+func (o *Owner) hasOutside(streams []uint64) bool {
+	return slices.ContainsFunc(o.copies, func(c Copy) bool { return !c.Lost && o.isOutside(c.Peer) && slices.Contains(streams, c.Stream) })
 }
 
 // Lost says that a session is over.
@@ -137,7 +154,12 @@ func (o *Owner) IsInSync(node string) bool {
 }
 
 // Lacks says how many replicas are missing to those that are wanted.
-func (o *Owner) Lacks() int { return max(0, o.need-o.InSync()) }
+func (o *Owner) Lacks() int {
+	if o.outside && !o.hasOutside(o.committed) {
+		return max(1, o.need-o.InSync())
+	}
+	return max(0, o.need-o.InSync())
+}
 
 // Plan is what an owner has to do now. It is empty when all is as it should be.
 type Plan struct {
@@ -190,9 +212,15 @@ func (o *Owner) best() (set []uint64) {
 	for _, wanted := range []bool{true, false} {
 		for i := range o.copies {
 			c := &o.copies[i]
-			if c.Stage == InSync && !c.Lost && slices.Contains(o.want, c.Peer) == wanted && len(set) < o.need {
+			if c.Stage == InSync && !c.Lost && slices.Contains(o.want, c.Peer) == wanted && (wanted || len(set) < o.need) {
 				set = append(set, c.Stream)
 			}
+		}
+	}
+	// The last copy outside the owner's failure domain stays until its replacement is in sync.
+	if o.outside && !o.hasOutside(set) {
+		if i := slices.IndexFunc(o.copies, func(c Copy) bool { return c.Stage == InSync && !c.Lost && o.isOutside(c.Peer) }); i >= 0 {
+			set = append(set, o.copies[i].Stream)
 		}
 	}
 	slices.Sort(set)

@@ -38,10 +38,11 @@ type Sender struct {
 	closed  bool
 }
 
-// SetPeers says which members are reachable, in the order in which they should hold replicas.
-func (s *Sender) SetPeers(order []Peer) {
+// SetPeers says which members are reachable, in the order in which they should hold replicas. local names those in the
+// owner's failure domain.
+func (s *Sender) SetPeers(order []Peer, local ...string) {
 	s.peers, s.havePeers = order, true
-	s.isr.Want(order, s.env.Replicas)
+	s.isr.Want(order, s.env.Replicas, local...)
 	s.apply()
 }
 

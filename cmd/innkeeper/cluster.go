@@ -136,6 +136,7 @@ func (c clusterStatusCmd) Run(w world) error {
 		fmt.Fprintf(out, "lease of this node\t%s\n", lease(s.LeaseMs))
 		fmt.Fprintf(out, "members\t%s\n", counts(states, "alive", "leaving", "joining", "dead"))
 		fmt.Fprintf(out, "log\t%s\n", margin(s.Status))
+		printDomains(out, s.Status)
 		fmt.Fprintf(out, "versions\t%s\n", versions(s.Status))
 		if clocks := describeClocks(s.Status); clocks != "" {
 			fmt.Fprintf(out, "clocks\t%s\n", clocks)

@@ -13,7 +13,7 @@ import (
 
 // verdict sums up a cluster as healthy, degraded or unavailable, and lists each problem with the next step.
 func verdict(s cluster.Status) (word string, problems []string) {
-	problems = append(nodeProblems(s), clusterProblems(s)...)
+	problems = slices.Concat(nodeProblems(s), clusterProblems(s), domainProblems(s))
 	if err := works(s); err != nil {
 		return "unavailable", slices.Insert(problems, 0, err.Error())
 	}

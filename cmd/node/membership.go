@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
+	"innkeeper/cmd/node/attributes"
 	"innkeeper/raftstore"
 )
 
@@ -19,6 +20,8 @@ type membership struct {
 	last    atomic.Pointer[seenView]
 	cold    coldStart
 	clock   *clock.Clock
+
+	attributes attributes.Store
 }
 
 // seenView keeps the translation of the newest view, so that asking again costs nothing.
@@ -90,6 +93,7 @@ func (m *membership) View() *cluster.View {
 			Cluster: x.Cluster, Gossip: x.Gossip, Client: x.Client, Admin: x.Admin,
 		})
 	}
+	m.attributes.Fill(partitionLog{m.store}, is)
 	m.last.Store(&seenView{v, is})
 	return is
 }
@@ -97,6 +101,9 @@ func (m *membership) View() *cluster.View {
 func (m *membership) Changed() <-chan struct{} { return m.store.Changed() }
 
 func (m *membership) Commit(ctx context.Context, c cluster.MembershipChange) error {
+	if err := attributes.Prepare(ctx, partitionLog{m.store}, m.View(), c); err != nil {
+		return err
+	}
 	out := raftstore.MembershipChange{IfVersion: c.IfVersion, Forget: c.Forget, Cold: c.Cold, TimeMs: m.clock.Now().UnixMilli()}
 	for _, x := range c.Members {
 		out.Members = append(out.Members, raftstore.Member{

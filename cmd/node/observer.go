@@ -68,10 +68,14 @@ func (o *observer) Follow(part uint32, order []cluster.Link) {
 		return
 	}
 	peers := make([]replication.Peer, len(order))
+	var local []string
 	for i, l := range order {
+		if l.SameDomain {
+			local = append(local, l.Node)
+		}
 		peers[i] = replication.Peer{GatewayID: frame.GatewayID{Node: l.Node, Boot: l.Boot}, Session: l.Session}
 	}
-	o.host.Follow(part, peers)
+	o.host.Follow(part, peers, local...)
 }
 
 func (o *observer) Parted(from cluster.Peer, session uint64) {

@@ -92,6 +92,7 @@ var ungated = map[string]string{
 
 	"field:deleting": "an older owner keeps the normal vacate delay while the app is deleted",
 
+	"table:member-attributes":      "an older node ignores zones, and newer owners still keep a replica in another zone",
 	"table:versions":               "holds the levels; a node without a row counts as the first release",
 	"table:parked":                 "the dispatcher calls Require before it writes a row",
 	"table:pusher-public":          "matters only for Pusher apps, which are gated",

@@ -106,6 +106,20 @@ func (s *Sim) readHistory(name string) {
 
 // Contain plays node faults under the G10 workload alone and checks G10. Options.Persist and Options.Hasty must be set.
 func (s *Sim) Contain(faults ...Fault) (*History, []Violation) {
+	h, found := s.playAlone(faults)
+	return h, append(found, s.audit(h, s.Nodes()...)...)
+}
+
+// Withstand is Contain without the restarts that follow the faults.
+func (s *Sim) Withstand(faults ...Fault) (*History, []Violation) {
+	s.playAlone(faults)
+	s.readHistory("at the end")
+	h := s.rec.History()
+	h.Containment = s.writers.Observed()
+	return h, append(h.Containment.Check(), s.Failures()...)
+}
+
+func (s *Sim) playAlone(faults []Fault) (*History, []Violation) {
 	if !s.Ready() {
 		s.fail("the new cluster does not get ready")
 	}
@@ -115,8 +129,7 @@ func (s *Sim) Contain(faults ...Fault) (*History, []Violation) {
 		s.injectNodeFault(f)
 	}
 	s.stopWriters()
-	h, found := s.rec.History(), s.Failures()
-	return h, append(found, s.audit(h, s.Nodes()...)...)
+	return s.rec.History(), s.Failures()
 }
 
 func (t *Tally) countContainment(c *checker.Containment, schedule Schedule) {

@@ -12,7 +12,7 @@ import (
 
 // Continuity lets clients talk, drop their connections and resume, while the owner of one channel after another is killed
 // with time enough in between for replicas to be in sync again. As many nodes die with it as can, in the same moment: those that have
-// the channel's replicas. Nobody may be told of a gap. Options.Clients must be negative, and Options.Channels is how many channels
+// the channel's replicas, or with Options.Zones its whole zone. Nobody may be told of a gap. Options.Clients must be negative, and Options.Channels is how many channels
 // there are.
 func (s *Sim) Continuity(kills int) (*History, []Violation) {
 	s.rec.record(func(h *History) { h.Gentle = true })
@@ -63,7 +63,9 @@ func (s *Sim) Continuity(kills int) (*History, []Violation) {
 		}
 		time.Sleep(time.Second)
 		victims := []*Node{victim}
-		if s.Options.Replicas > 1 {
+		if s.Options.Zones > 0 {
+			victims, _ = s.domainOf(victim)
+		} else if s.Options.Replicas > 1 {
 			victims = append(victims, s.replicasOf(channels[k%len(channels)], s.Options.Replicas-1)...)
 		}
 		for _, n := range victims {

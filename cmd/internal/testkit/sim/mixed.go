@@ -51,6 +51,9 @@ func drawNodeFault(rng *rand.Rand, name NodeFault) Fault {
 		f.For = between(rng, 500*time.Millisecond, 25*time.Second)
 	case BitFlip, Truncation:
 		f.File, f.Share, f.Stopped = damage.Kinds[rng.IntN(len(damage.Kinds))], rng.Float64(), rng.IntN(2) == 0
+	case LoseZone:
+		f.Loss = Losses[rng.IntN(len(Losses))]
+		fallthrough
 	case PowerLoss:
 		f.Delay = time.Duration(rng.Int64N(int64(4 * time.Millisecond))) // a publish takes about that long
 	}
@@ -64,6 +67,8 @@ func (f Fault) describeNodeFault() string {
 		return fmt.Sprintf("%s by %v", f.Name, f.Offset)
 	case DiskSlow, PowerLoss:
 		return fmt.Sprintf("%s (%v)", f.Name, f.Delay)
+	case LoseZone:
+		return fmt.Sprintf("%s (%s)", f.Name, f.Loss)
 	case BitFlip, Truncation:
 		return fmt.Sprintf("%s of %s (stopped: %v)", f.Name, f.File.Name, f.needsStop())
 	}

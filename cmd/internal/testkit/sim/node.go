@@ -84,6 +84,7 @@ func (n *Node) config() config.Config {
 	o := n.sim.Options
 	cfg := config.Default()
 	cfg.Node.DataDir = ""
+	cfg.Node.Zone = n.zone()
 	cfg.Node.Listen = fmt.Sprintf("%s:%d", n.IP, clientPort)
 	cfg.Node.AdminListen = fmt.Sprintf("%s:%d", n.IP, adminPort)
 	cfg.Node.ClusterListen = fmt.Sprintf("%s:%d", n.IP, clusterPort)

@@ -34,7 +34,13 @@ const (
 	PowerLoss   NodeFault = "power-loss"   // all nodes lose power Delay after the writers have published
 )
 
-// NodeFaults lists all node faults.
+// LoseZone takes down the zone of the node in the way that Loss names, Delay after the writers have published. It needs Options.Zones.
+const LoseZone NodeFault = "lose-zone"
+
+// TopologyFaults involve several nodes. Schedules include them only when they are named.
+var TopologyFaults = []NodeFault{LoseZone}
+
+// NodeFaults lists the faults of single nodes.
 var NodeFaults = []NodeFault{
 	ClockOffset, ClockStep, DiskSlow, DiskHang, DiskLow, DiskFull, BitFlip, Truncation, Restore, RestoreAll, Downgrade, PowerLoss,
 }
@@ -68,6 +74,8 @@ func (s *Sim) injectNodeFault(f Fault) {
 		s.restartWithOffset(n, f)
 	case RestoreAll:
 		s.restoreDisk(n, s.Nodes(), f.For)
+	case LoseZone:
+		s.loseDomain(n, f)
 	case Downgrade:
 		s.runDowngraded(n, f.For)
 	case PowerLoss:

@@ -76,6 +76,7 @@ type Fault struct {
 	Offset   time.Duration
 	File     damage.Kind
 	Stopped  bool
+	Loss     Loss
 }
 
 func (f Fault) String() string {

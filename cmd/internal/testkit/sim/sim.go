@@ -24,6 +24,7 @@ import (
 // Options say what a simulated cluster looks like. The zero value of a field stands for its default.
 type Options struct {
 	Nodes        int           // 3; they found the cluster together
+	Zones        int           // nodes are assigned to that many zones in turn; 0: none
 	Clients      int           // 12; negative: none
 	Channels     int           // 24; the pool that clients choose from
 	Partitions   int           // 16

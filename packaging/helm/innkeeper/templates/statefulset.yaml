@@ -86,6 +86,10 @@ spec:
         - {name: INNKEEPER_ADMIN_TOKEN_FILE, value: /run/secrets/innkeeper/admin-token}   # for commands in the pod
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+        {{- if and .Values.zoneLabel (not (hasKey (.Values.config.node | default dict) "zone")) }}
+        - name: INNKEEPER_NODE_ZONE
+          valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" .Values.zoneLabel | quote }}}}
+        {{- end }}
         {{- if include "innkeeper.joins" . }}
         - name: INNKEEPER_NODE_JOIN
           valueFrom: {configMapKeyRef: {name: {{ include "innkeeper.fullname" . }}-members, key: join}}

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"innkeeper/cluster/topology"
+)
+
+// levelAttributes is the feature level from which a leader accepts Attributes in a renewal.
+const levelAttributes = 3
+
+// Role is the part that a node plays in the cluster.
+type Role string
+
+// The roles.
+const (
+	RoleCore    Role = ""
+	RoleGateway Role = "gateway"
+)
+
+// Attributes are what a node's configuration declares about it. The node sends them with every lease renewal, and the leader commits
+// them with its membership. A leader below levelAttributes does not receive them; the next newer leader catches up.
+type Attributes struct {
+	Role   Role   `json:"role,omitempty"`
+	Region string `json:"region,omitempty"`
+	Zone   string `json:"zone,omitempty"`
+
+	// The node's goals for the whole cluster. A goal applies while a majority of the live members declare it.
+	Survive         topology.Level `json:"survive,omitempty"`
+	PreferredRegion string         `json:"preferred_region,omitempty"`
+}
+
+func (a Attributes) fields() []string {
+	return []string{string(a.Role), a.Region, a.Zone, string(a.Survive), a.PreferredRegion}
+}
+
+func (a Attributes) validate() error {
+	for _, field := range a.fields() {
+		if len(field) > idMax {
+			return fmt.Errorf("cluster: attribute %q is longer than %d bytes", field, idMax)
+		}
+	}
+	return nil
+}
+
+// appendAttributes appends nothing for the zero value, so that older leaders can read the renewal.
+func appendAttributes(dst []byte, a Attributes) []byte {
+	if a == (Attributes{}) {
+		return dst
+	}
+	for _, field := range a.fields() {
+		dst = appendString(dst, field)
+	}
+	return dst
+}
+
+// attributes reads what appendAttributes wrote at the end of a message.
+func (r *wireReader) attributes() Attributes {
+	if len(r.b) == 0 {
+		return Attributes{}
+	}
+	a := Attributes{
+		Role: Role(r.string(idMax)), Region: r.string(idMax), Zone: r.string(idMax),
+		Survive: topology.Level(r.string(idMax)), PreferredRegion: r.string(idMax),
+	}
+	if a == (Attributes{}) {
+		r.fail()
+	}
+	return a
+}
+
+// supports reports whether this node and another one, which may be this node, both have a feature level.
+func (c *Cluster) supports(node string, level int) bool {
+	return c.links.level >= level && (node == c.me.Node || c.PeerLevel(node) >= level)
+}
+
+// memberFor is this boot as it should be committed, in a form that the given node can read. A gateway node never omits its role.
+func (c *Cluster) memberFor(node string) Member {
+	m := c.member()
+	if c.cfg.Attributes.Role != RoleCore || c.supports(node, levelAttributes) {
+		m.Attributes = c.cfg.Attributes
+	}
+	return m
+}
+
+// withoutTopology returns the view without failure domains and goals.
+func (v *View) withoutTopology() *View {
+	plain := *v
+	plain.Members = slices.Clone(v.Members)
+	for i := range plain.Members {
+		plain.Members[i].Attributes = Attributes{Role: plain.Members[i].Attributes.Role}
+	}
+	return &plain
+}
+
+// topologyOf derives the topology from the attributes of the members that are not gateway nodes.
+func topologyOf(members []Member) (t topology.Topology) {
+	live, survive, preferred := 0, map[topology.Level]int{}, map[string]int{}
+	for _, m := range members {
+		a := m.Attributes
+		if a.Role != RoleCore {
+			continue
+		}
+		if at := (topology.Location{Region: a.Region, Zone: a.Zone}); at != (topology.Location{}) {
+			if t.Locations == nil {
+				t.Locations = map[string]topology.Location{}
+			}
+			t.Locations[m.Node] = at
+		}
+		if m.State != Dead {
+			live++
+			survive[a.Survive]++
+			preferred[a.PreferredRegion]++
+		}
+	}
+	t.Survive, t.PreferredRegion = heldByMajority(survive, live), heldByMajority(preferred, live)
+	return t
+}
+
+// heldByMajority returns the value that more than half of n members declare, or the zero value.
+func heldByMajority[T comparable](counts map[T]int, n int) (none T) {
+	for value, count := range counts {
+		if count >= majority(n) {
+			return value
+		}
+	}
+	return none
+}

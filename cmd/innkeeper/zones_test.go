@@ -1,0 +1,30 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"innkeeper/cluster"
+	"innkeeper/cluster/topology"
+)
+
+func TestStatusOfZones(t *testing.T) {
+	s := cluster.Status{Leader: "n1", LeaseMs: 1, Zones: []topology.Outlook{
+		{Zone: "a", Nodes: []string{"n1", "n2"}, Voters: 2, Reason: "1 of 3 voters would remain, and a quorum needs 2"},
+		{Zone: "b", Nodes: []string{"n3"}, Voters: 1, Survives: true},
+	}}
+	var out strings.Builder
+	printDomains(&out, s)
+	want := "zone a\t2 nodes, 2 voters; the cluster would NOT survive its loss: 1 of 3 voters would remain, and a quorum needs 2\n" +
+		"zone b\t1 node, 1 voter; the cluster would survive its loss\n"
+	if out.String() != want {
+		t.Errorf("got:\n%swant:\n%s", &out, want)
+	}
+	if word, problems := verdict(s); word != "healthy" {
+		t.Errorf("two zones cannot do better, but the cluster is %s: %q", word, problems)
+	}
+	s.Zones = append(s.Zones, topology.Outlook{Zone: "c", Survives: true})
+	if word, problems := verdict(s); word != "degraded" || len(problems) != 1 || !strings.Contains(problems[0], "loss of zone a;") {
+		t.Errorf("with three zones, the cluster is %s: %q", word, problems)
+	}
+}
