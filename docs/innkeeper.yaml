@@ -23,6 +23,9 @@ node:
   # Display name in the dashboard and in the cluster status. The default is the host name.
   # name: fra-1
 
+  # Availability zone or rack. Replicas and voters are spread across zones (docs/zones.md).
+  # zone: eu-west-1a
+
   # Directory for the node's identity, partition log and stored messages. Each node needs its own, on a persistent disk (not tmpfs).
   # A node that starts on an empty directory is a new node.
   data_dir: ./data

@@ -24,6 +24,7 @@ import (
 	"innkeeper/cluster/diskhealth"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/attributes"
 	"innkeeper/cmd/node/compat"
 	"innkeeper/cmd/node/memberevents"
 	"innkeeper/cmd/node/terms"
@@ -223,7 +224,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 	b.cluster, err = cluster.New(cluster.Config{
 		NodeID: self.Node, BootID: self.Boot, ClusterID: cmp.Or(n.disk.ClusterID(), c.Cluster.ID),
 		ClusterAdvertise: c.Node.ClusterAdvertise, GossipAdvertise: c.Node.GossipAdvertise,
-		ClientAddr: n.ClientAddr(), AdminAddr: n.AdminAddr(),
+		ClientAddr: n.ClientAddr(), AdminAddr: n.AdminAddr(), Attributes: attributes.Of(&c),
 		ClusterListener: e.cluster, GossipListener: e.gossip, GossipPacket: e.packet, Net: n.net, Keys: n.keys,
 		Log: b.members, Observer: (*observer)(b), InSync: func(part uint32) []string { return b.replicas.Holders(part, clusterView{b}.Members()) },
 		Needed: func(ctx context.Context) error { return b.overview.Whole(ctx) },

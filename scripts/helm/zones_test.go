@@ -10,7 +10,8 @@ func TestZoneComesFromThePodLabel(t *testing.T) {
 		"":                             `node\.zone +zone-a\b`,
 		"config: {node: {zone: rack}}": `node\.zone +rack\b`,
 	} {
-		if out := (release{name: "innkeeper"}).install(t, values).loads(t, "", 0); !regexp.MustCompile(want).MatchString(out) {
+		m := release{name: "innkeeper"}.install(t, values)
+		if out := m.loads(t, "", 0); !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("with %q, want %s in:\n%s", values, want, out)
 		}
 	}

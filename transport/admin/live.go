@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/topology"
 	"innkeeper/transport/standing"
 )
 
@@ -83,6 +84,8 @@ type Summary struct {
 	FirstSeq   uint64          `json:"first_seq"`          // oldest event retained
 	LastSeq    uint64          `json:"last_seq"`           // newest event
 	Occupied   int             `json:"occupied"`           // channels of the whole cluster, by this node's copy of the log
+
+	Zones []topology.Outlook `json:"zones,omitempty"`
 }
 
 // LimitState is how one limit of an app or an account stands.

@@ -37,6 +37,7 @@ func load(t *testing.T, text string) Config {
 func TestFileSetsEveryKey(t *testing.T) {
 	got := load(t, `
 node:
+  zone: eu-west-1a
   data_dir: ./data/n1
   listen: 127.0.0.1:8081
   tls: {acme: {domains: [a.example, b.example], email: admin@a.example, ca: "https://ca.example/directory"}}
@@ -86,6 +87,7 @@ log: {level: debug, format: json}
 			GossipListen: "127.0.0.1:7911", ClusterAdvertise: "n1:7901", GossipAdvertise: "n1:7911",
 			Join: []string{"127.0.0.1:7911", "127.0.0.1:7912"}, BootstrapExpect: 3, OrderedStart: true,
 			DrainTimeout: 11 * time.Second, DrainSpread: 4 * time.Second,
+			Zone: "eu-west-1a",
 		},
 		Apps: []App{{
 			ID:      "demo",
@@ -275,6 +277,7 @@ func TestRefused(t *testing.T) {
 		{"fraction", "cluster: {partitions: 1.5}" + app, []string{"cluster.partitions: 1.5", "whole number"}},
 		{"duration without unit", "state_events: {vacated_delay: 5}" + app, []string{"state_events.vacated_delay: 5 is a number", "unit", "5s"}},
 		{"nonsense duration", "state_events: {vacated_delay: soon}" + app, []string{`"soon" is not a duration`, "5s"}},
+		{"zone with a space", "node: {zone: eu west}" + app, []string{"node.zone", `"eu west"`, "letters, digits"}},
 		{"text for switch", "cluster: {trust_refused: maybe}" + app, []string{"cluster.trust_refused", "true or false"}},
 		{"text for list", "node: {join: '10.0.0.1:7910'}" + app, []string{"node.join", "must be a list"}},
 		{"list for section", "node: [1]" + app, []string{"node: is a list", "section"}},

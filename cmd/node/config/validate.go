@@ -78,6 +78,7 @@ func (c checker) node() {
 	if len(n.Name) > maxNodeName || strings.ContainsFunc(n.Name, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		c.bad("node.name", "%.80q cannot be shown as a name; use up to %d bytes of printable text, such as fra-1", n.Name, maxNodeName)
 	}
+	c.topology()
 	c.listeners()
 	c.centrifugoListeners()
 	c.advertise("node.cluster_advertise", n.ClusterAdvertise, "node.cluster_listen", n.ClusterListen)

@@ -84,6 +84,7 @@ topologySpreadConstraints:      # labelSelector is added where it is missing
 - maxSkew: 1
   topologyKey: topology.kubernetes.io/zone
   whenUnsatisfiable: ScheduleAnyway
+zoneLabel: topology.kubernetes.io/zone   # pod label that sets node.zone; Kubernetes 1.35 and later add it
 affinity: {}                    # replaces antiAffinity
 nodeSelector: {}
 tolerations: []

@@ -19,6 +19,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
+	"innkeeper/cluster/topology"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
@@ -38,7 +39,10 @@ type Status struct {
 	ClusterID, Leader string
 	Term              uint64
 	LeaseMs           int64
-	Older, Differ     []string       // see admin.Summary
+	Older, Differ     []string // see admin.Summary
+
+	Zones []topology.Outlook
+
 	Members           []admin.Member // without LeaseAgeMs and Figures
 	Partitions        admin.Placement
 	FirstSeq, LastSeq uint64
@@ -167,6 +171,7 @@ func (s *Service) Summary(ctx context.Context) admin.Summary {
 		TimeMs: time.Now().UnixMilli(), Node: self.Node, Version: s.c.Version, ClusterID: status.ClusterID,
 		Leader: status.Leader, Term: status.Term, LeaseMs: status.LeaseMs, Reasons: s.c.Reasons(), Stale: s.c.Stale(),
 		Members: []admin.Member{}, Older: append([]string{}, status.Older...), Differ: append([]string{}, status.Differ...), Partitions: status.Partitions,
+		Zones:    status.Zones,
 		FirstSeq: status.FirstSeq, LastSeq: status.LastSeq, Occupied: status.Occupied,
 	}
 	rules, ages := (*dispatch.Status)(nil), map[string]int64{}

@@ -154,6 +154,13 @@ var mutants = []bug{
 		run:  "TestContinuity", want: "run", // no partition moves to a node that joins, so the cluster never gets ready
 	},
 	{
+		name: "placement ignores zones",
+		file: "cluster/topology/topology.go",
+		old:  `return l.known(level) && other.known(level) && l.mayShare(other, level)`,
+		new:  `return false`,
+		run:  "TestZoneLossKeepsLiveMessages", want: "G7",
+	},
+	{
 		name: "a member of the set lacks messages",
 		file: "channel/replicahistory.go",
 		old:  `c := h.append(m, `,

@@ -29,8 +29,9 @@ type flags struct {
 	First      uint64        `help:"The first of them."`
 	Seed       *uint64       `help:"Play this seed alone and print its timeline."`
 	Nodes      int           `help:"How many nodes found the cluster; more may join. 0: three to seven, by the seed." default:"5"`
+	Zones      int           `help:"Assign the nodes to this many zones in turn."`
 	Minutes    float64       `help:"Simulated minutes of each run." default:"10"`
-	NodeFaults []string      `help:"Node faults to mix in, with stored messages and the G10 check: all, or some of ${faults}." enum:"all,${faults}" placeholder:"NAME"`
+	NodeFaults []string      `help:"Node faults to mix in, with stored messages and the G10 check: all, or some of ${faults}. All does not include ${topology_faults}." enum:"all,${faults},${topology_faults}" placeholder:"NAME"`
 	Jobs       int           `short:"j" help:"How many run at once. 0: as many as there are CPUs."`
 	ShrinkFor  time.Duration `help:"How long to look for a smaller schedule that fails." default:"5m"`
 	Tries      int           `help:"How often a smaller schedule may pass before it counts as passing: goroutines are not part of a seed." default:"2"`
@@ -43,7 +44,7 @@ type flags struct {
 func main() {
 	var f flags
 	kong.Parse(&f, kong.Description("Plays schedules of faults on simulated clusters and judges what everybody saw."),
-		kong.Vars{"faults": joined(sim.NodeFaults), "reports": filepath.Join(os.TempDir(), "innkeeper-simulate")})
+		kong.Vars{"faults": joined(sim.NodeFaults), "topology_faults": joined(sim.TopologyFaults), "reports": filepath.Join(os.TempDir(), "innkeeper-simulate")})
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	ok, err := f.run(ctx)
@@ -63,6 +64,9 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 	}
 	if f.Nodes != 0 && (f.Nodes < 3 || f.Nodes > 7) {
 		return false, fmt.Errorf("--nodes %d: want 3 to 7, or 0", f.Nodes)
+	}
+	if f.Zones < 3 && slices.Contains(f.NodeFaults, string(sim.LoseZone)) {
+		return false, fmt.Errorf("--zones %d: %s needs at least 3", f.Zones, sim.LoseZone)
 	}
 	if f.Jobs <= 0 {
 		f.Jobs = runtime.NumCPU()
@@ -87,9 +91,14 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 }
 
 func (f *flags) of(seed uint64) sim.Case {
-	c := sim.Case{Seed: seed, Nodes: f.Nodes, Minutes: f.Minutes}
+	c := sim.Case{Seed: seed, Nodes: f.Nodes, Zones: f.Zones, Minutes: f.Minutes}
 	for _, name := range sim.NodeFaults {
 		if slices.Contains(f.NodeFaults, "all") || slices.Contains(f.NodeFaults, string(name)) {
+			c.NodeFaults = append(c.NodeFaults, name)
+		}
+	}
+	for _, name := range sim.TopologyFaults {
+		if slices.Contains(f.NodeFaults, string(name)) {
 			c.NodeFaults = append(c.NodeFaults, name)
 		}
 	}
@@ -165,6 +174,9 @@ func (f *flags) shrink(p *pool, out sim.Outcome) {
 // replayLine is how to play a case again.
 func replayLine(c sim.Case) string {
 	line := fmt.Sprintf("again: scripts/simulate --seed %d --nodes %d --minutes %v", c.Seed, c.Nodes, c.Minutes)
+	if c.Zones > 0 {
+		line += fmt.Sprint(" --zones ", c.Zones)
+	}
 	if len(c.NodeFaults) > 0 {
 		line += " --node-faults " + joined(c.NodeFaults)
 	}

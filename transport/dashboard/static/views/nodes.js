@@ -3,6 +3,7 @@ import { cells, el, note, rows, say, section, sync, table, visible } from '../do
 import { clock, count, none, rate, span, when } from '../format.js';
 import { badge, current, letter, nodeLink, nodeName, tint } from '../nodes.js';
 import { stored } from './stored.js';
+import { zones } from './zones.js';
 
 const freshFor = 20_000; // ms that a moved partition is marked
 const keep = 40; // lines of moves
@@ -148,13 +149,14 @@ function movesList() {
 export function nodes({ node }, world) {
   const parts = [membersTable(node), trafficTable(), partitions(), movesList()];
   const [members, traffic, grid, list] = parts;
-  const remedy = note(), disk = stored(world);
+  const remedy = note(), disk = stored(world), domains = zones();
   return {
     title: 'Nodes',
-    parts: [section('Members', {}, members.node, remedy), section('Traffic', {}, traffic.node, note('Rates are averaged over the last 5 seconds.')), el('div', { class: 'columns' }, grid.node, list.node), disk.node],
+    parts: [section('Members', {}, members.node, remedy), domains.node, section('Traffic', {}, traffic.node, note('Rates are averaged over the last 5 seconds.')), el('div', { class: 'columns' }, grid.node, list.node), disk.node],
     end: disk.end,
     summary(s, sums) {
       members.show(s);
+      domains.show(s);
       disk.summary();
       const dead = current(s.members).find((m) => m.state === 'dead');
       say(remedy, dead ? `Restart a dead node on its own disk. If it is permanently lost, run: innkeeper cluster remove ${dead.node}` : '');

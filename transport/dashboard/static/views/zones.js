@@ -1,0 +1,28 @@
+// Failure domains, and whether the cluster would survive the loss of each.
+import { el, rows, say, section, table, visible } from '../dom.js';
+import { count } from '../format.js';
+import { nodeName } from '../nodes.js';
+
+const domainName = (d) => [d.region, d.zone].filter(Boolean).join('/');
+
+// zones is a section that is hidden while no node has a zone.
+export function zones() {
+  const list = table('Zones', ['Name', 'Nodes', ['Voters', 'number'], 'If it is lost'], { id: 'zones' });
+  const node = section('Zones', {}, list.node);
+  node.hidden = true;
+  return {
+    node,
+    show(s) {
+      const domains = s.zones ?? [];
+      node.hidden = !domains.length;
+      rows(list.body, domains, 'No node has a zone.', domainName,
+        (d) => el('tr', {}, el('th', { scope: 'row' }, visible(domainName(d))), el('td'), el('td', { class: 'number' }), el('td', {}, el('span'))),
+        (row, d) => {
+          const [, nodes, voters, outlook] = row.children;
+          say(nodes, d.nodes.map((id) => visible(nodeName(id))).join(', '));
+          say(voters, count(d.voters));
+          say(outlook.firstChild, d.survives_loss ? 'The cluster survives' : `The cluster does not survive: ${d.reason}`, `state ${d.survives_loss ? 'good' : 'warn'}`);
+        });
+    },
+  };
+}
