@@ -3,6 +3,7 @@ import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { createHash, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { createServer } from 'node:https';
 import { createRequire } from 'node:module';
@@ -10,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
+import WebSocket from 'ws';
 import { launchChromium } from './chromium.mjs';
 import { key, serve, within } from './server.mjs';
 
@@ -85,6 +87,21 @@ test('in Chromium', async () => {
   } finally {
     await browser.close();
     site.close();
+  }
+});
+
+test('idle connections have no goroutines, and still answer', { skip: process.platform !== 'linux' }, async (t) => {
+  const goroutines = async () => Number((await (await fetch(`${node.admin(0)}/metrics`)).text()).match(/^go_goroutines (\d+)/m)[1]);
+  const before = await goroutines(), sockets = [];
+  t.after(() => sockets.forEach((socket) => socket.terminate()));
+  while (sockets.length < 100) {
+    sockets.push(new WebSocket(`wss://127.0.0.1:${node.port(0)}/?key=${key}&v=6&format=json`, { rejectUnauthorized: false }));
+    await once(sockets.at(-1), 'message');
+  }
+  for (const end = Date.now() + 30_000; (await goroutines()) > before + sockets.length / 2; ) assert.ok(Date.now() < end, 'the goroutines remain');
+  for (const socket of sockets) {
+    socket.ping();
+    await within(30_000, 'a pong', once(socket, 'pong'));
   }
 });
 

@@ -17,7 +17,7 @@ func TestIdleSocketHasNoReadLoop(t *testing.T) {
 	client, p := connectPeer(t)
 	p.Start()
 	replies := bufio.NewReader(client)
-	for range 3 { // from the second message on, the client counts as busy and only a ping parks it
+	for range busyWakeups + 3 { // in the end, the client counts as busy and only a ping parks it
 		eventually(t, "the socket is parked", func() bool {
 			p.Ping(new(Batch))
 			return p.parked()
@@ -34,6 +34,19 @@ func TestIdleSocketHasNoReadLoop(t *testing.T) {
 	}
 	client.Close()
 	<-p.ended
+}
+
+func TestLoggingInDoesNotKeepTheReadLoop(t *testing.T) {
+	client, p := connectPeer(t)
+	p.Start()
+	replies := bufio.NewReader(client)
+	for range busyWakeups {
+		client.Write(clientFrame(OpText, "hello"))
+		if _, _, err := readServerFrame(replies); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the socket is parked without a ping", p.parked)
+	}
 }
 
 func TestStopWakesAParkedSocket(t *testing.T) {

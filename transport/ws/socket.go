@@ -19,8 +19,10 @@ import (
 )
 
 const (
-	// busyWithin is how soon after going idle a client must send again for its read loop to stay.
-	busyWithin = 5 * time.Second
+	// A read loop stays once its client has woken it busyWakeups times in a row, each within busyWithin of going idle. Logging in and
+	// subscribing take fewer.
+	busyWithin  = 5 * time.Second
+	busyWakeups = 4
 	// LingerTimeout bounds each step of a graceful close: writing the last frames, and waiting for the peer to close. A longer wait
 	// would tie up two goroutines for each client that does not read, just when there are many of them.
 	LingerTimeout = time.Second
@@ -63,6 +65,7 @@ type Socket struct {
 	idleSince    int64 // Unix milliseconds; 0 before the read loop first went idle
 	limit        int32 // bytes of one message; 0 selects Server.MaxMessageSize
 	inflateLimit int32 // Compression.MaxDecompressed
+	wakeups      uint8 // quick ones in a row, up to busyWakeups
 	violated     bool  // reading ended with a protocol error
 
 	parked bool // the poller stands in for the read loop; guarded by its mutex
@@ -239,7 +242,10 @@ func (s *Socket) park() bool {
 
 // resume restarts the read loop of a parked socket.
 func (s *Socket) resume() {
-	s.reader.in.busy.Store(time.Now().UnixMilli()-s.idleSince < busyWithin.Milliseconds())
+	if s.wakeups = min(s.wakeups+1, busyWakeups); time.Now().UnixMilli()-s.idleSince >= busyWithin.Milliseconds() {
+		s.wakeups = 0
+	}
+	s.reader.in.busy.Store(s.wakeups == busyWakeups)
 	s.readLoop()
 }
 

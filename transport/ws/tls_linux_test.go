@@ -153,7 +153,7 @@ func TestTLSBuffersAreReviewed(t *testing.T) {
 func TestIdleTLSSocketHasNoReadLoopAndNoBuffers(t *testing.T) {
 	overTLS(t, func(t *testing.T, client tlsClient, p *echoPeer) {
 		p.Start()
-		for _, size := range []int{1, 100_000, pollerBufferBytes - 8, pollerBufferBytes, 5} {
+		for _, size := range []int{1, 100_000, pollerBufferBytes - 8, pollerBufferBytes, 5, 50_000, 5} {
 			p.awaitParked(t)
 			if n := p.tlsBufferBytes(); n > 0 {
 				t.Errorf("the connection keeps %d bytes of buffers", n)
