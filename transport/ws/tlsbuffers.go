@@ -13,8 +13,8 @@ import (
 // the client has sent a full record. crypto/tls has no API to release them, so this file replaces the two unexported fields with
 // empty buffers. It touches no keys and no protocol state.
 //
-// This is done only with a Go release whose crypto/tls has been reviewed. With another one, connections keep their buffers and
-// TestTLSBuffersAreReviewed fails. Before changing reviewedGo, check in crypto/tls/conn.go that
+// This is done only with a Go release whose crypto/tls has been reviewed. With another one, connections keep their buffers, and
+// TestTLSBuffersAreReviewed fails if releases are built with it. Before changing reviewedGo, check in crypto/tls/conn.go that
 //   - rawInput and hand are used only while reading, and
 //   - an empty buffer carries no state: nothing depends on its capacity or on bytes that were already consumed.
 const reviewedGo = "go1.26"

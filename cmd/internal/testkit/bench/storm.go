@@ -67,6 +67,12 @@ func (s *storm) Run() error {
 		names, starters = append(names, "Centrifugo with Redis"), append(starters, s.startCentrifugo)
 	}
 	var results []stormResult
+	defer func() { // a failure does not discard the earlier result
+		if len(results) > 0 {
+			fmt.Printf("Machine: %s.\n\n", machine(s.Dir))
+			s.print(os.Stdout, names, results)
+		}
+	}()
 	for i, start := range starters {
 		fmt.Fprintln(os.Stderr, "—", names[i])
 		c, err := start(ctx)
@@ -80,8 +86,6 @@ func (s *storm) Run() error {
 		}
 		results = append(results, result)
 	}
-	fmt.Printf("Machine: %s.\n\n", machine(s.Dir))
-	s.print(os.Stdout, names, results)
 	return nil
 }
 
@@ -146,7 +150,7 @@ func (s *storm) measure(ctx context.Context, c *stormCluster) (r stormResult, er
 // awaitCrowds waits until each crowd has that many clients attached, and the first one has that many reattached.
 func awaitCrowds(ctx context.Context, crowds []*crowdProcess, attached, reattached int) ([]crowdStatus, error) {
 	all := make([]crowdStatus, len(crowds))
-	for {
+	for start, polls := time.Now(), 1; ; polls++ {
 		missing := 0
 		for i, crowd := range crowds {
 			status, err := crowd.status()
@@ -157,6 +161,9 @@ func awaitCrowds(ctx context.Context, crowds []*crowdProcess, attached, reattach
 		}
 		if missing == 0 && all[0].Reattached >= reattached {
 			return all, nil
+		}
+		if polls%20 == 0 {
+			fmt.Fprintf(os.Stderr, "%d clients are not attached after %.0f s\n", missing, time.Since(start).Seconds())
 		}
 		if err := sleep(ctx, 100*time.Millisecond); err != nil {
 			return nil, fmt.Errorf("%d clients are not attached: %w", missing, err)

@@ -59,11 +59,14 @@ type stormReply struct {
 func (c *stormClient) run(ctx context.Context) {
 	// Verifying the certificate would slow down only the load generator.
 	config := &tls.Config{InsecureSkipVerify: true, ServerName: "storm", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+	// The first connection is not measured, and uses the cheapest key exchange. Later ones use the same as current browsers.
+	config.CurvePreferences = []tls.CurveID{tls.X25519}
 	for addr := c.home; ctx.Err() == nil; {
 		c.session(ctx, addr, config)
 		if c.ready {
 			c.interrupt()
-			addr = c.fallback
+			addr, config = c.fallback, config.Clone()
+			config.CurvePreferences = []tls.CurveID{tls.X25519MLKEM768, tls.X25519}
 		} else {
 			sleep(ctx, 500*time.Millisecond+rand.N(500*time.Millisecond))
 		}
