@@ -11,7 +11,7 @@ import (
 
 // Read reads from a non-blocking socket, quickMax bytes at most.
 func Read(fd int, b []byte) (int, error) {
-	return call(syscall.SYS_READ, fd, b[:min(len(b), quickMax)])
+	return call(unix.SYS_RECVFROM, fd, b[:min(len(b), quickMax)], 0)
 }
 
 // Write writes to a non-blocking socket.
@@ -19,16 +19,17 @@ func Write(fd int, b []byte) (int, error) {
 	if len(b) > quickMax {
 		return again(syscall.Write, fd, b)
 	}
-	return call(syscall.SYS_WRITE, fd, b)
+	return call(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL)
 }
 
 // quickMax is how many bytes one unannounced call may move. Larger writes go through package syscall: over loopback, a write also does the work
 // of the receiving end.
 const quickMax = 64 << 10
 
-func call(trap uintptr, fd int, b []byte) (int, error) {
+// call runs recvfrom or sendto, which skip the checks of the file layer that read and write pass through.
+func call(trap uintptr, fd int, b []byte, flags uintptr) (int, error) {
 	for {
-		n, _, err := syscall.RawSyscall(trap, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+		n, _, err := syscall.RawSyscall6(trap, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), flags, 0, 0)
 		switch err {
 		case 0:
 			return int(n), nil

@@ -134,6 +134,12 @@ func (q *commandQueue) signal() {
 	}
 }
 
+func (q *commandQueue) isEmpty() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.items) == 0
+}
+
 func (q *commandQueue) hasTurnWork() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -30,15 +30,15 @@ type lostAttachment struct {
 	err        *errcode.Error
 }
 
-// flush ends a batch.
-func (s *sender) flush() {
+// flush ends a batch. It writes to a limited number of connections, and reports whether others still have output.
+func (s *sender) flush(writes int) (more bool) {
 	for i, c := range s.withResult {
 		s.results = c.sendResults(&s.batch, s.results)
 		s.withResult[i] = nil
 	}
 	s.withResult = s.withResult[:0]
-	s.batch.Flush()
 	s.cache.reset(nil)
+	return s.batch.FlushSome(writes)
 }
 
 func (s *sender) result(c *Conn, slot windowSlot, r Result) {

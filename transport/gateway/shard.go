@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,10 @@ const (
 	tickEvery = 50 * time.Millisecond
 	// maxTurnWrites is the largest fan-out that a turn performs; its goroutine has a socket of its own to read.
 	maxTurnWrites = 8
+	// writesPerCheck is how many connections a shard writes to before it looks for new commands.
+	writesPerCheck = 16
+	// maxMerges bounds how often new commands extend a batch that is being written, and thereby the delay of its last write.
+	maxMerges = 4
 )
 
 // shard is the event loop of one part of the hub. It passes commands to its components, which hold all the state and never lock.
@@ -98,9 +103,24 @@ func (s *shard) run(stop <-chan struct{}) {
 			s.shutDown()
 			return
 		}
-		s.finishBatch()
+		s.mergeAndFinishBatch()
 		s.mu.Unlock()
 	}
+}
+
+// mergeAndFinishBatch is finishBatch, but also processes commands that arrive meanwhile. Writing a large fan-out takes milliseconds,
+// and the connections that are still waiting then receive the next messages in the same write.
+func (s *shard) mergeAndFinishBatch() {
+	for merges := 0; merges < maxMerges; {
+		if !s.flush(writesPerCheck) {
+			return
+		}
+		if !s.queue.isEmpty() {
+			s.process(s.queue.take(s.spare))
+			merges++
+		}
+	}
+	s.finishBatch()
 }
 
 // Run implements turn.Part.
@@ -193,15 +213,20 @@ func (s *shard) fromOwner(c *command) {
 	}
 }
 
-// finishBatch sends registrations to owners and output to clients, and keeps the timer running while work is pending.
-func (s *shard) finishBatch() {
+// finishBatch sends all registrations and all output.
+func (s *shard) finishBatch() { s.flush(math.MaxInt) }
+
+// flush sends registrations to owners and output to a number of clients, and keeps the timer running while work is pending. It reports
+// whether more clients have output.
+func (s *shard) flush(writes int) (more bool) {
 	s.channels.flush()
-	s.sender.flush()
+	more = s.sender.flush(writes)
 	pending := len(s.requests.byID) + len(s.attacher.deadlines) + len(s.members.postponed) + len(s.replayer.postponed) + len(s.throttle.pauses)
 	if pending > 0 && !s.ticking {
 		s.ticking = true
 		s.timer.Reset(tickEvery)
 	}
+	return more
 }
 
 func (s *shard) tick(now time.Time) {

@@ -2,6 +2,7 @@ package ws
 
 import (
 	"bytes"
+	"math"
 	"sync"
 
 	"innkeeper/cluster/rawsocket"
@@ -14,6 +15,7 @@ const maxWriteBytes = 64 << 10
 // buffers for encoding and writing. The zero value is ready. A Batch is not safe for concurrent use.
 type Batch struct {
 	dirty   []*Outbox
+	flushed int    // the leading entries of dirty that have been written
 	encoded []byte // reused by Buffer and Frame
 	scratch []byte // joined frames; allocated on first use
 	joined  bool   // the result of the last join is in scratch
@@ -77,12 +79,21 @@ func (b *Batch) Settle(o *Outbox, outcome Outcome) {
 }
 
 // Flush writes the queued frames without blocking.
-func (b *Batch) Flush() {
-	for i, o := range b.dirty {
+func (b *Batch) Flush() { b.FlushSome(math.MaxInt) }
+
+// FlushSome is Flush for the n outboxes that have waited longest. It reports whether others are left.
+func (b *Batch) FlushSome(n int) (more bool) {
+	for ; n > 0 && b.flushed < len(b.dirty); n-- {
+		o := b.dirty[b.flushed]
+		b.dirty[b.flushed] = nil
+		b.flushed++
 		o.flush(b)
-		b.dirty[i] = nil
 	}
-	b.dirty = b.dirty[:0]
+	if b.flushed < len(b.dirty) {
+		return true
+	}
+	b.dirty, b.flushed = b.dirty[:0], 0
+	return false
 }
 
 // join returns the leading frames that fit into one write, and their number. Several frames are copied into the scratch buffer, which

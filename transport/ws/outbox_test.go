@@ -3,7 +3,10 @@ package ws
 import (
 	"bufio"
 	"bytes"
-	"os"
+	"io"
+	"net"
+	"slices"
+	"syscall"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -97,7 +100,7 @@ func TestFrame(t *testing.T) {
 
 // steppedSocket blocks each write until the test closes the channel that it receives from writes.
 type steppedSocket struct {
-	file   *os.File
+	rc     syscall.RawConn
 	writes chan chan struct{}
 }
 
@@ -107,19 +110,13 @@ func (s *steppedSocket) Control(fn func(fd uintptr)) error {
 	proceed := make(chan struct{})
 	s.writes <- proceed
 	<-proceed
-	fn(s.file.Fd())
-	return nil
+	return s.rc.Control(fn)
 }
 
 // If the outbox is sealed during another goroutine's write, Drain must also wait for the last frame. Otherwise the socket would be
 // closed before the client learns why.
 func TestDrainWaitsForTheLastFrame(t *testing.T) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	defer w.Close()
+	r, w := socketPair(t)
 	socket := &steppedSocket{w, make(chan chan struct{})}
 	o := &Outbox{group: &Group{Limit: 1000}, rc: socket}
 	sent := make(chan struct{})
@@ -140,9 +137,62 @@ func TestDrainWaitsForTheLastFrame(t *testing.T) {
 	close(proceed)
 	<-idle
 	<-sent
-	b := make([]byte, 100)
-	n, _ := r.Read(b)
-	if got := string(b[:n]); got != "delivery,goodbye" {
-		t.Errorf("sent %q", got)
+	b := make([]byte, len("delivery,goodbye"))
+	if n, _ := io.ReadFull(r, b); string(b[:n]) != "delivery,goodbye" {
+		t.Errorf("sent %q", b[:n])
 	}
+}
+
+// socketPair returns the two ends of a TCP connection.
+func socketPair(t *testing.T) (reader net.Conn, writer syscall.RawConn) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if reader, err = net.Dial("tcp", l.Addr().String()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { reader.Close() })
+	accepted, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { accepted.Close() })
+	if writer, err = accepted.(*net.TCPConn).SyscallConn(); err != nil {
+		t.Fatal(err)
+	}
+	return reader, writer
+}
+
+func TestFlushSomeWritesTheOldestOutboxesFirst(t *testing.T) {
+	var b Batch
+	outboxes := make([]*Outbox, 3)
+	for i := range outboxes {
+		_, rc := socketPair(t)
+		outboxes[i] = &Outbox{group: &Group{Limit: 1000}, rc: rc}
+	}
+	sendToAll := func() {
+		for _, o := range outboxes {
+			b.Send(o, []byte("x"))
+		}
+	}
+	flush := func(n int, wantMore bool, wantPending ...int) {
+		t.Helper()
+		more := b.FlushSome(n)
+		var pending []int
+		for _, o := range outboxes {
+			pending = append(pending, o.Pending())
+		}
+		if more != wantMore || !slices.Equal(pending, wantPending) {
+			t.Fatalf("more: %v, pending: %v; want %v, %v", more, pending, wantMore, wantPending)
+		}
+	}
+	sendToAll()
+	flush(1, true, 0, 1, 1)
+	sendToAll()
+	flush(2, true, 1, 0, 0)
+	flush(2, false, 0, 0, 0)
+	sendToAll()
+	flush(3, false, 0, 0, 0)
 }

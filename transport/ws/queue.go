@@ -1,9 +1,14 @@
 package ws
 
-import "bytes"
+import (
+	"bytes"
+	"sync"
+)
 
-// maxIdleFrames is the slice capacity that an empty queue may keep.
-const maxIdleFrames = 16
+// pooledFrames is the capacity of the lists that queues borrow while several frames wait. Longer lists are allocated.
+const pooledFrames = 64
+
+var frameListPool = sync.Pool{New: func() any { return new([pooledFrames][]byte) }}
 
 // frameQueue is the list of frames that wait to be written to one connection. It does no locking and no I/O.
 type frameQueue struct {
@@ -14,11 +19,27 @@ type frameQueue struct {
 }
 
 func (q *frameQueue) push(frame []byte) {
-	if q.frames == nil {
-		q.frames = q.inline[:0]
+	if len(q.frames) == cap(q.frames) {
+		q.grow()
 	}
 	q.frames = append(q.frames, frame)
 	q.bytes += len(frame)
+}
+
+// grow makes room for another frame.
+func (q *frameQueue) grow() {
+	var longer [][]byte
+	switch n := len(q.frames); n {
+	case 0:
+		longer = q.inline[:0]
+	case len(q.inline):
+		longer = frameListPool.Get().(*[pooledFrames][]byte)[:0]
+	default:
+		longer = make([][]byte, 0, 2*n)
+	}
+	longer = append(longer, q.frames...)
+	q.reset()
+	q.frames = longer
 }
 
 // prepend puts a frame before all others whose writing has not begun.
@@ -67,9 +88,8 @@ func (q *frameQueue) discard() {
 
 func (q *frameQueue) reset() {
 	clear(q.frames)
-	if cap(q.frames) > maxIdleFrames {
-		q.frames = nil
-	} else {
-		q.frames = q.frames[:0]
+	if cap(q.frames) == pooledFrames {
+		frameListPool.Put((*[pooledFrames][]byte)(q.frames[:pooledFrames]))
 	}
+	q.frames = nil
 }

@@ -242,6 +242,7 @@ func (s *Socket) park() bool {
 
 // resume restarts the read loop of a parked socket.
 func (s *Socket) resume() {
+	arrivals.GrowStack()
 	if s.wakeups = min(s.wakeups+1, busyWakeups); time.Now().UnixMilli()-s.idleSince >= busyWithin.Milliseconds() {
 		s.wakeups = 0
 	}

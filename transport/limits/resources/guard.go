@@ -164,6 +164,7 @@ func (g *Guard) Run(ctx context.Context) {
 	defer tick.Stop()
 	r := newReader()
 	var looked, collected time.Time
+	var idle idleRelease
 	pause := collectEvery
 	reports := [2]report{{what: "file descriptors"}, {what: "memory"}}
 	for {
@@ -183,6 +184,10 @@ func (g *Guard) Run(ctx context.Context) {
 			runtime.GC()
 			collected = time.Now()
 			pause = max(collectEvery, 10*collected.Sub(now))
+		}
+		if idle.due(now, u) {
+			debug.FreeOSMemory()
+			idle.done(now, time.Now())
 		}
 		if now.Sub(looked) < machineEvery {
 			continue

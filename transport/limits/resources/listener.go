@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/transport/arrivals"
 	"innkeeper/transport/errcode"
 )
 
@@ -132,6 +133,12 @@ type tcpConn struct {
 	*net.TCPConn
 	once   sync.Once
 	closed func()
+}
+
+// LocalAddr is the first method that net/http calls on a connection's new goroutine, where growing the stack is cheapest.
+func (c *tcpConn) LocalAddr() net.Addr {
+	arrivals.GrowStack()
+	return c.TCPConn.LocalAddr()
 }
 
 func (c *tcpConn) Close() error {

@@ -23,6 +23,7 @@ type usage struct {
 	live        int64  // in use, as of the last collection
 	held        int64  // all that the runtime holds, which is what Go's memory limit is about
 	collections uint64 // so far
+	allocated   int64  // bytes so far, including those that were freed
 }
 
 // budget divides the memory limit. Samples come from one goroutine, admit may be called by any.
@@ -87,6 +88,7 @@ var memorySamples = []string{
 	"/memory/classes/heap/objects:bytes",
 	"/memory/classes/heap/free:bytes",
 	"/memory/classes/heap/unused:bytes",
+	"/gc/heap/allocs:bytes",
 }
 
 // reader reads the runtime's metrics.
@@ -107,6 +109,7 @@ func (r reader) read() usage {
 	return usage{
 		live:        at(0) + held - at(4) - at(5) - at(6), // stacks and the runtime's own are no garbage
 		held:        held,
+		allocated:   at(7),
 		collections: r[1].Value.Uint64(),
 	}
 }

@@ -35,7 +35,7 @@ type peerCase struct {
 func (c peerCase) includes(who contender) bool {
 	switch {
 	case c.sameConfig:
-		return who.kind == kindCentrifugo || who.kind == kindCentrifugoDialect
+		return who.kind != kindAblyDialect && who.kind != kindBare
 	case c.heap:
 		return who.isInnkeeper()
 	case who.kind == kindBare:
