@@ -325,8 +325,11 @@ func (fe *fetcher) awaitRoom(s *archive.Store, at place, p *part, from *source) 
 			fe.catalog.setError(from, short)
 			fe.Logger.Warn("low disk space: fetching stored messages from other nodes is paused until 14% of the disk or 14 GB is free", "partition", at.part, "err", short)
 		}
-		if !fe.pause(roomEvery) || !fe.catalog.isCurrent(at, p) || from.isKnown() && fe.catalog.hasFailed(from) {
-			return short
+		// Reads go to the source during the pause, so its failure must be noticed sooner than the next check of the disk.
+		for waited := time.Duration(0); waited < roomEvery; waited += livePoll {
+			if !fe.pause(livePoll) || !fe.catalog.isCurrent(at, p) || from.isKnown() && fe.catalog.hasFailed(from) {
+				return short
+			}
 		}
 	}
 	if least == roomWarned {
