@@ -74,7 +74,7 @@ func TestCutOffNodeSendsClientsElsewhere(t *testing.T) {
 	for body.Scan() { // until the stream ends
 	}
 	res, text := request(t, "GET", "http://"+alone.ClientAddr()+"/sse?channels=chat:a&v=1.2", rootKey, "", nil)
-	if res.StatusCode != http.StatusOK || !strings.Contains(string(text), "cut off") {
+	if res.StatusCode != http.StatusOK || !strings.Contains(string(text), "cannot reach a quorum") {
 		t.Errorf("GET /sse: %s %s", res.Status, text)
 	}
 	if alone.boot.Load().standing() != standing.CutOff {
@@ -84,7 +84,7 @@ func TestCutOffNodeSendsClientsElsewhere(t *testing.T) {
 
 // cutOff says whether an error names the cause; connections that were open already are disconnected with another code.
 func cutOff(code, text string) bool {
-	return code == "50003" && strings.Contains(text, "cut off") || code == "80003" && strings.Contains(text, "cannot reach the cluster")
+	return code == "50003" && strings.Contains(text, "cannot reach a quorum") || code == "80003" && strings.Contains(text, "cannot reach the cluster")
 }
 
 // stream opens a stream of server-sent events.

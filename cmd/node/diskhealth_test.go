@@ -273,7 +273,7 @@ func (c *diskCluster) checkReported(victim, healthy *diskNode, condition, reason
 	c.t.Helper()
 	c.await("the condition "+condition+" in the status", handoverLimit, func() bool { return healthy.member(victim).Disk == condition })
 	if status, response := c.call(http.MethodGet, "http://"+victim.AdminAddr()+"/readyz", ""); status != http.StatusServiceUnavailable ||
-		!strings.Contains(response, reason) || strings.Contains(response, "majority") {
+		!strings.Contains(response, reason) || strings.Contains(response, "cannot reach a quorum") {
 		c.t.Errorf("readiness: %d %s; want 503 because the disk %s", status, response, reason)
 	}
 	_, metrics := c.call(http.MethodGet, "http://"+victim.AdminAddr()+"/metrics", "")

@@ -92,7 +92,7 @@ func TestNodesThatCannotKnow(t *testing.T) {
 		t.Errorf("GET /v1/apps of one that has read nothing: %d %s", res.StatusCode, body)
 	}
 	alone.shows(503, 503)
-	if _, err := alone.boot.Load().backup(t.Context(), true); statusOf(err) != http.StatusConflict || !strings.Contains(err.Error(), "majority") {
+	if _, err := alone.boot.Load().backup(t.Context(), true); statusOf(err) != http.StatusConflict || !strings.Contains(err.Error(), "quorum") {
 		t.Errorf("a backup of it: %v", err)
 	}
 	if _, err := alone.boot.Load().drain(t.Context(), ""); err == nil {
