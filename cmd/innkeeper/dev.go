@@ -131,8 +131,6 @@ func (c devCmd) nameFlags(err *config.Error) {
 		switch p := &err.Problems[i]; p.Key {
 		case "apps[0].rules[0].target.url", "apps[0].pusher.webhooks[0].url":
 			p.Key = "--webhook"
-		case "apps[0].rules[0].target.format":
-			p.Key = "--webhook-format"
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/retryafter"
 )
 
@@ -30,7 +31,7 @@ func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool) (Re
 	response := Response{Status: strconv.Itoa(resp.StatusCode)}
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		// What follows is the connection itself, not a body: it ends when the target closes it, whatever becomes of ctx.
-		return response, &failure{kind: FailedStatus, mend: true, err: fmt.Errorf(
+		return response, &target.Error{Class: target.Setup, Stage: target.Response, Err: fmt.Errorf(
 			"answered 101 and switched to the protocol %q; events are sent as HTTP requests: set the rule's target.url to the address that accepts events",
 			resp.Header.Get("Upgrade"))}
 	}
@@ -48,7 +49,7 @@ func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool) (Re
 		return response, failed(FailedAnswer, fmt.Errorf("response longer than %d bytes", answerMax))
 	case !needBody:
 		if err := accepted(r.Redact(answer)); err != nil {
-			return response, &failure{kind: FailedAnswer, err: err, rejected: true}
+			return response, &target.Error{Class: target.Refused, Stage: target.Body, Err: err}
 		}
 	}
 	return response, nil
@@ -64,25 +65,28 @@ func rejects(status int) bool {
 
 // refusal is the failure that a status other than 2xx stands for.
 func refusal(r *Rule, resp *http.Response, answer []byte) error {
-	f := &failure{kind: FailedStatus}
+	f := &target.Error{Stage: target.Response}
 	switch status := resp.StatusCode; {
 	case status == http.StatusGone:
-		f.gone, f.mend, f.wait = true, true, forever
-		f.err = fmt.Errorf("answered 410 Gone, which pauses the rule: %s", excerpt(readable(resp, answer)))
+		f.Class, f.RetryAfter = target.Setup, forever
+		f.Err = fmt.Errorf("answered 410 Gone, which pauses the rule: %s", excerpt(readable(resp, answer)))
 	case status >= 300 && status <= 399 && resp.Header.Get("Location") != "":
-		f.mend = true
-		f.err = fmt.Errorf("answered %d, a redirect to %q; redirects are not followed: set the rule's target.url to the address that accepts events",
+		f.Class = target.Setup
+		f.Err = fmt.Errorf("answered %d, a redirect to %q; redirects are not followed: set the rule's target.url to the address that accepts events",
 			status, destination(r, resp.Header.Get("Location")))
 	default:
-		f.size = status == http.StatusRequestEntityTooLarge
 		asked := ""
 		if status >= 400 {
-			if f.wait = retryafter.Parse(resp.Header, time.Now()); f.wait > 0 {
-				asked = fmt.Sprintf(" with Retry-After %v", f.wait.Round(time.Second))
+			if f.RetryAfter = retryafter.Parse(resp.Header, time.Now()); f.RetryAfter > 0 {
+				asked = fmt.Sprintf(" with Retry-After %v", f.RetryAfter.Round(time.Second))
 			}
 		}
-		f.rejected = f.wait == 0 && rejects(status)
-		f.err = fmt.Errorf("answered %d%s: %s", status, asked, excerpt(readable(resp, answer)))
+		if status == http.StatusRequestEntityTooLarge {
+			f.Class = target.TooLarge
+		} else if rejects(status) {
+			f.Class = target.Refused
+		}
+		f.Err = fmt.Errorf("answered %d%s: %s", status, asked, excerpt(readable(resp, answer)))
 	}
 	return f
 }

@@ -26,72 +26,42 @@ const (
 // FailureKinds are all there are.
 var FailureKinds = []FailureKind{FailedConnect, FailedTimeout, FailedBroken, FailedStatus, FailedAnswer}
 
-// failure is why a request was not accepted.
-type failure struct {
-	kind FailureKind
-	err  error
-	wait time.Duration // the target asked for a pause of this length; 0: it did not
-	gone bool          // it answered 410
-	size bool          // it answered 413: the request was too large
-	mend bool          // only a change of the rule or its target helps: 101, 3xx, 410, and 413 for a single event
-
-	rejected bool           // the content of the request may be the cause, so other channels may still be accepted
-	record   *target.Record // that was rejected; nil if unknown
+// failed returns an error that is retried.
+func failed(kind FailureKind, err error) error {
+	return &target.Error{Stage: target.Stage(kind), Err: err}
 }
 
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
-
-func failed(kind FailureKind, err error) error { return &failure{kind: kind, err: err} }
-
-// classify converts the error of a target to a failure.
-func classify(err error) error {
-	e, ok := errors.AsType[*target.Error](err)
-	if !ok {
-		return err
+// errorOf returns the classification of an error. It is the zero value, a temporary failure, if the error has none.
+func errorOf(err error) target.Error {
+	if e, ok := errors.AsType[*target.Error](err); ok {
+		return *e
 	}
-	return &failure{
-		kind: FailureKind(cmp.Or(e.Stage, target.Broken)), err: err, wait: e.RetryAfter, size: e.Class == target.TooLarge, mend: e.Class == target.Setup,
-		rejected: e.RetryAfter == 0 && (e.Class == target.Refused || e.Class == target.TooLarge), record: e.Record,
-	}
+	return target.Error{}
 }
 
 // InvalidResponse marks an error as a successful response with an unusable body.
 func InvalidResponse(err error) error { return failed(FailedAnswer, err) }
 
 // RetryAfter returns the pause that a target asked for in a failed request, or 0.
-func RetryAfter(err error) time.Duration {
-	if f, ok := errors.AsType[*failure](classify(err)); ok {
-		return f.wait
-	}
-	return 0
-}
+func RetryAfter(err error) time.Duration { return errorOf(err).RetryAfter }
 
 // needsChange says whether only a change of the rule or its target helps.
 func needsChange(err error) bool {
-	f, ok := errors.AsType[*failure](err)
-	return ok && f.mend
+	e := errorOf(err)
+	return e.Class == target.Setup || e.Class == target.TooLarge && e.Record != nil
 }
 
 // tooLarge says whether a smaller request may be accepted.
-func tooLarge(err error) bool {
-	f, ok := errors.AsType[*failure](err)
-	return ok && f.size
-}
+func tooLarge(err error) bool { return target.ClassOf(err) == target.TooLarge }
 
 // isRejection reports whether the events in a request may have caused its failure.
 func isRejection(err error) bool {
-	f, ok := errors.AsType[*failure](err)
-	return ok && f.rejected
+	e := errorOf(err)
+	return e.RetryAfter == 0 && (e.Class == target.Refused || e.Class == target.TooLarge)
 }
 
 // kindOf is the kind of a failed request; what a sink did not classify is a broken connection.
-func kindOf(err error) FailureKind {
-	if f, ok := errors.AsType[*failure](err); ok {
-		return f.kind
-	}
-	return FailedBroken
-}
+func kindOf(err error) FailureKind { return FailureKind(cmp.Or(errorOf(err).Stage, target.Broken)) }
 
 // transportFailure turns an error of the HTTP client into one worth showing: the reason for a timeout, and never the
 // URL, which can hold a secret.

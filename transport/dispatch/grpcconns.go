@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 )
 
 // grpcConns has one connection for all lanes, and replaces it when it has gone silent: a load balancer or a firewall that forgot a
@@ -47,13 +46,12 @@ func (c *grpcConns) take() *grpcConn {
 	return c.current
 }
 
-// release ends a call. silent says that it timed out without a word from the server; where the connection was still being made, that
-// goes on.
-func (c *grpcConns) release(conn *grpcConn, silent bool) {
+// release ends a call. If the call found the connection unusable, the next one dials again.
+func (c *grpcConns) release(conn *grpcConn, unusable bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.calls--
-	if silent && conn == c.current && conn.GetState() == connectivity.Ready {
+	if unusable && conn == c.current {
 		c.renew() // it succeeded before
 	}
 	if conn != c.current && conn.calls == 0 {

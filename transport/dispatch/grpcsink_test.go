@@ -255,7 +255,7 @@ func TestGRPCRulesThatCannotBe(t *testing.T) {
 		"no port":      {func(r *Rule) { r.URL = "grpc://host" }, "grpc://host:port"},
 		"path":         {func(r *Rule) { r.URL = "grpc://host:1/x" }, "grpc://host:port"},
 		"capitals":     {func(r *Rule) { r.URL = "GRPC://host:1/x" }, "grpc://host:port"},
-		"format":       {func(r *Rule) { r.Format = Innkeeper }, `only the format "centrifugo"`},
+		"source":       {func(r *Rule) { r.Source, r.Format = SourceLimits, Centrifugo }, "does not support the source"},
 		"secret":       {func(r *Rule) { r.Secrets = []string{newSecret} }, "secrets sign HTTP requests"},
 		"header":       {func(r *Rule) { r.Headers = map[string]string{"grpc-timeout": "1"} }, `header "grpc-timeout"`},
 		"binary":       {func(r *Rule) { r.Headers = map[string]string{"key-bin": "1"} }, `header "key-bin"`},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -21,18 +22,33 @@ import (
 	"innkeeper/transport/dispatch/target"
 )
 
-// notifyMethod is the call of Centrifugo's proxy service that state events go by.
-const notifyMethod = "/centrifugal.centrifugo.proxy.CentrifugoProxy/NotifyChannelState"
+const (
+	// notifyMethod is the call of Centrifugo's proxy service that state events go by.
+	notifyMethod = "/centrifugal.centrifugo.proxy.CentrifugoProxy/NotifyChannelState"
+	// deliverMethod carries all other formats; see docs/reference/events.proto.
+	deliverMethod = "/innkeeper.events.v1.EventReceiver/Deliver"
+	// deliverBytes is where a batch is split into several calls. gRPC servers accept 4 MiB by default.
+	deliverBytes = 1 << 20
+)
 
-// How long a broken connection waits before it is tried again, whether or not events wait: the lanes have their own
-// backoff, and an attempt in between fails at once.
+// reconnect is the backoff of a connection that fails while no call uses it. A call that cannot connect replaces the connection.
 var reconnect = grpcbackoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second}
 
-// grpcTarget calls a server that speaks Centrifugo's proxy protocol, all lanes over one connection.
+// messageTooLarge matches the words with which gRPC implementations reject a request for its size. The status code also means
+// rate limits.
+var messageTooLarge = regexp.MustCompile(`(?i)message.*(larger than|exceeds).*max`)
+
+// grpcTarget calls a gRPC server, all lanes over one connection.
 type grpcTarget struct {
 	rule     *Rule
 	conns    *grpcConns
 	metadata metadata.MD
+}
+
+// NewGRPC returns the target for a rule with a gRPC URL. Format and Timeout of the rule must be set. dial may be nil.
+func NewGRPC(r *Rule, dial DialFunc) (target.Target, error) {
+	c := Config{Dial: dial}.withDefaults()
+	return newGRPCTarget(&c, r)
 }
 
 func newGRPCTarget(c *Config, r *Rule) (*grpcTarget, error) {
@@ -63,30 +79,55 @@ func newGRPCTarget(c *Config, r *Rule) (*grpcTarget, error) {
 	return &grpcTarget{rule: r, conns: conns, metadata: metadata.New(r.Headers)}, nil
 }
 
-// Send implements target.Target. The body of each record is one request.
+// Send implements target.Target.
 func (s *grpcTarget) Send(ctx context.Context, batch []target.Record) error {
-	for i := range batch {
-		if err := s.call(ctx, &batch[i]); err != nil {
+	if s.rule.batched() {
+		return s.notify(ctx, batch)
+	}
+	for len(batch) > 0 {
+		request, n := deliverRequest(s.rule, batch, deliverBytes)
+		trace := map[string]string{}
+		for _, name := range []string{"traceparent", "tracestate"} {
+			if value := batch[0].Headers[name]; value != "" {
+				trace[name] = value
+			}
+		}
+		if _, err := s.call(ctx, deliverMethod, request, trace); err != nil && n == 1 {
+			return target.Blame(err, &batch[0])
+		} else if err != nil {
 			return err
+		}
+		batch = batch[n:]
+	}
+	return nil
+}
+
+// notify sends records whose bodies are requests of Centrifugo's proxy protocol.
+func (s *grpcTarget) notify(ctx context.Context, batch []target.Record) error {
+	for i := range batch {
+		answer, err := s.call(ctx, notifyMethod, batch[i].Body, batch[i].Headers)
+		if err != nil {
+			return err
+		}
+		if err := notifyAccepted(answer); err != nil {
+			return &target.Error{Class: target.Refused, Stage: target.Body, Err: errors.New(string(s.rule.Redact([]byte(err.Error()))))}
 		}
 	}
 	return nil
 }
 
-func (s *grpcTarget) call(ctx context.Context, record *target.Record) error {
+func (s *grpcTarget) call(ctx context.Context, method string, request []byte, headers map[string]string) (answer []byte, err error) {
 	md := metadata.Join(s.metadata)
-	for name, value := range record.Headers {
+	for name, value := range headers {
 		md.Set(name, value)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.rule.Timeout, s.late())
 	defer cancel()
-	var answer []byte
 	var header, trailer metadata.MD
-	conn, silent := s.conns.take(), false
-	defer func() { s.conns.release(conn, silent) }()
+	conn, unusable := s.conns.take(), false
+	defer func() { s.conns.release(conn, unusable) }()
 	conn.unanswered.Add(1)
-	err := conn.Invoke(metadata.NewOutgoingContext(ctx, md), notifyMethod, record.Body, &answer,
-		grpc.Header(&header), grpc.Trailer(&trailer))
+	err = conn.Invoke(metadata.NewOutgoingContext(ctx, md), method, request, &answer, grpc.Header(&header), grpc.Trailer(&trailer))
 	if ctx.Err() == nil {
 		conn.unanswered.Add(-1)
 	}
@@ -95,13 +136,11 @@ func (s *grpcTarget) call(ctx context.Context, record *target.Record) error {
 		reportResponse(ctx, s.rule, Response{Status: status.Code(err).String()})
 	}
 	if err != nil {
-		silent = !answered && errors.Is(ctx.Err(), context.DeadlineExceeded)
-		return s.failure(ctx, conn, err, answered)
+		err = s.failure(ctx, conn, err, answered)
+		silent := !answered && ctx.Err() != nil && conn.GetState() == connectivity.Ready // a slow handshake is left to finish
+		unusable = silent || kindOf(err) == FailedConnect
 	}
-	if err := notifyAccepted(answer); err != nil {
-		return &failure{kind: FailedAnswer, err: errors.New(string(s.rule.Redact([]byte(err.Error())))), rejected: true}
-	}
-	return nil
+	return answer, err
 }
 
 // failure classifies what the call returned. A connection that is not there shows as Unavailable, as does a server that
@@ -120,10 +159,24 @@ func (s *grpcTarget) failure(ctx context.Context, conn *grpcConn, err error, ans
 	case st.Code() == codes.DeadlineExceeded:
 		return failed(FailedTimeout, text)
 	case st.Code() != codes.Unavailable || answered || conn.GetState() == connectivity.Ready:
-		return &failure{kind: FailedStatus, err: text, rejected: answered && st.Code() != codes.Unavailable && st.Code() != codes.ResourceExhausted}
+		return &target.Error{Class: classOfStatus(st, answered), Stage: target.Response, Err: text}
 	default:
 		return failed(FailedConnect, errors.New(st.Message()))
 	}
+}
+
+func classOfStatus(st *status.Status, answered bool) target.Class {
+	switch code := st.Code(); {
+	case !answered, code == codes.Unavailable:
+		return target.Retry
+	case code == codes.ResourceExhausted && messageTooLarge.MatchString(st.Message()):
+		return target.TooLarge
+	case code == codes.ResourceExhausted:
+		return target.Retry
+	case code == codes.Unimplemented:
+		return target.Setup
+	}
+	return target.Refused
 }
 
 func (s *grpcTarget) late() error { return fmt.Errorf("no answer within %v", s.rule.Timeout) }

@@ -1,9 +1,6 @@
 package dispatch
 
-import (
-	"errors"
-	"time"
-)
+import "time"
 
 // How long a target can have its rule wait at most. Then it is asked again, so that a rule recovers without anybody's help.
 const (
@@ -22,14 +19,14 @@ type hold struct {
 // refused takes in why a request was not accepted, and says whether the target asked for a pause.
 func (h *hold) refused(now time.Time, err error, most time.Duration) bool {
 	h.gone = h.gone && now.Before(h.until)
-	f, ok := errors.AsType[*failure](err)
-	if !ok || f.wait <= 0 {
+	wait := RetryAfter(err)
+	if wait <= 0 {
 		return false
 	}
-	if until := now.Add(min(f.wait, most)); until.After(h.until) {
+	if until := now.Add(min(wait, most)); until.After(h.until) {
 		h.until = until
 	}
-	h.on, h.gone = true, h.gone || f.gone
+	h.on, h.gone = true, h.gone || wait == forever
 	return true
 }
 

@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"errors"
 	"slices"
 	"time"
 )
@@ -59,8 +58,8 @@ func (p *pump) culprit(batch []Event, err error) (name string, found bool) {
 	if p.ordered() {
 		return batch[0].Channel, len(batch) == 1
 	}
-	if f, ok := errors.AsType[*failure](err); ok && f.record != nil {
-		name = f.record.Channel
+	if record := errorOf(err).Record; record != nil {
+		name = record.Channel
 		return name, slices.ContainsFunc(batch, func(e Event) bool { return e.Channel == name })
 	}
 	name = batch[0].Channel

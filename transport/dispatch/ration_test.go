@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/transport/dispatch/target"
 )
 
 // TestLimitThatStaysRefusesFewBatches has targets that take fewer events than 100.
@@ -43,7 +45,7 @@ func TestBatchesGrowAgain(t *testing.T) {
 			t.Fatal("nothing to send")
 		}
 		if i < 4 {
-			p.refused(now, lane, &failure{kind: FailedStatus, err: errors.New("answered 413"), size: true}, 0.5)
+			p.refused(now, lane, target.Rejection(target.TooLarge, "", nil, errors.New("answered 413")), 0.5)
 			continue
 		}
 		if p.sent(now, lane); i == 4 && len(batch) != 6 || i == 999 && len(batch) != 100 {

@@ -84,7 +84,7 @@ type Rule struct {
 	Source   string           // SourceChannelState when ""
 	Channels *regexp.Regexp   // channel names that match, anywhere in the name; nil is all
 	URL      string           // http, https, grpc or grpcs, or a scheme of Kind
-	Format   Format           // Innkeeper when "", for gRPC Centrifugo
+	Format   Format           // Innkeeper when "", but Centrifugo for state events over gRPC
 	Ably     AblyForm         // with the format Ably
 	Pusher   webhook.Endpoint // with the format Pusher
 	Headers  map[string]string
@@ -169,7 +169,11 @@ func isGRPC(address string) bool {
 	return strings.EqualFold(scheme, "grpc") || strings.EqualFold(scheme, "grpcs")
 }
 
-// DefaultFormat is the format of a rule that names none, by its URL: a gRPC server speaks Centrifugo's alone.
+// batched reports whether the format encodes a whole batch as one record, which is the case for HTTP and for Centrifugo's gRPC call.
+// All other targets receive one record per event.
+func (r *Rule) batched() bool { return r.Kind == nil && (!r.grpc() || r.Format == Centrifugo) }
+
+// DefaultFormat is the format of a rule for state events that names none, by its URL.
 func DefaultFormat(url string) Format {
 	if isGRPC(url) {
 		return Centrifugo
@@ -180,14 +184,17 @@ func DefaultFormat(url string) Format {
 // withDefaults fills what was left out.
 func (r Rule) withDefaults(c *Config) Rule {
 	def(&r.Source, SourceChannelState)
-	def(&r.Format, DefaultFormat(r.URL))
+	if r.Source == SourceChannelState {
+		def(&r.Format, DefaultFormat(r.URL))
+	}
+	def(&r.Format, Innkeeper)
 	def(&r.Timeout, defaultTimeout)
 	def(&r.Lanes, c.Lanes)
 	def(&r.Batch, c.Batch)
 	switch {
-	case r.Kind != nil:
+	case !r.batched():
 		r.Ably.Single = r.Format == Ably // each event is a record of its own
-		if r.Kind.MaxBatch > 0 {
+		if r.Kind != nil && r.Kind.MaxBatch > 0 {
 			r.Batch = min(r.Batch, r.Kind.MaxBatch)
 		}
 	case r.Format == Ably && r.Ably.Single:
@@ -264,9 +271,6 @@ func (r *Rule) validateGRPC(u *url.URL) (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if u.Port() == "" || u.Path != "" || u.RawQuery != "" || u.User != nil {
 		bad("url %q is not of the form grpc://host:port", redact.URL(r.URL))
-	}
-	if r.Format != Centrifugo {
-		bad("gRPC supports only the format %q", Centrifugo)
 	}
 	if len(r.Secrets) > 0 {
 		bad("secrets sign HTTP requests only; over gRPC send a header, or use a client certificate")

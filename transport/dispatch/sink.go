@@ -98,10 +98,13 @@ func (s *sink) deliver(ctx context.Context, items []Item, ids []Event) (err erro
 	trace.inject(records)
 	var response Response
 	start, began := s.config.Clock.Now(), time.Now()
-	err = classify(s.target.Send(context.WithValue(ctx, responseKey{}, &response), records))
-	if f, ok := errors.AsType[*failure](err); ok && f.size && len(items) == 1 && s.rule.Kind == nil {
-		f.mend = true
-		f.err = fmt.Errorf("rejected a single event, a request of %d bytes; raise the target's limit on request bodies: %w", len(records[0].Body), f.err)
+	err = s.target.Send(context.WithValue(ctx, responseKey{}, &response), records)
+	if e, ok := errors.AsType[*target.Error](err); ok && s.rule.batched() {
+		e.Record = nil // the record is the whole batch
+		if e.Class == target.TooLarge && len(items) == 1 {
+			e.Record = new(items[0].record(s.rule))
+			e.Err = fmt.Errorf("rejected a single event, a request of %d bytes; raise the target's limit on request bodies: %w", len(records[0].Body), e.Err)
+		}
 	}
 	if ctx.Err() == nil {
 		a := NewAttempt(start, time.Since(began), response, err)
@@ -111,10 +114,9 @@ func (s *sink) deliver(ctx context.Context, items []Item, ids []Event) (err erro
 	return err
 }
 
-// records converts items to what the target receives. For HTTP and gRPC, one record is the request for the whole batch. For all other
-// targets, each item is a record.
+// records converts items to what the target receives. See Rule.batched.
 func (s *sink) records(items []Item, ids []Event) []target.Record {
-	if s.rule.Kind == nil {
+	if s.rule.batched() {
 		record := s.codec.batch(s.rule, s.site(), items)
 		record.ID, record.Source = batchID(s.rule.Cursor(), ids), s.rule.Source
 		return []target.Record{record}

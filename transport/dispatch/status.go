@@ -138,6 +138,6 @@ func (s *RuleStatus) CountFailure(now time.Time, err error) {
 	if s.ByKind == nil {
 		s.ByKind = make(map[FailureKind]uint64)
 	}
-	s.ByKind[kindOf(classify(err))]++
+	s.ByKind[kindOf(err)]++
 	s.LastError, s.ErrorTime = err.Error(), now
 }

@@ -1,9 +1,6 @@
 package dispatch
 
-import (
-	"errors"
-	"time"
-)
+import "time"
 
 // A target that answers 413 to an item alone receives a gap in its place when it has done so this often and for so long: else the channel would wait
 // until the item expires, which can take days. Meanwhile somebody may correct the limit of a proxy.
@@ -23,11 +20,10 @@ type verdict struct {
 }
 
 func verdictOn(it *Item, err error) (v verdict) {
-	f, ok := errors.AsType[*failure](err)
 	switch {
 	case it.Of != "":
 		v.gap = true
-	case !ok || !f.size || f.wait > 0 || it.Name == gapName:
+	case !tooLarge(err) || RetryAfter(err) > 0 || it.Name == gapName:
 	case it.Count > 1:
 		v.split = it.Serial
 	default:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/dispatch/target"
 )
 
 // TestMessageThatIsTooLarge publishes messages that the target never takes: it receives a gap in the place of each, in order.
@@ -190,7 +191,7 @@ func TestOversized(t *testing.T) {
 
 // TestVerdictOn tells what a smaller request helps from what it does not.
 func TestVerdictOn(t *testing.T) {
-	large := &failure{size: true}
+	large := &target.Error{Class: target.TooLarge}
 	one, many := Item{ID: "s:0", Count: 1}, Item{RuleItem: wire.RuleItem{Serial: "s"}, ID: "s", Count: 2}
 	for _, c := range []struct {
 		it   Item
@@ -199,9 +200,9 @@ func TestVerdictOn(t *testing.T) {
 	}{
 		{one, large, verdict{alone: "s:0"}},
 		{many, large, verdict{split: "s"}},
-		{one, &failure{}, verdict{}},
-		{one, &failure{size: true, wait: time.Second}, verdict{}}, // it says itself that this passes
-		{Item{ID: "gap-s:0", Of: "s:0"}, &failure{}, verdict{gap: true}},
+		{one, &target.Error{}, verdict{}},
+		{one, &target.Error{Class: target.TooLarge, RetryAfter: time.Second}, verdict{}}, // it says itself that this passes
+		{Item{ID: "gap-s:0", Of: "s:0"}, &target.Error{}, verdict{gap: true}},
 	} {
 		if got := verdictOn(&c.it, c.err); got != c.want {
 			t.Errorf("%+v with %+v: %+v, want %+v", c.it, c.err, got, c.want)

@@ -2,11 +2,11 @@ package dispatch
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/transport/dispatch/target"
 )
 
 // batchBytes bounds the body of a batched request, unless one publish alone exceeds it: many servers take a mebibyte and no
@@ -180,8 +180,8 @@ const gapRefusals = 8
 func (t *telling) passes() bool {
 	gap := &t.waiting[0]
 	d := &t.results[gap.turn]
-	f, ok := errors.AsType[*failure](t.failure)
-	answered := ok && f.wait == 0 && (f.kind == FailedStatus || f.kind == FailedBroken)
+	e := errorOf(t.failure)
+	answered := e.RetryAfter == 0 && (e.Stage == target.Response || e.Stage == target.Broken)
 	d.passes = answered && gap.Name == gapName && gap.Of == "" && !gap.last && d.refusals >= gapRefusals
 	return d.passes
 }

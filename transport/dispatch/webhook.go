@@ -47,7 +47,7 @@ func (w *Webhook) Send(ctx context.Context, batch []target.Record) error {
 		response, err := w.post(ctx, &batch[i], false)
 		reportResponse(ctx, w.rule, response)
 		if err != nil {
-			return err
+			return target.Blame(err, &batch[i])
 		}
 	}
 	return nil

@@ -22,6 +22,9 @@ func (r *Rule) fill() {
 	if r.Source == dispatch.SourceBeforePublish {
 		preset(&r.Target.Lanes, hook.DefaultConcurrency)
 	}
+	if t := &r.Target; t.Format == "" && r.Source == dispatch.SourceChannelState {
+		t.Format = string(dispatch.DefaultFormat(t.URL))
+	}
 	r.Target.fill()
 }
 

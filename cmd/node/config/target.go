@@ -46,8 +46,8 @@ func (c checker) target(at string, t *Target) {
 	if t.Format != "" {
 		c.oneOf(at+".format", t.Format, "innkeeper", "cloudevents", "centrifugo", "ably")
 	}
-	if t.grpc() && t.Format != "" && t.Format != "centrifugo" {
-		c.bad(at+".format", "%s is not supported over gRPC; use centrifugo, or omit the setting", t.Format)
+	if t.grpc() && t.Mode == "batched" {
+		c.bad(at+".mode", "batched applies only to HTTP, because a gRPC request has one entry per event; write single or plain")
 	}
 	c.headers(at, t)
 	c.secrets(at, t)

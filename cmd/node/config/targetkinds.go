@@ -148,6 +148,8 @@ func (r *Rule) Level3Feature() string {
 	switch kind, format := kinds.Of(r.Target.URL), dispatch.Format(r.Target.Format); {
 	case kind != nil:
 		return "a rule that delivers to " + kind.Name
+	case r.Target.grpc() && format != dispatch.Centrifugo && format != "":
+		return "the format " + r.Target.Format + " over gRPC"
 	case format == dispatch.CloudEvents:
 		return "the format cloudevents"
 	case r.Source != "" && !slices.Contains(releasedSources, r.Source):

@@ -34,6 +34,7 @@ const (
 	Timeout  Stage = "timeout" // no complete response arrived in time
 	Broken   Stage = "broken"  // the connection ended before the response
 	Response Stage = "status"  // the system responded with an error
+	Body     Stage = "answer"  // the status was a success, but the body is an error or is invalid
 )
 
 // Error is a classified failure of Send. Its text contains no secrets.
@@ -63,6 +64,14 @@ func ClassOf(err error) Class {
 // Rejection returns the error for a response of the system. record may be nil.
 func Rejection(class Class, code string, record *Record, err error) *Error {
 	return &Error{Class: class, Stage: Response, Code: code, Record: record, Err: err}
+}
+
+// Blame attributes a Refused or TooLarge error to a record if that was the only one in the request.
+func Blame(err error, request ...*Record) error {
+	if e, ok := errors.AsType[*Error](err); ok && len(request) == 1 && (e.Class == Refused || e.Class == TooLarge) {
+		e.Record = request[0]
+	}
+	return err
 }
 
 // Oversized returns the error for a record that exceeds a known limit.

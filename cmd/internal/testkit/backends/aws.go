@@ -9,9 +9,11 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"innkeeper/cmd/node/config"
 )
@@ -25,9 +27,12 @@ const (
 var awsClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 // relay is the endpoint that targets connect to. It forwards one request at a time, because neither emulator is safe for
-// concurrent use, and it completes a request even if the caller goes away.
+// concurrent use. It drops a request whose caller has gone away while it waited, but completes one that it has begun.
 type relay struct {
-	upstream sync.Mutex
+	forwarded func(body []byte) error // optional; runs after each request of a target, before the next one
+
+	targets  sync.Mutex // held for a target's request and the call of forwarded
+	upstream sync.Mutex // held for any request
 	server   *http.Server
 	serving  sync.WaitGroup
 }
@@ -42,7 +47,15 @@ func (r *relay) listen(addr, upstream string) error {
 		if err != nil {
 			return
 		}
+		r.targets.Lock()
+		defer r.targets.Unlock()
+		if req.Context().Err() != nil {
+			return
+		}
 		resp, answer, err := r.forward(context.Background(), upstream+req.RequestURI, req.Header, body)
+		if err == nil && r.forwarded != nil {
+			err = r.forwarded(body)
+		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadGateway)
 			return
@@ -84,8 +97,12 @@ func (r *relay) close() {
 	}
 }
 
+// awsTarget has a long timeout, because all lanes wait for the relay.
 func (h *host) awsTarget(url string) config.Target {
-	return config.Target{URL: url, AWS: config.TargetAWS{Region: awsRegion, Endpoint: "http://" + h.addr(0), AccessKeyID: "AKIATEST", SecretAccessKey: password}}
+	return config.Target{
+		URL: url, Timeout: new(10 * time.Second),
+		AWS: config.TargetAWS{Region: awsRegion, Endpoint: "http://" + h.addr(0), AccessKeyID: "AKIATEST", SecretAccessKey: password},
+	}
 }
 
 // listening reports whether the emulator behind the relay accepts connections.
@@ -144,7 +161,43 @@ func (m *moto) call(ctx context.Context, operation string, in map[string]any, ou
 	return json.Unmarshal(answer, out)
 }
 
-type sqs struct{ moto }
+// sqsBacklog is how many messages a queue may hold before they are consumed. Each of moto's operations scans the whole queue.
+const sqsBacklog = 50
+
+type sqs struct {
+	moto
+	queues sync.Map // of *sqsQueue, by name
+}
+
+type sqsQueue struct {
+	read func(context.Context) ([][]byte, error)
+	sent int // since the last drain; guarded by relay.targets
+}
+
+func newSQS(h *host) *sqs {
+	s := &sqs{moto: moto{host: h}}
+	s.relay.forwarded = s.drain
+	return s
+}
+
+// drain counts the messages of a request, and consumes its queue if that has grown too long.
+func (s *sqs) drain(body []byte) (err error) {
+	var request struct {
+		QueueURL string
+		Entries  []struct{}
+	}
+	if err := json.Unmarshal(body, &request); err != nil {
+		return err
+	}
+	if found, ok := s.queues.Load(path.Base(request.QueueURL)); ok {
+		q := found.(*sqsQueue)
+		if q.sent += len(request.Entries); q.sent >= sqsBacklog {
+			q.sent = 0
+			_, err = q.read(context.Background())
+		}
+	}
+	return err
+}
 
 func (s *sqs) Create(ctx context.Context, name string) (Destination, error) {
 	var queue struct{ QueueURL string }
@@ -162,6 +215,7 @@ func (s *sqs) Create(ctx context.Context, name string) (Destination, error) {
 		return bodies, s.call(ctx, "AmazonSQS.DeleteMessageBatch", map[string]any{"QueueUrl": queue.QueueURL, "Entries": entries}, nil)
 	})
 	err := s.call(ctx, "AmazonSQS.CreateQueue", map[string]any{"QueueName": name + ".fifo", "Attributes": map[string]string{"FifoQueue": "true"}}, &queue)
+	s.queues.Store(name+".fifo", &sqsQueue{read: read})
 	return Destination{s.awsTarget("sqs://" + awsAccount + "/" + name + ".fifo"), read}, err
 }
 
@@ -197,6 +251,9 @@ func (k *kinesis) Create(ctx context.Context, name string) (Destination, error) 
 
 // lambdaFileVariable makes a process run as the function. It names the file that events are appended to.
 const lambdaFileVariable = "INNKEEPER_TEST_LAMBDA_FILE"
+
+// LambdaRejects is the word for which the function, used as a before-publish hook, rejects a message.
+const LambdaRejects = "unwelcome"
 
 // lambda runs this program as its function; see ServeLambda. It has only one function, so only the latest destination is usable.
 type lambda struct {
@@ -243,16 +300,16 @@ func (l *lambda) Create(context.Context, string) (Destination, error) {
 // ServeLambda runs the function and exits if the Lambda emulator started this process. Otherwise it returns at once. A program
 // that starts the lambda backend must call it first.
 func ServeLambda() {
-	path := os.Getenv(lambdaFileVariable)
-	if path == "" {
+	events := os.Getenv(lambdaFileVariable)
+	if events == "" {
 		return
 	}
-	fmt.Fprintln(os.Stderr, serveLambda(path, "http://"+os.Getenv("AWS_LAMBDA_RUNTIME_API")+"/2018-06-01/runtime/invocation/"))
+	fmt.Fprintln(os.Stderr, serveLambda(events, "http://"+os.Getenv("AWS_LAMBDA_RUNTIME_API")+"/2018-06-01/runtime/invocation/"))
 	os.Exit(1)
 }
 
-func serveLambda(path, api string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+func serveLambda(events, api string) error {
+	file, err := os.OpenFile(events, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
@@ -271,7 +328,11 @@ func serveLambda(path, api string) error {
 		if err != nil {
 			return err
 		}
-		done, err := client.Post(api+next.Header.Get("Lambda-Runtime-Aws-Request-Id")+"/response", "application/json", strings.NewReader("null"))
+		verdict := `{"action":"accept"}`
+		if bytes.Contains(event, []byte(LambdaRejects)) {
+			verdict = `{"action":"reject","reason":"` + LambdaRejects + `"}`
+		}
+		done, err := client.Post(api+next.Header.Get("Lambda-Runtime-Aws-Request-Id")+"/response", "application/json", strings.NewReader(verdict))
 		if err != nil {
 			return err
 		}

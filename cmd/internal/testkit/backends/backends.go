@@ -1,7 +1,8 @@
 // Package backends runs the systems that rules deliver to, on loopback, and reads back what they received.
 //
-// scripts/target-servers installs the programs. Kafka is the in-process fake kfake. Lambda is AWS's Runtime Interface Emulator,
-// SQS and Kinesis are moto, and the others are the real servers. Brokers and the database require TLS and a password.
+// scripts/target-servers installs the programs. HTTP, gRPC and Kafka (the fake kfake) run in this process.
+// Lambda is AWS's Runtime Interface Emulator, SQS and Kinesis are moto, and the others are the real servers. All but the
+// AWS emulators require TLS and a password.
 package backends
 
 import (
@@ -53,7 +54,7 @@ type Destination struct {
 }
 
 // Names lists the backends.
-var Names = []string{"lambda", "sqs", "kinesis", "kafka", "jetstream", "amqp", "postgres"}
+var Names = []string{"http", "grpc", "lambda", "sqs", "kinesis", "kafka", "jetstream", "amqp", "postgres"}
 
 // Start starts the named backend.
 func Start(ctx context.Context, name string) (Server, error) {
@@ -61,8 +62,10 @@ func Start(ctx context.Context, name string) (Server, error) {
 		program string
 		create  func(*host) Server
 	}{
+		"http":      {"", func(h *host) Server { return &httpReceiver{receiver{host: h}} }},
+		"grpc":      {"", func(h *host) Server { return &grpcReceiver{receiver{host: h}} }},
 		"lambda":    {"aws-lambda-rie", func(h *host) Server { return &lambda{host: h} }},
-		"sqs":       {"moto_server", func(h *host) Server { return &sqs{moto{host: h}} }},
+		"sqs":       {"moto_server", func(h *host) Server { return newSQS(h) }},
 		"kinesis":   {"moto_server", func(h *host) Server { return &kinesis{moto{host: h}} }},
 		"kafka":     {"", func(h *host) Server { return &kafka{host: h} }},
 		"jetstream": {"nats-server", func(h *host) Server { return &jetStream{h} }},

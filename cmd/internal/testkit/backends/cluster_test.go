@@ -6,10 +6,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -77,7 +80,9 @@ func startCluster(t *testing.T, size int, rules []config.Rule) []*process.Node {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	apps, err := json.Marshal([]any{config.Record(config.App{ID: "demo", Keys: []config.Key{{Key: appKey, Capability: map[string][]string{"*": {"*"}}}}, Rules: rules})})
+	app := config.Record(config.App{ID: "demo", Keys: []config.Key{{Key: appKey, Capability: map[string][]string{"*": {"*"}}}}, Rules: rules})
+	app["limits"] = map[string]any{"connections": map[string]int{"soft": 1, "hard": 100}} // the first client causes a limit event
+	apps, err := json.Marshal([]any{app})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,19 +197,6 @@ func TestFailover(t *testing.T) {
 	}
 	nodes := startCluster(t, 3, rules)
 	c := connect(t, nodes)
-
-	// moto takes time in proportion to the length of a queue, so the queue is consumed all along.
-	consuming, stop := context.WithCancel(t.Context())
-	var background sync.WaitGroup
-	defer background.Wait()
-	defer stop()
-	if queue, ok := destinations["sqs"]; ok {
-		background.Go(func() {
-			for poll := time.Tick(100 * time.Millisecond); consuming.Err() == nil; <-poll {
-				queue.Read(t.Context())
-			}
-		})
-	}
 
 	// change attaches to the first n channels and detaches from the others. settle waits for the resulting events.
 	attached, last := 0, uint64(0)
@@ -333,45 +325,66 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestEverySourceReachesEveryTarget also covers each format once.
+// TestEverySourceReachesEveryTarget also covers each format. Each case has its own channel, which identifies its events.
 func TestEverySourceReachesEveryTarget(t *testing.T) {
 	cases := []struct{ source, format, want string }{
-		{"channel.state", "innkeeper", `"type":"occupied"`},
-		{"channel.state", "cloudevents", `"type":"innkeeper.channel.state.occupied"`},
-		{"channel.state", "centrifugo", `{"channel":"lobby","type":"occupied"`},
-		{"channel.lifecycle", "innkeeper", `"type":"opened"`},
-		{"channel.members", "innkeeper", `"user":"ada"`},
-		{"channel.message", "innkeeper", `"greeting"`},
-		{"channel.message", "ably", `"messages":[`},
-		{"channel.presence", "innkeeper", `"ada"`},
-		{"channel.occupancy", "innkeeper", `"connections":1`},
+		{"channel.state", "innkeeper", `"channel":"CHANNEL","type":"occupied"`},
+		{"channel.state", "cloudevents", `"type":"innkeeper.channel.state.occupied","subject":"CHANNEL"`},
+		{"channel.state", "centrifugo", `{"channel":"CHANNEL","type":"occupied"`},
+		{"channel.lifecycle", "innkeeper", `"channel":"CHANNEL","type":"opened"`},
+		{"channel.members", "innkeeper", `"channel":"CHANNEL".*"user":"ada"`},
+		{"channel.message", "innkeeper", `"channel":"CHANNEL","type":"message".*"greeting"`},
+		{"channel.message", "cloudevents", `"type":"innkeeper.channel.message","subject":"CHANNEL".*"greeting"`},
+		{"channel.message", "ably", `"CHANNEL".*"messages":\[.*"greeting"`},
+		{"channel.presence", "innkeeper", `"channel":"CHANNEL","type":"enter".*"ada"`},
+		{"channel.occupancy", "innkeeper", `"channel":"CHANNEL","type":"occupancy".*"connections":1`},
+		{"limits", "innkeeper", `"type":"limit.approaching"`},
 	}
+	channel := func(i int) string { return fmt.Sprintf("case-%02d", i) }
+	// Centrifugo's format has its own gRPC service, which the tests of package dispatch cover.
+	applies := func(name string, i int) bool { return name != "grpc" || cases[i].format != "centrifugo" }
 	destinations := allDestinations(t)
 	var rules []config.Rule
 	for name, d := range destinations {
 		for i, c := range cases {
-			d.Target.Format = c.format
-			rules = append(rules, config.Rule{ID: fmt.Sprint(name, "-", i), Source: c.source, Target: d.Target})
+			if d.Target.Format = c.format; applies(name, i) {
+				rules = append(rules, config.Rule{ID: fmt.Sprint(name, "-", i), Source: c.source, Channels: channel(i), Target: d.Target})
+			}
 		}
 	}
 	c := connect(t, startCluster(t, 1, rules))
 	c.Lock()
-	c.Attach("lobby", 0)
-	c.Announce("lobby", frame.Member{Action: frame.Enter, ClientID: "ada"})
-	c.Publish("lobby", frame.Message{Name: "greeting"})
+	for i := range cases {
+		c.Attach(channel(i), 0)
+		c.Announce(channel(i), frame.Member{Action: frame.Enter, ClientID: "ada"})
+		c.Publish(channel(i), frame.Message{Name: "greeting"})
+	}
 	c.Unlock()
 	for name, d := range destinations {
 		eventually(t, func() error {
 			bodies, err := d.Read(t.Context())
 			for i, c := range cases {
-				if !slices.ContainsFunc(bodies, func(body []byte) bool {
-					fromRule := c.format == "centrifugo" || strings.Contains(string(body), fmt.Sprintf(`%s-%d"`, name, i)) // that format names no rule
-					return fromRule && strings.Contains(string(body), c.want)
-				}) {
+				if want := regexp.MustCompile(strings.ReplaceAll(c.want, "CHANNEL", channel(i))); applies(name, i) && !slices.ContainsFunc(bodies, want.Match) {
 					return errors.Join(err, fmt.Errorf("%s has no event of %s in the format %s: %s", name, c.source, c.format, bodies))
 				}
 			}
 			return nil
 		})
+	}
+}
+
+func TestLambdaHook(t *testing.T) {
+	d := create(t, server(t, "lambda"))
+	node := startCluster(t, 1, []config.Rule{{ID: "moderate", Source: "channel.before_publish", Target: d.Target}})[0]
+	for text, want := range map[string]int{"hello": http.StatusCreated, LambdaRejects: http.StatusUnprocessableEntity} {
+		resp, err := process.Web.Post("http://"+appKey+"@"+node.Client+"/channels/lobby/messages", "application/json", strings.NewReader(`{"data":"`+text+`"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err != nil || resp.StatusCode != want || strings.Contains(string(body), LambdaRejects) != (text == LambdaRejects) {
+			t.Errorf("%s: got status %d, %s, %v; want status %d", text, resp.StatusCode, body, err, want)
+		}
 	}
 }

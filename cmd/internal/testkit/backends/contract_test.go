@@ -1,9 +1,11 @@
 package backends
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"strings"
 	"sync"
@@ -11,6 +13,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/internal/testkit/process"
+	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/kinds"
 	"innkeeper/transport/dispatch/target/targettest"
@@ -76,7 +79,29 @@ func direct(t *testing.T, d Destination) targettest.Destination {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return targettest.Destination{Kind: kinds.Of(d.Target.URL), Config: target.Config{URL: d.Target.URL, Settings: d.Target.Settings(), TLS: trust}, Read: d.Read}
+	c := target.Config{URL: d.Target.URL, Settings: d.Target.Settings(), Headers: d.Target.Headers, TLS: trust}
+	return targettest.Destination{Kind: cmp.Or(kinds.Of(c.URL), &httpOrGRPC), Config: c, Read: d.Read}
+}
+
+// httpOrGRPC opens the two targets that are part of package dispatch.
+var httpOrGRPC = target.Kind{Open: func(c target.Config) (target.Target, error) {
+	r := &dispatch.Rule{App: c.App, ID: c.Rule, URL: c.URL, Format: dispatch.Innkeeper, Headers: c.Headers, TLS: c.TLS, Timeout: c.Timeout, Lanes: c.Lanes}
+	if target.Scheme(c.URL) == "grpcs" {
+		return dispatch.NewGRPC(r, dispatch.DialFunc(c.Dial))
+	}
+	return dispatch.NewWebhook(r, dispatch.DialFunc(c.Dial), nil)
+}}
+
+func setHeader(name, value string) func(*target.Config) {
+	return func(c *target.Config) {
+		c.Headers = maps.Clone(c.Headers)
+		c.Headers[name] = value
+	}
+}
+
+var receiverSystem = targettest.System{
+	TooLarge: ReceiverMaxBytes, WrongCredentials: setHeader("authorization", targettest.WrongSecret), RefusesCredentials: true,
+	Missing: setHeader(DestinationHeader, "absent"), MissingClass: target.Setup,
 }
 
 func wrongPassword(c *target.Config) { c.Settings.Password = targettest.WrongSecret }
@@ -85,6 +110,8 @@ func otherPath(c *target.Config) { c.URL = c.URL[:strings.LastIndexByte(c.URL, '
 
 // systems describes what each backend can show. The tests of package aws cover the errors that the emulators do not produce.
 var systems = map[string]targettest.System{
+	"http":      receiverSystem,
+	"grpc":      receiverSystem,
 	"lambda":    {},
 	"sqs":       {Deduplicates: true, TooLarge: 1 << 20, Missing: otherPath, MissingClass: target.Setup},
 	"kinesis":   {TooLarge: 2 << 20, Missing: otherPath, MissingClass: target.Setup},

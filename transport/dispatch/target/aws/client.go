@@ -176,14 +176,6 @@ func (c *client) rejection(resp *http.Response, answer []byte) error {
 	return e
 }
 
-// blame attributes an error to a record if it was the only one in the request.
-func blame(err error, records []*target.Record) error {
-	if e, ok := errors.AsType[*target.Error](err); ok && len(records) == 1 && (e.Class == target.Refused || e.Class == target.TooLarge) {
-		e.Record = records[0]
-	}
-	return err
-}
-
 var regionName = regexp.MustCompile(`^[a-z]{2,}(-[a-z0-9]+)+$`)
 
 // parse checks the settings that all services share, and returns the authority and the path of the URL.

@@ -102,7 +102,7 @@ func (s *stream) putAll(ctx context.Context, records []*target.Record) error {
 			if e, ok := errors.AsType[*target.Error](err); ok && e.Class == target.Refused && len(records[0].Body)+kinesisMaxKeyBytes > kinesisRecordBytes {
 				e.Class = target.TooLarge
 			}
-			return blame(err, records)
+			return target.Blame(err, records...)
 		}
 		select {
 		case <-time.After(kinesisBackoff << (attempt - 1)):

@@ -81,7 +81,7 @@ func (f *Function) Send(ctx context.Context, batch []target.Record) error {
 	}
 	for i := range batch {
 		if _, err := f.invoke(ctx, invocation, batch[i].JSON()); err != nil {
-			return blame(err, []*target.Record{&batch[i]})
+			return target.Blame(err, &batch[i])
 		}
 	}
 	return nil

@@ -110,7 +110,7 @@ func (q *queue) Send(ctx context.Context, batch []target.Record) error {
 			}
 			records := round[:len(entries)]
 			if err := q.sendBatch(ctx, entries, records); err != nil {
-				return blame(err, records)
+				return target.Blame(err, records...)
 			}
 			round = round[len(entries):]
 		}
@@ -136,7 +136,7 @@ func (q *queue) sendBatch(ctx context.Context, entries []sqsEntry, records []*ta
 			}
 			e := target.Rejection(class, "200 "+f.Code, nil, fmt.Errorf("sqs rejected a message with %s: %s", f.Code, f.Message))
 			if i, err := strconv.Atoi(f.ID); err == nil && i >= 0 && i < len(records) {
-				return blame(e, records[i:i+1])
+				return target.Blame(e, records[i])
 			}
 			return e
 		}

@@ -35,8 +35,10 @@ type System struct {
 	// The remaining fields are zero if the server cannot show the behavior.
 	TooLarge         int                  // size of a body that is rejected
 	WrongCredentials func(*target.Config) // must use WrongSecret
-	Missing          func(*target.Config) // names a destination that does not exist
-	MissingClass     target.Class
+	// RefusesCredentials is set for backends that users write, where wrong credentials may concern only some channels.
+	RefusesCredentials bool
+	Missing            func(*target.Config) // names a destination that does not exist
+	MissingClass       target.Class
 }
 
 // WrongSecret is a credential that no server accepts, and that no error may show.
@@ -250,7 +252,11 @@ func testWrongCredentials(t *testing.T, s System, d Destination) {
 	if s.WrongCredentials == nil {
 		t.Skip("the server does not report wrong credentials")
 	}
-	if e := failure(t, d.send(t.Context(), d.Open(t, s.WrongCredentials), one), target.Setup); strings.Contains(e.Error(), WrongSecret) {
+	class := target.Setup
+	if s.RefusesCredentials {
+		class = target.Refused
+	}
+	if e := failure(t, d.send(t.Context(), d.Open(t, s.WrongCredentials), one), class); strings.Contains(e.Error(), WrongSecret) {
 		t.Errorf("the error shows the secret: %v", e)
 	}
 	d.expect(t, nil, false)
