@@ -7,6 +7,7 @@ import { text as readText } from 'node:stream/consumers';
 import { ChatClient } from '@ably/chat';
 import { Centrifuge } from 'centrifuge';
 import PusherServer from 'pusher';
+import Pusher from 'pusher-js';
 import { Webhook } from 'standardwebhooks';
 import WebSocket from 'ws';
 import { key, queue, serve } from './server.mjs';
@@ -40,10 +41,10 @@ before(async () => {
     apps: [{
       id: 'demo', keys: [{ key }],
       namespaces: [{ id: 'talk', mutable_messages: true }],
-      pusher: { app_id: '1', key: 'demo', secret: 'secret' },
-      centrifugo: { channel: { namespaces: [{ name: 'checked', allow_publish_for_client: true, allow_publish_for_anonymous: true }] }, client: { allow_anonymous_connect_without_token: true } },
+      pusher: { app_id: '1', key: 'demo', secret: 'secret', client_events: true },
+      centrifugo: { http_api: { key: 'api-key' }, channel: { namespaces: [{ name: 'checked', allow_publish_for_client: true, allow_publish_for_anonymous: true }] }, client: { allow_anonymous_connect_without_token: true } },
       rules: [
-        { id: 'native', source, channels: '^(checked:|public:checked)', target: { url: `${origin}/native`, secrets: [secret], timeout: '10s' } },
+        { id: 'native', source, channels: '^(checked:|(public|private):checked)', target: { url: `${origin}/native`, secrets: [secret], timeout: '10s' } },
         { id: 'closed', source, channels: '^closed:', before_publish: { retries: 0 }, target: { url: `${origin}/down` } },
         { id: 'open', source, channels: '^open:', before_publish: { retries: 0, on_failure: 'publish' }, target: { url: `${origin}/down` } },
       ],
@@ -117,6 +118,41 @@ test('REST, Pusher and Centrifugo publishes are checked', async () => {
   } finally {
     centrifuge.disconnect();
   }
+});
+
+test("batches, inbound webhooks and Centrifugo's server API are checked", async () => {
+  const { results } = await node.rest(0).batchPublish({ channels: ['checked:batch', 'unchecked'], messages: [{ data: 'rude' }] });
+  assert.deepEqual(results.map((r) => r.error?.code), [42211, undefined]);
+
+  const post = (path, headers, body) => fetch(`http://127.0.0.1:${node.port(0)}${path}`, {
+    method: 'POST', headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(body),
+  });
+  const inbound = await post(`/channels/checked:inbound/messages?key=${key}&enveloped=false`, {}, { text: 'rude' });
+  assert.deepEqual([inbound.status, (await inbound.json()).error.code], [422, 42211]);
+  const api = await post('/api/publish', { 'x-api-key': 'api-key' }, { channel: 'checked:api', data: { text: 'rude' } });
+  assert.match((await api.json()).error.message, /no insults/);
+});
+
+test("Pusher's client events are checked", async (t) => {
+  const signer = new PusherServer({ appId: '1', key: 'demo', secret: 'secret' });
+  const join = async () => {
+    const client = new Pusher('demo', {
+      cluster: 'mt1', wsHost: '127.0.0.1', wsPort: node.port(0), forceTLS: false, enabledTransports: ['ws'],
+      channelAuthorization: { customHandler: ({ socketId, channelName }, done) => done(null, signer.authorizeChannel(socketId, channelName)) },
+    });
+    t.after(() => client.disconnect());
+    const channel = client.subscribe('private-checked'), subscribed = queue('a subscription');
+    channel.bind('pusher:subscription_succeeded', () => subscribed.push(true));
+    await subscribed.next();
+    return channel;
+  };
+  const [sender, receiver] = await Promise.all([join(), join()]), received = queue('a client event'), errors = queue('an error');
+  receiver.bind('client-say', (data) => received.push(data));
+  sender.pusher.connection.bind('error', (e) => errors.push(e));
+  sender.trigger('client-say', { text: 'rude' });
+  sender.trigger('client-say', { text: 'darn' });
+  assert.deepEqual(await received.next(), { text: 'd**n' });
+  assert.match((await errors.next()).data.message, /no insults/);
 });
 
 test('on_failure decides when the hook is down', async () => {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/target/kinds"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/hook"
 )
@@ -24,6 +25,9 @@ func (r *Rule) fill() {
 	}
 	if t := &r.Target; t.Format == "" && r.Source == dispatch.SourceChannelState {
 		t.Format = string(dispatch.DefaultFormat(t.URL))
+	}
+	if kind := kinds.Of(r.Target.URL); kind != nil && kind.DefaultBatch > 0 {
+		preset(&r.Target.BatchSize, kind.DefaultBatch)
 	}
 	r.Target.fill()
 }

@@ -43,6 +43,27 @@ func TestValidTargetsAreShownWithoutSecrets(t *testing.T) {
 	}
 }
 
+func TestDefaultsDependOnTheTarget(t *testing.T) {
+	for _, c := range []struct {
+		source, target, format string
+		batch                  int
+		level3                 bool
+	}{
+		{"channel.state", "url: 'grpc://a:1'", "centrifugo", 100, false},
+		{"channel.state", "url: 'grpc://a:1', format: innkeeper", "innkeeper", 100, true},
+		{"channel.lifecycle", "url: 'grpc://a:1'", "innkeeper", 100, true},
+		{"channel.message", "url: 'grpc://a:1', format: ably", "ably", 100, true},
+		{"channel.lifecycle", "url: 'http://a/'", "innkeeper", 100, false},
+		{"channel.state", "url: 'postgres://u@a/db'", "innkeeper", 1000, true},
+		{"channel.state", "url: 'postgres://u@a/db', batch_size: 5", "innkeeper", 5, true},
+	} {
+		r, problems := ruleWithTarget(t, c.source, c.target)
+		if len(problems) > 0 || r.Target.Format != c.format || *r.Target.BatchSize != c.batch || (r.Level3Feature() != "") != c.level3 {
+			t.Errorf("%+v: got %v, format %s, batches of %d, level 3 feature %q", c, problems, r.Target.Format, *r.Target.BatchSize, r.Level3Feature())
+		}
+	}
+}
+
 func TestInvalidTargetsNameTheField(t *testing.T) {
 	for target, field := range map[string]string{
 		"url: 'lambda://f'":                                                "aws.region",

@@ -88,6 +88,8 @@ type Kind struct {
 	Schemes []string
 	// MaxBatch limits the number of records in one Send. 0 means no limit.
 	MaxBatch int
+	// DefaultBatch replaces the default of batch_size, unless it is 0.
+	DefaultBatch int
 	// JSONOnly is set if the system accepts only JSON; see Record.JSON.
 	JSONOnly bool
 	// Uses lists the settings that apply to this kind: names such as "password", or whole sections such as "aws".

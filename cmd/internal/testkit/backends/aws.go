@@ -97,10 +97,10 @@ func (r *relay) close() {
 	}
 }
 
-// awsTarget has a long timeout, because all lanes wait for the relay.
+// awsTarget has few lanes and a long timeout, because the lanes wait for each other in the relay.
 func (h *host) awsTarget(url string) config.Target {
 	return config.Target{
-		URL: url, Timeout: new(10 * time.Second),
+		URL: url, Lanes: new(2), Timeout: new(10 * time.Second),
 		AWS: config.TargetAWS{Region: awsRegion, Endpoint: "http://" + h.addr(0), AccessKeyID: "AKIATEST", SecretAccessKey: password},
 	}
 }
@@ -162,7 +162,7 @@ func (m *moto) call(ctx context.Context, operation string, in map[string]any, ou
 }
 
 // sqsBacklog is how many messages a queue may hold before they are consumed. Each of moto's operations scans the whole queue.
-const sqsBacklog = 50
+const sqsBacklog = 20
 
 type sqs struct {
 	moto

@@ -68,7 +68,7 @@ func Start(ctx context.Context, name string) (Server, error) {
 		"sqs":       {"moto_server", func(h *host) Server { return newSQS(h) }},
 		"kinesis":   {"moto_server", func(h *host) Server { return &kinesis{moto{host: h}} }},
 		"kafka":     {"", func(h *host) Server { return &kafka{host: h} }},
-		"jetstream": {"nats-server", func(h *host) Server { return &jetStream{h} }},
+		"jetstream": {"nats-server", func(h *host) Server { return newJetStream(h) }},
 		"amqp":      {"rabbitmq-server", func(h *host) Server { return &rabbitMQ{host: h} }},
 		"postgres":  {"postgres", func(h *host) Server { return &Postgres{h} }},
 	}[name]

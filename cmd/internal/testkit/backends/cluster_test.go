@@ -29,6 +29,7 @@ import (
 var (
 	binary     = flag.String("innkeeper", "", "the innkeeper program; default: build it")
 	eventCount = flag.Uint64("events", 10_000, "state events in TestFailover")
+	only       = flag.String("targets", strings.Join(Names, ","), "the backends for tests that run a node")
 )
 
 const appKey = "demo.root:a-secret-for-tests"
@@ -51,19 +52,24 @@ func eventually(t *testing.T, check func() error) {
 	}
 }
 
-// allDestinations creates a destination in every installed backend.
+// allDestinations creates a destination in every selected backend that is installed.
 func allDestinations(t *testing.T) map[string]Destination {
 	if os.Getenv(BinVariable) == "" {
 		t.Skip(ErrNotInstalled)
 	}
+	names := strings.Split(*only, ",")
 	var starting sync.WaitGroup
-	for _, start := range servers {
+	defer starting.Wait()
+	for _, name := range names {
+		start, known := servers[name]
+		if !known {
+			t.Fatalf("-targets: unknown backend %q; use %s", name, Names)
+		}
 		starting.Go(func() { start() })
 	}
-	starting.Wait()
 	all := map[string]Destination{}
-	for name, start := range servers {
-		if _, err := start(); optional(name, err) {
+	for _, name := range names {
+		if _, err := servers[name](); optional(name, err) {
 			t.Logf("%s is left out: %v", name, err)
 			continue
 		}
@@ -80,9 +86,7 @@ func startCluster(t *testing.T, size int, rules []config.Rule) []*process.Node {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	app := config.Record(config.App{ID: "demo", Keys: []config.Key{{Key: appKey, Capability: map[string][]string{"*": {"*"}}}}, Rules: rules})
-	app["limits"] = map[string]any{"connections": map[string]int{"soft": 1, "hard": 100}} // the first client causes a limit event
-	apps, err := json.Marshal([]any{app})
+	apps, err := json.Marshal([]any{config.Record(config.App{ID: "demo", Keys: []config.Key{{Key: appKey, Capability: map[string][]string{"*": {"*"}}}}, Rules: rules})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -352,7 +356,11 @@ func TestEverySourceReachesEveryTarget(t *testing.T) {
 			}
 		}
 	}
-	c := connect(t, startCluster(t, 1, rules))
+	nodes := startCluster(t, 1, rules)
+	if status, body := request(t, "PATCH", nodes[0].Admin+"/v1/apps/demo/limits", `{"channels":{"soft":2,"hard":100}}`); status != http.StatusOK {
+		t.Fatal(status, body)
+	}
+	c := connect(t, nodes)
 	c.Lock()
 	for i := range cases {
 		c.Attach(channel(i), 0)
@@ -377,14 +385,29 @@ func TestLambdaHook(t *testing.T) {
 	d := create(t, server(t, "lambda"))
 	node := startCluster(t, 1, []config.Rule{{ID: "moderate", Source: "channel.before_publish", Target: d.Target}})[0]
 	for text, want := range map[string]int{"hello": http.StatusCreated, LambdaRejects: http.StatusUnprocessableEntity} {
-		resp, err := process.Web.Post("http://"+appKey+"@"+node.Client+"/channels/lobby/messages", "application/json", strings.NewReader(`{"data":"`+text+`"}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		body, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil || resp.StatusCode != want || strings.Contains(string(body), LambdaRejects) != (text == LambdaRejects) {
-			t.Errorf("%s: got status %d, %s, %v; want status %d", text, resp.StatusCode, body, err, want)
+		status, body := request(t, "POST", appKey+"@"+node.Client+"/channels/lobby/messages", `{"data":"`+text+`"}`)
+		if status != want || strings.Contains(body, LambdaRejects) != (text == LambdaRejects) {
+			t.Errorf("%s: got status %d and %s, want status %d", text, status, body, want)
 		}
 	}
+}
+
+// request sends JSON to a URL without its scheme.
+func request(t *testing.T, method, url, body string) (status int, response string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+url, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := process.Web.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.StatusCode, string(text)
 }

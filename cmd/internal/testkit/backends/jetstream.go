@@ -10,11 +10,24 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-type jetStream struct{ *host }
+type jetStream struct {
+	*host
+	authorization string      // the server's settings
+	login         nats.Option // matches authorization
+	clientCA      string      // if set, clients need a certificate from this file
+}
+
+func newJetStream(h *host) *jetStream {
+	return &jetStream{host: h, authorization: fmt.Sprintf("authorization {user: %q, password: %q, timeout: 60}", user, password), login: nats.UserInfo(user, password)}
+}
 
 func (j *jetStream) Start(ctx context.Context) error {
-	settings := fmt.Sprintf("listen: %q\njetstream {store_dir: %q}\nauthorization {user: %q, password: %q, timeout: 60}\ntls {cert_file: %q, key_file: %q, timeout: 60}\n",
-		j.addr(0), j.path("data"), user, password, j.path("cert.pem"), j.path("key.pem"))
+	verify := ""
+	if j.clientCA != "" {
+		verify = fmt.Sprintf(", verify: true, ca_file: %q", j.clientCA)
+	}
+	settings := fmt.Sprintf("listen: %q\njetstream {store_dir: %q}\n%s\ntls {cert_file: %q, key_file: %q, timeout: 60%s}\n",
+		j.addr(0), j.path("data"), j.authorization, j.path("cert.pem"), j.path("key.pem"), verify)
 	if err := os.WriteFile(j.path("nats.conf"), []byte(settings), 0o600); err != nil {
 		return err
 	}
@@ -27,7 +40,7 @@ func (j *jetStream) Start(ctx context.Context) error {
 }
 
 func (j *jetStream) with(do func(jetstream.JetStream) error) error {
-	conn, err := nats.Connect("nats://"+j.addr(0), nats.UserInfo(user, password), nats.Secure(j.trust), nats.NoReconnect(), nats.Timeout(time.Minute))
+	conn, err := nats.Connect("nats://"+j.addr(0), j.login, nats.Secure(j.trust), nats.NoReconnect(), nats.Timeout(time.Minute))
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func (k *kafka) Start(context.Context) error {
 		return err
 	}
 	k.cluster, err = kfake.NewCluster(kfake.Ports(k.ports...), kfake.DataDir(k.path("data")), kfake.TLS(&tls.Config{Certificates: []tls.Certificate{cert}}),
-		kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", user, password))
+		kfake.EnableSASL(), kfake.Superuser("PLAIN", user, password), kfake.Superuser("SCRAM-SHA-256", user, password), kfake.Superuser("SCRAM-SHA-512", user, password))
 	return err
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"slices"
@@ -96,7 +97,7 @@ func (h *httpReceiver) Start(context.Context) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: h}
+	server := &http.Server{Handler: h, ErrorLog: log.New(io.Discard, "", 0)} // tests cause failed handshakes
 	h.stop = func() { server.Close() }
 	h.serving.Go(func() { server.Serve(tls.NewListener(listener, secure)) })
 	return nil

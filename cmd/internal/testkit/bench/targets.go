@@ -71,6 +71,13 @@ func createBacklog(ctx context.Context, c *cluster, cycles int) (uint64, error) 
 	return 2 * uint64(cycles), err
 }
 
+// applyEveryEvent keeps the position of the snapshot at 0. Otherwise the rule's first snapshot would cover the whole backlog, and no
+// event would change the occupied table.
+const applyEveryEvent = `CREATE TABLE bench.occupied_position (app text, rule text, seq bigint, PRIMARY KEY (app, rule));
+	CREATE FUNCTION bench.rewind() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.seq = 0; RETURN NEW; END';
+	CREATE TRIGGER rewind BEFORE INSERT OR UPDATE ON bench.occupied_position FOR EACH ROW EXECUTE FUNCTION bench.rewind();
+	INSERT INTO bench.occupied_position VALUES ('demo', 'postgres', 0)`
+
 // deliverBacklog adds a rule and returns the time until its cursor has passed all events. It then counts what has arrived.
 func deliverBacklog(ctx context.Context, c *cluster, backend string, events uint64) (time.Duration, error) {
 	server, err := backends.Start(ctx, backend)
@@ -82,8 +89,11 @@ func deliverBacklog(ctx context.Context, c *cluster, backend string, events uint
 	if err != nil {
 		return 0, err
 	}
-	if backend == "postgres" {
+	if db, ok := server.(*backends.Postgres); ok {
 		d.Target.Postgres.OccupiedTable = "bench.occupied"
+		if _, err := db.Query(ctx, applyEveryEvent); err != nil {
+			return 0, err
+		}
 	}
 	rule, err := json.Marshal(config.Record(config.Rule{ID: backend, Source: "channel.state", Target: d.Target}))
 	if err != nil {

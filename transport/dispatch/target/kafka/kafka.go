@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"regexp"
 	"strings"
@@ -123,6 +124,9 @@ func (t *topic) connect(ctx context.Context, sockets *target.Sockets) (target.Se
 	}
 	if err := client.Ping(ctx); err != nil {
 		client.Close()
+		if errors.Is(err, io.EOF) {
+			return nil, errors.New("the broker closed the connection; check the credentials, kafka.sasl, and whether the broker expects TLS (kafkas://)")
+		}
 		return nil, classify(err, nil)
 	}
 	return &producer{t, client}, nil

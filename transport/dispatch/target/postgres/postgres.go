@@ -27,6 +27,7 @@ import (
 // Kind writes each batch in one transaction.
 var Kind = target.Kind{
 	Name: "PostgreSQL", Schemes: []string{"postgres", "postgresql"}, JSONOnly: true, Uses: []string{"postgres", "username", "password"},
+	DefaultBatch: 1000, // planning and committing a transaction cost as much as dozens of rows
 	Check: func(url string, s *target.Settings) (p target.Problems) {
 		parse(url, s, &p)
 		return p

@@ -62,7 +62,7 @@ func newStatements(eventsTable, occupiedTable string) statements {
 				id text COLLATE "C" PRIMARY KEY, row_id bigint GENERATED ALWAYS AS IDENTITY, app text NOT NULL, rule text NOT NULL,
 				source text NOT NULL, type text NOT NULL, channel text NOT NULL, seq bigint, time timestamptz NOT NULL, body json NOT NULL);`),
 		insertEvents: sql(`INSERT INTO {events} (id, app, rule, source, type, channel, seq, time, body)
-			SELECT id, $1::text, $2::text, source, type, channel, nullif(seq, 0), coalesce(to_timestamp(nullif(ms, 0) / 1000.0), now()), body::json
+			SELECT id, $1::text, $2::text, source, type, channel, nullif(seq, 0), coalesce(to_timestamp(nullif(ms, 0)::float8 / 1000), now()), body::json
 			FROM unnest($3::text[], $4::text[], $5::text[], $6::text[], $7::bigint[], $8::bigint[], $9::text[])
 				WITH ORDINALITY AS batch (id, source, type, channel, seq, ms, body, n)
 			ORDER BY n ON CONFLICT DO NOTHING`),
@@ -76,7 +76,7 @@ func newStatements(eventsTable, occupiedTable string) statements {
 			PRIMARY KEY (channel, app, rule));
 		CREATE TABLE IF NOT EXISTS {position} (app text NOT NULL, rule text NOT NULL, seq bigint NOT NULL, PRIMARY KEY (app, rule));`)
 	s.upsertOccupied = sql(`INSERT INTO {occupied} AS o (app, rule, channel, seq, since)
-		SELECT $1::text, $2::text, channel, seq, to_timestamp(ms / 1000.0) FROM unnest($3::text[], $4::bigint[], $5::bigint[]) AS batch (channel, seq, ms)
+		SELECT $1::text, $2::text, channel, seq, to_timestamp(ms::float8 / 1000) FROM unnest($3::text[], $4::bigint[], $5::bigint[]) AS batch (channel, seq, ms)
 		ON CONFLICT (channel, app, rule) DO UPDATE SET seq = excluded.seq, since = excluded.since
 		WHERE (o.seq, o.since) <> (excluded.seq, excluded.since)`)
 	s.deleteVacated = sql(`DELETE FROM {occupied} WHERE app = $1 AND rule = $2 AND channel = ANY ($3::text[])`)
