@@ -178,10 +178,10 @@ apps:
     #   retry_rate_limited: false    # also retry after status 429
     #   chat_rooms: "^public-"       # check only chat rooms with a matching name
     target:
-      # http:// or https://, or grpc://host:port or grpcs://host:port for Centrifugo's proxy protocol.
+      # http:// or https://, or grpc://host:port or grpcs://host:port.
       # For Lambda, SQS, Kinesis, Kafka, NATS JetStream, AMQP and PostgreSQL, see targets.md.
       url: http://127.0.0.1:9000/events
-      # innkeeper, cloudevents, centrifugo (required for gRPC) or ably. The ably format does not support channel.state, and has these options:
+      # innkeeper, cloudevents, centrifugo (the default for channel.state over gRPC) or ably. The ably format does not support channel.state, and has these options:
       #   mode: batched            # or single (one event per request), or plain (only the payload)
       #   encoding: json           # or msgpack; not used in plain mode
       #   signing_key: root        # ID of the app's key that signs requests; unsigned by default

@@ -44,7 +44,7 @@ func (r *parkedRow) load(app string) ([]*parkedChannel, error) {
 	return decodeParked(row.Value, app)
 }
 
-// save verifies that nobody else has changed the row and, if write is set, replaces it. An empty value deletes it.
+// save verifies that no one else has changed the row and, if write is set, replaces it. An empty value deletes it.
 func (r *parkedRow) save(ctx context.Context, value []byte, write bool) error {
 	if r.store == nil {
 		return nil

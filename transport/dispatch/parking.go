@@ -169,7 +169,7 @@ func (k *parking) failed(now time.Time, err error, accepts uint64, jitter float6
 	c, rejected := k.flying.channel, isRejection(err)
 	c.markerRejected = c.markerRejected || rejected && k.flying.skip
 	c.batch, c.failures, c.lastError = 1, c.failures+1, err.Error()
-	if c.skipped == 0 || k.flying.skip { // a skip that arrived meanwhile takes effect at once
+	if c.skipped == 0 || k.flying.skip { // a skip that arrived meanwhile takes effect immediately
 		c.ready = now.Add(backoff(c.failures, jitter))
 	}
 	k.flying = nil

@@ -168,7 +168,7 @@ func (h *hook) retryable(status string) bool {
 	return err != nil || code >= http.StatusInternalServerError || code == http.StatusTooManyRequests && h.rule.Hook.RetryRateLimited
 }
 
-// wait sleeps for d. It returns false at once if ctx would end before that.
+// wait sleeps for d. It returns false immediately if ctx would end before that.
 func wait(ctx context.Context, d time.Duration) bool {
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) <= d {
 		return false

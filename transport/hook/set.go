@@ -76,7 +76,7 @@ func (s *Set) Replace(rules []dispatch.Rule) (err error) {
 	return err
 }
 
-// Close releases the idle connections of all hooks. The hooks stay in force, so that no publish passes unchecked during a shutdown.
+// Close releases the idle connections of all hooks. The hooks stay active, so that no publish passes unchecked during a shutdown.
 func (s *Set) Close() {
 	for _, hooks := range *s.byApp.Load() {
 		for _, h := range hooks {

@@ -135,8 +135,8 @@ type Rule struct {
 
 // Target is where a rule's events go. Nil means the default, and so does "".
 type Target struct {
-	URL    string `koanf:"url" help:"Endpoint that receives the events: http:// or https://, grpc:// or grpcs:// for Centrifugo's proxy protocol, or lambda://, sqs://, kinesis://, kafka://, kafkas://, nats://, natss://, amqp://, amqps:// or postgres://." example:"http://127.0.0.1:9000/events" reload:"yes"`
-	Format string `koanf:"format" help:"Request format: innkeeper, cloudevents, centrifugo or ably. Default: innkeeper, or centrifugo over gRPC." example:"innkeeper" reload:"yes"`
+	URL    string `koanf:"url" help:"Endpoint that receives the events: http:// or https://, grpc:// or grpcs://, lambda://, sqs://, kinesis://, kafka://, kafkas://, nats://, natss://, amqp://, amqps:// or postgres://." example:"http://127.0.0.1:9000/events" reload:"yes"`
+	Format string `koanf:"format" help:"Request format: innkeeper, cloudevents, centrifugo or ably. Default: innkeeper, or centrifugo for channel.state over gRPC." example:"innkeeper" reload:"yes"`
 	// With the format ably: one request for many events (batched, the default), or for each one, in an envelope or not.
 	Mode       string            `koanf:"mode" help:"For the ably format: batched (several events per request), single (one event in an envelope) or plain (only the payload). Default: batched." example:"single" reload:"yes"`
 	Encoding   string            `koanf:"encoding" help:"For the ably format: json or msgpack. Default: json." example:"msgpack" reload:"yes"`
@@ -145,7 +145,7 @@ type Target struct {
 	Secrets    []string          `koanf:"secrets" help:"Secrets for Standard Webhooks signatures. Requests are signed with each one, which allows rotation." example:"[whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw]" reload:"yes"`
 	Timeout    *time.Duration    `koanf:"timeout" help:"Request timeout, at most 30s. Default: 3s." example:"5s" reload:"yes"`
 	Lanes      *int              `koanf:"lanes" help:"Number of concurrent requests, 1 to 256. Each channel's events stay in order. With 1, all events do. Default: 8." example:"1" reload:"yes"`
-	BatchSize  *int              `koanf:"batch_size" help:"Maximum number of events per request, 1 to 1000. Default: 100." example:"500" reload:"yes"`
+	BatchSize  *int              `koanf:"batch_size" help:"Maximum number of events per request, 1 to 1000. Default: 100, or 1000 for PostgreSQL." example:"500" reload:"yes"`
 	Linger     *time.Duration    `koanf:"linger" help:"How long to wait for more events before sending a batch, at most 10s. Default: 5ms." example:"50ms" reload:"yes"`
 	TLS        TLS               `koanf:"tls"` // for encrypted connections
 

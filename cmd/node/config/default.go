@@ -77,9 +77,6 @@ func (t *Target) fill() {
 	t.separatePassword()
 	if t.Format == "" {
 		t.Format = "innkeeper"
-		if t.grpc() {
-			t.Format = "centrifugo"
-		}
 	}
 	preset(&t.Timeout, DefaultTargetTimeout)
 	preset(&t.Lanes, DefaultLanes)

@@ -410,7 +410,6 @@ func TestRefused(t *testing.T) {
 		{"no batch", rule("target: {url: 'http://a/', batch_size: 0}"), []string{"target.batch_size: 0 is out of range", "1 to 1000"}},
 		{"gRPC without port", rule("target: {url: 'grpc://a'}"), []string{"target.url", "names no port"}},
 		{"gRPC with path", rule("target: {url: 'grpc://a:1/x'}"), []string{"target.url", "more than host and port"}},
-		{"gRPC format", rule("target: {url: 'grpc://a:1', format: innkeeper}"), []string{"target.format: innkeeper is not supported over gRPC"}},
 		{"gRPC header", rule("target: {url: 'grpc://a:1', headers: {grpc-x: z}}"), []string{"target.headers[grpc-x]", "cannot be sent over gRPC"}},
 		{"gRPC header value", rule("target: {url: 'grpc://a:1', headers: {x: ü}}"), []string{"target.headers[x]", "non-ASCII"}},
 		{"gRPC secret", rule("target: {url: 'grpc://a:1', secrets: [geheimgeheimgeheim]}"), []string{"target.secrets: sign HTTP requests only"}},
@@ -427,7 +426,7 @@ func TestRefused(t *testing.T) {
 		{"encoding", "apps: [{id: a, keys: [{key: 'a.b:c'}], rules: [{id: x, source: channel.message, target: {url: 'http://a/', format: ably, encoding: xml}}]}]", []string{`target.encoding: "xml"`, "json or msgpack"}},
 		{"encoding of plain requests", "apps: [{id: a, keys: [{key: 'a.b:c'}], rules: [{id: x, source: channel.message, target: {url: 'http://a/', format: ably, mode: plain, encoding: msgpack}}]}]", []string{"target.encoding: msgpack cannot be used with the mode plain"}},
 		{"signing key of another format", rule("target: {url: 'http://a/', signing_key: root}"), []string{`target.signing_key: "root" belongs to the format ably`, "secrets"}},
-		{"ably over gRPC", rule("target: {url: 'grpc://a:1', format: ably}"), []string{"target.format: ably is not supported over gRPC"}},
+		{"batches over gRPC", "apps: [{id: a, keys: [{key: 'a.b:c'}], rules: [{id: x, source: channel.message, target: {url: 'grpc://a:1', format: ably, mode: batched}}]}]", []string{"target.mode: batched applies only to HTTP"}},
 		{"TLS without TLS", rule("target: {url: 'http://a/', tls: {server_name: x}}"), []string{"target.tls: is set, but", "is not encrypted"}},
 		{"trust nobody and anybody", rule("target: {url: 'https://a/', tls: {insecure_skip_verify: true, server_name: x}}"), []string{"tls.insecure_skip_verify: true skips verification"}},
 		// Issuers.

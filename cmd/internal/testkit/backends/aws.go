@@ -297,7 +297,7 @@ func (l *lambda) Create(context.Context, string) (Destination, error) {
 	return Destination{l.awsTarget("lambda://function"), read}, os.WriteFile(l.path("events"), nil, 0o600)
 }
 
-// ServeLambda runs the function and exits if the Lambda emulator started this process. Otherwise it returns at once. A program
+// ServeLambda runs the function and exits if the Lambda emulator started this process. Otherwise it returns immediately. A program
 // that starts the lambda backend must call it first.
 func ServeLambda() {
 	events := os.Getenv(lambdaFileVariable)

@@ -187,7 +187,7 @@ func leaderOf(t *testing.T, nodes []*process.Node) (leader int) {
 	return leader
 }
 
-// TestFailover delivers state events to all targets at once, while the leader is killed and every target crashes and restarts.
+// TestFailover delivers state events to all targets simultaneously, while the leader is killed and every target crashes and restarts.
 func TestFailover(t *testing.T) {
 	const channels = 500
 	destinations := allDestinations(t)

@@ -31,7 +31,7 @@ export const rules = (app) => collection({
     { name: 'source', label: 'Events', kind: 'choice', options: Object.entries(sources).map(([id, text]) => [id, `${id}: ${text}`]) },
     { name: 'channels', label: 'Channels', kind: 'text', hint: 'all', about: 'A regular expression (RE2) on the name, such as ^chat:.' },
     { name: 'target.url', label: 'Target', kind: 'text', hint: 'URL of your backend', needed: true, about: 'http, https, grpc or grpcs.' },
-    { name: 'target.format', label: 'Format', kind: 'choice', options: [['', 'default'], ['innkeeper'], ['cloudevents'], ['centrifugo'], ['ably']], about: 'By default innkeeper, and centrifugo over gRPC.' },
+    { name: 'target.format', label: 'Format', kind: 'choice', options: [['', 'default'], ['innkeeper'], ['cloudevents'], ['centrifugo'], ['ably']], about: 'By default innkeeper, and centrifugo for state events over gRPC.' },
     { name: 'target.secrets', label: 'Signing secrets', kind: 'lines', hint: 'whsec_…, one per line', about: 'Secrets are never displayed. Leave this empty to keep the current ones.' },
     { name: 'target.headers', label: 'Headers', kind: 'json', merged: true, hint: '{"Authorization": "Bearer …"}' },
     { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'Events that occur while a rule is disabled are not delivered later, except for messages and presence changes that are still retained.' },

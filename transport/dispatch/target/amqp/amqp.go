@@ -124,7 +124,7 @@ type publisher struct {
 	exchange *exchange
 	conn     *amqp.Connection
 	channel  *amqp.Channel
-	returned chan amqp.Return // has room for every unconfirmed message, so the library never blocks on it
+	returned chan amqp.Return // buffered for every unconfirmed message, so the library never blocks on it
 	closed   chan *amqp.Error
 }
 

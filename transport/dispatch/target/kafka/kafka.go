@@ -137,7 +137,7 @@ type producer struct {
 	client *kgo.Client
 }
 
-// Write produces all records at once. When a record fails, the client also fails the later ones of its partition. Oversized
+// Write produces all records together. When a record fails, the client also fails the later ones of its partition. Oversized
 // records are the exception, so they are rejected before anything is produced.
 func (p *producer) Write(ctx context.Context, records []*target.Record) error {
 	messages := make([]*kgo.Record, len(records))
