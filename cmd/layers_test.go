@@ -8,7 +8,7 @@ import (
 )
 
 // dialects are the client protocols. Add a new dialect here.
-var dialects = []string{"transport/ably", "transport/pusher"}
+var dialects = []string{"transport/ably", "transport/centrifugo", "transport/pusher"}
 
 // boundaries lists packages that must not depend on others, directly or through any chain of imports. Each path includes the
 // packages below it.

@@ -1,8 +1,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"strings"
+	"syscall"
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/centrifugo/configfile"
@@ -64,7 +68,11 @@ func importCentrifugo(w world, path, app string) (configfile.Result, error) {
 	if err != nil {
 		return configfile.Result{}, fmt.Errorf("cannot read the Centrifugo configuration: %w", err)
 	}
-	return configfile.Import(configfile.Source{Name: path, Text: text, Environ: w.environ}, app)
+	dotEnv, err := os.ReadFile(".env") // as Centrifugo does
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EISDIR) {
+		return configfile.Result{}, fmt.Errorf("cannot read the CENTRIFUGO_ variables: %w", err)
+	}
+	return configfile.Import(configfile.Source{Name: path, Text: text, Environ: w.environ, DotEnv: dotEnv}, app)
 }
 
 // printImported writes a configuration to standard output, and notes about the conversion to standard error.

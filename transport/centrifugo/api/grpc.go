@@ -37,15 +37,21 @@ func (a *App) HasGRPCKey(key string) bool {
 	return a.Settings.GRPCAPI.Enabled && sameKey(a.Settings.GRPCAPI.Key, key)
 }
 
-// NewGRPCServer returns a server for the gRPC API. authenticate returns the app for a request's authority and API key, or nil.
-func NewGRPCServer(authenticate func(authority, key string) *App, options ...grpc.ServerOption) *grpc.Server {
+// GRPCAuthenticator returns the app for a request's authority and API key, or nil. An error means that the caller should retry.
+type GRPCAuthenticator func(authority, key string) (*App, error)
+
+// NewGRPCServer returns a server for the gRPC API.
+func NewGRPCServer(authenticate GRPCAuthenticator, options ...grpc.ServerOption) *grpc.Server {
 	service := grpc.ServiceDesc{ServiceName: grpcPackage + ".CentrifugoApi"}
 	add := func(name string, serve func(context.Context, scope, func(any) error) (any, error)) {
 		// As a stream, the handler runs before the request is read, so that unauthenticated callers cannot make the node buffer it.
 		service.Streams = append(service.Streams, grpc.StreamDesc{StreamName: name, Handler: func(_ any, stream grpc.ServerStream) error {
 			ctx := stream.Context()
 			key, _ := strings.CutPrefix(metadataValue(ctx, "authorization"), "apikey ")
-			app := authenticate(metadataValue(ctx, ":authority"), key)
+			app, err := authenticate(metadataValue(ctx, ":authority"), key)
+			if err != nil {
+				return status.Error(grpccodes.Unavailable, err.Error())
+			}
 			if app == nil {
 				return status.Error(grpccodes.Unauthenticated, "unauthenticated")
 			}

@@ -32,9 +32,19 @@ const (
 	clusterTimeout  = 10 * time.Second
 )
 
+// identitySource is what established a connection's user.
+type identitySource uint8
+
+const (
+	byToken identitySource = iota // or anonymous
+	byProxy
+	byHeader
+)
+
 // login is an authenticated client that the gateway has not accepted yet.
 type login struct {
 	token.Connection
+	source   identitySource
 	clientID string
 	attach   []gateway.AttachRequest
 }
@@ -91,8 +101,7 @@ func authenticate(x exchange, r *protocol.ConnectRequest) (*login, error) {
 		x.handshake.headers = headers
 	}
 	l := &login{clientID: newClientID()}
-	fromProxy, err := identify(x, r, l)
-	switch {
+	switch err := identify(x, r, l); {
 	case err != nil:
 		return nil, err
 	case l.User == auth.Wildcard || auth.CheckClientID(l.User) != nil:
@@ -103,24 +112,24 @@ func authenticate(x exchange, r *protocol.ConnectRequest) (*login, error) {
 	if err := cmp.Or(checkRevocation(x, l.User, l.Identifier, ""), x.checkPayload(l.Data)); err != nil {
 		return nil, err
 	}
-	return l, planServerSubscriptions(x, r, l, fromProxy)
+	return l, planServerSubscriptions(x, r, l)
 }
 
-// identify fills in l.Connection from the first source that applies: the token, the connect proxy, a trusted header, or none.
-func identify(x exchange, r *protocol.ConnectRequest, l *login) (fromProxy bool, err error) {
+// identify fills in l.Connection from the first source that applies: the token, the connect proxy, anonymous access, or a trusted header.
+func identify(x exchange, r *protocol.ConnectRequest, l *login) error {
 	c := &x.settings.Client
 	if r.Token != "" {
 		t, err := x.connectionTokens.Connection(r.Token, x.app.cfg.Now())
 		if err != nil {
-			return false, tokenError(x, err, codes.TokenExpired, codes.DisconnectInvalidToken)
+			return tokenError(x, err, codes.TokenExpired, codes.DisconnectInvalidToken)
 		}
 		if t.User == "" && c.DisallowAnonymousConnectionTokens {
-			return false, codes.DisconnectPermissionDenied
+			return codes.DisconnectPermissionDenied
 		}
 		if l.Connection = *t; c.Insecure {
 			l.ExpireAt = 0
 		}
-		return false, nil
+		return nil
 	}
 	if c.Proxy.Connect.Enabled {
 		caller := x.caller()
@@ -129,20 +138,21 @@ func identify(x exchange, r *protocol.ConnectRequest, l *login) (fromProxy bool,
 			Data: r.Data, Name: r.Name, Version: r.Version, Channels: slices.Sorted(maps.Keys(r.Subs)),
 		})
 		if err != nil {
-			return false, err
+			return err
 		}
 		if granted != nil {
-			l.Connection.Connection = *granted
-			return true, nil
+			l.Connection.Connection, l.source = *granted, byProxy
+			return nil
 		}
 	}
-	if x.handshake != nil {
-		l.User = x.handshake.user
+	switch {
+	case c.AllowAnonymousConnectWithoutToken || c.Insecure:
+	case x.handshake != nil && x.handshake.user != "":
+		l.User, l.source = x.handshake.user, byHeader
+	default:
+		return codes.DisconnectBadRequest
 	}
-	if l.User == "" && !c.AllowAnonymousConnectWithoutToken && !c.Insecure {
-		return false, codes.DisconnectBadRequest
-	}
-	return false, nil
+	return nil
 }
 
 // tokenError chooses the answer to a token that was not accepted.
@@ -170,8 +180,12 @@ func checkRevocation(x exchange, user string, t token.Identifier, channel string
 }
 
 // planServerSubscriptions fills in l.attach: the granted channels, the personal channel, and those of the request that the client
-// could also subscribe to. A connect proxy has already seen the request's channels, and decides alone.
-func planServerSubscriptions(x exchange, r *protocol.ConnectRequest, l *login, fromProxy bool) error {
+// could also subscribe to. A connect proxy has already seen the request's channels, and decides alone. As in Centrifugo, a user
+// from a header gets none.
+func planServerSubscriptions(x exchange, r *protocol.ConnectRequest, l *login) error {
+	if l.source == byHeader {
+		return nil
+	}
 	sources := make(map[string]source, len(l.Subs))
 	for name := range l.Subs {
 		sources[name] = fromConnectionGrant
@@ -180,7 +194,7 @@ func planServerSubscriptions(x exchange, r *protocol.ConnectRequest, l *login, f
 		sources[x.settings.PersonalChannel(l.User)] = fromServer
 	}
 	for name := range r.Subs {
-		if _, granted := sources[name]; granted || fromProxy {
+		if _, granted := sources[name]; granted || l.source == byProxy {
 			continue
 		}
 		ch, err := permission.ResolveForClient(x.settings, name)

@@ -5,49 +5,10 @@ import (
 
 	"github.com/centrifugal/protocol"
 
-	"innkeeper/channel/frame"
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/permission"
-	"innkeeper/transport/centrifugo/proxy"
-	"innkeeper/transport/centrifugo/publication"
 	"innkeeper/transport/centrifugo/streams"
-	"innkeeper/transport/gateway"
 )
-
-func publish(x exchange, r *protocol.PublishRequest) error {
-	ch, err := permission.ResolveForClient(x.settings, r.Channel)
-	switch {
-	case err != nil:
-		return err
-	case r.Type != 0: // map subscriptions
-		return codes.NotAvailable
-	case !ch.ValidData(r.Data):
-		return codes.BadRequest
-	}
-	sub, p := x.pendingOrActive(ch.Name), new(proxy.PublishResult) // the gateway orders the publish after a pending subscribe
-	if ch.PublishProxyEnabled {
-		if p, err = x.proxies.Publish(x.app.ctx, x.caller(), ch.ChannelOptions, ch.Name, r.Data); err != nil {
-			return err
-		}
-	} else if !ch.MayPublish(x.client(ch.Name, sub)) {
-		return codes.PermissionDenied
-	}
-	data := []byte(r.Data)
-	if len(p.Data) > 0 {
-		data = p.Data
-	}
-	info := &protocol.ClientInfo{User: x.user(), ConnInfo: x.credentials.Load().info}
-	if sub != nil {
-		info.ChanInfo = sub.info
-	}
-	x.publishes++
-	// The request names no attachment, because the permission does not depend on its modes.
-	x.conn.Publish(gateway.Request{Ref: int64(x.id), Items: 1}, gateway.Draft{Publish: &frame.Publish{
-		Name: ch.Name, MsgSerial: x.publishes, Messages: []frame.Message{publication.Message(data, p.Tags, info, p.Delta || ch.DeltaPublish)},
-		SkipHistory: p.SkipHistory, IdempotencyKey: frame.Bounded(p.IdempotencyKey), Version: p.Version, VersionEpoch: frame.Bounded(p.VersionEpoch),
-	}})
-	return nil
-}
 
 func checkPresenceAccess(x exchange, channel string) error {
 	ch, err := permission.ResolveForClient(x.settings, channel)

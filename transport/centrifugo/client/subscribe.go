@@ -14,13 +14,17 @@ import (
 
 func subscribe(x exchange, r *protocol.SubscribeRequest) error {
 	ch, err := permission.ResolveForClient(x.settings, r.Channel)
-	switch {
+	switch { // in Centrifugo's order
+	case r.Channel == "", len(r.Channel) > x.settings.Channel.MaxLength:
+		return err
+	case x.subscription(r.Channel) != nil:
+		return codes.AlreadySubscribed
+	case atChannelLimit(x):
+		return codes.LimitExceeded
 	case err != nil:
 		return err
 	case r.Type != 0: // map and shared poll subscriptions
 		return codes.NotAvailable
-	case x.subscription(ch.Name) != nil:
-		return codes.AlreadySubscribed
 	}
 	p := subscriptionPlan{channel: ch, request: r, client: x.client(ch.Name, nil), connectionInfo: x.credentials.Load().info}
 	var t *token.Subscription

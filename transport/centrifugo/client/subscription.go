@@ -65,6 +65,14 @@ func channelLimit(x exchange) int {
 	return math.MaxInt
 }
 
+func atChannelLimit(x exchange) bool {
+	n := 0
+	for range x.conn.Attachments() {
+		n++
+	}
+	return n >= channelLimit(x)
+}
+
 func overridden(override *bool, value bool) bool {
 	if override != nil {
 		return *override

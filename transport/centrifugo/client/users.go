@@ -52,7 +52,7 @@ type command struct {
 	Refresh     *grant.Refresh           `json:",omitempty"`
 }
 
-// Subscribe adds a server-side subscription to the connections that do not have the channel yet. since may be nil.
+// Subscribe adds a server-side subscription to connections, or renews the one that they have. since may be nil.
 func (a *App) Subscribe(ctx context.Context, t Target, channel string, g grant.Subscription, since *protocol.StreamPosition) error {
 	if _, err := permission.Resolve(a.policy.Load().settings, channel); err != nil {
 		return err
@@ -136,8 +136,11 @@ func (s *session) Command(c *gateway.Conn, kind string, payload []byte) (reply [
 
 func subscribeByServer(x exchange, cmd *command) error {
 	ch, err := permission.Resolve(x.settings, cmd.Channel)
-	if err != nil || x.subscription(ch.Name) != nil {
+	if err != nil {
 		return err
+	}
+	if sub := x.subscription(ch.Name); sub != nil {
+		return renewSubscription(x, sub, cmd.Subscribe)
 	}
 	attach, err := planSubscription(x, subscriptionPlan{
 		channel: ch, grant: *cmd.Subscribe, source: fromServer, client: x.client(ch.Name, nil), connectionInfo: x.credentials.Load().info,
@@ -149,7 +152,7 @@ func subscribeByServer(x exchange, cmd *command) error {
 		return nil
 	case err != nil:
 		return err
-	case len(channelsOf(x)) >= channelLimit(x):
+	case atChannelLimit(x):
 		x.disconnect(codes.DisconnectChannelLimit)
 		return nil
 	}
@@ -159,6 +162,18 @@ func subscribeByServer(x exchange, cmd *command) error {
 		return codes.Internal
 	}
 	scheduleExpiry(x)
+	return nil
+}
+
+// renewSubscription applies a repeated subscribe call to a server-side subscription, without interrupting its deliveries.
+func renewSubscription(x exchange, sub *subscription, g *grant.Subscription) error {
+	switch {
+	case g.ExpireAt > 0 && g.ExpireAt < x.now():
+		return codes.Expired
+	case sub.ServerSide:
+		sub.expireAt, sub.info = g.ExpireAt, g.Info
+		scheduleExpiry(x)
+	}
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 
 	"innkeeper/transport/errcode"
 )
@@ -87,6 +88,18 @@ var (
 	UnsubscribeExpired           = Unsubscribe{2501, "subscription expired"}
 )
 
+// detailCode is the key in errcode.Error.Detail that carries the code of a Rejection.
+const detailCode = "centrifugo_code"
+
+// Rejection returns e as the error of a before-publish hook. FromGateway converts it back.
+func (e *Error) Rejection() *errcode.Error {
+	rejection := errcode.Errorf(errcode.RejectedByRule, "%s", e.Message)
+	if rejection.Detail = map[string]string{detailCode: strconv.FormatUint(uint64(e.Code), 10)}; e.Temporary {
+		rejection.Detail["cause"] = errcode.CauseHookUnavailable
+	}
+	return rejection
+}
+
 // FromGateway converts an error of the gateway, which must not be nil. An *Error is returned as it is. Only a request that can never
 // succeed gets a permanent error.
 func FromGateway(err error) *Error {
@@ -98,7 +111,11 @@ func FromGateway(err error) *Error {
 	case errcode.NoCapability, errcode.AppDisabled:
 		return PermissionDenied
 	case errcode.RejectedByRule:
-		if e.Detail["cause"] != errcode.CauseHookUnavailable {
+		temporary := e.Detail["cause"] == errcode.CauseHookUnavailable
+		if code, err := strconv.ParseUint(e.Detail[detailCode], 10, 32); err == nil {
+			return &Error{uint32(code), e.Message, temporary}
+		}
+		if !temporary {
 			return &Error{Code: http.StatusUnprocessableEntity, Message: e.Message} // in Centrifugo's range for application errors
 		}
 	case errcode.PositionExpired:

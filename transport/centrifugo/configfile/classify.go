@@ -40,11 +40,13 @@ var unconverted = []struct {
 	{match(`^(graphite|swagger|clickhouse_analytics|user_status|distributed_rate_limit)(_enabled)?$|^push_notifications_enabled|cache_empty_proxy_enabled$`), unsupported,
 		"this feature is not supported and is ignored"},
 	{match(`^(log_file|pid_file)$`), unsupported, "is ignored; Innkeeper logs to standard error and writes no PID file"},
+	{match(`map_(clients|users)_presence_channel_prefix$`), unsupported, "map presence is not supported and is ignored"},
 	{match(`^(http_server_h2c_external|grpc_api_reflection)$`), unsupported, "is not supported and is ignored"},
 
 	{match(`^(uni_grpc|webtransport|sockjs|prometheus|debug|opentelemetry|graphite|swagger|clickhouse_analytics|user_status|distributed_rate_limit|push_notifications)_`), harmless, ""},
-	{match(`^(admin|usage_stats|shutdown|license|consumers|shared_poll|singleflight|use_singleflight|enable_unreleased_features|node_info|\$schema)`), harmless, ""},
-	{match(`^(client_rate_limit|\w+_command_rate_limit|client_error_limits)|subscribe_stream|_tls_(server_name|server_ca_pem|root_ca\w*)$|tls_autocert_`), harmless, ""},
+	{match(`^(admin|usage_stats|shutdown|license|gomaxprocs|consumers|shared_poll|singleflight|use_singleflight|enable_unreleased_features|node_info|\$schema)`), harmless, ""},
+	{match(`^(client_rate_limit|\w+_command_rate_limit|client_error_limits)|subscribe_stream|(^|_)tls_(server_name|server_ca_pem|root_ca\w*|insecure_skip_verify)$|tls_autocert_`), harmless, ""},
+	{match(`^channel_\w+_(map|shared_poll)_`), harmless, ""}, // they apply only with a subscription_type
 	{match(`websocket_(\w+_buffer_\w+|write_timeout|disable_closing_handshake)$`), harmless, ""},
 	{match(`^client_(queue_\w+|presence_update_interval|channel_position_\w+|write_delay|reply_without_queue|max_messages_in_frame)$|max_receive_message_size$`), harmless, ""},
 }

@@ -30,7 +30,7 @@ func parseFile(name string, text []byte) (doc map[string]any, err error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("the file has %d bytes, and the limit is %d", len(text), maxFileSize)
 	}
-	if text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text); err != nil {
+	if text, err = toUTF8(text); err != nil {
 		return nil, err
 	}
 	switch formatOf(name, text) {
@@ -54,6 +54,12 @@ func parseFile(name string, text []byte) (doc map[string]any, err error) {
 		return nil, errors.New("the file is empty; write {} to use only environment variables")
 	}
 	return doc, lowerKeys(doc)
+}
+
+// toUTF8 removes a byte order mark, and converts from UTF-16 if the mark asks for it.
+func toUTF8(text []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
+	return text, err
 }
 
 func formatOf(name string, text []byte) string {

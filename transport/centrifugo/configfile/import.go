@@ -17,6 +17,7 @@ type Source struct {
 	Name    string // the file name, whose extension selects the format
 	Text    []byte
 	Environ []string // NAME=value; the CENTRIFUGO_ variables override the file
+	DotEnv  []byte   // the content of a .env file, which Environ overrides
 }
 
 // Result is a converted configuration.
@@ -71,10 +72,15 @@ func Import(src Source, appID string) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("cannot read the Centrifugo configuration %s: %w", src.Name, err)
 	}
+	environ, err := parseDotEnv(src.DotEnv)
+	if err != nil {
+		return Result{}, err
+	}
 	c := new(conversion)
-	env := readVariables(src.Environ)
+	env := readVariables(append(environ, src.Environ...))
 	if isV5(doc, env) {
 		doc = c.fromV5(doc, env)
+		c.refuseV6Variables(env)
 	} else {
 		c.applyVariables(doc, env)
 	}

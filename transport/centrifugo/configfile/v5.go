@@ -112,6 +112,15 @@ func isV5(doc map[string]any, env variables) bool {
 	return flat
 }
 
+// refuseV6Variables refuses the v6 variables next to a v5 file. Each version of Centrifugo ignores one of the two, and either may restrict access.
+func (c *conversion) refuseV6Variables(env variables) {
+	for _, path := range slices.Sorted(maps.Keys(known)) {
+		if name := toVariable.Replace(path); env.values[name] != "" {
+			c.refuse(variablePrefix+strings.ToUpper(name), "is a v6 variable, but the file has the flat keys of v5; use the names of one version in both")
+		}
+	}
+}
+
 // flatten joins the keys of nested objects with underscores, down to the keys that isLeaf accepts.
 func flatten(prefix string, doc map[string]any, isLeaf func(string) bool, out map[string]any) map[string]any {
 	for key, value := range doc {

@@ -1,12 +1,16 @@
 package configfile
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/joho/godotenv"
 
 	"innkeeper/transport/centrifugo/settings"
 )
@@ -22,6 +26,22 @@ type variables struct {
 // serviceLink matches the variables that Kubernetes defines for a service whose name starts with centrifugo.
 var serviceLink = regexp.MustCompile(`(^|_)(SERVICE_(HOST|PORT\w*)|PORT_\d+_(TCP|UDP)\w*)=|(^|_)PORT=(tcp|udp)://`)
 
+// parseDotEnv returns the variables of a .env file. It skips a file without CENTRIFUGO_ variables, which belongs to another program.
+func parseDotEnv(text []byte) (environ []string, err error) {
+	if text, err = toUTF8(text); err != nil || !bytes.Contains(text, []byte(variablePrefix)) {
+		return nil, err
+	}
+	values, err := godotenv.UnmarshalBytes(text)
+	if err != nil { // It quotes the rest of the file, including secrets.
+		return nil, errors.New("cannot read the CENTRIFUGO_ variables in .env: each line must be NAME=value, with matching quotes")
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		environ = append(environ, name+"="+values[name])
+	}
+	return environ, nil
+}
+
+// readVariables collects the CENTRIFUGO_ variables. Later entries override earlier ones.
 func readVariables(environ []string) variables {
 	v := variables{map[string]string{}, map[string]string{}}
 	for _, entry := range environ {
@@ -31,7 +51,9 @@ func readVariables(environ []string) variables {
 		case !ours, serviceLink.MatchString(rest):
 		case strings.HasPrefix(name, "VAR_"):
 			v.custom[variablePrefix+name] = value
-		case value != "":
+		case value == "":
+			delete(v.values, strings.ToLower(name))
+		default:
 			v.values[strings.ToLower(name)] = value
 		}
 	}

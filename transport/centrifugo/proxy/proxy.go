@@ -202,7 +202,7 @@ func (s *Set) Publish(ctx context.Context, c Caller, o *settings.ChannelOptions,
 	if r == nil {
 		r = new(PublishResult)
 	}
-	if r.Data == nil {
+	if len(r.Data) == 0 {
 		r.Data = data
 	}
 	return r, nil

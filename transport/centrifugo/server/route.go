@@ -4,16 +4,48 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 
+	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/api"
+	"innkeeper/transport/handshake"
+	"innkeeper/transport/limits/resources"
 )
 
-// Route returns the handler for a request on the client listener, or nil if no app serves it. connects means that the request opens a
-// connection.
-func (s *Server) Route(r *http.Request) (h http.HandlerFunc, connects bool) {
+// Handler serves the requests of Centrifugo apps on the client listener, and passes all others to next.
+//
+// A starting node cannot tell which app a request is for, and a wrong guess would refuse a valid token permanently. It therefore answers
+// 503, also to WebSocket handshakes on unknown paths that have no Ably credentials. next must answer 503 to other unknown paths meanwhile.
+func (s *Server) Handler(next http.Handler, guard *resources.Guard, fail resources.Fail) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		starting := s.cfg.Starting() // before routing, so that a complete log implies complete routes
+		switch h, connects := s.route(r); {
+		case starting != nil && (h != nil || handshake.Asked(r) && !hasAblyCredentials(r)):
+			fail(w, r, starting)
+		case h == nil:
+			next.ServeHTTP(w, r)
+		case connects:
+			guard.Clients(h, fail)(w, r)
+		default:
+			guard.Bodies(h, fail)(w, r)
+		}
+	})
+}
+
+func hasAblyCredentials(r *http.Request) bool {
+	c, _ := auth.FromUpgrade(r, r.URL.Query()) // empty if they are malformed
+	return c.Key != "" || c.Token != ""
+}
+
+// Connects reports whether a request on the client listener opens a Centrifugo connection.
+func (s *Server) Connects(r *http.Request) bool {
+	_, connects := s.route(r)
+	return connects
+}
+
+// route returns the handler for a request on the client listener, or nil if no app serves it.
+func (s *Server) route(r *http.Request) (h http.HandlerFunc, connects bool) {
 	a, path := s.find(r.Host, r.URL.Path)
 	switch {
 	case a == nil:
@@ -30,14 +62,12 @@ func (s *Server) Route(r *http.Request) (h http.HandlerFunc, connects bool) {
 	return s.backendRoute(a, path, !s.cfg.InternalAPI || a.settings.HTTPAPI.External), false
 }
 
-// HasDefaultPath reports whether a request is for a default path of Centrifugo's transports or API, below any prefix.
-func HasDefaultPath(r *http.Request) bool {
-	parent := path.Base(path.Dir(r.URL.Path))
-	return !strings.HasPrefix(r.URL.Path, "/channels/") && (parent == "connection" || parent == "api" || path.Base(r.URL.Path) == "emulation")
-}
-
 // ServeInternal serves the separate listener of the HTTP API.
 func (s *Server) ServeInternal(w http.ResponseWriter, r *http.Request) {
+	if starting := s.cfg.Starting(); starting != nil {
+		http.Error(w, starting.Message, http.StatusServiceUnavailable)
+		return
+	}
 	var h http.HandlerFunc
 	if a, path := s.find(r.Host, r.URL.Path); a != nil && a.clients == nil {
 		h = a.refusal(path)
@@ -87,18 +117,21 @@ func (a *app) refusal(path string) http.HandlerFunc {
 	}
 }
 
-// GRPCApp returns the app for a gRPC request, or nil. The key selects the app. An app without a key, which Centrifugo serves without
+// GRPCApp is an api.GRPCAuthenticator. The key selects the app. An app without a key, which Centrifugo serves without
 // authentication, is selected by the authority.
-func (s *Server) GRPCApp(authority, key string) *api.App {
+func (s *Server) GRPCApp(authority, key string) (*api.App, error) {
+	if starting := s.cfg.Starting(); starting != nil {
+		return nil, starting
+	}
 	for _, a := range *s.apps.Load() {
 		if a.api != nil && a.api.HasGRPCKey(key) {
-			return a.api
+			return a.api, nil
 		}
 	}
 	if a, _ := s.find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
-		return a.api
+		return a.api, nil
 	}
-	return nil
+	return nil, nil
 }
 
 // find returns the app with the most specific host and, among those, the longest path prefix. rest is the path without that prefix.

@@ -30,6 +30,8 @@ type Config struct {
 	Nodes        func(context.Context) []api.Node
 	CountRequest func(app string, failed, limited bool)
 	Unavailable  func() string // why the node cannot serve clients, or ""
+	// Starting returns an error until the node has read the partition log, which holds the revocations and the apps created at run time.
+	Starting func() *errcode.Error
 	// InternalAPI means that the HTTP API has its own listener, so that only apps with http_api.external serve it to everybody.
 	InternalAPI bool
 	Version     string

@@ -75,6 +75,9 @@ func (d *decoder) section(path string, in map[string]any, out reflect.Value) {
 	for _, f := range Fields(out.Type()) {
 		value, field := rest[f.Key], out.FieldByIndex(f.index)
 		delete(rest, f.Key)
+		if value == "" && f.Type.Kind() != reflect.Struct {
+			value = nil // Centrifugo writes "" for an unset port, and templates for any unset value.
+		}
 		if value == nil && f.Type.Kind() == reflect.Struct {
 			value = map[string]any{} // The section's defaults still apply.
 		}

@@ -19,7 +19,7 @@ const clusterConfig = `{
 func TestCluster(t *testing.T) {
 	nodes := startCluster(t, 3, clusterConfig)
 	login := func(t *testing.T, node int, claims string) (*socket, string) {
-		c := dial(t, nodes[node].ClientAddr(), false, nil)
+		c := dial(t, nodes[node].ClientAddr())
 		return c, c.call(connectCommand(claims))
 	}
 	const ok = `{"result":{}}`
@@ -35,25 +35,6 @@ func TestCluster(t *testing.T) {
 		expectContains(t, callAPI(nodes[0].api, "info", "{}"), nodes[0].ID())
 		expectContains(t, callGRPC(t, nodes[1].grpc, "Publish", message(1, "a", 2, "1"), "authorization", "apikey "+apiKey), "status 16")
 		expectContains(t, callGRPC(t, nodes[1].grpc, "Publish", message(1, "chat:grpc", 2, "1"), "authorization", "apikey grpc-key"), "map[2:[map[1:[1]")
-	})
-
-	t.Run("requests of the API libraries", func(t *testing.T) {
-		post := func(path, body string, header ...string) string {
-			_, text := request(http.MethodPost, "http://"+nodes[0].api+path, body, append(header, "Content-Type", "application/json")...)
-			return text
-		}
-		// gocent sends one command per line to the deprecated endpoint.
-		expectContains(t, post("/api", `{"method":"publish","params":{"channel":"chat:lib","data":{"n":1}}}`+"\n"+
-			`{"method":"history","params":{"channel":"chat:lib","limit":-1}}`+"\n"+`{"method":"info","params":{}}`+"\n", "Authorization", "apikey "+apiKey),
-			`{"result":{"offset":1,`, "}\n"+`{"result":{"publications":[{"data":{"n":1},"offset":1}]`, "}\n"+`{"result":{"nodes":[`)
-		// phpcent escapes slashes and non-ASCII text, sends defaults, and encodes empty parameters as a list.
-		expectContains(t, post("/api/publish", `{"channel":"chat:lib","data":"\u00e9\/","skip_history":false}`, "X-API-Key", apiKey), `"offset":2`)
-		expectContains(t, post("/api/history", `{"channel":"chat:lib","limit":1,"reverse":true}`, "X-API-Key", apiKey), `"data":"\u00e9\/"`)
-		expectContains(t, post("/api/info", `[]`, "X-API-Key", apiKey), `"nodes"`)
-		// cent for Python may send null for options that are not set.
-		expectContains(t, post("/api/batch", `{"commands": [{"publish": {"channel": "chat:lib", "data": 3, "tags": null, "b64data": null}}, `+
-			`{"presence_stats": {"channel": "chat:lib"}}], "parallel": false}`, "X-API-Key", apiKey),
-			`{"replies":[{"publish":{"offset":3,`, `{"presence_stats":{"num_clients":0,"num_users":0}}]}`)
 	})
 
 	t.Run("blocking a user", func(t *testing.T) {
@@ -99,7 +80,7 @@ func TestCluster(t *testing.T) {
 			code, _ := request(http.MethodPost, "http://"+nodes[0].api+url, `{"channel":"a","data":"shop"}`, header...)
 			return code
 		}
-		c := dial(t, nodes[0].ClientAddr()+"/shop", false, nil)
+		c := dial(t, nodes[0].ClientAddr()+"/shop")
 		expectContains(t, c.call(fmt.Sprintf(`"connect":{"token":%q}`, sign("shop-secret", `{"sub":"1","channels":["a"]}`))), `"connect"`)
 		if own, foreign := publish("/shop/api/publish", "X-API-Key", "shop-key"), publish("/api/publish", "X-API-Key", "shop-key"); own != 200 || foreign != 401 || !c.awaitPush(`"shop"`) {
 			t.Errorf("statuses %d and %d, client %s", own, foreign, c.closed)

@@ -24,10 +24,13 @@ var (
 const sharedConfig = `{
   "http_server": {"address": "127.0.0.1", "port": %[1]d},
   "usage_stats": {"disabled": true},
+  "sse": {"enabled": true}, "http_stream": {"enabled": true},
+  "uni_sse": {"enabled": true}, "uni_http_stream": {"enabled": true}, "uni_websocket": {"enabled": true},
   "http_api": {"key": "api-key"},
   "grpc_api": {"enabled": true, "key": "api-key", "address": "127.0.0.1", "port": %[2]d},
   "client": {
-    "token": {"hmac_secret_key": "token-secret"}, "channel_limit": 6, "recovery_max_publication_limit": 4, "history_max_publication_limit": 4,
+    "token": {"hmac_secret_key": "token-secret"}, "user_id_http_header": "X-User",
+    "channel_limit": 6, "recovery_max_publication_limit": 4, "history_max_publication_limit": 4,
     "proxy": {"connect": {
       "enabled": true, "endpoint": "%[3]s/connect", "timeout": "30s", "http_headers": ["Cookie"], "emulated_headers": ["X-Emulated"],
       "http": {"static_headers": {"X-Static": "yes"}, "status_to_code_transforms": [
@@ -61,19 +64,44 @@ const sharedConfig = `{
   }
 }`
 
-// startPeers starts Centrifugo, and Innkeeper with the same configuration after edit has changed it.
-func startPeers(t *testing.T, nodes int, edit func(string) string) (reference, ours peer) {
+// optionsConfig has the options that change the answers to all clients, and those that sharedConfig leaves out. The arguments are the same.
+const optionsConfig = `{
+  "http_server": {"address": "127.0.0.1", "port": %[1]d},
+  "usage_stats": {"disabled": true},
+  "http_api": {"key": "api-key", "error_mode": "transport"},
+  "client": {
+    "token": {"hmac_secret_key": "token-secret", "audience": "chat"}, "subscription_token": {"enabled": true, "hmac_secret_key": "other-secret"},
+    "allow_anonymous_connect_without_token": true, "disallow_anonymous_connection_tokens": true, "user_id_http_header": "X-User",
+    "user_connection_limit": 1, "subscribe_to_user_personal_channel": {"enabled": true, "personal_channel_namespace": "personal"},
+    "proxy": {"refresh": {"enabled": true, "endpoint": "%[3]s/refresh"}}
+  },
+  "channel": {
+    "namespaces": [
+      {"name": "personal"},
+      {"name": "optional", "allow_subscribe_for_client": true, "history_size": 5, "history_ttl": "600s", "allow_recovery": true, "allow_positioning": true,
+       "presence": true, "join_leave": true, "allow_presence_for_subscriber": true},
+      {"name": "forbidden", "allow_subscribe_for_client": true, "history_size": 5, "history_ttl": "600s", "presence": true, "join_leave": true},
+      {"name": "auto", "allow_subscribe_for_client": true, "history_size": 1, "history_ttl": "600s", "force_recovery": true, "force_recovery_mode": "cache",
+       "auto_cache_recover": true},
+      {"name": "delta", "allow_subscribe_for_client": true, "history_size": 5, "history_ttl": "600s", "force_recovery": true,
+       "allowed_delta_types": ["fossil"], "delta_publish": true}
+    ]
+  }
+}`
+
+// startPeers starts Centrifugo with a configuration, and Innkeeper with the same one after edit has changed it.
+func startPeers(t *testing.T, config string, nodes int, edit func(string) string) (reference, ours peer) {
 	if *centrifugoBinary == "" {
 		t.Skip("needs the real Centrifugo; run scripts/centrifugo")
 	}
 	b, dir, ports := startBackend(t), t.TempDir(), must(process.FreePorts(2))
-	text, file := fmt.Sprintf(sharedConfig, ports[0], ports[1], b.http, b.grpc), filepath.Join(dir, "config.json")
+	text, file := fmt.Sprintf(config, ports[0], ports[1], b.http, b.grpc), filepath.Join(dir, "config.json")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	server := must(process.Start(filepath.Join(dir, "log"), *centrifugoBinary, "--config", file))
 	t.Cleanup(server.Stop)
-	reference = peer{nodes: []string{address(ports[0])}, grpc: address(ports[1]), backend: b}
+	reference = peer{nodes: []string{address(ports[0])}, grpc: address(ports[1]), backend: b, memoryEngine: true}
 	await(t, func() error {
 		if err := server.Alive(); err != nil {
 			t.Fatal(err)
@@ -83,11 +111,15 @@ func startPeers(t *testing.T, nodes int, edit func(string) string) (reference, o
 		}
 		return nil
 	})
-	ours.backend = b
-	for _, m := range startCluster(t, nodes, edit(text)) {
-		ours.nodes, ours.grpc = append(ours.nodes, m.ClientAddr()), m.grpc
+	return reference, startInnkeeper(t, b, nodes, edit(text))
+}
+
+func startInnkeeper(t *testing.T, b *backend, nodes int, config string) peer {
+	p := peer{backend: b}
+	for _, m := range startCluster(t, nodes, config) {
+		p.nodes, p.grpc = append(p.nodes, m.ClientAddr()), m.grpc
 	}
-	return reference, ours
+	return p
 }
 
 // readTimeout is how long Innkeeper's counts and presence sets may take to catch up.
@@ -122,7 +154,7 @@ func compare(t *testing.T, reference, ours peer, session []step) (differences []
 }
 
 func TestSameAnswersAsCentrifugo(t *testing.T) {
-	reference, ours := startPeers(t, 3, strings.Clone)
+	reference, ours := startPeers(t, sharedConfig, 3, strings.Clone)
 	check := func(name string, session []step) {
 		t.Run(name, func(t *testing.T) {
 			for i, difference := range compare(t, reference, ours, session) {
@@ -132,7 +164,7 @@ func TestSameAnswersAsCentrifugo(t *testing.T) {
 			}
 		})
 	}
-	for _, script := range scripts() {
+	for _, script := range append(scripts(), libraryScripts()...) {
 		check(script.name, script.steps)
 	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
@@ -140,8 +172,15 @@ func TestSameAnswersAsCentrifugo(t *testing.T) {
 	}
 }
 
+func TestSameAnswersWithOtherOptions(t *testing.T) {
+	reference, ours := startPeers(t, optionsConfig, 1, strings.Clone) // One node, because user_connection_limit applies to each.
+	for _, difference := range compare(t, reference, ours, optionsScript()) {
+		t.Error(difference)
+	}
+}
+
 func TestComparisonFindsAPlantedDifference(t *testing.T) {
-	reference, ours := startPeers(t, 1, func(text string) string { return strings.Replace(text, `"history_size": 5`, `"history_size": 4`, 1) })
+	reference, ours := startPeers(t, sharedConfig, 1, func(text string) string { return strings.Replace(text, `"history_size": 5`, `"history_size": 4`, 1) })
 	var session []step
 	for i := range 5 {
 		session = append(session, publish("history:planted", fmt.Sprintf(`"data":%d`, i)))
@@ -185,23 +224,31 @@ func (s step) differsBy(phrase string) step {
 	return s
 }
 
-// generate returns a random session of four clients and a backend.
+// generate returns a random session of five clients and a backend.
 func generate(seed, length int) (session []step) {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	pick := func(options ...string) string { return options[r.IntN(len(options))] }
-	users := map[string]string{"a": fmt.Sprint("a", seed), "pb": fmt.Sprint("b", seed), "twin": fmt.Sprint("a", seed), "anonymous": ""}
+	users := map[string]string{"a": fmt.Sprint("a", seed), "pb": fmt.Sprint("b", seed), "sse": fmt.Sprint("a", seed), "http_stream": fmt.Sprint("c", seed), "anonymous": ""}
 	login := func(conn string) step {
 		return connect(conn, fmt.Sprintf(`{"sub":%q,"info":{"name":%q}}`, users[conn], conn))
 	}
-	session = append(session, login("a"), login("pb"), login("twin"), login("anonymous"))
+	session = append(session, login("a"), login("pb"), login("sse"), login("http_stream"), login("anonymous"))
 	for i := range length {
-		conn := pick("a", "pb", "twin", "anonymous")
+		conn := pick("a", "pb", "sse", "http_stream", "anonymous")
 		channel := pick("history:", "history:", "history:", "history:x", "presence:", "presence:", "cache:", "plain", "closed:", "unknown:", "$history:", "user:#a", "regex:") + fmt.Sprint(seed)
 		position := fmt.Sprintf(`"offset":%d,"epoch":%q`, r.IntN(9), pick("$epoch", "$epoch", "$epoch", "", "other"))
 		query := fmt.Sprintf(`"limit":%d,"reverse":%s%s`, r.IntN(8)-1, pick("true", "false"), pick("", `,"since":{`+position+"}"))
 		data := pick(fmt.Sprintf(`"data":{"n":%d}`, i), fmt.Sprintf(`"data":"é <%d>"`, i))
+		target := fmt.Sprintf(`"user":%q,"client":"$%s"`, users[conn], conn)
 		var s step
-		switch r.IntN(16) {
+		kind, version := r.IntN(19), ""
+		// A channel has only versioned publications or none, because the engines differ otherwise. historyScript covers that.
+		if strings.HasPrefix(channel, "history:x") {
+			if version = fmt.Sprintf(`,"version":%d`, 1+r.IntN(20)); kind == 6 {
+				kind++
+			}
+		}
+		switch kind {
 		case 0, 1:
 			s = command(conn, "subscribe", channel, "")
 		case 2:
@@ -214,18 +261,27 @@ func generate(seed, length int) (session []step) {
 		case 6:
 			s = command(conn, "publish", channel, data)
 		case 7, 8, 9, 10:
-			s = publish(channel, data+pick("", "", "", `,"skip_history":true`, `,"tags":{"k":"v"}`, `,"idempotency_key":"`+pick("x", "y")+`"`, fmt.Sprintf(`,"version":%d`, r.IntN(20))))
+			s = publish(channel, data+version+pick("", "", "", `,"skip_history":true`, `,"tags":{"k":"v"}`, `,"idempotency_key":"`+pick("x", "y")+`"`))
 		case 11:
 			s = command(conn, "history", channel, query)
 		case 12:
-			s = post("history", channel, query)
+			// historyScript covers a reverse query since offset 0, which the compatibility page lists.
+			s = post("history", channel, strings.Replace(query, `true,"since":{"offset":0`, `true,"since":{"offset":1`, 1))
 		case 13:
 			s = command(conn, pick("presence", "presence_stats"), channel, "")
 		case 14:
 			s = post(pick("presence", "presence_stats", "presence", "history_remove"), channel, "")
 		case 15:
-			disconnect := step{path: "/api/disconnect", body: fmt.Sprintf(`{"user":%q,"client":"$%s"}`, users[conn], conn)}
+			disconnect := step{path: "/api/disconnect", body: "{" + target + "}"}
 			session, s = append(session, disconnect.causes(conn, "closed")), login(conn)
+		case 16:
+			s = post("subscribe", channel, target+pick("", ","+data, `,"info":{"by":"api"}`))
+			s.joins = conn
+		case 17:
+			s = post("unsubscribe", channel, target)
+			s.leaves = conn
+		case 18:
+			s = step{path: "/api/broadcast", channel: channel, body: fmt.Sprintf(`{"channels":[%q,"unknown:"],%s}`, channel, data+version)}
 		}
 		session = append(session, s)
 	}

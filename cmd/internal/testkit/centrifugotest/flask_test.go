@@ -82,10 +82,10 @@ func TestStateEventsReachFlaskWithoutRedis(t *testing.T) {
 	await(t, logged("clients=http://"))
 	await(t, logged("Innkeeper needs no Redis"))
 
-	c := dial(t, clients, false, nil)
+	c := dial(t, clients)
 	expectContains(t, c.call(connectCommand(`{"sub":"1","channels":["unreported","chat:index"]}`)), `"chat:index"`)
 	await(t, seen("occupied chat:index True;"))
-	c.conn.CloseNow()
+	c.link.close()
 	await(t, seen("occupied chat:index True;vacated chat:index True;"))
 
 	configure("game")
@@ -93,7 +93,7 @@ func TestStateEventsReachFlaskWithoutRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, func() error {
-		if reply := dial(t, clients, false, nil).call(connectCommand(`{"sub":"1","channels":["game:1"]}`)); !strings.Contains(reply, `"game:1"`) {
+		if reply := dial(t, clients).call(connectCommand(`{"sub":"1","channels":["game:1"]}`)); !strings.Contains(reply, `"game:1"`) {
 			return fmt.Errorf("the reloaded namespace is not served: %s", reply)
 		}
 		return nil

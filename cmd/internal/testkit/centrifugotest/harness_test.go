@@ -1,10 +1,8 @@
 package centrifugotest
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -15,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/centrifugal/protocol"
-	"github.com/coder/websocket"
 	"github.com/golang-jwt/jwt/v5"
 
 	"innkeeper/cmd/internal/testkit/process"
@@ -147,126 +143,6 @@ func sign(secret, claimsJSON string) string {
 
 func connectCommand(claimsJSON string) string {
 	return fmt.Sprintf(`"connect":{"token":%q}`, sign(tokenSecret, claimsJSON))
-}
-
-// socket is a client that sends and receives the JSON form of the protocol, whichever encoding it uses. One goroutine owns it.
-type socket struct {
-	conn     *websocket.Conn
-	protobuf bool
-	lastID   int
-	buffered []string
-	pushes   []string // received while waiting for something else
-	closed   string   // such as "closed 3503 force disconnect"
-}
-
-func dial(t *testing.T, base string, protobuf bool, header http.Header) *socket {
-	t.Helper()
-	options := &websocket.DialOptions{HTTPHeader: header}
-	if protobuf {
-		options.Subprotocols = []string{"centrifuge-protobuf"}
-	}
-	conn, _, err := websocket.Dial(t.Context(), "ws://"+base+"/connection/websocket", options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.CloseNow() })
-	return &socket{conn: conn, protobuf: protobuf}
-}
-
-func (s *socket) write(commandJSON string) {
-	kind, data := websocket.MessageText, []byte(commandJSON)
-	if s.protobuf {
-		var command protocol.Command
-		if err := json.Unmarshal(data, &command); err != nil {
-			panic(err)
-		}
-		kind, data = websocket.MessageBinary, must(protocol.NewProtobufCommandEncoder().Encode(&command))
-	}
-	s.conn.Write(context.Background(), kind, data) // The next read reports a failure.
-}
-
-// next returns the next reply or push, or "" when the connection has ended.
-func (s *socket) next() string {
-	ctx, cancel := context.WithTimeout(context.Background(), *pushTimeout)
-	defer cancel()
-	for len(s.buffered) == 0 && s.closed == "" {
-		_, data, err := s.conn.Read(ctx)
-		if closure, ok := errors.AsType[websocket.CloseError](err); ok {
-			s.closed = fmt.Sprintf("closed %d %s", int(closure.Code), closure.Reason)
-		} else if err != nil {
-			s.closed = "failed: " + err.Error()
-		}
-		for _, message := range s.decode(data) {
-			if message == "{}" {
-				s.write(message) // a ping
-			} else {
-				s.buffered = append(s.buffered, message)
-			}
-		}
-	}
-	if len(s.buffered) == 0 {
-		return ""
-	}
-	message := s.buffered[0]
-	s.buffered = s.buffered[1:]
-	return message
-}
-
-func (s *socket) decode(data []byte) (messages []string) {
-	if !s.protobuf {
-		for line := range bytes.Lines(data) {
-			messages = append(messages, string(bytes.TrimSpace(line)))
-		}
-		return messages
-	}
-	for decoder := protocol.NewProtobufReplyDecoder(data); len(data) > 0; {
-		reply, err := decoder.Decode()
-		if reply != nil {
-			messages = append(messages, string(must(protocol.NewJSONReplyEncoder().Encode(reply))))
-		}
-		if err != nil {
-			break
-		}
-	}
-	return messages
-}
-
-// call sends the fields of a command, and returns the reply or how the connection ended.
-func (s *socket) call(fields string) string {
-	s.lastID++
-	s.write(fmt.Sprintf(`{"id":%d,%s}`, s.lastID, fields))
-	for {
-		message := s.next()
-		var reply struct{ ID int }
-		if json.Unmarshal([]byte(message), &reply); message == "" {
-			return s.closed
-		} else if reply.ID == s.lastID {
-			return message
-		}
-		s.pushes = append(s.pushes, message)
-	}
-}
-
-// awaitPush reads until a push contains text, and reports whether one did before the connection ended. The pushes stay in s.pushes.
-func (s *socket) awaitPush(text string) bool {
-	for i := 0; ; i++ {
-		if i == len(s.pushes) {
-			message := s.next()
-			if message == "" {
-				return false
-			}
-			s.pushes = append(s.pushes, message)
-		}
-		if strings.Contains(s.pushes[i], text) {
-			return true
-		}
-	}
-}
-
-// awaitClose returns how the connection ended.
-func (s *socket) awaitClose() string {
-	s.awaitPush("\x00")
-	return s.closed
 }
 
 func expectContains(t *testing.T, got string, parts ...string) {

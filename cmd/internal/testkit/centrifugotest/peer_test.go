@@ -140,13 +140,15 @@ func canonical(text string) string {
 	mask = func(v any) {
 		switch v := v.(type) {
 		case map[string]any:
-			for key, value := range v {
-				if _, isText := value.(string); key == "version" && isText || key == "ttl" {
-					v[key] = "*"
+			if _, isPublication := v["data"]; isPublication && v["positioned"] == nil { // a difference that the compatibility page lists
+				delete(v, "epoch")
+				if _, isNumber := v["version"].(float64); isNumber {
+					delete(v, "version")
 				}
-				if pub, ok := value.(map[string]any); ok && key == "pub" { // a difference that the compatibility page lists
-					delete(pub, "epoch")
-					delete(pub, "version")
+			}
+			for key, value := range v {
+				if _, isText := value.(string); isText && slices.Contains([]string{"version", "session", "node"}, key) || key == "ttl" {
+					v[key] = "*"
 				}
 				mask(value)
 			}
@@ -173,11 +175,14 @@ type peer struct {
 	nodes   []string // client addresses
 	grpc    string
 	backend *backend
+	// memoryEngine marks Centrifugo, whose memory engine differs from its Redis engine in reverse history.
+	memoryEngine bool
 
-	sockets    map[string]*socket
-	clientIDs  map[string]string          // by connection name
-	epochs     map[string]string          // by channel
-	subscribed map[string]map[string]bool // by channel, then by connection name
+	placeholders []string // pairs of client ID and placeholder, including those of closed connections
+	sockets      map[string]*socket
+	clientIDs    map[string]string          // by connection name
+	epochs       map[string]string          // by channel
+	subscribed   map[string]map[string]bool // by channel, then by connection name
 }
 
 func (p peer) session(t *testing.T) *peer {
@@ -187,14 +192,17 @@ func (p peer) session(t *testing.T) *peer {
 
 // step is one action of a client or a backend. In its body, $epoch stands for the channel's epoch, and $NAME for a client ID.
 type step struct {
-	conn    string // the client that sends body as a command; names that start with "pb" use Protobuf
+	conn    string // the client that sends body as a command; transportOf reads the name
 	path    string // otherwise the HTTP path or the gRPC method that receives body
 	body    string
-	header  []string // replaces the API key
+	header  []string // replaces the API key, or is added to a handshake
 	channel string   // the channel that the step may affect
 	status  int      // of the proxy's answer; 0 means 200
 	answer  string   // of the proxy
 	await   []string // pairs of connection and text: pushes that the step must cause, or "closed"
+	expect  []string // texts that the output must contain
+	joins   string   // the connection that the server API subscribes to channel
+	leaves  string   // the connection that it unsubscribes
 	read    bool     // the step changes nothing, so it is repeated until the servers agree
 	differs string   // a phrase of the compatibility page that explains why they do not
 }
@@ -211,9 +219,15 @@ const marker = `"marker"`
 
 // run executes a step, waits for its effects, and returns everything that clients and the backend received.
 func (p *peer) run(s step) string {
+	if p.subscribed[s.channel][s.joins] {
+		return "skipped" // userScript covers a repeated subscribe, which the compatibility page lists.
+	}
 	body := strings.ReplaceAll(s.body, "$epoch", p.epochs[s.channel])
 	for name, id := range p.clientIDs {
 		body = strings.ReplaceAll(body, `"$`+name+`"`, strconv.Quote(id))
+	}
+	if p.memoryEngine && s.differs == "" {
+		body = p.withinStream(s.channel, body)
 	}
 	p.backend.reset(max(s.status, http.StatusOK), s.answer)
 	reply := p.send(s, body)
@@ -222,6 +236,7 @@ func (p *peer) run(s step) string {
 	}
 	if m := clientField.FindStringSubmatch(reply); m != nil {
 		p.clientIDs[s.conn] = m[1]
+		p.placeholders = append(p.placeholders, m[1], fmt.Sprint("$", s.conn, len(p.placeholders)/2))
 	}
 	for i := 0; i < len(s.await); i += 2 {
 		switch c := p.sockets[s.await[i]]; {
@@ -253,12 +268,41 @@ func (p *peer) run(s step) string {
 	return strings.Join(lines, "\n")
 }
 
+var reverseSince = regexp.MustCompile(`("reverse":true,"since":\{"offset":)(\d+)`)
+
+// withinStream lowers the start of a reverse history query to the end of the stream, which makes the memory engine answer as Redis does.
+func (p *peer) withinStream(channel, body string) string {
+	m := reverseSince.FindStringSubmatch(body)
+	if m == nil {
+		return body
+	}
+	var top struct{ Result struct{ Offset int } }
+	json.Unmarshal([]byte(callAPI(p.nodes[0], "history", fmt.Sprintf(`{"channel":%q}`, channel))), &top)
+	return strings.Replace(body, m[0], fmt.Sprint(m[1], min(must(strconv.Atoi(m[2])), top.Result.Offset+1)), 1)
+}
+
+// transportOf returns the transport that a connection's name starts with. "pb" stands for WebSocket with Protobuf.
+func transportOf(conn string) string {
+	for _, transport := range []string{"sse", "http_stream", "uni_sse", "uni_http_stream", "uni_websocket"} {
+		if strings.HasPrefix(conn, transport) {
+			return transport
+		}
+	}
+	if strings.HasPrefix(conn, "pb") {
+		return "protobuf"
+	}
+	return "websocket"
+}
+
 func (p *peer) send(s step, body string) string {
 	switch {
 	case s.conn != "":
 		if p.sockets[s.conn] == nil {
-			node := p.nodes[len(p.clientIDs)%len(p.nodes)]
-			p.sockets[s.conn] = dial(p.t, node, strings.HasPrefix(s.conn, "pb"), http.Header{"Cookie": {"session=1"}})
+			n, header := len(p.placeholders)/2, http.Header{"Cookie": {"session=1"}}
+			for i := 0; i < len(s.header); i += 2 {
+				header.Set(s.header[i], s.header[i+1])
+			}
+			p.sockets[s.conn] = dialTransport(p.t, transportOf(s.conn), p.nodes[n%len(p.nodes)], p.nodes[(n+1)%len(p.nodes)], header)
 		}
 		return p.sockets[s.conn].call(body)
 	case !strings.HasPrefix(s.path, "/") && s.header == nil:
@@ -290,15 +334,28 @@ func (p *peer) settle(s step, reply string) {
 			}
 		}
 	}
-	switch {
-	case s.conn == "" || s.channel == "":
+	join := func(channel, name string) {
+		if p.subscribed[channel] == nil {
+			p.subscribed[channel] = map[string]bool{}
+		}
+		if !p.subscribed[channel][name] && p.sockets[name] != nil {
+			if p.subscribed[channel][name] = true; strings.HasPrefix(channel, "presence:") {
+				everyone(channel, `"join"`)
+			}
+		}
+	}
+	switch accepted := strings.Contains(reply, `"result"`); {
+	case s.channel == "":
+	case s.joins != "" && accepted:
+		join(s.channel, s.joins)
+	case s.leaves != "" && accepted:
+		if p.sockets[s.leaves] != nil {
+			p.sockets[s.leaves].awaitPush(`"unsubscribe"`)
+		}
+		leave(s.channel, s.leaves)
+	case s.conn == "":
 	case strings.Contains(reply, `,"subscribe":{`):
-		if p.subscribed[s.channel] == nil {
-			p.subscribed[s.channel] = map[string]bool{}
-		}
-		if p.subscribed[s.channel][s.conn] = true; strings.HasPrefix(s.channel, "presence:") {
-			everyone(s.channel, `"join"`)
-		}
+		join(s.channel, s.conn)
 	case strings.Contains(reply, `,"unsubscribe":{`):
 		leave(s.channel, s.conn)
 	}
@@ -317,9 +374,7 @@ func (p *peer) settle(s step, reply string) {
 }
 
 func (p *peer) normalize(text string) string {
-	for name, id := range p.clientIDs {
-		text = strings.ReplaceAll(text, id, "$"+name)
-	}
+	text = strings.NewReplacer(p.placeholders...).Replace(text)
 	for _, epoch := range p.epochs {
 		text = strings.ReplaceAll(text, strconv.Quote(epoch), `"*"`)
 	}

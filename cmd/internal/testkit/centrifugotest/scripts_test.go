@@ -14,7 +14,7 @@ type script struct {
 func scripts() []script {
 	return []script{
 		{"tokens", tokenScript()}, {"channels", channelScript()}, {"history", historyScript()}, {"users", userScript()},
-		{"http-api", httpScript()}, {"grpc-api", grpcScript()}, {"proxies", proxyScript()},
+		{"http-api", httpScript()}, {"grpc-api", grpcScript()}, {"proxies", proxyScript()}, {"transports", transportScript()},
 	}
 }
 
@@ -62,7 +62,7 @@ func tokenScript() []step {
 
 func channelScript() []step {
 	steps := []step{connect("a", `{"sub":"7"}`), connect("anonymous", `{"sub":""}`), command("anonymous", "subscribe", "open", "")}
-	for _, channel := range []string{"open", "open", "closed:a", "unknown:a", "user:#7,8", "user:#8", "regex:12", "regex:x", "é", strings.Repeat("x", 256), ":a", "[a]b", "x", "y"} {
+	for _, channel := range []string{"open", "open", "closed:a", "unknown:a", "user:#7,8", "user:#8", "regex:12", "regex:x", "é", strings.Repeat("x", 256), ":a", "[a]b", "x", "y", "closed:b", "unknown:b"} {
 		steps = append(steps, command("a", "subscribe", channel, ""))
 	}
 	return append(steps,
@@ -118,6 +118,10 @@ func historyScript() []step {
 		publish(channel, `"data":12,"version":4,"version_epoch":"e"`),
 		publish(channel, `"data":13,"version":1,"version_epoch":"f"`),
 		post("history", channel, `"limit":-1,"reverse":true`),
+		post("history", channel, `"limit":2,"reverse":true,"since":{"offset":99}`).differsBy("`since` an offset beyond the end"),
+		post("history", channel, `"limit":2,"reverse":true,"since":{"offset":0}`).differsBy("`since` offset 0"),
+		publish(channel, `"data":14`),
+		publish(channel, `"data":15,"version":1`).differsBy("A stale `version` after a publication without one"),
 		publish("cache:script", `"data":1`),
 		publish("cache:script", `"data":2`),
 		command("a", "subscribe", "cache:script", ""),
@@ -138,6 +142,8 @@ func userScript() []step {
 		listed,
 		to("/api/broadcast", `{"channels":["closed:u","unknown:u","","history:u"],"data":1}`).causes("a", `"pub"`, "pb", `"pub"`),
 		to("/api/subscribe", `{"user":"v","channel":"history:u"}`).causes("other", `"subscribe"`),
+		to("/api/subscribe", `{"user":"v","channel":"history:u"}`),
+		raw("other", `"rpc":{"method":"ping"}`).differsBy("`subscribe` for a connection that already has the channel"),
 		to("/api/unsubscribe", `{"user":"u","channel":"closed:u","client":"$a"}`).causes("a", `"unsubscribe"`),
 		to("/api/refresh", fmt.Sprintf(`{"user":"v","expire_at":%d}`, time.Now().Add(time.Hour).Unix())).causes("other", `"refresh"`),
 		to("/api/refresh", `{"user":"v","expired":true}`).causes("other", "closed"),
@@ -214,6 +220,8 @@ func proxyScript() []step {
 	rpc := func(method string) step { return raw("a", fmt.Sprintf(`"rpc":{"method":%q,"data":{"n":1}}`, method)) }
 	return []step{
 		raw("empty", hello).proxied(`{}`),
+		raw("header", `"connect":{"subs":{"open":{}}}`).with("X-User", "h").proxied(`{}`),
+		command("header", "subscribe", "user:#h", ""),
 		raw("refused", hello).proxied(`{"error":{"code":403,"message":"no"}}`),
 		raw("closed", hello).proxied(`{"disconnect":{"code":4500,"reason":"no"}}`),
 		raw("created", hello).answered(201, `{"result":{"user":"1"}}`),
@@ -241,5 +249,68 @@ func proxyScript() []step {
 		command("a", "subscribe", "grpc:a", `"data":{"n":1}`).proxied(message(1, message(2, `{"c":2}`, 4, `{"d":2}`))),
 		command("a", "publish", "grpc:a", `"data":6`).proxied(message(1, message(1, "7", 4, message(1, "k", 2, "v")))),
 		command("a", "publish", "grpc:a", `"data":8`).proxied(message(3, message(1, 4502, 2, "out"))),
+	}
+}
+
+func transportScript() (steps []step) {
+	for _, conn := range []string{"sse", "http_stream", "uni_sse", "uni_http_stream", "uni_websocket"} {
+		channel := "history:" + conn
+		token := tokenField(fmt.Sprintf(`{"sub":%q,"channels":[%q]}`, conn, channel))
+		steps = append(steps,
+			raw(conn+"-forged", `"connect":{"token":"a.b.c"}`).causes(conn+"-forged", "closed"),
+			publish(channel, `"data":1`),
+			step{conn: conn, channel: channel, body: fmt.Sprintf(`"connect":{%s,"subs":{%q:{"recover":true,"epoch":"$epoch"},"open":{},"closed:t":{}}}`, token, channel)},
+			publish(channel, `"data":2`).causes(conn, `"pub"`),
+			to("/api/subscribe", fmt.Sprintf(`{"user":%q,"channel":"closed:t","data":3}`, conn)).causes(conn, `"subscribe"`),
+			to("/api/unsubscribe", fmt.Sprintf(`{"user":%q,"channel":%q}`, conn, channel)).causes(conn, `"unsubscribe"`),
+			to("/api/disconnect", fmt.Sprintf(`{"user":%q}`, conn)).causes(conn, "closed"),
+		)
+		if strings.HasPrefix(conn, "uni_") {
+			steps = append(steps,
+				connect(conn+"-expired", `{"sub":"1","exp":1}`).causes(conn+"-expired", "closed"),
+				connect(conn+"-unknown", `{"sub":"1","channels":["unknown:a"]}`).causes(conn+"-unknown", "closed"),
+				raw(conn+"-proxied", `"connect":{"data":{"k":1}}`).proxied(`{"error":{"code":103,"message":"no"}}`).causes(conn+"-proxied", "closed"),
+			)
+		}
+	}
+	return steps
+}
+
+// optionsScript runs with optionsConfig.
+func optionsScript() []step {
+	const everything = `"recoverable":true,"positioned":true,"join_leave":true,"delta":"fossil"`
+	document := func(n int) string {
+		return fmt.Sprintf(`"data":{"text":%q,"n":%d}`, strings.Repeat("a long text ", 20), n)
+	}
+	unmarked := func(s step) step { // Markers would be part of the deltas.
+		s.channel = ""
+		return s
+	}
+	later := time.Now().Add(time.Hour).Unix()
+	return []step{
+		connect("foreign", `{"sub":"1","aud":"other"}`),
+		connect("nobody", `{"sub":"","aud":"chat"}`),
+		raw("anonymous", `"connect":{}`),
+		raw("header", `"connect":{}`).with("X-User", "h"),
+		connect("a", fmt.Sprintf(`{"sub":"1","aud":["x","chat"],"exp":%d}`, later)),
+		connect("second", `{"sub":"1","aud":"chat"}`),
+		connect("pb", `{"sub":"2","aud":"chat"}`), connect("late", `{"sub":"3","aud":"chat"}`),
+		publish("personal:#1", `"data":1`).causes("a", `"pub"`),
+		publish("unknown:a", `"data":1`),
+		command("a", "subscribe", "$personal:x", tokenField(`{"sub":"1","channel":"$personal:x"}`)),
+		command("a", "subscribe", "$personal:x", fmt.Sprintf(`"token":%q`, sign("other-secret", `{"sub":"1","channel":"$personal:x"}`))),
+		command("anonymous", "subscribe", "optional:a", ""),
+		command("a", "subscribe", "optional:a", everything).causes("a", `"join"`),
+		command("pb", "subscribe", "optional:a", "").causes("a", `"join"`),
+		command("a", "subscribe", "forbidden:a", everything),
+		command("a", "subscribe", "forbidden:b", `"tf":{"key":"k","cmp":"ex"}`),
+		publish("auto:a", `"data":1`),
+		command("a", "subscribe", "auto:a", ""),
+		unmarked(command("a", "subscribe", "delta:a", `"delta":"fossil"`)),
+		unmarked(publish("delta:a", document(1))).causes("a", `"pub"`),
+		unmarked(publish("delta:a", document(2))).causes("a", `"pub"`),
+		unmarked(publish("delta:a", `"data":3`)).causes("a", `"pub"`),
+		unmarked(command("late", "subscribe", "delta:a", `"delta":"fossil","recover":true`)),
+		raw("a", `"refresh":{`+tokenField(`{"sub":"1","aud":"chat"}`)+`}`),
 	}
 }
