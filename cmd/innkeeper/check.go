@@ -16,6 +16,7 @@ type configCmd struct {
 }
 
 type checkCmd struct {
+	centrifugoFlag
 	File string `arg:"" help:"Path of the configuration file."`
 }
 
@@ -28,14 +29,18 @@ Example:
 
 // Run shows the configuration in effect, or everything that is wrong with it.
 func (c checkCmd) Run(w world) error {
-	cfg, warnings, err := config.LoadWarned(c.File, w.environ, nil)
+	imported, ignored, err := c.imported(w)
+	if err != nil {
+		return err
+	}
+	cfg, warnings, err := config.LoadOver(imported.Config, c.File, w.environ)
 	if err != nil {
 		return err
 	}
 	if err := node.CheckCertificates(cfg); err != nil {
 		return fmt.Errorf("configuration %s: %w", c.File, err)
 	}
-	for _, one := range warnings {
+	for _, one := range append(warnings, ignored...) {
 		fmt.Fprintf(w.stderr, "warning: %s\n", one)
 	}
 	fmt.Fprintf(w.stdout, "%s is valid. Effective configuration:\n\n%s\n", c.File, strings.TrimSpace(cfg.Summary()))

@@ -11,6 +11,7 @@ import (
 
 type configApplyCmd struct {
 	controlFlags
+	centrifugoFlag
 	File      string `arg:"" help:"Path of the configuration file."`
 	DryRun    bool   `help:"Show the changes without applying them."`
 	RemoveAll bool   `help:"Accept a file without apps, which removes all apps that came from files."`
@@ -39,11 +40,14 @@ func (c configApplyCmd) Run(w world) error {
 	var made []config.Generated // secrets that are applied must be kept
 	var cfg config.Config
 	var warnings []config.Problem
-	var err error
+	imported, ignored, err := c.imported(w)
+	if err != nil {
+		return err
+	}
 	if c.DryRun {
-		cfg, warnings, err = config.LoadWarned(c.File, w.environ, nil)
+		cfg, warnings, err = config.LoadOver(imported.Config, c.File, w.environ)
 	} else {
-		cfg, made, warnings, err = config.Start(c.File, w.environ, nil)
+		cfg, made, warnings, err = config.StartOver(imported.Config, c.File, w.environ, nil)
 	}
 	if err != nil {
 		return err
@@ -53,7 +57,7 @@ func (c configApplyCmd) Run(w world) error {
 		to = w.stderr
 	}
 	announce(to, made, cfg)
-	for _, one := range warnings {
+	for _, one := range append(warnings, ignored...) {
 		fmt.Fprintf(w.stderr, "warning: %s\n", one)
 	}
 	apply := map[string]any{"apps": config.AppRecords(cfg.Apps), "removeAll": c.RemoveAll}

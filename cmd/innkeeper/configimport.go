@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -57,6 +58,22 @@ func (c importCentrifugoCmd) Run(w world) error {
 		notes = append(notes, warning.String())
 	}
 	return printImported(w, imported.Config, notes)
+}
+
+// centrifugoFlag adds the app of a Centrifugo configuration to the commands that load a configuration.
+type centrifugoFlag struct {
+	CentrifugoConfig string `placeholder:"FILE" help:"Centrifugo configuration file, which defines an app and the client listener; also as $INNKEEPER_CENTRIFUGO_CONFIG. All other sources override it."`
+}
+
+// imported returns the converted Centrifugo configuration, which is empty if there is none, and its warnings.
+func (f centrifugoFlag) imported(w world) (imported configfile.Result, warnings []config.Problem, err error) {
+	if path := cmp.Or(f.CentrifugoConfig, w.variable(config.CentrifugoFileEnv)); path != "" {
+		imported, err = importCentrifugo(w, path, centrifugoApp)
+	}
+	for _, p := range imported.Warnings {
+		warnings = append(warnings, config.Problem{Key: p.Key, Text: p.Text})
+	}
+	return imported, warnings, err
 }
 
 func importCentrifugo(w world, path, app string) (configfile.Result, error) {

@@ -11,13 +11,12 @@ import (
 
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/centrifugo/configfile"
 )
 
 type serveCmd struct {
-	Config           string       `short:"c" placeholder:"FILE" help:"Configuration file; also as $INNKEEPER_CONFIG."`
-	CentrifugoConfig string       `placeholder:"FILE" help:"Centrifugo configuration file, which defines an app and the client listener; also as $INNKEEPER_CENTRIFUGO_CONFIG. All other sources override it."`
-	Settings         kong.Plugins `embed:""`
+	Config string `short:"c" placeholder:"FILE" help:"Configuration file; also as $INNKEEPER_CONFIG."`
+	centrifugoFlag
+	Settings kong.Plugins `embed:""`
 }
 
 func (serveCmd) Help() string {
@@ -80,21 +79,16 @@ func (c serveCmd) Run(w world) error {
 
 // load reads all sources. storage names the settings of a Centrifugo configuration that configure an external store.
 func (c serveCmd) load(w world) (cfg config.Config, warnings []config.Problem, storage []string, err error) {
-	var imported configfile.Result
-	if path := cmp.Or(c.CentrifugoConfig, w.variable(config.CentrifugoFileEnv)); path != "" {
-		if imported, err = importCentrifugo(w, path, centrifugoApp); err != nil {
-			return cfg, nil, nil, err
-		}
+	imported, ignored, err := c.imported(w)
+	if err != nil {
+		return cfg, nil, nil, err
 	}
 	path := cmp.Or(c.Config, w.variable(config.FileEnv))
 	cfg, made, warnings, err := config.StartOver(imported.Config, path, w.environ, given(c.Settings))
 	if err == nil {
 		announce(w.stdout, made, cfg)
 	}
-	for _, p := range imported.Warnings {
-		warnings = append(warnings, config.Problem{Key: p.Key, Text: p.Text})
-	}
-	return cfg, warnings, imported.Storage, err
+	return cfg, append(warnings, ignored...), imported.Storage, err
 }
 
 // warnOf logs what a configuration has that is accepted and probably a mistake.

@@ -2,9 +2,12 @@ package centrifugoclients
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/node/config"
 )
 
 const proxied = `{
@@ -78,4 +81,73 @@ func TestSlowCallDelaysNoOtherCommand(t *testing.T) {
 		close(release)
 		c.expect(`{"id":2,"rpc":{"data":42}}`)
 	})
+}
+
+func TestPublishProxyRunsBetweenTheGatewaysChecksAndTheRules(t *testing.T) {
+	rule := config.Rule{ID: "check", Source: "channel.before_publish", Target: config.Target{URL: "http://" + backendAddr + "/hook"}}
+	run(t, strings.Replace(proxied, "{", `{"websocket":{"message_size_limit":100000},`, 1), func(w *world) {
+		answers := make(chan string, 1)
+		proxy, hook := w.answer("/publish", func() string { return <-answers }), w.answer("/hook", always(`{"action":"reject","reason":"rude"}`))
+		c := w.connect(`{"sub":"a"}`)
+		c.refused("publish", fmt.Sprintf(`{"channel":"x","data":%q}`, strings.Repeat("x", 70000)), 106)
+		if len(proxy) > 0 {
+			w.Error("the proxy was asked about an oversized publication")
+		}
+		answers <- `{"error":{"code":1000,"message":"later","temporary":true}}`
+		c.send(`{"id":2,"publish":{"channel":"x","data":1}}`).expect(`{"id":2,"error":{"code":1000,"message":"later","temporary":true}}`)
+		answers <- `{"result":{"data":"replaced"}}`
+		c.refused("publish", `{"channel":"x","data":1}`, 422)
+		contains(w.T, <-hook, `"data":"replaced"`)
+		answers <- `{"disconnect":{"code":4500,"reason":"out"}}`
+		c.send(`{"id":2,"publish":{"channel":"x","data":1}}` + "\n" + `{"id":3,"publish":{"channel":"x","data":2}}`).expectClose(4500)
+		if len(proxy) != 3 || len(hook) != 0 {
+			w.Errorf("the proxy got %d requests and the rule %d more, want 3 and 0", len(proxy), len(hook))
+		}
+	}, rule)
+}
+
+func TestSlowProxyDelaysOnlyItsConnections(t *testing.T) {
+	run(t, strings.NewReplacer(`/subscribe"`, `/subscribe","timeout":"40s"`, `/publish"`, `/publish","timeout":"40s"`).Replace(proxied), func(w *world) {
+		for _, path := range []string{"/subscribe", "/publish"} {
+			w.answer(path, func() string {
+				time.Sleep(35 * time.Second) // longer than a ping and its timeout
+				return `{}`
+			})
+		}
+		subscriber, publisher := w.connect(`{"sub":"a"}`), w.connect(`{"sub":"b"}`)
+		subscriber.send(`{"id":2,"subscribe":{"channel":"slow"}}`)
+		publisher.send(`{"id":2,"publish":{"channel":"other","data":1}}`)
+		began := time.Now()
+		bystander := w.connect(`{"sub":"c","channels":["x"]}`)
+		w.api("publish", `{"channel":"x","data":1}`)
+		if bystander.expect(`{"push":{"channel":"x","pub":{"data":1}}}`); time.Since(began) > 5*time.Second {
+			w.Errorf("another client waited for %v of fake time", time.Since(began))
+		}
+		subscriber.expect(`{"id":2,"subscribe":{}}`).quiet(time.Minute)
+		publisher.expect(`{"id":2,"publish":{}}`).quiet(time.Second)
+	})
+}
+
+func TestFailingRefreshProxyKeepsTheConnection(t *testing.T) {
+	run(t, proxied, func(w *world) {
+		refreshes := w.answer("/refresh", always(`<html>`))
+		w.connect(`{"sub":"a","exp":%d}`, inSeconds(10)).quiet(100 * time.Second)
+		if len(refreshes) != 2 {
+			w.Errorf("%d refreshes, want one at the expiry and one a minute later", len(refreshes))
+		}
+	})
+}
+
+func TestVacatedEventDelay(t *testing.T) {
+	rule := config.Rule{ID: "state", Source: "channel.state", Target: config.Target{URL: "http://" + backendAddr + "/state", Format: "centrifugo"}}
+	run(t, `{"channel":{"vacated_event_delay":"40s"}}`, func(w *world) {
+		events := w.answer("/state", always(`{"result":{}}`))
+		c := w.connect(`{"sub":"a","channels":["x"]}`)
+		contains(w.T, <-events, `"type":"occupied"`)
+		left := time.Now()
+		c.call("unsubscribe", `{"channel":"x"}`, `{}`)
+		if contains(w.T, <-events, `"type":"vacated"`); time.Since(left).Round(10*time.Second) != 40*time.Second {
+			w.Errorf("vacated came after %v of fake time", time.Since(left))
+		}
+	}, rule)
 }

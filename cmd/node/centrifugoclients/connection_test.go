@@ -177,3 +177,25 @@ func TestRevocationReachesLiveConnections(t *testing.T) {
 		w.dial("/connection/websocket").refused("connect", fmt.Sprintf(`{"token":%q}`, w.token(`{"sub":"a","jti":"connection"}`)), 109)
 	})
 }
+
+func TestRepeatedSubscribeCallRenewsTheSubscription(t *testing.T) {
+	run(t, open, func(w *world) {
+		c := w.connect(`{"sub":"u"}`)
+		w.api("subscribe", `{"user":"u","channel":"x","expire_at":%d}`, inSeconds(10))
+		c.expect(`{"push":{"channel":"x","subscribe":{}}}`)
+		w.api("subscribe", `{"user":"u","channel":"x","expire_at":%d}`, inSeconds(100))
+		c.quiet(2 * time.Minute) // including the grace period
+		c.expectClose(3006)
+	})
+}
+
+func TestConnectionRateLimit(t *testing.T) {
+	run(t, `{"client":{"connection_rate_limit":1}}`, func(w *world) {
+		w.dial("/connection/websocket")
+		if r := w.request(http.MethodGet, "/connection/websocket", ""); r.StatusCode != http.StatusServiceUnavailable {
+			w.Errorf("a second handshake within a second: %s", r.Status)
+		}
+		time.Sleep(time.Second) // fake time
+		w.connect(`{"sub":"a"}`)
+	})
+}

@@ -40,7 +40,7 @@ type world struct {
 }
 
 // run tests a node with the given Centrifugo settings, to which it adds the token secret and the API key.
-func run(t *testing.T, settings string, test func(*world)) {
+func run(t *testing.T, settings string, test func(*world), rules ...config.Rule) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute) // in fake time, for net/http to finish closing its connections
@@ -55,9 +55,10 @@ func run(t *testing.T, settings string, test func(*world)) {
 		go backend.Serve(listener)
 		defer backend.Close()
 
-		began := time.Now()
+		began, cfg := time.Now(), w.config(settings)
+		cfg.Apps[0].Rules = rules
 		n, err := node.New(node.Options{
-			Config: w.config(settings), Net: network.Host("10.0.0.1"), Disk: raftstore.NewMemDisk(),
+			Config: cfg, Net: network.Host("10.0.0.1"), Disk: raftstore.NewMemDisk(),
 			Boottime: func() time.Duration { return time.Since(began) },
 		})
 		w.must(err)

@@ -21,6 +21,15 @@ func StartOver(base map[string]any, path string, environ []string, flags map[str
 	return cfg, made, warnings, err
 }
 
+// LoadOver is StartOver without flags, and generates no secrets.
+func LoadOver(base map[string]any, path string, environ []string) (cfg Config, warnings []Problem, err error) {
+	text, err := readConfig(path)
+	if err != nil {
+		return Config{}, nil, err
+	}
+	return parse(base, path, text, environ, nil)
+}
+
 // underlay adds to a parsed file whatever only base has. It has the signature of koanf's merge functions.
 func underlay(base, file map[string]any) error {
 	for key, below := range base {

@@ -162,7 +162,8 @@ func serveBatch(s scope, r *http.Request, body []byte) ([]any, int, error) {
 func serveLegacy(s scope, r *http.Request, body []byte) ([]any, int, error) {
 	var commands []command
 	var ids []uint32
-	for decoder := json.NewDecoder(bytes.NewReader(body)); len(commands) == 0 || decoder.More(); {
+	body = bytes.TrimSpace(body)
+	for decoder := json.NewDecoder(bytes.NewReader(body)); len(commands) == 0 || decoder.InputOffset() < int64(len(body)); {
 		line := struct {
 			ID     uint32          `json:"id"`
 			Method any             `json:"method"` // a name or a number

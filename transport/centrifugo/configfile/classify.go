@@ -46,7 +46,8 @@ var unconverted = []struct {
 	{match(`^(uni_grpc|webtransport|sockjs|prometheus|debug|opentelemetry|graphite|swagger|clickhouse_analytics|user_status|distributed_rate_limit|push_notifications)_`), harmless, ""},
 	{match(`^(admin|usage_stats|shutdown|license|gomaxprocs|consumers|shared_poll|singleflight|use_singleflight|enable_unreleased_features|node_info|\$schema)`), harmless, ""},
 	{match(`^(client_rate_limit|\w+_command_rate_limit|client_error_limits)|subscribe_stream|(^|_)tls_(server_name|server_ca_pem|root_ca\w*|insecure_skip_verify)$|tls_autocert_`), harmless, ""},
-	{match(`^channel_\w+_(map|shared_poll)_`), harmless, ""}, // they apply only with a subscription_type
+	{match(`^(\w+_proxy|proxies)_\w*tls_client_ca_pem$`), harmless, ""}, // Innkeeper is the client of a proxy
+	{match(`^channel_\w+_(map|shared_poll)_`), harmless, ""},            // they apply only with a subscription_type
 	{match(`websocket_(\w+_buffer_\w+|write_timeout|disable_closing_handshake)$`), harmless, ""},
 	{match(`^client_(queue_\w+|presence_update_interval|channel_position_\w+|write_delay|reply_without_queue|max_messages_in_frame)$|max_receive_message_size$`), harmless, ""},
 }
@@ -58,7 +59,8 @@ var listIndex = regexp.MustCompile(`\[\d+\]`)
 // classify handles an option that has no setting. name is how the user wrote it.
 func (c *conversion) classify(name, path string, value any) {
 	normal := toVariable.Replace(listIndex.ReplaceAllString(path, ""))
-	if !isSet(value) || value == "stream" && strings.HasSuffix(normal, "subscription_type") {
+	expression := strings.HasSuffix(normal, "_cel") && value != nil && value != "" // The expression "false" denies everything.
+	if !isSet(value) && !expression || value == "stream" && strings.HasSuffix(normal, "subscription_type") {
 		return
 	}
 	for _, rule := range unconverted {

@@ -84,6 +84,9 @@ func parseJSON(text []byte, doc *map[string]any) error {
 	if _, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return errors.New("the file must contain a JSON object")
 	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("invalid JSON: the file ends before the closing brace")
+	}
 	if errors.Is(err, io.EOF) {
 		return nil
 	}

@@ -65,6 +65,9 @@ var (
 	v5Keys      = deriveV5(known, v5Renamed)
 	v5ProxyKeys = deriveV5(namedLists["proxies"], v5ProxyRenamed)
 
+	// v5Switches have no v6 path, but decide how other keys are converted.
+	v5Switches = []string{"granular_proxy_mode", "connect_proxy_name", "refresh_proxy_name", "grpc_api_tls_disable"}
+
 	defaultProxies = []string{
 		"client.proxy.connect", "client.proxy.refresh", "channel.proxy.subscribe", "channel.proxy.publish", "channel.proxy.sub_refresh",
 		"channel.proxy.state", "rpc.proxy",
@@ -98,7 +101,7 @@ func isV5(doc map[string]any, env variables) bool {
 		v6Names[toVariable.Replace(path)] = true
 	}
 	for key := range doc {
-		flat = flat || known[key] == nil && (v5Keys[key] != "" || key == "engine")
+		flat = flat || known[key] == nil && (v5Keys[key] != "" || key == "engine" || slices.Contains(v5Switches, key))
 	}
 	if flat {
 		return true
@@ -107,7 +110,7 @@ func isV5(doc map[string]any, env variables) bool {
 		if v6Names[name] && v5Keys[name] == "" {
 			return false
 		}
-		flat = flat || !v6Names[name] && v5Keys[name] != ""
+		flat = flat || !v6Names[name] && v5Keys[name] != "" || slices.Contains(v5Switches, name)
 	}
 	return flat
 }
@@ -138,13 +141,12 @@ func isHeaderMap(key string) bool { return strings.Contains(key, "static_") }
 // fromV5 returns the v6 document for a v5 file and its variables.
 func (c *conversion) fromV5(file map[string]any, env variables) map[string]any {
 	flat := flatten("", file, isHeaderMap, map[string]any{})
-	granular := []string{"granular_proxy_mode", "connect_proxy_name", "refresh_proxy_name"}
 	for _, name := range slices.Sorted(maps.Keys(env.values)) {
 		t := known[v5Keys[name]]
 		if option, ok := strings.CutPrefix(name, "proxy_"); ok && t == nil {
 			t = namedLists["proxies"][v5ProxyKeys[option]]
 		}
-		if slices.Contains(granular, name) || name == "grpc_api_tls_disable" {
+		if slices.Contains(v5Switches, name) {
 			t = reflect.TypeFor[string]()
 		}
 		if t != nil {
@@ -164,7 +166,7 @@ func (c *conversion) fromV5(file map[string]any, env variables) map[string]any {
 			for _, proxy := range defaultProxies {
 				put(doc, proxy+"."+v5ProxyKeys[option], value)
 			}
-		case !slices.Contains(granular, key) && key != "grpc_api_tls_disable":
+		case !slices.Contains(v5Switches, key):
 			c.classify(key, key, value)
 		}
 	}

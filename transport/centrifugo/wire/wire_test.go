@@ -45,6 +45,18 @@ func TestMonthlyQuotaIsLimitExceeded(t *testing.T) {
 	}
 }
 
+func TestLostPositionMakesClientsResubscribe(t *testing.T) {
+	lost := func(s *Subscription) string {
+		return string(WebSocketJSON.AppendDetached(nil, gateway.Detached{Name: "a", Err: errcode.New(errcode.ContinuityLost), Options: &gateway.AttachOptions{Data: s}}))
+	}
+	if got, want := lost(new(Subscription)), `{"push":{"channel":"a","unsubscribe":{"code":2500,"reason":"insufficient state"}}}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got, want := lost(&Subscription{ServerSide: true}), `{"push":{"disconnect":{"code":3010,"reason":"insufficient state"}}}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestCloseReasonFitsTheFrame(t *testing.T) {
 	for _, text := range []string{"", strings.Repeat("é", 100)} {
 		_, status, reason := WebSocketJSON.AppendClose(nil, gateway.Closure{Code: 4500, Text: text})

@@ -89,11 +89,15 @@ const optionsConfig = `{
   }
 }`
 
-// startPeers starts Centrifugo with a configuration, and Innkeeper with the same one after edit has changed it.
-func startPeers(t *testing.T, config string, nodes int, edit func(string) string) (reference, ours peer) {
+func needsCentrifugo(t *testing.T) {
 	if *centrifugoBinary == "" {
 		t.Skip("needs the real Centrifugo; run scripts/centrifugo")
 	}
+}
+
+// startPeers starts Centrifugo with a configuration, and Innkeeper with the same one after edit has changed it.
+func startPeers(t *testing.T, config string, nodes int, edit func(string) string) (reference, ours peer) {
+	needsCentrifugo(t)
 	b, dir, ports := startBackend(t), t.TempDir(), must(process.FreePorts(2))
 	text, file := fmt.Sprintf(config, ports[0], ports[1], b.http, b.grpc), filepath.Join(dir, "config.json")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

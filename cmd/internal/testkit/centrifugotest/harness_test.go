@@ -79,13 +79,23 @@ func (m *member) load(t *testing.T, centrifugoJSON string) config.Config {
 // startCluster runs n nodes with a Centrifugo configuration, on free ports instead of the configured ones.
 func startCluster(t *testing.T, n int, centrifugoJSON string) []*member {
 	t.Helper()
+	members := launch(t, n, n, centrifugoJSON)
+	for _, m := range members {
+		await(t, m.Ready)
+	}
+	return members
+}
+
+// launch starts some of the n nodes of a cluster, and does not wait for them.
+func launch(t *testing.T, started, n int, centrifugoJSON string) []*member {
+	t.Helper()
 	ports, dir := must(process.FreePorts(3*n)), t.TempDir()
 	var gossip []string
 	for i := range n {
 		gossip = append(gossip, address(ports[3*i]))
 	}
 	var members []*member
-	for i := range n {
+	for i := range started {
 		m := &member{grpc: address(ports[3*i+1]), api: address(ports[3*i+2]), flags: map[string]string{
 			"node.data_dir": filepath.Join(dir, strconv.Itoa(i)), "node.listen": address(0), "node.admin_listen": address(0),
 			"node.cluster_listen": address(0), "node.gossip_listen": gossip[i], "node.join": strings.Join(gossip, ","),
@@ -105,9 +115,6 @@ func startCluster(t *testing.T, n int, centrifugoJSON string) []*member {
 		}()
 		t.Cleanup(func() { m.Kill(); <-stopped })
 		members = append(members, m)
-	}
-	for _, m := range members {
-		await(t, m.Ready)
 	}
 	return members
 }

@@ -17,6 +17,7 @@ import (
 	"unicode"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -119,7 +120,11 @@ func dump(encoded string) string {
 }
 
 func callGRPC(t *testing.T, address, method, body string, header ...string) string {
-	conn := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
+	return callGRPCWith(t, insecure.NewCredentials(), address, method, body, header...)
+}
+
+func callGRPCWith(t *testing.T, security credentials.TransportCredentials, address, method, body string, header ...string) string {
+	conn := must(grpc.NewClient(address, grpc.WithTransportCredentials(security)))
 	defer conn.Close()
 	var answer string
 	ctx := metadata.AppendToOutgoingContext(t.Context(), header...)

@@ -94,3 +94,16 @@ helm.sh/chart: {{ printf "innkeeper-%s" .Chart.Version | replace "+" "_" | trunc
 {{- .Values.terminationGracePeriodSeconds -}}
 {{- end -}}
 {{- end -}}
+
+{{/* The ports on which centrifugoConfig serves the server API separately, as a YAML object by port name. v5 has flat keys. */}}
+{{- define "innkeeper.centrifugoPorts" -}}
+{{- $config := .Values.centrifugoConfig | default dict -}}
+{{- $http := $config.http_server | default $config -}}
+{{- $grpc := ternary $config.grpc_api (dict "enabled" $config.grpc_api "port" $config.grpc_api_port) (kindIs "map" $config.grpc_api) -}}
+{{- if and (int $http.internal_port) (ne (int $http.internal_port) (int ($http.port | default 8000))) }}
+api: {{ int $http.internal_port }}
+{{- end }}
+{{- if eq (toString $grpc.enabled) "true" }}
+grpc: {{ int ($grpc.port | default 10000) }}
+{{- end }}
+{{- end -}}

@@ -22,6 +22,13 @@ spec:
     from:
     - podSelector:
         matchLabels: {{- include "innkeeper.selector" . | nindent 10 }}
+  {{- with include "innkeeper.centrifugoPorts" . | fromYaml }}
+  - ports:
+    {{- range $name, $_ := . }}
+    - {port: {{ $name }}}
+    {{- end }}
+    from: {{- toYaml ($.Values.networkPolicy.backendsFrom | default (list (dict "podSelector" dict))) | nindent 4 }}
+  {{- end }}
   {{- with .Values.networkPolicy.adminFrom }}
   - ports:
     - {port: admin}

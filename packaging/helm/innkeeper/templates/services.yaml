@@ -40,3 +40,19 @@ spec:
   selector: {{- include "innkeeper.selector" . | nindent 4 }}
   ports:
   - {name: admin, port: 8180, targetPort: admin}
+{{- with include "innkeeper.centrifugoPorts" . | fromYaml }}
+---
+# Centrifugo's server API, for backends only.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "innkeeper.fullname" $ }}-api
+  labels: {{- include "innkeeper.labels" $ | nindent 4 }}
+spec:
+  type: ClusterIP
+  selector: {{- include "innkeeper.selector" $ | nindent 4 }}
+  ports:
+  {{- range $name, $port := . }}
+  - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+  {{- end }}
+{{- end }}
