@@ -46,6 +46,7 @@ var rooms = []struct {
 	{"archive/stored", []string{"cluster/clock", "archive", "archive/dump", "archive/remote", "channel", "channel/frame", "cluster/ring", "cluster/tables"}, "which node has which messages is worked out with what the cluster and the log say; the node passes both in"},
 	{"transport", []string{"transport/retryafter", "cluster/clock", "actor/turn", "channel", "channel/annotations", "channel/frame", "cluster/rawsocket", "cluster/ring", "cluster/tables", "cluster/topology", "transport/tracing"}, "the edge speaks to owners through an interface; it never sees gossip or Raft"},
 	{"transport/certs", nil, "certificates are read, judged and replaced without a node"},
+	{"transport/centrifugo/listeners", []string{"transport", "transport/certs"}, "it adds TLS to the server API; the node opens the sockets"},
 	{"transport/retryafter", nil, "every HTTP client of the node can use it"},
 	{"transport/certs/issuance", []string{"cluster/clock", "transport/retryafter", "transport/certs", "cluster/tables"}, "certificates are rows of the log, and are ordered through what the node passes in"},
 	{"transport/tracing", []string{"channel/frame"}, "spans are recorded and sent without knowing who does what they are about"},
@@ -66,7 +67,7 @@ var rooms = []struct {
 	{"cmd", []string{
 		"archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/rawsocket", "cluster/ring", "cluster/secure", "cluster/topology", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
 		"transport/control/applied", "transport/control/provision", "transport/meter/usage", "transport/meter/recorder", "transport/dispatch/rules", "transport/admin/overview", "transport/admin/audit", "transport/peers",
-		"transport/certs", "transport/certs/issuance", "transport/tracing", "transport/tracing/hops",
+		"transport/certs", "transport/certs/issuance", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
 	}, "it builds everything from its parts"},
 }
 

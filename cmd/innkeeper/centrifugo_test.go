@@ -27,8 +27,8 @@ func inDirectoryWith(t *testing.T, files ...string) {
 	}
 }
 
-// served returns the configuration that serve passes to its node, and its log.
-func served(t *testing.T, environ []string, args ...string) (config.Config, string) {
+// serveConfig returns the configuration that serve passes to its node, and its log.
+func serveConfig(t *testing.T, environ []string, args ...string) (config.Config, string) {
 	t.Helper()
 	s := start(t, environ, func(n *fakeNode) { n.fail <- errors.New("stopped by the test") }, append([]string{"serve"}, args...)...)
 	if s.exit(); len(s.nodes) == 0 {
@@ -45,7 +45,7 @@ apps:
   keys: [{key: "centrifugo.root:secret"}]
   rules: [{id: more, source: channel.state, target: {url: "http://127.0.0.1:1/more"}}]
 `)
-	cfg, log := served(t, []string{"CENTRIFUGO_HTTP_SERVER_PORT=8003"}, "--centrifugo-config", "config.json", "--config", "n1.yaml", "--node.name", "flag")
+	cfg, log := serveConfig(t, []string{"CENTRIFUGO_HTTP_SERVER_PORT=8003"}, "--centrifugo-config", "config.json", "--config", "n1.yaml", "--node.name", "flag")
 	if app := cfg.Apps[0]; cfg.Node.Listen != "127.0.0.1:8003" || cfg.Node.Name != "flag" || cfg.Log.Level != "info" ||
 		len(cfg.Apps) != 1 || len(app.Keys) != 1 || len(app.Rules) != 2 || app.Centrifugo == nil {
 		t.Errorf("got %+v", cfg)
@@ -65,8 +65,8 @@ func TestImportedCentrifugoConfigIsEquivalent(t *testing.T) {
 	if s.exit() != 0 || !strings.Contains(s.err.String(), "note: typo: is unknown") {
 		t.Fatal(s.err.String())
 	}
-	direct, _ := served(t, nil, "--centrifugo-config", "config.json")
-	imported, _ := served(t, nil, "--config", file(t, s.out.String()))
+	direct, _ := serveConfig(t, nil, "--centrifugo-config", "config.json")
+	imported, _ := serveConfig(t, nil, "--config", file(t, s.out.String()))
 	if !reflect.DeepEqual(direct, imported) {
 		t.Errorf("--centrifugo-config gives\n%+v\nbut its import gives\n%+v", direct, imported)
 	}

@@ -80,7 +80,7 @@ func (b *boot) newPerAddress(proxies forwarded.Trusted) *peraddress.Limiter {
 			return l.AddressConnections, l.AddressRequests
 		},
 		Connects: func(r *http.Request) bool {
-			return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || b.centrifugo.connects(r) || comet.Connects(r.URL.Path)
+			return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || b.centrifugo.Connects(r) || comet.Connects(r.URL.Path)
 		},
 		Wrong: func(key string) bool {
 			_, err := b.keys.Authenticate(auth.Credentials{Key: key})
@@ -170,7 +170,7 @@ func (b *boot) clientHandler() http.Handler {
 			request(w, r)
 		}
 	})
-	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.before(routes, guard, api.Fail, b.standing), fail)), api.Fail, b.log)
+	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.Handler(routes, guard, api.Fail), fail)), api.Fail, b.log)
 }
 
 // mayRead authorizes a reader of events: the same right that lists an app's channels. lapsed reports whether its key or token

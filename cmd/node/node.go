@@ -22,6 +22,7 @@ import (
 	"innkeeper/cmd/node/ownnames"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth/issuers"
+	"innkeeper/transport/centrifugo/listeners"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/tracing"
 )
@@ -108,11 +109,11 @@ type addresses struct{ client, admin, cluster, gossip string }
 type ears struct {
 	client, admin, cluster, gossip net.Listener
 	packet                         net.PacketConn
-	centrifugoAPI, centrifugoGRPC  apiListener
+	centrifugoAPI, centrifugoGRPC  listeners.Listener
 }
 
 func (e *ears) close() {
-	for _, c := range []io.Closer{e.client, e.admin, e.cluster, e.gossip, e.packet, e.centrifugoAPI.Listener, e.centrifugoGRPC.Listener} {
+	for _, c := range []io.Closer{e.client, e.admin, e.cluster, e.gossip, e.packet, e.centrifugoAPI.Socket, e.centrifugoGRPC.Socket} {
 		if c != nil {
 			c.Close()
 		}

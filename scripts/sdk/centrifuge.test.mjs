@@ -189,7 +189,7 @@ test('a client whose node is killed recovers every publication on another node',
       }
     }
   };
-  // The SDK keeps an endpoint that has worked, so the address changes behind it, as it does behind a load balancer.
+  // The SDK keeps an endpoint that has worked, so the test changes the node that the endpoint leads to, as a load balancer does.
   let node = 0;
   class Balanced extends WebSocket {
     constructor(_, protocols) {

@@ -164,6 +164,7 @@ func TestLostPollResponseEndsTheConnection(t *testing.T) {
 				return io.ErrClosedPipe
 			})
 			a.Relay().Send(a.t.Context(), session, []byte("later"))
+			synctest.Wait() // until the echo is queued, which a repeated poll could take
 			a.expectPoll(session, ErrNoSession.Error())
 		})
 	}

@@ -67,7 +67,7 @@ func run(t *testing.T, settings string, test func(*world), rules ...config.Rule)
 		defer func() {
 			n.Kill()
 			if err := <-ended; t.Failed() {
-				t.Logf("the node ended with: %v", err)
+				t.Logf("the node exited with: %v", err)
 			}
 		}()
 		for n.Ready() != nil {

@@ -73,6 +73,7 @@ serviceMonitor:
 networkPolicy:
   enabled: false
   clientsFrom: []               # peers that may connect as clients; all when empty
+  backendsFrom: []              # peers that may use the separate API ports of centrifugoConfig; this namespace when empty
   adminFrom: []                 # peers that may use the admin API, such as Prometheus; the nodes are always allowed
 
 podDisruptionBudget:

@@ -30,7 +30,7 @@ const (
 	MaxRequestSize = 16 << 20
 	// MaxItems bounds the commands of a batch and the channels of a broadcast.
 	MaxItems = 100_000
-	// concurrency is how many commands of a parallel batch, or channels of a broadcast, are in flight at once.
+	// concurrency is how many commands of a parallel batch, or channels of a broadcast, run simultaneously.
 	concurrency = 128
 )
 

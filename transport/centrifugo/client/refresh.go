@@ -121,7 +121,7 @@ func refreshSubscription(x exchange, r *protocol.SubRefreshRequest) error {
 
 const never = math.MaxInt64
 
-// deadline returns when to act on an expiry, in Unix milliseconds. A client gets a grace period for its refresh; a proxy is asked at once.
+// deadline returns when to act on an expiry, in Unix milliseconds. A client gets a grace period for its refresh; a proxy is asked immediately.
 func deadline(expireAt int64, proxied bool, grace time.Duration) int64 {
 	switch {
 	case expireAt <= 0 || expireAt > never/2000:

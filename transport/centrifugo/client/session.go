@@ -29,7 +29,7 @@ type session struct {
 	counted     bool // towards user_connection_limit
 }
 
-// software is what a client says about itself.
+// software is the name and version that a client reports.
 type software struct{ name, version string }
 
 // handshake is what remains of the request that opened a connection.
@@ -133,7 +133,7 @@ func (s *session) Revalidate(c *gateway.Conn) {
 	}
 	for channel, t := range current.extra.tokens {
 		if s.app.revoked(user, t, channel) != nil {
-			go c.Do(func() { endRevokedSubscriptions(s.exchange(c)) }) // ends at once if the connection is closed
+			go c.Do(func() { endRevokedSubscriptions(s.exchange(c)) }) // returns immediately if the connection is closed
 			return
 		}
 	}

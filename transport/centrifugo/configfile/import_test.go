@@ -151,15 +151,16 @@ func TestEveryFormGivesTheSameSettings(t *testing.T) {
 	for name, r := range map[string]Result{
 		"JSON": mustImport(t, "config.json", v6JSON), "YAML": mustImport(t, "config.yml", v6YAML), "TOML": mustImport(t, "config.toml", v6TOML),
 		"JSON on stdin": mustImport(t, "-", v6JSON), "YAML on stdin": mustImport(t, "-", v6YAML), "TOML on stdin": mustImport(t, "-", v6TOML),
-		"UTF-16":       mustImport(t, "CONFIG.JSON", utf16),
-		"BOM and CRLF": mustImport(t, "config.toml", "\ufeff"+strings.ReplaceAll(v6TOML, "\n", "\r\n")),
-		"capitals":     mustImport(t, "config.json", strings.NewReplacer(`"client"`, `"Client"`, "history_size", "HISTORY_SIZE").Replace(v6JSON)),
-		"dotted keys":  mustImport(t, "config.json", strings.Replace(v6JSON, `"http_api": {"key": "clé"}`, `"http_api.key": "clé"`, 1)),
-		"variables":    mustImport(t, "config.json", "{}", v6Variables...),
-		"v5 JSON":      mustImport(t, "config.json", v5JSON),
-		"v5 YAML":      mustImport(t, "config.yaml", v5JSON),
-		"v5 TOML":      mustImport(t, "config.toml", v5TOML),
-		"v5 variables": mustImport(t, "config.json", "{}", v5Variables...),
+		"UTF-16":        mustImport(t, "CONFIG.JSON", utf16),
+		"BOM and CRLF":  mustImport(t, "config.toml", "\ufeff"+strings.ReplaceAll(v6TOML, "\n", "\r\n")),
+		"capitals":      mustImport(t, "config.json", strings.NewReplacer(`"client"`, `"Client"`, "history_size", "HISTORY_SIZE").Replace(v6JSON)),
+		"decimal point": mustImport(t, "config.json", strings.Replace(v6JSON, `"9000"`, "9000.0", 1)),
+		"dotted keys":   mustImport(t, "config.json", strings.Replace(v6JSON, `"http_api": {"key": "clé"}`, `"http_api.key": "clé"`, 1)),
+		"variables":     mustImport(t, "config.json", "{}", v6Variables...),
+		"v5 JSON":       mustImport(t, "config.json", v5JSON),
+		"v5 YAML":       mustImport(t, "config.yaml", v5JSON),
+		"v5 TOML":       mustImport(t, "config.toml", v5TOML),
+		"v5 variables":  mustImport(t, "config.json", "{}", v5Variables...),
 	} {
 		t.Run(name, func(t *testing.T) {
 			r.expect(t,
@@ -315,6 +316,13 @@ func TestErrorsNameTheCauseAndHideSecrets(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%.80s: got %v, want an error with %q", c.text, err, c.want)
 		}
+	}
+}
+
+func TestUnnamedNamespaceIsOneProblem(t *testing.T) {
+	_, err := Import(Source{Name: "a.json", Text: []byte(`{"channel": {"namespaces": [{"history_size": 1, "history_ttl": "1m"}]}}`)}, "app")
+	if e, ok := err.(*Error); !ok || len(e.Problems) != 1 || e.Problems[0].Key != "channel.namespaces[0].name" {
+		t.Errorf("got %v", err)
 	}
 }
 

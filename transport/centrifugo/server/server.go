@@ -44,7 +44,7 @@ type Config struct {
 type Definition struct {
 	ID       string
 	Section  map[string]any // the input of settings.Parse
-	Disabled bool           // the app keeps its routes and its history, but serves nobody
+	Disabled bool           // the app keeps its routes and its history, but refuses all requests
 }
 
 // Server is safe for concurrent use.

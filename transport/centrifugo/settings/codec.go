@@ -188,7 +188,12 @@ func scalar(in any) (string, bool) {
 			return strconv.FormatFloat(v, 'f', 0, 64), true
 		}
 		return strconv.FormatFloat(v, 'f', -1, 64), true
-	case bool, int, int64, uint64, json.Number:
+	case json.Number:
+		if whole, fraction, _ := strings.Cut(string(v), "."); strings.Trim(fraction, "0") == "" {
+			return whole, true // 9000.0 is 9000, as in YAML and TOML
+		}
+		return string(v), true
+	case bool, int, int64, uint64:
 		return fmt.Sprint(v), true
 	}
 	return "", false

@@ -86,14 +86,15 @@ func (s *Settings) complete() {
 	}
 	c := &s.Channel
 	c.byName = map[string]*ChannelOptions{}
-	for i := range c.Namespaces {
-		c.byName[c.Namespaces[i].Name] = &c.Namespaces[i].ChannelOptions
-	}
-	c.byName[""] = &c.WithoutNamespace
-	for _, o := range c.byName {
+	add := func(name string, o *ChannelOptions) {
+		c.byName[name] = o
 		o.HistoryMetaTTL = cmp.Or(o.HistoryMetaTTL, c.HistoryMetaTTL)
 		o.PublicationDataFormat = cmp.Or(o.PublicationDataFormat, c.PublicationDataFormat)
 	}
+	for i := range c.Namespaces {
+		add(c.Namespaces[i].Name, &c.Namespaces[i].ChannelOptions)
+	}
+	add("", &c.WithoutNamespace)
 }
 
 type validator struct {

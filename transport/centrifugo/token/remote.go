@@ -14,11 +14,11 @@ import (
 	"innkeeper/transport/redact"
 )
 
-// maxEndpoints bounds the JWKS endpoints that are followed at once. A templated endpoint has one for each tenant.
+// maxEndpoints bounds the JWKS endpoints that are polled simultaneously. A templated endpoint has one for each tenant.
 const maxEndpoints = 256
 
 // RemoteKeys fetches and caches the keys of JWKS endpoints. It outlives verifiers, so that a reload during an outage of an endpoint
-// refuses nobody.
+// refuses no client.
 type RemoteKeys struct {
 	config issuers.Config
 

@@ -21,6 +21,7 @@ var (
 )
 
 // sharedConfig is the config.json of both servers. The arguments are the two ports and the backend's two endpoints.
+// Pings are rare, because a client answers them only while a step reads from it.
 const sharedConfig = `{
   "http_server": {"address": "127.0.0.1", "port": %[1]d},
   "usage_stats": {"disabled": true},
@@ -29,7 +30,7 @@ const sharedConfig = `{
   "http_api": {"key": "api-key"},
   "grpc_api": {"enabled": true, "key": "api-key", "address": "127.0.0.1", "port": %[2]d},
   "client": {
-    "token": {"hmac_secret_key": "token-secret"}, "user_id_http_header": "X-User",
+    "token": {"hmac_secret_key": "token-secret"}, "user_id_http_header": "X-User", "ping_interval": "3600s",
     "channel_limit": 6, "recovery_max_publication_limit": 4, "history_max_publication_limit": 4,
     "proxy": {"connect": {
       "enabled": true, "endpoint": "%[3]s/connect", "timeout": "30s", "http_headers": ["Cookie"], "emulated_headers": ["X-Emulated"],
@@ -72,7 +73,7 @@ const optionsConfig = `{
   "client": {
     "token": {"hmac_secret_key": "token-secret", "audience": "chat"}, "subscription_token": {"enabled": true, "hmac_secret_key": "other-secret"},
     "allow_anonymous_connect_without_token": true, "disallow_anonymous_connection_tokens": true, "user_id_http_header": "X-User",
-    "user_connection_limit": 1, "subscribe_to_user_personal_channel": {"enabled": true, "personal_channel_namespace": "personal"},
+    "ping_interval": "3600s", "user_connection_limit": 1, "subscribe_to_user_personal_channel": {"enabled": true, "personal_channel_namespace": "personal"},
     "proxy": {"refresh": {"enabled": true, "endpoint": "%[3]s/refresh"}}
   },
   "channel": {

@@ -268,6 +268,9 @@ func (p *peer) run(s step) string {
 		if c.pushes = nil; c.closed != "" {
 			lines = append(lines, name+": "+c.closed)
 			delete(p.sockets, name)
+			for _, subscribers := range p.subscribed {
+				delete(subscribers, name)
+			}
 		}
 	}
 	return strings.Join(lines, "\n")

@@ -136,7 +136,7 @@ func userScript() []step {
 		connect("a", `{"sub":"u"}`), connect("pb", `{"sub":"u"}`), connect("other", `{"sub":"v"}`), connect("anonymous", `{"sub":""}`),
 		to("/api/subscribe", `{"user":"u","channel":"closed:u","data":{"hello":1}}`).causes("a", `"subscribe"`, "pb", `"subscribe"`),
 		to("/api/subscribe", `{"user":"","channel":"closed:v"}`).causes("anonymous", `"subscribe"`),
-		to("/api/subscribe", `{"user":"nobody","channel":"closed:u"}`),
+		to("/api/subscribe", `{"user":"absent","channel":"closed:u"}`),
 		to("/api/subscribe", `{"user":"u","channel":"unknown:u"}`),
 		to("/api/subscribe", `{"user":"u"}`),
 		listed,
@@ -289,7 +289,7 @@ func optionsScript() []step {
 	later := time.Now().Add(time.Hour).Unix()
 	return []step{
 		connect("foreign", `{"sub":"1","aud":"other"}`),
-		connect("nobody", `{"sub":"","aud":"chat"}`),
+		connect("unnamed", `{"sub":"","aud":"chat"}`),
 		raw("anonymous", `"connect":{}`),
 		raw("header", `"connect":{}`).with("X-User", "h"),
 		connect("a", fmt.Sprintf(`{"sub":"1","aud":["x","chat"],"exp":%d}`, later)),

@@ -105,6 +105,9 @@ spec:
         - {name: cluster, containerPort: 7900}
         - {name: gossip, containerPort: 7910}
         - {name: gossip-udp, containerPort: 7910, protocol: UDP}
+        {{- range $name, $port := include "innkeeper.centrifugoPorts" . | fromYaml }}
+        - {name: {{ $name }}, containerPort: {{ $port }}}
+        {{- end }}
         {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
         lifecycle:                # load balancers send clients to the pod until they notice that it stops
           preStop: {sleep: {seconds: 5}}
