@@ -59,8 +59,7 @@ func AppendSubscribed(dst []byte, channel string) []byte {
 
 // AppendPresenceSubscribed confirms a subscription to a presence channel. users has one member per user.
 //
-// Every subscriber gets the whole list, which dominates the cost of a large channel. The list is therefore written in its escaped form
-// directly, instead of being encoded and then escaped.
+// The list is JSON text inside a string. It is written in its escaped form directly, which avoids a temporary copy for each subscriber.
 func AppendPresenceSubscribed(dst []byte, channel string, users []frame.Member) []byte {
 	size := 128 + len(channel)
 	for i := range users {

@@ -152,7 +152,7 @@ func (d dialectClient) open(ctx context.Context, addr string, n, buffer int, cha
 }
 
 // subscribe opens connection i, answers its greeting with a request, and waits for the confirmation. onFrame gets the confirmation and
-// all later frames.
+// all later frames. request may block; pings are answered meanwhile.
 func (g *subscriberGroup) subscribe(ctx context.Context, i int, addr string, d dialectClient, buffer int, request func(greeting []byte) []byte, onFrame func([]byte)) error {
 	conn, r, err := socket.Dial(addr, d.path, buffer)
 	if err != nil {
@@ -170,7 +170,8 @@ func (g *subscriberGroup) subscribe(ctx context.Context, i int, addr string, d d
 				err = fmt.Errorf("closed by the node: %q", frame)
 			case !greeted:
 				greeted = true
-				_, err = conn.Write(socket.AppendClientFrame(nil, socket.OpText, request(frame)))
+				greeting := bytes.Clone(frame)
+				g.readers.Go(func() { conn.Write(socket.AppendClientFrame(nil, socket.OpText, request(greeting))) }) // an error ends the reader too
 			case subscribed:
 				onFrame(frame)
 			case bytes.Contains(frame, d.confirmed):

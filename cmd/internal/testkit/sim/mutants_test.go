@@ -221,7 +221,9 @@ var mutants = []bug{
 		old: `effects = s.countConnection(now, m, effects)
 	}
 	for _, name :=`,
-		new: `_ = m
+		new: `if t.users[m.ClientID] == nil {
+			effects = s.countConnection(now, m, effects)
+		}
 	}
 	for _, name :=`,
 		run: "TestDialectFailovers", want: "G11",
