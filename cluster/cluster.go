@@ -35,6 +35,8 @@ type Cluster struct {
 	desk   *desk
 	renew  *renewer
 
+	gateway *gatewayNode // nil on a core node
+
 	count    counters
 	lease    lease
 	id       atomic.Pointer[string]    // of the cluster; nil while unknown
@@ -90,6 +92,13 @@ func New(cfg Config) (*Cluster, error) {
 	c.links.servers[kindFound] = c.serveProposal
 	c.links.servers[kindWithdraw] = c.desk.serveWithdrawal
 	c.links.servers[kindReady] = c.serveReady
+	if IsGateway(cfg.NodeID) {
+		c.gateway = newGatewayNode(c)
+		c.links.servers[kindFromGatewayNode] = c.serveFromGateway
+	} else if cfg.Mirror != nil {
+		c.links.servers[kindMirror] = c.serveMirror
+		c.links.servers[kindToGatewayNode] = c.passToGateway
+	}
 	var err error
 	if c.gossip, err = newGossip(&c.cfg, &c.count, c.clusterID, c.gossipWanted, c.tend.poke); err != nil {
 		c.cancel()
@@ -143,7 +152,10 @@ func (c *Cluster) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.gossip.start(&c.cfg, c.meta()); err != nil {
+	if c.gateway != nil {
+		c.wg.Go(c.gateway.discover)
+		c.wg.Go(c.gateway.follow)
+	} else if err := c.gossip.start(&c.cfg, c.meta()); err != nil {
 		return err
 	}
 	c.started = true
@@ -182,7 +194,7 @@ func (c *Cluster) Stop(graceful bool) {
 	c.mux.wait()
 	c.links.wait()
 	c.wg.Wait()
-	if !started {
+	if !started && c.gateway == nil {
 		c.cfg.GossipListener.Close()
 		c.cfg.GossipPacket.Close()
 	}
@@ -200,7 +212,7 @@ func (c *Cluster) leave(ctx context.Context) {
 		case <-time.After(retryEvery):
 		}
 	}
-	others := slices.DeleteFunc(c.cfg.Log.View().live(), func(p Peer) bool { return p.Node == c.me.Node })
+	others := slices.DeleteFunc(c.cfg.Log.View().core().live(), func(p Peer) bool { return p.Node == c.me.Node })
 	if ctx.Err() == nil && c.cfg.Log.IsLeader() && len(others) > 0 {
 		if err := c.cfg.Log.Transfer(ctx, ""); err != nil {
 			c.log.Info("leadership transfer failed", "reason", err)
@@ -226,6 +238,9 @@ func (c *Cluster) Send(node string, session uint64, kind byte, payload []byte) b
 // Request asks a node and waits for its answer. A RemoteError is the handler's; with any other error but ErrBusy it is unknown
 // whether the peer did what it was asked. Without a deadline in ctx it waits 30 s.
 func (c *Cluster) Request(ctx context.Context, node string, kind byte, payload []byte) ([]byte, error) {
+	if c.indirect(node) {
+		return c.gateway.request(ctx, node, kind, payload)
+	}
 	return c.links.request(ctx, node, kind, payload)
 }
 
@@ -306,6 +321,9 @@ func (c *Cluster) learn(view *View) {
 	m, ok := view.Member(c.me.Node)
 	switch {
 	case !ok:
+		if c.gateway != nil && c.seen.Load() {
+			c.condemn("the cluster has removed it")
+		}
 	case m.Boot != c.me.Boot:
 		// Until the view has shown this boot, it may be one from before, even if the leader has granted a lease.
 		if c.seen.Load() {
@@ -329,10 +347,11 @@ func (c *Cluster) meta() meta {
 
 // member is this node as it wants to be committed.
 func (c *Cluster) member() Member {
-	return Member{
-		Node: c.me.Node, Boot: c.me.Boot, State: Alive,
-		Cluster: c.cfg.ClusterAdvertise, Gossip: c.gossip.self.Load().String(), Client: c.cfg.ClientAddr, Admin: c.cfg.AdminAddr,
+	m := Member{Node: c.me.Node, Boot: c.me.Boot, State: Alive, Cluster: c.cfg.ClusterAdvertise, Client: c.cfg.ClientAddr, Admin: c.cfg.AdminAddr}
+	if c.gateway == nil {
+		m.Gossip = c.gossip.self.Load().String()
 	}
+	return m
 }
 
 // gossipWanted lists where gossip should find the committed live members.
@@ -358,7 +377,7 @@ func (c *Cluster) runSteward() {
 		c.links.closeOlder(view.Level)
 		c.gossip.tell(c.meta())
 		nodes := c.gossip.nodes()
-		c.links.reconcile(addresses(c.server(), view, c.cfg.Log.Servers(), nodes))
+		c.links.reconcile(addresses(c.server(), c.linkView(view), c.cfg.Log.Servers(), nodes))
 		c.lookUnlinked(apart, view, nodes)
 		c.askTwins()
 		c.tryFound(nodes)

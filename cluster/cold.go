@@ -18,7 +18,7 @@ func newColdWatch(view *View, self Peer, recovering bool) coldWatch {
 		self: self,
 		old:  map[Peer]bool{},
 	}
-	for _, p := range view.live() {
+	for _, p := range view.core().live() {
 		if p != self {
 			w.old[p] = true
 		}

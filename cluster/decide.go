@@ -24,7 +24,8 @@ func (d *desk) decide(now time.Duration) {
 		f.dead[p], f.left[p] = true, cause == causeLeft
 	}
 	d.newcomers(view, now, f)
-	if d.forget(view, now) {
+	limitGateways(f.joined)
+	if d.forget(view.core(), now) || len(causes) == 0 && d.forgetGateways(view, now) {
 		return
 	}
 	if len(f.dead)+len(f.joined)+len(f.moved)+len(f.leaves) > 0 || d.settled != view.Version || d.cold.open {
@@ -46,7 +47,7 @@ func (d *desk) deaths(view *View, now time.Duration) map[Peer]string {
 	cfg := &d.c.cfg
 	reports := d.reports
 	reports[d.c.me.Node] = report{boot: d.c.me.Boot, gone: d.c.links.gone(cfg.RefusedFor), at: now}
-	causes := map[Peer]string{}
+	causes, core := map[Peer]string{}, view.core()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range view.live() {
@@ -56,7 +57,7 @@ func (d *desk) deaths(view *View, now time.Duration) map[Peer]string {
 		case p == d.c.me:
 		case d.overtaken(p, now):
 			causes[p] = "the node has restarted"
-		case cfg.TrustRefused && refused(refusers(view, reports, p, now), d.c.me.Node, p,
+		case cfg.TrustRefused && refused(refusers(core, reports, p, now), d.c.me.Node, p,
 			d.rosters.known(p, reports[p.Node], now, cfg.LeaseTTL+cfg.LeaseMargin)):
 			causes[p] = "its connections closed and its address refuses new ones"
 		case now >= max(d.heard[p], d.since)+cfg.LeaseTTL+cfg.LeaseMargin:
@@ -94,8 +95,12 @@ func (d *desk) overtaken(p Peer, now time.Duration) bool {
 	return j != nil && j.replaces == p.Boot && j.member.Boot != p.Boot && now-j.first >= catchUp && !d.fit(j)
 }
 
-// fit says whether a joiner has the log that a member needs: as a server of the group, caught up with the view.
+// fit says whether a joiner has the log that a member needs: as a server of the group, caught up with the view. A gateway node
+// needs only the view.
 func (d *desk) fit(j *joiner) bool {
+	if IsGateway(j.member.Node) {
+		return j.version >= j.target
+	}
 	s, ok := d.serverOf(j.member.Node)
 	return ok && s.Addr == j.member.Cluster && j.version >= j.target
 }

@@ -15,7 +15,7 @@ func (c *Cluster) AwaitExit(ctx context.Context, told func()) error {
 	var asked time.Time
 	for {
 		view := c.cfg.Log.View()
-		stay, voter := c.successors(view)
+		stay, voter := c.successors(view.core())
 		if stay == 0 || !c.LeaseHeld() || !view.holds(c.me) {
 			return nil
 		}

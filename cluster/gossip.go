@@ -80,6 +80,9 @@ func newGossip(cfg *Config, count *counters, cluster func() string, wanted func(
 	g.others.Store(&[]gossipNode{})
 	g.silent.Store(&[]string{})
 	g.meta.Store(&[]byte{})
+	if IsGateway(cfg.NodeID) {
+		return g, nil // it is never started; gatewayNode.discover fills the address book
+	}
 	self, err := resolve(g.ctx, cfg.GossipAdvertise)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: gossip address to advertise: %w", err)

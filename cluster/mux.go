@@ -24,6 +24,7 @@ type mux struct {
 	handshake time.Duration
 	link      func(net.Conn) // serves a link connection on the caller's goroutine
 	raft      *raftListener
+	forwards  *forwardListener
 	count     *counters
 	wg        sync.WaitGroup
 	slots     chan struct{}
@@ -36,9 +37,10 @@ type mux struct {
 func newMux(ln net.Listener, handshake time.Duration, link func(net.Conn), count *counters) *mux {
 	m := &mux{
 		ln: ln, handshake: handshake, link: link, count: count,
-		raft:    &raftListener{addr: ln.Addr(), conns: make(chan raftConn, 16), done: make(chan struct{})},
-		slots:   make(chan struct{}, handshakesMax),
-		pending: map[net.Conn]bool{},
+		raft:     &raftListener{addr: ln.Addr(), conns: make(chan raftConn, 16), done: make(chan struct{})},
+		forwards: newForwardListener(ln.Addr()),
+		slots:    make(chan struct{}, handshakesMax),
+		pending:  map[net.Conn]bool{},
 	}
 	m.wg.Go(m.accept)
 	return m
@@ -85,6 +87,8 @@ func (m *mux) serve(conn net.Conn) {
 		conn.Close()
 	case err == nil && first[0] == serviceLink:
 		m.link(conn)
+	case err == nil && first[0] == serviceForward:
+		m.forwards.push(conn)
 	case err == nil && first[0] == serviceRaft:
 		m.raft.push(raftConn{conn, cluster})
 	default:
@@ -120,6 +124,7 @@ func (m *mux) close() {
 	m.mu.Unlock()
 	m.ln.Close()
 	m.raft.Close()
+	m.forwards.Close()
 }
 
 func (m *mux) wait() { m.wg.Wait() }

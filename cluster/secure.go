@@ -17,8 +17,10 @@ func (c *Config) secure() {
 		return
 	}
 	c.ClusterListener = c.Keys.Listen(c.ClusterListener, refusePlain)
-	c.GossipListener = c.Keys.Listen(c.GossipListener, refusePlainGossip)
-	c.GossipPacket = c.Keys.ListenPacket(c.GossipPacket)
+	if !IsGateway(c.NodeID) {
+		c.GossipListener = c.Keys.Listen(c.GossipListener, refusePlainGossip)
+		c.GossipPacket = c.Keys.ListenPacket(c.GossipPacket)
+	}
 	c.Net = secureNet{c.Net, c.Keys}
 }
 

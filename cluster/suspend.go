@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 )
 
@@ -43,7 +41,7 @@ func (c *Cluster) Suspend(ctx context.Context, reason string) {
 func (c *Cluster) resign(ctx context.Context, reason string) (committed bool) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.RenewEvery)
 	defer cancel()
-	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(c.links.sessions())), func(node string) bool { return node == c.me.Node })
+	nodes := c.linkedCore()
 	results := make(chan bool, len(nodes))
 	for _, node := range nodes {
 		go func() {

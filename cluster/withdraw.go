@@ -37,7 +37,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 		} else if time.Since(led) >= c.cfg.LeaseTTL {
 			return ErrNoLeader
 		}
-		if !othersAlive(view, c.me) {
+		if !othersAlive(view.core(), c.me) {
 			return ErrNobodyElse
 		}
 		if view.Table.Began != began { // the ring was cut anew: what was owned here is part of any of them

@@ -32,6 +32,11 @@ type Config struct {
 	// Advertise has no effect, because nodes find each other by id. It remains so that existing programs compile.
 	Advertise string
 
+	// Mirror makes this the store of a gateway node, which UpdateMirror feeds. It never joins the Raft group.
+	Mirror bool
+	// Unmirrored lists the tables that mirrors do not receive. They can write to them all the same.
+	Unmirrored []string
+
 	Forward   Forwarder // carries proposals to the leader; nil: this node proposes only while it leads
 	ClusterID string    // refuse a disk of another cluster; default: accept any
 	Retention int       // events kept for readers at least; default 1,000,000. The leader's counts

@@ -48,6 +48,9 @@ func (s *Store) Bootstrap(clusterID string, partitions int, servers []Server) er
 
 // Leader is the node id of the leader as far as this node knows, or "".
 func (s *Store) Leader() string {
+	if s.mirror != nil {
+		return s.mirror.current.Load().leader
+	}
 	_, id := s.raft.LeaderWithID()
 	if string(id) == s.config.NodeID && s.gate.closed.Load() {
 		return ""
@@ -59,7 +62,12 @@ func (s *Store) Leader() string {
 func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.gate.closed.Load() }
 
 // Term is raft's present term.
-func (s *Store) Term() uint64 { return s.raft.CurrentTerm() }
+func (s *Store) Term() uint64 {
+	if s.mirror != nil {
+		return s.mirror.current.Load().term
+	}
+	return s.raft.CurrentTerm()
+}
 
 // LeaderChanged is sent to (capacity 1, never waiting) when leader or term may have changed. One reader.
 func (s *Store) LeaderChanged() <-chan struct{} { return s.leaderChanged }
@@ -72,6 +80,9 @@ func (s *Store) Verify(ctx context.Context) error {
 
 // Servers lists the raft servers as this node knows them, in the order of the log.
 func (s *Store) Servers() []ServerInfo {
+	if s.mirror != nil {
+		return s.mirror.current.Load().servers
+	}
 	f := s.raft.GetConfiguration()
 	if f.Error() != nil {
 		return nil

@@ -39,6 +39,8 @@ type Store struct {
 	stats     counters
 	votes     *voteGuard
 	witness   *witness
+	source    mirrorSource
+	mirror    *mirror // nil unless Config.Mirror is set
 
 	leaderChanged  chan struct{} // cap 1, for LeaderChanged
 	changed        chan struct{} // cap 1, for Changed
@@ -86,6 +88,9 @@ func Open(config Config) (*Store, error) {
 		calls: newQuietTransport(config.CommitTimeout),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if config.Mirror {
+		s.mirror = newMirror()
+	}
 	session, err := config.Disk.start()
 	if err != nil {
 		return nil, fmt.Errorf("partition log: %w", err)
@@ -142,8 +147,10 @@ func (s *Store) start() error {
 	if err := s.startRaft(); err != nil {
 		return err
 	}
-	s.loops.Go(func() { survey{s, discarded}.run(s.ctx) })
-	s.loops.Go(s.saveRepairState)
+	if s.mirror == nil {
+		s.loops.Go(func() { survey{s, discarded}.run(s.ctx) })
+		s.loops.Go(s.saveRepairState)
+	}
 	s.collector = collector{apply: s.applyFuture, spawn: s.spawn, stats: &s.stats}
 	s.proposer = proposer{
 		send: s.send, leader: s.Leader, current: s.epoch, taken: s.taken, spawn: s.spawnLoop, stats: &s.stats,

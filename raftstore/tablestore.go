@@ -122,6 +122,9 @@ func (s *Store) TablesChanged() <-chan struct{} { return s.tablesChanged }
 
 // WaitTable returns when this node has applied a version of a table.
 func (s *Store) WaitTable(ctx context.Context, table string, version uint64) error {
+	if s.mirror != nil && !s.config.mirrored(table) {
+		return nil // it will never arrive here
+	}
 	for {
 		changed := s.tabled.wait()
 		if s.TableVersion(table) >= version {

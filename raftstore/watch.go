@@ -52,6 +52,9 @@ func (s *Store) onApplied(n notes) {
 		s.tabled.fire()
 		nudge(s.tablesChanged)
 	}
+	if n.placement || n.tables {
+		s.wakeMirrors()
+	}
 	if n.events > 0 {
 		s.applied.fire()
 		s.considerTrim()
@@ -78,6 +81,7 @@ func (s *Store) watch(known string) {
 				s.clock.resigned()
 			}
 			s.proposer.leaderMoved()
+			s.source.changed.fire()
 			nudge(s.leaderChanged)
 		case <-s.placed:
 			known = s.remember(known, s.View().ClusterID)

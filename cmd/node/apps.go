@@ -24,17 +24,17 @@ func fileOf(apps []config.App) applied.File {
 	return applied.File{Digest: config.AppsDigest(apps), Apps: func() (json.RawMessage, error) { return json.Marshal(config.AppRecords(apps)) }}
 }
 
-// allNodes returns the ids of all members, including dead ones.
+// allNodes returns the ids of all core members, including dead ones.
 func (b *boot) allNodes() (list []string) {
-	for _, m := range b.store.View().Members {
+	for _, m := range b.coreMembers() {
 		list = append(list, m.Node)
 	}
 	return list
 }
 
-// nodes are the ids of all members that are not dead.
+// nodes are the ids of all core members that are not dead.
 func (b *boot) nodes() (list []string) {
-	for _, m := range (clusterView{b}).Members() {
+	for _, m := range b.liveCore() {
 		list = append(list, m.Node)
 	}
 	return list
@@ -47,7 +47,8 @@ func (b *boot) appsInForce(file []config.App) []config.App {
 	if err == nil {
 		b.adopts.Store(s.Apps != nil || s.Changed(self, own.Digest))
 	}
-	if err == nil && s.Own(self, own.Digest) && !b.applied.Rejects(s, own) {
+	// A gateway node never applies its file to the cluster, so it uses the file only while nothing has been applied.
+	if err == nil && s.Own(self, own.Digest) && !b.applied.Rejects(s, own) && (!b.isGateway() || s.Apps == nil) {
 		return file
 	}
 	var apps []config.App

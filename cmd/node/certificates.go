@@ -228,7 +228,7 @@ func (b *boot) newOrderer() *issuance.Orderer {
 		return nil
 	}
 	return issuance.New(issuance.Config{
-		Settings: b.node.certs.issuance, Log: partitionLog{b.store}, Node: b.node.disk.NodeID(), Members: clusterView{b}.Members, Spread: b.spread, Dial: b.node.net.Dial, Logger: b.log,
+		Settings: b.node.certs.issuance, Log: partitionLog{b.store}, Node: b.node.disk.NodeID(), Members: b.liveCore, Spread: b.spread, Dial: b.node.net.Dial, Logger: b.log,
 		Clock: b.clock,
 	})
 }

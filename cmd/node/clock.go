@@ -38,7 +38,7 @@ func (b *boot) clockElectors() (nodes []string) {
 			nodes = append(nodes, s.ID)
 		}
 	}
-	for _, m := range (clusterView{b}).Members() {
+	for _, m := range b.liveCore() {
 		nodes = append(nodes, m.Node)
 	}
 	if len(nodes) == 0 {
@@ -46,7 +46,7 @@ func (b *boot) clockElectors() (nodes []string) {
 	}
 	nodes = append(append(nodes, b.node.disk.NodeID()), b.cluster.Linked()...)
 	slices.Sort(nodes)
-	return slices.Compact(nodes)
+	return slices.DeleteFunc(slices.Compact(nodes), cluster.IsGateway)
 }
 
 func (b *boot) askClock(ctx context.Context, node string) ([]byte, error) {

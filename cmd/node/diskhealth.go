@@ -126,7 +126,7 @@ func (b *boot) diskStats() admin.DiskStats {
 type diskControl struct{ b *boot }
 
 func (d diskControl) Members() (nodes []string) {
-	for _, m := range d.b.store.View().Members {
+	for _, m := range d.b.coreMembers() {
 		if m.State == raftstore.Alive {
 			nodes = append(nodes, m.Node)
 		}

@@ -92,7 +92,7 @@ func (h holders) IsMember(node string) bool {
 // Nodes implements stored.Cluster. A dead member that is no longer a Raft server has been replaced.
 func (h holders) Nodes() (nodes []string) {
 	servers := h.store.Servers()
-	for _, x := range h.store.View().Members {
+	for _, x := range h.coreMembers() {
 		if x.State != raftstore.Dead || servers == nil || slices.ContainsFunc(servers, func(s raftstore.ServerInfo) bool { return s.ID == x.Node }) {
 			nodes = append(nodes, x.Node)
 		}
@@ -144,7 +144,7 @@ func (b *boot) storedStats() *admin.StoredStats {
 	out := &admin.StoredStats{
 		DiskBytes: s.DiskBytes, Fetching: s.Fetching, Fetched: s.Fetched, Refuses: s.Refuses,
 		Unverified: s.Unverified, Recovered: s.Recovered, Health: storeHealth(s),
-		Copying: copying(b.host.Stats().Uncopied, len(clusterView{b}.Others()), *b.node.cfg.Channels.Replicas),
+		Copying: copying(b.host.Stats().Uncopied, len(b.otherCore()), *b.node.cfg.Channels.Replicas),
 	}
 	for _, sum := range s.Sums {
 		out.Sums = append(out.Sums, admin.StoredSum{App: sum.App, Namespace: sum.Group, Channels: sum.Channels, Publishes: sum.Count, Bytes: sum.Bytes})

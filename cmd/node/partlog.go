@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
@@ -133,7 +134,9 @@ func (v clusterView) Table() ring.Table { return v.store.View().Table }
 
 // SendReport implements recorder.Cluster.
 func (v clusterView) SendReport(node string, report []byte) {
-	v.cluster.Send(node, 0, kindMeter, report)
+	if !cluster.IsGateway(node) { // it never leads
+		v.cluster.Send(node, 0, kindMeter, report)
+	}
 }
 
 // Term is Raft's term.

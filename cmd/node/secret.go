@@ -13,7 +13,7 @@ const OpenCluster = "anyone who can reach the cluster or gossip address of a nod
 // warnOpen logs that this node lets everybody into the cluster, if others than this machine reach it.
 func (n *Node) warnOpen() {
 	addr := n.addr.Load()
-	if Loopback(addr.cluster) && Loopback(addr.gossip) {
+	if addr.private() {
 		return
 	}
 	switch n.keys.Mode() {
@@ -27,11 +27,16 @@ func (n *Node) warnOpen() {
 // security is how this node guards its addresses, for operators.
 func (n *Node) security() admin.Security {
 	addr := n.addr.Load()
-	s := admin.Security{Secret: string(n.keys.Mode()), Private: Loopback(addr.cluster) && Loopback(addr.gossip)}
+	s := admin.Security{Secret: string(n.keys.Mode()), Private: addr.private()}
 	if from, end, ok := n.certs.clientsValidity(); ok {
 		s.TLS, s.FromMs, s.UntilMs = true, from.UnixMilli(), end.UnixMilli()
 	}
 	return s
+}
+
+// private reports whether only this machine reaches the cluster and gossip addresses. A gateway node has no gossip address.
+func (a *addresses) private() bool {
+	return Loopback(a.cluster) && (a.gossip == "" || Loopback(a.gossip))
 }
 
 // Loopback says whether only this machine reaches an address, "host:port". Names other than localhost are not looked up.

@@ -17,7 +17,7 @@ import (
 var row = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\| (?:([^|]+) )?\\|")
 
 // whole are values that the table describes in one row, though they have parts.
-var whole = []string{"config", "resources", "ingress.annotations"}
+var whole = []string{"config", "resources", "gateways.resources", "ingress.annotations"}
 
 func TestEveryValueIsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../docs/kubernetes.md")

@@ -10,6 +10,7 @@ import (
 
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -31,6 +32,10 @@ type manifests struct {
 	route      *gatewayv1.HTTPRoute
 	policy     *networkingv1.NetworkPolicy
 	monitor    *monitoringv1.ServiceMonitor
+
+	gateways      *appsv1.Deployment
+	gatewayBudget *policyv1.PodDisruptionBudget
+	autoscaler    *autoscalingv2.HorizontalPodAutoscaler
 }
 
 // add decodes a rendered file strictly: unknown and repeated fields and wrong types are errors, as with server-side validation.
@@ -68,6 +73,12 @@ func (m *manifests) object(kind metav1.TypeMeta) metav1.Object {
 	case "apps/v1 StatefulSet":
 		m.set = &appsv1.StatefulSet{}
 		return m.set
+	case "apps/v1 Deployment":
+		m.gateways = &appsv1.Deployment{}
+		return m.gateways
+	case "autoscaling/v2 HorizontalPodAutoscaler":
+		m.autoscaler = &autoscalingv2.HorizontalPodAutoscaler{}
+		return m.autoscaler
 	case "v1 Service":
 		return &corev1.Service{}
 	case "v1 Secret":
@@ -75,8 +86,7 @@ func (m *manifests) object(kind metav1.TypeMeta) metav1.Object {
 	case "v1 ConfigMap":
 		return &corev1.ConfigMap{}
 	case "policy/v1 PodDisruptionBudget":
-		m.budget = &policyv1.PodDisruptionBudget{}
-		return m.budget
+		return &policyv1.PodDisruptionBudget{}
 	case "networking.k8s.io/v1 Ingress":
 		m.ingress = &networkingv1.Ingress{}
 		return m.ingress
@@ -121,6 +131,12 @@ func (m *manifests) keep(t *testing.T, object metav1.Object) {
 			}
 		}
 		put(t, &m.secrets, name, o)
+	case *policyv1.PodDisruptionBudget:
+		if o.Spec.Selector.MatchLabels["app.kubernetes.io/name"] == "innkeeper-gateway" {
+			m.gatewayBudget = o
+		} else {
+			m.budget = o
+		}
 	case *corev1.ConfigMap:
 		put(t, &m.configMaps, name, o)
 	}

@@ -159,6 +159,7 @@ func (cfg *Config) complete() {
 // Completed has defaults for settings that code for the first release leaves out.
 func (cfg Config) Completed() Config {
 	cfg.complete()
+	cfg.Node.withoutCoreSettings()
 	return cfg
 }
 

@@ -26,7 +26,7 @@ import (
 const (
 	TableApps        = "apps"        // app id → auth.App as JSON
 	TableRevocations = "revocations" // key name, target and times → auth.Revocation as JSON
-	tableNonces      = "nonces"      // key name and hash of the nonce → who claimed it
+	TableNonces      = "nonces"      // key name and hash of the nonce → who claimed it
 )
 
 // DefaultAccount is the account of apps that name none.
@@ -98,7 +98,7 @@ func (a *Authority) ClaimNonce(ctx context.Context, keyName, nonce string, until
 	claim := make([]byte, 8) // distinguishes a retried claim from another one
 	rand.Read(claim)
 	_, err := a.c.Log.Put(ctx, tables.Put{
-		Table: tableNonces, Key: keyName + " " + string(hash[:16]), Value: claim, IfAbsent: true, ExpireMs: until.UnixMilli(),
+		Table: TableNonces, Key: keyName + " " + string(hash[:16]), Value: claim, IfAbsent: true, ExpireMs: until.UnixMilli(),
 		NoWait: true, // the commit decides; nobody reads the row here
 	})
 	if errors.Is(err, tables.ErrExists) {

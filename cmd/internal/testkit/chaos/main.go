@@ -5,6 +5,7 @@
 //	chaos isolation          a node that stands still or is cut off, in all roles: who acts when, to the millisecond
 //	chaos rolling            every node stopped and started again, one after the other, under clients that come back
 //	chaos freeze             all nodes stand still at once, with little CPU, and their clients come back together
+//	chaos gateways           gateway nodes hold many connections; one of them is killed, and then the leader
 //	chaos upgrade            every node replaced by one of another version, and back, under the same
 //	chaos campaign           a seeded schedule of faults under clients that come and go
 //	chaos faults             one scenario per fault of a clock, a disk or a file; checks that the fault stays on its node (G10)
@@ -76,6 +77,12 @@ func main() {
 	if flag.Arg(0) == "continuity" {
 		os.Exit(continuityMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "crowd" {
+		os.Exit(crowdMain())
+	}
+	if flag.Arg(0) == "gateways" {
+		os.Exit(gatewaysMain(*bin, flag.Args()[1:]))
+	}
 	if flag.Arg(0) == "isolation" {
 		os.Exit(isolationMain(*bin, flag.Args()[1:]))
 	}
@@ -98,7 +105,7 @@ func main() {
 		os.Exit(upgradeMain(*bin, flag.Args()[1:]))
 	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"isolation\", \"pods\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"pods\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000
@@ -145,6 +152,8 @@ func main() {
 		code = max(code, recutMain(*bin, recutShortest))
 		fmt.Println("messages while nodes are killed:")
 		code = max(code, continuityMain(*bin, shortRun))
+		fmt.Println("gateway nodes:")
+		code = max(code, gatewaysMain(*bin, gatewaysShortest))
 		fmt.Println("a leader whose disk hangs:")
 		code = max(code, faultsMain([]string{"-quick"}))
 		fmt.Println("what can be read on the wire:")

@@ -27,7 +27,7 @@ func mode(rng *rand.Rand) Mode {
 
 // script is what one client does.
 func (s *Sim) script(ctx context.Context, c *Client, rng *rand.Rand) {
-	c.Connect(rng.IntN(s.Options.Nodes))
+	c.Connect(rng.IntN(s.Options.Nodes + s.Options.Gateways))
 	// Some clients hardly move: what they hold must not be touched by anything.
 	pace := []time.Duration{800 * time.Millisecond, 3 * time.Second, 20 * time.Second}[rng.IntN(3)]
 	for range 2 {
@@ -63,11 +63,11 @@ func (s *Sim) script(ctx context.Context, c *Client, rng *rand.Rand) {
 		case x < 19:
 			c.Drop(false)
 			time.Sleep(between(rng, 0, 6*time.Second))
-			c.Connect(rng.IntN(s.Options.Nodes))
+			c.Connect(rng.IntN(s.Options.Nodes + s.Options.Gateways))
 		default:
 			c.Close()
 			time.Sleep(between(rng, 0, 6*time.Second))
-			c.Connect(rng.IntN(s.Options.Nodes))
+			c.Connect(rng.IntN(s.Options.Nodes + s.Options.Gateways))
 		}
 	}
 }

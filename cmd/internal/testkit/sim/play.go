@@ -34,6 +34,9 @@ func (s *Sim) hurt(f Fault) {
 			s.down(n, f)
 		}
 	case KillAll:
+		if f.Orderly {
+			nodes = s.Core() // any gateway nodes live through it
+		}
 		var wg sync.WaitGroup
 		for _, n := range nodes {
 			wg.Go(func() { s.down(n, f) })

@@ -15,7 +15,7 @@ import (
 // faults do not keep it from answering.
 func (s *Sim) Status() (cluster.Status, error) {
 	var latest cluster.Status
-	for _, n := range s.Nodes() {
+	for _, n := range s.Core() {
 		if st, up := n.Status(); up && st.Leader != "" && st.Term >= latest.Term {
 			latest = st
 		}
@@ -38,6 +38,7 @@ func (n *Node) Status() (st cluster.Status, up bool) {
 // watch asks every node that runs, again and again until ctx ends, what it owns, and writes down what it claims while it
 // holds a lease.
 func (s *Sim) watch(ctx context.Context, every time.Duration) {
+	mirrors := mirrorWatch{shown: map[string]uint64{}}
 	for {
 		select {
 		case <-ctx.Done():
@@ -50,6 +51,7 @@ func (s *Sim) watch(ctx context.Context, every time.Duration) {
 				said[n] = st
 			}
 		}
+		mirrors.look(s, said)
 		for _, n := range s.Nodes() {
 			if st, up := said[n]; up && acts(st) {
 				s.claims(n, st)
@@ -173,7 +175,10 @@ func (s *Sim) Even() bool {
 		if !up {
 			continue
 		}
-		if running++; here.Version < st.Version || !n.Ready() {
+		if !n.isGateway() {
+			running++
+		}
+		if here.Version < st.Version || !n.Ready() {
 			return false
 		}
 	}

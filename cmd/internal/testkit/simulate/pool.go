@@ -142,7 +142,7 @@ func (w *process) play(o order) (sim.Outcome, error) {
 	if _, err := w.in.Write(append(b, '\n')); err != nil {
 		return crashed(o.Case, "its process is gone", ""), err
 	}
-	stopWatchdog := watch(w.cmd.Process, cpuPerMinute*time.Duration(2+o.Minutes))
+	stopWatchdog := watch(w.cmd.Process, cpuPerMinute*time.Duration(2+o.Minutes)*time.Duration(1+o.Gateways/10))
 	var said strings.Builder
 	for w.out.Scan() {
 		if line, ok := strings.CutPrefix(w.out.Text(), "outcome "); ok && stopWatchdog() == "" {
