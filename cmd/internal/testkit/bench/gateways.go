@@ -3,18 +3,23 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/cmd/internal/load"
 	"innkeeper/cmd/internal/testkit/process"
 )
 
-// gatewayCosts is the CPU that three core nodes use together with some number of gateway nodes.
+// pacedAttaches is the rate of first attaches per second at which all cluster sizes get the same load.
+const pacedAttaches = 2000
+
+// gatewayCosts is the CPU that three core nodes use together, with some number of gateway nodes.
 type gatewayCosts struct {
 	gateways int
-	idle     float64       // share of one CPU
-	attach   time.Duration // per first attach, beyond the idle cost
-	total    time.Duration // per first attach, including the idle cost
+	idle     float64 // share of one CPU
+	// Per first attach, including the idle cost.
+	paced, saturated time.Duration
 }
 
 // gateways measures how the CPU use of core nodes grows with the number of gateway nodes.
@@ -29,27 +34,22 @@ func (b *bench) gateways(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%d gateway nodes: %w", n, err)
 		}
-		idle, attach := fmt.Sprintf("%.1f %% of a CPU", 100*costs.idle), fmt.Sprintf("%.0f µs (%.0f µs without the idle cost)", micros(costs.total), micros(costs.attach))
-		idleRow := row{fmt.Sprintf("3 core and %d gateway nodes: idle CPU of the core nodes", n), idle, "–", "–"}
-		attachRow := row{fmt.Sprintf("3 core and %d gateway nodes: core CPU per first attach", n), attach, "–", "–"}
 		if i == 0 {
 			first = costs
-		} else {
-			linear := first.idle * float64(n) / float64(first.gateways)
-			idleRow.target, idleRow.met = fmt.Sprintf("≤ %.1f %% (linear)", 100*linear), met(costs.idle <= linear)
-			attachRow.target, attachRow.met = fmt.Sprintf("≤ %.0f µs (+30 %%)", 1.3*micros(first.total)), met(float64(costs.total) <= 1.3*float64(first.total))
 		}
-		b.add(idleRow)
-		b.add(attachRow)
+		title := fmt.Sprintf("3 core and %d gateway nodes: core CPU ", n)
+		b.atMost(title+"while idle", 100*costs.idle, "% of a CPU", math.Ceil(100*first.idle*float64(n)/float64(first.gateways)))
+		b.atMost(fmt.Sprintf("%sper first attach at %d/s", title, pacedAttaches), micros(costs.paced), "µs", math.Round(1.3*micros(first.paced)))
+		b.atMost(title+"per first attach at maximum throughput", micros(costs.saturated), "µs", math.Round(1.3*micros(first.saturated)))
 	}
 	return nil
 }
 
-// gatewayCosts attaches to fresh channels as fast as possible, through the same number of connections whatever the number of gateway
+// gatewayCosts attaches to fresh channels through the same number of connections, whatever the number of gateway
 // nodes. The cluster's CPU figures cover only the core nodes.
 func (b *bench) gatewayCosts(ctx context.Context, n int) (costs gatewayCosts, err error) {
 	const connections = 300
-	attachesEach, idleFor := 30, 5*time.Second // rounds × attachesEach stays below channels.per_connection
+	attachesEach, idleFor := 18, 5*time.Second // 2 × rounds × attachesEach stays below channels.per_connection
 	if b.Quick {
 		attachesEach, idleFor = 5, time.Second
 	}
@@ -89,24 +89,31 @@ func (b *bench) gatewayCosts(ctx context.Context, n int) (costs gatewayCosts, er
 	}
 	costs = gatewayCosts{gateways: n, idle: used.Seconds() / took.Seconds()}
 
-	var totals, attaches []time.Duration
-	for round := range rounds {
-		used, took, err := c.during(func() error { return attachFresh(ctx, conns, round, attachesEach) })
+	var paced, saturated []time.Duration
+	for round := range 2 * rounds {
+		interval, results := time.Second/pacedAttaches, &paced
+		if round%2 == 1 {
+			interval, results = 0, &saturated
+		}
+		used, _, err := c.during(func() error { return attachFresh(ctx, conns, round, attachesEach, interval) })
 		if err != nil {
 			return costs, err
 		}
-		count := time.Duration(connections * attachesEach)
-		totals, attaches = append(totals, used/count), append(attaches, (used-time.Duration(costs.idle*float64(took)))/count)
+		*results = append(*results, used/time.Duration(connections*attachesEach))
 	}
-	costs.total, costs.attach = middle(totals), middle(attaches)
+	costs.paced, costs.saturated = middle(paced), middle(saturated)
 	return costs, nil
 }
 
-// attachFresh has all connections attach to n new channels each, at the same time.
-func attachFresh(ctx context.Context, conns load.Fleet, round, n int) error {
+// attachFresh has every connection attach to n new channels. Attaches are spaced by interval, over all connections.
+func attachFresh(ctx context.Context, conns load.Fleet, round, n int, interval time.Duration) error {
+	var next atomic.Int64
+	start := time.Now()
 	return each(ctx, conns, func(ctx context.Context, c *load.Client) error {
-		for k := range n {
-			if err := c.Attach(ctx, fmt.Sprintf("bench:first-%d-%p-%d", round, c, k)); err != nil {
+		for range n {
+			i := next.Add(1)
+			time.Sleep(time.Until(start.Add(time.Duration(i) * interval)))
+			if err := c.Attach(ctx, fmt.Sprintf("bench:first-%d-%d", round, i)); err != nil {
 				return err
 			}
 		}
