@@ -40,6 +40,8 @@ type Config struct {
 	Keys *secure.Keys
 
 	Log Log // its methods are not called before Start
+	// Mirror feeds the Log of gateway nodes. It is required if IsGateway(NodeID); such a node needs no gossip listeners.
+	Mirror Mirror
 	// InSync names the nodes that have all messages of a partition: one of them owns it next if its owner dies. Optional.
 	InSync func(part uint32) []string
 	// Needed is nil when no live node lacks anything that only disks of former members have. Until then none of them is forgotten by
@@ -105,7 +107,7 @@ func (c *Config) fill() error {
 	orElse(&c.LeaveTimeout, 2*time.Second)
 
 	switch {
-	case c.ClusterListener == nil || c.GossipListener == nil || c.GossipPacket == nil || c.Net == nil:
+	case c.ClusterListener == nil || c.Net == nil || !IsGateway(c.NodeID) && (c.GossipListener == nil || c.GossipPacket == nil):
 		return errors.New("cluster: a listener or the network is missing")
 	case c.Log == nil || c.Observer == nil:
 		return errors.New("cluster: the log or the observer is missing")
@@ -129,7 +131,9 @@ func (c *Config) fill() error {
 	if c.ClusterAdvertise, err = advertised("cluster", c.ClusterAdvertise, c.ClusterListener.Addr()); err != nil {
 		return err
 	}
-	if c.GossipAdvertise, err = advertised("gossip", c.GossipAdvertise, c.GossipListener.Addr()); err != nil {
+	if IsGateway(c.NodeID) {
+		c.Attributes.Role = RoleGateway
+	} else if c.GossipAdvertise, err = advertised("gossip", c.GossipAdvertise, c.GossipListener.Addr()); err != nil {
 		return err
 	}
 	for _, a := range []string{c.ClientAddr, c.AdminAddr, c.ClusterID} {

@@ -190,7 +190,7 @@ func (d *desk) step() {
 	now := d.c.cfg.Boottime()
 	d.excuse(now)
 	log := d.c.cfg.Log
-	d.rosters.look(log.View(), now)
+	d.rosters.look(log.View().core(), now)
 	d.members.look(log.View(), now)
 	leads := log.IsLeader()
 	term := log.Term() // after IsLeader: a term of somebody else at worst, which the barrier finds out
@@ -349,7 +349,7 @@ func (d *desk) join(view *View, committed string, a ask) {
 
 // leave takes the word of a committed live boot that it goes. The answer comes when that is committed.
 func (d *desk) leave(view *View, a ask) {
-	if len(view.live()) == 1 {
+	if !IsGateway(a.from.Node) && len(view.core().live()) == 1 {
 		a.reply <- answer{verdict: verdictGranted} // nobody would take over: it stays a member until it comes back
 		return
 	}

@@ -22,6 +22,9 @@ type move struct {
 func eligible(members []Member) []string {
 	var alive, leaving []string
 	for _, m := range members {
+		if IsGateway(m.Node) {
+			continue
+		}
 		switch m.State {
 		case Alive:
 			alive = append(alive, m.Node)

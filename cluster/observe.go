@@ -157,7 +157,7 @@ func (t *told) bring(view *View, up map[string]standing, held, dead bool) {
 func replicaCandidates(view *View, up map[string]standing) map[string]standing {
 	candidates := maps.Clone(up)
 	maps.DeleteFunc(candidates, func(node string, s standing) bool {
-		return !view.holds(Peer{node, s.boot}) || slices.Contains(view.cordoned, node)
+		return IsGateway(node) || !view.holds(Peer{node, s.boot}) || slices.Contains(view.cordoned, node)
 	})
 	return candidates
 }

@@ -30,6 +30,7 @@ type renewer struct {
 	last     time.Time      // of the last one
 	hint     string         // node that somebody named as leader, "" for none
 	turn     int            // whose turn it is to be asked who leads
+	declined string         // node whose answer came last, unless that was a grant or a request to wait
 	replaces string
 	said     []Peer // evidence in the last ask
 	live     []Peer // members as of the last ask
@@ -132,7 +133,7 @@ func (r *renewer) look() {
 		}
 	}
 	// Until the leader has heard that this node knows the members, it may have to wait for the lease when this node dies: see rosters.known.
-	if !slices.Equal(c.cfg.Log.View().live(), r.live) {
+	if !slices.Equal(c.cfg.Log.View().core().live(), r.live) {
 		r.soon(retryEvery / 2)
 	}
 	r.lookOutcast()
@@ -143,7 +144,10 @@ func (r *renewer) look() {
 // A leader that is linked gets a moment to renew the lease.
 func (r *renewer) lookOutcast() {
 	c := r.c
-	live := c.cfg.Log.View().live()
+	live := c.cfg.Log.View().core().live()
+	if c.gateway != nil {
+		live = append(live, c.me)
+	}
 	was := r.outcast
 	r.outcast = c.cfg.TrustRefused && outcast(c.links.refusing(live), len(live))
 	if !r.outcast || !c.lease.heldAt(c.cfg.Boottime()) {
@@ -173,15 +177,15 @@ func (r *renewer) ask(now time.Time) {
 	if c.dead.Load() || c.leaving.Load() {
 		return
 	}
-	node := r.target()
-	if node == "" || r.asking[node] >= asksMax || c.mayHaveTwin() || c.cfg.MayJoin != nil && !c.cfg.MayJoin() {
+	node, view := r.target(), c.cfg.Log.View()
+	if c.gateway != nil && !c.gateway.mayAsk(view) || node == "" || r.asking[node] >= asksMax || c.mayHaveTwin() || c.cfg.MayJoin != nil && !c.cfg.MayJoin() {
 		r.next = now.Add(retryEvery)
 		return
 	}
 	r.last = now
 	r.said = c.links.gone(c.cfg.RefusedFor)
-	word, view := r.word(), c.cfg.Log.View()
-	r.live = view.live()
+	word := r.word()
+	r.live = view.core().live()
 	body := appendRenewal(nil, renewal{
 		member: c.memberFor(node), replaces: r.replaces, version: view.Version, gone: r.said,
 		recovering: word.recovering, coldMs: word.coldMs,
@@ -195,6 +199,9 @@ func (r *renewer) ask(now time.Time) {
 		var b []byte
 		if b, res.err = c.links.request(ctx, node, kindRenew, body); res.err == nil {
 			res.answer, res.err = decodeAnswer(b)
+		}
+		if c.gateway != nil && res.err == nil && res.answer.verdict == verdictGranted {
+			res.err = c.gateway.confirm(ctx, node)
 		}
 		r.results <- res
 	})
@@ -213,21 +220,18 @@ func (r *renewer) target() string {
 		return c.me.Node
 	}
 	named := slices.DeleteFunc([]string{r.hint, c.cfg.Log.Leader()}, func(node string) bool {
-		return node == "" || node == c.me.Node || c.links.sessionOf(node) == 0
+		return node == "" || node == c.me.Node || c.links.sessionOf(node) == 0 || c.gateway != nil && r.doubts(node)
 	})
 	if len(named) > 0 {
 		return leastAsked(named, r.asking)
 	}
-	var linked []string
-	for node := range c.links.sessions() {
-		if node != c.me.Node {
-			linked = append(linked, node)
-		}
+	linked := c.linkedCore()
+	if c.gateway != nil {
+		linked = slices.DeleteFunc(linked, func(node string) bool { return r.asking[node] > 0 })
 	}
 	if len(linked) == 0 {
 		return ""
 	}
-	slices.Sort(linked)
 	r.turn++
 	return linked[r.turn%len(linked)]
 }
@@ -241,6 +245,9 @@ func leastAsked(nodes []string, asking map[string]int) string {
 // take acts on how an ask ended.
 func (r *renewer) take(res renewed) {
 	c := r.c
+	if r.declined = ""; res.err != nil || res.answer.verdict == verdictNotLeader {
+		r.declined = res.node
+	}
 	if res.err != nil {
 		c.log.Debug("lease renewal timed out", "peer", res.node, "reason", res.err)
 		r.hint = ""
@@ -253,7 +260,7 @@ func (r *renewer) take(res renewed) {
 	case verdictWait:
 		r.soon(retryEvery)
 	case verdictNotLeader:
-		if a.node != "" && a.node != c.me.Node && a.node != res.node {
+		if a.node != "" && a.node != c.me.Node && a.node != res.node && (c.gateway == nil || r.asking[a.node] == 0) {
 			r.hint = a.node
 			c.links.ensure(a.node, a.addr)
 			r.soon(retryEvery / 5)

@@ -63,7 +63,7 @@ func planLayout(view *View, n int, nowMs int64) Layout {
 func owners(members []Member) []string {
 	var alive []string
 	for _, m := range members {
-		if m.State == Alive {
+		if m.State == Alive && !IsGateway(m.Node) {
 			alive = append(alive, m.Node)
 		}
 	}

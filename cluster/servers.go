@@ -59,7 +59,7 @@ func (d *desk) tellStuck(stuck []string) {
 
 // serverSteps are the steps that can be made now, best first, and what is in the way of others.
 func (d *desk) serverSteps() (steps []serverStep, stuck []string) {
-	view, now := d.c.cfg.Log.View(), d.c.cfg.Boottime()
+	view, now := d.c.cfg.Log.View().core(), d.c.cfg.Boottime()
 	want := map[string]string{}
 	for _, m := range view.Members {
 		if m.State == Alive {
@@ -67,7 +67,9 @@ func (d *desk) serverSteps() (steps []serverStep, stuck []string) {
 		}
 	}
 	for node, j := range d.joiners {
-		want[node] = j.member.Cluster
+		if !IsGateway(node) {
+			want[node] = j.member.Cluster
+		}
 	}
 	servers := d.c.cfg.Log.Servers()
 	steps, stuck = addressSteps(servers, want, func(s Server) bool {

@@ -33,6 +33,7 @@ type Status struct {
 type MemberStatus struct {
 	Node       string `json:"node"`
 	Name       string `json:"name,omitempty"` // for people; "" when unknown
+	Role       string `json:"role,omitempty"` // gateway, or "" for a core node
 	Boot       string `json:"boot"`
 	State      string `json:"state"` // alive, leaving, dead; joining: not a member yet
 	Cluster    string `json:"cluster_addr"`
@@ -40,7 +41,7 @@ type MemberStatus struct {
 	Client     string `json:"client_addr"`
 	Admin      string `json:"admin_addr"`
 	Owned      int    `json:"partitions_owned"`
-	Link       string `json:"link"`                   // self, up, down, refused
+	Link       string `json:"link"`                   // self, up, down, refused; relayed between two gateway nodes
 	Session    uint64 `json:"session"`                // of the link; 0: down
 	LeaseAgeMs *int64 `json:"lease_age_ms,omitempty"` // since its last ask; on the leader only
 	Gossips    bool   `json:"seen_by_gossip"`
@@ -93,6 +94,9 @@ func (c *Cluster) Status() Status {
 			Zone: m.Attributes.Zone,
 		}
 		ms.Link, ms.Session = c.linkState(m.Node)
+		if IsGateway(m.Node) {
+			ms.Role = string(RoleGateway)
+		}
 		if age, ok := ages[m.Peer()]; ok {
 			ms.LeaseAgeMs = new(age.Milliseconds())
 		}
@@ -132,6 +136,9 @@ func slots(t ring.Table) []SlotStatus {
 func (c *Cluster) linkState(node string) (string, uint64) {
 	if node == c.me.Node {
 		return "self", c.links.sessionOf(node)
+	}
+	if c.indirect(node) {
+		return "relayed", 0
 	}
 	p := c.links.peer(node)
 	if p == nil {

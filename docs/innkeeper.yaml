@@ -26,6 +26,9 @@ node:
   # Availability zone or rack. Replicas and voters are spread across zones (docs/zones.md).
   # zone: eu-west-1a
 
+  # A gateway node only holds client connections and needs no disk (docs/gateway-nodes.md). The default is core.
+  # role: gateway
+
   # Directory for the node's identity, partition log and stored messages. Each node needs its own, on a persistent disk (not tmpfs).
   # A node that starts on an empty directory is a new node.
   data_dir: ./data

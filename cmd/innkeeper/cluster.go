@@ -108,11 +108,15 @@ func works(s cluster.Status) error {
 // Run shows the cluster as one node sees it.
 func (c clusterStatusCmd) Run(w world) error {
 	return showJudged(w, c.adminFlags, "/cluster", func(_ context.Context, _ remote, s guardedStatus, out io.Writer) error {
-		states := map[string]int{}
+		states, gateways := map[string]int{}, map[string]int{}
 		linksDown := 0
 		for _, m := range s.Members {
-			states[m.State]++
-			if m.State == "alive" && m.Link != "up" && m.Link != "self" {
+			if cluster.IsGateway(m.Node) {
+				gateways[m.State]++
+			} else {
+				states[m.State]++
+			}
+			if m.State == "alive" && m.Link != "up" && m.Link != "self" && m.Link != "relayed" {
 				linksDown++
 			}
 		}
@@ -135,6 +139,9 @@ func (c clusterStatusCmd) Run(w world) error {
 		fmt.Fprintf(out, "leader\t%s (term %d)\n", orDash(s.Leader), s.Term)
 		fmt.Fprintf(out, "lease of this node\t%s\n", lease(s.LeaseMs))
 		fmt.Fprintf(out, "members\t%s\n", counts(states, "alive", "leaving", "joining", "dead"))
+		if len(gateways) > 0 {
+			fmt.Fprintf(out, "gateway nodes\t%s\n", counts(gateways, "alive", "leaving", "dead"))
+		}
 		fmt.Fprintf(out, "log\t%s\n", margin(s.Status))
 		printDomains(out, s.Status)
 		fmt.Fprintf(out, "versions\t%s\n", versions(s.Status))
@@ -199,7 +206,7 @@ func secret(s cluster.Status) string {
 		return "not required yet; remove " + secure.Plaintext + " from cluster.secrets when all nodes have the secret"
 	}
 	reached := func(m cluster.MemberStatus) bool {
-		return m.State != "dead" && !(node.Loopback(m.Cluster) && node.Loopback(m.Gossip))
+		return m.State != "dead" && !(node.Loopback(m.Cluster) && (m.Gossip == "" || node.Loopback(m.Gossip)))
 	}
 	if !slices.ContainsFunc(s.Members, reached) {
 		return "none; the cluster is reachable from this machine only"
@@ -284,9 +291,14 @@ func (c clusterMembersCmd) Run(w world) error {
 			role[s.Leader] = "leads"
 		}
 		fmt.Fprintln(out, "NODE\tSTATE\tLOG\tPARTITIONS\tLINK\tGOSSIP\tCLIENTS\tADMIN\tCLUSTER\tVERSION\tNAME")
-		for _, m := range s.Members {
+		for _, m := range coreFirst(s.Members) {
 			seen := "silent"
-			if m.Gossips {
+			switch {
+			case cluster.IsGateway(m.Node):
+				seen, role[m.Node] = "-", "gateway"
+			case cluster.IsGateway(s.Node):
+				seen = "-" // the node that was asked does not gossip
+			case m.Gossips:
 				seen = "seen"
 			}
 			version := m.Version
@@ -298,6 +310,19 @@ func (c clusterMembersCmd) Run(w world) error {
 		}
 		return nil
 	})
+}
+
+// coreFirst orders core nodes before gateway nodes.
+func coreFirst(members []cluster.MemberStatus) []cluster.MemberStatus {
+	var core, gateways []cluster.MemberStatus
+	for _, m := range members {
+		if cluster.IsGateway(m.Node) {
+			gateways = append(gateways, m)
+		} else {
+			core = append(core, m)
+		}
+	}
+	return append(core, gateways...)
 }
 
 type clusterPartitionsCmd struct {

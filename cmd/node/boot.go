@@ -26,6 +26,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/attributes"
 	"innkeeper/cmd/node/compat"
+	"innkeeper/cmd/node/gatewaynode"
 	"innkeeper/cmd/node/memberevents"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
@@ -161,7 +162,7 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 		return nil, err
 	}
 	b.diskMonitor = b.newDiskMonitor()
-	fresh := !b.store.HasState()
+	fresh := !b.store.HasState() && !b.isGateway()
 	b.newFeatures(static)
 	b.newRules()
 	b.memberEvents = b.newMemberEvents()
@@ -190,19 +191,21 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	}
 	b.waiting.Go(func() { b.clock.Run(life) })
 	b.waiting.Go(func() { b.follow(life) })
-	b.waiting.Go(func() { b.watchDisk(life) })
 	b.waiting.Go(func() { b.tables.Run(life) })
 	b.serve(e)
 	b.serveCentrifugo(life, e)
 	b.unrelieve = b.relieve()
 	b.waiting.Go(func() { b.followConfig(life, cfg) })
-	b.waiting.Go(func() { b.applied.Run(life) })
 	b.waiting.Go(func() { b.levelGate.Run(life, b.store, b.usage, b.log) })
 	b.waiting.Go(func() { b.memberEvents.Run(life) })
 	b.waiting.Go(func() { publicGuard.Run(life) })
 	b.waiting.Go(func() { b.meter.Run(life) })
 	b.waiting.Go(func() { b.limits.Run(life) })
-	b.waiting.Go(func() { b.overview.Run(life) })
+	if !b.isGateway() {
+		b.waiting.Go(func() { b.watchDisk(life) })
+		b.waiting.Go(func() { b.applied.Run(life) })
+		b.waiting.Go(func() { b.overview.Run(life) })
+	}
 	if b.orderer != nil {
 		b.waiting.Go(func() { b.orderer.Run(life) })
 	}
@@ -226,7 +229,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 		ClusterAdvertise: c.Node.ClusterAdvertise, GossipAdvertise: c.Node.GossipAdvertise,
 		ClientAddr: n.ClientAddr(), AdminAddr: n.AdminAddr(), Attributes: attributes.Of(&c),
 		ClusterListener: e.cluster, GossipListener: e.gossip, GossipPacket: e.packet, Net: n.net, Keys: n.keys,
-		Log: b.members, Observer: (*observer)(b), InSync: func(part uint32) []string { return b.replicas.Holders(part, clusterView{b}.Members()) },
+		Log: b.members, Mirror: b.members, Observer: (*observer)(b), InSync: func(part uint32) []string { return b.replicas.Holders(part, clusterView{b}.Members()) },
 		Needed: func(ctx context.Context) error { return b.overview.Whole(ctx) },
 		Level:  int(cmp.Or(n.opts.Level, raftstore.LevelNewest)), Kinds: kindLevels,
 		OnTwin: func(err *cluster.TwinError) { b.fail(err) },
@@ -255,6 +258,7 @@ func (b *boot) openLog() (err error) {
 		Forward: forwarder{b}, Logger: b.log, ClusterID: c.Cluster.ID,
 		Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax,
 		RetentionMaxBytes: b.retained(c.StateEvents.RetentionMaxBytes), RetentionAge: c.StateEvents.RetentionAge,
+		Mirror: b.isGateway(), Unmirrored: gatewaynode.Unmirrored,
 		OnFatal: b.fail, Clock: b.clock,
 		Boot: b.id, Release: n.release(), Level: n.opts.Level,
 		Linked: func(node string) raftstore.Level { return raftstore.Level(b.cluster.PeerLevel(node)) },

@@ -29,7 +29,7 @@ func (b *boot) drain(ctx context.Context, node string) (string, error) {
 		switch {
 		case m.Node == node:
 			state = m.State
-		case m.State == raftstore.Alive:
+		case m.State == raftstore.Alive && !cluster.IsGateway(m.Node):
 			others++
 		}
 	}

@@ -170,7 +170,7 @@ func (b *boot) clientHandler() http.Handler {
 			request(w, r)
 		}
 	})
-	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.Handler(routes, guard, api.Fail), fail)), api.Fail, b.log)
+	return handshake.RefuseBroken(b.withPusher(api.CountRequest, b.perAddress.Clients(b.centrifugo.Handler(b.shareLogRoutes(routes, api.Fail), guard, api.Fail), fail)), api.Fail, b.log)
 }
 
 // mayRead authorizes a reader of events: the same right that lists an app's channels. lapsed reports whether its key or token
@@ -318,7 +318,7 @@ func (b *boot) adminHandler() http.Handler {
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	// The PROXY protocol is not read here: a client on the proxy's own machine would pass for one on this machine. Requests
 	// with headers of proxies never do.
-	guarded := dashboard.Welcome(dashboardAt, access.Guard(b.audit.Record(access.NameOf, mux)))
+	guarded := dashboard.Welcome(dashboardAt, access.Guard(b.audit.Record(access.NameOf, b.restrictAdmin(mux))))
 	return b.guard(b.trustedProxies().Handler(control.Limit(b.perAddress.Operators(access, guarded))))
 }
 

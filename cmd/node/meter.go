@@ -63,6 +63,8 @@ func (b *boot) newMeter() *recorder.Recorder {
 // usageCluster implements history.Cluster.
 type usageCluster struct{ clusterView }
 
+func (c usageCluster) Others() []string { return c.otherCore() }
+
 func (c usageCluster) Voters() (n int) {
 	for _, server := range c.store.Servers() {
 		if server.Voter {
@@ -82,7 +84,7 @@ func (c usageCluster) RequireBlocks(ctx context.Context) error {
 
 func (b *boot) storedBytes() usage.StoredBytes {
 	return usage.StoredBytes{
-		Others: clusterView{b}.Others,
+		Others: b.otherCore,
 		Ask: func(ctx context.Context, node string) ([]byte, error) {
 			return b.cluster.Request(ctx, node, kindStoredBytes, nil)
 		},

@@ -82,7 +82,7 @@ func (b *boot) linkStats() []admin.LinkStats { return linksOf(b.cluster.Status()
 func linksOf(members []cluster.MemberStatus) (out []admin.LinkStats) {
 	seen := map[string]bool{}
 	for _, m := range members {
-		if m.Link != "self" && !seen[m.Node] {
+		if m.Link != "self" && m.Link != "relayed" && !seen[m.Node] {
 			seen[m.Node] = true
 			out = append(out, admin.LinkStats{Node: m.Node, Up: m.Link == "up"})
 		}

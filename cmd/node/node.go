@@ -19,6 +19,7 @@ import (
 	"innkeeper/cluster/stall"
 	"innkeeper/cmd/internal/neterr"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/gatewaynode"
 	"innkeeper/cmd/node/ownnames"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth/issuers"
@@ -141,7 +142,9 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.issuers = issuers.New(issuers.Config{Dial: n.net.Dial, Logger: n.log})
-	if n.disk == nil {
+	if n.cfg.Node.IsGateway() {
+		n.disk = gatewaynode.NewDisk()
+	} else if n.disk == nil {
 		d, err := openDir(&n.cfg, n.log)
 		if err != nil {
 			return nil, err
@@ -233,6 +236,9 @@ func taken(configured string, err error) bool {
 // bindGossip binds one port for both TCP and UDP. With port 0 the first choice may be taken on the other protocol,
 // so it tries a few.
 func (n *Node) bindGossip(e *ears, addr *string) error {
+	if n.cfg.Node.IsGateway() {
+		return nil
+	}
 	host, port, err := net.SplitHostPort(*addr)
 	if err != nil {
 		return err

@@ -19,6 +19,8 @@ type Readiness struct {
 	Refused string
 	// Unlinked are nodes that run, but have no link with this one, with address and reason.
 	Unlinked []string
+	// Gateway says what keeps a gateway node from joining.
+	Gateway string
 	// Awaited are nodes that have a vote and do not answer while no leader is known, as "id (address)". Sole says that it is the
 	// only node with a vote.
 	Awaited []string
@@ -47,6 +49,9 @@ func (r Readiness) Reasons() []string {
 	}
 	if !r.LeaseHeld {
 		reasons = append(reasons, "cannot reach a quorum")
+	}
+	if !r.LeaseHeld && r.Gateway != "" {
+		reasons = append(reasons, "this gateway node cannot join yet: "+r.Gateway)
 	}
 	if !r.LeaseHeld && len(r.Unanswered) > 0 {
 		reasons = append(reasons, "no member and no address in node.join is reachable: "+strings.Join(r.Unanswered, ", "))

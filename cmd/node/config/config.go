@@ -24,6 +24,7 @@ type Config struct {
 type Node struct {
 	Name            string    `koanf:"name" help:"Display name of this node in the dashboard and in the cluster status. Default: the host name." example:"fra-1"`
 	Zone            string    `koanf:"zone" help:"Availability zone or rack of this node. Replicas and voters are spread across zones, so that the cluster survives the loss of one." example:"eu-west-1a"`
+	Role            string    `koanf:"role" help:"core or gateway. A gateway node only holds client connections. It needs node.join, and ignores data_dir, bootstrap_expect and its own gossip addresses. Default: core." example:"gateway"`
 	DataDir         string    `koanf:"data_dir" help:"Directory for the node's identity, partition log and stored messages. Each node needs its own directory on a persistent disk."`
 	Listen          string    `koanf:"listen" help:"Address of the client listener, for WebSocket and REST."`
 	AdminListen     string    `koanf:"admin_listen" help:"Address of the admin listener, for health checks, metrics, the dashboard and the admin API."`

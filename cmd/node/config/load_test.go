@@ -37,6 +37,7 @@ func load(t *testing.T, text string) Config {
 func TestFileSetsEveryKey(t *testing.T) {
 	got := load(t, `
 node:
+  role: core
   zone: eu-west-1a
   data_dir: ./data/n1
   listen: 127.0.0.1:8081
@@ -82,8 +83,8 @@ log: {level: debug, format: json}
 `)
 	want := Config{
 		Node: Node{
-			TLS:     ListenTLS{ACME: ACME{Domains: []string{"a.example", "b.example"}, Email: "admin@a.example", CA: "https://ca.example/directory"}},
-			DataDir: "./data/n1", Listen: "127.0.0.1:8081", AdminListen: "127.0.0.1:8091", ClusterListen: "127.0.0.1:7901",
+			TLS:  ListenTLS{ACME: ACME{Domains: []string{"a.example", "b.example"}, Email: "admin@a.example", CA: "https://ca.example/directory"}},
+			Role: "core", DataDir: "./data/n1", Listen: "127.0.0.1:8081", AdminListen: "127.0.0.1:8091", ClusterListen: "127.0.0.1:7901",
 			GossipListen: "127.0.0.1:7911", ClusterAdvertise: "n1:7901", GossipAdvertise: "n1:7911",
 			Join: []string{"127.0.0.1:7911", "127.0.0.1:7912"}, BootstrapExpect: 3, OrderedStart: true,
 			DrainTimeout: 11 * time.Second, DrainSpread: 4 * time.Second,

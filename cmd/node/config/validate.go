@@ -72,7 +72,8 @@ func (c checker) oneOf(key, value string, allowed ...string) {
 
 func (c checker) node() {
 	n := &c.cfg.Node
-	if strings.TrimSpace(n.DataDir) == "" {
+	c.role()
+	if strings.TrimSpace(n.DataDir) == "" && !n.IsGateway() {
 		c.bad("node.data_dir", "is empty; name a directory that survives restarts, such as ./data/n1")
 	}
 	if len(n.Name) > maxNodeName || strings.ContainsFunc(n.Name, func(r rune) bool { return !unicode.IsPrint(r) }) {
@@ -82,7 +83,9 @@ func (c checker) node() {
 	c.listeners()
 	c.centrifugoListeners()
 	c.advertise("node.cluster_advertise", n.ClusterAdvertise, "node.cluster_listen", n.ClusterListen)
-	c.advertise("node.gossip_advertise", n.GossipAdvertise, "node.gossip_listen", n.GossipListen)
+	if !n.IsGateway() {
+		c.advertise("node.gossip_advertise", n.GossipAdvertise, "node.gossip_listen", n.GossipListen)
+	}
 	c.listenTLS("node.tls", n.TLS.Files())
 	c.acme()
 	c.listenTLS("node.admin_tls", n.AdminTLS.Files())
@@ -138,6 +141,9 @@ func (c checker) listeners() {
 		{"node.listen", n.Listen}, {"node.admin_listen", n.AdminListen},
 		{"node.cluster_listen", n.ClusterListen}, {"node.gossip_listen", n.GossipListen},
 	} {
+		if l.key == "node.gossip_listen" && n.IsGateway() {
+			continue
+		}
 		_, port, ok := c.address(l.key, l.addr)
 		if !ok || port == 0 {
 			continue
@@ -189,7 +195,7 @@ func (c checker) address(key, addr string) (host string, port int, ok bool) {
 func (c checker) bootstrap() {
 	const key = "node.bootstrap_expect"
 	n := &c.cfg.Node
-	if c.has("node.join") || c.has("node.gossip_listen") {
+	if c.has("node.join") || c.has("node.gossip_listen") || n.IsGateway() {
 		return
 	}
 	others := n.others()

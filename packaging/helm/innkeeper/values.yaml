@@ -37,6 +37,21 @@ resources:
   requests: {cpu: 250m, memory: 256Mi}
   limits: {memory: 2Gi}         # no CPU limit: a throttled node can lose its lease
 
+# Gateway nodes hold the client connections in place of the nodes above, and scale without moving data.
+gateways:
+  enabled: false
+  replicas: 2                   # with autoscaling, the minimum
+  autoscaling:
+    enabled: true
+    maxReplicas: 20
+    metrics: []                 # default: 60% of the CPU request and 50% of the memory request
+  resources:
+    requests: {cpu: "1", memory: 2Gi}
+    limits: {memory: 2Gi}
+  affinity: {}
+  nodeSelector: {}              # default: nodeSelector below
+  tolerations: []               # default: tolerations below
+
 # Where clients connect.
 service:
   type: ClusterIP               # NodePort or LoadBalancer

@@ -236,7 +236,7 @@ func (s *Service) ask(ctx context.Context, boot string, members []admin.Member) 
 				own := s.figures()
 				out[i] = &own
 			}
-		case "up":
+		case "up", "relayed":
 			all.Go(func() {
 				var f figures
 				answer, err := s.c.Cluster.AskFigures(ctx, m.Node)

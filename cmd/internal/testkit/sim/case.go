@@ -14,6 +14,7 @@ type Case struct {
 	Seed       uint64      `json:"seed"`
 	Nodes      int         `json:"nodes"`                 // 0: three to seven, by the seed
 	Zones      int         `json:"zones,omitempty"`       // see Options
+	Gateways   int         `json:"gateways,omitempty"`    // gateway nodes besides those
 	Minutes    float64     `json:"minutes"`               // simulated, from the start of the cluster until it is judged
 	NodeFaults []NodeFault `json:"node_faults,omitempty"` // mixed into the schedule; with any, nodes store messages
 	Without    []int       `json:"without,omitempty"`     // faults of the seed's schedule that do not take place
@@ -51,6 +52,7 @@ func (c Case) Options() Options {
 	if o.Nodes == 0 {
 		o.Nodes = 3 + int(c.Seed%5)
 	}
+	o.Gateways = c.Gateways
 	// Chosen by digits of the seed that have nothing to do with each other.
 	o.Hasty = c.Seed%4 == 3
 	if len(c.NodeFaults) > 0 {

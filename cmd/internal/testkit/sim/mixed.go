@@ -27,6 +27,9 @@ func Mixed(rng *rand.Rand, span time.Duration, o Options, names []NodeFault) Sch
 		if !f.Name.destroysData() {
 			f.Node, f.Leader = rng.IntN(o.Nodes), rng.IntN(3) == 0
 		}
+		if (f.Name == ClockOffset || f.Name == ClockStep) && !f.Leader {
+			o.aimAtGateway(rng, &f, 0)
+		}
 		out = append(out, f)
 		at += f.For
 		for _, crash := range Random(rng, crashSpan, o) {

@@ -90,6 +90,9 @@ func (n *Node) config() config.Config {
 	cfg.Node.ClusterListen = fmt.Sprintf("%s:%d", n.IP, clusterPort)
 	cfg.Node.GossipListen = fmt.Sprintf("%s:%d", n.IP, gossipPort)
 	cfg.Node.BootstrapExpect = o.Nodes
+	if n.isGateway() {
+		cfg.Node.Role = config.RoleGateway
+	}
 	cfg.Node.Join = nil
 	for i := range o.Nodes {
 		cfg.Node.Join = append(cfg.Node.Join, fmt.Sprintf("%s:%d", nodeIP(i), gossipPort))

@@ -260,7 +260,7 @@ func (s *Sim) health() error {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, readWait)
 	defer cancel()
-	for _, n := range s.Nodes() {
+	for _, n := range s.Core() {
 		if err := s.writers.Replicated(ctx, fmt.Sprintf("%s:%d", n.IP, adminPort)); err != nil {
 			return err
 		}

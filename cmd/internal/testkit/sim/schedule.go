@@ -150,12 +150,12 @@ func Random(rng *rand.Rand, span time.Duration, o Options) Schedule {
 	o = o.withDefaults()
 	nodes := o.Nodes
 	var out Schedule
-	free := make([]time.Duration, nodes) // when each node may be hurt again
-	var rejects time.Duration            // until when two nodes reject each other
+	free := make([]time.Duration, nodes+o.Gateways) // when each node may be hurt again
+	var rejects time.Duration                       // until when two nodes reject each other
 	joins, replaces := 0, 0
 	for at := between(rng, 0, 3*time.Second); at < span; at += between(rng, 500*time.Millisecond, 7*time.Second) {
 		f := Fault{At: at, Kind: draw(rng), Node: rng.IntN(nodes), For: between(rng, 200*time.Millisecond, 11*time.Second)}
-		peer := (f.Node + 1 + rng.IntN(nodes-1)) % nodes
+		peer := o.aimAtGateway(rng, &f, (f.Node+1+rng.IntN(nodes-1))%nodes)
 		switch f.Kind {
 		case KillNode, KillLeader, KillAll:
 			f.Orderly = rng.IntN(2) == 0

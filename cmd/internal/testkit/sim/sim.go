@@ -25,6 +25,7 @@ import (
 type Options struct {
 	Nodes        int           // 3; they found the cluster together
 	Zones        int           // nodes are assigned to that many zones in turn; 0: none
+	Gateways     int           // gateway nodes, which follow the founders in the list of nodes
 	Clients      int           // 12; negative: none
 	Channels     int           // 24; the pool that clients choose from
 	Partitions   int           // 16
@@ -184,7 +185,7 @@ func New(seed uint64, o Options) (*Sim, error) {
 	s.rec.h.Holds = s.Options.holds
 	s.rec.h.Bounded = s.Options.EventsMax > 0
 	s.rec.h.Partitions = s.Options.Partitions
-	for range s.Options.Nodes {
+	for range s.Options.Nodes + s.Options.Gateways {
 		s.Join()
 	}
 	for range max(s.Options.Clients, 0) {

@@ -30,6 +30,7 @@ type flags struct {
 	Seed       *uint64       `help:"Play this seed alone and print its timeline."`
 	Nodes      int           `help:"How many nodes found the cluster; more may join. 0: three to seven, by the seed." default:"5"`
 	Zones      int           `help:"Assign the nodes to this many zones in turn."`
+	Gateways   int           `help:"How many gateway nodes join them, up to 240."`
 	Minutes    float64       `help:"Simulated minutes of each run." default:"10"`
 	NodeFaults []string      `help:"Node faults to mix in, with stored messages and the G10 check: all, or some of ${faults}. All does not include ${topology_faults}." enum:"all,${faults},${topology_faults}" placeholder:"NAME"`
 	Jobs       int           `short:"j" help:"How many run at once. 0: as many as there are CPUs."`
@@ -68,6 +69,9 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 	if f.Zones < 3 && slices.Contains(f.NodeFaults, string(sim.LoseZone)) {
 		return false, fmt.Errorf("--zones %d: %s needs at least 3", f.Zones, sim.LoseZone)
 	}
+	if f.Gateways < 0 || f.Gateways > 240 {
+		return false, fmt.Errorf("--gateways %d: want 0 to 240", f.Gateways)
+	}
 	if f.Jobs <= 0 {
 		f.Jobs = runtime.NumCPU()
 	}
@@ -92,6 +96,7 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 
 func (f *flags) of(seed uint64) sim.Case {
 	c := sim.Case{Seed: seed, Nodes: f.Nodes, Zones: f.Zones, Minutes: f.Minutes}
+	c.Gateways = f.Gateways
 	for _, name := range sim.NodeFaults {
 		if slices.Contains(f.NodeFaults, "all") || slices.Contains(f.NodeFaults, string(name)) {
 			c.NodeFaults = append(c.NodeFaults, name)
@@ -176,6 +181,9 @@ func replayLine(c sim.Case) string {
 	line := fmt.Sprintf("again: scripts/simulate --seed %d --nodes %d --minutes %v", c.Seed, c.Nodes, c.Minutes)
 	if c.Zones > 0 {
 		line += fmt.Sprint(" --zones ", c.Zones)
+	}
+	if c.Gateways > 0 {
+		line += fmt.Sprint(" --gateways ", c.Gateways)
 	}
 	if len(c.NodeFaults) > 0 {
 		line += " --node-faults " + joined(c.NodeFaults)

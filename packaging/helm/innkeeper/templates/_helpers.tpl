@@ -25,6 +25,18 @@ app.kubernetes.io/name: innkeeper
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
+{{/* Gateway pods have another name, because the StatefulSet's selector must not match them and cannot be changed. */}}
+{{- define "innkeeper.gatewaySelector" -}}
+app.kubernetes.io/name: innkeeper-gateway
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{/* A label selector for core and gateway pods. */}}
+{{- define "innkeeper.allPods" -}}
+matchLabels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [innkeeper, innkeeper-gateway]}]
+{{- end -}}
+
 {{- define "innkeeper.labels" -}}
 {{ include "innkeeper.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | trunc 63 | trimAll "-_." | quote }}

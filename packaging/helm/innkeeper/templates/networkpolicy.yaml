@@ -5,8 +5,7 @@ metadata:
   name: {{ include "innkeeper.fullname" . | quote }}
   labels: {{- include "innkeeper.labels" . | nindent 4 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "innkeeper.selector" . | nindent 6 }}
+  podSelector: {{- include "innkeeper.allPods" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
   - ports:
@@ -20,8 +19,7 @@ spec:
     - {port: gossip-udp, protocol: UDP}
     - {port: admin}               # commands ask the node that leads
     from:
-    - podSelector:
-        matchLabels: {{- include "innkeeper.selector" . | nindent 10 }}
+    - podSelector: {{- include "innkeeper.allPods" . | nindent 8 }}
   {{- with include "innkeeper.centrifugoPorts" . | fromYaml }}
   - ports:
     {{- range $name, $_ := . }}

@@ -23,7 +23,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  selector: {{- include "innkeeper.selector" . | nindent 4 }}
+  selector: {{- include (ternary "innkeeper.gatewaySelector" "innkeeper.selector" .Values.gateways.enabled) . | nindent 4 }}
   ports:
   - {name: http, port: {{ .Values.service.port }}, targetPort: client}
 ---

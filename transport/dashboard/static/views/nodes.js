@@ -64,7 +64,7 @@ function membersTable(chosen) {
           const [, state, role, owned, age, link, client, access, version] = row.children;
           const [cls, text] = memberState(m), dead = m.state === 'dead';
           say(state.firstChild, text, `state ${cls}`);
-          say(role, [m.node === s.leader && !dead && 'leader', m.voter ? 'voter' : 'non-voter', m.node === s.node && 'this page', s.files_differ?.includes(m.node) && 'configuration differs'].filter(Boolean).join(', '));
+          say(role, [m.node === s.leader && !dead && 'leader', m.voter ? 'voter' : m.node.startsWith('gw-') ? 'gateway' : 'non-voter', m.node === s.node && 'this page', s.files_differ?.includes(m.node) && 'configuration differs'].filter(Boolean).join(', '));
           say(owned, count(m.partitions_owned));
           say(age, m.lease_age_ms === undefined || dead ? none : span(m.lease_age_ms / 1000));
           say(link.firstChild, dead ? none : m.link, dead ? '' : `state ${links[m.link] ?? ''}`);
