@@ -56,6 +56,9 @@ func TestChannelsLetGoOfWhatTheyDoNotNeed(t *testing.T) {
 	limited := *st.s.profile
 	limited.MessageRate = 0
 	st.step(Input{Kind: InSettings, Profile: &limited}).step(pub(gwA), "deliver A", "published A")
+	shares("with recent traffic", false, false)
+	st.now.Since += 2 * frame.TrafficWindow
+	st.tick()
 	shares("without a limit", false, true)
 	st.step(reg(gwA, 2, 0, 0, ""))
 	shares("left", true, true)

@@ -41,6 +41,7 @@ func AppendToGateway(dst []byte, m ToGateway) []byte {
 		w.uint(uint64(m.Refusal))
 	case *ListResult:
 		w = slices.Grow(w, m.size())
+		w.traffic(m)
 		w.byte(frameListResult)
 		w.uint(m.Req)
 		w.uint(uint64(len(m.Channels)))

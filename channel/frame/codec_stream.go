@@ -139,6 +139,8 @@ func (r *reader) extendToGateway(m ToGateway) {
 		m.Offset, m.Epoch, _ = r.uint(), r.string(), r.bool()
 	case *Published:
 		m.Offset, m.Epoch, m.Dropped = r.uint(), r.string(), r.bool()
+	case *ListResult:
+		r.traffic(m)
 	case *HistoryResult:
 		m.Offset, m.Epoch, _ = r.uint(), r.string(), r.bool()
 	default:

@@ -182,6 +182,7 @@ type QueryResult struct {
 type Listed struct {
 	App, Name string
 	Counts    Counts
+	Traffic   Traffic // zero if the owner or the gateway is below level 3
 }
 
 // ListResult answers a List. More is false when the partition has no open channel behind the last one listed.

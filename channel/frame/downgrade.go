@@ -30,6 +30,8 @@ func usesLevel3(m any) bool {
 		return m.ByOffset != nil
 	case *HistoryResult:
 		return m.Offset != 0 || m.Epoch != "" || anyExtended(m.Deliveries)
+	case *ListResult:
+		return m.hasTraffic()
 	case *PastPage:
 		return slices.ContainsFunc(m.Channels, func(c PastChannel) bool { return anyExtended(c.Deliveries) })
 	}
@@ -64,6 +66,8 @@ func withoutLevel3(m any) any {
 		c := *m
 		c.Offset, c.Epoch, c.Deliveries = 0, "", plainDeliveries(m.Deliveries)
 		return &c
+	case *ListResult:
+		return m.withoutTraffic()
 	case *PastPage:
 		c := *m
 		c.Channels = slices.Clone(m.Channels)

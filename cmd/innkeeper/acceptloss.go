@@ -2,7 +2,10 @@ package main
 
 import "innkeeper/transport/admin"
 
-type messagesAcceptLossCmd struct{ adminFlags }
+type messagesAcceptLossCmd struct {
+	adminFlags
+	confirmFlags
+}
 
 func (messagesAcceptLossCmd) Help() string {
 	return `A node repairs damaged messages from other nodes automatically. If no intact copy is reachable, it logs an error and the affected channels stay unavailable. First start any nodes that are down. If that is not possible, run this command against the damaged node. The channels become available again with the messages that were still readable.
@@ -13,6 +16,9 @@ Example:
 
 // Run gives up the lost messages.
 func (c messagesAcceptLossCmd) Run(w world) error {
+	if err := c.confirm(w, impactf("This permanently discards the damaged messages of the node at %s, even if a stopped node still has a copy.", printable(c.Admin))); err != nil {
+		return err
+	}
 	got, err := post[admin.AcceptedLoss](w, c.operatorFlags, nil, "messages", "accept-loss")
 	if err != nil {
 		return err

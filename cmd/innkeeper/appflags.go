@@ -21,7 +21,7 @@ func (f appFlags) openAdmin(w world) (remote, error) {
 		return base, err
 	}
 	if client, err := baseURL("url", f.URL); err == nil && !onThisMachine(client) && f.Admin == "127.0.0.1:8180" {
-		return base, &exitError{exitUsage, errors.New("--app uses the admin API, but only the cluster's client address is given; add --admin HOST:PORT")}
+		return base, &exitError{exitUsage, errors.New("this needs the admin API, but only the cluster's client address is given; add --admin HOST:PORT")}
 	}
 	return base, nil
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -74,6 +75,14 @@ type channelDetails struct {
 		IsActive  bool
 		Occupancy struct{ Metrics occupancyMetrics }
 	}
+	app   string        // only from the admin API
+	rates *channelRates // likewise
+}
+
+// channelRates are what is published on a channel per second.
+type channelRates struct {
+	Messages float64 `json:"messages"`
+	Bytes    float64 `json:"bytes"`
 }
 
 type occupancyMetrics struct {
@@ -90,24 +99,27 @@ type shownChannel struct {
 	Channel string `json:"channel"`
 	Open    bool   `json:"open"`
 	occupancyMetrics
+	App   string        `json:"app,omitempty"`
+	Rates *channelRates `json:"rates,omitempty"`
 }
 
 type channelsListCmd struct {
 	appFlags
 	watchFlags
 	Prefix string `arg:"" optional:"" help:"List only channels with this prefix."`
-	Sort   string `default:"size" enum:"size,name" placeholder:"ORDER" help:"Sort by size (most connections first) or name. Default: ${default}."`
+	Sort   string `default:"size" enum:"size,name,messages,bytes" placeholder:"ORDER" help:"Sort by size (most connections first), name, or the messages or bytes published per second. Default: ${default}."`
 	Limit  int    `default:"50" placeholder:"N" help:"Show at most N channels; 0 shows all. Default: ${default}."`
 	JSON   bool   `name:"json" help:"Print JSON."`
 }
 
 func (channelsListCmd) Help() string {
-	return `Lists the channels of the key's app, for which the key needs channel-metadata on all channels, or those of the app named by --app.
+	return `Lists the channels of the key's app, for which the key needs channel-metadata on all channels, or those of the app named by --app. Sorting by messages or bytes always uses the admin API, and covers all apps unless --app names one. Rates are averaged over about 10 seconds.
 
 Examples:
   innkeeper channels list
   innkeeper channels list chat: --watch
   innkeeper channels list --app shop
+  innkeeper channels list --sort messages --limit 10
   innkeeper channels list --limit 0 --json | jq -r '.[].channel'`
 }
 
@@ -120,19 +132,19 @@ func (c channelsListCmd) Run(w world) error {
 	if err != nil {
 		return err
 	}
-	note := sync.OnceFunc(func() { c.noteDefaultApp(w) })
+	note := sync.OnceFunc(func() {
+		if !sortsByRate(c.Sort) {
+			c.noteDefaultApp(w)
+		}
+	})
 	return c.run(w, func(ctx context.Context, out io.Writer) error {
-		list, err := fetch(ctx)
+		list, total, err := fetch(ctx)
 		if err != nil {
 			return err
 		}
 		note()
-		total := len(list)
 		slices.SortFunc(list, func(a, b channelDetails) int {
-			if c.Sort == "size" {
-				return cmp.Or(cmp.Compare(b.Status.Occupancy.Metrics.Connections, a.Status.Occupancy.Metrics.Connections), strings.Compare(a.Name, b.Name))
-			}
-			return strings.Compare(a.Name, b.Name)
+			return cmp.Or(cmp.Compare(b.rank(c.Sort), a.rank(c.Sort)), strings.Compare(a.Name, b.Name), strings.Compare(a.app, b.app))
 		})
 		if c.Limit > 0 {
 			list = list[:min(len(list), c.Limit)]
@@ -140,17 +152,11 @@ func (c channelsListCmd) Run(w world) error {
 		if c.JSON {
 			shown := make([]shownChannel, 0, len(list))
 			for _, ch := range list {
-				shown = append(shown, shownChannel{ch.Name, true, ch.Status.Occupancy.Metrics})
+				shown = append(shown, shownChannel{ch.Name, true, ch.Status.Occupancy.Metrics, ch.app, ch.rates})
 			}
 			return writeJSON(out, shown)
 		}
-		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(table, "CHANNEL\tCONNECTIONS\tPUBLISHERS\tSUBSCRIBERS\tPRESENT")
-		for _, ch := range list {
-			m := ch.Status.Occupancy.Metrics
-			fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\n", printable(ch.Name), m.Connections, m.Publishers, m.Subscribers, m.PresenceMembers)
-		}
-		if err := table.Flush(); err != nil {
+		if err := drawChannels(out, list, sortsByRate(c.Sort)); err != nil {
 			return err
 		}
 		if len(list) < total && tty(w.stdout) {
@@ -160,49 +166,101 @@ func (c channelsListCmd) Run(w world) error {
 	})
 }
 
-// source returns a function that lists all matching channels, from the client API or the admin API.
-func (c channelsListCmd) source(w world) (func(context.Context) ([]channelDetails, error), error) {
-	if c.App != "" {
+func sortsByRate(order string) bool { return order == "messages" || order == "bytes" }
+
+// rank is the value by which a channel is sorted, highest first.
+func (ch channelDetails) rank(order string) float64 {
+	switch {
+	case order == "size":
+		return float64(ch.Status.Occupancy.Metrics.Connections)
+	case order == "messages" && ch.rates != nil:
+		return ch.rates.Messages
+	case order == "bytes" && ch.rates != nil:
+		return ch.rates.Bytes
+	}
+	return 0
+}
+
+func drawChannels(out io.Writer, list []channelDetails, withRates bool) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "CHANNEL\tCONNECTIONS\tPUBLISHERS\tSUBSCRIBERS\tPRESENT")
+	if withRates {
+		fmt.Fprint(table, "\tMESSAGES/S\tBYTES/S\tAPP")
+	}
+	fmt.Fprintln(table)
+	for _, ch := range list {
+		m := ch.Status.Occupancy.Metrics
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d", printable(ch.Name), m.Connections, m.Publishers, m.Subscribers, m.PresenceMembers)
+		if withRates {
+			fmt.Fprintf(table, "\t%.1f\t%.0f\t%s", ch.rank("messages"), ch.rank("bytes"), printable(ch.app))
+		}
+		fmt.Fprintln(table)
+	}
+	return table.Flush()
+}
+
+// channelSource returns at least the channels that are to be shown, and the number of all that match.
+type channelSource func(context.Context) (list []channelDetails, total int, err error)
+
+// source chooses between the client API and the admin API.
+func (c channelsListCmd) source(w world) (channelSource, error) {
+	if c.App != "" || sortsByRate(c.Sort) {
 		base, err := c.openAdmin(w)
-		return func(ctx context.Context) ([]channelDetails, error) { return c.listAsOperator(ctx, base) }, err
+		return func(ctx context.Context) ([]channelDetails, int, error) { return c.listAsOperator(ctx, base) }, err
 	}
 	base, key, err := c.open(w)
-	return func(ctx context.Context) ([]channelDetails, error) {
-		return pages[channelDetails](ctx, base, key, url.Values{"by": {"value"}, "prefix": {c.Prefix}, "limit": {"1000"}}, "channels")
+	return func(ctx context.Context) ([]channelDetails, int, error) {
+		list, err := pages[channelDetails](ctx, base, key, url.Values{"by": {"value"}, "prefix": {c.Prefix}, "limit": {"1000"}}, "channels")
+		return list, len(list), err
 	}, err
 }
 
-func (c channelsListCmd) listAsOperator(ctx context.Context, base remote) (list []channelDetails, err error) {
-	at, query := base.at(), url.Values{"app": {c.App}, "prefix": {c.Prefix}, "limit": {"1000"}}
+// maxChannelsPage is the largest limit of GET /channels.
+const maxChannelsPage = 1000
+
+func (c channelsListCmd) listAsOperator(ctx context.Context, base remote) (list []channelDetails, total int, err error) {
+	at, query := base.at(), url.Values{"app": {c.App}, "prefix": {c.Prefix}, "limit": {strconv.Itoa(maxChannelsPage)}}
+	// Rates change between requests, so the node ranks only what fits on one page.
+	ranked := sortsByRate(c.Sort) && c.Limit > 0 && c.Limit <= maxChannelsPage
+	if ranked {
+		query.Set("sort", c.Sort)
+		query.Set("limit", strconv.Itoa(c.Limit))
+	}
 	for {
 		at.RawQuery = query.Encode()
 		page, err := get[struct {
 			Channels []struct {
-				Channel   string
-				Occupancy occupancyMetrics
+				App, Channel string
+				Occupancy    occupancyMetrics
+				Rates        *channelRates
 			}
-			Next string
+			Next  string
+			Total int
 		}](ctx, at, "/channels")
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		for _, item := range page.Channels {
-			ch := channelDetails{Name: item.Channel}
+			if item.Rates == nil && sortsByRate(c.Sort) {
+				return nil, 0, fmt.Errorf("the node at %s does not measure the rates of channels; upgrade it", base.Host)
+			}
+			ch := channelDetails{Name: item.Channel, app: item.App, rates: item.Rates}
 			ch.Status.Occupancy.Metrics = item.Occupancy
 			list = append(list, ch)
 		}
-		if page.Next == "" {
+		total = max(page.Total, len(list))
+		if page.Next == "" || ranked {
 			break
 		}
 		query.Set("cursor", page.Next)
 	}
-	if len(list) == 0 { // which is also the answer for an app that does not exist
+	if len(list) == 0 && c.App != "" { // which is also the answer for an app that does not exist
 		_, err := call(ctx, http.MethodGet, base.at("v1", "apps", segment(c.App)), "")
 		if said, ok := errors.AsType[*refusal](err); ok && said.status == http.StatusNotFound {
-			return nil, err
+			return nil, 0, err
 		}
 	}
-	return list, nil
+	return list, total, nil
 }
 
 // pages reads a list of the REST API to its end. The next page is under way while one is decoded.
@@ -277,7 +335,7 @@ func (c channelsGetCmd) Run(w world) error {
 		}
 		m := ch.Status.Occupancy.Metrics
 		if c.JSON {
-			return writeJSON(out, shownChannel{c.Channel, ch.Status.IsActive, m})
+			return writeJSON(out, shownChannel{Channel: c.Channel, Open: ch.Status.IsActive, occupancyMetrics: m})
 		}
 		state := "open"
 		if !ch.Status.IsActive {

@@ -108,11 +108,11 @@ func describe(b *strings.Builder, leaf *kong.Node) {
 	settings := false
 	for _, f := range leaf.Flags {
 		switch {
+		case strings.Contains(f.Name, "."):
+			settings = true
 		case f.Hidden || f.Name == "help":
 		case f.Group != nil && f.Group.Key == "which":
 			shared = append(shared, "`--"+f.Name+"`")
-		case strings.Contains(f.Name, "."):
-			settings = true
 		default:
 			name := "--" + f.Name
 			if f.Tag != nil && f.Tag.Negatable != "" {

@@ -117,7 +117,7 @@ func (w world) candidates(app *kong.Application, words []string) []candidate {
 		}
 	case strings.HasPrefix(last, "-"):
 		for _, f := range flags {
-			if !f.Hidden {
+			if !f.Hidden || strings.Contains(f.Name, ".") { // dev hides its settings only to keep --help short
 				all = append(all, candidate{"--" + f.Name, f.Help})
 			}
 		}

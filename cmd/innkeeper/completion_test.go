@@ -18,7 +18,7 @@ func TestCompletion(t *testing.T) {
 		"pub":                              "publish",
 		"cluster lea":                      "leader",
 		"channels list --so":               "--sort",
-		"channels list --sort ":            "size name",
+		"channels list --sort ":            "size name messages bytes",
 		"channels list --sort=n":           "--sort=name",
 		"channels list --sort = n":         "name",
 		"subscribe --context p":            "prod",

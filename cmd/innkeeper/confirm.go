@@ -19,9 +19,11 @@ var (
 	errAnswered = errors.New("answered")
 )
 
+func (f confirmFlags) asks(w world) bool { return !f.Yes && tty(w.stdin) && tty(w.stderr) }
+
 // confirm shows the impact of a command to a person at a terminal, and returns an error unless they agree.
 func (f confirmFlags) confirm(w world, impact func(context.Context) string) error {
-	if f.Yes || !tty(w.stdin) || !tty(w.stderr) {
+	if !f.asks(w) {
 		return nil
 	}
 	ctx, cancel := w.untilSignal()

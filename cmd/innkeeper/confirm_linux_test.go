@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -61,6 +62,48 @@ func TestDeletingAnAppAsksOnATerminal(t *testing.T) {
 		}
 		if got := <-code; got != c.code || deletions.Load() != c.deletions {
 			t.Errorf("%s, answer %q: code %d after %d deletions, want %d after %d", c.flag, c.answer, got, deletions.Load(), c.code, c.deletions)
+		}
+	}
+}
+
+func TestDestructiveCommandsShowTheirImpact(t *testing.T) {
+	t.Parallel()
+	admin := fakeCluster(t, func(node string, w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/v1/configuration/changes":
+			io.WriteString(w, `{"changes":[{"app":"shop","op":"remove","text":"key web"}]}`)
+		case r.Method != http.MethodGet:
+			t.Errorf("%s %s was sent without confirmation", r.Method, r.URL)
+		default:
+			fmt.Fprintf(w, `{"node":%q,"total":14}`, node)
+		}
+	})
+	dir, settings := t.TempDir(), file(t, "apps: [{id: shop, keys: [{key: 'shop.root:a-secret-that-is-long-enough'}]}]")
+	for line, want := range map[string]string{
+		"cluster remove n2":                  "removes node fra-n2 (n2) from the cluster, which continues with 1 running node.",
+		"messages accept-loss":               "discards the damaged messages",
+		"messages delete shop chat:a":        "permanently deletes",
+		"dialects delete shop pusher":        "deletes the pusher settings of app shop",
+		"apps update shop --status disabled": "disables app shop and closes 28 connections",
+		"keys revoke shop web":               "revokes key shop.web",
+		"keys delete shop web":               "deletes key shop.web",
+		"namespaces delete shop chat":        "deletes namespace chat",
+		"rules delete shop state":            "deletes rule state",
+		"limits delete app/shop":             "removes all limits",
+		"plans delete free":                  "deletes plan free",
+		"config apply " + settings:           "- key web",
+		"recover --data-dir " + dir:          "only voter of a new cluster",
+		"repair --rejoin --data-dir " + dir:  "discards the Raft state",
+	} {
+		keyboard, terminal := pseudoTerminal(t)
+		io.WriteString(keyboard, "no\n")
+		code := run(strings.Fields(line), world{
+			environ: []string{"INNKEEPER_ADMIN=" + admin}, stdin: terminal, stdout: io.Discard, stderr: terminal, signals: make(chan os.Signal), exit: func(int) {},
+		})
+		io.WriteString(terminal, "\x00")
+		shown, _ := bufio.NewReader(keyboard).ReadString(0)
+		if wantParts(t, line, shown, want, "Continue? [y/N]", errDeclined.Error()); code != exitRefused {
+			t.Errorf("%s: code %d, want %d", line, code, exitRefused)
 		}
 	}
 }

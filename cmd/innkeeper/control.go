@@ -240,6 +240,7 @@ func (c appsCreateCmd) Run(w world) error {
 
 type appsUpdateCmd struct {
 	controlFlags
+	confirmFlags
 	App    string  `arg:"" help:"App ID."`
 	Name   *string `placeholder:"TEXT" help:"Display name."`
 	Status *string `placeholder:"STATUS" help:"enabled or disabled. A disabled app rejects all clients."`
@@ -247,6 +248,13 @@ type appsUpdateCmd struct {
 
 // Run changes an app.
 func (c appsUpdateCmd) Run(w world) error {
+	if c.Status != nil && *c.Status == "disabled" {
+		if err := c.confirm(w, func(ctx context.Context) string {
+			return fmt.Sprintf("This disables app %s and closes %s.", printable(c.App), c.countConnections(ctx, w, url.Values{"app": {c.App}}))
+		}); err != nil {
+			return err
+		}
+	}
 	return c.show(w, appColumns, "PATCH", present(map[string]*string{"name": c.Name, "status": c.Status}), "apps", c.App)
 }
 

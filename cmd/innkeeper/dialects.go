@@ -89,12 +89,18 @@ func (c dialectSetCmd) Run(w world) error {
 	return c.show(w, dialectColumns, http.MethodPut, settings, c.path()...)
 }
 
-type dialectDeleteCmd struct{ dialectArgs }
+type dialectDeleteCmd struct {
+	dialectArgs
+	confirmFlags
+}
 
 func (dialectDeleteCmd) Help() string { return "Example:\n  innkeeper dialects delete shop centrifugo" }
 
 // Run removes the settings.
 func (c dialectDeleteCmd) Run(w world) error {
+	if err := c.confirm(w, impactf("This deletes the %s settings of app %s, including their secrets, and closes the connections that use that dialect.", printable(c.Dialect), printable(c.App))); err != nil {
+		return err
+	}
 	_, err := c.steer(w, http.MethodDelete, nil, c.path()...)
 	return err
 }

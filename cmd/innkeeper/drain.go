@@ -18,6 +18,8 @@ type drainCmd struct {
 func (drainCmd) Help() string {
 	return `The node hands over its partitions and, if it is the leader, its leadership. It then disconnects its clients over a few seconds and exits with code 0. SIGTERM has the same effect. Channels keep their state and messages, and clients that reconnect within the vacate delay cause no events. The node rejoins when it is restarted.
 
+If new nodes are still copying files with past usage, the node waits for them first.
+
 If a service manager restarts the process automatically, stop the node through that manager instead. The last node of a cluster cannot be drained.
 
 Examples:

@@ -12,9 +12,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"innkeeper/cluster"
 	"innkeeper/raftstore"
+	"innkeeper/transport/certs/certstest"
 )
 
 func wantParts(t *testing.T, what, text string, parts ...string) {
@@ -199,6 +201,14 @@ func TestEverydayCommands(t *testing.T) {
 	defer s.attach(t, "chat:open").Close()
 	out, _ = run(operator, "", exitOK, "channels", "list", "--app", "demo")
 	wantParts(t, "channels list --app", out, "chat:open")
+	until(t, "the channel with the most bytes per second", func() bool {
+		run(s.reach(), "", exitOK, "publish", "chat:z", strings.Repeat("x", 5000))
+		out, errs = run(operator, "", exitOK, "channels", "list", "--sort", "bytes", "--limit", "1")
+		return strings.Contains(out, "chat:z")
+	})
+	if row := strings.Fields(out); len(row) != 16 || row[6] != "BYTES/S" || row[14] == "0" || row[15] != "demo" || errs != "" {
+		t.Errorf("channels list --sort bytes:\n%s%s", out, errs)
+	}
 	until(t, "statistics", func() bool {
 		out, _ = run(operator, "", exitOK, "stats", "--app", "demo")
 		return strings.Contains(out, "CHANNELS PEAK")
@@ -221,5 +231,29 @@ func TestDefaultAppIsNamed(t *testing.T) {
 	}
 	if _, _, errs := command("stats", "--url", server.URL, "--key", "shop.root:secret"); errs != "innkeeper: nothing was open or done in app shop in that time\n" {
 		t.Errorf("with a key: %s", errs)
+	}
+}
+
+func TestDevHelpIsShort(t *testing.T) {
+	_, out, _ := command("dev", "--help")
+	wantParts(t, "dev --help", out, "--webhook", "innkeeper serve --help")
+	if lines := strings.Count(out, "\n"); lines > 40 {
+		t.Errorf("dev --help has %d lines, want at most 40:\n%s", lines, out)
+	}
+	_, out, _ = command(completeCommand, "dev", "--state_events.vac")
+	wantParts(t, "completion", out, "--state_events.vacated_delay")
+}
+
+func TestConfigCheckRejectsAnExpiredIntermediate(t *testing.T) {
+	root := certstest.Root(t, "root")
+	for want, end := range map[int]time.Time{exitOK: time.Now().AddDate(0, 2, 0), exitRefused: time.Now().Add(-time.Hour)} {
+		dir, intermediate := t.TempDir(), root.AuthorityUntil(t, "intermediate", end)
+		leaf := intermediate.Issue(t, "node")
+		cert, key := leaf.Write(t, dir)
+		certstest.File(t, dir, filepath.Base(cert), slices.Concat(leaf.PEM(), intermediate.PEM()))
+		code, out, errs := command("config", "check", file(t, fmt.Sprintf("node: {tls: {cert_file: %q, key_file: %q}}", cert, key)))
+		if code != want || want == exitRefused && !strings.Contains(out+errs, "CN=intermediate") {
+			t.Errorf("an intermediate that is valid until %v: code %d, want %d\n%s%s", end, code, want, out, errs)
+		}
 	}
 }

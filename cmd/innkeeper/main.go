@@ -135,8 +135,8 @@ type parserExit int
 // newParser makes the command line. Help, completion and docs/reference/cli.md come from it.
 func newParser(w world) *kong.Kong {
 	var cli commands
-	cli.Serve.Settings = settingFlags(config.Default(), func(string) bool { return true })
-	cli.Dev.Settings = settingFlags(devDefault(), devSetting)
+	cli.Serve.Settings = settingFlags(config.Default(), func(string) bool { return true }, false)
+	cli.Dev.Settings = settingFlags(devDefault(), devSetting, true)
 	parser, err := kong.New(&cli,
 		kong.Name("innkeeper"),
 		kong.Description(description),

@@ -3,8 +3,11 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
+
+	"innkeeper/cluster"
 )
 
 // post has a node do something, or the one that it points to, and decodes the answer.
@@ -54,6 +57,7 @@ func (c leaderTransferCmd) Run(w world) error {
 
 type clusterRemoveCmd struct {
 	adminFlags
+	confirmFlags
 	Node  string `arg:"" help:"Node ID, as shown by innkeeper cluster members."`
 	Force bool   `help:"Remove a node that was declared dead even if it still responds."`
 }
@@ -62,8 +66,32 @@ func (clusterRemoveCmd) Help() string {
 	return `Removes a permanently failed node from the Raft configuration and the member list. A live node must be stopped first. If a removed node starts again on its data directory, it joins as a new member.`
 }
 
+// impact describes the removal, with the node's name and state if the cluster answers in time.
+func (c clusterRemoveCmd) impact(ctx context.Context, w world) string {
+	ctx, cancel := context.WithTimeout(ctx, sideQueryTimeout)
+	defer cancel()
+	var status cluster.Status
+	if base, err := c.open(w, "admin", c.Admin); err == nil {
+		status, _ = get[cluster.Status](ctx, base, "/cluster") // the removal reports the error
+	}
+	others := map[string]bool{}
+	for _, m := range status.Members {
+		if m.Node != c.Node && m.State != "dead" {
+			others[m.Node] = true
+		}
+	}
+	remaining := ""
+	if len(others) > 0 {
+		remaining = ", which continues with " + number(len(others), "running node")
+	}
+	return fmt.Sprintf("This removes node %s from the cluster%s. Stored messages of which it has the only copy are discarded.", escaped(nodeLabel(status, c.Node)), remaining)
+}
+
 // Run removes the node.
 func (c clusterRemoveCmd) Run(w world) error {
+	if err := c.confirm(w, func(ctx context.Context) string { return c.impact(ctx, w) }); err != nil {
+		return err
+	}
 	query := url.Values{}
 	if c.Force {
 		query.Set("force", "true")

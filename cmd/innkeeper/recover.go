@@ -10,6 +10,7 @@ import (
 )
 
 type repairCmd struct {
+	confirmFlags
 	DataDir    string `required:"" placeholder:"DIR" help:"Data directory of the stopped node."`
 	Rejoin     bool   `help:"Discard the Raft state even if it is intact, so that the node can join a cluster made by innkeeper recover."`
 	AcceptLoss bool   `help:"If no other node has the log, continue from the entries before the damage."`
@@ -29,6 +30,15 @@ func (c repairCmd) Run(w world) (err error) {
 	if c.DataDir, err = config.ExpandHome(c.DataDir); err != nil {
 		return err
 	}
+	switch {
+	case c.AcceptLoss:
+		err = c.confirm(w, impactf("This may discard the entries of the partition log in %s that follow the damage, including confirmed events.", printable(c.DataDir)))
+	case c.Rejoin:
+		err = c.confirm(w, impactf("This discards the Raft state in %s, even if it is intact. The node then needs a running cluster to start.", printable(c.DataDir)))
+	}
+	if err != nil {
+		return err
+	}
 	r, err := raftstore.Repair(c.DataDir, raftstore.RepairOptions{Rejoin: c.Rejoin, AcceptLoss: c.AcceptLoss})
 	restoreOwner(w, c.DataDir, err)
 	switch {
@@ -45,6 +55,7 @@ func (c repairCmd) Run(w world) (err error) {
 }
 
 type recoverCmd struct {
+	confirmFlags
 	DataDir    string   `required:"" placeholder:"DIR" help:"Data directory of the stopped node."`
 	DryRun     bool     `help:"Only show how far the node's log goes."`
 	Keep       []string `placeholder:"NODE" help:"Ids of other surviving nodes that will rejoin with their stored messages."`
@@ -65,6 +76,11 @@ Examples:
 func (c recoverCmd) Run(w world) (err error) {
 	if c.DataDir, err = config.ExpandHome(c.DataDir); err != nil {
 		return err
+	}
+	if !c.DryRun {
+		if err := c.confirm(w, impactf("This makes %s the only voter of a new cluster. Changes that only other nodes have are lost.", printable(c.DataDir))); err != nil {
+			return err
+		}
 	}
 	r, err := raftstore.Recover(c.DataDir, raftstore.RecoverOptions{Keep: c.Keep, AcceptLoss: c.AcceptLoss, DryRun: c.DryRun})
 	restoreOwner(w, c.DataDir, err)

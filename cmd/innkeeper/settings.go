@@ -12,8 +12,8 @@ import (
 )
 
 // settingFlags makes one flag of each setting that take accepts; base holds the defaults. The parser learns flags from the fields
-// of a struct, so the struct is made from the list of settings, which stays the one source.
-func settingFlags(base config.Config, take func(path string) bool) kong.Plugins {
+// of a struct, so the struct is made from the list of settings, which stays the one source. Hidden flags are left out of --help.
+func settingFlags(base config.Config, take func(path string) bool, hidden bool) kong.Plugins {
 	var fields []reflect.StructField
 	for i, s := range config.SettingsOver(base) {
 		if !take(s.Path) {
@@ -27,10 +27,14 @@ func settingFlags(base config.Config, take func(path string) bool) kong.Plugins 
 			help += " Other users of this machine can see flags; prefer a file, named in $" + s.Env + config.FileSuffix + "."
 		}
 		section, _, _ := strings.Cut(s.Path, ".")
+		tag := fmt.Sprintf("name:%q help:%q placeholder:%q group:%q", s.Path, help, strings.ToUpper(s.Kind), section)
+		if hidden {
+			tag += ` hidden:""`
+		}
 		fields = append(fields, reflect.StructField{
 			Name: fmt.Sprintf("Setting%d", i),
 			Type: reflect.TypeFor[*string](), // nil: not given
-			Tag:  reflect.StructTag(fmt.Sprintf("name:%q help:%q placeholder:%q group:%q", s.Path, help, strings.ToUpper(s.Kind), section)),
+			Tag:  reflect.StructTag(tag),
 		})
 	}
 	return kong.Plugins{reflect.New(reflect.StructOf(fields)).Interface()}

@@ -184,7 +184,7 @@ func needsAddress(c *kong.Context, flag *kong.Flag, given map[string]string) boo
 		return false
 	}
 	if hasFlag(c, "url") && hasFlag(c, "admin") && hasFlag(c, "app") {
-		return (flag.Name == "admin") == (given["app"] != "")
+		return (flag.Name == "admin") == (given["app"] != "" || sortsByRate(given["sort"]))
 	}
 	return true
 }

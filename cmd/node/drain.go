@@ -60,6 +60,23 @@ func (b *boot) drain(ctx context.Context, node string) (string, error) {
 	return node, nil
 }
 
+// awaitUsageCopies delays a requested drain, which has no deadline, while other nodes copy usage files. The node keeps serving meanwhile.
+func (b *boot) awaitUsageCopies(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	copied := make(chan struct{})
+	go func() {
+		defer close(copied)
+		b.meter.AwaitCopies(ctx)
+	}()
+	select {
+	case <-copied:
+	case <-b.node.kill:
+	case <-b.dead:
+	}
+	cancel()
+	<-copied
+}
+
 // onDrain takes another node's word that an operator wants this one to stop.
 func (b *boot) onDrain(_ context.Context, from cluster.Peer, _ []byte) ([]byte, error) {
 	b.log.Info("drain requested", "asked_by", from.Node)

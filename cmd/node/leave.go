@@ -63,10 +63,13 @@ func (b *boot) leave() (done bool, err error) {
 // sayGoodbye takes the steps of leave.
 func (b *boot) sayGoodbye(ctx context.Context, n config.Node) {
 	b.gateway.Refuse()
+	copying, stopCopying := context.WithTimeout(ctx, n.DrainTimeout) // it shares its time with the handover
+	defer stopCopying()
 	spread := n.DrainSpread
 	if n.DrainTimeout > 0 && !b.handOver(ctx, n.DrainTimeout) {
 		spread = 0 // there is nowhere else
 	}
+	b.meter.AwaitCopies(copying)
 	b.handLead(ctx)
 	goodbye, done := context.WithTimeout(ctx, spread+goodbyeTimeout)
 	defer done()

@@ -32,7 +32,6 @@ var kindLevels = map[byte]int{
 	kindStored:      int(raftstore.Level2),
 	kindRelay:       int(raftstore.Level3),
 	kindUsageFiles:  int(raftstore.Level3),
-	kindStoredBytes: int(raftstore.Level3),
 	kindDelivery:    int(raftstore.Level3),
 	kindAdminRelay:  int(raftstore.Level3),
 	kindClock:       int(raftstore.Level3),

@@ -19,10 +19,7 @@ import (
 	"innkeeper/transport/meter/usage"
 )
 
-const (
-	kindUsageFiles  = 60 // a request for history.Files
-	kindStoredBytes = 61 // a request for usage.StoredBytes
-)
+const kindUsageFiles = 60 // a request for history.Files
 
 func (b *boot) meterRetention() meter.Retention {
 	kept, most := b.node.cfg.Meter, meter.DefaultRetention
@@ -56,7 +53,6 @@ func (b *boot) newMeter() *recorder.Recorder {
 	b.cluster.HandleRequest(kindUsageFiles, func(_ context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
 		return past.Files().Answer(request)
 	})
-	b.cluster.HandleRequest(kindStoredBytes, func(context.Context, cluster.Peer, []byte) ([]byte, error) { return b.storedBytes().Answer() })
 	return r
 }
 
@@ -82,27 +78,12 @@ func (c usageCluster) RequireBlocks(ctx context.Context) error {
 	return c.store.Require(ctx, "past usage on disk", raftstore.Level3)
 }
 
-func (b *boot) storedBytes() usage.StoredBytes {
-	return usage.StoredBytes{
-		Others: b.otherCore,
-		Ask: func(ctx context.Context, node string) ([]byte, error) {
-			return b.cluster.Request(ctx, node, kindStoredBytes, nil)
-		},
-		Local: func() map[string]int64 {
-			byApp := map[string]int64{}
-			if stats := b.messages.Stats(); stats != nil {
-				for _, sum := range stats.Sums {
-					byApp[sum.App] += sum.Bytes
-				}
-			}
-			return byApp
-		},
-	}
-}
-
 func (b *boot) newUsage(apps *provision.Service) *usage.Service {
 	return &usage.Service{
-		Archive: b.meter.Archive, Retention: b.meterRetention(), Apps: apps.UsageApps, Stored: b.storedBytes().Sum, Clock: b.clock,
+		Archive: b.meter.Archive, Retention: b.meterRetention(), Apps: apps.UsageApps, Clock: b.clock,
+		Stored: func(ctx context.Context) (map[string]int64, bool) {
+			return b.adminRelay.StoredBytes(ctx, b.otherCore())
+		},
 		Plan: func(scope, id string) string {
 			entry, _, _ := b.limits.Entry(limits.Scope(scope + "/" + id)) // the limits API reports an unreadable entry
 			return entry.Plan

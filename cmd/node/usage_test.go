@@ -82,9 +82,14 @@ func TestMonthlyQuotaOfAPlan(t *testing.T) {
 	if account, app := report.Rows[0], report.Rows[1]; account.Plan != "free" || app.App != "demo" || app.Bytes.Published != 10*app.Messages.Published || !report.InProgress {
 		t.Errorf("got %+v", report)
 	}
+
+	nodes[0].steer("PATCH", "/apps/demo/limits", `{"monthlyBytes":{"hard":30}}`, 200, nil)
+	for _, n := range nodes {
+		n.until("a refusal by the app's quota of bytes", func() bool { return strings.Contains(n.tryPublish(), "monthlyBytes") })
+	}
 }
 
-// A day that the first release recorded is moved to a file, and a backup still has it.
+// A day that the first release recorded is moved to a file, and both a backup and a replacement node get it.
 func TestPastUsageInFilesIsBackedUp(t *testing.T) {
 	t.Parallel()
 	cfg := settings(t.TempDir())
@@ -124,4 +129,14 @@ func TestPastUsageInFilesIsBackedUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	check(run(t, settings(dir)).ready())
+
+	// A drain leaves the file with the node that replaces this one.
+	successor := run(t, joining(t.TempDir(), n)).ready()
+	n.until("the new member", func() bool { return len(clusterView{n.boot.Load()}.Others()) == 1 })
+	if err := n.Drain(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if copies, err := os.ReadDir(filepath.Join(successor.cfg.Node.DataDir, "usage")); err != nil || len(copies) == 0 {
+		t.Errorf("after the drain, the new node has the usage files %v: %v", copies, err)
+	}
 }

@@ -81,6 +81,8 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   assert.ok(Math.abs(Date.parse(peakAt) - Date.now()) < 300_000, peakAt);
   await page.locator('#status[data-level=info]').getByText('Limit connections of app demo is nearly reached').waitFor();
   await checkLayouts('usage');
+  await page.getByRole('img', { name: /^Connections: Highest: 4/ }).press('ArrowLeft');
+  await page.getByText(/^\d\d:\d\d: min \d · mean [\d.]+ · peak \d$/).waitFor();
 
   await page.getByLabel('Account or app').selectOption('account/default');
   await page.getByText('No limit applies').waitFor();
@@ -93,6 +95,36 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   await page.getByRole('combobox', { name: 'Period' }).selectOption('custom');
   await page.getByLabel('Last day').fill('2020-01-01');
   await page.getByText('the first day must not be after the last').waitFor();
+});
+
+test('channels are ranked by messages and by data', async () => {
+  const first = (region) => page.getByRole('region', { name: region, exact: true }).locator('tbody tr:first-child td:first-child').first();
+  const ranksFirst = (region, name) => until(`${name} to rank first`, async () => {
+    await cluster.rest(1).channels.get('frequent').publish(Array.from({ length: 50 }, () => ({ data: 'x' })));
+    await cluster.rest(2).channels.get('large').publish('n', 'x'.repeat(20_000));
+    return (await first(region).textContent()) === name;
+  });
+  await open('channels');
+  await ranksFirst('Open channels', 'room');
+  await page.getByRole('link', { name: 'Data/s' }).click();
+  await ranksFirst('Open channels', 'large');
+  await page.getByRole('link', { name: 'Messages/s' }).click();
+  await ranksFirst('Open channels', 'frequent');
+  await checkLayouts('channels');
+  await open('');
+  await page.getByRole('button', { name: 'Data/s' }).click();
+  await ranksFirst('Busiest channels', 'large');
+});
+
+test('a search that fires right after a click does not undo the navigation', async () => {
+  await open('channels');
+  await page.getByLabel('Search channels').waitFor();
+  await page.evaluate(() => { // in one task, so that hashchange comes last
+    const { document } = globalThis, form = document.querySelector('form[role=search]');
+    document.querySelector('nav a[href="#/events"]').click();
+    form.requestSubmit();
+  });
+  await page.getByRole('heading', { name: 'Events', level: 1 }).waitFor();
 });
 
 test('the Connections page finds a client on all nodes and disconnects it', async () => {

@@ -263,8 +263,26 @@ func TestChannelsRanked(t *testing.T) {
 	if first := ask(t, c, "GET", "/channels?sort=name&limit=1", 200)["channels"].([]any)[0].(map[string]any); first["channel"] != "Room:0" {
 		t.Errorf("the first by name is %v", first)
 	}
-	if got := message(t, ask(t, c, "GET", "/channels?sort=size", 400)); !strings.Contains(got, "must be one of connections, name,") {
+	if got := message(t, ask(t, c, "GET", "/channels?sort=size", 400)); !strings.Contains(got, "must be one of bytes, connections, messages, name,") {
 		t.Errorf("message %q", got)
+	}
+}
+
+func TestChannelsRankedByTraffic(t *testing.T) {
+	c := Config{List: func(context.Context, string, frame.Position, string, int) ([]frame.Listed, *frame.Position, error) {
+		return []frame.Listed{
+			{Name: "crowded", Counts: frame.Counts{frame.Subscribers: 900}},
+			{Name: "frequent", Traffic: frame.Traffic{Messages: 505, Bytes: 1010}},
+			{Name: "large", Traffic: frame.Traffic{Messages: 1, Bytes: 60000}},
+		}, nil, nil
+	}}
+	for by, want := range map[string]string{
+		"messages": "frequent map[bytes:101 messages:50.5]", "bytes": "large map[bytes:6000 messages:0.1]", "subscribers": "crowded map[bytes:0 messages:0]",
+	} {
+		first := ask(t, c, "GET", "/channels?limit=1&sort="+by, 200)["channels"].([]any)[0].(map[string]any)
+		if got := fmt.Sprint(first["channel"], " ", first["rates"]); got != want {
+			t.Errorf("by %s: %s, want %s", by, got, want)
+		}
 	}
 }
 

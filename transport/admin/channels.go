@@ -30,6 +30,18 @@ type item struct {
 	App       string    `json:"app"`
 	Channel   string    `json:"channel"`
 	Occupancy occupancy `json:"occupancy"`
+	Rates     rates     `json:"rates"`
+}
+
+// rates are what is published on a channel per second, averaged over frame.TrafficWindow.
+type rates struct {
+	Messages float64 `json:"messages"`
+	Bytes    float64 `json:"bytes"`
+}
+
+func ratesOf(t frame.Traffic) rates {
+	seconds := frame.TrafficWindow.Seconds()
+	return rates{Messages: float64(t.Messages) / seconds, Bytes: float64(t.Bytes) / seconds}
 }
 
 type occupancy struct {
@@ -89,7 +101,7 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	var total *int
 	var err error
 	if rank {
-		ask := ranking{app: q.Get("app"), prefix: q.Get("prefix"), contains: contains, by: by, limit: limit}
+		ask := ranking{app: q.Get("app"), prefix: q.Get("prefix"), contains: contains, value: sorts[by], limit: limit}
 		if q.Get("cursor") != "" {
 			ask.after = &after
 		}
@@ -109,7 +121,7 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	}
 	answer := page{Channels: make([]item, 0, len(listed)), Total: total}
 	for _, l := range listed {
-		answer.Channels = append(answer.Channels, item{l.App, l.Name, occupancyOf(l.Counts)})
+		answer.Channels = append(answer.Channels, item{l.App, l.Name, occupancyOf(l.Counts), ratesOf(l.Traffic)})
 	}
 	if next != nil {
 		answer.Next = cursorText(version, *next)

@@ -49,7 +49,7 @@ var endpoints = []Endpoint{
 	{Path: "/readyz", Is: "readiness: 200 if this node can serve clients, otherwise 503 with the reasons"},
 	{Path: "/metrics", Is: "metrics for Prometheus"},
 	{Path: "/cluster", Is: "members, partitions, leader and epochs as this node knows them"},
-	{Path: "/channels", Is: "open channels of the cluster; parameters app, prefix, contains, sort (subscribers, name, …), limit, cursor"},
+	{Path: "/channels", Is: "open channels of the cluster; parameters app, prefix, contains, sort (subscribers, messages, bytes, name, …), limit, cursor"},
 	{Path: "/rules", Is: "rules with their lag and their last error"},
 	{Path: "/backup", Is: "a backup of the cluster; parameter consistency: leader (default) or stale"},
 	{Path: "/cluster/repartition", Is: "the total and open partition counts"},

@@ -25,6 +25,9 @@ func (p *page) appendJSON(b []byte) []byte {
 		} {
 			b = strconv.AppendInt(append(b, occupancyKeys[i]...), int64(n), 10)
 		}
+		b = append(b, "\n      },\n      \"rates\": {"...)
+		b = strconv.AppendFloat(append(b, "\n        \"messages\": "...), ch.Rates.Messages, 'f', -1, 64)
+		b = strconv.AppendFloat(append(b, ",\n        \"bytes\": "...), ch.Rates.Bytes, 'f', -1, 64)
 		b = append(b, "\n      }\n    }"...)
 	}
 	if len(p.Channels) > 0 {

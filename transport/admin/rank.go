@@ -11,11 +11,19 @@ import (
 	"innkeeper/channel/frame"
 )
 
-// sorts are the values of parameter sort: counts, the most first, or the name.
-var sorts = map[string]int{
-	"connections": int(frame.Connections), "publishers": int(frame.Publishers), "subscribers": int(frame.Subscribers),
-	"presenceConnections": int(frame.PresenceConnections), "presenceMembers": int(frame.PresenceMembers), "presenceSubscribers": int(frame.PresenceSubscribers),
-	"objectPublishers": int(frame.ObjectPublishers), "objectSubscribers": int(frame.ObjectSubscribers), "name": -1,
+// sorts are the values of parameter sort, each with the value that it ranks by, highest first. Names break ties.
+var sorts = map[string]func(*frame.Listed) uint64{
+	"connections": byCount(int(frame.Connections)), "publishers": byCount(int(frame.Publishers)), "subscribers": byCount(int(frame.Subscribers)),
+	"presenceConnections": byCount(int(frame.PresenceConnections)), "presenceMembers": byCount(int(frame.PresenceMembers)),
+	"presenceSubscribers": byCount(int(frame.PresenceSubscribers)),
+	"objectPublishers":    byCount(int(frame.ObjectPublishers)), "objectSubscribers": byCount(int(frame.ObjectSubscribers)),
+	"messages": func(l *frame.Listed) uint64 { return l.Traffic.Messages },
+	"bytes":    func(l *frame.Listed) uint64 { return l.Traffic.Bytes },
+	"name":     func(*frame.Listed) uint64 { return 0 },
+}
+
+func byCount(i int) func(*frame.Listed) uint64 {
+	return func(l *frame.Listed) uint64 { return uint64(max(l.Counts[i], 0)) }
 }
 
 // rankStep is how many channels are asked for at a time.
@@ -23,18 +31,10 @@ const rankStep = 16_384
 
 // ranking is a question for channels in an order of their own. It looks at all that are open, and keeps no more than a page.
 type ranking struct {
-	app, prefix, contains string // contains: in lower case
-	by                    string // of sorts
+	app, prefix, contains string                     // contains: in lower case
+	value                 func(*frame.Listed) uint64 // from sorts
 	after                 *frame.Position
 	limit                 int
-}
-
-// value is what a channel is sorted by; more comes first.
-func (q *ranking) value(l *frame.Listed) uint64 {
-	if i := sorts[q.by]; i >= 0 {
-		return uint64(max(l.Counts[i], 0))
-	}
-	return 0
 }
 
 // place is where a channel is in the order, for cursors.

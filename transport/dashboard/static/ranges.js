@@ -1,54 +1,108 @@
-// A chart of minimum, mean and peak by interval.
+// A chart of minimum, mean and peak by interval. The pointer and the arrow keys select an interval to read.
 import { steps } from './chart.js';
 import { el, say, svg } from './dom.js';
 import { axis, count, rate } from './format.js';
 
-/** @typedef {{label: string, min: number, mean: number, peak: number}} Range */
+/**
+ * @typedef {object} Range
+ * @property {string} label on the time axis
+ * @property {number} min
+ * @property {number} mean
+ * @property {number} peak
+ * @property {string} text the readout while the interval is selected
+ * @property {boolean} [total] it is a sum, drawn as a bar from 0 to peak
+ * @property {boolean} [running] the interval has not ended
+ */
 
-const height = 170;
 const pad = { top: 10, right: 10, bottom: 22, left: 44 };
+const labelWidth = 62;
+
+/** @param {{min: number, mean: number, peak: number}} r */
+export const rangeText = (r) => `min ${count(r.min)} · mean ${rate(r.mean)} · peak ${count(r.peak)}`;
+
+export const rangeLegend = () => el('span', {}, el('span', { class: 'key band' }), 'min to ', el('span', { class: 'key' }), 'peak ', el('span', { class: 'key mark' }), 'mean');
 
 /**
- * Returns a figure, which draws itself once it has a width. A range whose minimum is 0 and whose mean is its peak looks like a bar.
- * @param {string} title
- * @param {Range[]} ranges oldest first
- * @returns {{figure: HTMLElement, end: () => void}}
+ * @param {Range[]} ranges
+ * @param {number} selected an index, or -1
+ * @param {number} width
+ * @param {number} height
+ * @returns {SVGElement[]}
  */
-export function rangeChart(title, ranges) {
-  const picture = svg('svg', { role: 'img' }), readout = el('div', { class: 'readout' });
-  const figure = el('figure', { class: 'chart' }, el('figcaption', {}, el('b', {}, title)), picture, readout);
-  const highest = ranges.reduce((a, r) => (r.peak > a.peak ? r : a), { label: '', min: 0, mean: 0, peak: 0 });
-  const overall = highest.peak ? `Highest: ${count(highest.peak)}, ${highest.label}` : 'No activity';
-  picture.setAttribute('aria-label', `${title}. ${overall}`);
-  say(readout, overall);
+function shapes(ranges, selected, width, height) {
+  /** @type {number[]} */
+  const ticks = steps(Math.max(0, ...ranges.map((r) => r.peak)), true);
+  const bottom = height - pad.bottom, slot = (width - pad.left - pad.right) / Math.max(ranges.length, 1), bar = Math.max(1, Math.min(slot - 1, 40));
+  const y = (/** @type {number} */ v) => bottom - (bottom - pad.top) * (v / ticks[ticks.length - 1]);
+  const parts = ticks.flatMap((t) => [
+    svg('line', { class: 'grid', x1: pad.left, x2: width - pad.right, y1: Math.round(y(t)), y2: Math.round(y(t)) }),
+    svg('text', { x: pad.left - 6, y: y(t) + 4, 'text-anchor': 'end' }, axis(t)),
+  ]);
+  ranges.forEach((r, i) => {
+    const middle = pad.left + (i + 0.5) * slot, x1 = middle - bar / 2, x2 = middle + bar / 2;
+    if ((ranges.length - 1 - i) % Math.ceil(labelWidth / slot) === 0) {
+      parts.push(svg('line', { class: 'grid', x1: Math.round(middle), x2: Math.round(middle), y1: bottom, y2: bottom + 4 }),
+        svg('text', { x: Math.min(middle, width - 3.5 * r.label.length), y: height - 6, 'text-anchor': 'middle' }, r.label));
+    }
+    if (r.peak) {
+      parts.push(svg('rect', { class: r.running ? 'range running' : 'range', x: x1, width: bar, y: y(r.peak), height: Math.max(0, y(r.min) - y(r.peak)) }),
+        svg('line', { class: 'top', x1, x2, y1: y(r.peak), y2: y(r.peak) }));
+      if (!r.total) parts.push(svg('line', { class: 'mean', x1, x2, y1: y(r.mean), y2: y(r.mean) }));
+    }
+    if (i === selected) parts.push(svg('line', { class: 'cursor', x1: middle, x2: middle, y1: pad.top, y2: bottom }));
+  });
+  return parts;
+}
+
+/**
+ * Returns a figure that fits its container. show takes the ranges, oldest first, a name for screen readers, and the readout for
+ * when nothing is selected.
+ * @param {...HTMLElement} caption
+ * @returns {{figure: HTMLElement, show: (ranges: Range[], name: string, overall: string) => void, end: () => void}}
+ */
+export function rangeChart(...caption) {
+  const picture = svg('svg', { role: 'img', tabindex: 0 }), readout = el('div', { class: 'readout' });
+  const figure = el('figure', { class: 'chart' }, el('figcaption', {}, caption), picture, readout);
+  /** @type {Range[]} */
+  let ranges = [];
+  let overall = '', selected = -1;
 
   function draw() {
-    const width = Math.max(picture.clientWidth, 200), slot = (width - pad.left - pad.right) / Math.max(ranges.length, 1);
-    /** @type {number[]} */
-    const ticks = steps(highest.peak, true);
-    const y = (/** @type {number} */ v) => pad.top + (height - pad.top - pad.bottom) * (1 - v / ticks[ticks.length - 1]);
-    const parts = ticks.flatMap((t) => [
-      svg('line', { class: 'grid', x1: pad.left, x2: width - pad.right, y1: Math.round(y(t)), y2: Math.round(y(t)) }),
-      svg('text', { x: pad.left - 6, y: y(t) + 4, 'text-anchor': 'end' }, axis(t)),
-    ]);
-    const bar = Math.max(1, Math.min(slot - 1, 40));
-    ranges.forEach((r, i) => {
-      const middle = pad.left + (i + 0.5) * slot, x1 = middle - bar / 2, x2 = middle + bar / 2;
-      if (i % Math.ceil(80 / slot) === 0 && middle < width - 30) parts.push(svg('text', { x: middle, y: height - 6, 'text-anchor': 'middle' }, r.label));
-      if (!r.peak) return;
-      const isBar = r.min === 0 && r.mean === r.peak;
-      const text = `${r.label}: ${isBar ? count(r.peak) : `min ${count(r.min)} · mean ${rate(r.mean)} · peak ${count(r.peak)}`}`;
-      parts.push(svg('rect', { class: 'range', x: x1, width: bar, y: y(r.peak), height: y(r.min) - y(r.peak) }),
-        svg('line', { class: 'top', x1, x2, y1: y(r.peak), y2: y(r.peak) }));
-      if (!isBar) parts.push(svg('line', { class: 'mean', x1, x2, y1: y(r.mean), y2: y(r.mean) }));
-      parts.push(svg('rect', { class: 'hover', x: middle - slot / 2, width: slot, y: 0, height, onpointerenter: () => say(readout, text) }));
-    });
+    if (!overall) return; // show has not been called
+    const width = Math.max(picture.clientWidth, 200), height = Math.max(picture.clientHeight, 100);
+    say(readout, ranges[selected]?.text ?? overall);
     picture.setAttribute('viewBox', `0 0 ${width} ${height}`);
-    picture.replaceChildren(...parts);
+    picture.replaceChildren(...shapes(ranges, selected, width, height));
   }
 
-  picture.addEventListener('pointerleave', () => say(readout, overall));
+  /** @param {number} [index] */
+  function select(index) {
+    selected = index === undefined ? -1 : Math.min(ranges.length - 1, Math.max(0, index));
+    draw();
+  }
+
+  picture.addEventListener('pointermove', (/** @type {PointerEvent} */ e) => {
+    const box = picture.getBoundingClientRect();
+    select(Math.floor(((e.clientX - box.left - pad.left) / (box.width - pad.left - pad.right)) * ranges.length));
+  });
+  picture.addEventListener('pointerleave', () => select());
+  picture.addEventListener('blur', () => select());
+  picture.addEventListener('keydown', (/** @type {KeyboardEvent} */ e) => {
+    if (e.key === 'Escape') select();
+    if (e.key !== 'ArrowLeft' && e.key !== 'ArrowRight') return;
+    e.preventDefault();
+    select((selected < 0 ? ranges.length : selected) + (e.key === 'ArrowLeft' ? -1 : 1));
+  });
   const sizes = new ResizeObserver(draw);
   sizes.observe(figure);
-  return { figure, end: () => sizes.disconnect() };
+  return {
+    figure,
+    show(newRanges, name, newOverall) {
+      ranges = newRanges;
+      overall = newOverall;
+      picture.setAttribute('aria-label', `${name}: ${overall}`);
+      draw();
+    },
+    end: () => sizes.disconnect(),
+  };
 }

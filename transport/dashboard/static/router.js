@@ -16,8 +16,15 @@ function place() {
   return { view, params: Object.fromEntries(new URLSearchParams(ask ?? '')) };
 }
 
-// moved notes new parameters of the view in the address, without a step in the browser's history.
-export const moved = (view, params) => history.replaceState(null, '', link(view, params));
+let shownHash; // the address of the view that is shown
+
+// moved notes new parameters of the view in the address, without a step in the browser's history. A debounced call can arrive after
+// a click has changed the address but before hashchange has ended the view, and must not undo that navigation.
+export function moved(view, params) {
+  if (location.hash !== shownHash) return;
+  history.replaceState(null, '', link(view, params));
+  shownHash = location.hash;
+}
 
 // route shows the view of the address in #main, now and whenever it changes. A view is a function of its parameters and the world. It
 // returns {title, parts, of, summary, end}: of is the view in the navigation that it belongs to, summary is called with each summary,
@@ -26,6 +33,7 @@ export function route(views, world) {
   let shown = null;
   function show(event) {
     const { view, params } = place();
+    shownHash = location.hash;
     shown?.end?.();
     const main = $('main');
     const make = views[view] ?? (() => ({ title: 'Not found', parts: [el('p', {}, 'There is no such page. ', el('a', { href: '#/' }, 'Go to the overview'), '.')] }));

@@ -249,6 +249,9 @@ func (r *Recorder) Month(series string, startMs int64) meter.Counters {
 // MissingFiles is the number of files with past usage that this node has yet to fetch.
 func (r *Recorder) MissingFiles() int64 { return r.c.History.Missing() }
 
+// AwaitCopies waits for the other members to fetch the files with past usage; see history.Keeper.AwaitCopies.
+func (r *Recorder) AwaitCopies(ctx context.Context) { r.c.History.AwaitCopies(ctx) }
+
 // Totals are the open channels of the cluster and what each boot holds and did; whole says that all partitions were heard of.
 func (r *Recorder) Totals() (channels int64, boots map[string]meter.Flow, whole bool) {
 	r.mu.Lock()

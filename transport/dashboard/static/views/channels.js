@@ -2,17 +2,16 @@
 import { read, repeat } from '../api.js';
 import { cells, el, name, rows, say, table, visible } from '../dom.js';
 import { count } from '../format.js';
+import { measure, measureTitles as columns } from '../measures.js';
 import { link, moved } from '../router.js';
 
 const pageSize = 25;
-const columns = {
-  subscribers: 'Subscribers', connections: 'Connections', publishers: 'Publishers', presenceMembers: 'Present',
-  presenceSubscribers: 'Presence subscribers', presenceConnections: 'Presence connections', objectPublishers: 'Object publishers', objectSubscribers: 'Object subscribers',
-};
-const minor = (k) => (['subscribers', 'connections'].includes(k) ? '' : ['publishers', 'presenceMembers'].includes(k) ? 'minor' : 'minor least');
 
 export function channels(params) {
   let ask = { search: params.search ?? '', app: params.app ?? '', sort: params.sort ?? 'subscribers', cursor: params.cursor ?? '' };
+  // Narrow screens hide columns, but never the one that sorts the list.
+  const second = ask.sort === 'subscribers' || ask.sort === 'name' ? 'messages' : ask.sort;
+  const minor = (k) => (k === 'subscribers' || k === second ? '' : ['messages', 'bytes', 'connections', 'publishers', 'presenceMembers'].includes(k) ? 'minor' : 'minor least');
   let before = [], next = '', typed; // cursors of the pages before this one
   const search = el('input', { name: 'search', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 2048, value: ask.search, placeholder: 'any part of the name' });
   const app = el('input', { name: 'app', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, value: ask.app, placeholder: 'all' });
@@ -34,7 +33,7 @@ export function channels(params) {
     first.hidden = !ask.cursor;
     rows(list.body, page.channels, total ? 'Nothing is left on this page.' : 'No channels.', (c) => JSON.stringify([c.app, c.channel]),
       (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel))), el('td', { class: 'minor' }, name(c.app)), ...Object.keys(columns).map((k) => el('td', { class: `number ${minor(k)}` }))),
-      (row, c) => cells(row, 2, Object.keys(columns).map((k) => count(c.occupancy[k]))));
+      (row, c) => cells(row, 2, Object.keys(columns).map((k) => measure(c, k))));
   }
 
   const polling = repeat(async (signal) => {

@@ -80,7 +80,7 @@ export function connections(params, world) {
     try {
       const { found, total, warning } = await find({ contains: search.value.trim(), app: app.value.trim(), limit: String(pageSize) }, signal);
       if (signal.aborted) return true;
-      found.sort((a, b) => b.outbox_bytes - a.outbox_bytes || Date.parse(b.since) - Date.parse(a.since) || a.id.localeCompare(b.id));
+      found.sort((a, b) => b.outbox_bytes - a.outbox_bytes || Date.parse(a.since) - Date.parse(b.since) || a.id.localeCompare(b.id)); // as each node does
       const part = total > pageSize ? ` Showing ${pageSize}, slowest readers first; search to find others.` : '';
       say(state, `${amount(total)}.${part} ${warning}`.trim(), warning ? 'note bad' : 'note');
       rows(list.body, found.slice(0, pageSize), 'No connections.', (/** @type {Connection} */ c) => `${c.node} ${c.id}`, row,

@@ -1,11 +1,9 @@
 // What the meter measured: min, mean and peak of open channels, of the whole cluster, by interval.
 import { read, repeat } from '../api.js';
-import { steps } from '../chart.js';
-import { cells, el, note, rows, say, section, svg, table, visible } from '../dom.js';
-import { axis, count, rate, when } from '../format.js';
+import { cells, el, note, rows, say, section, table, visible } from '../dom.js';
+import { count, rate, when } from '../format.js';
+import { rangeChart, rangeLegend, rangeText } from '../ranges.js';
 
-const height = 200;
-const pad = { top: 10, right: 10, bottom: 22, left: 44 };
 const pause = 5000; // ms between two readings
 
 // start is when the interval began that lies n intervals before that of a moment, in UTC, as the meter's do.
@@ -24,7 +22,6 @@ const labels = {
   month: (t) => `${t.getUTCFullYear()}-${two(t.getUTCMonth() + 1)}`,
 };
 const from = (unit, ms) => (unit === 'day' || unit === 'month' ? new Date(ms).toISOString().slice(0, unit === 'day' ? 10 : 7) : when(ms).slice(0, -3));
-const told = (g) => `min ${count(g.min)} · mean ${rate(g.mean)} · peak ${count(g.peak)}`;
 
 const units = { minute: 'minute, last hour', hour: 'hour, last 2 days', day: 'day, last month', month: 'month, last year' };
 
@@ -32,13 +29,11 @@ export function history() {
   const form = el('form', { class: 'controls' },
     el('label', {}, 'Per ', el('select', { name: 'unit' }, ...Object.entries(units).map(([value, text]) => el('option', { value }, text)))),
     el('label', {}, 'App ', el('input', { name: 'app', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all of account default' })));
-  const picture = svg('svg', { role: 'img', tabindex: 0, height });
-  const readout = el('div', { class: 'readout' });
-  const figure = el('figure', { class: 'chart history' },
-    el('figcaption', {}, el('b', {}, 'Channels (open)'), el('span', {}, el('span', { class: 'key band' }), 'min to ', el('span', { class: 'key' }), 'peak ', el('span', { class: 'key mark' }), 'mean')), picture, readout);
+  const chart = rangeChart(el('b', {}, 'Channels (open)'), rangeLegend());
+  chart.figure.classList.add('history');
   const state = note('Loading…');
   const list = table('Open channels by interval', ['From', ['Min', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak of connections', 'number']], { tall: true });
-  let answer = null, chosen = null, typed;
+  let answer = null, typed;
 
   // slots are the starts of all intervals of the picture, oldest first.
   function slots() {
@@ -47,39 +42,14 @@ export function history() {
   }
 
   function render() {
-    if (!answer) return;
-    const w = Math.max(picture.clientWidth, 200), inner = height - pad.top - pad.bottom;
-    const ticks = steps(Math.max(0, ...answer.intervals.map((r) => r.channels.peak)), true);
-    const y = (v) => pad.top + inner * (1 - v / ticks.at(-1));
-    const starts = slots(), wide = (w - pad.left - pad.right) / starts.length;
-    const at = new Map(answer.intervals.map((r) => [r.start_ms, r]));
-    const parts = ticks.flatMap((t) => [
-      svg('line', { class: 'grid', x1: pad.left, x2: w - pad.right, y1: Math.round(y(t)), y2: Math.round(y(t)) }),
-      svg('text', { x: pad.left - 6, y: y(t) + 4, 'text-anchor': 'end' }, axis(t)),
-    ]);
-    const every = Math.ceil(62 / wide); // intervals between two labels, so that they have room
-    starts.forEach((t, i) => {
-      const x = pad.left + i * wide, mid = x + wide / 2, bar = Math.max(1, Math.min(wide - 1, 40));
-      if ((starts.length - 1 - i) % every === 0) {
-        parts.push(svg('line', { class: 'grid', x1: Math.round(mid), x2: Math.round(mid), y1: height - pad.bottom, y2: height - pad.bottom + 4 }));
-        parts.push(svg('text', { x: Math.min(mid, w - 18), y: height - 6, 'text-anchor': 'middle' }, labels[answer.unit](new Date(t))));
-      }
-      const r = at.get(t);
-      if (r) {
-        const c = r.channels, left = mid - bar / 2;
-        parts.push(svg('rect', { class: r.as_of_ms ? 'range running' : 'range', x: left, width: bar, y: y(c.peak), height: Math.max(0, y(c.min) - y(c.peak)) }));
-        parts.push(svg('line', { class: 'top', x1: left, x2: left + bar, y1: y(c.peak), y2: y(c.peak) }));
-        parts.push(svg('line', { class: 'mean', x1: left, x2: left + bar, y1: y(c.mean), y2: y(c.mean) }));
-      }
-      if (t === chosen) parts.push(svg('line', { class: 'cursor', x1: mid, x2: mid, y1: pad.top, y2: height - pad.bottom }));
+    const { unit, intervals } = answer, at = new Map(intervals.map((r) => [r.start_ms, r]));
+    const ranges = slots().map((t) => {
+      const r = at.get(t), running = Boolean(r?.as_of_ms);
+      const text = `${from(unit, t)}: ${r ? rangeText(r.channels) + (running ? ' so far' : '') : 'no open channels'}`;
+      return { min: 0, mean: 0, peak: 0, ...r?.channels, label: labels[unit](new Date(t)), text, running };
     });
-    const peak = answer.intervals.reduce((a, r) => (!a || r.channels.peak >= a.channels.peak ? r : a), null);
-    const all = peak ? `highest peak ${count(peak.channels.peak)}, ${from(answer.unit, peak.start_ms)}` : 'no open channels';
-    const r = chosen === null ? null : at.get(chosen);
-    say(readout, chosen === null ? all : `${from(answer.unit, chosen)}: ${r ? told(r.channels) + (r.as_of_ms ? ' so far' : '') : 'no open channels'}`);
-    picture.setAttribute('viewBox', `0 0 ${w} ${height}`);
-    picture.setAttribute('aria-label', `Open channels per ${answer.unit}: ${all}`);
-    picture.replaceChildren(...parts);
+    const peak = intervals.reduce((a, r) => (!a || r.channels.peak >= a.channels.peak ? r : a), null);
+    chart.show(ranges, `Open channels per ${unit}`, peak ? `highest peak ${count(peak.channels.peak)}, ${from(unit, peak.start_ms)}` : 'no open channels');
   }
 
   function fill() {
@@ -103,29 +73,10 @@ export function history() {
     }
   }, pause);
 
-  const choose = (t) => { chosen = t; render(); };
-  picture.addEventListener('pointermove', (e) => {
-    if (!answer) return;
-    const box = picture.getBoundingClientRect(), starts = slots();
-    const i = Math.floor(((e.clientX - box.left - pad.left) / (box.width - pad.left - pad.right)) * starts.length);
-    choose(starts[Math.min(starts.length - 1, Math.max(0, i))]);
-  });
-  picture.addEventListener('pointerleave', () => choose(null));
-  picture.addEventListener('blur', () => choose(null));
-  picture.addEventListener('keydown', (e) => {
-    if (e.key === 'Escape') choose(null);
-    const by = { ArrowLeft: -1, ArrowRight: 1 }[e.key];
-    if (!by || !answer) return;
-    e.preventDefault();
-    const starts = slots(), i = starts.indexOf(chosen);
-    choose(starts[Math.min(starts.length - 1, Math.max(0, (i < 0 ? starts.length : i) + by))]);
-  });
   form.addEventListener('submit', (e) => { e.preventDefault(); polling.now(); });
-  form.addEventListener('input', () => { chosen = null; clearTimeout(typed); typed = setTimeout(polling.now, 250); });
-  const sizes = new ResizeObserver(render);
-  sizes.observe(figure);
+  form.addEventListener('input', () => { clearTimeout(typed); typed = setTimeout(polling.now, 250); });
   return {
-    node: section('Open channels over time', { id: 'history' }, form, figure, state, el('details', {}, el('summary', {}, 'As a table'), list.node)),
-    end() { clearTimeout(typed); sizes.disconnect(); polling.end(); },
+    node: section('Open channels over time', { id: 'history' }, form, chart.figure, state, el('details', {}, el('summary', {}, 'As a table'), list.node)),
+    end() { clearTimeout(typed); chart.end(); polling.end(); },
   };
 }

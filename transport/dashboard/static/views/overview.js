@@ -3,6 +3,7 @@ import { read, repeat } from '../api.js';
 import { chart } from '../chart.js';
 import { cells, el, moment, name, rows, say, section, sync, table, tiles, visible } from '../dom.js';
 import { count, rate, span as duration } from '../format.js';
+import { measure, measureTitles } from '../measures.js';
 import { current, nodeLink, nodeName } from '../nodes.js';
 import { link } from '../router.js';
 import { span } from '../series.js';
@@ -15,16 +16,22 @@ const few = 8; // rows of each list
 
 const more = (view, text) => el('p', { class: 'more' }, el('a', { href: link(view) }, text));
 
-// busiest lists the channels with the most subscribers.
+// busiest lists the channels with the most subscribers, messages or data.
 function busiest() {
-  const list = table('Busiest channels', ['Channel', ['Subscribers', 'number'], ['Connections', 'number']]);
+  const keys = ['subscribers', 'messages', 'bytes'];
+  let sort = keys[0];
+  const heading = (key) => [el('button', { type: 'button', class: 'link', onclick: () => { sort = key; markSort(); polling.now(); } }, measureTitles[key]), 'number'];
+  const list = table('Busiest channels', ['Channel', ...keys.map(heading)]);
+  const markSort = () => keys.forEach((key, i) => (key === sort ? list.head[i + 1].setAttribute('aria-sort', 'descending') : list.head[i + 1].removeAttribute('aria-sort')));
+  markSort();
   const state = el('p', { class: 'note bad' });
   const polling = repeat(async (signal) => {
     try {
-      const page = await read(`../channels?sort=subscribers&limit=${few}`, signal);
+      const page = await read(`../channels?sort=${sort}&limit=${few}`, signal);
+      if (signal.aborted) return;
       rows(list.body, page.channels, 'There are no open channels.', (c) => JSON.stringify([c.app, c.channel]),
-        (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel))), el('td', { class: 'number' }), el('td', { class: 'number' })),
-        (row, c) => cells(row, 1, [count(c.occupancy.subscribers), count(c.occupancy.connections)]));
+        (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel))), keys.map(() => el('td', { class: 'number' }))),
+        (row, c) => cells(row, 1, keys.map((key) => measure(c, key))));
       say(state, '');
     } catch (e) {
       if (!signal.aborted) say(state, `The channels cannot be listed: ${e.message}. Trying again…`);

@@ -2,7 +2,7 @@
 import { locked, look, path } from '../control.js';
 import { el, note, say, section, table, tiles, visible } from '../dom.js';
 import { bytes, count, failed, rate } from '../format.js';
-import { rangeChart } from '../ranges.js';
+import { rangeChart, rangeLegend, rangeText } from '../ranges.js';
 import { moved } from '../router.js';
 
 /** @import {Range} from '../ranges.js' */
@@ -73,7 +73,20 @@ function limitBars(set, row) {
     const level = hard && value >= hard ? 'bad' : value >= near ? 'warn' : 'good';
     return el('label', { class: `quota ${level}` }, el('span', {}, label), el('span', {}, `${format(value)} of ${format(max)}${hard ? '' : ' (soft)'}`), el('progress', { value, max }));
   });
-  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', {}, bars.length ? el('div', { class: 'charts' }, bars) : note('No limit applies to channels, connections or the month.'));
+  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', {}, bars.length ? el('div', { class: 'charts' }, bars) : note('No limit applies to channels, connections, monthly messages or monthly data.'));
+}
+
+/** @param {Range[]} ranges */
+const highest = (ranges) => ranges.reduce((a, r) => (r.peak > a.peak ? r : a), { label: '', peak: 0 });
+
+/**
+ * @param {string} title
+ * @param {Range[]} ranges
+ */
+function chartOf(title, ranges) {
+  const chart = rangeChart(el('b', {}, title)), { peak, label } = highest(ranges);
+  chart.show(ranges, title, peak ? `Highest: ${count(peak)}, ${label}` : 'No activity');
+  return chart;
 }
 
 /**
@@ -86,11 +99,17 @@ function figures(period, row, stats) {
   const all = intervals(period, stats), begun = Math.max(all.length, 1);
   const minutes = Math.max(1, (Math.min(+period.end, Date.now()) - +period.start) / minute);
   /** @type {(key: string) => Range[]} */
-  const gauge = (key) => all.map(({ label, entries: e }) => ({ label, min: e[`${key}.min`] ?? 0, mean: e[`${key}.mean`] ?? 0, peak: e[`${key}.peak`] ?? 0 }));
+  const gauge = (key) => all.map(({ label, entries }) => {
+    const range = { min: entries[`${key}.min`] ?? 0, mean: entries[`${key}.mean`] ?? 0, peak: entries[`${key}.peak`] ?? 0 };
+    return { ...range, label, text: `${label}: ${rangeText(range)}` };
+  });
   const channels = gauge('channels'), connections = gauge('connections.all');
-  const messages = all.map(({ label, entries }) => { const n = entries['messages.all.all.count'] ?? 0; return { label, min: 0, mean: n, peak: n }; });
+  const messages = all.map(({ label, entries }) => {
+    const n = entries['messages.all.all.count'] ?? 0;
+    return { label, min: 0, mean: n, peak: n, total: true, text: `${label}: ${count(n)}` };
+  });
   const least = (/** @type {number[]} */ values) => (values.length ? Math.min(...values) : 0);
-  const busiest = messages.reduce((a, r) => (r.peak > a.peak ? r : a), { label: '', peak: 0 });
+  const busiest = highest(messages);
 
   const totals = el('dl', { class: 'tiles main' });
   tiles(totals, [['Messages', count(row.messages.total)], ['Data', bytes(row.bytes.total)],
@@ -104,8 +123,8 @@ function figures(period, row, stats) {
   ];
   summary.body.append(...lines.map(([title, min, mean, peak, at]) => el('tr', {}, el('th', { scope: 'row' }, title),
     [count(min), rate(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));
-  const charts = [rangeChart('Channels', channels), rangeChart('Connections', connections), rangeChart('Messages', messages)];
-  const legend = note(el('span', { class: 'key band' }), 'minimum to ', el('span', { class: 'key' }), 'peak ', el('span', { class: 'key mark' }), 'mean. Times are in UTC.');
+  const charts = [chartOf('Channels', channels), chartOf('Connections', connections), chartOf('Messages', messages)];
+  const legend = note(rangeLegend(), '. Times are in UTC.');
   return { charts, totals, detail: section(`By ${period.unit}`, {}, summary.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)), legend) };
 }
 

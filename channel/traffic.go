@@ -1,0 +1,48 @@
+package channel
+
+import (
+	"time"
+
+	"innkeeper/channel/frame"
+)
+
+// trafficCounter is a sliding window counter of a channel's publishes. It counts in fixed windows, and estimates the sliding one by
+// assuming that the publishes of the previous window were evenly spaced. Times are those of Moment.Since.
+type trafficCounter struct {
+	end               time.Duration // of the current window; 0 if there was no recent publish
+	current, previous frame.Traffic
+}
+
+// advance moves to the window that contains now, or resets the counter if its counts have expired.
+func (c *trafficCounter) advance(now time.Duration) {
+	switch {
+	case now < c.end:
+	case c.end != 0 && now < c.end+frame.TrafficWindow && c.current != frame.Traffic{}:
+		*c = trafficCounter{end: c.end + frame.TrafficWindow, previous: c.current}
+	default:
+		*c = trafficCounter{}
+	}
+}
+
+func (c *trafficCounter) add(now time.Duration, messages []frame.Message) {
+	if c.advance(now); c.end == 0 {
+		c.end = now + frame.TrafficWindow
+	}
+	c.current.Messages += uint64(len(messages))
+	c.current.Bytes += uint64(frame.Size(messages))
+}
+
+// recent returns the traffic of the sliding window that ends at now. It works on a copy, because idle channels share one counter.
+func (c trafficCounter) recent(now time.Duration) frame.Traffic {
+	c.advance(now)
+	overlap := min(float64(c.end-now)/float64(frame.TrafficWindow), 1)
+	share := func(n uint64) uint64 { return uint64(float64(n)*overlap + 0.5) }
+	return frame.Traffic{Messages: c.current.Messages + share(c.previous.Messages), Bytes: c.current.Bytes + share(c.previous.Bytes)}
+}
+
+// expireTraffic resets an expired counter, so that trim can release it.
+func (s *State) expireTraffic(now Moment) {
+	if s.traffic.end != 0 {
+		s.traffic.advance(now.Since)
+	}
+}
