@@ -352,8 +352,8 @@ func (a *activation) retire() {
 }
 
 // listed is the channel as a List shows it; false when it is not open.
-func (a *activation) listed() (frame.Listed, bool) {
+func (a *activation) listed(now time.Duration) (frame.Listed, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return frame.Listed{App: a.state.app, Name: a.state.name, Counts: a.state.Counts()}, a.state.Open()
+	return frame.Listed{App: a.state.app, Name: a.state.name, Counts: a.state.Counts(), Traffic: a.state.traffic.recent(now)}, a.state.Open()
 }

@@ -580,11 +580,12 @@ func (p *partition) list(from frame.GatewayID, epoch uint64, m *frame.List) *fra
 		p.nudge() // for the end of its patience
 		return nil
 	}
+	now := p.host.elapsed()
 	p.channels.after(after, func(a *activation) bool {
 		if m.App != "" && a.state.app != m.App || !strings.HasPrefix(a.state.name, m.Prefix) {
 			return true
 		}
-		l, open := a.listed()
+		l, open := a.listed(now)
 		if !open {
 			return true
 		}

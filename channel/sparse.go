@@ -19,7 +19,7 @@ type occupants struct {
 	watched int32         // vectors with watch
 }
 
-// extras are what a channel has that waits for something, or that a limit or a tap applies to.
+// extras are what a channel has that waits for something, that was recently published to, or that a limit or a tap applies to.
 type extras struct {
 	retryAt    time.Duration  // when to look for a lease again; 0: not needed
 	asking     *asking        // nil unless it waits for leave to open
@@ -27,6 +27,7 @@ type extras struct {
 	tracker    *memberTracker // nil unless the channel has member events
 	rate       *bucket        // nil unless publishes are limited
 	toldCounts *frame.Counts  // what everybody has accepted who is told of its counts; nil where nobody is. The shell writes it between steps
+	traffic    trafficCounter
 }
 
 var (
@@ -79,7 +80,7 @@ func (s *State) trim() {
 	if s.tracker != nil && s.tracker.idle() && (!s.profile.MemberEvents || s.present.len() == 0) {
 		s.tracker = nil
 	}
-	if s.tracker == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && s.rate == nil && s.toldCounts == nil {
+	if s.tracker == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && s.rate == nil && s.toldCounts == nil && s.traffic.end == 0 {
 		s.extras = noExtras
 	}
 }

@@ -374,6 +374,7 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 		return effects
 	}
 	s.expireHistory(now) // else Wake stays in the past while this waits for leave
+	s.expireTraffic(now)
 	if !s.open && (s.asking != nil || s.attached()) {
 		if !now.Leased {
 			s.retry(now.Since + leaseRetry)
@@ -623,6 +624,7 @@ func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Ef
 		return s.removeHistory(now, from, p, effects)
 	}
 	s.open, s.usedAt = true, now.Since
+	s.ownExtras().traffic.add(now.Since, p.Messages)
 	d := &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace}
 	s.number(now, p, d)
 	effects = s.emit(now, d, p.Ephemeral, from, p.Req, effects)

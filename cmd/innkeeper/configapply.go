@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 
 	"innkeeper/cmd/node/config"
 )
@@ -12,6 +14,7 @@ import (
 type configApplyCmd struct {
 	controlFlags
 	centrifugoFlag
+	confirmFlags
 	File      string `arg:"" help:"Path of the configuration file."`
 	DryRun    bool   `help:"Show the changes without applying them."`
 	RemoveAll bool   `help:"Accept a file without apps, which removes all apps that came from files."`
@@ -64,6 +67,8 @@ func (c configApplyCmd) Run(w world) error {
 	method, path := http.MethodPut, []string{"configuration"}
 	if c.DryRun {
 		method, path = http.MethodPost, []string{"configuration", "changes"}
+	} else if err := c.confirmRemovals(w, apply); err != nil {
+		return err
 	}
 	body, err := c.steer(w, method, apply, path...)
 	if err != nil {
@@ -87,6 +92,28 @@ func (c configApplyCmd) Run(w world) error {
 		fmt.Fprintln(w.stdout, "\nApplied on all nodes.")
 	}
 	return nil
+}
+
+// confirmRemovals asks for confirmation if the file removes anything.
+func (c configApplyCmd) confirmRemovals(w world, apply map[string]any) error {
+	if !c.asks(w) {
+		return nil
+	}
+	body, err := c.steer(w, http.MethodPost, apply, "configuration", "changes")
+	if err != nil {
+		return err
+	}
+	var planned appliedApps
+	if err := json.Unmarshal(body, &planned); err != nil {
+		return foreign(c.Admin, "admin", err)
+	}
+	planned.Changes = slices.DeleteFunc(planned.Changes, func(change config.AppChange) bool { return change.Op != "remove" })
+	if len(planned.Changes) == 0 {
+		return nil
+	}
+	var removals strings.Builder
+	planned.draw(&removals)
+	return c.confirm(w, impactf("This file removes:\n%s", strings.TrimSuffix(removals.String(), "\n")))
 }
 
 // draw writes the changes, a line each.

@@ -35,6 +35,8 @@ type devCmd struct {
 func (devCmd) Help() string {
 	return `The nodes use real sockets and data directories, but they share one process and stop together. The app is "demo", and its key demo.root:secret has full access. Because that key is public, do not use this command in production.
 
+The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id. Two defaults differ: log.level is warn, and auth.apps_api is true.
+
 Examples:
   innkeeper dev
   innkeeper dev --nodes 3 --webhook http://127.0.0.1:9000/events

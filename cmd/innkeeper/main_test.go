@@ -378,7 +378,7 @@ func TestCommandLines(t *testing.T) {
 func TestHelpTellsTheDefaultsOfTheCommand(t *testing.T) {
 	for name, want := range map[string][]string{
 		"serve": {"Do not enable this in production. Default: false.", "info, warn or error. Default: info.", "for WebSocket and REST. Default: 127.0.0.1:8080."},
-		"dev":   {"Do not enable this in production. Default: true.", "info, warn or error. Default: warn."},
+		"dev":   {"log.level is " + devDefault().Log.Level, "auth.apps_api is true"},
 	} {
 		_, out, _ := command(name, "--help")
 		text := strings.Join(strings.Fields(out), " ") // lines are broken anywhere

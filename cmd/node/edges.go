@@ -47,8 +47,8 @@ func (b *boot) serve(e *ears) {
 	above := func(l net.Listener) net.Listener { return certs.overClients(proxies.Listener(l)) }
 	admitted := guard.Sockets(arrivals.Listener{Listener: e.client, Brake: &b.brake}, refusals(certs.clients != nil || certs.issued != nil, above))
 	b.listen(above(admitted), handshake.PassOn(proxies.Handler(proxies.Headers(b.clients)), b.gateway.Refuses))
+	b.setAdmin() // also without a listener, because other nodes relay requests to it
 	if e.admin != nil {
-		b.setAdmin()
 		above := func(l net.Listener) net.Listener { return over(l, certs.admin) }
 		b.listen(above(guard.Operators(e.admin, refusals(certs.admin != nil, above))), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*b.admin.Load()).ServeHTTP(w, r) }))
 	}

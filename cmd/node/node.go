@@ -335,6 +335,7 @@ func (n *Node) watch(ctx context.Context, b *boot) (again bool, err error) {
 		return false, n.broke(b.stop(true))
 	case <-n.drain:
 		n.log.Info("draining", "node", n.disk.NodeID())
+		b.awaitUsageCopies(ctx)
 		return false, n.broke(b.stop(true))
 	case <-n.kill:
 		b.stop(false)

@@ -195,7 +195,7 @@ paths:
           type: string
       - name: sort
         in: query
-        description: name, or an occupancy count such as subscribers, highest first.
+        description: name, an occupancy count such as subscribers, or the rate messages or bytes. The highest comes first.
         schema:
           type: string
       - name: limit
@@ -229,6 +229,14 @@ paths:
                           type: string
                         occupancy:
                           type: object
+                        rates:
+                          type: object
+                          description: Published per second, averaged over about 10 seconds.
+                          properties:
+                            messages:
+                              type: number
+                            bytes:
+                              type: number
                   next:
                     type: string
                   total:

@@ -17,6 +17,9 @@ const (
 // AwaitCopies blocks until all other members that respond have every usage file, so that this node's disk can be discarded. It gives up
 // with a warning when ctx ends or the members make no progress. It may be called concurrently with Run.
 func (k *Keeper) AwaitCopies(ctx context.Context) {
+	if k.c.Dir == "" {
+		return
+	}
 	missing := k.missingCopies(ctx)
 	if missing == 0 {
 		return
