@@ -162,7 +162,7 @@ func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
 				return effects
 			}
 			bytes += list[i].size
-			effects = append(effects, Effect{Copy: to, Old: true, Message: list[i].d})
+			effects = append(effects, Effect{Copy: to, Old: true, Message: list[i].delivery()})
 		}
 	}
 	s.join(now.Copies, in.Stream)

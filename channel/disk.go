@@ -365,7 +365,7 @@ func (a *activation) saveRest() {
 	var list []Stored
 	for i := range a.state.past.entries {
 		if e := &a.state.past.entries[i]; a.disk.given.less(e.stamp) {
-			list = append(list, a.tenure.partition.host.stored(e.d))
+			list = append(list, a.tenure.partition.host.stored(e.delivery()))
 		}
 	}
 	if a.tap != nil {

@@ -485,7 +485,7 @@ func TestGrowingMessageOutlivesItsPublish(t *testing.T) {
 		}
 		replica := &copied{}
 		for _, e := range st.s.past.entries {
-			replica.history.add(e.stamp, e.at, e.d)
+			replica.history.add(e.stamp, e.at, e.delivery())
 			replica.shown = len(replica.entries)
 		}
 		next := NewState("app", "room", st.s.profile, Stamp{})

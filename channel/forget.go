@@ -140,10 +140,11 @@ func (h *history) forget(f *Forgotten) {
 		if i >= h.shown && e.extra != nil {
 			live[i] = e.extra.live
 		}
-		if left := f.from(e.d); left != e.d {
+		d := e.delivery()
+		if left := f.from(d); left != d {
 			size := deliverySize(left)
 			h.bytes += size - e.size
-			e.d, e.size, changed = left, size, true
+			e.kept, e.packed, e.size, changed = left, "", size, true
 			delete(live, i)
 		}
 	}

@@ -60,7 +60,7 @@ func TestDeletionDuringATakeover(t *testing.T) {
 						a.mu.Lock()
 						defer a.mu.Unlock()
 						for _, e := range a.state.past.visible() {
-							messages += len(e.d.Messages)
+							messages += len(e.delivery().Messages)
 						}
 						return true
 					})

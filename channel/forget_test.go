@@ -38,7 +38,7 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 		st.s.Step(st.now, Input{Kind: InForget, Forget: &f}, nil)
 		check("in memory", st)
 
-		left := *st.s.past.entries[1].d
+		left := *st.s.past.entries[1].delivery()
 		left.Messages = append([]frame.Message(nil), left.Messages...)
 		for i := range left.Messages {
 			if left.Messages[i].ClientID == "" {
@@ -53,7 +53,7 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 			t.Errorf("%v: read from disk it is %+v %v", clients, s, err)
 		}
 		copy := newReplica(Stamp{}, Stamp{})
-		copy.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{st.s.past.entries[0].d, &left}}, mutable, st.now.Since, st.now.UnixMs)
+		copy.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{st.s.past.entries[0].delivery(), &left}}, mutable, st.now.Since, st.now.UnixMs)
 		next := newStand(t, mutable)
 		next.now = st.now
 		next.s.adopt(copy.channels[replicaKey{"app", "room"}])

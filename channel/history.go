@@ -27,8 +27,8 @@ const (
 	expirySlack = 8
 )
 
-// history is what a channel keeps of its publishes for as long as its retention: the Deliveries themselves, which are
-// immutable and shared with those who sent them, and the ids by which a publish that is said again is known. When the
+// history is what a channel keeps of its publishes for as long as its retention: the Deliveries, which are
+// immutable and either shared with those who sent them or packed, and the ids by which a publish that is said again is known. When the
 // messages take too much room the oldest are let go and only their ids stay, as they do for a while when messages are too
 // old.
 //
@@ -37,6 +37,7 @@ type history struct {
 	entries []entry // in order of serial
 	first   uint64  // number of entries[0], counted over the life of the history
 	shown   int     // entries that may be seen
+	packTo  uint64  // number of the first entry that pack has not looked at
 	bytes   int
 	index   map[uint64]uint64 // hash of id → number; nil while there are few
 	old     *knownIDs         // ids of publishes that are not in entries any more; nil when there are none
@@ -52,18 +53,20 @@ type history struct {
 }
 
 type entry struct {
-	d     *frame.Delivery
-	key   uint64 // hash of its id
-	stamp Stamp
-	at    time.Duration
-	size  int
-	extra *extra // nil for almost all
+	kept   *frame.Delivery // read it through delivery
+	packed string          // empty unless the entry is packed; see packed.go
+	key    uint64          // hash of its id
+	stamp  Stamp
+	at     time.Duration
+	size   int
+	extra  *extra // nil for almost all
 }
 
 // same says whether a publish with the entry's id is the entry's. An id that is made of the publisher's connection id is
 // that connection's alone: others cannot take it away by using it first.
 func (e *entry) same(p *frame.Publish) bool {
-	return e.d.ConnID == p.ConnID || !ownID(e.d.ConnID, e.d.ID) && !ownID(p.ConnID, p.ID)
+	id, conn := e.ids()
+	return conn == p.ConnID || !ownID(conn, id) && !ownID(p.ConnID, p.ID)
 }
 
 func ownID(conn, id string) bool {
@@ -119,14 +122,14 @@ func (h *history) find(id string) (*entry, uint64) {
 	}
 	if h.index != nil {
 		if n, ok := h.index[xxhash.Sum64String(id)]; ok {
-			if e := &h.entries[n-h.first]; e.d.ID == id {
+			if e := &h.entries[n-h.first]; e.hasID(id) {
 				return e, n
 			}
 		}
 		return nil, 0
 	}
 	for i := len(h.entries) - 1; i >= 0; i-- {
-		if h.entries[i].d.ID == id {
+		if h.entries[i].hasID(id) {
 			return &h.entries[i], h.first + uint64(i)
 		}
 	}
@@ -136,7 +139,7 @@ func (h *history) find(id string) (*entry, uint64) {
 // add appends a publish that is not shown yet and lets go what there is no room for. The stamp of the last messages
 // let go is returned, zero when there are none.
 func (h *history) add(stamp Stamp, at time.Duration, d *frame.Delivery) (lost Stamp) {
-	e := entry{d: d, key: xxhash.Sum64String(d.ID), stamp: stamp, at: at, size: deliverySize(d)}
+	e := entry{kept: d, key: xxhash.Sum64String(d.ID), stamp: stamp, at: at, size: deliverySize(d)}
 	h.entries = append(h.entries, e)
 	h.last = stamp
 	h.bytes += e.size
@@ -156,6 +159,7 @@ func (h *history) add(stamp Stamp, at time.Duration, d *frame.Delivery) (lost St
 		h.remember(&h.entries[n])
 	}
 	h.drop(n)
+	h.pack()
 	if over := len(h.entries) + h.old.len() - historyIDs; over > 0 {
 		ids := min(over, h.old.len())
 		h.forgetIDs(ids)
@@ -207,7 +211,8 @@ func (h *history) expire(before, known time.Duration) (gone Stamp) {
 	n := 0
 	for ; n < h.shown && h.entries[n].at <= before; n++ {
 		e := &h.entries[n]
-		if gone = e.stamp; e.at > known && e.d.ConnID != "" && e.d.Presence == nil {
+		gone = e.stamp
+		if _, conn := e.ids(); e.at > known && conn != "" && e.presence() == nil {
 			h.remember(e)
 		}
 	}
@@ -362,16 +367,16 @@ type picker struct {
 func (p *picker) take(e *entry) bool {
 	q := p.q
 	switch {
-	case q.Of == frame.OnlyMessages && len(e.d.Messages) == 0, q.Of == frame.OnlyPresence && len(e.d.Presence) == 0:
+	case q.Of == frame.OnlyMessages && !e.hasMessages(), q.Of == frame.OnlyPresence && len(e.presence()) == 0:
 		return true
 	case !p.after.less(e.stamp):
 		return !q.Backwards
 	case q.Until != "" && p.until.less(e.stamp):
 		return q.Backwards
-	case q.StartMs > 0 && e.d.TimeMs < q.StartMs, q.EndMs > 0 && e.d.TimeMs > q.EndMs:
+	case q.StartMs > 0 && e.timeMs() < q.StartMs, q.EndMs > 0 && e.timeMs() > q.EndMs:
 		return true
 	}
-	d := e.d
+	var d *frame.Delivery
 	if q.Raw {
 		p.lacks = p.lacks || p.stored && p.h.lacks(e)
 		d = p.h.retold(e)
@@ -386,7 +391,7 @@ func (p *picker) take(e *entry) bool {
 		return false
 	}
 	p.messages += len(d.Messages) + len(d.Presence)
-	if d == e.d {
+	if d == e.kept {
 		p.bytes += e.size
 	} else {
 		p.bytes += deliverySize(d) // an append comes with all of its message
@@ -421,7 +426,7 @@ func (s *State) release(effects []Effect) []Effect {
 			case w.reply != nil:
 				effects = append(effects, Effect{To: w.from, Message: w.reply})
 			default:
-				effects = append(effects, Effect{To: w.from, Message: published(w.req, e.d)})
+				effects = append(effects, Effect{To: w.from, Message: published(w.req, e.delivery())})
 			}
 		}
 		clear(h.waits[len(left):])

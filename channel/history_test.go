@@ -197,7 +197,7 @@ func TestSeenWithoutACopy(t *testing.T) {
 	for _, seen := range [][]string{{before, beyond}, {beyond, before}, {before, before}} {
 		st := newStand(t, keeping)
 		st.s.Remember(StampOf(1, 0), st.now.UnixMs)
-		st.s.adopt(&copied{history: history{entries: []entry{{stamp: parseSerial(before), d: &frame.Delivery{Serial: before}}}}})
+		st.s.adopt(&copied{history: history{entries: []entry{{stamp: parseSerial(before), kept: &frame.Delivery{Serial: before}}}}})
 		st.s.Step(st.now, fresh(gwA, seen[0]), nil)
 		st.s.Step(st.now, fresh(gwB, seen[1]), nil)
 		told := map[Gateway]bool{}
@@ -473,7 +473,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 		var got, want []string
 		if c := copied.channels[replicaKey{"app", "room"}]; c != nil {
 			for _, e := range c.entries {
-				got = append(got, e.d.ID)
+				got = append(got, e.delivery().ID)
 			}
 		}
 		for i := range said {

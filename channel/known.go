@@ -70,14 +70,15 @@ func (k *knownIDs) find(p *frame.Publish) (serial string, found bool) {
 
 // remember adds the id of an entry that is about to go.
 func (h *history) remember(e *entry) {
-	if e.d.ID == "" || len(e.d.Serial) <= positionBytes {
+	publishID, conn := e.ids()
+	if publishID == "" || len(e.kept.Serial) <= positionBytes {
 		return
 	}
 	if h.old == nil {
 		h.old = &knownIDs{}
 	}
 	k := h.old
-	id := knownID{key: e.key, proof: proofOf(e.d.ConnID, e.d.ID), stamp: e.stamp, series: e.d.Serial[positionBytes+1:], at: e.at}
+	id := knownID{key: e.key, proof: proofOf(conn, publishID), stamp: e.stamp, series: e.kept.Serial[positionBytes+1:], at: e.at}
 	if n := len(k.list); n > 0 && k.list[n-1].series == id.series {
 		id.series = k.list[n-1].series // or it would keep a serial alive for each
 	}

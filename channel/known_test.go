@@ -137,7 +137,7 @@ func TestCopyKnowsIDs(t *testing.T) {
 func TestKnownIDIsProven(t *testing.T) {
 	h := &history{}
 	d := &frame.Delivery{Serial: "01700000000000-000@x", ID: "conn:7", ConnID: "conn"}
-	h.remember(&entry{d: d, key: xxhash.Sum64String(d.ID), stamp: parseSerial(d.Serial)})
+	h.remember(&entry{kept: d, key: xxhash.Sum64String(d.ID), stamp: parseSerial(d.Serial)})
 	if serial, found := h.old.find(&frame.Publish{ID: "conn:7", ConnID: "conn"}); !found || serial != d.Serial {
 		t.Errorf("%q, %v; want %s", serial, found, d.Serial)
 	}

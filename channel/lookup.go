@@ -33,7 +33,7 @@ func (h *history) lookup(q *frame.Lookup, r *frame.HistoryResult) *frame.History
 	}
 	below := h.first + uint64(h.shown)
 	one := func(of *entry, m frame.Message) *frame.Delivery {
-		d := *of.d
+		d := *of.delivery()
 		d.Messages = []frame.Message{m}
 		return &d
 	}
@@ -84,9 +84,10 @@ func (h *history) lookup(q *frame.Lookup, r *frame.HistoryResult) *frame.History
 
 // named is a message of an entry with its id.
 func (e *entry) named(index int) frame.Message {
-	m := e.d.Messages[index]
-	if m.ID == "" && e.d.ID != "" {
-		m.ID = messageID(e.d.ID, index)
+	d := e.delivery()
+	m := d.Messages[index]
+	if m.ID == "" && d.ID != "" {
+		m.ID = messageID(d.ID, index)
 	}
 	return m
 }

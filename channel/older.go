@@ -73,7 +73,7 @@ func historyOf(list []*frame.Delivery, at time.Duration) *history {
 
 // show adds a publish to a history of publishes that may be seen, and returns its number.
 func (h *history) show(d *frame.Delivery, at time.Duration) uint64 {
-	h.entries = append(h.entries, entry{d: d, stamp: parseSerial(d.Serial), at: at, size: deliverySize(d)})
+	h.entries = append(h.entries, entry{kept: d, stamp: parseSerial(d.Serial), at: at, size: deliverySize(d)})
 	h.shown = len(h.entries)
 	return h.first + uint64(h.shown-1)
 }
@@ -82,8 +82,8 @@ func (h *history) show(d *frame.Delivery, at time.Duration) uint64 {
 func (s *State) unfold(now Moment, p *page) *history {
 	h := p.past
 	for _, newer := range s.newer(p) {
-		number := h.show(newer.d, now.Since)
-		if e := &h.entries[h.shown-1]; frame.Edits(e.d.Messages) {
+		number := h.show(newer.delivery(), now.Since)
+		if e := &h.entries[h.shown-1]; e.edits() {
 			h.link(e, number)
 			h.note(e, number)
 		}
@@ -147,7 +147,7 @@ func (s *State) recallStored(now Moment, in *Input, after, until Stamp, r *frame
 
 // lacks says that what an entry appends to or annotates is not here.
 func (h *history) lacks(e *entry) bool {
-	for _, of := range targets(e.d.Messages) {
+	for _, of := range targets(e.delivery().Messages) {
 		if h.at(of) == nil && h.older.at(of) == nil {
 			return true
 		}
@@ -203,7 +203,7 @@ func (s *State) remind(now Moment, p *page) {
 	h := s.past
 	var added []Stamp
 	for _, e := range p.past.entries {
-		if frame.Edits(e.d.Messages) || h.at(e.stamp) != nil || h.older.at(e.stamp) != nil {
+		if e.edits() || h.at(e.stamp) != nil || h.older.at(e.stamp) != nil {
 			continue
 		}
 		e.at = now.Since
@@ -216,8 +216,8 @@ func (s *State) remind(now Moment, p *page) {
 		added = append(added, e.stamp)
 	}
 	for i := h.shown; i < len(h.entries); i++ { // is not in the page, since it may not be seen yet
-		if e := &h.entries[i]; frame.Edits(e.d.Messages) {
-			if slices.Contains(added, publishOf(e.d.Messages[0].Edit.Serial)) {
+		if e := &h.entries[i]; e.edits() {
+			if slices.Contains(added, publishOf(e.delivery().Messages[0].Edit.Serial)) {
 				h.link(e, h.first+uint64(i))
 			}
 		}
@@ -252,7 +252,7 @@ func (h *history) leaveDisk() {
 			switch {
 			case r == nil:
 			case h.shorten(r, max(h.first, 1)): // 0 is the number of versions that nothing in memory made
-				h.survive(messageSerial(e.d.Serial, i), r, e.d)
+				h.survive(messageSerial(e.delivery().Serial, i), r, e.delivery())
 			default:
 				all = false
 			}
@@ -311,7 +311,7 @@ func (s *State) toDisk(now Moment, effects []Effect) []Effect {
 	}
 	if s.past != nil {
 		for i := range s.past.entries {
-			effects = append(effects, Effect{Copy: 1 << now.Copies.find(diskStream), Old: true, Message: s.past.entries[i].d})
+			effects = append(effects, Effect{Copy: 1 << now.Copies.find(diskStream), Old: true, Message: s.past.entries[i].delivery()})
 		}
 	}
 	s.join(now.Copies, diskStream)
@@ -361,7 +361,7 @@ func (s *State) sameRetried(a, b *frame.Delivery) bool {
 func (s *State) align(now Moment, had []entry, list []*frame.Delivery, effects []Effect) ([]*frame.Delivery, []Effect) {
 	disk, known := CopySet(1)<<now.Copies.find(diskStream), map[retry]*frame.Delivery{}
 	for i := range had {
-		known[retryOf(had[i].d)] = had[i].d
+		known[retryOf(had[i].delivery())] = had[i].delivery()
 	}
 	delete(known, retry{})
 	var newer []*frame.Delivery
@@ -372,7 +372,7 @@ func (s *State) align(now Moment, had []entry, list []*frame.Delivery, effects [
 		}
 		switch {
 		case len(list) == 0 || i < len(had) && had[i].stamp.less(at):
-			effects = append(effects, Effect{Copy: disk, Old: true, Message: had[i].d})
+			effects = append(effects, Effect{Copy: disk, Old: true, Message: had[i].delivery()})
 			i++
 			continue
 		case i < len(had) && had[i].stamp == at:
@@ -424,7 +424,7 @@ func (s *State) recollect(now Moment, list []*frame.Delivery, effects []Effect) 
 		newer, effects = s.align(now, had, list[i:], effects)
 		list = list[:i:i]
 		for i := range had {
-			list = append(list, had[i].d)
+			list = append(list, had[i].delivery())
 		}
 		list = append(list, newer...)
 	}
@@ -449,7 +449,7 @@ func (s *State) recollect(now Moment, list []*frame.Delivery, effects []Effect) 
 	s.join(now.Copies, diskStream) // it has them
 	if to := s.places(now) &^ (1 << now.Copies.find(diskStream)); to != 0 {
 		for i := range c.entries {
-			effects = append(effects, Effect{Copy: to, Message: c.entries[i].d})
+			effects = append(effects, Effect{Copy: to, Message: c.entries[i].delivery()})
 		}
 	}
 	return effects

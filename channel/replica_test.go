@@ -30,7 +30,7 @@ func TestReplicaKeepsMessagesWhateverItsClock(t *testing.T) {
 			var got []string
 			if c := r.channels[replicaKey{"app", "room"}]; c != nil {
 				for _, e := range c.entries {
-					got = append(got, e.d.ID)
+					got = append(got, e.delivery().ID)
 				}
 			}
 			if ahead < 0 && len(c.want) == 1 && len(got) == 2 {

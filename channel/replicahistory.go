@@ -37,7 +37,7 @@ func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
 	var list []Stored
 	if !c.stored && !m.Old { // the channel has just become persisted, so its earlier publishes are written too
 		for i := range c.entries {
-			list = append(list, h.host.stored(c.entries[i].d))
+			list = append(list, h.host.stored(c.entries[i].delivery()))
 		}
 	} else {
 		for _, d := range m.Deliveries {
@@ -85,7 +85,7 @@ func (h *replicaHistory) truncateOnDisk(app, name string, c *copied, after Stamp
 		if e := &c.entries[i]; now.Since-e.at > recent || now.UnixMs-e.stamp.ms() > recent.Milliseconds() {
 			break
 		}
-		removal := h.host.stored(c.entries[i].d)
+		removal := h.host.stored(c.entries[i].delivery())
 		removal.Data = nil
 		list = append(list, removal)
 	}
@@ -150,6 +150,6 @@ func (c *copied) Publishes(after replication.Offset, yield func(*frame.Delivery)
 		yield(d)
 	}
 	for _, e := range c.entries[len(c.entries)-countBehind(c.entries, parseSerial(after)):] {
-		yield(e.d)
+		yield(e.delivery())
 	}
 }

@@ -143,8 +143,8 @@ func (st *stream) removeKey(r *streamRecord) {
 
 // left notes that a delivery has left the entries. st may be nil.
 func (st *stream) left(e *entry) {
-	if st != nil && st.tip.d != nil && e.d.Epoch == st.tip.d.Epoch && st.base.stamp.less(e.stamp) {
-		st.base = streamRecord{e.d, e.stamp}
+	if st != nil && st.tip.d != nil && e.delivery().Epoch == st.tip.d.Epoch && st.base.stamp.less(e.stamp) {
+		st.base = streamRecord{e.delivery(), e.stamp}
 	}
 }
 
@@ -176,8 +176,8 @@ func (h *history) truncateStream(after Stamp) {
 func (h *history) lastState(n int) streamRecord {
 	st := h.stream
 	for i := n - 1; i >= 0 && st.base.stamp.less(h.entries[i].stamp); i-- {
-		if e := &h.entries[i]; hasState(e.d) && e.d.Epoch == st.tip.d.Epoch {
-			return streamRecord{e.d, e.stamp}
+		if e := &h.entries[i]; hasState(e.delivery()) && e.delivery().Epoch == st.tip.d.Epoch {
+			return streamRecord{e.delivery(), e.stamp}
 		}
 	}
 	return st.base

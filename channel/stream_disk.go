@@ -88,7 +88,7 @@ func (s *State) mergeStream(inherited *stream, stored *storedStream) {
 		tip = inherited.tip.stamp
 	}
 	for i := range h.entries {
-		h.observe(streamRecord{h.entries[i].d, h.entries[i].stamp})
+		h.observe(streamRecord{h.entries[i].delivery(), h.entries[i].stamp})
 	}
 	switch st := h.stream; {
 	case st == nil:

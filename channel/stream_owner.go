@@ -306,7 +306,7 @@ func (s *State) beforeEntries(now Moment) (list []entry) {
 		if oldest := s.past.oldest(); oldest != (Stamp{}) && !r.stamp.less(oldest) {
 			break
 		}
-		list = append(list, entry{d: r.d, stamp: r.stamp, size: deliverySize(r.d)})
+		list = append(list, entry{kept: r.d, stamp: r.stamp, size: deliverySize(r.d)})
 	}
 	return list
 }

@@ -248,7 +248,7 @@ func TestDeletedMessagesLeaveTheStreamButKeepTheirOffsets(t *testing.T) {
 	st.put(frame.Publish{}, "bob")
 	st.put(frame.Publish{}, "ann")
 	deletion := Forgotten{App: "app", ClientID: "ann", UntilMs: st.now.UnixMs}
-	if data, err := Rewrite(storedOf(st.s.past.entries[1].d).Data, deletion); err != nil || !frame.IsMarker(data) {
+	if data, err := Rewrite(storedOf(st.s.past.entries[1].delivery()).Data, deletion); err != nil || !frame.IsMarker(data) {
 		t.Errorf("on disk, the deleted message becomes %q, %v", data, err)
 	}
 	st.pass(10 * time.Minute)

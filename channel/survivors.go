@@ -31,10 +31,10 @@ func (h *history) fades(number uint64, before time.Duration) bool {
 
 // keepWhole keeps an append as the update that has the same result.
 func (h *history) keepWhole(e *entry, is *frame.Message) {
-	d := *e.d
+	d := *e.delivery()
 	d.Messages = []frame.Message{*is}
-	more := deliverySize(&d) - deliverySize(e.d)
-	e.d = &d
+	more := deliverySize(&d) - deliverySize(e.delivery())
+	e.kept = &d // edits are never packed
 	e.size += more
 	h.bytes += more
 }
@@ -43,7 +43,7 @@ func (h *history) keepWhole(e *entry, is *frame.Message) {
 func (h *history) infer(e *entry, number uint64) {
 	m := e.named(0)
 	if m.Edit.Action != frame.MessageAppend && publishOf(m.Edit.Serial).less(h.entries[0].stamp) { // else it was deleted for good
-		h.survive(m.Edit.Serial, &record{versions: []version{{number, m}}, whole: number}, e.d)
+		h.survive(m.Edit.Serial, &record{versions: []version{{number, m}}, whole: number}, e.delivery())
 	}
 }
 
@@ -54,7 +54,7 @@ func (h *history) survive(serial string, r *record, by *frame.Delivery) {
 	}
 	text, _, _ := cutLast(serial, ':')
 	h.survivors[plainSerial(serial)] = &entry{
-		d:     &frame.Delivery{App: by.App, Name: by.Name, Serial: text, TimeMs: r.versions[0].message.Edit.CreatedMs},
+		kept:  &frame.Delivery{App: by.App, Name: by.Name, Serial: text, TimeMs: r.versions[0].message.Edit.CreatedMs},
 		stamp: parseSerial(text),
 		extra: &extra{records: []*record{r}},
 	}
@@ -81,15 +81,15 @@ func plainSerial(serial string) string {
 // outlive lets the messages that an entry made or changed survive, if they can. It is about to go, with all below a number.
 func (h *history) outlive(e *entry, below uint64) {
 	switch {
-	case frame.Edits(e.d.Messages):
-		serial := e.d.Messages[0].Edit.Serial
+	case e.edits():
+		serial := e.delivery().Messages[0].Edit.Serial
 		if s := h.survivor(serial); s != nil && !h.shorten(s.extra.records[0], below) {
 			delete(h.survivors, plainSerial(serial))
 		}
 	case e.extra != nil:
 		for i, r := range e.extra.records {
 			if r != nil && h.shorten(r, below) {
-				h.survive(messageSerial(e.d.Serial, i), r, e.d)
+				h.survive(messageSerial(e.delivery().Serial, i), r, e.delivery())
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func (h *history) outlive(e *entry, below uint64) {
 // false when there is none.
 func (h *history) shorten(r *record, below uint64) bool {
 	n := slices.IndexFunc(r.versions, func(v version) bool {
-		return v.number >= below && h.entries[v.number-h.first].d.Messages[0].Edit.Action != frame.MessageAppend
+		return v.number >= below && h.entries[v.number-h.first].delivery().Messages[0].Edit.Action != frame.MessageAppend
 	})
 	if n <= 0 {
 		return n == 0
@@ -112,7 +112,7 @@ func (h *history) shorten(r *record, below uint64) bool {
 	r.notes = slices.DeleteFunc(r.notes, func(p place) bool { return p.number < r.versions[0].number })
 	r.summary = annotations.Summary{}
 	for _, p := range r.notes {
-		r.summary.Take(&h.entries[p.number-h.first].d.Messages[p.index])
+		r.summary.Take(&h.entries[p.number-h.first].delivery().Messages[p.index])
 	}
 	return true
 }
@@ -129,12 +129,12 @@ func (h *history) surviving() (list []entry) {
 			continue
 		}
 		if n := len(list); n == 0 || list[n-1].stamp != e.stamp {
-			d := *e.d
+			d := *e.delivery()
 			d.Prev = e.stamp.before().position()
-			list = append(list, entry{d: &d, stamp: e.stamp, extra: &extra{}})
+			list = append(list, entry{kept: &d, stamp: e.stamp, extra: &extra{}})
 		}
 		of := &list[len(list)-1]
-		of.d.Messages = append(of.d.Messages, frame.Message{})
+		of.kept.Messages = append(of.kept.Messages, frame.Message{})
 		of.extra.records = append(of.extra.records, r)
 	}
 	return list

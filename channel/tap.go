@@ -148,7 +148,7 @@ func (a *activation) say(n News) {
 	if told := a.tap.told; told != (Stamp{}) {
 		n.Told = told.position()
 	} else if h := a.state.past; h != nil && len(h.entries) > 0 {
-		n.Prev, n.Began = h.entries[0].d.Prev, began
+		n.Prev, n.Began = h.entries[0].delivery().Prev, began
 	}
 	p.host.cfg.Tap.News(n)
 }

@@ -60,7 +60,10 @@ func (h *history) created(serial string) (e *entry, index int) {
 	}
 	e = h.at(parseSerial(text))
 	i, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || e == nil || e.d.Serial != text || int(i) >= len(e.d.Messages) || e.d.Messages[i].Edit != nil {
+	if err != nil || e == nil {
+		return nil, 0
+	}
+	if d := e.delivery(); d.Serial != text || int(i) >= len(d.Messages) || d.Messages[i].Edit != nil {
 		return nil, 0
 	}
 	return e, int(i)
@@ -92,13 +95,13 @@ func (e *entry) recordOf(index int, number uint64) *record {
 		e.extra = &extra{}
 	}
 	if e.extra.records == nil {
-		e.extra.records = make([]*record, len(e.d.Messages))
+		e.extra.records = make([]*record, len(e.delivery().Messages))
 	}
 	r := e.extra.records[index]
 	if r == nil {
-		m := e.named(index)
-		serial := messageSerial(e.d.Serial, index)
-		m.Edit = &frame.Edit{Serial: serial, CreatedMs: e.d.TimeMs, Version: serial, VersionMs: e.d.TimeMs}
+		m, d := e.named(index), e.delivery()
+		serial := messageSerial(d.Serial, index)
+		m.Edit = &frame.Edit{Serial: serial, CreatedMs: d.TimeMs, Version: serial, VersionMs: d.TimeMs}
 		r = &record{versions: []version{{number: number, message: m}}, whole: number}
 		e.extra.records[index] = r
 	}
@@ -172,7 +175,7 @@ func (e *entry) newest(index int) *frame.Message {
 	if r := e.known(index); r != nil {
 		return &r.versions[len(r.versions)-1].message
 	}
-	return &e.d.Messages[index]
+	return &e.delivery().Messages[index]
 }
 
 // checkEdits says whether the messages that a publish is about are there and may be changed by it.
@@ -218,7 +221,7 @@ func (s *State) complete(d *frame.Delivery) {
 		m.Edit = &e
 		e.Version, e.VersionMs = messageSerial(d.Serial, i), d.TimeMs
 		from, index := s.past.target(e.Serial)
-		e.CreatedMs = from.d.TimeMs
+		e.CreatedMs = from.delivery().TimeMs
 		if e.Annotates() {
 			continue
 		}
@@ -236,17 +239,17 @@ func (h *history) keepEdit(now Moment, retention time.Duration) *frame.Delivery 
 	i := len(h.entries) - 1
 	e := &h.entries[i]
 	r := h.link(e, h.first+uint64(i))
-	if r == nil || e.d.Messages[0].Edit.Action != frame.MessageAppend {
-		return e.d
+	if r == nil || e.delivery().Messages[0].Edit.Action != frame.MessageAppend {
+		return e.delivery()
 	}
 	is := &r.versions[len(r.versions)-1].message
-	live := whole(e.d, is)
-	if (now.Disk == nil || !h.isLoaded(e.d.Messages[0].Edit.Serial)) && h.fades(r.whole, now.Since-retention/keyframes) {
+	live := whole(e.delivery(), is)
+	if (now.Disk == nil || !h.isLoaded(e.delivery().Messages[0].Edit.Serial)) && h.fades(r.whole, now.Since-retention/keyframes) {
 		h.keepWhole(e, is)
 		r.whole = h.first + uint64(i)
 	}
 	e.extra = &extra{live: live}
-	return e.d
+	return e.delivery()
 }
 
 // whole is an Append with all of its message.
@@ -262,17 +265,17 @@ func whole(d *frame.Delivery, is *frame.Message) *frame.Delivery {
 // link works out what the entry of a change makes of its message, and returns the record of that, nil when the message is not known.
 // Annotations are counted when they may be seen.
 func (h *history) link(e *entry, number uint64) *record {
-	if e.d.Messages[0].Edit.Annotates() {
+	if e.delivery().Messages[0].Edit.Annotates() {
 		return nil
 	}
-	from, index := h.target(e.d.Messages[0].Edit.Serial)
+	from, index := h.target(e.delivery().Messages[0].Edit.Serial)
 	if from == nil {
 		h.infer(e, number)
 		return nil
 	}
 	r := from.recordOf(index, h.number(from))
-	r.change(number, e.d)
-	more := messageCost + len(e.d.Messages[0].Data) // by estimate: versions share what they can
+	r.change(number, e.delivery())
+	more := messageCost + len(e.delivery().Messages[0].Data) // by estimate: versions share what they can
 	h.bytes += more
 	e.size += more
 	return r
@@ -289,8 +292,8 @@ func (h *history) number(e *entry) uint64 {
 
 // note counts the annotations of an entry that may be seen from now on.
 func (h *history) note(e *entry, number uint64) {
-	for i := range e.d.Messages {
-		m := &e.d.Messages[i]
+	for i := range e.delivery().Messages {
+		m := &e.delivery().Messages[i]
 		if !m.Edit.Annotates() || m.Edit.Type == "" { // the latter was deleted
 			continue
 		}
@@ -306,8 +309,8 @@ func (h *history) note(e *entry, number uint64) {
 func (h *history) unlink() {
 	for i := range h.entries {
 		e := &h.entries[i]
-		if e.extra = nil; frame.Edits(e.d.Messages) { // link counts what it adds
-			size := deliverySize(e.d)
+		if e.extra = nil; e.edits() { // link counts what it adds
+			size := deliverySize(e.delivery())
 			h.bytes += size - e.size
 			e.size = size
 		}
@@ -319,7 +322,7 @@ func (h *history) unlink() {
 func (h *history) relink() {
 	h.unlink()
 	for i := range h.entries {
-		if e := &h.entries[i]; frame.Edits(e.d.Messages) {
+		if e := &h.entries[i]; e.edits() {
 			h.link(e, h.first+uint64(i))
 			if i < h.shown { // others are noted when they are
 				h.note(e, h.first+uint64(i))
@@ -336,21 +339,21 @@ func (h *history) reveal(i int) *frame.Delivery {
 		d := e.extra.live
 		e.extra = nil
 		return d
-	case frame.Edits(e.d.Messages) && e.d.Messages[0].Edit.Annotates():
+	case e.edits() && e.delivery().Messages[0].Edit.Annotates():
 		h.note(e, h.first+uint64(i))
 		return h.retold(e)
 	}
-	return e.d
+	return e.delivery()
 }
 
 // retold is an entry as it is delivered to clients that missed it. An append comes with the text that the message had then: later appends
 // follow it. An annotation comes with the latest summary.
 func (h *history) retold(e *entry) *frame.Delivery {
-	if !frame.Edits(e.d.Messages) || e.d.Messages[0].Edit.Action == frame.MessageUpdate || e.d.Messages[0].Edit.Action == frame.MessageDelete {
-		return e.d
+	if !e.edits() || e.delivery().Messages[0].Edit.Action == frame.MessageUpdate || e.delivery().Messages[0].Edit.Action == frame.MessageDelete {
+		return e.delivery()
 	}
-	d := *e.d
-	d.Messages = append([]frame.Message(nil), e.d.Messages...)
+	d := *e.delivery()
+	d.Messages = append([]frame.Message(nil), e.delivery().Messages...)
 	for i := range d.Messages {
 		from, index := h.target(d.Messages[i].Edit.Serial)
 		if from == nil || from.known(index) == nil {
@@ -359,7 +362,7 @@ func (h *history) retold(e *entry) *frame.Delivery {
 		edit := *d.Messages[i].Edit
 		if !edit.Annotates() {
 			if then := from.known(index).made(edit.Version); then != nil {
-				return whole(e.d, then)
+				return whole(e.delivery(), then)
 			}
 			continue
 		}
@@ -398,13 +401,13 @@ func (p *picker) summarizeOnce(d *frame.Delivery) {
 // present is a publish with its messages as they are now. It is nil when it is about messages elsewhere.
 func (h *history) present(e *entry) *frame.Delivery {
 	switch {
-	case frame.Edits(e.d.Messages):
+	case e.edits():
 		return nil
 	case e.extra == nil || e.extra.records == nil:
-		return e.d
+		return e.delivery()
 	}
-	d := *e.d
-	d.Messages = append([]frame.Message(nil), e.d.Messages...)
+	d := *e.delivery()
+	d.Messages = append([]frame.Message(nil), e.delivery().Messages...)
 	for i, r := range e.extra.records {
 		if r != nil {
 			d.Messages[i] = r.latest(h.first + uint64(h.shown))
