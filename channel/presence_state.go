@@ -131,8 +131,8 @@ func (h *history) leftAfter(m *frame.Member) bool {
 		return false
 	}
 	for i := len(h.entries) - 1; i >= 0; i-- {
-		for j := range h.entries[i].d.Presence {
-			e := &h.entries[i].d.Presence[j]
+		for j := range h.entries[i].presence() {
+			e := &h.entries[i].presence()[j]
 			if e.Action != frame.Leave || e.ConnID != m.ConnID || e.ClientID != m.ClientID {
 				continue
 			}

@@ -109,7 +109,7 @@ func (s *State) adopt(c *copied) {
 		s.past.relink()
 		s.guessed, s.shown = false, c.entries[n-1].stamp
 		s.last = maxStamp(s.last, s.shown)
-		s.expired = parseSerial(c.entries[0].d.Prev) // whoever has seen that one misses none before these
+		s.expired = parseSerial(c.entries[0].delivery().Prev) // whoever has seen that one misses none before these
 	} else if c.old != nil || c.stream != nil {
 		s.past = &c.history
 	}

@@ -597,7 +597,7 @@ func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Ef
 				s.past.waits = append(s.past.waits, wait{number: number, from: from, req: p.Req})
 				return effects
 			}
-			return append(effects, Effect{To: from, Message: published(p.Req, e.d)})
+			return append(effects, Effect{To: from, Message: published(p.Req, e.delivery())})
 		}
 		if serial, known := s.past.old.find(p); known {
 			return append(effects, Effect{To: from, Message: s.publishedAt(p.Req, serial)})
@@ -696,7 +696,7 @@ func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway
 func (s *State) prev(now Moment) string {
 	if s.past != nil && len(s.past.entries) > 0 {
 		if e := &s.past.entries[len(s.past.entries)-1]; e.stamp == s.last {
-			return SerialPosition(e.d.Serial)
+			return SerialPosition(e.delivery().Serial)
 		}
 	}
 	return s.point(now).position()
