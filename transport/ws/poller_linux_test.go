@@ -3,7 +3,11 @@ package ws
 import (
 	"bufio"
 	"io"
+	"net"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 func (p *echoPeer) parked() bool {
@@ -95,4 +99,59 @@ func TestAcknowledged(t *testing.T) {
 		now, unsent := p.Acknowledged()
 		return now != before && !unsent
 	})
+}
+
+// Messages arrive before, during and after parking, on descriptors that are constantly reused. A lost wake-up leaves one unanswered.
+func TestNoWakeupIsLost(t *testing.T) {
+	server, group := &Server{MaxMessageSize: 1 << 20}, &Group{Limit: 1 << 20}
+	defer server.Close()
+	session := func(l net.Listener, round int) error {
+		client, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		client.SetDeadline(time.Now().Add(time.Minute))
+		conn, err := l.Accept()
+		if err != nil {
+			return err
+		}
+		p := &echoPeer{ended: make(chan error, 1)}
+		p.server, p.out, p.handler = server, &p.outbox, p
+		p.outbox.Init(group, p, nil)
+		p.bind(conn)
+		p.Start()
+		defer func() { p.Stop(); <-p.ended }()
+		replies := bufio.NewReader(client)
+		for i := range 2 * busyWakeups {
+			burst := 1 + (round+i)%3
+			for range burst {
+				client.Write(clientFrame(OpText, strings.Repeat("x", 1+round%2*pollerBufferBytes)))
+				p.Relax()
+			}
+			for range burst {
+				if _, _, err := readServerFrame(replies); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for range 8 {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		clients.Go(func() {
+			defer l.Close()
+			for round := range 50 {
+				if err := session(l, round); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
 }
