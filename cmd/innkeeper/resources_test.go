@@ -115,6 +115,7 @@ func TestMemoryRunsShort(t *testing.T) {
 	for worker := range 4 {
 		flood.Go(func() {
 			for i := worker; i < 3*limit/len(body); i += 4 {
+				pong(there)
 				switch status, answer := publish(i); {
 				case status == http.StatusCreated:
 					taken.Add(1)
@@ -149,6 +150,7 @@ func TestMemoryRunsShort(t *testing.T) {
 	next := 0
 	until(t, "new client refused", func() bool {
 		next++
+		pong(there)
 		publish(next) // others expire meanwhile
 		res := stream()
 		return res.StatusCode == http.StatusServiceUnavailable && res.Header.Get("Retry-After") != ""
@@ -169,6 +171,7 @@ func TestMemoryRunsShort(t *testing.T) {
 // say sends a short frame and returns the answer, with the pings before it.
 func say(t *testing.T, conn net.Conn, text string) string {
 	t.Helper()
+	conn.SetDeadline(time.Now().Add(patience))
 	conn.Write(append([]byte{0x81, 0x80 | byte(len(text)), 0, 0, 0, 0}, text...))
 	var answer []byte
 	for b := make([]byte, 4096); !bytes.Contains(answer, []byte(`"action":`)); {
@@ -179,6 +182,12 @@ func say(t *testing.T, conn net.Conn, text string) string {
 		answer = append(answer, b[:n]...)
 	}
 	return string(answer)
+}
+
+// pong sends an unsolicited pong. Without one, the node closes a connection that ignores pings after 14 to 28 seconds.
+func pong(conn net.Conn) {
+	conn.SetWriteDeadline(time.Now().Add(patience))
+	conn.Write([]byte{0x8a, 0x80, 0, 0, 0, 0})
 }
 
 // peak is the most memory that the process has had resident.

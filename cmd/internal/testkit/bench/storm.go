@@ -95,7 +95,7 @@ func (s *storm) measure(ctx context.Context, c *stormCluster) (r stormResult, er
 	for i, home := range c.addrs {
 		fallbacks := []string{home}
 		if i == 0 {
-			fallbacks = c.addrs[1:] // as behind a load balancer that notices the failure at once
+			fallbacks = c.addrs[1:] // as behind a load balancer that notices the failure immediately
 		}
 		crowd, err := startCrowdProcess(ctx, each, home, fallbacks)
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 	"innkeeper/cmd/internal/socket"
 )
 
-// stormClient speaks Centrifugo's JSON protocol over TLS. Like an SDK, it reconnects and recovers its subscription by itself. Its
+// stormClient speaks Centrifugo's JSON protocol over TLS. Like an SDK, it reconnects and recovers its subscription automatically. Its
 // callbacks run on the goroutine that calls run.
 type stormClient struct {
 	home, fallback string // it connects to home first, and to fallback from then on
@@ -55,7 +55,7 @@ type stormReply struct {
 	}
 }
 
-// run keeps the client connected until ctx ends. It reconnects at once after an interruption, and 0.5 to 1 s after a failed attempt.
+// run keeps the client connected until ctx ends. It reconnects immediately after an interruption, and 0.5 to 1 s after a failed attempt.
 func (c *stormClient) run(ctx context.Context) {
 	// Verifying the certificate would slow down only the load generator.
 	config := &tls.Config{InsecureSkipVerify: true, ServerName: "storm", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
