@@ -60,6 +60,8 @@ type Config struct {
 
 	// TrustRefused takes a refused connection after a broken link for proof that a process is gone, if a majority sees it.
 	TrustRefused bool
+	// Relay lets this node reach peers through other nodes, and do the same for them.
+	Relay bool
 	// Boottime is a clock that goes on while the machine sleeps. Default: CLOCK_BOOTTIME.
 	Boottime func() time.Duration
 	// MayJoin delays the first request for a lease while it returns false. Optional.

@@ -40,6 +40,7 @@ type desk struct {
 	stuck     string        // what tellStuck logged last
 	cordoned  []string      // as of the latest plan
 	cold      coldWatch
+	regions   regionWatch
 	settled   uint64        // version of the view for which there was nothing to plan
 	rested    uint64        // version of the view for which there was nothing to move
 	spare     uint64        // version of the view for which no disk of a former member was needed
@@ -210,6 +211,7 @@ func (d *desk) step() {
 	d.verify()
 	d.decide(now)
 	d.serverChange()
+	d.tendRegions(now)
 }
 
 // resign ends a term.

@@ -88,7 +88,7 @@ func firstReason(errs []error) error {
 // says itself that it is, then what gossip and log have. Called with mu held.
 func (p *peerLink) places() []string {
 	var addrs []string
-	if p.out != nil {
+	if p.out != nil && p.out.addr != "" {
 		addrs = append(addrs, p.out.addr)
 	}
 	if p.in != nil && p.in.addr != "" {

@@ -29,5 +29,6 @@ func (c *Cluster) assessDomains(view *View, s *Status) {
 		}
 		state.Copies = append(state.Copies, copies)
 	}
-	s.Zones = t.Assess(topology.Zone, state)
+	s.Zones, s.Regions = t.Assess(topology.Zone, state), t.Assess(topology.Region, state)
+	s.Survive, s.PreferredRegion, s.TopologyProblems = t.Level(), t.PreferredRegion, topologyProblems(view)
 }

@@ -21,6 +21,7 @@ var (
 	errLinkReset    = errors.New("cluster: link reset")
 	errLinkOverflow = errors.New("cluster: the send queue for the peer is full")
 	errLinkSilent   = errors.New("cluster: the peer does not answer pings")
+	errLinkRerouted = errors.New("cluster: the path to the peer has changed")
 	errLinkRestart  = errors.New("cluster: the peer has restarted")
 )
 
@@ -64,6 +65,7 @@ type peerLink struct {
 	over    context.CancelFunc // ends lasts
 	order   uint64             // counts connections of both directions
 	health  health
+	path    path
 	refusal string // last one logged
 	failure error  // of the latest attempt to dial; nil: it succeeded
 }
@@ -71,7 +73,7 @@ type peerLink struct {
 // outbound is a connection this node dialed. queue to idle are guarded by the link's mutex.
 type outbound struct {
 	cluster string // id the peer gave, "" when it had none
-	addr    string // that was dialed
+	addr    string // that was dialed; "" if the connection is relayed
 	conn    net.Conn
 	boot    string
 	order   uint64
@@ -349,7 +351,7 @@ func (p *peerLink) dial(ctx context.Context) (*outbound, error) {
 func (p *peerLink) dialAddrs(ctx context.Context, addrs []string) (out *outbound, at string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, at, err := dialService(ctx, p.links.net, addrs, serviceLink)
+	conn, at, err := p.connect(ctx, addrs, serviceLink)
 	if err != nil {
 		return nil, at, err
 	}

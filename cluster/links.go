@@ -38,6 +38,7 @@ type links struct {
 	level      int                 // what this node understands
 	needs      func() needs        // the level in force; called while links are open only. Nil: any will do
 	kinds      [256]int            // the level that brought each kind of frame
+	relay      bool                // see Config.Relay
 	twin       func(hello) refusal // answers another process under this node's id; nil: it is refused
 
 	// Written before start, read after.
@@ -46,6 +47,7 @@ type links struct {
 
 	left    atomic.Bool   // a link may have left frames for a turn
 	session atomic.Uint64 // last one given out, over all links
+	tunnels atomic.Int64  // connections that this node relays
 	peers   atomic.Pointer[map[string]*peerLink]
 
 	wg     sync.WaitGroup
@@ -62,7 +64,7 @@ func newLinks(cfg *Config, count *counters, hello func(want string) hello, chang
 	l := &links{
 		me: Peer{cfg.NodeID, cfg.BootID}, net: cfg.Net, log: cfg.Logger, count: count, now: cfg.Boottime,
 		hello: hello, changed: changed,
-		level: max(cfg.Level, levelReleased), older: map[Peer]bool{},
+		level: max(cfg.Level, levelReleased), older: map[Peer]bool{}, relay: cfg.Relay && cfg.Level >= levelRelay,
 		turns: cfg.Turns, pingEvery: cfg.PingEvery, timeout: cfg.LinkTimeout, frameMax: cfg.FrameMax, queueBytes: cfg.LinkQueueBytes,
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -351,13 +353,13 @@ func (l *links) gone(long time.Duration) []Peer {
 	return gone
 }
 
-// refusing counts those of the peers that refuse connections right now.
+// refusing counts those of the peers that refuse direct connections right now, even if a relay reaches them.
 func (l *links) refusing(peers []Peer) int {
 	n := 0
 	for _, peer := range peers {
 		if p := l.peer(peer.Node); p != nil {
 			p.mu.Lock()
-			if p.health.refused && p.health.boot == peer.Boot {
+			if (p.health.refused || p.path.rejected) && p.health.boot == peer.Boot {
 				n++
 			}
 			p.mu.Unlock()

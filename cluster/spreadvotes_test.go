@@ -42,13 +42,13 @@ func settleVotes(seats []seat, t topology.Topology, now time.Duration, after fun
 func TestVotesSpreadAcrossZones(t *testing.T) {
 	for _, tc := range []struct{ name, seats, zones, want string }{
 		{"already spread", "sV* sV sV sV sV s", "a a b b c c", ""},
-		{"an exchange promotes first", "sV* sV sV sV sV s s", "a a a b c b c", "promote n6, take the vote of n3"},
-		{"the leader keeps its vote", "sV sV sV* sV sV s", "a a a b c b", "promote n6, take the vote of n2"},
-		{"five cannot be spread", "sV* sV sV sV sV", "a a a b c", "take the vote of n2, take the vote of n3"},
+		{"an exchange promotes first", "sV* sV sV sV sV s s", "a a a b c b c", "promote n6, demote n3"},
+		{"the leader keeps its vote", "sV sV sV* sV sV s", "a a a b c b", "promote n6, demote n2"},
+		{"five cannot be spread", "sV* sV sV sV sV", "a a a b c", "demote n2, demote n3"},
 		{"three do not grow into that", "sV* s s sV sV", "a a a b c", ""},
 		{"until they can be spread", "sV* s s sV sV s", "a a a b c b", "promote n2, promote n6"},
 		{"a replacement comes from the right zone", "sV* sV sV sV LV s s", "a a b b c a c", "remove n5, promote n7"},
-		{"no replacement in the right zone", "sV* sV sV LV sV s", "a a b b c a", "remove n4, take the vote of n2"},
+		{"no replacement in the right zone", "sV* sV sV LV sV s", "a a b b c a", "remove n4, demote n2"},
 		{"a restart changes nothing", "sV* sV sV lV sV s", "a a b b c a", ""},
 		{"a crash changes nothing", "sV* sV sV xV sV s s", "a a a b c b c", ""},
 		{"four voters still survive a zone", "sV* sV sV sV LV", "a b c d e", ""},

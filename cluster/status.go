@@ -26,7 +26,11 @@ type Status struct {
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 
-	Zones []topology.Outlook `json:"zones,omitempty"` // what the loss of each zone would mean
+	Zones            []topology.Outlook `json:"zones,omitempty"` // what the loss of each zone would mean
+	Regions          []topology.Outlook `json:"regions,omitempty"`
+	Survive          topology.Level     `json:"survive,omitempty"` // the goal in effect; "" if no node has a zone
+	PreferredRegion  string             `json:"preferred_region,omitempty"`
+	TopologyProblems []string           `json:"topology_problems,omitempty"` // why the cluster cannot meet its goals
 }
 
 // MemberStatus is one node: a member, or one that gossip has heard of.
@@ -51,7 +55,9 @@ type MemberStatus struct {
 
 	ClockOffsetMs *int64 `json:"clock_offset_ms,omitempty"` // of its wall clock from cluster time; nil if it was not measured
 
-	Zone string `json:"zone,omitempty"`
+	Region string   `json:"region,omitempty"`
+	Zone   string   `json:"zone,omitempty"`
+	Via    []string `json:"via,omitempty"` // the nodes that relay this node's connections to it
 }
 
 // ServerStatus is one server of the log.
@@ -91,11 +97,14 @@ func (c *Cluster) Status() Status {
 		ms := MemberStatus{
 			Node: m.Node, Boot: m.Boot, State: m.State.String(),
 			Cluster: m.Cluster, Gossip: m.Gossip, Client: m.Client, Admin: m.Admin, Owned: owned[m.Node],
-			Zone: m.Attributes.Zone,
+			Region: m.Attributes.Region, Zone: m.Attributes.Zone,
 		}
 		ms.Link, ms.Session = c.linkState(m.Node)
 		if IsGateway(m.Node) {
 			ms.Role = string(RoleGateway)
+		}
+		if p := c.links.peer(m.Node); p != nil && ms.Session != 0 {
+			ms.Via = p.via()
 		}
 		if age, ok := ages[m.Peer()]; ok {
 			ms.LeaseAgeMs = new(age.Milliseconds())

@@ -3,30 +3,41 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/topology"
 )
 
-// printDomains adds a row for each failure domain to the output of cluster status.
+// printDomains adds the goals and a row for each failure domain to the output of cluster status.
 func printDomains(out io.Writer, s cluster.Status) {
-	for _, o := range s.Zones {
+	if len(s.Regions) > 0 {
+		fmt.Fprintf(out, "placement\tto survive the loss of a %s; preferred region: %s\n", printable(string(s.Survive)), orDash(printable(s.PreferredRegion)))
+	}
+	printOutlooks(out, topology.Region, s.Regions)
+	printOutlooks(out, topology.Zone, s.Zones)
+}
+
+func printOutlooks(out io.Writer, level topology.Level, outlooks []topology.Outlook) {
+	for _, o := range outlooks {
 		outlook := "the cluster would survive its loss"
 		if !o.Survives {
 			outlook = "the cluster would NOT survive its loss: " + o.Reason
 		}
-		fmt.Fprintf(out, "zone %s\t%s, %s; %s\n", printable(o.Name()), number(len(o.Nodes), "node"), number(o.Voters, "voter"), outlook)
+		fmt.Fprintf(out, "%s %s\t%s, %s; %s\n", level, printable(o.Name()), number(len(o.Nodes), "node"), number(o.Voters, "voter"), outlook)
 	}
 }
 
-// domainProblems lists the zones whose loss the cluster would not survive although it has enough zones.
-func domainProblems(s cluster.Status) (problems []string) {
-	if len(s.Zones) < topology.MinDomains {
-		return nil
+// domainProblems lists the errors in the topology, and the domains whose loss the cluster should survive but would not.
+func domainProblems(s cluster.Status) []string {
+	problems := slices.Clone(s.TopologyProblems)
+	level, outlooks := topology.Zone, s.Zones
+	if s.Survive == topology.Region {
+		level, outlooks = topology.Region, s.Regions
 	}
-	for _, o := range s.Zones {
-		if !o.Survives {
-			problems = append(problems, fmt.Sprintf("the cluster would not survive the loss of zone %s; check that all nodes run and set node.zone, and that channels.replicas is at least 1", printable(o.Name())))
+	for _, o := range outlooks {
+		if !o.Survives && len(outlooks) >= topology.MinDomains {
+			problems = append(problems, fmt.Sprintf("the cluster would not survive the loss of %s %s; check that all nodes run and set node.%s, and that channels.replicas is at least 1", level, printable(o.Name()), level))
 		}
 	}
 	return problems

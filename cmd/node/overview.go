@@ -63,7 +63,7 @@ func (v clusterView) Status() overview.Status {
 	status, log := v.status(), v.store.Stats()
 	out := overview.Status{
 		ClusterID: status.ClusterID, Leader: status.Leader, Term: status.Term, LeaseMs: status.LeaseMs, Partitions: placement(status.Table), Older: status.Older, Differ: status.Differ,
-		FirstSeq: log.FirstEvent, LastSeq: log.LastEvent, Occupied: log.Occupied, Zones: status.Zones,
+		FirstSeq: log.FirstEvent, LastSeq: log.LastEvent, Occupied: log.Occupied, Zones: append(status.Regions, status.Zones...),
 	}
 	voters := map[string]bool{}
 	for _, v := range status.Servers {

@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/tables"
+	"innkeeper/cluster/topology"
 	"innkeeper/cmd/node/config"
 )
 
@@ -20,7 +21,13 @@ const Table = "member-attributes"
 
 // Of returns the attributes that a configuration declares. Names of failure domains are not case-sensitive.
 func Of(cfg *config.Config) cluster.Attributes {
-	return cluster.Attributes{Zone: strings.ToLower(cfg.Node.Zone)}
+	a := cluster.Attributes{
+		Region: strings.ToLower(cfg.Node.Region), Zone: strings.ToLower(cfg.Node.Zone), PreferredRegion: strings.ToLower(cfg.Cluster.PreferredRegion),
+	}
+	if topology.Level(cfg.Cluster.Survive) == topology.Region { // the default stays empty, like that of a node without attributes
+		a.Survive = topology.Region
+	}
+	return a
 }
 
 // Log is the part of the partition log that a Store uses.

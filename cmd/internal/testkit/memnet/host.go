@@ -111,6 +111,7 @@ func (h *Host) shake(ctx context.Context, to netip.Addr) error {
 		known := h.n.hosts[to] != nil
 		changed := h.n.changed
 		trip := h.n.latencyLocked(h.n.linkLocked(h.ip, to)) + h.n.latencyLocked(h.n.linkLocked(to, h.ip))
+		trip += h.n.linkLocked(h.ip, to).retransmissions(synRTO) + h.n.linkLocked(to, h.ip).retransmissions(synRTO)
 		h.n.mu.Unlock()
 		switch {
 		case down:

@@ -45,6 +45,8 @@ type link struct {
 	jitter    time.Duration
 	drop      float64 // share of packets lost
 	duplicate float64 // share of packets that arrive twice
+
+	segmentLoss float64 // share of TCP segments lost
 }
 
 // New returns a network without hosts and without latency. The seed drives jitter and the loss of packets.
@@ -131,13 +133,7 @@ func (n *Network) pathLocked(from, to netip.Addr) path {
 	return p
 }
 
-// latency draws how long the next bytes or packet take.
-func (n *Network) latency(l *link) time.Duration {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.latencyLocked(l)
-}
-
+// latencyLocked draws the delay of one packet.
 func (n *Network) latencyLocked(l *link) time.Duration {
 	if l.same {
 		return 0

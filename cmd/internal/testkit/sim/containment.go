@@ -106,30 +106,39 @@ func (s *Sim) readHistory(name string) {
 
 // Contain plays node faults under the G10 workload alone and checks G10. Options.Persist and Options.Hasty must be set.
 func (s *Sim) Contain(faults ...Fault) (*History, []Violation) {
-	h, found := s.playAlone(faults)
+	s.underWriters(func() { s.injectNodeFaults(faults) })
+	h, found := s.rec.History(), s.Failures()
 	return h, append(found, s.audit(h, s.Nodes()...)...)
 }
 
 // Withstand is Contain without the restarts that follow the faults.
 func (s *Sim) Withstand(faults ...Fault) (*History, []Violation) {
-	s.playAlone(faults)
+	return s.Observe(func() { s.injectNodeFaults(faults) })
+}
+
+// Observe runs a script under the G10 workload alone, and checks G10.
+func (s *Sim) Observe(script func()) (*History, []Violation) {
+	s.underWriters(script)
 	s.readHistory("at the end")
 	h := s.rec.History()
 	h.Containment = s.writers.Observed()
 	return h, append(h.Containment.Check(), s.Failures()...)
 }
 
-func (s *Sim) playAlone(faults []Fault) (*History, []Violation) {
+func (s *Sim) underWriters(script func()) {
 	if !s.Ready() {
 		s.fail("the new cluster does not get ready")
 	}
 	s.startWriters()
 	time.Sleep(replicateWait)
+	script()
+	s.stopWriters()
+}
+
+func (s *Sim) injectNodeFaults(faults []Fault) {
 	for _, f := range faults {
 		s.injectNodeFault(f)
 	}
-	s.stopWriters()
-	return s.rec.History(), s.Failures()
 }
 
 func (t *Tally) countContainment(c *checker.Containment, schedule Schedule) {

@@ -54,6 +54,8 @@ func drawNodeFault(rng *rand.Rand, name NodeFault) Fault {
 		f.For = between(rng, 500*time.Millisecond, 25*time.Second)
 	case BitFlip, Truncation:
 		f.File, f.Share, f.Stopped = damage.Kinds[rng.IntN(len(damage.Kinds))], rng.Float64(), rng.IntN(2) == 0
+	case PartialCut:
+		f.Shape, f.Peer = Shapes[rng.IntN(len(Shapes))], rng.IntN(6)
 	case LoseZone:
 		f.Loss = Losses[rng.IntN(len(Losses))]
 		fallthrough
@@ -70,6 +72,8 @@ func (f Fault) describeNodeFault() string {
 		return fmt.Sprintf("%s by %v", f.Name, f.Offset)
 	case DiskSlow, PowerLoss:
 		return fmt.Sprintf("%s (%v)", f.Name, f.Delay)
+	case PartialCut:
+		return fmt.Sprintf("%s (%s)", f.Name, f.Shape)
 	case LoseZone:
 		return fmt.Sprintf("%s (%s)", f.Name, f.Loss)
 	case BitFlip, Truncation:

@@ -84,7 +84,7 @@ func (n *Node) config() config.Config {
 	o := n.sim.Options
 	cfg := config.Default()
 	cfg.Node.DataDir = ""
-	cfg.Node.Zone = n.zone()
+	n.locate(&cfg)
 	cfg.Node.Listen = fmt.Sprintf("%s:%d", n.IP, clientPort)
 	cfg.Node.AdminListen = fmt.Sprintf("%s:%d", n.IP, adminPort)
 	cfg.Node.ClusterListen = fmt.Sprintf("%s:%d", n.IP, clusterPort)
@@ -130,6 +130,7 @@ func (n *Node) config() config.Config {
 		cfg.StateEvents.Retention, cfg.StateEvents.RetentionMax = o.EventsMax, o.EventsMax
 	}
 	cfg.Cluster.Partitions = o.Partitions
+	cfg.Cluster.Relay = new(!o.NoRelay)
 	if n.sim.Seed%2 == 1 {
 		cfg.Cluster.Secrets = []string{"the-secret-of-simulated-clusters-0123456789"}
 	}

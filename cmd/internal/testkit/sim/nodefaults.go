@@ -34,11 +34,15 @@ const (
 	PowerLoss   NodeFault = "power-loss"   // all nodes lose power Delay after the writers have published
 )
 
-// LoseZone takes down the zone of the node in the way that Loss names, Delay after the writers have published. It needs Options.Zones.
+// LoseZone takes down the zone of the node, or its region if there are regions, in the way that Loss names and Delay after the writers
+// have published.
 const LoseZone NodeFault = "lose-zone"
 
+// PartialCut is a partial network partition of a Shape. Peer selects one of the other nodes, and For counts from the end of the repair.
+const PartialCut NodeFault = "partial-cut"
+
 // TopologyFaults involve several nodes. Schedules include them only when they are named.
-var TopologyFaults = []NodeFault{LoseZone}
+var TopologyFaults = []NodeFault{LoseZone, PartialCut}
 
 // NodeFaults lists the faults of single nodes.
 var NodeFaults = []NodeFault{
@@ -74,6 +78,8 @@ func (s *Sim) injectNodeFault(f Fault) {
 		s.restartWithOffset(n, f)
 	case RestoreAll:
 		s.restoreDisk(n, s.Nodes(), f.For)
+	case PartialCut:
+		s.cutPartially(n, f)
 	case LoseZone:
 		s.loseDomain(n, f)
 	case Downgrade:

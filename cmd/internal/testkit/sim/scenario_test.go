@@ -73,7 +73,7 @@ func TestMoveBehindCut(t *testing.T) {
 	t.Parallel()
 	// One in twenty partitions moves from the dead node to the one that hears too little. In one run of a hundred it gets none.
 	for seed := range uint64(3) {
-		scenario(t, seed, Options{Nodes: 5, Channels: 240, Partitions: 128}, (*Sim).MoveBehindCut)
+		scenario(t, seed, Options{Nodes: 5, Channels: 240, Partitions: 128, NoRelay: true}, (*Sim).MoveBehindCut)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestOutOfTurn(t *testing.T) {
 	t.Parallel()
 	refused := 0
 	for seed := uint64(7); refused == 0 && seed < 15; seed++ { // in one run of sixty all publishes have an answer before the nodes die
-		scenario(t, seed, Options{Nodes: 5, Channels: 12, Partitions: 128}, func(s *Sim) (*History, []Violation) {
+		scenario(t, seed, Options{Nodes: 5, Channels: 12, Partitions: 128, NoRelay: true}, func(s *Sim) (*History, []Violation) {
 			h, found := s.OutOfTurn()
 			for _, m := range h.Messages {
 				if strings.Contains(m.Refused, "80020") {
@@ -177,7 +177,7 @@ func TestDeafGossip(t *testing.T) {
 
 func TestLateWord(t *testing.T) {
 	t.Parallel()
-	scenario(t, 7, Options{Nodes: 5, Hasty: true}, (*Sim).LateWord)
+	scenario(t, 7, Options{Nodes: 5, Hasty: true, NoRelay: true}, (*Sim).LateWord)
 }
 
 func TestHandedOver(t *testing.T) {

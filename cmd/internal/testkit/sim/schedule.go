@@ -77,6 +77,7 @@ type Fault struct {
 	File     damage.Kind
 	Stopped  bool
 	Loss     Loss
+	Shape    Shape
 }
 
 func (f Fault) String() string {

@@ -25,6 +25,7 @@ import (
 type Options struct {
 	Nodes        int           // 3; they found the cluster together
 	Zones        int           // nodes are assigned to that many zones in turn; 0: none
+	Regions      int           // likewise; the cluster must then survive the loss of a region, and prefers that of node 0
 	Gateways     int           // gateway nodes, which follow the founders in the list of nodes
 	Clients      int           // 12; negative: none
 	Channels     int           // 24; the pool that clients choose from
@@ -34,6 +35,7 @@ type Options struct {
 	EventsMax    int           // how many events are kept at most; 0: all
 	Idle         []int         // clients that do nothing in Run
 	Replicas     int           // of each partition beside its owner's; as nodes do by default
+	NoRelay      bool          // nodes do not relay around partial partitions
 	NoHooks      bool          // no webhook rules
 	Retention    int           // events kept for readers; as nodes do by default
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
@@ -199,6 +201,7 @@ func (s *Sim) Join() *Node {
 	s.mu.Lock()
 	n := newNode(s, len(s.nodes))
 	for _, o := range s.nodes {
+		s.resetDelay(n, o)
 		s.Net.DropPackets(n.IP, o.IP, packetLoss)
 		s.Net.DuplicatePackets(n.IP, o.IP, packetLoss)
 	}

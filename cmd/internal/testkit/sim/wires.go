@@ -70,7 +70,7 @@ func (s *Sim) slowWire(a, b *Node, f Fault) {
 	last := s.slow[pair(a, b)] == 0
 	s.mu.Unlock()
 	if last {
-		s.Net.Delay(a.IP, b.IP, wireDelay, wireJitter)
+		s.resetDelay(a, b)
 		s.Net.DropPackets(a.IP, b.IP, packetLoss)
 		s.Net.DuplicatePackets(a.IP, b.IP, packetLoss)
 		s.note("between nodes %d and %d all is quick again", a.Index, b.Index)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -18,16 +19,20 @@ const (
 
 // zone returns the name of the node's zone, or "" if the cluster has none.
 func (n *Node) zone() string {
-	if n.sim.Options.Zones == 0 {
+	o := n.sim.Options
+	if o.Zones == 0 && o.Regions == 0 {
 		return ""
 	}
-	return fmt.Sprintf("zone-%c", 'a'+n.Index%n.sim.Options.Zones)
+	return fmt.Sprintf("zone-%c", 'a'+n.Index/max(o.Regions, 1)%max(o.Zones, 1))
 }
+
+// domain returns the name of the failure domain that the cluster must be able to lose together with this node.
+func (n *Node) domain() string { return cmp.Or(n.region(), n.zone()) }
 
 // domainOf returns the nodes in the failure domain of n, including n, and all others.
 func (s *Sim) domainOf(n *Node) (inside, outside []*Node) {
 	for _, other := range s.Nodes() {
-		if other == n || n.zone() != "" && other.zone() == n.zone() {
+		if other == n || n.domain() != "" && other.domain() == n.domain() {
 			inside = append(inside, other)
 		} else {
 			outside = append(outside, other)
@@ -41,10 +46,12 @@ func (s *Sim) awaitSpread() {
 	var outlooks []topology.Outlook
 	if !await(spreadWait, 250*time.Millisecond, func() bool {
 		st, _ := s.Status()
-		outlooks = st.Zones
-		return len(outlooks) == s.Options.Zones && !slices.ContainsFunc(outlooks, func(o topology.Outlook) bool { return !o.Survives })
+		if outlooks = st.Zones; s.Options.Regions > 0 {
+			outlooks = st.Regions
+		}
+		return len(outlooks) == cmp.Or(s.Options.Regions, s.Options.Zones) && !slices.ContainsFunc(outlooks, func(o topology.Outlook) bool { return !o.Survives })
 	}) {
-		s.violate("zones", "the healthy cluster would not survive the loss of every zone: %+v", outlooks)
+		s.violate("zones", "the healthy cluster would not survive the loss of every failure domain: %+v", outlooks)
 	}
 }
 
@@ -62,9 +69,12 @@ func (s *Sim) loseDomain(n *Node, f Fault) {
 	case LossCrash, LossPower:
 		restore = s.crash(inside, f.Loss == LossPower)
 	}
-	time.Sleep(domainFailover)
-	s.checkAvailable(outside, "without "+n.zone())
-	s.readHistory("without " + n.zone())
+	lost := time.Now()
+	await(domainFailover, 100*time.Millisecond, func() bool { return s.writers.Accepting(lost) })
+	s.note("all channels accept publishes %v after the loss", time.Since(lost))
+	time.Sleep(time.Until(lost.Add(domainFailover)))
+	s.checkAvailable(outside, "without "+n.domain())
+	s.readHistory("without " + n.domain())
 	time.Sleep(f.For)
 	restore()
 	for _, lost := range inside {

@@ -1,0 +1,286 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	pathTick = 250 * time.Millisecond
+	// searchAfter is how long a link may be down before other paths are tried. Most links are restored sooner.
+	searchAfter = 500 * time.Millisecond
+	// searchEveryMax bounds the backoff between searches that change nothing.
+	searchEveryMax = 2 * time.Second
+	// reachTimeout bounds the wait for a node that offers to relay.
+	reachTimeout = time.Second
+	// reachAsksMax is how many nodes one search asks.
+	reachAsksMax = 16
+	// directGrace is how much longer than a relayed probe the direct one may take and still win.
+	directGrace = 300 * time.Millisecond
+	// hopsMax bounds the relays in a path.
+	hopsMax = 3
+
+	// recheckEvery is how often the direct path is probed while a relay is in use.
+	recheckEvery = time.Second
+	// recheckMargin is how much slower than the relay that probe may be. It is below TCP's minimum retransmission timeout of 200 ms, so a
+	// lost packet fails the probe.
+	recheckMargin = 150 * time.Millisecond
+)
+
+// pathfinder repairs partial network partitions. It moves a link that is down or unresponsive to a relay if that works and the direct
+// path does not, and back when the direct path has recovered. One goroutine owns the state, and each peer has at most one check running.
+type pathfinder struct {
+	c     *Cluster
+	peers map[*peerLink]*pathWatch
+}
+
+// pathWatch is what the pathfinder remembers about one link. A running check owns all fields but busy.
+type pathWatch struct {
+	busy      chan struct{} // closed when the running check ends; nil if there is none
+	downSince time.Time     // zero while the link is up
+	next      time.Time     // of the next check
+	backoff   time.Duration
+	relayTook time.Duration // by the probe that chose the relay
+	damper    flapDamper
+}
+
+func (c *Cluster) runPathfinder() {
+	f := pathfinder{c: c, peers: map[*peerLink]*pathWatch{}}
+	tick := time.NewTicker(pathTick)
+	defer tick.Stop()
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		current := *c.links.peers.Load()
+		maps.DeleteFunc(f.peers, func(p *peerLink, _ *pathWatch) bool { return current[p.node] != p })
+		for _, p := range current {
+			if f.peers[p] == nil {
+				f.peers[p] = &pathWatch{}
+			}
+			f.watch(p, f.peers[p], time.Now())
+		}
+	}
+}
+
+// watch starts a check of a link if one is due.
+func (f *pathfinder) watch(p *peerLink, w *pathWatch, now time.Time) {
+	if w.busy != nil {
+		select {
+		case <-w.busy:
+			w.busy = nil
+		default:
+			return
+		}
+	}
+	p.mu.Lock()
+	up, responsive, relayed := p.session != 0, p.responsive(), len(p.path.via) > 0
+	p.mu.Unlock()
+	if up {
+		w.downSince = time.Time{}
+	} else if w.downSince.IsZero() {
+		w.downSince = now
+	}
+	if responsive && w.backoff > 0 {
+		w.backoff, w.next = 0, now
+	}
+	check := f.search
+	switch {
+	case responsive && !relayed, !up && now.Sub(w.downSince) < searchAfter, now.Before(w.next) && (responsive || w.backoff > 0):
+		return
+	case responsive:
+		check = f.recheck
+	}
+	done := make(chan struct{})
+	w.busy = done
+	f.c.wg.Go(func() {
+		defer close(done)
+		check(p, w)
+	})
+}
+
+// search looks for a working path to a peer whose link is down or unresponsive.
+func (f *pathfinder) search(p *peerLink, w *pathWatch) {
+	defer func() { w.next = time.Now().Add(w.backoff) }()
+	w.backoff = min(max(pathTick, 2*w.backoff), searchEveryMax)
+	current, offer := p.via(), f.findRelay(p.node)
+	if offer == nil && len(current) == 0 {
+		return // no other node reaches the peer either, so it has probably failed
+	}
+	direct, relayed := f.race(p, offer)
+	p.mu.Lock()
+	recovered, connected := p.responsive(), p.out != nil
+	p.mu.Unlock()
+	switch {
+	case recovered || f.c.ctx.Err() != nil:
+	case direct.err != nil && relayed.err == nil:
+		if slices.Equal(offer, current) {
+			return
+		}
+		if len(current) == 0 {
+			w.damper.failed(time.Now())
+		}
+		w.relayTook = relayed.took
+		f.c.log.Warn("peer is not reachable directly; relaying through other nodes. Check the network between the two nodes", "peer", p.node, "via", offer, "reason", direct.err)
+		p.setPath(offer, errors.Is(direct.err, syscall.ECONNREFUSED))
+	case len(current) > 0 && (direct.err == nil || !connected):
+		// Without any working path, direct attempts at least show whether the peer's process is gone.
+		f.c.log.Info("relay to peer failed; trying the direct path", "peer", p.node, "via", current)
+		w.damper.returned = time.Now()
+		p.setPath(nil, false)
+	}
+}
+
+// findRelay asks the linked nodes whether they reach a peer directly. It returns the path through the first that does, or nil.
+func (f *pathfinder) findRelay(node string) []string {
+	paths := f.candidates(node)
+	for len(paths) > 0 {
+		n := 1
+		for n < len(paths) && len(paths[n]) == len(paths[0]) {
+			n++
+		}
+		if via := f.firstOffer(node, paths[:min(n, reachAsksMax)]); via != nil {
+			return via
+		}
+		paths = paths[n:]
+	}
+	return nil
+}
+
+// candidates lists the paths that extend a working path to another core node, shortest first and otherwise in random order.
+func (f *pathfinder) candidates(node string) (paths [][]string) {
+	view := f.c.cfg.Log.View()
+	for id, p := range *f.c.links.peers.Load() {
+		p.mu.Lock()
+		usable, via := p.responsive() && p.in.level >= levelRelay, p.path.via
+		p.mu.Unlock()
+		if m, _ := view.Member(id); usable && id != node && m.Attributes.Role == RoleCore && len(via) < hopsMax && !slices.Contains(via, node) {
+			paths = append(paths, append(slices.Clone(via), id))
+		}
+	}
+	rand.Shuffle(len(paths), func(i, j int) { paths[i], paths[j] = paths[j], paths[i] })
+	slices.SortStableFunc(paths, func(a, b []string) int { return cmp.Compare(len(a), len(b)) })
+	return paths
+}
+
+// firstOffer asks the last node of each path at the same time, so the nearest one usually wins.
+func (f *pathfinder) firstOffer(node string, paths [][]string) []string {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithTimeout(f.c.ctx, reachTimeout)
+	defer cancel()
+	answers := make(chan []string, len(paths))
+	for _, via := range paths {
+		asking.Go(func() {
+			body, err := f.c.links.request(ctx, via[len(via)-1], kindReach, []byte(node))
+			if r := (wireReader{b: body}); err != nil || !r.bool() {
+				via = nil
+			}
+			answers <- via
+		})
+	}
+	for range paths {
+		if via := <-answers; via != nil {
+			return via
+		}
+	}
+	return nil
+}
+
+type probeResult struct {
+	took time.Duration
+	err  error
+}
+
+var (
+	errNoRelay    = errors.New("cluster: no node offers to relay")
+	errDirectSlow = errors.New("no answer in time")
+)
+
+// race probes the direct path and a relayed one, which may be nil, at the same time. An overloaded peer delays both alike, so only a
+// fault of the network lets the relay win.
+func (f *pathfinder) race(p *peerLink, via []string) (direct, relayed probeResult) {
+	ctx, cancel := context.WithTimeout(f.c.ctx, dialTimeout)
+	defer cancel()
+	began := time.Now()
+	relayed.err = errNoRelay
+	var probing sync.WaitGroup
+	if via != nil {
+		probing.Go(func() {
+			err := p.probe(ctx, via)
+			if relayed = (probeResult{time.Since(began), err}); err != nil {
+				return
+			}
+			select {
+			case <-time.After(directGrace):
+				cancel()
+			case <-ctx.Done():
+			}
+		})
+	}
+	if direct.err = p.probe(ctx, nil); direct.err == nil {
+		cancel()
+	} else if ctx.Err() != nil {
+		direct.err = errDirectSlow
+	}
+	probing.Wait()
+	return direct, relayed
+}
+
+// recheck probes the direct path of a relayed link, and returns to it when it has worked for long enough.
+func (f *pathfinder) recheck(p *peerLink, w *pathWatch) {
+	w.next = time.Now().Add(recheckEvery)
+	ctx, cancel := context.WithTimeout(f.c.ctx, w.relayTook+recheckMargin)
+	defer cancel()
+	err := p.probe(ctx, nil)
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		p.noteRejected(errors.Is(err, syscall.ECONNREFUSED))
+	}
+	if w.damper.probed(err == nil, time.Now()) {
+		f.c.log.Info("peer is reachable directly again", "peer", p.node)
+		p.setPath(nil, false)
+	}
+}
+
+const (
+	streakMin = 10
+	streakMax = 320
+	// relapseWithin is how soon after a return to the direct path another failure counts as flapping.
+	relapseWithin = 5 * time.Minute
+)
+
+// flapDamper decides when a direct path has recovered. Every change of path interrupts the link, so a path that fails repeatedly needs
+// ever longer streaks of successful probes.
+type flapDamper struct {
+	streak, needed int
+	returned       time.Time // when the direct path was last restored
+}
+
+// failed records that the direct path was abandoned.
+func (d *flapDamper) failed(now time.Time) {
+	if now.Sub(d.returned) >= relapseWithin {
+		d.needed = 0
+	}
+	d.streak, d.needed = 0, min(max(streakMin, 2*d.needed), streakMax)
+}
+
+// probed records a probe of the direct path, and reports whether to return to it.
+func (d *flapDamper) probed(ok bool, now time.Time) bool {
+	if d.streak++; !ok {
+		d.streak = 0
+	}
+	if d.streak < d.needed {
+		return false
+	}
+	d.returned = now
+	return true
+}
