@@ -20,6 +20,7 @@ const (
 	kindFound    = 0xf2 // request: proposal → nothing
 	kindWithdraw = 0xf3 // request: nothing → answer
 	kindReady    = 0xf4 // request: question → nothing, when it is so
+	kindReach    = 0xf5 // request: node ID → whether the peer would relay to that node
 )
 
 // Cluster is this boot's part in the cluster. All methods may be called from any goroutine, in the order New, Handle and
@@ -53,6 +54,8 @@ type Cluster struct {
 
 	twins twins
 	apart atomic.Pointer[[]string] // see Unlinked
+
+	unreachable atomic.Pointer[[]string] // see UnreachableOwners
 
 	observe nudge // observer's loop
 	tend    nudge // steward's loop
@@ -92,6 +95,7 @@ func New(cfg Config) (*Cluster, error) {
 	c.links.servers[kindFound] = c.serveProposal
 	c.links.servers[kindWithdraw] = c.desk.serveWithdrawal
 	c.links.servers[kindReady] = c.serveReady
+	c.links.servers[kindReach], c.links.kinds[kindReach] = c.links.serveReach, levelRelay
 	if IsGateway(cfg.NodeID) {
 		c.gateway = newGatewayNode(c)
 		c.links.servers[kindFromGatewayNode] = c.serveFromGateway
@@ -105,7 +109,8 @@ func New(cfg Config) (*Cluster, error) {
 		c.links.cancel()
 		return nil, err
 	}
-	c.mux = newMux(cfg.ClusterListener, cfg.HandshakeTimeout, c.links.accept, &c.count)
+	c.mux = newMux(cfg.ClusterListener, cfg.HandshakeTimeout, c.links.accept, &c.count,
+		service{serviceTunnel, c.links.serveTunnel}, service{serviceProbe, c.links.serveProbe})
 	return c, nil
 }
 
@@ -164,6 +169,9 @@ func (c *Cluster) Start(ctx context.Context) error {
 	c.wg.Go(c.desk.run)
 	c.wg.Go(c.renew.run)
 	c.wg.Go(c.runObserver)
+	if c.links.relay {
+		c.wg.Go(c.runPathfinder)
+	}
 	return nil
 }
 
@@ -370,7 +378,7 @@ func (c *Cluster) gossipWanted() []netip.AddrPort {
 func (c *Cluster) runSteward() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	apart := unlinked{}
+	apart, unreachable := unlinked{}, unreachableOwners{}
 	for {
 		view := c.cfg.Log.View()
 		c.learn(view)
@@ -379,6 +387,7 @@ func (c *Cluster) runSteward() {
 		nodes := c.gossip.nodes()
 		c.links.reconcile(addresses(c.server(), c.linkView(view), c.cfg.Log.Servers(), nodes))
 		c.lookUnlinked(apart, view, nodes)
+		c.unreachable.Store(new(unreachable.update(view, func(node string) bool { return c.Session(node) != 0 }, time.Now())))
 		c.askTwins()
 		c.tryFound(nodes)
 		c.observe.poke()

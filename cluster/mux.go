@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -23,6 +24,7 @@ type mux struct {
 	ln        net.Listener
 	handshake time.Duration
 	link      func(net.Conn) // serves a link connection on the caller's goroutine
+	services  []service
 	raft      *raftListener
 	forwards  *forwardListener
 	count     *counters
@@ -34,9 +36,15 @@ type mux struct {
 	closed  bool
 }
 
-func newMux(ln net.Listener, handshake time.Duration, link func(net.Conn), count *counters) *mux {
+// service is a further use of the cluster listener. serve runs on the connection's goroutine, and must close the connection.
+type service struct {
+	first byte
+	serve func(net.Conn)
+}
+
+func newMux(ln net.Listener, handshake time.Duration, link func(net.Conn), count *counters, services ...service) *mux {
 	m := &mux{
-		ln: ln, handshake: handshake, link: link, count: count,
+		ln: ln, handshake: handshake, link: link, count: count, services: services,
 		raft:     &raftListener{addr: ln.Addr(), conns: make(chan raftConn, 16), done: make(chan struct{})},
 		forwards: newForwardListener(ln.Addr()),
 		slots:    make(chan struct{}, handshakesMax),
@@ -82,6 +90,7 @@ func (m *mux) serve(conn net.Conn) {
 	conn.SetReadDeadline(time.Time{})
 	ours := m.untrack(conn)
 	<-m.slots
+	other := slices.IndexFunc(m.services, func(s service) bool { return s.first == first[0] })
 	switch {
 	case !ours:
 		conn.Close()
@@ -91,6 +100,8 @@ func (m *mux) serve(conn net.Conn) {
 		m.forwards.push(conn)
 	case err == nil && first[0] == serviceRaft:
 		m.raft.push(raftConn{conn, cluster})
+	case err == nil && other >= 0:
+		m.services[other].serve(conn)
 	default:
 		m.count.badFirstBytes.Add(1)
 		conn.Close()
@@ -222,14 +233,12 @@ func (l *kinListener) Accept() (net.Conn, error) {
 // It says whose this node is: another cluster may live at an address that was a member's once, and Raft itself would take any
 // leader's word and give up its log for it.
 func (c *Cluster) DialRaft(ctx context.Context, node, addr string) (net.Conn, error) {
-	var addrs []string
-	if p := c.links.peer(node); p != nil {
-		p.mu.Lock()
-		addrs = p.places()
-		p.mu.Unlock()
-	}
 	id := c.clusterID()
-	conn, _, err := dialService(ctx, c.cfg.Net, distinct(append(addrs, addr)), append([]byte{serviceRaft, byte(len(id))}, id...)...)
+	preamble := append([]byte{serviceRaft, byte(len(id))}, id...)
+	if p := c.links.peer(node); p != nil {
+		return p.connectRaft(ctx, addr, preamble)
+	}
+	conn, _, err := dialService(ctx, c.cfg.Net, []string{addr}, preamble...)
 	return conn, err
 }
 

@@ -158,12 +158,11 @@ func (f *pathfinder) findRelay(node string) []string {
 
 // candidates lists the paths that extend a working path to another core node, shortest first and otherwise in random order.
 func (f *pathfinder) candidates(node string) (paths [][]string) {
-	view := f.c.cfg.Log.View()
 	for id, p := range *f.c.links.peers.Load() {
 		p.mu.Lock()
 		usable, via := p.responsive() && p.in.level >= levelRelay, p.path.via
 		p.mu.Unlock()
-		if m, _ := view.Member(id); usable && id != node && m.Attributes.Role == RoleCore && len(via) < hopsMax && !slices.Contains(via, node) {
+		if usable && id != node && !IsGateway(id) && len(via) < hopsMax && !slices.Contains(via, node) {
 			paths = append(paths, append(slices.Clone(via), id))
 		}
 	}

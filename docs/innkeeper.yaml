@@ -25,6 +25,8 @@ node:
 
   # Availability zone or rack. Replicas and voters are spread across zones (docs/zones.md).
   # zone: eu-west-1a
+  # Region, in a cluster that spans regions (docs/regions.md). Requires a zone.
+  # region: eu-west-1
 
   # A gateway node only holds client connections and needs no disk (docs/gateway-nodes.md). The default is core.
   # role: gateway
@@ -334,6 +336,12 @@ cluster:
   # Treat refused connections as proof that a node has crashed, which allows failover within a second. Disable this if a firewall between the
   # nodes rejects packets instead of dropping them.
   trust_refused: true
+  # Relay traffic through other nodes when two nodes cannot reach each other directly (docs/partial-partitions.md).
+  relay: true
+  # Failure that the cluster must survive: zone, or region (docs/regions.md). Use the same value on all nodes.
+  survive: zone
+  # Region that runs the leader and owns all partitions while it has a live node.
+  # preferred_region: eu-west-1
   # Expected cluster ID. The node refuses a data directory from any other cluster.
   # id: …
   # Shared secrets that authenticate nodes and encrypt their traffic. Without one, anyone who can reach cluster_listen or gossip_listen can

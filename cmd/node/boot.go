@@ -235,6 +235,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 		OnTwin: func(err *cluster.TwinError) { b.fail(err) },
 		Join:   c.Node.Join, BootstrapExpect: c.Node.BootstrapExpect, Partitions: c.Cluster.Partitions,
 		TrustRefused: c.Cluster.TrustRefused == nil || *c.Cluster.TrustRefused,
+		Relay:        c.Cluster.Relay == nil || *c.Cluster.Relay,
 		Boottime:     n.opts.Boottime, Logger: b.log,
 		Stalled: b.stalled, Turns: &b.turns, MayJoin: func() bool { return b.clock.Settled() && b.diskMonitor.MayJoin() },
 	})

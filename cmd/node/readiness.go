@@ -20,6 +20,7 @@ func (b *boot) readiness() admin.Readiness {
 		Partitions: s.Rebuilding + s.Serving, Open: s.Serving, Stopping: b.stopping.Load(),
 		Unanswered: b.cluster.Unanswered(), Unlinked: b.cluster.Unlinked(), Ordered: b.firstInOrder(), Refused: b.node.keys.Refused(),
 	}
+	r.Unreachable = b.cluster.UnreachableOwners()
 	r.Gateway = b.cluster.JoinObstacle()
 	disk := b.diskMonitor.Status()
 	r.Disk, r.Suspended = disk.Reason, disk.Suspended

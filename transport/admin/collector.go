@@ -65,6 +65,8 @@ type RuleStats struct {
 type LinkStats struct {
 	Node string
 	Up   bool
+
+	Relayed bool // the link goes through other nodes
 }
 
 // TrafficStats is what a node counts about its links to all other nodes together.
@@ -181,6 +183,7 @@ var (
 	ruleParked       = desc("rule_parked_events", "Events in channels that are parked because the target rejects them. Only the leader reports a value above 0.", "app", "rule")
 	rulePaused       = desc("rule_paused", "1 while the rule is paused because its target answered 410 Gone, else 0.", "app", "rule")
 	linkUp           = desc("link_up", "1 while the link to the other node is up, else 0.", "node")
+	linkRelayed      = desc("link_relayed", "1 while the link to the other node is relayed through other nodes, else 0.", "node")
 	linkBytes        = desc("link_bytes_total", "Bytes sent to (out) and received from (in) other nodes.", "direction")
 	linkBroken       = desc("link_breaks_total", "Links to other nodes that were closed.")
 	limitSet         = desc("limit", "Soft (warning) or hard (enforced) threshold of an app's or account's limit.", "scope", "id", "limit", "threshold")
@@ -246,6 +249,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	if c.sources.Links != nil {
 		for _, l := range c.sources.Links() {
 			gauge(out, linkUp, one(l.Up), l.Node)
+			gauge(out, linkRelayed, one(l.Relayed), l.Node)
 		}
 	}
 }

@@ -19,6 +19,8 @@ type Readiness struct {
 	Refused string
 	// Unlinked are nodes that run, but have no link with this one, with address and reason.
 	Unlinked []string
+	// Unreachable are owners of partitions that this node cannot reach, not even through a relay.
+	Unreachable []string
 	// Gateway says what keeps a gateway node from joining.
 	Gateway string
 	// Awaited are nodes that have a vote and do not answer while no leader is known, as "id (address)". Sole says that it is the
@@ -70,6 +72,9 @@ func (r Readiness) Reasons() []string {
 		reasons = append(reasons, fmt.Sprintf("no leader is known: start node %s, which stopped last and is the only voter", r.Awaited[0]))
 	default:
 		reasons = append(reasons, "no leader is known, and these voters are unreachable: "+strings.Join(r.Awaited, ", "))
+	}
+	if r.LeaseHeld && len(r.Unreachable) > 0 {
+		reasons = append(reasons, "cannot reach nodes that own channels; check the network to "+strings.Join(r.Unreachable, ", "))
 	}
 	if r.Open < r.Partitions {
 		reasons = append(reasons, fmt.Sprintf("%d of the node's %d partitions are still being rebuilt",

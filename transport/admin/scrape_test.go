@@ -14,7 +14,7 @@ func TestOneBadMetricHidesNoOther(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(NewCollector(Sources{
 		Node:  func() NodeStats { return NodeStats{LeaseHeld: true} },
-		Links: func() []LinkStats { return []LinkStats{{"n2", true}, {"n2", true}, {"n3", false}} },
+		Links: func() []LinkStats { return []LinkStats{{Node: "n2", Up: true}, {Node: "n2", Up: true}, {Node: "n3"}} },
 	}))
 	var log strings.Builder
 	w := httptest.NewRecorder()

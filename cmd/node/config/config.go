@@ -24,6 +24,7 @@ type Config struct {
 type Node struct {
 	Name            string    `koanf:"name" help:"Display name of this node in the dashboard and in the cluster status. Default: the host name." example:"fra-1"`
 	Zone            string    `koanf:"zone" help:"Availability zone or rack of this node. Replicas and voters are spread across zones, so that the cluster survives the loss of one." example:"eu-west-1a"`
+	Region          string    `koanf:"region" help:"Region of this node, in a cluster that spans regions. Requires node.zone." example:"eu-west-1"`
 	Role            string    `koanf:"role" help:"core or gateway. A gateway node only holds client connections. It needs node.join, and ignores data_dir, bootstrap_expect and its own gossip addresses. Default: core." example:"gateway"`
 	DataDir         string    `koanf:"data_dir" help:"Directory for the node's identity, partition log and stored messages. Each node needs its own directory on a persistent disk."`
 	Listen          string    `koanf:"listen" help:"Address of the client listener, for WebSocket and REST."`
@@ -271,8 +272,11 @@ type TracingTLS struct {
 
 // Cluster sets what all nodes must agree on.
 type Cluster struct {
-	Partitions   int   `koanf:"partitions" help:"Number of partitions in a new cluster, a power of two from 8 to 4096. To change it later, run innkeeper cluster repartition N."`
-	TrustRefused *bool `koanf:"trust_refused" help:"Treat refused connections as proof that a node has crashed, for faster failover. Disable this if a firewall between nodes rejects packets instead of dropping them."`
+	Partitions      int    `koanf:"partitions" help:"Number of partitions in a new cluster, a power of two from 8 to 4096. To change it later, run innkeeper cluster repartition N."`
+	TrustRefused    *bool  `koanf:"trust_refused" help:"Treat refused connections as proof that a node has crashed, for faster failover. Disable this if a firewall between nodes rejects packets instead of dropping them."`
+	Relay           *bool  `koanf:"relay" help:"Relay traffic through other nodes when two nodes cannot reach each other directly."`
+	Survive         string `koanf:"survive" help:"Failure that the cluster must survive: zone, or region. With region, every publish waits for a replica in another region. Use the same value on all nodes."`
+	PreferredRegion string `koanf:"preferred_region" help:"Region that runs the leader and owns all partitions while it has a live node. Use the same value on all nodes." example:"eu-west-1"`
 	// ID, when set, must equal the cluster id in the data dir.
 	ID string `koanf:"id" help:"Expected cluster ID, as shown by innkeeper cluster status. The node refuses a data directory from any other cluster." example:"9f2c41aa6f0e4d6c"`
 	// Secrets close the cluster: see package cluster/secure.

@@ -47,7 +47,7 @@ func Default() Config {
 			Minutes:     meter.DefaultRetention[meter.Minute], Hours: meter.DefaultRetention[meter.Hour],
 			Days: meter.DefaultRetention[meter.Day], Months: meter.DefaultRetention[meter.Month],
 		},
-		Cluster: Cluster{Partitions: 128, TrustRefused: new(true)},
+		Cluster: Cluster{Partitions: 128, TrustRefused: new(true), Relay: new(true), Survive: "zone"},
 		Log:     Log{Level: "info", Format: "text"},
 	}
 }

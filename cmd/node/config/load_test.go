@@ -39,6 +39,7 @@ func TestFileSetsEveryKey(t *testing.T) {
 node:
   role: core
   zone: eu-west-1a
+  region: eu-west-1
   data_dir: ./data/n1
   listen: 127.0.0.1:8081
   tls: {acme: {domains: [a.example, b.example], email: admin@a.example, ca: "https://ca.example/directory"}}
@@ -78,7 +79,7 @@ limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, n
 websocket: {compression: true, compression_level: 6, compression_min_size: 100}
 meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h, memory_bytes: 4096}
 tracing: {enabled: false, endpoint: "https://collector:4318", sample: 2.5%, service_name: chat, headers: {X-Key: abc}, tls: {server_name: c}}
-cluster: {partitions: 64, trust_refused: false, id: abc, secrets: [a-cluster-secret-that-is-long-enough, plaintext]}
+cluster: {partitions: 64, trust_refused: false, relay: false, survive: region, preferred_region: eu-west-1, id: abc, secrets: [a-cluster-secret-that-is-long-enough, plaintext]}
 log: {level: debug, format: json}
 `)
 	want := Config{
@@ -88,7 +89,7 @@ log: {level: debug, format: json}
 			GossipListen: "127.0.0.1:7911", ClusterAdvertise: "n1:7901", GossipAdvertise: "n1:7911",
 			Join: []string{"127.0.0.1:7911", "127.0.0.1:7912"}, BootstrapExpect: 3, OrderedStart: true,
 			DrainTimeout: 11 * time.Second, DrainSpread: 4 * time.Second,
-			Zone: "eu-west-1a",
+			Zone: "eu-west-1a", Region: "eu-west-1",
 		},
 		Apps: []App{{
 			ID:      "demo",
@@ -123,7 +124,7 @@ log: {level: debug, format: json}
 			Enabled: new(false), Endpoint: "https://collector:4318", Sample: new(0.025), ServiceName: "chat", Headers: map[string]string{"X-Key": "abc"},
 			TLS: TracingTLS{ServerName: "c"},
 		},
-		Cluster: Cluster{Partitions: 64, TrustRefused: new(false), ID: "abc", Secrets: []string{"a-cluster-secret-that-is-long-enough", "plaintext"}},
+		Cluster: Cluster{Partitions: 64, TrustRefused: new(false), Relay: new(false), Survive: "region", PreferredRegion: "eu-west-1", ID: "abc", Secrets: []string{"a-cluster-secret-that-is-long-enough", "plaintext"}},
 		Log:     Log{Level: "debug", Format: "json"},
 	}
 	if !reflect.DeepEqual(got, want) {
@@ -279,6 +280,11 @@ func TestRefused(t *testing.T) {
 		{"duration without unit", "state_events: {vacated_delay: 5}" + app, []string{"state_events.vacated_delay: 5 is a number", "unit", "5s"}},
 		{"nonsense duration", "state_events: {vacated_delay: soon}" + app, []string{`"soon" is not a duration`, "5s"}},
 		{"zone with a space", "node: {zone: eu west}" + app, []string{"node.zone", `"eu west"`, "letters, digits"}},
+		{"region without a zone", "node: {region: eu}" + app, []string{"node.zone", "required when node.region is set"}},
+		{"unknown goal", "cluster: {survive: rack}" + app, []string{"cluster.survive", `"rack"`}},
+		{"goal without a region", "cluster: {survive: region}" + app, []string{"node.region", "at least 3 regions"}},
+		{"preference without a region", "cluster: {preferred_region: eu}" + app, []string{"node.region", "cluster.preferred_region"}},
+		{"goal without replicas", "node: {region: eu, zone: a}\nchannels: {replicas: 0}\ncluster: {survive: region}" + app, []string{"channels.replicas", "1 or more"}},
 		{"text for switch", "cluster: {trust_refused: maybe}" + app, []string{"cluster.trust_refused", "true or false"}},
 		{"text for list", "node: {join: '10.0.0.1:7910'}" + app, []string{"node.join", "must be a list"}},
 		{"list for section", "node: [1]" + app, []string{"node: is a list", "section"}},

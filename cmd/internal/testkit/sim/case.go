@@ -14,6 +14,7 @@ type Case struct {
 	Seed       uint64      `json:"seed"`
 	Nodes      int         `json:"nodes"`                 // 0: three to seven, by the seed
 	Zones      int         `json:"zones,omitempty"`       // see Options
+	Regions    int         `json:"regions,omitempty"`     // see Options
 	Gateways   int         `json:"gateways,omitempty"`    // gateway nodes besides those
 	Minutes    float64     `json:"minutes"`               // simulated, from the start of the cluster until it is judged
 	NodeFaults []NodeFault `json:"node_faults,omitempty"` // mixed into the schedule; with any, nodes store messages
@@ -48,7 +49,7 @@ const calm = 75 * time.Second
 
 // Options is the kind of cluster that the case plays on.
 func (c Case) Options() Options {
-	o := Options{Nodes: c.Nodes, Zones: c.Zones, Idle: c.Idle, Dialects: 2}
+	o := Options{Nodes: c.Nodes, Zones: c.Zones, Regions: c.Regions, Idle: c.Idle, Dialects: 2}
 	if o.Nodes == 0 {
 		o.Nodes = 3 + int(c.Seed%5)
 	}

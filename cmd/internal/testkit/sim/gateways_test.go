@@ -151,11 +151,10 @@ func TestGatewayCutOff(t *testing.T) {
 
 // A new owner that cannot hear a gateway node must not vacate its channels.
 func TestGatewayBehindCut(t *testing.T) {
-	gatewayScenario(t, Options{Gateways: 1, Partitions: 64}, func(s *Sim) bool {
+	gatewayScenario(t, Options{Gateways: 1, Partitions: 64, NoRelay: true}, func(s *Sim) bool {
 		gateway, leader := s.Gateways()[0], s.Leader()
 		s.holders(channelNames("fast:", 100), gateway.Index)
 		s.begin()
-		// The link is slow instead of cut, because a relay would replace a broken one.
 		owner, dying := s.Core()[(leader.Index+1)%3], s.Core()[(leader.Index+2)%3]
 		s.Net.DelayOneWay(gateway.IP, owner.IP, 3500*time.Millisecond)
 		dying.Kill(true)

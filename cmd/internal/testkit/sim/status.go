@@ -175,7 +175,7 @@ func (s *Sim) Even() bool {
 		if !up {
 			continue
 		}
-		if !n.isGateway() {
+		if !n.isGateway() && n.shouldOwn() {
 			running++
 		}
 		if here.Version < st.Version || !n.Ready() {

@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ type flags struct {
 	Seed       *uint64       `help:"Play this seed alone and print its timeline."`
 	Nodes      int           `help:"How many nodes found the cluster; more may join. 0: three to seven, by the seed." default:"5"`
 	Zones      int           `help:"Assign the nodes to this many zones in turn."`
+	Regions    int           `help:"Assign the nodes to this many regions in turn, with 150 ms round-trip time between them. lose-zone then loses a region."`
 	Gateways   int           `help:"How many gateway nodes join them, up to 240."`
 	Minutes    float64       `help:"Simulated minutes of each run." default:"10"`
 	NodeFaults []string      `help:"Node faults to mix in, with stored messages and the G10 check: all, or some of ${faults}. All does not include ${topology_faults}." enum:"all,${faults},${topology_faults}" placeholder:"NAME"`
@@ -66,8 +68,8 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 	if f.Nodes != 0 && (f.Nodes < 3 || f.Nodes > 7) {
 		return false, fmt.Errorf("--nodes %d: want 3 to 7, or 0", f.Nodes)
 	}
-	if f.Zones < 3 && slices.Contains(f.NodeFaults, string(sim.LoseZone)) {
-		return false, fmt.Errorf("--zones %d: %s needs at least 3", f.Zones, sim.LoseZone)
+	if cmp.Or(f.Regions, f.Zones) < 3 && slices.Contains(f.NodeFaults, string(sim.LoseZone)) {
+		return false, fmt.Errorf("%s needs --zones or --regions of at least 3", sim.LoseZone)
 	}
 	if f.Gateways < 0 || f.Gateways > 240 {
 		return false, fmt.Errorf("--gateways %d: want 0 to 240", f.Gateways)
@@ -95,7 +97,7 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 }
 
 func (f *flags) of(seed uint64) sim.Case {
-	c := sim.Case{Seed: seed, Nodes: f.Nodes, Zones: f.Zones, Minutes: f.Minutes}
+	c := sim.Case{Seed: seed, Nodes: f.Nodes, Zones: f.Zones, Regions: f.Regions, Minutes: f.Minutes}
 	c.Gateways = f.Gateways
 	for _, name := range sim.NodeFaults {
 		if slices.Contains(f.NodeFaults, "all") || slices.Contains(f.NodeFaults, string(name)) {
@@ -179,6 +181,9 @@ func (f *flags) shrink(p *pool, out sim.Outcome) {
 // replayLine is how to play a case again.
 func replayLine(c sim.Case) string {
 	line := fmt.Sprintf("again: scripts/simulate --seed %d --nodes %d --minutes %v", c.Seed, c.Nodes, c.Minutes)
+	if c.Regions > 0 {
+		line += fmt.Sprint(" --regions ", c.Regions)
+	}
 	if c.Zones > 0 {
 		line += fmt.Sprint(" --zones ", c.Zones)
 	}

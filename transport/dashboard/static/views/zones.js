@@ -3,7 +3,7 @@ import { el, rows, say, section, table, visible } from '../dom.js';
 import { count } from '../format.js';
 import { nodeName } from '../nodes.js';
 
-const domainName = (d) => [d.region, d.zone].filter(Boolean).join('/');
+const domainName = (d) => (d.zone ? [d.region, d.zone].filter(Boolean).join('/') : `Region ${d.region}`);
 
 // zones is a section that is hidden while no node has a zone.
 export function zones() {
