@@ -3,7 +3,24 @@ import { el, rows, say, section, table, visible } from '../dom.js';
 import { count } from '../format.js';
 import { nodeName } from '../nodes.js';
 
+/** @typedef {{region?: string, zone?: string, nodes: string[], voters: number, survives_loss: boolean, reason?: string}} Domain */
+
+/** @param {Domain} d */
 const domainName = (d) => (d.zone ? [d.region, d.zone].filter(Boolean).join('/') : `Region ${d.region}`);
+
+/** @param {Domain} d */
+const makeRow = (d) => el('tr', {}, el('th', { scope: 'row' }, visible(domainName(d))), el('td'), el('td', { class: 'number' }), el('td', {}, el('span')));
+
+/**
+ * @param {HTMLElement} row
+ * @param {Domain} d
+ */
+function updateRow(row, d) {
+  const [, nodes, voters, outlook] = row.children;
+  say(nodes, d.nodes.map((id) => visible(nodeName(id))).join(', '));
+  say(voters, count(d.voters));
+  say(outlook.firstChild, d.survives_loss ? 'The cluster survives' : `The cluster does not survive: ${d.reason}`, `state ${d.survives_loss ? 'good' : 'warn'}`);
+}
 
 // zones is a section that is hidden while no node has a zone.
 export function zones() {
@@ -12,17 +29,11 @@ export function zones() {
   node.hidden = true;
   return {
     node,
+    /** @param {{zones?: Domain[]}} s */
     show(s) {
       const domains = s.zones ?? [];
       node.hidden = !domains.length;
-      rows(list.body, domains, 'No node has a zone.', domainName,
-        (d) => el('tr', {}, el('th', { scope: 'row' }, visible(domainName(d))), el('td'), el('td', { class: 'number' }), el('td', {}, el('span'))),
-        (row, d) => {
-          const [, nodes, voters, outlook] = row.children;
-          say(nodes, d.nodes.map((id) => visible(nodeName(id))).join(', '));
-          say(voters, count(d.voters));
-          say(outlook.firstChild, d.survives_loss ? 'The cluster survives' : `The cluster does not survive: ${d.reason}`, `state ${d.survives_loss ? 'good' : 'warn'}`);
-        });
+      rows(list.body, domains, 'No node has a zone.', domainName, makeRow, updateRow);
     },
   };
 }
