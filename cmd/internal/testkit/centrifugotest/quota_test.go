@@ -24,7 +24,7 @@ func TestMonthlyQuotaRefusesPublishes(t *testing.T) {
 		}
 		return nil
 	})
-	c := dial(t, n.ClientAddr(), false, nil)
+	c := dial(t, n.ClientAddr())
 	expectContains(t, c.call(connectCommand(`{"sub":"ann"}`)), `"connect"`)
 	expectContains(t, c.call(`"publish":{"channel":"a","data":1}`), limitExceeded)
 }
