@@ -22,13 +22,8 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 )
 
-// startCentrifugo is startCentrifugoWith, with history.
-func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int) (*broker, error) {
-	return startCentrifugoWith(ctx, bin, redis, dir, nodes, true)
-}
-
-// startCentrifugoWith starts one node with the memory engine, or several with Redis.
-func startCentrifugoWith(ctx context.Context, bin, redis, dir string, nodes int, history bool) (_ *broker, err error) {
+// startCentrifugo starts one node with the memory engine, or several with Redis.
+func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int, history bool) (_ *broker, err error) {
 	if dir, err = os.MkdirTemp(dir, "innkeeper-bench-"); err != nil {
 		return nil, err
 	}
