@@ -155,7 +155,9 @@ func TestRoomsKnowOnlyWhatTheyMay(t *testing.T) {
 			t.Errorf("%s belongs to no room; the rooms are in this file", path)
 			continue
 		}
-		for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
+		// Any test may generate certificates.
+		ofTests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(s string) bool { return s == module+"transport/certs/certstest" })
+		for _, imported := range slices.Concat(p.Imports, ofTests) {
 			ours, ok := strings.CutPrefix(imported, module)
 			if !ok {
 				continue
