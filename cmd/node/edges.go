@@ -105,7 +105,8 @@ func (b *boot) listen(l net.Listener, h http.Handler) {
 	}
 	b.servers = append(b.servers, s)
 	b.waiting.Go(func() {
-		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		// The cluster closes the listener for requests from gateway nodes when it stops, which is before the server is closed.
+		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			b.log.Error("HTTP server ended", "listen", l.Addr().String(), "err", err)
 		}
 	})
