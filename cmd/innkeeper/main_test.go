@@ -338,7 +338,7 @@ func TestCommandLines(t *testing.T) {
 		{"help", []string{"--help"}, nil, exitOK, []string{"serve", "dev", "Exit codes"}, nil},
 		{"nothing", nil, nil, exitOK, []string{"Usage: innkeeper"}, nil},
 		{"serve help", []string{"serve", "--help"}, nil, exitOK, []string{"--node.listen=TEXT", "--state_events.vacated_delay=DURATION", "Examples:"}, nil},
-		{"dev help", []string{"dev", "--help"}, nil, exitOK, []string{"--nodes=N", "--state_events.vacated_delay=DURATION", "Examples:"}, nil},
+		{"dev help", []string{"dev", "--help"}, nil, exitOK, []string{"--nodes=N", "innkeeper serve --help", "Examples:"}, nil},
 		{"version", []string{"version"}, nil, exitOK, []string{"innkeeper ", "go1.", "revision"}, nil},
 		{"check good", []string{"config", "check", good}, nil, exitOK, []string{"is valid", "127.0.0.1:8081", "app demo", "demo.root:***"}, nil},
 		{"check bad", []string{"config", "check", bad}, nil, exitRefused, nil, []string{"node.listn: unknown key", "node.listen"}},

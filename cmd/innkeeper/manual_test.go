@@ -169,7 +169,7 @@ func TestManualConfiguration(t *testing.T) {
 			if err := yaml.Unmarshal([]byte(block), &values); err != nil {
 				t.Errorf("%s: %v\n%s", path, err, block)
 			}
-			if otherProgram.MatchString(block) {
+			if otherProgram.MatchString(block) || strings.HasPrefix(block, "# values.yaml") && values.Config == nil {
 				continue
 			}
 			if values.Config != nil {

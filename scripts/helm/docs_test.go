@@ -118,3 +118,23 @@ func TestExamples(t *testing.T) {
 		}
 	}
 }
+
+// TestValuesOnOtherPages renders the chart with the examples of values outside the Kubernetes page.
+func TestValuesOnOtherPages(t *testing.T) {
+	for _, name := range []string{"gateway-nodes.md", "tls.md"} {
+		page, err := os.ReadFile("../../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := false
+		for _, e := range example.FindAllStringSubmatch(string(page), -1) {
+			if strings.HasPrefix(e[2], "# values.yaml") {
+				found = true
+				release{name: "innkeeper"}.install(t, e[2])
+			}
+		}
+		if !found {
+			t.Errorf("docs/%s has no example of values", name)
+		}
+	}
+}
