@@ -39,6 +39,7 @@ func TestPartialPartitions(t *testing.T) {
 
 // Without relaying, the availability check must find that ready nodes refuse publishes, until these nodes report that they are not ready.
 func TestPartialPartitionWithoutRelay(t *testing.T) {
+	skipWithRace(t)
 	t.Parallel()
 	o := Options{Clients: -1, Persist: true, Hasty: true, NoHooks: true, NoRelay: true}
 	_, found := inBubble(t, 2, o, func(s *Sim) (*History, []Violation) {

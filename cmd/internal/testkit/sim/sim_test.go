@@ -27,6 +27,13 @@ var (
 // detector, which makes everything several times slower.
 func brief() bool { return testing.Short() || processes.Raced }
 
+// skipWithRace skips a scenario that is too slow under the race detector, and whose code a smaller scenario also runs.
+func skipWithRace(t *testing.T) {
+	if processes.Raced {
+		t.Skip("runs without the race detector")
+	}
+}
+
 // TestSeeds plays one schedule of faults after another, each on a cluster of its own, and has every promise judged.
 //
 //	go test ./cmd/internal/testkit/sim -run TestSeeds -seeds 1000        more of them
