@@ -120,9 +120,19 @@ func newBalancer(t *testing.T) *balancer {
 
 func (b *balancer) port() int { return b.Addr().(*net.TCPAddr).Port }
 
+func (b *balancer) add(addr string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.nodes = append(b.nodes, addr)
+}
+
 func (b *balancer) pass(from net.Conn) {
 	defer from.Close()
 	b.mu.Lock()
+	if len(b.nodes) == 0 {
+		b.mu.Unlock()
+		return
+	}
 	addr := b.nodes[b.next%len(b.nodes)]
 	b.next++
 	b.mu.Unlock()
@@ -153,7 +163,7 @@ func TestClusterObtainsCertificate(t *testing.T) {
 		cfgs[i].Node.BootstrapExpect = 3
 		cfgs[i].Node.TLS.ACME = config.ACME{Domains: []string{domain}, Email: "admin@innkeeper.test", CA: a.url, CAFile: a.caFile}
 		if i < 3 {
-			lb.nodes = append(lb.nodes, cfgs[i].Node.Listen)
+			lb.add(cfgs[i].Node.Listen)
 		}
 	}
 	nodes := start(t, cfgs[:3]...)
@@ -196,7 +206,7 @@ func aging(t *testing.T) (config.Config, *testCA) {
 	a := newTestCA(t, lb.port(), 9*time.Second)
 	cfg := settings(t.TempDir())
 	cfg.Node.Listen = freeAddr(t)
-	lb.nodes = []string{cfg.Node.Listen}
+	lb.add(cfg.Node.Listen)
 	cfg.Node.TLS.ACME = config.ACME{Domains: []string{domain}, CA: a.url, CAFile: a.caFile}
 	return cfg, a
 }
