@@ -58,7 +58,7 @@ func TestLinkIsRelayedWhileItIsCut(t *testing.T) {
 		if a.Session(b.me.Node) != session || !w.serving("n1", "n2", "n3") {
 			t.Errorf("the relayed link is not stable:\n%s", w.dump())
 		}
-		if !slices.ContainsFunc(a.Status().Members, func(m MemberStatus) bool { return slices.Equal(m.Via, []string{w.raft.leaderID()}) }) {
+		if !slices.ContainsFunc(a.Status().Members, func(m MemberStatus) bool { return m.Via == w.raft.leaderID() }) {
 			t.Errorf("the status does not name the relay: %+v", a.Status().Members)
 		}
 		w.cutPair(a, b, false)

@@ -55,9 +55,9 @@ type MemberStatus struct {
 
 	ClockOffsetMs *int64 `json:"clock_offset_ms,omitempty"` // of its wall clock from cluster time; nil if it was not measured
 
-	Region string   `json:"region,omitempty"`
-	Zone   string   `json:"zone,omitempty"`
-	Via    []string `json:"via,omitempty"` // the nodes that relay this node's connections to it
+	Region string `json:"region,omitempty"`
+	Zone   string `json:"zone,omitempty"`
+	Via    string `json:"via,omitempty"` // the first node that relays this node's connections to it
 }
 
 // ServerStatus is one server of the log.
@@ -104,7 +104,9 @@ func (c *Cluster) Status() Status {
 			ms.Role = string(RoleGateway)
 		}
 		if p := c.links.peer(m.Node); p != nil && ms.Session != 0 {
-			ms.Via = p.via()
+			if relays := p.via(); len(relays) > 0 {
+				ms.Via = relays[0]
+			}
 		}
 		if age, ok := ages[m.Peer()]; ok {
 			ms.LeaseAgeMs = new(age.Milliseconds())

@@ -48,8 +48,8 @@ func nodeProblems(s cluster.Status) (problems []string) {
 	}
 	for _, m := range s.Members {
 		label := nodeLabel(s, m.Node)
-		if len(m.Via) > 0 {
-			problems = append(problems, fmt.Sprintf("node %s reaches %s only through %s; check the network between the first two", nodeLabel(s, s.Node), label, nodeLabel(s, m.Via[0])))
+		if m.Via != "" {
+			problems = append(problems, fmt.Sprintf("node %s reaches %s only through %s; check the network between the first two", nodeLabel(s, s.Node), label, nodeLabel(s, m.Via)))
 		}
 		if m.Disk != "" {
 			problems = append(problems, fmt.Sprintf("node %s has a disk problem: %s; check its disk and its log", label, cmp.Or(diskProblems[m.Disk], m.Disk)))

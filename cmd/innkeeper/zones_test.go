@@ -9,7 +9,7 @@ import (
 )
 
 func TestRelayedLinkIsAProblem(t *testing.T) {
-	s := cluster.Status{Node: "n1", Leader: "n3", LeaseMs: 1, Members: []cluster.MemberStatus{{Node: "n2", State: "alive", Link: "up", Via: []string{"n3"}}}}
+	s := cluster.Status{Node: "n1", Leader: "n3", LeaseMs: 1, Members: []cluster.MemberStatus{{Node: "n2", State: "alive", Link: "up", Via: "n3"}}}
 	if word, problems := verdict(s); word != "degraded" || len(problems) != 1 || !strings.Contains(problems[0], "n1 reaches n2 only through n3") {
 		t.Errorf("the cluster is %s: %q", word, problems)
 	}

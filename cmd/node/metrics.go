@@ -84,7 +84,7 @@ func linksOf(members []cluster.MemberStatus) (out []admin.LinkStats) {
 	for _, m := range members {
 		if m.Link != "self" && m.Link != "relayed" && !seen[m.Node] {
 			seen[m.Node] = true
-			out = append(out, admin.LinkStats{Node: m.Node, Up: m.Link == "up", Relayed: len(m.Via) > 0})
+			out = append(out, admin.LinkStats{Node: m.Node, Up: m.Link == "up", Relayed: m.Via != ""})
 		}
 	}
 	return out

@@ -104,7 +104,7 @@ func (s *Sim) allLinksDirect() bool {
 	for _, n := range s.Nodes() {
 		st, _ := n.Status()
 		for _, m := range st.Members {
-			if m.State != "dead" && (m.Session == 0 || len(m.Via) > 0) {
+			if m.State != "dead" && (m.Session == 0 || m.Via != "") {
 				return false
 			}
 		}
