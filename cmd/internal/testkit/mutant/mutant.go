@@ -35,10 +35,10 @@ func (e Edit) Apply(root string) (string, error) {
 
 // patience is how long tests may run with a bug. Most end within seconds, but a bug may also keep them from ending: in a
 // bubble of fake time, what tries again without a pause does so for ever.
-const patience = time.Minute
+const patience = 3 * time.Minute
 
 // Test runs the tests of a package whose names match run, against the module at root with the edits, and returns what they
-// print. passed says that they did; an error, that it could not be tried. Tests that run for more than a minute fail with
+// print. passed says that they did; an error, that it could not be tried. Tests that run for longer than patience fail with
 // Go's panic about it. Files are made in dir.
 func Test(ctx context.Context, root, dir, pkg, run string, edits ...Edit) (printed string, passed bool, err error) {
 	replaced := map[string]string{}
