@@ -3,6 +3,7 @@ package sim
 import (
 	"sync"
 	"time"
+	"slices"
 )
 
 // Play does to the cluster what a schedule says, and returns when all of it is undone again.
@@ -119,7 +120,7 @@ func (s *Sim) hush(n *Node, f Fault, begin, over func(ip string)) {
 	s.note("node %d: %v is over", n.Index, f.Kind)
 }
 
-// cutOff cuts a node from all other nodes for a while.
+// cutOff cuts a node from all other nodes for a while. That includes nodes that join meanwhile, which would otherwise relay for it.
 func (s *Sim) cutOff(n *Node, d time.Duration) {
 	others := s.Nodes()
 	s.note("node %d is cut off from the others", n.Index)
@@ -129,7 +130,15 @@ func (s *Sim) cutOff(n *Node, d time.Duration) {
 			s.cut(n, o, false)
 		}
 	}
-	time.Sleep(d)
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		time.Sleep(min(50*time.Millisecond, time.Until(end)))
+		for _, o := range s.Nodes() {
+			if !slices.Contains(others, o) {
+				s.cut(n, o, false)
+				others = append(others, o)
+			}
+		}
+	}
 	n.over(CutOff)
 	for _, o := range others {
 		if o != n {
