@@ -1,9 +1,9 @@
 package sim
 
 import (
+	"slices"
 	"sync"
 	"time"
-	"slices"
 )
 
 // Play does to the cluster what a schedule says, and returns when all of it is undone again.
