@@ -28,7 +28,7 @@ const (
 )
 
 // history is what a channel keeps of its publishes for as long as its retention: the Deliveries, which are
-// immutable and either shared with those who sent them or packed, and the ids by which a publish that is said again is known. When the
+// immutable and either shared with those who sent them or packed, and the ids by which a retried publish is recognized. When the
 // messages take too much room the oldest are let go and only their ids stay, as they do for a while when messages are too
 // old.
 //

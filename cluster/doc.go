@@ -10,7 +10,7 @@
 // observer hears (observe.go). What a placement may put off while owners live moves step by step: moves.go (what), mover.go
 // (when), withdraw.go (a member that wants to leave). forget.go ends the membership of nodes that are gone. Below are links
 // (links.go, link.go, inbound.go, turns.go, request.go, selflink.go), the shared listener (mux.go) and gossip (gossip.go,
-// gossipnet.go). Where gossip hears a node that has no link, unlinked.go reports it. A link that is cut moves to a relay: pathfinder.go
+// gossipnet.go). If gossip reports a node that has no link, unlinked.go reports it. A link that is cut moves to a relay: pathfinder.go
 // decides, path.go holds the result, and tunnel.go carries the bytes. Package topology spreads replicas and voters across zones.
 //
 // # How members live and die
