@@ -92,7 +92,7 @@ func TestSignIns(t *testing.T) {
 func TestWrongGuessesDoNotEvictACorrectSecret(t *testing.T) {
 	s, now, client := NewSignIns(), time.Now(), ClientOf("192.0.2.7:1")
 	s.Wait(client, "a.b", "right", now, func() bool { return true })
-	for i := range 10 * judgedSecrets {
+	for i := range 10 * cacheSets * cacheWays {
 		now = now.Add(GuessEvery)
 		s.Wait(client, "a.b", fmt.Sprint(i), now, func() bool { return false })
 	}

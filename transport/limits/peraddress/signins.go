@@ -3,7 +3,6 @@ package peraddress
 import (
 	"hash/maphash"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -12,8 +11,6 @@ const (
 	GuessBurst = 100
 	GuessEvery = 10 * time.Second
 )
-
-const judgedSecrets = 1 << 15
 
 // SignIns keeps clients from guessing secrets. It counts different ones: a program with an outdated secret may come back with it
 // as often as it likes and shuts out nobody behind the same address. What cannot be guessed, such as a signed token, needs no
@@ -24,7 +21,7 @@ type SignIns struct {
 	judging sync.Mutex // so that many guesses at once are counted one by one
 	// Hashes of the recently checked combinations of client, name and secret. The caches are separate so that wrong guesses
 	// cannot evict a correct secret.
-	accepted, rejected [judgedSecrets]atomic.Uint64
+	accepted, rejected hashCache
 }
 
 // NewSignIns returns a SignIns that has seen nothing.
@@ -48,8 +45,7 @@ func (s *SignIns) Wait(client Client, name, secret string, now time.Time, right 
 	}
 	who := guessed{client, name}
 	h := maphash.Comparable(s.seed, judged{who, secret}) | 1 // 0 is none
-	slot := (h >> 1) % judgedSecrets
-	if s.accepted[slot].Load() == h || s.rejected[slot].Load() == h {
+	if s.accepted.contains(h) || s.rejected.contains(h) {
 		return 0
 	}
 	s.judging.Lock()
@@ -58,10 +54,10 @@ func (s *SignIns) Wait(client Client, name, secret string, now time.Time, right 
 		return wait
 	}
 	if right() {
-		s.accepted[slot].Store(h)
+		s.accepted.add(h)
 	} else {
 		s.wrong.Take(who, now, GuessEvery, GuessBurst)
-		s.rejected[slot].Store(h)
+		s.rejected.add(h)
 	}
 	return 0
 }
