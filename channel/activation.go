@@ -250,7 +250,7 @@ func (a *activation) perform(effects []Effect, to *routes) {
 	p, epoch := a.tenure.partition, a.tenure.epoch
 	host := p.host
 	var published, delivered, refused uint64
-	for i := range effects {
+	for i := 0; i < len(effects); i++ {
 		e := &effects[i]
 		if e.Copy != 0 {
 			continue
@@ -269,6 +269,11 @@ func (a *activation) perform(effects []Effect, to *routes) {
 		}
 		switch m := e.Message.(type) {
 		case *frame.Delivery:
+			if host.cfg.Multicaster != nil {
+				n := host.multicast(effects[i:], p.id, epoch, m)
+				delivered, i = delivered+uint64(n), i+n-1
+				continue
+			}
 			delivered++
 		case *frame.Published:
 			if m.Refusal == frame.Accepted {

@@ -66,6 +66,8 @@ type Lease interface{ Held() bool }
 type HostConfig struct {
 	Log      Log
 	Gateways Gateways
+	// Multicaster sends deliveries in place of Gateways. Optional.
+	Multicaster Multicaster
 	// Members yields the channel members that the log has for a partition. It is called when Log.Occupied is. Optional.
 	Members func(part uint32, yield func(app, name, user string) bool)
 	// Hosts, Records, Self and Replicas are for copies of what is published; without Hosts none are kept and an owner's history

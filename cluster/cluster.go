@@ -109,8 +109,8 @@ func New(cfg Config) (*Cluster, error) {
 		c.links.cancel()
 		return nil, err
 	}
-	c.mux = newMux(cfg.ClusterListener, cfg.HandshakeTimeout, c.links.accept, &c.count,
-		service{serviceTunnel, c.links.serveTunnel}, service{serviceProbe, c.links.serveProbe})
+	services := append(attachMulticast(cfg.Multicast, c.links, cfg.Log), service{serviceTunnel, c.links.serveTunnel}, service{serviceProbe, c.links.serveProbe})
+	c.mux = newMux(cfg.ClusterListener, cfg.HandshakeTimeout, c.links.accept, &c.count, services...)
 	return c, nil
 }
 
@@ -171,6 +171,9 @@ func (c *Cluster) Start(ctx context.Context) error {
 	c.wg.Go(c.runObserver)
 	if c.links.relay {
 		c.wg.Go(c.runPathfinder)
+	}
+	if m := c.cfg.Multicast; m != nil {
+		c.wg.Go(func() { m.Run(c.ctx) })
 	}
 	return nil
 }

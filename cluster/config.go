@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
+	"innkeeper/cluster/multicast"
 	"innkeeper/cluster/secure"
 )
 
@@ -42,6 +43,8 @@ type Config struct {
 	Log Log // its methods are not called before Start
 	// Mirror feeds the Log of gateway nodes. It is required if IsGateway(NodeID); such a node needs no gossip listeners.
 	Mirror Mirror
+	// Multicast is attached to the links, and runs from Start to Stop. Optional.
+	Multicast *multicast.Node
 	// InSync names the nodes that have all messages of a partition: one of them owns it next if its owner dies. Optional.
 	InSync func(part uint32) []string
 	// Needed is nil when no live node lacks anything that only disks of former members have. Until then none of them is forgotten by

@@ -38,7 +38,8 @@ var rooms = []struct {
 	{"cluster/rawsocket", nil, "it reads and writes bytes, for links and for clients alike"},
 	{"cluster/secure", nil, "who may speak with nodes is decided before anything is understood of what they say; all cryptography between nodes is here"},
 	{"cluster/topology", []string{"cluster/ring"}, "placement across failure domains is a pure function that every node must compute alike"},
-	{"cluster", []string{"actor", "actor/turn", "cluster/topology", "cluster/rawsocket", "cluster/ring", "cluster/secure"}, "it moves partitions and bytes, never channels"},
+	{"cluster/multicast", nil, "it orders opaque payloads, over links that the cluster passes in"},
+	{"cluster", []string{"actor", "actor/turn", "cluster/multicast", "cluster/topology", "cluster/rawsocket", "cluster/ring", "cluster/secure"}, "it moves partitions and bytes, never channels"},
 	{"raftstore", []string{"cluster/clock", "cluster/ring"}, "the log knows members, partitions and events, not who sends them where"},
 	{"archive", nil, "it knows keys and bytes; what a publish is, and who owns a channel, others know"},
 	{"archive/dump", []string{"archive"}, "a file of messages is read without a node"},
@@ -65,7 +66,7 @@ var rooms = []struct {
 	{"docs", nil, "it is text, of which programs show parts"},
 	{"docs/examples", nil, "people copy them, and speak to a node as they do, over HTTP"},
 	{"cmd", []string{
-		"archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/rawsocket", "cluster/ring", "cluster/secure", "cluster/topology", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
+		"archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/multicast", "cluster/rawsocket", "cluster/ring", "cluster/secure", "cluster/topology", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
 		"transport/control/applied", "transport/control/provision", "transport/meter/usage", "transport/meter/recorder", "transport/dispatch/rules", "transport/admin/overview", "transport/admin/audit", "transport/peers",
 		"transport/certs", "transport/certs/issuance", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
 	}, "it builds everything from its parts"},

@@ -61,6 +61,7 @@ type boot struct {
 
 	store      *raftstore.Store
 	cluster    *cluster.Cluster
+	regional   *regionalGateways
 	clock      *clock.Clock
 	host       *channel.Host
 	replicas   *replicas.Table  // that are in sync
@@ -224,6 +225,7 @@ func (b *boot) self() frame.GatewayID {
 func (b *boot) newCluster(e *ears) (err error) {
 	n, c, self := b.node, b.node.cfg, b.self()
 	b.members = &membership{boot: b.id, leading: make(chan struct{}, 1)}
+	b.regional = newRegionalGateways(b)
 	b.cluster, err = cluster.New(cluster.Config{
 		NodeID: self.Node, BootID: self.Boot, ClusterID: cmp.Or(n.disk.ClusterID(), c.Cluster.ID),
 		ClusterAdvertise: c.Node.ClusterAdvertise, GossipAdvertise: c.Node.GossipAdvertise,
@@ -231,7 +233,7 @@ func (b *boot) newCluster(e *ears) (err error) {
 		ClusterListener: e.cluster, GossipListener: e.gossip, GossipPacket: e.packet, Net: n.net, Keys: n.keys,
 		Log: b.members, Mirror: b.members, Observer: (*observer)(b), InSync: func(part uint32) []string { return b.replicas.Holders(part, clusterView{b}.Members()) },
 		Needed: func(ctx context.Context) error { return b.overview.Whole(ctx) },
-		Level:  int(cmp.Or(n.opts.Level, raftstore.LevelNewest)), Kinds: kindLevels,
+		Level:  int(cmp.Or(n.opts.Level, raftstore.LevelNewest)), Kinds: kindLevels, Multicast: b.regional.node,
 		OnTwin: func(err *cluster.TwinError) { b.fail(err) },
 		Join:   c.Node.Join, BootstrapExpect: c.Node.BootstrapExpect, Partitions: c.Cluster.Partitions,
 		TrustRefused: c.Cluster.TrustRefused == nil || *c.Cluster.TrustRefused,
@@ -291,9 +293,10 @@ func (b *boot) newChannels() {
 	b.setSettings(n.inForce.Load())
 	b.hops = hops.New(n.tracer)
 	log := joined[channel.Log](n.opts.joints.log, obligations{b.store})
+	toGateways, multicaster := b.regional.forHost()
 	b.host = channel.NewHost(channel.HostConfig{
 		Tap: b.taps, Clock: b.clock, Members: b.store.ChannelMembers,
-		Log: b.hops.Log(log), Gateways: b.hops.Gateways(&gateways{b, self}), Hosts: hosts{b}, Self: self, Lease: lease{b.cluster},
+		Log: b.hops.Log(log), Gateways: b.hops.Gateways(toGateways), Multicaster: multicaster, Hosts: hosts{b}, Self: self, Lease: lease{b.cluster},
 		Archive: b.archive(), Level: b.level, Records: b.replicas, Replicas: *c.Channels.Replicas,
 		Settings: b.settingsOfChannel, Admission: openings{b.limits, n.opts.Resources}, Room: b.room, Partitions: c.Cluster.Partitions,
 		RestartGraceUntil: b.graceEnd, Series: b.id, Logger: b.log, Turns: &b.turns,

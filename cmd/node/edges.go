@@ -247,6 +247,7 @@ func (b *boot) adminHandler() http.Handler {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), admin.NewCollector(b.sources()), admin.AppCollector(b.meter.Open), admin.UsageFilesMissing(b.meter.MissingFiles), admin.AddressCollector(b.perAddress.Stats))
 	reg.MustRegister(b.node.certs.began()...)
+	reg.MustRegister(admin.MulticastCollector(b.regional.stats))
 	if m := b.node.opts.Resources; m != nil {
 		reg.MustRegister(admin.ResourceCollector(m.Stats))
 	}

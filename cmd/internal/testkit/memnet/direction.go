@@ -42,6 +42,7 @@ func (d *direction) send(s segment) {
 	}
 	d.last = s.due
 	d.bytes += len(s.data)
+	d.way.sent.Add(int64(len(s.data)))
 	d.flight.push(s)
 	d.pump()
 }

@@ -47,6 +47,8 @@ type link struct {
 	duplicate float64 // share of packets that arrive twice
 
 	segmentLoss float64 // share of TCP segments lost
+
+	sent atomic.Int64 // bytes written to connections
 }
 
 // New returns a network without hosts and without latency. The seed drives jitter and the loss of packets.
@@ -98,6 +100,13 @@ func (n *Network) SetBreakAfter(d time.Duration) {
 	defer n.mu.Unlock()
 	n.breakAfter = d
 	n.faults.Add(1)
+}
+
+// Sent returns the number of bytes that one address has written to its connections with another.
+func (n *Network) Sent(from, to string) int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.linkLocked(netip.MustParseAddr(from), netip.MustParseAddr(to)).sent.Load()
 }
 
 // path is the state of a directed pair of hosts at one instant.

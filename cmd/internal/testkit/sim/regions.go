@@ -24,7 +24,11 @@ func (n *Node) region() string {
 	if n.sim.Options.Regions == 0 {
 		return ""
 	}
-	return fmt.Sprint("region-", 1+n.Index%n.sim.Options.Regions)
+	regions := n.sim.Options.Regions
+	if n.isGateway() {
+		regions += n.sim.Options.EdgeRegions
+	}
+	return fmt.Sprint("region-", 1+n.Index%regions)
 }
 
 // locate sets the node's failure domains and the goals of the cluster.

@@ -27,6 +27,7 @@ type Options struct {
 	Zones        int           // nodes are assigned to that many zones in turn; 0: none
 	Regions      int           // likewise; the cluster must then survive the loss of a region, and prefers that of node 0
 	Gateways     int           // gateway nodes, which follow the founders in the list of nodes
+	EdgeRegions  int           // regions besides Regions that have only gateway nodes
 	Clients      int           // 12; negative: none
 	Channels     int           // 24; the pool that clients choose from
 	Partitions   int           // 16
