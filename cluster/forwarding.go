@@ -69,9 +69,9 @@ func (c *Cluster) DialForward(ctx context.Context, node string) (net.Conn, error
 	if session == nil {
 		return nil, ErrLinkDown
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeoutVia(p.via()))
 	defer cancel()
-	conn, _, err := dialService(ctx, c.cfg.Net, addrs[:1], serviceForward)
+	conn, _, err := p.connect(ctx, addrs[:1], serviceForward)
 	if err != nil {
 		return nil, errors.Join(ErrLinkDown, err)
 	}

@@ -104,10 +104,11 @@ func (g *gatewayNode) obstacle(view *View) string {
 		}
 		return "waiting for the state of the cluster"
 	}
-	if c.settled() {
+	// Every new owner waits for every member, so a gateway node that cannot reach one would keep partitions closed. A member therefore
+	// lets its lease expire when an owner stays unreachable.
+	if c.settled() && len(c.UnreachableOwners()) == 0 {
 		return ""
 	}
-	// Every new owner waits for every member, so a gateway node that cannot reach one would keep partitions closed.
 	for _, m := range view.core().Members {
 		if m.State != Dead && c.links.sessionOf(m.Node) == 0 {
 			return fmt.Sprintf("no link with core node %s at %s, which must also be able to reach this node at %s", m.Node, m.Cluster, c.cfg.ClusterAdvertise)

@@ -349,7 +349,7 @@ func (p *peerLink) dial(ctx context.Context) (*outbound, error) {
 
 // dialAddrs links with the peer at the first address that answers. at is that address, "" if none did.
 func (p *peerLink) dialAddrs(ctx context.Context, addrs []string) (out *outbound, at string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeoutVia(p.via()))
 	defer cancel()
 	conn, at, err := p.connect(ctx, addrs, serviceLink)
 	if err != nil {

@@ -19,6 +19,11 @@ type path struct {
 	raft     map[*pathConn]bool // open Raft connections, which are closed when the path changes
 }
 
+// dialTimeoutVia is the timeout for a connection through relays. Each hop has its own TCP and TLS handshakes, one after the other.
+func dialTimeoutVia(via []string) time.Duration {
+	return dialTimeout + time.Duration(len(via))*dialTimeout/2
+}
+
 // responsive reports whether the link is up and its pongs arrive in time. The caller holds mu.
 func (p *peerLink) responsive() bool {
 	return p.session != 0 && p.links.now()-time.Duration(p.out.heard.Load()) <= time.Duration(pongOverdue*float64(p.links.pingEvery))

@@ -208,7 +208,7 @@ var (
 // race probes the direct path and a relayed one, which may be nil, at the same time. An overloaded peer delays both alike, so only a
 // fault of the network lets the relay win.
 func (f *pathfinder) race(p *peerLink, via []string) (direct, relayed probeResult) {
-	ctx, cancel := context.WithTimeout(f.c.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(f.c.ctx, dialTimeoutVia(via))
 	defer cancel()
 	began := time.Now()
 	relayed.err = errNoRelay

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,18 +20,27 @@ const (
 
 // checkAvailable requires each of the nodes to be ready and to accept a publish to a channel in every partition.
 func (s *Sim) checkAvailable(nodes []*Node, when string) {
+	for _, problem := range s.unavailable(nodes, when) {
+		s.violate("availability", "%s", problem)
+	}
+}
+
+// unavailable describes each of the nodes that fails checkAvailable.
+func (s *Sim) unavailable(nodes []*Node, when string) []string {
+	problems := make([]string, len(nodes))
 	var probes sync.WaitGroup
-	for _, n := range nodes {
+	for i, n := range nodes {
 		probes.Go(func() {
 			// Planned moves make a node unready for a moment.
 			if !await(probeWait, 50*time.Millisecond, n.Ready) {
-				s.violate("availability", "node %d is not ready %s: %s", n.Index, when, n.whyNotReady())
+				problems[i] = fmt.Sprintf("node %d is not ready %s: %s", n.Index, when, n.whyNotReady())
 			} else if err := s.publishEverywhere(n); err != nil {
-				s.violate("availability", "node %d is ready %s, but %v", n.Index, when, err)
+				problems[i] = fmt.Sprintf("node %d is ready %s, but %v", n.Index, when, err)
 			}
 		})
 	}
 	probes.Wait()
+	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
 // publishEverywhere publishes through a node to one channel in each partition.

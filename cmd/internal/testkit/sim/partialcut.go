@@ -2,24 +2,28 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
+
+	"innkeeper/cluster"
 )
 
-// Shape is the form of a partial network partition. In each of them, every node still has a path to every other.
+// Shape is the form of a partial network partition. In each of them, every node still has a path to every other through core nodes.
 type Shape string
 
 // The shapes. The first four affect the connection between the node and its peer.
 const (
-	ShapeDrop   Shape = "drop"    // packets are dropped in both directions
-	ShapeOneWay Shape = "one-way" // packets from the node are dropped
-	ShapeReject Shape = "reject"  // a firewall answers with resets
-	ShapeLossy  Shape = "lossy"   // a share of the packets is lost
-	ShapeBridge Shape = "bridge"  // the node reaches only its peer
-	ShapeChain  Shape = "chain"   // the nodes form a line, in which each reaches only its neighbors
+	ShapeDrop    Shape = "drop"    // packets are dropped in both directions
+	ShapeOneWay  Shape = "one-way" // packets from the node are dropped
+	ShapeReject  Shape = "reject"  // a firewall answers with resets
+	ShapeLossy   Shape = "lossy"   // a share of the packets is lost
+	ShapeBridge  Shape = "bridge"  // the node reaches only its peer
+	ShapeChain   Shape = "chain"   // the nodes form a line, in which each reaches only its neighbors
+	ShapeDomains Shape = "domains" // the zone or region of the node does not reach that of its peer
 )
 
 // Shapes lists all of them.
-var Shapes = []Shape{ShapeDrop, ShapeOneWay, ShapeReject, ShapeLossy, ShapeBridge, ShapeChain}
+var Shapes = []Shape{ShapeDrop, ShapeOneWay, ShapeReject, ShapeLossy, ShapeBridge, ShapeChain, ShapeDomains}
 
 const (
 	// chainMax is the length of the longest line that nodes can relay along. Further nodes share its last position.
@@ -45,9 +49,10 @@ func (s Shape) repairTime() time.Duration {
 // A clean cut between two nodes must not disconnect any client either.
 func (s *Sim) cutPartially(n *Node, f Fault) {
 	nodes := s.Nodes()
-	peer := nodes[(n.Index+1+f.Peer%(len(nodes)-1))%len(nodes)]
+	peers := s.peersFor(f.Shape, n)
+	peer := peers[f.Peer%len(peers)]
 	if f.Follower && peer == s.Leader() {
-		peer = nodes[(n.Index+1+(f.Peer+1)%(len(nodes)-1))%len(nodes)]
+		peer = peers[(f.Peer+1)%len(peers)]
 	}
 	s.note("the peer is node %d (leader: %v)", peer.Index, peer == s.Leader())
 	s.applyShape(f.Shape, n, peer, 1)
@@ -55,8 +60,19 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 		defer s.writers.BeginFault("the network", string(f.Shape), rerouteLimit)()
 	}
 	time.Sleep(f.Shape.repairTime())
+	during := fmt.Sprintf("during a partial partition (%s)", f.Shape)
+	// A lossy link is relayed only after it stalls, which can happen at any time, but only once.
+	mayStall := f.Shape == ShapeLossy
 	for end := time.Now().Add(f.For); time.Now().Before(end); time.Sleep(probeEvery) {
-		s.checkAvailable(nodes, fmt.Sprintf("during a partial partition (%s)", f.Shape))
+		if mayStall {
+			if len(s.unavailable(nodes, during)) == 0 {
+				continue
+			}
+			mayStall = false
+			s.note("the lossy link has stalled")
+			time.Sleep(f.Shape.repairTime())
+		}
+		s.checkAvailable(nodes, during)
 	}
 	s.applyShape(f.Shape, n, peer, -1)
 	s.note("the partial partition is over")
@@ -64,6 +80,16 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 		s.fail("some links are not direct %v after the partial partition", recoverWait)
 	}
 	s.checkAvailable(nodes, "after a partial partition")
+}
+
+// peersFor lists the nodes that can be the peer of n in a shape, beginning after n.
+func (s *Sim) peersFor(shape Shape, n *Node) []*Node {
+	nodes := s.Nodes()
+	return slices.DeleteFunc(slices.Concat(nodes[n.Index+1:], nodes[:n.Index]), func(peer *Node) bool {
+		// Gateway nodes neither relay nor link with each other.
+		return peer.isGateway() && (n.isGateway() || shape == ShapeBridge) ||
+			shape == ShapeDomains && n.domain() != "" && peer.domain() == n.domain()
+	})
 }
 
 // applyShape adds a partial partition if by is 1, and removes it if by is -1.
@@ -87,8 +113,24 @@ func (s *Sim) applyShape(shape Shape, n, peer *Node, by int) {
 				s.recut(n, other, false, by)
 			}
 		}
+	case ShapeDomains:
+		near, _ := s.domainOf(n)
+		far, _ := s.domainOf(peer)
+		for _, a := range near {
+			for _, b := range far {
+				s.recut(a, b, false, by)
+			}
+		}
 	case ShapeChain:
-		position := func(x *Node) int { return min((x.Index+len(nodes)-n.Index)%len(nodes), chainMax-1) }
+		// The core nodes form the line. Each gateway node shares the position of one of them.
+		core := s.Core()
+		rank := func(x *Node) int {
+			if x.isGateway() {
+				return x.Index % len(core)
+			}
+			return slices.Index(core, x)
+		}
+		position := func(x *Node) int { return min((rank(x)+len(core)-rank(n))%len(core), chainMax-1) }
 		for _, a := range nodes {
 			for _, b := range nodes {
 				if position(b)-position(a) > 1 {
@@ -104,7 +146,8 @@ func (s *Sim) allLinksDirect() bool {
 	for _, n := range s.Nodes() {
 		st, _ := n.Status()
 		for _, m := range st.Members {
-			if m.State != "dead" && (m.Session == 0 || m.Via != "") {
+			linked := !n.isGateway() || !cluster.IsGateway(m.Node)
+			if linked && m.State != "dead" && (m.Session == 0 || m.Via != "") {
 				return false
 			}
 		}

@@ -51,3 +51,38 @@ func TestPartialPartitionWithoutRelay(t *testing.T) {
 		}
 	}
 }
+
+// Gateway nodes forward requests for the log to a core node, which they may reach only through a relay.
+func TestGatewaysForwardThroughRelays(t *testing.T) {
+	skipWithRace(t)
+	gatewayScenario(t, Options{Gateways: 4, Clients: -1}, func(s *Sim) bool {
+		for _, gateway := range s.Gateways() {
+			s.applyShape(ShapeBridge, gateway, s.Leader(), 1)
+		}
+		time.Sleep(ShapeBridge.repairTime())
+		for _, gateway := range s.Gateways() {
+			if status, text := s.send("GET", gateway, clientPort, "/occupied", Key, ""); status != 200 {
+				s.fail("GET /occupied on node %d: %d %s", gateway.Index, status, text)
+			}
+		}
+		return false
+	})
+}
+
+// A new owner waits for every member, so a gateway node that cannot reach it has to leave.
+func TestGatewayWithoutPathToAnOwnerLeaves(t *testing.T) {
+	skipWithRace(t)
+	gatewayScenario(t, Options{Gateways: 1, Clients: -1, NoRelay: true}, func(s *Sim) bool {
+		gateway, leader := s.Gateways()[0], s.Leader()
+		owner, dying := s.Core()[(leader.Index+1)%3], s.Core()[(leader.Index+2)%3]
+		s.cut(gateway, owner, false)
+		dying.Kill(true)
+		time.Sleep(20 * time.Second)
+		s.checkAvailable([]*Node{leader, owner}, "while a gateway node is cut off from an owner")
+		s.heal(gateway, owner, false)
+		if !await(readyWait, 100*time.Millisecond, gateway.Ready) {
+			s.fail("the gateway node has not rejoined: %s", gateway.whyNotReady())
+		}
+		return false
+	})
+}
