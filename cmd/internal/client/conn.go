@@ -116,7 +116,7 @@ func (c *Conn) Attach(ctx context.Context, names ...string) error {
 			return fmt.Errorf("%d channels are not attached: %w", len(waiting), err)
 		case pm.Action == wire.ActionAttached:
 			delete(waiting, pm.Channel)
-		case pm.Action == wire.ActionError, pm.Action == wire.ActionDisconnected:
+		case pm.Action == wire.ActionError, pm.Action == wire.ActionDisconnected, pm.Action == wire.ActionDetached && waiting[pm.Channel]:
 			return fmt.Errorf("attach %q: %w", pm.Channel, pm.Error)
 		}
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -171,4 +172,16 @@ func (a *agent) Disconnected(cause client.Cause, _ string) {
 		a.held = map[string]time.Time{}
 	}
 	a.Forget()
+}
+
+// flappingAgents attach to and detach from channels named flap:N through all nodes, and report to a witness.
+func flappingAgents(w *witness, procs []*proc) (list []*agent) {
+	for i := range 4 * len(procs) {
+		c := casting{id: fmt.Sprint("flap", i), seed: uint64(i), procs: procs, home: procs[i%len(procs)], stays: true}
+		for k := range 5 {
+			c.channels = append(c.channels, fmt.Sprint("flap:", 3*i+k))
+		}
+		list = append(list, newAgent(w, c))
+	}
+	return list
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,6 +22,7 @@ import (
 type gatewayRun struct {
 	bin                             string
 	gateways, connections, channels int
+	idle                            time.Duration
 
 	*stage
 	edge    []*proc // the gateway nodes
@@ -31,19 +33,20 @@ type gatewayRun struct {
 }
 
 // gatewaysShortest is the run that -quick adds to the scenarios.
-var gatewaysShortest = []string{"-gateways", "3", "-connections", "600", "-channels", "50"}
+var gatewaysShortest = []string{"-gateways", "3", "-connections", "600", "-channels", "50", "-idle", "0"}
 
 // gatewaysMain runs `chaos gateways` and returns the exit code.
 func gatewaysMain(bin string, args []string) int {
 	flags := flag.NewFlagSet("gateways", flag.ExitOnError)
 	r := gatewayRun{bin: bin}
 	flags.IntVar(&r.gateways, "gateways", 12, "gateway nodes")
-	flags.IntVar(&r.connections, "connections", 100_000, "idle connections, spread over the gateway nodes")
-	flags.IntVar(&r.channels, "channels", 2000, "channels that only one gateway node holds, per node")
+	flags.IntVar(&r.connections, "connections", 110_000, "idle connections, spread over the gateway nodes; by default, 100,000 remain after one node is killed")
+	flags.IntVar(&r.channels, "channels", 0, "channels that only one gateway node holds, per node; 0 gives nine in ten connections their own")
+	flags.DurationVar(&r.idle, "idle", 30*time.Second, "how long to measure the idle cluster; 0 skips that")
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
 	flags.Parse(args)
-	if r.gateways < 3 || r.connections < 10*r.gateways || r.channels < 1 || flags.NArg() > 0 {
-		fmt.Fprintln(os.Stderr, "chaos: -gateways must be at least 3, -connections at least 10 per gateway node, -channels at least 1, and nothing may follow")
+	if r.gateways < 3 || r.connections < 10*r.gateways || r.channels < 0 || flags.NArg() > 0 {
+		fmt.Fprintln(os.Stderr, "chaos: -gateways must be at least 3, -connections at least 10 per gateway node, -channels at least 0, and nothing may follow")
 		return 2
 	}
 	return judged("gateways", "violations of G1 to G4, G6 and G7", "violations", *keep, r.run)
@@ -63,13 +66,16 @@ func (r *gatewayRun) run(ctx context.Context, dir string) (broken []string, err 
 	if err := r.startGateways(ctx, dir); err != nil {
 		return nil, err
 	}
+	if err := r.connectCrowds(ctx); err != nil {
+		return nil, err
+	}
 
 	calm, still := make(chan struct{}), make(chan struct{})
 	living, leave := context.WithCancel(ctx)
 	var clients sync.WaitGroup
 	defer func() { leave(); close(still); clients.Wait() }()
 	clients.Go(func() { r.pulse.run(still) })
-	for _, a := range r.agents() {
+	for _, a := range flappingAgents(&r.witness, r.edge) {
 		clients.Go(func() { a.run(living, calm) })
 	}
 	voices := continuity{nodes: len(r.edge), channels: 10, rate: 10, perNode: 1}
@@ -117,7 +123,7 @@ func (r *gatewayRun) stop() {
 	r.close()
 }
 
-// startGateways starts the gateway nodes together, and then their crowds one after the other.
+// startGateways starts the gateway nodes together.
 func (r *gatewayRun) startGateways(ctx context.Context, dir string) error {
 	var core []*process.Node
 	for _, p := range r.ps.procs {
@@ -138,42 +144,46 @@ func (r *gatewayRun) startGateways(ctx context.Context, dir string) error {
 		return err
 	}
 	fmt.Printf("      %d gateway nodes are ready after %.1f s\n", r.gateways, time.Since(began).Seconds())
-	began = time.Now()
+	return nil
+}
+
+// connectCrowds attaches the crowds one after the other, leaves them idle for a while, and prints what that costs the nodes.
+func (r *gatewayRun) connectCrowds(ctx context.Context) error {
+	empty, err := measureFootprints(r.ps.procs, r.edge)
+	if err != nil {
+		return err
+	}
 	each := (r.connections + r.gateways - 1) / r.gateways
 	for _, p := range r.edge {
-		c := &crowd{name: p.Name, connections: each, channels: r.channels}
+		c := &crowd{name: p.Name, connections: each, channels: cmp.Or(r.channels, each)}
 		r.crowds = append(r.crowds, c)
 		if err := c.start(ctx, p); err != nil {
 			return err
 		}
 	}
-	fmt.Printf("      %d connections are attached after %.1f s; resident memory: %s per gateway node, %s per core node\n",
-		each*r.gateways, time.Since(began).Seconds(), meanMemory(r.edge), meanMemory(r.ps.procs))
+	full, err := measureFootprints(r.ps.procs, r.edge)
+	if err != nil {
+		return err
+	}
+	connections, channels := float64(each*r.gateways), float64(len(subscribers(r.crowds)))
+	core, edge := full.cpuSince(empty, connections)
+	fmt.Printf("      %.0f connections are attached to %.0f channels after %.1f s; CPU per connection: %.0f µs on gateway nodes, %.0f µs on core nodes\n",
+		connections, channels, full.at.Sub(empty.at).Seconds(), edge*1e6, core*1e6)
+	if r.idle <= 0 {
+		return nil
+	}
+	pass(ctx, r.idle)
+	idle, err := measureFootprints(r.ps.procs, r.edge)
+	if err != nil {
+		return err
+	}
+	core, edge = idle.cpuSince(full, idle.at.Sub(full.at).Seconds())
+	fmt.Printf("      idle for %v: all gateway nodes use %.1f%% of a CPU, all core nodes %.1f%%\n", r.idle, edge*100, core*100)
+	fmt.Printf("      resident memory of a gateway node: %d MB empty, %d MB now, %.1f KB per connection\n",
+		empty.edge.memory/int64(len(r.edge))/1e6, idle.edge.memory/int64(len(r.edge))/1e6, float64(idle.edge.memory-empty.edge.memory)/connections/1e3)
+	fmt.Printf("      resident memory of a core node: %d MB empty, %d MB now, %.1f KB per channel on all of them together\n",
+		empty.core.memory/int64(len(r.ps.procs))/1e6, idle.core.memory/int64(len(r.ps.procs))/1e6, float64(idle.core.memory-empty.core.memory)/channels/1e3)
 	return nil
-}
-
-func meanMemory(procs []*proc) string {
-	var sum int64
-	for _, p := range procs {
-		bytes, err := p.Process().Memory()
-		if err != nil {
-			return "unknown"
-		}
-		sum += bytes
-	}
-	return fmt.Sprintf("%d MB", sum/int64(len(procs))/1e6)
-}
-
-// agents attach and detach through all gateway nodes, under the eyes of the witness.
-func (r *gatewayRun) agents() (list []*agent) {
-	for i := range 4 * len(r.edge) {
-		c := casting{id: fmt.Sprint("flap", i), seed: uint64(i), procs: r.edge, home: r.edge[i%len(r.edge)], stays: true}
-		for k := range 5 {
-			c.channels = append(c.channels, fmt.Sprint("flap:", 3*i+k))
-		}
-		list = append(list, newAgent(&r.witness, c))
-	}
-	return list
 }
 
 // subscribers counts the connections of crowds by channel.

@@ -6,6 +6,7 @@
 //	chaos rolling            every node stopped and started again, one after the other, under clients that come back
 //	chaos freeze             all nodes stand still at once, with little CPU, and their clients come back together
 //	chaos gateways           gateway nodes hold many connections; one of them is killed, and then the leader
+//	chaos regions            three regions with a delay between them: latencies, cut links, and the loss of the preferred region
 //	chaos upgrade            every node replaced by one of another version, and back, under the same
 //	chaos campaign           a seeded schedule of faults under clients that come and go
 //	chaos faults             one scenario per fault of a clock, a disk or a file; checks that the fault stays on its node (G10)
@@ -89,6 +90,9 @@ func main() {
 	if flag.Arg(0) == "pods" {
 		os.Exit(podsMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "regions" {
+		os.Exit(regionsMain(*bin, flag.Args()[1:]))
+	}
 	if flag.Arg(0) == "repartition" {
 		os.Exit(recutMain(*bin, flag.Args()[1:]))
 	}
@@ -105,7 +109,7 @@ func main() {
 		os.Exit(upgradeMain(*bin, flag.Args()[1:]))
 	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"pods\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"pods\", \"regions\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000

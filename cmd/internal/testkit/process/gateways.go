@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// configureGateways writes the configuration of gateway nodes that join a configured core node. Each gets the file of that node with
+// ConfigureGateways writes the configuration of gateway nodes that join a configured core node. Each gets the file of that node with
 // its own role and addresses, as operators would deploy it.
-func configureGateways(gateways []*Node, core *Node) error {
+func ConfigureGateways(gateways []*Node, core *Node) error {
 	text, err := os.ReadFile(core.config())
 	if err != nil {
 		return err
@@ -35,5 +35,5 @@ func LocalGateways(dir string, core []*Node, n int) ([]*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nodes[len(core):], configureGateways(nodes[len(core):], core[0])
+	return nodes[len(core):], ConfigureGateways(nodes[len(core):], core[0])
 }

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"innkeeper/cluster/ring"
+)
+
+func TestRoutes(t *testing.T) {
+	packet := func(from, to string) []byte {
+		return slices.Concat([]byte{0x45}, make([]byte, 11), netip.MustParseAddr(from).AsSlice(), netip.MustParseAddr(to).AsSlice())
+	}
+	w := &wan{routes: newRoutes([]int{0, 0, 1})}
+	check := func(name string, packet []byte, want route) {
+		t.Helper()
+		if got := w.route(packet); got != want {
+			t.Errorf("%s: route %d, want %d", name, got, want)
+		}
+	}
+	check("same region", packet(nodeIP(0), nodeIP(1)), routeLocal)
+	check("other region", packet(nodeIP(0), nodeIP(2)), routeRemote)
+	check("not a node", packet(nodeIP(0), hubIP), routeDrop)
+	check("truncated", packet(nodeIP(0), nodeIP(1))[:19], routeDrop)
+	check("IPv6", append([]byte{0x60}, packet(nodeIP(0), nodeIP(1))[1:]...), routeDrop)
+
+	repair := w.cut([]*proc{{index: 0}}, []*proc{{index: 2}})
+	check("cut", packet(nodeIP(0), nodeIP(2)), routeDrop)
+	check("cut, other direction", packet(nodeIP(2), nodeIP(0)), routeDrop)
+	check("next to the cut", packet(nodeIP(1), nodeIP(2)), routeRemote)
+	repair()
+	check("repaired", packet(nodeIP(2), nodeIP(0)), routeRemote)
+}
+
+func TestSweepsUseNewChannelsInAllPartitions(t *testing.T) {
+	p := prober{partitions: 128}
+	first, second := p.channelPerPartition(), p.channelPerPartition()
+	for i, name := range second {
+		if got := ring.Partition(ring.Hash("demo", name), p.partitions); int(got) != i || slices.Contains(first, name) {
+			t.Errorf("channel %q for partition %d is in partition %d, or was used before", name, i, got)
+		}
+	}
+}
+
+func TestUsageChecksFindLosses(t *testing.T) {
+	before := usage{publishedEntry: 100, "channels.peak": 7}
+	for name, c := range map[string]struct {
+		after usage
+		lost  int
+	}{
+		"unchanged":     {usage{publishedEntry: 100, "channels.peak": 7}, 0},
+		"grown":         {usage{publishedEntry: 120, "channels.peak": 9}, 0},
+		"lower counter": {usage{publishedEntry: 99, "channels.peak": 7}, 1},
+		"reset":         {usage{}, 2},
+	} {
+		if lost := c.after.lostSince(before); len(lost) != c.lost {
+			t.Errorf("%s: found %q, want %d losses", name, lost, c.lost)
+		}
+	}
+	tally := publishTally{sent: 105, acked: 100, unreported: 10}
+	for counted, valid := range map[float64]bool{89: false, 90: true, 105: true, 106: false} {
+		if err := tally.check(usage{publishedEntry: counted}); (err == nil) != valid {
+			t.Errorf("%v counted messages: got %v, want valid = %v", counted, err, valid)
+		}
+	}
+}
