@@ -26,7 +26,7 @@ type regionCluster struct {
 	core, gateways []*proc
 }
 
-func newRegionCluster(bin, dir, webhook string) (*regionCluster, error) {
+func newRegionCluster(bin, dir, webhook string, partitions int) (*regionCluster, error) {
 	var nodes []*process.Node
 	for i := range regionOfNode {
 		n := process.NewNode(dir, i, nodeIP(i), [4]int{8080, 8180, 7900, 7910})
@@ -41,7 +41,7 @@ func newRegionCluster(bin, dir, webhook string) (*regionCluster, error) {
 		ps.procs = append(ps.procs, &proc{Node: n, index: regionCoreNodes + i})
 	}
 	err = errors.Join(process.ConfigureGateways(nodes[regionCoreNodes:], nodes[0]), issueToken(ps.procs))
-	shared := fmt.Sprintf("cluster: {survive: region, preferred_region: %s, secrets: [%q]}\n", regionNames[0], secure.NewSecret())
+	shared := fmt.Sprintf("cluster: {partitions: %d, survive: region, preferred_region: %s, secrets: [%q]}\n", partitions, regionNames[0], secure.NewSecret())
 	for i, p := range ps.procs {
 		edits := []string{"node:\n", fmt.Sprintf("node:\n  region: %s\n  zone: zone-%d\n", regionNames[regionOfNode[i]], i%2)}
 		if regionOfNode[i] == 0 {

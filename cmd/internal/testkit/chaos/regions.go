@@ -21,6 +21,8 @@ type regionRun struct {
 	samples      int
 	resumeWithin time.Duration
 	reportLag    time.Duration // how old a node's latest usage report may be
+	partitions   int
+	rate         float64 // messages per second and channel
 	quick        bool
 
 	*regionCluster
@@ -40,7 +42,7 @@ type regionRun struct {
 // regionsMain runs `chaos regions` and returns the exit code.
 func regionsMain(bin string, args []string) int {
 	flags := flag.NewFlagSet("regions", flag.ExitOnError)
-	r := regionRun{bin: bin, reportLag: 1500 * time.Millisecond}
+	r := regionRun{bin: bin, partitions: 128, rate: 10, reportLag: 1500 * time.Millisecond}
 	flags.DurationVar(&r.roundTrip, "rtt", 80*time.Millisecond, "round-trip time between regions")
 	flags.IntVar(&r.samples, "samples", 50, "latency samples per node and operation")
 	flags.DurationVar(&r.resumeWithin, "within", 10*time.Second, "time in which service must resume after the loss of the region")
@@ -53,6 +55,7 @@ func regionsMain(bin string, args []string) int {
 	}
 	if r.quick {
 		r.samples, r.resumeWithin, r.reportLag = 3, readyMax, 5*time.Second
+		r.partitions, r.rate = 16, 1
 	}
 	if hubPid() != 0 {
 		return judged("regions", "violations of G1 to G4 and G6 to G8", "violations", *keep, r.run)
@@ -79,7 +82,7 @@ func (r *regionRun) run(ctx context.Context, dir string) (violations []string, e
 		return nil, err
 	}
 	defer r.recv.close()
-	if r.regionCluster, err = newRegionCluster(r.bin, dir, r.recv.url); err != nil {
+	if r.regionCluster, err = newRegionCluster(r.bin, dir, r.recv.url, r.partitions); err != nil {
 		return nil, err
 	}
 	defer r.kill9(r.procs...)
@@ -90,11 +93,7 @@ func (r *regionRun) run(ctx context.Context, dir string) (violations []string, e
 	if err := eventually(ctx, r.placed); err != nil {
 		return nil, err
 	}
-	st, err := r.core[0].status()
-	if err != nil {
-		return nil, err
-	}
-	r.prober.partitions = len(st.Partitions)
+	r.prober.partitions = r.partitions
 	fmt.Printf("      %d core and %d gateway nodes in %d regions with a round trip of %v are ready after %.1f s\n",
 		len(r.core), len(r.gateways), len(regionNames), r.roundTrip, time.Since(began).Seconds())
 	return r.underLoad(ctx, r.measureLatency, r.cutLinks, r.loseRegion)
@@ -110,11 +109,11 @@ func (r *regionRun) underLoad(ctx context.Context, steps ...func(context.Context
 	for _, a := range flappingAgents(&r.witness, r.procs) {
 		clients.Go(func() { a.run(living, calm) })
 	}
-	if r.stored, err = startStoredLoad(living, r.processes); err != nil {
+	if r.stored, err = startStoredLoadEvery(living, r.processes, time.Duration(float64(3*time.Second)/r.rate)); err != nil {
 		return nil, err
 	}
 	defer r.stored.Stop()
-	voices := continuity{nodes: len(r.procs), channels: 20, rate: 10, perNode: 1}
+	voices := continuity{nodes: len(r.procs), channels: 20, rate: r.rate, perNode: 1}
 	r.talkers = voices.talkers(r.procs)
 	deafen, err := r.talkers.listen(living)
 	if err != nil {
@@ -218,8 +217,7 @@ func (r *regionRun) cutLink(ctx context.Context, a, b *proc) error {
 			return errors.Join(err, err2)
 		})
 	}
-	repair := r.wan.cut([]*proc{a}, []*proc{b})
-	defer repair()
+	r.wan.cut([]*proc{a}, []*proc{b})
 	cut := time.Now()
 	var err error
 	if r.quick { // a starved node may lose its lease, and its connections with it
@@ -237,7 +235,7 @@ func (r *regionRun) cutLink(ctx context.Context, a, b *proc) error {
 		return err
 	}
 	fmt.Printf("      cut the link between %s and %s: it is relayed, and every node has served every partition after %.1f s\n", a.Name, b.Name, served.Seconds())
-	if repair(); r.quick {
+	if r.wan.repair(); r.quick {
 		return nil
 	}
 	return awaitRelay(false)
@@ -265,7 +263,7 @@ func (r *regionRun) loseRegion(ctx context.Context) error {
 	exposed := slices.DeleteFunc(slices.Clone(r.talkers), func(t *talker) bool { return !slices.ContainsFunc(lost, t.isAt) })
 
 	killed := time.Now()
-	repair := r.wan.cut(lost, others) // first, so that no node learns of the crash from a closed connection
+	r.wan.cut(lost, others) // first, so that no node learns of the crash from a closed connection
 	r.kill9(lost...)
 	dead := time.Now()
 	if err := r.prober.awaitService(ctx, others); err != nil {
@@ -284,7 +282,7 @@ func (r *regionRun) loseRegion(ctx context.Context) error {
 	for _, p := range lost {
 		r.outages = append(r.outages, checker.Outage{Node: p.Name, Harm: checker.Dead, From: killed, To: time.Now()})
 	}
-	repair()
+	r.wan.repair()
 	return r.restoreRegion(ctx, lost)
 }
 
@@ -341,7 +339,7 @@ func (r *regionRun) ackedThrough(nodes []*proc, exposed talkers, from, to time.T
 
 // checkPublishCount compares the usage statistics with the publishes of all clients, which must have stopped.
 func (r *regionRun) checkPublishCount(ctx context.Context) error {
-	tally := publishTally{int(r.prober.sent.Load()), int(r.prober.acked.Load()), r.unreported}
+	tally := publishTally{sent: int(r.prober.sent.Load()), acked: int(r.prober.acked.Load()), unreported: r.unreported}
 	for _, s := range r.talkers.sayings() {
 		tally.sent, tally.acked = tally.sent+s.said, tally.acked+s.count()
 	}
@@ -350,11 +348,16 @@ func (r *regionRun) checkPublishCount(ctx context.Context) error {
 			tally.acked++
 		}
 	}
+	if r.quick { // starved nodes disconnect their clients
+		tally.repeated = tally.sent / 2
+	}
 	var u usage
-	err := eventually(ctx, func(ctx context.Context) (err error) {
-		if u, err = r.core[0].usage(ctx); err != nil {
+	err := eventually(ctx, func(ctx context.Context) error {
+		latest, err := r.core[0].usage(ctx)
+		if err != nil {
 			return err
 		}
+		u = latest
 		return tally.check(u)
 	})
 	fmt.Printf("      %d messages published, %d acknowledged, %.0f in the usage statistics; the killed nodes acknowledged %d in their last %v\n",

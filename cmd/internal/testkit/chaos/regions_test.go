@@ -8,29 +8,26 @@ import (
 	"innkeeper/cluster/ring"
 )
 
-func TestRoutes(t *testing.T) {
+func TestCutLinks(t *testing.T) {
 	packet := func(from, to string) []byte {
 		return slices.Concat([]byte{0x45}, make([]byte, 11), netip.MustParseAddr(from).AsSlice(), netip.MustParseAddr(to).AsSlice())
 	}
-	w := &wan{routes: newRoutes([]int{0, 0, 1})}
-	check := func(name string, packet []byte, want route) {
-		t.Helper()
-		if got := w.route(packet); got != want {
-			t.Errorf("%s: route %d, want %d", name, got, want)
+	cut := linksBetween([]*proc{{index: 0}}, []*proc{{index: 2}, {index: 3}})
+	for name, c := range map[string]struct {
+		packet []byte
+		passes bool
+	}{
+		"cut link":        {packet(nodeIP(0), nodeIP(2)), false},
+		"other direction": {packet(nodeIP(3), nodeIP(0)), false},
+		"other link":      {packet(nodeIP(1), nodeIP(2)), true},
+		"within a group":  {packet(nodeIP(2), nodeIP(3)), true},
+		"truncated":       {packet(nodeIP(1), nodeIP(2))[:19], false},
+		"IPv6":            {append([]byte{0x60}, packet(nodeIP(1), nodeIP(2))[1:]...), false},
+	} {
+		if got := cut.lets(c.packet); got != c.passes {
+			t.Errorf("%s: passes = %v, want %v", name, got, c.passes)
 		}
 	}
-	check("same region", packet(nodeIP(0), nodeIP(1)), routeLocal)
-	check("other region", packet(nodeIP(0), nodeIP(2)), routeRemote)
-	check("not a node", packet(nodeIP(0), hubIP), routeDrop)
-	check("truncated", packet(nodeIP(0), nodeIP(1))[:19], routeDrop)
-	check("IPv6", append([]byte{0x60}, packet(nodeIP(0), nodeIP(1))[1:]...), routeDrop)
-
-	repair := w.cut([]*proc{{index: 0}}, []*proc{{index: 2}})
-	check("cut", packet(nodeIP(0), nodeIP(2)), routeDrop)
-	check("cut, other direction", packet(nodeIP(2), nodeIP(0)), routeDrop)
-	check("next to the cut", packet(nodeIP(1), nodeIP(2)), routeRemote)
-	repair()
-	check("repaired", packet(nodeIP(2), nodeIP(0)), routeRemote)
 }
 
 func TestSweepsUseNewChannelsInAllPartitions(t *testing.T) {
@@ -58,7 +55,7 @@ func TestUsageChecksFindLosses(t *testing.T) {
 			t.Errorf("%s: found %q, want %d losses", name, lost, c.lost)
 		}
 	}
-	tally := publishTally{sent: 105, acked: 100, unreported: 10}
+	tally := publishTally{sent: 103, repeated: 2, acked: 100, unreported: 10}
 	for counted, valid := range map[float64]bool{89: false, 90: true, 105: true, 106: false} {
 		if err := tally.check(usage{publishedEntry: counted}); (err == nil) != valid {
 			t.Errorf("%v counted messages: got %v, want valid = %v", counted, err, valid)

@@ -70,11 +70,16 @@ func buildSkewed(ctx context.Context, into string) (string, error) {
 // startStoredLoad creates the namespace and starts the workload. The namespace is created through the control API, because the
 // first release does not accept persist in its configuration file.
 func startStoredLoad(ctx context.Context, ps *processes) (*storedLoad, error) {
+	return startStoredLoadEvery(ctx, ps, storedEvery)
+}
+
+// startStoredLoadEvery is startStoredLoad with another interval between the publishes to a channel.
+func startStoredLoadEvery(ctx context.Context, ps *processes, every time.Duration) (*storedLoad, error) {
 	namespace := map[string]any{"id": writers.Namespace, "persist": writers.Retention.String()}
 	if _, err := ps.procs[0].control(ctx, "POST", "/apps/demo/namespaces", namespace); err != nil {
 		return nil, err
 	}
-	cfg := writers.Config{Endpoint: guest, Channels: storedChannels, Every: storedEvery}
+	cfg := writers.Config{Endpoint: guest, Channels: storedChannels, Every: every}
 	for _, p := range ps.procs {
 		cfg.Nodes = append(cfg.Nodes, writers.Node{Name: p.Name, Addr: p.Client})
 	}

@@ -48,12 +48,15 @@ type publishTally struct {
 	sent, acked int
 	// unreported were acknowledged by nodes that were killed before their next usage report was certain to have arrived.
 	unreported int
+	// repeated may have been acknowledged, and counted, a second time because the client lost its connection before the first answer.
+	repeated int
 }
 
 // check compares the tally with the number of published messages in the statistics.
 func (t publishTally) check(u usage) error {
-	if counted, least := int(u[publishedEntry]), t.acked-t.unreported; counted < least || counted > t.sent {
-		return fmt.Errorf("usage: %d published messages are counted, want %d to %d", counted, least, t.sent)
+	least, most := t.acked-t.unreported, t.sent+t.repeated
+	if counted := int(u[publishedEntry]); counted < least || counted > most {
+		return fmt.Errorf("usage: %d published messages are counted, want %d to %d", counted, least, most)
 	}
 	return nil
 }
