@@ -60,6 +60,9 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 		defer s.writers.BeginFault("the network", string(f.Shape), rerouteLimit)()
 	}
 	time.Sleep(f.Shape.repairTime())
+	if f.Shape == ShapeChain && s.Options.Regions > 0 {
+		time.Sleep(2 * f.Shape.repairTime()) // paths are found hop by hop, and every hop crosses to another region
+	}
 	during := fmt.Sprintf("during a partial partition (%s)", f.Shape)
 	// A lossy link is relayed only after it stalls, which can happen at any time, but only once.
 	mayStall := f.Shape == ShapeLossy
