@@ -11,15 +11,25 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 )
 
-// pacedAttaches is the rate of first attaches per second at which all cluster sizes get the same load.
-const pacedAttaches = 2000
+// attachLoad is a rate of first attaches, and how many each connection makes in one round.
+type attachLoad struct {
+	perSecond    int // 0 is as fast as possible
+	attachesEach int // rounds × the sum over all loads stays below channels.per_connection
+}
+
+// attachLoads are the same for every number of gateway nodes. The cost of an attach falls as the rate rises, because more attaches
+// share a Raft commit, so only figures at the same rate can be compared.
+var attachLoads = []attachLoad{{500, 4}, {1000, 7}, {1500, 10}, {0, 18}}
 
 // gatewayCosts is the CPU that three core nodes use together, with some number of gateway nodes.
 type gatewayCosts struct {
 	gateways int
-	idle     float64 // share of one CPU
-	// Per first attach, including the idle cost.
-	paced, saturated time.Duration
+	idle     float64      // share of one CPU
+	attaches []attachCost // by load
+}
+
+type attachCost struct {
+	cpu, interval time.Duration // per first attach; cpu includes the idle cost
 }
 
 // gateways measures how the CPU use of core nodes grows with the number of gateway nodes.
@@ -39,25 +49,43 @@ func (b *bench) gateways(ctx context.Context) error {
 		}
 		title := fmt.Sprintf("3 core and %d gateway nodes: core CPU ", n)
 		b.atMost(title+"while idle", 100*costs.idle, "% of a CPU", math.Ceil(100*first.idle*float64(n)/float64(first.gateways)))
-		b.atMost(fmt.Sprintf("%sper first attach at %d/s", title, pacedAttaches), micros(costs.paced), "µs", math.Round(1.3*micros(first.paced)))
-		b.atMost(title+"per first attach at maximum throughput", micros(costs.saturated), "µs", math.Round(1.3*micros(first.saturated)))
+		for j, cost := range costs.attaches {
+			reached := 1 / cost.interval.Seconds()
+			if rate := attachLoads[j].perSecond; rate > 0 {
+				metric := fmt.Sprintf("%sper first attach at %d/s (reached %.0f/s)", title, rate, reached)
+				b.atMost(metric, micros(cost.cpu), "µs", math.Round(1.3*micros(first.attaches[j].cpu)))
+			} else {
+				b.note(title+"per first attach at maximum throughput", fmt.Sprintf("%.0f µs at %.0f/s", micros(cost.cpu), reached), "–")
+			}
+		}
 	}
 	return nil
 }
 
 // gatewayCosts attaches to fresh channels through the same number of connections, whatever the number of gateway
-// nodes. The cluster's CPU figures cover only the core nodes.
+// nodes. The cluster's CPU figures cover only the core nodes, which have half of the CPUs to themselves.
 func (b *bench) gatewayCosts(ctx context.Context, n int) (costs gatewayCosts, err error) {
 	const connections = 300
-	attachesEach, idleFor := 18, 5*time.Second // 2 × rounds × attachesEach stays below channels.per_connection
+	loads, idleFor := attachLoads, 5*time.Second
 	if b.Quick {
-		attachesEach, idleFor = 5, time.Second
+		loads, idleFor = loads[:1], time.Second
+	}
+	cpus, err := splitCPUs()
+	if err != nil {
+		return costs, err
+	}
+	defer runOn(&cpus.all)
+	if err := runOn(&cpus.first); err != nil {
+		return costs, err
 	}
 	c, err := b.start(ctx, 3, tuning{vacatedDelay: 5 * time.Second, idleClose: time.Minute, retention: 2 * time.Minute})
 	if err != nil {
 		return costs, err
 	}
 	defer c.stop()
+	if err := runOn(&cpus.second); err != nil {
+		return costs, err
+	}
 	nodes, err := process.LocalGateways(c.dir, c.nodes, n)
 	if err != nil {
 		return costs, err
@@ -89,28 +117,33 @@ func (b *bench) gatewayCosts(ctx context.Context, n int) (costs gatewayCosts, er
 	}
 	costs = gatewayCosts{gateways: n, idle: used.Seconds() / took.Seconds()}
 
-	var paced, saturated []time.Duration
-	for round := range 2 * rounds {
-		interval, results := time.Second/pacedAttaches, &paced
-		if round%2 == 1 {
-			interval, results = 0, &saturated
+	for i, l := range loads {
+		var cpu, intervals []time.Duration
+		for round := range rounds {
+			used, took, err := c.during(func() error {
+				return attachFresh(ctx, conns, i*rounds+round, l)
+			})
+			if err != nil {
+				return costs, err
+			}
+			attaches := time.Duration(connections * l.attachesEach)
+			cpu, intervals = append(cpu, used/attaches), append(intervals, took/attaches)
 		}
-		used, _, err := c.during(func() error { return attachFresh(ctx, conns, round, attachesEach, interval) })
-		if err != nil {
-			return costs, err
-		}
-		*results = append(*results, used/time.Duration(connections*attachesEach))
+		costs.attaches = append(costs.attaches, attachCost{middle(cpu), middle(intervals)})
 	}
-	costs.paced, costs.saturated = middle(paced), middle(saturated)
 	return costs, nil
 }
 
-// attachFresh has every connection attach to n new channels. Attaches are spaced by interval, over all connections.
-func attachFresh(ctx context.Context, conns load.Fleet, round, n int, interval time.Duration) error {
+// attachFresh has every connection attach to new channels. Attaches are evenly spaced over all connections.
+func attachFresh(ctx context.Context, conns load.Fleet, round int, l attachLoad) error {
+	var interval time.Duration
+	if l.perSecond > 0 {
+		interval = time.Second / time.Duration(l.perSecond)
+	}
 	var next atomic.Int64
 	start := time.Now()
 	return each(ctx, conns, func(ctx context.Context, c *load.Client) error {
-		for range n {
+		for range l.attachesEach {
 			i := next.Add(1)
 			time.Sleep(time.Until(start.Add(time.Duration(i) * interval)))
 			if err := c.Attach(ctx, fmt.Sprintf("bench:first-%d-%d", round, i)); err != nil {
