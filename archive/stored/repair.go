@@ -317,7 +317,7 @@ func (rp *repairer) AcceptLoss() (partitions int, err error) {
 		partitions++
 	}
 	if partitions > 0 {
-		rp.Logger.Error("damaged stored messages were given up", "partitions", partitions)
+		rp.Logger.Error("an operator accepted the loss of damaged stored messages", "partitions", partitions)
 	} else if v.Damage != nil {
 		return 0, errors.New("the automatic repair is still running, and has not found any message to be lost; try again later")
 	}
