@@ -93,7 +93,6 @@ func (s *Sim) send(method string, n *Node, port int, path, key, body string) (in
 }
 
 func TestGatewaysComeAndGoWithoutMovingPartitions(t *testing.T) {
-	skipWithRace(t)
 	gatewayScenario(t, Options{Gateways: 12, Channels: 40}, func(s *Sim) bool {
 		before, _ := s.Status()
 		gateways, doomed := s.Gateways(), channelNames("room:doomed-", 40)
@@ -152,7 +151,6 @@ func TestGatewayCutOff(t *testing.T) {
 
 // A new owner that cannot hear a gateway node must not vacate its channels.
 func TestGatewayBehindCut(t *testing.T) {
-	skipWithRace(t)
 	gatewayScenario(t, Options{Gateways: 1, Partitions: 64, NoRelay: true}, func(s *Sim) bool {
 		gateway, leader := s.Gateways()[0], s.Leader()
 		s.holders(channelNames("fast:", 100), gateway.Index)
@@ -171,7 +169,6 @@ func TestGatewayBehindCut(t *testing.T) {
 
 // Gateway nodes learn of a new leader from the other core nodes, before their leases run out.
 func TestGatewaysKeepTheirClientsWhenTheLeaderGoesSilent(t *testing.T) {
-	skipWithRace(t)
 	gatewayScenario(t, Options{Gateways: 6}, func(s *Sim) bool {
 		leader := s.Leader()
 		s.Net.Pause(leader.IP)
@@ -191,7 +188,6 @@ func TestGatewaysKeepTheirClientsWhenTheLeaderGoesSilent(t *testing.T) {
 
 // Changes reach every gateway node, also while the core node that feeds its mirror is cut off from the other core nodes.
 func TestGatewayMirrorWithStaleUpstream(t *testing.T) {
-	skipWithRace(t)
 	gatewayScenario(t, Options{Gateways: 8}, func(s *Sim) bool {
 		leader := s.Leader()
 		change := func(method, path, body string) string {
@@ -278,7 +274,6 @@ func TestGatewayHTTPRoutes(t *testing.T) {
 
 // Gateway nodes keep no cluster alive: when all core nodes restart, the restart grace covers their clients.
 func TestGatewayClientsGetTheRestartGrace(t *testing.T) {
-	skipWithRace(t)
 	gatewayScenario(t, Options{Gateways: 2, RestartGrace: 20 * time.Second}, func(s *Sim) bool {
 		clients := s.holders(channelNames("fast:", 10), s.Gateways()[0].Index)
 		s.begin()
@@ -335,7 +330,6 @@ func TestGatewayWaitsForOlderCoreNodes(t *testing.T) {
 }
 
 func TestGatewaysUnderRandomFaults(t *testing.T) {
-	skipWithRace(t)
 	t.Parallel()
 	c := Case{Seed: 3, Nodes: 3, Gateways: 3, Minutes: 1.75}
 	if out := playCase(t, c, false); len(out.Violations) > 0 {

@@ -137,7 +137,6 @@ func (s *Sim) crossed() map[string]int64 {
 // TestOneCopyPerRegion measures the traffic between regions on the simulated network. Messages are as small as they can be, so any
 // cost per gateway node would show.
 func TestOneCopyPerRegion(t *testing.T) {
-	skipWithRace(t)
 	t.Parallel()
 	const messages, span = 1000, 3 * time.Second
 	measure := func(gateways int) (perMessage map[string]int64) {
@@ -241,9 +240,6 @@ func TestForwarderFaults(t *testing.T) {
 	} {
 		t.Run(c.forwarder, func(t *testing.T) {
 			faults := faults
-			if c.forwarder == "core" {
-				skipWithRace(t)
-			}
 			if brief() || c.forwarder == "core" {
 				faults = faults[:2]
 			}

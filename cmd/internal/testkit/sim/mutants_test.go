@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"flag"
 	"go/parser"
 	"go/token"
 	"path/filepath"
@@ -323,6 +324,9 @@ func TestBugsCanBePlanted(t *testing.T) {
 
 // TestPlantedBugs builds nodes with a bug each and shows that the checkers find it. Where the source has changed so that
 // a bug can no longer be planted, the place must be found anew.
+//
+// Each bug needs a build, so by default only the first bug for each checker runs. A pattern for subtests selects from all
+// of them, and -run TestPlantedBugs/. runs every one.
 func TestPlantedBugs(t *testing.T) {
 	if brief() {
 		t.Skip("builds everything once per bug")
@@ -331,7 +335,13 @@ func TestPlantedBugs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	named := strings.Contains(flag.Lookup("test.run").Value.String(), "/")
+	proven := map[string]bool{}
 	for _, m := range mutants {
+		if proven[m.want] && !named {
+			continue
+		}
+		proven[m.want] = true
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel() // as many as there are CPUs
 			began := time.Now()

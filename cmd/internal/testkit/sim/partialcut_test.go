@@ -39,7 +39,6 @@ func TestPartialPartitions(t *testing.T) {
 
 // Without relaying, the availability check must find that ready nodes refuse publishes, until these nodes report that they are not ready.
 func TestPartialPartitionWithoutRelay(t *testing.T) {
-	skipWithRace(t)
 	t.Parallel()
 	o := Options{Clients: -1, Persist: true, Hasty: true, NoHooks: true, NoRelay: true}
 	_, found := inBubble(t, 2, o, func(s *Sim) (*History, []Violation) {
@@ -54,7 +53,6 @@ func TestPartialPartitionWithoutRelay(t *testing.T) {
 
 // Gateway nodes forward requests for the log to a core node, which they may reach only through a relay.
 func TestGatewaysForwardThroughRelays(t *testing.T) {
-	skipWithRace(t)
 	gatewayScenario(t, Options{Gateways: 4, Clients: -1}, func(s *Sim) bool {
 		for _, gateway := range s.Gateways() {
 			s.applyShape(ShapeBridge, gateway, s.Leader(), 1)
@@ -71,7 +69,6 @@ func TestGatewaysForwardThroughRelays(t *testing.T) {
 
 // A new owner waits for every member, so a gateway node that cannot reach it has to leave.
 func TestGatewayWithoutPathToAnOwnerLeaves(t *testing.T) {
-	skipWithRace(t)
 	gatewayScenario(t, Options{Gateways: 1, Clients: -1, NoRelay: true}, func(s *Sim) bool {
 		gateway, leader := s.Gateways()[0], s.Leader()
 		owner, dying := s.Core()[(leader.Index+1)%3], s.Core()[(leader.Index+2)%3]

@@ -9,7 +9,6 @@ import (
 // TestRegions runs six nodes in three regions, 150 ms apart. The cluster must stay calm, survive the loss of the preferred region, which has
 // the leader and all owners, and move them back afterwards.
 func TestRegions(t *testing.T) {
-	skipWithRace(t)
 	t.Parallel()
 	for i, loss := range Losses {
 		t.Run(string(loss), func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -27,11 +28,11 @@ var (
 // detector, which makes everything several times slower.
 func brief() bool { return testing.Short() || processes.Raced }
 
-// skipWithRace skips a scenario that is too slow under the race detector, and whose code a smaller scenario also runs.
-func skipWithRace(t *testing.T) {
-	if processes.Raced {
-		t.Skip("runs without the race detector")
-	}
+// racedTests are the simulations that also run under the race detector, which makes them about eight times slower. There is one
+// for each part of the product.
+var racedTests = []string{
+	"TestSeeds", "TestContainment", "TestContinuity", "TestDialectFailovers", "TestRepartition", "TestRegions", "TestPartialPartitions",
+	"TestForwarderFaults", "TestGatewaysUnderRandomFaults",
 }
 
 // TestSeeds plays one schedule of faults after another, each on a cluster of its own, and has every promise judged.
@@ -100,6 +101,9 @@ func play(t *testing.T, seed uint64) {
 // inBubble runs f on a new cluster in a bubble of its own, and has the history judged by what cannot be done in there.
 func inBubble(t *testing.T, seed uint64, o Options, f func(*Sim) (*History, []Violation)) (h *History, found []Violation) {
 	t.Helper()
+	if test, _, _ := strings.Cut(t.Name(), "/"); processes.Raced && !slices.Contains(racedTests, test) {
+		t.Skip("runs without the race detector; see racedTests")
+	}
 	if *simLog {
 		o.Log = os.Stderr
 	}

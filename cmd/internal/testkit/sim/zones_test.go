@@ -7,7 +7,6 @@ import (
 
 // TestZoneLossKeepsLiveMessages kills one zone after another while clients publish and resume. No client may be told of a gap.
 func TestZoneLossKeepsLiveMessages(t *testing.T) {
-	skipWithRace(t)
 	t.Parallel()
 	o := Options{Nodes: 6, Zones: 3, Channels: 16, Partitions: 32, NoHooks: true}
 	scenario(t, 2, o, func(s *Sim) (*History, []Violation) { return s.Continuity(3) })
@@ -15,7 +14,6 @@ func TestZoneLossKeepsLiveMessages(t *testing.T) {
 
 // TestZoneLossKeepsStoredMessages loses the leader's zone in each way. With nine nodes, the voters have to be chosen by zone too.
 func TestZoneLossKeepsStoredMessages(t *testing.T) {
-	skipWithRace(t)
 	t.Parallel()
 	for i, nodes := range []int{6, 9, 6} {
 		f := Fault{Name: LoseZone, Loss: Losses[i], Leader: true, Delay: 2 * time.Millisecond}
