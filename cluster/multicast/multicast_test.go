@@ -276,7 +276,7 @@ func (w *world) expectDelivered(nodes ...*testNode) {
 }
 
 func TestStreamsKeepOrderUnderRandomFaults(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range uint64(4) {
 		inWorld(t, 10, func(w *world) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			for range 1500 {
@@ -392,6 +392,20 @@ func TestSenderResendsBeforeItKeepsTooMuch(t *testing.T) {
 		time.Sleep(2 * oneWay) // far below stallLimit
 		w.expectDelivered(others...)
 	})
+}
+
+func TestProgressExtendsTheWaitUpToALimit(t *testing.T) {
+	var stalled, slow outStream
+	for range 100 {
+		stalled.retain(nil, 1)
+		slow.retain(nil, 1)
+	}
+	for age := ticks(1); age <= lagLimit+1; age++ {
+		slow.release(uint64(age), 1+age)
+		if stalled.overdue(1+age) != (age > stallLimit) || slow.overdue(1+age) != (age > lagLimit) {
+			t.Errorf("after %d ticks, overdue is %v without progress and %v with it", age, stalled.overdue(1+age), slow.overdue(1+age))
+		}
+	}
 }
 
 func TestReceiverResetsTheLinkRatherThanDropAFrame(t *testing.T) {

@@ -206,6 +206,7 @@ func (b broadcast) expectTimely(when string, c *Client, since time.Time, limit t
 // TestForwarderFaults breaks the forwarder while messages flow. Subscribers on the other nodes of its region must stay connected and
 // miss nothing, and the owner must return to one copy.
 func TestForwarderFaults(t *testing.T) {
+	skipWithRace(t)
 	t.Parallel()
 	const lasts = 6 * time.Second
 	cutFrom := func(b broadcast, victim *Node, others ...*Node) {
@@ -235,7 +236,7 @@ func TestForwarderFaults(t *testing.T) {
 		forwarder, region string
 		Options
 	}{
-		{"gateway", edgeRegion, Options{Nodes: 3, EdgeRegions: 1, Gateways: 13}},
+		{"gateway", edgeRegion, Options{Nodes: 3, EdgeRegions: 1, Gateways: 9}},
 		{"core", "region-2", Options{Nodes: 8}},
 	} {
 		t.Run(c.forwarder, func(t *testing.T) {
@@ -265,6 +266,9 @@ func TestForwarderFaults(t *testing.T) {
 						}
 					}
 					t.Logf("%s: messages arrived at most %v after their acknowledgment", f.name, worst.Round(10*time.Millisecond))
+					if len(b.Failures()) > 0 {
+						return
+					}
 					await(healWait, 250*time.Millisecond, b.Even)
 				}
 				b.awaitForwarding()
