@@ -269,7 +269,8 @@ func TestForwarderFaults(t *testing.T) {
 					if len(b.Failures()) > 0 {
 						return
 					}
-					await(healWait, 250*time.Millisecond, b.Even)
+					// A link that returns from a relay starts a new session, which must not coincide with the next fault.
+					await(healWait, 250*time.Millisecond, func() bool { return b.Even() && b.allLinksDirect() })
 				}
 				b.awaitForwarding()
 				b.forwarderIn(nodes)
