@@ -206,7 +206,6 @@ func (b broadcast) expectTimely(when string, c *Client, since time.Time, limit t
 // TestForwarderFaults breaks the forwarder while messages flow. Subscribers on the other nodes of its region must stay connected and
 // miss nothing, and the owner must return to one copy.
 func TestForwarderFaults(t *testing.T) {
-	skipWithRace(t)
 	t.Parallel()
 	const lasts = 6 * time.Second
 	cutFrom := func(b broadcast, victim *Node, others ...*Node) {
