@@ -107,7 +107,7 @@ func sendDifference(st *Stream, h History, offsets []frame.CopyPlace) {
 				c.Members(func(d *frame.Delivery) { cut.Members = append(cut.Members, d) })
 			}
 			st.Send(cut)
-			st.count(1)
+			st.sent++
 		case theirs.Serial < last:
 			st.sendChannel(key, c, theirs.Serial)
 		}

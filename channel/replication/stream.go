@@ -6,12 +6,8 @@ import (
 	"innkeeper/channel/frame"
 )
 
-const (
-	// BatchBytes is the estimated size at which a frame of publishes is closed.
-	BatchBytes = 128 << 10
-	// backlogWindow is how many backlog frames of a stream may be unconfirmed.
-	backlogWindow = 4
-)
+// BatchBytes is the estimated size at which a frame of publishes is closed.
+const BatchBytes = 128 << 10
 
 // Stream sends a partition's history to one other node: first the backlog, under flow control, and for a replica also every live publish.
 // The backlog state is guarded by the partition's lock; Send, SendCursor and Batch may be called without it.
@@ -21,12 +17,12 @@ type Stream struct {
 	env   *env
 	epoch uint64
 
-	backlog     []backlogItem
-	requested   bool // a live channel is sending a batch
-	sent        int  // backlog frames
-	unconfirmed int  // backlog frames
-	finished    bool // the end of the backlog has been sent
-	permit      permit
+	backlog   []backlogItem
+	requested bool // a live channel is sending a batch
+	sent      int  // backlog frames
+	window    window
+	finished  bool // the end of the backlog has been sent
+	permit    permit
 }
 
 // backlogItem is a channel that remains to be sent: either a live one, from an offset, or one of a History.
@@ -53,21 +49,16 @@ func (s *Stream) SendCursor(app, name string, cursor Offset) {
 // BacklogSent answers LiveChannel.RequestBacklog: the channel has sent some frames, up to an offset, and has more unless done is set.
 func (s *Stream) BacklogSent(c LiveChannel, frames int, upTo Offset, done bool) {
 	s.requested = false
-	s.count(frames)
+	s.sent += frames
 	if !done {
 		s.backlog = slices.Insert(s.backlog, 0, backlogItem{live: c, after: upTo})
 	}
 	s.env.host.Wake()
 }
 
-func (s *Stream) count(frames int) {
-	s.sent += frames
-	s.unconfirmed += frames
-}
-
 // backlogConfirmed opens the window by one frame.
 func (s *Stream) backlogConfirmed() {
-	s.unconfirmed--
+	s.window.confirm()
 	s.env.host.Wake()
 }
 
@@ -76,7 +67,7 @@ func (s *Stream) pump() bool {
 	if s.finished || !s.permit.acquire(s.env) {
 		return true
 	}
-	for len(s.backlog) > 0 && !s.requested && s.unconfirmed < backlogWindow {
+	for len(s.backlog) > 0 && !s.requested && s.window.open() {
 		item := s.backlog[0]
 		s.backlog = s.backlog[1:]
 		if item.live != nil {
@@ -101,7 +92,7 @@ func (s *Stream) sendChannel(key Key, c Channel, after Offset) bool {
 	b.Since, _, _ = c.Offsets()
 	replay(c, after, func(d *frame.Delivery) { b.Add(d, true) })
 	frames, ok := b.Close()
-	s.count(frames)
+	s.sent += frames
 	return ok
 }
 
@@ -158,6 +149,7 @@ func (b *Batch) flush() {
 	}
 	if b.frame.Old {
 		b.backlog++
+		b.stream.window.add(b.bytes)
 	}
 	b.failed = b.failed || !b.stream.Send(b.frame)
 	b.frame, b.bytes = nil, 0

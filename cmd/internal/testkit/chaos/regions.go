@@ -19,6 +19,7 @@ type regionRun struct {
 	bin          string
 	roundTrip    time.Duration
 	samples      int
+	channels     int
 	resumeWithin time.Duration
 	reportLag    time.Duration // how old a node's latest usage report may be
 	partitions   int
@@ -45,6 +46,7 @@ func regionsMain(bin string, args []string) int {
 	r := regionRun{bin: bin, partitions: 128, rate: 10, reportLag: 1500 * time.Millisecond}
 	flags.DurationVar(&r.roundTrip, "rtt", 80*time.Millisecond, "round-trip time between regions")
 	flags.IntVar(&r.samples, "samples", 50, "latency samples per node and operation")
+	flags.IntVar(&r.channels, "channels", 10_000, "additional channels that retain a message when the region is lost")
 	flags.DurationVar(&r.resumeWithin, "within", 10*time.Second, "time in which service must resume after the loss of the region")
 	flags.BoolVar(&r.quick, "quick", false, "fewer steps and samples, and time limits that suit a busy machine")
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
@@ -55,7 +57,7 @@ func regionsMain(bin string, args []string) int {
 	}
 	if r.quick {
 		r.samples, r.resumeWithin, r.reportLag = 3, readyMax, 5*time.Second
-		r.partitions, r.rate = 16, 1
+		r.partitions, r.rate, r.channels = 16, 1, 0
 	}
 	if hubPid() != 0 {
 		return judged("regions", "violations of G1 to G4 and G6 to G8", "violations", *keep, r.run)
@@ -96,7 +98,7 @@ func (r *regionRun) run(ctx context.Context, dir string) (violations []string, e
 	r.prober.partitions = r.partitions
 	fmt.Printf("      %d core and %d gateway nodes in %d regions with a round trip of %v are ready after %.1f s\n",
 		len(r.core), len(r.gateways), len(regionNames), r.roundTrip, time.Since(began).Seconds())
-	return r.underLoad(ctx, r.measureLatency, r.cutLinks, r.loseRegion)
+	return r.underLoad(ctx, r.measureLatency, r.cutLinks, r.fillChannels, r.loseRegion)
 }
 
 // underLoad runs the steps while the clients work, and then has the checkers judge what the clients observed.
@@ -241,16 +243,23 @@ func (r *regionRun) cutLink(ctx context.Context, a, b *proc) error {
 	return awaitRelay(false)
 }
 
+// fillChannels publishes to many channels. Their retained messages have to be copied when the region is lost.
+func (r *regionRun) fillChannels(ctx context.Context) error {
+	for n := 0; n < r.channels; n += r.partitions * len(r.procs) {
+		if err := r.prober.awaitService(ctx, r.procs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // loseRegion silences and kills the preferred region, waits until the other regions serve all partitions, and brings it back.
 func (r *regionRun) loseRegion(ctx context.Context) error {
 	lost, others := byRegion(r.procs)
+	pass(ctx, r.reportLag) // until the earlier probes are reported
 	var before usage
 	if err := eventually(ctx, func(ctx context.Context) (err error) {
-		err = r.placed(ctx)
-		for _, p := range r.core {
-			err = errors.Join(err, r.stored.Replicated(ctx, p.Admin))
-		}
-		if err != nil {
+		if err := errors.Join(r.placed(ctx), r.replicated(ctx)); err != nil {
 			return err
 		}
 		if before, err = lost[0].usage(ctx); err == nil && before[publishedEntry] == 0 {
@@ -275,6 +284,10 @@ func (r *regionRun) loseRegion(ctx context.Context) error {
 		r.violations = append(r.violations, fmt.Sprintf("service resumed after %.1f s, want at most %v", resumed.Seconds(), r.resumeWithin))
 	}
 	r.unreported = r.ackedThrough(lost, exposed, killed.Add(-r.reportLag-2*r.pulse.worst(killed.Add(-r.reportLag), dead)), dead)
+	if err := eventually(ctx, r.replicated); err != nil {
+		return fmt.Errorf("after the loss of the region: %w", err)
+	}
+	fmt.Printf("      all partitions have an in-sync replica again after %.1f s\n", time.Since(killed).Seconds())
 	if err := r.checkSurvivors(ctx, others, before); err != nil {
 		return err
 	}
@@ -284,6 +297,16 @@ func (r *regionRun) loseRegion(ctx context.Context) error {
 	}
 	r.wan.repair()
 	return r.restoreRegion(ctx, lost)
+}
+
+// replicated returns nil if the partitions of all running nodes have their in-sync replicas.
+func (r *regionRun) replicated(ctx context.Context) (err error) {
+	for _, p := range r.core {
+		if p.Process().Alive() == nil {
+			err = errors.Join(err, r.stored.Replicated(ctx, p.Admin))
+		}
+	}
+	return err
 }
 
 // checkSurvivors reads the usage statistics and the stored messages while the region is down.
