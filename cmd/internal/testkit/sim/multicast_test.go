@@ -239,6 +239,9 @@ func TestForwarderFaults(t *testing.T) {
 		{"core", "region-2", Options{Nodes: 8}},
 	} {
 		t.Run(c.forwarder, func(t *testing.T) {
+			if brief() && c.forwarder == "core" {
+				t.Skip("not part of the short run")
+			}
 			faults := faults
 			if brief() || c.forwarder == "core" {
 				faults = faults[:2]
