@@ -38,6 +38,7 @@ type Host struct {
 	counters counters
 	opened   openedHere
 	outage   atomic.Pointer[knownOutage]
+	regions  atomic.Pointer[GatewayRegions]
 	openNow  sync.Map // app → *atomic.Int64: open channels in all partitions of this node
 
 	roster atomic.Pointer[roster] // replaced, never written to, under mu
@@ -274,7 +275,7 @@ func (h *Host) elapsed() time.Duration { return h.sys.At(time.Now()) }
 func (h *Host) moment() Moment {
 	t := time.Now()
 	leased := h.cfg.Lease.Held() // first: after an outage it comes back last
-	return Moment{Since: h.sys.At(t), UnixMs: h.cfg.Clock.Now().UnixMilli(), Leased: leased, Outage: h.lastOutage()}
+	return Moment{Since: h.sys.At(t), UnixMs: h.cfg.Clock.Now().UnixMilli(), Leased: leased, Outage: h.lastOutage(), Regions: h.regions.Load()}
 }
 
 // knownOutage is the last one, and when its grace ends.

@@ -21,6 +21,8 @@ const (
 	Close
 	AddMember // a user became present; only where Settings.MemberEvents asks for it
 	RemoveMember
+	ActivateRegion // a region got its first holder; only where Settings.RegionEvents asks for it
+	DeactivateRegion
 )
 
 // Transition is one step of a channel between vacant and occupied, or closed and open.
@@ -28,7 +30,7 @@ type Transition struct {
 	Kind      Kind
 	App, Name string
 	TimeMs    int64  // Unix milliseconds when it was decided
-	User      string // of AddMember and RemoveMember
+	User      string // the user of AddMember and RemoveMember, or the region of ActivateRegion and DeactivateRegion
 }
 
 // Held is an obligation in the log: a channel that is occupied until its vacated is committed, or open until its closed is.
@@ -48,7 +50,7 @@ type Log interface {
 	// Propose asks for a transition. It must not block. done is called exactly once, from any goroutine, never before
 	// Propose returns: with nil when the transition is committed (or was already so), with an error when this epoch
 	// is over. At most one proposal per channel and
-	// kind of state (occupied, open) is outstanding, and any number for members; those of a partition are taken in order.
+	// kind of state (occupied, open) is outstanding, and any number for members and regions; those of a partition are taken in order.
 	Propose(part uint32, epoch uint64, t Transition, done func(error))
 }
 
@@ -70,6 +72,8 @@ type HostConfig struct {
 	Multicaster Multicaster
 	// Members yields the channel members that the log has for a partition. It is called when Log.Occupied is. Optional.
 	Members func(part uint32, yield func(app, name, user string) bool)
+	// Regions does the same for the regions in which channels are active. Optional.
+	Regions func(part uint32, yield func(app, name, region string) bool)
 	// Hosts, Records, Self and Replicas are for copies of what is published; without Hosts none are kept and an owner's history
 	// ends with its tenure. Both are called with the host's locks held and must not call back.
 	Hosts    Hosts

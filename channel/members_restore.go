@@ -2,18 +2,18 @@ package channel
 
 import "innkeeper/channel/frame"
 
-// loggedChannel is a channel with the users that the partition log has for it.
+// loggedChannel is a channel with the users, or the regions, that the partition log has for it.
 type loggedChannel struct {
 	position frame.Position
 	users    []string
 }
 
-// loggedMembers reads the partition's channel members from the log.
-func (p *partition) loggedMembers() (channels []loggedChannel) {
-	if p.host.cfg.Members == nil {
+// logged reads the partition's channel members or active regions from the log. walk may be nil.
+func (p *partition) logged(walk func(part uint32, yield func(app, name, user string) bool)) (channels []loggedChannel) {
+	if walk == nil {
 		return nil
 	}
-	p.host.cfg.Members(p.id, func(app, name, user string) bool {
+	walk(p.id, func(app, name, user string) bool {
 		if n := len(channels); n > 0 && channels[n-1].position.App == app && channels[n-1].position.Name == name {
 			channels[n-1].users = append(channels[n-1].users, user)
 		} else if pos, ok := p.place(app, name); ok {
@@ -24,14 +24,14 @@ func (p *partition) loggedMembers() (channels []loggedChannel) {
 	return channels
 }
 
-// restoreMembers gives the channels of a partition that is being opened their users. No actor has run yet, and p.mu is held.
-func (p *partition) restoreMembers(now Moment, channels []loggedChannel) {
+// restoreLogged gives the channels of a partition that is being opened their users or regions. No actor has run yet, and p.mu is held.
+func (p *partition) restoreLogged(now Moment, channels []loggedChannel, restore func(*State, []string)) {
 	for _, c := range channels {
 		a := p.channels.find(c.position)
 		if a == nil {
 			a = p.activate(c.position, func(s *State) { s.Restore(now, false) })
 		}
-		a.state.RestoreMembers(c.users)
+		restore(&a.state, c.users)
 	}
 }
 

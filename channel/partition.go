@@ -99,7 +99,7 @@ func (p *partition) Receive([]Input, bool) actor.Next {
 		}
 		p.host.cfg.Log.Occupied(p.id, gather(&o.occupied))
 		p.host.cfg.Log.Opened(p.id, gather(&o.open))
-		o.members = p.loggedMembers()
+		o.members, o.regions = p.logged(p.host.cfg.Members), p.logged(p.host.cfg.Regions)
 		for _, in := range p.open(t, o) {
 			p.host.FromGateway(p.host.roster.Load().ids[in.From-1], p.id, t.epoch, in.request())
 		}
@@ -288,8 +288,8 @@ func (p *partition) refuseAll(left unserved) {
 
 // obligations are what the log says about a partition's channels.
 type obligations struct {
-	occupied, open []Held
-	members        []loggedChannel
+	occupied, open   []Held
+	members, regions []loggedChannel
 }
 
 // open builds the channels from the obligations and everything the gateways said, and serves from now on. What waited for
@@ -325,7 +325,8 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 			a.tap.toldCounts = unknownCounts
 		}
 	}
-	p.restoreMembers(now, log.members)
+	p.restoreLogged(now, log.members, (*State).RestoreMembers)
+	p.restoreLogged(now, log.regions, (*State).RestoreRegions)
 	t.inherit(now, history, timers)
 	for _, g := range p.roster.live {
 		if s := p.sessions[g]; s != nil && s.epoch == t.epoch {

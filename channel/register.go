@@ -135,6 +135,7 @@ func (s *State) remove(v *vector) {
 // setCounts replaces a vector's counts, keeps the sum and notes when the last holder or attachment goes.
 func (s *State) setCounts(now Moment, v *vector, counts frame.Counts) {
 	wasHeld, wasAttached := s.isHeld(), s.attached()
+	s.regionsStale = true
 	for c := range counts {
 		n := max(counts[c], 0) // a negative number is nobody's truth
 		if frame.Category(c) == frame.PresenceMembers {

@@ -25,6 +25,7 @@ type extras struct {
 	asking     *asking        // nil unless it waits for leave to open
 	parked     []Input        // what publishers asked for while there was no lease
 	tracker    *memberTracker // nil unless the channel has member events
+	regions    *regionTracker // nil unless the log has active regions for the channel
 	rate       *bucket        // nil unless publishes are limited
 	toldCounts *frame.Counts  // what everybody has accepted who is told of its counts; nil where nobody is. The shell writes it between steps
 	traffic    trafficCounter
@@ -80,7 +81,7 @@ func (s *State) trim() {
 	if s.tracker != nil && s.tracker.idle() && (!s.profile.MemberEvents || s.present.len() == 0) {
 		s.tracker = nil
 	}
-	if s.tracker == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && s.rate == nil && s.toldCounts == nil && s.traffic.end == 0 {
+	if s.tracker == nil && s.regions == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && s.rate == nil && s.toldCounts == nil && s.traffic.end == 0 {
 		s.extras = noExtras
 	}
 }

@@ -15,6 +15,7 @@ type Settings struct {
 	Taps                  Taps          // what a Tap is told of
 	Lifecycle             bool          // the log learns when the channel opens and closes
 	MemberEvents          bool          // the log records which users are present; see memberTracker
+	RegionEvents          bool          // the log records in which regions the channel is active; it needs Lifecycle
 	ClosedWaits           bool          // it learns of closing only when the last counts have been told
 	OccupiedByConnections bool          // any attachment occupies; otherwise only subscribers do
 	Retention             time.Duration // publishes are kept and known again for this long; 0 keeps none
@@ -46,6 +47,8 @@ type Moment struct {
 	Age    time.Duration // for how long all publishes were taken here, or by owners whose histories were taken over
 	Disk   *Disk         // of a channel that is kept there; nil for others
 	Outage Outage        // the last one
+
+	Regions *GatewayRegions
 }
 
 // Outage is a time in which clients had nowhere to go, since no node could serve them. What was occupied before is not vacated until
@@ -136,7 +139,7 @@ func (in *Input) opens() (app, name string, ok bool) {
 // replicas.
 type Effect struct {
 	Propose Kind     // 0: send
-	User    string   // of AddMember and RemoveMember
+	User    string   // see Transition.User
 	Ask     bool     // for leave to open
 	Old     bool     // Message was published before its copy began
 	Gone    bool     // Message is to be removed from the disk
@@ -199,9 +202,11 @@ type State struct {
 	phase   phase
 	life    life
 	open    bool
-	waiting bool   // gateways are still to be heard (Restore): take inputs in, say nothing
-	guessed bool   // shown is only a bound: nobody was told of it yet
-	outage  uint16 // number of the last one before the channel became occupied
+	waiting bool // gateways are still to be heard (Restore): take inputs in, say nothing
+	guessed bool // shown is only a bound: nobody was told of it yet
+
+	regionsStale bool   // the counts or the settings have changed since reconcileRegions
+	outage       uint16 // number of the last one before the channel became occupied
 }
 
 // NewState makes a channel that is closed and vacant. Its serials go on above floor.
@@ -244,7 +249,7 @@ func (s *State) Counts() frame.Counts { return s.sum }
 
 // Done reports that nothing would be lost if the state were forgotten.
 func (s *State) Done() bool {
-	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && s.tracker.idle()
+	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && s.tracker.idle() && s.regions == nil
 }
 
 // Wake is when a tick is needed at the latest; 0 is never.
@@ -265,6 +270,9 @@ func (s *State) Wake() time.Duration {
 			sooner(s.vacateAt)
 		}
 		if at := s.tracker.nextRemoval(); at > 0 && s.asking == nil {
+			sooner(at)
+		}
+		if at := s.regions.nextRemoval(); at > 0 && s.asking == nil {
 			sooner(at)
 		}
 		if s.rollAt > 0 {
@@ -356,6 +364,7 @@ func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
 	case InLeave:
 		effects = s.answerLeave(now, in.Refusal, effects)
 	case InSettings:
+		s.regionsStale = true
 		if s.profile = in.Profile; s.profile.Persist == (Persist{}) {
 			s.copies = s.copies.without(diskStream)
 		}
@@ -408,6 +417,7 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 	}
 	effects = s.tellPresence(now, effects)
 	effects = s.reconcileMembers(now, effects)
+	effects = s.reconcileRegions(now, effects)
 	effects = s.propose(now, effects)
 	effects = s.confirm(now, effects)
 	return s.tell(now, effects)
@@ -415,7 +425,7 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 
 // due reports that something would be said or proposed now if there were a lease.
 func (s *State) due(now Moment) bool {
-	return s.owed > 0 || s.watched > 0 || s.past.ripe() || s.present.due(now) || s.membersDue(now) ||
+	return s.owed > 0 || s.watched > 0 || s.past.ripe() || s.present.due(now) || s.membersDue(now) || s.regionsDue(now) ||
 		s.life == unsaid && s.open && s.profile.Lifecycle || s.life == said && !s.open ||
 		s.phase == vacant && s.isHeld() || s.phase == delaying && now.Since >= s.vacateAt
 }
@@ -483,7 +493,10 @@ func (s *State) committed(done Kind) {
 	case AddMember:
 		s.tracker.committed++
 		return
-	case RemoveMember:
+	case RemoveMember, ActivateRegion:
+		return
+	case DeactivateRegion:
+		s.regionDeactivated()
 		return
 	case Open:
 		s.life = said
@@ -731,6 +744,9 @@ func (s *State) deliver(d *frame.Delivery, effects []Effect) []Effect {
 func (s *State) query(now Moment, q *frame.Query) *frame.QueryResult {
 	if !now.Leased || s.waiting {
 		return &frame.QueryResult{Req: q.Req, Refusal: frame.NotOwner}
+	}
+	if q.Region != "" {
+		return &frame.QueryResult{Req: q.Req, Active: s.open, Counts: s.regionCounts(now, q.Region)}
 	}
 	return &frame.QueryResult{Req: q.Req, Active: s.open, Counts: s.sum}
 }

@@ -88,7 +88,7 @@ func brief(e Effect) string {
 		if e.Ask {
 			return "ask"
 		}
-		return map[Kind]string{Occupy: "occupy", Vacate: "vacate", Open: "open", Close: "close"}[e.Propose]
+		return map[Kind]string{Occupy: "occupy", Vacate: "vacate", Open: "open", Close: "close", ActivateRegion: "+", DeactivateRegion: "-"}[e.Propose] + e.User
 	case *frame.Registered:
 		return fmt.Sprintf("confirm %s v%d %s", gw, m.Version, pair(m.Counts))
 	case *frame.Refused:

@@ -17,8 +17,8 @@ import (
 
 const memberKeyHead = 2
 
-// isMember reports whether events of this kind are about a user on a channel.
-func (k Kind) isMember() bool { return k == MemberAdded || k == MemberRemoved }
+// hasMemberKey reports whether events of this kind are about a user or a region on a channel.
+func (k Kind) hasMemberKey() bool { return k >= MemberAdded && k <= RegionInactive }
 
 func memberKey(channel, user string) []byte {
 	b := make([]byte, 0, memberKeyHead+len(channel)+len(user))
@@ -39,7 +39,7 @@ func splitMemberKey(key []byte) (channel, user []byte) {
 
 // checkMemberKey fails the decoder if t is a member transition with a malformed key.
 func (t *rawTransition) checkMemberKey(d *decoder) {
-	if !t.kind.isMember() {
+	if !t.kind.hasMemberKey() {
 		return
 	}
 	if _, user := splitMemberKey(t.name); len(user) == 0 {
@@ -49,7 +49,7 @@ func (t *rawTransition) checkMemberKey(d *decoder) {
 
 // channel returns the name of the channel that t is about.
 func (t *rawTransition) channel() []byte {
-	if !t.kind.isMember() {
+	if !t.kind.hasMemberKey() {
 		return t.name
 	}
 	channel, _ := splitMemberKey(t.name)
@@ -61,14 +61,14 @@ func (t *rawTransition) key() key {
 	return key{hash: ring.Hash(text(t.app), text(t.channel())), app: t.app, name: t.name}
 }
 
-// hasMemberTransitions reports whether valid records contain a member transition.
+// hasMemberTransitions reports whether valid records contain a transition with a member key.
 func hasMemberTransitions(records []byte) bool {
 	for d := (decoder{rest: records}); len(d.rest) > 0; {
 		r := readRecord(&d)
 		body := decoder{rest: r.body}
 		var t rawTransition
 		for range r.count {
-			if t.read(&body); t.kind.isMember() {
+			if t.read(&body); t.kind.hasMemberKey() {
 				return true
 			}
 		}
@@ -78,10 +78,15 @@ func hasMemberTransitions(records []byte) bool {
 
 // ChannelMembers calls yield for every user on every channel of a partition, grouped by channel, until yield returns false.
 func (s *Store) ChannelMembers(part uint32, yield func(app, channel, user string) bool) {
+	s.walkMemberKeys(MemberAdded, part, yield)
+}
+
+// walkMemberKeys walks a partition of the set that transitions of a kind change.
+func (s *Store) walkMemberKeys(kind Kind, part uint32, yield func(app, channel, user string) bool) {
 	s.fsm.mu.Lock()
 	var f frozen
-	if int(part) < len(s.fsm.state.users) {
-		f = s.fsm.state.users[part].freeze()
+	if set, _ := s.fsm.state.setOf(kind); int(part) < len(set) {
+		f = set[part].freeze()
 	}
 	s.fsm.mu.Unlock()
 	f.after(key{}, func(e entry) bool {

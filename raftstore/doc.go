@@ -28,6 +28,7 @@
 //
 // # Channel members
 //
+// RegionActive and RegionInactive are transitions of one region on one channel (channelregions.go), and are stored like the next two.
 // MemberAdded and MemberRemoved are transitions of one user on one channel (channelmembers.go). They have a set of their own, and share
 // records, events, folds, snapshots and pages with the other transitions.
 //

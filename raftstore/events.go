@@ -109,8 +109,8 @@ func readEvent(d *decoder, seq uint64) rawEvent {
 	e.timeMs = d.varint()
 	e.checkMemberKey(d)
 	switch e.kind {
-	case Occupied, Opened, LimitNear, LimitOver, MemberAdded:
-	case Vacated, Closed, MemberRemoved:
+	case Occupied, Opened, LimitNear, LimitOver, MemberAdded, RegionActive:
+	case Vacated, Closed, MemberRemoved, RegionInactive:
 		back := d.uvarint()
 		if back == 0 || back >= seq {
 			d.fail(fmt.Errorf("event %d ends event %d before it", seq, back))
@@ -152,7 +152,7 @@ func (v eventView) walkRaw(seq uint64, yield func(e *rawEvent, raw []byte) bool)
 // event makes the public form of e.
 func (e *rawEvent) event(ids eventIDs) Event {
 	channel, user := e.name, []byte(nil)
-	if e.kind.isMember() {
+	if e.kind.hasMemberKey() {
 		channel, user = splitMemberKey(e.name)
 	}
 	return Event{

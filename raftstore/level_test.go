@@ -27,7 +27,8 @@ var released = struct {
 // newer has what came later besides commands. Whoever adds to it makes sure that the code which writes it asks first: for frames of
 // snapshots state.inForce, for the others Store.Understood.
 var newer = struct{ kinds, notices, frames, forwards []byte }{
-	kinds: []byte{byte(MemberAdded), byte(MemberRemoved)}, frames: []byte{frameUsers}, forwards: []byte{forwardReport, forwardIndex},
+	kinds:  []byte{byte(MemberAdded), byte(MemberRemoved), byte(RegionActive), byte(RegionInactive)},
+	frames: []byte{frameUsers, frameRegions}, forwards: []byte{forwardReport, forwardIndex},
 }
 
 // TestReleasedLanguage tries every number: what a released node does not know has a level above it, and so is proposed only when

@@ -15,8 +15,8 @@ import (
 //
 // What waits is kept in memory without a bound of its own: callers have few transitions per channel under way.
 func (s *Store) Propose(part uint32, epoch uint64, t Transition, done func(error)) {
-	if t.Kind.isMember() && s.Level() < Level3 { // an older leader would reject the whole batch
-		s.proposer.refuse(done, fmt.Errorf("%w: member events require feature level %d", ErrInvalid, Level3))
+	if t.Kind.hasMemberKey() && s.Level() < Level3 { // an older leader would reject the whole batch
+		s.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, Level3))
 		return
 	}
 	s.proposer.propose(part, epoch, t, done)

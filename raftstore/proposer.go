@@ -130,7 +130,7 @@ func checkTransition(part uint32, t *Transition) error {
 		return fmt.Errorf("%w: app of %d bytes", ErrInvalid, len(t.App))
 	case len(t.Name) > nameBytesMax:
 		return fmt.Errorf("%w: channel name of %d bytes", ErrInvalid, len(t.Name))
-	case t.Kind.isMember() && (t.User == "" || memberKeyHead+len(t.Name)+len(t.User) > nameBytesMax):
+	case t.Kind.hasMemberKey() && (t.User == "" || memberKeyHead+len(t.Name)+len(t.User) > nameBytesMax):
 		return fmt.Errorf("%w: user of %d bytes on a channel name of %d bytes", ErrInvalid, len(t.User), len(t.Name))
 	case part >= partitionsMax:
 		return fmt.Errorf("%w: partition %d", ErrInvalid, part)

@@ -182,7 +182,7 @@ func (s *Store) Stats() Stats {
 	st.ChannelMembers = state.userCount
 	st.Folded, st.FoldedBytes = state.fold.count, state.fold.bytes()
 	for i := range state.parts {
-		st.OccupiedBytes += state.parts[i].bytes() + state.open[i].bytes() + state.users[i].bytes()
+		st.OccupiedBytes += state.parts[i].bytes() + state.open[i].bytes() + state.users[i].bytes() + state.regions[i].bytes()
 	}
 	return st
 }

@@ -51,7 +51,7 @@ func (w *bodyWriter) add(t *Transition) {
 		w.buf = appendBytes(append(w.buf, flags), t.App)
 		w.app = t.App
 	}
-	if t.Kind.isMember() {
+	if t.Kind.hasMemberKey() {
 		w.buf = appendBytes(w.buf, memberKey(t.Name, t.User))
 	} else {
 		w.buf = appendBytes(w.buf, t.Name)

@@ -98,6 +98,7 @@ func (s *state) repartition(c *Repartition) error {
 	s.parts = regroup(s.parts, n)
 	s.open = regroup(s.open, n)
 	s.users = regroup(s.users, n)
+	s.regions = regroup(s.regions, n)
 	return nil
 }
 

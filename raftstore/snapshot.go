@@ -31,7 +31,8 @@ import (
 //	open      uvarint partition, entries of open channels in their laid-out form and order
 //	layout    uvarint first epoch of the layout, then the last epoch of each partition of the one before; absent in the first
 //	users     uvarint partition, entries of channel members in their laid-out form and order; level 3
-//	end       uvarint number of occupied channels, of open ones and of channel members (the last two may be absent: none)
+//	regions   uvarint partition, entries of active regions in their laid-out form and order; level 3
+//	end       uvarint number of occupied channels, open ones, channel members and active regions (trailing zeros after the first are absent)
 const (
 	snapshotMagic      = "innkeeper log 1\n"
 	frameHead     byte = 1
@@ -46,6 +47,7 @@ const (
 	frameOpen     byte = 10
 	frameLayout   byte = 13
 	frameUsers    byte = 14
+	frameRegions  byte = 15
 
 	frameBytesMax    = 64 << 20
 	occupiedPerFrame = 32 << 10 // bytes
@@ -65,6 +67,8 @@ type snapshot struct {
 	opened    int
 	users     []frozen
 	userCount int
+	regions   []frozen
+	regional  int
 	tables    []frozenTable
 	nowMs     int64 // of the tables
 	fold      fold
@@ -86,6 +90,7 @@ func (s *state) snapshot() *snapshot {
 		f.former = binary.AppendUvarint(appendBytes(f.former, c.id), c.last)
 	}
 	f.parts, f.open, f.users = freezeAll(s.parts), freezeAll(s.open), freezeAll(s.users)
+	f.regions, f.regional = freezeAll(s.regions), s.regional
 	return f
 }
 
@@ -142,6 +147,7 @@ func (s *state) readHead(b []byte) error {
 	s.parts = make([]partition, len(s.slots))
 	s.open = make([]partition, len(s.slots))
 	s.users = make([]partition, len(s.slots))
+	s.regions = make([]partition, len(s.slots))
 	if err := d.end(); err != nil {
 		return err
 	}
@@ -188,13 +194,19 @@ func (s *snapshot) write(w io.Writer) error {
 	for part, f := range s.users {
 		writeSet(&fw, frameUsers, uint64(part), f)
 	}
+	for part, f := range s.regions {
+		writeSet(&fw, frameRegions, uint64(part), f)
+	}
 	writeTables(&fw, s.nowMs, s.tables, s.rowValue)
 	end := binary.AppendUvarint(nil, uint64(s.occupied))
-	if s.opened > 0 || s.userCount > 0 {
+	if s.opened > 0 || s.userCount > 0 || s.regional > 0 {
 		end = binary.AppendUvarint(end, uint64(s.opened))
 	}
-	if s.userCount > 0 {
+	if s.userCount > 0 || s.regional > 0 {
 		end = binary.AppendUvarint(end, uint64(s.userCount))
+	}
+	if s.regional > 0 {
+		end = binary.AppendUvarint(end, uint64(s.regional))
 	}
 	fw.frame(frameEnd, nil, end)
 	return fw.err
@@ -341,6 +353,8 @@ func (l *loader) load(kind byte, b []byte) error {
 		return l.loadSet(kind, b, l.open, &l.opened)
 	case frameUsers:
 		return l.loadSet(kind, b, l.users, &l.userCount)
+	case frameRegions:
+		return l.loadSet(kind, b, l.regions, &l.regional)
 	case frameTables:
 		return l.tables.loadClock(b)
 	case frameTable:
@@ -421,6 +435,13 @@ func (l *loader) end(b []byte) error {
 	}
 	if users != uint64(l.userCount) {
 		return fmt.Errorf("%d channel members, want %d", l.userCount, users)
+	}
+	regional := uint64(0)
+	if len(d.rest) > 0 {
+		regional = d.uvarint()
+	}
+	if regional != uint64(l.regional) {
+		return fmt.Errorf("%d active regions of channels, want %d", l.regional, regional)
 	}
 	if d.end() != nil || occupied != uint64(l.occupied) || opened != uint64(l.opened) {
 		return fmt.Errorf("%d occupied and %d open channels, want %d and %d", l.occupied, l.opened, occupied, opened)

@@ -18,6 +18,8 @@ type state struct {
 	opened     int         // channels in open
 	users      []partition // by partition: channel members
 	userCount  int         // entries in users
+	regions    []partition // by partition: the regions in which channels are active
+	regional   int         // entries in regions
 	events     eventLog
 	cursors    cursors
 	rewound    map[string]uint64 // where a sink's cursor was that has not got there again since it was moved back
@@ -132,6 +134,7 @@ func (s *state) init(c clusterInit) bool {
 	s.parts = make([]partition, c.partitions)
 	s.open = make([]partition, c.partitions)
 	s.users = make([]partition, c.partitions)
+	s.regions = make([]partition, c.partitions)
 	return true
 }
 
@@ -257,6 +260,8 @@ func (s *state) setOf(k Kind) (parts []partition, size *int) {
 		return s.open, &s.opened
 	case MemberAdded, MemberRemoved:
 		return s.users, &s.userCount
+	case RegionActive, RegionInactive:
+		return s.regions, &s.regional
 	}
 	return s.parts, &s.occupied
 }

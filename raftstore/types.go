@@ -84,13 +84,19 @@ const (
 	// MemberAdded and MemberRemoved alternate per channel and user. They require Level3.
 	MemberAdded   Kind = 7
 	MemberRemoved Kind = 8
+
+	// RegionActive and RegionInactive alternate per channel and region. They require Level3.
+	RegionActive   Kind = 9
+	RegionInactive Kind = 10
 )
 
 // known reports whether channels of this version have the kind.
-func (k Kind) known() bool { return k >= Occupied && k <= Closed || k.isMember() }
+func (k Kind) known() bool { return k >= Occupied && k <= Closed || k.hasMemberKey() }
 
 // ends reports whether a transition of this kind ends what one of another kind began.
-func (k Kind) ends() bool { return k == Vacated || k == Closed || k == MemberRemoved }
+func (k Kind) ends() bool {
+	return k == Vacated || k == Closed || k == MemberRemoved || k == RegionInactive
+}
 
 func (k Kind) String() string {
 	switch k {
@@ -110,6 +116,10 @@ func (k Kind) String() string {
 		return "member_added"
 	case MemberRemoved:
 		return "member_removed"
+	case RegionActive:
+		return "region.active"
+	case RegionInactive:
+		return "region.inactive"
 	}
 	return "unknown"
 }
@@ -119,7 +129,7 @@ type Transition struct {
 	Kind      Kind
 	App, Name string
 	TimeMs    int64  // when it was decided, unix ms
-	User      string // MemberAdded and MemberRemoved only
+	User      string // the user of a member transition, or the region of a region transition
 }
 
 // Event is a transition that took place: committed, numbered, alternating per channel.
@@ -129,9 +139,9 @@ type Event struct {
 	App, Channel string
 	Kind         Kind
 	TimeMs       int64
-	Ends         uint64 // Vacated, Closed and MemberRemoved: seq of the event that it ends
+	Ends         uint64 // Vacated, Closed, MemberRemoved and RegionInactive: seq of the event that it ends
 	SinceMs      int64  // TimeMs of that event
-	User         string // MemberAdded and MemberRemoved only
+	User         string // the user of a member event, or the region of a region event
 }
 
 // Position is a place in the order of enumeration: by ring.Hash, then app, then name. The zero Position is before all.

@@ -37,6 +37,7 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 	case *Lookup:
 		w.lookup(m)
 	case *Query:
+		w.queryRegion(m.Region)
 		w.byte(frameQuery)
 		w.uint(m.Req)
 		w.name(m.App, m.Name)

@@ -54,6 +54,15 @@ func (w *writer) offsetQuery(q *OffsetQuery) {
 	w.extension(fields)
 }
 
+func (w *writer) queryRegion(region string) {
+	if region == "" {
+		return
+	}
+	var fields writer
+	fields.text(Bounded(region))
+	w.extension(fields)
+}
+
 // deliveryExtension is also a stored format. Its first field lets IsMarker answer without decoding.
 func (w *writer) deliveryExtension(d *Delivery) {
 	if !d.extended() {
@@ -122,6 +131,8 @@ func (r *reader) extendToOwner(m ToOwner) {
 	case *Publish:
 		m.Exclude, m.SkipHistory, m.IdempotencyKey = r.string(), r.bool(), r.string()
 		m.Version, m.VersionEpoch, m.RemoveHistory = r.uint(), r.string(), r.bool()
+	case *Query:
+		m.Region = r.string()
 	case *History:
 		m.ByOffset = &OffsetQuery{
 			Since: r.bool(), Offset: r.uint(), Epoch: r.string(), Limit: int(min(max(r.int(), -1), math.MaxInt32)), Reverse: r.bool(),

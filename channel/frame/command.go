@@ -76,6 +76,7 @@ const NoSerial = -1
 type Query struct {
 	App, Name string
 	Req       uint64
+	Region    string // count only the attachments in this region; level 3
 }
 
 // History asks for publishes that a channel keeps. It never opens the channel nor keeps it open. On one link the answer

@@ -26,6 +26,8 @@ func usesLevel3(m any) bool {
 		return m.Offset != 0 || m.Epoch != ""
 	case *Caused:
 		return usesLevel3(m.Registered)
+	case *Query:
+		return m.Region != ""
 	case *History:
 		return m.ByOffset != nil
 	case *HistoryResult:
@@ -59,6 +61,8 @@ func withoutLevel3(m any) any {
 		return &c
 	case *Caused:
 		return &Caused{Registered: withoutLevel3(m.Registered).(*Registered), Trace: m.Trace}
+	case *Query:
+		return &Query{App: m.App, Name: m.Name, Req: m.Req}
 	case *History:
 		// No serial is this low, so the answer has only the channel's position.
 		return &History{App: m.App, Name: m.Name, Req: m.Req, After: "0", Until: "0"}

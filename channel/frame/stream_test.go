@@ -24,6 +24,7 @@ func level3Frames() []any {
 		&Publish{Messages: messages, Exclude: "conn", SkipHistory: true, IdempotencyKey: "k", Version: 5, VersionEpoch: "v", Trace: &Trace{}},
 		&Publish{RemoveHistory: true},
 		&ListResult{Req: 1, Channels: []Listed{{App: "a", Name: "idle"}, {App: "a", Name: "c", Traffic: Traffic{Messages: 3, Bytes: 900}}}},
+		&Query{App: "a", Name: "c", Req: 1, Region: "eu"},
 		&History{Req: 1, ByOffset: &OffsetQuery{Since: true, Offset: 3, Epoch: "e", Limit: -1, Reverse: true}},
 		&CopyPart{Deliveries: []*Delivery{retained, d}},
 		&PastPage{Channels: []PastChannel{{Deliveries: []*Delivery{retained, d}}}},

@@ -165,7 +165,10 @@ func TestManualConfiguration(t *testing.T) {
 	checked := 0
 	for path, page := range manualPages(t) {
 		for _, block := range fencedBlocks(page, "yaml") {
-			var values struct{ Config map[string]any }
+			var values struct {
+				Config      map[string]any
+				RegionLabel string `json:"regionLabel" yaml:"regionLabel"`
+			}
 			if err := yaml.Unmarshal([]byte(block), &values); err != nil {
 				t.Errorf("%s: %v\n%s", path, err, block)
 			}
@@ -173,6 +176,9 @@ func TestManualConfiguration(t *testing.T) {
 				continue
 			}
 			if values.Config != nil {
+				if values.RegionLabel != "" && values.Config["node"] == nil { // the chart takes both from pod labels
+					values.Config["node"] = map[string]any{"region": "eu-west-1", "zone": "a"}
+				}
 				text, err := yaml.Marshal(values.Config)
 				if err != nil {
 					t.Fatal(err)

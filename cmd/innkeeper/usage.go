@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -22,7 +23,7 @@ type usageCmd struct {
 }
 
 func (usageCmd) Help() string {
-	return `Prints one row for each account and app. Messages and bytes count those published plus those delivered. An account's peak is that of its apps together, so it can be lower than the sum of their peaks. STORED is the current size of the stored messages on all replicas. Times are in UTC.
+	return `Prints one row for each account and app. Messages and bytes count those published plus those delivered. An account's peak is that of its apps together, so it can be lower than the sum of their peaks. STORED is the current size of the stored messages on all replicas. In a cluster with regions, a second table shows the connections in each region. Times are in UTC.
 
 Examples:
   innkeeper usage
@@ -79,14 +80,27 @@ func drawUsage(w world, report *usage.Report) error {
 		return fmt.Sprint(g.Peak, "\t", g.PeakAt.Format(time.DateTime))
 	}
 	for _, row := range report.Rows {
-		app := printable(row.App)
-		if row.Scope == "account" {
-			app = "(all apps)"
-		} else if row.Deleted {
-			app += " (deleted)"
-		}
-		fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%.1f\t%.1f\t%d\t%d\t%d\n", orDash(printable(row.Account)), app, peak(row.Channels), peak(row.Connections),
+		fmt.Fprintf(out, "%s\t%s\t%s\t%.1f\t%.1f\t%d\t%d\t%d\n", usageScope(&row), peak(row.Channels), peak(row.Connections),
 			row.Channels.Minutes, row.Connections.Minutes, row.Messages.Total, row.Bytes.Total, row.StoredBytes)
 	}
+	if slices.ContainsFunc(report.Rows, func(row usage.Row) bool { return len(row.Regions) > 0 }) {
+		fmt.Fprintln(out, "\nACCOUNT\tAPP\tREGION\tPEAK CONNECTIONS\tAT\tCONNECTION-MIN")
+	}
+	for _, row := range report.Rows {
+		for _, r := range row.Regions {
+			fmt.Fprintf(out, "%s\t%s\t%s\t%.1f\n", usageScope(&row), printable(r.Region), peak(r.Connections), r.Connections.Minutes)
+		}
+	}
 	return out.Flush()
+}
+
+// usageScope returns the cells ACCOUNT and APP of a row.
+func usageScope(row *usage.Row) string {
+	app := printable(row.App)
+	if row.Scope == "account" {
+		app = "(all apps)"
+	} else if row.Deleted {
+		app += " (deleted)"
+	}
+	return orDash(printable(row.Account)) + "\t" + app
 }

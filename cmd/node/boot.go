@@ -199,6 +199,11 @@ func (n *Node) start(ctx context.Context, e *ears) (*boot, error) {
 	b.waiting.Go(func() { b.followConfig(life, cfg) })
 	b.waiting.Go(func() { b.levelGate.Run(life, b.store, b.usage, b.log) })
 	b.waiting.Go(func() { b.memberEvents.Run(life) })
+	b.waiting.Go(func() {
+		if b.store.WaitLevel(life, raftstore.Level3) == nil {
+			b.host.Reconfigure() // Settings.RegionEvents depends on the level
+		}
+	})
 	b.waiting.Go(func() { publicGuard.Run(life) })
 	b.waiting.Go(func() { b.meter.Run(life) })
 	b.waiting.Go(func() { b.limits.Run(life) })
@@ -295,7 +300,7 @@ func (b *boot) newChannels() {
 	log := joined[channel.Log](n.opts.joints.log, obligations{b.store})
 	toGateways, multicaster := b.regional.forHost()
 	b.host = channel.NewHost(channel.HostConfig{
-		Tap: b.taps, Clock: b.clock, Members: b.store.ChannelMembers,
+		Tap: b.taps, Clock: b.clock, Members: b.store.ChannelMembers, Regions: b.store.ChannelRegions,
 		Log: b.hops.Log(log), Gateways: b.hops.Gateways(toGateways), Multicaster: multicaster, Hosts: hosts{b}, Self: self, Lease: lease{b.cluster},
 		Archive: b.archive(), Level: b.level, Records: b.replicas, Replicas: *c.Channels.Replicas,
 		Settings: b.settingsOfChannel, Admission: openings{b.limits, n.opts.Resources}, Room: b.room, Partitions: c.Cluster.Partitions,

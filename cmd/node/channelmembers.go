@@ -4,6 +4,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/memberevents"
+	"innkeeper/raftstore"
 )
 
 func (b *boot) newMemberEvents() *memberevents.Switch {
@@ -22,5 +23,6 @@ func (b *boot) newMemberEvents() *memberevents.Switch {
 func (b *boot) settingsOfChannel(app, name string) channel.Settings {
 	s := (*b.settings.Load())(app, name)
 	s.MemberEvents = !s.Meta && b.memberEvents.Enabled(app)
+	s.RegionEvents = s.Lifecycle && !s.ClosedWaits && b.store.Level() >= raftstore.Level3 // with ClosedWaits, the app has not asked for Lifecycle
 	return s
 }

@@ -111,7 +111,8 @@ func (b *boot) olderNode() string {
 // usage is the configuration in force, for deciding which feature level the cluster needs.
 func (b *boot) usage() compat.Usage {
 	state, _ := b.applied.State() // unreadable apps are not in force
-	return compat.Usage{Apps: b.node.inForce.Load().Apps, RuntimeApps: b.authority.Apps(), Applied: state.Apps, MemberEvents: b.memberEvents.InUse()}
+	return compat.Usage{Apps: b.node.inForce.Load().Apps, RuntimeApps: b.authority.Apps(), Applied: state.Apps, MemberEvents: b.memberEvents.InUse(),
+		RegionEvents: b.node.cfg.Node.Region != "" && b.lifecycle.InUse()}
 }
 
 // status is what the links, gossip and the log say of the cluster, with the versions that nodes announced.

@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/attributes"
 	"innkeeper/raftstore"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/control"
@@ -46,6 +47,13 @@ func (b *boot) newMeter() *recorder.Recorder {
 		Understood: func(what string) error { return b.store.Understood(what, raftstore.Level2) },
 		Require:    func(ctx context.Context, what string) error { return b.store.Require(ctx, what, raftstore.Level2) },
 		Retention:  c.Retention, History: past,
+		Regions: func() map[string]string {
+			regions := attributes.Regions(b.members.View(), func(m cluster.Member) string { return m.Boot })
+			if len(regions) > 0 && b.store.Understood("usage by region", raftstore.Level3) != nil {
+				return nil
+			}
+			return regions
+		},
 	})
 	b.cluster.Handle(kindMeter, func(from cluster.Peer, report []byte) {
 		r.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)

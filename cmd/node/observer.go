@@ -8,6 +8,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/attributes"
 	"innkeeper/transport/gateway"
 )
 
@@ -27,6 +28,7 @@ func (o *observer) Members(live []cluster.Peer) {
 	for i, p := range live {
 		ids[i], members[i] = frame.GatewayID{Node: p.Node, Boot: p.Boot}, tables.Member{Node: p.Node, Boot: p.Boot}
 	}
+	o.host.SetRegions(attributes.Regions(o.members.View(), func(m cluster.Member) frame.GatewayID { return frame.GatewayID{Node: m.Node, Boot: m.Boot} }))
 	o.host.SetMembers(ids)
 	o.peers.Members(members)
 }

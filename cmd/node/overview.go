@@ -72,6 +72,7 @@ func (v clusterView) Status() overview.Status {
 	for _, x := range status.Members {
 		out.Members = append(out.Members, admin.Member{
 			Node: x.Node, Boot: x.Boot, State: x.State, Link: x.Link, Client: x.Client, Admin: x.Admin, Owned: x.Owned, Voter: voters[x.Node], Version: x.Version,
+			Region: x.Region, Zone: x.Zone,
 		})
 	}
 	return out

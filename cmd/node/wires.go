@@ -209,12 +209,14 @@ var (
 		channel.Occupy: raftstore.Occupied, channel.Vacate: raftstore.Vacated,
 		channel.Open: raftstore.Opened, channel.Close: raftstore.Closed,
 		channel.AddMember: raftstore.MemberAdded, channel.RemoveMember: raftstore.MemberRemoved,
+		channel.ActivateRegion: raftstore.RegionActive, channel.DeactivateRegion: raftstore.RegionInactive,
 	}
 	kindOut = [...]dispatch.Kind{
 		raftstore.Occupied: dispatch.Occupied, raftstore.Vacated: dispatch.Vacated,
 		raftstore.Opened: dispatch.Opened, raftstore.Closed: dispatch.Closed,
 		raftstore.LimitNear: dispatch.LimitNear, raftstore.LimitOver: dispatch.LimitOver,
 		raftstore.MemberAdded: dispatch.MemberAdded, raftstore.MemberRemoved: dispatch.MemberRemoved,
+		raftstore.RegionActive: dispatch.RegionActive, raftstore.RegionInactive: dispatch.RegionInactive,
 	}
 )
 

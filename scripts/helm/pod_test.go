@@ -82,7 +82,10 @@ func (m *manifests) variable(e corev1.EnvVar, p pod) (value string, ok bool) {
 	case from == nil:
 		return e.Value, true
 	case from.FieldRef != nil:
-		return map[string]string{"metadata.name": p.name, "status.podIP": p.ip, "metadata.labels['topology.kubernetes.io/zone']": "zone-a"}[from.FieldRef.FieldPath], true
+		return map[string]string{
+			"metadata.name": p.name, "status.podIP": p.ip,
+			"metadata.labels['topology.kubernetes.io/zone']": "zone-a", "metadata.labels['topology.kubernetes.io/region']": "region-1",
+		}[from.FieldRef.FieldPath], true
 	case from.ConfigMapKeyRef != nil:
 		value, ok = m.configMaps[from.ConfigMapKeyRef.Name].Data[from.ConfigMapKeyRef.Key]
 		return value, ok

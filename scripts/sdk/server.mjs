@@ -137,7 +137,13 @@ async function run(nodes, base, args) {
       return code;
     },
   };
-  await begin();
+  try {
+    await begin();
+  } catch (e) {
+    child.kill('SIGKILL'); // it would keep the test process alive
+    await cluster.stop();
+    throw e;
+  }
   return cluster;
 }
 

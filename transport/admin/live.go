@@ -123,6 +123,9 @@ type Member struct {
 	Figures    *Figures `json:"figures,omitempty"`      // absent when it did not answer
 
 	Security *Security `json:"security,omitempty"` // absent when it did not answer, or runs an older version
+
+	Region string `json:"region,omitempty"`
+	Zone   string `json:"zone,omitempty"`
 }
 
 // Security is how a node guards its addresses.
@@ -172,7 +175,8 @@ type LiveEvent struct {
 	Type    string `json:"type"`
 	TimeMs  int64  `json:"time_ms"`
 	Ends    uint64 `json:"ends,omitempty"`
-	Note    string `json:"note,omitempty"` // what an event about no channel says
+	Note    string `json:"note,omitempty"`   // what an event about no channel says
+	Region  string `json:"region,omitempty"` // of region.active and region.inactive
 }
 
 // channelHolders is how many of each a page shows.

@@ -23,6 +23,9 @@ const (
 	LimitOver     // or it is met
 	MemberAdded   // the first connection of a user entered the presence set
 	MemberRemoved // the last one left
+	// RegionActive and RegionInactive say that a channel got its first subscriber in a region, or lost the last. Only rules with Deliver get them.
+	RegionActive
+	RegionInactive
 )
 
 // String is the kind's name on the wire.
@@ -46,6 +49,10 @@ func (k Kind) String() string {
 		return "member_added"
 	case MemberRemoved:
 		return "member_removed"
+	case RegionActive:
+		return "region.active"
+	case RegionInactive:
+		return "region.inactive"
 	default:
 		return "unknown"
 	}
@@ -60,7 +67,7 @@ type Event struct {
 	Kind    Kind
 	TimeMs  int64  // when the transition was decided, Unix milliseconds
 	Ends    uint64 // vacated, closed, member_removed: seq of the event that it ends
-	User    string // member_added, member_removed: the client ID
+	User    string // member_added, member_removed: the client ID; region.…: the region
 
 	Trace *frame.Trace // of a message; that of an event of the log follows from the rest
 

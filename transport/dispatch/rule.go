@@ -123,6 +123,9 @@ func (r *Rule) Cursor() string { return r.App + "/" + r.ID }
 
 // Matches says whether the rule wants the event.
 func (r *Rule) Matches(e *Event) bool {
+	if e.Kind == RegionActive || e.Kind == RegionInactive {
+		return r.Deliver != nil && r.Source == SourceChannelLifecycle
+	}
 	kinds := kindsOf[r.Source]
 	if r.Deliver == nil && e.App != r.App || e.Kind != kinds[0] && e.Kind != kinds[1] {
 		return false

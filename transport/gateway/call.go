@@ -50,7 +50,12 @@ func NewMessageIDBase() string {
 
 // Query returns a channel's state.
 func (c *Channels) Query(ctx context.Context, app, name string) (frame.QueryResult, error) {
-	q := frame.Query{App: app, Name: name, Req: c.hub.nextRequestID()}
+	return c.QueryRegion(ctx, app, name, "")
+}
+
+// QueryRegion is like Query, but counts only the attachments in one region, unless region is empty.
+func (c *Channels) QueryRegion(ctx context.Context, app, name, region string) (frame.QueryResult, error) {
+	q := frame.Query{App: app, Name: name, Req: c.hub.nextRequestID(), Region: region}
 	return callOwner[frame.QueryResult](ctx, c.hub, app, name, q.Req, &q)
 }
 

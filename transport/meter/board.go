@@ -19,7 +19,8 @@ type Board struct {
 type boot struct {
 	n      uint64
 	apps   []App
-	goneMs int64 // when it was found to be no member; 0: live
+	region string // "" if its node has none
+	goneMs int64  // when it was found to be no member; 0: live
 
 	seen   uint64 // report at the last call of Live
 	lateMs int64  // since when calls have found no newer one; 0: the last did

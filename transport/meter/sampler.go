@@ -58,6 +58,7 @@ func (m *Meter) Sample(nowMs int64, b *Board) {
 	for _, move := range moves {
 		move()
 	}
+	m.collectRegions(b)
 	late := b.Late(nowMs)
 	unvisited := 0
 	for i := range m.chunks {
@@ -134,7 +135,7 @@ func (s *series) eachApp(yield func(*appLink) bool) {
 // visit closes the intervals of a series that have ended, and records the figures of this round. While a node is late, the number of
 // connections stays as it is.
 func (m *Meter) visit(nowMs int64, s *series, late bool) {
-	var now Now
+	now := Now{Connections: s.regional}
 	for l := range s.eachApp {
 		now = Now{now.Channels + l.now.Channels, now.Connections + l.now.Connections}
 	}
@@ -164,7 +165,7 @@ func (m *Meter) visit(nowMs int64, s *series, late bool) {
 			changed = true
 		}
 	}
-	if s.apps, s.fresh = nil, false; changed || extreme {
+	if s.apps, s.fresh, s.regional = nil, false, 0; changed || extreme {
 		s.chunk.touch(extreme)
 	}
 }

@@ -108,3 +108,14 @@ func Prepare(ctx context.Context, log Log, view *cluster.View, change cluster.Me
 	}
 	return nil
 }
+
+// Regions returns the region of each member that has one and is not dead, by the key that the function derives from the member.
+func Regions[K comparable](view *cluster.View, key func(cluster.Member) K) map[K]string {
+	regions := map[K]string{}
+	for _, m := range view.Members {
+		if m.State != cluster.Dead && m.Attributes.Region != "" {
+			regions[key(m)] = m.Attributes.Region
+		}
+	}
+	return regions
+}

@@ -170,6 +170,9 @@ func TestGatedFeaturesRequireTheirLevel(t *testing.T) {
 			t.Errorf("%s requires level %d, want %d", name, got.Level, want.level)
 		}
 	}
+	if got, _ := Required(Usage{RegionEvents: true}); got.Level != raftstore.Level3 {
+		t.Errorf("region events require level %d, want 3", got.Level)
+	}
 	plain := fileNamespace(config.Namespace{MutableMessages: true})
 	plain.RuntimeApps = runtimeNamespace(auth.Namespace{MutableMessages: true}).RuntimeApps
 	if f, ok := Required(plain); ok {

@@ -27,6 +27,7 @@ type Usage struct {
 	Applied     *applied.Apps       // nil if each node uses its own file
 
 	MemberEvents bool // some app has member events
+	RegionEvents bool // this node has a region, and some app has lifecycle events
 }
 
 // Feature is something that nodes below Level would mishandle.
@@ -40,6 +41,8 @@ type Feature struct {
 var features = []Feature{
 	// An older node stops at a member event in the partition log.
 	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
+	// The same holds for a region event.
+	{"lifecycle events in a cluster with regions", raftstore.Level3, func(u Usage) bool { return u.RegionEvents }},
 	// An older node does not serve the dialect, and cannot decode applied apps that have its section.
 	{"apps with the settings of a dialect", raftstore.Level3, usesDialects},
 	// An older node does not serve such a rule, and as leader it drops the rule's cursor.

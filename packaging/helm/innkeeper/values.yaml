@@ -48,6 +48,7 @@ gateways:
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi}
+  region: ""                    # node.region of gateway pods; default: regionLabel or config.node.region
   affinity: {}
   nodeSelector: {}              # default: nodeSelector below
   tolerations: []               # default: tolerations below
@@ -101,6 +102,7 @@ topologySpreadConstraints:      # labelSelector is added where it is missing
   topologyKey: topology.kubernetes.io/zone
   whenUnsatisfiable: ScheduleAnyway
 zoneLabel: topology.kubernetes.io/zone   # pod label that sets node.zone; Kubernetes 1.35 and later add it
+regionLabel: ""                 # pod label that sets node.region, such as topology.kubernetes.io/region
 affinity: {}                    # replaces antiAffinity
 nodeSelector: {}
 tolerations: []

@@ -25,6 +25,9 @@ func (s *Service) Events(after uint64, limit int) (first, last uint64, events []
 	events = make([]admin.LiveEvent, len(evs))
 	for i, e := range evs {
 		events[i] = admin.LiveEvent{Seq: e.Seq, ID: e.ID, App: e.App, Channel: e.Channel, Type: e.Kind.String(), TimeMs: e.TimeMs, Ends: e.Ends}
+		if e.Kind == dispatch.RegionActive || e.Kind == dispatch.RegionInactive {
+			events[i].Region = e.User
+		}
 		if e.Kind != dispatch.LimitNear && e.Kind != dispatch.LimitOver {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
@@ -242,6 +243,9 @@ func (s *Service) accountStats(r *control.Request) (any, error) {
 }
 
 func (s *Service) stats(r *control.Request, series, app string) (any, error) {
+	if region := strings.ToLower(strings.TrimSpace(r.Query().Get("region"))); region != "" {
+		series = meter.RegionSeries(region, series)
+	}
 	q := meter.Query{Series: series, Limit: 100, ToMs: s.c.Clock.Now().UnixMilli()}
 	if err := q.Read(r.Query()); err != nil {
 		return nil, control.Invalid(control.Problem{Field: err.Field, Message: err.Text})

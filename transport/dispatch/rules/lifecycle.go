@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -15,7 +16,7 @@ import (
 
 // Gateway publishes on metachannels.
 type Gateway interface {
-	Query(ctx context.Context, app, name string) (frame.QueryResult, error)
+	QueryRegion(ctx context.Context, app, name, region string) (frame.QueryResult, error)
 	PublishMeta(ctx context.Context, app, meta, event, id string, data any) error
 	Announce(app, meta, event string, data any)
 }
@@ -51,6 +52,9 @@ func (l *Lifecycle) configured() bool {
 	}
 	return l.AppsAPI
 }
+
+// InUse reports whether any app has lifecycle events.
+func (l *Lifecycle) InUse() bool { return l.configured() || anyLifecycle(l.Apps()) }
 
 // Of reports whether the log has openings and closings of an app's channels.
 func (l *Lifecycle) Of(app string) bool {
@@ -100,14 +104,16 @@ func (l *Lifecycle) deliver(ctx context.Context, events []dispatch.Event) error 
 
 func (l *Lifecycle) publish(ctx context.Context, e *dispatch.Event) error {
 	var counts frame.Counts
-	if e.Kind == dispatch.Opened {
-		r, err := l.Gateway().Query(ctx, e.App, e.Channel)
+	active, region := e.Kind == dispatch.Opened || e.Kind == dispatch.RegionActive, e.User
+	if active {
+		r, err := l.Gateway().QueryRegion(ctx, e.App, e.Channel, region)
 		if err != nil {
 			return err
 		}
 		counts = r.Counts
 	}
-	d := gateway.DetailsOf(e.Channel, l.Site(), e.Kind == dispatch.Opened, &counts)
+	d := gateway.DetailsOf(e.Channel, l.Site(), active, &counts)
+	d.Region = cmp.Or(region, d.Region)
 	return l.Gateway().PublishMeta(ctx, e.App, gateway.MetaChannelLifecycle, "channel."+e.Kind.String(), e.ID, d)
 }
 

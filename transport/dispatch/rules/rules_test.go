@@ -43,7 +43,7 @@ func (n *node) Set(list []dispatch.Rule) error {
 	return nil
 }
 
-func (n *node) Query(context.Context, string, string) (r frame.QueryResult, err error) {
+func (n *node) QueryRegion(context.Context, string, string, string) (r frame.QueryResult, err error) {
 	return r, n.fail
 }
 

@@ -68,6 +68,8 @@ type Config struct {
 	// Account is the account of an app. CatchUp applies what the log has about apps.
 	Account func(app string) string
 	CatchUp func()
+	// Regions returns the region of each member that has one, by boot. It may be nil.
+	Regions func() map[string]string
 	// Spread returns when all nodes have a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
 	// Understood is nil when all nodes know what is newer than the first release. Require has them know it from now on, on the leader;
@@ -200,9 +202,14 @@ func (r *Recorder) sample(nowMs int64) {
 	for _, m := range r.c.Cluster.Members() {
 		live = append(live, m.Boot)
 	}
+	var regions map[string]string
+	if r.c.Regions != nil {
+		regions = r.c.Regions()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.board.Live(live, nowMs)
+	r.board.Locate(regions)
 	if !r.c.Cluster.Leads() {
 		if !r.c.Cluster.IsLeader() {
 			r.meter = nil

@@ -3,6 +3,7 @@ package usage
 import (
 	"bytes"
 	"encoding/csv"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,7 +24,8 @@ func (r *Report) CSV() []byte {
 	out := bytes.NewBufferString(byteOrderMark)
 	w := csv.NewWriter(out)
 	w.UseCRLF = true
-	records := [][]string{csvHeader}
+	regions := r.regionNames()
+	records := [][]string{slices.Concat(csvHeader, regionHeader(regions))}
 	for _, row := range r.Rows {
 		record := []string{row.Scope, text(row.Account), text(row.App), text(row.Name), text(row.Plan), moment(r.Start), moment(r.End)}
 		for _, g := range []Gauge{row.Channels, row.Connections} {
@@ -35,7 +37,8 @@ func (r *Report) CSV() []byte {
 		for _, n := range []uint64{row.Messages.Total, row.Messages.Published, row.Messages.Delivered, row.Bytes.Total, row.Bytes.Published, row.Bytes.Delivered} {
 			record = append(record, strconv.FormatUint(n, 10))
 		}
-		records = append(records, append(record, strconv.FormatInt(row.StoredBytes, 10)))
+		record = append(record, strconv.FormatInt(row.StoredBytes, 10))
+		records = append(records, append(record, row.regionCells(regions)...))
 	}
 	_ = w.WriteAll(records) // a buffer does not fail
 	return out.Bytes()

@@ -48,3 +48,23 @@ func TestCSVKeepsNamesAsText(t *testing.T) {
 		}
 	}
 }
+
+func TestCSVAppendsColumnsForRegions(t *testing.T) {
+	report := usage.Report{Rows: []usage.Row{{Scope: "app", App: "a"}, {Scope: "app", App: "b"}}}
+	plain := strings.Split(string(report.CSV()), "\r\n")
+	if !strings.HasSuffix(plain[0], ",stored_bytes") {
+		t.Errorf("header without regions: %s", plain[0])
+	}
+	report.Rows[0].Regions = []usage.Region{{Region: "us", Connections: usage.Gauge{Peak: 3, PeakAt: time.Date(2026, 1, 17, 19, 2, 11, 0, time.UTC), Minutes: 1.5}}}
+	report.Rows[1].Regions = []usage.Region{{Region: "eu", Connections: usage.Gauge{Peak: 4, Minutes: 2}}}
+	got := strings.Split(string(report.CSV()), "\r\n")
+	for i, added := range []string{
+		",peak_connections:eu,peak_connections_at_utc:eu,connection_minutes:eu,peak_connections:us,peak_connections_at_utc:us,connection_minutes:us",
+		",0,,0,3,2026-01-17 19:02:11,1.5",
+		",4,,2,0,,0",
+	} {
+		if got[i] != plain[i]+added {
+			t.Errorf("line %d is %s, want %s", i, got[i], plain[i]+added)
+		}
+	}
+}

@@ -39,6 +39,8 @@ type Row struct {
 
 	Channels    Gauge `json:"channels"`
 	Connections Gauge `json:"connections"`
+	// Regions breaks Connections down by the region of the node, sorted by name. Nodes without a region are left out.
+	Regions []Region `json:"regions,omitempty"`
 
 	Messages Traffic `json:"messages"`
 	Bytes    Traffic `json:"bytes"`
@@ -101,7 +103,11 @@ func (s *Service) Get(r *control.Request) (any, error) {
 func (s *Service) Report(ctx context.Context, period meter.Period, account, app string) (*Report, error) {
 	now := s.Clock.Now()
 	report := &Report{Start: time.UnixMilli(period.FromMs).UTC(), End: time.UnixMilli(period.ToMs).UTC(), InProgress: now.UnixMilli() < period.ToMs}
-	rows, err := s.scopes(period)
+	active, err := s.Archive.SeriesOf(period)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := s.scopes(active)
 	if err != nil {
 		return nil, err
 	}
@@ -129,6 +135,9 @@ func (s *Service) Report(ctx context.Context, period meter.Period, account, app 
 	if err != nil {
 		return nil, err
 	}
+	if err := s.addRegions(rows, active, period, now.UnixMilli()); err != nil {
+		return nil, err
+	}
 	report.Rows = make([]Row, 0, len(rows))
 	for series, row := range rows {
 		if sum := sums[series]; sum.Active() || !row.Deleted || len(rows) == 1 {
@@ -144,17 +153,13 @@ func (s *Service) Report(ctx context.Context, period meter.Period, account, app 
 	return report, nil
 }
 
-// scopes returns an empty row, by series, for each account and app that exists or was active in the months of the period.
-func (s *Service) scopes(period meter.Period) (map[string]*Row, error) {
-	active, err := s.Archive.SeriesOf(period)
-	if err != nil {
-		return nil, err
-	}
+// scopes returns an empty row, by series, for each account and app that exists or has an active series.
+func (s *Service) scopes(active []string) (map[string]*Row, error) {
 	rows := map[string]*Row{}
 	for _, series := range active {
 		if app, ok := strings.CutPrefix(series, meter.AppSeries("")); ok {
 			rows[series] = &Row{Scope: "app", App: app, Deleted: true}
-		} else if account := strings.TrimPrefix(series, meter.AccountSeries("")); account != "" {
+		} else if account, ok := strings.CutPrefix(series, meter.AccountSeries("")); ok && account != "" {
 			rows[series] = &Row{Scope: "account", Account: account, Deleted: true}
 		}
 	}

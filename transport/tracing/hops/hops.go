@@ -166,6 +166,7 @@ var events = [...]dispatch.Kind{
 	channel.Occupy: dispatch.Occupied, channel.Vacate: dispatch.Vacated,
 	channel.Open: dispatch.Opened, channel.Close: dispatch.Closed,
 	channel.AddMember: dispatch.MemberAdded, channel.RemoveMember: dispatch.MemberRemoved,
+	channel.ActivateRegion: dispatch.RegionActive, channel.DeactivateRegion: dispatch.RegionInactive,
 }
 
 func (l log) Propose(part uint32, epoch uint64, e channel.Transition, done func(error)) {

@@ -55,7 +55,10 @@ func publish(t *testing.T, s *Sim, node int, channel string) int {
 func awaitEven(t *testing.T, s *Sim) {
 	t.Helper()
 	if !await(time.Minute, 100*time.Millisecond, func() bool { return s.Ready() && s.Even() }) {
-		t.Fatal("the cluster is not ready")
+		for _, n := range s.Nodes() {
+			t.Log(n.name(), n.whyNotReady())
+		}
+		t.Fatal("the cluster is not ready", s.Failures())
 	}
 }
 

@@ -212,7 +212,7 @@ var mutants = []bug{
 	{
 		name: "a new owner ignores the logged members, so member_removed is lost",
 		file: "channel/members_restore.go",
-		old:  `a.state.RestoreMembers(c.users)`,
+		old:  `restore(&a.state, c.users)`,
 		new:  `_ = a`,
 		run:  "TestDialectFailovers", want: "G11",
 	},

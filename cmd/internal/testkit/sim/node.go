@@ -99,6 +99,7 @@ func (n *Node) config() config.Config {
 	}
 	app := config.App{
 		ID:         App,
+		Lifecycle:  o.Lifecycle,
 		Keys:       []config.Key{{Key: Key, Capability: map[string][]string{"[*]*": {"*"}}}},
 		Namespaces: []config.Namespace{},
 	}

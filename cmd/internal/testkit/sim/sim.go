@@ -37,6 +37,7 @@ type Options struct {
 	Idle         []int         // clients that do nothing in Run
 	Replicas     int           // of each partition beside its owner's; as nodes do by default
 	NoRelay      bool          // nodes do not relay around partial partitions
+	Lifecycle    bool          // the app has lifecycle events
 	NoHooks      bool          // no webhook rules
 	Retention    int           // events kept for readers; as nodes do by default
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs

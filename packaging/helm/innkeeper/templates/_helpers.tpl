@@ -87,6 +87,18 @@ helm.sh/chart: {{ printf "innkeeper-%s" .Chart.Version | replace "+" "_" | trunc
 {{- if not (hasKey $node "join") -}}true{{- end -}}
 {{- end -}}
 
+{{/* Fails if the cluster settings need node.region and no value provides it. */}}
+{{- define "innkeeper.checkRegion" -}}
+{{- $cluster := .Values.config.cluster | default dict -}}
+{{- $region := or .Values.regionLabel (get (.Values.config.node | default dict) "region") -}}
+{{- range .Values.env -}}
+{{- $region = or $region (eq .name "INNKEEPER_NODE_REGION") -}}
+{{- end -}}
+{{- if and (not $region) (or (eq (toString $cluster.survive) "region") $cluster.preferred_region) -}}
+{{- fail "config.cluster.survive: region and config.cluster.preferred_region need each node's region; set regionLabel to topology.kubernetes.io/region, or set config.node.region" -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Whole seconds of a duration such as 1m30s in config.node: list root, name, default. */}}
 {{- define "innkeeper.seconds" -}}
 {{- $name := index . 1 -}}

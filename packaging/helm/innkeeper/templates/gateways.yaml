@@ -18,6 +18,15 @@
 {{- $_ = set $container "env" (concat $container.env (list
   (dict "name" "INNKEEPER_NODE_ROLE" "value" "gateway")
   (dict "name" "INNKEEPER_NODE_CLUSTER_ADVERTISE" "value" "[$(POD_IP)]:7900"))) }}
+{{- with .Values.gateways.region }}
+{{- $env := list (dict "name" "INNKEEPER_NODE_REGION" "value" .) }}
+{{- range $container.env }}
+{{- if ne .name "INNKEEPER_NODE_REGION" }}
+{{- $env = append $env . }}
+{{- end }}
+{{- end }}
+{{- $_ = set $container "env" $env }}
+{{- end }}
 {{- range $list := list (list $container "ports") (list $container "volumeMounts") (list $pod.spec "volumes") }}
 {{- $kept := list }}
 {{- range get (first $list) (last $list) }}

@@ -90,6 +90,11 @@ spec:
         - name: INNKEEPER_NODE_ZONE
           valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" .Values.zoneLabel | quote }}}}
         {{- end }}
+        {{- include "innkeeper.checkRegion" . }}
+        {{- if and .Values.regionLabel (not (hasKey (.Values.config.node | default dict) "region")) }}
+        - name: INNKEEPER_NODE_REGION
+          valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" .Values.regionLabel | quote }}}}
+        {{- end }}
         {{- if include "innkeeper.joins" . }}
         - name: INNKEEPER_NODE_JOIN
           valueFrom: {configMapKeyRef: {name: {{ include "innkeeper.fullname" . }}-members, key: join}}

@@ -5,7 +5,8 @@ import { link, moved } from '../router.js';
 
 const show = 100; // rows
 
-export const eventAbout = (e) => (e.note ? visible(e.note) : el('a', { class: 'name', href: link('channel', { app: e.app, channel: e.channel }) }, visible(e.channel)));
+export const eventAbout = (e) => (e.note ? visible(e.note)
+  : [el('a', { class: 'name', href: link('channel', { app: e.app, channel: e.channel }) }, visible(e.channel)), e.region && ` in ${visible(e.region)}`]);
 
 export function events({ search = '' }, { feed }) {
   const input = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', value: search });

@@ -58,8 +58,8 @@ function membersTable(chosen) {
     node: list.node,
     show(s) {
       const members = [...s.members].sort((a, b) => (a.node < b.node ? -1 : a.node > b.node ? 1 : 0));
-      rows(list.body, members, 'No members yet.', (m) => `${m.node}/${m.boot}/${nodeName(m.node)}`,
-        (m) => el('tr', { class: m.node === chosen ? 'chosen' : undefined }, el('th', { scope: 'row' }, badge(m.node), visible(nodeName(m.node))), el('td', {}, el('span')), el('td'), el('td', { class: 'number' }), el('td', { class: 'number' }), el('td', {}, el('span')), el('td', { class: 'id' }), el('td'), el('td'), el('td', { class: 'id' }, m.node, el('br'), m.boot)),
+      rows(list.body, members, 'No members yet.', (m) => `${m.node}/${m.boot}/${nodeName(m.node)}/${m.zone}`,
+        (m) => el('tr', { class: m.node === chosen ? 'chosen' : undefined }, el('th', { scope: 'row' }, badge(m.node), visible(nodeName(m.node)), m.zone && el('div', { class: 'note' }, visible([m.region, m.zone].filter(Boolean).join('/')))), el('td', {}, el('span')), el('td'), el('td', { class: 'number' }), el('td', { class: 'number' }), el('td', {}, el('span')), el('td', { class: 'id' }), el('td'), el('td'), el('td', { class: 'id' }, m.node, el('br'), m.boot)),
         (row, m) => {
           const [, state, role, owned, age, link, client, access, version] = row.children;
           const [cls, text] = memberState(m), dead = m.state === 'dead';
@@ -158,7 +158,7 @@ export function nodes({ node }, world) {
       members.show(s);
       domains.show(s);
       disk.summary();
-      const dead = current(s.members).find((m) => m.state === 'dead');
+      const dead = current(s.members).find((m) => m.state === 'dead' && !m.node.startsWith('gw-')); // a gateway node has no disk, and needs no removal
       say(remedy, dead ? `Restart a dead node on its own disk. If it is permanently lost, run: innkeeper cluster remove ${dead.node}` : '');
       traffic.show(sums);
       grid.show(s);

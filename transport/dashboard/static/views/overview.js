@@ -10,6 +10,7 @@ import { span } from '../series.js';
 import { eventAbout } from './events.js';
 import { history } from './history.js';
 import { memberState } from './nodes.js';
+import { regions } from './regions.js';
 import { judge, rulesOf } from './targets.js';
 
 const few = 8; // rows of each list
@@ -57,7 +58,7 @@ export function overview(_, world) {
     [chart({ title: 'Connections', unit: 'open', series: ['connections'], span, whole: true }), ['connections']],
     [chart({ title: 'Messages', unit: 'per second', series: ['published', 'delivered'], span, whole: false }), ['messages_in', 'messages_out']],
   ];
-  const channels = busiest(), events = latest(world.feed), past = history();
+  const channels = busiest(), events = latest(world.feed), past = history(), places = regions();
   const nodes = table('Nodes', ['Node', 'State', ['Connections', 'number'], ['Channels', 'number']]);
   const targets = el('ul', { class: 'plain' });
 
@@ -78,6 +79,7 @@ export function overview(_, world) {
       ['Maximum target lag', worst ? duration(worst.lag_seconds) : '–', rules.length ? '' : 'no rules'],
     ]);
     for (const [c, keys] of charts) c.draw(world.past.of(...keys), s.time_ms);
+    places.show(s);
     rows(nodes.body, members, 'No members yet.', (m) => `${m.node} ${m.name ?? ''}`,
       (m) => el('tr', {}, el('td', {}, nodeLink(m.node)), el('td', {}, el('span')), el('td', { class: 'number' }), el('td', { class: 'number' })),
       (row, m) => {
@@ -100,6 +102,7 @@ export function overview(_, world) {
     parts: [
       notes, main, others,
       el('section', { class: 'charts', 'aria-label': 'Last ten minutes' }, ...charts.map(([c]) => c.figure)),
+      places.node,
       el('div', { class: 'columns' }, channels.node, events.node, section('Nodes', {}, nodes.node, more('nodes', 'Traffic, partitions and moves')), section('Targets', {}, targets, more('targets', 'All targets'))),
       past.node,
     ],

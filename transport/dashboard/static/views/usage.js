@@ -90,6 +90,35 @@ function chartOf(title, ranges) {
 }
 
 /**
+ * @param {{label: string, entries: Record<string, number>}[]} all the intervals of a period
+ * @param {string} key
+ * @returns {Range[]}
+ */
+const gauge = (all, key) => all.map(({ label, entries }) => {
+  const range = { min: entries[`${key}.min`] ?? 0, mean: entries[`${key}.mean`] ?? 0, peak: entries[`${key}.peak`] ?? 0 };
+  return { ...range, label, text: `${label}: ${rangeText(range)}` };
+});
+
+/** @param {Period} period */
+const elapsedMinutes = (period) => Math.max(1, (Math.min(+period.end, Date.now()) - +period.start) / minute);
+
+/**
+ * Returns a table and charts of the connections in each region.
+ * @param {Period} period
+ * @param {{region: string, connections: {peak: number, peakAt?: string, minutes: number}}[]} regions
+ * @param {any[][]} stats of each region
+ */
+function byRegion(period, regions, stats) {
+  const list = table('Connections by region', ['Region', ['Connection-minutes', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak at', 'minor']]);
+  list.body.append(...regions.map(({ region, connections: c }) => el('tr', {}, el('th', { scope: 'row' }, visible(region)),
+    [count(c.minutes), rate(c.minutes / elapsedMinutes(period)), count(c.peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, utc(c.peakAt)))));
+  const charts = regions.map(({ region }, i) => chartOf(`Connections in ${visible(region)}`, gauge(intervals(period, stats[i]), 'connections.all')));
+  const node = section('By region', { hidden: !regions.length }, list.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)),
+    note('Regions can peak at different times, so their peaks can add up to more than the total. A channel counts once for the whole cluster.'));
+  return { charts, node };
+}
+
+/**
  * Returns the figures and charts of a period.
  * @param {Period} period
  * @param {any} row the scope's usage in the period
@@ -97,13 +126,8 @@ function chartOf(title, ranges) {
  */
 function figures(period, row, stats) {
   const all = intervals(period, stats), begun = Math.max(all.length, 1);
-  const minutes = Math.max(1, (Math.min(+period.end, Date.now()) - +period.start) / minute);
-  /** @type {(key: string) => Range[]} */
-  const gauge = (key) => all.map(({ label, entries }) => {
-    const range = { min: entries[`${key}.min`] ?? 0, mean: entries[`${key}.mean`] ?? 0, peak: entries[`${key}.peak`] ?? 0 };
-    return { ...range, label, text: `${label}: ${rangeText(range)}` };
-  });
-  const channels = gauge('channels'), connections = gauge('connections.all');
+  const minutes = elapsedMinutes(period);
+  const channels = gauge(all, 'channels'), connections = gauge(all, 'connections.all');
   const messages = all.map(({ label, entries }) => {
     const n = entries['messages.all.all.count'] ?? 0;
     return { label, min: 0, mean: n, peak: n, total: true, text: `${label}: ${count(n)}` };
@@ -174,14 +198,17 @@ export function usage(params) {
       if (!scope.length) await listScopes();
       if (!scope.length) throw new Error('there are no apps yet');
       const { period, kind, id, text } = query(true), where = path(`${kind}s`, id);
-      const [report, stats, limits] = await Promise.all([look(`usage?${text}`),
-        look(`${where}/stats?unit=${period.unit}&start=${+period.start}&end=${+period.end - 1}&limit=1000`), look(`${where}/limits`)]);
+      const statsPath = `${where}/stats?unit=${period.unit}&start=${+period.start}&end=${+period.end - 1}&limit=1000`;
+      const [report, stats, limits] = await Promise.all([look(`usage?${text}`), look(statsPath), look(`${where}/limits`)]);
+      /** @type {Parameters<typeof byRegion>[1]} */
+      const regions = report.rows[0].regions ?? [];
+      const regionStats = await Promise.all(regions.map(({ region }) => look(`${statsPath}&region=${encodeURIComponent(region)}`)));
       if (mine !== latest) return;
       moved('usage', { of: scope.value, period: preset.value, ...(custom && { from: from.value, to: to.value }) });
-      const made = figures(period, report.rows[0], stats);
+      const made = figures(period, report.rows[0], stats), regional = byRegion(period, regions, regionStats);
       for (const chart of charts) chart.end();
-      charts = made.charts;
-      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail);
+      charts = [...made.charts, ...regional.charts];
+      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail, regional.node);
     } catch (e) {
       if (mine === latest) shown.replaceChildren(locked(e, load));
     }

@@ -6,7 +6,7 @@ import { nodeName } from '../nodes.js';
 /** @typedef {{region?: string, zone?: string, nodes: string[], voters: number, survives_loss: boolean, reason?: string}} Domain */
 
 /** @param {Domain} d */
-const domainName = (d) => (d.zone ? [d.region, d.zone].filter(Boolean).join('/') : `Region ${d.region}`);
+const domainName = (d) => (!d.zone ? `Region ${d.region}` : d.region ? `Zone ${d.region}/${d.zone}` : d.zone);
 
 /** @param {Domain} d */
 const makeRow = (d) => el('tr', {}, el('th', { scope: 'row' }, visible(domainName(d))), el('td'), el('td', { class: 'number' }), el('td', {}, el('span')));
@@ -31,8 +31,11 @@ export function zones() {
     node,
     /** @param {{zones?: Domain[]}} s */
     show(s) {
-      const domains = s.zones ?? [];
+      const domains = [...s.zones ?? []].sort((a, b) => (a.region ?? '').localeCompare(b.region ?? '')); // each region, then its zones
+      const title = domains.some((d) => d.region) ? 'Regions and zones' : 'Zones';
       node.hidden = !domains.length;
+      say(node.firstChild, title);
+      list.node.setAttribute('aria-label', title);
       rows(list.body, domains, 'No node has a zone.', domainName, makeRow, updateRow);
     },
   };

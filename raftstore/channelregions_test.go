@@ -1,0 +1,44 @@
+package raftstore
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"innkeeper/cluster/ring"
+)
+
+func TestActiveRegionsAlternateAndSurviveASnapshot(t *testing.T) {
+	s := newState()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	apply := func(kind Kind, region string) {
+		t.Helper()
+		entry := memberEntry(s, Transition{Kind: kind, App: "app", Name: "room", User: region, TimeMs: 1_700_000_000_000})
+		if mustApply(t, s, entry); !hasMemberTransitions(entry[2:]) {
+			t.Errorf("%v would be proposed as a released command", kind)
+		}
+	}
+	apply(RegionActive, "eu")
+	apply(RegionActive, "eu")
+	apply(RegionActive, "us")
+	apply(RegionInactive, "ap")
+	apply(MemberRemoved, "us") // members are a separate set
+	s, err := readState(bytes.NewReader(golden(t, "snapshot-regions", snapshotBytes(t, s))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustApply(t, s, (&Repartition{IfVersion: s.version, Slots: make([]Placement, 8)}).append(nil))
+	apply(RegionInactive, "eu")
+
+	var got []string
+	for _, e := range allEvents(s) {
+		got = append(got, e.Kind.String()+" "+e.Channel+" "+e.User)
+	}
+	(&Store{fsm: &fsm{state: s}}).ChannelRegions(ring.Partition(ring.Hash("app", "room"), 8), func(_, channel, region string) bool {
+		got = append(got, "still active: "+channel+" "+region)
+		return true
+	})
+	if want := []string{"region.active room eu", "region.active room us", "region.inactive room eu", "still active: room us"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
