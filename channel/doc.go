@@ -60,7 +60,7 @@
 // keeps ids likewise, but one that begins later does not get those of messages that are gone.
 // The channel keeps its actor for that time but is not open for it. Each publish goes to the replicas first: it is shown, delivered
 // and acknowledged when all have it that are in sync, so that nobody has seen what the next owner would not know. What was published
-// before a replica began is sent along in parts, a few unconfirmed at a time; when all of that is there, publishes wait for it as well, and
+// before a replica began is sent along in parts, within a sliding window; when all of that is there, publishes wait for it as well, and
 // the log comes to name it ([Records]).
 //
 // A new owner reads there which replicas are in sync, and goes on with one of them. Where none is left Registered says Lost to gateways

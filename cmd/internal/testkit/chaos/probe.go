@@ -125,7 +125,7 @@ func medianAndMax(samples []time.Duration) string {
 	return fmt.Sprintf("%.0f / %.0f ms", sorted[len(sorted)/2].Seconds()*1000, sorted[len(sorted)-1].Seconds()*1000)
 }
 
-// inParallel calls do for all nodes at once, and returns the errors with the names of their nodes.
+// inParallel calls do for all nodes simultaneously, and returns the errors with the names of their nodes.
 func inParallel(procs []*proc, do func(*proc) error) error {
 	errs := make([]error, len(procs))
 	var running sync.WaitGroup

@@ -64,8 +64,8 @@ func byRegion(procs []*proc) (preferred, others []*proc) {
 	return preferred, others
 }
 
-// found starts the cluster. The preferred region founds it, which saves the wait for a leadership transfer.
-func (c *regionCluster) found(ctx context.Context) error {
+// bootstrap starts the cluster. The preferred region goes first, which saves the wait for a leadership transfer.
+func (c *regionCluster) bootstrap(ctx context.Context) error {
 	preferred, others := byRegion(c.core)
 	for _, group := range [][]*proc{preferred, others, c.gateways} {
 		if err := c.startReady(ctx, group); err != nil {

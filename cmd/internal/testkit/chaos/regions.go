@@ -89,7 +89,7 @@ func (r *regionRun) run(ctx context.Context, dir string) (violations []string, e
 	}
 	defer r.kill9(r.procs...)
 	began := time.Now()
-	if err := r.found(ctx); err != nil {
+	if err := r.bootstrap(ctx); err != nil {
 		return nil, err
 	}
 	if err := eventually(ctx, r.placed); err != nil {
@@ -103,15 +103,18 @@ func (r *regionRun) run(ctx context.Context, dir string) (violations []string, e
 
 // underLoad runs the steps while the clients work, and then has the checkers judge what the clients observed.
 func (r *regionRun) underLoad(ctx context.Context, steps ...func(context.Context) error) (violations []string, err error) {
-	calm, still := make(chan struct{}), make(chan struct{})
+	stopChurn, stopPulse := make(chan struct{}), make(chan struct{})
 	living, leave := context.WithCancel(ctx)
 	var clients sync.WaitGroup
-	defer func() { leave(); close(still); clients.Wait() }()
-	clients.Go(func() { r.pulse.run(still) })
+	defer func() { leave(); close(stopPulse); clients.Wait() }()
+	clients.Go(func() { r.pulse.run(stopPulse) })
 	for _, a := range flappingAgents(&r.witness, r.procs) {
-		clients.Go(func() { a.run(living, calm) })
+		clients.Go(func() { a.run(living, stopChurn) })
 	}
-	if r.stored, err = startStoredLoadEvery(living, r.processes, time.Duration(float64(3*time.Second)/r.rate)); err != nil {
+	if err := eventually(ctx, func(context.Context) (err error) {
+		r.stored, err = startStoredLoadEvery(living, r.processes, time.Duration(float64(3*time.Second)/r.rate))
+		return err
+	}); err != nil {
 		return nil, err
 	}
 	defer r.stored.Stop()
@@ -132,7 +135,7 @@ func (r *regionRun) underLoad(ctx context.Context, steps ...func(context.Context
 	}
 
 	silence()
-	close(calm)
+	close(stopChurn)
 	r.stored.Stop()
 	r.talkers.hush(ctx)
 	deafen()

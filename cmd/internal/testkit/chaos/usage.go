@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// usage has the counters and peaks of the demo app since the cluster was founded, by their names in GET /stats.
+// usage has the counters and peaks of the demo app since the cluster was bootstrapped, by their names in GET /stats.
 type usage map[string]float64
 
 const publishedEntry = "messages.inbound.all.messages.count"
