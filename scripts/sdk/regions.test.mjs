@@ -59,8 +59,8 @@ async function subscribe(region) {
 }
 
 async function expectEvent(name, region, subscribers) {
-  const { name: got, data } = await events.next(patience);
-  assert.deepEqual([got, data.channelId, data.region, data.status.isActive, data.status.occupancy.metrics.subscribers], [name, 'room', region, subscribers > 0, subscribers]);
+  const { data } = await events.until((e) => e.name === name && e.data.region === region, patience); // a slow failover can disconnect others too
+  assert.deepEqual([data.channelId, data.status.isActive, data.status.occupancy.metrics.subscribers], ['room', subscribers > 0, subscribers]);
 }
 
 test('a channel opens once, and becomes active in each region', async () => {

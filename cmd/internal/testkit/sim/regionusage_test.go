@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/client"
+	processes "innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter/usage"
@@ -59,6 +60,9 @@ func (w *regionWatcher) Received(_ *client.Channel, pm *wire.ProtocolMessage) {
 // TestUsageByRegion holds one channel from the core and gateway nodes of three regions. It then loses a zone, and the region that has the
 // leader and the channel's owner.
 func TestUsageByRegion(t *testing.T) {
+	if processes.Raced {
+		t.Skip("runs without the race detector; see racedTests")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(2, Options{Nodes: 6, Gateways: 3, Regions: 3, Zones: 2, Partitions: 8, Clients: -1, NoHooks: true, Hasty: true, Lifecycle: true})
