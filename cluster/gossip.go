@@ -206,10 +206,11 @@ func (g *gossip) run() {
 		if m := *g.meta.Load(); !slices.Equal(m, told) {
 			told = m
 			g.listMu.RLock()
-			if g.list != nil {
-				g.list.UpdateNode(time.Millisecond) // broadcast all the same when the time is over
-			}
+			list := g.list
 			g.listMu.RUnlock()
+			if list != nil {
+				list.UpdateNode(time.Millisecond) // broadcast all the same when the time is over
+			}
 		}
 		g.mu.Lock()
 		news, anew := g.news, g.anew
