@@ -32,6 +32,11 @@ func (p *peerLink) receive(ctx context.Context, in *inbound) error {
 	select {
 	case <-in.pair:
 	case <-timer.C:
+		// The peer will dial again. If it is not a member yet, the link must outlive this connection, or the search for a relay would
+		// start over each time.
+		p.mu.Lock()
+		p.keepUntil = time.Now().Add(2 * pairTimeout)
+		p.mu.Unlock()
 		return errors.New("cluster: no outgoing connection to the peer")
 	case <-ctx.Done():
 		return ctx.Err()

@@ -68,6 +68,8 @@ type peerLink struct {
 	path    path
 	refusal string // last one logged
 	failure error  // of the latest attempt to dial; nil: it succeeded
+
+	keepUntil time.Time // until then, the link stays although it is not wanted
 }
 
 // outbound is a connection this node dialed. queue to idle are guarded by the link's mutex.

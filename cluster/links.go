@@ -159,7 +159,7 @@ func (l *links) reconcile(want map[string][]string) {
 	peers := maps.Clone(*l.peers.Load())
 	for node, p := range peers {
 		p.mu.Lock()
-		idle := p.in == nil && p.admitting == 0
+		idle := p.in == nil && p.admitting == 0 && !time.Now().Before(p.keepUntil)
 		p.mu.Unlock()
 		if _, wanted := want[node]; !wanted && idle {
 			p.stop()

@@ -37,6 +37,22 @@ func TestPartialPartitions(t *testing.T) {
 	}
 }
 
+// Between regions, a path through several relays takes seconds to set up. A node that has lost its lease must still be able to rejoin.
+func TestPartialPartitionsBetweenRegions(t *testing.T) {
+	if brief() {
+		t.Skip("not part of the short run")
+	}
+	t.Parallel()
+	for _, shape := range []Shape{ShapeDomains, ShapeChain} {
+		t.Run(string(shape), func(t *testing.T) {
+			o := Options{Nodes: 6, Regions: 3, Gateways: 3, Persist: true, Hasty: true, NoHooks: true}
+			scenario(t, 5, o, func(s *Sim) (*History, []Violation) {
+				return s.Withstand(Fault{Name: PartialCut, Shape: shape, Node: 2, For: 3 * time.Second})
+			})
+		})
+	}
+}
+
 // Without relaying, the availability check must find that ready nodes refuse publishes, until these nodes report that they are not ready.
 func TestPartialPartitionWithoutRelay(t *testing.T) {
 	t.Parallel()
