@@ -28,6 +28,7 @@ export function regions() {
       const members = current(s.members).filter((/** @type {Member} */ m) => m.state !== 'joining');
       const names = [...new Set(members.map((m) => m.region ?? ''))].sort();
       node.hidden = !names.some(Boolean);
+      if (node.hidden) return;
       rows(list.body, names, 'No node has a region.', (/** @type {string} */ name) => name,
         (/** @type {string} */ name) => el('tr', {}, el('th', { scope: 'row' }, name ? visible(name) : '(no region)'), [1, 2, 3].map(() => el('td', { class: 'number' }))),
         (/** @type {HTMLElement} */ row, /** @type {string} */ name) => {
