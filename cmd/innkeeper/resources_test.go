@@ -87,7 +87,7 @@ func TestMemoryRunsShort(t *testing.T) {
 		t.Skip("with the race detector a node collects garbage without an end below this limit; scripts/test runs this without it")
 	}
 	t.Parallel()
-	const limit, program = 48 << 20, 48 << 20 // the program itself (50 MB on disk) is no memory of Go's, but most of it is resident
+	const limit, slack = 48 << 20, 16 << 20 // Go's limit is soft, and does not cover the program's static data
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
 	s.environ = []string{fmt.Sprint("GOMEMLIMIT=", limit)}
 	p := s.serve(t, "--channels.retention", "6s").ready(s)
@@ -134,7 +134,7 @@ func TestMemoryRunsShort(t *testing.T) {
 	}
 	peak := p.peak(t)
 	t.Logf("%d messages taken, %d refused, %d MB resident at most", taken.Load(), refused.Load(), peak>>20)
-	if peak > limit+program {
+	if peak > limit+slack {
 		t.Errorf("the node took %d MB, its limit is %d MB", peak>>20, limit>>20)
 	}
 	p.says("rejecting clients: the node is running out of memory")
@@ -190,17 +190,21 @@ func pong(conn net.Conn) {
 	conn.Write([]byte{0x8a, 0x80, 0, 0, 0, 0})
 }
 
-// peak is the most memory that the process has had resident.
+// peak is the most memory that the process has had resident, without the pages of the program file. How many of those are resident
+// depends on the size of the program and on the page cache.
 func (p *process) peak(t *testing.T) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
 		t.Skip(err)
 	}
-	m := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(text)
-	if m == nil {
-		t.Fatal("no VmHWM")
+	field := func(name string) int {
+		m := regexp.MustCompile(name + `:\s+(\d+) kB`).FindSubmatch(text)
+		if m == nil {
+			t.Fatal("no", name)
+		}
+		kb, _ := strconv.Atoi(string(m[1]))
+		return kb << 10
 	}
-	kb, _ := strconv.Atoi(string(m[1]))
-	return kb << 10
+	return field("VmHWM") - field("RssFile")
 }
