@@ -22,7 +22,9 @@ const (
 	reachTimeout = time.Second
 	// reachAsksMax is how many nodes one search asks.
 	reachAsksMax = 16
-	// directGrace is how much longer than a relayed probe the direct one may take and still win.
+	// relayProbesMax is how many new paths one search probes.
+	relayProbesMax = 4
+	// directGrace is how much longer than the fastest relayed probe the direct one, or that of the current path, may take and still win.
 	directGrace = 300 * time.Millisecond
 	// hopsMax bounds the relays in a path.
 	hopsMax = 3
@@ -112,27 +114,33 @@ func (f *pathfinder) watch(p *peerLink, w *pathWatch, now time.Time) {
 func (f *pathfinder) search(p *peerLink, w *pathWatch) {
 	defer func() { w.next = time.Now().Add(w.backoff) }()
 	w.backoff = min(max(pathTick, 2*w.backoff), searchEveryMax)
-	current, offer := p.via(), f.findRelay(p.node)
-	if offer == nil && len(current) == 0 {
+	current, paths := p.via(), f.findRelays(p.node)
+	if len(current) > 0 && !slices.ContainsFunc(paths, func(via []string) bool { return slices.Equal(via, current) }) {
+		paths = append(paths, current)
+	}
+	if len(paths) == 0 {
 		return // no other node reaches the peer either, so it has probably failed
 	}
-	direct, relayed := f.race(p, offer)
+	working, direct := f.race(p, paths)
 	p.mu.Lock()
-	recovered, connected := p.responsive(), p.out != nil
+	recovered, up, connected := p.responsive(), p.session != 0, p.out != nil
 	p.mu.Unlock()
 	switch {
 	case recovered || f.c.ctx.Err() != nil:
-	case direct.err != nil && relayed.err == nil:
-		if slices.Equal(offer, current) {
+	case direct != nil && len(working) > 0:
+		// A link is also down while the peer searches for its own path. A change would reset the link and restart that search.
+		rank := slices.IndexFunc(working, func(r workingPath) bool { return slices.Equal(r.via, current) })
+		if rank == 0 || rank > 0 && !up {
 			return
 		}
 		if len(current) == 0 {
 			w.damper.failed(time.Now())
 		}
-		w.relayTook = relayed.took
-		f.c.log.Warn("peer is not reachable directly; relaying through other nodes. Check the network between the two nodes", "peer", p.node, "via", offer, "reason", direct.err)
-		p.setPath(offer, errors.Is(direct.err, syscall.ECONNREFUSED))
-	case len(current) > 0 && (direct.err == nil || !connected):
+		best := working[0]
+		w.relayTook = best.took
+		f.c.log.Warn("peer is not reachable directly; relaying through other nodes. Check the network between the two nodes", "peer", p.node, "via", best.via, "reason", direct)
+		p.setPath(best.via, errors.Is(direct, syscall.ECONNREFUSED))
+	case len(current) > 0 && (direct == nil || !connected):
 		// Without any working path, direct attempts at least show whether the peer's process is gone.
 		f.c.log.Info("relay to peer failed; trying the direct path", "peer", p.node, "via", current)
 		w.damper.returned = time.Now()
@@ -140,16 +148,18 @@ func (f *pathfinder) search(p *peerLink, w *pathWatch) {
 	}
 }
 
-// findRelay asks the linked nodes whether they reach a peer directly. It returns the path through the first that does, or nil.
-func (f *pathfinder) findRelay(node string) []string {
+// findRelays asks the linked nodes whether they reach a peer directly. It returns the path through the first that does, or nil. That
+// node may not have noticed the same fault yet, so other paths of the same length follow.
+func (f *pathfinder) findRelays(node string) [][]string {
 	paths := f.candidates(node)
 	for len(paths) > 0 {
 		n := 1
 		for n < len(paths) && len(paths[n]) == len(paths[0]) {
 			n++
 		}
-		if via := f.firstOffer(node, paths[:min(n, reachAsksMax)]); via != nil {
-			return via
+		if offer := f.firstOffer(node, paths[:min(n, reachAsksMax)]); offer != nil {
+			others := slices.DeleteFunc(paths[:n], func(via []string) bool { return slices.Equal(via, offer) })
+			return append([][]string{offer}, others[:min(len(others), relayProbesMax-1)]...)
 		}
 		paths = paths[n:]
 	}
@@ -195,30 +205,29 @@ func (f *pathfinder) firstOffer(node string, paths [][]string) []string {
 	return nil
 }
 
-type probeResult struct {
+// workingPath is a relayed path whose probe succeeded.
+type workingPath struct {
+	via  []string
 	took time.Duration
-	err  error
 }
 
-var (
-	errNoRelay    = errors.New("cluster: no node offers to relay")
-	errDirectSlow = errors.New("no answer in time")
-)
+var errDirectSlow = errors.New("no answer in time")
 
-// race probes the direct path and a relayed one, which may be nil, at the same time. An overloaded peer delays both alike, so only a
-// fault of the network lets the relay win.
-func (f *pathfinder) race(p *peerLink, via []string) (direct, relayed probeResult) {
-	ctx, cancel := context.WithTimeout(f.c.ctx, dialTimeoutVia(via))
+// race probes the direct path and at least one relayed path at the same time. It returns the error of the direct probe, and the
+// relayed paths that work, fastest first. An overloaded peer delays all probes alike, so only a fault of the network lets a relay win.
+func (f *pathfinder) race(p *peerLink, paths [][]string) (working []workingPath, direct error) {
+	longest := slices.MaxFunc(paths, func(a, b []string) int { return cmp.Compare(len(a), len(b)) })
+	ctx, cancel := context.WithTimeout(f.c.ctx, dialTimeoutVia(longest))
 	defer cancel()
 	began := time.Now()
-	relayed.err = errNoRelay
+	results := make(chan workingPath, len(paths))
 	var probing sync.WaitGroup
-	if via != nil {
+	for _, via := range paths {
 		probing.Go(func() {
-			err := p.probe(ctx, via)
-			if relayed = (probeResult{time.Since(began), err}); err != nil {
+			if p.probe(ctx, via) != nil {
 				return
 			}
+			results <- workingPath{via, time.Since(began)}
 			select {
 			case <-time.After(directGrace):
 				cancel()
@@ -226,13 +235,16 @@ func (f *pathfinder) race(p *peerLink, via []string) (direct, relayed probeResul
 			}
 		})
 	}
-	if direct.err = p.probe(ctx, nil); direct.err == nil {
+	if direct = p.probe(ctx, nil); direct == nil {
 		cancel()
 	} else if ctx.Err() != nil {
-		direct.err = errDirectSlow
+		direct = errDirectSlow
 	}
 	probing.Wait()
-	return direct, relayed
+	for len(results) > 0 {
+		working = append(working, <-results)
+	}
+	return working, direct
 }
 
 // recheck probes the direct path of a relayed link, and returns to it when it has worked for long enough.

@@ -165,3 +165,36 @@ func TestFlapDamper(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+// A link is down until both ends have found a path. If each end kept changing a path that works, they would interrupt each other.
+func TestWorkingRelayIsKeptWhileThePeerSearches(t *testing.T) {
+	relayWorld(t, 5, func(w *world, a, b *testNode) {
+		w.cutPair(a, b, true)
+		w.awaitPath(3*time.Second, a, b, 1)
+		via := a.viaTo(b)
+		b.links.peer(a.me.Node).stop() // b no longer dials
+		for range 100 {
+			time.Sleep(pathTick)
+			if now := a.viaTo(b); !slices.Equal(now, via) {
+				t.Fatalf("the path changed from %v to %v", via, now)
+			}
+		}
+	})
+}
+
+// When a whole zone is cut off from a peer, its nodes offer to relay for each other until their own pongs are overdue.
+func TestStaleOfferDoesNotDelayTheSearch(t *testing.T) {
+	for range 8 { // either offer may arrive first
+		relayWorld(t, 4, func(w *world, a, b *testNode) {
+			leader := w.raft.leaderID()
+			w.cutPair(a, b, true)
+			w.cutPair(w.nodes[w.others(leader)[2]], b, true)
+			link, began := a.links.peer(b.me.Node), time.Now()
+			link.reset()
+			(&pathfinder{c: a.Cluster}).search(link, &pathWatch{})
+			if took := time.Since(began); took > 2*directGrace || !slices.Equal(a.viaTo(b), []string{leader}) {
+				t.Fatalf("after %v, the path is %v, want [%s]", took, a.viaTo(b), leader)
+			}
+		})
+	}
+}
