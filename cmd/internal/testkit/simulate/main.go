@@ -28,6 +28,7 @@ import (
 type flags struct {
 	Seeds      int           `help:"How many seeds to play." default:"150"`
 	First      uint64        `help:"The first of them."`
+	Repeat     int           `help:"How often to play each seed. A seed fixes the faults, but not the order in which goroutines run." default:"1"`
 	Seed       *uint64       `help:"Play this seed alone and print its timeline."`
 	Nodes      int           `help:"How many nodes found the cluster; more may join. 0: three to seven, by the seed." default:"5"`
 	Zones      int           `help:"Assign the nodes to this many zones in turn."`
@@ -73,6 +74,9 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 	}
 	if f.Gateways < 0 || f.Gateways > 240 {
 		return false, fmt.Errorf("--gateways %d: want 0 to 240", f.Gateways)
+	}
+	if f.Repeat < 1 {
+		return false, fmt.Errorf("--repeat %d: want at least 1", f.Repeat)
 	}
 	if f.Jobs <= 0 {
 		f.Jobs = runtime.NumCPU()
@@ -138,17 +142,19 @@ func (f *flags) campaign(p *pool) (bool, error) {
 	if err := os.MkdirAll(f.Reports, 0o755); err != nil {
 		return false, err
 	}
-	t := newTally(f.Seeds)
+	t := newTally(f.Seeds * f.Repeat)
 	stop := t.print(os.Stderr, 10*time.Second)
 	var failed []sim.Outcome
-	p.all(f.Seeds, func(i int) order { return order{f.of(f.First + uint64(i)), false} }, func(out sim.Outcome) {
+	var summaries []string
+	p.all(f.Seeds*f.Repeat, func(i int) order { return order{f.of(f.First + uint64(i%f.Seeds)), false} }, func(out sim.Outcome) {
 		t.add(out)
 		if len(out.Violations) == 0 {
 			return
 		}
 		failed = append(failed, out)
-		path := filepath.Join(f.Reports, fmt.Sprintf("%d.txt", out.Case.Seed))
-		fmt.Fprintf(os.Stderr, "seed %d FAILED: %s (%s)\n", out.Case.Seed, out.Violations[0], path)
+		path := filepath.Join(f.Reports, fmt.Sprintf("%d-%d.txt", out.Case.Seed, len(failed)))
+		summaries = append(summaries, fmt.Sprintf("FAIL seed %d: %s (%s)", out.Case.Seed, out.Violations[0], path))
+		fmt.Fprintln(os.Stderr, summaries[len(summaries)-1])
 		if err := os.WriteFile(path, []byte(out.Report), 0o644); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
@@ -157,6 +163,7 @@ func (f *flags) campaign(p *pool) (bool, error) {
 	fmt.Println(t)
 	if len(failed) > 0 {
 		f.shrink(p, failed[0])
+		fmt.Println(strings.Join(summaries, "\n")) // again, because a report has thousands of lines
 	}
 	if err := p.ctx.Err(); err != nil {
 		return false, errors.New("interrupted")
