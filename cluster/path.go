@@ -36,6 +36,16 @@ func (p *peerLink) via() []string {
 	return p.path.via
 }
 
+// relayed lists the peers that this node reaches through relays.
+func (l *links) relayed() (nodes []string) {
+	for node, p := range *l.peers.Load() {
+		if len(p.via()) > 0 {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
 // setPath makes all connections to the peer use another path, which begins a new session.
 func (p *peerLink) setPath(via []string, rejected bool) {
 	p.mu.Lock()

@@ -47,7 +47,9 @@ func (d *desk) tendRegions(now time.Duration) {
 	if t.PreferredRegion == "" || d.busy.server || d.busy.commit {
 		return
 	}
-	to := preferredLeader(d.seats(view, d.c.cfg.Log.Servers(), now), t, view.cordoned, now)
+	// Over a relay, a transfer is too slow for Raft's timeout, and a return to the direct path would interrupt it and force an election.
+	excluded := slices.Concat(view.cordoned, d.c.links.relayed())
+	to := preferredLeader(d.seats(view, d.c.cfg.Log.Servers(), now), t, excluded, now)
 	if to == "" {
 		return
 	}
@@ -63,13 +65,13 @@ func (d *desk) tendRegions(now time.Duration) {
 }
 
 // preferredLeader returns the voter that should take over from a leader outside the preferred region, or "".
-func preferredLeader(seats []seat, t topology.Topology, cordoned []string, now time.Duration) (node string) {
+func preferredLeader(seats []seat, t topology.Topology, excluded []string, now time.Duration) (node string) {
 	for _, s := range seats {
 		switch {
 		case !t.Preferred(s.ID):
 		case s.leads:
 			return ""
-		case node == "" && s.Voter && s.role == roleStaying && now-s.since >= leaderCandidateAge && !slices.Contains(cordoned, s.ID):
+		case node == "" && s.Voter && s.role == roleStaying && now-s.since >= leaderCandidateAge && !slices.Contains(excluded, s.ID):
 			node = s.ID
 		}
 	}

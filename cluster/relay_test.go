@@ -198,3 +198,30 @@ func TestStaleOfferDoesNotDelayTheSearch(t *testing.T) {
 		})
 	}
 }
+
+func TestLeadMovesToThePreferredRegionOnlyOverADirectLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.end()
+		w.tweak = func(c *Config) {
+			c.Level, c.Relay = levelRelay, true
+			c.Attributes = Attributes{Region: "region-" + c.NodeID, PreferredRegion: "region-n1"}
+		}
+		preferred, other, _ := w.start("n1", 3), w.start("n2", 3), w.start("n3", 3)
+		w.await(time.Minute, "n1 leads", func() bool { return w.raft.leaderID() == "n1" && len(preferred.rec.live()) == 3 })
+		if err := preferred.logs.Transfer(t.Context(), "n2"); err != nil {
+			t.Fatal(err)
+		}
+		w.cutPair(preferred, other, true)
+		w.awaitPath(3*time.Second, preferred, other, 1)
+		time.Sleep(leaderCandidateAge + regionsEvery/2)
+		w.cutPair(preferred, other, false) // the fake log cannot transfer across a cut, but the link stays relayed for a while
+		for len(other.viaTo(preferred)) > 0 {
+			if w.raft.leaderID() != "n2" {
+				t.Fatal("the lead moved while the link was relayed")
+			}
+			time.Sleep(pathTick)
+		}
+		w.await(time.Minute, "n1 leads again", func() bool { return w.raft.leaderID() == "n1" })
+	})
+}
