@@ -121,7 +121,7 @@ func (f *pathfinder) search(p *peerLink, w *pathWatch) {
 	if len(paths) == 0 {
 		return // no other node reaches the peer either, so it has probably failed
 	}
-	working, direct := f.race(p, paths)
+	working, direct := f.race(p, paths, current)
 	p.mu.Lock()
 	recovered, up, connected := p.responsive(), p.session != 0, p.out != nil
 	p.mu.Unlock()
@@ -129,7 +129,7 @@ func (f *pathfinder) search(p *peerLink, w *pathWatch) {
 	case recovered || f.c.ctx.Err() != nil:
 	case direct != nil && len(working) > 0:
 		// A link is also down while the peer searches for its own path. A change would reset the link and restart that search.
-		rank := slices.IndexFunc(working, func(r workingPath) bool { return slices.Equal(r.via, current) })
+		rank := slices.IndexFunc(working, func(r probeResult) bool { return slices.Equal(r.via, current) })
 		if rank == 0 || rank > 0 && !up {
 			return
 		}
@@ -205,44 +205,51 @@ func (f *pathfinder) firstOffer(node string, paths [][]string) []string {
 	return nil
 }
 
-// workingPath is a relayed path whose probe succeeded.
-type workingPath struct {
-	via  []string
+type probeResult struct {
+	via  []string // empty for the direct path
 	took time.Duration
+	err  error
 }
 
 var errDirectSlow = errors.New("no answer in time")
 
-// race probes the direct path and at least one relayed path at the same time. It returns the error of the direct probe, and the
-// relayed paths that work, fastest first. An overloaded peer delays all probes alike, so only a fault of the network lets a relay win.
-func (f *pathfinder) race(p *peerLink, paths [][]string) (working []workingPath, direct error) {
+// race probes the direct path and at least one relayed path at the same time. It returns the relayed paths that work, fastest first,
+// and the error of the direct probe. An overloaded peer delays all probes alike, so only a fault of the network lets a relay win.
+func (f *pathfinder) race(p *peerLink, paths [][]string, current []string) (working []probeResult, direct error) {
+	var probing sync.WaitGroup
+	defer probing.Wait()
 	longest := slices.MaxFunc(paths, func(a, b []string) int { return cmp.Compare(len(a), len(b)) })
 	ctx, cancel := context.WithTimeout(f.c.ctx, dialTimeoutVia(longest))
 	defer cancel()
-	began := time.Now()
-	results := make(chan workingPath, len(paths))
-	var probing sync.WaitGroup
-	for _, via := range paths {
+	began, results := time.Now(), make(chan probeResult, len(paths)+1)
+	for _, via := range append([][]string{nil}, paths...) {
 		probing.Go(func() {
-			if p.probe(ctx, via) != nil {
-				return
-			}
-			results <- workingPath{via, time.Since(began)}
-			select {
-			case <-time.After(directGrace):
-				cancel()
-			case <-ctx.Done():
-			}
+			err := p.probe(ctx, via)
+			results <- probeResult{via, time.Since(began), err}
 		})
 	}
-	if direct = p.probe(ctx, nil); direct == nil {
-		cancel()
-	} else if ctx.Err() != nil {
-		direct = errDirectSlow
-	}
-	probing.Wait()
-	for len(results) > 0 {
-		working = append(working, <-results)
+	var graceOver <-chan time.Time
+	direct = errDirectSlow
+	directKnown, currentKnown := false, false
+	for range cap(results) {
+		var r probeResult
+		select {
+		case r = <-results:
+		case <-graceOver:
+			return working, direct
+		}
+		currentKnown = currentKnown || slices.Equal(r.via, current)
+		switch {
+		case len(r.via) == 0 && (r.err == nil || ctx.Err() == nil):
+			direct, directKnown = r.err, true
+		case r.err == nil:
+			if working = append(working, r); graceOver == nil {
+				graceOver = time.After(directGrace)
+			}
+		}
+		if direct == nil || len(working) > 0 && directKnown && currentKnown {
+			break
+		}
 	}
 	return working, direct
 }

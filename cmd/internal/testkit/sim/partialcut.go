@@ -57,7 +57,7 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 	s.note("the peer is node %d (leader: %v)", peer.Index, peer == s.Leader())
 	s.applyShape(f.Shape, n, peer, 1)
 	if f.Shape.repairTime() == rerouteLimit {
-		defer s.writers.BeginFault("the network", string(f.Shape), rerouteLimit)()
+		defer s.writers.BeginFault(s.mayLoseLease(n, peer), string(f.Shape), rerouteLimit)()
 	}
 	time.Sleep(f.Shape.repairTime())
 	if f.Shape == ShapeChain && s.Options.Regions > 0 {
@@ -83,6 +83,19 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 		s.fail("some links are not direct %v after the partial partition", recoverWait)
 	}
 	s.checkAvailable(nodes, "after a partial partition")
+}
+
+// mayLoseLease names the node whose clients a clean cut between a and b may disconnect, or "the network" if there is none. That is a
+// node that is cut off from the leader and whose only relays are in other regions.
+func (s *Sim) mayLoseLease(a, b *Node) string {
+	if a == s.Leader() {
+		a, b = b, a
+	}
+	isNearRelay := func(n *Node) bool { return n != a && n != b && (n.domain() == a.domain() || n.domain() == b.domain()) }
+	if s.Options.Regions > 0 && b == s.Leader() && !slices.ContainsFunc(s.Core(), isNearRelay) {
+		return a.name()
+	}
+	return "the network"
 }
 
 // peersFor lists the nodes that can be the peer of n in a shape, beginning after n.
