@@ -43,6 +43,9 @@ const serialBytes = 10
 // Less says whether s comes before t.
 func (s Serial) Less(t Serial) bool { return s.Ms < t.Ms || s.Ms == t.Ms && s.N < t.N }
 
+// Compare orders serials for sorting.
+func (s Serial) Compare(t Serial) int { return cmp.Or(cmp.Compare(s.Ms, t.Ms), cmp.Compare(s.N, t.N)) }
+
 // last is above all serials.
 var last = Serial{Ms: 1<<63 - 1, N: 1<<16 - 1}
 

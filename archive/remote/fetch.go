@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -22,11 +21,16 @@ type Plan struct {
 	Keep  func(archive.Channel) (archive.Keep, bool)
 	Pause func(ctx context.Context, bytes int) error // bounds the bandwidth
 	Done  func(channels, bytes int64)                // progress
-	// Merge makes Fetch a set union: it removes nothing, ignores Whole, and skips what only this archive has.
+	// Merge makes Fetch a set union: it removes nothing, ignores Whole, and does not look beyond the source's last publish in a channel.
 	Merge bool
-	// Disputed, if set, is called after a channel has been written, with the sorted serials that only one side had: those that a merge copied,
-	// or those that another fetch kept although the source lacks them.
-	Disputed func(archive.Channel, archive.Keep, []archive.Serial) error
+	// Disputed, if set, is called after a channel has been written, if there are publishes that only one side had.
+	Disputed func(archive.Channel, archive.Keep, Dispute) error
+}
+
+// Dispute lists the publishes of a channel that only one of two archives had. Both lists are sorted.
+type Dispute struct {
+	Copied []archive.Serial // by a merge
+	Kept   []archive.Serial // although the source lacks them
 }
 
 // Fetch copies what another archive has up to Plan.Until, and removes what that one does not have behind Plan.Whole. It ends with ctx.
@@ -108,9 +112,9 @@ func fetchChannel(ctx context.Context, into *archive.Store, from Source, d diffe
 	if err == nil {
 		err = t.flush()
 	}
-	if len(t.disputed) > 0 && p.Disputed != nil { // also after a failure: the next attempt does not copy the same publishes again
-		slices.SortFunc(t.disputed, func(a, b archive.Serial) int { return cmp.Or(cmp.Compare(a.Ms, b.Ms), cmp.Compare(a.N, b.N)) })
-		err = errors.Join(err, p.Disputed(d.Channel, keep, t.disputed))
+	if len(t.dispute.Copied)+len(t.dispute.Kept) > 0 && p.Disputed != nil { // also after a failure: the next attempt does not copy the same publishes again
+		slices.SortFunc(t.dispute.Kept, archive.Serial.Compare)
+		err = errors.Join(err, p.Disputed(d.Channel, keep, t.dispute))
 	}
 	return t.total, err
 }
@@ -154,7 +158,7 @@ type transfer struct {
 	bytes int // in batch
 	total int64
 
-	disputed []archive.Serial
+	dispute Dispute
 }
 
 // batchBytes is how much is written at a time.
@@ -176,7 +180,7 @@ func (t *transfer) piece(from Source, r archive.Range) error {
 		var e archive.Entry
 		if e, failed = t.plan.Entry(t.channel, at, append([]byte(nil), data...)); failed == nil {
 			if t.plan.Merge && !has && e.Data != nil {
-				t.disputed = append(t.disputed, at)
+				t.dispute.Copied = append(t.dispute.Copied, at)
 			}
 			t.batch = append(t.batch, e)
 			if t.bytes += len(data); t.bytes >= batchBytes {
@@ -185,14 +189,14 @@ func (t *transfer) piece(from Source, r archive.Range) error {
 		}
 		return failed == nil
 	})
-	if err := errors.Join(err, failed); err != nil || t.plan.Merge {
+	if err := errors.Join(err, failed); err != nil {
 		return err
 	}
 	for at := range extra {
-		if t.plan.Whole.Less(at) {
+		if !t.plan.Merge && t.plan.Whole.Less(at) {
 			t.batch = append(t.batch, archive.Entry{At: at})
 		} else if t.plan.Disputed != nil {
-			t.disputed = append(t.disputed, at)
+			t.dispute.Kept = append(t.dispute.Kept, at)
 		}
 	}
 	return nil

@@ -263,9 +263,6 @@ func (fe *fetcher) fetchFrom(s *archive.Store, at place, p *part, from *source) 
 		plan.Whole = from.since
 		return fetch(fe.client.fencedArchiveOf(from.node, from.session))
 	}
-	plan.Disputed = func(c archive.Channel, keep archive.Keep, kept []archive.Serial) error {
-		return fe.dedup.removeRetried(s, c, keep, kept)
-	}
 	if from.standIns == nil {
 		return fetch(fe.client.archiveOf(from.node))
 	}
@@ -292,11 +289,14 @@ func (fe *fetcher) takeSlot(from *source) error {
 	return errNodeFailed
 }
 
-// plan describes a transfer from a source that removes nothing from this disk.
+// plan describes a transfer from a source that removes nothing from this disk, except publishes that were retried.
 func (fe *fetcher) plan(s *archive.Store, at place, p *part, from *source) remote.Plan {
 	return remote.Plan{
 		First: from.First, Last: from.Last, Until: from.until, Whole: archive.Serial{Ms: math.MaxInt64},
 		Entry: fe.eraser.withoutDeleted(),
+		Disputed: func(c archive.Channel, keep archive.Keep, d remote.Dispute) error {
+			return fe.dedup.removeRetried(s, c, keep, d)
+		},
 		Keep: func(c archive.Channel) (archive.Keep, bool) {
 			keep := fe.Persist(c.App, c.Name)
 			return keepOf(c.Name, keep), keep != (channel.Persist{})

@@ -3,11 +3,13 @@ package stored
 import (
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"innkeeper/archive"
+	"innkeeper/archive/remote"
 	"innkeeper/channel"
 )
 
@@ -41,8 +43,10 @@ func around(first, last archive.Serial, by time.Duration) archive.Range {
 }
 
 // removeRetried removes the earlier publish of each retried pair in which at least one is disputed, that is, was found on only one of two
-// disks. disputed is sorted.
-func (dd *deduplicator) removeRetried(s *archive.Store, c archive.Channel, keep archive.Keep, disputed []archive.Serial) error {
+// disks.
+func (dd *deduplicator) removeRetried(s *archive.Store, c archive.Channel, keep archive.Keep, d remote.Dispute) error {
+	disputed := slices.Concat(d.Copied, d.Kept)
+	slices.SortFunc(disputed, archive.Serial.Compare)
 	isDisputed := make(map[archive.Serial]bool, len(disputed))
 	for _, at := range disputed {
 		isDisputed[at] = true

@@ -218,11 +218,11 @@ func (vf *verifier) mergeFrom(s *archive.Store, at place, node string, from remo
 		}
 		return throttle(ctx, bytes)
 	}
-	plan.Disputed = func(c archive.Channel, keep archive.Keep, copied []archive.Serial) error {
-		recovered += len(copied)
-		err := vf.dedup.removeRetried(s, c, keep, copied)
-		if vf.Recovered != nil {
-			vf.Recovered(c.App, c.Name, stampOf(copied[len(copied)-1]))
+	plan.Disputed = func(c archive.Channel, keep archive.Keep, d remote.Dispute) error {
+		recovered += len(d.Copied)
+		err := vf.dedup.removeRetried(s, c, keep, d)
+		if vf.Recovered != nil && len(d.Copied) > 0 {
+			vf.Recovered(c.App, c.Name, stampOf(d.Copied[len(d.Copied)-1]))
 		}
 		return err
 	}

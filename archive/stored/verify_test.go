@@ -224,6 +224,29 @@ func TestRetryAfterPowerFailureIsStoredOnce(t *testing.T) {
 	}
 }
 
+// Node a is cut off with a publish that no other node has. It receives the retry with the backlog when it joins again, so neither a fetch
+// nor a merge has anything to copy.
+func TestRetryFromTheBacklogIsStoredOnce(t *testing.T) {
+	for name, catchUp := range map[string]func(w *world){
+		"merge": func(w *world) { w.runs["a"].Distrust() },
+		"fetch from a node whose copy begins later": func(w *world) { w.joins("a", 20, "c") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := replicated(t)
+			w.joins("c", 10)
+			w.verifiedWith("[]", "c")
+			w.publishWithID("x", 2, "a")
+			w.publishWithID("x", 11, "a", "b", "c")
+			catchUp(w)
+			w.verifiedWith("[11]", "a")
+			if got := w.runs["a"].Stats().Recovered; got != 0 {
+				t.Errorf("%d publishes were recovered, want 0", got)
+			}
+			w.stop("a", "b", "c")
+		})
+	}
+}
+
 // An id that is used again after the retry window is a different message.
 func TestReusedIDIsKept(t *testing.T) {
 	w := replicated(t)
