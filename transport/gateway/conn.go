@@ -143,6 +143,16 @@ func (c *Conn) Do(f func()) bool {
 	return true
 }
 
+// DoLater is Do without waiting, so it may be called from anywhere. Gateway.Close waits for f.
+func (c *Conn) DoLater(f func()) {
+	if c.g.enter() {
+		go func() {
+			defer c.g.active.Done()
+			c.Do(f)
+		}()
+	}
+}
+
 // handling reports whether the Handler is running, so that the client's further messages are not read.
 func (c *Conn) handling() bool {
 	if !c.input.TryLock() {

@@ -133,7 +133,7 @@ func (s *session) Revalidate(c *gateway.Conn) {
 	}
 	for channel, t := range current.extra.tokens {
 		if s.app.revoked(user, t, channel) != nil {
-			go c.Do(func() { endRevokedSubscriptions(s.exchange(c)) }) // returns immediately if the connection is closed
+			c.DoLater(func() { endRevokedSubscriptions(s.exchange(c)) })
 			return
 		}
 	}
