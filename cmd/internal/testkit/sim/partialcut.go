@@ -85,14 +85,13 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 	s.checkAvailable(nodes, "after a partial partition")
 }
 
-// mayLoseLease names the node whose clients a clean cut between a and b may disconnect, or "the network" if there is none. That is a
-// node that is cut off from the leader and whose only relays are in other regions.
+// mayLoseLease names the node whose clients a clean cut between a and b may disconnect, or "the network" if there is none. Across
+// regions, a relay to the leader can take longer to set up than the rest of a lease.
 func (s *Sim) mayLoseLease(a, b *Node) string {
 	if a == s.Leader() {
 		a, b = b, a
 	}
-	isNearRelay := func(n *Node) bool { return n != a && n != b && (n.domain() == a.domain() || n.domain() == b.domain()) }
-	if s.Options.Regions > 0 && b == s.Leader() && !slices.ContainsFunc(s.Core(), isNearRelay) {
+	if s.Options.Regions > 0 && b == s.Leader() {
 		return a.name()
 	}
 	return "the network"
