@@ -148,7 +148,8 @@ func (c *Containment) Outages(fault NodeFault) map[string]PublishOutage {
 		if ok {
 			length = next.Sub(p.Sent)
 		}
-		if fault.covers(p.Sent) && length >= longest[p.Channel].Length {
+		// The probes that end a fault are sent at the same simulated instant. Only one per channel is awaited, so they do not count.
+		if fault.covers(p.Sent) && p.Sent.Before(fault.To) && length >= longest[p.Channel].Length {
 			longest[p.Channel] = PublishOutage{p, length}
 		}
 	}

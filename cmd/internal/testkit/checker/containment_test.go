@@ -31,6 +31,9 @@ func TestContainment(t *testing.T) {
 	}{
 		{"", func(*Containment) {}},
 		{"", history("a", "b", "c", "d", "e")},
+		{"", func(c *Containment) { // the next fault interrupts one of the final probes
+			c.Publishes = append(c.Publishes, Publish{ID: "f", Channel: "c", Node: "n2", Sent: second(20)})
+		}},
 		{"lost: 1", history("a", "d")},
 		{"lost: 3", history()},
 		{"duplicated", history("a", "c", "d", "c")},
