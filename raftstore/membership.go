@@ -75,6 +75,7 @@ func (s *Store) LeaderChanged() <-chan struct{} { return s.leaderChanged }
 // Verify asks a majority of the servers whether this node leads still. Raft counts those without a vote as well: where there
 // are any, a leader without a majority of the voters is found out when its LeaderLease ends, at the latest.
 func (s *Store) Verify(ctx context.Context) error {
+	defer s.priority.begin()()
 	return s.op("verify leadership", s.await(ctx, func() error { return s.raft.VerifyLeader().Error() }))
 }
 

@@ -31,6 +31,7 @@ type Store struct {
 	stream    *stream
 	calls     *quietTransport
 	gate      leadershipGate
+	priority  verifyPriority
 	raft      *raft.Raft
 	proposer  proposer
 	collector collector
@@ -390,6 +391,7 @@ func (s *Store) applyFuture(cmd []byte) (any, error) {
 	if err := s.admit(s.ctx, cmd); err != nil {
 		return nil, err
 	}
+	s.priority.yield(s.ctx)
 	f := s.raft.Apply(cmd, s.config.ApplyTimeout)
 	if err := f.Error(); err != nil {
 		return nil, s.raftError(err)
@@ -405,6 +407,7 @@ func (s *Store) apply(ctx context.Context, cmd []byte) (result any, err error) {
 	if err := s.admit(ctx, cmd); err != nil {
 		return nil, err
 	}
+	s.priority.yield(ctx)
 	done := make(chan struct{})
 	var r any
 	err = s.await(ctx, func() error {

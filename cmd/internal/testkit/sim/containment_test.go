@@ -73,3 +73,17 @@ func TestContainment(t *testing.T) {
 		})
 	}
 }
+
+// A leader whose disk is slow, but not slow enough to give up the lead, must keep renewing leases while clients keep its log busy.
+func TestSlowLeaderRenewsLeases(t *testing.T) {
+	if brief() {
+		t.Skip("not part of the short run")
+	}
+	t.Parallel()
+	o := Options{Persist: true, Hasty: true, Clients: 6, Channels: 12, Dialects: 2}
+	schedule := Schedule{{At: time.Second, Kind: Faulty, Name: DiskSlow, Leader: true, Delay: 450 * time.Millisecond, For: time.Minute}}
+	if h, found := inBubble(t, 1, o, func(s *Sim) (*History, []Violation) { return s.Run(schedule) }); len(found) > 0 {
+		Report(t.Output(), 1, schedule, h, found)
+		t.Fail()
+	}
+}

@@ -1,0 +1,38 @@
+package raftstore
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// verifyPatience is how long a leadership check may take before it gets priority. It is longer than a round trip between regions.
+const verifyPatience = 300 * time.Millisecond
+
+// verifyPriority holds back new commands while a leadership check is overdue. Raft's main loop writes entries itself, and chooses at
+// random between a waiting command and a waiting check. On a slow disk, a busy log could otherwise delay checks until all leases expire.
+type verifyPriority struct {
+	latest atomic.Pointer[pendingVerify]
+}
+
+type pendingVerify struct {
+	began time.Time
+	done  chan struct{}
+}
+
+// begin records a check. The caller must call end within a bounded time.
+func (p *verifyPriority) begin() (end func()) {
+	v := &pendingVerify{time.Now(), make(chan struct{})}
+	p.latest.Store(v)
+	return func() { close(v.done) }
+}
+
+// yield waits for the end of an overdue check, or of ctx.
+func (p *verifyPriority) yield(ctx context.Context) {
+	if v := p.latest.Load(); v != nil && time.Since(v.began) >= verifyPatience {
+		select {
+		case <-v.done:
+		case <-ctx.Done():
+		}
+	}
+}
