@@ -107,6 +107,12 @@ func (p *proc) settings(ctx context.Context) (settings, error) {
 		if limits, ok := answer.(map[string]any); ok {
 			delete(limits, "now") // current usage
 		}
+		list, _ := answer.([]any)
+		for _, item := range list {
+			if rule, ok := item.(map[string]any); ok {
+				delete(rule, "health") // delivery counters
+			}
+		}
 		all[path] = answer
 	}
 	return all, nil
