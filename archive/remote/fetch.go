@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 	"time"
 
 	"innkeeper/archive"
@@ -27,10 +26,10 @@ type Plan struct {
 	Disputed func(archive.Channel, archive.Keep, Dispute) error
 }
 
-// Dispute lists the publishes of a channel that only one of two archives had. Both lists are sorted.
+// Dispute lists the publishes of a channel that only one of two archives had.
 type Dispute struct {
-	Copied []archive.Serial // by a merge
-	Kept   []archive.Serial // although the source lacks them
+	Copied []archive.Serial // copied from the source by a merge, in order
+	Kept   []archive.Serial // kept here although the source lacks them
 }
 
 // Fetch copies what another archive has up to Plan.Until, and removes what that one does not have behind Plan.Whole. It ends with ctx.
@@ -113,7 +112,6 @@ func fetchChannel(ctx context.Context, into *archive.Store, from Source, d diffe
 		err = t.flush()
 	}
 	if len(t.dispute.Copied)+len(t.dispute.Kept) > 0 && p.Disputed != nil { // also after a failure: the next attempt does not copy the same publishes again
-		slices.SortFunc(t.dispute.Kept, archive.Serial.Compare)
 		err = errors.Join(err, p.Disputed(d.Channel, keep, t.dispute))
 	}
 	return t.total, err

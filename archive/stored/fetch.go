@@ -289,7 +289,7 @@ func (fe *fetcher) takeSlot(from *source) error {
 	return errNodeFailed
 }
 
-// plan describes a transfer from a source that removes nothing from this disk, except publishes that were retried.
+// plan describes a transfer from a source. The only thing that it removes from this disk is the earlier copy of a retried publish.
 func (fe *fetcher) plan(s *archive.Store, at place, p *part, from *source) remote.Plan {
 	return remote.Plan{
 		First: from.First, Last: from.Last, Until: from.until, Whole: archive.Serial{Ms: math.MaxInt64},

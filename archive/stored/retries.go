@@ -13,9 +13,9 @@ import (
 	"innkeeper/channel"
 )
 
-// When power fails during a publish, the message may have reached only one disk. If that node is slow to return, the next owner accepts the
-// client's retry under a new serial, and merging the two disks would store the message twice. Every node applies the same rule to such a pair:
-// it keeps the later publish, which is the one that was acknowledged.
+// When a node loses power or is cut off during a publish, the message may have reached only its disk. If that node is slow to return, the
+// next owner accepts the client's retry under a new serial, and combining the two disks would store the message twice. Every node applies
+// the same rule to such a pair: it keeps the later publish, which is the one that was acknowledged.
 
 // deduplicator removes the earlier copy of a publish that was stored twice.
 type deduplicator struct {

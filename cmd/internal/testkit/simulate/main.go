@@ -78,6 +78,9 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 	if f.Repeat < 1 {
 		return false, fmt.Errorf("--repeat %d: want at least 1", f.Repeat)
 	}
+	if f.Repeat > 1 && f.Seed != nil {
+		return false, fmt.Errorf("--seed plays one run; to repeat it, use --first %d --seeds 1 --repeat %d", *f.Seed, f.Repeat)
+	}
 	if f.Jobs <= 0 {
 		f.Jobs = runtime.NumCPU()
 	}
