@@ -1,69 +1,95 @@
-// Package mutant shows that tests can fail: it runs them against a program with a planted bug.
+// Package mutant proves that tests can fail, by running them against a program with a planted bug.
 //
-// The program under test carries no switch for it: the build is told to take another text for some files. Where the source
-// has changed so that a bug can no longer be planted, that fails, and the place must be found anew.
+// The product's source has no switches for these bugs. A build overlay gives each affected function a second, faulty body, and an
+// environment variable selects the bug when the test starts. One build therefore serves all bugs, a technique known as mutant schemata.
 package mutant
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"strconv"
+	"sync"
 	"time"
 )
 
-// Edit is one place of the source that reads otherwise.
+// Edit replaces text inside the body of one function.
 type Edit struct {
-	File     string // from the module's root
-	Old, New string // Old must stand there exactly once
+	File     string // relative to the module's root
+	Old, New string // Old must occur exactly once in the file
 }
 
-// Apply returns what the file reads with the edit. It fails where the place is not found.
-func (e Edit) Apply(root string) (string, error) {
-	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(e.File)))
+// Bug is a set of edits that take effect together.
+type Bug []Edit
+
+// testTimeout ends tests that a bug keeps from finishing: under fake time, a retry loop without a delay never ends.
+const testTimeout = 3 * time.Minute
+
+// Build holds the test programs that contain a list of bugs. It is safe for concurrent use.
+type Build struct {
+	root, dir, overlay string
+
+	mu       sync.Mutex
+	programs map[string]string // by package
+}
+
+// NewBuild prepares a build of the module at root with all bugs planted. It writes its files to dir.
+func NewBuild(root, dir string, bugs []Bug) (*Build, error) {
+	files, err := Plant(root, bugs)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	if n := strings.Count(string(text), e.Old); n != 1 {
-		return "", fmt.Errorf("%s has %q %d times, want once: find the place anew where the bug can be planted", e.File, e.Old, n)
+	replace := map[string]string{}
+	for name, text := range files {
+		planted := filepath.Join(dir, fmt.Sprintf("planted%d.go", len(replace)))
+		if err := os.WriteFile(planted, []byte(text), 0o600); err != nil {
+			return nil, err
+		}
+		replace[filepath.Join(root, filepath.FromSlash(name))] = planted
 	}
-	return strings.Replace(string(text), e.Old, e.New, 1), nil
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
+	if err != nil {
+		return nil, err
+	}
+	b := &Build{root: root, dir: dir, overlay: filepath.Join(dir, "overlay.json"), programs: map[string]string{}}
+	return b, os.WriteFile(b.overlay, overlay, 0o600)
 }
 
-// patience is how long tests may run with a bug. Most end within seconds, but a bug may also keep them from ending: in a
-// bubble of fake time, what tries again without a pause does so for ever.
-const patience = 3 * time.Minute
-
-// Test runs the tests of a package whose names match run, against the module at root with the edits, and returns what they
-// print. passed says that they did; an error, that it could not be tried. Tests that run for longer than patience fail with
-// Go's panic about it. Files are made in dir.
-func Test(ctx context.Context, root, dir, pkg, run string, edits ...Edit) (printed string, passed bool, err error) {
-	replaced := map[string]string{}
-	for i, e := range edits {
-		text, err := e.Apply(root)
-		if err != nil {
-			return "", false, err
-		}
-		changed := filepath.Join(dir, fmt.Sprintf("changed%d.go", i))
-		if err := os.WriteFile(changed, []byte(text), 0o600); err != nil {
-			return "", false, err
-		}
-		replaced[filepath.Join(root, filepath.FromSlash(e.File))] = changed
-	}
-	list, err := json.Marshal(map[string]map[string]string{"Replace": replaced})
+// Test runs the short tests of pkg that match run, with the bug at that index of the list, and returns their output. An error means that
+// the tests could not be built or started.
+func (b *Build) Test(ctx context.Context, bug int, pkg, run string) (output string, passed bool, err error) {
+	program, err := b.program(ctx, pkg)
 	if err != nil {
 		return "", false, err
 	}
-	overlay := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(overlay, list, 0o600); err != nil {
-		return "", false, err
-	}
-	// Without symbols linking takes half the time, of which each bug needs some; stacks have their names all the same.
-	cmd := exec.CommandContext(ctx, "go", "test", "-short", "-failfast", "-vet=off", "-ldflags=-s -w", "-count=1", "-timeout", patience.String(), "-overlay", overlay, "-run", run, pkg)
-	cmd.Dir = root
+	cmd := exec.CommandContext(ctx, program, "-test.short", "-test.failfast", "-test.timeout", testTimeout.String(), "-test.run", run)
+	cmd.Dir = filepath.Join(b.root, filepath.FromSlash(pkg))
+	cmd.Env = append(os.Environ(), selectorVariable+"="+strconv.Itoa(bug))
 	out, err := cmd.CombinedOutput()
+	if _, failed := errors.AsType[*exec.ExitError](err); err != nil && !failed {
+		return "", false, err
+	}
 	return string(out), err == nil, nil
+}
+
+// program returns the test program of pkg, and builds it on first use.
+func (b *Build) program(ctx context.Context, pkg string) (string, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if program, ok := b.programs[pkg]; ok {
+		return program, nil
+	}
+	program := filepath.Join(b.dir, fmt.Sprintf("package%d.test", len(b.programs)))
+	// Linking without symbols takes half the time, and stack traces still have their names.
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", program, "-vet=off", "-ldflags=-s -w", "-overlay", b.overlay, pkg)
+	cmd.Dir = b.root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building the tests of %s with planted bugs: %w\n%s", pkg, err, out)
+	}
+	b.programs[pkg] = program
+	return program, nil
 }

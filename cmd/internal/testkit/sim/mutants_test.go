@@ -1,18 +1,6 @@
 package sim
 
-import (
-	"cmp"
-	"flag"
-	"go/parser"
-	"go/token"
-	"path/filepath"
-	"regexp"
-	"strings"
-	"testing"
-	"time"
-
-	"innkeeper/cmd/internal/testkit/mutant"
-)
+import "innkeeper/cmd/internal/testkit/mutant"
 
 // bug is a node with a planted bug: a place of the source reads otherwise.
 type bug struct {
@@ -23,11 +11,68 @@ type bug struct {
 	run      string // the tests that must fail
 	in       string // the package with them; "" for this one
 	want     string // a promise that must be among the violations, as a regular expression
+	says     string // text that the output must contain as well
 }
 
 type edit = mutant.Edit
 
 var mutants = []bug{
+	{
+		name: "power failure: an attach is confirmed before the commit",
+		file: "channel/state.go",
+		old:  `if s.owed == 0 || s.isHeld() && s.phase != occupied {`,
+		new:  `if s.owed == 0 {`,
+		run:  "TestPowerFailsAtEveryStep/single.*", in: "./cmd/node", says: "no majority has on disk",
+	},
+	{
+		name: "power failure: only a timer remembers to vacate",
+		file: "channel/partition.go",
+		old:  `p.host.cfg.Log.Occupied(p.id, gather(&o.occupied))`,
+		new:  `_ = o.occupied`,
+		run:  "TestPowerFailsAtEveryStep/single.*/vacated.*", in: "./cmd/node", says: "FAIL: TestPowerFailsAtEveryStep/single_node/vacated",
+	},
+	{
+		name: "power failure: the cursor passes unacknowledged events",
+		file: "transport/dispatch/prefix.go",
+		old:  `return p.marks[0].seq - 1`,
+		new:  `return p.read`,
+		run:  "TestPowerFailsAtEveryStep/single.*", in: "./cmd/node", says: "was never received",
+	},
+	{
+		name: "power failure: an unknown outcome counts as success",
+		file: "raftstore/proposer.go",
+		old:  `p.stats.retries.Add(1)`,
+		new:  `for _, d := range drafts { p.finish(d.items, nil) }; return`,
+		run:  "TestPowerFailsAtEveryStep/.*leader.*", in: "./cmd/node", says: "no majority has on disk",
+	},
+	{
+		name: "a new owner ignores the logged regions, so region.inactive is lost",
+		file: "channel/partition.go",
+		old:  `p.restoreLogged(now, log.regions, (*State).RestoreRegions)`,
+		new:  ``,
+		run:  "TestUsageByRegion", says: "violation of region events: timed out",
+	},
+	{
+		name: "a region with a subscriber is deactivated",
+		file: "channel/regions.go",
+		old:  `if r.removing || slices.Contains(holding, r.name) {`,
+		new:  `if r.removing {`,
+		run:  "TestRegionStaysActiveDuringTheDelay", in: "./channel",
+	},
+	{
+		name: "a region is activated before the channel has reopened",
+		file: "channel/regions.go",
+		old:  `s.life != opening && s.life != said && len(holding) > 0`,
+		new:  `false`,
+		run:  "TestRegionIsNotActivatedWhileTheChannelCloses", in: "./channel",
+	},
+	{
+		name: "a repeated poll gets the output after a lost response",
+		file: "transport/gateway/polllink.go",
+		old:  `case len(l.output) == 0 || !l.unconfirmed.IsZero():`,
+		new:  `case len(l.output) == 0:`,
+		run:  "TestLostPollResponseEndsTheConnection", in: "./transport/gateway", says: "echo later",
+	},
 	{
 		name: "a new owner waits for nobody",
 		file: "channel/barrier.go",
@@ -295,68 +340,4 @@ var mutants = []bug{
 		new:  "_ = n",
 		run:  "TestTurnsKeepOrder", in: "./cluster", want: `turns_test\.go:\d+`,
 	},
-}
-
-func (b bug) edits() []edit { return append([]edit{{File: b.file, Old: b.old, New: b.new}}, b.also...) }
-
-// pattern is the value of -run. Go does not split a pattern at a slash inside parentheses, so a single subtest gets none.
-func (b bug) pattern() string {
-	if test, sub, ok := strings.Cut(b.run, "/"); ok && !strings.Contains(b.run, "|") {
-		return "^" + test + "$/^" + sub + "$"
-	}
-	return "^(" + b.run + ")$"
-}
-
-// TestBugsCanBePlanted fails soon after the source has changed where a bug is planted.
-func TestBugsCanBePlanted(t *testing.T) {
-	for _, m := range mutants {
-		for _, e := range m.edits() {
-			text, err := e.Apply("../../../..")
-			if err == nil {
-				_, err = parser.ParseFile(token.NewFileSet(), e.File, text, parser.SkipObjectResolution)
-			}
-			if err != nil {
-				t.Errorf("%s: %v", m.name, err)
-			}
-		}
-	}
-}
-
-// TestPlantedBugs builds nodes with a bug each and shows that the checkers find it. Where the source has changed so that
-// a bug can no longer be planted, the place must be found anew.
-//
-// Each bug needs a build, so by default only the first bug for each checker runs. A pattern for subtests selects from all
-// of them, and -run TestPlantedBugs/. runs every one.
-func TestPlantedBugs(t *testing.T) {
-	if brief() {
-		t.Skip("builds everything once per bug")
-	}
-	root, err := filepath.Abs("../../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	named := strings.Contains(flag.Lookup("test.run").Value.String(), "/")
-	proven := map[string]bool{}
-	for _, m := range mutants {
-		if proven[m.want] && !named {
-			continue
-		}
-		proven[m.want] = true
-		t.Run(m.name, func(t *testing.T) {
-			t.Parallel() // as many as there are CPUs
-			began := time.Now()
-			out, passed, err := mutant.Test(t.Context(), root, t.TempDir(), cmp.Or(m.in, "./cmd/internal/testkit/sim"), m.pattern(), m.edits()...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if passed {
-				t.Fatalf("%s passes with this bug", m.run)
-			}
-			found := regexp.MustCompile(`(?m)^ *(` + m.want + `)\d?: .*`).FindString(out)
-			if found == "" {
-				t.Fatalf("no violation of %s in:\n%s", m.want, out)
-			}
-			t.Logf("found in %.1f s: %s", time.Since(began).Seconds(), strings.TrimSpace(found))
-		})
-	}
 }
