@@ -72,7 +72,7 @@ func (r *wireReader) attributes() Attributes {
 
 // supports reports whether this node and another one, which may be this node, both have a feature level.
 func (c *Cluster) supports(node string, level int) bool {
-	return c.links.level >= level && (node == c.me.Node || c.PeerLevel(node) >= level)
+	return c.links.Level() >= level && (node == c.me.Node || c.PeerLevel(node) >= level)
 }
 
 // memberFor is this boot as it should be committed, in a form that the given node can read. A gateway node never omits its role.

@@ -65,13 +65,13 @@ func chaos(t *testing.T, w *world, seed uint64) {
 			node.leave()
 			down[id] = true
 		case what == 3:
-			w.net.isolate(node.host.ip, true)
+			w.net.Isolate(node.host.IP, true)
 		case what == 4:
-			w.net.isolate(node.host.ip, false)
+			w.net.Isolate(node.host.IP, false)
 		case what == 5:
 			other := w.nodes[ids[rnd.IntN(n)]]
-			cut := [2]string{node.host.ip, other.host.ip}
-			w.net.set(func() { w.net.cuts[cut] = !w.net.cuts[cut] }) // one way
+			cut := [2]string{node.host.IP, other.host.IP}
+			w.net.Update(func() { w.net.Cuts[cut] = !w.net.Cuts[cut] }) // one way
 		case what == 6:
 			d := time.Duration(rnd.IntN(6000)) * time.Millisecond
 			if node.logs.IsLeader() {
@@ -85,7 +85,7 @@ func chaos(t *testing.T, w *world, seed uint64) {
 		time.Sleep(time.Duration(rnd.IntN(4000)) * time.Millisecond)
 		revive()
 	}
-	w.net.set(func() { clear(w.net.cuts) })
+	w.net.Update(func() { clear(w.net.Cuts) })
 	for _, id := range ids {
 		if down[id] {
 			delete(down, id)

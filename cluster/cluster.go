@@ -10,17 +10,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
-// Kinds of frames from kindReserved on are the cluster's own.
+// Kinds of frames from kindReserved on are the cluster's own. Package link uses 0xf5.
 const (
-	kindReserved = 0xf0
+	kindReserved = link.KindReserved
 	kindRenew    = 0xf0 // request: renewal → answer
 	kindLeave    = 0xf1 // request: nothing, or the reason of a suspension → answer
 	kindFound    = 0xf2 // request: proposal → nothing
 	kindWithdraw = 0xf3 // request: nothing → answer
 	kindReady    = 0xf4 // request: question → nothing, when it is so
-	kindReach    = 0xf5 // request: node ID → whether the peer would relay to that node
 )
 
 // Cluster is this boot's part in the cluster. All methods may be called from any goroutine, in the order New, Handle and
@@ -30,8 +31,7 @@ type Cluster struct {
 	cfg    Config
 	me     Peer
 	log    *slog.Logger
-	mux    *mux
-	links  *links
+	links  *link.Manager
 	gossip *gossip
 	desk   *desk
 	renew  *renewer
@@ -85,32 +85,27 @@ func New(cfg Config) (*Cluster, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.twins = twins{cleared: map[string]bool{}}
 	c.apart.Store(&[]string{})
-	c.links = newLinks(&c.cfg, &c.count, c.hello, c.linksChanged)
-	c.links.twin = c.meetTwin
-	c.links.needs = c.needs
+	c.links = c.newLinks()
 	c.desk = newDesk(c)
 	c.renew = newRenewer(c)
-	c.links.servers[kindRenew] = c.desk.serveRenewal
-	c.links.servers[kindLeave] = c.desk.serveLeave
-	c.links.servers[kindFound] = c.serveProposal
-	c.links.servers[kindWithdraw] = c.desk.serveWithdrawal
-	c.links.servers[kindReady] = c.serveReady
-	c.links.servers[kindReach], c.links.kinds[kindReach] = c.links.serveReach, levelRelay
+	serve(c.links, kindRenew, c.desk.serveRenewal)
+	serve(c.links, kindLeave, c.desk.serveLeave)
+	serve(c.links, kindFound, c.serveProposal)
+	serve(c.links, kindWithdraw, c.desk.serveWithdrawal)
+	serve(c.links, kindReady, c.serveReady)
 	if IsGateway(cfg.NodeID) {
 		c.gateway = newGatewayNode(c)
-		c.links.servers[kindFromGatewayNode] = c.serveFromGateway
+		serve(c.links, kindFromGatewayNode, c.serveFromGateway)
 	} else if cfg.Mirror != nil {
-		c.links.servers[kindMirror] = c.serveMirror
-		c.links.servers[kindToGatewayNode] = c.passToGateway
+		serve(c.links, kindMirror, c.serveMirror)
+		serve(c.links, kindToGatewayNode, c.passToGateway)
 	}
 	var err error
 	if c.gossip, err = newGossip(&c.cfg, &c.count, c.clusterID, c.gossipWanted, c.tend.poke); err != nil {
 		c.cancel()
-		c.links.cancel()
 		return nil, err
 	}
-	services := append(attachMulticast(cfg.Multicast, c.links, cfg.Log), service{serviceTunnel, c.links.serveTunnel}, service{serviceProbe, c.links.serveProbe})
-	c.mux = newMux(cfg.ClusterListener, cfg.HandshakeTimeout, c.links.accept, &c.count, services...)
+	c.links.Listen(cfg.ClusterListener, cfg.HandshakeTimeout, attachMulticast(c.ctx, cfg.Multicast, c.links, cfg.Log)...)
 	return c, nil
 }
 
@@ -119,15 +114,15 @@ func New(cfg Config) (*Cluster, error) {
 // node to itself it is the slice that was given to Send. Only before Start.
 func (c *Cluster) Handle(kind byte, fn func(from Peer, payload []byte)) {
 	c.mustBeOpen(kind)
-	c.links.handlers[kind] = fn
+	c.links.Handle(kind, func(from link.Peer, payload []byte) { fn(Peer(from), payload) })
 }
 
 // HandleRequest sets who serves requests of a kind below 240. Each call has a goroutine of its own, 256 at a time per peer
-// (the cluster's own requests do not count); more are refused with ErrBusy. ctx ends when the asker has given up or the link
+// (the cluster's own requests do not count); more are refused with link.ErrBusy. ctx ends when the asker has given up or the link
 // is gone. Only before Start.
 func (c *Cluster) HandleRequest(kind byte, fn func(ctx context.Context, from Peer, payload []byte) ([]byte, error)) {
 	c.mustBeOpen(kind)
-	c.links.servers[kind] = fn
+	serve(c.links, kind, fn)
 }
 
 func (c *Cluster) mustBeOpen(kind byte) {
@@ -164,14 +159,11 @@ func (c *Cluster) Start(ctx context.Context) error {
 		return err
 	}
 	c.started = true
-	c.links.start()
+	c.links.Start()
 	c.wg.Go(c.runSteward)
 	c.wg.Go(c.desk.run)
 	c.wg.Go(c.renew.run)
 	c.wg.Go(c.runObserver)
-	if c.links.relay {
-		c.wg.Go(c.runPathfinder)
-	}
 	if m := c.cfg.Multicast; m != nil {
 		c.wg.Go(func() { m.Run(c.ctx) })
 	}
@@ -199,11 +191,9 @@ func (c *Cluster) Stop(graceful bool) {
 		cancel()
 	}
 	c.cancel()
-	c.mux.close()
-	c.links.end()
+	c.links.Close()
 	c.gossip.close(graceful)
-	c.mux.wait()
-	c.links.wait()
+	c.links.Wait()
 	c.wg.Wait()
 	if !started && c.gateway == nil {
 		c.cfg.GossipListener.Close()
@@ -236,38 +226,25 @@ func (c *Cluster) leave(ctx context.Context) {
 // copied, unless node is this one: then it must not change any more. It may be as long as links.limitOf says; what is longer, or
 // exceeds largeRoom or chunkedRoom, is logged and not sent. Nor is a kind that the node does not know: see Understands.
 func (c *Cluster) Send(node string, session uint64, kind byte, payload []byte) bool {
-	if node == c.me.Node {
-		return c.links.local.send(session, kind, payload)
-	}
-	if err := c.links.checkKind(node, kind); err != nil {
-		c.log.Error("frame dropped", "reason", err)
-		return false
-	}
-	return c.links.send(node, session, frameMessage, kind, nil, payload)
+	return c.links.Send(node, session, kind, nil, payload)
 }
 
-// Request asks a node and waits for its answer. A RemoteError is the handler's; with any other error but ErrBusy it is unknown
+// Request asks a node and waits for its answer. A link.RemoteError is the handler's; with any other error but link.ErrBusy it is unknown
 // whether the peer did what it was asked. Without a deadline in ctx it waits 30 s.
 func (c *Cluster) Request(ctx context.Context, node string, kind byte, payload []byte) ([]byte, error) {
 	if c.indirect(node) {
 		return c.gateway.request(ctx, node, kind, payload)
 	}
-	return c.links.request(ctx, node, kind, payload)
+	return c.links.Request(ctx, node, kind, payload)
 }
 
 // Session is the session of the link to a node, this one included: 0 while the link is down. A new session means that
 // frames of either direction may be lost.
-func (c *Cluster) Session(node string) uint64 { return c.links.sessionOf(node) }
+func (c *Cluster) Session(node string) uint64 { return c.links.Session(node) }
 
 // ResetLink begins a new session with a node, at both ends: each is told a new route and registers everything again.
 // For this node itself only the session number changes, and messages that wait are dropped.
-func (c *Cluster) ResetLink(node string) {
-	if node == c.me.Node {
-		c.links.local.reset()
-	} else if p := c.links.peer(node); p != nil {
-		p.reset()
-	}
-}
+func (c *Cluster) ResetLink(node string) { c.links.Reset(node) }
 
 // LeaseHeld says whether this node may act as an owner now.
 func (c *Cluster) LeaseHeld() bool {
@@ -304,11 +281,6 @@ func (c *Cluster) condemn(why string) {
 	c.loseLease(c.lease.end)
 }
 
-// hello is what this node says on a link to want.
-func (c *Cluster) hello(want string) hello {
-	return hello{version: protocolVersion, clusterID: c.clusterID(), from: c.me, addr: c.cfg.ClusterAdvertise, want: want}
-}
-
 func (c *Cluster) clusterID() string {
 	if id := c.id.Load(); id != nil {
 		return *id
@@ -327,7 +299,7 @@ func (c *Cluster) linksChanged() {
 func (c *Cluster) learn(view *View) {
 	if view.ClusterID != "" && c.id.CompareAndSwap(nil, &view.ClusterID) {
 		c.log.Info("this node belongs to a cluster", "cluster", view.ClusterID)
-		c.links.settleCluster(view.ClusterID)
+		c.links.ConfirmCluster(view.ClusterID)
 	}
 	m, ok := view.Member(c.me.Node)
 	switch {
@@ -385,10 +357,10 @@ func (c *Cluster) runSteward() {
 	for {
 		view := c.cfg.Log.View()
 		c.learn(view)
-		c.links.closeOlder(view.Level)
+		c.links.CloseOlder(view.Level)
 		c.gossip.tell(c.meta())
 		nodes := c.gossip.nodes()
-		c.links.reconcile(addresses(c.server(), c.linkView(view), c.cfg.Log.Servers(), nodes))
+		c.links.Reconcile(addresses(c.server(), c.linkView(view), c.cfg.Log.Servers(), nodes))
 		c.lookUnlinked(apart, view, nodes)
 		c.unreachable.Store(new(unreachable.update(view, func(node string) bool { return c.Session(node) != 0 }, time.Now())))
 		c.askTwins()

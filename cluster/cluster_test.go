@@ -190,7 +190,7 @@ func TestCutNodeIsFencedBeforeOthersTakeOver(t *testing.T) {
 					}
 					r.mu.Unlock()
 				}
-				w.net.isolate(v.host.ip, true)
+				w.net.Isolate(v.host.IP, true)
 				took := w.await(limit, "the others serve all", func() bool { return w.serving(rest...) })
 				t.Logf("took over after %v", took)
 				if v.rec.lease() || v.LeaseHeld() {
@@ -200,7 +200,7 @@ func TestCutNodeIsFencedBeforeOthersTakeOver(t *testing.T) {
 					t.Error("the cut node cannot know yet that it is dead")
 				}
 
-				w.net.isolate(v.host.ip, false)
+				w.net.Isolate(v.host.IP, false)
 				took = w.await(15*time.Second, "the returned node finds itself dead", v.rec.declaredDead)
 				t.Logf("found itself dead after %v", took)
 				v.Stop(false)
@@ -222,9 +222,9 @@ func TestShortCutCostsNothing(t *testing.T) {
 		w.cluster(3)
 		before := w.raft.committed()
 		victim := w.nodes[w.others(w.raft.leaderID())[0]]
-		w.net.isolate(victim.host.ip, true)
+		w.net.Isolate(victim.host.IP, true)
 		time.Sleep(2500 * time.Millisecond)
-		w.net.isolate(victim.host.ip, false)
+		w.net.Isolate(victim.host.IP, false)
 		time.Sleep(20 * time.Second)
 		if !w.serving("n1", "n2", "n3") {
 			t.Fatal("not all serve\n" + w.dump())
@@ -245,7 +245,7 @@ func TestSilentLeaderCostsNoOther(t *testing.T) {
 		w.cluster(3)
 		victim := w.raft.leaderID()
 		rest := w.others(victim)
-		w.net.isolate(w.nodes[victim].host.ip, true)
+		w.net.Isolate(w.nodes[victim].host.IP, true)
 		for range 2 * asksMax {
 			for _, id := range rest {
 				w.nodes[id].renew.leader.poke() // each time that raft changes its mind
@@ -280,7 +280,7 @@ func TestRejectedNodeGivesItsLeaseBack(t *testing.T) {
 			}
 			r.mu.Unlock()
 		}
-		w.net.reject(v.host.ip)
+		w.net.Reject(v.host.IP)
 		took := w.await(time.Second, "the lease was released", func() bool { return !v.rec.lease() })
 		t.Logf("gave its lease back after %v", took)
 		took = w.await(time.Second, "the others serve all", func() bool { return w.serving(rest...) })
@@ -299,7 +299,7 @@ func TestNodeRejectedStepByStepGivesItsLeaseBack(t *testing.T) {
 		for _, id := range w.others(v.me.Node) {
 			if id != leader.me.Node {
 				rest = append(rest, id)
-				w.net.reject(v.host.ip, w.nodes[id].host.ip)
+				w.net.Reject(v.host.IP, w.nodes[id].host.IP)
 			}
 		}
 		time.Sleep(5 * time.Second)
@@ -311,7 +311,7 @@ func TestNodeRejectedStepByStepGivesItsLeaseBack(t *testing.T) {
 	t.Run("the leader is the last", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			v, leader, _ := rejected(t, w)
-			w.net.reject(v.host.ip, leader.host.ip)
+			w.net.Reject(v.host.IP, leader.host.IP)
 			w.await(2*time.Second, "the node is declared dead", func() bool { // by then it must have no lease: see world.judge
 				_, state := w.memberBoot(v.me.Node)
 				return state == Dead
@@ -538,10 +538,10 @@ func TestNewLeaderOnOldViewGrantsNothing(t *testing.T) {
 		w.raft.nodes[next].slower = 500 * time.Millisecond // time enough for a grant before the first commit
 		w.raft.mu.Unlock()
 		// The victim is declared dead; neither it nor the next leader hears of it.
-		w.net.isolate(w.nodes[cut].host.ip, true)
+		w.net.Isolate(w.nodes[cut].host.IP, true)
 		w.await(7*time.Second, "death is committed", func() bool { _, s := w.memberBoot(cut); return s == Dead })
 		w.nodes[old].kill()
-		w.net.isolate(w.nodes[cut].host.ip, false)
+		w.net.Isolate(w.nodes[cut].host.IP, false)
 		granted := false
 		w.await(10*time.Second, "the dead one is told", func() bool {
 			granted = granted || w.nodes[cut].LeaseHeld()
@@ -569,7 +569,7 @@ func TestTwoClustersDoNotMix(t *testing.T) {
 			t.Fatalf("they disturb each other\n%s\n%s", w.dump(), other.dump())
 		}
 		for _, n := range []*testNode{w.nodes["n1"], other.nodes["n9"]} {
-			if up := n.links.sessions(); len(up) != 1 {
+			if up := sessions(n.links); len(up) != 1 {
 				t.Errorf("%s is linked with a stranger: %+v", n.me.Node, up)
 			}
 			if len(n.gossip.nodes()) != 0 {
@@ -628,10 +628,10 @@ func TestDeposedLeaderGrantsNothing(t *testing.T) {
 		old := w.raft.leaderID()
 		friend := w.others(old)[0]
 		w.nodes[old].logs.set(func(l *fakeLog) { l.stubborn = true })
-		w.net.set(func() {
+		w.net.Update(func() {
 			for _, a := range []string{old, friend} {
 				for _, b := range w.others(old)[1:] {
-					w.net.cuts[[2]string{ipOf(a), ipOf(b)}], w.net.cuts[[2]string{ipOf(b), ipOf(a)}] = true, true
+					w.net.Cuts[[2]string{ipOf(a), ipOf(b)}], w.net.Cuts[[2]string{ipOf(b), ipOf(a)}] = true, true
 				}
 			}
 		})
@@ -676,11 +676,11 @@ func TestNoLeaseWhileDeathIsUnderWay(t *testing.T) {
 		w.cluster(3)
 		leader := w.nodes[w.raft.leaderID()]
 		v := w.nodes[w.others(leader.me.Node)[0]]
-		w.net.isolate(v.host.ip, true)
+		w.net.Isolate(v.host.IP, true)
 		w.await(5*time.Second, "the lease runs out", func() bool { return !v.LeaseHeld() })
 		leader.logs.set(func(l *fakeLog) { l.slower = 2 * time.Second })
 		time.Sleep(leader.cfg.LeaseMargin + 2*deskTick)
-		w.net.isolate(v.host.ip, false)
+		w.net.Isolate(v.host.IP, false)
 		w.await(5*time.Second, "it finds itself dead", v.rec.declaredDead) // and see world.judge
 	})
 }

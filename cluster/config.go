@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
+	"innkeeper/cluster/link"
 	"innkeeper/cluster/multicast"
 	"innkeeper/cluster/secure"
 )
@@ -83,8 +84,8 @@ type Config struct {
 	RefusedFor       time.Duration // how long a peer must refuse connections to count as gone; default 300 ms
 	PingEvery        time.Duration // keepalive of links; default 1 s
 	LinkTimeout      time.Duration // a link that was silent for so long is broken; default 5 s
-	LinkQueueBytes   int           // what may wait for one peer, but for frames above FrameMax (see largeRoom); more resets the link; default 64 MB
-	FrameMax         int           // largest payload to a node of the first release; others take largeFrames times that; default 16 MB
+	LinkQueueBytes   int           // what may wait for one peer, but for frames above FrameMax; more resets the link; default 64 MB
+	FrameMax         int           // largest payload to a node of the first release; others take three times that; default 16 MB
 	HandshakeTimeout time.Duration // default 5 s
 	RejoinEvery      time.Duration // how often gossip seeks the missing; default 10 s
 	LeaveTimeout     time.Duration // how long a graceful stop waits for the leader; default 2 s
@@ -157,7 +158,7 @@ func orElse[T comparable](v *T, def T) {
 }
 
 // idMax bounds ids and addresses, so that a node's metadata fits into gossip's 512 bytes.
-const idMax = 100
+const idMax = link.IDMax
 
 // validID refuses ids that would not survive their way through gossip names.
 func validID(what, id string) error {

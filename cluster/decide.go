@@ -46,7 +46,7 @@ const causeLeft = "it left"
 func (d *desk) deaths(view *View, now time.Duration) map[Peer]string {
 	cfg := &d.c.cfg
 	reports := d.reports
-	reports[d.c.me.Node] = report{boot: d.c.me.Boot, gone: d.c.links.gone(cfg.RefusedFor), at: now}
+	reports[d.c.me.Node] = report{boot: d.c.me.Boot, gone: convertPeers[Peer](d.c.links.Gone(cfg.RefusedFor)), at: now}
 	causes, core := map[Peer]string{}, view.core()
 	d.mu.Lock()
 	defer d.mu.Unlock()

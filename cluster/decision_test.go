@@ -3,17 +3,16 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
+	"net"
 	"reflect"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
+	"innkeeper/cluster/internal/testnet"
 	"innkeeper/cluster/ring"
 )
 
@@ -60,37 +59,6 @@ func TestLease(t *testing.T) {
 	l.end()
 	if l.heldAt(3501*ms) || l.grant(l.ask(3600*ms), 4000*ms) {
 		t.Error("the end is for good")
-	}
-}
-
-func TestHealth(t *testing.T) {
-	refused := &os.SyscallError{Syscall: "connect", Err: syscall.ECONNREFUSED}
-	type step func(h *health)
-	linked := func(h *health) { h.linked("b1") }
-	broke := func(h *health) { h.broke() }
-	dialed := func(at time.Duration, err error) step { return func(h *health) { h.dialed(err, at) } }
-	for _, tc := range []struct {
-		name  string
-		steps []step
-		gone  bool
-	}{
-		{"never linked", []step{dialed(0, refused), dialed(900*ms, refused)}, false},
-		{"refused for long", []step{linked, broke, dialed(0, refused), dialed(300*ms, refused)}, true},
-		{"not long enough", []step{linked, broke, dialed(0, refused), dialed(299*ms, refused)}, false},
-		{"once only", []step{linked, broke, dialed(0, refused)}, false},
-		{"a timeout between", []step{linked, broke, dialed(0, refused), dialed(100*ms, os.ErrDeadlineExceeded), dialed(200*ms, refused), dialed(400*ms, refused)}, false},
-		{"somebody answers", []step{linked, broke, dialed(0, refused), dialed(200*ms, io.EOF), dialed(400*ms, io.EOF)}, false},
-		{"back again", []step{linked, broke, dialed(0, refused), dialed(300*ms, refused), linked}, false},
-		{"back and gone again", []step{linked, broke, dialed(0, refused), dialed(300*ms, refused), linked, broke, dialed(500*ms, refused)}, false},
-		{"only timeouts", []step{linked, broke, dialed(0, os.ErrDeadlineExceeded), dialed(900*ms, os.ErrDeadlineExceeded)}, false},
-	} {
-		var h health
-		for _, s := range tc.steps {
-			s(&h)
-		}
-		if got := h.gone(300 * ms); got != tc.gone {
-			t.Errorf("%s: gone %v", tc.name, got)
-		}
 	}
 }
 
@@ -578,11 +546,11 @@ func TestObserverOrder(t *testing.T) {
 }
 
 func TestConfigIsChecked(t *testing.T) {
-	host := newTestNet().host("10.0.0.1")
+	host := testnet.New().Host("10.0.0.1")
 	good := func() Config {
 		ln, _ := host.Listen("10.0.0.1:1")
 		defer ln.Close()
-		return Config{NodeID: "n", BootID: "b", ClusterListener: ln, GossipListener: ln, GossipPacket: &testPackets{host: host}, Net: host, Log: &fakeLog{}, Observer: newRecorder()}
+		return Config{NodeID: "n", BootID: "b", ClusterListener: ln, GossipListener: ln, GossipPacket: new(net.UDPConn), Net: host, Log: &fakeLog{}, Observer: newRecorder()}
 	}
 	c := good()
 	if err := c.fill(); err != nil || c.ClusterAdvertise != "10.0.0.1:1" || c.LeaseTTL != 4*time.Second || c.LinkQueueBytes != 64<<20 {

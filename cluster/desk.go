@@ -5,6 +5,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 // desk is where a leader works: it grants leases, declares deaths, places partitions and cares for the servers of the
@@ -116,7 +118,7 @@ func (d *desk) serve(ctx context.Context, a ask) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-d.c.ctx.Done():
-		return nil, ErrClosed
+		return nil, link.ErrClosed
 	}
 	select {
 	case answer := <-a.reply:
@@ -124,7 +126,7 @@ func (d *desk) serve(ctx context.Context, a ask) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-d.c.ctx.Done():
-		return nil, ErrClosed
+		return nil, link.ErrClosed
 	}
 }
 

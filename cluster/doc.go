@@ -8,10 +8,9 @@
 // changes (plan.go, over ring.Place), whether the whole cluster had stopped (cold.go), who founds a cluster (found.go).
 // Shells carry them out: the desk of a leader (desk.go, decide.go), the renewer of a member (renew.go), what the
 // observer hears (observe.go). What a placement may put off while owners live moves step by step: moves.go (what), mover.go
-// (when), withdraw.go (a member that wants to leave). forget.go ends the membership of nodes that are gone. Below are links
-// (links.go, link.go, inbound.go, turns.go, request.go, selflink.go), the shared listener (mux.go) and gossip (gossip.go,
-// gossipnet.go). If gossip reports a node that has no link, unlinked.go reports it. A link that is cut moves to a relay: pathfinder.go
-// decides, path.go holds the result, and tunnel.go carries the bytes. Package topology spreads replicas and voters across zones.
+// (when), withdraw.go (a member that wants to leave). forget.go ends the membership of nodes that are gone. Package link connects the
+// nodes, directly or through relays. Gossip is in gossip.go and gossipnet.go. If gossip reports a node that has no link, unlinked.go
+// reports it. Package topology spreads replicas and voters across zones.
 //
 // # How members live and die
 //

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 // AwaitExit waits until the others have a majority without this node, as it must before a node stops in order: the leader
@@ -40,7 +42,7 @@ func (c *Cluster) AwaitExit(ctx context.Context, told func()) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-c.ctx.Done():
-			return ErrClosed
+			return link.ErrClosed
 		}
 	}
 }
@@ -50,7 +52,7 @@ func (c *Cluster) AwaitExit(ctx context.Context, told func()) error {
 func (c *Cluster) successors(view *View) (stay int, voter string) {
 	staying := map[string]bool{}
 	for _, m := range view.Members {
-		if m.State == Alive && m.Node != c.me.Node && c.links.sessionOf(m.Node) != 0 {
+		if m.State == Alive && m.Node != c.me.Node && c.links.Session(m.Node) != 0 {
 			staying[m.Node] = true
 		}
 	}

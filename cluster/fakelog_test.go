@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/internal/testnet"
 	"innkeeper/cluster/ring"
 )
 
@@ -16,7 +17,7 @@ import (
 // the voters to commit and to verify; one that is cut off thinks for a while that it still leads; followers see
 // changes late, a cut one not at all; an election takes a second; a fresh leader's view may lag.
 type fakeRaft struct {
-	net *testNet
+	net *testnet.Network
 
 	mu      sync.Mutex
 	history []*View // what was committed, oldest first
@@ -38,7 +39,7 @@ const (
 	fakeUncertain = 300 * time.Millisecond
 )
 
-func newFakeRaft(n *testNet) *fakeRaft {
+func newFakeRaft(n *testnet.Network) *fakeRaft {
 	f := &fakeRaft{net: n, nodes: map[string]*fakeLog{}, history: []*View{{}}, stop: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(f.done)
@@ -124,7 +125,7 @@ func (f *fakeRaft) quorum(l *fakeLog) bool {
 	n := 0
 	for _, s := range f.servers {
 		o := f.nodes[s.ID]
-		if s.Voter && o != nil && o.up && (o == l || f.net.reaches(l.ip, o.ip)) {
+		if s.Voter && o != nil && o.up && (o == l || f.net.Reaches(l.ip, o.ip)) {
 			n++
 		}
 	}
@@ -173,7 +174,7 @@ func (f *fakeRaft) beat() {
 	for _, l := range f.nodes {
 		switch {
 		case !l.up || l == r:
-		case r != nil && f.net.reaches(r.ip, l.ip) && slices.ContainsFunc(f.servers, func(s Server) bool { return s.ID == l.id }):
+		case r != nil && f.net.Reaches(r.ip, l.ip) && slices.ContainsFunc(f.servers, func(s Server) bool { return s.ID == l.id }):
 			if l.leads {
 				l.leads = false
 				poke(l.led)
@@ -398,7 +399,7 @@ func (l *fakeLog) Transfer(ctx context.Context, to string) error {
 	return l.lead(ctx, func() error {
 		f := l.raft
 		for _, s := range f.servers {
-			if o := f.nodes[s.ID]; s.Voter && (to == "" || to == s.ID) && o != nil && o != l && o.up && f.net.reaches(l.ip, o.ip) {
+			if o := f.nodes[s.ID]; s.Voter && (to == "" || to == s.ID) && o != nil && o != l && o.up && f.net.Reaches(l.ip, o.ip) {
 				f.term++
 				l.leads = false
 				o.term, o.leads, o.contact = f.term, true, time.Now()

@@ -134,7 +134,7 @@ func (c *Cluster) gatherPromises(p proposal) error {
 	errs := make(chan error, len(p.nodes))
 	for _, s := range p.nodes[1:] {
 		c.wg.Go(func() {
-			_, err := c.links.request(ctx, s.ID, kindFound, body)
+			_, err := c.links.Request(ctx, s.ID, kindFound, body)
 			if err != nil {
 				err = fmt.Errorf("%s: %w", s.ID, err)
 			}

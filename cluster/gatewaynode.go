@@ -76,7 +76,7 @@ func (g *gatewayNode) update(ctx context.Context, source string, wait bool) erro
 	return g.c.cfg.Mirror.UpdateMirror(ctx, wait, func(ctx context.Context, request []byte) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 		defer cancel()
-		return g.c.links.request(ctx, source, kindMirror, request)
+		return g.c.links.Request(ctx, source, kindMirror, request)
 	})
 }
 
@@ -110,7 +110,7 @@ func (g *gatewayNode) obstacle(view *View) string {
 		return ""
 	}
 	for _, m := range view.core().Members {
-		if m.State != Dead && c.links.sessionOf(m.Node) == 0 {
+		if m.State != Dead && c.links.Session(m.Node) == 0 {
 			return fmt.Sprintf("no link with core node %s at %s, which must also be able to reach this node at %s", m.Node, m.Cluster, c.cfg.ClusterAdvertise)
 		}
 	}

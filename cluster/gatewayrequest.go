@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+
+	"innkeeper/cluster/link"
 )
 
 // Gateway nodes have no links with each other, so a core node passes on their requests, such as the one for a connection that resumes
@@ -20,8 +22,8 @@ func (g *gatewayNode) request(ctx context.Context, node string, kind byte, paylo
 	cores := g.c.linkedCore()
 	first := crc32.ChecksumIEEE([]byte(g.c.me.Node+node)) >> 1
 	for i := range uint32(len(cores)) {
-		answer, err := g.c.links.request(ctx, cores[(first+i)%uint32(len(cores))], kindToGatewayNode, body)
-		if err == ErrBusy {
+		answer, err := g.c.links.Request(ctx, cores[(first+i)%uint32(len(cores))], kindToGatewayNode, body)
+		if err == link.ErrBusy {
 			continue
 		}
 		if err != nil {
@@ -31,7 +33,7 @@ func (g *gatewayNode) request(ctx context.Context, node string, kind byte, paylo
 			return r.b, nil
 		}
 	}
-	return nil, ErrLinkDown
+	return nil, link.ErrDown
 }
 
 // passToGateway runs on the core node.
@@ -41,10 +43,10 @@ func (c *Cluster) passToGateway(ctx context.Context, from Peer, body []byte) ([]
 	if r.err != nil || !IsGateway(target) {
 		return nil, errWire
 	}
-	if c.links.sessionOf(target) == 0 {
+	if c.links.Session(target) == 0 {
 		return appendBool(nil, false), nil
 	}
-	answer, err := c.links.request(ctx, target, kindFromGatewayNode, append(appendPeer(nil, from), r.b...))
+	answer, err := c.links.Request(ctx, target, kindFromGatewayNode, append(appendPeer(nil, from), r.b...))
 	return append(appendBool(nil, true), answer...), err
 }
 
@@ -55,11 +57,11 @@ func (c *Cluster) serveFromGateway(ctx context.Context, _ Peer, body []byte) ([]
 	if r.err != nil {
 		return nil, r.err
 	}
-	serve := c.links.servers[kind]
+	serve := c.links.RequestHandler(kind)
 	if serve == nil || kind >= kindToGatewayNode {
 		return nil, fmt.Errorf("cluster: no handler for requests of kind %d", kind)
 	}
-	return serve(ctx, from, r.b)
+	return serve(ctx, link.Peer(from), r.b)
 }
 
 // indirect reports whether this node and another one are both gateway nodes.

@@ -80,7 +80,7 @@ func (c *Cluster) linkView(view *View) *View {
 
 // linkedCore lists the other core nodes to which a link is up, in order.
 func (c *Cluster) linkedCore() []string {
-	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(c.links.sessions())), func(node string) bool { return node == c.me.Node || IsGateway(node) })
+	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(sessions(c.links))), func(node string) bool { return node == c.me.Node || IsGateway(node) })
 	slices.Sort(nodes)
 	return nodes
 }

@@ -11,13 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/internal/testnet"
 	"innkeeper/cluster/ring"
 )
 
 // world is a network, a log and the nodes on them. It lives in a synctest bubble.
 type world struct {
 	t     *testing.T
-	net   *testNet
+	net   *testnet.Network
 	raft  *fakeRaft
 	began time.Time
 	boots int
@@ -34,7 +35,7 @@ type world struct {
 type testNode struct {
 	*Cluster
 	w    *world
-	host *testHost
+	host *testnet.Host
 	logs *fakeLog
 	rec  *recorder
 
@@ -45,7 +46,7 @@ type testNode struct {
 }
 
 func newWorld(t *testing.T) *world {
-	n := newTestNet()
+	n := testnet.New()
 	w := &world{t: t, net: n, raft: newFakeRaft(n), began: time.Now(), disks: map[string]*fakeDisk{}, nodes: map[string]*testNode{}, all: map[Peer]*testNode{}}
 	w.raft.watch = w.judge
 	return w
@@ -101,13 +102,13 @@ func (w *world) start(id string, expect int) *testNode { return w.startAs(id, id
 func (w *world) startAs(id, at string, expect int) *testNode {
 	w.t.Helper()
 	w.boots++
-	host := w.net.host(ipOf(at))
+	host := w.net.Host(ipOf(at))
 	if w.disks[id] == nil {
 		w.disks[id] = &fakeDisk{}
 	}
-	n := &testNode{w: w, host: host, logs: w.raft.open(id, host.ip, w.disks[id]), rec: newRecorder()}
+	n := &testNode{w: w, host: host, logs: w.raft.open(id, host.IP, w.disks[id]), rec: newRecorder()}
 	n.logs.set(func(l *fakeLog) { l.lag = w.lag })
-	listen := func(port string) string { return host.ip + ":" + port }
+	listen := func(port string) string { return host.IP + ":" + port }
 	cl, _ := host.Listen(listen("7901"))
 	gl, _ := host.Listen(listen("7911"))
 	gp, _ := host.ListenPacket(listen("7911"))
@@ -172,7 +173,7 @@ func (w *world) sleepAll(d time.Duration) {
 func (n *testNode) kill() {
 	n.killed.Store(true)
 	n.logs.close()
-	n.host.kill()
+	n.host.Kill()
 	n.Stop(false)
 }
 
@@ -180,7 +181,7 @@ func (n *testNode) kill() {
 func (n *testNode) leave() {
 	n.Stop(true)
 	n.logs.close()
-	n.host.kill()
+	n.host.Kill()
 }
 
 // await waits until ok, and fails after limit. It returns how long that took.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/link"
 	"innkeeper/cluster/ring"
 )
 
@@ -85,7 +86,7 @@ func (c *Cluster) serveReady(ctx context.Context, _ Peer, body []byte) ([]byte, 
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-c.ctx.Done():
-			return nil, ErrClosed
+			return nil, link.ErrClosed
 		}
 	}
 	return nil, nil
@@ -191,7 +192,7 @@ func (c *Cluster) awaitAll(ctx context.Context, questions map[string]*question) 
 		all.Go(func() {
 			body := appendQuestion(nil, *q)
 			for ctx.Err() == nil {
-				if _, err := c.links.request(ctx, node, kindReady, body); err == nil {
+				if _, err := c.links.Request(ctx, node, kindReady, body); err == nil {
 					return
 				}
 				select {

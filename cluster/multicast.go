@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
 
+	"innkeeper/cluster/link"
 	"innkeeper/cluster/multicast"
 )
 
@@ -19,18 +19,18 @@ const (
 
 // multicastNetwork is the cluster as package multicast sees it.
 type multicastNetwork struct {
-	links *links
+	links *link.Manager
 	log   Log
 }
 
 // attachMulticast connects a node to the links, and returns the services that it adds to the cluster listener. The node may be nil.
-func attachMulticast(node *multicast.Node, l *links, log Log) []service {
+func attachMulticast(ctx context.Context, node *multicast.Node, l *link.Manager, log Log) []link.Service {
 	if node == nil {
 		return nil
 	}
 	node.Attach(multicastNetwork{l, log})
-	l.handlers[kindMulticast] = func(from Peer, frame []byte) { node.Handle(multicast.Peer(from), frame) }
-	return []service{{serviceMulticast, func(conn net.Conn) { node.Accept(l.ctx, conn) }}}
+	l.Handle(kindMulticast, func(from link.Peer, frame []byte) { node.Handle(multicast.Peer(from), frame) })
+	return []link.Service{{First: serviceMulticast, Serve: func(conn net.Conn) { node.Accept(ctx, conn) }}}
 }
 
 // Members implements multicast.Network.
@@ -45,32 +45,20 @@ func (n multicastNetwork) Members() (members []multicast.Member) {
 
 // Session implements multicast.Network.
 func (n multicastNetwork) Session(peer multicast.Peer) uint64 {
-	p := n.links.peer(peer.Node)
-	if p == nil {
+	s := n.links.Status(peer.Node)
+	if s.Boot != peer.Boot || min(n.links.Level(), s.Level) < levelMulticast {
 		return 0
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.session == 0 || p.out.boot != peer.Boot || min(n.links.level, p.in.level) < levelMulticast {
-		return 0
-	}
-	return p.session
+	return s.Session
 }
 
 // Send implements multicast.Network.
 func (n multicastNetwork) Send(node string, session uint64, header, payload []byte) bool {
-	if len(header)+len(payload) > n.links.frameMax { // a chunked message has no prefix
-		header, payload = nil, slices.Concat(header, payload)
-	}
-	return n.links.send(node, session, frameMessage, kindMulticast, header, payload)
+	return n.links.Send(node, session, kindMulticast, header, payload)
 }
 
 // Reset implements multicast.Network.
-func (n multicastNetwork) Reset(node string) {
-	if p := n.links.peer(node); p != nil {
-		p.reset()
-	}
-}
+func (n multicastNetwork) Reset(node string) { n.links.Reset(node) }
 
 // Dial implements multicast.Network. It connects only to the committed addresses of members.
 func (n multicastNetwork) Dial(ctx context.Context, peer multicast.Peer) (net.Conn, error) {
@@ -78,6 +66,5 @@ func (n multicastNetwork) Dial(ctx context.Context, peer multicast.Peer) (net.Co
 	if !ok || m.Boot != peer.Boot || m.State == Dead {
 		return nil, fmt.Errorf("cluster: node %s is not a live member", peer.Node)
 	}
-	conn, _, err := dialService(ctx, n.links.net, []string{m.Cluster}, serviceMulticast)
-	return conn, err
+	return n.links.DialService(ctx, m.Cluster, serviceMulticast)
 }

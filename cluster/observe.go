@@ -18,7 +18,7 @@ func (c *Cluster) runObserver() {
 	told := told{observer: c.cfg.Observer, me: c.me}
 	timer := time.NewTimer(leasePoll)
 	defer timer.Stop()
-	up := c.links.sessions()
+	up := sessions(c.links)
 	for {
 		c.observedLease.Store(true) // before the lease is read, so that Suspend cannot miss it
 		now := c.cfg.Boottime()
@@ -43,7 +43,7 @@ func (c *Cluster) runObserver() {
 		case <-c.ctx.Done():
 			return
 		case <-c.observe:
-			up = c.links.sessions() // what changes them pokes
+			up = sessions(c.links) // what changes them pokes
 		case <-timer.C:
 		}
 	}

@@ -40,11 +40,11 @@ func TestOutageIsNoticedOnce(t *testing.T) {
 	}{
 		{"all are cut off from each other", func(w *world) {
 			for _, id := range all {
-				w.net.isolate(w.nodes[id].host.ip, true)
+				w.net.Isolate(w.nodes[id].host.IP, true)
 			}
 			time.Sleep(lasts)
 			for _, id := range all {
-				w.net.isolate(w.nodes[id].host.ip, false)
+				w.net.Isolate(w.nodes[id].host.IP, false)
 			}
 		}, all},
 		{"two are killed", func(w *world) {

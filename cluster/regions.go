@@ -48,7 +48,7 @@ func (d *desk) tendRegions(now time.Duration) {
 		return
 	}
 	// Over a relay, a transfer is too slow for Raft's timeout, and a return to the direct path would interrupt it and force an election.
-	excluded := slices.Concat(view.cordoned, d.c.links.relayed())
+	excluded := slices.Concat(view.cordoned, d.c.links.Relayed())
 	to := preferredLeader(d.seats(view, d.c.cfg.Log.Servers(), now), t, excluded, now)
 	if to == "" {
 		return

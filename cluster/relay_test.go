@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 // relayWorld runs f on a cluster of n nodes that relay. a and b are followers.
@@ -14,7 +16,7 @@ func relayWorld(t *testing.T, n int, f func(w *world, a, b *testNode)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
-		w.tweak = func(c *Config) { c.Level, c.Relay = levelRelay, true }
+		w.tweak = func(c *Config) { c.Level, c.Relay = 3, true }
 		w.cluster(n)
 		followers := w.others(w.raft.leaderID())
 		f(w, w.nodes[followers[0]], w.nodes[followers[1]])
@@ -23,16 +25,13 @@ func relayWorld(t *testing.T, n int, f func(w *world, a, b *testNode)) {
 }
 
 func (w *world) cutPair(a, b *testNode, cut bool) {
-	w.net.set(func() {
-		w.net.cuts[[2]string{a.host.ip, b.host.ip}], w.net.cuts[[2]string{b.host.ip, a.host.ip}] = cut, cut
+	w.net.Update(func() {
+		w.net.Cuts[[2]string{a.host.IP, b.host.IP}], w.net.Cuts[[2]string{b.host.IP, a.host.IP}] = cut, cut
 	})
 }
 
 func (n *testNode) viaTo(other *testNode) []string {
-	if p := n.links.peer(other.me.Node); p != nil {
-		return p.via()
-	}
-	return nil
+	return n.links.Status(other.me.Node).Via
 }
 
 // awaitPath waits until two nodes exchange requests over a path with the given number of relays.
@@ -63,7 +62,7 @@ func TestLinkIsRelayedWhileItIsCut(t *testing.T) {
 		}
 		w.cutPair(a, b, false)
 		w.awaitPath(15*time.Second, a, b, 0)
-		w.await(time.Second, "the tunnels are closed", func() bool { return w.nodes[w.raft.leaderID()].links.tunnels.Load() == 0 })
+		w.await(time.Second, "the tunnels are closed", func() bool { return w.nodes[w.raft.leaderID()].Stats().Tunnels == 0 })
 	})
 }
 
@@ -103,29 +102,14 @@ func TestRaftConnectionsFollowThePath(t *testing.T) {
 	})
 }
 
-func TestTunnelsLeadOnlyToLinkedNodes(t *testing.T) {
-	relayWorld(t, 3, func(w *world, a, b *testNode) {
-		for _, target := range []string{"", "n9", b.me.Node, a.cfg.ClusterAdvertise} {
-			conn, err := a.links.dialVia(w.t.Context(), []string{b.me.Node}, target, serviceProbe)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, _ := io.ReadAll(conn); len(got) > 0 {
-				t.Errorf("a tunnel to %q answers %q", target, got)
-			}
-			conn.Close()
-		}
-	})
-}
-
 // A node that most others reject must count them as refusing although it relays around them, because they may still report it dead.
 func TestRelayedRejectionStillCounts(t *testing.T) {
 	relayWorld(t, 3, func(w *world, a, b *testNode) {
-		w.net.reject(a.host.ip, b.host.ip)
+		w.net.Reject(a.host.IP, b.host.IP)
 		w.awaitPath(5*time.Second, a, b, 1)
-		time.Sleep(3 * recheckEvery)
-		if n := a.links.refusing([]Peer{b.me}); n != 1 || len(a.links.gone(a.cfg.RefusedFor)) != 0 {
-			t.Errorf("%d peers count as refusing, and %v as gone", n, a.links.gone(a.cfg.RefusedFor))
+		time.Sleep(3 * time.Second)
+		if n := a.links.Refusing(convertPeers[link.Peer]([]Peer{b.me})); n != 1 || len(convertPeers[Peer](a.links.Gone(a.cfg.RefusedFor))) != 0 {
+			t.Errorf("%d peers count as refusing, and %v as gone", n, convertPeers[Peer](a.links.Gone(a.cfg.RefusedFor)))
 		}
 	})
 }
@@ -145,66 +129,12 @@ func TestOlderNodesAreNotProbed(t *testing.T) {
 	})
 }
 
-func TestFlapDamper(t *testing.T) {
-	var d flapDamper
-	now := time.Unix(1e9, 0)
-	probes := func() (n int) {
-		d.failed(now)
-		d.probed(true, now)
-		d.probed(false, now)
-		for n = 1; !d.probed(true, now); n++ {
-		}
-		return n
-	}
-	var got []int
-	for range 7 {
-		got = append(got, probes())
-	}
-	now = now.Add(relapseWithin)
-	if got, want := append(got, probes()), []int{10, 20, 40, 80, 160, 320, 320, 10}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-// A link is down until both ends have found a path. If each end kept changing a path that works, they would interrupt each other.
-func TestWorkingRelayIsKeptWhileThePeerSearches(t *testing.T) {
-	relayWorld(t, 5, func(w *world, a, b *testNode) {
-		w.cutPair(a, b, true)
-		w.awaitPath(3*time.Second, a, b, 1)
-		via := a.viaTo(b)
-		b.links.peer(a.me.Node).stop() // b no longer dials
-		for range 100 {
-			time.Sleep(pathTick)
-			if now := a.viaTo(b); !slices.Equal(now, via) {
-				t.Fatalf("the path changed from %v to %v", via, now)
-			}
-		}
-	})
-}
-
-// When a whole zone is cut off from a peer, its nodes offer to relay for each other until their own pongs are overdue.
-func TestStaleOfferDoesNotDelayTheSearch(t *testing.T) {
-	for range 8 { // either offer may arrive first
-		relayWorld(t, 4, func(w *world, a, b *testNode) {
-			leader := w.raft.leaderID()
-			w.cutPair(a, b, true)
-			w.cutPair(w.nodes[w.others(leader)[2]], b, true)
-			link, began := a.links.peer(b.me.Node), time.Now()
-			link.reset()
-			(&pathfinder{c: a.Cluster}).search(link, &pathWatch{})
-			if took := time.Since(began); took > 2*directGrace || !slices.Equal(a.viaTo(b), []string{leader}) {
-				t.Fatalf("after %v, the path is %v, want [%s]", took, a.viaTo(b), leader)
-			}
-		})
-	}
-}
-
 func TestLeadMovesToThePreferredRegionOnlyOverADirectLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
 		w.tweak = func(c *Config) {
-			c.Level, c.Relay = levelRelay, true
+			c.Level, c.Relay = 3, true
 			c.Attributes = Attributes{Region: "region-" + c.NodeID, PreferredRegion: "region-n1"}
 		}
 		preferred, other, _ := w.start("n1", 3), w.start("n2", 3), w.start("n3", 3)
@@ -220,7 +150,7 @@ func TestLeadMovesToThePreferredRegionOnlyOverADirectLink(t *testing.T) {
 			if w.raft.leaderID() != "n2" {
 				t.Fatal("the lead moved while the link was relayed")
 			}
-			time.Sleep(pathTick)
+			time.Sleep(250 * time.Millisecond)
 		}
 		w.await(time.Minute, "n1 leads again", func() bool { return w.raft.leaderID() == "n1" })
 	})

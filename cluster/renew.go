@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 const (
@@ -120,7 +122,7 @@ func (r *renewer) soon(d time.Duration) {
 // look acts on what changed about links.
 func (r *renewer) look() {
 	c := r.c
-	if gone := c.links.gone(c.cfg.RefusedFor); !slices.Equal(gone, r.said) {
+	if gone := convertPeers[Peer](c.links.Gone(c.cfg.RefusedFor)); !slices.Equal(gone, r.said) {
 		if len(gone) > 0 && time.Since(r.last) >= retryEvery/2 {
 			r.soon(0)
 		} else if len(gone) > 0 {
@@ -149,11 +151,11 @@ func (r *renewer) lookOutcast() {
 		live = append(live, c.me)
 	}
 	was := r.outcast
-	r.outcast = c.cfg.TrustRefused && outcast(c.links.refusing(live), len(live))
+	r.outcast = c.cfg.TrustRefused && outcast(c.links.Refusing(convertPeers[link.Peer](live)), len(live))
 	if !r.outcast || !c.lease.heldAt(c.cfg.Boottime()) {
 		return
 	}
-	if !c.cfg.Log.IsLeader() && c.links.sessionOf(c.cfg.Log.Leader()) == 0 {
+	if !c.cfg.Log.IsLeader() && c.links.Session(c.cfg.Log.Leader()) == 0 {
 		r.giveBack()
 		return
 	}
@@ -183,7 +185,7 @@ func (r *renewer) ask(now time.Time) {
 		return
 	}
 	r.last = now
-	r.said = c.links.gone(c.cfg.RefusedFor)
+	r.said = convertPeers[Peer](c.links.Gone(c.cfg.RefusedFor))
 	word := r.word()
 	r.live = view.core().live()
 	body := appendRenewal(nil, renewal{
@@ -197,7 +199,7 @@ func (r *renewer) ask(now time.Time) {
 		defer cancel()
 		res := renewed{ticket: t, node: node}
 		var b []byte
-		if b, res.err = c.links.request(ctx, node, kindRenew, body); res.err == nil {
+		if b, res.err = c.links.Request(ctx, node, kindRenew, body); res.err == nil {
 			res.answer, res.err = decodeAnswer(b)
 		}
 		if c.gateway != nil && res.err == nil && res.answer.verdict == verdictGranted {
@@ -220,7 +222,7 @@ func (r *renewer) target() string {
 		return c.me.Node
 	}
 	named := slices.DeleteFunc([]string{r.hint, c.cfg.Log.Leader()}, func(node string) bool {
-		return node == "" || node == c.me.Node || c.links.sessionOf(node) == 0 || c.gateway != nil && r.doubts(node)
+		return node == "" || node == c.me.Node || c.links.Session(node) == 0 || c.gateway != nil && r.doubts(node)
 	})
 	if len(named) > 0 {
 		return leastAsked(named, r.asking)
@@ -262,7 +264,7 @@ func (r *renewer) take(res renewed) {
 	case verdictNotLeader:
 		if a.node != "" && a.node != c.me.Node && a.node != res.node && (c.gateway == nil || r.asking[a.node] == 0) {
 			r.hint = a.node
-			c.links.ensure(a.node, a.addr)
+			c.links.Connect(a.node, a.addr)
 			r.soon(retryEvery / 5)
 			return
 		}
@@ -324,7 +326,7 @@ func (r *renewer) tellLeader(ctx context.Context, kind byte) (answer, error) {
 	if node == "" {
 		return answer{verdict: verdictGranted}, nil // never been a member
 	}
-	b, err := c.links.request(ctx, node, kind, nil)
+	b, err := c.links.Request(ctx, node, kind, nil)
 	if err != nil {
 		return answer{}, err
 	}

@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"net"
 
+	"innkeeper/cluster/link"
 	"innkeeper/cluster/rawsocket"
 	"innkeeper/cluster/secure"
 )
@@ -16,7 +16,7 @@ func (c *Config) secure() {
 	if c.Keys == nil {
 		return
 	}
-	c.ClusterListener = c.Keys.Listen(c.ClusterListener, refusePlain)
+	c.ClusterListener = c.Keys.Listen(c.ClusterListener, link.RefusePlain)
 	if !IsGateway(c.NodeID) {
 		c.GossipListener = c.Keys.Listen(c.GossipListener, refusePlainGossip)
 		c.GossipPacket = c.Keys.ListenPacket(c.GossipPacket)
@@ -54,17 +54,6 @@ func (l rawListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	return rawsocket.New(c), nil
-}
-
-// refusePlain answers a node that has no secret on the cluster port: as a link refuses one, so that released versions log it, too.
-// Nothing about this node is in it. Raft has no way to say anything; it only connects to nodes that have links.
-func refusePlain(service byte) []byte {
-	if service != serviceLink {
-		return nil
-	}
-	var b bytes.Buffer
-	writeHello(&b, refusedSecret, hello{version: protocolVersion, from: Peer{"-", "-"}, want: secure.Required})
-	return b.Bytes()
 }
 
 // gossipError is memberlist's type of an answer that is an error.

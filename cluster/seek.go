@@ -108,7 +108,12 @@ func (g *gossip) targets() []string {
 		targets = append(targets, a.String())
 	}
 	known := g.known()
-	return slices.DeleteFunc(distinct(targets), func(target string) bool {
+	listed := map[string]bool{}
+	return slices.DeleteFunc(targets, func(target string) bool {
+		if listed[target] {
+			return true
+		}
+		listed[target] = true
 		ap, err := netip.ParseAddrPort(target)
 		return err == nil && known[unmapped(ap)]
 	})

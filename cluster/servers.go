@@ -77,7 +77,7 @@ func (d *desk) serverSteps() (steps []serverStep, stuck []string) {
 		return d.joiners[s.ID] == nil && (!known && !s.Voter || known && m.Left())
 	}, func(s Server, by string) bool {
 		m, known := view.Member(s.ID)
-		return known && m.State == Dead && d.joiners[s.ID] == nil && d.c.links.sessionOf(by) != 0 // the link shows who answers there
+		return known && m.State == Dead && d.joiners[s.ID] == nil && d.c.links.Session(by) != 0 // the link shows who answers there
 	})
 	seats := d.seats(view, servers, now)
 	if step, ok := nextVoteStep(seats, topologyOf(view.Members), now); ok && (step.act != actDemote || step.node != d.c.me.Node) {

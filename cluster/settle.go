@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 const (
@@ -34,7 +36,7 @@ func (c *Cluster) Settle(ctx context.Context, told func(reason string)) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-c.ctx.Done():
-			return ErrClosed
+			return link.ErrClosed
 		}
 	}
 }
@@ -134,7 +136,7 @@ func (c *Cluster) Awaited() (voters []Server, sole bool) {
 			continue
 		}
 		all++
-		if c.links.sessionOf(s.ID) == 0 {
+		if c.links.Session(s.ID) == 0 {
 			voters = append(voters, s)
 		}
 	}
@@ -147,7 +149,7 @@ func (c *Cluster) Incomplete() bool {
 	for _, s := range c.cfg.Log.Servers() {
 		if s.Voter {
 			voters++
-			if c.links.sessionOf(s.ID) != 0 {
+			if c.links.Session(s.ID) != 0 {
 				up++
 			}
 		}

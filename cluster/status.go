@@ -103,10 +103,8 @@ func (c *Cluster) Status() Status {
 		if IsGateway(m.Node) {
 			ms.Role = string(RoleGateway)
 		}
-		if p := c.links.peer(m.Node); p != nil && ms.Session != 0 {
-			if relays := p.via(); len(relays) > 0 {
-				ms.Via = relays[0]
-			}
+		if s := c.links.Status(m.Node); s.Session != 0 && len(s.Via) > 0 {
+			ms.Via = s.Via[0]
 		}
 		if age, ok := ages[m.Peer()]; ok {
 			ms.LeaseAgeMs = new(age.Milliseconds())
@@ -146,21 +144,15 @@ func slots(t ring.Table) []SlotStatus {
 
 func (c *Cluster) linkState(node string) (string, uint64) {
 	if node == c.me.Node {
-		return "self", c.links.sessionOf(node)
+		return "self", c.links.Session(node)
 	}
 	if c.indirect(node) {
 		return "relayed", 0
 	}
-	p := c.links.peer(node)
-	if p == nil {
-		return "down", 0
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case p.session != 0:
-		return "up", p.session
-	case p.health.refused:
+	switch s := c.links.Status(node); {
+	case s.Session != 0:
+		return "up", s.Session
+	case s.Refused:
 		return "refused", 0
 	}
 	return "down", 0

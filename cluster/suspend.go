@@ -45,7 +45,7 @@ func (c *Cluster) resign(ctx context.Context, reason string) (committed bool) {
 	results := make(chan bool, len(nodes))
 	for _, node := range nodes {
 		go func() {
-			body, err := c.links.request(ctx, node, kindLeave, []byte(reason))
+			body, err := c.links.Request(ctx, node, kindLeave, []byte(reason))
 			if err != nil {
 				results <- false
 				return

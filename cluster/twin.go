@@ -1,11 +1,12 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 // A copy of a data directory has the node id of the one that it was copied from. Two processes that run on both would each
@@ -16,11 +17,6 @@ import (
 // Who is a member goes on. Of two that are none yet the one yields whose boot id is the greater, which is the later one
 // where ids sort by time. Both sides come to the same conclusion: a node that is asked refuses, and then an asker that is
 // no member yields; or it yields itself. Two members, which had no way to hear of each other before, both go on, and say so.
-
-// twinConnect is how long a machine may take to accept the question. An answer takes no time between machines that run, and a
-// first packet that is lost is sent again after a second. Where a node has moved from, mostly nobody answers at all, and it has
-// to wait that long before it may serve.
-const twinConnect = 1200 * time.Millisecond
 
 // twinEvery is how often a member asks, which does not yield: it only tells people.
 const twinEvery = 10 * time.Second
@@ -112,56 +108,39 @@ func (c *Cluster) askTwins() {
 
 // askTwin asks whether another process lives at an address under this node's id, and yields to one that refuses it.
 func (c *Cluster) askTwin(addr string) {
-	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
-	defer cancel()
-	reach, given := context.WithTimeout(ctx, twinConnect)
-	conn, _, err := dialService(reach, c.cfg.Net, []string{addr}, serviceLink)
-	given()
-	if err != nil {
-		return
-	}
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
-	defer stop()
-	if writeHello(conn, levelByte(c.links.level), c.hello(c.me.Node)) != nil {
-		return
-	}
-	r, h, err := readHello(conn)
-	if err != nil || h.from.Node != c.me.Node || h.from.Boot == c.me.Boot {
-		return
-	}
-	switch {
-	case c.settled() && (r == refusedDuplicate || r == refusedClosed): // closed: it yielded to this question
-		c.tellOfTwin(h)
-	case r == refusedDuplicate:
-		c.yield(h)
+	switch twin, yielded := c.links.AskTwin(c.ctx, addr); {
+	case twin == nil:
+	case c.settled():
+		c.tellOfTwin(*twin)
+	case !yielded:
+		c.yield(*twin)
 	}
 }
 
 // meetTwin answers another process under this node's id that asks.
-func (c *Cluster) meetTwin(h hello) refusal {
-	if !c.settled() && h.from.Boot < c.me.Boot {
+func (c *Cluster) meetTwin(h link.Twin) (yielded bool) {
+	if !c.settled() && h.Boot < c.me.Boot {
 		c.yield(h)
-		return refusedClosed
+		return true
 	}
 	c.tellOfTwin(h)
-	return refusedDuplicate
+	return false
 }
 
 // tellOfTwin tells people, once, of a process that this one does not yield to.
-func (c *Cluster) tellOfTwin(h hello) {
+func (c *Cluster) tellOfTwin(h link.Twin) {
 	c.twins.mu.Lock()
-	first := c.twins.told != h.from.Boot
-	c.twins.told = h.from.Boot
+	first := c.twins.told != h.Boot
+	c.twins.told = h.Boot
 	c.twins.mu.Unlock()
 	if first {
 		c.log.Error("duplicate node id: another process runs on a copy of this data directory; stop it",
-			"address", h.addr, "boot", h.from.Boot)
+			"address", h.Addr, "boot", h.Boot)
 	}
 }
 
 // yield ends this boot's part in the cluster for another process under its id.
-func (c *Cluster) yield(h hello) {
+func (c *Cluster) yield(h link.Twin) {
 	c.twins.mu.Lock()
 	again := c.twins.yielded
 	c.twins.yielded = true
@@ -169,7 +148,7 @@ func (c *Cluster) yield(h hello) {
 	if again || c.leaving.Load() {
 		return
 	}
-	err := &TwinError{Addr: h.addr, Boot: h.from.Boot}
+	err := &TwinError{Addr: h.Addr, Boot: h.Boot}
 	c.log.Error("duplicate node id: this process stops", "reason", err)
 	c.loseLease(c.lease.end)
 	if c.cfg.OnTwin != nil {

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 // TestTwins: of two processes on copies of one data directory the one goes on that was there first, whoever asks.
@@ -12,14 +14,13 @@ func TestTwins(t *testing.T) {
 		name   string
 		member bool   // this one is
 		boot   string // that asks; this one is b1
-		want   refusal
 		yields bool
 	}{
-		{"no members, the other is later", false, "b2", refusedDuplicate, false},
-		{"no members, the other was earlier", false, "b0", refusedClosed, true},
-		{"a member, the other is later", true, "b2", refusedDuplicate, false},
-		{"a member, the other has another clock", true, "b0", refusedDuplicate, false},
-		{"it is this boot itself, at another address", false, "b1", refusedDuplicate, false},
+		{"no members, the other is later", false, "b2", false},
+		{"no members, the other was earlier", false, "b0", true},
+		{"a member, the other is later", true, "b2", false},
+		{"a member, the other has another clock", true, "b0", false},
+		{"it is this boot itself, at another address", false, "b1", false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -34,17 +35,10 @@ func TestTwins(t *testing.T) {
 				} else {
 					n = w.start("n1", 0)
 				}
-				conn, _, err := dialService(t.Context(), w.net.host("10.0.0.9"), []string{"10.0.0.1:7901"}, serviceLink)
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer conn.Close()
-				writeHello(conn, welcome, hello{
-					version: protocolVersion, clusterID: n.clusterID(), from: Peer{"n1", tc.boot}, addr: "10.0.0.9:7901", want: "n1",
-				})
-				r, h, err := readHello(conn)
-				if err != nil || r != tc.want || h.from != n.me {
-					t.Errorf("answers %v, %+v, %v; want %v", r, h, err, tc.want)
+				other := twinOf(w, n, tc.boot, nil)
+				twin, gaveWay := other.AskTwin(t.Context(), "10.0.0.1:7901")
+				if (twin == nil) != (tc.boot == n.me.Boot) || twin != nil && twin.Boot != n.me.Boot || gaveWay != tc.yields {
+					t.Errorf("the answer is %+v, yielded: %v", twin, gaveWay)
 				}
 				if (yielded != nil) != tc.yields {
 					t.Errorf("yielded %v, want it to yield: %v", yielded, tc.yields)
@@ -88,26 +82,27 @@ func TestTwinThatYieldsIsReported(t *testing.T) {
 		defer w.end()
 		w.cluster(1)
 		n := w.nodes["n1"]
-		l, err := w.net.host("10.0.0.9").Listen("10.0.0.9:7901")
+		l, err := w.net.Host("10.0.0.9").Listen("10.0.0.9:7901")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer l.Close()
-		go func() {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			defer conn.Close()
-			conn.Read(make([]byte, 1)) // the service
-			readHello(conn)
-			writeHello(conn, refusedClosed, hello{version: protocolVersion, clusterID: n.clusterID(), from: Peer{"n1", "b9"}, addr: "10.0.0.9:7901"})
-		}()
+		other := twinOf(w, n, "b9", func(link.Twin) bool { return true })
+		other.Listen(l, time.Second)
+		defer other.Wait()
+		defer other.Close()
 		n.askTwin("10.0.0.9:7901")
 		n.twins.mu.Lock()
 		defer n.twins.mu.Unlock()
 		if n.twins.told != "b9" || n.twins.yielded {
 			t.Errorf("told of %q, yielded: %v", n.twins.told, n.twins.yielded)
 		}
+	})
+}
+
+// twinOf returns the links of another process with the ID of n, at 10.0.0.9.
+func twinOf(w *world, n *testNode, boot string, onTwin func(link.Twin) bool) *link.Manager {
+	return link.New(link.Config{
+		Self: link.Peer{Node: n.me.Node, Boot: boot}, Addr: "10.0.0.9:7901", ClusterID: n.clusterID,
+		Net: w.net.Host("10.0.0.8"), Logger: n.log, Timeout: time.Second, OnTwin: onTwin,
 	})
 }

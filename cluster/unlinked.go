@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 // unlinkedFor is how long there may be no link with a node that gossip hears before that is reported. A node that has crashed is declared
@@ -59,12 +61,12 @@ func (c *Cluster) lookUnlinked(u unlinked, view *View, nodes []gossipNode) {
 		m, _ := view.Member(n.Node)
 		over := n.Boot < m.Boot || n.Boot == m.Boot && m.State == Dead // gossip hears of that later
 		switch {
-		case over, n.Node == c.me.Node, c.links.sessionOf(n.Node) != 0:
+		case over, n.Node == c.me.Node, c.links.Session(n.Node) != 0:
 			return nil
 		case n.addr == c.cfg.ClusterAdvertise:
 			return errSameAddress
 		}
-		return c.links.whyDown(n.Peer)
+		return c.links.WhyDown(link.Peer(n.Peer))
 	}, func(n gossipNode, err error) {
 		c.log.Warn("no link with a running node; check node.cluster_advertise of both nodes and the firewall between them",
 			"peer", n.Node, "address", n.addr, "reason", err)
@@ -73,24 +75,3 @@ func (c *Cluster) lookUnlinked(u unlinked, view *View, nodes []gossipNode) {
 }
 
 var errSameAddress = errors.New("it advertises the same cluster address as this node")
-
-// whyDown is why there is no link with a peer; nil if that is not known, or if one end refuses it, which is logged already.
-func (l *links) whyDown(peer Peer) error {
-	l.mu.Lock()
-	older := l.older[peer]
-	l.mu.Unlock()
-	p := l.peer(peer.Node)
-	if p == nil || older {
-		return nil
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	refused, ok := errors.AsType[*LinkRefusedError](p.failure)
-	switch {
-	case ok && refused.Reason != refusedNode.String():
-		return nil
-	case p.failure == nil && p.in == nil:
-		return fmt.Errorf("it does not reach this node at %s", l.hello("").addr)
-	}
-	return p.failure
-}

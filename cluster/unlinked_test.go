@@ -45,9 +45,9 @@ func TestUnlinkedFollowers(t *testing.T) {
 		w.cluster(3)
 		f := w.others(w.raft.leaderID())
 		cut := func(off bool) {
-			w.net.set(func() {
+			w.net.Update(func() {
 				for i := range f {
-					w.net.cuts[[2]string{ipOf(f[i]), ipOf(f[1-i])}] = off
+					w.net.Cuts[[2]string{ipOf(f[i]), ipOf(f[1-i])}] = off
 				}
 			})
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"innkeeper/cluster/link"
 )
 
 // withdrawPoll is how often a node that withdraws looks how far it is.
@@ -73,7 +75,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-c.ctx.Done():
-			return ErrClosed
+			return link.ErrClosed
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -14,58 +14,59 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/internal/testnet"
 	"innkeeper/cluster/secure"
 )
 
 // pair is links without the rest of a cluster.
 type pair struct {
 	t     *testing.T
-	net   *testNet
+	net   *testnet.Network
 	began time.Time
 	ends  map[string]*end
 }
 
 type end struct {
-	*links
-	mux   *mux
-	host  *testHost
-	count counters
-	news  nudge
+	*Manager
+	host *testnet.Host
+	news signal
 }
 
 func newPair(t *testing.T) *pair {
-	return &pair{t: t, net: newTestNet(), began: time.Now(), ends: map[string]*end{}}
+	return &pair{t: t, net: testnet.New(), began: time.Now(), ends: map[string]*end{}}
 }
 
-func (p *pair) open(id, boot, clusterID string, tweak func(*Config)) *end {
-	p.t.Helper()
-	host := p.net.host(ipOf(id))
-	ln, _ := host.Listen(host.ip + ":7901")
+// ipOf returns the address of node n1, n2 and so on.
+func ipOf(id string) string { return "10.0.0." + id[1:] }
+
+// newEnd returns a Manager with the default settings of a node.
+func newEnd(self Peer, clusterID string, network Net, ln net.Listener, began time.Time, tweak func(*Config)) *end {
+	e := &end{news: make(signal, 1)}
 	cfg := Config{
-		NodeID: id, BootID: boot, ClusterListener: ln, GossipListener: ln, GossipPacket: &testPackets{host: host}, Net: host,
-		Log: &fakeLog{}, Observer: newRecorder(), Boottime: func() time.Duration { return time.Since(p.began) },
-	}
-	if err := cfg.fill(); err != nil {
-		p.t.Fatal(err)
+		Self: self, Addr: ln.Addr().String(), ClusterID: func() string { return clusterID }, Net: network, Changed: e.news.poke,
+		Logger: slog.New(slog.DiscardHandler), Boottime: func() time.Duration { return time.Since(began) }, CanRelay: func(string) bool { return true },
+		PingEvery: time.Second, Timeout: 5 * time.Second, QueueBytes: 64 << 20, FrameMax: 16 << 20,
 	}
 	if tweak != nil {
 		tweak(&cfg)
 	}
-	e := &end{host: host, news: newNudge()}
-	e.links = newLinks(&cfg, &e.count, func(want string) hello {
-		return hello{version: protocolVersion, clusterID: clusterID, from: Peer{id, boot}, addr: host.ip + ":7901", want: want}
-	}, e.news.poke)
-	e.mux = newMux(ln, cfg.HandshakeTimeout, e.links.accept, &e.count)
-	e.links.start()
-	p.ends[id] = e
+	e.Manager = New(cfg)
+	e.Listen(ln, 5*time.Second)
+	return e
+}
+
+func (p *pair) open(id, boot, clusterID string, tweak func(*Config)) *end {
+	host := p.net.Host(ipOf(id))
+	ln, _ := host.Listen(host.IP + ":7901")
+	e := newEnd(Peer{id, boot}, clusterID, host, ln, p.began, tweak)
+	e.host, p.ends[id] = host, e
+	e.Start()
 	return e
 }
 
 func (e *end) close() {
-	e.mux.close()
-	e.end()
-	e.mux.wait()
-	e.wait()
+	e.Close()
+	e.Wait()
 }
 
 func (p *pair) close() {
@@ -87,7 +88,7 @@ func (e *end) awaitSession(t *testing.T, node string, old uint64) uint64 {
 	t.Helper()
 	deadline := time.After(30 * time.Second)
 	for {
-		if s := e.sessionOf(node); s != 0 && s != old {
+		if s := e.Session(node); s != 0 && s != old {
 			return s
 		}
 		select {
@@ -142,8 +143,8 @@ func TestOverflowResetsTheLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
-		a := p.open("n1", "b1", "c", func(c *Config) { c.LinkQueueBytes = 1 << 20; c.LinkTimeout = time.Minute })
-		b := p.open("n2", "b1", "c", func(c *Config) { c.LinkTimeout = time.Minute })
+		a := p.open("n1", "b1", "c", func(c *Config) { c.QueueBytes = 1 << 20; c.Timeout = time.Minute })
+		b := p.open("n2", "b1", "c", func(c *Config) { c.Timeout = time.Minute })
 		hold, first := make(chan struct{}), true
 		var last atomic.Value
 		b.handlers[7] = func(_ Peer, m []byte) {
@@ -189,7 +190,7 @@ func TestLargeFramesHaveRoomOfTheirOwn(t *testing.T) {
 		defer p.close()
 		const most = 1 << 20
 		tweak := func(c *Config) {
-			c.Level, c.FrameMax, c.LinkQueueBytes, c.LinkTimeout = 2, most, 4*most, time.Minute
+			c.Level, c.FrameMax, c.QueueBytes, c.Timeout = 2, most, 4*most, time.Minute
 		}
 		a, b := p.open("n1", "b1", "c", tweak), p.open("n2", "b1", "c", tweak)
 		hold, got := make(chan struct{}), 0
@@ -212,8 +213,8 @@ func TestLargeFramesHaveRoomOfTheirOwn(t *testing.T) {
 		}
 		close(hold)
 		synctest.Wait()
-		if got != want || a.sessionOf("n2") != session {
-			t.Errorf("got %d bytes, want %d; session %d, was %d", got, want, a.sessionOf("n2"), session)
+		if got != want || a.Session("n2") != session {
+			t.Errorf("got %d bytes, want %d; session %d, was %d", got, want, a.Session("n2"), session)
 		}
 		for range 2 { // there is room again
 			if !a.send("n2", session, frameMessage, 7, nil, make([]byte, 3*most)) {
@@ -246,7 +247,7 @@ func TestLongWriteIsNoSilence(t *testing.T) {
 		case <-time.After(time.Minute):
 			t.Errorf("%d of %d frames arrived", got, frames)
 		}
-		if a.sessionOf("n2") != session {
+		if a.Session("n2") != session {
 			t.Error("the link was reset")
 		}
 	})
@@ -264,10 +265,10 @@ func TestResetBeginsASessionAtBothEnds(t *testing.T) {
 		}
 		// It settles: nobody answers a reset with a reset. (One reset may take two sessions, one per connection.)
 		time.Sleep(3 * time.Second)
-		sa, sb = a.sessionOf("n2"), b.sessionOf("n1")
+		sa, sb = a.Session("n2"), b.Session("n1")
 		time.Sleep(10 * time.Second)
-		if a.sessionOf("n2") != sa || b.sessionOf("n1") != sb {
-			t.Errorf("sessions went on changing: %d → %d, %d → %d", sa, a.sessionOf("n2"), sb, b.sessionOf("n1"))
+		if a.Session("n2") != sa || b.Session("n1") != sb {
+			t.Errorf("sessions went on changing: %d → %d, %d → %d", sa, a.Session("n2"), sb, b.Session("n1"))
 		}
 	})
 }
@@ -276,7 +277,7 @@ func TestSelfLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
-		a := p.open("n1", "b1", "c", func(c *Config) { c.LinkQueueBytes = 10 * (100 + selfMessageCost) })
+		a := p.open("n1", "b1", "c", func(c *Config) { c.QueueBytes = 10 * (100 + selfMessageCost) })
 		hold := make(chan struct{})
 		var got []byte
 		a.handlers[7] = func(from Peer, m []byte) {
@@ -286,7 +287,7 @@ func TestSelfLink(t *testing.T) {
 			<-hold
 			got = append(got, m[0])
 		}
-		s := a.sessionOf("n1")
+		s := a.Session("n1")
 		if s == 0 {
 			t.Fatal("no session with itself")
 		}
@@ -301,7 +302,7 @@ func TestSelfLink(t *testing.T) {
 		if a.local.send(s, 7, one('x')) {
 			t.Fatal("too much taken")
 		}
-		s2 := a.sessionOf("n1")
+		s2 := a.Session("n1")
 		if s2 == s || a.local.send(s, 7, one('y')) || !a.local.send(s2, 7, one('b')) {
 			t.Errorf("sessions %d, %d", s, s2)
 		}
@@ -311,7 +312,7 @@ func TestSelfLink(t *testing.T) {
 			t.Errorf("delivered %q: what waited when it overflowed is dropped", got)
 		}
 		a.local.reset()
-		if s3 := a.sessionOf("n1"); s3 == s2 {
+		if s3 := a.Session("n1"); s3 == s2 {
 			t.Error("a reset keeps the session")
 		}
 	})
@@ -335,12 +336,12 @@ func TestLinksAreRefused(t *testing.T) {
 				p := newPair(t)
 				defer p.close()
 				p.open("n1", "b1", tc.mine, nil)
-				conn, _, err := dialService(t.Context(), p.net.host("10.0.0.9"), []string{"10.0.0.1:7901"}, serviceLink)
+				conn, _, err := dialService(t.Context(), p.net.Host("10.0.0.9"), []string{"10.0.0.1:7901"}, serviceLink)
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer conn.Close()
-				me := hello{version: protocolVersion, clusterID: tc.cluster, from: Peer{tc.id, "b9"}, want: tc.dials}
+				me := hello{version: Version, clusterID: tc.cluster, from: Peer{tc.id, "b9"}, want: tc.dials}
 				if err := writeHello(conn, welcome, me); err != nil {
 					t.Fatal(err)
 				}
@@ -363,9 +364,9 @@ func TestDialerRefusesAnotherNode(t *testing.T) {
 		defer p.close()
 		a := p.open("n1", "b1", "c", nil)
 		p.open("n2", "b1", "other", nil)
-		link := &peerLink{links: a.links, node: "n2", wake: make(chan struct{}, 1), addrs: []string{"10.0.0.2:7901"}}
+		link := &peerLink{links: a.Manager, node: "n2", wake: make(chan struct{}, 1), addrs: []string{"10.0.0.2:7901"}}
 		_, err := link.dial(t.Context())
-		var refused *LinkRefusedError
+		var refused *RefusedError
 		if !errors.As(err, &refused) || refused.Reason != refusedCluster.String() {
 			t.Errorf("got %v", err)
 		}
@@ -383,9 +384,9 @@ func TestNodeReachesItself(t *testing.T) {
 		defer p.close()
 		var said strings.Builder
 		a := p.open("n1", "b1", "c", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&said, nil)) })
-		link := &peerLink{links: a.links, node: "n2", wake: make(chan struct{}, 1), addrs: []string{"10.0.0.1:7901"}}
+		link := &peerLink{links: a.Manager, node: "n2", wake: make(chan struct{}, 1), addrs: []string{"10.0.0.1:7901"}}
 		_, err := link.dial(t.Context())
-		var refused *LinkRefusedError
+		var refused *RefusedError
 		if !errors.As(err, &refused) || refused.Reason != refusedNode.String() {
 			t.Errorf("got %v", err)
 		}
@@ -403,12 +404,12 @@ func TestLinkIsKeptForADialer(t *testing.T) {
 		defer p.close()
 		a := p.open("n1", "b1", "c", nil)
 		link := a.admit("n2", "10.0.0.2:7901")
-		a.reconcile(nil)
+		a.Reconcile(nil)
 		if a.peer("n2") != link {
 			t.Error("it is gone before its connection is there")
 		}
 		a.admitted(link)
-		a.reconcile(nil)
+		a.Reconcile(nil)
 		if a.peer("n2") != nil {
 			t.Error("it stays for nobody")
 		}
@@ -423,12 +424,12 @@ func TestSecondBootWaitsForTheFirst(t *testing.T) {
 		a, b := p.open("n1", "b1", "c", nil), p.open("n2", "b1", "c", nil)
 		p.meet("n1", "n2")
 		hi := func() refusal {
-			conn, _, err := dialService(t.Context(), p.net.hosts["10.0.0.2"], []string{"10.0.0.1:7901"}, serviceLink)
+			conn, _, err := dialService(t.Context(), b.host, []string{"10.0.0.1:7901"}, serviceLink)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			writeHello(conn, welcome, hello{version: protocolVersion, clusterID: "c", from: Peer{"n2", "b2"}, want: "n1"})
+			writeHello(conn, welcome, hello{version: Version, clusterID: "c", from: Peer{"n2", "b2"}, want: "n1"})
 			r, _, err := readHello(conn)
 			if err != nil {
 				t.Fatal(err)
@@ -439,17 +440,17 @@ func TestSecondBootWaitsForTheFirst(t *testing.T) {
 		if r := hi(); r != refusedDuplicate {
 			t.Errorf("the second boot: %v", r)
 		}
-		if a.sessionOf("n2") == 0 {
+		if a.Session("n2") == 0 {
 			t.Error("the first boot's link suffered")
 		}
-		b.host.kill()
+		b.host.Kill()
 		b.close()
 		delete(p.ends, "n2")
-		s := a.sessionOf("n2")
+		s := a.Session("n2")
 		b2 := p.open("n2", "b2", "c", nil)
 		b2.ensure("n1", "10.0.0.1:7901")
 		a.awaitSession(t, "n2", s)
-		if up := a.sessions()["n2"]; up.boot != "b2" {
+		if up := a.Sessions()["n2"]; up.Boot != "b2" {
 			t.Errorf("linked with %+v", up)
 		}
 	})
@@ -462,19 +463,19 @@ func TestSilentPeerLosesItsLink(t *testing.T) {
 		defer p.close()
 		a, b := p.open("n1", "b1", "c", nil), p.open("n2", "b1", "c", nil)
 		sa, sb := p.meet("n1", "n2")
-		p.net.isolate("10.0.0.1", true)
+		p.net.Isolate("10.0.0.1", true)
 		time.Sleep(4 * time.Second)
-		if a.sessionOf("n2") != sa || b.sessionOf("n1") != sb {
+		if a.Session("n2") != sa || b.Session("n1") != sb {
 			t.Error("a pause of 4 s breaks the link")
 		}
 		time.Sleep(4 * time.Second)
-		if a.sessionOf("n2") != 0 || b.sessionOf("n1") != 0 {
+		if a.Session("n2") != 0 || b.Session("n1") != 0 {
 			t.Error("nobody noticed in 8 s")
 		}
-		if len(a.gone(0)) > 0 {
+		if len(a.Gone(0)) > 0 {
 			t.Error("silence is no proof of death")
 		}
-		p.net.isolate("10.0.0.1", false)
+		p.net.Isolate("10.0.0.1", false)
 		a.awaitSession(t, "n2", sa)
 		b.awaitSession(t, "n1", sb)
 	})
@@ -486,15 +487,15 @@ func TestGoneNeedsRefusalBothWaysAndTime(t *testing.T) {
 		defer p.close()
 		a, b := p.open("n1", "b1", "c", nil), p.open("n2", "b1", "c", nil)
 		p.meet("n1", "n2")
-		b.host.kill()
+		b.host.Kill()
 		began := time.Now()
-		for len(a.gone(300*time.Millisecond)) == 0 {
+		for len(a.Gone(300*time.Millisecond)) == 0 {
 			<-a.news
 		}
 		if took := time.Since(began); took < 300*time.Millisecond || took > 400*time.Millisecond {
 			t.Errorf("gone after %v", took)
 		}
-		if got := a.gone(300 * time.Millisecond); got[0] != (Peer{"n2", "b1"}) {
+		if got := a.Gone(300 * time.Millisecond); got[0] != (Peer{"n2", "b1"}) {
 			t.Errorf("gone: %v", got)
 		}
 	})
@@ -512,10 +513,10 @@ func TestWhoStillTalksIsNotGone(t *testing.T) {
 		a.peer("n2").out.fail(errLinkReset)
 		a.peer("n2").mu.Unlock()
 		time.Sleep(2 * time.Second)
-		if n := a.refusing([]Peer{{"n2", "b1"}}); n != 1 || a.sessionOf("n2") != 0 {
-			t.Errorf("%d refuse, sessions %d → %d", n, sa, a.sessionOf("n2"))
+		if n := a.Refusing([]Peer{{"n2", "b1"}}); n != 1 || a.Session("n2") != 0 {
+			t.Errorf("%d refuse, sessions %d → %d", n, sa, a.Session("n2"))
 		}
-		if got := a.gone(300 * time.Millisecond); len(got) > 0 {
+		if got := a.Gone(300 * time.Millisecond); len(got) > 0 {
 			t.Errorf("gone: %v", got)
 		}
 	})
@@ -566,8 +567,8 @@ func TestNoAnswerIsLostToANewSession(t *testing.T) {
 		a.peer("n2").out.fail(errLinkOverflow)
 		a.peer("n2").mu.Unlock()
 		time.Sleep(time.Second)
-		session := b.sessionOf("n1")
-		if session == 0 || a.sessionOf("n2") != 0 {
+		session := b.Session("n1")
+		if session == 0 || a.Session("n2") != 0 {
 			t.Fatal("not what this is about: one end has a session, the other has none")
 		}
 		b.send("n1", session, frameMessage, 7, nil, nil)
@@ -575,8 +576,8 @@ func TestNoAnswerIsLostToANewSession(t *testing.T) {
 		slow.hold.Store(nil)
 		close(hold)
 		time.Sleep(time.Second)
-		if b.sessionOf("n1") != session || !answered.Load() {
-			t.Errorf("session %d → %d, answered: %v", session, b.sessionOf("n1"), answered.Load())
+		if b.Session("n1") != session || !answered.Load() {
+			t.Errorf("session %d → %d, answered: %v", session, b.Session("n1"), answered.Load())
 		}
 	})
 }
@@ -587,11 +588,11 @@ func TestNextBootNeedNotWaitForThePair(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
 		a := p.open("n1", "b1", "c", nil)
-		conn, _, err := dialService(t.Context(), p.net.host("10.0.0.2"), []string{"10.0.0.1:7901"}, serviceLink)
+		conn, _, err := dialService(t.Context(), p.net.Host("10.0.0.2"), []string{"10.0.0.1:7901"}, serviceLink)
 		if err != nil {
 			t.Fatal(err)
 		}
-		writeHello(conn, welcome, hello{version: protocolVersion, clusterID: "c", from: Peer{"n2", "b1"}, addr: "10.0.0.2:7901", want: "n1"})
+		writeHello(conn, welcome, hello{version: Version, clusterID: "c", from: Peer{"n2", "b1"}, addr: "10.0.0.2:7901", want: "n1"})
 		if r, _, err := readHello(conn); r != welcome || err != nil {
 			t.Fatal(r, err)
 		}
@@ -602,7 +603,7 @@ func TestNextBootNeedNotWaitForThePair(t *testing.T) {
 		if took := time.Since(began); took > duplicateFor+backoffMax {
 			t.Errorf("linked after %v", took)
 		}
-		if up := a.sessions()["n2"]; up.boot != "b2" {
+		if up := a.Sessions()["n2"]; up.Boot != "b2" {
 			t.Errorf("linked with %+v", up)
 		}
 	})
@@ -618,7 +619,7 @@ func TestRequests(t *testing.T) {
 			e.servers[1] = func(_ context.Context, from Peer, m []byte) ([]byte, error) {
 				return append([]byte(from.Node+":"), m...), nil
 			}
-			e.servers[kindRenew] = e.servers[1]
+			e.servers[KindReserved] = e.servers[1]
 			e.servers[2] = func(context.Context, Peer, []byte) ([]byte, error) { return nil, errors.New("no luck") }
 			e.servers[3] = func(ctx context.Context, _ Peer, _ []byte) ([]byte, error) {
 				started <- struct{}{}
@@ -627,27 +628,27 @@ func TestRequests(t *testing.T) {
 				return nil, ctx.Err()
 			}
 		}
-		if _, err := a.request(t.Context(), "n2", 1, nil); !errors.Is(err, ErrLinkDown) {
+		if _, err := a.Request(t.Context(), "n2", 1, nil); !errors.Is(err, ErrDown) {
 			t.Errorf("without a link: %v", err)
 		}
 		p.meet("n1", "n2")
 		for _, to := range []string{"n1", "n2"} {
-			got, err := a.request(t.Context(), to, 1, []byte("x"))
+			got, err := a.Request(t.Context(), to, 1, []byte("x"))
 			if err != nil || string(got) != "n1:x" {
 				t.Errorf("%s answers %q, %v", to, got, err)
 			}
 			var remote *RemoteError
-			if _, err = a.request(t.Context(), to, 9, nil); !errors.As(err, &remote) {
+			if _, err = a.Request(t.Context(), to, 9, nil); !errors.As(err, &remote) {
 				t.Errorf("nobody serves: %v", err)
 			}
 		}
-		if _, err := a.request(t.Context(), "n2", 2, nil); err == nil || err.Error() != "no luck" {
+		if _, err := a.Request(t.Context(), "n2", 2, nil); err == nil || err.Error() != "no luck" {
 			t.Errorf("the handler's error: %v", err)
 		}
 
 		// The handler learns when the asker's time is over.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		_, err := a.request(ctx, "n2", 3, nil)
+		_, err := a.Request(ctx, "n2", 3, nil)
 		if late := new(RemoteError); !errors.Is(err, context.DeadlineExceeded) && !errors.As(err, &late) { // both may be first
 			t.Errorf("got %v", err)
 		}
@@ -662,23 +663,23 @@ func TestRequests(t *testing.T) {
 		errs := make(chan error, servingMax+1)
 		for range servingMax {
 			wg.Go(func() {
-				_, err := a.request(t.Context(), "n2", 3, nil)
+				_, err := a.Request(t.Context(), "n2", 3, nil)
 				errs <- err
 			})
 		}
 		for range servingMax {
 			<-started
 		}
-		if _, err := a.request(t.Context(), "n2", 1, nil); !errors.Is(err, ErrBusy) {
+		if _, err := a.Request(t.Context(), "n2", 1, nil); !errors.Is(err, ErrBusy) {
 			t.Errorf("one too many: %v", err)
 		}
-		if got, err := a.request(t.Context(), "n2", kindRenew, []byte("x")); err != nil || string(got) != "n1:x" {
+		if got, err := a.Request(t.Context(), "n2", KindReserved, []byte("x")); err != nil || string(got) != "n1:x" {
 			t.Errorf("the cluster's own request: %q, %v", got, err)
 		}
 		a.peer("n2").reset()
 		wg.Wait()
 		for range servingMax {
-			if err := <-errs; !errors.Is(err, ErrLinkDown) {
+			if err := <-errs; !errors.Is(err, ErrDown) {
 				t.Errorf("over a broken link: %v", err)
 			}
 			if err := <-given; !errors.Is(err, context.Canceled) {
@@ -709,7 +710,7 @@ func TestRequestsEndWithTheSession(t *testing.T) {
 		_, session := p.meet("n1", "n2")
 		asked := make(chan error, 1)
 		go func() {
-			_, err := a.request(t.Context(), "n2", 1, nil)
+			_, err := a.Request(t.Context(), "n2", 1, nil)
 			asked <- err
 		}()
 		<-started
@@ -717,7 +718,7 @@ func TestRequestsEndWithTheSession(t *testing.T) {
 		way.mu.Lock()
 		way.out.fail(errLinkReset)
 		way.mu.Unlock()
-		if err := <-asked; !errors.Is(err, ErrLinkDown) {
+		if err := <-asked; !errors.Is(err, ErrDown) {
 			t.Errorf("the asker saw %v", err)
 		}
 		if err := <-given; !errors.Is(err, context.Canceled) {
@@ -732,7 +733,7 @@ func TestMuxTellsServicesApart(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
 		a := p.open("n1", "b1", "c", nil)
-		host := p.net.host("10.0.0.9")
+		host := p.net.Host("10.0.0.9")
 		conn, _, err := dialService(t.Context(), host, []string{"10.0.0.1:7901"}, serviceRaft, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -800,7 +801,7 @@ func benchmarkLink(b *testing.B, keys *secure.Keys) {
 		}
 	}
 	link(b, ends)
-	session, payload := ends[0].sessionOf("n1"), make([]byte, 128)
+	session, payload := ends[0].Session("n1"), make([]byte, 128)
 	sent := int64(0)
 	b.ReportAllocs()
 	began := cpuTime(b)
@@ -834,17 +835,11 @@ func BenchmarkSelfLink(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer ln.Close()
-	cfg := Config{NodeID: "n", BootID: "b", ClusterListener: ln, GossipListener: ln, GossipPacket: &testPackets{}, Net: realNet{}, Log: &fakeLog{}, Observer: newRecorder()}
-	if err := cfg.fill(); err != nil {
-		b.Fatal(err)
-	}
-	var count counters
-	l := newLinks(&cfg, &count, nil, func() {})
+	l := newEnd(Peer{"n", "b"}, "", realNet{}, ln, time.Now(), nil)
 	var got atomic.Int64
 	l.handlers[7] = func(Peer, []byte) { got.Add(1) }
-	l.start()
-	defer func() { l.end(); l.wait() }()
+	l.Start()
+	defer l.close()
 	payload, sent := make([]byte, 128), int64(0)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -858,23 +853,9 @@ func BenchmarkSelfLink(b *testing.B) {
 	}
 }
 
-func BenchmarkLeaseHeld(b *testing.B) {
-	c := &Cluster{cfg: Config{Boottime: boottime}}
-	c.lease.grant(c.lease.ask(boottime()), time.Hour)
-	for b.Loop() {
-		if !c.LeaseHeld() {
-			b.Fatal("not held")
-		}
-	}
-}
-
 // realNet is the operating system's network.
 type realNet struct{}
 
-func (realNet) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
 func (realNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
-}
-func (realNet) ListenPacket(addr string) (net.PacketConn, error) {
-	return net.ListenPacket("udp", addr)
 }

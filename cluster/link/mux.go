@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -24,7 +24,7 @@ type mux struct {
 	ln        net.Listener
 	handshake time.Duration
 	link      func(net.Conn) // serves a link connection on the caller's goroutine
-	services  []service
+	services  []Service
 	raft      *raftListener
 	forwards  *forwardListener
 	count     *counters
@@ -36,13 +36,13 @@ type mux struct {
 	closed  bool
 }
 
-// service is a further use of the cluster listener. serve runs on the connection's goroutine, and must close the connection.
-type service struct {
-	first byte
-	serve func(net.Conn)
+// Service is a further use of the cluster listener. Serve runs on the connection's goroutine, and must close the connection.
+type Service struct {
+	First byte
+	Serve func(net.Conn)
 }
 
-func newMux(ln net.Listener, handshake time.Duration, link func(net.Conn), count *counters, services ...service) *mux {
+func newMux(ln net.Listener, handshake time.Duration, link func(net.Conn), count *counters, services ...Service) *mux {
 	m := &mux{
 		ln: ln, handshake: handshake, link: link, count: count, services: services,
 		raft:     &raftListener{addr: ln.Addr(), conns: make(chan raftConn, 16), done: make(chan struct{})},
@@ -85,12 +85,12 @@ func (m *mux) serve(conn net.Conn) {
 	var cluster string
 	_, err := conn.Read(first[:])
 	if err == nil && first[0] == serviceRaft {
-		cluster, err = readKin(conn)
+		cluster, err = readShortString(conn)
 	}
 	conn.SetReadDeadline(time.Time{})
 	ours := m.untrack(conn)
 	<-m.slots
-	other := slices.IndexFunc(m.services, func(s service) bool { return s.first == first[0] })
+	other := slices.IndexFunc(m.services, func(s Service) bool { return s.First == first[0] })
 	switch {
 	case !ours:
 		conn.Close()
@@ -101,7 +101,7 @@ func (m *mux) serve(conn net.Conn) {
 	case err == nil && first[0] == serviceRaft:
 		m.raft.push(raftConn{conn, cluster})
 	case err == nil && other >= 0:
-		m.services[other].serve(conn)
+		m.services[other].Serve(conn)
 	default:
 		m.count.badFirstBytes.Add(1)
 		conn.Close()
@@ -199,31 +199,33 @@ func (l *raftListener) Close() error {
 // Addr is the address of the cluster listener.
 func (l *raftListener) Addr() net.Addr { return l.addr }
 
-// RaftListener gives the Raft connections of the cluster listener. They arrive from New on. Closing it closes nothing else.
-func (c *Cluster) RaftListener() net.Listener { return &kinListener{raftListener: c.mux.raft, c: c} }
+// RaftListener gives the Raft connections of the cluster listener. They arrive from Listen on. Closing it closes nothing else.
+func (l *Manager) RaftListener() net.Listener {
+	return &clusterFilter{raftListener: l.mux.raft, links: l}
+}
 
-// kinListener is the cluster listener as Raft sees it: with connections from its own cluster only.
-type kinListener struct {
+// clusterFilter is the cluster listener as Raft sees it: with connections from its own cluster only.
+type clusterFilter struct {
 	*raftListener
-	c    *Cluster
-	warn sync.Once // strangers keep asking
+	links *Manager
+	warn  sync.Once // strangers keep asking
 }
 
 // Accept waits for the next Raft connection from this cluster, or from a node that belongs to none yet.
-func (l *kinListener) Accept() (net.Conn, error) {
+func (l *clusterFilter) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.raftListener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		theirs, mine := conn.(raftConn).cluster, l.c.clusterID()
+		theirs, mine := conn.(raftConn).cluster, l.links.hello("").clusterID
 		if theirs == "" || mine == "" || theirs == mine {
 			return conn, nil
 		}
 		conn.Close()
-		l.c.count.linksRefused.Add(1)
+		l.links.count.linksRefused.Add(1)
 		l.warn.Do(func() {
-			l.c.log.Warn("refused a Raft connection from another cluster, which probably had a member at this address; remove that member from the other cluster",
+			l.links.log.Warn("refused a Raft connection from another cluster, which probably had a member at this address; remove that member from the other cluster",
 				"from", conn.RemoteAddr(), "cluster", theirs, "here", mine)
 		})
 	}
@@ -232,18 +234,18 @@ func (l *kinListener) Accept() (net.Conn, error) {
 // DialRaft connects to the Raft side of another node: where its link or gossip has it, and else at addr, where the log has it.
 // It says whose this node is: another cluster may live at an address that was a member's once, and Raft itself would take any
 // leader's word and give up its log for it.
-func (c *Cluster) DialRaft(ctx context.Context, node, addr string) (net.Conn, error) {
-	id := c.clusterID()
+func (l *Manager) DialRaft(ctx context.Context, node, addr string) (net.Conn, error) {
+	id := l.hello("").clusterID
 	preamble := append([]byte{serviceRaft, byte(len(id))}, id...)
-	if p := c.links.peer(node); p != nil {
+	if p := l.peer(node); p != nil {
 		return p.connectRaft(ctx, addr, preamble)
 	}
-	conn, _, err := dialService(ctx, c.cfg.Net, []string{addr}, preamble...)
+	conn, _, err := dialService(ctx, l.net, []string{addr}, preamble...)
 	return conn, err
 }
 
-// readKin reads what DialRaft says behind the first byte.
-func readKin(r io.Reader) (cluster string, err error) {
+// readShortString reads what DialRaft says behind the first byte.
+func readShortString(r io.Reader) (cluster string, err error) {
 	var n [1]byte
 	if _, err := io.ReadFull(r, n[:]); err != nil {
 		return "", err

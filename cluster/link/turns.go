@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"bufio"
@@ -26,7 +26,7 @@ func socketOf(c net.Conn) *rawsocket.Conn {
 }
 
 // leave leaves the queue for a turn to write, if one is under way. The caller holds the link's mutex.
-func (o *outbound) leave(l *links) bool {
+func (o *outbound) leave(l *Manager) bool {
 	if o.socket == nil || len(o.queue) > turnBytes {
 		return false
 	}
@@ -36,7 +36,7 @@ func (o *outbound) leave(l *links) bool {
 }
 
 // Run implements [turn.Part].
-func (l *links) Run() (some bool) {
+func (l *Manager) Run() (some bool) {
 	if !l.left.Load() || !l.left.Swap(false) {
 		return false
 	}
@@ -47,7 +47,7 @@ func (l *links) Run() (some bool) {
 }
 
 // Wake implements [turn.Part].
-func (l *links) Wake() {
+func (l *Manager) Wake() {
 	if !l.left.Load() || !l.left.Swap(false) {
 		return
 	}

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"bufio"
@@ -24,17 +24,6 @@ func TestReleasedFrames(t *testing.T) {
 	if want := []byte{1, 2, 3, 4, byte(frameChunk)}; !slices.Equal(types, want) {
 		t.Errorf("links know frames %v, want %v: send a new type only to peers whose level has it", types, want)
 	}
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		defer w.end()
-		c := w.start("n1", 1)
-		for kind := kindReserved; kind < 256; kind++ {
-			old := kind <= 0xf4
-			if known := c.links.servers[kind] != nil || c.links.handlers[kind] != nil; known != old && c.links.kinds[kind] <= levelReleased {
-				t.Errorf("kind %#x is handled: %v; released nodes: %v. A new one must be in links.kinds with its level", kind, known, old)
-			}
-		}
-	})
 }
 
 // TestNewKindsGoToNewPeersOnly has a kind of frame that came with level 2.
@@ -59,7 +48,7 @@ func TestNewKindsGoToNewPeersOnly(t *testing.T) {
 				t.Errorf("kind %d to %s: %v", c.kind, c.node, err)
 			}
 		}
-		_, err := a.request(t.Context(), "n3", 9, nil)
+		_, err := a.Request(t.Context(), "n3", 9, nil)
 		if older, ok := errors.AsType[*OlderPeerError](err); !ok || older.Node != "n3" || !strings.Contains(err.Error(), "node n3 runs an older version") {
 			t.Errorf("got %v", err)
 		}
@@ -108,7 +97,7 @@ func TestTooOldNodesAreRefused(t *testing.T) {
 		defer p.close()
 		log := &strings.Builder{}
 		a := p.open("n1", "b1", "c", func(c *Config) { c.Level, c.Logger = 3, slog.New(slog.NewTextHandler(log, nil)) })
-		a.needs = func() needs { return needs{3, "0.3.0"} }
+		a.needs = func() Requirement { return Requirement{3, "0.3.0"} }
 		for _, c := range []struct {
 			node  string
 			level int
@@ -120,9 +109,9 @@ func TestTooOldNodesAreRefused(t *testing.T) {
 		} {
 			e := p.open(c.node, "b1", "c", func(cfg *Config) { cfg.Level = c.level })
 			for range 3 {
-				link := &peerLink{links: e.links, node: "n1", wake: make(chan struct{}, 1), addrs: []string{"10.0.0.1:7901"}}
+				link := &peerLink{links: e.Manager, node: "n1", wake: make(chan struct{}, 1), addrs: []string{"10.0.0.1:7901"}}
 				_, err := link.dial(t.Context())
-				refused, _ := errors.AsType[*LinkRefusedError](err)
+				refused, _ := errors.AsType[*RefusedError](err)
 				if c.want == "" && err != nil || c.want != "" && (refused == nil || refused.Reason != c.want) {
 					t.Errorf("%s: got %v, want %q", c.node, err, c.want)
 				}
@@ -144,12 +133,12 @@ func TestRisenLevelEndsOlderLinks(t *testing.T) {
 		p.open("n3", "b1", "c", nil)
 		stays, _ := p.meet("n1", "n2")
 		p.meet("n1", "n3")
-		a.needs = func() needs { return needs{2, "0.2.0"} }
-		a.closeOlder(2)
-		for a.sessionOf("n3") != 0 {
+		a.needs = func() Requirement { return Requirement{2, "0.2.0"} }
+		a.CloseOlder(2)
+		for a.Session("n3") != 0 {
 			<-a.news
 		}
-		if a.sessionOf("n2") != stays {
+		if a.Session("n2") != stays {
 			t.Error("the link with a newer node suffered")
 		}
 	})

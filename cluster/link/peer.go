@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"cmp"
@@ -44,7 +44,7 @@ const (
 // One goroutine (run) dials and writes, one reads the pongs of the outbound connection while there is one; the inbound
 // connection is read on the goroutine that accepted it.
 type peerLink struct {
-	links *links
+	links *Manager
 	node  string
 	stop  context.CancelFunc
 	wake  chan struct{} // cap 1: dial now
@@ -294,7 +294,7 @@ func (p *peerLink) run(ctx context.Context) {
 
 // logRefusal tells once of each new reason for which one end does not want the link.
 func (p *peerLink) logRefusal(err error) {
-	var refused *LinkRefusedError
+	var refused *RefusedError
 	if !errors.As(err, &refused) {
 		return
 	}
@@ -399,16 +399,16 @@ func (p *peerLink) greet(conn net.Conn) (hello, error) {
 		return hello{}, err
 	}
 	if h.from == me.from { // the peer has moved away, and this node is there now
-		return hello{}, &LinkRefusedError{Reason: refusedNode.String(), Mine: true}
+		return hello{}, &RefusedError{Reason: refusedNode.String(), Mine: true}
 	}
 	if r == refusedLevel {
-		return hello{}, &LinkRefusedError{Reason: fmt.Sprintf("%v; upgrade this node to innkeeper %s or later", r, cmp.Or(h.want, "of the other nodes"))}
+		return hello{}, &RefusedError{Reason: fmt.Sprintf("%v; upgrade this node to innkeeper %s or later", r, cmp.Or(h.want, "of the other nodes"))}
 	}
 	if r != welcome {
-		return hello{}, &LinkRefusedError{Reason: r.String()}
+		return hello{}, &RefusedError{Reason: r.String()}
 	}
 	if r := me.judge(h); r != welcome {
-		return hello{}, &LinkRefusedError{Reason: r.String(), Mine: true}
+		return hello{}, &RefusedError{Reason: r.String(), Mine: true}
 	}
 	return h, nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -51,29 +51,26 @@ func (l *forwardListener) Close() error {
 func (l *forwardListener) Addr() net.Addr { return l.addr }
 
 // ForwardListener yields the connections that gateway nodes open with DialForward. A core node must accept from it.
-func (c *Cluster) ForwardListener() net.Listener { return c.mux.forwards }
-
-// Upstream is the core node from which this gateway node receives changes, or "" if it has no link with any.
-func (c *Cluster) Upstream() string { return c.gateway.upstream() }
+func (l *Manager) ForwardListener() net.Listener { return l.mux.forwards }
 
 // DialForward connects to the ForwardListener of a linked node. The connection is closed when the link's session ends, so that a
 // long poll does not outlive a node that has gone silent.
-func (c *Cluster) DialForward(ctx context.Context, node string) (net.Conn, error) {
-	p := c.links.peer(node)
+func (l *Manager) DialForward(ctx context.Context, node string) (net.Conn, error) {
+	p := l.peer(node)
 	if p == nil {
-		return nil, ErrLinkDown
+		return nil, ErrDown
 	}
 	p.mu.Lock()
 	addrs, session := p.places(), p.lasts
 	p.mu.Unlock()
 	if session == nil {
-		return nil, ErrLinkDown
+		return nil, ErrDown
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeoutVia(p.via()))
 	defer cancel()
 	conn, _, err := p.connect(ctx, addrs[:1], serviceForward)
 	if err != nil {
-		return nil, errors.Join(ErrLinkDown, err)
+		return nil, errors.Join(ErrDown, err)
 	}
 	return &forwardConn{Conn: conn, unwatch: context.AfterFunc(session, func() { conn.Close() })}, nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
+	"innkeeper/cluster/rawsocket"
 	"innkeeper/cluster/secure"
 )
 
@@ -24,21 +25,12 @@ func overLoopback(tb testing.TB, network Net, keys *secure.Keys, tweak func(*Con
 		if err != nil {
 			tb.Fatal(err)
 		}
-		id := fmt.Sprint("n", i)
-		cfg := Config{NodeID: id, BootID: "b", ClusterListener: ln, GossipListener: ln, GossipPacket: &testPackets{}, Net: network, Log: &fakeLog{}, Observer: newRecorder(), Keys: keys}
-		if tweak != nil {
-			tweak(&cfg)
+		ln = rawListener{ln}
+		network := Net(rawNet{network})
+		if keys != nil {
+			ln, network = keys.Listen(ln, RefusePlain), secureNet{network, keys}
 		}
-		if err := cfg.fill(); err != nil {
-			tb.Fatal(err)
-		}
-		cfg.secure()
-		e := &end{news: newNudge()}
-		e.links = newLinks(&cfg, &e.count, func(want string) hello {
-			return hello{version: protocolVersion, from: Peer{id, "b"}, addr: ln.Addr().String(), want: want}
-		}, e.news.poke)
-		e.mux = newMux(cfg.ClusterListener, time.Second, e.links.accept, &e.count)
-		ends[i] = e
+		ends[i] = newEnd(Peer{fmt.Sprint("n", i), "b"}, "", network, ln, time.Now(), tweak)
 	}
 	return ends
 }
@@ -46,11 +38,11 @@ func overLoopback(tb testing.TB, network Net, keys *secure.Keys, tweak func(*Con
 // link starts both ends and waits until they are linked. Handlers are to be set before.
 func link(tb testing.TB, ends [2]*end) {
 	for _, e := range ends {
-		e.links.start()
+		e.Start()
 		tb.Cleanup(e.close)
 	}
 	ends[0].ensure("n1", ends[1].mux.ln.Addr().String())
-	for ends[0].sessionOf("n1") == 0 {
+	for ends[0].Session("n1") == 0 {
 		<-ends[0].news
 	}
 }
@@ -135,4 +127,36 @@ func (n tightNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	return c, c.(*net.TCPConn).SetWriteBuffer(4 << 10)
+}
+
+// secureNet is a network on which connections to other nodes are made with the secret.
+type secureNet struct {
+	Net
+	keys *secure.Keys
+}
+
+func (n secureNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return n.keys.Dial(ctx, addr, n.Net.Dial)
+}
+
+// rawNet and rawListener wrap connections with package rawsocket.
+type rawNet struct{ Net }
+
+func (n rawNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	c, err := n.Net.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return rawsocket.New(c), nil
+}
+
+type rawListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l rawListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return rawsocket.New(c), nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"cmp"
@@ -36,14 +36,14 @@ const (
 	recheckMargin = 150 * time.Millisecond
 )
 
-// pathfinder repairs partial network partitions. It moves a link that is down or unresponsive to a relay if that works and the direct
+// relaySelector repairs partial network partitions. It moves a link that is down or unresponsive to a relay if that works and the direct
 // path does not, and back when the direct path has recovered. One goroutine owns the state, and each peer has at most one check running.
-type pathfinder struct {
-	c     *Cluster
+type relaySelector struct {
+	links *Manager
 	peers map[*peerLink]*pathWatch
 }
 
-// pathWatch is what the pathfinder remembers about one link. A running check owns all fields but busy.
+// pathWatch is what the relaySelector remembers about one link. A running check owns all fields but busy.
 type pathWatch struct {
 	busy      chan struct{} // closed when the running check ends; nil if there is none
 	downSince time.Time     // zero while the link is up
@@ -53,17 +53,17 @@ type pathWatch struct {
 	damper    flapDamper
 }
 
-func (c *Cluster) runPathfinder() {
-	f := pathfinder{c: c, peers: map[*peerLink]*pathWatch{}}
+func (l *Manager) runRelaySelector() {
+	f := relaySelector{links: l, peers: map[*peerLink]*pathWatch{}}
 	tick := time.NewTicker(pathTick)
 	defer tick.Stop()
 	for {
 		select {
-		case <-c.ctx.Done():
+		case <-l.ctx.Done():
 			return
 		case <-tick.C:
 		}
-		current := *c.links.peers.Load()
+		current := *l.peers.Load()
 		maps.DeleteFunc(f.peers, func(p *peerLink, _ *pathWatch) bool { return current[p.node] != p })
 		for _, p := range current {
 			if f.peers[p] == nil {
@@ -75,7 +75,7 @@ func (c *Cluster) runPathfinder() {
 }
 
 // watch starts a check of a link if one is due.
-func (f *pathfinder) watch(p *peerLink, w *pathWatch, now time.Time) {
+func (f *relaySelector) watch(p *peerLink, w *pathWatch, now time.Time) {
 	if w.busy != nil {
 		select {
 		case <-w.busy:
@@ -104,14 +104,14 @@ func (f *pathfinder) watch(p *peerLink, w *pathWatch, now time.Time) {
 	}
 	done := make(chan struct{})
 	w.busy = done
-	f.c.wg.Go(func() {
+	f.links.wg.Go(func() {
 		defer close(done)
 		check(p, w)
 	})
 }
 
 // search looks for a working path to a peer whose link is down or unresponsive.
-func (f *pathfinder) search(p *peerLink, w *pathWatch) {
+func (f *relaySelector) search(p *peerLink, w *pathWatch) {
 	defer func() { w.next = time.Now().Add(w.backoff) }()
 	w.backoff = min(max(pathTick, 2*w.backoff), searchEveryMax)
 	current, paths := p.via(), f.findRelays(p.node)
@@ -126,7 +126,7 @@ func (f *pathfinder) search(p *peerLink, w *pathWatch) {
 	recovered, up, connected := p.responsive(), p.session != 0, p.out != nil
 	p.mu.Unlock()
 	switch {
-	case recovered || f.c.ctx.Err() != nil:
+	case recovered || f.links.ctx.Err() != nil:
 	case direct != nil && len(working) > 0:
 		// A link is also down while the peer searches for its own path. A change would reset the link and restart that search.
 		rank := slices.IndexFunc(working, func(r probeResult) bool { return slices.Equal(r.via, current) })
@@ -138,11 +138,11 @@ func (f *pathfinder) search(p *peerLink, w *pathWatch) {
 		}
 		best := working[0]
 		w.relayTook = best.took
-		f.c.log.Warn("peer is not reachable directly; relaying through other nodes. Check the network between the two nodes", "peer", p.node, "via", best.via, "reason", direct)
+		f.links.log.Warn("peer is not reachable directly; relaying through other nodes. Check the network between the two nodes", "peer", p.node, "via", best.via, "reason", direct)
 		p.setPath(best.via, errors.Is(direct, syscall.ECONNREFUSED))
 	case len(current) > 0 && (direct == nil || !connected):
 		// Without any working path, direct attempts at least show whether the peer's process is gone.
-		f.c.log.Info("relay to peer failed; trying the direct path", "peer", p.node, "via", current)
+		f.links.log.Info("relay to peer failed; trying the direct path", "peer", p.node, "via", current)
 		w.damper.returned = time.Now()
 		p.setPath(nil, false)
 	}
@@ -150,7 +150,7 @@ func (f *pathfinder) search(p *peerLink, w *pathWatch) {
 
 // findRelays asks the linked nodes whether they reach a peer directly. It returns the path through the first that does, or nil. That
 // node may not have noticed the same fault yet, so other paths of the same length follow.
-func (f *pathfinder) findRelays(node string) [][]string {
+func (f *relaySelector) findRelays(node string) [][]string {
 	paths := f.candidates(node)
 	for len(paths) > 0 {
 		n := 1
@@ -167,12 +167,12 @@ func (f *pathfinder) findRelays(node string) [][]string {
 }
 
 // candidates lists the paths that extend a working path to another core node, shortest first and otherwise in random order.
-func (f *pathfinder) candidates(node string) (paths [][]string) {
-	for id, p := range *f.c.links.peers.Load() {
+func (f *relaySelector) candidates(node string) (paths [][]string) {
+	for id, p := range *f.links.peers.Load() {
 		p.mu.Lock()
 		usable, via := p.responsive() && p.in.level >= levelRelay, p.path.via
 		p.mu.Unlock()
-		if usable && id != node && !IsGateway(id) && len(via) < hopsMax && !slices.Contains(via, node) {
+		if usable && id != node && f.links.canRelay(id) && len(via) < hopsMax && !slices.Contains(via, node) {
 			paths = append(paths, append(slices.Clone(via), id))
 		}
 	}
@@ -182,16 +182,16 @@ func (f *pathfinder) candidates(node string) (paths [][]string) {
 }
 
 // firstOffer asks the last node of each path at the same time, so the nearest one usually wins.
-func (f *pathfinder) firstOffer(node string, paths [][]string) []string {
+func (f *relaySelector) firstOffer(node string, paths [][]string) []string {
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ctx, cancel := context.WithTimeout(f.c.ctx, reachTimeout)
+	ctx, cancel := context.WithTimeout(f.links.ctx, reachTimeout)
 	defer cancel()
 	answers := make(chan []string, len(paths))
 	for _, via := range paths {
 		asking.Go(func() {
-			body, err := f.c.links.request(ctx, via[len(via)-1], kindReach, []byte(node))
-			if r := (wireReader{b: body}); err != nil || !r.bool() {
+			body, err := f.links.Request(ctx, via[len(via)-1], kindReach, []byte(node))
+			if err != nil || len(body) == 0 || body[0] != 1 {
 				via = nil
 			}
 			answers <- via
@@ -215,11 +215,11 @@ var errDirectSlow = errors.New("no answer in time")
 
 // race probes the direct path and at least one relayed path at the same time. It returns the relayed paths that work, fastest first,
 // and the error of the direct probe. An overloaded peer delays all probes alike, so only a fault of the network lets a relay win.
-func (f *pathfinder) race(p *peerLink, paths [][]string, current []string) (working []probeResult, direct error) {
+func (f *relaySelector) race(p *peerLink, paths [][]string, current []string) (working []probeResult, direct error) {
 	var probing sync.WaitGroup
 	defer probing.Wait()
 	longest := slices.MaxFunc(paths, func(a, b []string) int { return cmp.Compare(len(a), len(b)) })
-	ctx, cancel := context.WithTimeout(f.c.ctx, dialTimeoutVia(longest))
+	ctx, cancel := context.WithTimeout(f.links.ctx, dialTimeoutVia(longest))
 	defer cancel()
 	began, results := time.Now(), make(chan probeResult, len(paths)+1)
 	for _, via := range append([][]string{nil}, paths...) {
@@ -255,16 +255,16 @@ func (f *pathfinder) race(p *peerLink, paths [][]string, current []string) (work
 }
 
 // recheck probes the direct path of a relayed link, and returns to it when it has worked for long enough.
-func (f *pathfinder) recheck(p *peerLink, w *pathWatch) {
+func (f *relaySelector) recheck(p *peerLink, w *pathWatch) {
 	w.next = time.Now().Add(recheckEvery)
-	ctx, cancel := context.WithTimeout(f.c.ctx, w.relayTook+recheckMargin)
+	ctx, cancel := context.WithTimeout(f.links.ctx, w.relayTook+recheckMargin)
 	defer cancel()
 	err := p.probe(ctx, nil)
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		p.noteRejected(errors.Is(err, syscall.ECONNREFUSED))
 	}
 	if w.damper.probed(err == nil, time.Now()) {
-		f.c.log.Info("peer is reachable directly again", "peer", p.node)
+		f.links.log.Info("peer is reachable directly again", "peer", p.node)
 		p.setPath(nil, false)
 	}
 }

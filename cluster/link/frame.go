@@ -1,11 +1,14 @@
-package cluster
+package link
 
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 )
+
+var errWire = errors.New("cluster: malformed message")
 
 // frameType says what a frame is to the link itself.
 type frameType byte

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ func TestOversizedMessagesArriveInOrder(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair(t)
 			defer p.close()
-			tweak := func(c *Config) { c.Level, c.FrameMax, c.LinkQueueBytes = levelChunks, frameMax, queueBytes }
+			tweak := func(c *Config) { c.Level, c.FrameMax, c.QueueBytes = levelChunks, frameMax, queueBytes }
 			a, b := p.open("n1", "b1", "c", tweak), p.open("n2", "b1", "c", tweak)
 			var sent, received [][]byte
 			a.handlers[7] = func(_ Peer, m []byte) { received = append(received, m) }
@@ -41,7 +41,7 @@ func TestOversizedMessagesArriveInOrder(t *testing.T) {
 			if !slices.EqualFunc(sent, received, bytes.Equal) {
 				t.Errorf("%s received %d of %d messages, or other bytes", to, len(received), len(sent))
 			}
-			if a.sessionOf("n2") != session || a.count.queueOverflows.Load() != 0 {
+			if a.Session("n2") != session || a.count.queueOverflows.Load() != 0 {
 				t.Error("the link was reset")
 			}
 		})

@@ -1,4 +1,5 @@
-package cluster
+// Package testnet is an in-memory network for the tests of package cluster and its subpackages.
+package testnet
 
 import (
 	"context"
@@ -10,26 +11,27 @@ import (
 	"time"
 )
 
-// testNet is a network in memory, just good enough to cut, reject and kill. A host that is killed resets its connections and then refuses;
+// Network is a network in memory, just good enough to cut, reject and kill. A host that is killed resets its connections and then refuses;
 // a cut holds bytes and swallows packets and attempts to connect; a rejecting path refuses attempts and resets who writes.
-type testNet struct {
+type Network struct {
 	mu      sync.Mutex
 	cond    sync.Cond // any change at all
-	hosts   map[string]*testHost
-	cuts    map[[2]string]bool // from, to
+	hosts   map[string]*Host
+	Cuts    map[[2]string]bool // from, to
 	rejects map[[2]string]bool
 }
 
-func newTestNet() *testNet {
-	n := &testNet{hosts: map[string]*testHost{}, cuts: map[[2]string]bool{}, rejects: map[[2]string]bool{}}
+// New returns a network without hosts.
+func New() *Network {
+	n := &Network{hosts: map[string]*Host{}, Cuts: map[[2]string]bool{}, rejects: map[[2]string]bool{}}
 	n.cond.L = &n.mu
 	return n
 }
 
-// testHost is one life of a host. It implements Net.
-type testHost struct {
-	net       *testNet
-	ip        string
+// Host is one life of a host. It implements cluster.Net.
+type Host struct {
+	net       *Network
+	IP        string
 	dead      bool
 	listeners map[string]*testListener
 	packets   map[string]*testPackets
@@ -37,36 +39,37 @@ type testHost struct {
 	ports     int
 }
 
-// host gives a fresh host at an address, in place of one that was killed.
-func (n *testNet) host(ip string) *testHost {
+// Host gives a fresh host at an address, in place of one that was killed.
+func (n *Network) Host(ip string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := &testHost{net: n, ip: ip, listeners: map[string]*testListener{}, packets: map[string]*testPackets{}, conns: map[*testConn]bool{}, ports: 40000}
+	h := &Host{net: n, IP: ip, listeners: map[string]*testListener{}, packets: map[string]*testPackets{}, conns: map[*testConn]bool{}, ports: 40000}
 	n.hosts[ip] = h
 	return h
 }
 
-func (n *testNet) set(f func()) {
+// Update runs f, which may change Cuts, with the network locked.
+func (n *Network) Update(f func()) {
 	n.mu.Lock()
 	f()
 	n.cond.Broadcast()
 	n.mu.Unlock()
 }
 
-// isolate cuts a host from all others, or heals it.
-func (n *testNet) isolate(ip string, cut bool) {
-	n.set(func() {
+// Isolate Cuts a host from all others, or heals it.
+func (n *Network) Isolate(ip string, cut bool) {
+	n.Update(func() {
 		for other := range n.hosts {
 			if other != ip {
-				n.cuts[[2]string{ip, other}], n.cuts[[2]string{other, ip}] = cut, cut
+				n.Cuts[[2]string{ip, other}], n.Cuts[[2]string{other, ip}] = cut, cut
 			}
 		}
 	})
 }
 
-// reject makes a firewall reject everything between a host and others: all of them, if none are named.
-func (n *testNet) reject(ip string, others ...string) {
-	n.set(func() {
+// Reject makes a firewall reject everything between a host and others: all of them, if none are named.
+func (n *Network) Reject(ip string, others ...string) {
+	n.Update(func() {
 		if len(others) == 0 {
 			for other := range n.hosts {
 				others = append(others, other)
@@ -80,17 +83,17 @@ func (n *testNet) reject(ip string, others ...string) {
 	})
 }
 
-// reaches says whether packets get from a to b and back.
-func (n *testNet) reaches(a, b string) bool {
+// Reaches says whether packets get from a to b and back.
+func (n *Network) Reaches(a, b string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	there, back := [2]string{a, b}, [2]string{b, a}
-	return !n.cuts[there] && !n.cuts[back] && !n.rejects[there] && n.hosts[a] != nil && !n.hosts[a].dead && n.hosts[b] != nil && !n.hosts[b].dead
+	return !n.Cuts[there] && !n.Cuts[back] && !n.rejects[there] && n.hosts[a] != nil && !n.hosts[a].dead && n.hosts[b] != nil && !n.hosts[b].dead
 }
 
-// kill ends a host's process at once.
-func (h *testHost) kill() {
-	h.net.set(func() {
+// Kill ends a host's process at once.
+func (h *Host) Kill() {
+	h.net.Update(func() {
 		h.dead = true
 		for c := range h.conns {
 			c.closed = true
@@ -105,7 +108,8 @@ func (h *testHost) kill() {
 	})
 }
 
-func (h *testHost) Listen(addr string) (net.Listener, error) {
+// Listen implements cluster.Net.
+func (h *Host) Listen(addr string) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	if h.listeners[addr] != nil && !h.listeners[addr].closed {
@@ -117,7 +121,8 @@ func (h *testHost) Listen(addr string) (net.Listener, error) {
 	return l, err
 }
 
-func (h *testHost) ListenPacket(addr string) (net.PacketConn, error) {
+// ListenPacket implements cluster.Net.
+func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	a, err := net.ResolveUDPAddr("udp", addr)
@@ -126,14 +131,15 @@ func (h *testHost) ListenPacket(addr string) (net.PacketConn, error) {
 	return p, err
 }
 
-func (h *testHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
+// Dial implements cluster.Net.
+func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	n := h.net
 	ip, _, _ := net.SplitHostPort(addr)
-	stop := context.AfterFunc(ctx, func() { n.set(func() {}) })
+	stop := context.AfterFunc(ctx, func() { n.Update(func() {}) })
 	defer stop()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for n.cuts[[2]string{h.ip, ip}] || n.cuts[[2]string{ip, h.ip}] || n.hosts[ip] == nil {
+	for n.Cuts[[2]string{h.IP, ip}] || n.Cuts[[2]string{ip, h.IP}] || n.hosts[ip] == nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -144,11 +150,11 @@ func (h *testHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	to := n.hosts[ip]
 	l := to.listeners[addr]
-	if to.dead || l == nil || l.closed || n.rejects[[2]string{h.ip, ip}] {
+	if to.dead || l == nil || l.closed || n.rejects[[2]string{h.IP, ip}] {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}
 	h.ports++
-	local := &net.TCPAddr{IP: net.ParseIP(h.ip), Port: h.ports}
+	local := &net.TCPAddr{IP: net.ParseIP(h.IP), Port: h.ports}
 	a := &testConn{net: n, host: h, local: local, remote: l.addr}
 	b := &testConn{net: n, host: to, local: l.addr, remote: local}
 	a.peer, b.peer = b, a
@@ -159,7 +165,7 @@ func (h *testHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 type testListener struct {
-	host   *testHost
+	host   *Host
 	addr   net.Addr
 	queue  []*testConn
 	closed bool
@@ -181,7 +187,7 @@ func (l *testListener) Accept() (net.Conn, error) {
 }
 
 func (l *testListener) Close() error {
-	l.host.net.set(func() {
+	l.host.net.Update(func() {
 		l.closed = true
 		for _, c := range l.queue {
 			c.closed = true
@@ -195,8 +201,8 @@ func (l *testListener) Addr() net.Addr { return l.addr }
 
 // testConn is one end of a connection; everything is guarded by the network's mutex.
 type testConn struct {
-	net           *testNet
-	host          *testHost
+	net           *Network
+	host          *Host
 	peer          *testConn
 	local, remote net.Addr
 	in            []byte // arrived, not read
@@ -208,7 +214,7 @@ type testConn struct {
 // testWindow is what may be on its way.
 const testWindow = 256 << 10
 
-func (c *testConn) blocked() bool { return c.net.cuts[[2]string{c.peer.host.ip, c.host.ip}] }
+func (c *testConn) blocked() bool { return c.net.Cuts[[2]string{c.peer.host.IP, c.host.IP}] }
 
 func passed(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 
@@ -241,7 +247,7 @@ func (c *testConn) Write(b []byte) (int, error) {
 		switch {
 		case c.closed:
 			return sent, net.ErrClosed
-		case c.net.rejects[[2]string{c.host.ip, c.peer.host.ip}]:
+		case c.net.rejects[[2]string{c.host.IP, c.peer.host.IP}]:
 			c.err = syscall.ECONNRESET
 			c.net.cond.Broadcast()
 			return sent, c.err
@@ -262,7 +268,7 @@ func (c *testConn) Write(b []byte) (int, error) {
 }
 
 func (c *testConn) Close() error {
-	c.net.set(func() {
+	c.net.Update(func() {
 		if !c.closed {
 			c.closed = true
 			delete(c.host.conns, c)
@@ -286,15 +292,15 @@ func (c *testConn) SetReadDeadline(t time.Time) error  { return c.deadline(&c.rd
 func (c *testConn) SetWriteDeadline(t time.Time) error { return c.deadline(&c.wdl, t) }
 
 func (c *testConn) deadline(d *time.Time, t time.Time) error {
-	c.net.set(func() { *d = t })
+	c.net.Update(func() { *d = t })
 	if !t.IsZero() {
-		time.AfterFunc(time.Until(t), func() { c.net.set(func() {}) })
+		time.AfterFunc(time.Until(t), func() { c.net.Update(func() {}) })
 	}
 	return nil
 }
 
 type testPackets struct {
-	host   *testHost
+	host   *Host
 	addr   net.Addr
 	queue  []testPacket
 	closed bool
@@ -325,8 +331,8 @@ func (p *testPackets) WriteTo(b []byte, to net.Addr) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if p.host.net.reaches(p.host.ip, ip) {
-		p.host.net.set(func() {
+	if p.host.net.Reaches(p.host.IP, ip) {
+		p.host.net.Update(func() {
 			if q := p.host.net.hosts[ip].packets[to.String()]; q != nil && len(q.queue) < 1024 {
 				q.queue = append(q.queue, testPacket{p.addr, append([]byte(nil), b...)})
 			}
@@ -336,7 +342,7 @@ func (p *testPackets) WriteTo(b []byte, to net.Addr) (int, error) {
 }
 
 func (p *testPackets) Close() error {
-	p.host.net.set(func() { p.closed = true })
+	p.host.net.Update(func() { p.closed = true })
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -11,10 +11,10 @@ import (
 
 // How a request fails before its handler answered.
 var (
-	ErrLinkDown = errors.New("cluster: the link is down")       // nothing is known about what the peer did
-	ErrBusy     = errors.New("cluster: the peer is too busy")   // the peer did nothing
-	ErrClosed   = errors.New("cluster: closed")                 // as ErrLinkDown
-	errTooMany  = errors.New("cluster: too many open requests") // nothing was sent
+	ErrDown    = errors.New("cluster: the link is down")       // nothing is known about what the peer did
+	ErrBusy    = errors.New("cluster: the peer is too busy")   // the peer did nothing
+	ErrClosed  = errors.New("cluster: closed")                 // as ErrDown
+	errTooMany = errors.New("cluster: too many open requests") // nothing was sent
 )
 
 // RemoteError is the text of an error that the peer's handler returned.
@@ -45,7 +45,7 @@ type place struct {
 	own  bool
 }
 
-func placeOf(node string, kind byte) place { return place{node, kind >= kindReserved} }
+func placeOf(node string, kind byte) place { return place{node, kind >= KindReserved} }
 
 type call struct {
 	node string
@@ -126,7 +126,7 @@ func (r *requests) drop(err error, match func(*call) bool) {
 }
 
 func (r *requests) dropPeer(node string) {
-	r.drop(ErrLinkDown, func(c *call) bool { return c.node == node })
+	r.drop(ErrDown, func(c *call) bool { return c.node == node })
 }
 
 func (r *requests) dropAll() {
@@ -155,14 +155,14 @@ func (r *requests) leave(at place) {
 	}
 }
 
-// request asks a node and waits for the answer.
-func (l *links) request(ctx context.Context, node string, kind byte, payload []byte) ([]byte, error) {
+// Request asks a node and waits for the answer.
+func (l *Manager) Request(ctx context.Context, node string, kind byte, payload []byte) ([]byte, error) {
 	if node == l.me.Node {
 		return l.requestSelf(ctx, kind, payload)
 	}
-	session := l.sessionOf(node)
+	session := l.Session(node)
 	if session == 0 {
-		return nil, ErrLinkDown
+		return nil, ErrDown
 	}
 	if err := l.checkKind(node, kind); err != nil {
 		return nil, err
@@ -181,7 +181,7 @@ func (l *links) request(ctx context.Context, node string, kind byte, payload []b
 	prefix := binary.LittleEndian.AppendUint64(make([]byte, 0, requestPrefix), id)
 	prefix = binary.LittleEndian.AppendUint32(prefix, uint32(max(1, timeout/time.Millisecond)))
 	if !l.send(node, session, frameRequest, kind, prefix, payload) {
-		return nil, ErrLinkDown
+		return nil, ErrDown
 	}
 	select {
 	case res := <-c.done:
@@ -191,7 +191,7 @@ func (l *links) request(ctx context.Context, node string, kind byte, payload []b
 	}
 }
 
-func (l *links) requestSelf(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+func (l *Manager) requestSelf(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
 	fn := l.servers[kind]
 	if fn == nil {
 		return nil, &RemoteError{fmt.Sprintf("cluster: no handler for requests of kind %d", kind)}
@@ -201,7 +201,7 @@ func (l *links) requestSelf(ctx context.Context, kind byte, payload []byte) ([]b
 
 // serveRequest starts the handler of a request and sends its answer. ctx ends with the connection that brought it; the
 // handler's ends with the session, since the asker gave up then.
-func (l *links) serveRequest(ctx context.Context, from Peer, f frame) {
+func (l *Manager) serveRequest(ctx context.Context, from Peer, f frame) {
 	id := binary.LittleEndian.Uint64(f.payload)
 	timeout := time.Duration(binary.LittleEndian.Uint32(f.payload[8:])) * time.Millisecond
 	var session uint64

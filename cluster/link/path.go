@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -36,8 +36,8 @@ func (p *peerLink) via() []string {
 	return p.path.via
 }
 
-// relayed lists the peers that this node reaches through relays.
-func (l *links) relayed() (nodes []string) {
+// Relayed lists the peers that this node reaches through relays.
+func (l *Manager) Relayed() (nodes []string) {
 	for node, p := range *l.peers.Load() {
 		if len(p.via()) > 0 {
 			nodes = append(nodes, node)

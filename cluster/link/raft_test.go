@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"io"
@@ -13,18 +13,13 @@ func TestRaftHearsItsOwnClusterOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
-		a := p.open("n1", "b1", "mine", nil)
 		log := &strings.Builder{}
-		c := &Cluster{log: slog.New(slog.NewTextHandler(log, nil)), mux: a.mux}
-		c.id.Store(new("mine"))
+		c := p.open("n1", "b1", "mine", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(log, nil)) })
 		l := c.RaftListener()
 		dial := func(cluster string) {
 			t.Helper()
-			from := &Cluster{cfg: Config{Net: p.net.host("10.0.0.9")}, links: &links{}}
-			from.links.peers.Store(&map[string]*peerLink{})
-			if cluster != "" {
-				from.id.Store(&cluster)
-			}
+			from := p.open("n9", "b1", cluster, nil)
+			defer from.close()
 			conn, err := from.DialRaft(t.Context(), "n1", "10.0.0.1:7901")
 			if err != nil {
 				t.Fatal(err)

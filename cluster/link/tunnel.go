@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -17,6 +17,8 @@ const (
 	// levelRelay is the feature level that brought the services below and kindReach.
 	levelRelay = 3
 
+	kindReach = 0xf5 // request: node ID → whether the peer would relay to that node
+
 	serviceTunnel = 'T' // followed by the ID of the next node
 	serviceProbe  = 'P' // answered with the ID of this node
 
@@ -24,17 +26,17 @@ const (
 	tunnelsMax = 1024
 )
 
-// appendNodeID appends an ID behind its length, which idMax keeps below 256.
+// appendNodeID appends an ID behind its length, which IDMax keeps below 256.
 func appendNodeID(dst []byte, node string) []byte {
 	return append(append(dst, byte(len(node))), node...)
 }
 
 // readNodeID reads what appendNodeID wrote, and not a byte more.
-func readNodeID(r io.Reader) (string, error) { return readKin(r) }
+func readNodeID(r io.Reader) (string, error) { return readShortString(r) }
 
 // dialVia connects to a service of node through relays, of which there is at least one. A relay that cannot continue closes the
 // connection, so its failure shows in the first read.
-func (l *links) dialVia(ctx context.Context, via []string, node string, preamble ...byte) (net.Conn, error) {
+func (l *Manager) dialVia(ctx context.Context, via []string, node string, preamble ...byte) (net.Conn, error) {
 	first := l.peer(via[0])
 	if first == nil {
 		return nil, fmt.Errorf("cluster: the address of relay %s is unknown", via[0])
@@ -60,7 +62,7 @@ func (p *peerLink) knownAddrs() []string {
 }
 
 // directAddr returns the address at which this node has a direct connection to a peer that answers pings and supports relaying, or "".
-func (l *links) directAddr(node string) string {
+func (l *Manager) directAddr(node string) string {
 	p := l.peer(node)
 	if p == nil {
 		return ""
@@ -74,12 +76,15 @@ func (l *links) directAddr(node string) string {
 }
 
 // serveReach tells a peer whether this node would relay to the node that the request names.
-func (l *links) serveReach(_ context.Context, _ Peer, node []byte) ([]byte, error) {
-	return appendBool(nil, l.relay && l.directAddr(string(node)) != ""), nil
+func (l *Manager) serveReach(_ context.Context, _ Peer, node []byte) ([]byte, error) {
+	if l.relay && l.directAddr(string(node)) != "" {
+		return []byte{1}, nil
+	}
+	return []byte{0}, nil
 }
 
 // serveTunnel relays one connection until either side ends it. It connects only to the addresses of current links.
-func (l *links) serveTunnel(from net.Conn) {
+func (l *Manager) serveTunnel(from net.Conn) {
 	defer from.Close()
 	open := l.tunnels.Add(1)
 	defer l.tunnels.Add(-1)
@@ -117,7 +122,7 @@ func (l *links) serveTunnel(from net.Conn) {
 }
 
 // serveProbe answers a test of a path to this node.
-func (l *links) serveProbe(conn net.Conn) {
+func (l *Manager) serveProbe(conn net.Conn) {
 	defer conn.Close()
 	conn.SetWriteDeadline(time.Now().Add(pongTimeout))
 	conn.Write(appendNodeID(nil, l.me.Node))

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import "fmt"
 
@@ -9,7 +9,7 @@ import "fmt"
 // levelChunks is the first feature level that understands frameChunk.
 const levelChunks = 3
 
-// chunkedRoom bounds the bytes of chunked messages that wait for one peer, as a multiple of Config.LinkQueueBytes (1 GiB by
+// chunkedRoom bounds the bytes of chunked messages that wait for one peer, as a multiple of Config.QueueBytes (1 GiB by
 // default). It is also the size limit of one message.
 const chunkedRoom = 16
 

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 // selfLink brings this node's messages to itself: in order, on a goroutine of their own, with nothing encoded. It keeps
 // the rules of other links: what waits is bounded, and overflow or a reset begin a new session, for which what waited is dropped.
 type selfLink struct {
-	links   *links
+	links   *Manager
 	session atomic.Uint64
-	wake    nudge
+	wake    signal
 
 	mu    sync.Mutex
 	queue []selfMessage
@@ -27,8 +27,8 @@ type selfMessage struct {
 // selfMessageCost is what a waiting message takes besides its payload.
 const selfMessageCost = 32
 
-func newSelfLink(l *links) *selfLink {
-	s := &selfLink{links: l, wake: newNudge()}
+func newSelfLink(l *Manager) *selfLink {
+	s := &selfLink{links: l, wake: make(signal, 1)}
 	s.session.Store(l.session.Add(1))
 	return s
 }

@@ -1,4 +1,4 @@
-package cluster
+package link
 
 import (
 	"cmp"
@@ -28,24 +28,10 @@ func (e *OlderPeerError) Error() string {
 	return fmt.Sprintf("node %s runs an older version, which does not support frames of kind %d; upgrade it", e.Node, e.Kind)
 }
 
-// needs is what a node has to understand to take part.
-type needs struct {
-	level   int
-	release string // a version that does
-}
-
-// needs is the level in force. Only from Start on.
-func (c *Cluster) needs() needs {
-	view := c.cfg.Log.View()
-	return needs{max(view.Level, levelReleased), view.LevelRelease}
-}
-
-// PeerLevel is what the running process of another node understands; 0 while there is no connection from it.
-func (c *Cluster) PeerLevel(node string) int {
-	if p := c.links.peer(node); p != nil {
-		return p.level()
-	}
-	return 0
+// Requirement is the feature level that a node needs in order to join.
+type Requirement struct {
+	Level   int
+	Release string // a version that has the level
 }
 
 func (p *peerLink) level() int {
@@ -57,13 +43,8 @@ func (p *peerLink) level() int {
 	return p.in.level
 }
 
-// Understands says whether a node knows a kind of frame: senders of a new kind ask first, and choose the old way meanwhile.
-func (c *Cluster) Understands(node string, kind byte) bool {
-	return c.links.checkKind(node, kind) == nil
-}
-
 // checkKind refuses frames that a peer does not know.
-func (l *links) checkKind(node string, kind byte) error {
+func (l *Manager) checkKind(node string, kind byte) error {
 	since := l.kinds[kind]
 	if since <= levelReleased || node == l.me.Node {
 		return nil
@@ -78,15 +59,15 @@ func (l *links) checkKind(node string, kind byte) error {
 const olderMax = 1024
 
 // refuseOlder says whether a dialer is too old for what the cluster uses, and tells the log once of each.
-func (l *links) refuseOlder(from Peer, level int) (needs, bool) {
+func (l *Manager) refuseOlder(from Peer, level int) (Requirement, bool) {
 	l.mu.Lock()
 	open := l.open
 	l.mu.Unlock()
 	if !open || l.needs == nil {
-		return needs{}, false
+		return Requirement{}, false
 	}
 	need := l.needs()
-	if level >= need.level {
+	if level >= need.Level {
 		return need, false
 	}
 	l.mu.Lock()
@@ -97,13 +78,13 @@ func (l *links) refuseOlder(from Peer, level int) (needs, bool) {
 	l.mu.Unlock()
 	if first {
 		l.log.Warn("refused a node whose version is below the cluster's feature level; upgrade that node", "peer", from.Node, "boot", from.Boot,
-			"needed", "innkeeper "+cmp.Or(need.release, "as on the other nodes"), "level", level, "needed_level", need.level)
+			"needed", "innkeeper "+cmp.Or(need.Release, "as on the other nodes"), "level", level, "needed_level", need.Level)
 	}
 	return need, true
 }
 
-// closeOlder ends the links with nodes that do not understand a level: they are refused when they come again.
-func (l *links) closeOlder(level int) {
+// CloseOlder ends the links with nodes that do not understand a level: they are refused when they come again.
+func (l *Manager) CloseOlder(level int) {
 	if level <= levelReleased {
 		return
 	}
@@ -113,3 +94,17 @@ func (l *links) closeOlder(level int) {
 		}
 	}
 }
+
+// Level returns this node's feature level.
+func (l *Manager) Level() int { return l.level }
+
+// PeerLevel returns the feature level of another node, or 0 while there is no connection from it.
+func (l *Manager) PeerLevel(node string) int {
+	if p := l.peer(node); p != nil {
+		return p.level()
+	}
+	return 0
+}
+
+// Understands reports whether a node supports a kind of frame.
+func (l *Manager) Understands(node string, kind byte) bool { return l.checkKind(node, kind) == nil }

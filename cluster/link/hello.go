@@ -1,6 +1,7 @@
-package cluster
+package link
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -9,8 +10,11 @@ import (
 	"innkeeper/cluster/secure"
 )
 
-// protocolVersion is the version of everything nodes say to each other. Nodes of different versions do not talk.
-const protocolVersion = 1
+// Version is the version of everything nodes say to each other. Nodes of different versions do not talk.
+const Version = 1
+
+// IDMax bounds the IDs and addresses in a hello.
+const IDMax = 100
 
 // helloMax bounds a hello on the wire.
 const helloMax = 1024
@@ -35,7 +39,7 @@ const (
 	refusedDuplicate // the dialer's node id is taken: by this node, or by a boot that is alive and linked
 	refusedClosed    // not started, or stopping
 	refusedLevel     // the cluster uses what the dialer does not know; want names a version that does. Only for dialers that tell a level
-	refusedSecret    // the dialer speaks plain text, see refusePlain
+	refusedSecret    // the dialer speaks plain text, see RefusePlain
 )
 
 func (r refusal) String() string {
@@ -68,13 +72,13 @@ func (r refusal) level() slog.Level {
 	return slog.LevelWarn
 }
 
-// LinkRefusedError is why a peer, or this node, refused a link.
-type LinkRefusedError struct {
+// RefusedError is why a peer, or this node, refused a link.
+type RefusedError struct {
 	Reason string
 	Mine   bool // this node refused it
 }
 
-func (e *LinkRefusedError) Error() string {
+func (e *RefusedError) Error() string {
 	if e.Mine {
 		return "cluster: link refused: " + e.Reason
 	}
@@ -99,27 +103,33 @@ func (me hello) judge(h hello) refusal {
 func appendHello(dst []byte, h hello) []byte {
 	dst = append(dst, h.version)
 	dst = appendString(dst, h.clusterID)
-	dst = appendPeer(dst, h.from)
+	dst = appendString(appendString(dst, h.from.Node), h.from.Boot)
 	dst = appendString(dst, h.addr)
 	return appendString(dst, h.want)
 }
 
-// decodeHello reads a hello. Of another version it knows the version only: the rest may be laid out differently.
+func appendString(dst []byte, s string) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
+}
+
+// decodeHello decodes a hello. For another version, it returns only the version, because the layout may differ.
 func decodeHello(b []byte) (hello, error) {
-	r := wireReader{b: b}
-	h := hello{version: r.byte()}
-	if r.err == nil && h.version != protocolVersion {
+	if len(b) == 0 {
+		return hello{}, errWire
+	}
+	h, b := hello{version: b[0]}, b[1:]
+	if h.version != Version {
 		return h, nil
 	}
-	h.clusterID = r.string(idMax)
-	h.from = r.peer()
-	h.addr = r.string(idMax)
-	h.want = r.string(idMax)
-	if r.err == nil && (h.from.Node == "" || h.from.Boot == "") {
-		r.fail()
+	for _, field := range []*string{&h.clusterID, &h.from.Node, &h.from.Boot, &h.addr, &h.want} {
+		size, n := binary.Uvarint(b)
+		if n <= 0 || size > uint64(min(IDMax, len(b)-n)) {
+			return hello{}, errWire
+		}
+		*field, b = string(b[n:n+int(size)]), b[n+int(size):]
 	}
-	if err := r.end(); err != nil {
-		return hello{}, err
+	if h.from.Node == "" || h.from.Boot == "" || len(b) > 0 {
+		return hello{}, errWire
 	}
 	return h, nil
 }
@@ -148,4 +158,15 @@ func readHello(r io.Reader) (refusal, hello, error) {
 	}
 	h, err := decodeHello(b)
 	return refusal(head[0]), h, err
+}
+
+// RefusePlain answers a node that has no secret on the cluster port: as a link refuses one, so that released versions log it, too.
+// Nothing about this node is in it. Raft has no way to say anything; it only connects to nodes that have links.
+func RefusePlain(service byte) []byte {
+	if service != serviceLink {
+		return nil
+	}
+	var b bytes.Buffer
+	writeHello(&b, refusedSecret, hello{version: Version, from: Peer{"-", "-"}, want: secure.Required})
+	return b.Bytes()
 }

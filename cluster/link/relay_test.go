@@ -1,0 +1,80 @@
+package link
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// mesh runs f on n linked nodes, n1 to nN, that relay for each other.
+func mesh(t *testing.T, n int, f func(p *pair, a, b *end)) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		defer p.close()
+		for i := 1; i <= n; i++ {
+			p.open(fmt.Sprint("n", i), "b1", "c", func(c *Config) { c.Level, c.Relay = levelRelay, true })
+			for j := 1; j < i; j++ {
+				p.meet(fmt.Sprint("n", i), fmt.Sprint("n", j))
+			}
+		}
+		f(p, p.ends["n1"], p.ends["n2"])
+	})
+}
+
+// cut drops all packets between two nodes.
+func (p *pair) cut(a, b string) {
+	p.net.Update(func() { p.net.Cuts[[2]string{ipOf(a), ipOf(b)}], p.net.Cuts[[2]string{ipOf(b), ipOf(a)}] = true, true })
+}
+
+func TestTunnelsLeadOnlyToLinkedNodes(t *testing.T) {
+	mesh(t, 3, func(_ *pair, a, _ *end) {
+		for _, target := range []string{"", "n9", "n2", "10.0.0.1:7901"} {
+			conn, err := a.dialVia(t.Context(), []string{"n2"}, target, serviceProbe)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, _ := io.ReadAll(conn); len(got) > 0 {
+				t.Errorf("a tunnel to %q answers %q", target, got)
+			}
+			conn.Close()
+		}
+	})
+}
+
+// A link is down until both ends have found a path. If each end kept changing a path that works, they would interrupt each other.
+func TestWorkingRelayIsKeptWhileThePeerSearches(t *testing.T) {
+	mesh(t, 5, func(p *pair, a, b *end) {
+		p.cut("n1", "n2")
+		time.Sleep(3 * time.Second)
+		via := a.Status("n2").Via
+		if len(via) != 1 || a.Session("n2") == 0 {
+			t.Fatalf("the link is not relayed: %+v", a.Status("n2"))
+		}
+		b.peer("n1").stop() // b no longer dials
+		for range 100 {
+			time.Sleep(pathTick)
+			if now := a.Status("n2").Via; !slices.Equal(now, via) {
+				t.Fatalf("the path changed from %v to %v", via, now)
+			}
+		}
+	})
+}
+
+// When a whole zone is cut off from a peer, its nodes offer to relay for each other until their own pongs are overdue.
+func TestStaleOfferDoesNotDelayTheSearch(t *testing.T) {
+	for range 8 { // either offer may arrive first
+		mesh(t, 4, func(p *pair, a, _ *end) {
+			p.cut("n1", "n2")
+			p.cut("n3", "n2")
+			link, began := a.peer("n2"), time.Now()
+			link.reset()
+			(&relaySelector{links: a.Manager}).search(link, &pathWatch{})
+			if took, via := time.Since(began), a.Status("n2").Via; took > 2*directGrace || !slices.Equal(via, []string{"n4"}) {
+				t.Fatalf("after %v, the path is %v, want [n4]", took, via)
+			}
+		})
+	}
+}

@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestReleasedKinds: commit 579bc3d knows the reserved kinds up to 0xf4. A later kind needs a feature level.
+func TestReleasedKinds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.end()
+		c := w.start("n1", 1)
+		for kind := kindReserved; kind < 256; kind++ {
+			old, ungated := kind <= 0xf4, c.Understands("unknown", byte(kind))
+			if known := c.links.RequestHandler(byte(kind)) != nil; known != old && ungated {
+				t.Errorf("kind %#x is handled: %v; by released nodes: %v. A new kind needs a level", kind, known, old)
+			}
+		}
+	})
+}
+
+func BenchmarkLeaseHeld(b *testing.B) {
+	c := &Cluster{cfg: Config{Boottime: boottime}}
+	c.lease.grant(c.lease.ask(boottime()), time.Hour)
+	for b.Loop() {
+		if !c.LeaseHeld() {
+			b.Fatal("not held")
+		}
+	}
+}
