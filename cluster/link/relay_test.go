@@ -32,7 +32,7 @@ func (p *pair) cut(a, b string) {
 func TestTunnelsLeadOnlyToLinkedNodes(t *testing.T) {
 	mesh(t, 3, func(_ *pair, a, _ *end) {
 		for _, target := range []string{"", "n9", "n2", "10.0.0.1:7901"} {
-			conn, err := a.dialVia(t.Context(), []string{"n2"}, target, serviceProbe)
+			conn, err := a.dialVia(a.ctx, []string{"n2"}, target, serviceProbe)
 			if err != nil {
 				t.Fatal(err)
 			}
