@@ -18,6 +18,7 @@ type App struct {
 	Disabled bool
 
 	PublicChannels    PublicAccess
+	PublicConflict    string // why PublicChannels is PublicOff although the operator did not set it, or ""
 	ClientEvents      bool
 	SubscriptionCount bool
 	Watchlist         bool
@@ -39,6 +40,8 @@ const (
 type PublicGuard interface {
 	// Watch sets the apps that are guarded. It does not block.
 	Watch(apps []string)
+	// Conflicts sets the App.PublicConflict of each app that has one. It does not block.
+	Conflicts(byApp map[string]string)
 	// InUse returns why the namespace may have been in use, or "" if it was not. It blocks until that is known.
 	InUse(ctx context.Context, app string) (reason string, err error)
 }
@@ -66,6 +69,7 @@ type appIndex struct{ byKey, byID map[string]*App }
 func (a *Apps) Replace(list []App) (ignored []App) {
 	index := &appIndex{byKey: map[string]*App{}, byID: map[string]*App{}}
 	var guarded []string
+	conflicts := map[string]string{}
 	for _, app := range list {
 		if index.byKey[app.Key] != nil {
 			ignored = append(ignored, app)
@@ -75,9 +79,13 @@ func (a *Apps) Replace(list []App) (ignored []App) {
 		if app.PublicChannels == PublicGuarded {
 			guarded = append(guarded, app.ID)
 		}
+		if app.PublicConflict != "" {
+			conflicts[app.ID] = app.PublicConflict
+		}
 	}
 	if a.Guard != nil {
 		a.Guard.Watch(guarded)
+		a.Guard.Conflicts(conflicts)
 	}
 	a.index.Store(index)
 	return ignored
@@ -100,15 +108,18 @@ func (a *Apps) Has(id string) bool {
 // PublicRefusal returns why the app's clients may not subscribe to public channels, or "" if they may. It can block when the app has just
 // been enabled.
 func (a *Apps) PublicRefusal(ctx context.Context, app *App) (string, error) {
-	switch app.PublicChannels {
-	case PublicOn:
+	const inUse = "the app may have other channels that start with \"public:\"; set pusher.public_channels to true to open all of them"
+	switch {
+	case app.PublicChannels == PublicOn:
 		return "", nil
-	case PublicOff:
+	case app.PublicConflict != "":
+		return inUse, nil
+	case app.PublicChannels == PublicOff:
 		return "pusher.public_channels is off for this app; use a private channel", nil
 	}
 	// The reason is logged, and not sent to the client: it names a channel that the client may not know of.
 	if reason, err := a.Guard.InUse(ctx, app.ID); reason == "" {
 		return "", err
 	}
-	return "the app may have other channels that start with \"public:\"; set pusher.public_channels to true to open all of them", nil
+	return inUse, nil
 }

@@ -90,28 +90,10 @@ func (c checker) pusherOf(at string, app *App) {
 	if d := p.AuthorizeWithin; d != nil && (*d < time.Second || *d > time.Hour) {
 		c.bad(at+".authorize_within", "%v is out of range; it must be from 1s to 1h, or left out for no limit", *d)
 	}
-	if use := app.publicNamespaceUse(); use != "" && p.PublicChannels == nil {
-		c.bad(at+".public_channels", "must be set, because %s: with true, anyone who knows the Pusher key can subscribe to the channels "+
-			"that start with \"public:\"; with false, Pusher clients can use only private and presence channels", use)
-	}
+	c.sharedNamespaces(at, app)
 	for i := range p.Webhooks {
 		c.pusherWebhook(fmt.Sprintf("%s.webhooks[%d]", at, i), app, i)
 	}
-}
-
-// publicNamespaceUse describes a sign that the app has channels which Pusher's public channels would expose, or returns "".
-func (a *App) publicNamespaceUse() string {
-	if slices.ContainsFunc(a.Namespaces, func(n Namespace) bool { return n.ID == "public" }) {
-		return "the app has a namespace named public"
-	}
-	for _, k := range a.Keys {
-		for _, resource := range slices.Sorted(maps.Keys(k.Capability)) {
-			if strings.HasPrefix(resource, "public:") {
-				return fmt.Sprintf("a key of the app has a capability for %q", resource)
-			}
-		}
-	}
-	return ""
 }
 
 func (c checker) pusherWebhook(at string, app *App, index int) {

@@ -27,6 +27,8 @@ const (
 	unused = "unused"
 	prefix = "public:"
 
+	offWarning = "Pusher's public channels are off; set pusher.public_channels to true or false"
+
 	pageSize      = 10_000
 	decideTimeout = 10 * time.Second
 	retryEvery    = time.Second
@@ -59,8 +61,9 @@ type Guard struct {
 	deciding chan struct{} // a semaphore: one scan of the log at a time
 	results  sync.Map      // app ID to the value of its row, which never changes
 
-	mu      sync.Mutex
-	enabled map[string]enabling
+	mu        sync.Mutex
+	enabled   map[string]enabling
+	conflicts map[string]string
 }
 
 // enabling is when this node learned that an app serves Pusher clients.
@@ -91,6 +94,18 @@ func (g *Guard) Watch(apps []string) {
 	case g.wake <- struct{}{}:
 	default:
 	}
+}
+
+// Conflicts logs a warning for each app whose settings have newly turned its public channels off.
+func (g *Guard) Conflicts(byApp map[string]string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for app, conflict := range byApp {
+		if g.conflicts[app] != conflict {
+			g.cfg.Logger.Warn(offWarning, "app", app, "reason", "pusher.public_channels "+conflict)
+		}
+	}
+	g.conflicts = byApp
 }
 
 // Run decides for each new app without waiting for its first Pusher client, until ctx ends.
@@ -141,7 +156,7 @@ func (g *Guard) stored(app string) (result string, ok bool) {
 	}
 	result = string(row.Value)
 	if _, known := g.results.LoadOrStore(app, result); !known && result != unused {
-		g.cfg.Logger.Warn("Pusher's public channels are off; set pusher.public_channels to true or false", "app", app, "reason", result)
+		g.cfg.Logger.Warn(offWarning, "app", app, "reason", result)
 	}
 	return result, true
 }

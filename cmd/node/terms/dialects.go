@@ -17,6 +17,8 @@ import (
 type DialectApp struct {
 	config.App
 	Disabled, Deleting bool
+	// PublicConflict is config.PublicChannelsConflict of the app, including the namespaces and keys in the partition log.
+	PublicConflict string
 }
 
 // DialectApps combines the apps of the configuration with those in the partition log. It omits the sections that it cannot decode, and
@@ -38,7 +40,38 @@ func DialectApps(file []config.App, stored map[string]auth.App) (apps []DialectA
 			}
 		}
 	}
+	for i := range apps {
+		if app := &apps[i]; app.Pusher != nil {
+			app.PublicConflict = config.PublicChannelsConflict(new(withStoredParts(app.App, stored[app.ID])))
+		}
+	}
 	return apps, err
+}
+
+// withStoredParts adds the names of the namespaces, and the valid keys, that were created through the control API.
+func withStoredParts(app config.App, stored auth.App) config.App {
+	app.Namespaces, app.Keys = slices.Clip(app.Namespaces), slices.Clip(app.Keys)
+	for _, n := range stored.Namespaces {
+		app.Namespaces = append(app.Namespaces, config.Namespace{ID: n.ID})
+	}
+	for _, k := range stored.Keys {
+		key := config.Key{Key: app.ID + "." + k.ID + ":" + k.Secret}
+		if !k.Revoked && json.Unmarshal([]byte(k.Capability), &key.Capability) == nil {
+			app.Keys = append(app.Keys, key)
+		}
+	}
+	return app
+}
+
+// Conflict implements provision.Schema.
+func (s Schema) Conflict(app *auth.App) *control.Problem {
+	all, _ := DialectApps(s.Apps, map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
+	for _, a := range all {
+		if a.ID == app.ID && a.PublicConflict != "" {
+			return &control.Problem{Field: "pusher.public_channels", Message: a.PublicConflict}
+		}
+	}
+	return nil
 }
 
 func setDialect(app *config.App, name string, record json.RawMessage) error {
@@ -93,15 +126,7 @@ func (s DialectSchema) Check(id, name string, section map[string]any) []control.
 			others = append(others, other.App)
 		}
 	}
-	for _, n := range stored[id].Namespaces {
-		app.Namespaces = append(slices.Clip(app.Namespaces), config.Namespace{ID: n.ID})
-	}
-	for _, k := range stored[id].Keys {
-		key := config.Key{Key: id + "." + k.ID + ":" + k.Secret}
-		if json.Unmarshal([]byte(k.Capability), &key.Capability) == nil {
-			app.Keys = append(slices.Clip(app.Keys), key)
-		}
-	}
+	app = withStoredParts(app, stored[id])
 	if problems := app.SetDialect(name, section); len(problems) > 0 {
 		return Problems(problems)
 	}

@@ -25,7 +25,7 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 		}
 		app := pusher.App{
 			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, Disabled: a.Disabled || a.Deleting,
-			PublicChannels: publicAccess(p.PublicChannels), ClientEvents: p.ClientEvents,
+			PublicChannels: publicAccess(p.PublicChannels, a.PublicConflict), PublicConflict: a.PublicConflict, ClientEvents: p.ClientEvents,
 			SubscriptionCount: p.SubscriptionCount, Watchlist: p.Watchlist, AuthorizeWithin: orZero(p.AuthorizeWithin),
 		}
 		for i := range p.Webhooks {
@@ -36,8 +36,10 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 	return list
 }
 
-func publicAccess(setting *bool) pusher.PublicAccess {
+func publicAccess(setting *bool, conflict string) pusher.PublicAccess {
 	switch {
+	case conflict != "":
+		return pusher.PublicOff
 	case setting == nil:
 		return pusher.PublicGuarded
 	case *setting:

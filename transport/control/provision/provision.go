@@ -64,6 +64,8 @@ type Schema interface {
 	KeptNamespace(auth.Namespace) (Part, error)
 	// Rule checks a rule against the app's keys, those of the configuration as well.
 	Rule(app *auth.App, given map[string]any) (Part, []control.Problem)
+	// Conflict reports parts of an app that are each valid but unsafe in combination. It returns nil if there are none.
+	Conflict(app *auth.App) *control.Problem
 }
 
 // Part is a namespace or a rule, with the keys that it has in the configuration file.
@@ -218,8 +220,13 @@ func (s *Service) change(ctx context.Context, id string, do func(file *App, app 
 			return app, err
 		}
 		app.Extends = file != nil
+		hadConflict := s.c.Schema.Conflict(&app) != nil
 		if err := do(file, &app); err != nil {
 			return app, err
+		}
+		// An app that already has a conflict must remain manageable.
+		if conflict := s.c.Schema.Conflict(&app); conflict != nil && !hadConflict {
+			return app, control.Invalid(*conflict)
 		}
 		app.ModifiedMs = s.c.Clock.Now().UnixMilli()
 		version, err := s.swap(ctx, authority.TableApps, id, &app, was)

@@ -86,6 +86,8 @@ func (l noLimits) Read(s limits.Scope) (set limits.Set, version uint64, err erro
 // schema takes everything that has an id, and signing keys that the app has.
 type schema struct{}
 
+func (schema) Conflict(*auth.App) *control.Problem { return nil }
+
 func (schema) CheckID(id string) string {
 	if id == "" || strings.Contains(id, " ") {
 		return "it must have no spaces"
