@@ -6,6 +6,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
 )
@@ -124,8 +125,11 @@ func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	return id.Claim(p.Messages)
 }
 
-// authorize checks the capability, as far as that is possible without the messages. What an edit needs depends on its action.
+// authorize checks the name and the capability, as far as that is possible without the messages. What an edit needs depends on its action.
 func authorize(id *auth.Identity, kind PublishKind, channel string) *errcode.Error {
+	if err := channelname.CheckAccessible(channel); err != nil {
+		return err
+	}
 	op := auth.Publish
 	if kind == KindAnnotations {
 		op = auth.AnnotationPublish

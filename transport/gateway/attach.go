@@ -119,7 +119,7 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 	if req.Invalid != nil {
 		return granted, req.Invalid
 	}
-	if err := c.g.checkMetachannel(id.App, req.Channel); err != nil {
+	if err := c.g.checkChannel(id.App, req.Channel); err != nil {
 		return granted, err
 	}
 	resource := wanted.resource(req.Channel)

@@ -31,10 +31,11 @@ const metaPrefix = "[" + channelname.QualifierMeta + "]"
 // IsMeta reports whether a channel is a metachannel.
 func IsMeta(channel string) bool { return strings.HasPrefix(channel, metaPrefix) }
 
-// checkMetachannel refuses a metachannel that the app does not have. It accepts all other channels.
-func (g *Gateway) checkMetachannel(app, channel string) *errcode.Error {
+// checkChannel refuses invalid names, internal channels, and metachannels that the app does not have.
+func (g *Gateway) checkChannel(app, channel string) *errcode.Error {
 	switch meta, isMeta := strings.CutPrefix(channel, metaPrefix); {
 	case !isMeta:
+		return channelname.CheckAccessible(channel)
 	case !slices.Contains(metachannels, meta):
 		return errcode.Errorf(errcode.BadChannelName, "unknown metachannel %q; use one of %s", channel, strings.Join(metachannels, ", "))
 	case meta == MetaChannelLifecycle && g.cfg.Lifecycle != nil && !g.cfg.Lifecycle(app):

@@ -32,7 +32,7 @@ func (c *Conn) Publish(req Request, d Draft) {
 		d.Invalid = err
 	}
 	p.ConnID, d.conn = c.session.id, c
-	err := c.g.checkMetachannel(id.App, p.Name)
+	err := c.g.checkChannel(id.App, p.Name)
 	if err == nil {
 		err = c.g.admission.Admit(id, d)
 	}
@@ -99,7 +99,7 @@ func (c *Conn) Presence(req Request, d PresenceDraft) {
 
 func (c *Conn) admitPresence(a *attachment, name string, d PresenceDraft) *errcode.Error {
 	id := c.Identity()
-	if err := c.g.checkMetachannel(id.App, d.Channel); err != nil {
+	if err := c.g.checkChannel(id.App, d.Channel); err != nil {
 		return err
 	}
 	switch {

@@ -8,6 +8,7 @@ import (
 	"innkeeper/transport/centrifugo/capability"
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/gateway"
 )
 
@@ -26,7 +27,7 @@ func Resolve(s *settings.Settings, name string) (Channel, error) {
 	switch {
 	case !ok:
 		return Channel{}, codes.UnknownChannel
-	case name == "", gateway.IsMeta(name), s.Channel.MaxLength > 0 && len(name) > s.Channel.MaxLength, !utf8.ValidString(name):
+	case channelname.CheckAccessible(name) != nil, gateway.IsMeta(name), s.Channel.MaxLength > 0 && len(name) > s.Channel.MaxLength:
 		return Channel{}, codes.BadRequest
 	}
 	return Channel{options, name, s, rest}, nil

@@ -22,8 +22,8 @@ const (
 
 	// UserPrefix starts the name of the channel on which backends reach one user.
 	UserPrefix = "#server-to-user-"
-	// CacheMisses is the Innkeeper channel that carries cache misses to webhooks. The leading colon makes the name invalid for clients.
-	CacheMisses = ":pusher:cache-misses"
+	// CacheMisses is the Innkeeper channel that carries cache misses to webhooks.
+	CacheMisses = channelname.InternalPrefix + "cache-misses"
 
 	rootPrefix    = "private-ablyroot-"
 	userNamespace = "pusher-user:"
