@@ -13,3 +13,15 @@ func TestPrivileged(t *testing.T) {
 		}
 	}
 }
+
+func TestClaimsPrivilegeCoversEveryDecoder(t *testing.T) {
+	for extras, want := range map[string]bool{
+		`{"privileged":{}}`: true, `{"Privileged":{}}`: true, `{"PRIVILEGED":1}`: true, `{"\u0070rivileged":{}}`: true,
+		`{"privileged":{},"privileged":null}`: true, `{"privileged":null,"priviLeged":{}}`: true,
+		``: false, `{}`: false, `{"Privileged":null}`: false, `{"headers":{"privileged":{}}}`: false, `{"x":"privileged"}`: false,
+	} {
+		if got := ClaimsPrivilege([]byte(extras)); got != want {
+			t.Errorf("%s: got %v", extras, got)
+		}
+	}
+}

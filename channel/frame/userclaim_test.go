@@ -13,6 +13,9 @@ func TestWithUserClaim(t *testing.T) {
 		{`{"userClaim":"a","userClaim":"b","x":1}`, ``, `{"x":1}`},
 		{`{"user\u0043laim":"admin"}`, ``, ``},
 		{`{"user\u0043laim":"admin","x":1}`, ``, `{"x":1}`},
+		{`{"UserClaim":"admin","x":1}`, ``, `{"x":1}`},
+		{`{"uſerclaim":"admin"}`, ``, ``},
+		{`{"userclaim":"admin"}`, `host`, `{"userClaim":"host"}`},
 		{`{"x":"a\\b"}`, ``, `{"x":"a\\b"}`},
 		{`{"headers":{"userClaim":"x"}}`, ``, `{"headers":{"userClaim":"x"}}`},
 	} {

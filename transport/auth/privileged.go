@@ -27,7 +27,7 @@ func (i Identity) MayPrivilegeMembers(members []frame.Member, resource string) *
 }
 
 func (i Identity) mayPrivilege(extras []byte, resource string) *errcode.Error {
-	if len(extras) == 0 || frame.Privileged(extras) == nil || i.Capability.Allows(resource, PrivilegedHeaders) {
+	if len(extras) == 0 || !frame.ClaimsPrivilege(extras) || i.Capability.Allows(resource, PrivilegedHeaders) {
 		return nil
 	}
 	return Denied(PrivilegedHeaders, resource)

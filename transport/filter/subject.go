@@ -1,6 +1,10 @@
 package filter
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"innkeeper/channel/frame"
+)
 
 // Subject is what filters see of one message. Its headers are decoded when the first filter asks for one, so several
 // filters of one delivery share that work. Not safe for concurrent use.
@@ -17,11 +21,8 @@ type Subject struct {
 func (s *Subject) header(name string) any {
 	if !s.decoded {
 		s.decoded = true
-		var extras struct {
-			Headers map[string]any `json:"headers"`
-		}
-		if len(s.Extras) > 0 && json.Unmarshal(s.Extras, &extras) == nil {
-			s.headers = extras.Headers
+		if headers := frame.ObjectOf(s.Extras)["headers"]; headers != nil && json.Unmarshal(headers, &s.headers) != nil {
+			s.headers = nil
 		}
 	}
 	switch v := s.headers[name].(type) {

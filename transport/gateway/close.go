@@ -36,7 +36,7 @@ const (
 	CloseLoginTimeout             // the client did not log in within Handshake.LoginTimeout
 	CloseNoPong                   // the client did not answer a heartbeat within PingPolicy.Timeout
 	CloseContinuity               // an attachment with LossClose may have missed messages, or could not be confirmed
-	CloseUnencodable              // the connection's format cannot carry a message; see Format.CanEncode
+	CloseUnencodable              // the connection's format cannot carry data that the backend has addressed to it
 	CloseBackend                  // the app's backend ended the connection
 	numCloseReasons
 )

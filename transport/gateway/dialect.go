@@ -36,6 +36,7 @@ type Handshake struct {
 	LoginTimeout time.Duration // closes the connection with CloseLoginTimeout unless it is accepted in time; 0 closes it silently after 30 s
 	MaxFrameSize int           // replaces Config.MaxFrameSize
 	Input        []byte        // a first message for the Handler, taken from the request
+	Scope        Scope         // gives a stream a session, through which its Handler receives messages
 }
 
 // PingPolicy describes pings that are messages of the protocol. Both durations are rounded to seconds.
@@ -94,8 +95,6 @@ type Format struct {
 	Encoder      Encoder
 	WholeAppends bool // the format cannot express appends, so each one is sent as an update with the whole message
 	SplitLines   bool // each line of the Encoder's output is a WebSocket message of its own
-	// CanEncode, if set, reports whether the format can carry a delivery. If not, its recipients are closed with CloseUnencodable.
-	CanEncode func(*frame.Delivery) bool
 
 	compression ws.Compression // set in the copies that compressedFormats makes
 }
@@ -107,8 +106,6 @@ func (f *Format) frame(b *ws.Batch, encoded []byte) []byte {
 	}
 	return f.compression.Compress(b.Frame(encoded, f.Framing))
 }
-
-func (f *Format) canEncode(d *frame.Delivery) bool { return f.CanEncode == nil || f.CanEncode(d) }
 
 // Encoder turns the gateway's output into the messages of one format. It must be stateless and must not block. Each method appends
 // one message to dst; returning dst unchanged sends nothing.
@@ -173,7 +170,7 @@ type Accepted struct {
 
 	Data     any        // Login.Data
 	Attached []Attached // with Login.Gather, the answers in the order of Login.Attach
-	Session  string     // addresses the connection in Relay.Send; set only for a stream with a Handler
+	Session  string     // addresses the connection in Relay.SendToStream; set only for a stream with a Handshake.Scope
 }
 
 // Attached confirms an attach. The gateway also sends it unasked, with Ref 0, when the modes change, when continuity is lost, and to

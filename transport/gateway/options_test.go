@@ -126,19 +126,6 @@ func TestSelectorKeepsOffsetsAndExcludeSkipsOneConnection(t *testing.T) {
 	})
 }
 
-func TestUnencodableDeliveryClosesOnlyThatFormat(t *testing.T) {
-	runGateway(t, func(f *fixture) {
-		other := f.login(rootKey).subscribe("room")
-		f.owner.with(func() { f.owner.epoch = "e" })
-		p := f.puppet("1", "").attach("room", AttachOptions{})
-		p.expect("attached room")
-		f.Channels().Publish(f.t.Context(), "demo", "room", frame.Publish{Messages: []frame.Message{{Kind: frame.BinaryData, Data: []byte("x")}}})
-		p.expect("closed 3500 unencodable")
-		other.expect("message room x")
-		f.puppet("2", "").attach("room", AttachOptions{Recovery: &Recovery{Recover: true}}).expect("closed 3500 unencodable")
-	})
-}
-
 func TestMemberEntersWithTheAttachAndLeavesAtOnce(t *testing.T) {
 	runGateway(t, func(f *fixture) {
 		ada := f.puppet("1", "ada").join(AttachOptions{})

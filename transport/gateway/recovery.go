@@ -156,10 +156,6 @@ func (c *recoverer) finish(r *recovering, top streamTop, recovered bool) {
 	}
 	var usage outboundUsage
 	for _, d := range r.backlog {
-		if !a.conn.format.canEncode(d) {
-			a.conn.fail(CloseUnencodable, errUnencodable(a))
-			return
-		}
 		usage.add(d)
 	}
 	if len(r.backlog) > 0 {

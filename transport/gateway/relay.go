@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -36,12 +37,14 @@ const (
 	opWake        = 4 // a session that has output; sent to the node that waits for it
 	opConfirm     = 5 // a session whose last output has been written to its client
 	opAbandon     = 6 // a session whose client has given up a poll
+	opSendStream  = 7 // a session, the SHA-256 of a Scope, then a message
 )
 
 // The first byte of the answer to a request about a session.
 const (
 	sessionFound = 1
 	sessionGone  = 2
+	streamGone   = 3 // replaces sessionGone in the answer to opSendStream, which tells the sender that the node knows that request
 )
 
 // Relay is the mechanism behind the HTTP transports. Such a connection lives on the node that accepted it, but a load balancer may send
@@ -56,8 +59,27 @@ func (r *Relay) init(g *Gateway) {
 	r.g, r.sessions = g, relaySessions{boot: auth.BootTag(g.cfg.Boot), conns: map[string]*Conn{}}
 }
 
-// Send passes a message to the Handler of the connection with the given Accepted.Session, and waits until it has been handled. With an
-// error other than ErrNoSession, it is unknown whether it was.
+// Scope is the app and the dialect to which a stream's session belongs.
+type Scope struct{ App, Dialect string }
+
+func (s Scope) digest() [sha256.Size]byte { return sha256.Sum256([]byte(s.Dialect + " " + s.App)) }
+
+// errNoScopes reports that the node which holds a session does not support opSendStream.
+var errNoScopes = errors.New("the node does not support scoped sessions")
+
+// SendToStream is Send for the Accepted.Session of a stream, which comes from the client. It returns ErrNoSession unless the stream has
+// that Handshake.Scope.
+func (r *Relay) SendToStream(ctx context.Context, scope Scope, session string, message []byte) error {
+	digest := scope.digest()
+	_, err := r.call(ctx, opSendStream, session, append(digest[:], message...))
+	if err == errNoScopes { // such a node fails the request for a polled session, so this can reach only a stream
+		return r.Send(ctx, session, message)
+	}
+	return err
+}
+
+// Send passes a message to the Handler of a polled connection, and waits until it has been handled. With an error other than ErrNoSession,
+// it is unknown whether it was. The caller must have authenticated the request, and derived the session with SessionOf.
 func (r *Relay) Send(ctx context.Context, session string, message []byte) error {
 	_, err := r.call(ctx, opSend, session, message)
 	return err
@@ -78,6 +100,8 @@ func (r *Relay) call(ctx context.Context, op byte, session string, payload []byt
 		return nil, ErrNoSession
 	case err != nil:
 		return nil, fmt.Errorf("forwarding to the node that holds the session: %w", err)
+	case len(answer) > 0 && answer[0] == sessionGone && op == opSendStream:
+		return nil, errNoScopes
 	case len(answer) == 0 || answer[0] != sessionFound:
 		return nil, ErrNoSession
 	}
@@ -93,7 +117,10 @@ func (r *Relay) Answer(ctx context.Context, request []byte) ([]byte, error) {
 		return nil, fmt.Errorf("a request about a session has only %d bytes", len(request))
 	}
 	result, err := r.perform(request[0], string(request[1:1+sessionLength]), request[1+sessionLength:])
-	if errors.Is(err, ErrNoSession) {
+	switch gone := errors.Is(err, ErrNoSession); {
+	case gone && request[0] == opSendStream:
+		return []byte{streamGone}, nil
+	case gone:
 		return []byte{sessionGone}, nil
 	}
 	return append([]byte{sessionFound}, result...), err
@@ -109,7 +136,12 @@ func (r *Relay) perform(op byte, session string, payload []byte) ([]byte, error)
 		return nil, ErrNoSession
 	}
 	switch l, polled := c.link.(*pollLink); {
-	case op == opSend:
+	case op == opSendStream:
+		stream, ok := c.link.(*streamLink)
+		if !ok || !bytes.HasPrefix(payload, stream.scope[:]) || !c.receive(payload[sha256.Size:], false) {
+			return nil, ErrNoSession
+		}
+	case op == opSend: // older nodes also use it for streams
 		if !c.receive(payload, false) {
 			return nil, ErrNoSession
 		}
@@ -127,7 +159,7 @@ func (r *Relay) perform(op byte, session string, payload []byte) ([]byte, error)
 	return nil, nil
 }
 
-// A session is a boot tag and 128 secret bits, in base64. Knowing it is sufficient to act for the connection.
+// A session is a boot tag and 128 secret bits, in base64. Knowing that of a stream is sufficient to act for it within its Scope.
 const (
 	sessionBytes  = 8 + 16
 	sessionLength = sessionBytes / 3 * 4

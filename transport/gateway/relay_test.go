@@ -21,6 +21,7 @@ import (
 type otherNode struct {
 	g    *Gateway
 	down atomic.Bool
+	old  atomic.Bool // answers opSendStream as nodes did before it existed
 }
 
 func (n *otherNode) Others() []uint64 { return []uint64{auth.BootTag(n.g.cfg.Boot)} }
@@ -31,6 +32,8 @@ func (n *otherNode) Ask(ctx context.Context, boot uint64, request []byte) ([]byt
 		return nil, ErrNodeGone
 	case n.down.Load():
 		return nil, io.ErrClosedPipe
+	case n.old.Load() && request[0] == opSendStream:
+		return []byte{sessionGone}, nil
 	}
 	return n.g.Relay().Answer(ctx, request)
 }
@@ -77,8 +80,9 @@ func TestUserCommandsReachAllNodes(t *testing.T) {
 }
 
 func TestStreamTakesInputFromAnyNode(t *testing.T) {
+	scope := Scope{"demo", "test"}
 	runPair(t, func(a, b *fixture, aFromB *otherNode) {
-		s := newScripted(Handshake{Login: loginAs("1", ""), NoResume: true, Format: &Format{Encoder: new(inlineEncoder), Framing: ws.Unframed}})
+		s := newScripted(Handshake{Login: loginAs("1", ""), NoResume: true, Scope: scope, Format: &Format{Encoder: new(inlineEncoder), Framing: ws.Unframed}})
 		ctx, hangUp := context.WithCancel(a.t.Context())
 		w, served := httptest.NewRecorder(), make(chan struct{})
 		go func() {
@@ -86,8 +90,20 @@ func TestStreamTakesInputFromAnyNode(t *testing.T) {
 			close(served)
 		}()
 		session := (<-s.conn).link.address()
-		if err := errors.Join(a.Relay().Send(ctx, session, []byte("local")), b.Relay().Send(ctx, session, []byte("remote"))); err != nil {
+		if err := errors.Join(a.Relay().SendToStream(ctx, scope, session, []byte("local")), b.Relay().SendToStream(ctx, scope, session, []byte("remote"))); err != nil {
 			t.Error(err)
+		}
+		polled, _ := a.openPolled()
+		for _, f := range []*fixture{a, b} {
+			for other, session := range map[Scope]string{{"other", "test"}: session, {"demo", "other"}: session, scope: polled, {}: polled} {
+				if err := f.Relay().SendToStream(ctx, other, session, []byte("foreign")); err != ErrNoSession {
+					t.Errorf("scope %v: got %v", other, err)
+				}
+			}
+		}
+		aFromB.old.Store(true)
+		if err := b.Relay().SendToStream(ctx, scope, session, []byte("old")); err != nil {
+			t.Errorf("to an older node: %v", err)
 		}
 		for _, unknown := range []string{"", "short", strings.Repeat("!", sessionLength), SessionOf(1, "key"), SessionOf(auth.BootTag("a"), "key")} {
 			if err := b.Relay().Send(ctx, unknown, nil); err != ErrNoSession {
@@ -100,7 +116,7 @@ func TestStreamTakesInputFromAnyNode(t *testing.T) {
 		}
 		hangUp()
 		<-served
-		if got := w.Body.String(); got != "accepted 1echo localecho remote" {
+		if got := w.Body.String(); got != "accepted 1echo localecho remoteecho old" {
 			t.Errorf("got %q", got)
 		}
 		if err := a.Relay().Send(a.t.Context(), session, nil); err != ErrNoSession {
@@ -198,7 +214,7 @@ func FuzzRelayAnswer(f *testing.F) {
 	g.relay.init(g)
 	f.Fuzz(func(t *testing.T, request []byte) {
 		answer, err := g.Relay().Answer(t.Context(), request)
-		if err == nil && request[0] != opUserCommand && request[0] != opWake && !slices.Equal(answer, []byte{sessionGone}) {
+		if err == nil && request[0] != opUserCommand && request[0] != opWake && !slices.Equal(answer, []byte{sessionGone}) && !slices.Equal(answer, []byte{streamGone}) {
 			t.Errorf("a gateway without connections answered %q", answer)
 		}
 	})

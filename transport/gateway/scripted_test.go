@@ -20,10 +20,7 @@ type scripted struct {
 	closed    chan struct{}
 }
 
-var scriptedFormat = &Format{
-	Name: "scripted", Encoder: new(inlineEncoder), SplitLines: true,
-	CanEncode: func(d *frame.Delivery) bool { return len(d.Messages) == 0 || d.Messages[0].Kind != frame.BinaryData },
-}
+var scriptedFormat = &Format{Name: "scripted", Encoder: new(inlineEncoder), SplitLines: true}
 
 func newScripted(h Handshake) *scripted {
 	s := &scripted{handshake: h, conn: make(chan *Conn, 1), closed: make(chan struct{})}

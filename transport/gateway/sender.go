@@ -53,10 +53,6 @@ func (s *sender) delivery(a *attachment, event, variant, base *frame.Delivery) {
 	key := frameKey{format: format, name: a.name, variant: variant, base: base, deltas: a.view != nil && a.view.deltas}
 	encoded, found := s.cache.of(event).frames.find(key)
 	if !found {
-		if !format.canEncode(variant) {
-			a.conn.fail(CloseUnencodable, errUnencodable(a))
-			return
-		}
 		view := View{Name: a.name, Channel: a.key.name, Deltas: key.deltas, Base: base}
 		encoded = s.share(key, format.Encoder.AppendDelivery(s.batch.Buffer(), view, variant))
 	}
@@ -153,8 +149,4 @@ func (s *sender) detached(c *Conn, d Detached) {
 	if !c.gathering().fail(d) {
 		c.sendIn(&s.batch, c.format.Encoder.AppendDetached(s.batch.Buffer(), d))
 	}
-}
-
-func errUnencodable(a *attachment) *errcode.Error {
-	return errcode.Errorf(errcode.BadRequest, "a message on %q cannot be encoded in the connection's format, %s", a.name, a.conn.format.Name)
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/sha256"
 	"net/http"
 	"time"
 
@@ -21,7 +22,7 @@ type Stream interface {
 }
 
 // ServeStream serves one client over a stream, until ctx ends or the connection is closed. The client's
-// messages, if any, arrive through Relay.Send. A Write may still be in progress when ServeStream returns. An error means that the gateway is closed and nothing was written.
+// messages, if any, arrive through Relay.SendToStream. A Write may still be in progress when ServeStream returns. An error means that the gateway is closed and nothing was written.
 func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s Stream) *errcode.Error {
 	if entered, err := enterRequest(ctx, g); !entered {
 		return err
@@ -32,7 +33,8 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	l.conn.link = l
 	l.conn.out.Init(&g.outboxes, (*outboxOwner)(&l.conn), s)
 	h := l.conn.handshake(d, r)
-	if h.Handler != nil {
+	if h.Scope != (Scope{}) {
+		l.scope = h.Scope.digest()
 		l.session = g.relay.sessions.add(&l.conn, "")
 		defer g.relay.sessions.remove(l.session)
 	}
@@ -69,7 +71,8 @@ type streamLink struct {
 	conn    Conn
 	stream  Stream
 	remote  string
-	session string // see Accepted.Session
+	session string            // see Accepted.Session
+	scope   [sha256.Size]byte // the digest of Handshake.Scope
 	cancel  context.CancelFunc
 	lagging bool // the outbox had a backlog at the previous check; owned by the sweeper
 }

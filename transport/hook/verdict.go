@@ -13,16 +13,9 @@ import (
 // reasonMax limits the bytes of a reason that become part of the error message.
 const reasonMax = 1024
 
-// object is a JSON object. Unlike a struct, it matches keys exactly, as the clients that display a message do.
-type object map[string]json.RawMessage
+type object = frame.Object
 
-// objectOf returns nil if raw is not an object.
-func objectOf(raw []byte) (o object) {
-	if json.Unmarshal(raw, &o) != nil {
-		return nil
-	}
-	return o
-}
+func objectOf(raw []byte) object { return frame.ObjectOf(raw) }
 
 func stringOf(raw json.RawMessage) (s string, ok bool) {
 	return s, !isNull(raw) && json.Unmarshal(raw, &s) == nil
@@ -75,7 +68,7 @@ func decodeAction(response []byte, detailKey string) (v verdict, fields object, 
 // setHeaders replaces extras.headers of a message, and keeps its other extras.
 func setHeaders(m *frame.Message, headers json.RawMessage) error {
 	extras := objectOf(m.Extras)
-	delete(extras, "headers")
+	extras.DeleteAnyCase("headers")
 	if !isNull(headers) {
 		values := objectOf(headers)
 		if values == nil {

@@ -169,15 +169,11 @@ func (t *Tracer) inExtras(messages []frame.Message) *frame.Trace {
 	if len(messages) == 0 || !bytes.Contains(messages[0].Extras, []byte(`"traceparent"`)) {
 		return nil
 	}
-	var extras struct {
-		Headers struct {
-			Traceparent string `json:"traceparent"`
-		} `json:"headers"`
-	}
-	if json.Unmarshal(messages[0].Extras, &extras) != nil {
+	var traceparent string
+	if json.Unmarshal(frame.ObjectOf(frame.ObjectOf(messages[0].Extras)["headers"])["traceparent"], &traceparent) != nil {
 		return nil
 	}
-	return t.caller(extras.Headers.Traceparent)
+	return t.caller(traceparent)
 }
 
 // Event is the trace of a state event: cause is the span of what caused it, and commit that of its commit in the partition log. Both are

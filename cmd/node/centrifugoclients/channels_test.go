@@ -226,7 +226,7 @@ func TestPayloadsAreOpaque(t *testing.T) {
 		w.api("publish", "{\"channel\":\"plain:x\",\"data\":{\"b\": 1.50,\n\"a\":12345678901234567890}}")
 		c.expectText(`"data":{"b": 1.50,"a":12345678901234567890}`)
 		w.api("publish", `{"channel":"plain:x","b64data":"AAE="}`)
-		c.expectClose(3506)
+		c.expectText(`"data":"AAE="`)
 	})
 }
 

@@ -61,11 +61,6 @@ func history(x exchange, r *protocol.HistoryRequest) error {
 	}
 	read(x, func(ctx context.Context, channels streams.Reader) (*protocol.Reply, error) {
 		result, err := channels.History(ctx, ch.Name, q, !x.codec.Protobuf)
-		for _, p := range result.GetPublications() {
-			if err := x.checkPayload(p.Data); err != nil {
-				return nil, err
-			}
-		}
 		return &protocol.Reply{History: result}, err
 	})
 	return nil

@@ -74,9 +74,11 @@ func (o *opening) Open(*http.Request) gateway.Handshake {
 	o.session.app.quota.addOpen(1)
 	return gateway.Handshake{
 		Format: o.session.codec.Format(), Handler: o.session, NoResume: true, Input: o.input, MaxFrameSize: o.messageLimit,
-		Ping: pingPolicy(o.client, o.session.codec), LoginTimeout: max(o.client.StaleCloseDelay, 0),
+		Ping: pingPolicy(o.client, o.session.codec), LoginTimeout: max(o.client.StaleCloseDelay, 0), Scope: o.session.app.scope(),
 	}
 }
+
+func (a *App) scope() gateway.Scope { return gateway.Scope{App: a.cfg.App, Dialect: "centrifugo"} }
 
 func pingPolicy(c *settings.Client, codec *wire.Codec) (p gateway.PingPolicy) {
 	if c.PingInterval > 0 {
@@ -289,7 +291,7 @@ func (t transports) serveEmulation(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), clusterTimeout)
 	defer cancel()
-	switch err := t.app.cfg.Gateway.Relay().Send(ctx, session, message); {
+	switch err := t.app.cfg.Gateway.Relay().SendToStream(ctx, t.app.scope(), session, message); {
 	case errors.Is(err, gateway.ErrNoSession):
 		http.Error(w, err.Error(), http.StatusNotFound)
 	case err != nil:

@@ -33,7 +33,6 @@ type attributes struct {
 	ConnInfo []byte `json:"connInfo,omitempty"`
 	ChanInfo []byte `json:"chanInfo,omitempty"`
 	Delta    bool   `json:"delta,omitempty"`    // subscribers may receive it as a delta
-	Opaque   bool   `json:"opaque,omitempty"`   // a Centrifugo publisher sent data that is not JSON
 	Unlisted bool   `json:"unlisted,omitempty"` // the member is not part of the presence result
 	Silent   bool   `json:"silent,omitempty"`   // the member causes no join or leave
 }
@@ -47,8 +46,10 @@ func (e *extras) encode() []byte {
 }
 
 func decodeExtras(b []byte) (e extras) {
-	if len(b) > 0 {
-		_ = json.Unmarshal(b, &e) // fields of another type, which other dialects may send, stay empty
+	fields := frame.ObjectOf(b)
+	e.Headers = frame.ObjectOf(fields["headers"])
+	if stated := frame.ObjectOf(fields["privileged"])["centrifugo"]; stated != nil {
+		_ = json.Unmarshal(stated, &e.Privileged.Centrifugo) // fields of another type, which other dialects may send, stay empty
 	}
 	return e
 }
@@ -79,7 +80,7 @@ func Message(data []byte, tags map[string]string, info *protocol.ClientInfo, del
 		}
 	}
 	a := &e.Privileged.Centrifugo
-	a.Delta, a.Opaque = delta, m.Kind == frame.BinaryData
+	a.Delta = delta
 	if info != nil {
 		m.ClientID, a.ConnInfo, a.ChanInfo = info.User, info.ConnInfo, info.ChanInfo
 	}
@@ -90,13 +91,13 @@ func Message(data []byte, tags map[string]string, info *protocol.ClientInfo, del
 // Visible reports whether Centrifugo clients receive a message. Their protocol cannot express edits and annotations.
 func Visible(m *frame.Message) bool { return m.Edit == nil }
 
-// Decode returns message i of a delivery as a publication, and whether it may be sent as a delta. With forJSON, binary data of other
-// dialects becomes a base64 string. Data that a Centrifugo publisher sent is never changed.
+// Decode returns message i of a delivery as a publication, and whether it may be sent as a delta. With forJSON, binary data becomes a
+// base64 string, so that no publisher can disconnect JSON subscribers.
 func Decode(d *frame.Delivery, i int, forJSON bool) (p *protocol.Publication, delta bool) {
 	m := &d.Messages[i]
 	e := decodeExtras(m.Extras)
 	a := &e.Privileged.Centrifugo
-	p = &protocol.Publication{Data: payload(m.Kind, m.Encoding, m.Data, forJSON && !a.Opaque), Tags: tagsOf(m.Name, e.Headers)}
+	p = &protocol.Publication{Data: payload(m.Kind, m.Encoding, m.Data, forJSON), Tags: tagsOf(m.Name, e.Headers)}
 	if len(p.Data) == 0 && forJSON {
 		p.Data = protocol.Raw("null")
 	}
@@ -109,11 +110,6 @@ func Decode(d *frame.Delivery, i int, forJSON bool) (p *protocol.Publication, de
 		}
 	}
 	return p, a.Delta
-}
-
-// Opaque reports whether a Centrifugo publisher sent data that JSON clients cannot receive.
-func Opaque(m *frame.Message) bool {
-	return m.Kind == frame.BinaryData && decodeExtras(m.Extras).Privileged.Centrifugo.Opaque
 }
 
 func infoPayload(info []byte, forJSON bool) []byte {

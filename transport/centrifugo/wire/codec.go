@@ -51,9 +51,6 @@ var (
 
 func newCodec(c Codec, f ws.Framing) *Codec {
 	c.format = gateway.Format{Name: "centrifugo-" + c.Protocol(), Framing: f, Encoder: &c, SplitLines: c.Unidirectional && f == ws.Text}
-	if !c.Protobuf {
-		c.format.CanEncode = fitsJSON
-	}
 	return &c
 }
 

@@ -10,15 +10,6 @@ import (
 	"innkeeper/transport/gateway"
 )
 
-func fitsJSON(d *frame.Delivery) bool {
-	for i := range d.Messages {
-		if publication.Opaque(&d.Messages[i]) {
-			return false
-		}
-	}
-	return true
-}
-
 // AppendDelivery encodes publications, joins and leaves.
 func (c *Codec) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []byte {
 	start := len(dst)

@@ -94,11 +94,9 @@ func FuzzCentrifugoCommands(f *testing.F) {
 func FuzzCentrifugoDelivery(f *testing.F) {
 	f.Add([]byte("{\"a\":\r\n1}"), []byte(`{"headers":{"a":1}}`), "json", uint8(frame.StringData))
 	f.Add([]byte("\xff"), []byte(`{"privileged":{"centrifugo":{"connInfo":"/w=="}}}`), "", uint8(frame.BinaryData))
+	f.Add([]byte("\xff"), []byte(`{"privileged":{"centrifugo":{"opaque":true}}}`), "", uint8(frame.BinaryData))
 	f.Fuzz(func(t *testing.T, data, extras []byte, encoding string, kind uint8) {
 		d := &frame.Delivery{ConnID: "c", Messages: []frame.Message{{Data: data, Extras: extras, Encoding: encoding, Kind: frame.DataKind(kind % 3)}}}
-		if !fitsJSON(d) {
-			return
-		}
 		for _, v := range []gateway.View{{Name: "a"}, {Name: "a", Deltas: true, Base: d}} {
 			line := bytes.TrimSuffix(bytes.TrimPrefix(SSE.AppendDelivery(nil, v, d), []byte("data: ")), []byte("\n\n"))
 			if !json.Valid(line) || !utf8.Valid(line) || bytes.ContainsAny(line, "\r\n") {

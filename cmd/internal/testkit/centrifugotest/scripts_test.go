@@ -75,7 +75,7 @@ func channelScript() []step {
 		publish("regex:12", `"data":1`),
 		publish("é", `"data":1`),
 		publish("open", `"data":{"a":`+"\n"+`1}`),
-		publish("open", `"b64data":"AAE="`).causes("a", "closed"),
+		publish("open", `"b64data":"AAE="`).causes("a", "").differsBy("A publication that is not JSON"),
 		connect("b", `{"sub":"7"}`),
 		command("b", "subscribe", "[meta]log", "").differsBy("Names that start with `[meta]`"),
 		connect("c", `{"sub":"7"}`),

@@ -75,17 +75,14 @@ func (m Message) Changed(by *frame.Message, version string, atMs int64) Message 
 
 // read takes over what a message of the channel says.
 func (m *Message) read(from *frame.Message) {
-	var data struct{ Text, Metadata json.RawMessage }
+	var data frame.Object
 	if from.Encoding == "json" {
-		json.Unmarshal(from.Data, &data) // of another type: empty
+		data = frame.ObjectOf(from.Data)
 	}
-	m.Text = ""
-	json.Unmarshal(data.Text, &m.Text)
-	m.Metadata = objectOr(data.Metadata)
-	var extras struct{ Headers, UserClaim json.RawMessage }
-	json.Unmarshal(from.Extras, &extras)
-	m.Headers, m.UserClaim = objectOr(extras.Headers), ""
-	json.Unmarshal(extras.UserClaim, &m.UserClaim)
+	extras := frame.ObjectOf(from.Extras)
+	m.Text, m.Metadata, m.Headers, m.UserClaim = "", objectOr(data["metadata"]), objectOr(extras["headers"]), ""
+	json.Unmarshal(data["text"], &m.Text) // of another type: empty
+	json.Unmarshal(extras["userClaim"], &m.UserClaim)
 }
 
 // objectOr is a JSON text if it is an object that clients can read, else an empty one.
