@@ -99,10 +99,12 @@ func (a *Apps) ByKey(key string) *App {
 	return nil
 }
 
-// Has reports whether the app with an Innkeeper ID serves Pusher's protocol.
-func (a *Apps) Has(id string) bool {
-	index := a.index.Load()
-	return index != nil && index.byID[id] != nil
+// ByID returns the app with an Innkeeper ID, or nil if it does not serve Pusher's protocol.
+func (a *Apps) ByID(id string) *App {
+	if index := a.index.Load(); index != nil {
+		return index.byID[id]
+	}
+	return nil
 }
 
 // PublicRefusal returns why the app's clients may not subscribe to public channels, or "" if they may. It can block when the app has just

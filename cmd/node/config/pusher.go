@@ -33,14 +33,18 @@ type PusherWebhook struct {
 	EncryptedChannels bool              `koanf:"encrypted_channels" help:"Include events of private-encrypted- channels. Pusher's PHP and Go libraries fail on them." reload:"yes"`
 	BatchSize         *int              `koanf:"batch_size" help:"Maximum number of events per request, 1 to 1000. Default: 1, because some receivers read only the first event." example:"100" reload:"yes"`
 	Headers           map[string]string `koanf:"headers" help:"Headers to add to every request." example:"{Authorization: \"Bearer abc\"}" reload:"yes"`
-	Timeout           *time.Duration    `koanf:"timeout" help:"Request timeout, at most 30s. Default: 3s." example:"5s" reload:"yes"`
+	Timeout           *time.Duration    `koanf:"timeout" help:"Request timeout, at most 30s. Default: 15s." example:"5s" reload:"yes"`
 	TLS               TLS               `koanf:"tls"`
 }
+
+// pusherWebhookTimeout is well above Pusher's 4 seconds, because soketi has no timeout, and a request that times out is repeated.
+const pusherWebhookTimeout = 15 * time.Second
 
 // Target returns the webhook as the target of a rule, without a format.
 func (w *PusherWebhook) Target() Target {
 	t := Target{URL: w.URL, Headers: w.Headers, Timeout: w.Timeout, BatchSize: w.BatchSize, TLS: w.TLS}
 	preset(&t.BatchSize, 1)
+	preset(&t.Timeout, pusherWebhookTimeout)
 	return t
 }
 

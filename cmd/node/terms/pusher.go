@@ -112,15 +112,26 @@ func webhookRules(app string, p *config.Pusher, w *config.PusherWebhook, read fu
 // WithPusher adds what Pusher's special channels need to the settings of the apps that serve its protocol.
 func WithPusher(settings func(app, name string) channel.Settings, apps *pusher.Apps) func(app, name string) channel.Settings {
 	return func(app, name string) channel.Settings {
-		s := settings(app, name)
-		switch {
-		case !apps.Has(app):
-		case names.IsCache(name) && s.Stream.Size == 0:
+		s, p := settings(app, name), apps.ByID(app)
+		if p == nil {
+			return s
+		}
+		if names.IsCache(name) && s.Stream.Size == 0 {
 			s.Stream = channel.Stream{Size: 1, TTL: pusher.CacheTTL, MetaTTL: pusher.CacheTTL}
 			s.Retention = max(s.Retention, time.Minute)
-		case name == names.CacheMisses:
-			s.Retention = max(s.Retention, time.Minute)
+		}
+		if name == names.CacheMisses || p.Webhooks.Has(webhook.ClientEvent) && allowsClientEvents(name) {
+			s.Retention = max(s.Retention, pusherRetries)
 		}
 		return s
 	}
+}
+
+// pusherRetries is how long the messages behind client_event and cache_miss webhooks are retained, and therefore retried. It covers
+// Pusher's five minutes, the longest backoff and a request timeout.
+const pusherRetries = 6 * time.Minute
+
+func allowsClientEvents(channel string) bool {
+	name, ok := names.FromChannel(channel)
+	return ok && !name.Encrypted && (name.Kind == names.Private || name.Kind == names.Presence)
 }

@@ -77,6 +77,8 @@ type pusherHooks struct {
 
 	mu     sync.Mutex
 	down   bool
+	delay  time.Duration // before each answer
+	calls  map[pusherclient.WebhookEvent]int
 	events []pusherclient.WebhookEvent // without repetitions
 }
 
@@ -86,13 +88,14 @@ func listenForPusherHooks(w *world) *pusherHooks {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	h := &pusherHooks{}
+	h := &pusherHooks{calls: map[pusherclient.WebhookEvent]int{}}
 	h.server.Handler = http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		events, err := pusherclient.App{Key: r.URL.Path[1:], Secret: "secret"}.ReadWebhook(r)
 		if err != nil || len(events) != 1 {
 			w.t.Errorf("webhook with %d events: %v", len(events), err)
 			return
 		}
+		time.Sleep(h.called(events[0]))
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.down {
@@ -103,6 +106,26 @@ func listenForPusherHooks(w *world) *pusherHooks {
 	})
 	w.wg.Go(func() { h.server.Serve(l) })
 	return h
+}
+
+// called counts a request, and returns how long its answer takes.
+func (h *pusherHooks) called(e pusherclient.WebhookEvent) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.calls[e]++
+	return h.delay
+}
+
+func (h *pusherHooks) callsOf(e pusherclient.WebhookEvent) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.calls[e]
+}
+
+func (h *pusherHooks) setDelay(d time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.delay = d
 }
 
 func (h *pusherHooks) setDown(down bool) {
