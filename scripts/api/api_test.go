@@ -12,7 +12,7 @@ import (
 
 const root = "../.."
 
-var releases = []string{"579bc3d", "5716b61"}
+var releases = []string{"579bc3d", "5716b61", "9f16e503"}
 
 var public = Surface{
 	Module:   "innkeeper",
