@@ -34,6 +34,7 @@ var rooms = []struct {
 	{"channel/replication/replicas", []string{"channel/frame", "channel/replication", "cluster/ring", "cluster/tables"}, "who is in sync is rows of the log; the node passes it in"},
 	{"channel", []string{"cluster/clock", "actor", "actor/turn", "channel/annotations", "channel/frame", "channel/replication", "cluster/ring"}, "what a channel does is decided without sockets, Raft or gossip, so that it can be tested with plain calls"},
 	{"cluster/clock", nil, "cluster time is computed from clock readings; the node passes in how to ask its peers"},
+	{"cluster/protocol", nil, "every package may import it"},
 	{"cluster/ring", nil, "placement is a pure function that every node must compute alike"},
 	{"cluster/rawsocket", nil, "it reads and writes bytes, for links and for clients alike"},
 	{"cluster/secure", nil, "who may speak with nodes is decided before anything is understood of what they say; all cryptography between nodes is here"},
@@ -73,6 +74,9 @@ var rooms = []struct {
 		"transport/certs", "transport/certs/issuance", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
 	}, "it builds everything from its parts"},
 }
+
+// leaves are packages that every package may import. They import nothing from this module.
+var leaves = []string{"cluster/protocol"}
 
 // homes are the rooms that alone use a module, outside of tests.
 var homes = []struct {
@@ -165,7 +169,7 @@ func TestRoomsKnowOnlyWhatTheyMay(t *testing.T) {
 			if !ok {
 				continue
 			}
-			if to := roomOf(ours); to != from && (to < 0 || !slices.Contains(rooms[from].may, rooms[to].room)) {
+			if to := roomOf(ours); to != from && !slices.Contains(leaves, ours) && (to < 0 || !slices.Contains(rooms[from].may, rooms[to].room)) {
 				t.Errorf("%s imports %s; %s may import %s of ours, since %s", path, ours, rooms[from].room, list(rooms[from].may), rooms[from].since)
 			}
 		}

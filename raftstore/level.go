@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"innkeeper/cluster/protocol"
 )
 
 // Level says how much of the language of the partition log and of the links a node understands. It is what etcd calls the
@@ -19,13 +21,15 @@ type Level int
 
 const (
 	// LevelReleased is what nodes understand that announce no level: all up to commit 579bc3d.
-	LevelReleased Level = 1
+	LevelReleased Level = protocol.Level1
 	// Level2 is the level of the second release, commit 5716b61.
-	Level2 Level = 2
-	// Level3 adds the detection and repair of stale and damaged nodes, and member events.
-	Level3 Level = 3
+	Level2 Level = protocol.Level2
+	// Level3 is the level of the third release, commit 9f16e503.
+	Level3 Level = protocol.Level3
+	// Level4 is everything added since the third release.
+	Level4 Level = protocol.Level4
 	// LevelNewest is what this version understands. Gate a feature on a numbered level, because this one changes with each release.
-	LevelNewest = Level3
+	LevelNewest Level = protocol.LevelNewest
 )
 
 // sinceLevel is the level that brought each command. A number that is missing here is no command. Released layouts never

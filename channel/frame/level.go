@@ -1,11 +1,13 @@
 package frame
 
-// See raftstore.Level. levelReleased is what nodes understand up to commit 579bc3d.
+import "innkeeper/cluster/protocol"
+
+// The feature levels of package protocol.
 const (
-	levelReleased = 1
-	levelNext     = 2 // commit 5716b61
-	// Level3 is raftstore.Level3.
-	Level3 = 3
+	levelReleased = protocol.Level1
+	levelNext     = protocol.Level2
+	Level3        = protocol.Level3
+	Level4        = protocol.Level4
 )
 
 // newerFrames has the level that brought each type of frame which came later. A frame goes only to nodes that understand its

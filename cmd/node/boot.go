@@ -22,6 +22,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/diskhealth"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/attributes"
@@ -249,11 +250,11 @@ func (b *boot) newCluster(e *ears) (err error) {
 	if err != nil {
 		return n.awaitsGossip(err)
 	}
-	b.cluster.Handle(kindToOwner, b.onToOwner)
-	b.cluster.Handle(kindToGateway, b.onToGateway)
-	b.cluster.Handle(kindToHost, b.onToHost)
-	b.cluster.HandleRequest(kindForward, b.onForward)
-	b.cluster.HandleRequest(kindDrain, b.onDrain)
+	b.cluster.Handle(protocol.KindToOwner, b.onToOwner)
+	b.cluster.Handle(protocol.KindToGateway, b.onToGateway)
+	b.cluster.Handle(protocol.KindToHost, b.onToHost)
+	b.cluster.HandleRequest(protocol.KindForward, b.onForward)
+	b.cluster.HandleRequest(protocol.KindDrain, b.onDrain)
 	return nil
 }
 

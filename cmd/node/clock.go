@@ -7,11 +7,9 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/admin"
 )
-
-// kindClock is the request for a node's clock readings (clock.Clock.Answer).
-const kindClock = 30
 
 // processSkew is the clock skew of every node in this process. Only builds with the tag skewed set it.
 var processSkew func() time.Duration
@@ -26,7 +24,7 @@ func (b *boot) newClock() *clock.Clock {
 		Node: b.node.disk.NodeID(), Electors: b.clockElectors, Peers: b.cluster.Linked, Ask: b.askClock,
 		Boottime: b.cluster.Boottime, Skew: skew, Logger: b.log,
 	})
-	b.cluster.HandleRequest(kindClock, func(context.Context, cluster.Peer, []byte) ([]byte, error) { return c.Answer(), nil })
+	b.cluster.HandleRequest(protocol.KindClock, func(context.Context, cluster.Peer, []byte) ([]byte, error) { return c.Answer(), nil })
 	return c
 }
 
@@ -50,10 +48,10 @@ func (b *boot) clockElectors() (nodes []string) {
 }
 
 func (b *boot) askClock(ctx context.Context, node string) ([]byte, error) {
-	if level := b.cluster.PeerLevel(node); level != 0 && level < kindLevels[kindClock] {
+	if level := b.cluster.PeerLevel(node); level != 0 && level < kindLevels[protocol.KindClock] {
 		return nil, clock.ErrUnsupported
 	}
-	return b.cluster.Request(ctx, node, kindClock, nil)
+	return b.cluster.Request(ctx, node, protocol.KindClock, nil)
 }
 
 // addClocks adds the measured clock offsets to a status.

@@ -6,23 +6,21 @@ import (
 	"slices"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/inspect"
 	"innkeeper/transport/hook"
 )
 
-// kindDelivery is the request about a rule's health, attempts or parked events (inspect.Service.Answer).
-const kindDelivery = 44
-
 func (b *boot) newInspector() *inspect.Service {
 	s := inspect.New(inspect.Config{
 		Dispatcher: b.dispatcher, NodeRules: b.nodeRules(), Node: b.node.disk.NodeID(), Others: clusterView{b}.Others, Leader: b.store.Leader,
 		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
-			return b.cluster.Request(ctx, node, kindDelivery, request)
+			return b.cluster.Request(ctx, node, protocol.KindDelivery, request)
 		},
 	})
-	b.cluster.HandleRequest(kindDelivery, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindDelivery, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
 		return s.Answer(ctx, request)
 	})
 	return s

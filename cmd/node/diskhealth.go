@@ -9,12 +9,10 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 )
-
-// kindDisk is the request with which nodes report and test their disks (diskhealth.Monitor.Answer).
-const kindDisk = 34
 
 // flushProbeTimeout bounds the wait for a test write to the message store, which does not answer while it is closed.
 const flushProbeTimeout = 10 * time.Second
@@ -34,11 +32,11 @@ func (b *boot) newDiskMonitor() *diskhealth.Monitor {
 	m := diskhealth.New(diskhealth.Config{
 		Node: b.node.disk.NodeID(), Cluster: diskControl{b}, Tracker: &record.writes, History: &record.history,
 		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
-			return b.cluster.Request(ctx, node, kindDisk, request) // fails for an older node, which then does not count as healthy
+			return b.cluster.Request(ctx, node, protocol.KindDisk, request) // fails for an older node, which then does not count as healthy
 		},
 		Space: b.diskSpace, Probe: b.probeDisk, Logger: b.log,
 	})
-	b.cluster.HandleRequest(kindDisk, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindDisk, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return m.Answer(ctx, from.Node, request)
 	})
 	return m

@@ -7,12 +7,10 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 )
-
-// kindDrain is a request on a link: stop as after a signal.
-const kindDrain = 6
 
 // drainAskTimeout bounds the questions to the leader and to the node that is to be drained.
 const drainAskTimeout = 5 * time.Second
@@ -54,7 +52,7 @@ func (b *boot) drain(ctx context.Context, node string) (string, error) {
 		b.node.beginDrain()
 		return node, nil
 	}
-	if _, err := b.cluster.Request(ctx, node, kindDrain, nil); err != nil {
+	if _, err := b.cluster.Request(ctx, node, protocol.KindDrain, nil); err != nil {
 		return "", conflict("node %s is unreachable (%v); send the request to its own admin address", node, err)
 	}
 	return node, nil

@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/auth"
@@ -17,16 +18,6 @@ import (
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/peers"
-)
-
-// The requests on links that belong to features. Numbers are never reused.
-const (
-	kindTable       = 10 // has this version of that table been applied? (tables.Follower)
-	kindMeter       = 12 // a meter.Report of the boot that sends it; no request
-	kindLimits      = 13 // a limits.Sync for the leader, as JSON
-	kindWhereabouts = 20 // release this connection, and say what became of it (peers.Directory)
-	kindStored      = 22 // what do you have on disk? (stored.Messages)
-	kindRelay       = 40 // a command for connections of your gateway (gateway.Relay); level 3
 )
 
 // newFeatures makes what follows the tables of the partition log.
@@ -52,7 +43,7 @@ func (b *boot) newFeatures(static []auth.Key) {
 		},
 		Changed: func() { b.gateway.CredentialsChanged() },
 	})
-	b.cluster.HandleRequest(kindTable, func(ctx context.Context, _ cluster.Peer, question []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindTable, func(ctx context.Context, _ cluster.Peer, question []byte) ([]byte, error) {
 		return nil, b.tables.Answer(ctx, question)
 	})
 }
@@ -88,7 +79,7 @@ func (b *boot) newLimits() *enforcer.Enforcer {
 	e := enforcer.New(enforcer.Config{
 		Log: partitionLog{b.store}, Cluster: clusterView{b}, Spread: b.spread, Logger: b.log,
 		AskLeader: func(ctx context.Context, leader string, request []byte) ([]byte, error) {
-			return b.cluster.Request(ctx, leader, kindLimits, request)
+			return b.cluster.Request(ctx, leader, protocol.KindLimits, request)
 		},
 		Channels:    func(has func(string) bool) int64 { return b.host.OpenNow(has) },
 		Connections: func(has func(string) bool) int64 { return b.gateway.ConnectionsOf(has) },
@@ -102,7 +93,7 @@ func (b *boot) newLimits() *enforcer.Enforcer {
 		Month:        func(series string, startMs int64) meter.Counters { return b.meter.Month(series, startMs) },
 		RequireLevel: b.requireForRequest, Changed: b.settingsChanged, Clock: b.clock,
 	})
-	b.cluster.HandleRequest(kindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return e.Answer(from.Boot, request)
 	})
 	return e
@@ -110,9 +101,9 @@ func (b *boot) newLimits() *enforcer.Enforcer {
 
 func (b *boot) newPeers() *peers.Directory {
 	d := peers.New(b.id, func(ctx context.Context, node string, question []byte) ([]byte, error) {
-		return b.cluster.Request(ctx, node, kindWhereabouts, question)
+		return b.cluster.Request(ctx, node, protocol.KindWhereabouts, question)
 	})
-	b.cluster.HandleRequest(kindWhereabouts, func(_ context.Context, from cluster.Peer, question []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindWhereabouts, func(_ context.Context, from cluster.Peer, question []byte) ([]byte, error) {
 		return d.Answer(from.Boot, question, b.gateway.Release)
 	})
 	return d

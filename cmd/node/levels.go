@@ -9,33 +9,13 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/compat"
 	"innkeeper/raftstore"
 )
 
-// kindLevels has the level that brought each kind of frame between nodes (see raftstore.Level). A kind without one cannot be
-// handled, and none is sent to a node whose version does not know it: ask cluster.Understands first, and choose the old way
-// meanwhile.
-var kindLevels = map[byte]int{
-	kindToOwner:     int(raftstore.LevelReleased),
-	kindToGateway:   int(raftstore.LevelReleased),
-	kindForward:     int(raftstore.LevelReleased),
-	kindToHost:      int(raftstore.LevelReleased),
-	kindDrain:       int(raftstore.LevelReleased),
-	kindTable:       int(raftstore.LevelReleased),
-	kindFigures:     int(raftstore.LevelReleased),
-	kindMeter:       int(raftstore.LevelReleased),
-	kindLimits:      int(raftstore.LevelReleased),
-	kindWhereabouts: int(raftstore.LevelReleased),
-	kindAttachments: int(raftstore.LevelReleased),
-	kindDisk:        int(raftstore.Level3),
-	kindStored:      int(raftstore.Level2),
-	kindRelay:       int(raftstore.Level3),
-	kindUsageFiles:  int(raftstore.Level3),
-	kindDelivery:    int(raftstore.Level3),
-	kindAdminRelay:  int(raftstore.Level3),
-	kindClock:       int(raftstore.Level3),
-}
+// kindLevels has the level of each kind of frame.
+var kindLevels = protocol.KindLevels()
 
 // planted starts a feature that no release has, for tests of upgrades; nil without the build tag planted. What it returns runs as
 // long as the boot.

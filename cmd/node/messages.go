@@ -10,6 +10,7 @@ import (
 	"innkeeper/archive"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
@@ -38,7 +39,7 @@ func (b *boot) openMessages() (err error) {
 	if b.messages, err = stored.Open(c); err != nil {
 		return err
 	}
-	b.cluster.HandleRequest(kindStored, b.answerStored)
+	b.cluster.HandleRequest(protocol.KindStored, b.answerStored)
 	return nil
 }
 
@@ -111,12 +112,12 @@ func (h holders) IsLive(node string) bool { return slices.Contains(h.Others(), n
 // KeepsMessages implements stored.Cluster.
 func (h holders) KeepsMessages(node string) bool {
 	level := h.cluster.PeerLevel(node) // 0: unknown
-	return level == 0 || level >= kindLevels[kindStored]
+	return level == 0 || level >= kindLevels[protocol.KindStored]
 }
 
 // Ask implements stored.Cluster.
 func (h holders) Ask(ctx context.Context, node string, request []byte) ([]byte, error) {
-	return h.cluster.Request(ctx, node, kindStored, request)
+	return h.cluster.Request(ctx, node, protocol.KindStored, request)
 }
 
 func (b *boot) backupMessages(ctx context.Context) (func(io.Writer) error, error) {

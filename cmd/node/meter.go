@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/attributes"
 	"innkeeper/raftstore"
@@ -19,8 +20,6 @@ import (
 	"innkeeper/transport/meter/recorder"
 	"innkeeper/transport/meter/usage"
 )
-
-const kindUsageFiles = 60 // a request for history.Files
 
 func (b *boot) meterRetention() meter.Retention {
 	kept, most := b.node.cfg.Meter, meter.DefaultRetention
@@ -55,10 +54,10 @@ func (b *boot) newMeter() *recorder.Recorder {
 			return regions
 		},
 	})
-	b.cluster.Handle(kindMeter, func(from cluster.Peer, report []byte) {
+	b.cluster.Handle(protocol.KindMeter, func(from cluster.Peer, report []byte) {
 		r.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
 	})
-	b.cluster.HandleRequest(kindUsageFiles, func(_ context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindUsageFiles, func(_ context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
 		return past.Files().Answer(request)
 	})
 	return r
@@ -79,7 +78,7 @@ func (c usageCluster) Voters() (n int) {
 }
 
 func (c usageCluster) Ask(ctx context.Context, node string, request []byte) ([]byte, error) {
-	return c.cluster.Request(ctx, node, kindUsageFiles, request)
+	return c.cluster.Request(ctx, node, protocol.KindUsageFiles, request)
 }
 
 func (c usageCluster) RequireBlocks(ctx context.Context) error {

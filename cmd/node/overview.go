@@ -4,15 +4,9 @@ import (
 	"context"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
-)
-
-// The requests on links by which nodes ask each other for the dashboard.
-const (
-	kindFigures     = 11 // what do you count?
-	kindAttachments = 21 // who is attached to that channel at your gateway?
-	kindAdminRelay  = 62 // serve this request of the admin API (admin.Relay)
 )
 
 func (b *boot) newOverview() *overview.Service {
@@ -21,14 +15,14 @@ func (b *boot) newOverview() *overview.Service {
 		Name: b.node.name(), Version: b.node.release(), Reasons: func() []string { return b.readiness().Reasons() }, Stale: b.stale, Stopping: b.stopping.Load, Short: func() []string { return b.node.opts.Resources.Stats().Short() }, Stalled: b.stalled,
 		Security: b.node.security, Fetching: b.messages.Fetching,
 	})
-	b.cluster.HandleRequest(kindFigures, func(context.Context, cluster.Peer, []byte) ([]byte, error) { return s.Figures() })
-	b.cluster.HandleRequest(kindAttachments, func(_ context.Context, _ cluster.Peer, question []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindFigures, func(context.Context, cluster.Peer, []byte) ([]byte, error) { return s.Figures() })
+	b.cluster.HandleRequest(protocol.KindAttachments, func(_ context.Context, _ cluster.Peer, question []byte) ([]byte, error) {
 		return s.Attachments(question)
 	})
 	b.adminRelay = &admin.Relay{Self: b.node.ID(), Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
-		return b.cluster.Request(ctx, node, kindAdminRelay, request)
+		return b.cluster.Request(ctx, node, protocol.KindAdminRelay, request)
 	}}
-	b.cluster.HandleRequest(kindAdminRelay, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindAdminRelay, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
 		return b.adminRelay.Answer(ctx, request)
 	})
 	return s
@@ -36,12 +30,12 @@ func (b *boot) newOverview() *overview.Service {
 
 // AskFigures implements overview.Cluster.
 func (v clusterView) AskFigures(ctx context.Context, node string) ([]byte, error) {
-	return v.cluster.Request(ctx, node, kindFigures, nil)
+	return v.cluster.Request(ctx, node, protocol.KindFigures, nil)
 }
 
 // AskAttachments implements overview.Cluster.
 func (v clusterView) AskAttachments(ctx context.Context, node string, question []byte) ([]byte, error) {
-	return v.cluster.Request(ctx, node, kindAttachments, question)
+	return v.cluster.Request(ctx, node, protocol.KindAttachments, question)
 }
 
 // LeaseAges implements overview.Cluster.

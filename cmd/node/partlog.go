@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
@@ -119,7 +120,7 @@ func (v clusterView) Others() (list []string) {
 
 // Applied asks another node whether it has applied a table.
 func (v clusterView) Applied(ctx context.Context, node string, question []byte) error {
-	_, err := v.cluster.Request(ctx, node, kindTable, question)
+	_, err := v.cluster.Request(ctx, node, protocol.KindTable, question)
 	return err
 }
 
@@ -135,7 +136,7 @@ func (v clusterView) Table() ring.Table { return v.store.View().Table }
 // SendReport implements recorder.Cluster.
 func (v clusterView) SendReport(node string, report []byte) {
 	if !cluster.IsGateway(node) { // it never leads
-		v.cluster.Send(node, 0, kindMeter, report)
+		v.cluster.Send(node, 0, protocol.KindMeter, report)
 	}
 }
 

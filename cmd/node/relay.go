@@ -4,23 +4,24 @@ import (
 	"context"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/peers"
 )
 
 // newRelay connects this node's gateway to those of the other nodes.
 func (b *boot) newRelay() *peers.Nodes {
-	b.cluster.HandleRequest(kindRelay, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
+	b.cluster.HandleRequest(protocol.KindRelay, func(ctx context.Context, _ cluster.Peer, request []byte) ([]byte, error) {
 		return b.gateway.Relay().Answer(ctx, request)
 	})
 	return &peers.Nodes{
 		Directory: b.peers,
 		Request: func(ctx context.Context, node string, request []byte) ([]byte, error) {
-			return b.cluster.Request(ctx, node, kindRelay, request)
+			return b.cluster.Request(ctx, node, protocol.KindRelay, request)
 		},
 		TooOld: func(node string) bool {
 			level := b.cluster.PeerLevel(node)
-			return level != 0 && level < kindLevels[kindRelay]
+			return level != 0 && level < kindLevels[protocol.KindRelay]
 		},
 	}
 }

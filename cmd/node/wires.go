@@ -11,18 +11,10 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
-)
-
-// The kinds of frames on a link. They are part of the protocol between nodes: numbers are never reused. Each has its level in
-// kindLevels.
-const (
-	kindToOwner   = 1 // envelope, then frame.ToOwner
-	kindToGateway = 2 // envelope, then frame.ToGateway
-	kindForward   = 3 // request: a batch of proposals for the leader
-	kindToHost    = 5 // envelope, then frame.ToHost
 )
 
 // envelope is what stands before a channel's message on a link. Boot is a hash of the boot id of the gateway that the
@@ -68,7 +60,7 @@ func (o *owners) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
 	}
 	m = frame.Downgrade(m, func() int { return o.b.peerLevel(r.Node) })
 	payload := frame.AppendToOwner(envelope{part, r.Epoch, o.hash}.append(make([]byte, 0, 128)), m)
-	return o.b.send(r.Node, r.Session, kindToOwner, payload)
+	return o.b.send(r.Node, r.Session, protocol.KindToOwner, payload)
 }
 
 // onToOwner takes a message from another node's gateway. It runs on the link's read loop and does not block.
@@ -112,7 +104,7 @@ func (g *gateways) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fr
 	m = frame.WithKnownRefusal(m, func() int { return g.b.cluster.PeerLevel(to.Node) })
 	m = frame.Downgrade(m, func() int { return g.b.peerLevel(to.Node) })
 	payload := frame.AppendToGateway(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
-	return g.b.send(to.Node, 0, kindToGateway, payload)
+	return g.b.send(to.Node, 0, protocol.KindToGateway, payload)
 }
 
 // fromHost reads a message of another node's host. It is not ok when it was for an earlier start of this node, and when it cannot be read.
@@ -154,7 +146,7 @@ func (h hosts) ToHost(to frame.GatewayID, session uint64, part uint32, epoch uin
 	if !ok {
 		return false // there is an old way
 	}
-	return h.b.send(to.Node, session, kindToHost, payload)
+	return h.b.send(to.Node, session, protocol.KindToHost, payload)
 }
 
 // onToHost takes a message from another node's host. It runs on the link's read loop and does not block.
@@ -174,7 +166,7 @@ type forwarder struct{ b *boot }
 
 // Forward implements raftstore.Forwarder.
 func (f forwarder) Forward(ctx context.Context, leader string, payload []byte) ([]byte, error) {
-	return f.b.cluster.Request(ctx, leader, kindForward, payload)
+	return f.b.cluster.Request(ctx, leader, protocol.KindForward, payload)
 }
 
 func (b *boot) onForward(ctx context.Context, _ cluster.Peer, payload []byte) ([]byte, error) {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"innkeeper/cluster/protocol"
 )
 
 // A new feature begins. This version is built once more with a command of the log and a frame between nodes that no release knows
@@ -100,7 +102,7 @@ func (u *upgrade) plant(ctx context.Context, s *stage, crowd talkers) error {
 		if err := errors.Join(awaitLogged(ctx, p, newWay), awaitLogged(ctx, p, greeted)); err != nil {
 			return err
 		}
-		if err := awaitLevel(ctx, p, 3, ""); err != nil {
+		if err := awaitLevel(ctx, p, protocol.LevelNewest, ""); err != nil {
 			return err
 		}
 	}

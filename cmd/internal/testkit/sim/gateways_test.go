@@ -316,7 +316,7 @@ func TestGatewayWaitsForOlderCoreNodes(t *testing.T) {
 			s.fail("the gateway node does not name the older node: %s", gateway.whyNotReady())
 		}
 		time.Sleep(5 * time.Second)
-		if st, _ := s.Status(); len(st.Members) != 3 || len(st.Servers) != 3 || st.Level == 3 {
+		if st, _ := s.Status(); len(st.Members) != 3 || len(st.Servers) != 3 || st.Level >= 3 {
 			s.fail("the gateway node has changed the cluster: %+v", st)
 		}
 		old.Stop()

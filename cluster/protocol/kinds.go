@@ -1,0 +1,70 @@
+package protocol
+
+// The kinds of frames on a link. A number is never reused. Package cluster reserves the numbers from 0xe0 for its own frames.
+const (
+	KindToOwner     = 1  // message: an envelope and a frame.ToOwner
+	KindToGateway   = 2  // message: an envelope and a frame.ToGateway
+	KindForward     = 3  // request: proposals for the leader (raftstore.Store.HandleForward)
+	KindToHost      = 5  // message: an envelope and a frame.ToHost
+	KindDrain       = 6  // request: stop gracefully
+	KindTable       = 10 // request: wait until a version of a table is applied (tables.Follower)
+	KindFigures     = 11 // request: the node's counters for the dashboard (overview.Service)
+	KindMeter       = 12 // message: a meter.Report
+	KindLimits      = 13 // request: a limits.Sync for the leader
+	KindWhereabouts = 20 // request: release a connection and report its state (peers.Directory)
+	KindAttachments = 21 // request: the gateway's attachments to a channel (overview.Service)
+	KindStored      = 22 // request: stored messages (stored.Messages)
+	KindClock       = 30 // request: clock readings (clock.Clock)
+	KindDisk        = 34 // request: report or test the disk (diskhealth.Monitor)
+	KindRelay       = 40 // request: a command for the gateway's connections (gateway.Relay)
+	KindDelivery    = 44 // request: a rule's health, attempts or parked events (inspect.Service)
+	KindUsageFiles  = 60 // request: usage files (history.Files)
+	KindAdminRelay  = 62 // request: a call of the admin API (admin.Relay)
+)
+
+// Kind describes one kind of frame.
+type Kind struct {
+	Name  string
+	Level int // the feature level that introduced it
+}
+
+// kinds is indexed by number, so a duplicate number does not compile.
+var kinds = [0xe0]Kind{
+	KindToOwner:     {"to-owner", Level1},
+	KindToGateway:   {"to-gateway", Level1},
+	KindForward:     {"forward", Level1},
+	KindToHost:      {"to-host", Level1},
+	KindDrain:       {"drain", Level1},
+	KindTable:       {"table", Level1},
+	KindFigures:     {"figures", Level1},
+	KindMeter:       {"meter", Level1},
+	KindLimits:      {"limits", Level1},
+	KindWhereabouts: {"whereabouts", Level1},
+	KindAttachments: {"attachments", Level1},
+	KindStored:      {"stored", Level2},
+	KindClock:       {"clock", Level3},
+	KindDisk:        {"disk", Level3},
+	KindRelay:       {"relay", Level3},
+	KindDelivery:    {"delivery", Level3},
+	KindUsageFiles:  {"usage-files", Level3},
+	KindAdminRelay:  {"admin-relay", Level3},
+}
+
+// KindOf describes the kind with a number. It returns the zero Kind if the number is unassigned.
+func KindOf(number byte) Kind {
+	if int(number) >= len(kinds) {
+		return Kind{}
+	}
+	return kinds[number]
+}
+
+// KindLevels returns a new map from the number of each kind to its level, for cluster.Config.Kinds.
+func KindLevels() map[byte]int {
+	levels := map[byte]int{}
+	for number, kind := range kinds {
+		if kind.Level != 0 {
+			levels[byte(number)] = kind.Level
+		}
+	}
+	return levels
+}
