@@ -28,6 +28,10 @@ const (
 	syncMarker = "\x00\x00\xff\xff"
 	// streamEnd follows a received message. After the marker comes an empty final block, at which the decompressor reports EOF.
 	streamEnd = syncMarker + "\x01" + syncMarker
+
+	windowSize = 32 << 10
+	// maxFinalBlocks bounds the work for one message, because continuing after a final block copies the window.
+	maxFinalBlocks = 1024
 )
 
 // deflater is a compressor with its output buffer. It takes up to a megabyte, and is used for one call at a time.
@@ -114,7 +118,10 @@ var inflaterPool = sync.Pool{New: func() any {
 	return f
 }}
 
-var errInvalidDeflate = &ProtocolError{StatusInvalidPayload, "a compressed message is not a valid, self-contained DEFLATE stream"}
+var (
+	errInvalidDeflate     = &ProtocolError{StatusInvalidPayload, "a compressed message is not a valid, self-contained DEFLATE stream"}
+	errTooManyFinalBlocks = &ProtocolError{StatusInvalidPayload, "a compressed message has more than 1024 blocks with BFINAL set"}
+)
 
 // inflate replaces the compressed message in b[start:] with its content. It returns ErrExpandsTooMuch as soon as that exceeds limit.
 func inflate(b []byte, start, limit int) ([]byte, error) {
@@ -130,7 +137,7 @@ func inflate(b []byte, start, limit int) ([]byte, error) {
 	f.src.Reset(b[start:])
 	err := f.r.(flate.Resetter).Reset(&f.src, nil)
 	content := len(b) // the output follows the input in the same buffer
-	for err == nil {
+	for restarts := 0; err == nil; {
 		if len(b) == cap(b) {
 			b = slices.Grow(b, min(len(b), content+limit+1-len(b)))
 		}
@@ -138,6 +145,13 @@ func inflate(b []byte, start, limit int) ([]byte, error) {
 		n, err = f.r.Read(b[len(b):min(cap(b), content+limit+1)])
 		if b = b[:len(b)+n]; len(b)-content > limit {
 			return b[:start], ErrExpandsTooMuch
+		}
+		// More blocks may follow a final one at the next byte boundary, and refer to the same window (RFC 7692, section 7.2.1).
+		if err == io.EOF && f.src.Len() > len(streamEnd)+1 {
+			if restarts++; restarts > maxFinalBlocks {
+				return b[:start], errTooManyFinalBlocks
+			}
+			err = f.r.(flate.Resetter).Reset(&f.src, b[max(content, len(b)-windowSize):])
 		}
 	}
 	// A client may end its stream with a final block, followed by one byte of padding (RFC 7692, section 7.2.3.4).

@@ -72,24 +72,43 @@ func TestCompressedMessages(t *testing.T) {
 	}
 }
 
+const finalHello = "\xf3\x48\xcd\xc9\xc9\x07\x00"
+
+func TestBlocksAfterAFinalBlock(t *testing.T) {
+	for name, payload := range map[string]string{
+		"another block":         finalHello + deflatedHello,
+		"another final block":   finalHello + finalHello + "\x00",
+		"empty final blocks":    "\x03\x00" + finalHello + "\x03\x00" + deflatedHello,
+		"a reference across it": finalHello + "\xf2\x00\x11\x00\x00",
+	} {
+		if _, got, err := deflateReader(bytes.NewReader(compressedFrame(OpText, payload))).ReadMessage(nil, 10, nil); string(got) != "HelloHello" || err != nil {
+			t.Errorf("%s: got %q, %v", name, got, err)
+		}
+		if _, _, err := deflateReader(bytes.NewReader(compressedFrame(OpText, payload))).ReadMessage(nil, 9, nil); err != ErrExpandsTooMuch {
+			t.Errorf("%s, above the limit: got %v", name, err)
+		}
+	}
+}
+
 func TestInvalidCompressedMessages(t *testing.T) {
 	for name, tc := range map[string]struct {
 		input  []byte
 		status uint16
 	}{
-		"compressed ping":          {compressedFrame(OpPing, ""), 1002},
-		"compressed continuation":  {append(notFinal(compressedFrame(OpText, "")), compressedFrame(OpContinuation, deflatedHello)...), 1002},
-		"another reserved bit":     {[]byte{0xe1, 0x80, 0, 0, 0, 0}, 1002},
-		"invalid block type":       {compressedFrame(OpText, "\x06"), 1007},
-		"truncated":                {compressedFrame(OpText, "\x00\x50\x00\xaf\xffHello"), 1007},
-		"data after a final block": {compressedFrame(OpText, "\xf3\x48\xcd\xc9\xc9\x07\x00"+deflatedHello), 1007},
+		"compressed ping":             {compressedFrame(OpPing, ""), 1002},
+		"compressed continuation":     {append(notFinal(compressedFrame(OpText, "")), compressedFrame(OpContinuation, deflatedHello)...), 1002},
+		"another reserved bit":        {[]byte{0xe1, 0x80, 0, 0, 0, 0}, 1002},
+		"invalid block type":          {compressedFrame(OpText, "\x06"), 1007},
+		"truncated":                   {compressedFrame(OpText, "\x00\x50\x00\xaf\xffHello"), 1007},
+		"garbage after a final block": {compressedFrame(OpText, finalHello+"\x06\x06"), 1007},
+		"too many final blocks":       {compressedFrame(OpText, strings.Repeat("\x03\x00", maxFinalBlocks+1)+deflatedHello), 1007},
 		// A pooled decompressor must not reveal the previous message, which may be another client's.
 		"context takeover": {append(compressedFrame(OpText, deflatedHello), compressedFrame(OpText, "\xf2\x00\x11\x00\x00")...), 1007},
 	} {
 		r := deflateReader(bytes.NewReader(tc.input))
 		var err error
 		for err == nil {
-			_, _, err = r.ReadMessage(nil, 100, nil)
+			_, _, err = r.ReadMessage(nil, 4096, nil)
 		}
 		if violation, ok := errors.AsType[*ProtocolError](err); !ok || violation.Status != tc.status {
 			t.Errorf("%s: got %v, want status %d", name, err, tc.status)
