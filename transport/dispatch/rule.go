@@ -243,7 +243,7 @@ func (r *Rule) validate() error {
 	switch {
 	case r.Deliver != nil, r.Kind != nil:
 	case err != nil:
-		bad("url: %v", errors.Unwrap(err)) // what it wraps does not repeat the URL
+		bad("url: %q is not a URL", redact.URL(r.URL)) // the error may quote a part of the password as the port
 	case !slices.Contains([]string{"http", "https", "grpc", "grpcs"}, u.Scheme), u.Host == "":
 		bad("url %q is not an http, https, grpc or grpcs URL with a host", redact.URL(r.URL))
 	case r.grpc():
