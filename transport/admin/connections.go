@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,8 +41,8 @@ func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 	page := connectionsPage{Node: h.Connections.Node, Connections: []gateway.ConnectionInfo{}}
 	app, client, text := q.Get("app"), q.Get("client_id"), strings.ToLower(q.Get("contains"))
 	for _, c := range h.Connections.List(int(^uint(0) >> 1)) {
-		if app != "" && c.App != app || client != "" && c.ClientID != client || c.Ending != "" ||
-			text != "" && !strings.Contains(strings.ToLower(c.ClientID+"\n"+c.ID+"\n"+c.Remote), text) {
+		if app != "" && c.App != app || client != "" && c.ClientID != client && !slices.Contains(c.OtherClientIDs, client) || c.Ending != "" ||
+			text != "" && !strings.Contains(strings.ToLower(strings.Join(append([]string{c.ClientID, c.ID, c.Remote}, c.OtherClientIDs...), "\n")), text) {
 			continue
 		}
 		if page.Total++; len(page.Connections) < limit {

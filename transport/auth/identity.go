@@ -115,8 +115,19 @@ func decodeBase64(s string) (string, bool) {
 // Failures that a fresh token can cure are 40141 (revoked), 40142 (expired), 40143 (unknown), 40144 (bad JWT) and 40145
 // (bad token). The others keep outside 40140–40149: 40101 for missing or wrong ones, 40005 for text that is neither key
 // nor token, 40012 for an impossible clientId, 40102 for one that the token does not allow, 40400 for a JWT of an unknown
-// key, 40131 for a revoked key and 40120 for one of a disabled app, and for tokens of such keys.
+// key, 40131 for a revoked key and 40120 for one of a disabled app, and for tokens of such keys, and 40300 for a blocked user.
 func (k *Keys) Authenticate(c Credentials) (Identity, *errcode.Error) {
+	id, err := k.authenticate(c)
+	if err != nil {
+		return id, err
+	}
+	if err := k.Blocked(id.App, id.ClientID); err != nil {
+		return Identity{}, err
+	}
+	return id, nil
+}
+
+func (k *Keys) authenticate(c Credentials) (Identity, *errcode.Error) {
 	if err := CheckClientID(c.ClientID); err != nil {
 		return Identity{}, err
 	}

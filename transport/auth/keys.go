@@ -80,9 +80,11 @@ type Keys struct {
 	// Clock is the time by which tokens are issued, revoked and expired; nil is the local clock. Set it before the first use.
 	Clock *clock.Clock
 
-	set     atomic.Pointer[keySet]
-	revoked atomic.Pointer[revocations]
-	issuers atomic.Pointer[[]Issuer]
+	set      atomic.Pointer[keySet]
+	revoked  atomic.Pointer[revocations]
+	issuers  atomic.Pointer[[]Issuer]
+	blocks   atomic.Pointer[blocks]
+	throttle atomic.Pointer[Throttle]
 }
 
 type keySet struct {

@@ -39,29 +39,29 @@ type AttachOptions struct {
 	Params map[string]string // for the dialect's own use in AppendAttached
 	Data   any               // likewise, and in AppendDetached
 
-	OnLoss   LossPolicy
-	Selector Selector // delivers only the selected messages; unlike Filter, it allows all modes
-	Recovery *Recovery
+	OnLoss     LossPolicy
+	OnThrottle LossPolicy // applies instead, if it is stricter, when the outbound rate limit has skipped messages
+	Selector   Selector   // delivers only the selected messages; unlike Filter, it allows all modes
+	Recovery   *Recovery
 	// Hidden leaves the attachment out of the channel's occupancy, and so of its state events, and out of the connection's channel limit.
 	Hidden bool
 
 	// Enter is a member that is present before the attach is answered, and until the attachment ends. It requires ModePresence, and is
-	// exempt from the channel's limits on members and message rate. With ModePresenceSubscribe, its own Enter event follows the answer;
+	// subject to the size limit and, unless Hidden, to the member limit. With ModePresenceSubscribe, its own Enter event follows the answer;
 	// without that mode, the attachment receives no presence events.
 	Enter        *frame.Member
 	NoMemberSync bool // sends no MemberPages; implied by Enter and Users
 	// Users folds presence by client ID. Attached.Users lists all users, including that of Enter. Later presence events report only
 	// the first Enter and the last Leave of the other users. It requires ModePresenceSubscribe.
 	Users bool
-	// MaxUsers, with Users and Enter, refuses a new user if the channel already has so many. Users who join through different nodes at
-	// the same moment can exceed it.
+	// MaxUsers, with Users and Enter, refuses a new user if the channel already has so many.
 	MaxUsers int
 }
 
 // LossPolicy is what happens when an attachment may have missed messages.
 type LossPolicy uint8
 
-// The loss policies.
+// The loss policies, from the most lenient to the strictest.
 const (
 	LossReport LossPolicy = iota // send an Attached with Ref 0 and Err
 	LossDetach                   // end the attachment with a Detached that has errcode.ContinuityLost
@@ -133,7 +133,7 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 		return granted, errcode.Errorf(errcode.TooManyChannels,
 			"a connection can attach to at most %d channels (channels.per_connection); detach from some, or use another connection", maxChannels)
 	}
-	return granted, nil
+	return granted, admitEntrant(c, granted.member())
 }
 
 func (c *Conn) newAttachment(name string, key channelKey) *attachment {

@@ -66,7 +66,7 @@ func (t *attacher) attach(a *attachment, u attachUpdate) {
 		t.rosters.release(a)
 	}
 	unchanged := a.entered == (a.granted.member() != nil) && a.usesRoster == a.granted.foldsUsers()
-	if a.entered = a.entered && a.granted.member() != nil; !a.entered && !a.needsRosterToEnter() {
+	if a.entered = a.entered && a.granted.member() != nil; !a.entered && memberLimit(t.cfg, a) == 0 {
 		t.presence.enter(a)
 	}
 	if a.attached && !wasPending && unchanged && before == a.granted.counts() && !wasWatcher && !a.isWatcher() {
@@ -124,8 +124,9 @@ func (t *attacher) registered(ch *localChannel, m *frame.Registered) {
 	if ch.unconfirmed = slices.Delete(ch.unconfirmed, 0, n); len(ch.unconfirmed) == 0 {
 		ch.unconfirmed = nil
 	}
+	count := memberCount{present: int(m.Counts[frame.PresenceMembers]), entering: unconfirmedEntrants(ch)}
 	for _, a := range confirmed {
-		t.confirm(a, m)
+		t.confirm(a, m, &count)
 	}
 }
 
@@ -145,22 +146,37 @@ func (t *attacher) registeredWithTrace(ch *localChannel, m *frame.Caused) {
 	span.End(nil)
 }
 
-// confirm continues an attach that the owner has confirmed. One that folds presence by user first waits for the roster, and may have to
-// enter its member and wait for another confirmation.
-func (t *attacher) confirm(a *attachment, m *frame.Registered) {
-	if !a.granted.foldsUsers() {
+// confirm continues an attach that the owner has confirmed. Under a member limit, its member enters only now, and it waits for another
+// confirmation.
+func (t *attacher) confirm(a *attachment, m *frame.Registered, count *memberCount) {
+	switch limit := memberLimit(t.cfg, a); {
+	case a.granted.foldsUsers():
+		t.confirmUser(a, m, limit)
+	case a.granted.member() != nil && !a.entered && (limit == 0 || count.present+count.entering < limit):
+		count.entering++
+		t.presence.enter(a)
+		t.awaitConfirmation(a)
+	case limit == 0, a.entered && (a.attached || count.present <= limit):
 		t.answer(a, m)
-		return
+	default:
+		if a.entered { // entrants on other nodes were faster
+			count.present--
+		}
+		t.fail(a, Detached{Err: errTooManyMembers(limit, "members"), Permanent: true}, false)
 	}
+}
+
+// confirmUser is confirm for an attach that folds presence by user. It waits for the roster, which counts the users.
+func (t *attacher) confirmUser(a *attachment, m *frame.Registered, limit int) {
 	t.rosters.whenLoaded(a, func() {
 		switch member := a.granted.member(); {
 		case member == nil || a.entered:
 			t.answer(a, m)
-		case a.channel.roster.admit(member.ClientID, a.granted.options.MaxUsers):
+		case a.channel.roster.admit(member.ClientID, limit):
 			t.presence.enter(a)
 			t.awaitConfirmation(a)
 		default:
-			t.fail(a, Detached{Err: errTooManyUsers(a.granted.options.MaxUsers), Permanent: true}, false)
+			t.fail(a, Detached{Err: errTooManyMembers(limit, "users"), Permanent: true}, false)
 		}
 	})
 }

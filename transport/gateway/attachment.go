@@ -64,6 +64,13 @@ func (s subscription) onLoss() LossPolicy {
 	return s.options.OnLoss
 }
 
+func (s subscription) onThrottle() LossPolicy {
+	if s.options == nil {
+		return LossReport
+	}
+	return max(s.options.OnLoss, s.options.OnThrottle)
+}
+
 // counts returns what the subscription adds to the occupancy of its channel.
 func (s subscription) counts() frame.Counts {
 	if s.hidden() {

@@ -30,7 +30,7 @@ type Conn struct {
 	// input is held while the Handler or a function passed to Do runs.
 	input     sync.Mutex
 	pipelined bool       // the client has already sent another message; guarded by input
-	user      *userEntry // nil unless SetUser was called; guarded by input
+	user      *userEntry // the first of its entries in userIndex, or nil
 	wait      atomic.Pointer[connWait]
 
 	// Set by login. Other goroutines may read session once identity is set, and the rest once they hold an attachment or a request.
@@ -186,6 +186,9 @@ func (c *Conn) beginWait(g *gathering) (ctx context.Context, end func()) {
 
 // ID returns the connection's ID, which stays the same when the connection is resumed. It is empty before the login.
 func (c *Conn) ID() string { return c.session.id }
+
+// RemoteAddr returns the address of the client.
+func (c *Conn) RemoteAddr() string { return c.link.remoteAddr() }
 
 // Resumed reports whether the connection continues an earlier one.
 func (c *Conn) Resumed() bool { return c.session.resumed }

@@ -20,6 +20,8 @@ type ConnectionInfo struct {
 	Attachments int       `json:"attachments"`
 	OutboxBytes int       `json:"outbox_bytes"` // not written yet
 	Ending      string    `json:"ending,omitempty"`
+
+	OtherClientIDs []string `json:"other_client_ids,omitempty"` // further IDs under which it has joined presence channels
 }
 
 // Connections describes up to limit connections, starting with the fullest outbox.
@@ -31,7 +33,8 @@ func (g *Gateway) Connections(limit int) []ConnectionInfo {
 			Attachments: int(c.attachments.size.Load()), OutboxBytes: c.out.Pending(),
 		}
 		if id := c.Identity(); id != nil {
-			info.ID, info.App, info.ClientID = c.session.id, id.App, id.ClientID
+			info.ID, info.App = c.session.id, id.App
+			info.ClientID, info.OtherClientIDs = g.users.describe(c)
 		}
 		if reason := c.closeReason(); reason != notClosed {
 			info.Ending = reason.String()
@@ -146,8 +149,12 @@ func describeAttachments(all []*attachment, after *AttachmentPlace, limit int) (
 		page = slices.Insert(page[:min(len(page), limit-1)], i, a)
 	}
 	for _, a := range page {
+		clientID, _ := a.conn.g.users.describe(a.conn)
+		if member := a.granted.member(); member != nil {
+			clientID = member.ClientID
+		}
 		list = append(list, AttachmentInfo{
-			Connection: a.conn.session.id, ClientID: a.conn.Identity().ClientID, Modes: a.granted.modes.String(), As: a.name,
+			Connection: a.conn.session.id, ClientID: clientID, Modes: a.granted.modes.String(), As: a.name,
 			Attached: a.attached, Remote: a.conn.link.remoteAddr(), SinceMs: a.conn.openedMs,
 		})
 	}

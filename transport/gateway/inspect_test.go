@@ -23,7 +23,7 @@ func TestOnlyThePageIsDescribed(t *testing.T) {
 	described := 0
 	var all []*attachment
 	for i := range 10 {
-		c := &Conn{session: session{id: strconv.Itoa(i)}, openedMs: int64(10 - i), link: describedLink{times: &described}}
+		c := &Conn{g: new(Gateway), session: session{id: strconv.Itoa(i)}, openedMs: int64(10 - i), link: describedLink{times: &described}}
 		c.identity.Store(new(auth.Identity))
 		all = append(all, &attachment{conn: c})
 	}

@@ -43,7 +43,11 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 			g.meters.of(l.Identity.App).connectsFailed.Add(1)
 		}
 	default:
-		refusal = admitConnection(c)
+		if refusal = g.users.blocked(c); refusal != nil {
+			c.fail(CloseOperator, refusal)
+		} else {
+			refusal = admitConnection(c)
+		}
 	}
 	if refusal != nil {
 		g.announcer.connectionRefused(c, r, l.Identity.App, refusal)
@@ -191,7 +195,7 @@ func (g *Gateway) CredentialsChanged() {
 	})
 }
 
-// checkCredentials checks the identity's API key, if it comes from one, and schedules the expiry of its token.
+// checkCredentials checks the identity's API key, if it comes from one, and the users, and schedules the expiry of its token.
 func (c *Conn) checkCredentials() {
 	g, id := c.g, c.Identity()
 	if id == nil {
@@ -202,6 +206,10 @@ func (c *Conn) checkCredentials() {
 			c.fail(CloseRevoked, err)
 			return
 		}
+	}
+	if err := g.users.blocked(c); err != nil {
+		c.fail(CloseOperator, err)
+		return
 	}
 	g.expiry.watch(c)
 }

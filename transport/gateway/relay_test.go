@@ -52,11 +52,11 @@ func runPair(t *testing.T, test func(a, b *fixture, aFromB *otherNode)) {
 func TestUserCommandsReachAllNodes(t *testing.T) {
 	runPair(t, func(a, b *fixture, aFromB *otherNode) {
 		const ada = "ada\xff"
-		first, renamed := a.puppet("1", ada), a.puppet("2", ada)
+		first, aliased := a.puppet("1", ada), a.puppet("2", ada)
 		a.puppet("3", ada)
 		b.puppet("4", ada)
 		a.puppet("5", "")
-		renamed.conn.Do(func() { renamed.conn.SetUser("bob") })
+		aliased.conn.Do(func() { aliased.conn.SetUser("bob") })
 		check := func(cmd UserCommand, want string, fails bool) {
 			t.Helper()
 			cmd.Payload = []byte("x")
@@ -66,7 +66,8 @@ func TestUserCommandsReachAllNodes(t *testing.T) {
 				t.Errorf("%+v: got %s, %v; want %s", cmd, got, err, want)
 			}
 		}
-		check(UserCommand{App: "demo", User: ada}, "[1:x 3:x 4:x]", false)
+		check(UserCommand{App: "demo", User: ada}, "[1:x 2:x 3:x 4:x]", false)
+		check(UserCommand{App: "demo", User: "bob"}, "[2:x]", false)
 		check(UserCommand{App: "demo"}, "[5:x]", false)
 		check(UserCommand{App: "demo", AllUsers: true}, "[1:x 2:x 3:x 4:x 5:x]", false)
 		check(UserCommand{App: "other", User: ada}, "[]", false)
@@ -75,7 +76,7 @@ func TestUserCommandsReachAllNodes(t *testing.T) {
 		aFromB.down.Store(false)
 		check(UserCommand{App: "demo", User: ada, Kind: "disconnect"}, "[]", false)
 		first.expect("closed 3500 backend")
-		check(UserCommand{App: "demo", AllUsers: true}, "[2:x 5:x]", false)
+		check(UserCommand{App: "demo", AllUsers: true}, "[5:x]", false)
 	})
 }
 

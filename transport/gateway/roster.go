@@ -105,7 +105,7 @@ func (r *roster) admit(user string, limit int) bool {
 	if _, admitted := r.admitted[user]; present || admitted {
 		return true
 	}
-	if len(r.users)+len(r.admitted) >= limit {
+	if limit > 0 && len(r.users)+len(r.admitted) >= limit {
 		return false
 	}
 	r.admitted[user] = struct{}{}

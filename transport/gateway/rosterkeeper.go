@@ -1,9 +1,6 @@
 package gateway
 
-import (
-	"innkeeper/channel/frame"
-	"innkeeper/transport/errcode"
-)
+import "innkeeper/channel/frame"
 
 // rosterKeeper maintains a roster for each channel that has attachments with AttachOptions.Users.
 //
@@ -14,15 +11,6 @@ type rosterKeeper struct {
 	queue    *commandQueue
 	requests *requestTracker
 	fanout   *fanout
-}
-
-func errTooManyUsers(limit int) *errcode.Error {
-	return errcode.Errorf(errcode.Refused(frame.TooManyMembers).Code, "the channel already has the maximum of %d users; raise channels.presence_members", limit)
-}
-
-// needsRosterToEnter reports whether the attachment's member may enter only after the users have been counted.
-func (a *attachment) needsRosterToEnter() bool {
-	return a.granted.foldsUsers() && a.granted.options.MaxUsers > 0
 }
 
 // whenLoaded gives a pending attachment the channel's roster, and calls f once that is loaded, unless the attach has ended by then.

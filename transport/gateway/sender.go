@@ -125,15 +125,19 @@ func (s *sender) reattached(a *attachment, serial string) {
 		return
 	}
 	a.endPause()
-	s.continuityLost(a, serial, errcode.Errorf(errcode.ContinuityLost,
+	s.applyLossPolicy(a, a.granted.onThrottle(), serial, errcode.Errorf(errcode.ContinuityLost,
 		"deliveries to the connection exceeded the limit of %d messages per second (%d); some messages were dropped",
 		a.conn.limiter.gate.Single(limits.ConnectionOutRate), errcode.RateOutbound))
 }
 
 // continuityLost applies the LossPolicy of an attachment that may have missed messages before serial.
 func (s *sender) continuityLost(a *attachment, serial string, err *errcode.Error) {
+	s.applyLossPolicy(a, a.granted.onLoss(), serial, err)
+}
+
+func (s *sender) applyLossPolicy(a *attachment, policy LossPolicy, serial string, err *errcode.Error) {
 	s.losses.Add(1)
-	switch a.granted.onLoss() {
+	switch policy {
 	case LossReport:
 		a.startAt(serial)
 		s.attached(a, Attached{Serial: serial, Err: err})

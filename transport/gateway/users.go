@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
+
+	"innkeeper/transport/errcode"
 )
 
 // maxCommandWorkers bounds the connections that one command runs on at the same time, on each node.
@@ -28,18 +30,61 @@ type Commander interface {
 	Command(c *Conn, kind string, payload []byte) (reply []byte)
 }
 
-// Users sends commands to the connections of a user on all nodes. It reaches the connections for which Conn.SetUser was called.
+// Users sends commands to the connections of a user on all nodes. A connection belongs to the users that it was given by
+// Login.Indexed, Conn.SetUser and AttachOptions.Enter, until it ends.
 type Users struct {
 	nodes Nodes
 	index userIndex
 }
 
-// SetUser makes an accepted connection reachable by commands to a user, in place of any earlier one. The user may be empty.
-func (c *Conn) SetUser(user string) {
-	if c.requireLogin() {
-		c.g.users.index.remove(c)
-		c.g.users.index.add(c, c.Identity().App, strings.Clone(user))
+// SetUser makes an accepted connection one of a user's. If that user is blocked, it closes the connection and returns false.
+func (c *Conn) SetUser(user string) bool {
+	return c.requireLogin() && c.g.users.identify(c, user) == nil
+}
+
+// identify adds a user to a connection, and closes it if the user is blocked.
+func (u *Users) identify(c *Conn, user string) *errcode.Error {
+	u.index.add(c, c.Identity().App, user) // first, so that a new block is seen here or by Gateway.CredentialsChanged
+	err := c.g.cfg.Auth.Blocked(c.Identity().App, user)
+	if err != nil {
+		c.fail(CloseOperator, err)
 	}
+	return err
+}
+
+// of returns the users of a logged-in connection: the client ID of its identity if that names one, then the others from first to last.
+func (u *Users) of(c *Conn) (users []string) {
+	id := c.Identity()
+	if id.Concrete() {
+		users = append(users, id.ClientID)
+	}
+	return append(users, slices.DeleteFunc(u.index.of(c), func(user string) bool { return user == "" || user == id.ClientID })...)
+}
+
+// describe returns the client ID under which operators see a logged-in connection, and its further ones.
+func (u *Users) describe(c *Conn) (clientID string, others []string) {
+	users := u.of(c)
+	if len(users) == 0 {
+		return c.Identity().ClientID, nil
+	}
+	if len(users) > 1 {
+		others = users[1:]
+	}
+	return users[0], others
+}
+
+// blocked returns the refusal for a logged-in connection if any of its users is blocked.
+func (u *Users) blocked(c *Conn) *errcode.Error {
+	keys, app := c.g.cfg.Auth, c.Identity().App
+	if !keys.HasBlocks(app) {
+		return nil
+	}
+	for _, user := range u.of(c) {
+		if err := keys.Blocked(app, user); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Send runs a command on every node and returns the replies of the connections, in no particular order. It succeeds if the user has no
@@ -127,75 +172,4 @@ func (u *Users) run(ctx context.Context, cmd UserCommand) (replies [][]byte, err
 		err = ctx.Err()
 	}
 	return replies, err
-}
-
-// userIndex finds this gateway's connections by app and user. Each user's connections form a doubly linked list.
-type userIndex struct {
-	mu   sync.Mutex
-	apps map[string]map[string]*userEntry // the head of each list
-}
-
-type userEntry struct {
-	conn       *Conn
-	user       string
-	prev, next *userEntry
-}
-
-func (x *userIndex) add(c *Conn, app, user string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.apps == nil {
-		x.apps = make(map[string]map[string]*userEntry)
-	}
-	users := x.apps[app]
-	if users == nil {
-		users = make(map[string]*userEntry)
-		x.apps[app] = users
-	}
-	e := &userEntry{conn: c, user: user, next: users[user]}
-	if e.next != nil {
-		e.next.prev = e
-	}
-	users[user], c.user = e, e
-}
-
-func (x *userIndex) remove(c *Conn) {
-	e := c.user
-	if e == nil {
-		return
-	}
-	c.user = nil
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if e.next != nil {
-		e.next.prev = e.prev
-	}
-	switch app := c.Identity().App; {
-	case e.prev != nil:
-		e.prev.next = e.next
-	case e.next != nil:
-		x.apps[app][e.user] = e.next
-	case len(x.apps[app]) > 1:
-		delete(x.apps[app], e.user)
-	default:
-		delete(x.apps, app)
-	}
-}
-
-func (x *userIndex) find(app, user string, allUsers bool) (conns []*Conn) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	collect := func(e *userEntry) {
-		for ; e != nil; e = e.next {
-			conns = append(conns, e.conn)
-		}
-	}
-	if !allUsers {
-		collect(x.apps[app][user])
-		return conns
-	}
-	for _, head := range x.apps[app] {
-		collect(head)
-	}
-	return conns
 }

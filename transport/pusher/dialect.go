@@ -98,7 +98,8 @@ func closeError(code, status int, format string, args ...any) *errcode.Error {
 
 const terminateCommand = "pusher.terminate"
 
-// Terminate closes the connections on which a user is signed in, on all nodes. An error means that some may still be open.
+// Terminate closes the connections on which a user has signed in or joined a presence channel, on all nodes. An error means that some may
+// still be open.
 func Terminate(ctx context.Context, g *gateway.Gateway, app, user string) error {
 	_, err := g.Users().Send(ctx, gateway.UserCommand{App: app, User: user, Kind: terminateCommand})
 	return err

@@ -108,7 +108,7 @@ func (h *handler) stopDeadline() {
 	}
 }
 
-// Command is called by the gateway for commands that address the signed-in user.
+// Command is called by the gateway for commands that address one of the connection's users.
 func (*handler) Command(c *gateway.Conn, kind string, _ []byte) []byte {
 	if kind == terminateCommand {
 		err := closeError(wire.CodeUnauthorized, http.StatusUnauthorized, "the app has terminated the user's connections")

@@ -1,6 +1,7 @@
 package pusher
 
 import (
+	"errors"
 	"fmt"
 
 	"innkeeper/channel/frame"
@@ -23,6 +24,9 @@ var watchOptions = &gateway.AttachOptions{OnLoss: gateway.LossClose, Users: true
 
 func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
 	user, err := authenticate(wire.SocketID(c.ID()), app, req)
+	if refusal := h.throttle(c, req.Auth, err); refusal != nil {
+		err = errors.New(refusal.Err.Message)
+	}
 	if err == nil && h.user != nil && h.user.ID != user.ID {
 		err = fmt.Errorf("the connection is already signed in as %.80q; reconnect to sign in as another user", h.user.ID)
 	}
@@ -34,7 +38,9 @@ func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
 	if first {
 		h.user = &wire.User{ID: user.ID, Info: user.Info}
 		h.stopDeadline()
-		c.SetUser(user.ID)
+		if !c.SetUser(user.ID) {
+			return
+		}
 	}
 	c.Send(func(dst []byte) []byte { return wire.AppendSignedIn(dst, req.UserData) })
 	if first && app.Watchlist {

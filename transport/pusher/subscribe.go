@@ -41,6 +41,12 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 		return nil
 	}
 	member, err := h.authorize(wire.SocketID(c.ID()), app, name, req)
+	if name.Kind == names.Private || name.Kind == names.Presence {
+		if refusal := h.throttle(c, req.Auth, err); refusal != nil {
+			refuseSubscription(c, name.Pusher, refusal.Err.StatusCode, errors.New(refusal.Err.Message))
+			return nil
+		}
+	}
 	if err != nil {
 		refuseSubscription(c, name.Pusher, http.StatusUnauthorized, err)
 		return nil

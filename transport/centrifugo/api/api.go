@@ -60,6 +60,7 @@ type App struct {
 	Revocations *revocation.List
 	Nodes       func(context.Context) []Node
 	Now         func() time.Time
+	Judge       func(auth.Attempt) *auth.Throttled // limits wrong API keys
 	// Throttle refuses a request that exceeds the app's request rate, and Count meters each request.
 	Throttle func() *errcode.Error
 	Count    func(failed, limited bool)

@@ -20,6 +20,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/client"
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/grant"
@@ -94,7 +95,7 @@ func (c *cluster) Delete(context.Context, string, string) (uint64, error) {
 func newApp(httpAPI string) (*App, *cluster) {
 	c, admission := new(cluster), &gateway.Admission{Gates: limits.NewGates(), MaxMessageSize: 100}
 	return &App{
-		ID: "app", Channels: c, Clients: c, Admit: admission.Admit, Now: time.Now,
+		ID: "app", Channels: c, Clients: c, Admit: admission.Admit, Now: time.Now, Judge: auth.NewKeys(nil).Judge,
 		Settings: settings.MustParse(`{"http_api": {` + httpAPI + `},
 			"channel": {"namespaces": [{"name": "chat", "presence": true, "history_size": 1, "history_ttl": "1m"}]}}`),
 		Revocations: revocation.New(revocation.Config{Log: c, Spread: func(context.Context, string, uint64) error { return nil }, Now: time.Now}),

@@ -10,12 +10,14 @@ import (
 	grpccodes "google.golang.org/grpc/codes"
 	_ "google.golang.org/grpc/encoding/gzip" // accepts compressed requests
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/pbstruct"
+	"innkeeper/transport/errcode"
 )
 
 const grpcPackage = "centrifugal.centrifugo.api"
@@ -37,8 +39,8 @@ func (a *App) HasGRPCKey(key string) bool {
 	return a.Settings.GRPCAPI.Enabled && sameKey(a.Settings.GRPCAPI.Key, key)
 }
 
-// GRPCAuthenticator returns the app for a request's authority and API key, or nil. An error means that the caller should retry.
-type GRPCAuthenticator func(authority, key string) (*App, error)
+// GRPCAuthenticator returns the app for a request's address, authority and API key, or nil. An error means that the caller should retry.
+type GRPCAuthenticator func(remote, authority, key string) (*App, *errcode.Error)
 
 // NewGRPCServer returns a server for the gRPC API.
 func NewGRPCServer(authenticate GRPCAuthenticator, options ...grpc.ServerOption) *grpc.Server {
@@ -48,11 +50,14 @@ func NewGRPCServer(authenticate GRPCAuthenticator, options ...grpc.ServerOption)
 		service.Streams = append(service.Streams, grpc.StreamDesc{StreamName: name, Handler: func(_ any, stream grpc.ServerStream) error {
 			ctx := stream.Context()
 			key, _ := strings.CutPrefix(metadataValue(ctx, "authorization"), "apikey ")
-			app, err := authenticate(metadataValue(ctx, ":authority"), key)
-			if err != nil {
-				return status.Error(grpccodes.Unavailable, err.Error())
-			}
-			if app == nil {
+			caller, _ := peer.FromContext(ctx) // a server always sets it
+			app, refusal := authenticate(caller.Addr.String(), metadataValue(ctx, ":authority"), key)
+			switch {
+			case refusal != nil && refusal.Code == errcode.RateSystem:
+				return status.Error(grpccodes.ResourceExhausted, refusal.Message)
+			case refusal != nil:
+				return status.Error(grpccodes.Unavailable, refusal.Error())
+			case app == nil:
 				return status.Error(grpccodes.Unauthenticated, "unauthenticated")
 			}
 			answer, err := serve(ctx, scope{App: app}, stream.RecvMsg)

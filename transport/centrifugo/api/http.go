@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 
+	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/codes"
 )
 
@@ -46,7 +47,13 @@ func (a *App) Route(path string) http.HandlerFunc {
 // handler authenticates a request and reads its body. serve returns the JSON values of the response, or what is wrong with the body.
 func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (lines []any, status int, err error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if !a.authorized(r) {
+		attempt := a.checkKey(r)
+		if refusal := a.Judge(attempt); refusal != nil {
+			w.Header().Set("Retry-After", refusal.RetryAfter)
+			http.Error(w, refusal.Err.Message, refusal.Err.StatusCode)
+			return
+		}
+		if !attempt.Valid {
 			http.Error(w, "the API key is missing or wrong; send http_api.key in the header X-API-Key", http.StatusUnauthorized)
 			return
 		}
@@ -73,13 +80,17 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (lines [
 	}
 }
 
-func (a *App) authorized(r *http.Request) bool {
+func (a *App) checkKey(r *http.Request) auth.Attempt {
 	o := &a.Settings.HTTPAPI
 	given := r.Header.Get("X-API-Key")
 	if parts := strings.Fields(r.Header.Get("Authorization")); given == "" && len(parts) == 2 && strings.EqualFold(parts[0], "apikey") {
 		given = parts[1]
 	}
-	return o.Insecure || sameKey(o.Key, given) || r.URL.RawQuery != "" && sameKey(o.Key, r.URL.Query().Get("api_key"))
+	inQuery := r.URL.Query().Get("api_key")
+	return auth.Attempt{
+		Remote: r.RemoteAddr, Name: "centrifugo HTTP " + a.ID, Given: given + "\n" + inQuery,
+		Valid: o.Insecure || sameKey(o.Key, given) || inQuery != "" && sameKey(o.Key, inQuery),
+	}
 }
 
 func writeLines(w http.ResponseWriter, status int, lines []any) {

@@ -43,7 +43,7 @@ type subscription struct {
 }
 
 // plainOptions are shared by all subscriptions that have no state of their own. They are never modified.
-var plainOptions = &gateway.AttachOptions{NoMemberSync: true, Data: new(subscription)}
+var plainOptions = &gateway.AttachOptions{NoMemberSync: true, OnThrottle: gateway.LossDetach, Data: new(subscription)}
 
 // flagRejectUnrecovered asks for an error in place of a result with recovered: false.
 const flagRejectUnrecovered = 2
@@ -108,11 +108,11 @@ func planSubscription(x exchange, p subscriptionPlan) (gateway.AttachRequest, er
 		options.Selector = &tagfilter.Selector{Filter: filter}
 	}
 	options.Deltas = r.Tf == nil && r.Delta == "fossil" && slices.Contains(ch.AllowedDeltaTypes, r.Delta)
-	switch {
-	case options.Recovery != nil && sub.ServerSide:
-		options.OnLoss = gateway.LossClose
-	case options.Recovery != nil:
-		options.OnLoss = gateway.LossDetach
+	if options.OnThrottle = gateway.LossDetach; sub.ServerSide { // only a reconnect restores it
+		options.OnThrottle = gateway.LossClose
+	}
+	if options.Recovery != nil {
+		options.OnLoss = options.OnThrottle
 	}
 	if listed, announced := overridden(o.Presence, ch.Presence), overridden(o.JoinLeave, ch.JoinLeave); listed || announced {
 		member := publication.Member(&protocol.ClientInfo{User: p.client.User, ConnInfo: p.connectionInfo, ChanInfo: sub.info}, listed, announced)

@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/api"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/resources"
 )
@@ -119,14 +120,25 @@ func (a *app) refusal(path string) http.HandlerFunc {
 
 // GRPCApp is an api.GRPCAuthenticator. The key selects the app. An app without a key, which Centrifugo serves without
 // authentication, is selected by the authority.
-func (s *Server) GRPCApp(authority, key string) (*api.App, error) {
+func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Error) {
 	if starting := s.cfg.Starting(); starting != nil {
 		return nil, starting
 	}
+	var selected *api.App
 	for _, a := range *s.apps.Load() {
 		if a.api != nil && a.api.HasGRPCKey(key) {
-			return a.api, nil
+			selected = a.api
+			break
 		}
+	}
+	if key != "" { // every key is a guess at the keys of all apps
+		attempt := auth.Attempt{Remote: remote, Name: "centrifugo gRPC", Given: key, Valid: selected != nil}
+		if refusal := s.cfg.Gateway().Config().Auth.Judge(attempt); refusal != nil {
+			return nil, refusal.Err
+		}
+	}
+	if selected != nil {
+		return selected, nil
 	}
 	if a, _ := s.find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
 		return a.api, nil

@@ -121,6 +121,24 @@ func (l *Limiter) keyWait(client Client, r *http.Request, now time.Time) time.Du
 	return l.signIns.Wait(client, name, secret, now, func() bool { return !l.Wrong(offer.Key) })
 }
 
+// Wait implements auth.Throttle.
+func (l *Limiter) Wait(a auth.Attempt) time.Duration {
+	client, given := ClientOf(a.Remote), a.Given
+	if !client.Known() || l.Trusted(a.Remote) {
+		return 0
+	}
+	if a.Signed && a.Valid {
+		given = "" // all valid signatures stand for one secret, which stays accepted while others at the address are throttled
+	} else {
+		given = " " + given
+	}
+	wait := l.signIns.Wait(client, a.Name, given, time.Now(), func() bool { return a.Valid })
+	if wait > 0 {
+		l.refuse(ofSignIns, client)
+	}
+	return wait
+}
+
 // Operators limits how many different tokens an address may try on the admin listener. A trusted proxy that does not name its
 // client is exempt, as on the client listener: one guesser would lock out everybody behind it.
 func (l *Limiter) Operators(access *control.Access, next http.Handler) http.Handler {

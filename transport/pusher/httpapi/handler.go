@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
@@ -67,7 +68,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	req := &request{Request: r, gateway: h.Gateway, apps: h.Apps, query: signature.ParseQuery(r.URL.RawQuery), operand: route.operand}
 	var err error
-	if req.app, err = h.authenticate(r.Method, route, req.query); err != nil {
+	if req.app, err = h.authenticate(w, r, route, req.query); err != nil {
 		return nil, err
 	}
 	if refusal := h.Gateway.Config().Gates.Of(req.app.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
@@ -89,7 +90,7 @@ func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error
 	return e.serve(r)
 }
 
-func (h *Handler) authenticate(method string, route route, q signature.Query) (*pusher.App, error) {
+func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route route, q signature.Query) (*pusher.App, error) {
 	app := h.Apps.ByKey(q["auth_key"])
 	switch {
 	case q["auth_key"] == "":
@@ -100,7 +101,14 @@ func (h *Handler) authenticate(method string, route route, q signature.Query) (*
 		}
 		return nil, failure(http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", q["auth_key"])
 	}
-	if err := q.Verify(app.Secret, method, route.signedPaths, h.Gateway.Config().Auth.Clock.Now()); err != nil {
+	keys := h.Gateway.Config().Auth
+	err := q.Verify(app.Secret, r.Method, route.signedPaths, keys.Clock.Now())
+	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "pusher API " + app.ID, Given: q["auth_signature"], Signed: true, Valid: err == nil}
+	if refusal := keys.Judge(attempt); refusal != nil {
+		w.Header().Set("Retry-After", refusal.RetryAfter)
+		return nil, refusal.Err
+	}
+	if err != nil {
 		return nil, failure(http.StatusUnauthorized, "%v", err)
 	}
 	switch {

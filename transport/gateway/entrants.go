@@ -1,0 +1,55 @@
+package gateway
+
+import (
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
+)
+
+// This file applies the presence limits to entrants: members that enter with an attachment (AttachOptions.Enter). They travel in the
+// channel's registration, which the owner cannot refuse in part, so the gateway checks what the owner checks for other members.
+
+// admitEntrant checks the size of an entrant, which may be nil, and makes the connection one of that user's.
+func admitEntrant(c *Conn, m *frame.Member) *errcode.Error {
+	if m == nil {
+		return nil
+	}
+	admission, app := &c.g.admission, c.Identity().App
+	if size, maxSize := len(m.ClientID)+len(m.Data)+len(m.Extras), admission.maxSize(app); size > maxSize {
+		return admission.tooLarge(app, "the presence member has %d bytes, the limit is %d; shorten the user's information", size, maxSize)
+	}
+	if m.ClientID == "" {
+		return nil
+	}
+	return c.g.users.identify(c, m.ClientID)
+}
+
+// memberLimit returns how many members the attachment's channel may have for its entrant to be admitted, or 0 if any number may. With
+// AttachOptions.Users, the limit counts users.
+func memberLimit(cfg *Config, a *attachment) int {
+	if a.granted.member() == nil || a.granted.hidden() {
+		return 0
+	}
+	ofChannel := a.granted.options.MaxUsers
+	return int(limits.Tighter(int64(ofChannel), cfg.Gates.Of(a.key.app).Single(limits.PresenceMembers)))
+}
+
+// memberCount tracks a channel's members while the attaches of one confirmation are decided.
+type memberCount struct {
+	present  int // according to the owner
+	entering int // admitted here, and not confirmed yet
+}
+
+func unconfirmedEntrants(ch *localChannel) (n int) {
+	for _, a := range ch.unconfirmed {
+		if a.entered {
+			n++
+		}
+	}
+	return n
+}
+
+func errTooManyMembers(limit int, what string) *errcode.Error {
+	return errcode.Errorf(errcode.TooManyMembers,
+		"the channel already has the maximum of %d %s; raise channels.presence_members, or the app's limit presenceMembers", limit, what)
+}
