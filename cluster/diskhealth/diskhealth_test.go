@@ -115,6 +115,7 @@ func TestPolicy(t *testing.T) {
 func TestOnlyAMinorityIsCordoned(t *testing.T) {
 	type byNode = map[string]message
 	low, full, asks := message{condition: Low}, message{condition: Full}, message{condition: Full, evacuate: true}
+	suspect, impaired := message{impairment: Impairment{Problem: "stalls"}}, message{impairment: Impairment{"stalls", true}}
 	for _, tc := range []struct {
 		members string
 		reports byNode
@@ -129,6 +130,14 @@ func TestOnlyAMinorityIsCordoned(t *testing.T) {
 		{"a b", byNode{"joining": asks}, "joining"},
 		{"a b c", byNode{"a": asks, "gone": low}, "a"},
 		{"a b c d e", byNode{"a": asks, "c": asks}, "a c"},
+		{"a b c", byNode{"b": impaired}, "b"},
+		{"a b c", byNode{"b": suspect}, ""},
+		{"a b", byNode{"b": impaired}, ""},
+		{"a b c", byNode{"a": suspect, "b": impaired}, ""},
+		{"a b c", byNode{"a": impaired, "b": impaired}, ""},
+		{"a b c", byNode{"a": low, "b": impaired}, ""},
+		{"a b c", byNode{"a": asks, "b": impaired}, "a"},
+		{"a b c d e", byNode{"a": asks, "b": impaired}, "a b"},
 	} {
 		if got := strings.Join(cordon(strings.Fields(tc.members), tc.reports), " "); got != tc.want {
 			t.Errorf("members %s, reports %v: cordoned %q, want %q", tc.members, tc.reports, got, tc.want)
@@ -171,11 +180,32 @@ func TestTimeWithoutCPUIsNotDiskLatency(t *testing.T) {
 }
 
 func TestMessagesTolerateLaterVersions(t *testing.T) {
-	want := message{Stalled, true, true}
-	if got, err := decodeMessage(append(want.encode(), 1, 2, 3)); err != nil || got != want {
-		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	for _, want := range []message{
+		{condition: Stalled, probe: true, evacuate: true},
+		{impairment: Impairment{Problem: "stalls"}},
+		{impairment: Impairment{"stalls", true}},
+		{condition: Full, evacuate: true, impairment: Impairment{"stalls", true}},
+	} {
+		b := want.encode()
+		if got, err := decodeMessage(append(b, 1, 2, 3)); err != nil || got != want {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+		if _, err := decodeMessage(b[:len(b)-1]); err == nil {
+			t.Errorf("%+v was accepted although it is truncated", want)
+		}
+		if asks := want.evacuate || want.impairment.Handover; asks != (b[1]&flagEvacuate != 0) {
+			t.Errorf("earlier releases would misread %+v", want)
+		}
 	}
-	if _, err := decodeMessage([]byte{1}); err == nil {
-		t.Error("a truncated message was accepted")
-	}
+}
+
+func FuzzDiskReport(f *testing.F) {
+	f.Add(message{impairment: Impairment{"stalls", true}}.encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if m, err := decodeMessage(b); err == nil {
+			if again, err := decodeMessage(m.encode()); err != nil || again != m {
+				t.Errorf("%+v became %+v, %v", m, again, err)
+			}
+		}
+	})
 }

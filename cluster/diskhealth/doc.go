@@ -8,4 +8,7 @@
 //
 // A hung or slow node cannot apply the partition log, so it leaves the cluster until its disk recovers. A node that is only low on
 // space remains a member and keeps its clients, but is cordoned: it owns and replicates no partitions.
+//
+// A node can ask for the same cordon because of an [Impairment] that has nothing to do with its disk. One mechanism serves both, so that
+// the cordoned nodes together remain a minority.
 package diskhealth

@@ -44,7 +44,7 @@ type Cluster interface {
 	Cordon(nodes []string)
 }
 
-// Config is what a Monitor is made of. All fields are required.
+// Config is what a Monitor is made of. All fields but Impairments are required.
 type Config struct {
 	Node    string
 	Cluster Cluster
@@ -56,6 +56,8 @@ type Config struct {
 	// Probe makes a small synced write to each store. It returns when they have completed or ctx ends.
 	Probe  func(ctx context.Context) error
 	Logger *slog.Logger
+	// Impairments are polled at every tick, and must not block.
+	Impairments []func() Impairment
 }
 
 // Status is the state of this node's disk.
@@ -64,6 +66,7 @@ type Status struct {
 	Suspended bool   // the node has left the cluster
 	Hung      bool   // it is suspended, and a write is still pending
 	Reason    string // why the node is suspended or cordoned, with the remedy; empty while it is in service
+	Impaired  string // like Reason, but for a cordon that an Impairment has caused
 }
 
 // Stats are counters for the metrics. They cover all boots of the process.
@@ -131,7 +134,10 @@ func (m *Monitor) Stats() Stats {
 }
 
 // ConditionOf returns the condition of any node's disk. It is OK for a node that has reported no problem recently.
-func (m *Monitor) ConditionOf(node string) Condition { return m.reports.of(node) }
+func (m *Monitor) ConditionOf(node string) Condition {
+	report, _ := m.reports.of(node)
+	return report.condition
+}
 
 // MayJoin is false during the first seconds of a node that starts on a full disk, so that it is cordoned before it is given
 // partitions whose messages it could not fetch. Once true, it stays true.
@@ -206,11 +212,13 @@ func (m *Monitor) publish(r reading) {
 	if now.Suspended && r.condition.responsive() {
 		now.Condition = m.policy.cause // until the hold-down time has passed
 	}
-	m.report = message{condition: now.Condition, probe: !now.Condition.responsive(), evacuate: r.evacuate}
+	m.report = message{condition: now.Condition, probe: !now.Condition.responsive(), evacuate: r.evacuate, impairment: worstImpairment(m.cfg.Impairments)}
 	cordoned := m.reports.set(m.cfg.Node, m.report)
 	switch {
 	case now.Suspended:
 		now.Reason = "the disk of this node " + m.policy.cause.problem() + "; the node has left the cluster and rejoins automatically when the disk recovers"
+	case cordoned && !r.evacuate:
+		now.Impaired = "this node " + m.report.impairment.Problem + "; other nodes serve its partitions until it has recovered"
 	case cordoned:
 		now.Reason = "the disk of this node " + now.Condition.problem() + "; other nodes serve its partitions until 10% of the disk, or 10 GB, is free"
 	}
@@ -228,7 +236,9 @@ func (m *Monitor) logChange(was, now Status, latency time.Duration) {
 		log.Error("node taken out of service", "reason", now.Reason)
 	case now.Reason != "" && now.Reason != was.Reason:
 		log.Warn("node remains out of service", "reason", now.Reason)
-	case now.Reason == "" && was.Reason != "":
+	case now.Impaired != "" && was.Impaired == "":
+		m.cfg.Logger.Error("node taken out of service", "reason", now.Impaired)
+	case now.Reason+now.Impaired == "" && was.Reason+was.Impaired != "":
 		log.Info("node takes partitions again")
 	case now.Reason == "" && was.Condition.responsive() && !now.Condition.responsive():
 		log.Warn("disk is not responding in time; the node hands over its work if this lasts and most other disks are healthy")
@@ -263,7 +273,7 @@ func (m *Monitor) enter(ctx context.Context, now stage, r reading) {
 // a test write, which makes the round a quorum check.
 func (m *Monitor) startRound(ctx context.Context, r reading) {
 	now, status := time.Now(), m.Status()
-	if status.Condition != OK {
+	if status.Condition != OK || m.report.impairment.Problem != "" {
 		m.reportUntil = now.Add(reportTTL)
 	}
 	request := m.report
@@ -279,7 +289,7 @@ func (m *Monitor) startRound(ctx context.Context, r reading) {
 	voters := m.cfg.Cluster.Voters()
 	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.cfg.Cluster.Members(), voters))))
 	nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == m.cfg.Node })
-	transfer := status.Reason != "" && !status.Suspended
+	transfer := status.Reason+status.Impaired != "" && !status.Suspended
 	m.exchanging, m.exchanged, m.announced = true, now, request
 	m.tasks.Go(func() {
 		asking, cancel := context.WithTimeout(ctx, timeout)
@@ -296,7 +306,8 @@ func (m *Monitor) startRound(ctx context.Context, r reading) {
 func (m *Monitor) transferLeadership(ctx context.Context, voters []string, responses map[string]Condition) {
 	members := m.cfg.Cluster.Members()
 	for _, node := range voters {
-		if c, ok := responses[node]; ok && c == OK && slices.Contains(members, node) {
+		report, _ := m.reports.of(node)
+		if c, ok := responses[node]; ok && c == OK && report.impairment.Problem == "" && slices.Contains(members, node) {
 			ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 			m.cfg.Cluster.TransferLeadership(ctx, node)
 			cancel()

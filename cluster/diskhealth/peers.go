@@ -12,18 +12,25 @@ import (
 // afterwards.
 const reportTTL = 10 * time.Second
 
-// message is both the request and the response that nodes exchange: the sender's condition, and a flag byte. Later versions may
-// append to it.
+// message is both the request and the response that nodes exchange: the sender's condition, and a flag byte. With flagImpaired,
+// the length and the text of a problem follow. Later versions may append to it.
 type message struct {
 	condition Condition
 	probe     bool // in a request: respond only after a test write has completed
-	evacuate  bool // in a request: the sender asks to be cordoned
+	evacuate  bool // in a request: the sender asks to be cordoned because of its disk
+
+	impairment Impairment // in a request
 }
 
 // The bits of the flag byte.
 const (
 	flagProbe = 1 << iota
 	flagEvacuate
+	flagImpaired
+	// flagHandover is Impairment.Handover. It is sent with flagEvacuate, which earlier releases honor, and flagDiskFine if that
+	// flag would not be set otherwise.
+	flagHandover
+	flagDiskFine
 )
 
 var errMessage = errors.New("malformed disk report")
@@ -36,14 +43,32 @@ func (m message) encode() []byte {
 	if m.evacuate {
 		flags |= flagEvacuate
 	}
-	return []byte{byte(m.condition), flags}
+	if m.impairment.Problem == "" {
+		return []byte{byte(m.condition), flags}
+	}
+	if m.impairment.Handover {
+		flags |= flagHandover
+		if !m.evacuate {
+			flags |= flagEvacuate | flagDiskFine
+		}
+	}
+	return append([]byte{byte(m.condition), flags | flagImpaired, byte(len(m.impairment.Problem))}, m.impairment.Problem...)
 }
 
 func decodeMessage(b []byte) (message, error) {
 	if len(b) < 2 {
 		return message{}, errMessage
 	}
-	return message{condition: Condition(b[0]), probe: b[1]&flagProbe != 0, evacuate: b[1]&flagEvacuate != 0}, nil
+	flags, rest := b[1], b[2:]
+	m := message{condition: Condition(b[0]), probe: flags&flagProbe != 0, evacuate: flags&(flagEvacuate|flagDiskFine) == flagEvacuate}
+	if flags&flagImpaired == 0 {
+		return m, nil
+	}
+	if len(rest) == 0 || rest[0] == 0 || int(rest[0]) >= len(rest) {
+		return message{}, errMessage
+	}
+	m.impairment = Impairment{Problem: string(rest[1:][:rest[0]]), Handover: flags&flagHandover != 0}
+	return m, nil
 }
 
 // exchange sends a request to all nodes and returns the conditions of those that respond before ctx ends.
@@ -100,10 +125,10 @@ func (r *reports) set(node string, m message) (cordoned bool) {
 	return slices.Contains(r.cordoned, node)
 }
 
-func (r *reports) of(node string) Condition {
+func (r *reports) of(node string) (latest message, cordoned bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.byNode[node].condition
+	return r.byNode[node], slices.Contains(r.cordoned, node)
 }
 
 // prober runs one test write at a time. All who ask while one is running share the next.

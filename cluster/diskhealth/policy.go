@@ -122,23 +122,35 @@ func (p *policy) whileSuspended(r reading, c checks) stage {
 	return suspended
 }
 
-// cordon selects the nodes that must not own or replicate partitions: those that ask for it, provided that only a minority lacks
-// space. Otherwise the remaining nodes could not take the load. A node that asks counts even before it is a member.
-func cordon(members []string, reports map[string]message) (nodes []string) {
-	total, short := len(members), 0
+// cordon selects the nodes that must not own or replicate partitions: those that ask for it, provided that only a minority has a
+// problem. Otherwise the remaining nodes could not take the load. Full disks come first, because such a node refuses publishes.
+func cordon(members []string, reports map[string]message) []string {
+	lacksSpace := func(r message) bool { return r.condition == Low || r.condition == Full }
+	if nodes := minority(members, reports,
+		func(r message) bool { return r.evacuate || r.impairment.Handover },
+		func(r message) bool { return lacksSpace(r) || r.impairment.Problem != "" }); nodes != nil {
+		return nodes
+	}
+	return minority(members, reports, func(r message) bool { return r.evacuate }, lacksSpace)
+}
+
+// minority returns the nodes that ask, or nil unless they and the affected members are a minority. A node that asks counts even before
+// it is a member.
+func minority(members []string, reports map[string]message, asks, affected func(message) bool) (nodes []string) {
+	total, unfit := len(members), 0
 	for node, r := range reports {
 		member := slices.Contains(members, node)
-		if r.evacuate {
+		if asks(r) {
 			nodes = append(nodes, node)
 			if !member {
 				total++
 			}
 		}
-		if r.evacuate || member && (r.condition == Low || r.condition == Full) {
-			short++
+		if asks(r) || member && affected(r) {
+			unfit++
 		}
 	}
-	if 2*short >= total {
+	if 2*unfit >= total {
 		return nil
 	}
 	slices.Sort(nodes)

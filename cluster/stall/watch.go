@@ -34,6 +34,7 @@ type Watch struct {
 	mu     sync.Mutex
 	stalls []ended // in the order of their ends
 	totals [numCauses]time.Duration
+	flaps  flapDetector
 }
 
 // ended is a stall that is over.
@@ -67,7 +68,8 @@ func (w *Watch) Run(ctx context.Context) {
 			g.CPU, g.Throttled, g.Waited = next.cpu-last.cpu, next.throttled-last.throttled, next.waited-last.waited
 			last, counted = next, now
 			if lost > 0 {
-				w.note(g)
+				lost, cause := g.Judge()
+				w.Record(Stall{lost, cause})
 			}
 		}
 		before, clock = now, boot
@@ -75,15 +77,16 @@ func (w *Watch) Run(ctx context.Context) {
 	}
 }
 
-// note takes a gap in.
-func (w *Watch) note(g Gap) {
-	lost, cause := g.Judge()
+// Record adds a stall that has just ended. Run calls it; a simulation calls it instead of Run.
+func (w *Watch) Record(s Stall) {
+	lost, cause := s.Lost, s.Cause
 	w.mu.Lock()
 	w.totals[cause] += lost
 	if len(w.stalls) == keep {
 		w.stalls = append(w.stalls[:0], w.stalls[1:]...)
 	}
-	w.stalls = append(w.stalls, ended{Stall{lost, cause}, time.Since(w.began)})
+	w.stalls = append(w.stalls, ended{s, time.Since(w.began)})
+	w.flaps.observe(w.stalls[len(w.stalls)-1])
 	w.mu.Unlock()
 	if lost >= noted {
 		w.log.Warn("the process got no CPU", "lasted", lost.Round(time.Millisecond), "cause", cause.String())
