@@ -8,8 +8,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"strings"
 	"time"
 
 	"innkeeper/cmd/internal/client"
@@ -165,19 +163,7 @@ func (g *Group) tryPublish(addr, channel string, n int) (p checker.Publication, 
 	ctx, cancel := context.WithTimeout(g.churn, publishTimeout)
 	defer cancel()
 	body := fmt.Sprintf(`{"channel":%q,"data":{"n":%d},"idempotency_key":"key-%[2]d"}`, channel, n)
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/api/publish", strings.NewReader(body))
-	if err != nil {
-		return p, false
-	}
-	req.Header.Set("X-API-Key", apiKey)
-	req.Header.Set("Content-Type", "application/json")
-	res, err := g.cfg.HTTP.Do(req)
-	if err != nil {
-		return p, false
-	}
-	defer res.Body.Close()
-	var answer struct{ Result checker.Publication }
-	err = json.NewDecoder(res.Body).Decode(&answer)
-	answer.Result.Number = n
-	return answer.Result, err == nil && answer.Result.Offset > 0
+	err := CallCentrifugo(ctx, g.cfg.HTTP, addr, "publish", body, &p)
+	p.Number = n
+	return p, err == nil && p.Offset > 0
 }

@@ -23,7 +23,10 @@ const (
 )
 
 // enableDialects serves the app to Pusher and Centrifugo clients, with member events.
-func enableDialects(app *config.App) {
+func enableDialects(app *config.App, persist bool) {
+	if persist {
+		app.Namespaces = append(app.Namespaces, config.Namespace{ID: "stream", Persist: new(24 * time.Hour)})
+	}
 	app.MemberEvents = true
 	app.Pusher = &config.Pusher{AppID: dialects.PusherAppID, Key: dialects.PusherKey, Secret: dialects.PusherSecret}
 	if err := json.Unmarshal([]byte(dialects.CentrifugoSettings), &app.Centrifugo); err != nil {

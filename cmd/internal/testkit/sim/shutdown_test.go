@@ -1,0 +1,105 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/dialects"
+)
+
+// Persisted streams keep their epochs and their history when all nodes are stopped gracefully under load and started again.
+func TestStreamsSurviveShutdown(t *testing.T) {
+	t.Parallel()
+	for i, tc := range []struct{ stopEvery, startEvery time.Duration }{
+		{0, 0},
+		{10 * time.Millisecond, 0},
+		{0, 3 * time.Second},
+		{40 * time.Millisecond, 300 * time.Millisecond},
+	} {
+		t.Run(fmt.Sprintf("stops %v apart, starts %v apart", tc.stopEvery, tc.startEvery), func(t *testing.T) {
+			if brief() && i != 1 {
+				t.Skip("not part of the short run")
+			}
+			seed := uint64(max(*oneSeed, 0)) + uint64(2*i)
+			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true, Dialects: 1}, func(s *Sim) (*History, []Violation) {
+				s.Ready()
+				time.Sleep(replicateWait)
+				finish := s.publishToStreams(24)
+				time.Sleep(200 * time.Millisecond)
+				var stopping sync.WaitGroup
+				for _, n := range s.Nodes() {
+					stopping.Go(n.Stop)
+					time.Sleep(tc.stopEvery)
+				}
+				stopping.Wait()
+				for _, n := range s.Nodes() {
+					s.up(n)
+					time.Sleep(tc.startEvery)
+				}
+				s.Ready()
+				finish()
+				return s.rec.History(), s.Failures()
+			})
+		})
+	}
+}
+
+// publishToStreams publishes to n streams through all nodes. The returned function stops that, and requires each stream to have had one
+// epoch and to hold every acknowledged publish at its offset.
+func (s *Sim) publishToStreams(n int) (finish func()) {
+	web, nodes := httpClient(s.Net.Host(dialectsIP), true), s.Addresses()
+	ctx, stop := context.WithCancel(s.ctx)
+	acked := make([][]checker.Publication, n)
+	var publishing sync.WaitGroup
+	for c := range n {
+		publishing.Go(func() {
+			for i := 1; ctx.Err() == nil; i++ {
+				p, params := checker.Publication{Number: i}, fmt.Sprintf(`{"channel":"stream:%d","data":%d}`, c, i)
+				pause := 200 * time.Millisecond
+				if dialects.CallCentrifugo(ctx, web, nodes[(c+i)%len(nodes)], "publish", params, &p) == nil {
+					if acked[c] = append(acked[c], p); len(acked[c]) < 100 {
+						pause = 5 * time.Millisecond
+					}
+				}
+				time.Sleep(pause)
+			}
+		})
+	}
+	return func() {
+		stop()
+		publishing.Wait()
+		defer web.CloseIdleConnections()
+		for c, list := range acked {
+			var history struct {
+				Epoch        string
+				Publications []struct {
+					Data   int
+					Offset uint64
+				}
+			}
+			var err error
+			if params := fmt.Sprintf(`{"channel":"stream:%d","limit":-1}`, c); !await(settleWait, time.Second, func() bool {
+				err = dialects.CallCentrifugo(s.ctx, web, nodes[0], "history", params, &history)
+				return err == nil
+			}) || len(list) == 0 {
+				s.fail("stream %d has %d acknowledged publishes, and reading its history returns %v", c, len(list), err)
+				continue
+			}
+			stored := map[uint64]int{}
+			for _, p := range history.Publications {
+				stored[p.Offset] = p.Data
+			}
+			for _, p := range list {
+				if p.Epoch != history.Epoch || stored[p.Offset] != p.Number {
+					s.violate("G7", "stream %d: publish %d was acknowledged at offset %d of epoch %s, but epoch %s has publish %d there",
+						c, p.Number, p.Offset, p.Epoch, history.Epoch, stored[p.Offset])
+					break
+				}
+			}
+		}
+	}
+}
