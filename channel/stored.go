@@ -104,6 +104,8 @@ type StoredRange struct {
 	After     Stamp // without this one and those before it
 	Until     Stamp // with this one, and without those behind it; zero: no bound
 	Backwards bool  // the newest first
+	// Complete makes the read fail, for a limited time, while a node that may have acknowledged publishes is expected to return.
+	Complete bool
 }
 
 // storedOf is a publish as it goes to an Archive. The channel is said by its place there.

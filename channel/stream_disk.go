@@ -2,6 +2,7 @@ package channel
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"innkeeper/channel/frame"
@@ -24,12 +25,16 @@ func (s *State) streamNeedsDisk(now Moment) bool {
 	return s.profile.streams()
 }
 
+// errCoverageChanged makes the caller of readStream read again.
+var errCoverageChanged = errors.New("a node with stored messages came or went during the read")
+
 // readStream reads the latest epoch backwards, as far as its messages and idempotency keys are still needed. completeSince is
 // Archive.CompleteSince of the channel's partition.
 func readStream(archive Archive, c frame.Position, completeSince func() Stamp, of *Settings, unixMs int64) (*storedStream, error) {
 	r, stored, bytes := newReader(archive, c, Stamp{}), &storedStream{}, 0
 	before := completeSince()
-	span := StoredRange{After: pointAt(unixMs - of.epochLifetime().Milliseconds()), Backwards: true}
+	span := StoredRange{After: pointAt(unixMs - of.epochLifetime().Milliseconds()), Backwards: true, Complete: true}
+	retries := map[retry]bool{}
 	err := archive.Read(c, span, func(at Stamp, data []byte) bool {
 		if frame.IsPresence(data) || frame.IsChange(data) {
 			return true
@@ -43,6 +48,9 @@ func readStream(archive Archive, c frame.Position, completeSince func() Stamp, o
 			if d.Epoch != tip.Epoch {
 				return false
 			}
+			if d.Mark.Top > topBefore(next) && retries[retryOf(d)] {
+				return true // only a former owner stored this publish, and its successor numbered the retry
+			}
 			stored.conflict = d.Mark.Top > topBefore(next)
 			removed := d.Mark.Top <= tip.Mark.Floor || unixMs >= tip.Mark.ExpiresMs
 			if stored.conflict || removed && unixMs >= d.TimeMs+keyLifetime.Milliseconds() {
@@ -50,10 +58,16 @@ func readStream(archive Archive, c frame.Position, completeSince func() Stamp, o
 			}
 		}
 		stored.records = append(stored.records, streamRecord{d, at})
+		if id := retryOf(d); id.id != "" {
+			retries[id] = true
+		}
 		bytes += deliverySize(d)
 		return bytes < streamBytes
 	})
-	if since := completeSince(); len(stored.records) > 0 && before != (Stamp{}) && since != (Stamp{}) {
+	switch since := completeSince(); {
+	case (before == Stamp{}) != (since == Stamp{}):
+		err = cmp.Or(err, errCoverageChanged)
+	case len(stored.records) > 0 && since != (Stamp{}):
 		tip := stored.records[0]
 		stored.complete = tip.d.Mark.Durable && !tip.stamp.less(since)
 	}

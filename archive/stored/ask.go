@@ -140,7 +140,8 @@ func (a answer) encode(kind byte) []byte {
 type peerClient struct {
 	*env
 
-	outages outages
+	outages  outages // of reads on live members
+	absences outages // of members that must be merged
 }
 
 // livePoll is how often a request or a transfer checks that its node is still live.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,6 +30,11 @@ type reader struct {
 
 // Read implements channel.Archive.
 func (rd *reader) Read(c frame.Position, r channel.StoredRange, yield func(channel.Stamp, []byte) bool) error {
+	if r.Complete {
+		if nodes := slices.DeleteFunc(rd.unmergedFor(c.Hash), func(node string) bool { return !rd.expected(node) }); len(nodes) > 0 {
+			return fmt.Errorf("waiting for %s, which may have newer messages", strings.Join(nodes, ", "))
+		}
+	}
 	all := archive.Range{After: serialOf(r.After), Until: serialOf(r.Until), Backwards: r.Backwards}
 	return rd.readUnion(channelOf(c), r.Backwards,
 		func(yield func(row) bool) error {
@@ -109,14 +115,31 @@ func (rd *reader) readUnion(c archive.Channel, backwards bool, local scan, onPee
 
 // readPeers lists the members that a read of a channel must include.
 func (rd *reader) readPeers(hash uint64) []string {
+	return slices.DeleteFunc(rd.unmergedFor(hash), rd.unreachable)
+}
+
+// unmergedFor lists the members that may have messages of a channel that this disk lacks.
+func (rd *reader) unmergedFor(hash uint64) []string {
 	table := rd.Cluster.Table()
 	if len(table.Slots) == 0 {
 		return nil
 	}
 	rd.catalog.mu.RLock()
-	nodes := rd.catalog.unmerged(place{table.Began, ring.Partition(hash, len(table.Slots))})
-	rd.catalog.mu.RUnlock()
-	return slices.DeleteFunc(nodes, rd.unreachable)
+	defer rd.catalog.mu.RUnlock()
+	return rd.catalog.unmerged(place{table.Began, ring.Partition(hash, len(table.Slots))})
+}
+
+// returnGrace is how long a Complete read waits for a member that is down. Nodes that stop or start together never do so at the same
+// instant, and a stream that is opened without one of their disks must begin a new epoch.
+const returnGrace = 30 * time.Second
+
+// expected reports whether a member has been unreachable for less than returnGrace.
+func (rd *reader) expected(node string) bool {
+	if !rd.unreachable(node) {
+		return false
+	}
+	rd.client.absences.note(node, time.Now())
+	return !rd.client.absences.longerThan(node, returnGrace)
 }
 
 // CompleteSince implements channel.Archive.
@@ -131,7 +154,7 @@ func (rd *reader) CompleteSince(layout uint64, part uint32) channel.Stamp {
 }
 
 func (rd *reader) unreachable(node string) bool {
-	return !rd.Cluster.IsLive(node) || rd.client.outages.prolonged(node)
+	return !rd.Cluster.IsLive(node) || rd.client.outages.longerThan(node, outageGrace)
 }
 
 // mergeScans is a k-way merge. A row that several scans have is taken from the first of them; first reports whether that is scans[0].
@@ -181,7 +204,7 @@ func mergeScans(scans []scan, backwards bool, yield func(r row, first bool) (mor
 // reaches it again.
 const outageGrace = 2 * time.Second
 
-// outages records since when reads on other members have been failing.
+// outages records since when other members have had a problem.
 type outages struct {
 	since sync.Map // node → time.Time
 }
@@ -190,9 +213,9 @@ func (o *outages) note(node string, at time.Time) { o.since.LoadOrStore(node, at
 
 func (o *outages) clear(node string) { o.since.Delete(node) }
 
-func (o *outages) prolonged(node string) bool {
+func (o *outages) longerThan(node string, d time.Duration) bool {
 	since, failing := o.since.Load(node)
-	return failing && time.Since(since.(time.Time)) >= outageGrace
+	return failing && time.Since(since.(time.Time)) >= d
 }
 
 // readSpans reads from this node's disk, and from another node what has not been fetched yet.

@@ -166,6 +166,7 @@ func (vf *verifier) mergeRound(s *archive.Store, at place, v *verification, hash
 	for _, node := range nodes {
 		if !vf.Cluster.IsLive(node) {
 			vf.client.outages.clear(node)
+			vf.client.absences.note(node, time.Now())
 			continue
 		}
 		if err := vf.mergeFrom(s, at, node, vf.client.archiveOf(node), hashes); err != nil {
@@ -194,6 +195,7 @@ func (vf *verifier) mergeFrom(s *archive.Store, at place, node string, from remo
 	if err != nil && !hasNoStore(err) {
 		return err
 	}
+	vf.client.absences.clear(node)
 	if vf.client.outages.clear(node); empty {
 		return nil
 	}

@@ -159,6 +159,33 @@ func TestUpToDateNodeReturnsLate(t *testing.T) {
 	w.stop("a", "b", "c")
 }
 
+// A read that must be complete waits for a member that has not returned yet, but not for one that stays away.
+func TestCompleteReadsWaitForReturningMembers(t *testing.T) {
+	w := replicated(t)
+	w.publish(1, 1, "a", "b")
+	w.publish(2, 2, "b")
+	w.stop("a", "b", "c")
+	a := w.start("a")
+	a.Verify(1, 0)
+	expect := func(when string, r channel.StoredRange, want string) {
+		t.Helper()
+		if got := w.read("a", r, 0); got != want {
+			t.Errorf("%s: read %q, want %q", when, got, want)
+		}
+	}
+	complete := channel.StoredRange{Complete: true}
+	expect("an ordinary read", channel.StoredRange{}, "1")
+	expect("while b and c are down", complete, "error")
+	w.start("b")
+	expect("while c is down", complete, "error")
+	a.absences.since.Store("c", time.Now().Add(-returnGrace))
+	expect("after the grace period", complete, "1 2")
+	if got := a.CompleteSince(1, 0); got != (channel.Stamp{}) {
+		t.Errorf("the partition is complete since %v without c", got)
+	}
+	w.stop("a", "b")
+}
+
 // A stale owner serves the messages of other members before it has copied them, but not those that were deleted or retried.
 func TestReadsIncludeUnmergedMembers(t *testing.T) {
 	w := replicated(t)

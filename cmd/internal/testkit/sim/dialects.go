@@ -23,8 +23,8 @@ const (
 )
 
 // enableDialects serves the app to Pusher and Centrifugo clients, with member events.
-func enableDialects(app *config.App, persist bool) {
-	if persist {
+func enableDialects(app *config.App, o Options) {
+	if o.StoreStreams {
 		app.Namespaces = append(app.Namespaces, config.Namespace{ID: "stream", Persist: new(24 * time.Hour)})
 	}
 	app.MemberEvents = true

@@ -46,6 +46,13 @@ var mutants = []bug{
 		run:  "TestPowerFailsAtEveryStep/.*leader.*", in: "./cmd/node", says: "no majority has on disk",
 	},
 	{
+		name: "a stored stream is opened before all nodes have returned from a shutdown",
+		file: "archive/stored/union.go",
+		old:  `return !rd.client.absences.longerThan(node, returnGrace)`,
+		new:  `return false`,
+		run:  "TestStreamsSurviveShutdown", want: "G7",
+	},
+	{
 		name: "a new owner ignores the logged regions, so region.inactive is lost",
 		file: "channel/partition.go",
 		old:  `p.restoreLogged(now, log.regions, (*State).RestoreRegions)`,

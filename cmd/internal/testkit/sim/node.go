@@ -118,7 +118,7 @@ func (n *Node) config() config.Config {
 		})
 	}
 	if o.Dialects > 0 {
-		enableDialects(&app, o.Persist)
+		enableDialects(&app, o)
 	}
 	cfg.Apps = []config.App{app}
 	cfg.StateEvents.VacatedDelay = o.VacateDelay

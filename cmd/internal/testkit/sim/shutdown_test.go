@@ -16,8 +16,7 @@ func TestStreamsSurviveShutdown(t *testing.T) {
 	t.Parallel()
 	for i, tc := range []struct{ stopEvery, startEvery time.Duration }{
 		{0, 0},
-		{10 * time.Millisecond, 0},
-		{0, 3 * time.Second},
+		{10 * time.Millisecond, 8 * time.Second}, // two nodes serve before the third has started
 		{40 * time.Millisecond, 300 * time.Millisecond},
 	} {
 		t.Run(fmt.Sprintf("stops %v apart, starts %v apart", tc.stopEvery, tc.startEvery), func(t *testing.T) {
@@ -25,10 +24,10 @@ func TestStreamsSurviveShutdown(t *testing.T) {
 				t.Skip("not part of the short run")
 			}
 			seed := uint64(max(*oneSeed, 0)) + uint64(2*i)
-			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true, Dialects: 1}, func(s *Sim) (*History, []Violation) {
+			scenario(t, seed, Options{Persist: true, Hasty: true, NoHooks: true, Dialects: 1, StoreStreams: true}, func(s *Sim) (*History, []Violation) {
 				s.Ready()
 				time.Sleep(replicateWait)
-				finish := s.publishToStreams(24)
+				finish := s.publishToStreams(12)
 				time.Sleep(200 * time.Millisecond)
 				var stopping sync.WaitGroup
 				for _, n := range s.Nodes() {

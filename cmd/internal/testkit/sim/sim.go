@@ -42,6 +42,7 @@ type Options struct {
 	Retention    int           // events kept for readers; as nodes do by default
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
 	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
+	StoreStreams bool          // with Persist and Dialects: Centrifugo's streams are stored too
 	LogFiles     bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
 	PagePause    time.Duration // between the pages of a snapshot, so that the set changes while it is read
 	Dialects     int           // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects

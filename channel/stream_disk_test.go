@@ -1,0 +1,42 @@
+package channel
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/channel/frame"
+)
+
+// During a move, the old owner can store a publish that the new owner never receives. Both then have a record with the same offset.
+func TestRetriedPublishIsNoOffsetConflict(t *testing.T) {
+	for _, tc := range []struct {
+		ids      string // of the records, oldest first
+		offsets  []uint64
+		conflict bool
+	}{
+		{"abb", []uint64{1, 2, 2}, false},
+		{"abcb", []uint64{1, 2, 2, 3}, false},
+		{"abcbc", []uint64{1, 2, 3, 2, 3}, false},
+		{"abc", []uint64{1, 2, 2}, true},
+		{"abcb", []uint64{1, 2, 3, 2}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			disk, room, now := NewMemoryArchive(time.Millisecond), positionOf("app", "room"), time.Now().UnixMilli()
+			for i, offset := range tc.offsets {
+				d := &frame.Delivery{
+					Serial: fmt.Sprintf("%014d-%03d@x", now, i), TimeMs: now, ID: tc.ids[i : i+1], Messages: []frame.Message{{Name: "m"}},
+					Epoch: "e", Offset: offset, Mark: &frame.Mark{Top: offset, Durable: true, ExpiresMs: now + 60_000},
+				}
+				disk.Write(room, Persist{Age: time.Hour}, []Stored{storedOf(d)}, nil)
+			}
+			time.Sleep(time.Second)
+			stored, err := readStream(disk, room, func() Stamp { return pointAt(now - 1) }, &Settings{}, now)
+			top := tc.offsets[len(tc.offsets)-1]
+			if err != nil || stored.conflict != tc.conflict || !tc.conflict && len(stored.records) != int(top) {
+				t.Errorf("%s at %v: %d records, conflict %v, error %v", tc.ids, tc.offsets, len(stored.records), stored.conflict, err)
+			}
+		})
+	}
+}
