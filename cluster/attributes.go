@@ -70,20 +70,6 @@ func (r *wireReader) attributes() Attributes {
 	return a
 }
 
-// supports reports whether this node and another one, which may be this node, both have a feature level.
-func (c *Cluster) supports(node string, level int) bool {
-	return c.links.Level() >= level && (node == c.me.Node || c.PeerLevel(node) >= level)
-}
-
-// memberFor is this boot as it should be committed, in a form that the given node can read. A gateway node never omits its role.
-func (c *Cluster) memberFor(node string) Member {
-	m := c.member()
-	if c.cfg.Attributes.Role != RoleCore || c.supports(node, levelAttributes) {
-		m.Attributes = c.cfg.Attributes
-	}
-	return m
-}
-
 // withoutTopology returns the view without failure domains and goals.
 func (v *View) withoutTopology() *View {
 	plain := *v

@@ -32,8 +32,8 @@ func TestOneNodeFoundsAClusterAtOnce(t *testing.T) {
 		if v.ColdMs != 0 {
 			t.Error("the first start of all counts as a return from a full stop")
 		}
-		if len(v.ClusterID) != 32 || w.nodes["n1"].clusterID() != v.ClusterID {
-			t.Errorf("cluster id %q, node says %q", v.ClusterID, w.nodes["n1"].clusterID())
+		if len(v.ClusterID) != 32 || w.nodes["n1"].self.clusterID() != v.ClusterID {
+			t.Errorf("cluster id %q, node says %q", v.ClusterID, w.nodes["n1"].self.clusterID())
 		}
 		s := w.nodes["n1"].Status()
 		if len(s.Members) != 1 || s.Members[0].Owned != 12 || s.Members[0].Link != "self" || s.Leader != "n1" || s.LeaseMs == 0 || s.Members[0].LeaseAgeMs == nil {
@@ -142,7 +142,7 @@ func TestMembersAreKnownSoon(t *testing.T) {
 		synctest.Wait()
 		leader := w.raft.leaderID()
 		for _, id := range w.others(leader) {
-			if said := w.nodes[leader].desk.reports[id].version; said < joined {
+			if said := w.nodes[leader].coordinator().liveness.reports[id].version; said < joined {
 				t.Errorf("%s has said that it knows version %d, not yet %d", id, said, joined)
 			}
 		}
@@ -248,7 +248,7 @@ func TestSilentLeaderCostsNoOther(t *testing.T) {
 		w.net.Isolate(w.nodes[victim].host.IP, true)
 		for range 2 * asksMax {
 			for _, id := range rest {
-				w.nodes[id].renew.leader.poke() // each time that raft changes its mind
+				w.nodes[id].renew.leaderChanged.poke() // each time that raft changes its mind
 			}
 			time.Sleep(retryEvery)
 		}
@@ -572,8 +572,8 @@ func TestTwoClustersDoNotMix(t *testing.T) {
 			if up := sessions(n.links); len(up) != 1 {
 				t.Errorf("%s is linked with a stranger: %+v", n.me.Node, up)
 			}
-			if len(n.gossip.nodes()) != 0 {
-				t.Errorf("%s gossips with a stranger: %+v", n.me.Node, n.gossip.nodes())
+			if len(n.role.Nodes()) != 0 {
+				t.Errorf("%s gossips with a stranger: %+v", n.me.Node, n.role.Nodes())
 			}
 		}
 		if other.nodes["n9"].Stats().GossipForeign+w.nodes["n1"].Stats().GossipForeign == 0 {
@@ -611,7 +611,7 @@ func TestLeaseCountsFromTheAsk(t *testing.T) {
 		time.Sleep(4 * time.Second) // what was granted before is over
 		for range 500 {
 			time.Sleep(10 * time.Millisecond)
-			if left := n.lease.left(n.boottime()); left > 2500*time.Millisecond {
+			if left := n.self.lease.left(n.boottime()); left > 2500*time.Millisecond {
 				t.Fatalf("%v left, although each answer took 1.5 s of 4", left)
 			}
 		}
@@ -649,11 +649,11 @@ func TestLateMessageOfADeadBootChangesNothing(t *testing.T) {
 		leader := w.raft.leaderID()
 		victim := w.others(leader)[0]
 		old := w.nodes[victim]
-		late := appendRenewal(nil, renewal{member: old.member(), version: w.raft.committed().Version})
+		late := appendRenewal(nil, renewal{member: old.renew.memberFor(old.me.Node), version: w.raft.committed().Version})
 		old.kill()
 		n := w.start(victim, 3)
 		w.await(5*time.Second, "all serve", func() bool { return w.serving("n1", "n2", "n3") })
-		b, err := w.nodes[leader].desk.serveRenewal(t.Context(), old.me, late)
+		b, err := w.nodes[leader].coordinator().serveRenewal(t.Context(), old.me, late)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -664,7 +664,7 @@ func TestLateMessageOfADeadBootChangesNothing(t *testing.T) {
 		if boot, _ := w.memberBoot(victim); boot != n.me.Boot || n.rec.declaredDead() {
 			t.Errorf("%s is a member, %s was", boot, n.me.Boot)
 		}
-		if _, err := w.nodes[leader].desk.serveRenewal(t.Context(), w.nodes[leader].me, late); err == nil {
+		if _, err := w.nodes[leader].coordinator().serveRenewal(t.Context(), w.nodes[leader].me, late); err == nil {
 			t.Error("one boot asks for another")
 		}
 	})
@@ -679,7 +679,7 @@ func TestNoLeaseWhileDeathIsUnderWay(t *testing.T) {
 		w.net.Isolate(v.host.IP, true)
 		w.await(5*time.Second, "the lease runs out", func() bool { return !v.LeaseHeld() })
 		leader.logs.set(func(l *fakeLog) { l.slower = 2 * time.Second })
-		time.Sleep(leader.cfg.LeaseMargin + 2*deskTick)
+		time.Sleep(leader.cfg.LeaseMargin + 2*coordinatorTick)
 		w.net.Isolate(v.host.IP, false)
 		w.await(5*time.Second, "it finds itself dead", v.rec.declaredDead) // and see world.judge
 	})

@@ -22,7 +22,6 @@ var (
 		{verdict: verdictDead},
 		{verdict: verdictChallenge, boot: "b1"},
 	}
-	goldenMeta     = meta{version: 1, cluster: "c0ffee", hasState: true, expect: 3, addr: "10.0.0.1:7901", client: "10.0.0.1:8081", admin: "10.0.0.1:8091"}
 	goldenProposal = proposal{nodes: []Server{{ID: "n1", Addr: "10.0.0.1:7901"}, {ID: "n2", Addr: "10.0.0.2:7901"}}}
 )
 
@@ -34,7 +33,6 @@ func TestWireIsGolden(t *testing.T) {
 	for _, a := range goldenAnswers {
 		line(fmt.Sprintf("answer-%d", a.verdict), appendAnswer(nil, a))
 	}
-	line("meta", appendMeta(nil, goldenMeta))
 	line("proposal", appendProposal(nil, goldenProposal))
 	const golden = "testdata/wire.txt"
 	if os.Getenv("UPDATE_GOLDEN") != "" {
@@ -47,7 +45,7 @@ func TestWireIsGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b.String() != string(want) {
-		t.Errorf("the wire changed; that needs another protocolVersion:\n%s", b.String())
+		t.Errorf("the wire changed; that needs another link.Version:\n%s", b.String())
 	}
 }
 
@@ -60,19 +58,8 @@ func TestWireComesBack(t *testing.T) {
 			t.Errorf("answer: %+v %v, want %+v", got, err, a)
 		}
 	}
-	if m, err := decodeMeta(appendMeta(nil, goldenMeta)); err != nil || m != goldenMeta {
-		t.Errorf("meta: %+v %v", m, err)
-	}
 	if p, err := decodeProposal(appendProposal(nil, goldenProposal)); err != nil || !p.equal(goldenProposal) {
 		t.Errorf("proposal: %+v %v", p, err)
-	}
-}
-
-// The largest of everything still fits where it must.
-func TestMetaFitsIntoGossip(t *testing.T) {
-	long := strings.Repeat("x", idMax)
-	if b := appendMeta(nil, meta{version: 1, cluster: long, hasState: true, expect: 255, addr: long, client: long, admin: long}); len(b) > 512 {
-		t.Errorf("%d bytes", len(b))
 	}
 }
 
@@ -102,19 +89,6 @@ func FuzzAnswer(f *testing.F) {
 		}
 		if again, err := decodeAnswer(appendAnswer(nil, a)); err != nil || again != a {
 			t.Fatalf("%+v → %+v, %v", a, again, err)
-		}
-	})
-}
-
-func FuzzMeta(f *testing.F) {
-	f.Add(appendMeta(nil, goldenMeta))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := decodeMeta(b)
-		if err != nil || m.version != protocolVersion {
-			return
-		}
-		if again, err := decodeMeta(appendMeta(nil, m)); err != nil || again != m {
-			t.Fatalf("%+v → %+v, %v", m, again, err)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
+	"innkeeper/cluster/gossip"
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/multicast"
 	"innkeeper/cluster/secure"
@@ -124,10 +125,10 @@ func (c *Config) fill() error {
 	case c.LeaseTTL <= c.RenewEvery:
 		return fmt.Errorf("cluster: a lease of %v cannot be renewed every %v", c.LeaseTTL, c.RenewEvery)
 	}
-	if err := validID("node id", c.NodeID); err != nil {
+	if err := gossip.CheckID("node id", c.NodeID); err != nil {
 		return err
 	}
-	if err := validID("boot id", c.BootID); err != nil {
+	if err := gossip.CheckID("boot id", c.BootID); err != nil {
 		return err
 	}
 	err := c.Attributes.validate()
@@ -159,19 +160,6 @@ func orElse[T comparable](v *T, def T) {
 
 // idMax bounds ids and addresses, so that a node's metadata fits into gossip's 512 bytes.
 const idMax = link.IDMax
-
-// validID refuses ids that would not survive their way through gossip names.
-func validID(what, id string) error {
-	if id == "" || len(id) > idMax {
-		return fmt.Errorf("cluster: %s %q: want 1 to %d bytes", what, id, idMax)
-	}
-	for _, r := range id {
-		if r <= ' ' || r == '/' || r > '~' {
-			return fmt.Errorf("cluster: %s %q: %q is not allowed", what, id, r)
-		}
-	}
-	return nil
-}
 
 // advertised is the address to tell others.
 func advertised(what, set string, listens net.Addr) (string, error) {

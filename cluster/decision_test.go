@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -12,7 +11,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"innkeeper/cluster/gossip"
 	"innkeeper/cluster/internal/testnet"
+	"innkeeper/cluster/link"
 	"innkeeper/cluster/ring"
 )
 
@@ -113,7 +114,7 @@ func TestOutcastCoversWhatTheLeaderAsks(t *testing.T) {
 	died := 0
 	check := func(t *rapid.T) {
 		now := time.Hour
-		var desk rosters
+		var known rosters
 		var views []*View
 		for version := range uint64(rapid.IntRange(1, 4).Draw(t, "views")) {
 			v := viewOf(1, member("a", "a1", Alive))
@@ -124,13 +125,13 @@ func TestOutcastCoversWhatTheLeaderAsks(t *testing.T) {
 				}
 			}
 			now += rapid.SampledFrom([]time.Duration{0, time.Second, lease}).Draw(t, "later")
-			desk.look(v, now)
+			known.look(v, now)
 			views = append(views, v)
 		}
 		// What the suspect knows, and what it said last: nothing that this leader heard, then it knows all that is a lease old.
 		first := 0
 		for i := range views[1:] {
-			if at := slices.IndexFunc(desk, func(r roster) bool { return r.version == views[i+1].Version }); at >= 0 && now-desk[at].since >= lease {
+			if at := slices.IndexFunc(known, func(r roster) bool { return r.version == views[i+1].Version }); at >= 0 && now-known[at].since >= lease {
 				first = i + 1
 			}
 		}
@@ -150,7 +151,7 @@ func TestOutcastCoversWhatTheLeaderAsks(t *testing.T) {
 			}
 		}
 		for leader := range reports {
-			if !refused(refusers(today, reports, suspect, now), leader, suspect, desk.known(suspect, said, now, lease)) {
+			if !refused(refusers(today, reports, suspect, now), leader, suspect, known.known(suspect, said, now, lease)) {
 				continue
 			}
 			died++
@@ -446,8 +447,8 @@ func TestColdWatch(t *testing.T) {
 }
 
 func TestProposed(t *testing.T) {
-	node := func(id string, expect int, state bool) gossipNode {
-		return gossipNode{Peer: Peer{id, "b"}, meta: meta{expect: expect, hasState: state, addr: id + ":1"}}
+	node := func(id string, expect int, state bool) gossip.Node {
+		return gossip.Node{Peer: link.Peer{Node: id, Boot: "b"}, Meta: gossip.Meta{Expect: expect, HasState: state, Addr: id + ":1"}}
 	}
 	me := Server{ID: "b", Addr: "b:1"}
 	ids := func(p proposal) (s string) {
@@ -459,17 +460,17 @@ func TestProposed(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		expect int
-		others []gossipNode
+		others []gossip.Node
 		want   string
 	}{
 		{"alone", 1, nil, "b"},
-		{"only joining", 0, []gossipNode{node("a", 0, false)}, ""},
-		{"too few", 3, []gossipNode{node("a", 3, false)}, ""},
-		{"enough", 3, []gossipNode{node("c", 3, false), node("a", 3, false)}, "abc"},
-		{"more than enough", 3, []gossipNode{node("c", 3, false), node("a", 3, false), node("d", 3, false)}, "abc"},
-		{"of another mind", 3, []gossipNode{node("c", 3, false), node("a", 5, false)}, ""},
-		{"two boots of one", 3, []gossipNode{node("a", 3, false), node("a", 3, false)}, ""},
-		{"a cluster exists", 3, []gossipNode{node("c", 3, false), node("a", 3, false), node("d", 3, true)}, ""},
+		{"only joining", 0, []gossip.Node{node("a", 0, false)}, ""},
+		{"too few", 3, []gossip.Node{node("a", 3, false)}, ""},
+		{"enough", 3, []gossip.Node{node("c", 3, false), node("a", 3, false)}, "abc"},
+		{"more than enough", 3, []gossip.Node{node("c", 3, false), node("a", 3, false), node("d", 3, false)}, "abc"},
+		{"of another mind", 3, []gossip.Node{node("c", 3, false), node("a", 5, false)}, ""},
+		{"two boots of one", 3, []gossip.Node{node("a", 3, false), node("a", 3, false)}, ""},
+		{"a cluster exists", 3, []gossip.Node{node("c", 3, false), node("a", 3, false), node("d", 3, true)}, ""},
 	} {
 		p, ok := proposed(me, tc.expect, tc.others)
 		if ids(p) != tc.want || ok != (tc.want != "") {
@@ -503,10 +504,10 @@ func TestObserverOrder(t *testing.T) {
 	v := viewOf(2, member("a", "a1", Alive), member("b", "b1", Alive))
 	v.Table.Slots = []ring.Slot{{Owner: "a", Epoch: 1}, {Owner: "b", Epoch: 1}}
 	rec := newRecorder()
-	told := told{observer: rec, me: me}
+	told := observerState{observer: rec, me: me}
 	step := func(view *View, up map[string]standing, held, dead bool) []string {
 		rec.trace = nil
-		told.bring(view, up, held, dead)
+		told.update(view, up, held, dead)
 		return rec.trace
 	}
 	expect := func(name string, got []string, want ...string) {
@@ -571,19 +572,6 @@ func TestConfigIsChecked(t *testing.T) {
 		spoil(&c)
 		if err := c.fill(); err == nil {
 			t.Errorf("%s is taken", name)
-		}
-	}
-}
-
-func TestGossipNames(t *testing.T) {
-	for _, p := range []Peer{{"n1", "b1"}, {"cq2v", "d0p8.x"}} {
-		if got, err := parseGossipName(gossipName(p)); err != nil || got != p {
-			t.Errorf("%v → %v, %v", p, got, err)
-		}
-	}
-	for _, name := range []string{"", "n1", "/b", "n/", "a/b/c", "n 1/b"} {
-		if got, err := parseGossipName(name); !errors.Is(err, errWire) {
-			t.Errorf("%q → %v, %v", name, got, err)
 		}
 	}
 }

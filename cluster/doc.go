@@ -1,62 +1,52 @@
-// Package cluster knows who is alive, who owns which partition, and how to reach them. It carries bytes between nodes and tells its
-// observer what this node must serve. It does not know what a channel is, nor how the log keeps what it commits.
+// Package cluster manages membership, leases and the placement of partitions, and tells its [Observer] what this node must serve. It
+// knows nothing about channels or about how the [Log] stores what it commits. Package link carries the traffic between nodes, and
+// package gossip discovers them.
 //
-// # What to read first
+// # Components
 //
-// [Cluster] is one boot's part in the cluster (cluster.go); [Config], [Observer] and [Log] are its surroundings. Decisions
-// are made by pure code with table tests: who is dead (evidence.go), who holds a lease (lease.go), what a leader
-// changes (plan.go, over ring.Place), whether the whole cluster had stopped (cold.go), who founds a cluster (found.go).
-// Shells carry them out: the desk of a leader (desk.go, decide.go), the renewer of a member (renew.go), what the
-// observer hears (observe.go). What a placement may put off while owners live moves step by step: moves.go (what), mover.go
-// (when), withdraw.go (a member that wants to leave). forget.go ends the membership of nodes that are gone. Package link connects the
-// nodes, directly or through relays. Gossip is in gossip.go and gossipnet.go. If gossip reports a node that has no link, unlinked.go
-// reports it. Package topology spreads replicas and voters across zones.
+// [New] builds the components of one boot. They share an env, and each constructor takes the other components that it needs.
 //
-// # How members live and die
+//	localMember       this boot's lease and membership (localmember.go)
+//	renewer           renews the lease with the leader, and gives it up (renew.go, leave.go)
+//	reconciler        keeps links to the nodes that the view and gossip name (reconciler.go)
+//	notifyObserver    turns changes of the view, the links and the lease into calls of the Observer (observe.go)
+//	twinDetector      finds a second process with this node's ID (twin.go)
+//	nodeRole          coreNode or gatewayNode; everything in which the two differ (role.go)
 //
-// Gossip suggests, the log decides. A boot that wants to be a member asks the leader for a lease; the leader makes it a server of the
-// log, commits it as alive once it has caught up, and grants the lease only then. A member asks again each second, and the
-// lease counts on its boottime clock from before it asked. A leader answers after a proof of leadership that began after
-// the ask arrived, and after it took office it answers nobody, and declares nobody dead, before its view is known
-// to be complete. So when a leader declares a death, one of these is true:
+// Only a coreNode has a bootstrapper and a coordinator. The coordinator makes the leader's decisions on a single event loop:
 //
-//   - the boot said that it leaves, having given its lease back;
-//   - another boot of the same node runs, and answered a challenge that a message from a dead process cannot answer;
-//   - the leader and a majority of the others were linked with it, their links broke both ways, and its address has refused
-//     connections for 300 ms. A firewall that rejects between live members looks alike, so a member that is refused by as
-//     many gives its lease back in 250 ms, unless the leader renews it, and later as soon as it has no link to the leader.
-//     It notices by its own pings, or by the silence of the log, up to a second later; Config.TrustRefused turns this
-//     evidence off;
-//   - its lease ran out, with a margin, since it last asked and since this leader took office.
+//	coordinator       terms, lease grants and commits (coordinator.go, grants.go, decide.go)
+//	livenessTracker   which members are dead, and which boots may join (liveness.go)
+//	mover             planned moves of partitions (mover.go)
+//	raftConfigurator  Raft servers, votes and the leader's region (servers.go, regions.go)
+//	pruner            removal of former members (forget.go)
 //
-// Death and the new owners of its partitions are one commit. Nobody acts on gossip alone.
+// The rules themselves are pure functions with table tests: evidence.go, lease.go, plan.go, moves.go, votes.go and cold.go.
 //
-// # Who owns the state, which goroutines run
+// # Membership
 //
-// The accept loop of the mux; one goroutine per inbound connection, which also delivers its messages; two per peer that
-// is dialed (run and the reader of pongs); one each for messages to this node itself, the steward, the desk, the renewer
-// and the observer; two for gossip and two for its listeners, besides memberlist's own; short ones for a request being
-// served and for each proof, commit, renewal and server change under way. Fields name the goroutine that owns them, or their
-// mutex. No lock is held while something blocks or is called in another type. Stop waits for all of them; memberlist's
-// end with its transport.
+// Gossip provides only addresses. A new boot asks the leader for a lease. The leader adds it to the Raft group, commits it as alive when
+// it has caught up, and then grants the lease. A member renews every second, and measures the lease on its boottime clock from before the
+// request. The leader answers only after a leadership check that began after the request arrived. A new leader answers no request and
+// declares no death until its view is complete. When a leader declares a boot dead, one of these is true:
 //
-// Handlers run on read loops and must not block; the observer's calls must be short. Send never blocks.
+//   - The boot has given up its lease and asked to leave.
+//   - Another boot of the same node has answered a challenge, which a delayed message from a dead process cannot do.
+//   - The leader and a majority of the other members have lost their links with it, and its address has refused connections for 300 ms.
+//     A firewall that rejects packets looks the same. A member that is refused by as many nodes therefore gives up its lease within
+//     250 ms of noticing, unless the leader renews it. Config.TrustRefused turns this evidence off.
+//   - Its lease has expired, with a margin, counted from its latest request and from the start of the leader's term.
 //
-// # What is promised
+// A death and the new owners of that member's partitions are one commit. LeaseHeld is true only while no leader can have declared this
+// boot dead.
 //
-// Messages of one session arrive in order, once, or not at all; a session that ends may have lost some in either direction,
-// and both ends get a new one. An answered request was handled; one that failed may have been. The observer sees the
-// committed state, not every step to it; one of its calls at a time. LeaseHeld is true only while no leader can have
-// declared this boot dead, under the assumption above.
+// # Concurrency
 //
-// # When full, when gone, on close
+// The reconciler, the renewer, the observer's notifier and the coordinator each have one goroutine, which owns their state. Commits,
+// leadership checks and renewals run on short-lived goroutines, and Stop waits for all of them. The observer sees the committed state,
+// but not every step that led to it.
 //
-// Too many bytes for a peer reset the link; too many requests are refused; a peer that does not answer pings for five
-// seconds loses its link, and is dialed again at distances of 50 ms to one second. Stop gives the lease back before
-// anything else.
+// # Tests
 //
-// # How to test it
-//
-// The tests run whole clusters in testing/synctest bubbles, on a network and a log of their own (net_test.go,
-// fakelog_test.go). BenchmarkLink measures a message's way over loopback.
+// The tests run whole clusters in testing/synctest bubbles, on an in-memory network and a fake log.
 package cluster

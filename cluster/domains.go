@@ -3,7 +3,7 @@ package cluster
 import "innkeeper/cluster/topology"
 
 // assessDomains adds to a status whether the cluster would survive the loss of each failure domain.
-func (c *Cluster) assessDomains(view *View, s *Status) {
+func assessDomains(view *View, inSync func(part uint32) []string, s *Status) {
 	t := topologyOf(view.Members)
 	if len(t.Locations) == 0 {
 		return
@@ -21,8 +21,8 @@ func (c *Cluster) assessDomains(view *View, s *Status) {
 	}
 	for part, slot := range view.Table.Slots {
 		var copies []string
-		if c.cfg.InSync != nil {
-			copies = c.cfg.InSync(uint32(part))
+		if inSync != nil {
+			copies = inSync(uint32(part))
 		}
 		if len(copies) == 0 && slot.Owner != "" {
 			copies = []string{slot.Owner}

@@ -31,11 +31,11 @@ func TestFollowersAreTold(t *testing.T) {
 	v := viewOf(3, member("a", "a1", Alive), member("b", "b1", Alive))
 	v.Table.Slots = []ring.Slot{{Owner: "a", Follower: "b", Epoch: 1}, {Owner: "b", Follower: "a", Epoch: 1}, {Owner: "a", Epoch: 1}}
 	rec := &followRecorder{recorder: newRecorder()}
-	told := told{observer: rec, me: me}
+	told := observerState{observer: rec, me: me}
 	expect := func(name string, view *View, up map[string]standing, want ...string) {
 		t.Helper()
 		rec.follows = nil
-		told.bring(view, up, true, false)
+		told.update(view, up, true, false)
 		if !slices.Equal(rec.follows, want) {
 			t.Errorf("%s: got %q, want %q", name, rec.follows, want)
 		}
@@ -63,9 +63,9 @@ func TestOrderOfReplicas(t *testing.T) {
 	next := slices.DeleteFunc(ring.Order(0, []string{"b", "c", "d"}), func(n string) bool { return n == "c" })
 	v.Table.Slots = []ring.Slot{{Owner: "a", Follower: "c", Epoch: 1}}
 	rec := &followRecorder{recorder: newRecorder()}
-	told := told{observer: rec, me: me}
+	told := observerState{observer: rec, me: me}
 	up := map[string]standing{"a": {"a1", 1}, "b": {"b1", 2}, "c": {"c1", 2}, "d": {"d1", 2}, "e": {"e1", 2}}
-	told.bring(v, up, true, false)
+	told.update(v, up, true, false)
 	if want := fmt.Sprintf("follow 0 c/c1 2 %s/%[1]s1 2 %s/%[2]s1 2 e/e1 2", next[0], next[1]); !slices.Equal(rec.follows, []string{want}) {
 		t.Errorf("got %q, want %q", rec.follows, want)
 	}

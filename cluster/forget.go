@@ -22,7 +22,7 @@ const (
 )
 
 // forgotten lists the nodes that need not be members any more. One that comes back all the same joins as a new node.
-func forgotten(view *View, known chronicle, servers func() []Server, now time.Duration) (nodes []string) {
+func forgotten(view *View, known memberHistory, servers func() []Server, now time.Duration) (nodes []string) {
 	old := func(node string) bool { return now-known[node].since >= forgetAfter }
 	var left, crashed []string
 	for _, m := range view.Members {
@@ -62,39 +62,43 @@ func forgotten(view *View, known chronicle, servers func() []Server, now time.Du
 	return nodes
 }
 
-// forget commits that the nodes in forgotten are no members any more, unless their disks are needed. It is false when there is nothing
-// to commit.
-func (d *desk) forget(view *View, now time.Duration) bool {
-	nodes := forgotten(view, d.members, d.c.cfg.Log.Servers, now)
-	if len(nodes) > 0 && d.needed(view, now) {
-		nodes = nodes[:max(0, len(nodes)-neededMost)]
-	}
-	if len(nodes) == 0 {
-		return false
-	}
-	d.commit(MembershipChange{IfVersion: view.Version, Forget: nodes, TimeMs: time.Now().UnixMilli()}, nil)
-	return true
+// pruner selects the dead core nodes that the leader removes from the member list.
+type pruner struct {
+	*leaderLoop
+	history memberHistory
+
+	checking  bool
+	nextCheck time.Duration // boottime
+	unneeded  uint64        // the version of the view for which no disk of a former member was needed
 }
 
-// needed says whether a live node may lack what only the disk of a former member has. It asks in the background, and says yes until it
-// knows.
-func (d *desk) needed(view *View, now time.Duration) bool {
-	if d.c.cfg.Needed == nil || d.spare == view.Version {
+// expired is forgotten, without the nodes whose disks may still be needed.
+func (p *pruner) expired(view *View, now time.Duration) []string {
+	nodes := forgotten(view, p.history, p.cfg.Log.Servers, now)
+	if len(nodes) > 0 && p.disksNeeded(view, now) {
+		nodes = nodes[:max(0, len(nodes)-neededMost)]
+	}
+	return nodes
+}
+
+// disksNeeded reports whether a live node may lack messages that only a former member has. It checks in the background, and returns
+// true until the result is known.
+func (p *pruner) disksNeeded(view *View, now time.Duration) bool {
+	if p.cfg.Needed == nil || p.unneeded == view.Version {
 		return false
 	}
-	if d.busy.needs || now < d.needsNext {
+	if p.checking || now < p.nextCheck {
 		return true
 	}
-	d.busy.needs, d.needsNext = true, now+needsAgain
-	d.background(needsFor, func(ctx context.Context) func() {
-		err := d.c.cfg.Needed(ctx)
+	p.checking, p.nextCheck = true, now+needsAgain
+	p.background(needsFor, func(ctx context.Context) func() {
+		err := p.cfg.Needed(ctx)
 		return func() {
-			d.busy.needs = false
-			if err == nil {
-				d.spare = view.Version // a change of members or owners since makes it void
-				return
+			if p.checking = false; err == nil {
+				p.unneeded = view.Version
+			} else {
+				p.log.Debug("keeping dead members because their disks may hold stored messages", "reason", err)
 			}
-			d.c.log.Debug("keeping dead members because their disks may hold stored messages", "reason", err)
 		}
 	})
 	return true

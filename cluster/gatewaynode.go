@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 	"sync/atomic"
 	"time"
+
+	"innkeeper/cluster/gossip"
 )
 
 // kindMirror is the request with which a gateway node updates its mirror.
@@ -27,22 +29,48 @@ type Mirror interface {
 	UpdateMirror(ctx context.Context, wait bool, ask func(ctx context.Context, request []byte) ([]byte, error)) error
 }
 
-// gatewayNode is what a gateway node runs in place of Raft and gossip.
+// gatewayNode is the role of a node without Raft and gossip. It mirrors the view from a core node.
 type gatewayNode struct {
-	c       *Cluster
+	*env
+	seedDirectory
+	self    *localMember
+	outages *linkOutages
 	turn    atomic.Uint32          // selects the upstream among the linked core nodes
 	failure atomic.Pointer[string] // of the latest update of the mirror; nil after a success
 }
 
-func newGatewayNode(c *Cluster) *gatewayNode {
-	g := &gatewayNode{c: c}
-	g.turn.Store(crc32.ChecksumIEEE([]byte(c.me.Node)))
+func newGatewayNode(e *env, self *localMember, outages *linkOutages) *gatewayNode {
+	g := &gatewayNode{env: e, self: self, outages: outages}
+	g.latest.Store(&seedResult{})
+	g.turn.Store(crc32.ChecksumIEEE([]byte(e.me.Node)))
+	serve(e.links, kindFromGatewayNode, g.serveFromGateway)
 	return g
+}
+
+func (g *gatewayNode) start() error {
+	g.tasks.Go(func() { g.seedDirectory.run(g.self, g.joinObstacle) })
+	g.tasks.Go(g.follow)
+	return nil
+}
+
+func (g *gatewayNode) stop(bool)                         {}
+func (g *gatewayNode) linksWith(node string) bool        { return !IsGateway(node) || node == g.me.Node }
+func (g *gatewayNode) joinObstacle() string              { return g.obstacle(g.cfg.Log.View()) }
+func (g *gatewayNode) leaseAges() map[Peer]time.Duration { return nil }
+func (g *gatewayNode) gossipAddr() string                { return "" }
+func (g *gatewayNode) witnesses(view *View) []Peer       { return append(view.core().live(), g.me) }
+func (g *gatewayNode) followsRaft() bool                 { return false }
+
+// reconcile detects that this node has been removed. The mirror can skip the minute for which it was listed as dead.
+func (g *gatewayNode) reconcile(view *View, _ []gossip.Node) {
+	if _, ok := view.Member(g.me.Node); !ok && g.self.seen.Load() {
+		g.self.markDead("the cluster has removed it")
+	}
 }
 
 // upstream is the core node that feeds the mirror, or "" if none is linked.
 func (g *gatewayNode) upstream() string {
-	nodes := g.c.linkedCore()
+	nodes := g.linkedCore()
 	if len(nodes) == 0 {
 		return ""
 	}
@@ -51,8 +79,8 @@ func (g *gatewayNode) upstream() string {
 
 // follow keeps the mirror up to date by long polling, and moves on to the next core node after a failure.
 func (g *gatewayNode) follow() {
-	for ctx := g.c.ctx; ctx.Err() == nil; {
-		err := g.update(ctx, g.upstream(), true)
+	for ctx := g.ctx; ctx.Err() == nil; {
+		err := g.poll(ctx, g.upstream())
 		if err == nil {
 			g.failure.Store(nil)
 			continue
@@ -66,38 +94,30 @@ func (g *gatewayNode) follow() {
 	}
 }
 
-func (g *gatewayNode) update(ctx context.Context, source string, wait bool) error {
+// poll waits for changes on a core node.
+func (g *gatewayNode) poll(ctx context.Context, source string) error {
 	if source == "" {
 		return errors.New("no link with a core node")
 	}
-	if level := g.c.PeerLevel(source); level != 0 && level < levelGateways {
+	if level := g.links.PeerLevel(source); level != 0 && level < levelGateways {
 		return fmt.Errorf("node %s runs an older version, which does not support gateway nodes; upgrade all core nodes first", source)
 	}
-	return g.c.cfg.Mirror.UpdateMirror(ctx, wait, func(ctx context.Context, request []byte) ([]byte, error) {
+	return g.cfg.Mirror.UpdateMirror(ctx, true, func(ctx context.Context, request []byte) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 		defer cancel()
-		return g.c.links.Request(ctx, source, kindMirror, request)
+		return g.links.Request(ctx, source, kindMirror, request)
 	})
 }
 
-// serveMirror refuses while this node has no lease, because its state may be stale. The leader always answers: it has to confirm
-// grants, and may not have renewed its own lease yet.
-func (c *Cluster) serveMirror(ctx context.Context, _ Peer, request []byte) ([]byte, error) {
-	if !c.LeaseHeld() && !c.cfg.Log.IsLeader() {
-		return nil, fmt.Errorf("core node %s has no contact with a majority of the cluster", c.me.Node)
-	}
-	return c.cfg.Mirror.ServeMirror(ctx, request)
-}
-
-// confirm brings the mirror up to date with the leader that has just granted a lease. The grant counts only if that succeeds, so a
-// gateway node never serves with keys, revocations or owners that are older than its lease.
-func (g *gatewayNode) confirm(ctx context.Context, leader string) error {
-	return g.update(ctx, leader, false)
+// confirmGrant brings the mirror up to date with the leader that has just granted a lease, so that a gateway node never serves with
+// keys, revocations or owners that are older than its lease.
+func (g *gatewayNode) confirmGrant(ctx context.Context, request requestFunc) error {
+	fetch := func(ctx context.Context, body []byte) ([]byte, error) { return request(ctx, kindMirror, body) }
+	return g.cfg.Mirror.UpdateMirror(ctx, false, fetch)
 }
 
 // obstacle says why this node must not ask for a lease, or "" if it may.
 func (g *gatewayNode) obstacle(view *View) string {
-	c := g.c
 	if view.Level < levelGateways { // an older leader would add this node to the Raft group
 		if failure := g.failure.Load(); failure != nil {
 			return *failure
@@ -106,33 +126,19 @@ func (g *gatewayNode) obstacle(view *View) string {
 	}
 	// Every new owner waits for every member, so a gateway node that cannot reach one would keep partitions closed. A member therefore
 	// lets its lease expire when an owner stays unreachable.
-	if c.settled() && len(c.UnreachableOwners()) == 0 {
+	if g.self.admitted() && len(g.outages.latest.Load().unreachableOwners) == 0 {
 		return ""
 	}
 	for _, m := range view.core().Members {
-		if m.State != Dead && c.links.Session(m.Node) == 0 {
-			return fmt.Sprintf("no link with core node %s at %s, which must also be able to reach this node at %s", m.Node, m.Cluster, c.cfg.ClusterAdvertise)
+		if m.State != Dead && g.links.Session(m.Node) == 0 {
+			return fmt.Sprintf("no link with core node %s at %s, which must also be able to reach this node at %s", m.Node, m.Cluster, g.cfg.ClusterAdvertise)
 		}
 	}
 	return ""
 }
 
-// mayAsk reports whether this node may send a renewal that is based on a view.
-func (g *gatewayNode) mayAsk(view *View) bool {
-	g.c.learn(view) // the leader would take a boot that it has forgotten for a new one
-	return !g.c.dead.Load() && g.obstacle(view) == ""
-}
-
-// JoinObstacle says what keeps a gateway node from joining. It is "" if nothing does, and on a core node.
-func (c *Cluster) JoinObstacle() string {
-	if c.gateway == nil {
-		return ""
-	}
-	return c.gateway.obstacle(c.cfg.Log.View())
-}
-
-// doubts reports whether a gateway node should ask another core node instead of the supposed leader. Raft does not tell it about a
-// new leader, and the source of its mirror may be the old one.
-func (r *renewer) doubts(leader string) bool {
-	return r.asking[leader] > 0 || leader == r.declined && leader != r.hint
+func (g *gatewayNode) mayRenew(view *View) bool {
+	g.self.apply(view)
+	g.reconcile(view, nil) // the leader would take a boot that it has removed for a new one
+	return !g.self.dead.Load() && g.obstacle(view) == ""
 }

@@ -15,14 +15,17 @@ const (
 	kindFromGatewayNode = 0xe1 // request from a core node: sender, kind, payload → answer
 )
 
-// request sends a request to another gateway node. It tries the next core node only if the previous one has sent nothing, so the
-// request is served at most once.
+// request reaches another gateway node through a core node. It tries the next core node only if the previous one has sent nothing, so
+// the request is served at most once.
 func (g *gatewayNode) request(ctx context.Context, node string, kind byte, payload []byte) ([]byte, error) {
+	if g.linksWith(node) {
+		return g.links.Request(ctx, node, kind, payload)
+	}
 	body := append(append(appendString(nil, node), kind), payload...)
-	cores := g.c.linkedCore()
-	first := crc32.ChecksumIEEE([]byte(g.c.me.Node+node)) >> 1
+	cores := g.linkedCore()
+	first := crc32.ChecksumIEEE([]byte(g.me.Node+node)) >> 1
 	for i := range uint32(len(cores)) {
-		answer, err := g.c.links.Request(ctx, cores[(first+i)%uint32(len(cores))], kindToGatewayNode, body)
+		answer, err := g.links.Request(ctx, cores[(first+i)%uint32(len(cores))], kindToGatewayNode, body)
 		if err == link.ErrBusy {
 			continue
 		}
@@ -37,34 +40,29 @@ func (g *gatewayNode) request(ctx context.Context, node string, kind byte, paylo
 }
 
 // passToGateway runs on the core node.
-func (c *Cluster) passToGateway(ctx context.Context, from Peer, body []byte) ([]byte, error) {
+func (n *coreNode) passToGateway(ctx context.Context, from Peer, body []byte) ([]byte, error) {
 	r := wireReader{b: body}
 	target := r.string(idMax)
 	if r.err != nil || !IsGateway(target) {
 		return nil, errWire
 	}
-	if c.links.Session(target) == 0 {
+	if n.links.Session(target) == 0 {
 		return appendBool(nil, false), nil
 	}
-	answer, err := c.links.Request(ctx, target, kindFromGatewayNode, append(appendPeer(nil, from), r.b...))
+	answer, err := n.links.Request(ctx, target, kindFromGatewayNode, append(appendPeer(nil, from), r.b...))
 	return append(appendBool(nil, true), answer...), err
 }
 
 // serveFromGateway runs on the target.
-func (c *Cluster) serveFromGateway(ctx context.Context, _ Peer, body []byte) ([]byte, error) {
+func (g *gatewayNode) serveFromGateway(ctx context.Context, _ Peer, body []byte) ([]byte, error) {
 	r := wireReader{b: body}
 	from, kind := r.peer(), r.byte()
 	if r.err != nil {
 		return nil, r.err
 	}
-	serve := c.links.RequestHandler(kind)
+	serve := g.links.RequestHandler(kind)
 	if serve == nil || kind >= kindToGatewayNode {
 		return nil, fmt.Errorf("cluster: no handler for requests of kind %d", kind)
 	}
 	return serve(ctx, link.Peer(from), r.b)
-}
-
-// indirect reports whether this node and another one are both gateway nodes.
-func (c *Cluster) indirect(node string) bool {
-	return c.gateway != nil && IsGateway(node) && node != c.me.Node
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -34,28 +33,13 @@ func (v *View) core() *View {
 }
 
 // expiredGateways lists the gateway nodes that have been dead for forgetGatewayAfter.
-func expiredGateways(view *View, known chronicle, now time.Duration) (nodes []string) {
+func expiredGateways(view *View, known memberHistory, now time.Duration) (nodes []string) {
 	for _, m := range view.Members {
 		if IsGateway(m.Node) && m.State == Dead && now-known[m.Node].since >= forgetGatewayAfter {
 			nodes = append(nodes, m.Node)
 		}
 	}
 	return nodes
-}
-
-// forgetGateways commits the removal of expired gateway nodes, and reports whether there were any.
-func (d *desk) forgetGateways(view *View, now time.Duration) bool {
-	nodes := expiredGateways(view, d.members, now)
-	if len(nodes) == 0 {
-		return false
-	}
-	d.commitThen(MembershipChange{IfVersion: view.Version, Forget: nodes, TimeMs: time.Now().UnixMilli()}, nil, func() {
-		maps.DeleteFunc(d.reports, func(node string, _ report) bool { return slices.Contains(nodes, node) })
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		maps.DeleteFunc(d.heard, func(p Peer, _ time.Duration) bool { return slices.Contains(nodes, p.Node) })
-	})
-	return true
 }
 
 // limitGateways postpones the joining gateway nodes beyond gatewaysPerChange.
@@ -68,19 +52,4 @@ func limitGateways(joined map[string]Member) {
 			}
 		}
 	}
-}
-
-// linkView is the view with the members that this node links with.
-func (c *Cluster) linkView(view *View) *View {
-	if c.gateway != nil {
-		return view.core()
-	}
-	return view
-}
-
-// linkedCore lists the other core nodes to which a link is up, in order.
-func (c *Cluster) linkedCore() []string {
-	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(sessions(c.links))), func(node string) bool { return node == c.me.Node || IsGateway(node) })
-	slices.Sort(nodes)
-	return nodes
 }

@@ -60,7 +60,7 @@ func (w *world) judge(old, now *View) {
 		n := w.all[p]
 		w.mu.Unlock()
 		if n != nil && !now.holds(p) && !n.killed.Load() && n.LeaseHeld() {
-			w.t.Errorf("%v is declared dead but holds its lease for another %v", p, n.lease.left(n.boottime()))
+			w.t.Errorf("%v is declared dead but holds its lease for another %v", p, n.self.lease.left(n.boottime()))
 		}
 	}
 	if now.Table.Began != old.Table.Began {
@@ -143,6 +143,8 @@ func (w *world) startAs(id, at string, expect int) *testNode {
 	return n
 }
 
+func (n *testNode) coordinator() *coordinator { return n.role.(*coreNode).coordinator }
+
 func (n *testNode) boottime() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -202,7 +204,7 @@ func (w *world) dump() string {
 	s := fmt.Sprintf("committed: version %d, cold %d, members %+v\nleader %s, servers %+v\n", v.Version, v.ColdMs, v.Members, w.raft.leaderID(), w.raft.servers)
 	for _, id := range slices.Sorted(mapsKeys(w.nodes)) {
 		n := w.nodes[id]
-		s += fmt.Sprintf("%s/%s held=%v dead=%v owned=%v\n", id, n.me.Boot, n.LeaseHeld(), n.dead.Load(), n.rec.owns())
+		s += fmt.Sprintf("%s/%s held=%v dead=%v owned=%v\n", id, n.me.Boot, n.LeaseHeld(), n.self.dead.Load(), n.rec.owns())
 	}
 	return s
 }

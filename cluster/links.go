@@ -7,16 +7,13 @@ import (
 	"innkeeper/cluster/link"
 )
 
-// protocolVersion is the version of all messages between nodes.
-const protocolVersion = link.Version
-
 // newLinks creates the node's links.
 func (c *Cluster) newLinks() *link.Manager {
 	cfg := &c.cfg
 	return link.New(link.Config{
-		Self: link.Peer(c.me), Addr: cfg.ClusterAdvertise, ClusterID: c.clusterID,
+		Self: link.Peer(c.me), Addr: cfg.ClusterAdvertise, ClusterID: c.self.clusterID,
 		Net: cfg.Net, Logger: cfg.Logger, Boottime: cfg.Boottime, Turns: cfg.Turns,
-		Changed: c.linksChanged, OnTwin: c.meetTwin, Level: cfg.Level, Kinds: cfg.Kinds,
+		Changed: c.stateChanged, OnTwin: func(t link.Twin) bool { return c.twins.meet(t) }, Level: cfg.Level, Kinds: cfg.Kinds,
 		Required: func() link.Requirement {
 			view := cfg.Log.View()
 			return link.Requirement{Level: view.Level, Release: view.LevelRelease}
@@ -79,6 +76,3 @@ func (c *Cluster) ForwardListener() net.Listener { return c.links.ForwardListene
 func (c *Cluster) DialForward(ctx context.Context, node string) (net.Conn, error) {
 	return c.links.DialForward(ctx, node)
 }
-
-// Upstream is the core node from which this gateway node receives changes, or "" if it has no link with any.
-func (c *Cluster) Upstream() string { return c.gateway.upstream() }

@@ -22,8 +22,8 @@ func TestReleasedKinds(t *testing.T) {
 }
 
 func BenchmarkLeaseHeld(b *testing.B) {
-	c := &Cluster{cfg: Config{Boottime: boottime}}
-	c.lease.grant(c.lease.ask(boottime()), time.Hour)
+	c := &Cluster{self: newLocalMember(newEnv(b.Context(), Config{Boottime: boottime}))}
+	c.self.lease.grant(c.self.lease.ask(boottime()), time.Hour)
 	for b.Loop() {
 		if !c.LeaseHeld() {
 			b.Fatal("not held")

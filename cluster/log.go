@@ -61,7 +61,7 @@ type View struct {
 	Level        int    // in force: what a node has to understand to take part; 0 for any
 	LevelRelease string // a version that understands it
 
-	cordoned []string // not committed; see Cluster.placementView
+	cordoned []string // not committed; see localMember.placementView
 }
 
 // Member finds a node's member.

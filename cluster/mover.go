@@ -2,11 +2,8 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
-	"sync"
 	"time"
 
-	"innkeeper/cluster/link"
 	"innkeeper/cluster/ring"
 )
 
@@ -32,85 +29,6 @@ type MoveObserver interface {
 	Opened(part uint32, epoch uint64) bool
 }
 
-// question asks a node to answer when something is so: when it has applied a version of the view, and each of these
-// partitions can move, or serves.
-type question struct {
-	version uint64
-	opened  bool // whether they serve; else whether they can move
-	parts   []asked
-}
-
-type asked struct {
-	part  uint32
-	epoch uint64
-	to    string // node; "" when opened is asked
-}
-
-func appendQuestion(dst []byte, q question) []byte {
-	dst = appendBool(binary.AppendUvarint(dst, q.version), q.opened)
-	dst = binary.AppendUvarint(dst, uint64(len(q.parts)))
-	for _, a := range q.parts {
-		dst = binary.AppendUvarint(dst, uint64(a.part))
-		dst = appendString(binary.AppendUvarint(dst, a.epoch), a.to)
-	}
-	return dst
-}
-
-func decodeQuestion(b []byte) (question, error) {
-	r := wireReader{b: b}
-	q := question{version: r.uvarint(), opened: r.bool()}
-	for range r.count(questionMax) {
-		a := asked{part: uint32(r.count(1<<31 - 1)), epoch: r.uvarint(), to: r.string(idMax)}
-		if r.err != nil {
-			break
-		}
-		q.parts = append(q.parts, a)
-	}
-	if err := r.end(); err != nil {
-		return question{}, err
-	}
-	return q, nil
-}
-
-// serveReady answers a question when it is so, or not at all: ctx is bounded by who asks.
-func (c *Cluster) serveReady(ctx context.Context, _ Peer, body []byte) ([]byte, error) {
-	q, err := decodeQuestion(body)
-	if err != nil {
-		return nil, err
-	}
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
-	for !c.isSo(&q) {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-c.ctx.Done():
-			return nil, link.ErrClosed
-		}
-	}
-	return nil, nil
-}
-
-// isSo drops from a question what is so, and says whether nothing is left.
-func (c *Cluster) isSo(q *question) bool {
-	if c.cfg.Log.View().Version < q.version {
-		return false
-	}
-	mover, ok := c.cfg.Observer.(MoveObserver)
-	if !ok {
-		return true
-	}
-	var left []asked
-	for _, a := range q.parts {
-		if q.opened && !mover.Opened(a.part, a.epoch) || !q.opened && !mover.Prepared(a.part, a.epoch, a.to) {
-			left = append(left, a)
-		}
-	}
-	q.parts = left
-	return len(left) == 0
-}
-
 // batch is some moves that are under way together.
 type batch struct {
 	moves   []move
@@ -128,79 +46,65 @@ func nextBatch(view *View) *batch {
 	return &batch{list[:n], changes[:n], view.Version}
 }
 
-// move goes on with planned moves: it has the next batch prepared, commits it, and waits for it to be served. Anything that
-// changes the view meanwhile comes first; then the batch is planned anew.
-func (d *desk) move(view *View) {
-	b := d.prepared
-	d.prepared = nil
+// mover carries out planned moves in batches. Each batch is prepared, committed and served before the next one begins.
+type mover struct {
+	*leaderLoop
+	busy     bool
+	prepared *batch // ready to be committed
+	balanced uint64 // the version of the view for which there was nothing to move
+}
+
+// replan discards what was planned on the current view.
+func (m *mover) replan() { m.prepared, m.balanced = nil, 0 }
+
+// next returns a batch that is ready to be committed, or starts to prepare one. A change of the view discards a prepared batch.
+func (m *mover) next(view *View) *batch {
+	b := m.prepared
+	m.prepared = nil
 	switch {
 	case b != nil && b.version == view.Version:
-		d.commitMoves(b)
-		return
-	case d.busy.move || d.rested == view.Version:
-		return
+		return b
+	case m.busy || m.balanced == view.Version:
+		return nil
 	}
 	if b = nextBatch(view); b == nil {
-		d.rested = view.Version
-		return
+		m.balanced = view.Version
+		return nil
 	}
 	questions := map[string]*question{}
 	for _, p := range view.live() {
 		questions[p.Node] = &question{version: view.Version}
 	}
-	for _, m := range b.moves {
-		questions[m.from].parts = append(questions[m.from].parts, asked{m.part, m.epoch, m.to})
+	for _, one := range b.moves {
+		questions[one.from].parts = append(questions[one.from].parts, asked{one.part, one.epoch, one.to})
 	}
-	d.busy.move = true
-	term := d.term
-	d.background(prepareFor, func(ctx context.Context) func() {
-		d.c.awaitAll(ctx, questions)
+	m.await(prepareFor, questions, b)
+	return nil
+}
+
+// committed delays the next batch until the new owners serve this one.
+func (m *mover) committed(b *batch) {
+	questions := map[string]*question{}
+	for _, one := range b.moves {
+		if questions[one.to] == nil {
+			questions[one.to] = &question{version: b.version + 1, opened: true}
+		}
+		questions[one.to].parts = append(questions[one.to].parts, asked{part: one.part, epoch: one.epoch + 1})
+	}
+	m.count.partitionsMoved.Add(uint64(len(b.moves)))
+	m.await(settleFor, questions, nil)
+}
+
+// await waits in the background for the answers or the timeout. The batch then, which may be nil, is prepared afterwards.
+func (m *mover) await(timeout time.Duration, questions map[string]*question, then *batch) {
+	m.busy = true
+	term := m.term
+	m.background(timeout, func(ctx context.Context) func() {
+		progress{m.env}.awaitAll(ctx, questions)
 		return func() {
-			d.busy.move = false
-			if term == d.term {
-				d.prepared = b
+			if m.busy = false; term == m.term {
+				m.prepared = then
 			}
 		}
 	})
-}
-
-func (d *desk) commitMoves(b *batch) {
-	change := MembershipChange{IfVersion: b.version, Slots: b.changes, TimeMs: time.Now().UnixMilli()}
-	d.commitThen(change, nil, func() {
-		questions := map[string]*question{}
-		for _, m := range b.moves {
-			q := questions[m.to]
-			if q == nil {
-				q = &question{version: b.version + 1, opened: true}
-				questions[m.to] = q
-			}
-			q.parts = append(q.parts, asked{part: m.part, epoch: m.epoch + 1})
-		}
-		d.c.count.partitionsMoved.Add(uint64(len(b.moves)))
-		d.busy.move = true
-		d.background(settleFor, func(ctx context.Context) func() {
-			d.c.awaitAll(ctx, questions)
-			return func() { d.busy.move = false }
-		})
-	})
-}
-
-// awaitAll asks nodes their questions and waits for all answers, or until ctx ends.
-func (c *Cluster) awaitAll(ctx context.Context, questions map[string]*question) {
-	var all sync.WaitGroup
-	for node, q := range questions {
-		all.Go(func() {
-			body := appendQuestion(nil, *q)
-			for ctx.Err() == nil {
-				if _, err := c.links.Request(ctx, node, kindReady, body); err == nil {
-					return
-				}
-				select {
-				case <-ctx.Done():
-				case <-time.After(retryEvery):
-				}
-			}
-		})
-	}
-	all.Wait()
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -13,57 +12,43 @@ import (
 // lease does not.
 const leasePoll = 200 * time.Millisecond
 
-// runObserver tells the observer what changed, until the cluster stops.
-func (c *Cluster) runObserver() {
-	told := told{observer: c.cfg.Observer, me: c.me}
+// notifyObserver calls the observer for each change, until the cluster stops.
+func notifyObserver(self *localMember) {
+	state := observerState{observer: self.cfg.Observer, me: self.me}
 	timer := time.NewTimer(leasePoll)
 	defer timer.Stop()
-	up := sessions(c.links)
+	up := sessions(self.links)
 	for {
-		c.observedLease.Store(true) // before the lease is read, so that Suspend cannot miss it
-		now := c.cfg.Boottime()
-		left := c.lease.left(now)
+		self.observedLease.Store(true) // before the lease is read, so that Suspend cannot miss it
+		left := self.lease.left(self.cfg.Boottime())
 		held := left > 0
-		if told.held && !held {
-			c.count.leasesLost.Add(1)
-			if c.leaving.Load() {
-				c.log.Debug("the lease was released")
+		if state.held && !held {
+			self.count.leasesLost.Add(1)
+			if self.stopping.Load() {
+				self.log.Debug("the lease was released")
 			} else {
-				c.log.Warn("lease lost", "reason", c.whyLost())
+				self.log.Warn("lease lost", "reason", self.leaseLossReason())
 			}
 		}
-		told.bring(c.placementView(), up, held, c.dead.Load() && c.suspension.Load() == nil)
-		c.observedLease.Store(told.held)
+		state.update(self.placementView(), up, held, self.dead.Load() && self.suspension.Load() == nil)
+		self.observedLease.Store(state.held)
 		if held {
 			timer.Reset(min(leasePoll, left))
 		} else {
 			timer.Stop()
 		}
 		select {
-		case <-c.ctx.Done():
+		case <-self.ctx.Done():
 			return
-		case <-c.observe:
-			up = sessions(c.links) // what changes them pokes
+		case <-self.wake.notifier:
+			up = sessions(self.links)
 		case <-timer.C:
 		}
 	}
 }
 
-// whyLost is a reason for the loss of the lease.
-func (c *Cluster) whyLost() string {
-	if reason := c.suspension.Load(); reason != nil {
-		return "the node gave it up: " + *reason
-	}
-	if c.cfg.Stalled != nil {
-		if lost, why := c.cfg.Stalled(c.cfg.LeaseTTL); lost >= c.cfg.LeaseTTL/4 {
-			return fmt.Sprintf("this process got no CPU for %v: %s", lost.Round(10*time.Millisecond), why)
-		}
-	}
-	return fmt.Sprintf("no leader renewed it for %v", c.cfg.LeaseTTL)
-}
-
-// told is what the observer has been told so far.
-type told struct {
+// observerState is the state that the observer has been notified of.
+type observerState struct {
 	observer Observer
 	me       Peer
 
@@ -77,13 +62,13 @@ type told struct {
 
 	replicas map[string]standing // see replicaCandidates
 
-	// What all that was told followed from: the lease is looked at often, and mostly nothing else is new.
+	// The inputs of the latest update. The lease is polled often, and usually nothing else has changed.
 	view *View
 	up   map[string]standing
 }
 
-// bring tells the observer whatever is new.
-func (t *told) bring(view *View, up map[string]standing, held, dead bool) {
+// update notifies the observer of each difference.
+func (t *observerState) update(view *View, up map[string]standing, held, dead bool) {
 	if view == t.view && held == t.held && dead == t.dead && maps.Equal(up, t.up) {
 		return
 	}
@@ -100,7 +85,7 @@ func (t *told) bring(view *View, up map[string]standing, held, dead bool) {
 		t.members = live
 		t.observer.Members(slices.Clone(live))
 	}
-	t.lay(view.Table)
+	t.updateLayout(view.Table)
 	mine := view.holds(t.me)
 	for part, slot := range view.Table.Slots {
 		was, is := t.owned[part], uint64(0)
@@ -126,8 +111,8 @@ func (t *told) bring(view *View, up map[string]standing, held, dead bool) {
 	for _, p := range live {
 		boots[p.Node] = p.Boot
 	}
-	t.bringPartings(was, hadReplicas)
-	t.bringFollowers(view)
+	t.updateSessions(was, hadReplicas)
+	t.updateFollowers(view)
 	for part, slot := range view.Table.Slots {
 		var r Route
 		if s, ok := up[slot.Owner]; ok && slot.Owner != "" && s.boot == boots[slot.Owner] {
@@ -162,9 +147,9 @@ func replicaCandidates(view *View, up map[string]standing) map[string]standing {
 	return candidates
 }
 
-// bringPartings tells which sessions have ended, and which nodes may keep no replicas any more although their link is up: publishes
+// updateSessions tells which sessions have ended, and which nodes may keep no replicas any more although their link is up: publishes
 // must not wait for those.
-func (t *told) bringPartings(was, hadReplicas map[string]standing) {
+func (t *observerState) updateSessions(was, hadReplicas map[string]standing) {
 	observer, wants := t.observer.(FollowObserver)
 	if !wants {
 		return
@@ -177,8 +162,8 @@ func (t *told) bringPartings(was, hadReplicas map[string]standing) {
 	}
 }
 
-// bringFollowers tells where replicas of owned partitions are to be kept.
-func (t *told) bringFollowers(view *View) {
+// updateFollowers tells where replicas of owned partitions are to be kept.
+func (t *observerState) updateFollowers(view *View) {
 	observer, wants := t.observer.(FollowObserver)
 	if !wants {
 		return
@@ -215,8 +200,8 @@ func (t *told) bringFollowers(view *View) {
 	}
 }
 
-// lay follows a new layout. All that was told of the one before is over with it.
-func (t *told) lay(table ring.Table) {
+// updateLayout follows a new layout. All that was told of the one before is over with it.
+func (t *observerState) updateLayout(table ring.Table) {
 	n := len(table.Slots)
 	if n == len(t.owned) && table.Began == t.began {
 		return

@@ -25,42 +25,42 @@ type regionWatch struct {
 }
 
 // tendRegions reports goals that the cluster cannot meet, and moves the lead to the preferred region.
-func (d *desk) tendRegions(now time.Duration) {
-	w := &d.regions
-	if now < max(w.next, d.since+regionsEvery) {
+func (r *raftConfigurator) tendRegions(placement func() *View, now time.Duration, mayTransfer bool) {
+	w := &r.regions
+	if now < max(w.next, r.liveness.since+regionsEvery) {
 		return
 	}
 	w.next = now + regionsEvery
-	view := d.c.placementView()
+	view := placement()
 
 	// A problem is logged when two looks in a row find it, which passes over nodes that are still starting.
 	problems := topologyProblems(view)
 	lasting := slices.DeleteFunc(slices.Clone(problems), func(p string) bool { return !slices.Contains(w.previous, p) })
 	for _, problem := range lasting {
 		if !slices.Contains(w.logged, problem) {
-			d.c.log.Error("invalid cluster topology", "reason", problem)
+			r.log.Error("invalid cluster topology", "reason", problem)
 		}
 	}
 	w.previous, w.logged = problems, lasting
 
 	t := topologyOf(view.Members)
-	if t.PreferredRegion == "" || d.busy.server || d.busy.commit {
+	if t.PreferredRegion == "" || r.busy || !mayTransfer {
 		return
 	}
 	// Over a relay, a transfer is too slow for Raft's timeout, and a return to the direct path would interrupt it and force an election.
-	excluded := slices.Concat(view.cordoned, d.c.links.Relayed())
-	to := preferredLeader(d.seats(view, d.c.cfg.Log.Servers(), now), t, excluded, now)
+	excluded := slices.Concat(view.cordoned, r.links.Relayed())
+	to := preferredLeader(r.seats(view, r.cfg.Log.Servers(), now), t, excluded, now)
 	if to == "" {
 		return
 	}
-	d.busy.server = true
-	d.background(serverFor, func(ctx context.Context) func() {
-		if err := d.c.cfg.Log.Transfer(ctx, to); err != nil {
-			d.c.log.Info("leadership transfer to the preferred region failed", "to", to, "reason", err)
+	r.busy = true
+	r.background(serverFor, func(ctx context.Context) func() {
+		if err := r.cfg.Log.Transfer(ctx, to); err != nil {
+			r.log.Info("leadership transfer to the preferred region failed", "to", to, "reason", err)
 		} else {
-			d.c.log.Info("leadership transferred to the preferred region", "to", to, "region", t.PreferredRegion)
+			r.log.Info("leadership transferred to the preferred region", "to", to, "region", t.PreferredRegion)
 		}
-		return func() { d.busy.server = false }
+		return func() { r.busy = false }
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"innkeeper/cluster/link"
@@ -21,10 +20,13 @@ const (
 // renewer keeps this node's lease: it finds the leader, asks, and gives the lease back when the others may be about to take
 // this node for dead. One goroutine (run) owns the state; each ask has a goroutine of its own while it is under way.
 type renewer struct {
-	c       *Cluster
-	wake    nudge // links or evidence changed
-	leader  nudge // leadership changed
-	results chan renewed
+	*env
+	self   *localMember
+	policy leasePolicy
+	twins  *twinDetector
+
+	leaderChanged nudge
+	results       chan renewed
 
 	// Owned by run.
 	asking   map[string]int // asks under way, by node
@@ -38,17 +40,6 @@ type renewer struct {
 	live     []Peer // members as of the last ask
 	outcast  bool
 	urgent   urgency
-
-	mu   sync.Mutex // guards what others read
-	lead string     // node that granted last
-	cold recoveryWord
-}
-
-// recoveryWord says whether this node is part of the recovery of the whole cluster, and from which one on: the leader said so last, or
-// this node lived through an outage.
-type recoveryWord struct {
-	recovering bool
-	coldMs     int64
 }
 
 // urgency is a lease that goes back unless it is renewed in time.
@@ -66,8 +57,11 @@ type renewed struct {
 	err    error
 }
 
-func newRenewer(c *Cluster) *renewer {
-	return &renewer{c: c, wake: newNudge(), leader: newNudge(), results: make(chan renewed, asksMax), asking: map[string]int{}}
+func newRenewer(e *env, self *localMember, policy leasePolicy, twins *twinDetector) *renewer {
+	return &renewer{
+		env: e, self: self, policy: policy, twins: twins,
+		leaderChanged: newNudge(), results: make(chan renewed, asksMax), asking: map[string]int{},
+	}
 }
 
 func (r *renewer) run() {
@@ -75,7 +69,7 @@ func (r *renewer) run() {
 	defer timer.Stop()
 	for {
 		select {
-		case <-r.c.ctx.Done():
+		case <-r.ctx.Done():
 			for len(r.asking) > 0 {
 				r.ended((<-r.results).node) // their contexts ended with ours
 			}
@@ -83,10 +77,10 @@ func (r *renewer) run() {
 		case res := <-r.results:
 			r.ended(res.node)
 			r.take(res)
-		case <-r.leader:
+		case <-r.leaderChanged:
 			r.hint = ""
 			r.soon(0)
-		case <-r.wake:
+		case <-r.wake.renewer:
 			r.look()
 		case <-timer.C:
 		}
@@ -121,21 +115,20 @@ func (r *renewer) soon(d time.Duration) {
 
 // look acts on what changed about links.
 func (r *renewer) look() {
-	c := r.c
-	if gone := convertPeers[Peer](c.links.Gone(c.cfg.RefusedFor)); !slices.Equal(gone, r.said) {
+	if gone := r.gonePeers(); !slices.Equal(gone, r.said) {
 		if len(gone) > 0 && time.Since(r.last) >= retryEvery/2 {
 			r.soon(0)
 		} else if len(gone) > 0 {
 			r.soon(retryEvery / 2)
 		}
 	}
-	if !c.lease.heldAt(c.cfg.Boottime()) {
-		if c.admitted.Load() == 0 || len(r.asking) == 0 {
+	if !r.self.lease.heldAt(r.cfg.Boottime()) {
+		if !r.self.admitted() || len(r.asking) == 0 {
 			r.soon(retryEvery / 2) // a link more may be the leader's
 		}
 	}
 	// Until the leader has heard that this node knows the members, it may have to wait for the lease when this node dies: see rosters.known.
-	if !slices.Equal(c.cfg.Log.View().core().live(), r.live) {
+	if !slices.Equal(r.cfg.Log.View().core().live(), r.live) {
 		r.soon(retryEvery / 2)
 	}
 	r.lookOutcast()
@@ -145,68 +138,85 @@ func (r *renewer) look() {
 // one that a firewall cuts off, or a node that refuses this one may begin to lead: so it looks again whenever links or the leader change.
 // A leader that is linked gets a moment to renew the lease.
 func (r *renewer) lookOutcast() {
-	c := r.c
-	live := c.cfg.Log.View().core().live()
-	if c.gateway != nil {
-		live = append(live, c.me)
-	}
+	live := r.policy.witnesses(r.cfg.Log.View())
 	was := r.outcast
-	r.outcast = c.cfg.TrustRefused && outcast(c.links.Refusing(convertPeers[link.Peer](live)), len(live))
-	if !r.outcast || !c.lease.heldAt(c.cfg.Boottime()) {
+	r.outcast = r.cfg.TrustRefused && outcast(r.links.Refusing(convertPeers[link.Peer](live)), len(live))
+	if !r.outcast || !r.self.lease.heldAt(r.cfg.Boottime()) {
 		return
 	}
-	if !c.cfg.Log.IsLeader() && c.links.Session(c.cfg.Log.Leader()) == 0 {
+	if !r.cfg.Log.IsLeader() && r.links.Session(r.cfg.Log.Leader()) == 0 {
 		r.giveBack()
 		return
 	}
 	if !was {
-		r.urgent = urgency{on: true, since: c.cfg.Boottime(), until: time.Now().Add(urgentFor)}
+		r.urgent = urgency{on: true, since: r.cfg.Boottime(), until: time.Now().Add(urgentFor)}
 		r.next = time.Now()
 	}
 }
 
 func (r *renewer) giveBack() {
 	r.urgent.on = false
-	r.c.log.Warn("lease released: most members refuse this node")
-	r.c.loseLease(func() { r.c.lease.giveBack(r.c.cfg.Boottime()) })
+	r.log.Warn("lease released: most members refuse this node")
+	r.self.lease.giveBack(r.cfg.Boottime())
+	r.wake.notifier.poke()
 	r.soon(retryEvery)
 }
 
 // ask sends one renewal, if there is anybody to ask.
 func (r *renewer) ask(now time.Time) {
-	c := r.c
-	r.next = now.Add(untilNext(now, c.cfg.RenewEvery))
-	if c.dead.Load() || c.leaving.Load() {
+	r.next = now.Add(untilNext(now, r.cfg.RenewEvery))
+	if r.self.dead.Load() || r.self.stopping.Load() {
 		return
 	}
-	node, view := r.target(), c.cfg.Log.View()
-	if c.gateway != nil && !c.gateway.mayAsk(view) || node == "" || r.asking[node] >= asksMax || c.mayHaveTwin() || c.cfg.MayJoin != nil && !c.cfg.MayJoin() {
+	node, view := r.target(), r.cfg.Log.View()
+	if !r.policy.mayRenew(view) || node == "" || r.asking[node] >= asksMax || r.twins.pending() || r.cfg.MayJoin != nil && !r.cfg.MayJoin() {
 		r.next = now.Add(retryEvery)
 		return
 	}
 	r.last = now
-	r.said = convertPeers[Peer](c.links.Gone(c.cfg.RefusedFor))
-	word := r.word()
+	r.said = r.gonePeers()
+	recovery := r.self.recovery()
 	r.live = view.core().live()
 	body := appendRenewal(nil, renewal{
-		member: c.memberFor(node), replaces: r.replaces, version: view.Version, gone: r.said,
-		recovering: word.recovering, coldMs: word.coldMs,
+		member: r.memberFor(node), replaces: r.replaces, version: view.Version, gone: r.said,
+		recovering: recovery.recovering, coldMs: recovery.coldMs,
 	})
-	t := c.lease.ask(c.cfg.Boottime())
+	t := r.self.lease.ask(r.cfg.Boottime())
 	r.asking[node]++
-	c.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.LeaseTTL)
+	r.tasks.Go(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaseTTL)
 		defer cancel()
 		res := renewed{ticket: t, node: node}
-		var b []byte
-		if b, res.err = c.links.Request(ctx, node, kindRenew, body); res.err == nil {
-			res.answer, res.err = decodeAnswer(b)
-		}
-		if c.gateway != nil && res.err == nil && res.answer.verdict == verdictGranted {
-			res.err = c.gateway.confirm(ctx, node)
-		}
+		res.answer, res.err = r.exchange(ctx, body, func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+			return r.links.Request(ctx, node, kind, payload)
+		})
 		r.results <- res
 	})
+}
+
+// exchange sends a renewal, and has the role confirm a grant.
+func (r *renewer) exchange(ctx context.Context, renewal []byte, request requestFunc) (answer, error) {
+	b, err := request(ctx, kindRenew, renewal)
+	if err != nil {
+		return answer{}, err
+	}
+	a, err := decodeAnswer(b)
+	if err == nil && a.verdict == verdictGranted {
+		err = r.policy.confirmGrant(ctx, request)
+	}
+	return a, err
+}
+
+// memberFor is this boot as it should be committed, in a form that the given node can read. A gateway node never omits its role.
+func (r *renewer) memberFor(node string) Member {
+	m := Member{
+		Node: r.me.Node, Boot: r.me.Boot, State: Alive,
+		Cluster: r.cfg.ClusterAdvertise, Gossip: r.policy.gossipAddr(), Client: r.cfg.ClientAddr, Admin: r.cfg.AdminAddr,
+	}
+	if r.cfg.Attributes.Role != RoleCore || r.supports(node, levelAttributes) {
+		m.Attributes = r.cfg.Attributes
+	}
+	return m
 }
 
 // untilNext is how long it takes until the clock is at a multiple of every, and every at most. Members whose clocks agree
@@ -217,18 +227,17 @@ func untilNext(now time.Time, every time.Duration) time.Duration {
 
 // target is whom to ask: the leader, as far as this node knows; else anybody, who may know more. "" when nobody is linked.
 func (r *renewer) target() string {
-	c := r.c
-	if c.cfg.Log.IsLeader() {
-		return c.me.Node
+	if r.cfg.Log.IsLeader() {
+		return r.me.Node
 	}
-	named := slices.DeleteFunc([]string{r.hint, c.cfg.Log.Leader()}, func(node string) bool {
-		return node == "" || node == c.me.Node || c.links.Session(node) == 0 || c.gateway != nil && r.doubts(node)
+	named := slices.DeleteFunc([]string{r.hint, r.cfg.Log.Leader()}, func(node string) bool {
+		return node == "" || node == r.me.Node || r.links.Session(node) == 0 || r.doubts(node)
 	})
 	if len(named) > 0 {
 		return leastAsked(named, r.asking)
 	}
-	linked := c.linkedCore()
-	if c.gateway != nil {
+	linked := r.linkedCore()
+	if !r.policy.followsRaft() {
 		linked = slices.DeleteFunc(linked, func(node string) bool { return r.asking[node] > 0 })
 	}
 	if len(linked) == 0 {
@@ -236,6 +245,12 @@ func (r *renewer) target() string {
 	}
 	r.turn++
 	return linked[r.turn%len(linked)]
+}
+
+// doubts reports whether a gateway node should ask another core node instead of the presumed leader. Raft does not tell it about a
+// new leader, and the source of its mirror may be the old one.
+func (r *renewer) doubts(leader string) bool {
+	return !r.policy.followsRaft() && (r.asking[leader] > 0 || leader == r.declined && leader != r.hint)
 }
 
 // leastAsked is the first of those with the fewest asks under way. A leader that stands still keeps its links for seconds and
@@ -246,12 +261,11 @@ func leastAsked(nodes []string, asking map[string]int) string {
 
 // take acts on how an ask ended.
 func (r *renewer) take(res renewed) {
-	c := r.c
 	if r.declined = ""; res.err != nil || res.answer.verdict == verdictNotLeader {
 		r.declined = res.node
 	}
 	if res.err != nil {
-		c.log.Debug("lease renewal timed out", "peer", res.node, "reason", res.err)
+		r.log.Debug("lease renewal timed out", "peer", res.node, "reason", res.err)
 		r.hint = ""
 		r.soon(retryEvery)
 		return
@@ -262,23 +276,23 @@ func (r *renewer) take(res renewed) {
 	case verdictWait:
 		r.soon(retryEvery)
 	case verdictNotLeader:
-		if a.node != "" && a.node != c.me.Node && a.node != res.node && (c.gateway == nil || r.asking[a.node] == 0) {
+		if a.node != "" && a.node != r.me.Node && a.node != res.node && (r.policy.followsRaft() || r.asking[a.node] == 0) {
 			r.hint = a.node
-			c.links.Connect(a.node, a.addr)
+			r.links.Connect(a.node, a.addr)
 			r.soon(retryEvery / 5)
 			return
 		}
 		r.hint = ""
 		r.soon(retryEvery)
 	case verdictDead:
-		c.condemn("the leader reports it")
+		r.self.markDead("the leader reports it")
 	case verdictChallenge:
-		switch at := c.admitted.Load(); {
-		case at == 0 && a.boot != c.me.Boot:
+		switch at := r.self.admittedAt.Load(); {
+		case at == 0 && a.boot != r.me.Boot:
 			r.replaces = a.boot
 			r.soon(0)
 		case at != 0 && int64(res.ticket.at) > at:
-			c.condemn("another process of this node has joined the cluster")
+			r.self.markDead("another process of this node has joined the cluster")
 		default:
 			r.soon(retryEvery)
 		}
@@ -286,49 +300,16 @@ func (r *renewer) take(res renewed) {
 }
 
 func (r *renewer) granted(res renewed) {
-	c, a := r.c, res.answer
-	r.mu.Lock()
-	r.lead, r.cold = res.node, recoveryWord{a.recovering, a.coldMs}
-	r.mu.Unlock()
-	c.admitted.CompareAndSwap(0, max(1, int64(res.ticket.at)))
+	a := res.answer
+	r.self.lastGrant.Store(&grant{res.node, recoveryState{a.recovering, a.coldMs}})
+	r.self.admit(res.ticket.at)
 	if r.urgent.on && res.ticket.at >= r.urgent.since {
 		r.urgent.on = false
 	}
-	if c.lease.outage(c.cfg.Boottime()) {
-		c.returned.Store(new(time.Now())) // before anybody sees the lease
+	if r.self.lease.outage(r.cfg.Boottime()) {
+		r.self.returned.Store(new(time.Now())) // before anybody sees the lease
 	}
-	if c.lease.grant(res.ticket, min(a.ttl, c.cfg.LeaseTTL)) {
-		c.observe.poke()
+	if r.self.lease.grant(res.ticket, min(a.ttl, r.cfg.LeaseTTL)) {
+		r.wake.notifier.poke()
 	}
-}
-
-// word is what this node says to leaders about the recovery of the whole cluster.
-func (r *renewer) word() recoveryWord {
-	if r.c.lease.outage(r.c.cfg.Boottime()) {
-		return recoveryWord{recovering: true, coldMs: r.c.cfg.Log.View().ColdMs}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.cold
-}
-
-// tellLeader tells whoever should lead that this node leaves, or wants to.
-func (r *renewer) tellLeader(ctx context.Context, kind byte) (answer, error) {
-	c := r.c
-	r.mu.Lock()
-	node := r.lead
-	r.mu.Unlock()
-	if c.cfg.Log.IsLeader() {
-		node = c.me.Node
-	} else if l := c.cfg.Log.Leader(); l != "" && l != c.me.Node {
-		node = l
-	}
-	if node == "" {
-		return answer{verdict: verdictGranted}, nil // never been a member
-	}
-	b, err := c.links.Request(ctx, node, kind, nil)
-	if err != nil {
-		return answer{}, err
-	}
-	return decodeAnswer(b)
 }

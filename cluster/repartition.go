@@ -31,7 +31,7 @@ func (c *Cluster) Repartition(ctx context.Context, n int) error {
 		if !log.IsLeader() {
 			return ErrNotLeader
 		}
-		view := c.placementView()
+		view := c.self.placementView()
 		switch have := len(view.Table.Slots); have {
 		case 0:
 			return errors.New("the cluster is not bootstrapped yet")

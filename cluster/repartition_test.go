@@ -17,12 +17,12 @@ func TestObserverIsToldOfLayouts(t *testing.T) {
 	v := viewOf(2, member("a", "a1", Alive), member("b", "b1", Alive))
 	v.Table.Slots = []ring.Slot{{Owner: "a", Epoch: 3}, {Owner: "b", Epoch: 5}}
 	rec := newRecorder()
-	told := told{observer: rec, me: Peer{"a", "a1"}}
+	told := observerState{observer: rec, me: Peer{"a", "a1"}}
 	up := map[string]standing{"a": {"a1", 1}, "b": {"b1", 4}}
 	expect := func(name string, view *View, want ...string) {
 		t.Helper()
 		rec.trace = nil
-		if told.bring(view, up, true, false); !slices.Equal(rec.trace, want) {
+		if told.update(view, up, true, false); !slices.Equal(rec.trace, want) {
 			t.Errorf("%s:\ngot  %q\nwant %q", name, rec.trace, want)
 		}
 	}

@@ -2,9 +2,9 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"net"
 
+	"innkeeper/cluster/gossip"
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/rawsocket"
 	"innkeeper/cluster/secure"
@@ -17,8 +17,8 @@ func (c *Config) secure() {
 		return
 	}
 	c.ClusterListener = c.Keys.Listen(c.ClusterListener, link.RefusePlain)
-	if !IsGateway(c.NodeID) {
-		c.GossipListener = c.Keys.Listen(c.GossipListener, refusePlainGossip)
+	if c.Attributes.Role == RoleCore {
+		c.GossipListener = c.Keys.Listen(c.GossipListener, func(byte) []byte { return gossip.Refusal(secure.Required) })
 		c.GossipPacket = c.Keys.ListenPacket(c.GossipPacket)
 	}
 	c.Net = secureNet{c.Net, c.Keys}
@@ -54,14 +54,4 @@ func (l rawListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	return rawsocket.New(c), nil
-}
-
-// gossipError is memberlist's type of an answer that is an error.
-const gossipError = 13
-
-// refusePlainGossip does the same on the gossip port, as memberlist reports errors: with {"Error": text} in msgpack.
-func refusePlainGossip(byte) []byte {
-	b := append([]byte{gossipError, 0x81, 0xa5}, "Error"...)
-	b = binary.BigEndian.AppendUint16(append(b, 0xda), uint16(len(secure.Required)))
-	return append(b, secure.Required...)
 }

@@ -9,23 +9,37 @@ import (
 	"time"
 )
 
-// serverChange brings the servers of the log closer to what they should be, by one step at a time. Where a step fails the
-// next one has its turn: what is in the way of one node is no reason for others to wait.
-func (d *desk) serverChange() {
-	if !d.tend || d.busy.server || time.Now().Before(d.retry) {
+// raftConfigurator keeps the Raft configuration and the location of the leader in line with the members.
+type raftConfigurator struct {
+	*leaderLoop
+	liveness *livenessTracker
+	history  memberHistory
+
+	due       bool // set at each tick, and after each change
+	busy      bool
+	retryAt   time.Time
+	strangers map[string]time.Duration // since when nonvoters have been neither members nor joiners; boottime
+	stuck     string                   // what logStuck logged last
+	regions   regionWatch
+}
+
+// changeServers makes one change of the Raft configuration, if one is due. If a step fails it tries the next, so that an obstacle for
+// one node does not delay the others.
+func (r *raftConfigurator) changeServers() {
+	if !r.due || r.busy || time.Now().Before(r.retryAt) {
 		return
 	}
-	d.tend = false
-	steps, stuck := d.serverSteps()
+	r.due = false
+	steps, stuck := r.serverSteps()
 	if len(steps) == 0 {
-		d.tellStuck(stuck)
+		r.logStuck(stuck)
 		return
 	}
-	d.busy.server = true
-	d.background(serverFor, func(ctx context.Context) func() {
+	r.busy = true
+	r.background(serverFor, func(ctx context.Context) func() {
 		var done string
 		for _, step := range steps {
-			err := step.do(ctx, d.c.cfg.Log)
+			err := step.do(ctx, r.cfg.Log)
 			if err == nil {
 				done = step.String()
 				break
@@ -36,51 +50,51 @@ func (d *desk) serverChange() {
 			}
 		}
 		return func() {
-			d.busy.server = false
+			r.busy = false
 			if done == "" {
-				d.tellStuck(stuck)
-				d.retry = time.Now().Add(retryAfter)
+				r.logStuck(stuck)
+				r.retryAt = time.Now().Add(retryAfter)
 				return
 			}
-			d.c.log.Info("servers changed", "change", done)
-			d.tend = true
+			r.log.Info("servers changed", "change", done)
+			r.due = true
 		}
 	})
 }
 
-// tellStuck logs what cannot be done when nothing else can either, once while it stays the same.
-func (d *desk) tellStuck(stuck []string) {
+// logStuck logs why no step can be made, unless the reasons are unchanged.
+func (r *raftConfigurator) logStuck(stuck []string) {
 	reasons := strings.Join(stuck, "; ")
-	if reasons != d.stuck && reasons != "" {
-		d.c.log.Info("Raft configuration change failed or postponed", "reason", reasons)
+	if reasons != r.stuck && reasons != "" {
+		r.log.Info("Raft configuration change failed or postponed", "reason", reasons)
 	}
-	d.stuck = reasons
+	r.stuck = reasons
 }
 
 // serverSteps are the steps that can be made now, best first, and what is in the way of others.
-func (d *desk) serverSteps() (steps []serverStep, stuck []string) {
-	view, now := d.c.cfg.Log.View().core(), d.c.cfg.Boottime()
+func (r *raftConfigurator) serverSteps() (steps []serverStep, stuck []string) {
+	view, now := r.cfg.Log.View().core(), r.cfg.Boottime()
 	want := map[string]string{}
 	for _, m := range view.Members {
 		if m.State == Alive {
 			want[m.Node] = m.Cluster
 		}
 	}
-	for node, j := range d.joiners {
+	for node, j := range r.liveness.joiners {
 		if !IsGateway(node) {
 			want[node] = j.member.Cluster
 		}
 	}
-	servers := d.c.cfg.Log.Servers()
+	servers := r.cfg.Log.Servers()
 	steps, stuck = addressSteps(servers, want, func(s Server) bool {
 		m, known := view.Member(s.ID)
-		return d.joiners[s.ID] == nil && (!known && !s.Voter || known && m.Left())
+		return r.liveness.joiners[s.ID] == nil && (!known && !s.Voter || known && m.Left())
 	}, func(s Server, by string) bool {
 		m, known := view.Member(s.ID)
-		return known && m.State == Dead && d.joiners[s.ID] == nil && d.c.links.Session(by) != 0 // the link shows who answers there
+		return known && m.State == Dead && r.liveness.joiners[s.ID] == nil && r.links.Session(by) != 0 // the link shows who answers there
 	})
-	seats := d.seats(view, servers, now)
-	if step, ok := nextVoteStep(seats, topologyOf(view.Members), now); ok && (step.act != actDemote || step.node != d.c.me.Node) {
+	seats := r.seats(view, servers, now)
+	if step, ok := nextVoteStep(seats, topologyOf(view.Members), now); ok && (step.act != actDemote || step.node != r.me.Node) {
 		steps = append(steps, step) // a leader that leaves hands over first: see AwaitExit
 	}
 	for _, s := range seats {
@@ -88,7 +102,7 @@ func (d *desk) serverSteps() (steps []serverStep, stuck []string) {
 			steps = append(steps, serverStep{actRemove, s.ID, ""}) // it is added again when it comes back
 		}
 	}
-	for _, node := range d.lostStrangers(view, servers, now) {
+	for _, node := range r.lostStrangers(view, servers, now) {
 		steps = append(steps, serverStep{actRemove, node, ""}) // likewise
 	}
 	return steps, stuck
@@ -96,13 +110,13 @@ func (d *desk) serverSteps() (steps []serverStep, stuck []string) {
 
 // lostStrangers are new nodes that were added as servers, ended before they became members and stayed away for awayFor. As long as they
 // are servers, the cluster takes them for nodes of the first release and refuses what those do not know.
-func (d *desk) lostStrangers(view *View, servers []Server, now time.Duration) (nodes []string) {
+func (r *raftConfigurator) lostStrangers(view *View, servers []Server, now time.Duration) (nodes []string) {
 	strangers := map[string]time.Duration{}
 	for _, s := range servers {
-		if _, member := view.Member(s.ID); member || s.Voter || d.joiners[s.ID] != nil {
+		if _, member := view.Member(s.ID); member || s.Voter || r.liveness.joiners[s.ID] != nil {
 			continue
 		}
-		since, known := d.strangers[s.ID]
+		since, known := r.strangers[s.ID]
 		if !known {
 			since = now
 		}
@@ -111,26 +125,24 @@ func (d *desk) lostStrangers(view *View, servers []Server, now time.Duration) (n
 			nodes = append(nodes, s.ID)
 		}
 	}
-	d.strangers = strangers
+	r.strangers = strangers
 	return nodes
 }
 
 // seats says of each server what this leader knows about it.
-func (d *desk) seats(view *View, servers []Server, now time.Duration) []seat {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (r *raftConfigurator) seats(view *View, servers []Server, now time.Duration) []seat {
 	var seats []seat
 	for _, s := range servers {
 		m, _ := view.Member(s.ID)
-		chapter := d.members[s.ID]
-		seat := seat{Server: s, since: chapter.since, joined: chapter.joined, leads: s.ID == d.c.me.Node}
-		at, heard := d.heard[m.Peer()]
-		fresh := heard && now-at < joinFresh || s.ID == d.c.me.Node
+		record := r.history[s.ID]
+		seat := seat{Server: s, since: record.since, joined: record.joined, leads: s.ID == r.me.Node}
+		at, heard := r.liveness.heard[m.Peer()]
+		fresh := heard && now-at < joinFresh || s.ID == r.me.Node
 		if s.Voter {
-			fresh = fresh || now-d.since < joinFresh // it may not have asked this leader yet
+			fresh = fresh || now-r.liveness.since < joinFresh // it may not have asked this leader yet
 		}
 		switch seat.role = roleOf(view, s); {
-		case seat.role == roleLeft && d.joiners[s.ID] != nil, // it is coming back
+		case seat.role == roleLeft && r.liveness.joiners[s.ID] != nil, // it is coming back
 			seat.role != roleLeft && !fresh:
 			seat.role = roleUnknown
 		}

@@ -43,7 +43,7 @@ func (c *Cluster) Settle(ctx context.Context, told func(reason string)) error {
 
 // unsettled says what is still to be done before the cluster is as it will stay; "" when nothing is.
 func (c *Cluster) unsettled(ctx context.Context) string {
-	view := c.placementView()
+	view := c.self.placementView()
 	if !view.holds(c.me) || !c.LeaseHeld() {
 		return "this node is not a member of the cluster yet"
 	}
@@ -74,7 +74,7 @@ func (c *Cluster) unsettled(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleAsk)
 	defer cancel()
-	if c.awaitAll(ctx, questions); ctx.Err() != nil || c.cfg.Log.View().Version != view.Version {
+	if (progress{c.env}).awaitAll(ctx, questions); ctx.Err() != nil || c.cfg.Log.View().Version != view.Version {
 		return "not all partitions have an in-sync replica yet"
 	}
 	return ""
@@ -157,9 +157,9 @@ func (c *Cluster) Incomplete() bool {
 	if voters > 0 {
 		return up < majority(voters)
 	}
-	nodes := c.gossip.nodes()
+	nodes := c.role.Nodes()
 	for _, n := range nodes {
-		if n.hasState || n.cluster != "" {
+		if n.InCluster() {
 			return false // it joins
 		}
 	}

@@ -131,7 +131,7 @@ func TestOlderLeaderGetsNoAttributes(t *testing.T) {
 		w.tweak = func(c *Config) { c.Level, c.Attributes.Zone = levelAttributes, "a" }
 		n := w.start("n4", 0)
 		w.await(30*time.Second, "all serve", func() bool { return w.serving("n1", "n2", "n3", "n4") })
-		if m, _ := w.raft.committed().Member("n4"); m.Attributes != (Attributes{}) || n.memberFor("n4").Attributes.Zone != "a" {
+		if m, _ := w.raft.committed().Member("n4"); m.Attributes != (Attributes{}) || n.renew.memberFor("n4").Attributes.Zone != "a" {
 			t.Errorf("committed %+v", m)
 		}
 	})

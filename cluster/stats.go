@@ -22,18 +22,17 @@ type Stats struct {
 
 // counters are Stats as they are counted.
 type counters struct {
-	leasesGranted, leasesLost, deathsCommitted                                     atomic.Uint64
-	plansCommitted, plansConflicted, gossipForeign, gossipPackets, gossipPacketBad atomic.Uint64
-	partitionsMoved                                                                atomic.Uint64
+	leasesGranted, leasesLost, deathsCommitted       atomic.Uint64
+	plansCommitted, plansConflicted, partitionsMoved atomic.Uint64
 }
 
 // Stats reads the counters.
 func (c *Cluster) Stats() Stats {
-	n := &c.count
+	n, g := &c.count, c.role.Stats()
 	return Stats{
 		Stats:         c.links.Stats(),
 		LeasesGranted: n.leasesGranted.Load(), LeasesLost: n.leasesLost.Load(), DeathsCommitted: n.deathsCommitted.Load(),
 		PlansCommitted: n.plansCommitted.Load(), PlansConflicted: n.plansConflicted.Load(), PartitionsMoved: n.partitionsMoved.Load(),
-		GossipForeign: n.gossipForeign.Load(), GossipPackets: n.gossipPackets.Load(), GossipPacketsBad: n.gossipPacketBad.Load(),
+		GossipForeign: g.Foreign, GossipPackets: g.Packets, GossipPacketsBad: g.SendErrors,
 	}
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"innkeeper/cluster/gossip"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/topology"
 )
@@ -49,9 +50,11 @@ type MemberStatus struct {
 	Session    uint64 `json:"session"`                // of the link; 0: down
 	LeaseAgeMs *int64 `json:"lease_age_ms,omitempty"` // since its last ask; on the leader only
 	Gossips    bool   `json:"seen_by_gossip"`
-	Disk       string `json:"disk,omitempty"`    // condition of its disk unless that is healthy; see package diskhealth
-	Version    string `json:"version,omitempty"` // of its program; "": it announces none
-	Level      int    `json:"level,omitempty"`   // what it understands; 0: it does not read the log
+	Disk       string `json:"disk,omitempty"`       // condition of its disk unless that is healthy; see package diskhealth
+	Impairment string `json:"impairment,omitempty"` // another problem for which it asks to be cordoned; completes "the node ..."
+	Cordoned   bool   `json:"cordoned,omitempty"`   // it keeps its clients, but owns and replicates no partitions
+	Version    string `json:"version,omitempty"`    // of its program; "": it announces none
+	Level      int    `json:"level,omitempty"`      // what it understands; 0: it does not read the log
 
 	ClockOffsetMs *int64 `json:"clock_offset_ms,omitempty"` // of its wall clock from cluster time; nil if it was not measured
 
@@ -80,18 +83,18 @@ func (c *Cluster) Status() Status {
 	log := c.cfg.Log
 	view := log.View()
 	s := Status{
-		Node: c.me.Node, Boot: c.me.Boot, ClusterID: c.clusterID(), Leader: log.Leader(), Term: log.Term(),
-		LeaseMs: c.lease.left(c.cfg.Boottime()).Milliseconds(), Version: view.Version, ColdMs: view.ColdMs,
+		Node: c.me.Node, Boot: c.me.Boot, ClusterID: c.self.clusterID(), Leader: log.Leader(), Term: log.Term(),
+		LeaseMs: c.self.lease.left(c.cfg.Boottime()).Milliseconds(), Version: view.Version, ColdMs: view.ColdMs,
 		Table: slots(view.Table), Secret: string(c.cfg.Keys.Mode()),
 	}
-	ages := c.desk.ages()
+	ages := c.role.leaseAges()
 	owned := map[string]int{}
 	for _, slot := range view.Table.Slots {
 		owned[slot.Owner]++
 	}
-	gossips := map[Peer]gossipNode{}
-	for _, n := range c.gossip.nodes() {
-		gossips[n.Peer] = n
+	gossips := map[Peer]gossip.Node{}
+	for _, n := range c.role.Nodes() {
+		gossips[Peer(n.Peer)] = n
 	}
 	for _, m := range view.Members {
 		ms := MemberStatus{
@@ -114,11 +117,11 @@ func (c *Cluster) Status() Status {
 		delete(gossips, m.Peer())
 		s.Members = append(s.Members, ms)
 	}
-	for _, n := range c.gossip.nodes() {
-		if _, stranger := gossips[n.Peer]; stranger {
+	for _, n := range c.role.Nodes() {
+		if _, stranger := gossips[Peer(n.Peer)]; stranger {
 			ms := MemberStatus{
 				Node: n.Node, Boot: n.Boot, State: "joining", Gossips: true,
-				Cluster: n.addr, Gossip: n.gossip.String(), Client: n.client, Admin: n.admin,
+				Cluster: n.Addr, Gossip: n.Gossip.String(), Client: n.Client, Admin: n.Admin,
 			}
 			ms.Link, ms.Session = c.linkState(n.Node)
 			s.Members = append(s.Members, ms)
@@ -127,12 +130,12 @@ func (c *Cluster) Status() Status {
 	for _, srv := range log.Servers() {
 		s.Servers = append(s.Servers, ServerStatus{srv.ID, srv.Addr, srv.Voter})
 	}
-	c.assessDomains(view, &s)
+	assessDomains(view, c.cfg.InSync, &s)
 	return s
 }
 
 // Unanswered lists the addresses, of Config.Join and of members, at which no other node answers, while none is known at all.
-func (c *Cluster) Unanswered() []string { return c.gossip.unanswered() }
+func (c *Cluster) Unanswered() []string { return c.role.Unanswered() }
 
 func slots(t ring.Table) []SlotStatus {
 	out := make([]SlotStatus, len(t.Slots))
@@ -146,7 +149,7 @@ func (c *Cluster) linkState(node string) (string, uint64) {
 	if node == c.me.Node {
 		return "self", c.links.Session(node)
 	}
-	if c.indirect(node) {
+	if !c.role.linksWith(node) {
 		return "relayed", 0
 	}
 	switch s := c.links.Status(node); {

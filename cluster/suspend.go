@@ -16,55 +16,29 @@ const reasonMax = 200
 // believes it owns, just when their next owners need them.
 func (c *Cluster) Suspend(ctx context.Context, reason string) {
 	reason = reason[:min(len(reason), reasonMax)]
-	c.suspension.Store(&reason)
-	c.dead.Store(true)
-	c.loseLease(c.lease.end)
+	c.self.suspension.Store(&reason)
+	c.self.dead.Store(true)
+	c.self.endLease()
 
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.LeaseTTL+c.cfg.LeaseMargin) // then the leader needs no request
 	defer cancel()
 	tick := time.NewTicker(retryEvery)
 	defer tick.Stop()
 	for {
-		fenced := !c.observedLease.Load() // one more tick follows, in which the clients are sent away
+		fenced := !c.self.observedLease.Load() // one more tick follows, in which the clients are sent away
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if fenced && c.resign(ctx, reason) {
+		if fenced && c.renew.resign(ctx, reason) {
 			return
 		}
 	}
 }
 
-// resign asks all linked nodes to declare this boot dead, since a node with a stalled log does not know which of them leads.
-func (c *Cluster) resign(ctx context.Context, reason string) (committed bool) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.RenewEvery)
-	defer cancel()
-	nodes := c.linkedCore()
-	results := make(chan bool, len(nodes))
-	for _, node := range nodes {
-		go func() {
-			body, err := c.links.Request(ctx, node, kindLeave, []byte(reason))
-			if err != nil {
-				results <- false
-				return
-			}
-			a, err := decodeAnswer(body)
-			results <- err == nil && (a.verdict == verdictGranted || a.verdict == verdictDead)
-		}()
-	}
-	for range nodes {
-		if <-results {
-			committed = true
-			cancel()
-		}
-	}
-	return committed
-}
-
 // Rejoin ends a suspension: the observer is told DeclaredDead, and the node starts again under a new boot id.
 func (c *Cluster) Rejoin() {
-	c.suspension.Store(nil)
-	c.observe.poke()
+	c.self.suspension.Store(nil)
+	c.wake.notifier.poke()
 }

@@ -32,69 +32,70 @@ func (e *TwinError) Error() string {
 		"remove the copy; a new node needs an empty directory", e.Addr)
 }
 
-// twins is what a node knows of other processes under its id.
-type twins struct {
+// twinDetector finds other processes that run under this node's ID.
+type twinDetector struct {
+	*env
+	self      *localMember
+	directory directory
+
 	mu      sync.Mutex
 	asking  bool
 	asked   time.Duration   // boottime
-	cleared map[string]bool // addresses that were asked, and no such process answered
-	told    string          // boot of whom the log told last
+	cleared map[string]bool // addresses at which no such process answered
+	logged  string          // the boot of the twin that was logged last
 	yielded bool
 }
 
-// settled says whether this boot is a member.
-func (c *Cluster) settled() bool { return c.admitted.Load() != 0 }
-
-// twinAddrs are the addresses where other boots of this node were seen.
-func (c *Cluster) twinAddrs() []string {
+// addrs lists the addresses where other boots of this node were seen.
+func (t *twinDetector) addrs() []string {
 	var addrs []string
-	for _, n := range c.gossip.nodes() {
-		if n.Node == c.me.Node && n.Boot != c.me.Boot {
-			addrs = append(addrs, n.addr)
+	for _, n := range t.directory.Nodes() {
+		if n.Node == t.me.Node && n.Boot != t.me.Boot {
+			addrs = append(addrs, n.Addr)
 		}
 	}
 	// A copy has the log as well. It shows members only when there is a leader, its servers at once.
-	if m, ok := c.cfg.Log.View().Member(c.me.Node); ok && m.Boot != c.me.Boot {
+	if m, ok := t.cfg.Log.View().Member(t.me.Node); ok && m.Boot != t.me.Boot {
 		addrs = append(addrs, m.Cluster)
 	}
-	if !c.settled() {
-		for _, s := range c.cfg.Log.Servers() {
-			if s.ID == c.me.Node {
+	if !t.self.admitted() {
+		for _, s := range t.cfg.Log.Servers() {
+			if s.ID == t.me.Node {
 				addrs = append(addrs, s.Addr)
 			}
 		}
 	}
 	// Where this boot lives, no other does.
-	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == c.cfg.ClusterAdvertise })
+	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == t.cfg.ClusterAdvertise })
 }
 
-// mayHaveTwin says whether this node has still to ask before it may serve.
-func (c *Cluster) mayHaveTwin() bool {
-	if c.settled() {
+// pending reports whether an address must still be probed before this node may ask for a lease.
+func (t *twinDetector) pending() bool {
+	if t.self.admitted() {
 		return false
 	}
-	addrs := c.twinAddrs()
-	c.twins.mu.Lock()
-	defer c.twins.mu.Unlock()
-	return slices.ContainsFunc(addrs, func(a string) bool { return !c.twins.cleared[a] })
+	addrs := t.addrs()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(addrs, func(a string) bool { return !t.cleared[a] })
 }
 
-// askTwins asks, in the background, whoever may be another process under this node's id.
-func (c *Cluster) askTwins() {
-	addrs := c.twinAddrs()
+// probe probes the addresses of other boots in the background, if that is due.
+func (t *twinDetector) probe() {
+	addrs := t.addrs()
 	if len(addrs) == 0 {
 		return
 	}
-	t, now := &c.twins, c.cfg.Boottime()
+	now := t.cfg.Boottime()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.asking || c.settled() && now-t.asked < twinEvery {
+	if t.asking || t.self.admitted() && now-t.asked < twinEvery {
 		return
 	}
 	t.asking, t.asked = true, now
-	c.wg.Go(func() {
+	t.tasks.Go(func() {
 		for _, addr := range addrs {
-			c.askTwin(addr)
+			t.probeAddr(addr)
 			t.mu.Lock()
 			t.cleared[addr] = !t.yielded
 			t.mu.Unlock()
@@ -102,56 +103,56 @@ func (c *Cluster) askTwins() {
 		t.mu.Lock()
 		t.asking = false
 		t.mu.Unlock()
-		c.renew.wake.poke()
+		t.wake.renewer.poke()
 	})
 }
 
-// askTwin asks whether another process lives at an address under this node's id, and yields to one that refuses it.
-func (c *Cluster) askTwin(addr string) {
-	switch twin, yielded := c.links.AskTwin(c.ctx, addr); {
+// probeAddr asks whether another process lives at an address under this node's id, and yields to one that refuses it.
+func (t *twinDetector) probeAddr(addr string) {
+	switch twin, yielded := t.links.AskTwin(t.ctx, addr); {
 	case twin == nil:
-	case c.settled():
-		c.tellOfTwin(*twin)
+	case t.self.admitted():
+		t.logTwin(*twin)
 	case !yielded:
-		c.yield(*twin)
+		t.yield(*twin)
 	}
 }
 
-// meetTwin answers another process under this node's id that asks.
-func (c *Cluster) meetTwin(h link.Twin) (yielded bool) {
-	if !c.settled() && h.Boot < c.me.Boot {
-		c.yield(h)
+// meet answers another process under this node's id that asks.
+func (t *twinDetector) meet(h link.Twin) (yielded bool) {
+	if !t.self.admitted() && h.Boot < t.me.Boot {
+		t.yield(h)
 		return true
 	}
-	c.tellOfTwin(h)
+	t.logTwin(h)
 	return false
 }
 
-// tellOfTwin tells people, once, of a process that this one does not yield to.
-func (c *Cluster) tellOfTwin(h link.Twin) {
-	c.twins.mu.Lock()
-	first := c.twins.told != h.Boot
-	c.twins.told = h.Boot
-	c.twins.mu.Unlock()
+// logTwin logs, once, a process that this one does not yield to.
+func (t *twinDetector) logTwin(h link.Twin) {
+	t.mu.Lock()
+	first := t.logged != h.Boot
+	t.logged = h.Boot
+	t.mu.Unlock()
 	if first {
-		c.log.Error("duplicate node id: another process runs on a copy of this data directory; stop it",
+		t.log.Error("duplicate node id: another process runs on a copy of this data directory; stop it",
 			"address", h.Addr, "boot", h.Boot)
 	}
 }
 
 // yield ends this boot's part in the cluster for another process under its id.
-func (c *Cluster) yield(h link.Twin) {
-	c.twins.mu.Lock()
-	again := c.twins.yielded
-	c.twins.yielded = true
-	c.twins.mu.Unlock()
-	if again || c.leaving.Load() {
+func (t *twinDetector) yield(h link.Twin) {
+	t.mu.Lock()
+	again := t.yielded
+	t.yielded = true
+	t.mu.Unlock()
+	if again || t.self.stopping.Load() {
 		return
 	}
 	err := &TwinError{Addr: h.Addr, Boot: h.Boot}
-	c.log.Error("duplicate node id: this process stops", "reason", err)
-	c.loseLease(c.lease.end)
-	if c.cfg.OnTwin != nil {
-		c.cfg.OnTwin(err)
+	t.log.Error("duplicate node id: this process stops", "reason", err)
+	t.self.endLease()
+	if t.cfg.OnTwin != nil {
+		t.cfg.OnTwin(err)
 	}
 }

@@ -90,11 +90,11 @@ func TestTwinThatYieldsIsReported(t *testing.T) {
 		other.Listen(l, time.Second)
 		defer other.Wait()
 		defer other.Close()
-		n.askTwin("10.0.0.9:7901")
+		n.twins.probeAddr("10.0.0.9:7901")
 		n.twins.mu.Lock()
 		defer n.twins.mu.Unlock()
-		if n.twins.told != "b9" || n.twins.yielded {
-			t.Errorf("told of %q, yielded: %v", n.twins.told, n.twins.yielded)
+		if n.twins.logged != "b9" || n.twins.yielded {
+			t.Errorf("told of %q, yielded: %v", n.twins.logged, n.twins.yielded)
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestTwinThatYieldsIsReported(t *testing.T) {
 // twinOf returns the links of another process with the ID of n, at 10.0.0.9.
 func twinOf(w *world, n *testNode, boot string, onTwin func(link.Twin) bool) *link.Manager {
 	return link.New(link.Config{
-		Self: link.Peer{Node: n.me.Node, Boot: boot}, Addr: "10.0.0.9:7901", ClusterID: n.clusterID,
+		Self: link.Peer{Node: n.me.Node, Boot: boot}, Addr: "10.0.0.9:7901", ClusterID: n.self.clusterID,
 		Net: w.net.Host("10.0.0.8"), Logger: n.log, Timeout: time.Second, OnTwin: onTwin,
 	})
 }

@@ -6,12 +6,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"innkeeper/cluster/gossip"
+	"innkeeper/cluster/link"
 )
 
 // A node without a link is reported once, after a while, and again only after there was one.
 func TestUnlinkedIsReportedOnce(t *testing.T) {
 	u, began := unlinked{}, time.Now()
-	nodes := []gossipNode{{Peer: Peer{"n2", "b1"}, meta: meta{addr: "10.0.0.2:7900"}}, {Peer: Peer{"n3", "b1"}}}
+	nodes := []gossip.Node{{Peer: link.Peer{Node: "n2", Boot: "b1"}, Meta: gossip.Meta{Addr: "10.0.0.2:7900"}}, {Peer: link.Peer{Node: "n3", Boot: "b1"}}}
 	for _, step := range []struct {
 		at      time.Duration
 		down    bool
@@ -27,12 +30,12 @@ func TestUnlinkedIsReportedOnce(t *testing.T) {
 		{5 * unlinkedFor, true, 1, 1},
 	} {
 		reports := 0
-		list := u.look(nodes, began.Add(step.at), func(n gossipNode) error {
+		list := u.look(nodes, began.Add(step.at), func(n gossip.Node) error {
 			if step.down && n.Node == "n2" {
 				return errors.New("timeout")
 			}
 			return nil
-		}, func(gossipNode, error) { reports++ })
+		}, func(gossip.Node, error) { reports++ })
 		if len(list) != step.list || reports != step.reports || len(list) == 1 && list[0] != "n2 at 10.0.0.2:7900 (timeout)" {
 			t.Errorf("after %v: %q with %d reports, want %d and %d", step.at, list, reports, step.list, step.reports)
 		}

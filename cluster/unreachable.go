@@ -8,7 +8,7 @@ import (
 	"innkeeper/cluster/ring"
 )
 
-// unreachableOwners tracks since when this node has had no link, direct or relayed, with each owner of a partition. The steward owns it.
+// unreachableOwners tracks since when this node has had no link, direct or relayed, with each owner of a partition.
 type unreachableOwners map[Peer]time.Time
 
 // update returns the owners that have been unreachable for unlinkedFor. An owner that has failed loses its partitions sooner.
@@ -36,9 +36,4 @@ func (v *View) owns(node string) bool {
 }
 
 // UnreachableOwners lists the owners of partitions that this node has been unable to reach for a while. It cannot serve their channels.
-func (c *Cluster) UnreachableOwners() []string {
-	if nodes := c.unreachable.Load(); nodes != nil {
-		return *nodes
-	}
-	return nil
-}
+func (c *Cluster) UnreachableOwners() []string { return c.outages.latest.Load().unreachableOwners }

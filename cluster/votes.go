@@ -139,17 +139,17 @@ func founders(nodes []Server) []Server {
 	return sorted
 }
 
-// chronicle is since when this node knows what it knows of the members. It is kept through all terms.
-type chronicle map[string]chapter
+// memberHistory records when this node learned of each member and of its current state. It is kept across terms.
+type memberHistory map[string]memberRecord
 
-type chapter struct {
+type memberRecord struct {
 	boot          string
 	state         MemberState
 	since, joined time.Duration
 }
 
-// look takes in a view.
-func (c chronicle) look(view *View, now time.Duration) {
+// observe applies a view.
+func (c memberHistory) observe(view *View, now time.Duration) {
 	known := map[string]bool{}
 	for _, m := range view.Members {
 		known[m.Node] = true
@@ -158,7 +158,7 @@ func (c chronicle) look(view *View, now time.Duration) {
 			was.joined = now
 		}
 		if !ok || was.state != m.State || was.boot != m.Boot {
-			c[m.Node] = chapter{m.Boot, m.State, now, was.joined}
+			c[m.Node] = memberRecord{m.Boot, m.State, now, was.joined}
 		}
 	}
 	for node := range c {

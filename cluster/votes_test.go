@@ -374,7 +374,7 @@ func TestLeaderIsSlowToStop(t *testing.T) {
 
 func TestForgotten(t *testing.T) {
 	now := 3 * time.Hour
-	known, view := chronicle{}, &View{}
+	known, view := memberHistory{}, &View{}
 	var servers []Server
 	add := func(node string, state MemberState, left bool, ago time.Duration) {
 		m := member(node, node+"1", state)
@@ -382,7 +382,7 @@ func TestForgotten(t *testing.T) {
 			m.Gossip = ""
 		}
 		view.Members = append(view.Members, m)
-		known[node] = chapter{since: now - ago}
+		known[node] = memberRecord{since: now - ago}
 	}
 	add("alive", Alive, false, 2*time.Hour)
 	add("crashed", Dead, false, 2*time.Hour)
@@ -419,7 +419,7 @@ func TestForgotten(t *testing.T) {
 		t.Errorf("with two crashed nodes more: got %q", got)
 	}
 	for i := range view.Members {
-		known[view.Members[i].Node] = chapter{since: now - time.Minute}
+		known[view.Members[i].Node] = memberRecord{since: now - time.Minute}
 	}
 	if got := list(); got != "" {
 		t.Errorf("with many nodes that crashed lately: got %q", got)

@@ -31,7 +31,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 	for {
 		view := c.cfg.Log.View()
 		me, _ := view.Member(c.me.Node)
-		if me.Peer() != c.me || me.State == Dead || c.suspension.Load() != nil {
+		if me.Peer() != c.me || me.State == Dead || c.self.suspension.Load() != nil {
 			return nil // nothing here is this boot's
 		}
 		if c.LeaseHeld() || c.cfg.Log.Leader() != "" {
@@ -61,7 +61,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 			last = owned
 		}
 		if me.State == Leaving && owned == 0 {
-			c.awaitOpened(ctx, view, had)
+			progress{c.env}.awaitOpened(ctx, view, had)
 			return nil
 		}
 		if me.State != Leaving && time.Since(asked) >= retryEvery {
@@ -80,23 +80,6 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 	}
 }
 
-// awaitOpened waits until the owners of these partitions serve them, for a while: they may want to ask what came before.
-func (c *Cluster) awaitOpened(ctx context.Context, view *View, parts map[uint32]bool) {
-	ctx, cancel := context.WithTimeout(ctx, settleFor)
-	defer cancel()
-	questions := map[string]*question{}
-	for part := range parts {
-		slot := view.Table.Slots[part]
-		q := questions[slot.Owner]
-		if q == nil {
-			q = &question{version: view.Version, opened: true}
-			questions[slot.Owner] = q
-		}
-		q.parts = append(q.parts, asked{part: part, epoch: slot.Epoch})
-	}
-	c.awaitAll(ctx, questions)
-}
-
 func othersAlive(view *View, me Peer) bool {
 	for _, m := range view.Members {
 		if m.State == Alive && m.Node != me.Node {
@@ -104,9 +87,4 @@ func othersAlive(view *View, me Peer) bool {
 		}
 	}
 	return false
-}
-
-// serveWithdrawal takes a member's word that it wants to hand over what it owns.
-func (d *desk) serveWithdrawal(ctx context.Context, from Peer, _ []byte) ([]byte, error) {
-	return d.serve(ctx, ask{from: from, withdraw: true})
 }

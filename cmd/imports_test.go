@@ -42,7 +42,8 @@ var rooms = []struct {
 	{"cluster/multicast", nil, "it orders opaque payloads, over links that the cluster passes in"},
 	{"cluster/internal/testnet", nil, "it is an in-memory network for tests"},
 	{"cluster/link", []string{"actor/turn", "cluster/internal/testnet", "cluster/protocol", "cluster/rawsocket", "cluster/secure"}, "it carries bytes between nodes without knowing who the members are"},
-	{"cluster", []string{"cluster/link", "cluster/internal/testnet", "actor", "actor/turn", "cluster/multicast", "cluster/topology", "cluster/rawsocket", "cluster/ring", "cluster/secure"}, "it moves partitions and bytes, never channels"},
+	{"cluster/gossip", []string{"cluster/link", "cluster/secure", "cluster/wire"}, "it discovers nodes and addresses; the log decides who is a member"},
+	{"cluster", []string{"cluster/gossip", "cluster/link", "cluster/internal/testnet", "actor", "actor/turn", "cluster/multicast", "cluster/topology", "cluster/rawsocket", "cluster/ring", "cluster/secure"}, "it moves partitions and bytes, never channels"},
 	{"raftstore", []string{"cluster/clock", "cluster/ring"}, "the log knows members, partitions and events, not who sends them where"},
 	{"archive", nil, "it knows keys and bytes; what a publish is, and who owns a channel, others know"},
 	{"archive/dump", []string{"archive"}, "a file of messages is read without a node"},
@@ -69,7 +70,7 @@ var rooms = []struct {
 	{"docs", nil, "it is text, of which programs show parts"},
 	{"docs/examples", nil, "people copy them, and speak to a node as they do, over HTTP"},
 	{"cmd", []string{
-		"archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/link", "cluster/multicast", "cluster/rawsocket", "cluster/ring", "cluster/secure", "cluster/topology", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
+		"archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/gossip", "cluster/link", "cluster/multicast", "cluster/rawsocket", "cluster/ring", "cluster/secure", "cluster/topology", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
 		"transport/control/applied", "transport/control/provision", "transport/meter/usage", "transport/meter/recorder", "transport/dispatch/rules", "transport/admin/overview", "transport/admin/audit", "transport/peers",
 		"transport/certs", "transport/certs/issuance", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
 	}, "it builds everything from its parts"},
@@ -84,7 +85,7 @@ var homes = []struct {
 	rooms []string
 	since string
 }{
-	{"github.com/hashicorp/memberlist", []string{"cluster"}, "gossip suggests, the log decides: nobody else may act on gossip"},
+	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "gossip suggests, the log decides: nobody else may act on gossip"},
 	{"github.com/hashicorp/raft", []string{"raftstore"}, "futures, timeouts and leadership have traps that one room knows"},
 	{"github.com/cockroachdb/pebble", []string{"archive", "cmd/internal/testkit/faultfs"}, "what is stored of messages is the archive's"},
 	{"go.etcd.io/bbolt", []string{"raftstore"}, "what is on disk is the log's"},

@@ -19,15 +19,15 @@ func init() {
 		{
 			name: "a gateway node's lease outlasts the leader's patience",
 			file: "cluster/renew.go",
-			old:  `if c.lease.grant(res.ticket, min(a.ttl, c.cfg.LeaseTTL)) {`,
-			new:  `if c.gateway != nil && c.lease.grant(res.ticket, 3*a.ttl) || c.lease.grant(res.ticket, a.ttl) {`,
+			old:  `if r.self.lease.grant(res.ticket, min(a.ttl, r.cfg.LeaseTTL)) {`,
+			new:  `if IsGateway(r.me.Node) && r.self.lease.grant(res.ticket, 3*a.ttl) || r.self.lease.grant(res.ticket, a.ttl) {`,
 			run:  "TestGatewayCutOff", want: "G9",
 		},
 		{
 			name: "a grant counts although the gateway node's mirror is behind",
 			file: "cluster/gatewaynode.go",
-			old:  `return g.update(ctx, leader, false)`,
-			new:  `return nil`,
+			old:  `return g.cfg.Mirror.UpdateMirror(ctx, false, fetch)`,
+			new:  `_ = fetch; return nil`,
 			run:  "TestGatewayMirrorWithStaleUpstream", want: "mirror",
 		},
 		{

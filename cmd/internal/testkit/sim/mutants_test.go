@@ -138,17 +138,22 @@ var mutants = []bug{
 	},
 	{
 		name: "silence is death at once",
-		file: "cluster/decide.go",
-		old:  `case now >= max(d.heard[p], d.since)+cfg.LeaseTTL+cfg.LeaseMargin:`,
-		new:  `case now >= max(d.heard[p], d.since)+cfg.LeaseTTL/2:`,
+		file: "cluster/liveness.go",
+		old:  `case now >= max(t.heard[p], t.since)+expiry:`,
+		new:  `case now >= max(t.heard[p], t.since)+t.cfg.LeaseTTL/2:`,
 		run:  "TestSeeds", want: "G",
 	},
 	{
 		name: "what gossip does not see is dead",
 		file: "cluster/decide.go",
-		old:  `case now >= max(d.heard[p], d.since)+cfg.LeaseTTL+cfg.LeaseMargin:`,
-		new:  `case !slices.ContainsFunc(d.c.gossip.nodes(), func(n gossipNode) bool { return n.Peer == p }):`,
-		run:  "TestDeafGossip", want: "G3|G9",
+		old:  `causes := c.liveness.deaths(view, now)`,
+		new: `causes := c.liveness.deaths(view, now)
+			for _, p := range view.live() {
+				gossips := p == c.me
+				for _, n := range c.directory.Nodes() { gossips = gossips || Peer(n.Peer) == p }
+				if !gossips { causes[p] = "gossip" }
+			}`,
+		run: "TestDeafGossip", want: "G3|G9",
 	},
 	{
 		name: "an owner's change leaves the epoch as it is",

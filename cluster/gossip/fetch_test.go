@@ -1,4 +1,4 @@
-package cluster
+package gossip
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 )
 
 func memberListOf(nodes ...pushPullNode) []byte {
-	b := bytes.NewBuffer([]byte{gossipPushPull})
+	b := bytes.NewBuffer([]byte{typePushPull})
 	encoder := msgpack.NewEncoder(b)
 	encoder.Encode(pushPullHeader{Nodes: len(nodes)})
 	for _, n := range nodes {
@@ -21,17 +21,17 @@ func memberListOf(nodes ...pushPullNode) []byte {
 
 func sampleMemberList() []byte {
 	node := func(name string, state memberlist.NodeStateType) pushPullNode {
-		return pushPullNode{Name: name, Addr: []byte{10, 0, 0, 1}, Meta: appendMeta(nil, meta{version: protocolVersion, addr: "h:1"}), State: state}
+		return pushPullNode{Name: name, Addr: []byte{10, 0, 0, 1}, Meta: Meta{Version: 1, Addr: "h:1"}.encode(), State: state}
 	}
 	return memberListOf(node("b/1", memberlist.StateSuspect), node("c/1", memberlist.StateLeft), node("a/1", memberlist.StateAlive))
 }
 
 func TestReadMemberList(t *testing.T) {
 	nodes, err := readMemberList(bytes.NewReader(sampleMemberList()))
-	if err != nil || len(nodes) != 2 || nodes[0].Node != "a" || nodes[1].Node != "b" || nodes[0].addr != "h:1" {
+	if err != nil || len(nodes) != 2 || nodes[0].Node != "a" || nodes[1].Node != "b" || nodes[0].Addr != "h:1" {
 		t.Errorf("%+v, %v", nodes, err)
 	}
-	for answer, want := range map[string]string{string(refusePlainGossip(0)): "secret", "HTTP/1.1 400": "not a gossip address"} {
+	for answer, want := range map[string]string{string(Refusal("a secret is required")): "secret", "HTTP/1.1 400": "not a gossip address"} {
 		if _, err := readMemberList(strings.NewReader(answer)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", answer, err, want)
 		}
@@ -40,7 +40,7 @@ func TestReadMemberList(t *testing.T) {
 
 func FuzzMemberList(f *testing.F) {
 	f.Add(sampleMemberList())
-	f.Add(refusePlainGossip(0))
+	f.Add(Refusal("a secret is required"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if nodes, err := readMemberList(bytes.NewReader(b)); err != nil && nodes != nil {
 			t.Fatalf("%d nodes with the error %v", len(nodes), err)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/gossip"
 )
 
 // A cluster is founded once. Every node that is to be among the founders promises itself to one proposal at a time, and the
@@ -29,14 +31,14 @@ func (p proposal) equal(q proposal) bool { return slices.Equal(p.nodes, q.nodes)
 
 // proposed says who should found a cluster, as far as this node sees: the lowest ids among those that have no state and
 // expect as many as this node does. None while there are too few, or when a cluster exists already.
-func proposed(me Server, expect int, others []gossipNode) (proposal, bool) {
+func proposed(me Server, expect int, others []gossip.Node) (proposal, bool) {
 	nodes := map[string]Server{me.ID: me}
 	for _, n := range others {
-		if n.hasState || n.cluster != "" {
+		if n.InCluster() {
 			return proposal{}, false
 		}
-		if n.expect == expect {
-			nodes[n.Node] = Server{ID: n.Node, Addr: n.addr}
+		if n.Expect == expect {
+			nodes[n.Node] = Server{ID: n.Node, Addr: n.Addr}
 		}
 	}
 	if expect < 1 || len(nodes) < expect {
@@ -99,42 +101,48 @@ func (p *promise) release(to Peer) {
 	}
 }
 
-func (c *Cluster) server() Server { return Server{ID: c.me.Node, Addr: c.cfg.ClusterAdvertise} }
+// bootstrapper creates a new cluster together with the other nodes that expect one.
+type bootstrapper struct {
+	*env
+	self      *localMember
+	directory directory
+	promise   promise
+}
 
-// tryFound founds the cluster, if that is this node's part and everybody agrees. It blocks for proposeFor at most.
-func (c *Cluster) tryFound(others []gossipNode) {
-	if c.cfg.BootstrapExpect < 2 || c.leaving.Load() || c.clusterID() != "" || c.cfg.Log.HasState() {
+// try bootstraps the cluster if this node is the proposer and all others agree. It blocks for proposeFor at most.
+func (b *bootstrapper) try(others []gossip.Node) {
+	if b.cfg.BootstrapExpect < 2 || b.self.stopping.Load() || b.self.clusterID() != "" || b.cfg.Log.HasState() {
 		return
 	}
-	p, ok := proposed(c.server(), c.cfg.BootstrapExpect, others)
-	if !ok || p.nodes[0].ID != c.me.Node {
+	p, ok := proposed(b.server(), b.cfg.BootstrapExpect, others)
+	if !ok || p.nodes[0].ID != b.me.Node {
 		return
 	}
-	began := c.cfg.Boottime()
-	if !c.promise.give(c.me, p, began) {
+	began := b.cfg.Boottime()
+	if !b.promise.give(b.me, p, began) {
 		return
 	}
-	err := c.gatherPromises(p)
-	if err == nil && c.cfg.Boottime()-began > proposeFor {
+	err := b.gatherPromises(p)
+	if err == nil && b.cfg.Boottime()-began > proposeFor {
 		err = errors.New("cluster: the other nodes confirmed the bootstrap too late")
 	}
 	if err == nil {
-		err = c.found(founders(p.nodes))
+		err = b.create(founders(p.nodes))
 	}
 	if err != nil {
-		c.promise.release(c.me)
-		c.log.Info("cluster bootstrap postponed", "nodes", len(p.nodes), "reason", err)
+		b.promise.release(b.me)
+		b.log.Info("cluster bootstrap postponed", "nodes", len(p.nodes), "reason", err)
 	}
 }
 
-func (c *Cluster) gatherPromises(p proposal) error {
-	ctx, cancel := context.WithTimeout(c.ctx, proposeFor)
+func (b *bootstrapper) gatherPromises(p proposal) error {
+	ctx, cancel := context.WithTimeout(b.ctx, proposeFor)
 	defer cancel()
 	body := appendProposal(nil, p)
 	errs := make(chan error, len(p.nodes))
 	for _, s := range p.nodes[1:] {
-		c.wg.Go(func() {
-			_, err := c.links.Request(ctx, s.ID, kindFound, body)
+		b.tasks.Go(func() {
+			_, err := b.links.Request(ctx, s.ID, kindFound, body)
 			if err != nil {
 				err = fmt.Errorf("%s: %w", s.ID, err)
 			}
@@ -149,35 +157,35 @@ func (c *Cluster) gatherPromises(p proposal) error {
 }
 
 // serveProposal promises this node to a proposal that it would have made itself.
-func (c *Cluster) serveProposal(_ context.Context, from Peer, body []byte) ([]byte, error) {
+func (b *bootstrapper) serveProposal(_ context.Context, from Peer, body []byte) ([]byte, error) {
 	p, err := decodeProposal(body)
 	if err != nil {
 		return nil, err
 	}
-	if c.cfg.Log.HasState() || c.clusterID() != "" {
+	if b.cfg.Log.HasState() || b.self.clusterID() != "" {
 		return nil, errors.New("this node belongs to a cluster")
 	}
-	mine, ok := proposed(c.server(), c.cfg.BootstrapExpect, c.gossip.nodes())
+	mine, ok := proposed(b.server(), b.cfg.BootstrapExpect, b.directory.Nodes())
 	if !ok || !mine.equal(p) || p.nodes[0].ID != from.Node {
 		return nil, errors.New("this node expects a different set of bootstrap nodes")
 	}
-	if !c.promise.give(from, p, c.cfg.Boottime()) {
+	if !b.promise.give(from, p, b.cfg.Boottime()) {
 		return nil, errors.New("this node is already bootstrapping with other nodes")
 	}
 	return nil, nil
 }
 
-// found makes a new cluster of servers, under an id that no other has.
-func (c *Cluster) found(servers []Server) error {
-	var b [16]byte
-	rand.Read(b[:])
-	id := hex.EncodeToString(b[:])
+// create bootstraps a cluster of servers under a random ID.
+func (b *bootstrapper) create(servers []Server) error {
+	var random [16]byte
+	rand.Read(random[:])
+	id := hex.EncodeToString(random[:])
 	for i := range servers {
 		servers[i].Voter = true
 	}
-	if err := c.cfg.Log.Bootstrap(id, c.cfg.Partitions, servers); err != nil {
+	if err := b.cfg.Log.Bootstrap(id, b.cfg.Partitions, servers); err != nil {
 		return fmt.Errorf("cluster: found: %w", err)
 	}
-	c.log.Info("founded a cluster", "cluster", id, "servers", len(servers), "partitions", c.cfg.Partitions)
+	b.log.Info("founded a cluster", "cluster", id, "servers", len(servers), "partitions", b.cfg.Partitions)
 	return nil
 }

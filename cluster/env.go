@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"innkeeper/cluster/link"
+)
+
+// env is what all components of one boot share. It does not change after New.
+type env struct {
+	cfg   Config
+	me    Peer
+	log   *slog.Logger
+	links *link.Manager
+	count counters
+
+	// wake has the signal of each component's loop.
+	wake struct{ reconciler, coordinator, renewer, notifier nudge }
+
+	ctx   context.Context // ends with Stop
+	tasks sync.WaitGroup  // Stop waits for them
+}
+
+func newEnv(ctx context.Context, cfg Config) *env {
+	e := &env{cfg: cfg, me: Peer{cfg.NodeID, cfg.BootID}, log: cfg.Logger, ctx: ctx}
+	e.wake.reconciler, e.wake.coordinator, e.wake.renewer, e.wake.notifier = newNudge(), newNudge(), newNudge(), newNudge()
+	return e
+}
+
+// stateChanged wakes the loops that act on the links and on the view.
+func (e *env) stateChanged() {
+	e.wake.notifier.poke()
+	e.wake.renewer.poke()
+	e.wake.coordinator.poke()
+}
+
+// server is this node as a Raft server.
+func (e *env) server() Server { return Server{ID: e.me.Node, Addr: e.cfg.ClusterAdvertise} }
+
+// gonePeers lists the peers whose addresses have refused connections for long enough to count as evidence of their death.
+func (e *env) gonePeers() []Peer { return convertPeers[Peer](e.links.Gone(e.cfg.RefusedFor)) }
+
+// supports reports whether this node and another one, which may be this node, both have a feature level.
+func (e *env) supports(node string, level int) bool {
+	return e.links.Level() >= level && (node == e.me.Node || e.links.PeerLevel(node) >= level)
+}
+
+// linkedCore lists the other core nodes to which a link is up, in order.
+func (e *env) linkedCore() (nodes []string) {
+	for node := range e.links.Sessions() {
+		if node != e.me.Node && !IsGateway(node) {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
