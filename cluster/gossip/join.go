@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// RetryEvery is the interval between attempts while no other node is known.
+	// RetryEvery is the interval between attempts while no other node is known, or this one has no cluster.
 	RetryEvery = time.Second
 	// WarnAfter is how long no seed may answer before that is logged, and WarnEvery how often the warning is repeated.
 	WarnAfter, WarnEvery = 5 * time.Second, time.Minute
@@ -56,7 +56,7 @@ func (a *Agent) joinMissing() {
 			failed[r.target] = r.err
 		case <-next.C:
 			wait := a.cfg.RejoinEvery
-			if len(a.Nodes()) == 0 && (first || len(failed)+len(running) > 0) {
+			if a.cfg.ClusterID() == "" || len(a.Nodes()) == 0 && (first || len(failed)+len(running) > 0) {
 				wait = min(wait, RetryEvery)
 			}
 			first = false
@@ -105,9 +105,13 @@ func (a *Agent) missing() []string {
 	})
 }
 
-// knownAddrs includes this node's own address.
+// knownAddrs returns the addresses that need not be contacted, including this node's own. Until the cluster is bootstrapped, that is
+// the only one: bootstrapping needs every node, and memberlist takes up to 30 seconds to repair a lost broadcast.
 func (a *Agent) knownAddrs() map[netip.AddrPort]bool {
 	known := map[netip.AddrPort]bool{a.Addr(): true}
+	if a.cfg.ClusterID() == "" {
+		return known
+	}
 	for _, n := range a.Nodes() {
 		known[n.Gossip] = true
 	}
