@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/transport/admin/audit"
 )
 
@@ -203,7 +204,7 @@ func TestOpenAdminIsWarnedOf(t *testing.T) {
 		log := newLogs()
 		n := &Node{log: log.logger()}
 		n.cfg.Node.AdminListen, n.cfg.Admin = c.addr, c.admin
-		n.inForce.Store(&n.cfg)
+		n.live = liveconfig.New(&n.cfg, nil, n.log)
 		n.addr.Store(&addresses{admin: c.addr})
 		n.warnReadable()
 		if got := log.String(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {

@@ -151,7 +151,7 @@ func TestAppliedKeyThatCannotBeRead(t *testing.T) {
 	r := run(t, settings(t.TempDir())).ready()
 	next := withKey(withKey(r.cfg, "demo.new:secret"), "demo.later:secret")
 	next.Apps[0].Keys[3].Capability = map[string][]string{"[later]*": {"*"}}
-	err := r.boot.Load().applied.Apply(t.Context(), applied.Apps{Digest: "later", By: "a later version", Apps: jsonOf(t, config.AppRecords(next.Apps))})
+	err := r.boot.Load().catalog.Applied.Apply(t.Context(), applied.Apps{Digest: "later", By: "a later version", Apps: jsonOf(t, config.AppRecords(next.Apps))})
 	if err != nil {
 		t.Fatal(err)
 	}

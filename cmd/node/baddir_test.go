@@ -14,7 +14,7 @@ func TestConfigContradictsDataDir(t *testing.T) {
 	first := run(t, settings(dir)).ready()
 	first.occupy("chat:a", "chat:b")
 	before := first.events()
-	id := first.boot.Load().store.View().ClusterID
+	id := first.boot.Load().view.Store.View().ClusterID
 	first.Kill()
 
 	wrong := settings(dir)

@@ -21,6 +21,7 @@ import (
 
 	"innkeeper/cmd/internal/socket"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/tlscerts"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/certs/certstest"
@@ -106,7 +107,7 @@ func TestSecurityIsShown(t *testing.T) {
 	if left := time.Until(time.UnixMilli(want.UntilMs)); left < 59*time.Minute || left > time.Hour {
 		t.Errorf("the certificate is said to end in %v", left)
 	}
-	if members := n.boot.Load().overview.Summary(t.Context()).Members; len(members) != 1 || members[0].Security == nil || *members[0].Security != want {
+	if members := n.boot.Load().monitor.Overview.Summary(t.Context()).Members; len(members) != 1 || members[0].Security == nil || *members[0].Security != want {
 		t.Errorf("the summary has %+v", members)
 	}
 	res, err := http.Get("http://" + n.AdminAddr() + "/cluster")
@@ -172,7 +173,7 @@ func TestProxyProtocolBeforeTLS(t *testing.T) {
 	n := run(t, cfg).ready()
 	c, _ := n.secure(root.Client(nil), proxyHeader(t, 2))
 	c.alive()
-	if list := n.boot.Load().gateway.Connections(10); len(list) != 1 || list[0].Remote != "203.0.113.5:1234" {
+	if list := n.boot.Load().plane.Gateway.Connections(10); len(list) != 1 || list[0].Remote != "203.0.113.5:1234" {
 		t.Errorf("the client is shown as %+v", list)
 	}
 }
@@ -285,12 +286,12 @@ func TestBeginOfCertificates(t *testing.T) {
 	var n config.Node
 	n.TLS.CertFile, n.TLS.KeyFile = clients.Write(t, t.TempDir())
 	n.AdminTLS.CertFile, n.AdminTLS.KeyFile = operators.Write(t, t.TempDir())
-	c, err := newCertificates(&n, slog.New(slog.DiscardHandler))
+	c, err := tlscerts.Load(&n, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(c.began()...)
+	reg.MustRegister(c.Collectors()...)
 	families, err := reg.Gather()
 	if err != nil || len(families) != 1 {
 		t.Fatalf("%v, %v", families, err)

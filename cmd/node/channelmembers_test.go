@@ -88,7 +88,7 @@ func TestMemberEventsAreDeliveredListedAndRestored(t *testing.T) {
 		return c
 	}
 	n := run(t, configure(t.TempDir())).ready()
-	n.until("feature level 3", func() bool { return n.boot.Load().store.Level() == raftstore.Level3 })
+	n.until("feature level 3", func() bool { return n.boot.Load().view.Store.Level() == raftstore.Level3 })
 
 	n.enterAs("zoë", "chat:a")
 	n.enterAs("zoë", "chat:a")
@@ -113,7 +113,7 @@ func TestMemberEventsAreDeliveredListedAndRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if _, err := n.boot.Load().store.Backup(f); err != nil {
+	if _, err := n.boot.Load().view.Store.Backup(f); err != nil {
 		t.Fatal(err)
 	}
 	n.Kill()
@@ -128,7 +128,7 @@ func TestMemberEventsAreOffByDefault(t *testing.T) {
 	t.Parallel()
 	n := run(t, settings(t.TempDir())).ready()
 	n.enterAs("ada", "chat:a")
-	if stats := n.boot.Load().store.Stats(); stats.ChannelMembers != 0 {
+	if stats := n.boot.Load().view.Store.Stats(); stats.ChannelMembers != 0 {
 		t.Errorf("the log has %d members", stats.ChannelMembers)
 	}
 	res, body := request(t, http.MethodGet, "http://"+n.ClientAddr()+"/members", rootKey, "", nil)

@@ -51,11 +51,11 @@ func TestLeaderWithWrongClock(t *testing.T) {
 		t.Run(fmt.Sprint(skew), func(t *testing.T) {
 			t.Parallel()
 			nodes := startSkewedNodes(t)
-			i := max(0, slices.IndexFunc(nodes, func(n skewedNode) bool { return n.boot.Load().store.IsLeader() }))
+			i := max(0, slices.IndexFunc(nodes, func(n skewedNode) bool { return n.boot.Load().view.Store.IsLeader() }))
 			leader, healthy := nodes[i], nodes[(i+1)%len(nodes)]
 			put := func(key string) {
 				row := raftstore.Put{Table: "test", Key: key, ExpireMs: time.Now().Add(time.Hour).UnixMilli()}
-				if _, err := healthy.boot.Load().store.Put(t.Context(), row); err != nil {
+				if _, err := healthy.boot.Load().view.Store.Put(t.Context(), row); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -71,14 +71,14 @@ func TestLeaderWithWrongClock(t *testing.T) {
 				})
 				n.until("a warning", func() bool { return strings.Contains(n.log.String(), "differs from cluster time") })
 			}
-			if stats := leader.boot.Load().clockStats(); !stats.Synchronized || (stats.Offset-skew).Abs() > time.Minute {
+			if stats := leader.boot.Load().monitor.ClockStats(); !stats.Synchronized || (stats.Offset-skew).Abs() > time.Minute {
 				t.Errorf("metrics: %+v, want an offset of %v", stats, skew)
 			}
 
 			put("after")
 			for _, n := range nodes {
 				n.until("both rows", func() bool {
-					rows, _ := n.boot.Load().store.Rows("test")
+					rows, _ := n.boot.Load().view.Store.Rows("test")
 					return len(rows) == 2
 				})
 			}

@@ -263,7 +263,7 @@ func TestRulesAtRunTime(t *testing.T) {
 	again.occupy("chat:again")
 	again.until("events after the restart", func() bool { return slices.Contains(second.got(), "occupied chat:again") })
 	again.steer("DELETE", "/apps/demo/rules/hook", "", 204, nil)
-	again.until("no cursor", func() bool { return len(again.boot.Load().store.Cursors()) == 0 })
+	again.until("no cursor", func() bool { return len(again.boot.Load().view.Store.Cursors()) == 0 })
 	if got := second.got(); slices.Contains(got, "occupied chat:a") {
 		t.Errorf("what was sent to the first target was sent again: %q", got)
 	}
@@ -278,7 +278,7 @@ func TestRuleGetsAnotherSource(t *testing.T) {
 	n.occupy("a")
 	n.until("the event", func() bool { return slices.Equal(hook.got(), []string{"occupied a"}) })
 	n.steer("PATCH", "/apps/demo/rules/hook", `{"source":"channel.message","target":{"format":"ably"}}`, 200, nil)
-	n.until("no cursor", func() bool { return len(n.boot.Load().store.Cursors()) == 0 })
+	n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Cursors()) == 0 })
 }
 
 // A rule that is switched on again sends what comes, nothing that it sent before, and says what it missed.
@@ -293,15 +293,15 @@ func TestRuleOffAndOn(t *testing.T) {
 	}
 	gone := func() {
 		t.Helper()
-		n.until("no cursor", func() bool { return len(n.boot.Load().store.Cursors()) == 0 })
+		n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Cursors()) == 0 })
 	}
 	n.occupy("a")
-	n.until("the cursor", func() bool { return n.boot.Load().store.Cursors()["demo/hook"] == 1 })
+	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Cursors()["demo/hook"] == 1 })
 	set(false)
 	gone()
 	set(true) // nothing was missed
 	n.occupy("b")
-	n.until("the cursor", func() bool { return n.boot.Load().store.Cursors()["demo/hook"] == 2 })
+	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Cursors()["demo/hook"] == 2 })
 	set(false)
 	gone()
 	n.occupy("meanwhile", "meanwhile too")
@@ -358,7 +358,7 @@ func TestRuleThatCannotBeRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.boot.Load().store.Put(t.Context(), raftstore.Put{Table: authority.TableApps, Key: "demo", Value: app}); err != nil {
+	if _, err := n.boot.Load().view.Store.Put(t.Context(), raftstore.Put{Table: authority.TableApps, Key: "demo", Value: app}); err != nil {
 		t.Fatal(err)
 	}
 	n.steer("POST", "/apps/demo/rules", `{"id":"well","source":"channel.state","target":{"url":"http://127.0.0.1:1"}}`, 201, nil)
@@ -459,7 +459,7 @@ func TestRuleOfALaterVersion(t *testing.T) {
 	hook := newSink(t)
 	n.steer("POST", "/apps/demo/rules", fmt.Sprintf(`{"id":"hook","source":"channel.state","target":{"url":%q}}`, hook.URL), 201, nil)
 	n.occupy("first")
-	store := n.boot.Load().store
+	store := n.boot.Load().view.Store
 	moved := func() bool { return store.Cursors()["demo/hook"] > 0 }
 	n.until("the first event at the sink", func() bool { return slices.Equal(hook.got(), []string{"occupied first"}) && moved() })
 

@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
 )
@@ -55,18 +56,18 @@ type taps struct {
 	m *machine
 }
 
-func (t taps) joints() joints {
-	return joints{
-		registrar: func(r registrar) registrar { return tappedRegistrar{t, r} },
-		log:       func(l channel.Log) channel.Log { return tappedLog{l, t} },
-		events:    func(l dispatch.EventLog) dispatch.EventLog { return tappedEvents{l, t} },
+func (t taps) hooks() testHooks {
+	return testHooks{
+		owner:  func(r routing.Owner) routing.Owner { return tappedRegistrar{t, r} },
+		log:    func(l channel.Log) channel.Log { return tappedLog{l, t} },
+		events: func(l dispatch.EventLog) dispatch.EventLog { return tappedEvents{l, t} },
 	}
 }
 
 // tappedRegistrar sees the count of the channel change.
 type tappedRegistrar struct {
 	t  taps
-	to registrar
+	to routing.Owner
 }
 
 func (r tappedRegistrar) FromGateway(gw frame.GatewayID, part uint32, epoch uint64, m frame.ToOwner) bool {

@@ -20,6 +20,7 @@ import (
 	"innkeeper/cmd/internal/testkit/checker"
 	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
 )
@@ -107,7 +108,7 @@ func (w *world) start(m *machine) {
 	t := taps{w, m}
 	t.tapDisk()
 	n, err := New(Options{
-		Config: w.config(m), Net: tappedNet{w.net.Revive(m.ip), t}, Disk: m.disk, joints: t.joints(),
+		Config: w.config(m), Net: tappedNet{w.net.Revive(m.ip), t}, Disk: m.disk, hooks: t.hooks(),
 		Boottime: func() time.Duration { return time.Since(w.began) + time.Hour },
 		Logger:   slog.New(slog.NewTextHandler(w.log, nil)).With("on", m.ip),
 	})
@@ -283,7 +284,7 @@ func (w *world) casting(together bool) (c cast) {
 			if n.Ready() != nil {
 				return false
 			}
-			l := w.byID(n.boot.Load().store.Leader())
+			l := w.byID(n.boot.Load().view.Store.Leader())
 			if l == nil || c.leader != nil && c.leader != l {
 				return false
 			}
@@ -291,7 +292,7 @@ func (w *world) casting(together bool) (c cast) {
 		}
 		return true
 	})
-	slots := leading.boot.Load().store.View().Table.Slots
+	slots := leading.boot.Load().view.Store.View().Table.Slots
 	for i := 0; c.owner == nil; i++ {
 		name := fmt.Sprint("room:probe-", i)
 		owner := w.byID(slots[ring.Partition(ring.Hash("demo", name), len(slots))].Owner)
@@ -395,7 +396,7 @@ func (w *world) oracle(want map[string][]string) {
 			w.t.Errorf("%s says the log is %+v, another node says %+v", m.ip, log, reference)
 		}
 		held := map[string]uint64{}
-		store := n.boot.Load().store
+		store := n.boot.Load().view.Store
 		for p := range len(store.View().Table.Slots) {
 			store.Occupied(uint32(p), func(_, name string, seq uint64, _ int64) bool { held[name] = seq; return true })
 		}
@@ -418,11 +419,11 @@ func (w *world) report(found []checker.Violation) {
 }
 
 func (w *world) eventsOf(n *Node) (log []event) {
-	_, _, events, err := n.boot.Load().store.Events(0, 1000)
+	_, _, events, err := logadapter.EventLog{Store: n.boot.Load().view.Store}.Events(0, 1000)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	for _, e := range eventsOf(events) {
+	for _, e := range events {
 		log = append(log, event{ID: e.ID, Seq: e.Seq, App: e.App, Channel: e.Channel, Type: e.Kind.String(), TimeMs: e.TimeMs, Ends: e.Ends})
 	}
 	return log

@@ -65,7 +65,7 @@ func TestCutOffNodeSendsClientsElsewhere(t *testing.T) {
 		asked.Wait()
 	}
 	ask("on the way")
-	alone.until("word that it is cut off", func() bool { return alone.boot.Load().watch.Refusal() != nil })
+	alone.until("word that it is cut off", func() bool { return alone.boot.Load().view.Lease.Watch.Refusal() != nil })
 	began := time.Now()
 	ask("cut off")
 	if took := time.Since(began); took > 8*time.Second {
@@ -77,7 +77,7 @@ func TestCutOffNodeSendsClientsElsewhere(t *testing.T) {
 	if res.StatusCode != http.StatusOK || !strings.Contains(string(text), "cannot reach a quorum") {
 		t.Errorf("GET /sse: %s %s", res.Status, text)
 	}
-	if alone.boot.Load().standing() != standing.CutOff {
+	if alone.boot.Load().view.Standing() != standing.CutOff {
 		t.Error("it has a lease")
 	}
 }

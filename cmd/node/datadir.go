@@ -2,12 +2,12 @@ package node
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"time"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/raftstore"
 )
 
@@ -19,7 +19,7 @@ func openDir(cfg *config.Config, log *slog.Logger) (raftstore.Disk, error) {
 		return nil, err
 	}
 	if raftstore.IsNew(path) {
-		if err := foundsAnother(cfg); err != nil {
+		if err := clusterview.CheckNewDirectory(cfg); err != nil {
 			return nil, err
 		}
 	}
@@ -27,8 +27,8 @@ func openDir(cfg *config.Config, log *slog.Logger) (raftstore.Disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	if id := d.ClusterID(); id != "" && cfg.Cluster.ID != "" && id != cfg.Cluster.ID {
-		return nil, errors.Join(ofAnother(cfg, id), d.Close())
+	if err := clusterview.CheckClusterID(cfg, d.ClusterID()); err != nil {
+		return nil, errors.Join(err, d.Close())
 	}
 	if err := raftstore.Restrict(path); err != nil {
 		log.Warn("other users of this machine may be able to read keys in the data directory; make the node's user the owner of its files, and deny other users access to the directory",
@@ -52,19 +52,4 @@ func (r *repairs) try(disk raftstore.Disk, err error) error {
 		r.last = time.Now()
 	}
 	return err
-}
-
-// foundsAnother refuses a new directory in which this node alone would found a cluster, where a certain one is expected: a
-// new one has an id of its own.
-func foundsAnother(cfg *config.Config) error {
-	if cfg.Cluster.ID == "" || cfg.Node.BootstrapExpect != 1 {
-		return nil
-	}
-	return fmt.Errorf("cluster.id: the configuration says %q, but the data directory %s is new and would bootstrap another cluster; restore that cluster's directory, list one of its nodes in node.join, or remove cluster.id to start a new cluster",
-		cfg.Cluster.ID, cfg.Node.DataDir)
-}
-
-func ofAnother(cfg *config.Config, id string) error {
-	return fmt.Errorf("cluster.id: the configuration says %q, but the data directory %s belongs to cluster %q; use the directory of the right cluster, or correct cluster.id",
-		cfg.Cluster.ID, cfg.Node.DataDir, id)
 }

@@ -78,7 +78,7 @@ func TestParkedEventsSurviveTheLeader(t *testing.T) {
 	}
 	leader := -1
 	eventually(t, "a leader", func() bool {
-		leader = slices.IndexFunc(nodes, func(n *running) bool { return n.boot.Load().store.IsLeader() })
+		leader = slices.IndexFunc(nodes, func(n *running) bool { return n.boot.Load().view.Store.IsLeader() })
 		return leader >= 0
 	})
 	n := nodes[(leader+1)%3]
@@ -100,7 +100,7 @@ func TestParkedEventsSurviveTheLeader(t *testing.T) {
 	})
 	n.occupy("good")
 	n.until("the cursor past the parked events", func() bool {
-		store := n.boot.Load().store
+		store := n.boot.Load().view.Store
 		return store.Cursors()["demo/state"] >= 3 && backend.has("occupied good")
 	})
 	var attempts json.RawMessage

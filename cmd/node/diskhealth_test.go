@@ -190,7 +190,7 @@ func (c *diskCluster) awaitBalanced() {
 				return true
 			}
 			b := n.boot.Load()
-			return len(c.nodes) > 1 && b.host.Stats().Uncopied > 0 || b.messages.Fetching() > 0
+			return len(c.nodes) > 1 && b.plane.Host.Stats().Uncopied > 0 || b.storage.Messages.Fetching() > 0
 		})
 	})
 }
@@ -293,7 +293,7 @@ func (c *diskCluster) checkReported(victim, healthy *diskNode, condition, reason
 func (c *diskCluster) checkNoHandover() {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		if count := n.boot.Load().diskMonitor.Stats().Handovers; count > 0 {
+		if count := n.boot.Load().storage.Disk.Stats().Handovers; count > 0 {
 			c.t.Errorf("%s handed over its work %d times", n.ClientAddr(), count)
 		}
 	}
@@ -314,7 +314,7 @@ func forLeaderAndFollower(t *testing.T, name string, test func(c *diskCluster, v
 func (c *diskCluster) touchLog(via *diskNode) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
-	_ = via.boot.Load().store.ReadIndex(ctx) // it may be stuck behind the fault
+	_ = via.boot.Load().view.Store.ReadIndex(ctx) // it may be stuck behind the fault
 }
 
 func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
@@ -512,7 +512,7 @@ func TestSuspendedNodeStillCountsTowardsTheQuorum(t *testing.T) {
 		}
 		c.await("new replicas", handoverLimit, func() bool {
 			b := leader.boot.Load()
-			return b.host.Stats().Uncopied+follower.boot.Load().host.Stats().Uncopied+b.messages.Fetching() == 0
+			return b.plane.Host.Stats().Uncopied+follower.boot.Load().plane.Host.Stats().Uncopied+b.storage.Messages.Fetching() == 0
 		})
 		follower.Kill()
 		time.Sleep(20 * time.Second)

@@ -1,33 +1,20 @@
-// Package node builds one Innkeeper node from its rooms, runs it and stops it. main and the tests build the same
-// node; only the network, the disk and the clock under it differ.
+// Package node builds, runs and stops one Innkeeper node. The program and the tests build the same node; only the network, the disk and
+// the clock differ.
 //
 // # Reading order
 //
-// Ten minutes show the whole system:
-//
 //   - node.go: Options, Node, New and Run.
-//   - boot.go: everything that lives from one start to the next, built from the bottom up. A node that was declared dead starts
-//     again under a new boot id.
-//   - features.go, messages.go, dispatch.go, overview.go: the features, each a package of its own, with what it needs of the
-//     cluster. partlog.go: the partition log and the members as these features see them.
-//   - edges.go: the HTTP servers of clients and operators.
+//   - boot.go: the start order, and how a boot stops.
+//   - components.go: the steps of the start order. role.go: what differs between core and gateway nodes.
+//   - internal: the components. Each takes its dependencies in its constructor, and none refers to this package.
 //
-// The rest is for who changes it:
+// # Ownership
 //
-//   - wires.go, membership.go, observer.go, admission.go, metrics.go: adapters between packages that do not know each other.
-//     coldstart.go: when the whole cluster was started again.
-//   - certificates.go, reload.go, apps.go, applyapps.go: how the configuration changes. Package terms says it in the terms of each package.
-//   - names.go, leave.go, drain.go, operate.go, repartition.go, replay.go: how a node starts and stops, and what operators do to a
-//     running cluster.
+// A Node owns what outlives a boot: the listeners' addresses, the disk, certificates and the configuration in effect. A boot owns all
+// components and goroutines of one run. It stops them in reverse order and waits for each.
 //
-// # Who owns what
+// # Failures
 //
-// Node owns the listeners' addresses and the disk. A boot owns every room and every goroutine of one start; boot.stop
-// ends them in the reverse order of their making and waits for each. Nothing here keeps state of its own.
-//
-// # What happens when
-//
-// A failed write of the log ends Run with an error: the process must not go on with a log it cannot keep. A node that
-// finds itself declared dead sends its clients away, forgets all it owned and registers again as another boot. The
-// end of Run's context is a graceful stop: clients are sent elsewhere, the cluster is told, then all is closed.
+// A failed write to the partition log ends Run with an error. A node that was declared dead disconnects its clients, drops its channels
+// and starts a new boot. When the context of Run ends, the node hands over its work and stops gracefully.
 package node

@@ -54,8 +54,8 @@ func TestEditedFileAllowsRollback(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := r.boot.Load()
-	r.until("applied apps", func() bool { return b.usage().Applied != nil })
-	if f, ok := compat.Required(b.usage()); ok {
+	r.until("applied apps", func() bool { return b.reconciler.Usage().Applied != nil })
+	if f, ok := compat.Required(b.reconciler.Usage()); ok {
 		t.Errorf("an edited file counts as %q", f.Name)
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -29,16 +30,16 @@ func TestDrain(t *testing.T) {
 	}
 	first := slow(t.TempDir(), nil).ready()
 	lone := first.boot.Load()
-	if _, err := lone.drain(t.Context(), ""); statusOf(err) != http.StatusConflict {
+	if _, err := lone.operator.Drain(t.Context(), ""); statusOf(err) != http.StatusConflict {
 		t.Errorf("the only node: got %v", err)
 	}
-	if _, err := lone.drain(t.Context(), "nobody"); statusOf(err) != http.StatusNotFound {
+	if _, err := lone.operator.Drain(t.Context(), "nobody"); statusOf(err) != http.StatusNotFound {
 		t.Errorf("nobody: got %v", err)
 	}
 	second := slow(t.TempDir(), first).ready()
 	third := slow(t.TempDir(), first).ready()
 	owned := func(n *running) (owned int) {
-		for _, slot := range first.boot.Load().store.View().Table.Slots {
+		for _, slot := range first.boot.Load().view.Store.View().Table.Slots {
 			if slot.Owner == n.ID() {
 				owned++
 			}
@@ -56,7 +57,7 @@ func TestDrain(t *testing.T) {
 	guest := second.connect("format=json")
 	guest.attach("chat:0")
 
-	if id, err := first.boot.Load().drain(t.Context(), second.ID()); id != second.ID() || err != nil {
+	if id, err := first.boot.Load().operator.Drain(t.Context(), second.ID()); id != second.ID() || err != nil {
 		t.Fatalf("drains %q, %v", id, err)
 	}
 	if pm := guest.expect(wire.ActionDisconnected); pm.Error == nil || pm.Error.Code != errcode.Disconnected {
@@ -70,14 +71,14 @@ func TestDrain(t *testing.T) {
 		t.Errorf("it ended with %v", err)
 	}
 	first.until("its death", func() bool {
-		for _, m := range first.boot.Load().store.View().Members {
+		for _, m := range first.boot.Load().view.Store.View().Members {
 			if m.Node == second.ID() {
 				return m.State == raftstore.Dead
 			}
 		}
 		return false
 	})
-	if _, err := first.boot.Load().drain(t.Context(), second.ID()); statusOf(err) != http.StatusConflict {
+	if _, err := first.boot.Load().operator.Drain(t.Context(), second.ID()); statusOf(err) != http.StatusConflict {
 		t.Errorf("once more: got %v", err)
 	}
 	for i := range channels {
@@ -123,7 +124,7 @@ func TestDiskFailsWhileDraining(t *testing.T) {
 	}
 	second := launch(t, n, log).ready()
 	first.until("a share for both", func() bool {
-		return slices.ContainsFunc(first.boot.Load().store.View().Table.Slots, func(s ring.Slot) bool { return s.Owner == second.ID() })
+		return slices.ContainsFunc(first.boot.Load().view.Store.View().Table.Slots, func(s ring.Slot) bool { return s.Owner == second.ID() })
 	})
 	disk.OnWrite(func(w raftstore.Write) (time.Duration, error) {
 		if w.Op == "log" {
@@ -154,7 +155,7 @@ func TestFailedNodeDoesNotHang(t *testing.T) {
 	r := launch(t, n, log).ready()
 	b, release := r.boot.Load(), make(chan struct{})
 	defer close(release)
-	b.waiting.Go(func() { <-release })
+	b.group.Go(func(context.Context) { <-release })
 	failure := errors.New("input/output error")
 	b.fail(failure)
 	b.giveUp(failure) // the time is up

@@ -37,7 +37,7 @@ func TestHandshakesForAnotherNode(t *testing.T) {
 	for _, refuses := range []bool{false, true} {
 		proxied := http.StatusSwitchingProtocols
 		if refuses {
-			n.boot.Load().gateway.Refuse()
+			n.boot.Load().plane.Gateway.Refuse()
 			proxied = http.StatusServiceUnavailable
 		}
 		for _, c := range []struct {

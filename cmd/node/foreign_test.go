@@ -24,7 +24,7 @@ func TestForeignersDoNotMix(t *testing.T) {
 		c.Node.GossipListen, c.Node.ClusterListen = freeAddr(t), freeAddr(t)
 		n := run(t, c).ready()
 		n.occupy(names[i])
-		cfgs[i] = known{c, n.events(), n.ID(), n.boot.Load().store.View().ClusterID}
+		cfgs[i] = known{c, n.events(), n.ID(), n.boot.Load().view.Store.View().ClusterID}
 		n.Kill()
 	}
 	for i := range cfgs {
@@ -52,7 +52,7 @@ func TestForeignersDoNotMix(t *testing.T) {
 		}
 		for i, n := range nodes {
 			mine := cfgs[i]
-			if v := n.boot.Load().store.View(); len(v.Members) != 1 || v.Members[0].Node != mine.node || v.ClusterID != mine.cluster {
+			if v := n.boot.Load().view.Store.View(); len(v.Members) != 1 || v.Members[0].Node != mine.node || v.ClusterID != mine.cluster {
 				t.Errorf("cluster %s has members %+v", v.ClusterID, v.Members)
 			}
 			if got := n.events(); fmt.Sprint(got) != fmt.Sprint(mine.events) {

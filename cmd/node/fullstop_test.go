@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/health"
 	"innkeeper/raftstore"
 )
 
@@ -66,7 +67,7 @@ func TestFullStop(t *testing.T) {
 		err := second.Ready()
 		return err != nil && strings.Contains(err.Error(), "start node "+nodes[0].ID()) && strings.Contains(err.Error(), "stopped last")
 	})
-	write, err := second.boot.Load().backup(t.Context(), true)
+	write, err := second.boot.Load().operator.Backup(t.Context(), true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,10 +104,10 @@ func TestOrderedStart(t *testing.T) {
 		res, _ := request(t, http.MethodGet, "http://"+first.AdminAddr()+"/readyz", "", "", nil)
 		return res.StatusCode == http.StatusOK
 	})
-	if got := len(first.boot.Load().store.Servers()); got != 0 {
+	if got := len(first.boot.Load().view.Store.Servers()); got != 0 {
 		t.Errorf("it founded a cluster of %d", got)
 	}
-	if res, body := request(t, http.MethodGet, "http://"+first.ClientAddr()+healthAt, "", "", nil); res.StatusCode != http.StatusServiceUnavailable {
+	if res, body := request(t, http.MethodGet, "http://"+first.ClientAddr()+health.ClientPath, "", "", nil); res.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("clients are told %s %s", res.Status, body)
 	}
 	second, third := run(t, cfgs[1]), run(t, cfgs[2])

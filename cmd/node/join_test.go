@@ -27,10 +27,10 @@ func TestJoinWithAnotherNumberOfPartitions(t *testing.T) {
 	c.alive()
 	d.alive()
 	for _, n := range []*running{first, second} {
-		if table := n.boot.Load().store.View().Table; len(table.Slots) != 8 || table.Began != 0 {
+		if table := n.boot.Load().view.Store.View().Table; len(table.Slots) != 8 || table.Began != 0 {
 			t.Errorf("the table has %d partitions, want the 8 that the cluster was founded with", len(table.Slots))
 		}
-		if got := len(n.boot.Load().gateway.PartitionInfo()); got != 8 {
+		if got := len(n.boot.Load().plane.Gateway.PartitionInfo()); got != 8 {
 			t.Errorf("a gateway has %d partitions, want 8", got)
 		}
 		n.until("both channels", func() bool { return len(n.occupied()) == 2 })

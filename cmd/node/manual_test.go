@@ -23,6 +23,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/health"
+	"innkeeper/cmd/node/internal/server"
 	"innkeeper/transport/admin"
 )
 
@@ -208,7 +210,7 @@ func TestOpenAPIClient(t *testing.T) {
 		for _, method := range []string{"post", "put", "patch", "get", "delete"} {
 			if _, ok := d.Paths[route].Operations[method]; ok {
 				d.verify(t, base, method, route, override)
-			} else if status, _, _ := d.call(t, base, method, route, override); status < 400 && route != healthAt { // health checks may use any method
+			} else if status, _, _ := d.call(t, base, method, route, override); status < 400 && route != health.ClientPath { // health checks may use any method
 				t.Errorf("%s %s is served with status %d but is not described", method, route, status)
 			}
 		}
@@ -228,7 +230,7 @@ func TestOpenAPIAdmin(t *testing.T) {
 	for _, e := range index.Endpoints {
 		method := strings.ToLower(cmp.Or(e.Method, "GET"))
 		listed[method+" "+e.Path] = true
-		describedElsewhere := strings.HasPrefix(e.Path, "/v1/") || strings.HasPrefix(e.Path, clientsAt)
+		describedElsewhere := strings.HasPrefix(e.Path, "/v1/") || strings.HasPrefix(e.Path, server.ClientAPIPath)
 		if _, ok := d.Paths[e.Path].Operations[method]; !ok && !describedElsewhere {
 			t.Errorf("%s %s is missing from docs/reference/admin-api.yaml", method, e.Path)
 		}

@@ -25,7 +25,7 @@ func TestMessagesAreForwardedWithinARegion(t *testing.T) {
 		clients = append(clients, g.ready().occupy("news"))
 	}
 
-	sent, stats := 0, owner.boot.Load().regional.stats
+	sent, stats := 0, owner.boot.Load().regional.Stats
 	owner.until("message that crosses once", func() bool {
 		before, text := stats(), fmt.Sprint("message ", sent)
 		owner.post("news", text)
@@ -42,7 +42,7 @@ func TestMessagesAreForwardedWithinARegion(t *testing.T) {
 
 func forwardedBy(nodes []*running) (total uint64) {
 	for _, n := range nodes {
-		total += n.boot.Load().regional.stats().Forwarded
+		total += n.boot.Load().regional.Stats().Forwarded
 	}
 	return total
 }

@@ -57,7 +57,7 @@ func (n *Node) serveWaiting(names *ownnames.Error) (end func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.Serve(over(l, n.certs.admin))
+		s.Serve(n.certs.AdminListener(l))
 	}()
 	return func() {
 		s.Close()

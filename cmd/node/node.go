@@ -2,13 +2,11 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,13 +15,14 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/secure"
 	"innkeeper/cluster/stall"
-	"innkeeper/cmd/internal/neterr"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/gatewaynode"
+	"innkeeper/cmd/node/internal/liveconfig"
+	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/cmd/node/internal/tlscerts"
 	"innkeeper/cmd/node/ownnames"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/issuers"
-	"innkeeper/transport/centrifugo/listeners"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/tracing"
 )
@@ -62,13 +61,13 @@ type Options struct {
 	// networks have no loopback.
 	TrustAdmin bool
 
-	joints joints
+	hooks testHooks
 }
 
 // Node is one process's part of a cluster. Run and Kill are called once; the rest may be called at any time.
 type Node struct {
 	opts Options
-	cfg  config.Config // as of the start; see inForce
+	cfg  config.Config // as of the start; see live
 	net  cluster.Net
 	disk raftstore.Disk
 	log  *slog.Logger
@@ -77,22 +76,17 @@ type Node struct {
 	issuers  *issuers.Keeper // outlives boots, so that keys are there while their address is not
 	ownsDisk bool
 	repairs  repairs // of Run's goroutine
-	certs    certificates
+	certs    tlscerts.Set
 	tracer   *tracing.Tracer                // nil: tracing is off
 	addr     atomic.Pointer[addresses]      // as bound: port 0 and names are resolved when they are
 	waits    atomic.Pointer[ownnames.Error] // what Run waits for; nil for nothing
 
-	inForce   atomic.Pointer[config.Config] // cfg with what was reloaded, and with the apps that were applied to the whole cluster
-	file      atomic.Pointer[[]config.App]  // the apps of the own file
-	reloading sync.Mutex                    // held by what replaces inForce
-
-	diskRecord diskRecord
-
-	issuersRead lastRead[issuerOf, issuers.Issuer]
-	targetsRead lastRead[config.TLS, *tls.Config]
+	role       role
+	live       *liveconfig.Store
+	diskRecord storage.DiskRecord
 
 	mu      sync.Mutex
-	ears    *ears // bound by New, taken by the first boot
+	bound   *listeners // by New, taken by the first boot
 	boot    atomic.Pointer[boot]
 	started chan struct{}
 	once    sync.Once
@@ -101,24 +95,6 @@ type Node struct {
 	kill    chan struct{}
 	killed  sync.Once
 	done    chan struct{}
-}
-
-// addresses are where a node listens, with ports resolved.
-type addresses struct{ client, admin, cluster, gossip string }
-
-// ears are the bound listeners of one boot.
-type ears struct {
-	client, admin, cluster, gossip net.Listener
-	packet                         net.PacketConn
-	centrifugoAPI, centrifugoGRPC  listeners.Listener
-}
-
-func (e *ears) close() {
-	for _, c := range []io.Closer{e.client, e.admin, e.cluster, e.gossip, e.packet, e.centrifugoAPI.Socket, e.centrifugoGRPC.Socket} {
-		if c != nil {
-			c.Close()
-		}
-	}
 }
 
 // New opens the disk and binds the addresses, so that a port or a data directory in use is reported before anything
@@ -138,12 +114,13 @@ func New(o Options) (*Node, error) {
 	if n.keys, err = secure.New(n.log, n.cfg.Cluster.Secrets); err != nil {
 		return nil, fmt.Errorf("cluster.secrets: %w", err)
 	}
-	if n.certs, err = newCertificates(&n.cfg.Node, n.log); err != nil {
+	if n.certs, err = tlscerts.Load(&n.cfg.Node, n.log); err != nil {
 		return nil, err
 	}
 	n.issuers = issuers.New(issuers.Config{Dial: n.net.Dial, Logger: n.log})
-	if n.cfg.Node.IsGateway() {
-		n.disk = gatewaynode.NewDisk()
+	n.live = liveconfig.New(&n.cfg, n.issuers, n.log)
+	if n.role = roleOf(&n.cfg); n.role.newDisk != nil {
+		n.disk = n.role.newDisk()
 	} else if n.disk == nil {
 		d, err := openDir(&n.cfg, n.log)
 		if err != nil {
@@ -158,17 +135,15 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	c := n.cfg.Node
-	n.inForce.Store(&n.cfg)
-	n.file.Store(&n.cfg.Apps)
 	n.addr.Store(&addresses{client: c.Listen, admin: c.AdminListen, cluster: c.ClusterListen, gossip: c.GossipListen})
-	e, err := n.bind()
+	l, err := n.bind()
 	if _, wait := errors.AsType[*ownnames.Error](err); err != nil && !wait {
 		if n.ownsDisk {
 			n.disk.Close()
 		}
 		return nil, err
 	}
-	n.ears = e
+	n.bound = l
 	return n, nil
 }
 
@@ -176,93 +151,6 @@ func New(o Options) (*Node, error) {
 type StartError struct{ error }
 
 func (e *StartError) Unwrap() error { return e.error }
-
-// bind listens on all addresses, or on none. An *ownnames.Error says that it is worth another try.
-func (n *Node) bind() (*ears, error) {
-	e, addr := &ears{}, *n.addr.Load()
-	var errs []error
-	var names ownnames.Error
-	failed := func(key, addr, how string, err error) {
-		err = fmt.Errorf("%s: cannot listen on %s%s: %w%s", key, addr, how, err, listenRemedy(err))
-		names.Add(addr, err, n.net.Listen)
-		errs = append(errs, err)
-	}
-	listen := func(key, configured string, addr *string, to *net.Listener) {
-		l, err := n.net.Listen(*addr)
-		if taken(configured, err) {
-			l, err = n.net.Listen(configured)
-		}
-		if err != nil {
-			failed(key, *addr, "", err)
-			return
-		}
-		*to, *addr = l, l.Addr().String()
-	}
-	c := &n.cfg.Node
-	listen("node.listen", c.Listen, &addr.client, &e.client)
-	if addr.admin != "" {
-		listen("node.admin_listen", c.AdminListen, &addr.admin, &e.admin)
-	}
-	listen("node.cluster_listen", c.ClusterListen, &addr.cluster, &e.cluster)
-	err := n.bindGossip(e, &addr.gossip)
-	if taken(c.GossipListen, err) {
-		addr.gossip = c.GossipListen
-		err = n.bindGossip(e, &addr.gossip)
-	}
-	if err != nil {
-		failed("node.gossip_listen", addr.gossip, " (TCP and UDP)", err)
-	}
-	if err := n.bindCentrifugo(e); err != nil {
-		errs = append(errs, err)
-	}
-	n.addr.Store(&addr)
-	if len(errs) == 0 {
-		return e, nil
-	}
-	e.close()
-	if names.Len() == len(errs) {
-		return nil, &names
-	}
-	return nil, errors.Join(errs...)
-}
-
-// taken says whether err means that another process has the port that this node found when it listened before, and that the
-// configured address allows another one. A node listens again after it waited for a name, and at each later boot.
-func taken(configured string, err error) bool {
-	_, port, _ := net.SplitHostPort(configured)
-	return port == "0" && errors.Is(err, neterr.AddrInUse)
-}
-
-// bindGossip binds one port for both TCP and UDP. With port 0 the first choice may be taken on the other protocol,
-// so it tries a few.
-func (n *Node) bindGossip(e *ears, addr *string) error {
-	if n.cfg.Node.IsGateway() {
-		return nil
-	}
-	host, port, err := net.SplitHostPort(*addr)
-	if err != nil {
-		return err
-	}
-	tries := 1
-	if port == "0" {
-		tries = 16
-	}
-	for range tries {
-		e.gossip, err = n.net.Listen(net.JoinHostPort(host, port))
-		if err != nil {
-			break
-		}
-		_, p, _ := net.SplitHostPort(e.gossip.Addr().String())
-		bound := net.JoinHostPort(host, p)
-		e.packet, err = n.net.ListenPacket(bound)
-		if err == nil {
-			*addr = bound
-			return nil
-		}
-		e.gossip.Close()
-	}
-	return err
-}
 
 // Run serves until ctx ends (then it stops gracefully and returns nil, unless something broke meanwhile), Kill is called, or
 // the node cannot go on; a *StartError says that it could not begin.
@@ -278,7 +166,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.warnReadable()
 	life, end := context.WithCancel(context.Background())
 	var following sync.WaitGroup
-	following.Go(func() { n.certs.run(life) })
+	following.Go(func() { n.certs.Run(life) })
 	if n.tracer != nil {
 		following.Go(func() { n.tracer.Run(life) })
 	}
@@ -305,7 +193,7 @@ func (n *Node) Run(ctx context.Context) error {
 			return err
 		}
 		n.boot.Store(b)
-		nudge(b.reload)
+		b.reconciler.Reloaded()
 		n.once.Do(func() { close(n.started) })
 		again, err := n.watch(ctx, b)
 		if !again {
@@ -316,13 +204,13 @@ func (n *Node) Run(ctx context.Context) error {
 
 // begin starts a boot, or leaves nothing running.
 func (n *Node) begin(ctx context.Context) (*boot, error) {
-	e, err := n.takeEars()
+	l, err := n.takeListeners()
 	if err != nil {
 		return nil, err
 	}
-	b, err := n.start(ctx, e)
+	b, err := n.start(ctx, l)
 	if err != nil {
-		e.close()
+		l.close()
 	}
 	return b, err
 }
@@ -344,9 +232,9 @@ func (n *Node) watch(ctx context.Context, b *boot) (again bool, err error) {
 		b.stop(false)
 		err = n.repairs.try(n.disk, err)
 		return err == nil, n.broke(err)
-	case <-b.dead:
+	case <-b.observer.Dead():
 		b.stop(false)
-		n.log.Warn("this node was declared dead by the cluster; starting again under a new boot id", "node", n.disk.NodeID(), "boot", b.id)
+		n.log.Warn("this node was declared dead by the cluster; starting again under a new boot id", "node", n.disk.NodeID(), "boot", b.env.BootID)
 		return true, nil
 	}
 }
@@ -357,18 +245,6 @@ func (n *Node) broke(err error) error {
 		return nil
 	}
 	return fmt.Errorf("node %s failed: %w", n.disk.NodeID(), err)
-}
-
-// takeEars hands over what New bound, or binds the same addresses again for a later boot.
-func (n *Node) takeEars() (*ears, error) {
-	n.mu.Lock()
-	e := n.ears
-	n.ears = nil
-	n.mu.Unlock()
-	if e != nil {
-		return e, nil
-	}
-	return n.bind()
 }
 
 // Drain makes the node hand over what it has, send its clients elsewhere and stop, as the end of Run's context does. It
@@ -418,7 +294,10 @@ func (n *Node) Ready() error {
 	if b == nil {
 		return errors.New("not started")
 	}
-	return b.ready()
+	if reasons := b.health.Readiness().Reasons(); len(reasons) > 0 {
+		return errors.New(strings.Join(reasons, "; "))
+	}
+	return nil
 }
 
 // Status is what the node knows about the cluster now, the zero Status before it has started.
@@ -427,19 +306,24 @@ func (n *Node) Status() cluster.Status {
 	if b == nil {
 		return cluster.Status{}
 	}
-	return b.status()
+	return b.monitor.Status()
 }
 
-// hostNet is the machine's network.
-type hostNet struct{}
-
-func (hostNet) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
-
-func (hostNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
+// Repartition cuts the ring into n partitions while all goes on. It returns when that is committed; partitions open one
+// after the other from then on (see Partitioning). Only the node that leads does it: elsewhere the error is an
+// *admin.Elsewhere. An *admin.Refusal says what is wrong with n, or that the last change is under way yet.
+func (n *Node) Repartition(ctx context.Context, partitions int) error {
+	b := n.boot.Load()
+	if b == nil {
+		return errors.New("the node has not started")
+	}
+	return b.operator.Repartition(ctx, partitions)
 }
 
-func (hostNet) ListenPacket(addr string) (net.PacketConn, error) {
-	return net.ListenPacket("udp", addr)
+// Partitioning is how far the partitions are open, as this node has heard; the zero value before it has started.
+func (n *Node) Partitioning() admin.Partitioning {
+	if b := n.boot.Load(); b != nil {
+		return b.operator.Partitioning()
+	}
+	return admin.Partitioning{}
 }

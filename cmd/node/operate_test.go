@@ -15,7 +15,7 @@ func TestOperateACluster(t *testing.T) {
 	t.Parallel()
 	first := run(t, settings(t.TempDir())).ready()
 	lone := first.boot.Load()
-	if _, err := lone.transfer(t.Context()); statusOf(err) != http.StatusConflict {
+	if _, err := lone.operator.Transfer(t.Context()); statusOf(err) != http.StatusConflict {
 		t.Errorf("a node alone has nobody to lead: got %v", err)
 	}
 	second := run(t, joining(t.TempDir(), first)).ready()
@@ -23,13 +23,13 @@ func TestOperateACluster(t *testing.T) {
 	all := []*running{first, second, third}
 	first.until("votes", func() bool { return first.voters() == 3 })
 
-	leader, err := first.boot.Load().transfer(t.Context())
+	leader, err := first.boot.Load().operator.Transfer(t.Context())
 	if err != nil || leader == first.ID() {
 		t.Fatalf("leads %s, %v", leader, err)
 	}
 	var elsewhere *admin.Elsewhere
 	first.until("the new leader", func() bool {
-		_, err := first.boot.Load().transfer(t.Context())
+		_, err := first.boot.Load().operator.Transfer(t.Context())
 		return errors.As(err, &elsewhere) && elsewhere.Leader == leader
 	})
 
@@ -43,18 +43,18 @@ func TestOperateACluster(t *testing.T) {
 			dead = n
 		}
 	}
-	if err := b.remove(t.Context(), "nobody", false); statusOf(err) != http.StatusNotFound {
+	if err := b.operator.Remove(t.Context(), "nobody", false); statusOf(err) != http.StatusNotFound {
 		t.Errorf("nobody: got %v", err)
 	}
 	for _, force := range []bool{false, true} {
-		if err := b.remove(t.Context(), dead.ID(), force); statusOf(err) != http.StatusConflict {
+		if err := b.operator.Remove(t.Context(), dead.ID(), force); statusOf(err) != http.StatusConflict {
 			t.Errorf("a living node, force %v: got %v", force, err)
 		}
 	}
 	dead.Kill()
 	dead.cancel()
-	first.until("removal", func() bool { return b.remove(t.Context(), dead.ID(), false) == nil })
-	if members, servers := b.store.View().Members, b.store.Servers(); len(members) != 2 || len(servers) != 2 {
+	first.until("removal", func() bool { return b.operator.Remove(t.Context(), dead.ID(), false) == nil })
+	if members, servers := b.view.Store.View().Members, b.view.Store.Servers(); len(members) != 2 || len(servers) != 2 {
 		t.Errorf("members %+v, servers %+v", members, servers)
 	}
 	c := first.occupy("chat:a") // two of two still commit
@@ -78,7 +78,7 @@ func TestBackupWithoutALeader(t *testing.T) {
 	<-n.Started()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	_, err := n.boot.Load().backup(ctx, false)
+	_, err := n.boot.Load().operator.Backup(ctx, false)
 	if err == nil {
 		t.Fatal("a node without a leader knows what is newest")
 	}

@@ -19,6 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/pull"
@@ -172,7 +173,7 @@ func newOutage(t *testing.T, retentionMax int) *outage {
 		t.Fatal(err)
 	}
 	p := pull.New(pull.Config{
-		Source:    pullSource{eventLog{o.store}, func() standing.Standing { return standing.InTouch }},
+		Source:    logadapter.PullSource{EventLog: logadapter.EventLog{Store: o.store}, NodeStanding: func() standing.Standing { return standing.InTouch }},
 		Authorize: func(*http.Request) (string, func() bool, error) { return "demo", func() bool { return false }, nil },
 	})
 	o.receiver = newReceiver(func(path string, query url.Values, into any) {
@@ -183,7 +184,7 @@ func newOutage(t *testing.T, retentionMax int) *outage {
 		}
 	})
 	o.dispatch, err = dispatch.New(dispatch.Config{
-		Log: eventLog{o.store}, Client: &http.Client{Transport: o.receiver},
+		Log: logadapter.EventLog{Store: o.store}, Client: &http.Client{Transport: o.receiver},
 		Rules: []dispatch.Rule{{ID: "state", App: "demo", URL: "http://backend.test/events"}},
 	})
 	if err != nil {

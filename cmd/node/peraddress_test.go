@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cmd/node/internal/health"
 	"innkeeper/transport/limits/peraddress"
 )
 
@@ -95,7 +96,7 @@ func TestRatesOfAddresses(t *testing.T) {
 	if _, restart, err := n.Reload(cfg); err != nil || len(restart) > 0 {
 		t.Fatal(restart, err)
 	}
-	for path, want := range map[string]string{"/time": "42918", "/sse": "80021", healthAt: ""} { // a stream without a key is refused anyway
+	for path, want := range map[string]string{"/time": "42918", "/sse": "80021", health.ClientPath: ""} { // a stream without a key is refused anyway
 		code := ""
 		for i := 0; i < 30 && code != want || i == 0; i++ {
 			_, code, _ = n.from(neighbour, "http://"+n.ClientAddr()+path, "")

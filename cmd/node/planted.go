@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 )
 
@@ -19,22 +21,23 @@ const plantedEvery = 100 * time.Millisecond
 // plantedFeature notes a row in the log and greets the other nodes: in the new way where it is understood, and until then in
 // the old one, which has no greetings. The node's log says when each begins, which `scripts/chaos upgrade` looks for.
 type plantedFeature struct {
-	*boot
+	env   *component.Env
+	view  *clusterview.View
 	heard chan string // nodes that greeted
 	way   string      // last one logged
 }
 
 func init() {
 	kindLevels[kindPlanted] = int(raftstore.LevelNewest)
-	planted = func(b *boot) func(context.Context) {
-		f := &plantedFeature{boot: b, heard: make(chan string, 16)}
-		b.cluster.Handle(kindPlanted, func(from cluster.Peer, _ []byte) {
+	testFeature = func(env *component.Env, view *clusterview.View, group *component.Group) {
+		f := &plantedFeature{env: env, view: view, heard: make(chan string, 16)}
+		view.Cluster.Handle(kindPlanted, func(from cluster.Peer, _ []byte) {
 			select {
 			case f.heard <- from.Node:
 			default: // it greets again
 			}
 		})
-		return f.run
+		group.Go(f.run)
 	}
 }
 
@@ -49,7 +52,7 @@ func (f *plantedFeature) run(life context.Context) {
 		case node := <-f.heard:
 			if !greeted[node] {
 				greeted[node] = true
-				f.log.Info("planted frame", "from", node)
+				f.env.Logger.Info("planted frame", "from", node)
 			}
 		case <-tick.C:
 			f.note(life)
@@ -59,24 +62,24 @@ func (f *plantedFeature) run(life context.Context) {
 }
 
 func (f *plantedFeature) note(ctx context.Context) {
-	row := raftstore.Put{Table: "planted", Key: f.node.disk.NodeID(), Value: []byte(time.Now().Format(time.RFC3339Nano))}
+	row := raftstore.Put{Table: "planted", Key: f.env.NodeID, Value: []byte(time.Now().Format(time.RFC3339Nano))}
 	way, err := "new", error(nil)
-	if f.store.Understood("the planted feature", raftstore.LevelNewest) == nil {
-		err = f.store.PutPlanted(ctx, row)
+	if f.view.Store.Understood("the planted feature", raftstore.LevelNewest) == nil {
+		err = f.view.Store.PutPlanted(ctx, row)
 	} else {
 		way = "old"
-		_, err = f.store.Put(ctx, row)
+		_, err = f.view.Store.Put(ctx, row)
 	}
 	if err == nil && way != f.way {
-		f.log.Info("planted feature", "way", way)
+		f.env.Logger.Info("planted feature", "way", way)
 		f.way = way
 	}
 }
 
 func (f *plantedFeature) greet() {
-	for _, node := range (clusterView{f.boot}).Others() {
-		if f.cluster.Understands(node, kindPlanted) {
-			f.cluster.Send(node, 0, kindPlanted, []byte("hello"))
+	for _, node := range f.view.Others() {
+		if f.view.Cluster.Understands(node, kindPlanted) {
+			f.view.Cluster.Send(node, 0, kindPlanted, []byte("hello"))
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (r *running) remoteOf(first, path, headers string) (remote, own string) {
 		pong = op == 10 && string(payload) == "early"
 	}
 	r.until("the connection", func() bool {
-		for _, c := range r.boot.Load().gateway.Connections(10) {
+		for _, c := range r.boot.Load().plane.Gateway.Connections(10) {
 			if c.Ending == "" {
 				remote = c.Remote
 			}
@@ -66,7 +66,7 @@ func (r *running) remoteOf(first, path, headers string) (remote, own string) {
 		return remote != ""
 	})
 	raw.Close()
-	r.until("its end", func() bool { return len(r.boot.Load().gateway.Connections(10)) == 0 })
+	r.until("its end", func() bool { return len(r.boot.Load().plane.Gateway.Connections(10)) == 0 })
 	return remote, raw.LocalAddr().String()
 }
 

@@ -68,7 +68,7 @@ func TestReloadInACluster(t *testing.T) {
 		cfg.Apps[0].Lifecycle = true
 		cfg.Cluster.Partitions, cfg.Node.Listen = 16, "127.0.0.1:1"
 		if i == 1 {
-			n.until("the apps of the other node's file", func() bool { return n.inForce.Load().Apps[0].Lifecycle })
+			n.until("the apps of the other node's file", func() bool { return n.live.Load().Apps[0].Lifecycle })
 		}
 		changed, restart, err := n.Reload(cfg)
 		if want := [][]string{{"apps[demo].lifecycle", "apps[demo].namespaces", "apps[demo].rules"}, nil}[i]; err != nil || !slices.Equal(changed, want) {
@@ -78,7 +78,7 @@ func TestReloadInACluster(t *testing.T) {
 			t.Errorf("needs a restart for %q, want %q", restart, want)
 		}
 		n.until("use of the settings", func() bool {
-			return (*n.boot.Load().settings.Load())("demo", "chat:a").VacateDelay == 10*time.Millisecond
+			return n.boot.Load().settings.Of("demo", "chat:a").VacateDelay == 10*time.Millisecond
 		})
 	}
 	watcher := second.connect("format=json")

@@ -28,7 +28,7 @@ func TestNodeRepairsItself(t *testing.T) {
 	damage := &raftstore.FatalError{Kind: raftstore.FatalCorrupt, Cause: errors.New("entry 7: wrong checksum")}
 	nodes[2].boot.Load().fail(damage)
 	repaired(nodes[2])
-	if err := nodes[2].boot.Load().store.Snapshot(t.Context()); err != nil {
+	if err := nodes[2].boot.Load().view.Store.Snapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	nodes[2].boot.Load().fail(damage)

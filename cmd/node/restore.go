@@ -10,6 +10,7 @@ import (
 	"innkeeper/archive/dump"
 	"innkeeper/archive/stored"
 	"innkeeper/channel/replication/replicas"
+	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/control/applied"
 	"innkeeper/transport/meter"
@@ -28,7 +29,7 @@ func Restore(ctx context.Context, backup, messages, dataDir string) (r raftstore
 	}
 	r, err = raftstore.Restore(backup, dataDir, raftstore.Additions{Rows: restoredRows, Term: restoredTerm, Files: func(dir string) (err error) {
 		if from != nil {
-			n, err = stored.Restore(cancelled{ctx, from}, messagesDir(dir))
+			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir))
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

@@ -1,65 +1,47 @@
 package node
 
 import (
-	"context"
 	"net/http"
-	"slices"
 
-	"innkeeper/cluster"
-	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/attributes"
+	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/gatewaynode"
 	"innkeeper/raftstore"
-	"innkeeper/transport/errcode"
 )
 
-func (b *boot) isGateway() bool { return b.node.cfg.Node.IsGateway() }
+// role is everything that differs between a core node and a gateway node.
+type role struct {
+	newDisk      func() raftstore.Disk // replaces the data directory; nil on a node that has one
+	gossips      bool
+	mirrorsLog   bool   // it copies the partition log from a core node instead of running Raft
+	appliesFile  bool   // the apps of its file can be applied to the whole cluster
+	sourceRegion string // the region from which it sends the frames of its channels, if any
 
-// coreMembers are the members that are not gateway nodes, including dead ones.
-func (b *boot) coreMembers() []raftstore.Member {
-	return slices.DeleteFunc(slices.Clone(b.store.View().Members), func(m raftstore.Member) bool { return cluster.IsGateway(m.Node) })
+	addComponents func(*boot) error
 }
 
-// liveCore are the core members that are not dead.
-func (b *boot) liveCore() []tables.Member {
-	return slices.DeleteFunc(clusterView{b}.Members(), func(m tables.Member) bool { return cluster.IsGateway(m.Node) })
-}
-
-// otherCore are the IDs of liveCore without this node.
-func (b *boot) otherCore() []string {
-	return slices.DeleteFunc(clusterView{b}.Others(), cluster.IsGateway)
-}
-
-// shareLogRoutes has a gateway node forward the client requests that need the partition log, and a core node serve them.
-func (b *boot) shareLogRoutes(routes http.Handler, fail func(http.ResponseWriter, *http.Request, *errcode.Error)) http.Handler {
-	if b.isGateway() {
-		b.cluster.ForwardListener().Close()
-		return gatewaynode.Forward(b.cluster, routes, fail, b.log)
+func roleOf(cfg *config.Config) role {
+	if cfg.Node.IsGateway() {
+		return role{newDisk: gatewaynode.NewDisk, mirrorsLog: true, addComponents: addGatewayComponents}
 	}
-	b.listen(b.cluster.ForwardListener(), gatewaynode.Forwarded(routes))
-	return routes
+	return role{gossips: true, appliesFile: true, sourceRegion: attributes.Of(cfg).Region, addComponents: addCoreComponents}
 }
 
-// restrictAdmin limits the admin API of a gateway node to what concerns that node.
-func (b *boot) restrictAdmin(all http.Handler) http.Handler {
-	if !b.isGateway() {
-		return all
+// addCoreComponents adds the tasks that need a disk or a vote, and serves the requests that gateway nodes forward.
+func addCoreComponents(b *boot) error {
+	if !b.view.Store.HasState() {
+		b.group.Go(b.health.TrackJoin())
 	}
-	return gatewaynode.Admin(all, func() (addresses []string) {
-		for _, m := range b.coreMembers() {
-			if at := Reachable(m.Admin, m.Cluster); at != "" && m.State == raftstore.Alive {
-				addresses = append(addresses, at)
-			}
-		}
-		return addresses
-	})
+	b.group.Go(b.storage.WatchDisk, b.catalog.Applied.Run, b.monitor.Overview.Run)
+	b.group.Go(b.server.Task(b.view.Cluster.ForwardListener(), gatewaynode.Forwarded(http.HandlerFunc(b.server.ServeNative))))
+	return nil
 }
 
-// ServeMirror implements cluster.Mirror.
-func (m *membership) ServeMirror(ctx context.Context, request []byte) ([]byte, error) {
-	return m.store.ServeMirror(ctx, request)
-}
-
-// UpdateMirror implements cluster.Mirror.
-func (m *membership) UpdateMirror(ctx context.Context, wait bool, ask func(context.Context, []byte) ([]byte, error)) error {
-	return m.store.UpdateMirror(ctx, wait, ask)
+// addGatewayComponents forwards the client requests that need the partition log, and limits the admin API to what concerns this node.
+func addGatewayComponents(b *boot) error {
+	view, fail, logger := b.view, b.dialects.Ably.REST.Fail, b.env.Logger
+	view.Cluster.ForwardListener().Close()
+	b.server.WrapNative(func(local http.Handler) http.Handler { return gatewaynode.Forward(view.Cluster, local, fail, logger) })
+	b.server.WrapAdmin(func(all http.Handler) http.Handler { return gatewaynode.Admin(all, view.CoreAdminAddrs) })
+	return nil
 }

@@ -32,7 +32,7 @@ func TestKeysFileIsRotatedWithoutASignal(t *testing.T) {
 	cfg.Apps[0].Issuers = []config.Issuer{{Issuer: "backend", Audience: "chat", Key: "root", KeysFile: path}}
 	r := run(t, cfg).ready()
 	accepted := func(token string) bool {
-		_, err := r.boot.Load().keys.Authenticate(auth.Credentials{Token: token})
+		_, err := r.boot.Load().catalog.Keys.Authenticate(auth.Credentials{Token: token})
 		return err == nil
 	}
 	if !accepted(old) {

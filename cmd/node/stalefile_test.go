@@ -13,7 +13,7 @@ func TestStaleFileKeepsRemovedKeyOut(t *testing.T) {
 	cfgs := founders(t, 3)
 	nodes := start(t, withKey(cfgs[0], oldKey), withKey(cfgs[1], oldKey), withKey(cfgs[2], oldKey))
 	nodes[0].until("the files of all nodes in the log", func() bool {
-		s, err := nodes[0].boot.Load().applied.State()
+		s, err := nodes[0].boot.Load().catalog.Applied.State()
 		return err == nil && len(s.Files) == len(nodes)
 	})
 	nodes[2].Kill()
@@ -26,7 +26,7 @@ func TestStaleFileKeepsRemovedKeyOut(t *testing.T) {
 
 	stale := run(t, withKey(withKey(cfgs[2], oldKey), extraKey)).ready()
 	stale.until("a warning", func() bool { return strings.Contains(stale.log.String(), "is stale and was not applied") })
-	stale.until("the metric", stale.boot.Load().fileStale)
+	stale.until("the metric", stale.boot.Load().catalog.FileStale)
 	for _, n := range []*running{nodes[0], nodes[1], stale} {
 		n.until("the stale file in the status", func() bool { return slices.Equal(n.Status().StaleFiles, []string{stale.ID()}) })
 		n.lets(newKey, true)

@@ -67,7 +67,7 @@ func TestNodesThatCannotKnow(t *testing.T) {
 
 	alone := run(t, cfgs[0])
 	<-alone.Started()
-	alone.until("the knowledge that it is alone", func() bool { return len(alone.boot.Load().cluster.Unanswered()) == 2 })
+	alone.until("the knowledge that it is alone", func() bool { return len(alone.boot.Load().view.Cluster.Unanswered()) == 2 })
 	if err := alone.Ready(); !strings.Contains(err.Error(), cfgs[1].Node.GossipListen) {
 		t.Errorf("it is not ready, and nothing says whom it misses: %v", err)
 	}
@@ -92,10 +92,10 @@ func TestNodesThatCannotKnow(t *testing.T) {
 		t.Errorf("GET /v1/apps of one that has read nothing: %d %s", res.StatusCode, body)
 	}
 	alone.shows(503, 503)
-	if _, err := alone.boot.Load().backup(t.Context(), true); statusOf(err) != http.StatusConflict || !strings.Contains(err.Error(), "quorum") {
+	if _, err := alone.boot.Load().operator.Backup(t.Context(), true); statusOf(err) != http.StatusConflict || !strings.Contains(err.Error(), "quorum") {
 		t.Errorf("a backup of it: %v", err)
 	}
-	if _, err := alone.boot.Load().drain(t.Context(), ""); err == nil {
+	if _, err := alone.boot.Load().operator.Drain(t.Context(), ""); err == nil {
 		t.Error("it is drained although nobody could take over")
 	}
 
@@ -121,10 +121,10 @@ func TestNodesThatCannotKnow(t *testing.T) {
 	}
 	alone.ready()
 	second.Kill()
-	if _, err := alone.boot.Load().drain(t.Context(), ""); statusOf(err) != http.StatusConflict {
+	if _, err := alone.boot.Load().operator.Drain(t.Context(), ""); statusOf(err) != http.StatusConflict {
 		t.Errorf("drained, right after the majority is gone: %v", err)
 	}
-	alone.until("the loss of its lease", func() bool { return alone.boot.Load().standing() == standing.CutOff })
+	alone.until("the loss of its lease", func() bool { return alone.boot.Load().view.Standing() == standing.CutOff })
 	if got := alone.list(rootKey, ""); got.status != 503 || got.code != 50003 {
 		t.Errorf("cut off: %+v", got)
 	}
@@ -140,7 +140,7 @@ func TestNodesThatCannotKnow(t *testing.T) {
 	if got := alone.list("new.root:secret", ""); got.status != 503 {
 		t.Errorf("cut off, a key that it does not know: %+v", got)
 	}
-	if _, err := alone.boot.Load().drain(t.Context(), ""); statusOf(err) != http.StatusConflict {
+	if _, err := alone.boot.Load().operator.Drain(t.Context(), ""); statusOf(err) != http.StatusConflict {
 		t.Errorf("drained while cut off: %v", err)
 	}
 }
@@ -164,7 +164,7 @@ func (r *running) shows(meter, has int) {
 			r.t.Errorf("GET %s: stale is %q (%v)", path, says.Stale, err)
 		}
 	}
-	if s := r.boot.Load().overview.Summary(r.t.Context()); s.Stale == "" {
+	if s := r.boot.Load().monitor.Overview.Summary(r.t.Context()); s.Stale == "" {
 		r.t.Error("the summary does not say so")
 	}
 }

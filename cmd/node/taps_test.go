@@ -223,7 +223,7 @@ func TestCountsAreToldThroughDeaths(t *testing.T) {
 	third.Kill()
 	third.end()
 	first.until("other owners", func() bool {
-		return !slices.ContainsFunc(first.boot.Load().store.View().Table.Slots, func(s ring.Slot) bool { return s.Owner == third.ID() })
+		return !slices.ContainsFunc(first.boot.Load().view.Store.View().Table.Slots, func(s ring.Slot) bool { return s.Owner == third.ID() })
 	})
 	down(false)
 	first.until("that nobody is there, told at last", told(0, left))

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,7 +13,6 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/node/config"
 )
@@ -131,11 +129,11 @@ func TestTracesCrossNodes(t *testing.T) {
 	nodes := start(t, cfgs...)
 	var leader *running
 	nodes[0].until("a leader with replicas of all", func() bool {
-		i := slices.IndexFunc(nodes, func(n *running) bool { return n.boot.Load().store.IsLeader() })
+		i := slices.IndexFunc(nodes, func(n *running) bool { return n.boot.Load().view.Store.IsLeader() })
 		if i >= 0 {
 			leader = nodes[i]
 		}
-		return i >= 0 && !slices.ContainsFunc(nodes, func(n *running) bool { return n.boot.Load().host.Stats().Uncopied > 0 })
+		return i >= 0 && !slices.ContainsFunc(nodes, func(n *running) bool { return n.boot.Load().plane.Host.Stats().Uncopied > 0 })
 	})
 	// The client's node, the owner and the leader are three.
 	client := nodes[0]
@@ -144,7 +142,7 @@ func TestTracesCrossNodes(t *testing.T) {
 	}
 	name := ""
 	for i := 0; name == ""; i++ {
-		slots := leader.boot.Load().store.View().Table.Slots
+		slots := leader.boot.Load().view.Store.View().Table.Slots
 		one := fmt.Sprint("chat:", i)
 		if owner := slots[ring.Partition(ring.Hash("demo", one), len(slots))].Owner; owner != client.ID() && owner != leader.ID() {
 			name = one
@@ -173,30 +171,13 @@ func TestTracesCrossNodes(t *testing.T) {
 	})
 }
 
-// TestOlderNodesGetNoTraces: a node that does not know traces is sent the same frame as before there were any.
-func TestOlderNodesGetNoTraces(t *testing.T) {
-	t.Parallel()
-	b := run(t, settings(t.TempDir())).ready().boot.Load()
-	publish := frame.Publish{App: "demo", Name: "chat:a", ID: "x", Messages: []frame.Message{message("hello")}}
-	head := envelope{part: 3, epoch: 4, boot: 5}.append(nil)
-	plain := frame.AppendToOwner(slices.Clone(head), &publish)
-	publish.Trace = &frame.Trace{ID: [16]byte{1}, Span: [8]byte{2}}
-	got, ok := b.legible("older", frame.AppendToOwner(slices.Clone(head), &publish))
-	if !ok || !bytes.Equal(got, plain) {
-		t.Errorf("%v, %x, want %x", ok, got, plain)
-	}
-	if _, ok := b.legible("older", frame.AppendToHost(slices.Clone(head), &frame.CopyResume{})); ok {
-		t.Error("a frame is sent that an older node does not know")
-	}
-}
-
 // TestNotTracedUnlessAsked: the standard variable of a host's programs does not turn tracing on.
 func TestNotTracedUnlessAsked(t *testing.T) {
 	t.Parallel()
 	n := run(t, settings(t.TempDir())).ready()
 	n.occupy("chat:a")
 	n.post("chat:a", "hello")
-	if b := n.boot.Load(); n.tracer != nil || b.hops != nil {
+	if b := n.boot.Load(); n.tracer != nil || b.plane.Hops != nil {
 		t.Error("there is a tracer")
 	}
 	if tracer, err := n.newTracer(func(string) string { return "http://127.0.0.1:1" }); tracer != nil || err != nil {

@@ -96,7 +96,7 @@ func TestPastUsageInFilesIsBackedUp(t *testing.T) {
 	cfg.Meter.MemoryBytes = 1
 	n := run(t, cfg).ready()
 	day := meter.Day.Start(time.Now().AddDate(0, -2, 0).UnixMilli())
-	log := partitionLog{n.boot.Load().store}
+	log := n.boot.Load().view.Log
 	if _, err := log.Put(t.Context(), tables.Put{
 		Table: meter.TableRows, Key: fmt.Sprintf("d/a/demo/%013d/%016x", day, 1), Value: []byte{1, 1, 1, 0, 7, 0, 0, 0, 0, 0},
 	}); err != nil {
@@ -105,7 +105,7 @@ func TestPastUsageInFilesIsBackedUp(t *testing.T) {
 	n.cancel()
 	n.end()
 	n = run(t, cfg).ready()
-	log = partitionLog{n.boot.Load().store}
+	log = n.boot.Load().view.Log
 	n.until("a reference to a file", func() bool {
 		rows, _ := log.Rows(meter.TableBlocks)
 		return len(rows) > 0 && rows[0].Value[0] == 'r' && rows[len(rows)-1].Value[0] == 'r'
@@ -132,7 +132,7 @@ func TestPastUsageInFilesIsBackedUp(t *testing.T) {
 
 	// A drain leaves the file with the node that replaces this one.
 	successor := run(t, joining(t.TempDir(), n)).ready()
-	n.until("the new member", func() bool { return len(clusterView{n.boot.Load()}.Others()) == 1 })
+	n.until("the new member", func() bool { return len(n.boot.Load().view.Others()) == 1 })
 	if err := n.Drain(t.Context()); err != nil {
 		t.Fatal(err)
 	}

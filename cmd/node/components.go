@@ -1,0 +1,210 @@
+package node
+
+import (
+	"cmp"
+	"net/http"
+	"time"
+
+	"innkeeper/archive/stored"
+	"innkeeper/channel"
+	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/attributes"
+	"innkeeper/cmd/node/gatewaynode"
+	"innkeeper/cmd/node/internal/accounting"
+	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/brake"
+	"innkeeper/cmd/node/internal/channels"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/controlapi"
+	"innkeeper/cmd/node/internal/delivery"
+	"innkeeper/cmd/node/internal/dialects"
+	"innkeeper/cmd/node/internal/health"
+	"innkeeper/cmd/node/internal/logadapter"
+	"innkeeper/cmd/node/internal/monitor"
+	"innkeeper/cmd/node/internal/observer"
+	"innkeeper/cmd/node/internal/operator"
+	"innkeeper/cmd/node/internal/routing"
+	"innkeeper/cmd/node/internal/server"
+	"innkeeper/cmd/node/internal/shutdown"
+	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/raftstore"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/pull"
+)
+
+// This file holds the steps of Node.start. A step may use only what earlier steps have built. Where an earlier component needs a later
+// one, the later step calls its Bind method.
+
+// processSkew is the clock skew of every node in this process. Only builds with the tag skewed set it.
+var processSkew func() time.Duration
+
+// testFeature adds a feature that no release has. Only builds with the tag planted set it.
+var testFeature func(*component.Env, *clusterview.View, *component.Group)
+
+// testHooks let the tests of this package wrap what one component passes to another. A nil function wraps nothing.
+type testHooks struct {
+	owner  func(routing.Owner) routing.Owner
+	log    func(channel.Log) channel.Log
+	events func(dispatch.EventLog) dispatch.EventLog
+}
+
+func wrapped[T any](wrap func(T) T, v T) T {
+	if wrap == nil {
+		return v
+	}
+	return wrap(v)
+}
+
+func (b *boot) openCluster(l *listeners) (err error) {
+	n, env, c := b.node, b.env, b.env.Config
+	b.observer = observer.New(env.Fail)
+	b.regional = routing.NewRegional(env, n.role.sourceRegion)
+	skew := n.opts.ClockSkew
+	if skew == nil {
+		skew = processSkew
+	}
+	b.view, err = clusterview.Open(env, clusterview.Config{
+		Cluster: cluster.Config{
+			NodeID: env.NodeID, BootID: env.BootID, ClusterID: cmp.Or(n.disk.ClusterID(), c.Cluster.ID), Attributes: attributes.Of(c),
+			ClusterAdvertise: c.Node.ClusterAdvertise, GossipAdvertise: c.Node.GossipAdvertise, ClientAddr: n.ClientAddr(), AdminAddr: n.AdminAddr(),
+			ClusterListener: l.cluster, GossipListener: l.gossip, GossipPacket: l.packet, Net: n.net, Keys: n.keys,
+			Join: c.Node.Join, BootstrapExpect: c.Node.BootstrapExpect, Partitions: c.Cluster.Partitions,
+			Level: int(cmp.Or(n.opts.Level, raftstore.LevelNewest)), Kinds: kindLevels, Multicast: b.regional.Node,
+			Observer: b.observer, InSync: b.observer.InSync, Needed: b.observer.Needed, MayJoin: b.observer.MayJoin,
+			OnTwin:       func(err *cluster.TwinError) { env.Fail(err) },
+			TrustRefused: c.Cluster.TrustRefused == nil || *c.Cluster.TrustRefused,
+			Relay:        c.Cluster.Relay == nil || *c.Cluster.Relay,
+			Boottime:     n.opts.Boottime, Stalled: env.Stalled, Turns: env.Turns, Logger: env.Logger,
+		},
+		Log: raftstore.Config{
+			NodeID: env.NodeID, Boot: env.BootID, ClusterID: c.Cluster.ID, Release: env.Release, Level: n.opts.Level,
+			Disk: n.disk, DiskObserver: &n.diskRecord.Writes, Mirror: n.role.mirrorsLog, Unmirrored: gatewaynode.Unmirrored,
+			Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax, RetentionAge: c.StateEvents.RetentionAge,
+			RetentionMaxBytes: clusterview.EventRetentionBytes(env), OnFatal: env.Fail, Logger: env.Logger,
+		},
+		AdjustLog: n.opts.Log, ClockSkew: skew,
+	})
+	if err != nil {
+		return n.awaitsGossip(err)
+	}
+	b.group.DeferErr(b.view.Store.Close)
+	b.group.Go(b.view.Clock.Run, b.view.WatchLeadership, b.view.Tables.Run)
+	return nil
+}
+
+// kindLevels has the feature level of each kind of frame.
+var kindLevels = protocol.KindLevels()
+
+func (b *boot) openStorage() (err error) {
+	b.storage, err = storage.Open(b.env, storage.Config{View: b.view, Settings: b.settings, Record: &b.node.diskRecord, FS: b.node.opts.MessageFS})
+	if err != nil {
+		return err
+	}
+	b.group.DeferErr(b.storage.Close)
+	return nil
+}
+
+func (b *boot) addApps() (err error) {
+	b.catalog, err = apps.NewCatalog(b.env, apps.CatalogConfig{View: b.view, Messages: b.storage.Messages, AppliesFile: b.node.role.appliesFile})
+	if err != nil {
+		return err
+	}
+	b.accounting = accounting.New(b.env, b.view, b.catalog.Authority)
+	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run)
+	return nil
+}
+
+func (b *boot) addChannels() error {
+	hooks, store := b.node.opts.hooks, b.view.Store
+	b.delivery = delivery.New(b.env, delivery.Config{
+		View: b.view, Catalog: b.catalog, Settings: b.settings, Events: wrapped[dispatch.EventLog](hooks.events, logadapter.EventLog{Store: store}),
+	})
+	b.brake = brake.New(b.env.CPU, b.view)
+	b.group.Go(b.brake.Run)
+	b.plane = channels.New(b.env, channels.Config{
+		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits,
+		Brake: b.brake, Taps: b.delivery.Taps, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle,
+		Log: wrapped[channel.Log](hooks.log, logadapter.ChannelLog{Store: store}), WrapOwner: hooks.owner,
+	})
+	b.group.Defer(b.plane.Close)
+	b.group.Defer(b.delivery.Close)
+	b.observer.OnMembers(b.plane.Peers.Members)
+	b.storage.Bind(b.plane.Host)
+	return b.delivery.Bind(b.plane)
+}
+
+func (b *boot) addOperations() error {
+	n := b.node
+	b.health = health.New(b.env, b.view, b.storage, b.plane.Host, n.keys)
+	b.monitor = monitor.New(b.env, monitor.Config{
+		View: b.view, Health: b.health, Storage: b.storage, Catalog: b.catalog, Accounting: b.accounting, Plane: b.plane, Delivery: b.delivery,
+		Certs: n.certs, Security: n.security, LostLogLines: n.opts.LostLogLines,
+	})
+	b.operator = operator.New(b.env, operator.Config{
+		View: b.view, Meter: b.accounting.Meter, Dispatcher: b.delivery.Dispatcher, Apps: b.catalog.Authority.IDs, BeginDrain: n.beginDrain,
+	})
+	b.shutdown = shutdown.New(b.env, shutdown.Config{View: b.view, Gateway: b.plane.Gateway, Meter: b.accounting.Meter, Transfer: b.operator.Transfer})
+	return nil
+}
+
+func (b *boot) addDialects() error {
+	b.dialects = dialects.New(b.env, dialects.Config{
+		View: b.view, Health: b.health, Catalog: b.catalog, Accounting: b.accounting, Settings: b.settings,
+		Gateway: b.plane.Gateway, Overview: b.monitor.Overview,
+	})
+	b.group.Go(b.dialects.Run)
+	b.group.Defer(b.dialects.Close)
+	return nil
+}
+
+func (b *boot) addReconciler() error {
+	b.reconciler = apps.NewReconciler(b.env, apps.ReconcilerConfig{
+		View: b.view, Catalog: b.catalog, Settings: b.settings, Messages: b.storage.Messages, Limits: b.accounting.Limits,
+		Host: b.plane.Host, Gateway: b.plane.Gateway, Rules: b.delivery.ForReconciler(), Dialects: b.dialects,
+	})
+	b.group.Go(b.reconciler.Run)
+	b.catalog.Bind(b.reconciler)
+	b.accounting.Bind(accounting.Sources{
+		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
+	})
+	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: b.storage.Messages.ApplyDeletions})
+	b.observer.OnLease(b.reconciler.TrimMessages)
+	return nil
+}
+
+func (b *boot) addServer() error {
+	n := b.node
+	n.certs.StartACME(b.env, b.view, &b.group, b.observer.OnLease)
+	b.server = server.New(b.env, server.Config{
+		View: b.view, Health: b.health, Storage: b.storage, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, Brake: &b.brake.Brake,
+		Dialects: b.dialects, Monitor: b.monitor, Operator: b.operator, Certs: n.certs, Security: n.security, TrustAdmin: n.opts.TrustAdmin,
+	})
+	controlAPI := controlapi.New(b.env, controlapi.Config{View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor})
+	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
+	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats))
+	b.reconciler.OnConfig(b.server.RebuildAdmin)
+	return nil
+}
+
+func (b *boot) addPullAPI() error {
+	p := pull.New(pull.Config{
+		Source:  logadapter.PullSource{EventLog: logadapter.EventLog{Store: b.view.Store}, NodeStanding: b.view.Standing},
+		Members: b.reconciler.MemberEvents, Rule: b.delivery.Dispatcher.Wants, Authorize: b.dialects.Ably.AuthorizeReader,
+		Watch: b.view.Lease.Watch, Logger: b.env.Logger,
+	})
+	b.server.HandleClient(server.Path("/events"), http.HandlerFunc(p.Events))
+	b.server.HandleClient(server.Path("/occupied"), http.HandlerFunc(p.Occupied))
+	b.server.HandleClient(server.Path("/members"), http.HandlerFunc(p.Members))
+	return nil
+}
+
+func (b *boot) addTestFeature() error {
+	if testFeature != nil {
+		testFeature(b.env, b.view, &b.group)
+	}
+	return nil
+}

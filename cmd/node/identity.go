@@ -1,0 +1,33 @@
+package node
+
+import (
+	"cmp"
+	"os"
+	"runtime/debug"
+)
+
+// releaseMax bounds the version that a node announces: it is stored like an ID.
+const releaseMax = 64
+
+// release is the version that this node announces.
+func (n *Node) release() string {
+	v := cmp.Or(n.opts.Release, version())
+	if v == "" || v == "(devel)" {
+		return "development"
+	}
+	return v[:min(len(v), releaseMax)]
+}
+
+// name returns the name of this node for people.
+func (n *Node) name() string {
+	host, _ := os.Hostname()
+	return cmp.Or(n.cfg.Node.Name, host)
+}
+
+// version returns the module's version, as the Go toolchain recorded it.
+func version() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return info.Main.Version
+	}
+	return "unknown"
+}

@@ -1,0 +1,151 @@
+// Package accounting connects the meter, which records usage, and the enforcer, which applies limits to it.
+package accounting
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+
+	"innkeeper/channel"
+	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/attributes"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/raftstore"
+	"innkeeper/transport/ably/rest"
+	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/enforcer"
+	"innkeeper/transport/meter"
+	"innkeeper/transport/meter/history"
+	"innkeeper/transport/meter/recorder"
+)
+
+// Sources are what is measured and limited.
+type Sources struct {
+	Host    *channel.Host
+	Gateway *gateway.Gateway
+	// Requests returns the counters of the HTTP APIs, by app.
+	Requests func() map[string]rest.Requests
+	// LimitsChanged applies new limits to open channels.
+	LimitsChanged func()
+}
+
+// Accounting measures components that themselves need its limits, so Bind must be called before the cluster starts.
+type Accounting struct {
+	Limits    *enforcer.Enforcer
+	Meter     *recorder.Recorder
+	Retention meter.Retention
+
+	view    *clusterview.View
+	sources Sources
+}
+
+// New returns an Accounting that does nothing until Limits and Meter are run.
+func New(env *component.Env, view *clusterview.View, apps *authority.Authority) *Accounting {
+	kept, most := env.Config.Meter, meter.DefaultRetention
+	a := &Accounting{view: view, Retention: meter.Retention{
+		cmp.Or(kept.Minutes, most[meter.Minute]), cmp.Or(kept.Hours, most[meter.Hour]),
+		cmp.Or(kept.Days, most[meter.Day]), cmp.Or(kept.Months, most[meter.Month]),
+	}}
+	a.newEnforcer(env, apps)
+	a.newMeter(env)
+	return a
+}
+
+// Bind completes the Accounting, and follows the tables of limits. Their handlers have to run after those of the apps.
+func (a *Accounting) Bind(sources Sources) {
+	a.sources = sources
+	a.view.Follow(
+		tables.Handler{Table: enforcer.Table, After: []string{authority.TableApps}, Apply: a.Limits.Apply}, // accounts have limits, too
+		tables.Handler{Table: enforcer.TableLevels, After: []string{enforcer.Table}, Apply: a.Limits.ApplyLevels},
+	)
+}
+
+func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) {
+	view := a.view
+	a.Limits = enforcer.New(enforcer.Config{
+		Log: view.Log, Cluster: view, Spread: view.Tables.Spread, AskLeader: view.Requester(protocol.KindLimits), Clock: view.Clock, Logger: env.Logger,
+		Apps: apps.IDs, Accounts: apps.Accounts,
+		Channels:      func(has func(string) bool) int64 { return a.sources.Host.OpenNow(has) },
+		ChannelsOf:    func(app string) int64 { return a.sources.Host.OpenOfApp(app) },
+		Connections:   func(has func(string) bool) int64 { return a.sources.Gateway.ConnectionsOf(has) },
+		ConnectionsOf: func(app string) int64 { return a.sources.Gateway.ConnectionsOfApp(app) },
+		Changed:       func() { a.sources.LimitsChanged() },
+		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
+		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
+		NewApps: func() (limits.Entry, error) {
+			settings := &env.Live.Load().Limits
+			own, err := settings.OfNewApps()
+			return limits.Entry{Plan: settings.NewAppsPlan, Own: own}, err
+		},
+		RequireLevel: func(ctx context.Context, feature string) error {
+			return view.Log.RequireForRequest(ctx, feature, raftstore.Level3)
+		},
+	})
+	view.Cluster.HandleRequest(protocol.KindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+		return a.Limits.Answer(from.Boot, request)
+	})
+}
+
+func (a *Accounting) newMeter(env *component.Env) {
+	view := a.view
+	c := history.Config{
+		Log: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
+		Compacted: func() { a.Meter.Forget() }, Clock: view.Clock, Logger: env.Logger,
+	}
+	if dir := env.Config.Node.DataDir; dir != "" {
+		c.Dir = filepath.Join(dir, "usage")
+	}
+	past := history.New(c)
+	a.Meter = recorder.New(recorder.Config{
+		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
+		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Gates.AccountID,
+		Host:       func() recorder.Host { return a.sources.Host },
+		Gateway:    func() recorder.Gateway { return a.sources.Gateway },
+		Requests:   func() map[string]rest.Requests { return a.sources.Requests() },
+		Understood: func(feature string) error { return view.Store.Understood(feature, raftstore.Level2) },
+		Require: func(ctx context.Context, feature string) error {
+			return view.Store.Require(ctx, feature, raftstore.Level2)
+		},
+	})
+	view.Cluster.Handle(protocol.KindMeter, func(from cluster.Peer, report []byte) {
+		a.Meter.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
+	})
+	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return past.Files().Answer(request) })
+}
+
+// regions returns the region of each member by boot ID, once all nodes support usage by region.
+func (a *Accounting) regions() map[string]string {
+	regions := attributes.Regions(a.view.Membership.View(), func(m cluster.Member) string { return m.Boot })
+	if len(regions) > 0 && a.view.Store.Understood("usage by region", raftstore.Level3) != nil {
+		return nil
+	}
+	return regions
+}
+
+// reportSender implements recorder.Cluster.
+type reportSender struct{ *clusterview.View }
+
+func (r reportSender) SendReport(node string, report []byte) {
+	if !cluster.IsGateway(node) { // a gateway node never leads
+		r.Cluster.Send(node, 0, protocol.KindMeter, report)
+	}
+}
+
+// usageHolders implements history.Cluster.
+type usageHolders struct{ *clusterview.View }
+
+func (h usageHolders) Others() []string { return h.OtherCoreNodes() }
+func (h usageHolders) Voters() int      { return len(h.View.Voters()) }
+
+func (h usageHolders) Ask(ctx context.Context, node string, request []byte) ([]byte, error) {
+	return h.Cluster.Request(ctx, node, protocol.KindUsageFiles, request)
+}
+
+func (h usageHolders) RequireBlocks(ctx context.Context) error {
+	return h.Store.Require(ctx, "past usage on disk", raftstore.Level3)
+}

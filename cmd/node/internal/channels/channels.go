@@ -1,0 +1,156 @@
+// Package channels builds the data plane of a node: the host, which owns channels, the gateway, which holds client connections, and the
+// router between them.
+package channels
+
+import (
+	"context"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/node/internal/brake"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/liveconfig"
+	"innkeeper/cmd/node/internal/routing"
+	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/rules"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/hook"
+	"innkeeper/transport/limits/enforcer"
+	"innkeeper/transport/limits/resources"
+	"innkeeper/transport/peers"
+	"innkeeper/transport/tracing/hops"
+	"innkeeper/transport/ws"
+)
+
+// slowClientBytes is how much may be queued for a client while the node is low on memory.
+const slowClientBytes = 64 << 10
+
+// Config holds the dependencies of the data plane.
+type Config struct {
+	View      *clusterview.View
+	Regional  *routing.Regional
+	Storage   *storage.Storage
+	Settings  *liveconfig.ChannelSettings
+	Keys      *auth.Keys
+	Limits    *enforcer.Enforcer
+	Brake     *brake.Controller
+	Taps      *dispatch.Taps
+	Hooks     *hook.Set
+	Lifecycle *rules.Lifecycle
+
+	// Log is the partition log as the host sees it.
+	Log channel.Log
+	// WrapOwner lets tests observe the frames that the host receives from gateways. It may be nil.
+	WrapOwner func(routing.Owner) routing.Owner
+}
+
+// Plane is the host and the gateway of one boot.
+type Plane struct {
+	Host    *channel.Host
+	Gateway *gateway.Gateway
+	Peers   *peers.Directory
+	Hops    *hops.Recorder // nil if tracing is off
+
+	stopShedding func()
+}
+
+// New builds the data plane. The gateway refuses clients until the node holds a lease.
+func New(env *component.Env, cfg Config) *Plane {
+	view, router := cfg.View, routing.New(env, cfg.View)
+	cfg.Regional.Bind(router)
+	p := &Plane{Hops: hops.New(env.Tracer), Peers: peers.New(env.BootID, view.Requester(protocol.KindWhereabouts))}
+	p.Host = newHost(env, cfg, router, p.Hops)
+	p.Gateway = newGateway(env, cfg, router, p.Peers)
+	p.Gateway.Fence(false)
+
+	var owner routing.Owner = p.Host
+	if cfg.WrapOwner != nil {
+		owner = cfg.WrapOwner(owner)
+	}
+	router.Bind(routing.Receivers{Owner: p.Hops.Owner(owner), Host: p.Host, Gateway: p.Gateway, Hops: p.Hops})
+	view.Tables.Changed = p.Gateway.CredentialsChanged
+	view.Serve(protocol.KindRelay, p.Gateway.Relay().Answer)
+	view.Cluster.HandleRequest(protocol.KindWhereabouts, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+		return p.Peers.Answer(from.Boot, request, p.Gateway.Release)
+	})
+	p.stopShedding = env.Resources.Relieve(func() {
+		if n := p.Gateway.Shed(slowClientBytes); n > 0 {
+			env.Logger.Warn("disconnecting slow clients: the node is low on memory", "clients", n)
+		}
+	})
+	return p
+}
+
+func newHost(env *component.Env, cfg Config, router *routing.Router, traces *hops.Recorder) *channel.Host {
+	view, c := cfg.View, env.Config
+	toGateways, multicaster := cfg.Regional.ForHost()
+	return channel.NewHost(channel.HostConfig{
+		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas,
+		Gateways: traces.Gateways(toGateways), Multicaster: multicaster, Hosts: router,
+		Log: traces.Log(cfg.Log), Members: view.Store.ChannelMembers, Regions: view.Store.ChannelRegions,
+		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
+		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Tap: cfg.Taps, Settings: cfg.Settings.Of,
+		Admission: admission{cfg.Limits, env.Resources},
+		Room:      func(bytes int) bool { return env.Resources.Admit(resources.Message, bytes) == nil },
+		Logger:    env.Logger, Turns: env.Turns,
+	})
+}
+
+func newGateway(env *component.Env, cfg Config, router *routing.Router, directory *peers.Directory) *gateway.Gateway {
+	view, c := cfg.View, env.Config
+	nodes := &peers.Nodes{
+		Directory: directory, Request: view.Requester(protocol.KindRelay),
+		TooOld: func(node string) bool { return view.TooOld(node, protocol.KindRelay) },
+	}
+	return gateway.New(gateway.Config{
+		NodeID: env.NodeID, Boot: env.BootID, Partitions: c.Cluster.Partitions, Owners: router, Peers: directory, Nodes: nodes,
+		Auth: cfg.Keys, Gates: cfg.Limits.Gates, Purse: cfg.Limits.Purse, MaxChannels: c.Channels.PerConnection,
+		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace,
+		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
+		Logger:      env.Logger, Tracer: env.Tracer, Turns: env.Turns,
+	})
+}
+
+// Close disconnects all clients and closes all channels.
+func (p *Plane) Close() {
+	p.stopShedding()
+	p.Gateway.Close()
+	p.Host.Close()
+}
+
+// Client serves the components that need both the local gateway and requests to the owners of channels.
+type Client struct {
+	*gateway.Gateway
+	*gateway.Channels
+}
+
+// Client returns the Client of the gateway.
+func (p *Plane) Client() Client { return Client{p.Gateway, p.Gateway.Channels()} }
+
+// lease implements channel.Lease.
+type lease struct{ *cluster.Cluster }
+
+func (l lease) Held() bool { return l.LeaseHeld() }
+
+// admission implements channel.Admission. It checks this node's memory first, and then the limits of the app and its account.
+type admission struct {
+	*enforcer.Enforcer
+	guard *resources.Guard
+}
+
+func (a admission) Limited(app string) bool {
+	return a.guard.Short(resources.Channel) || a.Enforcer.Limited(app)
+}
+
+func (a admission) Ask(app string, done func(frame.Refusal)) {
+	if a.guard.Admit(resources.Channel, 0) != nil {
+		done(frame.Busy)
+		return
+	}
+	a.Enforcer.Ask(app, done)
+}

@@ -1,0 +1,90 @@
+package clusterview
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/transport/standing"
+)
+
+// Lease is the state of this boot's lease, as the cluster last reported it. It is safe for concurrent use.
+type Lease struct {
+	// Watch ends requests that wait for a cluster from which this node is cut off.
+	Watch *standing.Watch
+
+	held     atomic.Bool
+	everHeld atomic.Bool
+	lostAt   atomic.Pointer[time.Time] // or the start of the boot
+}
+
+func newLease() *Lease {
+	l := &Lease{Watch: standing.NewWatch()}
+	l.lostAt.Store(new(time.Now()))
+	return l
+}
+
+// Set records that the lease was acquired or lost.
+func (l *Lease) Set(held bool) {
+	if held {
+		l.everHeld.Store(true)
+	} else {
+		l.lostAt.Store(new(time.Now()))
+	}
+	l.held.Store(held)
+	l.Watch.Set(held)
+}
+
+// Held can lag behind the expiry of the lease. Use Cluster.LeaseHeld for fencing.
+func (l *Lease) Held() bool { return l.held.Load() }
+
+// CaughtUp reports whether this boot has ever held a lease. If so, it has applied everything that was committed before it started.
+func (l *Lease) CaughtUp() bool { return l.everHeld.Load() }
+
+// MissingFor returns how long this boot has been without a lease.
+func (l *Lease) MissingFor() time.Duration {
+	if l.Held() {
+		return 0
+	}
+	return time.Since(*l.lostAt.Load())
+}
+
+// Standing returns how current this boot's copy of the partition log is.
+func (v *View) Standing() standing.Standing {
+	switch {
+	case v.Lease.Held() && v.Cluster.LeaseHeld():
+		return standing.InTouch
+	case v.Lease.CaughtUp():
+		return standing.CutOff
+	}
+	return standing.Behind
+}
+
+// Leads reports whether this node is the leader and holds a lease.
+func (v *View) Leads() bool { return v.Store.IsLeader() && v.Lease.Held() }
+
+// OnLeadership registers a function that receives the result of Leads whenever it may have changed, and false at the end of the boot.
+func (v *View) OnLeadership(notify func(leads bool)) { v.onLeadership = append(v.onLeadership, notify) }
+
+// LeaseChanged makes WatchLeadership evaluate Leads again.
+func (v *View) LeaseChanged() { v.leaseChanged.Raise() }
+
+// WatchLeadership calls the functions of OnLeadership until ctx ends.
+func (v *View) WatchLeadership(ctx context.Context) {
+	notify := func(leads bool) {
+		for _, f := range v.onLeadership {
+			f(leads)
+		}
+	}
+	defer notify(false)
+	for {
+		notify(v.Leads())
+		select {
+		case <-v.Store.LeaderChanged():
+			v.Membership.NotifyLeaderChanged()
+		case <-v.leaseChanged:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

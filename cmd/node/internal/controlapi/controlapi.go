@@ -1,0 +1,83 @@
+// Package controlapi assembles the operations of the control API.
+package controlapi
+
+import (
+	"context"
+	"maps"
+
+	"innkeeper/cmd/node/internal/accounting"
+	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/monitor"
+	"innkeeper/cmd/node/terms"
+	"innkeeper/raftstore"
+	"innkeeper/transport/control"
+	"innkeeper/transport/control/provision"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/meter/usage"
+)
+
+// Config holds the dependencies of an API.
+type Config struct {
+	View       *clusterview.View
+	Catalog    *apps.Catalog
+	Accounting *accounting.Accounting
+	Monitor    *monitor.Monitor
+}
+
+// API provides the operations on apps, limits, usage and configuration files.
+type API struct {
+	env *component.Env
+	cfg Config
+}
+
+// New returns an API.
+func New(env *component.Env, cfg Config) *API { return &API{env, cfg} }
+
+// Extend adds the operations to ops. They capture the configuration in effect, so they are rebuilt after each change.
+func (a *API) Extend(ops map[string]control.Op) {
+	provisioning := a.newProvisioning()
+	maps.Copy(ops, provisioning.Ops())
+	maps.Copy(ops, provisioning.DialectOps(
+		terms.DialectSchema{File: a.env.Live.Apps(), Stored: a.cfg.Catalog.Authority.Apps},
+		func(ctx context.Context) error {
+			return a.cfg.View.Log.RequireForRequest(ctx, "dialect settings", raftstore.Level3)
+		},
+	))
+	ops["getUsage"] = a.newUsage(provisioning).Get
+	ops["getConfiguration"] = a.getConfiguration
+	ops["compareConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, false) }
+	ops["applyConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, true) }
+}
+
+func (a *API) newProvisioning() *provision.Service {
+	view, store := a.cfg.View, a.cfg.View.Store
+	schema := terms.Schema{Apps: a.env.Live.Apps(), Older: view.FirstReleaseNode, Level3: a.supportsLevel3}
+	return provision.New(provision.Config{
+		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured(),
+		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
+		Node: a.env.NodeID, Logger: a.env.Logger,
+		Cluster:  func() string { return store.View().ClusterID },
+		Occupied: func(app string) bool { return store.HasOccupied(app) || store.HasChannelMembers(app) },
+	})
+}
+
+func (a *API) newUsage(provisioning *provision.Service) *usage.Service {
+	view, accounts := a.cfg.View, a.cfg.Accounting
+	return &usage.Service{
+		Archive: accounts.Meter.Archive, Retention: accounts.Retention, Apps: provisioning.UsageApps, Clock: view.Clock,
+		Stored: func(ctx context.Context) (map[string]int64, bool) {
+			return a.cfg.Monitor.Relay.StoredBytes(ctx, view.OtherCoreNodes())
+		},
+		Plan: func(scope, id string) string {
+			entry, _, _ := accounts.Limits.Entry(limits.Scope(scope + "/" + id)) // the limits API reports an unreadable entry
+			return entry.Plan
+		},
+	}
+}
+
+// supportsLevel3 returns an error that names the nodes which are too old for a feature of level 3.
+func (a *API) supportsLevel3(feature string) error {
+	return a.cfg.View.Store.Understood(feature, raftstore.Level3)
+}

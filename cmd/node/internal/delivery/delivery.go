@@ -1,0 +1,138 @@
+// Package delivery connects the rules of all apps to the engines that serve them: the dispatcher for events in the partition log, the taps
+// for channel messages, and the before-publish hooks.
+package delivery
+
+import (
+	"context"
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/channels"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/liveconfig"
+	"innkeeper/cmd/node/internal/logadapter"
+	"innkeeper/cmd/node/terms"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/inspect"
+	"innkeeper/transport/dispatch/rules"
+	"innkeeper/transport/hook"
+)
+
+// Config holds the dependencies of a Delivery.
+type Config struct {
+	View     *clusterview.View
+	Catalog  *apps.Catalog
+	Settings *liveconfig.ChannelSettings
+	// Events is the partition log as the dispatcher sees it.
+	Events dispatch.EventLog
+}
+
+// Delivery is needed by the data plane and also reads from it, so Bind must be called before the cluster starts.
+type Delivery struct {
+	Lifecycle *rules.Lifecycle
+	Taps      *dispatch.Taps
+	Hooks     *hook.Set
+	Rules     *rules.Set
+
+	// These are set by Bind.
+	Dispatcher *dispatch.Dispatcher
+	Inspector  *inspect.Service
+
+	env    *component.Env
+	cfg    Config
+	source *ruleSource
+	local  localChannels
+}
+
+// New returns a Delivery that serves no rules yet.
+func New(env *component.Env, cfg Config) *Delivery {
+	view := cfg.View
+	d := &Delivery{env: env, cfg: cfg, source: &ruleSource{env, view, cfg.Catalog}}
+	d.Lifecycle = &rules.Lifecycle{
+		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps,
+		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
+	}
+	d.Taps = dispatch.NewTaps(dispatch.TapsConfig{
+		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Complain: d.Lifecycle.Complain,
+		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Tracer: env.Tracer, Logger: env.Logger,
+	})
+	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Logger: env.Logger})
+	d.Rules = rules.New(rules.Config{
+		Dispatcher: func() rules.Dispatcher { return d.Dispatcher }, Taps: d.NodeRules(), Lifecycle: d.Lifecycle, Logger: env.Logger,
+		Configured: d.source.configured, Made: d.source.stored,
+	})
+	return d
+}
+
+// Bind completes the Delivery, and activates the rules of the configuration.
+func (d *Delivery) Bind(plane *channels.Plane) error {
+	env, view := d.env, d.cfg.View
+	d.local = localChannels{plane.Client(), plane.Host}
+	eventRules, err := d.Rules.Begin()
+	if err != nil {
+		return err
+	}
+	d.Dispatcher, err = dispatch.New(dispatch.Config{
+		Log: d.cfg.Events, Rules: eventRules, Parked: view.Log, Settled: d.source.settled, Unserved: d.source.unserved,
+		Counts: d.local.counts, Occupied: logadapter.EventLog{Store: view.Store}.OccupiedSnapshot, Complain: d.Lifecycle.Complain,
+		Holds: view.Cluster.LeaseHeld, Dial: env.Dial, Site: view.Site, Clock: view.Clock, Tracer: env.Tracer, Logger: env.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	view.OnLeadership(d.Dispatcher.Lead)
+	d.Inspector = inspect.New(inspect.Config{
+		Dispatcher: d.Dispatcher, NodeRules: d.NodeRules(), Node: env.NodeID, Others: view.Others, Leader: view.Leader,
+		Ask: view.Requester(protocol.KindDelivery),
+	})
+	view.Serve(protocol.KindDelivery, d.Inspector.Answer)
+	return nil
+}
+
+// Close stops all deliveries.
+func (d *Delivery) Close() {
+	if d.Dispatcher != nil {
+		d.Dispatcher.Close()
+	}
+	d.Taps.Close()
+	d.Hooks.Close()
+}
+
+// ForReconciler returns what the reconciler needs to change the rules. Call it after Bind.
+func (d *Delivery) ForReconciler() apps.Rules {
+	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Taps.Wants, MemberApps: d.Dispatcher.MemberApps}
+}
+
+// retention returns how long a channel keeps messages for rules. Zero means as long as there is room.
+func (d *Delivery) retention(app, name string) time.Duration {
+	s := d.cfg.Settings.Of(app, name)
+	if s.Persist != (channel.Persist{}) {
+		return s.Persist.Age
+	}
+	return s.Retention
+}
+
+// localChannels is the data plane as rules read it.
+type localChannels struct {
+	channels.Client
+	host *channel.Host
+}
+
+func (c *localChannels) counts(ctx context.Context, app, name string) (frame.Counts, error) {
+	r, err := c.Query(ctx, app, name)
+	return r.Counts, err
+}
+
+func (c *localChannels) Told(part uint32, epoch uint64, app, name, serial string) {
+	c.host.Told(part, epoch, app, name, serial)
+}
+
+func (c *localChannels) SentOnDisk(app, name string) string { return c.host.SentOnDisk(app, name) }
+
+func (c *localChannels) Counted(part uint32, epoch uint64, app, name string, counts frame.Counts) {
+	c.host.Counted(part, epoch, app, name, counts)
+}

@@ -1,0 +1,121 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/terms"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/control/applied"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/hook"
+)
+
+// ruleSource translates the rules of the apps in effect.
+type ruleSource struct {
+	env     *component.Env
+	view    *clusterview.View
+	catalog *apps.Catalog
+}
+
+// configured returns the rules of the configuration, and those that serve the Pusher webhooks of all apps.
+func (s *ruleSource) configured() []dispatch.Rule {
+	live := s.env.Live
+	list, unread := terms.Rules(live.Apps(), live.TargetTLS)
+	s.logUnread(unread)
+	dialectApps, _ := terms.DialectApps(live.Apps(), s.catalog.Authority.Apps()) // the reconciler logs the error
+	webhooks, unread := terms.PusherRules(dialectApps, live.TargetTLS)
+	s.logUnread(unread)
+	return append(list, webhooks...)
+}
+
+func (s *ruleSource) logUnread(unread error) {
+	if unread != nil {
+		s.env.Logger.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "err", unread)
+	}
+}
+
+// stored returns the enabled rules of an app in the partition log. It logs and omits those that cannot be served. A disabled app keeps its
+// rules, because its targets must learn that its channels are vacated.
+func (s *ruleSource) stored(app *auth.App) (list []dispatch.Rule) {
+	whole := terms.Schema{Apps: s.env.Live.Apps()}.WithKeys(app)
+	for i := range app.Rules {
+		one := &app.Rules[i]
+		named := func(r config.Rule) bool { return r.ID == one.ID }
+		if one.Disabled || s.catalog.Adopts() && slices.ContainsFunc(whole.Rules, named) { // the configuration wins
+			continue
+		}
+		made, unread, err := terms.Made(whole, one, s.env.Live.TargetTLS)
+		if err != nil {
+			s.env.Logger.Error("rule ignored: this node cannot serve it", "app", app.ID, "rule", one.ID, "err", err)
+			continue
+		}
+		s.logUnread(unread)
+		list = append(list, made)
+	}
+	return list
+}
+
+// unserved reports whether a cursor belongs to a rule that stored omits because of an error.
+func (s *ruleSource) unserved(cursor string) bool {
+	id, rule, _ := strings.Cut(cursor, "/")
+	app := s.catalog.Authority.Apps()[id]
+	i := slices.IndexFunc(app.Rules, func(r auth.Rule) bool { return r.ID == rule && !r.Disabled })
+	if i < 0 {
+		return false
+	}
+	_, _, err := terms.Made(terms.Schema{Apps: s.env.Live.Apps()}.WithKeys(&app), &app.Rules[i], s.env.Live.TargetTLS)
+	return err != nil
+}
+
+// settled returns when this node serves all rules that were created on any node before the call.
+func (s *ruleSource) settled(ctx context.Context) error {
+	if err := s.view.Store.ReadIndex(ctx); err != nil {
+		return err
+	}
+	for _, table := range []string{applied.Table, authority.TableApps} {
+		if version := s.view.Store.TableVersion(table); version > 0 {
+			if err := s.view.Tables.Wait(ctx, table, version); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// NodeRules are the rules that every node serves: message, presence and occupancy rules, and before-publish hooks.
+type NodeRules struct {
+	taps  *dispatch.Taps
+	hooks *hook.Set
+}
+
+// NodeRules returns the rules that every node serves.
+func (d *Delivery) NodeRules() NodeRules { return NodeRules{d.Taps, d.Hooks} }
+
+func (n NodeRules) Set(rules []dispatch.Rule) error {
+	hooks := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return dispatch.IsTap(r.Source) })
+	taps := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return !dispatch.IsTap(r.Source) })
+	return errors.Join(n.hooks.Replace(hooks), n.taps.Set(taps))
+}
+
+func (n NodeRules) Status() []dispatch.RuleStatus {
+	return append(n.taps.Status(), n.hooks.Status()...)
+}
+
+func (n NodeRules) Retry(app, id string) bool {
+	return n.taps.Retry(app, id) || n.hooks.Probe(app, id) != nil
+}
+
+func (n NodeRules) Probe(app, id string) *dispatch.Probe {
+	if p := n.taps.Probe(app, id); p != nil {
+		return p
+	}
+	return n.hooks.Probe(app, id)
+}

@@ -1,0 +1,81 @@
+package dialects
+
+import (
+	"net/http"
+
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/transport/ably"
+	"innkeeper/transport/ably/comet"
+	"innkeeper/transport/ably/eventstream"
+	"innkeeper/transport/ably/rest"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/handshake"
+)
+
+// Ably serves the native protocol: WebSocket, event streams, Comet and REST.
+type Ably struct {
+	REST *rest.Handler
+
+	keys                       *auth.Keys
+	connect, stream, request   http.HandlerFunc
+	cometConnect, cometRequest http.HandlerFunc
+}
+
+func newAbly(env *component.Env, cfg Config) *Ably {
+	view, keys, guard, appsAPI := cfg.View, cfg.Catalog.Keys, env.Resources, env.Config.Auth.AppsAPI
+	var fixtures rest.Fixtures
+	if appsAPI {
+		fixtures = cfg.Accounting.Meter
+	}
+	handler := rest.New(rest.Config{
+		Backend: cfg.Gateway.Channels(), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
+		Keys: keys, Authority: cfg.Catalog.Authority, Apps: appsAPI, Fixtures: fixtures,
+		Stats: cfg.Accounting.Meter.Archive, Gates: cfg.Accounting.Limits.Gates, Standing: view.Standing, Watch: view.Lease.Watch,
+		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer,
+	})
+	streams := eventstream.New(eventstream.Config{Gateway: cfg.Gateway, Authorize: handler.Authorize, Refuse: handler.Fail, Watch: view.Lease.Watch})
+	polling, failPoll := &comet.Handler{Gateway: cfg.Gateway, Authorize: handler.Authorize}, comet.Failing(handler.Fail)
+	return &Ably{
+		REST: handler, keys: keys,
+		connect:      guard.Clients(cfg.Gateway.WebSocketHandler(ably.Dialect{Keys: keys}), handler.Fail),
+		stream:       guard.Clients(streams.ServeHTTP, handler.Fail),
+		request:      guard.Bodies(handler, handler.Fail),
+		cometConnect: guard.Clients(polling.ServeHTTP, failPoll),
+		cometRequest: guard.Bodies(polling, failPoll),
+	}
+}
+
+// ServeHTTP accepts a WebSocket on any path. It uses no ServeMux, which would redirect channel names that contain "//" or "..".
+func (a *Ably) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case handshake.Asked(r):
+		a.connect(w, r)
+	case eventstream.Serves(r.URL.Path):
+		a.stream(w, r)
+	case comet.Connects(r.URL.Path):
+		a.cometConnect(w, r)
+	case comet.Serves(r.URL.Path):
+		a.cometRequest(w, r)
+	default:
+		a.request(w, r)
+	}
+}
+
+// AuthorizeReader authorizes a consumer of an app's events, which needs the capability that lists the app's channels. lapsed reports
+// whether its key or token has expired or been revoked since.
+func (a *Ably) AuthorizeReader(r *http.Request) (app string, lapsed func() bool, err error) {
+	id, refusal := a.REST.Authorize(r, func(id auth.Identity) *errcode.Error {
+		if !id.Capability.AllowsEverywhere(auth.ChannelMetadata) {
+			return auth.Denied(auth.ChannelMetadata, "*")
+		}
+		return nil
+	})
+	if refusal != nil {
+		return "", nil, refusal
+	}
+	return id.App, func() bool {
+		ends, _ := a.keys.Ends(&id)
+		return a.keys.Refusal(id.KeyName) != nil || !ends.IsZero() && !a.keys.Clock.Now().Before(ends)
+	}, nil
+}

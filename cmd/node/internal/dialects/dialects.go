@@ -1,0 +1,78 @@
+// Package dialects connects the client protocols, Ably, Centrifugo and Pusher, to a node's gateway and apps. Each has its own file.
+package dialects
+
+import (
+	"context"
+	"net/http"
+
+	"innkeeper/channel"
+	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/accounting"
+	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/health"
+	"innkeeper/cmd/node/internal/liveconfig"
+	"innkeeper/cmd/node/terms"
+	"innkeeper/transport/ably/comet"
+	"innkeeper/transport/ably/eventstream"
+	"innkeeper/transport/admin/overview"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/handshake"
+	"innkeeper/transport/limits/peraddress"
+)
+
+// Config holds the dependencies of the dialects.
+type Config struct {
+	View       *clusterview.View
+	Health     *health.Checker
+	Catalog    *apps.Catalog
+	Accounting *accounting.Accounting
+	Settings   *liveconfig.ChannelSettings
+	Gateway    *gateway.Gateway
+	Overview   *overview.Service
+}
+
+// Set is all dialects of a node. It implements apps.Dialects.
+type Set struct {
+	Ably       *Ably
+	Centrifugo *Centrifugo
+	Pusher     *Pusher
+}
+
+// New returns a Set without Centrifugo or Pusher apps. Ably's REST handler counts the HTTP requests of all dialects.
+func New(env *component.Env, cfg Config) *Set {
+	native := newAbly(env, cfg)
+	return &Set{Ably: native, Centrifugo: newCentrifugo(env, cfg, native.REST.CountRequest), Pusher: newPusher(env, cfg, native.REST.CountRequest)}
+}
+
+// requestCounter counts one HTTP request for an app.
+type requestCounter = func(app string, failed, limited bool)
+
+// Apply implements apps.Dialects.
+func (s *Set) Apply(list []terms.DialectApp) {
+	s.Pusher.apply(list)
+	s.Centrifugo.apply(list)
+}
+
+// ChannelSettings implements apps.Dialects.
+func (s *Set) ChannelSettings(native func(app, name string) channel.Settings, cfg *config.Config) func(app, name string) channel.Settings {
+	return s.Centrifugo.channelSettings(terms.WithPusher(native, &s.Pusher.apps), cfg)
+}
+
+// Connects reports whether a request opens a client connection in some dialect.
+func (s *Set) Connects(r *http.Request) bool {
+	return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || s.Centrifugo.server.Connects(r) || comet.Connects(r.URL.Path)
+}
+
+// Handler routes requests to Pusher and Centrifugo, and passes all others to native. It applies the limits of client addresses.
+func (s *Set) Handler(native http.Handler, perAddress *peraddress.Limiter) http.Handler {
+	fail := s.Ably.REST.Fail
+	return s.Pusher.handler(perAddress.Clients(s.Centrifugo.handler(native, fail), comet.Failing(fail)), perAddress)
+}
+
+// Run does the background work of the dialects until ctx ends.
+func (s *Set) Run(ctx context.Context) { s.Pusher.guard.Run(ctx) }
+
+// Close releases all apps.
+func (s *Set) Close() { s.Centrifugo.server.Close() }

@@ -1,0 +1,61 @@
+package dialects
+
+import (
+	"net/http"
+
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/publicguard"
+	"innkeeper/cmd/node/terms"
+	"innkeeper/transport/handshake"
+	"innkeeper/transport/limits/peraddress"
+	"innkeeper/transport/pusher"
+	"innkeeper/transport/pusher/httpapi"
+)
+
+// Pusher serves the clients and backends of Pusher apps.
+type Pusher struct {
+	env   *component.Env
+	cfg   Config
+	count requestCounter
+	apps  pusher.Apps
+	guard *publicguard.Guard // protects the existing channels of apps that enable Pusher
+}
+
+func newPusher(env *component.Env, cfg Config, count requestCounter) *Pusher {
+	p := &Pusher{env: env, cfg: cfg, count: count}
+	p.guard = publicguard.New(publicguard.Config{
+		Log: cfg.View.Store, List: cfg.Gateway.Channels().List, Serving: cfg.View.Lease.CaughtUp, Now: cfg.View.Clock.Now, Logger: env.Logger,
+	})
+	p.apps.Guard = p.guard
+	return p
+}
+
+// apply passes the apps in effect to the dialect and its open connections.
+func (p *Pusher) apply(list []terms.DialectApp) {
+	for _, app := range p.apps.Replace(terms.PusherApps(list)) {
+		p.env.Logger.Error("Pusher settings ignored: another app has the same key", "app", app.ID, "key", app.Key)
+	}
+	p.cfg.Gateway.CredentialsChanged()
+}
+
+// handler passes the requests that are not Pusher's to next.
+func (p *Pusher) handler(next http.Handler, perAddress *peraddress.Limiter) http.Handler {
+	view, guard := p.cfg.View, p.env.Resources
+	dialect := &pusher.Dialect{
+		Apps: &p.apps, Gateway: p.cfg.Gateway, Logger: p.env.Logger, Starting: func() bool { return !view.Lease.CaughtUp() },
+		MaxUsers: func(app, channel string) int { return p.cfg.Settings.Of(app, channel).MembersMax },
+	}
+	backend := &httpapi.Handler{Apps: &p.apps, Gateway: p.cfg.Gateway, Standing: view.Standing, Count: p.count}
+	connect := perAddress.Clients(guard.Clients(p.cfg.Gateway.WebSocketHandler(dialect), httpapi.Fail), httpapi.Fail)
+	request := perAddress.Clients(guard.Bodies(backend, httpapi.Fail), httpapi.Fail)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch upgrade := handshake.Asked(r); {
+		case upgrade && pusher.Connects(r):
+			connect.ServeHTTP(w, r)
+		case !upgrade && httpapi.Serves(r):
+			request.ServeHTTP(w, r)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}

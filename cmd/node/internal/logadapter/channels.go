@@ -1,0 +1,35 @@
+package logadapter
+
+import (
+	"innkeeper/channel"
+	"innkeeper/raftstore"
+)
+
+// ChannelLog is the partition log for the channel host.
+type ChannelLog struct{ Store *raftstore.Store }
+
+// Occupied implements channel.Log.
+func (l ChannelLog) Occupied(part uint32, yield func(channel.Held) bool) {
+	l.Store.Occupied(part, func(app, name string, seq uint64, sinceMs int64) bool {
+		return yield(channel.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
+	})
+}
+
+// Opened implements channel.Log.
+func (l ChannelLog) Opened(part uint32, yield func(channel.Held) bool) {
+	l.Store.Open(part, func(app, name string, seq uint64, sinceMs int64) bool {
+		return yield(channel.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
+	})
+}
+
+// Propose implements channel.Log.
+func (l ChannelLog) Propose(part uint32, epoch uint64, t channel.Transition, done func(error)) {
+	l.Store.Propose(part, epoch, raftstore.Transition{Kind: transitionKinds[t.Kind], App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
+}
+
+var transitionKinds = [...]raftstore.Kind{
+	channel.Occupy: raftstore.Occupied, channel.Vacate: raftstore.Vacated,
+	channel.Open: raftstore.Opened, channel.Close: raftstore.Closed,
+	channel.AddMember: raftstore.MemberAdded, channel.RemoveMember: raftstore.MemberRemoved,
+	channel.ActivateRegion: raftstore.RegionActive, channel.DeactivateRegion: raftstore.RegionInactive,
+}

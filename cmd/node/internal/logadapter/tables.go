@@ -1,0 +1,108 @@
+// Package logadapter presents the partition log to its consumers. Each of them declares its own interface and types, so that it does not
+// import raftstore.
+package logadapter
+
+import (
+	"context"
+	"errors"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/raftstore"
+	"innkeeper/transport/control"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/enforcer"
+)
+
+// Tables is the partition log for features that store rows.
+type Tables struct{ *raftstore.Store }
+
+// Row returns a row as this node has applied it.
+func (t Tables) Row(table, key string) (tables.Row, bool) {
+	r, ok := t.Store.Row(table, key)
+	return tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}, ok
+}
+
+// Rows returns all rows of a table as this node has applied them, and the table's version.
+func (t Tables) Rows(table string) ([]tables.Row, uint64) {
+	rows, version := t.Store.Rows(table)
+	list := make([]tables.Row, len(rows))
+	for i, r := range rows {
+		list[i] = tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}
+	}
+	return list, version
+}
+
+// Put writes a row.
+func (t Tables) Put(ctx context.Context, p tables.Put) (uint64, error) {
+	version, err := t.Store.Put(ctx, raftstore.Put(p))
+	return version, writeError(err)
+}
+
+// Swap writes or removes a row, unless it has changed since version was.
+func (t Tables) Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (uint64, error) {
+	version, err := t.Store.Swap(ctx, raftstore.Put(p), was, remove)
+	return version, writeError(err)
+}
+
+// Delete removes a row.
+func (t Tables) Delete(ctx context.Context, table, key string) (uint64, error) {
+	version, err := t.Store.Delete(ctx, table, key)
+	return version, writeError(err)
+}
+
+// LastSeq returns the sequence number of the last event.
+func (t Tables) LastSeq() uint64 { return t.View().LastSeq }
+
+// Announce implements enforcer.Log.
+func (t Tables) Announce(ctx context.Context, c enforcer.Change) error {
+	n := raftstore.Notice{Table: c.Table, Key: c.Key, Level: byte(c.Level), About: c.About, Apps: c.Apps, Text: c.Text}
+	switch {
+	case c.Text == "": // no app is notified
+	case c.Level == limits.Over:
+		n.Kind = raftstore.LimitOver
+	default:
+		n.Kind = raftstore.LimitNear
+	}
+	return t.Notify(ctx, n)
+}
+
+// parkingFeature names parked events in errors about older nodes.
+const parkingFeature = "parked events"
+
+// CanPark implements the dispatcher's store of parked events.
+func (t Tables) CanPark() bool { return t.Understood(parkingFeature, raftstore.Level3) == nil }
+
+// RequireParking implements the dispatcher's store of parked events.
+func (t Tables) RequireParking(ctx context.Context) error {
+	return t.Require(ctx, parkingFeature, raftstore.Level3)
+}
+
+// RequireForRequest raises the feature level for a request to the control API. It returns a conflict while an older node is a member.
+func (t Tables) RequireForRequest(ctx context.Context, feature string, level raftstore.Level) error {
+	err := t.Require(ctx, feature, level)
+	if _, older := errors.AsType[*raftstore.OlderError](err); older {
+		return control.Conflict("%v", err)
+	}
+	return err
+}
+
+// writeError makes an error of raftstore match its counterpart in package tables, without changing its text.
+func writeError(err error) error {
+	switch {
+	case errors.Is(err, raftstore.ErrExists):
+		return aliasedError{err, tables.ErrExists}
+	case errors.Is(err, raftstore.ErrInvalid):
+		return aliasedError{err, tables.ErrInvalid}
+	case errors.Is(err, raftstore.ErrUnknownOutcome), errors.Is(err, raftstore.ErrClosed):
+		return &tables.Unavailable{Err: err}
+	}
+	return err
+}
+
+// aliasedError is an error that also matches alias.
+type aliasedError struct {
+	error
+	alias error
+}
+
+func (e aliasedError) Unwrap() []error { return []error{e.error, e.alias} }

@@ -1,0 +1,47 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"innkeeper/raftstore"
+	"innkeeper/transport/meter"
+)
+
+// Backup returns a function that writes a backup of the partition log. With stale, it does not confirm the state with the leader.
+func (o *Operator) Backup(ctx context.Context, stale bool) (func(io.Writer) error, error) {
+	if !stale {
+		ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+		defer cancel()
+		if err := o.view.Store.ReadIndex(ctx); err != nil {
+			return nil, fmt.Errorf("cannot confirm the latest state with the leader (%w); use consistency=stale or innkeeper backup --stale to back up this node's copy", err)
+		}
+	}
+	late := o.view.Standing().Known()
+	if o.view.Store.View().ClusterID == "" && late != nil && o.view.Store.HasState() {
+		return nil, conflict("this node has nothing to back up: it has not reached a quorum since it started, so " +
+			"it does not know which log entries are committed; start enough of the other nodes, with their own disks, to form a quorum")
+	}
+	if o.view.Store.View().ClusterID == "" {
+		return nil, conflict("this node has not joined a cluster yet")
+	}
+	return func(w io.Writer) error {
+		if late != nil && stale {
+			o.env.Logger.Warn("the backup holds the last snapshot only: this node has had no quorum since it started, so it cannot tell what else was committed")
+		}
+		info, err := o.view.Store.BackupWith(w, o.backupValue)
+		if err == nil {
+			o.env.Logger.Info("backup written", "seq", info.LastSeq, "occupied", info.Occupied, "stale", stale)
+		}
+		return err
+	}, nil
+}
+
+// backupValue puts the content of usage files into a backup, in place of the references to them.
+func (o *Operator) backupValue(table string, row raftstore.Row) ([]byte, error) {
+	if table != meter.TableBlocks {
+		return row.Value, nil
+	}
+	return o.cfg.Meter.BlockContent(meter.Stored{Key: row.Key, Value: row.Value})
+}

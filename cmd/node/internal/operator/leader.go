@@ -1,0 +1,90 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"innkeeper/cmd/node/internal/netaddr"
+	"innkeeper/raftstore"
+	"innkeeper/transport/admin"
+)
+
+// asLeader calls fn if this node is the leader, and otherwise redirects the client.
+func (o *Operator) asLeader(ctx context.Context, fn func(context.Context) error) error {
+	if !o.view.Store.IsLeader() {
+		return o.redirectToLeader()
+	}
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	err := fn(ctx)
+	if errors.Is(err, raftstore.ErrNotLeader) {
+		return o.redirectToLeader()
+	}
+	return err
+}
+
+// Transfer passes leadership to the most up-to-date voter, and waits until it has taken over.
+func (o *Operator) Transfer(ctx context.Context) (leader string, err error) {
+	self := o.env.NodeID
+	err = o.asLeader(ctx, func(ctx context.Context) error {
+		others := 0
+		for _, s := range o.view.Store.Servers() {
+			if s.Voter && s.ID != self {
+				others++
+			}
+		}
+		if others == 0 {
+			return conflict("there is no other voter that could become the leader")
+		}
+		if err := o.view.Store.Transfer(ctx); err != nil {
+			return err
+		}
+		for leader = o.view.Store.Leader(); leader == "" || leader == self; leader = o.view.Store.Leader() {
+			if err := pause(ctx, 10*time.Millisecond); err != nil {
+				return fmt.Errorf("the leader stepped down, but no new leader has been elected yet: %w", err)
+			}
+		}
+		return nil
+	})
+	return leader, err
+}
+
+func (o *Operator) redirectToLeader() error {
+	return atLeader(o.env.NodeID, o.view.Store.Leader(), o.view.Store.View().Members)
+}
+
+// atLeader returns an *admin.Elsewhere with the leader's address, or an *admin.Refusal if that address would lead back to this node.
+func atLeader(self, leader string, members []raftstore.Member) error {
+	if leader == self {
+		leader = "" // leadership is changing
+	}
+	var own string
+	e, host := &admin.Elsewhere{Leader: leader}, ""
+	for _, m := range members {
+		switch m.Node {
+		case self:
+			own = netaddr.Reachable(m.Admin, m.Cluster)
+		case leader:
+			e.Admin = netaddr.Reachable(m.Admin, m.Cluster)
+			host, _, _ = net.SplitHostPort(m.Cluster)
+		}
+	}
+	// Two nodes of one machine cannot listen at the same address, so the leader is on another one.
+	if e.Admin == "" || !netaddr.Loopback(e.Admin) || numeric(e.Admin) != numeric(own) {
+		return e
+	}
+	return &admin.Refusal{Status: http.StatusServiceUnavailable, Err: fmt.Errorf(
+		"%v on the host %s, and its admin address %s is open to that host only; run the command there, or set node.admin_listen to an address that other hosts reach", e, host, e.Admin)}
+}
+
+// numeric replaces localhost with its IP address.
+func numeric(addr string) string {
+	if host, port, err := net.SplitHostPort(addr); err == nil && host == "localhost" {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return addr
+}

@@ -1,0 +1,151 @@
+// Package routing carries channel frames between gateways, owners and replicas. It uses a function call within a node, and a link
+// between nodes. No method blocks.
+package routing
+
+import (
+	"errors"
+	"log/slog"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/tracing/hops"
+)
+
+// Owner receives the frames of gateways. It is the host, possibly wrapped for tracing.
+type Owner interface {
+	FromGateway(gw frame.GatewayID, part uint32, epoch uint64, m frame.ToOwner) bool
+}
+
+// Receivers are the local destinations of frames.
+type Receivers struct {
+	Owner   Owner
+	Host    *channel.Host
+	Gateway *gateway.Gateway
+	Hops    *hops.Recorder // nil if tracing is off
+}
+
+// Router implements gateway.Owners, channel.Gateways and channel.Hosts. The host and the gateway send through it and receive from it,
+// so Bind must be called before the cluster starts.
+type Router struct {
+	self     frame.GatewayID
+	selfHash uint64
+	log      *slog.Logger
+	view     *clusterview.View
+	cluster  *cluster.Cluster
+	local    Receivers
+}
+
+// New returns a Router and registers it for the channel frames of all links.
+func New(env *component.Env, view *clusterview.View) *Router {
+	r := &Router{self: env.Self(), selfHash: bootHash(env.BootID), log: env.Logger, view: view, cluster: view.Cluster}
+	r.cluster.Handle(protocol.KindToOwner, r.receiveForOwner)
+	r.cluster.Handle(protocol.KindToGateway, r.receiveForGateway)
+	r.cluster.Handle(protocol.KindToHost, r.receiveForHost)
+	return r
+}
+
+// Bind completes the Router.
+func (r *Router) Bind(local Receivers) { r.local = local }
+
+// ToOwner implements gateway.Owners.
+func (r *Router) ToOwner(part uint32, to gateway.Route, m frame.ToOwner) bool {
+	if to.Node == r.self.Node {
+		return r.resetUnless(r.local.Owner.FromGateway(r.self, part, to.Epoch, m), r.self.Node)
+	}
+	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
+	payload := frame.AppendToOwner(envelope{part, to.Epoch, r.selfHash}.append(make([]byte, 0, 128)), m)
+	return r.send(to.Node, to.Session, protocol.KindToOwner, payload)
+}
+
+// ToGateway implements channel.Gateways.
+func (r *Router) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m frame.ToGateway) bool {
+	if to.Node == r.self.Node {
+		return to.Boot == r.self.Boot && r.resetUnless(r.local.Gateway.FromOwner(r.self.Node, part, epoch, m), r.self.Node)
+	}
+	m = frame.WithKnownRefusal(m, func() int { return r.cluster.PeerLevel(to.Node) })
+	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
+	payload := frame.AppendToGateway(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
+	return r.send(to.Node, 0, protocol.KindToGateway, payload)
+}
+
+// ToHost implements channel.Hosts. It does not log a frame that the peer does not support, because the host has a fallback.
+func (r *Router) ToHost(to frame.GatewayID, session uint64, part uint32, epoch uint64, m frame.ToHost) bool {
+	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
+	payload := frame.AppendToHost(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
+	payload, ok := r.adapt(to.Node, payload)
+	return ok && r.cluster.Send(to.Node, session, protocol.KindToHost, payload)
+}
+
+func (r *Router) send(node string, session uint64, kind byte, payload []byte) bool {
+	payload, ok := r.adapt(node, payload)
+	if !ok {
+		r.log.Error("frame dropped: the destination runs an older version that does not support it; upgrade that node", "peer", node,
+			"frame", payload[envelopeBytes])
+		return false
+	}
+	return r.cluster.Send(node, session, kind, payload)
+}
+
+// adapt returns an enveloped frame in a form that the node can read. ok is false if there is none.
+func (r *Router) adapt(node string, payload []byte) (_ []byte, ok bool) {
+	if level := frame.Level(payload[envelopeBytes:]); level <= protocol.Level1 || r.view.PeerLevel(node) >= level {
+		return payload, true
+	}
+	return withoutTraces(payload, r.cluster.PeerLevel(node))
+}
+
+// resetUnless resets the link to a node if its frame was not accepted. In the new session, both sides send their whole state again.
+func (r *Router) resetUnless(accepted bool, node string) bool {
+	if !accepted {
+		r.cluster.ResetLink(node)
+	}
+	return accepted
+}
+
+func (r *Router) receiveForOwner(from cluster.Peer, payload []byte) {
+	e, body, err := openEnvelope(payload)
+	if err == nil && e.boot != bootHash(from.Boot) {
+		err = errors.New("sent by another boot than the link's")
+	}
+	var m frame.ToOwner
+	if err == nil {
+		m, err = frame.DecodeToOwner(body)
+	}
+	if err != nil {
+		r.log.Error("bad frame from a gateway; its link is reset", "peer", from.Node, "err", err)
+	}
+	r.resetUnless(err == nil && r.local.Owner.FromGateway(frame.GatewayID{Node: from.Node, Boot: from.Boot}, e.part, e.epoch, m), from.Node)
+}
+
+func (r *Router) receiveForGateway(from cluster.Peer, payload []byte) {
+	if e, m, ok := decodeFromHost(r, from, payload, frame.DecodeToGateway); ok {
+		r.resetUnless(r.local.Gateway.FromOwner(from.Node, e.part, e.epoch, m), from.Node)
+	}
+}
+
+func (r *Router) receiveForHost(from cluster.Peer, payload []byte) {
+	if e, m, ok := decodeFromHost(r, from, payload, frame.DecodeToHost); ok {
+		defer r.local.Hops.Replicate(m)()
+		r.resetUnless(r.local.Host.FromHost(frame.GatewayID{Node: from.Node, Boot: from.Boot}, e.part, e.epoch, m), from.Node)
+	}
+}
+
+// decodeFromHost decodes a frame from another node's host. ok is false if it is malformed or addressed to an earlier boot.
+func decodeFromHost[M any](r *Router, from cluster.Peer, payload []byte, decode func([]byte) (M, error)) (e envelope, m M, ok bool) {
+	e, body, err := openEnvelope(payload)
+	if err == nil {
+		if e.boot != r.selfHash {
+			return e, m, false
+		}
+		m, err = decode(body)
+	}
+	if err != nil {
+		r.log.Error("bad frame from a host; its link is reset", "peer", from.Node, "err", err)
+	}
+	return e, m, r.resetUnless(err == nil, from.Node)
+}

@@ -1,0 +1,193 @@
+// Package server serves a node's HTTP listeners. Components add their routes, control operations and metrics to a Server before it starts.
+package server
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/dialects"
+	"innkeeper/cmd/node/internal/health"
+	"innkeeper/cmd/node/internal/monitor"
+	"innkeeper/cmd/node/internal/operator"
+	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/cmd/node/internal/tlscerts"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/admin/audit"
+	"innkeeper/transport/arrivals"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/centrifugo/listeners"
+	"innkeeper/transport/control"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/forwarded"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/handshake"
+	"innkeeper/transport/limits/peraddress"
+)
+
+// Listeners are the sockets that a Server serves. Only Client is required.
+type Listeners struct {
+	Client, Admin                 net.Listener
+	CentrifugoAPI, CentrifugoGRPC listeners.Listener
+}
+
+// Config holds the dependencies of a Server.
+type Config struct {
+	View     *clusterview.View
+	Health   *health.Checker
+	Storage  *storage.Storage
+	Keys     *auth.Keys
+	Gateway  *gateway.Gateway
+	Brake    *arrivals.Brake
+	Dialects *dialects.Set
+	Monitor  *monitor.Monitor
+	Operator *operator.Operator
+	Certs    tlscerts.Set
+	Security func() admin.Security
+	// TrustAdmin opens the control API to every address while no tokens are configured.
+	TrustAdmin bool
+}
+
+// Server must receive all routes and wrappers before Build is called.
+type Server struct {
+	// Metrics is served at /metrics.
+	Metrics *prometheus.Registry
+
+	env        *component.Env
+	cfg        Config
+	proxies    forwarded.Trusted
+	perAddress *peraddress.Limiter
+	audit      *audit.Trail
+
+	clientRoutes []clientRoute
+	adminRoutes  []adminRoute
+	extensions   []func(map[string]control.Op)
+	wrapNative   func(http.Handler) http.Handler
+	wrapAdmin    func(http.Handler) http.Handler
+
+	clients http.Handler
+	admin   atomic.Pointer[http.Handler]
+}
+
+type clientRoute struct {
+	matches func(*http.Request) bool
+	handler http.Handler
+}
+
+type adminRoute struct {
+	pattern string
+	handler http.Handler
+	index   []admin.Endpoint
+}
+
+// New returns a Server with the routes of the dialects and of the admin API.
+func New(env *component.Env, cfg Config) *Server {
+	unchanged := func(h http.Handler) http.Handler { return h }
+	s := &Server{env: env, cfg: cfg, Metrics: prometheus.NewRegistry(), wrapNative: unchanged, wrapAdmin: unchanged}
+	var err error
+	if s.proxies, err = forwarded.ParseTrusted(env.Config.Node.TrustedProxies); err != nil {
+		env.Logger.Error("node.trusted_proxies is ignored", "err", err)
+	}
+	s.perAddress = peraddress.NewLimiter(peraddress.Config{
+		Trusted: s.proxies.Include, Health: health.ClientPath, Connects: cfg.Dialects.Connects, Wrong: s.wrongKey, Logger: env.Logger,
+		PerSecond: func() (connections, requests int) {
+			l := env.Live.Load().Limits
+			return l.AddressConnections, l.AddressRequests
+		},
+	})
+	s.audit = audit.New(audit.Config{Log: cfg.View.Log, Node: env.NodeID, Stale: cfg.Health.Stale, Now: cfg.View.Clock.Now, Logger: env.Logger})
+	s.Metrics.MustRegister(append(cfg.Monitor.Collectors(), admin.AddressCollector(s.perAddress.Stats))...)
+	s.HandleClient(Path(health.ClientPath), cfg.Health)
+	s.HandleAdmin("GET "+control.AuditPath, http.HandlerFunc(s.audit.Serve),
+		admin.Endpoint{Path: control.AuditPath, Is: "the audit log, newest entry first; parameter limit"})
+	return s
+}
+
+// wrongKey reports whether a key is certainly invalid. A node that has not caught up may not know all keys yet.
+func (s *Server) wrongKey(key string) bool {
+	_, err := s.cfg.Keys.Authenticate(auth.Credentials{Key: key})
+	return err != nil && err.Code == errcode.Unauthorized && s.cfg.View.Lease.CaughtUp()
+}
+
+// Path matches the requests for a path, except WebSocket handshakes.
+func Path(path string) func(*http.Request) bool {
+	return func(r *http.Request) bool { return r.URL.Path == path && !handshake.Asked(r) }
+}
+
+// HandleClient adds a route to the client listener. It takes precedence over the Ably dialect, and per-address limits apply to it.
+func (s *Server) HandleClient(matches func(*http.Request) bool, h http.Handler) {
+	s.clientRoutes = append(s.clientRoutes, clientRoute{matches, h})
+}
+
+// HandleAdmin adds a route with a ServeMux pattern to the admin listener, behind its access control. GET / lists the index entries.
+func (s *Server) HandleAdmin(pattern string, h http.Handler, index ...admin.Endpoint) {
+	s.adminRoutes = append(s.adminRoutes, adminRoute{pattern, h, index})
+}
+
+// ExtendControl registers functions that add operations to the control API, by operation ID. They are called again after each change of
+// the configuration.
+func (s *Server) ExtendControl(extensions ...func(ops map[string]control.Op)) {
+	s.extensions = append(s.extensions, extensions...)
+}
+
+// WrapNative sets a middleware around the client routes and the Ably dialect.
+func (s *Server) WrapNative(wrap func(http.Handler) http.Handler) { s.wrapNative = wrap }
+
+// WrapAdmin sets a middleware around the admin routes, inside their access control.
+func (s *Server) WrapAdmin(wrap func(http.Handler) http.Handler) { s.wrapAdmin = wrap }
+
+// Build assembles the handlers. The admin handler is needed even without a listener, because other nodes relay requests to it.
+func (s *Server) Build() {
+	s.clients = handshake.RefuseBroken(s.cfg.Dialects.Handler(s.wrapNative(http.HandlerFunc(s.ServeNative)), s.perAddress), s.cfg.Dialects.Ably.REST.Fail, s.env.Logger)
+	s.RebuildAdmin()
+}
+
+// ServeNative serves the client routes and the Ably dialect, without the middleware of the client listener.
+func (s *Server) ServeNative(w http.ResponseWriter, r *http.Request) {
+	for _, route := range s.clientRoutes {
+		if route.matches(r) {
+			route.handler.ServeHTTP(w, r)
+			return
+		}
+	}
+	s.cfg.Dialects.Ably.ServeHTTP(w, r)
+}
+
+// Task returns a task that serves a listener with the limits and timeouts that all listeners have.
+func (s *Server) Task(l net.Listener, h http.Handler) func(context.Context) {
+	return func(ctx context.Context) { serveHTTP(ctx, l, h, s.env.Logger) }
+}
+
+// Tasks returns the tasks that serve the listeners. Call it after Build.
+func (s *Server) Tasks(l Listeners) (tasks []func(context.Context)) {
+	guard, tlsCerts := s.env.Resources, s.cfg.Certs
+	secureClients := func(l net.Listener) net.Listener { return tlsCerts.ClientListener(s.proxies.Listener(l)) }
+	admitted := guard.Sockets(arrivals.Listener{Listener: l.Client, Brake: s.cfg.Brake}, onlyIf(tlsCerts.ClientTLS(), secureClients))
+	tasks = append(tasks, s.Task(secureClients(admitted), handshake.PassOn(s.proxies.Handler(s.proxies.Headers(s.clients)), s.cfg.Gateway.Refuses)))
+	if l.Admin != nil {
+		admitted := guard.Operators(l.Admin, onlyIf(tlsCerts.AdminTLS(), tlsCerts.AdminListener))
+		current := func(w http.ResponseWriter, r *http.Request) { (*s.admin.Load()).ServeHTTP(w, r) }
+		tasks = append(tasks, s.Task(tlsCerts.AdminListener(admitted), http.HandlerFunc(current)))
+	}
+	centrifugo := s.cfg.Dialects.Centrifugo
+	if l := l.CentrifugoAPI; l.Socket != nil {
+		tasks = append(tasks, l.WatchCertificates, s.Task(l.HTTP(), http.HandlerFunc(centrifugo.ServeInternal)))
+	}
+	if l := l.CentrifugoGRPC; l.Socket != nil {
+		tasks = append(tasks, l.WatchCertificates, func(ctx context.Context) { centrifugo.ServeGRPC(ctx, l) })
+	}
+	return tasks
+}
+
+// onlyIf returns secure if a listener uses TLS, and otherwise nil. The resource guard sends its refusals through the result.
+func onlyIf(usesTLS bool, secure func(net.Listener) net.Listener) func(net.Listener) net.Listener {
+	if usesTLS {
+		return secure
+	}
+	return nil
+}

@@ -1,0 +1,134 @@
+// Package shutdown holds the steps of a graceful stop.
+package shutdown
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"innkeeper/cluster"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/meter/recorder"
+)
+
+const (
+	// transferTimeout bounds the transfer of leadership.
+	transferTimeout = 2 * time.Second
+	// disconnectTimeout is how long the last clients may take to disconnect after node.drain_spread.
+	disconnectTimeout = 3 * time.Second
+	// exitTimeout is how long a node waits while the others have no quorum without it. With default settings, a whole stop fits into the
+	// 30 s that Kubernetes and our systemd unit allow.
+	exitTimeout = 7 * time.Second
+	// snapshotTimeout bounds the final snapshot.
+	snapshotTimeout = 2 * time.Second
+)
+
+// Config holds the dependencies of a Sequence.
+type Config struct {
+	View    *clusterview.View
+	Gateway *gateway.Gateway
+	Meter   *recorder.Recorder
+	// Transfer passes leadership to another node.
+	Transfer func(context.Context) (leader string, err error)
+}
+
+// Sequence stops one boot gracefully.
+type Sequence struct {
+	env *component.Env
+	cfg Config
+}
+
+// New returns a Sequence.
+func New(env *component.Env, cfg Config) *Sequence { return &Sequence{env, cfg} }
+
+// Run hands over the node's partitions and leadership, moves its clients to other nodes, and waits until the others have a quorum without
+// it. The node keeps serving meanwhile. Each step has a timeout, and the other nodes finish what is left.
+func (s *Sequence) Run(ctx context.Context) {
+	n := s.env.Config.Node
+	s.cfg.Gateway.Refuse()
+	copying, stopCopying := context.WithTimeout(ctx, n.DrainTimeout) // it shares its time with the handover
+	defer stopCopying()
+	spread := n.DrainSpread
+	if n.DrainTimeout > 0 && !s.handOver(ctx, n.DrainTimeout) {
+		spread = 0 // clients have no other node to go to
+	}
+	s.cfg.Meter.AwaitCopies(copying)
+	s.transferLeadership(ctx)
+	draining, done := context.WithTimeout(ctx, spread+disconnectTimeout)
+	defer done()
+	if err := s.cfg.Gateway.Drain(draining, spread); err != nil {
+		s.env.Logger.Info("some clients were still connected when the node stopped", "reason", err)
+	}
+	s.awaitExit(ctx)
+	s.snapshot(ctx)
+}
+
+// handOver moves all partitions of this node to others. It returns false if no other node can take over.
+func (s *Sequence) handOver(ctx context.Context, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	began, first := time.Now(), -1
+	err := s.cfg.View.Cluster.Withdraw(ctx, func(left int) {
+		if first < 0 {
+			first = left
+		}
+		s.env.Logger.Debug("handing over", "partitions_left", left)
+	})
+	switch {
+	case err == nil && first < 0:
+		return false // it is not a member, so it owns nothing
+	case err == nil:
+		s.env.Logger.Info("all partitions are handed over", "partitions", first, "took", time.Since(began).Round(time.Millisecond))
+	case errors.Is(err, cluster.ErrNobodyElse):
+		return false
+	case errors.Is(err, cluster.ErrNoLeader):
+		s.env.Logger.Warn("not all partitions were handed over: this node cannot reach a quorum",
+			"took", time.Since(began).Round(time.Millisecond))
+		return false
+	default:
+		s.env.Logger.Warn("not all partitions were handed over; the other nodes take over the rest", "reason", err,
+			"took", time.Since(began).Round(time.Millisecond))
+	}
+	return true
+}
+
+func (s *Sequence) transferLeadership(ctx context.Context) {
+	if !s.cfg.View.Store.IsLeader() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	if _, err := s.cfg.Transfer(ctx); err != nil {
+		s.env.Logger.Info("leadership transfer failed", "reason", err)
+	}
+}
+
+// awaitExit waits while the other nodes need this one for a quorum and can still change that.
+func (s *Sequence) awaitExit(whole context.Context) {
+	ctx, cancel := context.WithTimeout(whole, exitTimeout)
+	defer cancel()
+	began, waits := time.Now(), false
+	err := s.cfg.View.Cluster.AwaitExit(ctx, func() {
+		waits = true
+		s.env.Logger.Info("waiting to stop: the other nodes have no quorum without this one", "timeout", exitTimeout)
+	})
+	switch {
+	case whole.Err() != nil: // killed
+	case err != nil:
+		s.env.Logger.Warn("stopping, although the other nodes have no quorum without this one; start it or another stopped node again",
+			"voters", s.cfg.View.Voters(), "waited", time.Since(began).Round(time.Millisecond))
+	case waits:
+		s.env.Logger.Info("the other nodes no longer depend on this node", "waited", time.Since(began).Round(time.Millisecond))
+	}
+}
+
+// snapshot writes everything that this node has applied to disk, so that it can be backed up without a quorum.
+func (s *Sequence) snapshot(whole context.Context) {
+	ctx, cancel := context.WithTimeout(whole, snapshotTimeout)
+	defer cancel()
+	if err := s.cfg.View.Store.Snapshot(ctx); err != nil && whole.Err() == nil {
+		s.env.Logger.Info("final snapshot failed; if this node restarts without a quorum, it uses the previous snapshot", "reason", err)
+	}
+}

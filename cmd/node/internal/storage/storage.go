@@ -1,0 +1,186 @@
+// Package storage connects a node's stored messages, its table of in-sync replicas and the monitor of its disks.
+package storage
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"innkeeper/archive"
+	"innkeeper/archive/stored"
+	"innkeeper/channel"
+	"innkeeper/channel/replication/replicas"
+	"innkeeper/cluster"
+	"innkeeper/cluster/diskhealth"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/liveconfig"
+	"innkeeper/raftstore"
+	"innkeeper/transport/gateway"
+)
+
+// hungAnswerTimeout is how long a node with a hung disk tries to answer a request for stored messages.
+const hungAnswerTimeout = 500 * time.Millisecond
+
+// MessagesDir returns the directory of the stored messages in a data directory.
+func MessagesDir(dataDir string) string { return filepath.Join(dataDir, "messages") }
+
+// DiskRecord is what the disk monitors of successive boots share.
+type DiskRecord struct {
+	Writes  diskhealth.Tracker
+	History diskhealth.History
+}
+
+// Config holds the dependencies of a Storage.
+type Config struct {
+	View     *clusterview.View
+	Settings *liveconfig.ChannelSettings
+	Record   *DiskRecord
+	FS       archive.FS // nil is the operating system's
+}
+
+// Storage calls the host when messages are deleted or recovered, so Bind must be called before the cluster starts.
+type Storage struct {
+	Messages *stored.Messages
+	Replicas *replicas.Table
+	Disk     *diskhealth.Monitor
+
+	env  *component.Env
+	view *clusterview.View
+	host *channel.Host
+}
+
+// Open opens the messages on this node's disk. A node without a data directory stores none.
+func Open(env *component.Env, cfg Config) (*Storage, error) {
+	view := cfg.View
+	s := &Storage{env: env, view: view, Replicas: replicas.New(view.Log, view.Table)}
+	c := stored.Config{
+		Node: env.NodeID, Cluster: holders{view}, Log: view.Log, Spread: view.Tables.Spread, Known: view.Lease.Held,
+		Persist:  func(app, name string) channel.Persist { return cfg.Settings.Of(app, name).Persist },
+		AppBytes: func() int64 { return int64(env.Live.Load().Channels.PersistAppBytes) },
+		Patience: func() time.Duration { return env.Live.Load().Channels.PersistWait },
+		Forget:   s.forget, Recovered: s.recovered, InSync: s.inSyncNodes,
+		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
+		Fail: env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
+	}
+	if dir := env.Config.Node.DataDir; dir != "" {
+		c.Dir = MessagesDir(dir)
+	}
+	var err error
+	if s.Messages, err = stored.Open(c); err != nil {
+		s.Replicas.Close()
+		return nil, err
+	}
+	s.Disk = diskhealth.New(diskhealth.Config{
+		Node: env.NodeID, Cluster: diskControl{env, view, s.Replicas}, Tracker: &cfg.Record.Writes, History: &cfg.Record.History,
+		Ask:   view.Requester(protocol.KindDisk), // fails for an older node, which then does not count as healthy
+		Space: s.diskSpace, Probe: s.probeDisk, Logger: env.Logger,
+	})
+	view.Cluster.HandleRequest(protocol.KindStored, s.answer)
+	view.Cluster.HandleRequest(protocol.KindDisk, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+		return s.Disk.Answer(ctx, from.Node, request)
+	})
+	return s, nil
+}
+
+// Bind completes the Storage.
+func (s *Storage) Bind(host *channel.Host) { s.host = host }
+
+// Close closes the stored messages.
+func (s *Storage) Close() error {
+	s.Replicas.Close()
+	return s.Messages.Close()
+}
+
+// Archive returns where channels store messages, or nil if the node has no data directory.
+func (s *Storage) Archive() channel.Archive {
+	if s.Messages.Dir == "" {
+		return nil
+	}
+	return s.Messages
+}
+
+// WatchDisk runs the monitor until ctx ends. A boot that ends while its disk hangs counts as failed, which bounds its shutdown.
+func (s *Storage) WatchDisk(ctx context.Context) {
+	s.Disk.Run(ctx)
+	if s.Disk.Status().Hung {
+		s.env.Fail(errors.New("the disk does not complete writes"))
+	}
+}
+
+func (s *Storage) forget(f channel.Forgotten) { s.host.Forget(f) }
+
+func (s *Storage) recovered(app, name string, upTo channel.Stamp) { s.host.Recovered(app, name, upTo) }
+
+// inSyncNodes lists the nodes in the in-sync replica set of a partition.
+func (s *Storage) inSyncNodes(layout uint64, part uint32) (nodes []string) {
+	record, _ := s.Replicas.Record(layout, part)
+	for _, replica := range record.InSync {
+		nodes = append(nodes, replica.Node)
+	}
+	return nodes
+}
+
+// answer serves a request for stored messages. A suspended node fails the requests that would wait for a hung message store,
+// and those that were waiting when it was suspended, so that the caller asks another holder.
+func (s *Storage) answer(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
+	select {
+	case <-s.Disk.Suspended():
+		if s.Disk.Status().Hung { // but perhaps only the volume of the Raft log
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, hungAnswerTimeout)
+			defer cancel()
+		}
+		return s.Messages.Answer(ctx, from.Node, request)
+	default:
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() {
+		select {
+		case <-s.Disk.Suspended():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return s.Messages.Answer(ctx, from.Node, request)
+}
+
+// holders implements stored.Cluster.
+type holders struct{ *clusterview.View }
+
+func (h holders) Joined() bool {
+	boot := h.Self().Boot
+	return slices.ContainsFunc(h.Store.View().Members, func(m raftstore.Member) bool { return m.Boot == boot })
+}
+
+func (h holders) IsMember(node string) bool {
+	return slices.ContainsFunc(h.Store.View().Members, func(m raftstore.Member) bool { return m.Node == node })
+}
+
+// Nodes omits a dead member that is no longer a Raft server, because it has been replaced.
+func (h holders) Nodes() (nodes []string) {
+	servers := h.Store.Servers()
+	for _, m := range h.CoreMembers() {
+		if m.State != raftstore.Dead || servers == nil || slices.ContainsFunc(servers, func(s raftstore.ServerInfo) bool { return s.ID == m.Node }) {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}
+
+func (h holders) VerifiesMessages(node string) bool {
+	return h.Cluster.PeerLevel(node) >= protocol.Level3
+}
+func (h holders) IsLive(node string) bool        { return slices.Contains(h.Others(), node) }
+func (h holders) KeepsMessages(node string) bool { return !h.TooOld(node, protocol.KindStored) }
+
+func (h holders) Ask(ctx context.Context, node string, request []byte) ([]byte, error) {
+	return h.Cluster.Request(ctx, node, protocol.KindStored, request)
+}
