@@ -110,9 +110,9 @@ var mutants = []bug{
 	},
 	{
 		name: "a node without a lease keeps its clients",
-		file: "cmd/node/observer.go",
-		old:  `o.gateway.Fence(held)`,
-		new:  `o.gateway.Fence(true)`,
+		file: "cmd/node/internal/observer/observer.go",
+		old:  `o.to.Gateway.Fence(held)`,
+		new:  `o.to.Gateway.Fence(true)`,
 		run:  "TestAttachBehindCut", want: "G9",
 	},
 	{
@@ -171,9 +171,9 @@ var mutants = []bug{
 	},
 	{
 		name: "who led once goes on sending",
-		file: "cmd/node/boot.go",
-		old:  `b.dispatcher.Lead(b.store.IsLeader() && b.held.Load())`,
-		new:  `if b.store.IsLeader() { b.dispatcher.Lead(true) }`,
+		file: "cmd/node/internal/clusterview/lease.go",
+		old:  `notify(v.Leads())`,
+		new:  `if v.IsLeader() { notify(true) }`,
 		run:  "TestHandedOver", want: "G4",
 	},
 	{
