@@ -58,7 +58,7 @@ func (n *Node) bind() (*listeners, error) {
 	c := &n.cfg.Node
 	listen("node.listen", c.Listen, &addr.client, &l.Client)
 	if addr.admin != "" {
-		listen("node.Admin_listen", c.AdminListen, &addr.admin, &l.Admin)
+		listen("node.admin_listen", c.AdminListen, &addr.admin, &l.Admin)
 	}
 	listen("node.cluster_listen", c.ClusterListen, &addr.cluster, &l.cluster)
 	err := n.bindGossip(l, &addr.gossip)
@@ -168,7 +168,7 @@ func (n *Node) bindCentrifugo(l *listeners) error {
 		return nil
 	}
 	c := n.cfg.Node.Centrifugo
-	return errors.Join(bind(&l.CentrifugoAPI, "node.Centrifugo.api", c.APIListen, c.APITLS), bind(&l.CentrifugoGRPC, "node.Centrifugo.grpc", c.GRPCListen, c.GRPCTLS))
+	return errors.Join(bind(&l.CentrifugoAPI, "node.centrifugo.api", c.APIListen, c.APITLS), bind(&l.CentrifugoGRPC, "node.centrifugo.grpc", c.GRPCListen, c.GRPCTLS))
 }
 
 // listenRemedy is what can be done about an address that cannot be listened on, in parentheses; "" where the error says all.
