@@ -10,7 +10,7 @@ import (
 	"innkeeper/cluster/link"
 )
 
-// Kinds of frames from kindReserved on are the cluster's own. Package link uses 0xf5.
+// Kinds of frames from kindReserved on are the cluster's own. Package link uses 0xf5 and 0xf9.
 const (
 	kindReserved = link.KindReserved
 	kindRenew    = 0xf0 // request: renewal → answer

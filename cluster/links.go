@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/protocol"
 )
 
 // newLinks creates the node's links.
@@ -19,9 +20,22 @@ func (c *Cluster) newLinks() *link.Manager {
 			return link.Requirement{Level: view.Level, Release: view.LevelRelease}
 		},
 		Relay: cfg.Relay, CanRelay: func(node string) bool { return !IsGateway(node) },
+		IsCore: func(node string) bool { return !IsGateway(node) }, IsControl: isControl,
 		PingEvery: cfg.PingEvery, Timeout: cfg.LinkTimeout, QueueBytes: cfg.LinkQueueBytes, FrameMax: cfg.FrameMax,
 	})
 }
+
+// isControl reports whether leases or placement depend on a kind of request.
+func isControl(kind byte) bool {
+	switch kind {
+	case protocol.KindForward, protocol.KindDrain, protocol.KindTable, protocol.KindLimits, protocol.KindClock, protocol.KindDisk:
+		return true
+	}
+	return kind >= kindReserved
+}
+
+// Links returns the node's links, for flow control.
+func (c *Cluster) Links() *link.Manager { return c.links }
 
 // serve registers the handler for requests of a kind.
 func serve(links *link.Manager, kind byte, fn func(context.Context, Peer, []byte) ([]byte, error)) {

@@ -4,6 +4,9 @@
 //
 // Each end of a link dials one connection and sends its frames on it. A session is one such pair of connections. Within a session,
 // messages arrive in order and without gaps. When either connection breaks, both ends start a new session.
+//
+// Sending never blocks, so senders must keep the queue short. [Manager.Backlog] and [Manager.QueueDelay] tell them when to slow down.
+// Requests that leases and placement depend on bypass the queue on a separate control connection.
 package link
 
 import (
@@ -50,6 +53,9 @@ type Config struct {
 
 	Relay    bool                   // whether this node uses relays and acts as one
 	CanRelay func(node string) bool // whether a peer may act as a relay; required with Relay
+
+	IsCore    func(node string) bool // whether a peer can hold replicas
+	IsControl func(kind byte) bool   // whether requests of a kind use the control connection
 
 	PingEvery  time.Duration
 	Timeout    time.Duration // a connection that is silent for this long is broken

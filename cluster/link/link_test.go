@@ -45,6 +45,7 @@ func newEnd(self Peer, clusterID string, network Net, ln net.Listener, began tim
 	cfg := Config{
 		Self: self, Addr: ln.Addr().String(), ClusterID: func() string { return clusterID }, Net: network, Changed: e.news.poke,
 		Logger: slog.New(slog.DiscardHandler), Boottime: func() time.Duration { return time.Since(began) }, CanRelay: func(string) bool { return true },
+		IsCore: func(string) bool { return true }, IsControl: func(kind byte) bool { return kind >= KindReserved },
 		PingEvery: time.Second, Timeout: 5 * time.Second, QueueBytes: 64 << 20, FrameMax: 16 << 20,
 	}
 	if tweak != nil {

@@ -41,6 +41,8 @@ type Manager struct {
 	relay      bool               // see Config.Relay
 	twin       func(Twin) (yielded bool)
 	canRelay   func(node string) bool
+	isCore     func(node string) bool
+	isControl  func(kind byte) bool
 	mux        *mux // set by Listen
 
 	// Written before start, read after.
@@ -66,7 +68,7 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	l := &Manager{
 		me: cfg.Self, net: cfg.Net, log: cfg.Logger, count: new(counters), now: cfg.Boottime,
-		changed: cfg.Changed, needs: cfg.Required, twin: cfg.OnTwin, canRelay: cfg.CanRelay,
+		changed: cfg.Changed, needs: cfg.Required, twin: cfg.OnTwin, canRelay: cfg.CanRelay, isCore: cfg.IsCore, isControl: cfg.IsControl,
 		level: max(cfg.Level, levelReleased), older: map[Peer]bool{}, relay: cfg.Relay && cfg.Level >= levelRelay,
 		turns: cfg.Turns, pingEvery: cfg.PingEvery, timeout: cfg.Timeout, frameMax: cfg.FrameMax, queueBytes: cfg.QueueBytes,
 	}
@@ -78,6 +80,7 @@ func New(cfg Config) *Manager {
 		l.kinds[kind] = since
 	}
 	l.servers[kindReach], l.kinds[kindReach] = l.serveReach, levelRelay
+	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.serveQueueDelay, levelControl
 	l.requests = newRequests()
 	l.local = newSelfLink(l)
 	l.peers.Store(&map[string]*peerLink{})
@@ -97,6 +100,7 @@ func (l *Manager) RequestHandler(kind byte) RequestHandler { return l.servers[ki
 // Listen takes over the cluster listener. Raft connections are accepted at once, and links from Start on. A connection must name its
 // service within the handshake timeout.
 func (l *Manager) Listen(ln net.Listener, handshake time.Duration, services ...Service) {
+	services = append(services, Service{serviceControl, l.serveControl})
 	l.mux = newMux(ln, handshake, l.accept, l.count, append(services, Service{serviceTunnel, l.serveTunnel}, Service{serviceProbe, l.serveProbe})...)
 }
 
@@ -185,7 +189,7 @@ func (l *Manager) find(node string, addrs []string) *peerLink {
 		return p
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
-	p := &peerLink{links: l, node: node, stop: cancel, wake: make(chan struct{}, 1), addrs: addrs}
+	p := &peerLink{links: l, node: node, stop: cancel, wake: make(chan struct{}, 1), addrs: addrs, bulk: make(chan struct{}, 1), drained: make(signal, 1)}
 	peers := maps.Clone(*l.peers.Load())
 	peers[node] = p
 	l.peers.Store(&peers)

@@ -69,10 +69,17 @@ type peerLink struct {
 	refusal string // last one logged
 	failure error  // of the latest attempt to dial; nil: it succeeded
 
+	control    *controlConn // nil unless it is established
+	controlled uint64       // the latest session in which a control connection was needed
+
+	unacked atomic.Bool   // a ping on out is unanswered, so there may be a backlog
+	bulk    chan struct{} // static, cap 1: held by the one bulk frame that is next; see sendPaced
+	drained signal        // static: the backlog has shrunk
+
 	keepUntil time.Time // until then, the link stays although it is not wanted
 }
 
-// outbound is a connection this node dialed. queue to idle are guarded by the link's mutex.
+// outbound is a connection this node dialed. queue to meter are guarded by the link's mutex.
 type outbound struct {
 	cluster string // id the peer gave, "" when it had none
 	addr    string // that was dialed; "" if the connection is relayed
@@ -89,6 +96,7 @@ type outbound struct {
 	lent    bool   // a turn is writing; the writer has to wait
 	rest    bool   // the socket was full, and has to be flushed by the writer
 	spare   []byte // buffer of turns
+	meter   meter
 
 	socket *rawsocket.Conn // static; nil if turns cannot write to it
 	wake   chan struct{}   // cap 1
@@ -106,6 +114,9 @@ func (o *outbound) fail(err error) {
 		o.conn.Close()
 	})
 }
+
+// waiting returns the bytes that count toward Config.QueueBytes. The caller holds the link's mutex.
+func (o *outbound) waiting() int { return len(o.queue) + o.taken - o.large - o.carried }
 
 // poke wakes the writer.
 func (o *outbound) poke() {
@@ -125,7 +136,7 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 		return false
 	}
 	large := out.large + out.carried
-	waits, room := len(out.queue)+out.taken-large, p.links.queueBytes
+	waits, room := out.waiting(), p.links.queueBytes
 	isLarge := len(payload) > p.links.frameMax
 	chunked := isLarge && typ == frameMessage && p.in != nil && p.in.level >= levelChunks
 	switch {
@@ -155,6 +166,9 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 	}
 	if isLarge {
 		out.large += len(out.queue) - queued
+	}
+	if out.meter.add(len(out.queue) - queued) {
+		p.queuePing(out)
 	}
 	out.frames++
 	wake := out.idle && !(typ == frameMessage && out.leave(p.links)) // requests and responses never wait for a turn
@@ -198,7 +212,7 @@ func (p *peerLink) settle(changed bool) {
 func (p *peerLink) begin(session uint64) {
 	if p.over != nil {
 		p.over()
-		p.lasts, p.over = nil, nil
+		p.lasts, p.over, p.control = nil, nil, nil
 	}
 	if p.session = session; session != 0 {
 		p.lasts, p.over = context.WithCancel(p.links.ctx)
@@ -424,6 +438,7 @@ func (p *peerLink) serve(ctx context.Context, out *outbound) error {
 
 	p.mu.Lock()
 	p.out = nil
+	p.drained.poke()
 	p.health.broke()
 	p.settle(true)
 	p.mu.Unlock()
@@ -447,6 +462,7 @@ func (p *peerLink) readPongs(out *outbound) error {
 			}
 		}
 		out.heard.Store(int64(p.links.now()))
+		p.ponged(out, n)
 	}
 }
 
@@ -519,14 +535,19 @@ func (p *peerLink) writeOut(out *outbound, buf []byte) error {
 		now, heard := p.links.now(), out.heard.Load()
 		out.heard.CompareAndSwap(heard, min(int64(now), heard+int64(now-began))) // else a pong has just come
 	}()
+	return p.links.writeAll(out.conn, buf)
+}
+
+// writeAll writes in parts, each with its own deadline.
+func (l *Manager) writeAll(conn net.Conn, buf []byte) error {
 	for len(buf) > 0 {
 		n := min(len(buf), writeMax)
-		out.conn.SetWriteDeadline(time.Now().Add(p.links.timeout))
-		if _, err := out.conn.Write(buf[:n]); err != nil {
+		conn.SetWriteDeadline(time.Now().Add(l.timeout))
+		if _, err := conn.Write(buf[:n]); err != nil {
 			return err
 		}
-		p.links.count.writes.Add(1)
-		p.links.count.bytesSent.Add(uint64(n))
+		l.count.writes.Add(1)
+		l.count.bytesSent.Add(uint64(n))
 		buf = buf[n:]
 	}
 	return nil
@@ -538,7 +559,7 @@ func (p *peerLink) ping(out *outbound) error {
 		return errLinkSilent
 	}
 	p.mu.Lock()
-	out.queue = appendFrameHeader(out.queue, framePing, 0, 0)
+	p.queuePing(out)
 	p.mu.Unlock()
 	return nil
 }

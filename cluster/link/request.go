@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -48,8 +49,9 @@ type place struct {
 func placeOf(node string, kind byte) place { return place{node, kind >= KindReserved} }
 
 type call struct {
-	node string
-	done chan result // cap 1
+	node    string
+	control *controlConn // nil if the request uses the data connection
+	done    chan result  // cap 1
 }
 
 type result struct {
@@ -61,7 +63,7 @@ func newRequests() *requests {
 	return &requests{open: map[uint64]*call{}, serving: map[place]int{}}
 }
 
-func (r *requests) add(node string) (uint64, *call, error) {
+func (r *requests) add(node string, control *controlConn) (uint64, *call, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -71,7 +73,7 @@ func (r *requests) add(node string) (uint64, *call, error) {
 		return 0, nil, errTooMany
 	}
 	r.last++
-	c := &call{node: node, done: make(chan result, 1)}
+	c := &call{node: node, control: control, done: make(chan result, 1)}
 	r.open[r.last] = c
 	return r.last, c, nil
 }
@@ -173,15 +175,22 @@ func (l *Manager) Request(ctx context.Context, node string, kind byte, payload [
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	id, c, err := l.requests.add(node)
+	control := l.controlFor(node, kind)
+	id, c, err := l.requests.add(node, control)
 	if err != nil {
 		return nil, err
 	}
 	defer l.requests.forget(id)
 	prefix := binary.LittleEndian.AppendUint64(make([]byte, 0, requestPrefix), id)
 	prefix = binary.LittleEndian.AppendUint32(prefix, uint32(max(1, timeout/time.Millisecond)))
-	if !l.send(node, session, frameRequest, kind, prefix, payload) {
-		return nil, ErrDown
+	var sent bool
+	if control != nil {
+		sent = control.send(frameRequest, kind, prefix, payload)
+	} else {
+		sent = l.sendPaced(ctx, node, session, frameRequest, kind, prefix, payload)
+	}
+	if !sent {
+		return nil, cmp.Or(ctx.Err(), ErrDown)
 	}
 	select {
 	case res := <-c.done:
@@ -199,28 +208,33 @@ func (l *Manager) requestSelf(ctx context.Context, kind byte, payload []byte) ([
 	return fn(ctx, l.me, payload)
 }
 
-// serveRequest starts the handler of a request and sends its answer. ctx ends with the connection that brought it; the
-// handler's ends with the session, since the asker gave up then.
+// serveRequest serves a request from the data connection. ctx ends with that connection. The handler's context ends with the session,
+// because the caller has given up by then.
 func (l *Manager) serveRequest(ctx context.Context, from Peer, f frame) {
-	id := binary.LittleEndian.Uint64(f.payload)
-	timeout := time.Duration(binary.LittleEndian.Uint32(f.payload[8:])) * time.Millisecond
 	var session uint64
 	if p := l.peer(from.Node); p != nil {
 		ctx, session = p.during(ctx)
 	}
-	respond := func(status byte, body []byte) {
-		prefix := binary.LittleEndian.AppendUint64(make([]byte, 0, responsePrefix), id)
-		l.send(from.Node, session, frameResponse, status, prefix, body) // when the session is over, the asker has noticed
+	l.serve(ctx, from, f, func(ctx context.Context, status byte, prefix, body []byte) {
+		l.sendPaced(ctx, from.Node, session, frameResponse, status, prefix, body)
+	})
+}
+
+// serve starts the handler of a request, and passes its response to send.
+func (l *Manager) serve(ctx context.Context, from Peer, f frame, send func(ctx context.Context, status byte, prefix, body []byte)) {
+	timeout := time.Duration(binary.LittleEndian.Uint32(f.payload[8:])) * time.Millisecond
+	respond := func(ctx context.Context, status byte, body []byte) {
+		send(ctx, status, f.payload[:responsePrefix], body)
 	}
 	fn, at := l.servers[f.kind], placeOf(from.Node, f.kind)
 	switch {
 	case fn == nil:
 		l.count.framesUnhandled.Add(1)
-		respond(statusError, fmt.Appendf(nil, "cluster: no handler for requests of kind %d", f.kind))
+		respond(ctx, statusError, fmt.Appendf(nil, "cluster: no handler for requests of kind %d", f.kind))
 		return
 	case !l.requests.enter(at):
 		l.count.requestsRefused.Add(1)
-		respond(statusBusy, nil)
+		respond(ctx, statusBusy, nil)
 		return
 	}
 	l.wg.Go(func() {
@@ -232,9 +246,9 @@ func (l *Manager) serveRequest(ctx context.Context, from Peer, f frame) {
 			err = fmt.Errorf("cluster: an answer of %d bytes is too large", len(body))
 		}
 		if err != nil {
-			respond(statusError, []byte(err.Error()))
+			respond(ctx, statusError, []byte(err.Error()))
 			return
 		}
-		respond(statusOK, body)
+		respond(ctx, statusOK, body)
 	})
 }
