@@ -64,6 +64,10 @@ func AppendToGateway(dst []byte, m ToGateway) []byte {
 		w.presenceHeld(m)
 	case *PresencePage:
 		w.presencePage(m)
+	case *Skipped:
+		w.byte(frameSkipped)
+		w.name(m.App, m.Name)
+		w.text(m.Serial)
 	case *Refused:
 		w.byte(frameRefused)
 		w.name(m.App, m.Name)
@@ -116,6 +120,8 @@ func DecodeToGateway(frame []byte) (ToGateway, error) {
 		m = r.presenceHeld()
 	case framePresencePage:
 		m = r.presencePage()
+	case frameSkipped:
+		m = &Skipped{App: r.string(), Name: r.string(), Serial: r.string()}
 	case frameRefused:
 		m = &Refused{App: r.string(), Name: r.string(), Version: r.uint(), Why: r.refusal()}
 	default:

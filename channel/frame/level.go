@@ -18,6 +18,7 @@ var newerFrames = map[byte]int{
 	frameCopyCut:    levelNext,
 	frameTraced:     levelNext, // in place of it, the frame without its traces
 	frameExtended:   Level3,    // in place of it, see Downgrade
+	frameSkipped:    Level4,    // in place of it, the deliveries
 }
 
 // Level is what a node has to understand to read a frame.

@@ -29,6 +29,12 @@ func (c *Channels) Publish(ctx context.Context, app, name string, p frame.Publis
 		meter.countFailure(refusal, len(p.Messages))
 		return frame.Published{}, refusal
 	}
+	held, overload := c.hub.flow.acquire(ring.Hash(app, name), app, frame.Size(p.Messages), callerPatience, ctx.Done)
+	if overload != nil {
+		meter.countFailure(overload, len(p.Messages))
+		return frame.Published{}, overload
+	}
+	defer held.release()
 	span := c.hub.cfg.Tracer.Publish(&p)
 	published, err := callOwner[frame.Published](ctx, c.hub, app, name, p.Req, &p)
 	span.End(err)

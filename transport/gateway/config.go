@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -43,6 +44,9 @@ type Config struct {
 	Brake     *arrivals.Brake                       // delays reading while the node is overloaded; optional
 	Lifecycle func(app string) bool                 // reports whether an app has channel lifecycle events; nil means that all do
 	Grace     func() time.Duration                  // how long connections survive the loss of the lease; nil means not at all
+
+	// QueueDelay returns the longest queueing delay on the links to an owner and from there to its replicas. Optional.
+	QueueDelay func(ctx context.Context, node string) time.Duration
 
 	Compression ws.Compression // for WebSocket clients; a CompressingDialect can replace it
 

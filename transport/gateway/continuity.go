@@ -41,6 +41,13 @@ func (c *continuity) deliver(ch *localChannel, d *frame.Delivery) {
 	}
 }
 
+// skipped handles the notice that deliveries up to a serial were shed. Without it, a gap would go unnoticed until the next delivery.
+func (c *continuity) skipped(ch *localChannel, serial string) {
+	if ch != nil {
+		c.advance(ch, serial)
+	}
+}
+
 // registered compares the owner's position with the local one.
 func (c *continuity) registered(ch *localChannel, m *frame.Registered) {
 	if m.Lost && (ch.unverified || ch.listeners == 0) {

@@ -119,6 +119,7 @@ func (g *Gateway) Close() {
 		g.active.Wait()
 		g.sockets.Close()
 		g.announcer.stop()
+		g.hub.flow.close()
 		close(g.stop)
 		g.background.Wait()
 		g.outboxes.Wait()

@@ -23,11 +23,13 @@ type Owners interface {
 
 // Routed starts a new session with the owner of a partition. The gateway registers everything again.
 func (g *Gateway) Routed(part uint32, r Route) {
+	g.hub.flow.route(part, r.Node)
 	g.hub.withPartition(part, func(s *shard, p *partition) { s.openSession(p, r) })
 }
 
 // Unrouted reports that the owner of a partition is unknown or unreachable.
 func (g *Gateway) Unrouted(part uint32) {
+	g.hub.flow.route(part, "")
 	g.hub.withPartition(part, func(_ *shard, p *partition) { p.closeSession() })
 }
 
@@ -39,6 +41,7 @@ func (g *Gateway) Layout(partitions int) {
 		return
 	}
 	h.partitions.Store(int64(partitions))
+	h.flow.layout(partitions)
 	for _, s := range h.shards {
 		s.queue.post(func(s *shard) { s.relayout(partitions) })
 	}
@@ -62,6 +65,7 @@ type hub struct {
 	counters *counters
 	meters   *appMeters
 	shards   []*shard
+	flow     flowControl
 
 	partitions atomic.Int64
 	versions   atomic.Uint64 // of registrations
@@ -72,6 +76,7 @@ type hub struct {
 func newHub(cfg *Config, counters *counters, meters *appMeters) *hub {
 	h := &hub{cfg: cfg, counters: counters, meters: meters, shards: make([]*shard, cfg.Shards)}
 	h.partitions.Store(int64(cfg.Partitions))
+	h.flow.init(cfg)
 	for i := range h.shards {
 		h.shards[i] = newShard(h, i)
 	}
@@ -115,9 +120,15 @@ func (h *hub) withPartition(part uint32, f func(*shard, *partition)) {
 // push runs a client's task on the shard of a channel. It blocks while that shard's queue is full.
 func (h *hub) push(hash uint64, t task) { h.shardOf(hash).queue.push(command{payload: t}) }
 
-// publish hands a client's publish to its shard. With inline, an idle shard processes it on the calling goroutine (see package turn).
+// publish hands a client's publish to its shard, after waiting for room in the owner's window. With inline, an idle shard processes it on
+// the calling goroutine (see package turn).
 func (h *hub) publish(r *request, inline bool) {
 	q, c := h.shardOf(r.hash).queue, command{payload: r}
+	held, err := h.flow.acquire(r.hash, r.app(), r.bytes, h.cfg.RequestTimeout, r.conn.window.closing)
+	if r.credit = held; err != nil {
+		q.post(func(s *shard) { s.requests.complete(r, nil, err) })
+		return
+	}
 	if inline {
 		h.cfg.Turns.Begin()
 		queued := q.tryPush(c)

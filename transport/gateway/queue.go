@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/actor/turn"
@@ -48,11 +50,13 @@ func (c *command) fitsTurn() bool {
 type commandQueue struct {
 	wake  chan struct{} // signals the shard's goroutine
 	turns *turn.Turns
+	shed  atomic.Uint64
 
 	mu      sync.Mutex
 	items   []command
 	forTurn bool // a turn will process the items, so wake was not signaled
 	bytes   int
+	skipped map[channelKey]command // notices that follow the items; see shedLoad
 	closed  bool
 	room    chan struct{} // closed when the items are taken; nil unless push waits
 }
@@ -66,12 +70,41 @@ func (q *commandQueue) offer(c command) bool {
 	size := payloadBytes(c.payload)
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if len(q.items) >= queueOwnerLimit*3/4 || q.bytes+size > queueOwnerBytes*3/4 {
+		if !q.shedLoad(&c) {
+			return !q.closed
+		}
+		size = payloadBytes(c.payload)
+	}
 	if q.closed || len(q.items) >= queueOwnerLimit || q.bytes+size > queueOwnerBytes {
 		return false
 	}
 	q.bytes += size
 	q.append(c)
 	return true
+}
+
+// shedLoad leaves the last quarter of the queue to frames that cannot be fetched again. It replaces the answer to a read with a refusal,
+// and all deliveries of a channel with one notice. It reports whether c still has to be queued.
+func (q *commandQueue) shedLoad(c *command) bool {
+	m, _ := c.payload.(frame.ToGateway)
+	if frame.ReadOf(m).Bytes > 0 {
+		q.shed.Add(1)
+		c.payload = frame.RefuseRead(m)
+	}
+	d, ok := m.(*frame.Delivery)
+	if !ok || !d.Skippable() || len(q.skipped) >= queueOwnerLimit {
+		return true
+	}
+	if q.skipped == nil {
+		q.skipped = map[channelKey]command{}
+	}
+	notice := &frame.Skipped{App: strings.Clone(d.App), Name: strings.Clone(d.Name), Serial: strings.Clone(d.Serial)}
+	c.payload = notice
+	q.skipped[channelKey{notice.App, notice.Name}] = *c
+	q.shed.Add(1)
+	q.signal()
+	return false
 }
 
 // post queues a task regardless of the limits. It is for tasks whose number is bounded by other means.
@@ -185,7 +218,10 @@ func (q *commandQueue) take(spare []command) []command {
 
 func (q *commandQueue) swap(spare []command) []command {
 	items := q.items
-	q.items, q.bytes, q.forTurn = spare[:0], 0, false
+	for _, notice := range q.skipped {
+		items = append(items, notice)
+	}
+	q.items, q.bytes, q.forTurn, q.skipped = spare[:0], 0, false, nil
 	q.releasePushers()
 	return items
 }

@@ -19,7 +19,8 @@ type request struct {
 	deadline   time.Time
 	sent       bool // on the current session
 	everSent   bool // on any session, so an owner may have executed it
-	deferred   bool // waits for an attach; see sequencer
+	deferred   bool // waits for an attach or for other reads; see sequencer and readLimiter
+	read       readSlot
 
 	// For a request of the gateway itself, or of a caller that waits.
 	onReply  func(reply) // runs on the shard
@@ -31,6 +32,7 @@ type request struct {
 	slot            windowSlot
 	messages, bytes int
 	span            *tracing.Span
+	credit          credit
 
 	// For a presence change.
 	presence  *presenceOwner // non-nil while the change is in its pending list

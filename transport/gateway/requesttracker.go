@@ -22,6 +22,7 @@ type requestTracker struct {
 	channels   *channelRegistry
 	sender     *sender
 
+	reads   readLimiter
 	byID    map[uint64]*request
 	pending atomic.Int64 // len(byID), for Stats
 }
@@ -71,9 +72,11 @@ func (t *requestTracker) queryHistory(ch *localChannel, q frame.History, onReply
 
 func (t *requestTracker) tracks(r *request) bool { return t.byID[r.id] == r }
 
-// start sends a tracked request, unless it has to wait for a session or for the probe.
+// start sends a tracked request, unless it has to wait for other reads, for a session or for the probe.
 func (t *requestTracker) start(r *request) {
 	switch p := r.part; {
+	case !t.reads.admit(r):
+		r.deferred = true
 	case !p.connected():
 	case p.probing:
 		t.sendWaiting(p, time.Now())
@@ -154,6 +157,9 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 	case refusal == frame.NotOwner: // not ready yet
 		p.probing, p.probeAfter, p.checkID = true, time.Now().Add(tickEvery), 0
 		t.markUnsent(r)
+	case refusal == frame.Congested:
+		t.endProbe(p)
+		r.sent, r.deferred = false, t.reads.refused(r)
 	case (refusal == frame.Busy || refusal == frame.Damaged) && r.internal: // as when many clients reconnect at once
 		t.endProbe(p)
 		r.sent = false // the next tick sends it again
@@ -225,6 +231,10 @@ func (t *requestTracker) expireOverdue(p *partition, now time.Time) {
 }
 
 func (t *requestTracker) expire(r *request) {
+	if r.read.congested {
+		t.fail(r, errcode.Refused(frame.Congested))
+		return
+	}
 	r.uncertain = true
 	t.fail(r, errcode.Refused(frame.NotOwner))
 }
@@ -245,6 +255,14 @@ func (t *requestTracker) untrack(r *request) {
 	delete(t.byID, r.id)
 	t.pending.Store(int64(len(t.byID)))
 	r.part.requests.remove(r)
+	t.reads.finish(r, t.startRead)
+}
+
+// startRead sends a read whose turn has come. Unlike start, it removes no request, because its callers iterate over them.
+func (t *requestTracker) startRead(r *request) {
+	if r.deferred = false; r.part.connected() && !r.part.probing {
+		t.send(r)
+	}
 }
 
 // complete passes the outcome to whoever made the request.
@@ -253,6 +271,7 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 	if failure != nil {
 		out.err = failure
 	}
+	r.credit.release()
 	r.span.End(out.err)
 	if r.conn == nil {
 		if r.part != nil {

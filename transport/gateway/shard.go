@@ -65,6 +65,7 @@ func newShard(h *hub, index int) *shard {
 	s.channels = channelRegistry{hub: h, partitions: &s.partitions}
 	s.sender = sender{hub: h, sequencer: &s.sequencer}
 	s.requests = requestTracker{hub: h, partitions: &s.partitions, channels: &s.channels, sender: &s.sender, byID: map[uint64]*request{}}
+	s.requests.reads.queues = map[readKey]*readQueue{}
 	s.presence = presenceTracker{cfg: h.cfg, queue: s.queue, channels: &s.channels, requests: &s.requests}
 	s.members = memberSyncer{hub: h, sender: &s.sender, requests: &s.requests}
 	s.throttle = throttler{sender: &s.sender, members: &s.members}
@@ -190,6 +191,8 @@ func (s *shard) fromOwner(c *command) {
 	switch m := c.payload.(type) {
 	case *frame.Delivery:
 		s.continuity.deliver(p.channel(m.App, m.Name), m)
+	case *frame.Skipped:
+		s.continuity.skipped(p.channel(m.App, m.Name), m.Serial)
 	case *frame.Registered:
 		s.attacher.registered(p.channel(m.App, m.Name), m)
 	case *frame.Caused:

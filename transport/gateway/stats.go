@@ -16,22 +16,26 @@ type Stats struct {
 	Attachments int64
 	Channels    int64 // with an attachment or a member here
 	Requests    int64 // waiting for an owner
+	Throttled   int64 // publishers that wait for room in an owner's window
 
 	// Counted since the start.
-	Connects         uint64 // including refused clients
-	FramesIn         uint64 // messages from clients
-	BytesIn          uint64 // their payload
-	MessagesIn       uint64 // accepted from connections and through Channels.Publish
-	Deliveries       uint64 // publishes times the attachments that received them
-	BytesOut         uint64 // written to connections, including frame headers
-	Acks             uint64 // successful results
-	Nacks            uint64 // failed results
-	OverflowCloses   uint64 // connections closed for reading too slowly
-	AttachTimeouts   uint64 // attaches that the owner refused or did not confirm in time
-	ContinuityLosses uint64 // attachments that were told of possibly missed messages
-	StaleFrames      uint64 // from nodes that no longer own the partition
-	QueueFull        uint64 // frames from owners that a full queue refused
-	Unannounced      uint64 // metachannel events that were dropped
+	Connects          uint64 // including refused clients
+	FramesIn          uint64 // messages from clients
+	BytesIn           uint64 // their payload
+	MessagesIn        uint64 // accepted from connections and through Channels.Publish
+	Deliveries        uint64 // publishes times the attachments that received them
+	BytesOut          uint64 // written to connections, including frame headers
+	Acks              uint64 // successful results
+	Nacks             uint64 // failed results
+	OverflowCloses    uint64 // connections closed for reading too slowly
+	AttachTimeouts    uint64 // attaches that the owner refused or did not confirm in time
+	ContinuityLosses  uint64 // attachments that were told of possibly missed messages
+	StaleFrames       uint64 // from nodes that no longer own the partition
+	QueueFull         uint64 // frames from owners that a full queue refused
+	PublishesDelayed  uint64 // that had to wait for room in an owner's window
+	PublishesRejected uint64 // of those, the ones that got none
+	Shed              uint64 // deliveries and answers to reads that a shard with a long queue dropped, to fetch them later
+	Unannounced       uint64 // metachannel events that were dropped
 
 	// Endings counts closed connections by the name of their CloseReason.
 	Endings map[string]uint64
@@ -54,6 +58,8 @@ func (g *Gateway) Stats() Stats {
 		Unannounced:    n.unannounced.Load(),
 		Endings:        make(map[string]uint64, numCloseReasons-1),
 	}
+	flow := &g.hub.flow
+	st.Throttled, st.PublishesDelayed, st.PublishesRejected = flow.waiting.Load(), flow.delayed.Load(), flow.rejected.Load()
 	for reason := CloseGone; reason < numCloseReasons; reason++ {
 		st.Endings[reason.String()] = n.closes[reason].Load()
 	}
@@ -64,6 +70,7 @@ func (g *Gateway) Stats() Stats {
 		st.Deliveries += s.fanout.deliveries.Load()
 		st.AttachTimeouts += s.attacher.failures.Load()
 		st.ContinuityLosses += s.sender.losses.Load()
+		st.Shed += s.queue.shed.Load()
 		st.StaleFrames += s.staleFrames.Load()
 	}
 	return st

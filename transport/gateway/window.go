@@ -26,8 +26,9 @@ type publishWindow struct {
 	answered    bool
 
 	closed      bool
-	sending     bool   // the head is resolved, and a caller of resolve will call takeReady
-	unsequenced uint64 // counts the requests without a sequence number
+	gone        chan struct{} // closed with the window; nil until closing is called
+	sending     bool          // the head is resolved, and a caller of resolve will call takeReady
+	unsequenced uint64        // counts the requests without a sequence number
 }
 
 // windowSlot orders requests. An unsequenced one follows the last request that was in the window when it arrived.
@@ -157,6 +158,9 @@ func (e *windowEntry) continuedBy(next *windowEntry, length int) bool {
 func (w *publishWindow) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.gone != nil && !w.closed {
+		close(w.gone)
+	}
 	w.closed, w.entries = true, nil
 	w.wake()
 }
@@ -180,6 +184,19 @@ func (l *lazyWindow) get() *publishWindow {
 	}
 	l.window.CompareAndSwap(nil, new(publishWindow))
 	return l.window.Load()
+}
+
+// closing returns a channel that is closed when the connection is.
+func (l *lazyWindow) closing() <-chan struct{} {
+	w := l.get()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.gone == nil {
+		if w.gone = make(chan struct{}); w.closed {
+			close(w.gone)
+		}
+	}
+	return w.gone
 }
 
 func (l *lazyWindow) close() {

@@ -1,0 +1,152 @@
+package gateway
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/cluster/ring"
+	"innkeeper/transport/errcode"
+)
+
+const (
+	// publishOverhead is what a publish takes in a window besides its messages.
+	publishOverhead = 256
+	// callerPatience is how long a publish without a connection, such as an HTTP request, waits for a window.
+	callerPatience = 2 * time.Second
+
+	adjustEvery       = 50 * time.Millisecond
+	queueDelayTimeout = 500 * time.Millisecond
+)
+
+var errOverloaded = errcode.Errorf(errcode.Busy, "the app publishes faster than the cluster can accept; the message was not published; slow down and try again")
+
+// flowControl makes publishers wait while too many bytes are in flight to their channel's owner. They wait on their own goroutine, before
+// the shard, so a connection's publishes stay in order and TCP passes the backpressure on to the client.
+type flowControl struct {
+	queueDelay func(ctx context.Context, node string) time.Duration
+	windows    atomic.Pointer[[]atomic.Pointer[ownerWindow]] // by partition
+
+	waiting           atomic.Int64
+	delayed, rejected atomic.Uint64
+
+	ctx        context.Context
+	cancel     context.CancelFunc
+	regulators sync.WaitGroup
+
+	mu     sync.Mutex // guards byNode, and orders additions to regulators with close
+	byNode map[string]*ownerWindow
+}
+
+// credit is a publish's part of a window. The zero value holds nothing.
+type credit struct {
+	window *ownerWindow
+	app    string
+	bytes  int
+}
+
+func (c *credit) release() {
+	if c.window != nil {
+		c.window.leave(c.app, c.bytes)
+		c.window = nil
+	}
+}
+
+func (f *flowControl) init(cfg *Config) {
+	f.queueDelay = cfg.QueueDelay
+	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.layout(cfg.Partitions)
+}
+
+// layout starts with partitions that have no owner.
+func (f *flowControl) layout(partitions int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	windows, unrouted := make([]atomic.Pointer[ownerWindow], partitions), newOwnerWindow("")
+	for i := range windows {
+		windows[i].Store(unrouted)
+	}
+	f.byNode = map[string]*ownerWindow{"": unrouted}
+	f.windows.Store(&windows)
+}
+
+// route sets the owner of a partition, or "" for none.
+func (f *flowControl) route(part uint32, node string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.byNode[node] == nil {
+		f.byNode[node] = newOwnerWindow(node)
+	}
+	if windows := *f.windows.Load(); int64(part) < int64(len(windows)) {
+		windows[part].Store(f.byNode[node])
+	}
+}
+
+// acquire waits for room for a publish. It fails after patience, or when the channel that gone returns is closed. It calls gone only if
+// it has to wait.
+func (f *flowControl) acquire(hash uint64, app string, bytes int, patience time.Duration, gone func() <-chan struct{}) (credit, *errcode.Error) {
+	windows := *f.windows.Load()
+	c := credit{windows[ring.Partition(hash, len(windows))].Load(), app, bytes + publishOverhead}
+	place, regulate := c.window.enter(app, c.bytes)
+	if place == nil {
+		return c, nil
+	}
+	if regulate {
+		f.startRegulator(c.window)
+	}
+	f.delayed.Add(1)
+	f.waiting.Add(1)
+	defer f.waiting.Add(-1)
+	timeout := time.NewTimer(patience)
+	defer timeout.Stop()
+	select {
+	case <-place.Value.(*windowWaiter).admitted:
+		return c, nil
+	case <-timeout.C:
+	case <-gone():
+	case <-f.ctx.Done():
+	}
+	if !c.window.abandon(app, place) {
+		return c, nil
+	}
+	f.rejected.Add(1)
+	return credit{}, errOverloaded
+}
+
+// startRegulator adjusts a window for as long as it limits publishers.
+func (f *flowControl) startRegulator(w *ownerWindow) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ctx.Err() != nil {
+		return
+	}
+	f.regulators.Go(func() {
+		for {
+			select {
+			case <-f.ctx.Done():
+				return
+			case <-time.After(adjustEvery):
+			}
+			if !w.adjust(f.delayTo(w.node)) {
+				return
+			}
+		}
+	})
+}
+
+func (f *flowControl) delayTo(node string) time.Duration {
+	if f.queueDelay == nil || node == "" {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(f.ctx, queueDelayTimeout)
+	defer cancel()
+	return f.queueDelay(ctx, node)
+}
+
+func (f *flowControl) close() {
+	f.mu.Lock()
+	f.cancel()
+	f.mu.Unlock()
+	f.regulators.Wait()
+}
