@@ -111,7 +111,7 @@ func (e *end) Write(p []byte) (int, error) {
 			return sent, nil
 		}
 		if room := way.room(); room > 0 {
-			k := min(room, len(p)-sent)
+			k := way.way.segmentSize(min(room, len(p)-sent))
 			way.send(segment{data: append([]byte(nil), p[sent:sent+k]...)})
 			if sent += k; sent == len(p) {
 				return sent, nil

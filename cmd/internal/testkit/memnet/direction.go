@@ -36,7 +36,7 @@ func (d *direction) room() int { return window - d.bytes - d.to.recvBytes }
 
 // send puts a segment on the wire.
 func (d *direction) send(s segment) {
-	s.due = time.Now().Add(d.from.c.n.segmentLatency(d.way))
+	s.due = time.Now().Add(d.from.c.n.segmentLatency(d.way, len(s.data)))
 	if s.due.Before(d.last) {
 		s.due = d.last
 	}

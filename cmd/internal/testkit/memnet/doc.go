@@ -1,7 +1,7 @@
 // Package memnet is a network inside one process: byte streams and packets between hosts that exist only in memory, with
 // the faults a real network has. It carries everything that a node and its clients say to each other, so that a whole
-// cluster runs inside one test, in the fake time of testing/synctest or in real time. It is not a model of bandwidth,
-// and nothing but tests and tools should use it.
+// cluster runs inside one test, in the fake time of testing/synctest or in real time. Links can have a bandwidth.
+// Nothing but tests and tools should use it.
 //
 // # What to read first
 //

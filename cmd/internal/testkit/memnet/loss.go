@@ -23,8 +23,8 @@ func (l *link) retransmissions(rto time.Duration) (d time.Duration) {
 }
 
 // segmentLatency draws how long a segment of a connection takes.
-func (n *Network) segmentLatency(l *link) time.Duration {
+func (n *Network) segmentLatency(l *link, bytes int) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.latencyLocked(l) + l.retransmissions(dataRTO)
+	return l.transmit(bytes) + n.latencyLocked(l) + l.retransmissions(dataRTO)
 }

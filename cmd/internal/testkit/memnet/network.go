@@ -48,6 +48,9 @@ type link struct {
 
 	segmentLoss float64 // share of TCP segments lost
 
+	bandwidth atomic.Int64 // bytes per second; 0: unlimited
+	busyUntil time.Time
+
 	sent atomic.Int64 // bytes written to connections
 }
 
