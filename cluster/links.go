@@ -34,8 +34,8 @@ func isControl(kind byte) bool {
 	return kind >= kindReserved
 }
 
-// Links returns the node's links, for flow control.
-func (c *Cluster) Links() *link.Manager { return c.links }
+// Congestion reports how far the links are behind, for flow control.
+func (c *Cluster) Congestion() link.Congestion { return c.links.Congestion }
 
 // serve registers the handler for requests of a kind.
 func serve(links *link.Manager, kind byte, fn func(context.Context, Peer, []byte) ([]byte, error)) {

@@ -15,9 +15,12 @@ const (
 	bulkFrom = 16 << 10
 )
 
+// Congestion reports how far the links are behind.
+type Congestion struct{ links *Manager }
+
 // Backlog describes the frames that wait for a node. It is cheap enough to call for every frame.
-func (l *Manager) Backlog(node string) Backlog {
-	if p := l.peer(node); p != nil {
+func (c Congestion) Backlog(node string) Backlog {
+	if p := c.links.peer(node); p != nil {
 		return p.backlog()
 	}
 	return Backlog{}
@@ -41,18 +44,18 @@ func (p *peerLink) backlog() Backlog {
 
 // QueueDelay returns the longest queueing delay that a publish meets on its way to a node and from there to its replicas. It asks that
 // node. If the node is too old or does not answer before ctx ends, only the link to it counts.
-func (l *Manager) QueueDelay(ctx context.Context, node string) time.Duration {
+func (c Congestion) QueueDelay(ctx context.Context, node string) time.Duration {
 	var onward uint64
-	if answer, err := l.Request(ctx, node, kindQueueDelay, nil); err == nil {
+	if answer, err := c.links.Request(ctx, node, kindQueueDelay, nil); err == nil {
 		onward, _ = binary.Uvarint(answer)
 	}
-	return max(l.Backlog(node).Delay, time.Duration(onward)*time.Microsecond)
+	return max(c.Backlog(node).Delay, time.Duration(onward)*time.Microsecond)
 }
 
-func (l *Manager) serveQueueDelay(context.Context, Peer, []byte) ([]byte, error) {
+func (c Congestion) serveQueueDelay(context.Context, Peer, []byte) ([]byte, error) {
 	var longest time.Duration
-	for node, p := range *l.peers.Load() {
-		if l.isCore(node) {
+	for node, p := range *c.links.peers.Load() {
+		if c.links.isCore(node) {
 			longest = max(longest, p.backlog().Delay)
 		}
 	}
@@ -61,7 +64,7 @@ func (l *Manager) serveQueueDelay(context.Context, Peer, []byte) ([]byte, error)
 
 // sendPaced sends a request or a response on the data connection. A large one first waits until the backlog is short, so that history,
 // repairs and backups take only what the link can carry. It returns false if ctx or the session ends first.
-func (l *Manager) sendPaced(ctx context.Context, node string, session uint64, typ frameType, kind byte, prefix, payload []byte) bool {
+func sendPaced(ctx context.Context, l *Manager, node string, session uint64, typ frameType, kind byte, prefix, payload []byte) bool {
 	if p := l.peer(node); p != nil && len(payload) >= bulkFrom {
 		select {
 		case p.bulk <- struct{}{}:

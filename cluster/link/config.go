@@ -5,7 +5,7 @@
 // Each end of a link dials one connection and sends its frames on it. A session is one such pair of connections. Within a session,
 // messages arrive in order and without gaps. When either connection breaks, both ends start a new session.
 //
-// Sending never blocks, so senders must keep the queue short. [Manager.Backlog] and [Manager.QueueDelay] tell them when to slow down.
+// Sending never blocks, so senders must keep the queue short. [Congestion] tells them when to slow down.
 // Requests that leases and placement depend on bypass the queue on a separate control connection.
 package link
 

@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/protocol"
 )
 
 // Leases and placement must not wait behind messages. Priority within the data connection would not be enough, because the kernel's
@@ -16,7 +18,7 @@ import (
 
 const (
 	// levelControl is the feature level that introduced serviceControl and kindQueueDelay.
-	levelControl = 4
+	levelControl = protocol.Level4
 
 	serviceControl = 'C' // followed by the boot IDs of both ends and the dialer's node ID; accepted with pongByte
 
@@ -39,7 +41,7 @@ type controlConn struct {
 }
 
 // controlFor returns the control connection for a kind of request, or nil if the request has to use the data connection.
-func (l *Manager) controlFor(node string, kind byte) *controlConn {
+func controlFor(l *Manager, node string, kind byte) *controlConn {
 	p := l.peer(node)
 	if p == nil || l.level < levelControl || kind != kindReach && kind != kindQueueDelay && !l.isControl(kind) {
 		return nil
@@ -102,7 +104,7 @@ func (p *peerLink) dialControl(session context.Context, boot string) (net.Conn, 
 }
 
 // serveControl serves a control connection of a linked peer until the session ends.
-func (l *Manager) serveControl(conn net.Conn) {
+func serveControl(l *Manager, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(l.ctx, func() { conn.Close() })()
 	conn.SetDeadline(time.Now().Add(l.timeout))
@@ -133,7 +135,7 @@ func (l *Manager) serveControl(conn net.Conn) {
 	c := &controlConn{conn: conn, links: l, wake: make(signal, 1)}
 	c.run(ctx, func(f frame) {
 		if f.typ == frameRequest {
-			l.serve(ctx, from, f, func(_ context.Context, status byte, prefix, body []byte) {
+			runHandler(ctx, l, from, f, func(_ context.Context, status byte, prefix, body []byte) {
 				if !c.send(frameResponse, status, prefix, body) {
 					conn.Close() // tells the caller that the response is lost
 				}
@@ -183,7 +185,7 @@ func (c *controlConn) write(ctx context.Context) {
 		buf := c.queue
 		c.queue = nil
 		c.mu.Unlock()
-		if c.links.writeAll(c.conn, buf) != nil {
+		if writeAll(c.links, c.conn, buf) != nil {
 			return
 		}
 	}

@@ -100,7 +100,7 @@ func TestOlderPeersKeepOneConnection(t *testing.T) {
 	narrowPair(t, levelControl-1, func(t *testing.T, a, _ *end, network *narrowNet) {
 		a.flood("n2", 2<<20)
 		time.Sleep(time.Second)
-		if delay := a.QueueDelay(t.Context(), "n2"); delay < 900*time.Millisecond {
+		if delay := a.Congestion.QueueDelay(t.Context(), "n2"); delay < 900*time.Millisecond {
 			t.Errorf("the delay is %v with 1 MiB left", delay)
 		}
 		if timeRequest(t, a, "n2", KindReserved); network.controls.Load() != 0 {
@@ -128,15 +128,15 @@ func TestBacklogIsMeasured(t *testing.T) {
 	narrowPair(t, levelControl, func(t *testing.T, a, b *end, _ *narrowNet) {
 		a.flood("n2", 4<<20)
 		time.Sleep(2 * time.Second)
-		got := a.Backlog("n2")
+		got := a.Congestion.Backlog("n2")
 		if (got.Delay-2*time.Second).Abs() > 300*time.Millisecond || got.Rate < 0.9*(1<<20) || got.Rate > 1.1*(1<<20) || !got.Busy || got.Full {
 			t.Errorf("with 2 MiB left: %+v", got)
 		}
-		if delay := b.QueueDelay(t.Context(), "n1"); delay < time.Second {
+		if delay := b.Congestion.QueueDelay(t.Context(), "n1"); delay < time.Second {
 			t.Errorf("a publisher behind n2 sees a delay of %v", delay)
 		}
 		time.Sleep(3 * time.Second)
-		if got := a.Backlog("n2"); got != (Backlog{}) {
+		if got := a.Congestion.Backlog("n2"); got != (Backlog{}) {
 			t.Errorf("when idle: %+v", got)
 		}
 	})

@@ -20,6 +20,8 @@ const duplicateFor = 2 * time.Second
 // Manager holds all links of a node, including the one to itself. Its methods are safe for concurrent use, but handlers must be
 // registered before Start.
 type Manager struct {
+	Congestion Congestion
+
 	// Static after construction.
 	me         Peer
 	net        Net
@@ -80,7 +82,8 @@ func New(cfg Config) *Manager {
 		l.kinds[kind] = since
 	}
 	l.servers[kindReach], l.kinds[kindReach] = l.serveReach, levelRelay
-	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.serveQueueDelay, levelControl
+	l.Congestion = Congestion{l}
+	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.Congestion.serveQueueDelay, levelControl
 	l.requests = newRequests()
 	l.local = newSelfLink(l)
 	l.peers.Store(&map[string]*peerLink{})
@@ -100,7 +103,7 @@ func (l *Manager) RequestHandler(kind byte) RequestHandler { return l.servers[ki
 // Listen takes over the cluster listener. Raft connections are accepted at once, and links from Start on. A connection must name its
 // service within the handshake timeout.
 func (l *Manager) Listen(ln net.Listener, handshake time.Duration, services ...Service) {
-	services = append(services, Service{serviceControl, l.serveControl})
+	services = append(services, Service{serviceControl, func(conn net.Conn) { serveControl(l, conn) }})
 	l.mux = newMux(ln, handshake, l.accept, l.count, append(services, Service{serviceTunnel, l.serveTunnel}, Service{serviceProbe, l.serveProbe})...)
 }
 

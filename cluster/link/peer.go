@@ -535,11 +535,11 @@ func (p *peerLink) writeOut(out *outbound, buf []byte) error {
 		now, heard := p.links.now(), out.heard.Load()
 		out.heard.CompareAndSwap(heard, min(int64(now), heard+int64(now-began))) // else a pong has just come
 	}()
-	return p.links.writeAll(out.conn, buf)
+	return writeAll(p.links, out.conn, buf)
 }
 
 // writeAll writes in parts, each with its own deadline.
-func (l *Manager) writeAll(conn net.Conn, buf []byte) error {
+func writeAll(l *Manager, conn net.Conn, buf []byte) error {
 	for len(buf) > 0 {
 		n := min(len(buf), writeMax)
 		conn.SetWriteDeadline(time.Now().Add(l.timeout))

@@ -175,7 +175,7 @@ func (l *Manager) Request(ctx context.Context, node string, kind byte, payload [
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	control := l.controlFor(node, kind)
+	control := controlFor(l, node, kind)
 	id, c, err := l.requests.add(node, control)
 	if err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func (l *Manager) Request(ctx context.Context, node string, kind byte, payload [
 	if control != nil {
 		sent = control.send(frameRequest, kind, prefix, payload)
 	} else {
-		sent = l.sendPaced(ctx, node, session, frameRequest, kind, prefix, payload)
+		sent = sendPaced(ctx, l, node, session, frameRequest, kind, prefix, payload)
 	}
 	if !sent {
 		return nil, cmp.Or(ctx.Err(), ErrDown)
@@ -215,13 +215,13 @@ func (l *Manager) serveRequest(ctx context.Context, from Peer, f frame) {
 	if p := l.peer(from.Node); p != nil {
 		ctx, session = p.during(ctx)
 	}
-	l.serve(ctx, from, f, func(ctx context.Context, status byte, prefix, body []byte) {
-		l.sendPaced(ctx, from.Node, session, frameResponse, status, prefix, body)
+	runHandler(ctx, l, from, f, func(ctx context.Context, status byte, prefix, body []byte) {
+		sendPaced(ctx, l, from.Node, session, frameResponse, status, prefix, body)
 	})
 }
 
-// serve starts the handler of a request, and passes its response to send.
-func (l *Manager) serve(ctx context.Context, from Peer, f frame, send func(ctx context.Context, status byte, prefix, body []byte)) {
+// runHandler starts the handler of a request, and passes its response to send.
+func runHandler(ctx context.Context, l *Manager, from Peer, f frame, send func(ctx context.Context, status byte, prefix, body []byte)) {
 	timeout := time.Duration(binary.LittleEndian.Uint32(f.payload[8:])) * time.Millisecond
 	respond := func(ctx context.Context, status byte, body []byte) {
 		send(ctx, status, f.payload[:responsePrefix], body)
