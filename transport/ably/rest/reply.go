@@ -116,8 +116,8 @@ func (c *call) failWith(err *errcode.Error, body func(wire.Format) []byte) {
 	head := c.w.Header()
 	head.Set("X-Ably-Errorcode", strconv.Itoa(err.Code))
 	head.Set("X-Ably-Errormessage", headerText(err.Message))
-	if err.StatusCode == http.StatusTooManyRequests && head.Get("Retry-After") == "" {
-		head.Set("Retry-After", "1") // limits are per second
+	if (err.StatusCode == http.StatusTooManyRequests || err.Code == errcode.Busy) && head.Get("Retry-After") == "" {
+		head.Set("Retry-After", "1") // limits are per second, and queues are shorter
 	}
 	if err.StatusCode == http.StatusUnauthorized {
 		c.challenge(err.Code)
