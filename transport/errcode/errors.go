@@ -61,7 +61,7 @@ func Refused(r frame.Refusal) *Error {
 	case frame.Busy:
 		return Errorf(Busy, "the channel is overloaded; try again")
 	case frame.Congested:
-		return Errorf(Busy, "too many reads are waiting for the node that has this channel; try again")
+		return Overloaded("too many reads are waiting for the node that has this channel; try again")
 	case frame.DiskFull:
 		return Errorf(Busy, "the message cannot be stored: the disk of a node that stores this channel is full; try again, and have the operator free disk space")
 	case frame.DiskBehind:

@@ -20,7 +20,7 @@ const (
 	queueDelayTimeout = 500 * time.Millisecond
 )
 
-var errOverloaded = errcode.Errorf(errcode.Busy, "the app publishes faster than the cluster can accept; the message was not published; slow down and try again")
+var errOverloaded = errcode.Overloaded("the app publishes faster than the cluster can accept; the message was not published; slow down and try again")
 
 // flowControl makes publishers wait while too many bytes are in flight to their channel's owner. They wait on their own goroutine, before
 // the shard, so a connection's publishes stay in order and TCP passes the backpressure on to the client.
@@ -53,10 +53,10 @@ func (c *credit) release() {
 	}
 }
 
-func (f *flowControl) init(cfg *Config) {
-	f.queueDelay = cfg.QueueDelay
+func (f *flowControl) init(partitions int, queueDelay func(context.Context, string) time.Duration) {
+	f.queueDelay = queueDelay
 	f.ctx, f.cancel = context.WithCancel(context.Background())
-	f.layout(cfg.Partitions)
+	f.layout(partitions)
 }
 
 // layout starts with partitions that have no owner.
@@ -136,7 +136,7 @@ func (f *flowControl) startRegulator(w *ownerWindow) {
 }
 
 func (f *flowControl) delayTo(node string) time.Duration {
-	if f.queueDelay == nil || node == "" {
+	if node == "" {
 		return 0
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, queueDelayTimeout)

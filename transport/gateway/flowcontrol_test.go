@@ -46,7 +46,7 @@ func TestAppsShareAWindowFairly(t *testing.T) {
 	for _, rtt := range []time.Duration{time.Millisecond, 150 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			b := &bottleneck{rtt: rtt}
-			b.init(&Config{Partitions: 1, QueueDelay: b.delay})
+			b.init(1, b.delay)
 			defer b.close()
 			b.route(0, "owner")
 			const seconds = 10
@@ -81,7 +81,7 @@ func TestAppsShareAWindowFairly(t *testing.T) {
 func TestFullWindowRejectsOnlyTheAppThatFillsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f flowControl
-		f.init(&Config{Partitions: 1})
+		f.init(1, nil)
 		defer f.close()
 		never := func() <-chan struct{} { return nil }
 		huge, err := f.acquire(0, "loud", 2*windowMax, time.Second, never)
@@ -103,6 +103,24 @@ func TestFullWindowRejectsOnlyTheAppThatFillsIt(t *testing.T) {
 		time.AfterFunc(time.Second, huge.release)
 		if _, err := f.acquire(0, "loud", 1, time.Hour, never); err != nil || f.waiting.Load() != 0 {
 			t.Errorf("after the answer: %v, with %d waiting", err, f.waiting.Load())
+		}
+	})
+}
+
+func TestLongBatchCountsAsQueueDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHub(&Config{Shards: 1, Partitions: 1}, nil, nil)
+		s, stop := h.shards[0], make(chan struct{})
+		defer close(stop)
+		for range longBatch {
+			s.queue.post(func(*shard) { time.Sleep(10 * time.Millisecond) })
+		}
+		go s.run(stop)
+		time.Sleep(500 * time.Millisecond)
+		during := h.queueDelay(t.Context(), "owner")
+		time.Sleep(time.Second)
+		if after := h.queueDelay(t.Context(), "owner"); during <= targetDelay || after != 0 {
+			t.Errorf("the delay is %v during the batch and %v after it", during, after)
 		}
 	})
 }

@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"context"
 	"sync/atomic"
+	"time"
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
@@ -76,7 +78,7 @@ type hub struct {
 func newHub(cfg *Config, counters *counters, meters *appMeters) *hub {
 	h := &hub{cfg: cfg, counters: counters, meters: meters, shards: make([]*shard, cfg.Shards)}
 	h.partitions.Store(int64(cfg.Partitions))
-	h.flow.init(cfg)
+	h.flow.init(cfg.Partitions, h.queueDelay)
 	for i := range h.shards {
 		h.shards[i] = newShard(h, i)
 	}
@@ -91,6 +93,20 @@ func shardCount(limit, partitions int) int {
 		n *= 2
 	}
 	return n
+}
+
+// queueDelay returns the longest wait in a queue that publishes to an owner cause: on a link, or here if the CPU is the bottleneck. A shard
+// may fall further behind than a link, because long batches make it more efficient.
+func (h *hub) queueDelay(ctx context.Context, node string) (delay time.Duration) {
+	if h.cfg.QueueDelay != nil {
+		delay = h.cfg.QueueDelay(ctx, node)
+	}
+	for _, s := range h.shards {
+		if since := s.busySince.Load(); since != nil {
+			delay = max(delay, time.Since(*since)/2)
+		}
+	}
+	return delay
 }
 
 func (h *hub) nextRequestID() uint64 { return h.requestIDs.Add(1) }

@@ -89,7 +89,6 @@ func (q *commandQueue) offer(c command) bool {
 func (q *commandQueue) shedLoad(c *command) bool {
 	m, _ := c.payload.(frame.ToGateway)
 	if frame.ReadOf(m).Bytes > 0 {
-		q.shed.Add(1)
 		c.payload = frame.RefuseRead(m)
 	}
 	d, ok := m.(*frame.Delivery)

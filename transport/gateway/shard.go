@@ -12,6 +12,8 @@ import (
 const (
 	// maxBatch is the number of commands after which their output is written.
 	maxBatch = 1024
+	// longBatch is the number of commands from which the duration of a batch slows down publishers.
+	longBatch = 64
 	// tickEvery is how often a shard with pending work checks deadlines and retries.
 	tickEvery = 50 * time.Millisecond
 	// maxTurnWrites is the largest fan-out that a turn performs; its goroutine has a socket of its own to read.
@@ -53,6 +55,7 @@ type shard struct {
 	attacher   attacher
 
 	staleFrames atomic.Uint64
+	busySince   atomic.Pointer[time.Time] // when the current batch began; nil unless it is a long one
 }
 
 func newShard(h *hub, index int) *shard {
@@ -94,7 +97,11 @@ func (s *shard) run(stop <-chan struct{}) {
 		select {
 		case <-s.queue.wake:
 			s.mu.Lock()
-			s.process(s.queue.take(s.spare))
+			batch := s.queue.take(s.spare)
+			if len(batch) >= longBatch {
+				s.busySince.Store(new(time.Now()))
+			}
+			s.process(batch)
 		case now := <-s.timer.C:
 			s.mu.Lock()
 			s.tick(now)
@@ -105,6 +112,7 @@ func (s *shard) run(stop <-chan struct{}) {
 			return
 		}
 		s.mergeAndFinishBatch()
+		s.busySince.Store(nil)
 		s.mu.Unlock()
 	}
 }

@@ -34,7 +34,7 @@ type Stats struct {
 	QueueFull         uint64 // frames from owners that a full queue refused
 	PublishesDelayed  uint64 // that had to wait for room in an owner's window
 	PublishesRejected uint64 // of those, the ones that got none
-	Shed              uint64 // deliveries and answers to reads that a shard with a long queue dropped, to fetch them later
+	Shed              uint64 // deliveries that a shard with a long queue skipped, to fetch them later
 	Unannounced       uint64 // metachannel events that were dropped
 
 	// Endings counts closed connections by the name of their CloseReason.

@@ -126,7 +126,7 @@ func FromGateway(err error) *Error {
 		return TooManyRequests // these quotas are shared, so other clients can free them
 	}
 	switch {
-	case e.StatusCode == http.StatusTooManyRequests:
+	case e.StatusCode == http.StatusTooManyRequests, errcode.IsOverload(e):
 		return TooManyRequests
 	case e.Code >= errcode.BadRequest && e.Code < errcode.Unauthorized:
 		return BadRequest
