@@ -412,7 +412,7 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 		effects = s.release(effects)
 	}
 	effects = s.announce(now, effects)
-	if s.attached() {
+	if s.attached() || s.watched > 0 { // passive subscribers need the epoch too
 		effects = s.useStream(now, effects)
 	}
 	effects = s.tellPresence(now, effects)

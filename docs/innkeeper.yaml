@@ -104,6 +104,8 @@ apps:
   - {key: "demo.reader:change-me-too", capability: {"chat:*": [subscribe, channel-metadata]}}
   # This key's tokens can be revoked, and are valid for at most one hour.
   - {key: "demo.issuer:change-me-as-well", revocable_tokens: true}
+  # Clients of a passive key receive messages without occupying channels. Use it for workers and agents.
+  - {key: "demo.agent:change-me-too", passive: true}
 
   # Identity providers or backends that sign JWTs for this app with their own private key (docs/tokens.md).
   # issuers:

@@ -324,6 +324,7 @@ type keyChange struct {
 	Name       *string `placeholder:"TEXT" help:"Display name."`
 	Capability *string `placeholder:"JSON" help:"Allowed operations, such as '{\"chat:*\":[\"subscribe\",\"publish\"]}'. By default, a new key allows everything on all ordinary channels."`
 	Revocable  *bool   `negatable:"" help:"Allow the key's tokens to be revoked. This limits their lifetime to one hour."`
+	Passive    *bool   `negatable:"" help:"Let the key's clients receive messages without occupying channels."`
 }
 
 func (c keyChange) body() (map[string]any, error) {
@@ -333,6 +334,9 @@ func (c keyChange) body() (map[string]any, error) {
 			return nil, &exitError{exitUsage, fmt.Errorf(`--capability: %.60q is not JSON; write it like '{"*":["subscribe"]}'`, *c.Capability)}
 		}
 		body["capability"] = json.RawMessage(*c.Capability)
+	}
+	if c.Passive != nil {
+		body["passive"] = *c.Passive
 	}
 	if c.Revocable != nil {
 		body["revocableTokens"] = *c.Revocable

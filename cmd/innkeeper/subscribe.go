@@ -12,6 +12,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cmd/internal/client"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/auth"
 )
 
 // helloChannel is what a newcomer tries first; innkeeper dev prints it too.
@@ -24,13 +25,14 @@ type subscribeCmd struct {
 	Presence  bool     `help:"Also show presence members and their changes."`
 	Occupancy bool     `help:"Also show occupancy changes."`
 	Messages  bool     `default:"true" negatable:"" help:"Show messages; --no-messages shows only presence or occupancy."`
+	Passive   bool     `help:"Watch without occupying the channels. Requires an API key."`
 	Count     int      `placeholder:"N" help:"Exit after N lines. Default: run until interrupted."`
 	Raw       bool     `help:"Show only the data of messages."`
 	JSON      bool     `name:"json" help:"Show each message as a line of JSON."`
 }
 
 func (subscribeCmd) Help() string {
-	return `The command is a real subscriber, so it makes the channel occupied. It resumes after a lost connection.
+	return `The command is a real subscriber, so it makes the channel occupied unless you pass --passive. It resumes after a lost connection.
 
 Examples:
   innkeeper subscribe chat:hello
@@ -52,7 +54,17 @@ func (c subscribeCmd) Run(w world) error {
 		return err
 	}
 	s := &subscription{cmd: c, attached: map[string]bool{}}
-	s.prepare(w, base, key, s, client.Options{Members: s.members})
+	options := client.Options{Members: s.members}
+	if c.Passive {
+		if _, err := auth.PassiveJWT(key, time.Now()); err != nil {
+			return &exitError{exitUsage, errors.New("--passive needs an API key to sign a passive token; pass one in --key, in the form appId.keyId:secret")}
+		}
+		options.Token = func() string {
+			token, _ := auth.PassiveJWT(key, time.Now()) // the key was checked above
+			return token
+		}
+	}
+	s.prepare(w, base, key, s, options)
 	modes, params := wire.ModeSubscribe, map[string]string{}
 	if c.Presence {
 		modes |= wire.ModePresenceSubscribe

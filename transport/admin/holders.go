@@ -34,6 +34,7 @@ type Holder struct {
 	Modes      string `json:"modes,omitempty"`
 	As         string `json:"as,omitempty"` // another name than the channel's, for a view of it
 	Attached   bool   `json:"attached,omitempty"`
+	Passive    bool   `json:"passive,omitempty"`
 	Remote     string `json:"remote,omitempty"`
 	SinceMs    int64  `json:"since_ms"` // of the connection, or of what the member said last; Unix milliseconds
 	Data       string `json:"data,omitempty"`

@@ -41,6 +41,7 @@ type AppKey struct {
 	Secret     string `json:"secret"`
 	Capability string `json:"capability"` // as it was given
 	Revocable  bool   `json:"revocableTokens,omitempty"`
+	Passive    bool   `json:"passive,omitempty"`
 
 	Name       string `json:"name,omitempty"`
 	Revoked    bool   `json:"revoked,omitempty"` // opens nothing any more
@@ -164,7 +165,7 @@ func (a *App) AuthKeys() ([]Key, error) {
 			return nil, fmt.Errorf("key %s.%s: %w", a.ID, k.ID, err)
 		}
 		keys = append(keys, Key{
-			App: a.ID, ID: k.ID, Secret: k.Secret, Capability: c, CapabilityText: k.Capability, Revocable: k.Revocable,
+			App: a.ID, ID: k.ID, Secret: k.Secret, Capability: c, CapabilityText: k.Capability, Revocable: k.Revocable, Passive: k.Passive,
 		})
 	}
 	return keys, nil

@@ -22,6 +22,7 @@ type Identity struct {
 	ClientID   string // a concrete client, Wildcard, or "" for an unidentified one
 	Capability Capability
 	Token      *Token // nil for an API key
+	Passive    bool   // receives messages without occupying channels; see ClaimPassive
 }
 
 // Credentials is what a client offered, as text.
@@ -153,7 +154,7 @@ func (k *Keys) authenticate(c Credentials) (Identity, *errcode.Error) {
 	if client == "" {
 		client = Wildcard
 	}
-	return Identity{App: key.App, KeyName: key.Name(), ClientID: client, Capability: key.Capability}, nil
+	return Identity{App: key.App, KeyName: key.Name(), ClientID: client, Capability: key.Capability, Passive: key.Passive}, nil
 }
 
 // authenticateToken says who holds a token. What it may do is what both the token and its key, as it is now, allow.
@@ -168,7 +169,7 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	if now.UnixMilli() >= t.ExpiresMs {
 		return Identity{}, errcode.New(errcode.TokenExpired)
 	}
-	id := Identity{App: key.App, KeyName: t.KeyName, ClientID: t.ClientID, Capability: key.Capability, Token: t}
+	id := Identity{App: key.App, KeyName: t.KeyName, ClientID: t.ClientID, Capability: key.Capability, Token: t, Passive: key.Passive || t.Passive}
 	if !t.Whole {
 		id.Capability = t.Capability.Intersect(key.Capability)
 	}

@@ -214,6 +214,11 @@ func (t *Token) readClaims(claims jwt.MapClaims, now time.Time) (why string) {
 			return "the claim " + claimRevocation + " must be a string"
 		}
 	}
+	if v := claims[ClaimPassive]; v != nil {
+		if t.Passive, ok = v.(bool); !ok {
+			return "the claim " + ClaimPassive + " must be true or false"
+		}
+	}
 	t.userClaims, why = readUserClaims(claims)
 	return why
 }

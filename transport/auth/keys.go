@@ -20,6 +20,8 @@ type Key struct {
 	CapabilityText string
 	// Revocable says that tokens of this key can be revoked; they live for RevocableTTLMax at most.
 	Revocable bool
+	// Passive makes the clients of this key, and of its tokens, passive.
+	Passive bool
 	// Shut is why the key opens nothing any more: it stays known so that who has it is told.
 	Shut Shut
 }

@@ -32,6 +32,7 @@ type Token struct {
 	// Whole says that the token has no capability of its own but that of its key, as it is at use.
 	Whole      bool
 	Capability Capability // unless Whole
+	Passive    bool
 
 	userClaims []userClaim // of a JWT
 	inSeconds  bool        // IssuedMs is a whole second, and the token may be younger by up to one

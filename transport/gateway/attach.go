@@ -45,6 +45,8 @@ type AttachOptions struct {
 	Recovery   *Recovery
 	// Hidden leaves the attachment out of the channel's occupancy, and so of its state events, and out of the connection's channel limit.
 	Hidden bool
+	// Passive has the effect of auth.Identity.Passive on this attachment. Unlike Hidden, it counts toward the channel limit.
+	Passive bool
 
 	// Enter is a member that is present before the attach is answered, and until the attachment ends. It requires ModePresence, and is
 	// subject to the size limit and, unless Hidden, to the member limit. With ModePresenceSubscribe, its own Enter event follows the answer;
@@ -81,6 +83,9 @@ const (
 	// attaches at once, which must not overflow a connection with thousands of channels.
 	attachAllowance = 512
 )
+
+var errPassivePresence = errcode.Errorf(errcode.NoCapability,
+	"operation not permitted: a passive client cannot enter presence; use a credential that is not passive")
 
 // Attach attaches the connection to a channel. It checks the request and leaves the rest to the channel's shard. If an earlier request
 // for the same name is still unanswered, only the later one is answered.
@@ -124,7 +129,9 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 	}
 	resource := wanted.resource(req.Channel)
 	ops, maxChannels := id.Capability.Ops(resource), cmp.Or(req.MaxChannels, c.g.cfg.MaxChannels)
-	switch granted = wanted.restrict(ops); {
+	switch granted = wanted.restrict(ops, id.Passive); {
+	case granted.passive && wanted.modes == frame.ModePresence:
+		return granted, errPassivePresence
 	case granted.modes == 0:
 		return granted, errcode.Errorf(errcode.NoCapability, "the key's capability on %q grants none of the requested modes", resource)
 	case req.Options != nil && req.Options.Occupancy && !ops.Has(auth.ChannelMetadata):
@@ -233,7 +240,7 @@ func (c *Conn) reauthorizeAttachments() {
 	for i := len(c.attachments.list) - 1; i >= 0; i-- { // backwards, because removing moves the last element
 		a := c.attachments.list[i]
 		resource := a.wanted.resource(a.key.name)
-		granted := a.wanted.restrict(id.Capability.Ops(resource))
+		granted := a.wanted.restrict(id.Capability.Ops(resource), id.Passive)
 		a.permitted = granted.modes
 		switch {
 		case a.hasFailed(): // the client already knows that it is not attached

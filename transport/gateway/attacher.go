@@ -103,7 +103,7 @@ func applyUpdate(a *attachment, u *attachUpdate) {
 
 // regrant applies the result of a reauthentication. An unanswered attach continues from where it is.
 func (t *attacher) regrant(a *attachment, u attachUpdate) {
-	if a.channel != nil && (u.modes != a.granted.modes || u.occupancy != a.granted.occupancy) {
+	if a.channel != nil && (u.modes != a.granted.modes || u.occupancy != a.granted.occupancy || u.passive != a.granted.passive) {
 		u.ref, u.from, u.rewind = a.ref, a.resumeFrom, a.rewind
 		t.attach(a, u)
 	}

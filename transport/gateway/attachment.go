@@ -14,6 +14,7 @@ type subscription struct {
 	modes     frame.Modes
 	noEcho    bool
 	occupancy bool // set only in a granted subscription
+	passive   bool // likewise
 }
 
 // resource returns the name that capabilities are checked for.
@@ -24,9 +25,13 @@ func (s subscription) resource(channel string) string {
 	return channel
 }
 
-// restrict returns the part of a subscription that the operations allow.
-func (s subscription) restrict(ops auth.OpSet) subscription {
+// restrict returns the part of a subscription that the operations allow. A passive one cannot enter presence, because members count
+// toward occupancy and cause member events.
+func (s subscription) restrict(ops auth.OpSet, passive bool) subscription {
 	s.modes &= ops.Modes()
+	if s.passive = passive || s.options != nil && s.options.Passive; s.passive {
+		s.modes &^= frame.ModePresence
+	}
 	s.occupancy = s.options != nil && s.options.Occupancy && ops.Has(auth.ChannelMetadata) && s.modes.Has(frame.ModeSubscribe)
 	return s
 }
@@ -73,7 +78,7 @@ func (s subscription) onThrottle() LossPolicy {
 
 // counts returns what the subscription adds to the occupancy of its channel.
 func (s subscription) counts() frame.Counts {
-	if s.hidden() {
+	if s.hidden() || s.passive {
 		return frame.Counts{}
 	}
 	return s.modes.Counts()
@@ -175,7 +180,8 @@ func (a *attachment) receives() bool {
 
 // isWatcher reports whether the owner must send to this gateway for a reason that the counts do not show.
 func (a *attachment) isWatcher() bool {
-	return a.watch != nil || a.granted.hidden() || a.has(frame.ModeAnnotationSubscribe) && !a.has(frame.ModeSubscribe|frame.ModePresenceSubscribe|frame.ModePresence)
+	return a.watch != nil || a.granted.hidden() || a.granted.passive ||
+		a.has(frame.ModeAnnotationSubscribe) && !a.has(frame.ModeSubscribe|frame.ModePresenceSubscribe|frame.ModePresence)
 }
 
 func (a *attachment) seesMembers() bool {

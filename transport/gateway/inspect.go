@@ -97,6 +97,7 @@ type AttachmentInfo struct {
 	Modes      string `json:"modes"`     // the granted ones, separated by commas
 	As         string `json:"as"`        // the channel as the client wrote it
 	Attached   bool   `json:"attached"`  // the owner has confirmed it
+	Passive    bool   `json:"passive,omitempty"`
 	Remote     string `json:"remote"`
 	SinceMs    int64  `json:"since_ms"` // when the connection was opened, in Unix milliseconds
 }
@@ -155,7 +156,7 @@ func describeAttachments(all []*attachment, after *AttachmentPlace, limit int) (
 		}
 		list = append(list, AttachmentInfo{
 			Connection: a.conn.session.id, ClientID: clientID, Modes: a.granted.modes.String(), As: a.name,
-			Attached: a.attached, Remote: a.conn.link.remoteAddr(), SinceMs: a.conn.openedMs,
+			Attached: a.attached, Passive: a.granted.passive, Remote: a.conn.link.remoteAddr(), SinceMs: a.conn.openedMs,
 		})
 	}
 	return list

@@ -105,6 +105,8 @@ func (c *Conn) admitPresence(a *attachment, name string, d PresenceDraft) *errco
 	switch {
 	case !id.Capability.Allows(d.Channel, auth.Presence):
 		return auth.Denied(auth.Presence, d.Channel)
+	case id.Passive:
+		return errPassivePresence
 	case a == nil:
 		return errcode.Errorf(errcode.PresenceState, "the connection is not attached to %q: presence requires an attached channel", name)
 	case !a.permitted.Has(frame.ModePresence):

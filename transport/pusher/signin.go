@@ -42,6 +42,7 @@ func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
 			return
 		}
 	}
+	c.SetPassive(isPassive(req.UserData))
 	c.Send(func(dst []byte) []byte { return wire.AppendSignedIn(dst, req.UserData) })
 	if first && app.Watchlist {
 		watch(c, user)
@@ -57,10 +58,12 @@ func authenticate(socketID string, app *App, req wire.Request) (wire.User, error
 
 // watch marks the user as online, and starts watching the users on the watchlist.
 func watch(c *gateway.Conn, user wire.User) {
-	c.Attach(gateway.AttachRequest{
-		Ref: requested, Name: onlineAttachment, Channel: names.UserChannel(user.ID), Modes: frame.ModePresence,
-		Options: &gateway.AttachOptions{OnLoss: gateway.LossClose, Hidden: true, Enter: &frame.Member{Action: frame.Enter, ClientID: user.ID}},
-	})
+	if !c.Identity().Passive {
+		c.Attach(gateway.AttachRequest{
+			Ref: requested, Name: onlineAttachment, Channel: names.UserChannel(user.ID), Modes: frame.ModePresence,
+			Options: &gateway.AttachOptions{OnLoss: gateway.LossClose, Hidden: true, Enter: &frame.Member{Action: frame.Enter, ClientID: user.ID}},
+		})
+	}
 	if n := len(user.Watchlist); n > maxWatchlist {
 		sendError(c, wire.CodeWatchlistTooLong, fmt.Sprintf("the watchlist has %d users; only the first %d are watched", n, maxWatchlist))
 		user.Watchlist = user.Watchlist[:maxWatchlist]

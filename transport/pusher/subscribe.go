@@ -54,7 +54,12 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	if name.Kind != names.Public {
 		h.stopDeadline()
 	}
-	c.Attach(h.dialect.attachRequest(app, name, member))
+	attach := h.dialect.attachRequest(app, name, member)
+	if (name.Kind == names.Private || name.Kind == names.Presence) && isPassive(req.ChannelData) { // only these sign their channel_data
+		attach.Options = new(*attach.Options)
+		attach.Options.Passive = true
+	}
+	c.Attach(attach)
 	if name.Cache {
 		h.dialect.reportCacheMiss(app, name.Channel)
 	}

@@ -26,6 +26,7 @@ type Options struct {
 	Retry   func(connected bool) time.Duration // wait before the next attempt; connected: the last one got CONNECTED
 	On      Events
 	// Optional, and called with the lock held as On is.
+	Token   func() string                               // returns the token for the next connection attempt
 	Refused func(err error)                             // a connection attempt failed; an answer of the server is a *errcode.Error or a *Rejection
 	Members func(ch *Channel, pm *wire.ProtocolMessage) // a PRESENCE or SYNC
 }

@@ -38,12 +38,14 @@ func (c *Client) Run(ctx context.Context) {
 func (c *Client) session(ctx context.Context) bool {
 	c.Lock()
 	addr, endpoint, key := c.Next(), c.Endpoint, c.key
+	endpoint.Params = url.Values{}
+	maps.Copy(endpoint.Params, c.Params)
 	if key != "" {
-		endpoint.Params = maps.Clone(endpoint.Params)
-		if endpoint.Params == nil {
-			endpoint.Params = url.Values{}
-		}
 		endpoint.Params.Set("resume", key)
+	}
+	if c.Token != nil {
+		endpoint.Key = ""
+		endpoint.Params.Set("accessToken", c.Token())
 	}
 	c.Unlock()
 	dialing, cancel := context.WithTimeout(ctx, connectTimeout)

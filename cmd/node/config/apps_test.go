@@ -14,7 +14,7 @@ apps:
   account: acme
   lifecycle: true
   keys:
-  - {key: "demo.root:geheim", capability: {"[*]*": ["*"], "chat:*": [subscribe, publish]}, revocable_tokens: true}
+  - {key: "demo.root:geheim", capability: {"[*]*": ["*"], "chat:*": [subscribe, publish]}, revocable_tokens: true, passive: true}
   - {key: "demo.none:geheim", capability: {}}
   - {key: "demo.all:geheim"}
   issuers: [{issuer: "https://login.example/", audience: chat, key: root, tls: {server_name: login}}]

@@ -93,6 +93,7 @@ type Key struct {
 	Capability map[string][]string `koanf:"capability" help:"Allowed operations by channel. \"*\" matches all ordinary channels, and \"[*]*\" also matches metachannels. Default: all operations on all ordinary channels." example:"{\"chat:*\": [subscribe, publish]}" reload:"yes"`
 	// Tokens of a key with RevocableTokens can be revoked before they end, and live for an hour at most.
 	RevocableTokens bool `koanf:"revocable_tokens" help:"Allow this key's tokens to be revoked. This limits their lifetime to one hour." reload:"yes"`
+	Passive         bool `koanf:"passive" help:"Clients of this key and of its tokens receive messages without occupying channels. Use it for workers and agents." reload:"yes"`
 }
 
 // Issuer signs JWTs for clients with a private key of its own: an identity provider, such as Auth0, Keycloak or Amazon Cognito, or

@@ -88,6 +88,9 @@ func (a *App) parts() []part {
 		if k.RevocableTokens {
 			about = append(about, "revocable tokens")
 		}
+		if k.Passive {
+			about = append(about, "passive")
+		}
 		list = append(list, part{"key " + name + ":***", strings.Join(about, "  "), k})
 	}
 	for _, i := range a.Issuers {

@@ -24,7 +24,7 @@ func Keys(apps []config.App) ([]auth.Key, error) {
 			if err != nil {
 				return nil, fmt.Errorf("key %s.%s: %w", app, id, err)
 			}
-			keys = append(keys, auth.Key{App: app, ID: id, Secret: secret, Capability: capability, Revocable: k.RevocableTokens})
+			keys = append(keys, auth.Key{App: app, ID: id, Secret: secret, Capability: capability, Revocable: k.RevocableTokens, Passive: k.Passive})
 		}
 	}
 	return keys, nil

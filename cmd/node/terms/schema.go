@@ -102,7 +102,7 @@ func (s Schema) Configured() []provision.App {
 		list[i].ID = a.ID
 		for _, k := range a.Keys {
 			_, id, _, _ := auth.ParseKey(k.Key) // was validated
-			list[i].Keys = append(list[i].Keys, provision.Key{ID: id, Capability: k.Capability, Revocable: k.RevocableTokens})
+			list[i].Keys = append(list[i].Keys, provision.Key{ID: id, Capability: k.Capability, Revocable: k.RevocableTokens, Passive: k.Passive})
 		}
 		for _, n := range a.Namespaces {
 			list[i].Namespaces = append(list[i].Namespaces, partOf(n.ID, n))

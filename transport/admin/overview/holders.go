@@ -119,7 +119,7 @@ func (s *Service) Holders(ctx context.Context, app, name string, q admin.Holders
 				break
 			}
 			one := admin.Holder{
-				Node: m.Node, Connection: a.Connection, ClientID: a.ClientID, Modes: a.Modes, Attached: a.Attached, Remote: a.Remote, SinceMs: a.SinceMs,
+				Node: m.Node, Connection: a.Connection, ClientID: a.ClientID, Modes: a.Modes, Attached: a.Attached, Passive: a.Passive, Remote: a.Remote, SinceMs: a.SinceMs,
 			}
 			if a.As != name {
 				one.As = a.As

@@ -251,7 +251,7 @@ func accept(x exchange, l *login) error {
 	}
 	accepted := x.conn.Login(&gateway.Login{
 		Ref: int64(x.id), ID: l.clientID, Indexed: true, Data: result, Attach: l.attach, Gather: true,
-		Identity: auth.Identity{App: x.app.cfg.App, ClientID: l.User, Capability: unrestricted},
+		Identity: auth.Identity{App: x.app.cfg.App, ClientID: l.User, Capability: unrestricted, Passive: l.Passive},
 	})
 	if !accepted {
 		if limited {

@@ -59,6 +59,7 @@ func refresh(x exchange, r *protocol.RefreshRequest) error {
 	next.token = t.Identifier
 	x.send(&protocol.Reply{Refresh: &protocol.RefreshResult{Expires: t.ExpireAt > 0, Ttl: x.ttl(t.ExpireAt)}})
 	replaceCredentials(x, next)
+	x.conn.SetPassive(t.Passive)
 	x.Revalidate(x.conn)
 	return nil
 }

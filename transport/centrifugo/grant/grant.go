@@ -12,6 +12,7 @@ type Connection struct {
 	Data     []byte // returned in the connect result
 	Caps     capability.Set
 	Subs     map[string]Subscription // server-side subscriptions
+	Passive  bool                    // see auth.ClaimPassive
 }
 
 // Subscription allows a subscription to one channel.

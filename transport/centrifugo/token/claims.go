@@ -49,6 +49,7 @@ type claims struct {
 	Subs     map[string]subscriptionClaims `json:"subs"`
 	Meta     json.RawMessage               `json:"meta"`
 	Caps     []capability.Rule             `json:"caps"`
+	Passive  bool                          `json:"x-innkeeper-passive"`
 }
 
 type subscriptionClaims struct {
@@ -156,7 +157,7 @@ func (v *Verifier) Connection(text string, now time.Time) (*Connection, error) {
 		}
 	}
 	return &Connection{grant.Connection{
-		User: c.Subject, ExpireAt: c.expireAt(), Info: prefer(c.Base64Info, c.Info), Meta: c.Meta, Caps: caps, Subs: subs,
+		User: c.Subject, ExpireAt: c.expireAt(), Info: prefer(c.Base64Info, c.Info), Meta: c.Meta, Caps: caps, Subs: subs, Passive: c.Passive,
 	}, c.identifier()}, nil
 }
 

@@ -21,6 +21,7 @@ type shownKey struct {
 	Key        string              `json:"key,omitempty"` // with its secret
 	Capability map[string][]string `json:"capability"`
 	Revocable  bool                `json:"revocableTokens"`
+	Passive    bool                `json:"passive,omitempty"`
 	Status     string              `json:"status"`
 	Source     string              `json:"keptIn"`
 	Created    int64               `json:"created,omitempty"`
@@ -29,7 +30,7 @@ type shownKey struct {
 
 func showKey(app string, k *auth.AppKey, secret bool) shownKey {
 	out := shownKey{
-		ID: k.ID, App: app, Name: cmp.Or(k.Name, k.ID), Revocable: k.Revocable, Status: "enabled", Source: inLog, Created: k.CreatedMs, Modified: k.ModifiedMs,
+		ID: k.ID, App: app, Name: cmp.Or(k.Name, k.ID), Revocable: k.Revocable, Passive: k.Passive, Status: "enabled", Source: inLog, Created: k.CreatedMs, Modified: k.ModifiedMs,
 	}
 	json.Unmarshal([]byte(k.Capability), &out.Capability) // was checked
 	if k.Revoked {
@@ -59,7 +60,7 @@ func (s *Service) listKeys(r *control.Request) (any, error) {
 }
 
 func fileKey(app *App, k *Key) shownKey {
-	return shownKey{ID: k.ID, App: app.ID, Name: k.ID, Capability: k.Capability, Revocable: k.Revocable, Status: "enabled", Source: inFile}
+	return shownKey{ID: k.ID, App: app.ID, Name: k.ID, Capability: k.Capability, Revocable: k.Revocable, Passive: k.Passive, Status: "enabled", Source: inFile}
 }
 
 func fileHasKey(file *App, id string) *Key {
@@ -78,6 +79,7 @@ type keyInput struct {
 	ID, Name   *string
 	Capability json.RawMessage
 	Revocable  *bool `json:"revocableTokens"`
+	Passive    *bool
 }
 
 func (s *Service) applyKey(in *keyInput, k *auth.AppKey) error {
@@ -89,6 +91,9 @@ func (s *Service) applyKey(in *keyInput, k *auth.AppKey) error {
 	}
 	if in.Revocable != nil {
 		k.Revocable = *in.Revocable
+	}
+	if in.Passive != nil {
+		k.Passive = *in.Passive
 	}
 	if in.Capability == nil {
 		return nil

@@ -88,6 +88,7 @@ type Key struct {
 	ID         string
 	Capability map[string][]string
 	Revocable  bool
+	Passive    bool
 }
 
 // Config is what a Service is made of.

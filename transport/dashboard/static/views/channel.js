@@ -82,7 +82,7 @@ export function channel({ app, channel }) {
     say(attachedNote, `${count(h.attached)} ${h.attached === 1 ? 'attachment' : 'attachments'}.${silent}`);
     rows(attachments.body, h.attachments, 'No clients are attached.', (a) => `${a.node} ${a.connection} ${a.as ?? ''}`,
       (a) => el('tr', {}, el('td', {}, name(a.client_id || '–')), el('td', {}, name(a.connection)), el('td', {}, nodeLink(a.node)), el('td', { class: 'minor' }), moment(a.since_ms), el('td', { class: 'minor' }, name(a.remote))),
-      (row, a) => cells(row, 3, [(a.attached ? '' : 'attaching: ') + a.modes.replaceAll(',', ', ') + (a.as ? ` as ${visible(a.as)}` : '')]));
+      (row, a) => cells(row, 3, [(a.attached ? '' : 'attaching: ') + (a.passive ? 'passive: ' : '') + a.modes.replaceAll(',', ', ') + (a.as ? ` as ${visible(a.as)}` : '')]));
     attached.told(h.next_attached);
     say(presentNote, h.unknown ? `Presence is unavailable: ${h.unknown}.` : h.more || present.cursor ? `${count(h.present.length)} members on this page.` : `${count(h.present.length)} ${h.present.length === 1 ? 'member' : 'members'}.`);
     rows(members.body, h.present, 'No presence members.', (m) => `${m.connection} ${m.client_id}`,

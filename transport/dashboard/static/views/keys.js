@@ -13,6 +13,7 @@ export const keys = (app) => collection({
     { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', once: true },
     { name: 'name', label: 'Name', kind: 'text', hint: 'such as Backend', empty: 'id' },
     { name: 'revocableTokens', label: 'Tokens of this key can be revoked and are valid for at most one hour', kind: 'check' },
+    { name: 'passive', label: 'Clients of this key receive messages without occupying channels', kind: 'check' },
     { name: 'capability', label: 'Capability', kind: 'json', start: { '*': ['*'] }, about: 'Allowed operations by channel: {"chat:*": ["subscribe", "publish", "presence"]}.' },
   ],
   made: secretOf,

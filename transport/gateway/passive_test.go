@@ -1,0 +1,57 @@
+package gateway
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
+)
+
+func TestPassiveClientReceivesWithoutCounting(t *testing.T) {
+	runGateway(t, func(f *fixture) {
+		expect := func(subscribers, watchers int32, members int) {
+			t.Helper()
+			synctest.Wait()
+			hash := ring.Hash("demo", "room")
+			s := f.hub.shardOf(hash)
+			s.inspect(func() {
+				ch := s.partitions.at(hash).channel("demo", "room")
+				if ch.counts[frame.Subscribers] != subscribers || ch.counts[frame.Connections] != subscribers || ch.watchers != watchers || len(ch.presence) != members {
+					t.Errorf("got counts %v, %d watchers and %d members", ch.counts, ch.watchers, len(ch.presence))
+				}
+			})
+		}
+		login := loginAs("1", "agent")
+		login.Identity.Passive = true
+		p := f.open(Handshake{Login: login})
+		p.expect("accepted 1")
+		p.join(AttachOptions{}).expect("attached room")
+		f.publish("room", "a")
+		p.expect("message room a")
+		expect(0, 1, 0)
+		if list, _ := f.Attachments("demo", "room", nil, 1); len(list) != 1 || !list[0].Passive {
+			t.Errorf("operators see %+v", list)
+		}
+
+		p.conn.Do(func() { p.conn.SetPassive(false) })
+		expect(1, 0, 1)
+		p.conn.Do(func() { p.conn.SetPassive(true) })
+		expect(0, 1, 0)
+	})
+}
+
+func TestPassiveAttachmentCountsTowardTheChannelLimit(t *testing.T) {
+	runGateway(t, func(f *fixture) {
+		p := f.puppet("1", "")
+		for _, name := range []string{"room", "too many"} {
+			req := attachRequest(name, AttachOptions{Passive: true})
+			req.MaxChannels = 1
+			p.conn.Do(func() {
+				p.conn.Attach(req)
+				p.conn.AwaitAttachment(name)
+			})
+		}
+		p.expect("attached room", "detached 1 too many")
+	})
+}
