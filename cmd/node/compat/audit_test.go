@@ -66,6 +66,8 @@ var gated = map[string]struct {
 	"setting:namespaces.persist_bytes":    {raftstore.Level2, runtimeNamespace(auth.Namespace{Config: json.RawMessage(`{"id":"a","persist_bytes":1048576}`)})},
 	"field:namespaces.persisted":          {raftstore.Level2, runtimeNamespace(auth.Namespace{Persisted: true})},
 	"field:namespaces.persistLast":        {raftstore.Level2, runtimeNamespace(auth.Namespace{PersistLast: true})},
+	"setting:keys.passive":                {raftstore.Level4, Usage{Apps: []config.App{{Keys: []config.Key{{Passive: true}}}}}},
+	"field:keys.passive":                  {raftstore.Level4, Usage{RuntimeApps: map[string]auth.App{"shop": {Keys: []auth.AppKey{{Passive: true}}}}}},
 	"setting:member_events":               {raftstore.Level3, Usage{MemberEvents: true}},
 	"setting:pusher":                      {raftstore.Level3, Usage{Apps: []config.App{{Pusher: &config.Pusher{}}}}},
 	"setting:centrifugo":                  {raftstore.Level3, Usage{Apps: []config.App{{Centrifugo: map[string]any{}}}}},

@@ -39,6 +39,8 @@ type Feature struct {
 
 // features is ordered by descending level.
 var features = []Feature{
+	// An older node counts the clients of such a key as subscribers.
+	{"passive keys", raftstore.Level4, usesPassiveKeys},
 	// An older node stops at a member event in the partition log.
 	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
 	// The same holds for a region event.
@@ -70,6 +72,17 @@ func usesDialects(u Usage) bool {
 		}
 	}
 	return slices.ContainsFunc(u.Apps, func(app config.App) bool { return app.HasDialects() })
+}
+
+func usesPassiveKeys(u Usage) bool {
+	for _, app := range u.RuntimeApps {
+		if slices.ContainsFunc(app.Keys, func(k auth.AppKey) bool { return k.Passive }) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(u.Apps, func(app config.App) bool {
+		return slices.ContainsFunc(app.Keys, func(k config.Key) bool { return k.Passive })
+	})
 }
 
 func usesPersist(u Usage) bool {
