@@ -12,6 +12,9 @@ import (
 const (
 	// historyBytes is what one channel keeps of its messages at most, by estimate. The oldest go first.
 	historyBytes = 4 << 20
+	// largeBytes is the payload size above which a delivery is large. A history has room for historyLarge of its largest one.
+	largeBytes   = 64 << 10
+	historyLarge = 16
 	// historyIDs is how many ids of publishes a channel knows again at most, those whose messages are gone included.
 	historyIDs = 1 << 16
 	// indexFrom is from how many publishes on ids are looked up in a map.
@@ -39,6 +42,7 @@ type history struct {
 	shown   int     // entries that may be seen
 	packTo  uint64  // number of the first entry that pack has not looked at
 	bytes   int
+	largest int               // size of the largest large entry since entries was last empty
 	index   map[uint64]uint64 // hash of id → number; nil while there are few
 	old     *knownIDs         // ids of publishes that are not in entries any more; nil when there are none
 	waits   []wait            // answers that are due when their publish is shown
@@ -97,6 +101,15 @@ func deliverySize(d *frame.Delivery) int {
 	return n
 }
 
+// largeSize returns the deliverySize of a large delivery, and 0 for any other. Retention follows the messages themselves and not the
+// app's size limit, so that owners and replicas keep the same ones.
+func largeSize(d *frame.Delivery) int {
+	if frame.Size(d.Messages) > largeBytes {
+		return deliverySize(d)
+	}
+	return 0
+}
+
 func messagesSize(messages []frame.Message) (n int) {
 	for i := range messages {
 		n += messageSize(&messages[i])
@@ -140,6 +153,10 @@ func (h *history) find(id string) (*entry, uint64) {
 // let go is returned, zero when there are none.
 func (h *history) add(stamp Stamp, at time.Duration, d *frame.Delivery) (lost Stamp) {
 	e := entry{kept: d, key: xxhash.Sum64String(d.ID), stamp: stamp, at: at, size: deliverySize(d)}
+	if len(h.entries) == 0 {
+		h.largest = 0
+	}
+	h.largest = max(h.largest, largeSize(d))
 	h.entries = append(h.entries, e)
 	h.last = stamp
 	h.bytes += e.size
@@ -153,7 +170,7 @@ func (h *history) add(stamp Stamp, at time.Duration, d *frame.Delivery) (lost St
 		}
 	}
 	n, bytes := 0, h.bytes
-	for ; bytes > historyBytes && n < h.shown; n++ {
+	for ; bytes > max(historyBytes, historyLarge*h.largest) && n < h.shown; n++ {
 		bytes -= h.entries[n].size
 		lost = h.entries[n].stamp
 		h.remember(&h.entries[n])

@@ -12,6 +12,8 @@ import (
 const (
 	// streamBytes bounds the estimated size of a stream's messages. The oldest are evicted first.
 	streamBytes = 16 << 20
+	// streamLarge raises that bound to this many times the largest large delivery of the epoch.
+	streamLarge = 128
 	// keyLifetime is how long an idempotency key is remembered, and keysMax how many of them a channel remembers.
 	keyLifetime = 5 * time.Minute
 	keysMax     = 1 << 16
@@ -25,8 +27,9 @@ type stream struct {
 	tip  streamRecord // the latest delivery of the current epoch; zero if there is no epoch
 	base streamRecord // the latest one that has left history.entries
 
-	log   []streamRecord // the deliveries of the current epoch that have offsets
-	bytes int            // of log
+	log     []streamRecord // the deliveries of the current epoch that have offsets
+	bytes   int            // of log
+	largest int            // largeSize of the largest delivery since log was last empty
 
 	keys  []streamRecord // without messages
 	byKey map[string]streamRecord
@@ -114,7 +117,10 @@ func (st *stream) advance(r streamRecord) {
 	}
 	st.tip = r
 	if r.d.Offset > 0 && len(r.d.Messages) > 0 && r.d.Mark.Top-r.d.Offset == uint64(len(r.d.Messages)-1) {
-		st.log = append(st.log, r)
+		if len(st.log) == 0 {
+			st.largest = 0
+		}
+		st.log, st.largest = append(st.log, r), max(st.largest, largeSize(r.d))
 		st.bytes += deliverySize(r.d)
 	}
 }
@@ -208,7 +214,7 @@ func (h *history) expireStream(unixMs int64) {
 	}
 	for len(st.log) > 0 && !st.base.stamp.less(st.log[0].stamp) {
 		d := st.log[0].d
-		if d.Mark.Top > st.base.d.Mark.Floor && unixMs < st.tip.d.Mark.ExpiresMs && st.bytes <= streamBytes {
+		if d.Mark.Top > st.base.d.Mark.Floor && unixMs < st.tip.d.Mark.ExpiresMs && st.bytes <= max(streamBytes, streamLarge*st.largest) {
 			break
 		}
 		st.bytes -= deliverySize(d)

@@ -3,7 +3,7 @@
 #   innkeeper config check innkeeper.yaml      # validate the file
 #   innkeeper serve --config innkeeper.yaml    # start a node
 #
-# Each setting but "apps", "admin.access", "limits.new_apps" and "tracing.headers" is also available as a flag
+# Each setting but "apps", "admin.access", "limits.new_apps", "limits.plans" and "tracing.headers" is also available as a flag
 # (--node.listen 0.0.0.0:8080) and as an environment variable (INNKEEPER_NODE_LISTEN=0.0.0.0:8080, with commas between list items).
 # Flags override variables, which override this file. Append _FILE to a variable's name to read its value from a file.
 #
@@ -146,6 +146,15 @@ apps:
   # Record which users are present on each channel, for GET /members and GET /events. A rule with the source channel.members also enables this.
   member_events: false
 
+  # Limits of this app (docs/limits.md). A number is the hard threshold. They take precedence over limits that are set at run time.
+  limits: {}
+  # limits:
+  #   connections: 100
+  #   channels: {soft: 8000, hard: 10000}
+  #   messageSize: 1MB
+  # The plan that supplies the other limits.
+  plan: ""
+
   # Serve this app to Pusher clients and backends, with the credentials that they already have (docs/migrate/pusher.md).
   # pusher:
   #   app_id: "4711"
@@ -285,6 +294,10 @@ admin:
   #   scopes: [profile, email, groups]            # optional; groups is requested by default if the provider offers it
 
 limits:
+  # Named sets of limits, in the form of an app's "limits". Use the same plans on all nodes.
+  plans: {}
+  # plans:
+  #   free: {connections: 200, monthlyBytes: 5GB}
   # The plan that apps created at run time refer to.
   new_apps_plan: ""
   # Initial limits of apps created at run time (docs/limits.md). They are copied when an app is created, so a change here affects only later

@@ -26,8 +26,9 @@ const forever = time.Duration(1<<63 - 1)
 
 func successful(resp *http.Response) bool { return resp.StatusCode >= 200 && resp.StatusCode <= 299 }
 
-// judge reads a response and returns an error unless it accepts the request. With needBody, an incomplete body is an error.
-func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool) (Response, error) {
+// judge reads a response and returns an error unless it accepts the request. With needBody, an incomplete body is an error, and the
+// body may be twice as long as the request's, because a hook can answer with a replacement for a large message.
+func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool, requestBytes int) (Response, error) {
 	response := Response{Status: strconv.Itoa(resp.StatusCode)}
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		// What follows is the connection itself, not a body: it ends when the target closes it, whatever becomes of ctx.
@@ -35,7 +36,11 @@ func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool) (Re
 			"answered 101 and switched to the protocol %q; events are sent as HTTP requests: set the rule's target.url to the address that accepts events",
 			resp.Header.Get("Upgrade"))}
 	}
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, answerMax+1))
+	limit := answerMax
+	if needBody {
+		limit = max(limit, 2*requestBytes)
+	}
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	response.Body = answer
 	switch {
 	case !successful(resp):
@@ -45,8 +50,8 @@ func judge(ctx context.Context, r *Rule, resp *http.Response, needBody bool) (Re
 	case err != nil:
 		err = transportFailure(ctx, err)
 		return response, failed(kindOf(err), fmt.Errorf("incomplete response: %w", err))
-	case len(answer) > answerMax:
-		return response, failed(FailedAnswer, fmt.Errorf("response longer than %d bytes", answerMax))
+	case len(answer) > limit:
+		return response, failed(FailedAnswer, fmt.Errorf("response longer than %d bytes", limit))
 	case !needBody:
 		if err := accepted(r.Redact(answer)); err != nil {
 			return response, &target.Error{Class: target.Refused, Stage: target.Body, Err: err}

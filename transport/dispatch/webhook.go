@@ -95,7 +95,7 @@ func (w *Webhook) post(ctx context.Context, record *target.Record, needBody bool
 	if !successful(resp) || !needBody && r.Format != Centrifugo { // the status decides
 		defer time.AfterFunc(answerTime, cancel).Stop()
 	}
-	return judge(ctx, r, resp, needBody)
+	return judge(ctx, r, resp, needBody, len(record.Body))
 }
 
 // Close implements target.Target.

@@ -176,6 +176,6 @@ func (a *Admission) maxSize(app string) int { return a.Gates.Of(app).MaxMessageS
 
 // tooLarge counts a violation of the size limit and returns its error.
 func (a *Admission) tooLarge(app, format string, args ...any) *errcode.Error {
-	a.Gates.Of(app).TooLarge(a.MaxMessageSize)
+	a.Gates.Of(app).TooLarge()
 	return errcode.Errorf(errcode.TooLarge, format, args...)
 }

@@ -152,7 +152,7 @@ func (c *Conn) newAttachment(name string, key channelKey) *attachment {
 		a.use = new(channelUse)
 	}
 	c.attachments.add(a)
-	c.out.SetAllowance(len(c.attachments.list) * attachAllowance)
+	sizeOutbox(c)
 	return a
 }
 
@@ -218,7 +218,7 @@ func (c *Conn) endAttachment(d Detached) {
 		return
 	}
 	d.Options = cmp.Or(d.Options, a.wanted.options)
-	c.out.SetAllowance(len(c.attachments.list) * attachAllowance)
+	sizeOutbox(c)
 	c.g.hub.push(a.hash, func(s *shard) { s.attacher.detach(a, d) })
 }
 

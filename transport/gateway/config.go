@@ -19,7 +19,7 @@ import (
 
 const (
 	// DefaultMaxMessageSize is the default size limit of one publish, in bytes.
-	DefaultMaxMessageSize = 65536
+	DefaultMaxMessageSize = limits.DefaultMessageSize
 
 	defaultRequestTimeout     = 10 * time.Second
 	defaultConnectionStateTTL = 2 * time.Minute

@@ -128,7 +128,7 @@ func (c *Conn) describe(ref int64) Accepted {
 		Ref: ref, ConnectionID: c.session.id, ClientID: id.ClientID, NodeID: cfg.NodeID,
 		ResumeKey: c.session.key, Session: c.link.address(),
 		MaxMessageSize: c.g.admission.maxSize(id.App),
-		MaxFrameSize:   cfg.MaxFrameSize,
+		MaxFrameSize:   c.g.MaxFrameSize(id.App),
 		MaxInboundRate: int(limits.Tighter(int64(cfg.MaxInboundRate), c.limiter.gate.Single(limits.ConnectionInRate))),
 		IdleInterval:   time.Duration(c.liveness.idleMs) * time.Millisecond,
 		ResumeWithin:   cfg.ConnectionStateTTL,

@@ -114,7 +114,7 @@ func (c *Conn) admitPresence(a *attachment, name string, d PresenceDraft) *errco
 	case d.Invalid != nil:
 		return d.Invalid
 	}
-	return c.g.admission.admitMembers(id, d.Channel, d.Members, c.g.cfg.MaxFrameSize)
+	return c.g.admission.admitMembers(id, d.Channel, d.Members, c.g.MaxFrameSize(id.App))
 }
 
 // Reject answers a request with an error, in order with the results of other requests.

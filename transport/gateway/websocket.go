@@ -62,6 +62,9 @@ func (l *socketLink) start(d Dialect, r *http.Request) {
 		l.socket.SetMaxDecompressedSize(compression.MaxDecompressed)
 	}
 	l.conn.open(&h, r)
+	if c := &l.conn; h.MaxFrameSize == 0 && c.accepted.Load() {
+		l.socket.SetMaxMessageSize(c.g.MaxFrameSize(c.Identity().App))
+	}
 	l.socket.Start()
 }
 

@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,8 @@ type Gates struct {
 // Config is what limits there are.
 type Config struct {
 	Sets map[Scope]Set
+	// MessageSizes replaces the node's default message size for some apps. A messageSize limit takes precedence.
+	MessageSizes map[string]int
 	// Account is whose an app is.
 	Account func(app string) string
 }
@@ -50,6 +53,8 @@ type Gate struct {
 	app   string
 	gates *Gates
 	view  atomic.Pointer[view] // nil: nothing is limited
+
+	defaultSize atomic.Int64 // from Config.MessageSizes
 }
 
 type view struct {
@@ -131,6 +136,7 @@ func (g *Gates) Exhaust(scopes map[Scope]Name) {
 
 // look brings a gate up to date; g.mu is held.
 func (g *Gates) look(one *Gate) {
+	one.defaultSize.Store(int64(g.config.MessageSizes[one.app]))
 	var v view
 	for _, id := range []Scope{AppScope(one.app), AccountScope(g.config.Account(one.app))} {
 		s := g.known[id]
@@ -240,14 +246,24 @@ func (o *Gate) Refuse(name Name) *Refusal {
 	return &Refusal{Name: name, Scope: v.tight[name], Hard: v.single[name]}
 }
 
-// MaxMessageSize is what one publish may have, in bytes, on a node that takes most.
-func (o *Gate) MaxMessageSize(most int) int {
-	return int(Tighter(int64(most), o.Single(MessageSize)))
+// MaxMessageSize returns the size limit of one publish, in bytes. fallback applies to an app that has no size of its own.
+func (o *Gate) MaxMessageSize(fallback int) int {
+	return cmp.Or(int(o.Single(MessageSize)), int(o.defaultSize.Load()), fallback)
 }
 
-// TooLarge counts a publish that was larger than that, if the limit is what it met.
-func (o *Gate) TooLarge(most int) {
-	if hard := o.Single(MessageSize); hard > 0 && hard <= int64(most) {
+// MaxRequestSize returns the size limit of a frame or request body that carries a publish. It is base unless the app allows large
+// messages. The largest message then fits even in JSON, which needs six bytes for a control character.
+func (o *Gate) MaxRequestSize(base int) int {
+	const envelope = 128 << 10
+	if size := o.MaxMessageSize(0); size > DefaultMessageSize {
+		return max(base, 6*size+envelope)
+	}
+	return base
+}
+
+// TooLarge counts a publish that exceeded MaxMessageSize, if that comes from a limit.
+func (o *Gate) TooLarge() {
+	if o.Single(MessageSize) > 0 {
 		o.Refuse(MessageSize)
 	}
 }

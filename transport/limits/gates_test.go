@@ -39,9 +39,8 @@ func TestRefusalsAreOfTheScopeThatRefuses(t *testing.T) {
 	if r := a.Refuse(ConnectionInRate); r.Scope != account || r.Hard != 7 {
 		t.Errorf("the tighter of 10 and the account's 7 is %+v", r)
 	}
-	a.TooLarge(65536) // the app's is tighter
-	b.TooLarge(65536)
-	b.TooLarge(2500) // what the node takes is tighter
+	a.TooLarge() // the app's is tighter
+	b.TooLarge()
 	want := map[Scope][NumNames]uint64{
 		app:     {MessageRate: 2, MessageSize: 1},
 		account: {MessageRate: 1, ConnectionInRate: 1, MessageSize: 1},

@@ -99,12 +99,20 @@ func (s *Set) Empty() bool { return *s == Set{} }
 // HasMonthly reports whether the set has a monthly limit.
 func (s *Set) HasMonthly() bool { return s[MonthlyMessages] != Limit{} || s[MonthlyBytes] != Limit{} }
 
+// Values of MessageSize, in bytes.
+const (
+	MinMessageSize     = 1 << 10
+	DefaultMessageSize = 64 << 10
+	MaxMessageSize     = 2 << 20
+)
+
+// NeedsLevel4 reports whether a node below feature level 4 would reject the set, and thus ignore all of its limits.
+func (s *Set) NeedsLevel4() bool { return s[MessageSize].Hard > DefaultMessageSize }
+
 // Bounds of what can be set.
 const (
 	limitMax   = 1_000_000_000
 	monthlyMax = 1 << 53 // JSON numbers are exact up to here
-	sizeMin    = 1024
-	sizeMax    = 65536 // what a node takes anyway
 	membersMax = 100_000
 )
 
@@ -148,6 +156,19 @@ func (s *Set) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
+// Put validates a limit and stores it under its name.
+func (s *Set) Put(name string, l Limit) *Problem {
+	n, err := ParseName(name)
+	if err != nil {
+		return &Problem{name, "is not a limit; known are " + strings.Join(names[:], ", ")}
+	}
+	p, invalid := AsProblem(l.check(n))
+	if !invalid {
+		s[n] = l
+	}
+	return p
+}
+
 func readLimit(n Name, b json.RawMessage) (l Limit, err error) {
 	var parts map[string]json.RawMessage
 	if json.Unmarshal(b, &parts) != nil {
@@ -179,7 +200,7 @@ func (l Limit) check(n Name) error {
 	low, high := int64(0), int64(limitMax)
 	switch n {
 	case MessageSize:
-		low, high = sizeMin, sizeMax
+		low, high = MinMessageSize, MaxMessageSize
 	case PresenceMembers:
 		high = membersMax
 	case MonthlyMessages, MonthlyBytes:

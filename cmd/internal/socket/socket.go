@@ -25,8 +25,8 @@ const (
 	OpPong   = 10
 )
 
-// frameMax bounds a frame. The servers send nothing near it.
-const frameMax = 4 << 20
+// frameMax bounds a frame. It fits the largest message in any encoding.
+const frameMax = 16 << 20
 
 var (
 	errFragmented = errors.New("fragmented frame")

@@ -69,6 +69,8 @@ var gated = map[string]struct {
 	"setting:keys.passive":                {raftstore.Level4, Usage{Apps: []config.App{{Keys: []config.Key{{Passive: true}}}}}},
 	"field:keys.passive":                  {raftstore.Level4, Usage{RuntimeApps: map[string]auth.App{"shop": {Keys: []auth.AppKey{{Passive: true}}}}}},
 	"setting:member_events":               {raftstore.Level3, Usage{MemberEvents: true}},
+	"setting:plan":                        {raftstore.Level4, Usage{Apps: []config.App{{Plan: "free"}}}},
+	"setting:limits":                      {raftstore.Level4, Usage{Apps: []config.App{{Limits: config.LimitSet{"channels": {Hard: 1}}}}}},
 	"setting:pusher":                      {raftstore.Level3, Usage{Apps: []config.App{{Pusher: &config.Pusher{}}}}},
 	"setting:centrifugo":                  {raftstore.Level3, Usage{Apps: []config.App{{Centrifugo: map[string]any{}}}}},
 	"field:dialects":                      {raftstore.Level3, Usage{RuntimeApps: map[string]auth.App{"shop": {Dialects: map[string]json.RawMessage{"centrifugo": []byte("{}")}}}}},

@@ -41,6 +41,8 @@ type Feature struct {
 var features = []Feature{
 	// An older node counts the clients of such a key as subscribers.
 	{"passive keys", raftstore.Level4, usesPassiveKeys},
+	// An older node cannot decode applied apps that have limits, and does not enforce those of another node's file.
+	{"apps with limits in the configuration file", raftstore.Level4, usesDeclaredLimits},
 	// An older node stops at a member event in the partition log.
 	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
 	// The same holds for a region event.
@@ -83,6 +85,10 @@ func usesPassiveKeys(u Usage) bool {
 	return slices.ContainsFunc(u.Apps, func(app config.App) bool {
 		return slices.ContainsFunc(app.Keys, func(k config.Key) bool { return k.Passive })
 	})
+}
+
+func usesDeclaredLimits(u Usage) bool {
+	return slices.ContainsFunc(u.Apps, func(app config.App) bool { return app.Plan != "" || len(app.Limits) > 0 })
 }
 
 func usesPersist(u Usage) bool {

@@ -77,6 +77,8 @@ type App struct {
 	// channel.lifecycle does it too.
 	Lifecycle    bool        `koanf:"lifecycle" help:"Record when channels open and close, for subscribers of [meta]channel.lifecycle. A rule with the source channel.lifecycle also enables this." reload:"yes"`
 	MemberEvents bool        `koanf:"member_events" help:"Record which users are present on each channel, for GET /members and GET /events. A rule with the source channel.members also enables this." reload:"yes"`
+	Plan         string      `koanf:"plan" help:"Plan that supplies the limits which the app does not set itself: one of limits.plans, or one created with innkeeper plans create." example:"free" reload:"yes"`
+	Limits       LimitSet    `koanf:"limits" help:"Limits of the app, by name. A value is the hard threshold, or a map with soft and hard. They take precedence over limits set at run time." example:"{connections: 100, messageSize: 1MB}" reload:"yes"`
 	Keys         []Key       `koanf:"keys"`
 	Issuers      []Issuer    `koanf:"issuers"`
 	Namespaces   []Namespace `koanf:"namespaces"`
@@ -236,6 +238,7 @@ type Limits struct {
 	// written to the log when the app is made, and are changed there.
 	NewApps     map[string]map[string]int `koanf:"new_apps" help:"Initial limits of apps created at run time, by limit name. Existing apps are not affected." example:"{channels: {soft: 8000, hard: 10000}, messageSize: {hard: 16KB}}" reload:"yes"`
 	NewAppsPlan string                    `koanf:"new_apps_plan" help:"Plan that apps created at run time refer to. Existing apps are not affected." example:"free" reload:"yes"`
+	Plans       map[string]LimitSet       `koanf:"plans" help:"Named sets of limits that apps and accounts can refer to, in the form of apps[].limits. Use the same plans on all nodes." example:"{free: {connections: 200}}" reload:"yes"`
 	// Of each client address, as node.trusted_proxies lets it be known.
 	AddressConnections int `koanf:"address_connections" help:"Maximum new connections per second from one IP address to one node, with bursts of ten times that. 0 means no limit." reload:"yes"`
 	AddressRequests    int `koanf:"address_requests" help:"Maximum REST requests per second from one IP address to one node, with bursts of ten times that. 0 means no limit." reload:"yes"`

@@ -138,6 +138,10 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 		d.duration(path, v, out)
 		return
 	}
+	if _, isMap := v.(map[string]any); !isMap && out.Type() == thresholdsType {
+		d.value(path, v, out.FieldByName("Hard"))
+		return
+	}
 	switch out.Kind() {
 	case reflect.Pointer:
 		elem := reflect.New(out.Type().Elem())

@@ -41,7 +41,7 @@ func Default() Config {
 		Channels:  Channels{IdleClose: time.Minute, OccupancyInterval: time.Second, PresenceMembers: 200, PerConnection: 200, Retention: 2 * time.Minute, Replicas: new(1)},
 		WebSocket: WebSocket{CompressionLevel: 1, CompressionMinSize: 256},
 		Admin:     Admin{Anonymous: "viewer"},
-		Limits:    Limits{NewApps: map[string]map[string]int{}},
+		Limits:    Limits{NewApps: map[string]map[string]int{}, Plans: map[string]LimitSet{}},
 		Meter: Meter{
 			MemoryBytes: 32 << 20,
 			Minutes:     meter.DefaultRetention[meter.Minute], Hours: meter.DefaultRetention[meter.Hour],
@@ -56,6 +56,7 @@ func Default() Config {
 func fillLists(cfg *Config) {
 	for a := range cfg.Apps {
 		app := &cfg.Apps[a]
+		app.inherit(cfg.Limits.Plans[app.Plan])
 		for k := range app.Keys {
 			if app.Keys[k].Capability == nil {
 				app.Keys[k].Capability = map[string][]string{"*": {"*"}}

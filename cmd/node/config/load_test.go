@@ -56,6 +56,8 @@ node:
 apps:
 - id: demo
   account: acme
+  plan: free
+  limits: {connections: 100, messageSize: 1MB, channels: {soft: 5}}
   keys:
   - {key: "demo.root:secret", capability: {"[*]*": ["*"]}}
   issuers:
@@ -75,7 +77,7 @@ state_events: {vacated_delay: 6s, restart_grace: 31s, retention: 5000, retention
 channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_connection: 5000, retention: 3m, replicas: 2}
 admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics,
   oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre], scopes: [groups]}}
-limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, new_apps_plan: free, address_connections: 50, address_requests: 500}
+limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, new_apps_plan: free, plans: {free: {connections: 2, messageRate: {hard: 7}}}, address_connections: 50, address_requests: 500}
 websocket: {compression: true, compression_level: 6, compression_min_size: 100}
 meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h, memory_bytes: 4096}
 tracing: {enabled: false, endpoint: "https://collector:4318", sample: 2.5%, service_name: chat, headers: {X-Key: abc}, tls: {server_name: c}}
@@ -94,6 +96,8 @@ log: {level: debug, format: json}
 		Apps: []App{{
 			ID:      "demo",
 			Account: "acme",
+			Plan:    "free",
+			Limits:  LimitSet{"connections": {Hard: 100}, "messageSize": {Hard: 1 << 20}, "channels": {Soft: 5}, "messageRate": {Hard: 7}},
 			Keys:    []Key{{Key: "demo.root:secret", Capability: map[string][]string{"[*]*": {"*"}}}},
 			Issuers: []Issuer{
 				{
@@ -117,7 +121,7 @@ log: {level: debug, format: json}
 		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OIDC: AdminOIDC{
 			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
 		}},
-		Limits:    Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, NewAppsPlan: "free", AddressConnections: 50, AddressRequests: 500},
+		Limits:    Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, NewAppsPlan: "free", Plans: map[string]LimitSet{"free": {"connections": {Hard: 2}, "messageRate": {Hard: 7}}}, AddressConnections: 50, AddressRequests: 500},
 		WebSocket: WebSocket{Compression: true, CompressionLevel: 6, CompressionMinSize: 100},
 		Meter:     Meter{Minutes: 48 * time.Hour, Hours: 72 * time.Hour, Days: 96 * time.Hour, Months: 120 * time.Hour, MemoryBytes: 4096},
 		Tracing: Tracing{
@@ -349,6 +353,9 @@ func TestRefused(t *testing.T) {
 		{"a negative rate", "limits: {address_connections: -1}" + app, []string{"limits.address_connections: -1 is out of range", "0 for no limit"}},
 		{"a rate that is no limit", "limits: {address_requests: 2000000}" + app, []string{"limits.address_requests: 2000000 is out of range", "from 1 to 1000000"}},
 		{"a negative limit", "limits: {new_apps: {channels: {hard: -5}}}" + app, []string{"limits.new_apps.channels.hard: is -5", "from 1 to 1000000000"}},
+		{"an unknown limit of an app", "apps: [{id: a, limits: {conections: 5}}]", []string{"apps[0].limits.conections: is not a limit", "known are channels"}},
+		{"a message size that is too large", "apps: [{id: a, limits: {messageSize: 3MB}}]", []string{"apps[0].limits.messageSize.hard: is 3145728", "to 2097152"}},
+		{"a bad limit of a plan", "limits: {plans: {free: {channels: -1}}}" + app, []string{"limits.plans.free.channels.hard: is -1"}},
 		{"soft above hard", "limits: {new_apps: {channels: {soft: 9, hard: 8}}}" + app, []string{"limits.new_apps.channels.soft: is 9, above the hard threshold 8"}},
 		{"soft of one thing", "limits: {new_apps: {messageSize: {soft: 2000}}}" + app, []string{"limits.new_apps.messageSize.soft", "set hard"}},
 		{"a limit that is a number", "limits: {new_apps: {channels: 5}}" + app, []string{"limits.new_apps[channels]: 5 is a number"}},
@@ -554,8 +561,8 @@ func TestExample(t *testing.T) {
 	if err := shown.Load(rawbytes(text), yaml.Parser()); err != nil {
 		t.Fatal(err)
 	}
-	settings := map[string]bool{"apps": true, "admin.access": true, "limits.new_apps": true, "tracing.headers": true} // but for which, the file says
-	if !strings.Contains(string(text), `Each setting but "apps", "admin.access", "limits.new_apps" and "tracing.headers"`) {
+	settings := map[string]bool{"apps": true, "admin.access": true, "limits.new_apps": true, "limits.plans": true, "tracing.headers": true} // but for which, the file says
+	if !strings.Contains(string(text), `Each setting but "apps", "admin.access", "limits.new_apps", "limits.plans" and "tracing.headers"`) {
 		t.Error("the example does not say what is set in the file only")
 	}
 	for _, s := range Settings() {

@@ -71,6 +71,12 @@ func (a *App) parts() []part {
 	if a.Account != "" {
 		about = append(about, "account: "+a.Account)
 	}
+	if a.Plan != "" {
+		about = append(about, "plan: "+a.Plan)
+	}
+	if len(a.Limits) > 0 {
+		about = append(about, "limits: "+a.Limits.String())
+	}
 	if a.MemberEvents {
 		about = append(about, "member events")
 	}

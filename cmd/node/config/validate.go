@@ -284,6 +284,7 @@ func (c checker) apps() {
 				seen[app.ID] = i
 			}
 		}
+		c.appLimits(at, app)
 		c.keys(at, app)
 		c.issuers(at, app)
 		c.namespaces(at, app)

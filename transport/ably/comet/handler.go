@@ -75,14 +75,14 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) *errcode.Error {
 		}
 		return poll(w, r, relay, session)
 	}
-	session, err := h.session(r, key)
+	session, app, err := h.session(r, key)
 	switch {
 	case err != nil:
 		return err
 	case operation == "recv":
 		return poll(w, r, relay, session)
 	case operation == "send":
-		err = readMessages(http.MaxBytesReader(w, r.Body, maxSendBytes), h.Gateway.Config().MaxFrameSize, func(message []byte) *errcode.Error {
+		err = readMessages(http.MaxBytesReader(w, r.Body, maxSendBytes), h.Gateway.MaxFrameSize(app), func(message []byte) *errcode.Error {
 			return relayError(relay.Send(r.Context(), session, message))
 		})
 	default:
@@ -100,9 +100,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) *errcode.Error {
 	return err
 }
 
-// session checks that the request comes from a client that could resume the connection, and returns the connection's session.
-func (h *Handler) session(r *http.Request, connectionKey string) (session string, err *errcode.Error) {
-	_, err = h.Authorize(r, func(id auth.Identity) *errcode.Error {
+// session checks that the request comes from a client that could resume the connection, and returns its session and app.
+func (h *Handler) session(r *http.Request, connectionKey string) (session, app string, err *errcode.Error) {
+	id, err := h.Authorize(r, func(id auth.Identity) *errcode.Error {
 		key, err := h.Gateway.Config().Auth.ReadConnectionKey(id.App, id.KeyName, connectionKey)
 		if err != nil {
 			return err
@@ -113,7 +113,7 @@ func (h *Handler) session(r *http.Request, connectionKey string) (session string
 		session = gateway.SessionOf(key.Boot, connectionKey)
 		return nil
 	})
-	return session, err
+	return session, id.App, err
 }
 
 func poll(w http.ResponseWriter, r *http.Request, relay *gateway.Relay, session string) *errcode.Error {

@@ -24,7 +24,7 @@ func (c *call) batch() *errcode.Error {
 	if err != nil {
 		return err
 	}
-	body, err := c.body(batchBodyBytes)
+	body, err := c.publishBody(id.App, batchBodyBytes)
 	if err != nil {
 		return err
 	}

@@ -252,7 +252,7 @@ func (c *call) toPublish(name channelname.Name) (id auth.Identity, body []byte, 
 	if err = mayBePublishedOn(name); err != nil {
 		return
 	}
-	if body, err = c.body(c.cfg.MaxBodyBytes); err != nil {
+	if body, err = c.publishBody(id.App, c.cfg.MaxBodyBytes); err != nil {
 		return
 	}
 	format, err = bodyFormat(c.r.Header.Get("Content-Type"), body)

@@ -13,7 +13,7 @@ import (
 
 // plain reads the message of a publish with enveloped=false: the body is its data; its other fields are headers or parameters.
 // It is for webhooks of other services, whose bodies are as they are.
-func (c *call) plain() (wire.Message, *errcode.Error) {
+func (c *call) plain(app string) (wire.Message, *errcode.Error) {
 	field := func(header, param string) string {
 		if v := c.r.Header.Get(header); v != "" {
 			return v
@@ -31,7 +31,7 @@ func (c *call) plain() (wire.Message, *errcode.Error) {
 		return m, err
 	}
 	var err *errcode.Error
-	if m.Data, err = c.body(c.cfg.MaxBodyBytes); err != nil {
+	if m.Data, err = c.publishBody(app, c.cfg.MaxBodyBytes); err != nil {
 		return m, err
 	}
 	return m, setShape(&m, c.r.Header.Get("Content-Type"))

@@ -25,7 +25,7 @@ func (c *call) publish(given string, name channelname.Name) *errcode.Error {
 	if err := mayBePublishedOn(name); err != nil {
 		return err
 	}
-	in, tooMany, err := c.messages()
+	in, tooMany, err := c.messages(id.App)
 	if err != nil {
 		return err
 	}
@@ -50,12 +50,12 @@ func mayBePublishedOn(name channelname.Name) *errcode.Error {
 }
 
 // messages reads what is to be published: a message or several as JSON, msgpack or a form, or the data alone.
-func (c *call) messages() (in []wire.Message, tooMany bool, err *errcode.Error) {
+func (c *call) messages(app string) (in []wire.Message, tooMany bool, err *errcode.Error) {
 	if c.query.Get("enveloped") == "false" {
-		m, err := c.plain()
+		m, err := c.plain(app)
 		return []wire.Message{m}, false, err
 	}
-	body, err := c.body(c.cfg.MaxBodyBytes)
+	body, err := c.publishBody(app, c.cfg.MaxBodyBytes)
 	if err != nil {
 		return nil, false, err
 	}

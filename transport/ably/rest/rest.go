@@ -340,6 +340,11 @@ func (c *call) allowed(op auth.OpSet, resource string) (auth.Identity, *errcode.
 	return id, nil
 }
 
+// publishBody reads a body that carries messages. Its limit is base, or more if the app allows large messages.
+func (c *call) publishBody(app string, base int64) ([]byte, *errcode.Error) {
+	return c.body(int64(c.cfg.Gates.Of(app).MaxRequestSize(int(base))))
+}
+
 // body reads the request's body, of limit bytes at most.
 func (c *call) body(limit int64) ([]byte, *errcode.Error) {
 	if enc := c.r.Header.Get("Content-Encoding"); enc != "" && !strings.EqualFold(enc, "identity") {

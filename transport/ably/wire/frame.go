@@ -5,10 +5,10 @@ import "innkeeper/transport/errcode"
 // Limits of what Decode takes. They bound the work and the memory one frame can cause; the size limits a client is told
 // about are the edge's.
 const (
-	MaxFrameBytes = 4 << 20 // longest frame or REST body
-	MaxDepth      = 64      // nesting of objects and arrays
-	MaxMessages   = 1000    // messages of one publish; more make it an error of the publish (40034)
-	MaxParams     = 64      // entries of params
+	MaxFrameBytes = 16 << 20 // longest frame or REST body
+	MaxDepth      = 64       // nesting of objects and arrays
+	MaxMessages   = 1000     // messages of one publish; more make it an error of the publish (40034)
+	MaxParams     = 64       // entries of params
 )
 
 // ProtocolMessage is one decoded frame, of either direction. Fields that were absent or null are zero; action is then 0.

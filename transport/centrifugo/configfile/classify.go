@@ -1,8 +1,13 @@
 package configfile
 
 import (
+	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
+
+	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/limits"
 )
 
 type verdict uint8
@@ -63,6 +68,10 @@ func (c *conversion) classify(name, path string, value any) {
 	if !isSet(value) && !expression || value == "stream" && strings.HasSuffix(normal, "subscription_type") {
 		return
 	}
+	if normal == "client_queue_max_size" {
+		c.queueSize(name, value)
+		return
+	}
 	for _, rule := range unconverted {
 		if !rule.pattern.MatchString(normal) {
 			continue
@@ -82,5 +91,16 @@ func (c *conversion) classify(name, path string, value any) {
 		c.warn(name, "is a v5 option, which a v6 configuration ignores; v6 calls it %s", v6)
 	} else {
 		c.warn(name, "is unknown and is ignored")
+	}
+}
+
+// queueSize converts client.queue_max_size, which is also the size of the largest publication that Centrifugo delivers.
+func (c *conversion) queueSize(name string, value any) {
+	size, err := strconv.ParseFloat(fmt.Sprint(value), 64)
+	if err != nil || size <= settings.MessageSize {
+		return
+	}
+	if c.messageSize = int(min(size, limits.MaxMessageSize)); size > limits.MaxMessageSize {
+		c.warn(name, "allows publications of up to %.0f bytes, but the largest messageSize is %d bytes", size, limits.MaxMessageSize)
 	}
 }

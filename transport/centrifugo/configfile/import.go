@@ -48,7 +48,8 @@ func (e *Error) Error() string {
 // conversion collects the outcome of Import.
 type conversion struct {
 	Result
-	problems []settings.Problem
+	problems    []settings.Problem
+	messageSize int // 0 keeps the default
 }
 
 func (c *conversion) refuse(key, format string, args ...any) {
@@ -118,6 +119,9 @@ func (c *conversion) convert(appID string, app *settings.Settings, srv *server) 
 	native := map[string]any{"id": appID, "centrifugo": section}
 	if rules := c.stateRules(app, srv); len(rules) > 0 {
 		native["rules"] = rules
+	}
+	if c.messageSize > 0 {
+		native["limits"] = map[string]any{"messageSize": c.messageSize}
 	}
 	c.Config = map[string]any{"apps": []any{native}}
 	c.nodeSettings(app, srv)

@@ -348,3 +348,12 @@ func FuzzCentrifugoConfig(f *testing.F) {
 		}
 	})
 }
+
+func TestALargeQueueRaisesTheMessageSize(t *testing.T) {
+	for queue, want := range map[int]string{1000: "<nil>", 1_500_000: "map[messageSize:1500000]", 10 << 20: "map[messageSize:2097152]"} {
+		r := mustImport(t, "config.json", fmt.Sprintf(`{"client": {"queue_max_size": %d}}`, queue))
+		if got := fmt.Sprint(r.Config["apps"].([]any)[0].(map[string]any)["limits"]); got != want || (len(r.Warnings) > 0) != (queue == 10<<20) {
+			t.Errorf("a queue of %d bytes gives the limits %s and the warnings %v, want %s", queue, got, r.Warnings, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"innkeeper/cluster/tables"
@@ -108,11 +109,14 @@ func (s *Service) updateLimits(r *control.Request, of func(*control.Request) (li
 // patchEntry changes the row of a scope or a plan by compare and swap, and returns when all nodes have applied it. check may refuse the
 // result.
 func (s *Service) patchEntry(ctx context.Context, scope limits.Scope, change map[string]any, check func(next limits.Entry, existed bool) error) error {
+	if err := s.checkWritable(scope, change); err != nil {
+		return err
+	}
 	for range changeTries {
 		if err := s.c.Log.ReadIndex(ctx); err != nil {
 			return err
 		}
-		entry, was, err := s.c.Limits.Entry(scope)
+		entry, was, err := s.c.Limits.Stored(scope)
 		if err != nil {
 			return err
 		}
@@ -138,6 +142,21 @@ func (s *Service) patchEntry(ctx context.Context, scope limits.Scope, change map
 	return control.Conflict("too many concurrent changes to the limits; try again")
 }
 
+// checkWritable refuses a change that would have no effect, because the configuration file takes precedence.
+func (s *Service) checkWritable(scope limits.Scope, change map[string]any) error {
+	declared, ok := s.c.Limits.InFile(scope)
+	if ok && scope.IsPlan() {
+		return control.Conflict("plan %q comes from a configuration file and is read-only here; change limits.plans on all nodes, then reload them", scope.ID())
+	}
+	for _, key := range slices.Sorted(maps.Keys(change)) {
+		n, err := limits.ParseName(key)
+		if key == "plan" && declared.Plan != "" || err == nil && declared.Own[n] != (limits.Limit{}) {
+			return control.Conflict("%s of app %q comes from a configuration file and is read-only here; change the file, then run: innkeeper config apply FILE", key, scope.ID())
+		}
+	}
+	return nil
+}
+
 func (s *Service) deleteLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
 	scope, err := of(r)
 	if err != nil {
@@ -147,8 +166,12 @@ func (s *Service) deleteLimits(r *control.Request, of func(*control.Request) (li
 	if err == nil {
 		err = s.c.Spread(r.Context(), enforcer.Table, version)
 	}
+	var declared limits.Set
 	if err == nil {
-		err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, limits.Set{})
+		declared, _, err = s.c.Limits.Read(scope)
+	}
+	if err == nil {
+		err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, declared)
 	}
 	return control.NoContent, err
 }

@@ -28,7 +28,7 @@ func (s *Service) planUsers() map[string][]limits.Scope {
 
 func (s *Service) showPlan(id string, users map[string][]limits.Scope) (shownPlan, error) {
 	entry, version, err := s.c.Limits.Entry(limits.PlanScope(id))
-	if version == 0 {
+	if _, declared := s.c.Limits.InFile(limits.PlanScope(id)); version == 0 && !declared {
 		err = control.NotFound("plan", id)
 	}
 	return shownPlan{id, entry.Own, append([]limits.Scope{}, users[id]...)}, err
@@ -105,6 +105,9 @@ func (s *Service) deletePlan(r *control.Request) (any, error) {
 	}
 	plan, err := s.showPlan(r.Path("plan"), s.planUsers())
 	if err != nil {
+		return nil, err
+	}
+	if err := s.checkWritable(limits.PlanScope(plan.ID), nil); err != nil {
 		return nil, err
 	}
 	if len(plan.UsedBy) > 0 {

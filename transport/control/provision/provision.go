@@ -50,6 +50,8 @@ type Limits interface {
 	Read(limits.Scope) (set limits.Set, version uint64, err error)
 	Plans() []limits.Scope
 	Entry(limits.Scope) (entry limits.Entry, version uint64, err error)
+	Stored(limits.Scope) (entry limits.Entry, version uint64, err error)
+	InFile(limits.Scope) (entry limits.Entry, ok bool)
 	Prepare(context.Context, limits.Scope, limits.Entry) error
 	Usage(limits.Key) enforcer.State
 	LimitNewApp(ctx context.Context, app string) error

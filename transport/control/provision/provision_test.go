@@ -62,6 +62,10 @@ func (noLimits) Scopes() []limits.Scope                    { return nil }
 func (noLimits) Usage(limits.Key) enforcer.State           { return enforcer.State{} }
 func (noLimits) LimitNewApp(context.Context, string) error { return nil }
 
+func (noLimits) InFile(limits.Scope) (limits.Entry, bool) { return limits.Entry{}, false }
+
+func (l noLimits) Stored(scope limits.Scope) (limits.Entry, uint64, error) { return l.Entry(scope) }
+
 func (l noLimits) UnlimitApp(ctx context.Context, app string) error {
 	_, err := l.log.Delete(ctx, enforcer.Table, string(limits.AppScope(app)))
 	return err

@@ -66,7 +66,11 @@ type Config struct {
 	Month func(series string, startMs int64) meter.Counters
 	// RequireLevel makes the cluster refuse releases that know neither monthly limits nor plans. It fails while one is a member.
 	RequireLevel func(ctx context.Context, what string) error
-	Clock        *clock.Clock // nil: the local clock
+	// RequireLevel4 does the same for releases that do not accept large messages.
+	RequireLevel4 func(ctx context.Context, what string) error
+	Clock         *clock.Clock // nil: the local clock
+	// Declared returns what the configuration in effect declares. Apply must be called when that changes. It may be nil.
+	Declared func() Declared
 	// Apps are the ids of all apps, in order.
 	Apps func() []string
 	// Accounts returns the account of each app, as of the call.
@@ -86,6 +90,8 @@ type Enforcer struct {
 	Purse   *limits.Purse
 	monthly monthly
 	short   chan struct{} // capacity 1: a request for quota waits
+
+	declared atomic.Pointer[Declared] // as of the last Apply
 
 	refusedChannels sync.Map // app → *atomic.Uint64: channels that were not opened
 
@@ -108,7 +114,7 @@ func New(c Config) *Enforcer {
 		default:
 		}
 	})
-	e.Gates.Set(limits.Config{Account: c.Accounts()})
+	e.setGates(nil)
 	return e
 }
 

@@ -274,7 +274,7 @@ func TestBurstWithinARate(t *testing.T) {
 		if refused := publish(1); !refused || !slices.Equal(levels(), []limits.Level{limits.Near, limits.Over}) {
 			t.Errorf("one more: refused %v, notified of the levels %v, want approaching and exceeded", refused, levels())
 		}
-		all.list[0].Gates.Of("shop").TooLarge(2048)
+		all.list[0].Gates.Of("shop").TooLarge()
 		time.Sleep(3 * time.Second)
 		key := limits.Key{Scope: limits.AppScope("shop"), Name: limits.MessageSize}
 		for _, n := range all.list {
@@ -285,4 +285,26 @@ func TestBurstWithinARate(t *testing.T) {
 		end()
 		running.Wait()
 	})
+}
+
+func TestDeclaredLimitsTakePrecedence(t *testing.T) {
+	all := start(1, `{}`)
+	e, shop := all.list[0], limits.AppScope("shop")
+	e.Declared = func() enforcer.Declared {
+		return enforcer.Declared{MessageSizes: map[string]int{"shop": 1 << 20, "other": 1 << 20}, Entries: map[limits.Scope]limits.Entry{
+			shop:                     {Plan: "free", Own: limits.Set{limits.Connections: {Hard: 1}}},
+			limits.PlanScope("free"): {Own: limits.Set{limits.Channels: {Hard: 2}, limits.MessageRate: {Hard: 3}}},
+		}}
+	}
+	all.set(t, limits.PlanScope("free"), `{"channelRate": {"hard": 9}}`)
+	all.set(t, shop, `{"plan": "other", "connections": {"hard": 9}, "channels": {"hard": 4}, "messageSize": {"hard": 2048}}`)
+	want := limits.Set{limits.Connections: {Hard: 1}, limits.Channels: {Hard: 4}, limits.MessageRate: {Hard: 3}, limits.MessageSize: {Hard: 2048}}
+	if got, _, err := e.Read(shop); got != want || err != nil || e.Gates.Scopes()[0].Limits != want {
+		t.Errorf("read %v (%v) and enforced %v, want %v", got, err, e.Gates.Scopes()[0].Limits, want)
+	}
+	for app, want := range map[string]int{"shop": 2048, "other": 1 << 20, "third": limits.DefaultMessageSize} {
+		if got := e.Gates.Of(app).MaxMessageSize(limits.DefaultMessageSize); got != want {
+			t.Errorf("the message size of %s is %d, want %d", app, got, want)
+		}
+	}
 }

@@ -1,9 +1,11 @@
 package enforcer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 
 	"innkeeper/cluster/tables"
@@ -13,16 +15,42 @@ import (
 // Table is the table of the partition log that holds the limits of apps, accounts and plans: scope → limits.Entry as JSON.
 const Table = "limits"
 
-// Apply applies the rows of Table.
+// Declared holds the limits that come from configuration files. They take precedence over the rows of Table.
+type Declared struct {
+	Entries      map[limits.Scope]limits.Entry // of apps and plans
+	MessageSizes map[string]int                // see limits.Config
+}
+
+// over combines what is declared for a scope with what is stored for it. A declared plan replaces a stored one completely.
+func (d *Declared) over(scope limits.Scope, stored limits.Entry) limits.Entry {
+	declared, ok := d.Entries[scope]
+	if ok && scope.IsPlan() {
+		return declared
+	}
+	return limits.Entry{Plan: cmp.Or(declared.Plan, stored.Plan), Own: declared.Over(stored.Own)}
+}
+
+// Apply applies the rows of Table, and what the configuration declares.
 func (e *Enforcer) Apply(rows []tables.Row) {
+	e.setGates(rows)
+	e.Changed()
+}
+
+func (e *Enforcer) setGates(rows []tables.Row) {
+	declared := &Declared{}
+	if e.Declared != nil {
+		*declared = e.Declared()
+	}
+	e.declared.Store(declared)
 	entries := map[limits.Scope]limits.Entry{}
+	maps.Copy(entries, declared.Entries)
 	for _, r := range rows {
 		var entry limits.Entry
 		if err := json.Unmarshal(r.Value, &entry); err != nil {
 			e.Logger.Error("limits ignored: their entry in the log cannot be read", "scope", r.Key, "err", err)
 			continue
 		}
-		entries[limits.Scope(r.Key)] = entry
+		entries[limits.Scope(r.Key)] = declared.over(limits.Scope(r.Key), entry)
 	}
 	sets := map[limits.Scope]limits.Set{}
 	for scope, entry := range entries {
@@ -30,18 +58,29 @@ func (e *Enforcer) Apply(rows []tables.Row) {
 			sets[scope] = entry.Over(entries[limits.PlanScope(entry.Plan)].Own)
 		}
 	}
-	e.Gates.Set(limits.Config{Sets: sets, Account: e.Accounts()})
-	e.Changed()
+	e.Gates.Set(limits.Config{Sets: sets, MessageSizes: declared.MessageSizes, Account: e.Accounts()})
 }
 
-// Entry returns what is set for a scope or a plan, and the version of its row, 0 if there is none.
-func (e *Enforcer) Entry(scope limits.Scope) (entry limits.Entry, version uint64, err error) {
+// InFile returns what the configuration declares for an app or a plan.
+func (e *Enforcer) InFile(scope limits.Scope) (entry limits.Entry, ok bool) {
+	entry, ok = e.declared.Load().Entries[scope]
+	return entry, ok
+}
+
+// Stored returns the row of a scope or a plan and its version, which is 0 if there is none.
+func (e *Enforcer) Stored(scope limits.Scope) (entry limits.Entry, version uint64, err error) {
 	row, ok := e.Log.Row(Table, string(scope))
 	if !ok {
 		return entry, 0, nil
 	}
 	err = json.Unmarshal(row.Value, &entry)
 	return entry, row.Version, err
+}
+
+// Entry is Stored, combined with what the configuration declares.
+func (e *Enforcer) Entry(scope limits.Scope) (entry limits.Entry, version uint64, err error) {
+	entry, version, err = e.Stored(scope)
+	return e.declared.Load().over(scope, entry), version, err
 }
 
 // Read returns the limits that apply to a scope, including those of its plan, and the version of its row.
@@ -54,7 +93,7 @@ func (e *Enforcer) Read(scope limits.Scope) (set limits.Set, version uint64, err
 	return entry.Over(plan.Own), version, err
 }
 
-// Scopes are all apps and accounts with a row in Table, in order.
+// Scopes are all apps and accounts with stored or declared limits, in order.
 func (e *Enforcer) Scopes() []limits.Scope { return slices.DeleteFunc(e.keys(), limits.Scope.IsPlan) }
 
 // Plans are all plans, in order.
@@ -64,16 +103,23 @@ func (e *Enforcer) Plans() []limits.Scope {
 
 func (e *Enforcer) keys() []limits.Scope {
 	rows, _ := e.Log.Rows(Table)
-	scopes := make([]limits.Scope, len(rows))
-	for i, row := range rows {
-		scopes[i] = limits.Scope(row.Key)
+	scopes := slices.Collect(maps.Keys(e.declared.Load().Entries))
+	for _, row := range rows {
+		scopes = append(scopes, limits.Scope(row.Key))
 	}
-	return scopes
+	slices.Sort(scopes)
+	return slices.Compact(scopes)
 }
 
 // Prepare must succeed before an entry is written. A released version would ignore all limits of a scope whose entry has a plan or a
 // monthly limit, so such nodes are ruled out first.
 func (e *Enforcer) Prepare(ctx context.Context, scope limits.Scope, entry limits.Entry) error {
+	if _, declared := e.InFile(limits.PlanScope(entry.Plan)); declared {
+		return e.RequireLevel4(ctx, "plans in the configuration file")
+	}
+	if entry.Own.NeedsLevel4() {
+		return e.RequireLevel4(ctx, "a messageSize above 64 KiB")
+	}
 	if !scope.IsPlan() && entry.Plan == "" && !entry.Own.HasMonthly() {
 		return nil
 	}

@@ -81,7 +81,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 }
 
 func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error) {
-	if r.body, err = readBody(w, r.Request); err != nil {
+	if r.body, err = readBody(w, r.Request, r.gateway.Config().Gates.Of(r.app.ID).MaxRequestSize(maxBodyBytes)); err != nil {
 		return nil, err
 	}
 	if err := r.query.VerifyBody(r.body); err != nil {
@@ -120,10 +120,10 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route rou
 	return app, nil
 }
 
-func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
+func readBody(w http.ResponseWriter, r *http.Request, limit int) ([]byte, error) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(limit)))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return nil, failure(http.StatusRequestEntityTooLarge, "the request body exceeds %d bytes; send fewer events per batch", maxBodyBytes)
+		return nil, failure(http.StatusRequestEntityTooLarge, "the request body exceeds %d bytes; send fewer events per batch", limit)
 	}
 	if _, refused := errors.AsType[*errcode.Error](err); err != nil && !refused {
 		return nil, invalid(fmt.Errorf("the request body cannot be read: %w", err))

@@ -181,7 +181,8 @@ func httpScript() []step {
 		to("/api", `{"method":"publish","params":{"channel":1}}`),
 		to("/api", `{"method":"nothing"}`), to("/api", `{"method":99}`), to("/api", ""),
 		to("/api/channels", `{"pattern":"["}`).differsBy("invalid `pattern`"),
-		to("/api/publish", `{"channel":"a","data":"`+strings.Repeat("x", 70000)+`"}`).differsBy("larger than the app's message size limit"),
+		to("/api/publish", `{"channel":"a","data":"`+strings.Repeat("x", 70000)+`"}`),
+		to("/api/publish", `{"channel":"large","data":"`+strings.Repeat("x", 1<<20)+`"}`).differsBy("larger than the app's message size limit"),
 	}
 }
 

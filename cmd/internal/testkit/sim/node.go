@@ -135,6 +135,9 @@ func (n *Node) config() config.Config {
 	if n.sim.Seed%2 == 1 {
 		cfg.Cluster.Secrets = []string{"the-secret-of-simulated-clusters-0123456789"}
 	}
+	if o.Configure != nil {
+		o.Configure(&cfg)
+	}
 	return cfg
 }
 

@@ -18,6 +18,7 @@ import (
 	"innkeeper/cmd/internal/testkit/dialects"
 	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/internal/testkit/writers"
+	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )
 
@@ -47,6 +48,8 @@ type Options struct {
 	PagePause    time.Duration // between the pages of a snapshot, so that the set changes while it is read
 	Dialects     int           // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
 	Log          io.Writer     // what nodes say about themselves; nil drops it
+
+	Configure func(*config.Config) // changes the configuration of every node; optional
 }
 
 func (o Options) withDefaults() Options {

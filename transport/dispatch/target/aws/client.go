@@ -31,7 +31,7 @@ import (
 )
 
 // maxResponseBytes is how much of a response is read. It covers the results of the largest batch.
-const maxResponseBytes = 1 << 20
+const maxResponseBytes = 6 << 20
 
 // client makes signed requests to one service.
 type client struct {

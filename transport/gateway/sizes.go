@@ -1,0 +1,24 @@
+package gateway
+
+import "innkeeper/transport/limits"
+
+// queuedLargeMessages is how many of an app's largest messages may wait for a connection, in addition to Config.OutboxBytes.
+const queuedLargeMessages = 8
+
+// MaxFrameSize returns the size limit of one protocol message from an app's client.
+func (g *Gateway) MaxFrameSize(app string) int {
+	return g.cfg.Gates.Of(app).MaxRequestSize(g.cfg.MaxFrameSize)
+}
+
+// largeMessageRoom returns the additional bytes that may wait for a connection of an app that allows large messages.
+func (g *Gateway) largeMessageRoom(app string) int {
+	if size := g.cfg.Gates.Of(app).MaxMessageSize(0); size > limits.DefaultMessageSize {
+		return queuedLargeMessages * size
+	}
+	return 0
+}
+
+// sizeOutbox adapts the connection's outbox to its attachments and its app. The caller holds the lock of the attachments.
+func sizeOutbox(c *Conn) {
+	c.out.SetAllowance(len(c.attachments.list)*attachAllowance + c.g.largeMessageRoom(c.Identity().App))
+}
