@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 )
 
 // Frames between gateways and owners are laid by hand: a type byte, then fields in order. Numbers are uvarints (those
@@ -81,8 +82,8 @@ func (w *writer) counts(c *Counts) {
 	}
 }
 
-// reader takes fields from a frame. The first thing wrong stays in err; what follows then reads as zero. Texts are cut
-// from one copy of the frame, so that a frame costs one allocation for all of them.
+// reader takes fields from a frame. The first thing wrong stays in err; what follows then reads as zero. The texts of a
+// small frame are cut from one copy of it, which costs one allocation for all of them.
 type reader struct {
 	text string
 	at   int
@@ -155,8 +156,14 @@ func (r *reader) string() string {
 		return ""
 	}
 	r.at += n
+	if len(r.text) > sharedTextMax {
+		return strings.Clone(r.text[r.at-n : r.at])
+	}
 	return r.text[r.at-n : r.at]
 }
+
+// sharedTextMax is the size above which a frame's texts are copied. Otherwise one retained serial would keep a whole page alive.
+const sharedTextMax = 512
 
 // many reads a number of elements, each of which takes at least size bytes: a frame cannot make a decoder allocate
 // much more than it is long.

@@ -10,6 +10,7 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/inflight"
 )
 
 // Channels makes requests to the owners of channels for callers other than connections. Its methods block until the answer arrives, and
@@ -105,7 +106,25 @@ func callOwner[T any](ctx context.Context, h *hub, app, name string, id uint64, 
 	if r.err != nil {
 		return result, r.err
 	}
+	if refusal := inflight.Charge(ctx, answerSize(r.message)); refusal != nil {
+		return result, refusal
+	}
 	return *any(r.message).(*T), nil
+}
+
+// answerSize returns the bytes of the messages and members in an owner's answer.
+func answerSize(m frame.ToGateway) (n int) {
+	switch m := m.(type) {
+	case *frame.HistoryResult:
+		for _, d := range m.Deliveries {
+			n += frame.Size(d.Messages)
+		}
+	case *frame.PresencePage:
+		for i := range m.Members {
+			n += m.Members[i].Size()
+		}
+	}
+	return n
 }
 
 // call is a request in flight whose caller waits for it.

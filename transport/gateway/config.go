@@ -13,6 +13,7 @@ import (
 	"innkeeper/transport/arrivals"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/tracing"
 	"innkeeper/transport/ws"
 )
@@ -39,6 +40,7 @@ type Config struct {
 	Logger    *slog.Logger                          // nil discards
 	Gates     *limits.Gates                         // rate and size limits; nil for none
 	Purse     *limits.Purse                         // cluster-wide connection quotas; nil for none
+	Inflight  *inflight.Pool                        // memory for responses and backlogs; nil for no limit
 	Tracer    *tracing.Tracer                       // nil disables tracing
 	Turns     *turn.Turns                           // lets a lone publish run to completion on the goroutine that read it; optional
 	Brake     *arrivals.Brake                       // delays reading while the node is overloaded; optional

@@ -110,8 +110,12 @@ func (c *recoverer) pageFetched(r *recovering, page *frame.HistoryResult, top st
 	case page.More && n > 0:
 		last := page.Deliveries[n-1]
 		c.fetchAfter(r, page.Epoch, last.Offset+uint64(len(last.Messages))-1)
+	case c.replayer.postpone(r.replay, r.bytes):
+		r.backlog, r.bytes = nil, 0
+		r.restart = func() { c.fetchAfter(r, r.Epoch, r.Offset) }
 	default:
 		c.finish(r, top, true)
+		c.replayer.pacer.add(r.attachment.key.app, r.attachment.conn, r.bytes)
 	}
 }
 

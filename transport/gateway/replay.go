@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"fmt"
+	"time"
+
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
 )
@@ -16,7 +19,8 @@ type replayer struct {
 	continuity *continuity
 	onFailure  func(*attachment) // ends an attachment whose history request failed
 
-	postponed []*replay // their connections have too large a backlog
+	postponed []*replay // their connections, or those of their app together, have too large a backlog
+	pacer     backlogPacer
 }
 
 // replay is the progress of one attachment.
@@ -24,7 +28,8 @@ type replay struct {
 	attachment *attachment
 	serial     string // sent up to here
 	answered   bool   // the client has been told that it is attached
-	needed     int    // bytes of a rewind that did not fit
+	needed     int    // bytes of a backlog that did not fit
+	restart    func() // replaces fetch for a recovery
 }
 
 // canceled reports whether the attachment has been removed or requested again.
@@ -46,6 +51,10 @@ func (p *replayer) begin(a *attachment, m *frame.Registered) *replay {
 
 // fetch requests the next page of a resume, or the messages of a rewind.
 func (p *replayer) fetch(r *replay) {
+	if r.restart != nil {
+		r.restart()
+		return
+	}
 	a := r.attachment
 	resuming := r.answered || r.serial != ""
 	onReply := func(result *frame.HistoryResult) {
@@ -62,7 +71,7 @@ func (p *replayer) fetch(r *replay) {
 	if resuming {
 		p.fetchShared(a.channel, "s"+r.serial, frame.History{After: r.serial, Raw: true}, onReply)
 	} else {
-		p.requests.queryHistory(a.channel, a.rewind.query(p.cfg.Auth.Clock.Now()), onReply)
+		p.fetchShared(a.channel, fmt.Sprint("r", a.rewind.limit(), a.rewind.Age), a.rewind.query(p.cfg.Auth.Clock.Now()), onReply)
 	}
 }
 
@@ -102,6 +111,11 @@ func (p *replayer) resume(r *replay, page *frame.HistoryResult) {
 		// Report the client's own position, because the connection may break before the backlog arrives.
 		p.answer(r, Attached{Serial: r.serial, Resumed: true, HasBacklog: backlog})
 	}
+	size := backlogSize(page.Deliveries)
+	if p.postpone(r, size) {
+		return
+	}
+	defer p.pacer.add(a.key.app, a.conn, size)
 	for _, d := range page.Deliveries {
 		// Half of the outbox is left to live deliveries. Fetching the rest again costs less than keeping it for every slow client.
 		if a.receives() && a.conn.out.Pending() > p.cfg.OutboxBytes/2 {
@@ -123,9 +137,9 @@ func (p *replayer) rewind(r *replay, result *frame.HistoryResult) {
 	deliveries, messages, truncated := a.rewind.selectFrom(result)
 	answer := Attached{Serial: result.Serial}
 	if len(deliveries) > 0 {
-		size := 0
-		for _, d := range deliveries {
-			size += frame.Size(d.Messages)
+		size := backlogSize(deliveries)
+		if p.postpone(r, size) {
+			return
 		}
 		if !a.conn.out.Reserve(size) {
 			r.needed = size
@@ -133,6 +147,7 @@ func (p *replayer) rewind(r *replay, result *frame.HistoryResult) {
 			return
 		}
 		defer a.conn.out.Release(size)
+		defer p.pacer.add(a.key.app, a.conn, size)
 		answer = Attached{Serial: deliveries[0].Prev, HasBacklog: true}
 		// The client will resume from the last serial that it receives, and that message may be older than the retention.
 		if last := &deliveries[len(deliveries)-1]; newer(result.Serial, (*last).Serial) {
@@ -148,6 +163,22 @@ func (p *replayer) rewind(r *replay, result *frame.HistoryResult) {
 		p.send(r, d)
 	}
 	p.finish(r, result.Serial)
+}
+
+// postpone puts a replay off if too much is waiting for other clients already. Its messages are then fetched again.
+func (p *replayer) postpone(r *replay, size int) (postponed bool) {
+	if p.pacer.hasRoom(r.attachment.key.app, size) {
+		return false
+	}
+	r.needed, p.postponed = size, append(p.postponed, r)
+	return true
+}
+
+func backlogSize(deliveries []*frame.Delivery) (n int) {
+	for _, d := range deliveries {
+		n += frame.Size(d.Messages)
+	}
+	return n
 }
 
 func (p *replayer) answer(r *replay, m Attached) {
@@ -176,6 +207,7 @@ func (p *replayer) proceed(r *replay) {
 // tick retries the postponed replays. Each connection gets one page and one rewind per tick, because its outbox has no room for more.
 // Rewinds do not queue behind pages, since their clients still wait for an answer.
 func (p *replayer) tick() {
+	p.pacer.refresh(time.Now())
 	if len(p.postponed) == 0 {
 		return
 	}
@@ -185,13 +217,15 @@ func (p *replayer) tick() {
 	}
 	postponed, served := p.postponed, make(map[lane]bool)
 	p.postponed = nil
+	defer p.pacer.refresh(time.Now()) // the room was held only to limit the fetches of this tick
 	for _, r := range postponed {
 		switch l := (lane{r.attachment.conn, r.answered}); {
 		case r.canceled():
-		case served[l]:
+		case served[l], !p.pacer.hasRoom(r.attachment.key.app, r.needed):
 			p.postponed = append(p.postponed, r)
 		default:
 			served[l] = true
+			p.pacer.add(r.attachment.key.app, nil, r.needed)
 			p.proceed(r)
 		}
 	}

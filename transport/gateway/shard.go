@@ -81,6 +81,7 @@ func newShard(h *hub, index int) *shard {
 		cfg: h.cfg, sender: &s.sender, requests: &s.requests, members: &s.members, fanout: &s.fanout, continuity: &s.continuity,
 		onFailure: s.attacher.timeOut,
 	}
+	s.replayer.pacer = backlogPacer{pool: h.cfg.Inflight, shards: len(h.shards)}
 	s.recoverer = recoverer{cfg: h.cfg, fanout: &s.fanout, replayer: &s.replayer, onRefusal: s.attacher.fail}
 	s.attacher = attacher{
 		cfg: h.cfg, channels: &s.channels, sequencer: &s.sequencer, sender: &s.sender, presence: &s.presence, members: &s.members,
@@ -232,7 +233,7 @@ func (s *shard) finishBatch() { s.flush(math.MaxInt) }
 func (s *shard) flush(writes int) (more bool) {
 	s.channels.flush()
 	more = s.sender.flush(writes)
-	pending := len(s.requests.byID) + len(s.attacher.deadlines) + len(s.members.postponed) + len(s.replayer.postponed) + len(s.throttle.pauses)
+	pending := len(s.requests.byID) + len(s.attacher.deadlines) + len(s.members.postponed) + len(s.replayer.postponed) + len(s.replayer.pacer.sent) + len(s.throttle.pauses)
 	if pending > 0 && !s.ticking {
 		s.ticking = true
 		s.timer.Reset(tickEvery)

@@ -3,6 +3,7 @@ package rest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"mime"
@@ -356,6 +357,9 @@ func (c *call) body(limit int64) ([]byte, *errcode.Error) {
 		return nil, tooLarge
 	}
 	b, err := io.ReadAll(io.LimitReader(c.r.Body, limit+1))
+	if refusal, ok := errors.AsType[*errcode.Error](err); ok {
+		return nil, refusal
+	}
 	if err != nil {
 		return nil, errcode.Errorf(errcode.BadBody, "the request body cannot be read: %v", err)
 	}

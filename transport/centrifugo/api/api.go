@@ -7,8 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
-	"sync"
-	"sync/atomic"
+	"errors"
 	"time"
 
 	"github.com/centrifugal/protocol"
@@ -18,18 +17,20 @@ import (
 	"innkeeper/transport/centrifugo/client"
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/grant"
+	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/streams"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits/inflight"
 )
 
 const (
 	// MaxRequestSize bounds the body of an HTTP request and a gRPC message.
 	MaxRequestSize = 16 << 20
 	// MaxItems bounds the commands of a batch and the channels of a broadcast.
-	MaxItems = 100_000
+	MaxItems = pbstruct.MaxItems
 	// concurrency is how many commands of a parallel batch, or channels of a broadcast, run simultaneously.
 	concurrency = 128
 )
@@ -61,6 +62,7 @@ type App struct {
 	Nodes       func(context.Context) []Node
 	Now         func() time.Time
 	Judge       func(auth.Attempt) *auth.Throttled // limits wrong API keys
+	Inflight    *inflight.Pool                     // for gRPC requests; HTTP requests are charged before they reach the API
 	// Throttle refuses a request that exceeds the app's request rate, and Count meters each request.
 	Throttle func() *errcode.Error
 	Count    func(failed, limited bool)
@@ -117,7 +119,9 @@ func findMethod(matches func(*method) bool) *method {
 func handle[Request, Result any](f func(context.Context, scope, *Request) (*Result, error)) func(func(any) error) (call, error) {
 	return func(unmarshal func(any) error) (call, error) {
 		request := new(Request)
-		if err := unmarshal(request); err != nil {
+		if err := unmarshal(request); errors.Is(err, pbstruct.ErrTooMany) {
+			return failing(codes.LimitExceeded), nil
+		} else if err != nil {
 			return nil, err
 		}
 		return func(ctx context.Context, s scope) response {
@@ -133,6 +137,11 @@ func handle[Request, Result any](f func(context.Context, scope, *Request) (*Resu
 	}
 }
 
+// failing returns a call that only answers with an error.
+func failing(err error) call {
+	return func(context.Context, scope) response { return respond[empty](nil, err) }
+}
+
 func respond[Result any](result *Result, err error) response {
 	if err != nil {
 		e := codes.FromGateway(err)
@@ -143,41 +152,6 @@ func respond[Result any](result *Result, err error) response {
 
 // errNotFound has the code of codes.MethodNotFound, and the message that the server API uses.
 var errNotFound = &codes.Error{Code: codes.MethodNotFound.Code, Message: "not found"}
-
-// command is one element of a batch.
-type command struct {
-	method *method // nil if it is unknown
-	call   call
-}
-
-func runBatch(ctx context.Context, s scope, commands []command, parallel bool) []response {
-	workers := 1
-	if parallel {
-		workers = concurrency
-	}
-	return collect(len(commands), workers, func(i int) response {
-		if commands[i].method == nil {
-			return respond[empty](nil, errNotFound)
-		}
-		return commands[i].call(ctx, s)
-	})
-}
-
-// collect returns the results of f for 0 to n-1. With one worker, the calls run in order.
-func collect(n, workers int, f func(int) response) []response {
-	responses := make([]response, n)
-	var next atomic.Int64
-	var running sync.WaitGroup
-	for range min(n, workers) {
-		running.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				responses[i] = f(i)
-			}
-		})
-	}
-	running.Wait()
-	return responses
-}
 
 // sameKey compares in constant time. An empty key matches nothing.
 func sameKey(key, given string) bool {

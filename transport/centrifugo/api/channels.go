@@ -22,6 +22,8 @@ import (
 const (
 	listPageSize   = 1000
 	maxPatternSize = 1024
+	// broadcastBytes bounds the data that one broadcast has in flight.
+	broadcastBytes = 8 << 20
 )
 
 // backendCapability lets the holder of the API key publish anywhere.
@@ -65,13 +67,11 @@ func publish(ctx context.Context, s scope, r *publishRequest) (*position, error)
 
 func broadcast(ctx context.Context, s scope, r *broadcastRequest) (*broadcastResult, error) {
 	data, err := decodeBytes(r.Data, r.B64Data)
-	switch {
-	case err != nil, len(r.Channels) == 0:
+	if err != nil || len(r.Channels) == 0 {
 		return nil, codes.BadRequest
-	case len(r.Channels) > MaxItems:
-		return nil, codes.LimitExceeded
 	}
-	return &broadcastResult{collect(len(r.Channels), concurrency, func(i int) response {
+	workers := min(max(broadcastBytes/(len(data)+1), heavyConcurrency), concurrency)
+	return &broadcastResult{collect(len(r.Channels), workers, func(i int) response {
 		return respond(publishData(ctx, s, r.Channels[i], data, &r.publishOptions))
 	})}, nil
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"strings"
 
 	spb "google.golang.org/genproto/googleapis/rpc/status"
@@ -18,6 +20,7 @@ import (
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits/inflight"
 )
 
 const grpcPackage = "centrifugal.centrifugo.api"
@@ -60,6 +63,8 @@ func NewGRPCServer(authenticate GRPCAuthenticator, options ...grpc.ServerOption)
 			case app == nil:
 				return status.Error(grpccodes.Unauthenticated, "unauthenticated")
 			}
+			ctx, end := app.Inflight.Begin(ctx)
+			defer end()
 			answer, err := serve(ctx, scope{App: app}, stream.RecvMsg)
 			if err != nil {
 				return err
@@ -84,9 +89,13 @@ func metadataValue(ctx context.Context, key string) string {
 }
 
 func (m *method) serveGRPC(ctx context.Context, s scope, receive func(any) error) (any, error) {
-	run, err := m.decode(receive)
+	raw, err := receiveRaw(ctx, receive)
 	if err != nil {
 		return nil, err
+	}
+	run, err := m.decode(protobufDecoder(raw))
+	if err != nil {
+		return nil, errUndecodable(err)
 	}
 	answer := run(ctx, s)
 	if e := answer.Error; e != nil && (s.Settings.GRPCAPI.ErrorMode == "transport" || metadataValue(ctx, "x-centrifugo-error-mode") == "transport") {
@@ -98,44 +107,67 @@ func (m *method) serveGRPC(ctx context.Context, s scope, receive func(any) error
 	return &answer, nil
 }
 
+// receiveRaw reads a request without decoding it, and charges it.
+func receiveRaw(ctx context.Context, receive func(any) error) (raw pbstruct.Raw, err error) {
+	if err := receive(&raw); err != nil {
+		return nil, err
+	}
+	if refusal := inflight.Charge(ctx, len(raw)); refusal != nil {
+		return nil, status.Error(grpccodes.Unavailable, refusal.Message)
+	}
+	return raw, nil
+}
+
+func protobufDecoder(message []byte) func(any) error {
+	return func(request any) error { return pbstruct.Codec{}.Unmarshal(message, request) }
+}
+
 // serveGRPCBatch serves Batch. Each command and each reply is a message with one field, whose number identifies the method.
 func serveGRPCBatch(ctx context.Context, s scope, receive func(any) error) (any, error) {
-	var batch struct {
+	raw, err := receiveRaw(ctx, receive)
+	if err != nil {
+		return nil, err
+	}
+	var request struct {
 		Commands [][]byte `pb:"1"`
 		Parallel bool     `pb:"2"`
 	}
-	if err := receive(&batch); err != nil {
-		return nil, err
-	}
-	if len(batch.Commands) > MaxItems {
+	if err := protobufDecoder(raw)(&request); errors.Is(err, pbstruct.ErrTooMany) {
 		return nil, status.Error(grpccodes.InvalidArgument, errTooManyCommands.Error())
+	} else if err != nil {
+		return nil, errUndecodable(err)
 	}
-	commands := make([]command, len(batch.Commands))
-	for i, encoded := range batch.Commands {
+	commands := make([]command, len(request.Commands))
+	for i, encoded := range request.Commands {
 		number, typ, n := protowire.ConsumeTag(encoded)
 		c := &commands[i]
 		if c.method = findMethod(func(m *method) bool { return n > 0 && typ == protowire.BytesType && m.field == int(number) }); c.method == nil {
 			continue
 		}
-		params, size := protowire.ConsumeBytes(encoded[n:])
-		err := protowire.ParseError(size)
-		if err == nil {
-			c.call, err = c.method.decode(func(request any) error { return pbstruct.Codec{}.Unmarshal(params, request) })
-		}
-		if err != nil {
-			return nil, status.Errorf(grpccodes.InvalidArgument, "command %d: %v", i, err)
+		if c.params, n = protowire.ConsumeBytes(encoded[n:]); n < 0 {
+			return nil, status.Errorf(grpccodes.InvalidArgument, "command %d: %v", i, protowire.ParseError(n))
 		}
 	}
-	var result struct {
-		Replies [][]byte `pb:"1"`
-	}
-	for i, answer := range runBatch(ctx, s, commands, batch.Parallel) {
-		const errorField = 2
+	b := batch{commands: commands, parallel: request.Parallel, decoder: protobufDecoder, encode: func(i int, answer response) []byte {
+		const repliesField, errorField = 1, 2
 		number, content := errorField, any(answer.Error)
 		if answer.Error == nil {
 			number, content = commands[i].method.field, answer.Result
 		}
-		result.Replies = append(result.Replies, protowire.AppendBytes(protowire.AppendTag(nil, protowire.Number(number), protowire.BytesType), pbstruct.Marshal(content)))
+		return embed(repliesField, embed(number, pbstruct.Marshal(content)))
+	}}
+	if err := b.validate(); err != nil {
+		return nil, status.Error(grpccodes.InvalidArgument, err.Error())
 	}
-	return &result, nil
+	return new(pbstruct.Raw(slices.Concat(b.run(ctx, s)...))), nil
+}
+
+// embed encodes a message as a field of another.
+func embed(number int, message []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(nil, protowire.Number(number), protowire.BytesType), message)
+}
+
+// errUndecodable is the status that gRPC itself returns when its codec fails.
+func errUndecodable(err error) error {
+	return status.Errorf(grpccodes.Internal, "grpc: failed to unmarshal the received message: %v", err)
 }

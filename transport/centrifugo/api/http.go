@@ -3,16 +3,18 @@ package api
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/jsonscan"
 )
 
 // statuses are the HTTP statuses of errors in transport error mode. All others are 500.
@@ -35,7 +37,7 @@ func (a *App) Route(path string) http.HandlerFunc {
 	}
 	switch m := findMethod(func(m *method) bool { return name == "/"+m.name }); {
 	case m != nil:
-		return a.handler(func(s scope, r *http.Request, body []byte) ([]any, int, error) { return serveMethod(s, r, m, body) })
+		return a.handler(func(s scope, r *http.Request, body []byte) (output, error) { return serveMethod(s, r, m, body) })
 	case name == "/batch":
 		return a.handler(serveBatch)
 	case name == "", name == "/":
@@ -44,8 +46,8 @@ func (a *App) Route(path string) http.HandlerFunc {
 	return nil
 }
 
-// handler authenticates a request and reads its body. serve returns the JSON values of the response, or what is wrong with the body.
-func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (lines []any, status int, err error)) http.HandlerFunc {
+// handler authenticates a request and reads its body. serve returns the response, or what is wrong with the body.
+func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		attempt := a.checkKey(r)
 		if refusal := a.Judge(attempt); refusal != nil {
@@ -67,16 +69,20 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (lines [
 			http.Error(w, fmt.Sprintf("the body is larger than %d bytes; send several requests", MaxRequestSize), http.StatusRequestEntityTooLarge)
 			return
 		}
-		var lines []any
-		var status int
+		if refusal, ok := errors.AsType[*errcode.Error](err); ok {
+			w.Header().Set("Retry-After", "1")
+			http.Error(w, refusal.Message, http.StatusServiceUnavailable)
+			return
+		}
+		var out output
 		if err == nil {
-			lines, status, err = serve(scope{a, true}, r, bytes.TrimPrefix(body, []byte("\ufeff")))
+			out, err = serve(scope{a, true}, r, bytes.TrimPrefix(body, []byte("\ufeff")))
 		}
 		if err != nil {
 			http.Error(w, "invalid request body: "+err.Error(), http.StatusBadRequest)
 			return
 		}
-		writeLines(w, status, lines)
+		out.write(w)
 	}
 }
 
@@ -93,20 +99,40 @@ func (a *App) checkKey(r *http.Request) auth.Attempt {
 	}
 }
 
-func writeLines(w http.ResponseWriter, status int, lines []any) {
-	var body bytes.Buffer
-	encoder := json.NewEncoder(&body)
-	encoder.SetEscapeHTML(false)
-	for _, line := range lines {
-		if encoder.Encode(line) != nil {
-			http.Error(w, "the result contains a payload that is not JSON; read it through the gRPC API", http.StatusInternalServerError)
-			return
-		}
+// output is a response whose body consists of JSON values.
+type output struct {
+	status                    int      // 0 is 200
+	values                    [][]byte // nil for a value that could not be encoded
+	prefix, separator, suffix string
+}
+
+func (o output) write(w http.ResponseWriter) {
+	if slices.ContainsFunc(o.values, func(v []byte) bool { return v == nil }) {
+		http.Error(w, "the result contains a payload that is not JSON; read it through the gRPC API", http.StatusInternalServerError)
+		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(status)
-	w.Write(bytes.TrimSuffix(body.Bytes(), []byte("\n")))
+	w.WriteHeader(cmp.Or(o.status, http.StatusOK))
+	io.WriteString(w, o.prefix)
+	for i, value := range o.values {
+		if i > 0 {
+			io.WriteString(w, o.separator)
+		}
+		w.Write(value)
+	}
+	io.WriteString(w, o.suffix)
+}
+
+// toJSON returns nil if v contains a payload that is not JSON.
+func toJSON(v any) []byte {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	if encoder.Encode(v) != nil {
+		return nil
+	}
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 
 // fromJSON returns a function that decodes params. PHP encodes empty parameters as [], which therefore means the same as {}.
@@ -119,95 +145,106 @@ func fromJSON(params []byte) func(any) error {
 	}
 }
 
-func serveMethod(s scope, r *http.Request, m *method, body []byte) ([]any, int, error) {
+func serveMethod(s scope, r *http.Request, m *method, body []byte) (output, error) {
 	run, err := m.decode(fromJSON(body))
 	if err != nil {
-		return nil, 0, err
+		return output{}, err
 	}
 	answer := run(r.Context(), s)
 	if answer.Error != nil && (s.Settings.HTTPAPI.ErrorMode == "transport" || r.Header.Get("X-Centrifugo-Error-Mode") == "transport") {
-		return []any{answer.Error}, cmp.Or(statuses[answer.Error.Code], http.StatusInternalServerError), nil
+		return output{status: cmp.Or(statuses[answer.Error.Code], http.StatusInternalServerError), values: [][]byte{toJSON(answer.Error)}}, nil
 	}
-	return []any{answer}, http.StatusOK, nil
+	return output{values: [][]byte{toJSON(answer)}}, nil
 }
 
-var errTooManyCommands = fmt.Errorf("more than %d commands; send several requests", MaxItems)
+// maxCommandFields bounds the keys of one command of a batch, which needs only one.
+const maxCommandFields = 100
 
-func serveBatch(s scope, r *http.Request, body []byte) ([]any, int, error) {
-	var batch struct {
-		Commands []json.RawMessage `json:"commands"`
-		Parallel bool              `json:"parallel"`
+// commandList decodes the commands of a batch as far as their methods.
+type commandList []command
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *commandList) UnmarshalJSON(list []byte) error {
+	n := jsonscan.Len(list)
+	switch {
+	case list[0] != '[' && string(list) != "null":
+		return errors.New("commands must be a list")
+	case n > MaxItems:
+		return errTooManyCommands
 	}
-	if err := json.Unmarshal(body, &batch); err != nil {
-		return nil, 0, err
-	}
-	if len(batch.Commands) > MaxItems {
-		return nil, 0, errTooManyCommands
-	}
-	commands := make([]command, len(batch.Commands))
-	for i, text := range batch.Commands {
+	*l = make(commandList, 0, n)
+	for text := range jsonscan.Elements(list) {
+		if jsonscan.Len(text) > maxCommandFields {
+			return fmt.Errorf("command %d: more than %d keys; a command has one, which names its method", len(*l), maxCommandFields)
+		}
 		var fields map[string]json.RawMessage
-		err := json.Unmarshal(text, &fields)
-		c := &commands[i]
-		if c.method = findMethod(func(m *method) bool { return fields[m.name] != nil && string(fields[m.name]) != "null" }); c.method != nil {
-			c.call, err = c.method.decode(fromJSON(fields[c.method.name]))
+		if err := json.Unmarshal(text, &fields); err != nil {
+			return fmt.Errorf("command %d: %w", len(*l), err)
 		}
-		if err != nil {
-			return nil, 0, fmt.Errorf("command %d: %w", i, err)
+		c := command{method: findMethod(func(m *method) bool { return fields[m.name] != nil && string(fields[m.name]) != "null" })}
+		if c.method != nil {
+			c.params = fields[c.method.name]
 		}
+		*l = append(*l, c)
 	}
-	var result struct {
-		Replies []map[string]any `json:"replies,omitempty"`
+	return nil
+}
+
+func serveBatch(s scope, r *http.Request, body []byte) (output, error) {
+	var request struct {
+		Commands commandList `json:"commands"`
+		Parallel bool        `json:"parallel"`
 	}
-	for i, answer := range runBatch(r.Context(), s, commands, batch.Parallel) {
+	if err := json.Unmarshal(body, &request); err != nil {
+		return output{}, err
+	}
+	if len(request.Commands) == 0 {
+		return output{prefix: "{}"}, nil
+	}
+	b := batch{commands: request.Commands, parallel: request.Parallel, decoder: fromJSON, encode: func(i int, answer response) []byte {
 		if answer.Error != nil {
-			result.Replies = append(result.Replies, map[string]any{"error": answer.Error})
-		} else {
-			result.Replies = append(result.Replies, map[string]any{commands[i].method.name: answer.Result})
+			return toJSON(answer)
 		}
+		return toJSON(map[string]any{request.Commands[i].method.name: answer.Result})
+	}}
+	if err := b.validate(); err != nil {
+		return output{}, err
 	}
-	return []any{result}, http.StatusOK, nil
+	return output{prefix: `{"replies":[`, values: b.run(r.Context(), s), separator: ",", suffix: "]}"}, nil
 }
 
 // serveLegacy serves the deprecated POST /api, which has one command per line of the request and one reply per line of the response.
-func serveLegacy(s scope, r *http.Request, body []byte) ([]any, int, error) {
-	var commands []command
+func serveLegacy(s scope, r *http.Request, body []byte) (output, error) {
 	var ids []uint32
+	b := batch{decoder: fromJSON, encode: func(i int, answer response) []byte {
+		return toJSON(struct {
+			ID uint32 `json:"id,omitempty"`
+			response
+		}{ids[i], answer})
+	}}
 	body = bytes.TrimSpace(body)
-	for decoder := json.NewDecoder(bytes.NewReader(body)); len(commands) == 0 || decoder.InputOffset() < int64(len(body)); {
+	for decoder := json.NewDecoder(bytes.NewReader(body)); len(ids) == 0 || decoder.InputOffset() < int64(len(body)); {
 		line := struct {
 			ID     uint32          `json:"id"`
-			Method any             `json:"method"` // a name or a number
+			Method json.RawMessage `json:"method"` // a name or a number
 			Params json.RawMessage `json:"params"`
-		}{Method: 0.0, Params: json.RawMessage("{}")}
-		err := decoder.Decode(&line)
-		name, _ := line.Method.(string)
-		c := command{method: findMethod(func(m *method) bool {
-			return strings.EqualFold(name, m.name) || line.Method == float64(m.legacy)
-		})}
+		}{Method: json.RawMessage("0"), Params: json.RawMessage("{}")}
+		if err := decoder.Decode(&line); err != nil {
+			return output{}, err
+		}
+		var given any
+		if first := line.Method[0]; first != '[' && first != '{' {
+			_ = json.Unmarshal(line.Method, &given) // a number that is out of range names no method
+		}
+		name, _ := given.(string)
+		m := findMethod(func(m *method) bool { return strings.EqualFold(name, m.name) || given == float64(m.legacy) })
 		switch {
-		case err != nil:
-		case len(commands) == MaxItems:
-			err = errTooManyCommands
-		case c.method != nil:
-			if c.call, err = c.method.decode(fromJSON(line.Params)); err != nil {
-				c.call, err = func(context.Context, scope) response { return respond[empty](nil, codes.BadRequest) }, nil
-			}
-		case name != "":
-			err = fmt.Errorf("unknown method %.60q", name)
+		case len(ids) == MaxItems:
+			return output{}, errTooManyCommands
+		case m == nil && name != "":
+			return output{}, fmt.Errorf("unknown method %.60q", name)
 		}
-		if err != nil {
-			return nil, 0, err
-		}
-		commands, ids = append(commands, c), append(ids, line.ID)
+		b.commands, ids = append(b.commands, command{m, line.Params}), append(ids, line.ID)
 	}
-	type reply struct {
-		ID uint32 `json:"id,omitempty"`
-		response
-	}
-	var lines []any
-	for i, answer := range runBatch(r.Context(), s, commands, false) {
-		lines = append(lines, reply{ids[i], answer})
-	}
-	return lines, http.StatusOK, nil
+	return output{values: b.run(r.Context(), s), separator: "\n"}, nil
 }

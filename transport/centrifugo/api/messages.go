@@ -3,13 +3,36 @@ package api
 import (
 	"encoding/json"
 
+	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/centrifugo/proxy"
+	"innkeeper/transport/jsonscan"
 )
 
 // The messages of the service centrifugal.centrifugo.api.CentrifugoApi. Fields without omitempty keep their zero values in JSON, as they
 // do in Centrifugo.
 
 type empty struct{}
+
+// names and tags are decoded only if they have at most MaxItems elements.
+type (
+	names []string
+	tags  map[string]string
+)
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *names) UnmarshalJSON(text []byte) error { return unmarshalBounded(text, (*[]string)(n)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *tags) UnmarshalJSON(text []byte) error {
+	return unmarshalBounded(text, (*map[string]string)(t))
+}
+
+func unmarshalBounded(text []byte, v any) error {
+	if jsonscan.Len(text) > MaxItems {
+		return pbstruct.ErrTooMany
+	}
+	return json.Unmarshal(text, v)
+}
 
 type apiError struct {
 	Code    uint32 `json:"code" pb:"1"`
@@ -23,14 +46,14 @@ type response struct {
 }
 
 type publishOptions struct {
-	Data           json.RawMessage   `json:"data" pb:"2"`
-	B64Data        string            `json:"b64data" pb:"3"`
-	SkipHistory    bool              `json:"skip_history" pb:"4"`
-	Tags           map[string]string `json:"tags" pb:"5"`
-	IdempotencyKey string            `json:"idempotency_key" pb:"6"`
-	Delta          bool              `json:"delta" pb:"7"`
-	Version        uint64            `json:"version" pb:"8"`
-	VersionEpoch   string            `json:"version_epoch" pb:"9"`
+	Data           json.RawMessage `json:"data" pb:"2"`
+	B64Data        string          `json:"b64data" pb:"3"`
+	SkipHistory    bool            `json:"skip_history" pb:"4"`
+	Tags           tags            `json:"tags" pb:"5"`
+	IdempotencyKey string          `json:"idempotency_key" pb:"6"`
+	Delta          bool            `json:"delta" pb:"7"`
+	Version        uint64          `json:"version" pb:"8"`
+	VersionEpoch   string          `json:"version_epoch" pb:"9"`
 }
 
 type publishRequest struct {
@@ -39,7 +62,7 @@ type publishRequest struct {
 }
 
 type broadcastRequest struct {
-	Channels []string `json:"channels" pb:"1"`
+	Channels names `json:"channels" pb:"1"`
 	publishOptions
 }
 
@@ -87,7 +110,7 @@ type disconnectRequest struct {
 		Reason string `json:"reason" pb:"2"`
 	} `json:"disconnect" pb:"2"`
 	Client      string      `json:"client" pb:"3"`
-	Whitelist   []string    `json:"whitelist" pb:"4"`
+	Whitelist   names       `json:"whitelist" pb:"4"`
 	Session     string      `json:"session" pb:"5"`
 	LabelFilter labelFilter `json:"label_filter" pb:"6"`
 	AllUsers    bool        `json:"all_users" pb:"7"`

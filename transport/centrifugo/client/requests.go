@@ -82,6 +82,8 @@ func read(x exchange, f func(context.Context, streams.Reader) (*protocol.Reply, 
 	answer(x, func() (*protocol.Reply, error) {
 		ctx, cancel := context.WithTimeout(x.app.ctx, clusterTimeout)
 		defer cancel()
+		ctx, end := x.app.cfg.Gateway.Config().Inflight.Begin(ctx)
+		defer end()
 		return f(ctx, streams.Reader{Channels: x.app.cfg.Gateway.Channels(), App: x.app.cfg.App})
 	})
 }

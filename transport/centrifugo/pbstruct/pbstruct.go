@@ -21,6 +21,15 @@ import (
 // maxDepth bounds the nesting of decoded messages.
 const maxDepth = 64
 
+// MaxItems bounds the elements of a decoded slice or map.
+const MaxItems = 100_000
+
+// ErrTooMany reports a slice or map with more than MaxItems elements.
+var ErrTooMany = fmt.Errorf("a list or map has more than %d elements", MaxItems)
+
+// Raw is a message that the codec passes on unchanged. It refers to the data that it was decoded from.
+type Raw []byte
+
 // Codec is a gRPC codec for tagged structs.
 type Codec struct{}
 
@@ -31,10 +40,19 @@ func (Codec) Name() string { return "proto" }
 func (Codec) Marshal(v any) ([]byte, error) { return Marshal(v), nil }
 
 // Marshal encodes the struct that v points to.
-func Marshal(v any) []byte { return appendMessage(nil, reflect.ValueOf(v).Elem()) }
+func Marshal(v any) []byte {
+	if raw, ok := v.(*Raw); ok {
+		return *raw
+	}
+	return appendMessage(nil, reflect.ValueOf(v).Elem())
+}
 
 // Unmarshal decodes into the struct that v points to. It skips unknown fields, and does not retain data.
 func (Codec) Unmarshal(data []byte, v any) error {
+	if raw, ok := v.(*Raw); ok {
+		*raw = data
+		return nil
+	}
 	return decodeMessage(data, reflect.ValueOf(v).Elem(), 0)
 }
 
@@ -177,6 +195,8 @@ func decodeValue(b []byte, v reflect.Value, depth int) error {
 			return errors.New("string field contains invalid UTF-8")
 		}
 		v.SetString(string(content))
+	case (isRepeated(t) || t.Kind() == reflect.Map) && v.Len() == MaxItems:
+		return ErrTooMany
 	case isRepeated(t):
 		v.Set(reflect.Append(v, reflect.Zero(t.Elem())))
 		return decodeValue(b, v.Index(v.Len()-1), depth)

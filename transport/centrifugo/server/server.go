@@ -157,7 +157,7 @@ func (s *Server) start(a, old *app) error {
 	a.proxies, a.clients = proxies, clients
 	a.api = &api.App{
 		ID: a.ID, Settings: a.settings, Channels: gw.Channels(), Admit: gw.Admission().Admit, Clients: clients,
-		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now, Judge: gw.Config().Auth.Judge,
+		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now, Judge: gw.Config().Auth.Judge, Inflight: gw.Config().Inflight,
 		Count: func(failed, limited bool) { s.cfg.CountRequest(a.ID, failed, limited) },
 		Throttle: func() *errcode.Error {
 			if refusal := gw.Config().Gates.Of(a.ID).Spend(limits.APIRequestRate, 1); refusal != nil {

@@ -12,6 +12,11 @@ import (
 	"innkeeper/transport/centrifugo/publication"
 )
 
+// maxHistorySize bounds the publications of one history result.
+const maxHistorySize = 16 << 20
+
+var errHistoryTooLarge = &codes.Error{Code: codes.LimitExceeded.Code, Message: "limit exceeded: the publications are larger than 16 MiB; read them in pages, with limit and since"}
+
 // Channels asks the owners of channels. *gateway.Channels implements it.
 type Channels interface {
 	History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error)
@@ -41,7 +46,7 @@ func (r Reader) History(ctx context.Context, channel string, q Query, forJSON bo
 		page.Since, page.Offset, page.Epoch = true, q.Since.Offset, q.Since.Epoch
 	}
 	result := &protocol.HistoryResult{Publications: []*protocol.Publication{}} // nil would be encoded as null
-	for {
+	for size := 0; ; {
 		query := page // the gateway may keep it after ctx ends
 		answer, err := r.Channels.History(ctx, r.App, channel, frame.History{ByOffset: &query})
 		switch {
@@ -55,6 +60,9 @@ func (r Reader) History(ctx context.Context, channel string, q Query, forJSON bo
 		result.Offset, result.Epoch = answer.Offset, answer.Epoch
 		before := len(result.Publications)
 		for _, d := range answer.Deliveries {
+			if size += frame.Size(d.Messages); size > maxHistorySize {
+				return nil, errHistoryTooLarge
+			}
 			batch := publication.From(d, forJSON)
 			if q.Reverse {
 				slices.Reverse(batch)

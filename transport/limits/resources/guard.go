@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"innkeeper/transport/limits/inflight"
 )
 
 const (
@@ -34,6 +36,7 @@ type Guard struct {
 	sockets    atomic.Int64 // of clients, open
 	socketsMax atomic.Int64
 	memory     budget
+	inflight   inflight.Pool
 	refused    [numKinds]atomic.Uint64
 	stats      atomic.Pointer[Stats]
 
@@ -179,6 +182,7 @@ func (g *Guard) Run(ctx context.Context) {
 			collected = now
 		}
 		g.memory.sample(u, g.memory.limit)
+		g.inflight.Resize(g.memory.inflightSize(g.inflight.Used()))
 		if g.memory.refuses() && now.Sub(collected) > pause {
 			// What was used may be free again, and nothing is allocated that would have the runtime find out.
 			runtime.GC()

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits/inflight"
 )
 
 // Fail answers a request with an error.
@@ -24,7 +25,8 @@ func (g *Guard) Clients(next http.HandlerFunc, fail Fail) http.HandlerFunc {
 // bodyFree is what a request may carry however short of memory the node is: requests for tokens are smaller.
 const bodyFree = 16 << 10
 
-// Bodies refuses requests with large bodies, before they are read, while there is no memory for messages.
+// Bodies refuses requests with large bodies, before they are read, while there is no memory for messages. It charges all other
+// requests to the pool of Inflight.
 func (g *Guard) Bodies(next http.Handler, fail Fail) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if (r.ContentLength > bodyFree || r.ContentLength < 0) && g.Short(Message) {
@@ -33,8 +35,24 @@ func (g *Guard) Bodies(next http.Handler, fail Fail) http.HandlerFunc {
 				return
 			}
 		}
+		ctx, end := g.Inflight().Begin(r.Context())
+		defer end()
+		if ctx != r.Context() {
+			r = r.WithContext(ctx)
+			if r.ContentLength > bodyFree || r.ContentLength < 0 {
+				r.Body = inflight.Body(ctx, r.Body)
+			}
+		}
 		next.ServeHTTP(w, r)
 	}
+}
+
+// Inflight returns the pool for requests and responses in progress.
+func (g *Guard) Inflight() *inflight.Pool {
+	if g == nil {
+		return nil
+	}
+	return &g.inflight
 }
 
 func refuse(w http.ResponseWriter, r *http.Request, why *Refusal, fail Fail) {

@@ -76,6 +76,11 @@ func (b *budget) sample(u usage, limit int64) {
 	}
 }
 
+// inflightSize returns the size of the pool for requests in progress, which hold used bytes now. It shrinks as memory fills up.
+func (b *budget) inflightSize(used int64) int64 {
+	return min(max(b.limit/10*9-b.estimate+used, b.limit/16), b.limit/3)
+}
+
 // refuses says whether anything is refused for want of memory.
 func (b *budget) refuses() bool { return b.shut[Client] || b.shut[Message] }
 

@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/jsonscan"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"
 )
@@ -23,9 +24,23 @@ type event struct {
 	Name     string          `json:"name"`
 	Data     json.RawMessage `json:"data"`
 	Channel  string          `json:"channel"`
-	Channels []string        `json:"channels"`
+	Channels list[string]    `json:"channels"`
 	SocketID string          `json:"socket_id"`
 	Info     string          `json:"info"`
+}
+
+// list is a JSON array whose items are decoded only if their count is within the limits.
+type list[T any] struct {
+	items []T
+	count int
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *list[T]) UnmarshalJSON(text []byte) error {
+	if l.count = jsonscan.Len(text); text[0] == '[' && l.count > max(maxChannels, maxBatch) {
+		return nil
+	}
+	return json.Unmarshal(text, &l.items)
 }
 
 // publication is a validated event on one channel.
@@ -46,19 +61,19 @@ func decodeTrigger(body []byte) ([]publication, error) {
 
 func decodeBatch(body []byte) ([]publication, error) {
 	var in struct {
-		Batch []event `json:"batch"`
+		Batch list[event] `json:"batch"`
 	}
 	switch err := wire.Unmarshal("the body", body, &in); {
 	case err != nil:
 		return nil, err
-	case in.Batch == nil:
+	case in.Batch.items == nil && in.Batch.count == 0:
 		return nil, errors.New("the body has no batch; it must be a list of events")
-	case len(in.Batch) > maxBatch:
-		return nil, fmt.Errorf("the batch has %d events, the limit is %d", len(in.Batch), maxBatch)
+	case in.Batch.count > maxBatch:
+		return nil, fmt.Errorf("the batch has %d events, the limit is %d", in.Batch.count, maxBatch)
 	}
 	var all []publication
-	for i := range in.Batch {
-		list, err := in.Batch[i].publications()
+	for i := range in.Batch.items {
+		list, err := in.Batch.items[i].publications()
 		if err == nil && len(list) > 1 {
 			err = errors.New("an event of a batch must have exactly one channel")
 		}
@@ -105,11 +120,11 @@ func (e *event) publications() ([]publication, error) {
 
 // channels returns the event's channels, each once.
 func (e *event) channels() ([]names.Name, error) {
-	given := e.Channels
+	given, n := e.Channels.items, e.Channels.count
 	if e.Channel != "" {
-		given = append(given, e.Channel)
+		given, n = append(given, e.Channel), n+1
 	}
-	switch n := len(given); {
+	switch {
 	case n == 0:
 		return nil, errors.New("the event has neither channel nor channels")
 	case n > maxChannels:
