@@ -13,6 +13,7 @@ import (
 	"innkeeper/cmd/node/attributes"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth/authority"
@@ -85,6 +86,10 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		RequireLevel: func(ctx context.Context, feature string) error {
 			return view.Log.RequireForRequest(ctx, feature, raftstore.Level3)
 		},
+		RequireLevel4: func(ctx context.Context, feature string) error {
+			return view.Log.RequireForRequest(ctx, feature, raftstore.Level4)
+		},
+		Declared: func() enforcer.Declared { return terms.Limits(env.Live.Load(), apps.Apps()) },
 	})
 	view.Cluster.HandleRequest(protocol.KindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return a.Limits.Answer(from.Boot, request)

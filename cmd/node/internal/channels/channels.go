@@ -109,7 +109,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 	}
 	return gateway.New(gateway.Config{
 		NodeID: env.NodeID, Boot: env.BootID, Partitions: c.Cluster.Partitions, Owners: router, Peers: directory, Nodes: nodes,
-		Auth: cfg.Keys, Gates: cfg.Limits.Gates, Purse: cfg.Limits.Purse, MaxChannels: c.Channels.PerConnection,
+		Auth: cfg.Keys, Gates: cfg.Limits.Gates, Purse: cfg.Limits.Purse, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace,
 		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
 		Logger:      env.Logger, Tracer: env.Tracer, Turns: env.Turns,

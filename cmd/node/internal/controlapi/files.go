@@ -10,6 +10,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/terms"
+	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
@@ -63,6 +64,11 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		return nil, control.Conflict("node %s runs an older version, which reads apps only from its own file; upgrade that node first, or change the file of each node and restart it", older)
 	}
 	for _, app := range apps {
+		if app.Plan != "" || len(app.Limits) > 0 {
+			if err := a.cfg.View.Store.Understood("limits in the configuration file", raftstore.Level4); err != nil {
+				return nil, control.Conflict("app %s: %v", app.ID, err)
+			}
+		}
 		for i := range app.Rules {
 			if feature := app.Rules[i].Level3Feature(); feature != "" {
 				if err := a.supportsLevel3(feature); err != nil {
