@@ -84,9 +84,10 @@ func TestLargeMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(7, Options{Clients: -1, NoHooks: true, Hasty: true, Persist: true, Configure: func(cfg *config.Config) {
 			app := &cfg.Apps[0]
-			enableDialects(app)
+			enableDialects(app, Options{})
 			app.Pusher.PublicChannels = new(true)
 			app.Centrifugo["client"].(map[string]any)["insecure"] = true
+			app.Centrifugo["channel"] = map[string]any{"namespaces": []any{map[string]any{"name": "public"}}}
 			app.Limits = config.LimitSet{"messageSize": {Hard: limits.MaxMessageSize}}
 		}})
 		if err != nil {
@@ -98,14 +99,14 @@ func TestLargeMessages(t *testing.T) {
 		text := func(letter string) string { return strings.Repeat(letter, limits.MaxMessageSize-100) }
 		ably := dialSocket(t, s, 0, "/?format=json&v=2&key="+Key).await(fmt.Sprintf(`"maxMessageSize":%d`, limits.MaxMessageSize))
 		defer ably.conn.CloseNow()
-		ably.send(`{"action":10,"channel":"news"}`).await(`"action":11`)
+		ably.send(`{"action":10,"channel":"public:news"}`).await(`"action":11`)
 		pusher := dialSocket(t, s, 1, "/app/"+dialects.PusherKey+"?protocol=7").send(`{"event":"pusher:subscribe","data":{"channel":"news"}}`).await("subscription_succeeded")
 		defer pusher.conn.CloseNow()
-		centrifugo := dialSocket(t, s, 2, "/connection/websocket").send(`{"id":1,"connect":{}}`).send(`{"id":2,"subscribe":{"channel":"news"}}`).await(`"subscribe"`)
+		centrifugo := dialSocket(t, s, 2, "/connection/websocket").send(`{"id":1,"connect":{}}`).send(`{"id":2,"subscribe":{"channel":"public:news"}}`).await(`"subscribe"`)
 		defer centrifugo.conn.CloseNow()
 
 		backend := pusherclient.App{ID: dialects.PusherAppID, Key: dialects.PusherKey, Secret: dialects.PusherSecret, URL: "http://" + s.Addresses()[0], HTTP: httpClient(s.Net.Host("10.9.9.8"), false)}
-		ably.send(`{"action":15,"channel":"news","msgSerial":0,"messages":[{"name":"n","data":%q}]}`, text("a"))
+		ably.send(`{"action":15,"channel":"public:news","msgSerial":0,"messages":[{"name":"n","data":%q}]}`, text("a"))
 		received := func(letter string) {
 			for _, c := range []socket{ably, pusher, centrifugo} {
 				c.await(text(letter))
