@@ -40,6 +40,7 @@ type renewer struct {
 	live     []Peer // members as of the last ask
 	outcast  bool
 	urgent   urgency
+	indirect indirectRenewals
 }
 
 // urgency is a lease that goes back unless it is renewed in time.
@@ -55,6 +56,8 @@ type renewed struct {
 	node   string
 	answer answer
 	err    error
+
+	indirect bool // it was sent through other nodes
 }
 
 func newRenewer(e *env, self *localMember, policy leasePolicy, twins *twinDetector) *renewer {
@@ -70,13 +73,15 @@ func (r *renewer) run() {
 	for {
 		select {
 		case <-r.ctx.Done():
-			for len(r.asking) > 0 {
-				r.ended((<-r.results).node) // their contexts ended with ours
-			}
 			return
 		case res := <-r.results:
-			r.ended(res.node)
-			r.take(res)
+			if res.indirect {
+				r.indirect.running--
+				r.takeIndirect(res)
+			} else {
+				r.ended(res.node)
+				r.take(res)
+			}
 		case <-r.leaderChanged:
 			r.hint = ""
 			r.soon(0)
@@ -94,6 +99,9 @@ func (r *renewer) run() {
 		at := r.next
 		if r.urgent.on && r.urgent.until.Before(at) {
 			at = r.urgent.until
+		}
+		if due := r.renewIndirectly(now); !due.IsZero() && due.Before(at) {
+			at = due
 		}
 		timer.Reset(max(0, time.Until(at)))
 	}
@@ -174,23 +182,32 @@ func (r *renewer) ask(now time.Time) {
 		return
 	}
 	r.last = now
-	r.said = r.gonePeers()
-	recovery := r.self.recovery()
-	r.live = view.core().live()
-	body := appendRenewal(nil, renewal{
-		member: r.memberFor(node), replaces: r.replaces, version: view.Version, gone: r.said,
-		recovering: recovery.recovering, coldMs: recovery.coldMs,
-	})
-	t := r.self.lease.ask(r.cfg.Boottime())
+	r.said, r.live = r.gonePeers(), view.core().live()
 	r.asking[node]++
+	r.send(renewed{node: node}, r.renewal(r.memberFor(node), view), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+		return r.links.Request(ctx, node, kind, payload)
+	})
+}
+
+// renewal encodes the request with which this boot asks to be committed as member.
+func (r *renewer) renewal(member Member, view *View) []byte {
+	recovery := r.self.recovery()
+	return appendRenewal(nil, renewal{
+		member: member, replaces: r.replaces, version: view.Version, gone: r.gonePeers(), recovering: recovery.recovering, coldMs: recovery.coldMs,
+	})
+}
+
+// send sends a renewal in the background. The outcome is added to res, which then arrives on r.results.
+func (r *renewer) send(res renewed, body []byte, request requestFunc) {
+	res.ticket = r.self.lease.ask(r.cfg.Boottime())
 	r.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.LeaseTTL)
 		defer cancel()
-		res := renewed{ticket: t, node: node}
-		res.answer, res.err = r.exchange(ctx, body, func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
-			return r.links.Request(ctx, node, kind, payload)
-		})
-		r.results <- res
+		res.answer, res.err = r.exchange(ctx, body, request)
+		select {
+		case r.results <- res:
+		case <-r.ctx.Done():
+		}
 	})
 }
 
@@ -272,10 +289,12 @@ func (r *renewer) take(res renewed) {
 	}
 	switch a := res.answer; a.verdict {
 	case verdictGranted:
+		r.indirect.lastDirect = max(1, res.ticket.at)
 		r.granted(res)
 	case verdictWait:
 		r.soon(retryEvery)
 	case verdictNotLeader:
+		r.indirect.leader = cmp.Or(a.node, r.indirect.leader)
 		if a.node != "" && a.node != r.me.Node && a.node != res.node && (r.policy.followsRaft() || r.asking[a.node] == 0) {
 			r.hint = a.node
 			r.links.Connect(a.node, a.addr)
@@ -302,6 +321,7 @@ func (r *renewer) take(res renewed) {
 func (r *renewer) granted(res renewed) {
 	a := res.answer
 	r.self.lastGrant.Store(&grant{res.node, recoveryState{a.recovering, a.coldMs}})
+	r.indirect.leader = res.node
 	r.self.admit(res.ticket.at)
 	if r.urgent.on && res.ticket.at >= r.urgent.since {
 		r.urgent.on = false

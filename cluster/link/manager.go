@@ -45,6 +45,7 @@ type Manager struct {
 	canRelay   func(node string) bool
 	isCore     func(node string) bool
 	isControl  func(kind byte) bool
+	relaying   []Service
 	mux        *mux // set by Listen
 
 	// Written before start, read after.
@@ -81,9 +82,9 @@ func New(cfg Config) *Manager {
 	for kind, since := range cfg.Kinds {
 		l.kinds[kind] = since
 	}
-	l.servers[kindReach], l.kinds[kindReach] = l.serveReach, levelRelay
 	l.Congestion = Congestion{l}
 	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.Congestion.serveQueueDelay, levelControl
+	l.relaying = tunnels{l}.services()
 	l.requests = newRequests()
 	l.local = newSelfLink(l)
 	l.peers.Store(&map[string]*peerLink{})
@@ -104,7 +105,7 @@ func (l *Manager) RequestHandler(kind byte) RequestHandler { return l.servers[ki
 // service within the handshake timeout.
 func (l *Manager) Listen(ln net.Listener, handshake time.Duration, services ...Service) {
 	services = append(services, Service{serviceControl, func(conn net.Conn) { serveControl(l, conn) }})
-	l.mux = newMux(ln, handshake, l.accept, l.count, append(services, Service{serviceTunnel, l.serveTunnel}, Service{serviceProbe, l.serveProbe})...)
+	l.mux = newMux(ln, handshake, l.accept, l.count, slices.Concat(services, l.relaying)...)
 }
 
 // Start allows links to be established.
@@ -116,7 +117,7 @@ func (l *Manager) Start() {
 	}
 	l.wg.Go(func() { l.local.run(l.ctx) })
 	if l.relay {
-		l.wg.Go(l.runRelaySelector)
+		l.wg.Go(func() { runRelaySelector(l) })
 	}
 }
 

@@ -3,7 +3,7 @@ package link
 import (
 	"context"
 	"net"
-	"slices"
+	"sync"
 	"time"
 )
 
@@ -16,7 +16,9 @@ type path struct {
 	via      []string // the relays, nearest first; empty for the direct path. The slice is never modified.
 	rejected bool     // via is in use, and the latest direct attempt was refused
 	changes  uint64
-	raft     map[*pathConn]bool // open Raft connections, which are closed when the path changes
+	conns    map[*pathConn]bool // open connections that must be closed or moved when the path changes
+	movable  bool               // the peer supports movable connections, as of the latest probe
+	movedTo  string             // the address to which the link's connections have moved, or ""
 }
 
 // dialTimeoutVia is the timeout for a connection through relays. Each hop has its own TCP and TLS handshakes, one after the other.
@@ -49,14 +51,14 @@ func (l *Manager) Relayed() (nodes []string) {
 // setPath makes all connections to the peer use another path, which begins a new session.
 func (p *peerLink) setPath(via []string, rejected bool) {
 	p.mu.Lock()
-	out, raft := p.out, p.path.raft
-	p.path = path{via: via, rejected: rejected && len(via) > 0, changes: p.path.changes + 1}
+	out, conns := p.out, p.path.conns
+	p.path = path{via: via, rejected: rejected && len(via) > 0, movable: p.path.movable, changes: p.path.changes + 1}
 	p.rethink()
 	p.mu.Unlock()
 	if out != nil {
 		out.fail(errLinkRerouted)
 	}
-	for conn := range raft {
+	for conn := range conns {
 		conn.Conn.Close()
 	}
 	p.nudge()
@@ -73,39 +75,81 @@ func (p *peerLink) noteRejected(rejected bool) {
 	}
 }
 
-// connect opens a connection on the current path. addrs are used on the direct path, and at is the one that answered.
-func (p *peerLink) connect(ctx context.Context, addrs []string, preamble ...byte) (conn net.Conn, at string, err error) {
-	if via := p.via(); len(via) > 0 {
-		conn, err = p.links.dialVia(ctx, via, p.node, preamble...)
-		return conn, "", err
+// returnDirect moves a relayed link to the direct path. It keeps the session if all of the link's connections can move.
+func (p *peerLink) returnDirect() {
+	p.mu.Lock()
+	conns, addrs := p.path.conns, p.places()
+	seamless := p.path.movable && p.session != 0
+	if seamless {
+		p.path = path{movable: true, changes: p.path.changes + 1}
 	}
-	return dialService(ctx, p.links.net, addrs, preamble...)
+	p.mu.Unlock()
+	if !seamless {
+		p.setPath(nil, false)
+		return
+	}
+	var moving sync.WaitGroup
+	for conn := range conns {
+		moving.Go(func() {
+			if c, ok := conn.Conn.(*movableConn); ok {
+				if addr, err := c.move(p.links.ctx, p.links.net, addrs, p.links.timeout); err == nil {
+					p.mu.Lock()
+					defer p.mu.Unlock()
+					p.path.movedTo = addr
+					return
+				}
+			}
+			conn.Conn.Close()
+		})
+	}
+	moving.Wait()
+	p.links.changed()
 }
 
-// connectRaft is connect for Raft, which pools its connections and would otherwise keep using a former path.
-func (p *peerLink) connectRaft(ctx context.Context, addr string, preamble []byte) (net.Conn, error) {
+// connect opens a connection on the current path. addrs are used on the direct path, and at is the one that answered.
+func (p *peerLink) connect(ctx context.Context, addrs []string, preamble ...byte) (conn net.Conn, at string, err error) {
 	p.mu.Lock()
-	addrs, changes := slices.Clone(p.places()), p.path.changes
+	via, movable, changes := p.path.via, p.path.movable, p.path.changes
 	p.mu.Unlock()
-	conn, _, err := p.connect(ctx, distinct(append(addrs, addr)), preamble...)
+	// Raft and HTTP keep pools of connections and dial again by themselves. They would keep using a former path unless it is closed.
+	pooled := preamble[0] == serviceRaft || preamble[0] == serviceForward
+	switch {
+	case len(via) == 0:
+		if conn, at, err = dialService(ctx, p.links.net, addrs, preamble...); !pooled {
+			return conn, at, err
+		}
+	case pooled || !movable:
+		conn, err = tunnels{p.links}.dialVia(ctx, via, p.node, preamble...)
+	default:
+		token, wrapped := movablePreamble(preamble)
+		if conn, err = (tunnels{p.links}).dialVia(ctx, via, p.node, wrapped...); err == nil {
+			conn = newMovableConn(conn, token)
+		}
+	}
 	if err != nil {
-		return nil, err
+		return nil, at, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.path.changes != changes {
 		conn.Close()
-		return nil, errLinkRerouted
+		return nil, "", errLinkRerouted
 	}
 	tracked := &pathConn{conn, p}
-	if p.path.raft == nil {
-		p.path.raft = map[*pathConn]bool{}
+	if p.path.conns == nil {
+		p.path.conns = map[*pathConn]bool{}
 	}
-	p.path.raft[tracked] = true
-	return tracked, nil
+	p.path.conns[tracked] = true
+	return tracked, at, nil
 }
 
-// pathConn is a connection that is listed in path.raft.
+// connectRaft is connect with addr as the last address to try.
+func (p *peerLink) connectRaft(ctx context.Context, addr string, preamble []byte) (net.Conn, error) {
+	conn, _, err := p.connect(ctx, distinct(append(p.knownAddrs(), addr)), preamble...)
+	return conn, err
+}
+
+// pathConn is a connection that is listed in path.conns.
 type pathConn struct {
 	net.Conn
 	link *peerLink
@@ -114,7 +158,7 @@ type pathConn struct {
 // Close implements net.Conn.
 func (c *pathConn) Close() error {
 	c.link.mu.Lock()
-	delete(c.link.path.raft, c)
+	delete(c.link.path.conns, c)
 	c.link.mu.Unlock()
 	return c.Conn.Close()
 }

@@ -10,12 +10,15 @@ import (
 )
 
 // mesh runs f on n linked nodes, n1 to nN, that relay for each other.
-func mesh(t *testing.T, n int, f func(p *pair, a, b *end)) {
+func mesh(t *testing.T, n int, f func(p *pair, a, b *end)) { meshAt(t, levelRelay, n, f) }
+
+// meshAt is mesh with a feature level.
+func meshAt(t *testing.T, level, n int, f func(p *pair, a, b *end)) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
 		for i := 1; i <= n; i++ {
-			p.open(fmt.Sprint("n", i), "b1", "c", func(c *Config) { c.Level, c.Relay = levelRelay, true })
+			p.open(fmt.Sprint("n", i), "b1", "c", func(c *Config) { c.Level, c.Relay = level, true })
 			for j := 1; j < i; j++ {
 				p.meet(fmt.Sprint("n", i), fmt.Sprint("n", j))
 			}
@@ -32,7 +35,7 @@ func (p *pair) cut(a, b string) {
 func TestTunnelsLeadOnlyToLinkedNodes(t *testing.T) {
 	mesh(t, 3, func(_ *pair, a, _ *end) {
 		for _, target := range []string{"", "n9", "n2", "10.0.0.1:7901"} {
-			conn, err := a.dialVia(a.ctx, []string{"n2"}, target, serviceProbe)
+			conn, err := tunnels{a.Manager}.dialVia(a.ctx, []string{"n2"}, target, serviceProbe)
 			if err != nil {
 				t.Fatal(err)
 			}

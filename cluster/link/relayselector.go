@@ -53,7 +53,7 @@ type pathWatch struct {
 	damper    flapDamper
 }
 
-func (l *Manager) runRelaySelector() {
+func runRelaySelector(l *Manager) {
 	f := relaySelector{links: l, peers: map[*peerLink]*pathWatch{}}
 	tick := time.NewTicker(pathTick)
 	defer tick.Stop()
@@ -161,9 +161,26 @@ func (f *relaySelector) findRelays(node string) [][]string {
 			others := slices.DeleteFunc(paths[:n], func(via []string) bool { return slices.Equal(via, offer) })
 			return append([][]string{offer}, others[:min(len(others), relayProbesMax-1)]...)
 		}
+		// Longer candidates appear only as other links are repaired, one hop after the other. A routed request finds a whole path now.
+		if len(paths[0]) == 1 {
+			if via := f.findPath(node); via != nil {
+				return [][]string{via}
+			}
+		}
 		paths = paths[n:]
 	}
 	return nil
+}
+
+// findPath returns the relays through which a routed request reaches a peer, or nil.
+func (f *relaySelector) findPath(node string) []string {
+	ctx, cancel := context.WithTimeout(f.links.ctx, reachTimeout)
+	defer cancel()
+	via, _, err := router{f.links}.send(ctx, node, kindFindPath, nil)
+	if err != nil || len(via) == 0 || len(via) > hopsMax {
+		return nil
+	}
+	return via
 }
 
 // candidates lists the paths that extend a working path to another core node, shortest first and otherwise in random order.
@@ -265,7 +282,7 @@ func (f *relaySelector) recheck(p *peerLink, w *pathWatch) {
 	}
 	if w.damper.probed(err == nil, time.Now()) {
 		f.links.log.Info("peer is reachable directly again", "peer", p.node)
-		p.setPath(nil, false)
+		p.returnDirect()
 	}
 }
 

@@ -1,12 +1,15 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/protocol"
 )
 
 // A node that cannot reach a peer directly connects through other nodes (source routing). The connection begins with one tunnel header
@@ -20,11 +23,24 @@ const (
 	kindReach = 0xf5 // request: node ID → whether the peer would relay to that node
 
 	serviceTunnel = 'T' // followed by the ID of the next node
-	serviceProbe  = 'P' // answered with the ID of this node
+	serviceProbe  = 'P' // answered with the ID of this node and, from level 4 on, its level
 
 	// tunnelsMax bounds the connections that a node relays. Further ones are closed.
 	tunnelsMax = 1024
 )
+
+// tunnels dials and serves relayed connections.
+type tunnels struct{ links *Manager }
+
+// services registers the requests that relaying needs, and returns its services.
+func (t tunnels) services() []Service {
+	l, moves := t.links, &moveAcceptor{links: t.links}
+	l.servers[kindReach], l.servers[kindRouted] = t.serveReach, router{l}.serve
+	l.kinds[kindReach], l.kinds[kindRouted] = levelRelay, protocol.Level4
+	return []Service{
+		{serviceTunnel, t.serveTunnel}, {serviceProbe, t.serveProbe}, {serviceMovable, moves.serveMovable}, {serviceMove, moves.serveMove},
+	}
+}
 
 // appendNodeID appends an ID behind its length, which IDMax keeps below 256.
 func appendNodeID(dst []byte, node string) []byte {
@@ -36,7 +52,8 @@ func readNodeID(r io.Reader) (string, error) { return readShortString(r) }
 
 // dialVia connects to a service of node through relays, of which there is at least one. A relay that cannot continue closes the
 // connection, so its failure shows in the first read.
-func (l *Manager) dialVia(ctx context.Context, via []string, node string, preamble ...byte) (net.Conn, error) {
+func (t tunnels) dialVia(ctx context.Context, via []string, node string, preamble ...byte) (net.Conn, error) {
+	l := t.links
 	first := l.peer(via[0])
 	if first == nil {
 		return nil, fmt.Errorf("cluster: the address of relay %s is unknown", via[0])
@@ -62,7 +79,8 @@ func (p *peerLink) knownAddrs() []string {
 }
 
 // directAddr returns the address at which this node has a direct connection to a peer that answers pings and supports relaying, or "".
-func (l *Manager) directAddr(node string) string {
+func (t tunnels) directAddr(node string) string {
+	l := t.links
 	p := l.peer(node)
 	if p == nil {
 		return ""
@@ -72,19 +90,21 @@ func (l *Manager) directAddr(node string) string {
 	if !p.responsive() || p.in.level < levelRelay {
 		return ""
 	}
-	return p.out.addr
+	return cmp.Or(p.out.addr, p.path.movedTo)
 }
 
 // serveReach tells a peer whether this node would relay to the node that the request names.
-func (l *Manager) serveReach(_ context.Context, _ Peer, node []byte) ([]byte, error) {
-	if l.relay && l.directAddr(string(node)) != "" {
+func (t tunnels) serveReach(_ context.Context, _ Peer, node []byte) ([]byte, error) {
+	l := t.links
+	if l.relay && t.directAddr(string(node)) != "" {
 		return []byte{1}, nil
 	}
 	return []byte{0}, nil
 }
 
 // serveTunnel relays one connection until either side ends it. It connects only to the addresses of current links.
-func (l *Manager) serveTunnel(from net.Conn) {
+func (t tunnels) serveTunnel(from net.Conn) {
+	l := t.links
 	defer from.Close()
 	open := l.tunnels.Add(1)
 	defer l.tunnels.Add(-1)
@@ -97,7 +117,7 @@ func (l *Manager) serveTunnel(from net.Conn) {
 
 	from.SetReadDeadline(time.Now().Add(l.timeout))
 	node, err := readNodeID(from)
-	addr := l.directAddr(node)
+	addr := t.directAddr(node)
 	if err != nil || addr == "" {
 		return
 	}
@@ -122,17 +142,22 @@ func (l *Manager) serveTunnel(from net.Conn) {
 }
 
 // serveProbe answers a test of a path to this node.
-func (l *Manager) serveProbe(conn net.Conn) {
+func (t tunnels) serveProbe(conn net.Conn) {
+	l := t.links
 	defer conn.Close()
 	conn.SetWriteDeadline(time.Now().Add(pongTimeout))
-	conn.Write(appendNodeID(nil, l.me.Node))
+	answer := appendNodeID(nil, l.me.Node)
+	if l.level >= protocol.Level4 {
+		answer = append(answer, byte(l.level))
+	}
+	conn.Write(answer)
 }
 
 // probe tests a path to the peer with a new connection, which no backlog of the link can delay. An empty via is the direct path.
 func (p *peerLink) probe(ctx context.Context, via []string) (err error) {
 	var conn net.Conn
 	if len(via) > 0 {
-		conn, err = p.links.dialVia(ctx, via, p.node, serviceProbe)
+		conn, err = tunnels{p.links}.dialVia(ctx, via, p.node, serviceProbe)
 	} else {
 		conn, _, err = dialService(ctx, p.links.net, p.knownAddrs(), serviceProbe)
 	}
@@ -144,6 +169,13 @@ func (p *peerLink) probe(ctx context.Context, via []string) (err error) {
 	node, err := readNodeID(conn)
 	if err == nil && node != p.node {
 		err = fmt.Errorf("cluster: node %q answered a probe for %s", node, p.node)
+	}
+	if err == nil {
+		var level [1]byte
+		conn.Read(level[:]) // an older node closes the connection instead
+		p.mu.Lock()
+		p.path.movable = min(int(level[0]), p.links.level) >= protocol.Level4
+		p.mu.Unlock()
 	}
 	return err
 }
