@@ -54,6 +54,13 @@ func nodeProblems(s cluster.Status) (problems []string) {
 		if m.Disk != "" {
 			problems = append(problems, fmt.Sprintf("node %s has a disk problem: %s; check its disk and its log", label, cmp.Or(diskProblems[m.Disk], m.Disk)))
 		}
+		if m.Impairment != "" {
+			effect := "it keeps its partitions because too few other nodes are healthy"
+			if m.Cordoned {
+				effect = "other nodes serve its partitions until it recovers"
+			}
+			problems = append(problems, fmt.Sprintf("node %s %s; %s; check its CPU and memory", label, m.Impairment, effect))
+		}
 		if m.ClockOffsetMs != nil {
 			if offset := (time.Duration(*m.ClockOffsetMs) * time.Millisecond).Abs(); offset > clock.WarnAbove {
 				problems = append(problems, fmt.Sprintf("the clock of node %s is off by %v; check its time synchronization (NTP)", label, offset.Round(time.Second)))

@@ -135,6 +135,13 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} has handed over its work because its disk is slow, hung or full"
       action: "Run innkeeper health on that node to see the cause. The node rejoins when the disk recovers"
+  - alert: InnkeeperNodeImpaired
+    expr: innkeeper_node_impaired == 1
+    for: 5m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} has handed over its partitions, for example because it stalls repeatedly"
+      action: "Run innkeeper cluster status to see the cause. Check the node's CPU quota, memory and swap"
   - alert: InnkeeperDiskUnstable
     expr: increase(innkeeper_disk_handovers_total[1h]) > 2
     labels: {severity: ticket}

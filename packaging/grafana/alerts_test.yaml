@@ -119,6 +119,15 @@ tests:
   - expr: count by (instance, node) (ALERTS{alertname="InnkeeperDiskOutOfService", alertstate="firing"})
     eval_time: 30m
     exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperNodeImpaired
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_node_impaired{job="j", instance="bad"}', values: 1x60}
+  - {series: 'innkeeper_node_impaired{job="j", instance="good"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (instance, node) (ALERTS{alertname="InnkeeperNodeImpaired", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{instance="bad"}', value: 1}]
 - name: InnkeeperDiskUnstable
   interval: 1m
   input_series:

@@ -33,6 +33,8 @@ type Readiness struct {
 	Disk string
 	// Suspended says that it has also left the cluster.
 	Suspended bool
+	// Impaired says why the node has handed over its partitions for another reason than its disk.
+	Impaired string
 	// Ordered has GET /readyz answer 200 all the same: the node waits for others that are started when it is ready.
 	Ordered bool
 }
@@ -45,6 +47,9 @@ func (r Readiness) Reasons() []string {
 	}
 	if r.Disk != "" {
 		reasons = append(reasons, r.Disk)
+	}
+	if r.Impaired != "" {
+		reasons = append(reasons, r.Impaired)
 	}
 	if r.Suspended {
 		return reasons // the node gave up its lease, so the reasons below would mislead

@@ -60,6 +60,8 @@ func faultScenarios() []faultScenario {
 		injecting("clock-steps", clock(clockStep, 2*time.Hour), clock(clockStep, -2*time.Hour)),
 		injecting("restore-all", fault{kind: restoreAll, lasts: 3 * time.Second}),
 		injecting("restore-leader", fault{kind: restoreOne, lasts: 3 * time.Second, lead: true}),
+		injecting("stall-follower", fault{kind: stalling, lasts: 6 * time.Second}),
+		injecting("stall-leader", fault{kind: stalling, lasts: 6 * time.Second, lead: true}),
 		injecting("kill-in-publish", fault{kind: midPublish}, fault{kind: midPublish}, fault{kind: midPublish}),
 	}
 	for _, r := range releases {

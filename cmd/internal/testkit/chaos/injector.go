@@ -71,6 +71,8 @@ func (in *injector) inject(ctx context.Context, b *blow) error {
 		}
 		defer in.load.BeginFault(p.Name, b.title(), 0)()
 		err = in.corrupt(ctx, b, p)
+	case stalling:
+		err = in.stall(ctx, b, p)
 	case restoreOne:
 		defer in.load.BeginFault(p.Name, b.title(), 0)()
 		err = in.restore(ctx, b, p, []*proc{p})

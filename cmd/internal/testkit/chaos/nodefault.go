@@ -17,6 +17,7 @@ const (
 	diskHang    kind = "disk hang"    // the file system is frozen
 	diskLow     kind = "low space"    // 2% of the file system is free
 	noSpace     kind = "no space"     // nothing is free
+	stalling    kind = "stalls"       // the process repeatedly stops for 2 s and runs for 0.5 s
 	bitFlip     kind = "bit flip"
 	truncation  kind = "truncation"
 	restoreOne  kind = "restore"         // the node is killed and returns with an older copy of its data directory
@@ -27,6 +28,7 @@ const (
 
 var nodeFaultKinds = []kind{
 	clockOffset, clockStep, diskSlow, diskHang, diskLow, noSpace, bitFlip, truncation, restoreOne, restoreAll, downgrade, midPublish,
+	stalling,
 }
 
 func (k kind) isNodeFault() bool { return slices.Contains(nodeFaultKinds, k) }

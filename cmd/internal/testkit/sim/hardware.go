@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/cluster/stall"
 	"innkeeper/cmd/internal/testkit/damage"
 	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/raftstore"
@@ -24,7 +25,8 @@ type hardware struct {
 	dataDir   string        // in files; with Options.LogFiles the partition log is at the same path on the real file system
 	files     *faultfs.Disk // holds the message store; nil unless Options.Persist is set
 	condition atomic.Pointer[diskCondition]
-	clockSkew atomic.Int64 // added to the wall clock, in nanoseconds
+	cpu       atomic.Pointer[stall.Watch] // of the current process; nil unless Options.Persist is set
+	clockSkew atomic.Int64                // added to the wall clock, in nanoseconds
 }
 
 // installDisk gives the machine an empty, healthy disk for messages.

@@ -54,6 +54,10 @@ func drawNodeFault(rng *rand.Rand, name NodeFault) Fault {
 		f.For = between(rng, 500*time.Millisecond, 25*time.Second)
 	case BitFlip, Truncation:
 		f.File, f.Share, f.Stopped = damage.Kinds[rng.IntN(len(damage.Kinds))], rng.Float64(), rng.IntN(2) == 0
+	case Stall:
+		f.Delay = between(rng, time.Second, 2500*time.Millisecond)
+	case ResyncHang, ResyncCrash, ResyncPowerLoss:
+		f.For, f.Delay = 2*f.For, between(rng, 0, 100*time.Millisecond)
 	case PartialCut:
 		f.Shape, f.Peer = Shapes[rng.IntN(len(Shapes))], rng.IntN(6)
 	case LoseZone:
@@ -70,7 +74,7 @@ func (f Fault) describeNodeFault() string {
 	switch f.Name {
 	case ClockOffset, ClockStep:
 		return fmt.Sprintf("%s by %v", f.Name, f.Offset)
-	case DiskSlow, PowerLoss:
+	case DiskSlow, PowerLoss, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss:
 		return fmt.Sprintf("%s (%v)", f.Name, f.Delay)
 	case PartialCut:
 		return fmt.Sprintf("%s (%s)", f.Name, f.Shape)

@@ -46,6 +46,13 @@ var mutants = []bug{
 		run:  "TestPowerFailsAtEveryStep/.*leader.*", in: "./cmd/node", says: "no majority has on disk",
 	},
 	{
+		name: "a stalling node keeps its partitions",
+		file: "cluster/stall/stability.go",
+		old:  `return Unstable`,
+		new:  `return Suspect`,
+		run:  "TestStallingNodeHandsOver", want: "G10",
+	},
+	{
 		name: "a stored stream is opened before all nodes have returned from a shutdown",
 		file: "archive/stored/union.go",
 		old:  `return !rd.client.absences.longerThan(node, returnGrace)`,

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/stall"
 	"innkeeper/cmd/internal/testkit/writers"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
@@ -160,7 +161,8 @@ func (n *Node) Start() {
 	}
 	if n.files != nil {
 		n.files.Crash(false) // releases the lock of a process that exited without closing its store
-		opts.MessageFS = n.files.FS()
+		opts.MessageFS, opts.CPU = n.files.FS(), stall.New(opts.Logger)
+		n.cpu.Store(opts.CPU)
 		n.disk.Load().OnWrite(n.beforeLogWrite)
 	}
 	if n.sim.Options.LogFiles {

@@ -41,8 +41,8 @@ const LoseZone NodeFault = "lose-zone"
 // PartialCut is a partial network partition of a Shape. Peer selects one of the other nodes, and For counts from the end of the repair.
 const PartialCut NodeFault = "partial-cut"
 
-// TopologyFaults involve several nodes. Schedules include them only when they are named.
-var TopologyFaults = []NodeFault{LoseZone, PartialCut}
+// TopologyFaults involve several nodes, or take long. Schedules include them only when they are named.
+var TopologyFaults = []NodeFault{LoseZone, PartialCut, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss}
 
 // NodeFaults lists the faults of single nodes.
 var NodeFaults = []NodeFault{
@@ -84,6 +84,10 @@ func (s *Sim) injectNodeFault(f Fault) {
 		s.cutPartially(n, f)
 	case LoseZone:
 		s.loseDomain(n, f)
+	case Stall:
+		s.stallRepeatedly(n, f)
+	case ResyncHang, ResyncCrash, ResyncPowerLoss:
+		s.injectDuringResync(n, f)
 	case Downgrade:
 		s.runDowngraded(n, f.For)
 	case PowerLoss:

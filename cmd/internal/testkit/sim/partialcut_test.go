@@ -53,6 +53,26 @@ func TestPartialPartitionsBetweenRegions(t *testing.T) {
 	}
 }
 
+// A relay between regions takes longer to set up than the rest of a lease, so a node that is cut off from the leader renews through
+// its neighbors. A cut just before a renewal leaves the least time.
+func TestCutFromTheLeaderBetweenRegions(t *testing.T) {
+	t.Parallel()
+	for _, peer := range []int{0, 3} { // a core node and a gateway node
+		if brief() && peer > 0 {
+			break
+		}
+		o := Options{Regions: 3, Gateways: 2, Persist: true, Hasty: true, NoHooks: true}
+		scenario(t, uint64(max(*oneSeed, 1)), o, func(s *Sim) (*History, []Violation) {
+			return s.Observe(func() {
+				await(recoverWait, time.Second, func() bool { return s.Leader() == s.Nodes()[0] }) // the preferred region
+				s.awaitHealthy()
+				time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1990 * time.Millisecond)))
+				s.cutPartially(s.Leader(), Fault{Shape: ShapeDrop, Peer: peer, For: time.Second})
+			})
+		})
+	}
+}
+
 // Without relaying, the availability check must find that ready nodes refuse publishes, until these nodes report that they are not ready.
 func TestPartialPartitionWithoutRelay(t *testing.T) {
 	t.Parallel()

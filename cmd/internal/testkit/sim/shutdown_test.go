@@ -102,3 +102,37 @@ func (s *Sim) publishToStreams(n int) (finish func()) {
 		}
 	}
 }
+
+// Streams wait for a missing node only while their partition is unverified. Ordinary failures and restarts do not cause that.
+func TestStreamsDoNotWaitForOneNode(t *testing.T) {
+	if brief() {
+		t.Skip("not part of the short run")
+	}
+	t.Parallel()
+	scenario(t, 2, Options{Persist: true, Hasty: true, NoHooks: true, Dialects: 1, StoreStreams: true}, func(s *Sim) (*History, []Violation) {
+		web := httpClient(s.Net.Host(dialectsIP), true)
+		defer web.CloseIdleConnections()
+		for round := range 4 {
+			s.Ready()
+			time.Sleep(replicateWait)
+			n, through := s.Nodes()[round%3], s.Addresses()[(round+1)%3]
+			if round == 3 {
+				n.Kill(true)
+			} else {
+				n.Stop()
+			}
+			down := time.Now()
+			for c := range 32 { // new channels, which have to consult the disks
+				params := fmt.Sprintf(`{"channel":"stream:%d-%d","data":1}`, round, c)
+				await(checker.ResumeLimit, 100*time.Millisecond, func() bool {
+					return dialects.CallCentrifugo(s.ctx, web, through, "publish", params, new(checker.Publication)) == nil
+				})
+			}
+			if took := time.Since(down); took > checker.ResumeLimit {
+				s.violate("G10", "streams waited %v while node %d was down", took, n.Index)
+			}
+			s.up(n)
+		}
+		return s.rec.History(), s.Failures()
+	})
+}

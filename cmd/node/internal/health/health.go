@@ -91,6 +91,7 @@ func (c *Checker) Readiness() admin.Readiness {
 		Partitions: partitions.Rebuilding + partitions.Serving, Open: partitions.Serving,
 		Unanswered: links.Unanswered(), Unlinked: links.Unlinked(), Unreachable: links.UnreachableOwners(), Gateway: links.JoinObstacle(),
 		Ordered: c.firstInOrder(), Refused: c.secrets.Refused(), Disk: disk.Reason, Suspended: disk.Suspended,
+		Impaired: disk.Impaired,
 	}
 	if reason := c.joining.Load(); reason != nil {
 		r.Unsettled = *reason

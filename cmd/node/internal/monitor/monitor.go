@@ -103,12 +103,13 @@ func (m *Monitor) addClocks(s *cluster.Status) {
 	}
 }
 
-// addDisks adds the reported disk problems to a status.
+// addDisks adds the reported disk problems and impairments to a status.
 func (m *Monitor) addDisks(s *cluster.Status) {
 	for i := range s.Members {
 		if c := m.cfg.Storage.Disk.ConditionOf(s.Members[i].Node); c != diskhealth.OK {
 			s.Members[i].Disk = c.String()
 		}
+		s.Members[i].Impairment, s.Members[i].Cordoned = m.cfg.Storage.Disk.ImpairmentOf(s.Members[i].Node)
 	}
 }
 

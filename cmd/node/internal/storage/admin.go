@@ -83,6 +83,7 @@ func (s *Storage) DiskStats() admin.DiskStats {
 	status, counters, store := s.Disk.Status(), s.Disk.Stats(), s.Messages.Health()
 	return admin.DiskStats{
 		Conditions: diskhealth.ConditionNames(), Condition: status.Condition.String(), OutOfService: status.Reason != "",
+		Impaired:  status.Impaired != "",
 		Handovers: counters.Handovers, Writes: counters.Writes, WriteTime: counters.WriteTime, Free: store.Free, Size: store.Total,
 	}
 }

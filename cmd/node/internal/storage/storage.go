@@ -79,6 +79,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		Node: env.NodeID, Cluster: diskControl{env, view, s.Replicas}, Tracker: &cfg.Record.Writes, History: &cfg.Record.History,
 		Ask:   view.Requester(protocol.KindDisk), // fails for an older node, which then does not count as healthy
 		Space: s.diskSpace, Probe: s.probeDisk, Logger: env.Logger,
+		Impairments: []func() diskhealth.Impairment{s.stalls},
 	})
 	view.Cluster.HandleRequest(protocol.KindStored, s.answer)
 	view.Cluster.HandleRequest(protocol.KindDisk, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
