@@ -61,7 +61,7 @@ type termState struct {
 	renewals    []memberRequest          // wait for the next leadership check
 	leaving     map[Peer][]memberRequest // wait for the commit of the sender's death
 	withdrawing map[Peer]bool            // members that want to hand over their partitions
-	condemned   map[Peer]bool            // members that the commit in progress declares dead or replaces
+	ending      map[Peer]bool            // members that the commit in progress declares dead or replaces
 	cold        coldWatch
 	settled     uint64 // the version of the view for which there was nothing to plan
 }

@@ -57,13 +57,13 @@ func (c *coordinator) decide(now time.Duration) {
 // that it ends get no lease. If the outcome stays unknown, no boot does until another barrier has passed.
 func (c *coordinator) commit(change MembershipChange, causes map[Peer]string, then func()) {
 	change.TimeMs = time.Now().UnixMilli()
-	c.busy.commit, c.condemned = true, map[Peer]bool{}
+	c.busy.commit, c.ending = true, map[Peer]bool{}
 	for p := range causes {
-		c.condemned[p] = true
+		c.ending[p] = true
 	}
 	for _, m := range change.Members {
 		if old, ok := c.cfg.Log.View().Member(m.Node); ok && old.Boot != m.Boot {
-			c.condemned[old.Peer()] = true
+			c.ending[old.Peer()] = true
 		}
 	}
 	term := c.term
@@ -75,7 +75,7 @@ func (c *coordinator) commit(change MembershipChange, causes map[Peer]string, th
 			if term != c.term {
 				return
 			}
-			if c.condemned = nil; err == nil {
+			if c.ending = nil; err == nil {
 				then()
 			} else if err != ErrConflict {
 				c.ready, c.retryAt = false, time.Now().Add(retryAfter)
@@ -98,7 +98,7 @@ func (c *coordinator) applied(change MembershipChange, causes map[Peer]string) {
 	for _, m := range change.Members {
 		if m.State == Alive {
 			delete(c.liveness.joiners, m.Node)
-			c.liveness.hear(m.Peer(), c.cfg.Boottime()) // its silence counts from here
+			c.liveness.markRenewed(m.Peer(), c.cfg.Boottime()) // its silence counts from here
 		}
 		delete(c.withdrawing, m.Peer())
 	}

@@ -136,7 +136,7 @@ func (c *coordinator) verify() {
 func (c *coordinator) grant(p Peer) answer {
 	view := c.cfg.Log.View()
 	switch m, _ := view.Member(p.Node); {
-	case c.condemned[p] || len(c.leaving[p]) > 0 || m.Peer() != p:
+	case c.ending[p] || len(c.leaving[p]) > 0 || m.Peer() != p:
 		return answer{verdict: verdictWait}
 	case m.State == Dead:
 		return answer{verdict: verdictDead}

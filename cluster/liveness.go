@@ -26,8 +26,8 @@ type livenessTracker struct {
 	reports  map[string]report
 	joiners  map[string]*joiner
 
-	mu    sync.Mutex             // held to write heard, and to read it outside the loop
-	heard map[Peer]time.Duration // the latest renewal of each boot
+	mu        sync.Mutex             // held to write renewedAt, and to read it outside the loop
+	renewedAt map[Peer]time.Duration // the latest renewal of each boot
 }
 
 // joiner is a boot that asks to become a member, or a member whose addresses or attributes have changed.
@@ -44,7 +44,7 @@ func (t *livenessTracker) reset() {
 	t.reports, t.joiners = map[string]report{}, map[string]*joiner{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heard = map[Peer]time.Duration{}
+	t.renewedAt = map[Peer]time.Duration{}
 }
 
 // advance is called at each step. If this process has not been running, it cannot tell who was silent, so silence counts from now.
@@ -58,7 +58,7 @@ func (t *livenessTracker) advance(view *View, now time.Duration) {
 
 // recordRenewal records a renewal by the committed member m.
 func (t *livenessTracker) recordRenewal(r memberRequest, m Member) {
-	t.hear(r.from, r.arrived)
+	t.markRenewed(r.from, r.arrived)
 	t.reports[m.Node] = report{boot: m.Boot, gone: r.renewal.gone, at: r.arrived, version: r.renewal.version}
 	delete(t.joiners, m.Node)
 	if m.State = Alive; r.renewal.member != m {
@@ -76,10 +76,10 @@ func (t *livenessTracker) recordJoin(r memberRequest, version uint64) {
 	j.member, j.last, j.version = r.renewal.member, r.arrived, r.renewal.version
 }
 
-func (t *livenessTracker) hear(p Peer, at time.Duration) {
+func (t *livenessTracker) markRenewed(p Peer, at time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heard[p] = max(t.heard[p], at)
+	t.renewedAt[p] = max(t.renewedAt[p], at)
 }
 
 // forget drops the records of nodes that are no longer members.
@@ -88,14 +88,14 @@ func (t *livenessTracker) forget(nodes []string) {
 	defer t.mu.Unlock()
 	for _, node := range nodes {
 		delete(t.reports, node)
-		maps.DeleteFunc(t.heard, func(p Peer, _ time.Duration) bool { return p.Node == node })
+		maps.DeleteFunc(t.renewedAt, func(p Peer, _ time.Duration) bool { return p.Node == node })
 	}
 }
 
 // ages returns the time since each boot's latest renewal. It is empty unless this node leads.
 func (t *livenessTracker) ages() map[Peer]time.Duration {
 	t.mu.Lock()
-	ages := maps.Clone(t.heard)
+	ages := maps.Clone(t.renewedAt)
 	t.mu.Unlock()
 	now := t.cfg.Boottime()
 	for p, at := range ages {
@@ -115,7 +115,7 @@ func (t *livenessTracker) deaths(view *View, now time.Duration) map[Peer]string 
 			causes[p] = "the node has restarted"
 		case t.cfg.TrustRefused && refused(refusers(core, t.reports, p, now), t.me.Node, p, t.rosters.known(p, t.reports[p.Node], now, expiry)):
 			causes[p] = "its connections closed and its address refuses new ones"
-		case now >= max(t.heard[p], t.since)+expiry:
+		case now >= max(t.renewedAt[p], t.since)+expiry:
 			causes[p] = "its lease expired"
 		}
 	}

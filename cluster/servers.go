@@ -136,8 +136,8 @@ func (r *raftConfigurator) seats(view *View, servers []Server, now time.Duration
 		m, _ := view.Member(s.ID)
 		record := r.history[s.ID]
 		seat := seat{Server: s, since: record.since, joined: record.joined, leads: s.ID == r.me.Node}
-		at, heard := r.liveness.heard[m.Peer()]
-		fresh := heard && now-at < joinFresh || s.ID == r.me.Node
+		at, renewed := r.liveness.renewedAt[m.Peer()]
+		fresh := renewed && now-at < joinFresh || s.ID == r.me.Node
 		if s.Voter {
 			fresh = fresh || now-r.liveness.since < joinFresh // it may not have asked this leader yet
 		}

@@ -27,7 +27,7 @@ type joinResult struct {
 	err    error
 }
 
-// joinMissing contacts the seeds and members that gossip does not know. memberlist does not reconnect by itself once both sides of a
+// joinMissing contacts the seeds and members that gossip does not know. memberlist does not reconnect automatically once both sides of a
 // network partition have declared each other dead.
 //
 // Targets are tried concurrently, so that an address that drops packets or a slow DNS server does not delay the others.

@@ -146,8 +146,8 @@ var mutants = []bug{
 	{
 		name: "silence is death at once",
 		file: "cluster/liveness.go",
-		old:  `case now >= max(t.heard[p], t.since)+expiry:`,
-		new:  `case now >= max(t.heard[p], t.since)+t.cfg.LeaseTTL/2:`,
+		old:  `case now >= max(t.renewedAt[p], t.since)+expiry:`,
+		new:  `case now >= max(t.renewedAt[p], t.since)+t.cfg.LeaseTTL/2:`,
 		run:  "TestSeeds", want: "G",
 	},
 	{
