@@ -104,26 +104,30 @@ func (e *BackupError) Error() string {
 }
 func (e *BackupError) Unwrap() error { return e.Cause }
 
-// CheckBackup reads a backup to its end and says what it holds. Errors of its contents are BackupErrors.
+// CheckBackup reads a backup to its end and says what it holds. Errors of its contents are BackupErrors. It does not keep the values
+// of rows in memory.
 func CheckBackup(path string) (BackupInfo, error) {
-	info, _, err := readBackup(path)
+	info, _, err := readBackup(path, checkState)
 	return info, err
 }
 
-func readBackup(path string) (BackupInfo, *state, error) {
+// stateReader is readState or checkState.
+type stateReader func(io.Reader) (*state, error)
+
+func readBackup(path string, read stateReader) (BackupInfo, *state, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return BackupInfo{}, nil, fmt.Errorf("backup: %w", err)
 	}
 	defer f.Close()
-	info, s, err := parseBackup(f)
+	info, s, err := parseBackup(f, read)
 	if err != nil {
 		return BackupInfo{}, nil, &BackupError{path, err}
 	}
 	return info, s, nil
 }
 
-func parseBackup(f io.ReadSeeker) (info BackupInfo, s *state, err error) {
+func parseBackup(f io.ReadSeeker, read stateReader) (info BackupInfo, s *state, err error) {
 	size, err := f.Seek(0, io.SeekEnd)
 	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
@@ -154,11 +158,11 @@ func parseBackup(f io.ReadSeeker) (info BackupInfo, s *state, err error) {
 	if _, err := f.Seek(int64(len(magic)), io.SeekStart); err != nil {
 		return info, nil, err
 	}
-	return decodeBackup(bufio.NewReaderSize(io.LimitReader(f, size-int64(len(magic))), 64<<10))
+	return decodeBackup(bufio.NewReaderSize(io.LimitReader(f, size-int64(len(magic))), 64<<10), read)
 }
 
 // decodeBackup reads what is between the magic and the checksum.
-func decodeBackup(r *bufio.Reader) (info BackupInfo, s *state, err error) {
+func decodeBackup(r *bufio.Reader, read stateReader) (info BackupInfo, s *state, err error) {
 	kind, head, err := readFrame(r)
 	if err == nil && kind != backupHead {
 		err = fmt.Errorf("it begins with a frame of kind %d", kind)
@@ -167,7 +171,7 @@ func decodeBackup(r *bufio.Reader) (info BackupInfo, s *state, err error) {
 		info, err = decodeBackupInfo(head)
 	}
 	if err == nil {
-		s, err = readState(r)
+		s, err = read(r)
 	}
 	if err != nil {
 		return info, nil, unexpected(err)

@@ -41,7 +41,7 @@ func backupOf(t *testing.T, s *state) []byte {
 
 func TestGoldenBackup(t *testing.T) {
 	b := golden(t, "backup", backupOf(t, livedState(t)))
-	info, s, err := parseBackup(bytes.NewReader(b))
+	info, s, err := parseBackup(bytes.NewReader(b), readState)
 	if want := (BackupInfo{"0123456789abcdefghij", 5, 70, 1_700_000_000_000, 1, 1}); err != nil || info != want || s.events.last != 5 {
 		t.Errorf("got %+v, %v, want %+v", info, err, want)
 	}
@@ -53,14 +53,14 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	for i := range whole {
 		damaged := bytes.Clone(whole)
 		damaged[i] ^= 0x41
-		if _, _, err := parseBackup(bytes.NewReader(damaged)); err == nil {
+		if _, _, err := parseBackup(bytes.NewReader(damaged), readState); err == nil {
 			t.Fatalf("byte %d damaged and not noticed", i)
 		}
-		if _, _, err := parseBackup(bytes.NewReader(whole[:i])); err == nil {
+		if _, _, err := parseBackup(bytes.NewReader(whole[:i]), readState); err == nil {
 			t.Fatalf("cut to %d bytes and not noticed", i)
 		}
 	}
-	if _, _, err := parseBackup(bytes.NewReader(append(bytes.Clone(whole), 0))); err == nil {
+	if _, _, err := parseBackup(bytes.NewReader(append(bytes.Clone(whole), 0)), readState); err == nil {
 		t.Error("one byte too many and not noticed")
 	}
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
@@ -137,7 +137,7 @@ func TestInterruptedRestore(t *testing.T) {
 		if _, err := Restore(file, dir, Additions{}); !errors.Is(err, ErrInUse) {
 			t.Errorf("another restore: %v", err)
 		}
-		_, late, err := readBackup(file) // another restore that found the directory empty, as this one did
+		_, late, err := readBackup(file, readState) // another restore that found the directory empty, as this one did
 		if err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func TestMemberSetMatchesModel(t *testing.T) {
 				info := BackupInfo{ClusterID: s.clusterID, LastSeq: s.events.last, Partitions: len(s.slots)}
 				err := writeBackup(&b, info, s.snapshot())
 				if err == nil {
-					_, s, err = parseBackup(bytes.NewReader(b.Bytes()))
+					_, s, err = parseBackup(bytes.NewReader(b.Bytes()), readState)
 				}
 				if err != nil {
 					t.Fatal(err)

@@ -152,7 +152,7 @@ func FuzzBackup(f *testing.F) {
 	writeBackup(&b, BackupInfo{s.clusterID, s.events.last, 0, 1, len(s.slots), s.occupied}, s.snapshot())
 	seed(f, b.Bytes()[len(backupMagic):b.Len()-32], b.Bytes()[len(backupMagic):b.Len()/2])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		info, s, err := decodeBackup(bufio.NewReader(bytes.NewReader(b)))
+		info, s, err := decodeBackup(bufio.NewReader(bytes.NewReader(b)), readState)
 		if err == nil && (s.events.last != info.LastSeq || s.clusterID != info.ClusterID) {
 			t.Fatalf("%+v is not what is in it", info)
 		}

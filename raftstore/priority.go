@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // verifyPatience is how long a leadership check may take before it gets priority. It is longer than a round trip between regions.
@@ -27,12 +29,17 @@ func (p *verifyPriority) begin() (end func()) {
 	return func() { close(v.done) }
 }
 
-// yield waits for the end of an overdue check, or of ctx.
-func (p *verifyPriority) yield(ctx context.Context) {
+// apply is the only caller of Raft.Apply. It first waits for the end of an overdue check, or of ctx. It returns the state machine's response.
+func (p *verifyPriority) apply(ctx context.Context, r *raft.Raft, cmd []byte, timeout time.Duration) (any, error) {
 	if v := p.latest.Load(); v != nil && time.Since(v.began) >= verifyPatience {
 		select {
 		case <-v.done:
 		case <-ctx.Done():
 		}
 	}
+	f := r.Apply(cmd, timeout)
+	if err := f.Error(); err != nil {
+		return nil, err
+	}
+	return f.Response(), nil
 }

@@ -45,7 +45,7 @@ func Restore(backup, dir string, add Additions) (Restored, error) {
 	if err := vacant(dir); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
-	info, s, err := readBackup(backup)
+	info, s, err := readBackup(backup, readState)
 	if err != nil {
 		return Restored{}, err
 	}

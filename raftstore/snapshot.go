@@ -274,7 +274,12 @@ func (w *frameWriter) frame(kind byte, head, body []byte) {
 }
 
 // readState reads what write wrote.
-func readState(r io.Reader) (*state, error) {
+func readState(r io.Reader) (*state, error) { return (&loader{}).read(r) }
+
+// checkState is readState without the values of rows, which in a backup include all past usage.
+func checkState(r io.Reader) (*state, error) { return (&loader{skipValues: true}).read(r) }
+
+func (l *loader) read(r io.Reader) (*state, error) {
 	br := bufio.NewReaderSize(r, 64<<10)
 	magic := make([]byte, len(snapshotMagic))
 	if _, err := io.ReadFull(br, magic); err != nil {
@@ -283,7 +288,7 @@ func readState(r io.Reader) (*state, error) {
 	if string(magic) != snapshotMagic {
 		return nil, errors.New("not a snapshot of this version")
 	}
-	l := loader{state: newState()}
+	l.state = newState()
 	for frames := 0; ; frames++ {
 		kind, payload, err := readFrame(br)
 		if err != nil {
@@ -334,6 +339,8 @@ type loader struct {
 	kind byte   // of the last frame of a set
 	part uint64 // of that frame
 	prev []byte // last entry of that partition
+
+	skipValues bool
 }
 
 func (l *loader) load(kind byte, b []byte) error {
@@ -358,7 +365,7 @@ func (l *loader) load(kind byte, b []byte) error {
 	case frameTables:
 		return l.tables.loadClock(b)
 	case frameTable:
-		return l.tables.load(b)
+		return l.tables.load(b, l.skipValues)
 	case frameLayout:
 		return l.loadLayout(b)
 	case frameFold:

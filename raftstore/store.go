@@ -391,12 +391,8 @@ func (s *Store) applyFuture(cmd []byte) (any, error) {
 	if err := s.admit(s.ctx, cmd); err != nil {
 		return nil, err
 	}
-	s.priority.yield(s.ctx)
-	f := s.raft.Apply(cmd, s.config.ApplyTimeout)
-	if err := f.Error(); err != nil {
-		return nil, s.raftError(err)
-	}
-	return f.Response(), nil
+	response, err := s.priority.apply(s.ctx, s.raft, cmd, s.config.ApplyTimeout)
+	return response, s.raftError(err)
 }
 
 // apply takes a control command through raft. An error that the FSM answers is returned as error.
@@ -407,17 +403,12 @@ func (s *Store) apply(ctx context.Context, cmd []byte) (result any, err error) {
 	if err := s.admit(ctx, cmd); err != nil {
 		return nil, err
 	}
-	s.priority.yield(ctx)
 	done := make(chan struct{})
 	var r any
-	err = s.await(ctx, func() error {
+	err = s.await(ctx, func() (err error) {
 		defer close(done)
-		f := s.raft.Apply(cmd, s.config.ApplyTimeout)
-		if err := f.Error(); err != nil {
-			return err
-		}
-		r = f.Response()
-		return nil
+		r, err = s.priority.apply(ctx, s.raft, cmd, s.config.ApplyTimeout)
+		return err
 	})
 	if err != nil {
 		return nil, err

@@ -257,8 +257,8 @@ func (t *tables) loadClock(b []byte) error {
 	return d.end()
 }
 
-// load takes the frame of a table.
-func (t *tables) load(b []byte) error {
+// load takes the frame of a table. With skipValues, it validates the rows and stores them empty.
+func (t *tables) load(b []byte, skipValues bool) error {
 	d := decoder{rest: b}
 	name, version := d.string(tableNameMax), d.uvarint()
 	if d.err != nil || name == "" {
@@ -275,10 +275,14 @@ func (t *tables) load(b []byte) error {
 	tb.version = version
 	for len(d.rest) > 0 {
 		key := d.string(tableKeyMax)
-		r := row{value: slices.Clone(d.bytes(tableValueMax)), expireMs: d.varint(), version: d.uvarint()}
+		r := row{value: d.bytes(tableValueMax), expireMs: d.varint(), version: d.uvarint()}
 		if d.err != nil {
 			return fmt.Errorf("table %q: %w", name, d.err)
 		}
+		if skipValues {
+			r.value = nil
+		}
+		r.value = slices.Clone(r.value)
 		t.set(name, tb, key, r)
 	}
 	return d.err

@@ -278,7 +278,7 @@ func FuzzTables(f *testing.F) {
 		if d := (decoder{rest: b}); d.byte() == frameTables {
 			s.tables.loadClock(d.rest)
 		} else {
-			s.tables.load(b)
+			s.tables.load(b, false)
 		}
 		s.do(t, put)
 		whole := snapshotBytes(t, s)

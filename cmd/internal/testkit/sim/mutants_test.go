@@ -332,6 +332,13 @@ var mutants = []bug{
 		run:  "TestContainment/downgrade", want: "G10",
 	},
 	{
+		name: "commands do not wait for an overdue leadership check",
+		file: "raftstore/priority.go",
+		old:  `v != nil && time.Since(v.began) >= verifyPatience`,
+		new:  `v != nil && false`,
+		run:  "TestVerifyOvertakesABusyLog", in: "./raftstore", says: "the slowest check took",
+	},
+	{
 		// Here a leader always has something to tell, and notices by that.
 		name: "an idle leader answers in the place of its followers",
 		file: "raftstore/quiet.go",

@@ -1,0 +1,48 @@
+package raftstore
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"testing"
+)
+
+// TestBackupsStreamExternalRows checks that neither writing nor checking a backup holds the data that rows refer to, and that a restore
+// gets all of it.
+func TestBackupsStreamExternalRows(t *testing.T) {
+	const rows, size = 20, 100_000
+	s := livedState(t)
+	for i := range rows {
+		s.do(t, tableChange{Put: Put{Table: "blocks", Key: fmt.Sprint(i), Value: []byte("reference")}})
+	}
+	var file bytes.Buffer
+	frozen, loaded := s.snapshot(), 0
+	frozen.rowValue = func(table string, row Row) ([]byte, error) {
+		if table != "blocks" {
+			return row.Value, nil
+		}
+		if file.Len() < loaded {
+			t.Errorf("%d bytes were loaded, but only %d written", loaded, file.Len())
+		}
+		loaded += size
+		return make([]byte, size), nil
+	}
+	if err := writeBackup(&file, BackupInfo{s.clusterID, s.events.last, s.index, 0, len(s.slots), s.occupied}, frozen); err != nil {
+		t.Fatal(err)
+	}
+	held := func(read func(io.Reader) (*state, error)) (n int) {
+		_, got, err := parseBackup(bytes.NewReader(file.Bytes()), read)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, table := range got.tables.freeze() {
+			for _, row := range table.list() {
+				n += len(row.Value)
+			}
+		}
+		return n
+	}
+	if checked, restored := held(checkState), held(readState); checked != 0 || restored < rows*size {
+		t.Errorf("a check holds %d bytes and a restore %d; want 0 and at least %d", checked, restored, rows*size)
+	}
+}
