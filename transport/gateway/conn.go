@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/ws"
 )
 
@@ -29,8 +30,9 @@ type Conn struct {
 
 	// input is held while the Handler or a function passed to Do runs.
 	input     sync.Mutex
-	pipelined bool       // the client has already sent another message; guarded by input
-	user      *userEntry // the first of its entries in userIndex, or nil
+	pipelined bool         // the client has already sent another message; guarded by input
+	deferred  atomic.Int32 // functions that DoLater has not finished
+	user      *userEntry   // the first of its entries in userIndex, or nil
 	wait      atomic.Pointer[connWait]
 
 	// Set by login. Other goroutines may read session once identity is set, and the rest once they hold an attachment or a request.
@@ -143,11 +145,21 @@ func (c *Conn) Do(f func()) bool {
 	return true
 }
 
-// DoLater is Do without waiting, so it may be called from anywhere. Gateway.Close waits for f.
+// maxDeferred is how many functions may wait for one connection.
+const maxDeferred = 16
+
+// DoLater is Do without waiting, so it may be called from anywhere. Gateway.Close waits for f. If maxDeferred functions are already
+// waiting, it drops f and closes the connection, which the client may then resume.
 func (c *Conn) DoLater(f func()) {
+	if c.deferred.Add(1) > maxDeferred {
+		c.deferred.Add(-1)
+		c.disconnect(CloseOverflow, errcode.Errorf(errcode.Disconnected, "more than %d operations are waiting for this connection; reconnect", maxDeferred))
+		return
+	}
 	if c.g.enter() {
 		go func() {
 			defer c.g.active.Done()
+			defer c.deferred.Add(-1)
 			c.Do(f)
 		}()
 	}
