@@ -405,7 +405,7 @@ func (a *activation) read(e *Effect) {
 	}
 	a.disk.reads++
 	refuse := func(why frame.Refusal) {
-		host.refuse(host.roster.Load().ids[to-1], p.id, a.tenure.epoch, in.request(), why)
+		host.refuse(host.roster.Load().id(to), p.id, a.tenure.epoch, in.request(), why)
 	}
 	if !host.readers.answer(a.onceWritten, func() {
 		var err error

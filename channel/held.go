@@ -101,6 +101,6 @@ func (a *activation) turnDown(list []Input) {
 		if why == frame.Busy && list[i].Kind == InPublish {
 			why = frame.StoreUnavailable
 		}
-		p.host.refuse(p.host.roster.Load().ids[list[i].From-1], p.id, a.tenure.epoch, list[i].request(), why)
+		p.host.refuse(p.host.roster.Load().id(list[i].From), p.id, a.tenure.epoch, list[i].request(), why)
 	}
 }

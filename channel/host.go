@@ -2,7 +2,6 @@ package channel
 
 import (
 	"log/slog"
-	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,15 +56,6 @@ type Host struct {
 	asks    []earlyAsk
 }
 
-// roster is who the gateways are. It is immutable.
-type roster struct {
-	generation uint64 // counts SetMembers
-	ids        []frame.GatewayID
-	byID       map[frame.GatewayID]Gateway
-	live       []Gateway
-	gone       map[Gateway]struct{} // were live and are no more: nothing they say counts
-}
-
 // NewHost makes a host that owns nothing yet.
 func NewHost(cfg HostConfig) *Host {
 	if cfg.Mailbox <= 0 {
@@ -96,21 +86,7 @@ func NewHost(cfg HostConfig) *Host {
 // SetMembers says which gateway boots are committed and live. What other boots held is dropped.
 func (h *Host) SetMembers(live []frame.GatewayID) {
 	h.mu.Lock()
-	next := h.roster.Load().clone()
-	next.generation++
-	was := next.live
-	next.live = make([]Gateway, 0, len(live))
-	for _, id := range live {
-		g := next.intern(id)
-		next.live = append(next.live, g)
-		delete(next.gone, g)
-	}
-	for _, g := range was {
-		if !contains(next.live, g) {
-			next.gone[g] = struct{}{}
-		}
-	}
-	h.roster.Store(next)
+	h.roster.Store(h.roster.Load().withMembers(live, h.elapsed()))
 	h.mu.Unlock()
 	parts := h.layout.Load().parts
 	for i := range parts {
@@ -197,41 +173,9 @@ func (h *Host) gateway(id frame.GatewayID) Gateway {
 	return g
 }
 
-func (r *roster) clone() *roster {
-	c := &roster{
-		generation: r.generation,
-		ids:        append([]frame.GatewayID(nil), r.ids...),
-		byID:       maps.Clone(r.byID),
-		live:       r.live,
-		gone:       maps.Clone(r.gone),
-	}
-	if c.byID == nil {
-		c.byID = make(map[frame.GatewayID]Gateway)
-	}
-	if c.gone == nil {
-		c.gone = make(map[Gateway]struct{})
-	}
-	return c
-}
-
-func (r *roster) intern(id frame.GatewayID) Gateway {
-	g, ok := r.byID[id]
-	if !ok {
-		r.ids = append(r.ids, id)
-		g = Gateway(len(r.ids)) // 0 is none
-		r.byID[id] = g
-	}
-	return g
-}
-
-func (r *roster) isGone(g Gateway) bool {
-	_, ok := r.gone[g]
-	return ok
-}
-
 // send carries one frame of a channel to a gateway.
 func (h *Host) send(to Gateway, part uint32, epoch uint64, m frame.ToGateway) {
-	h.answer(h.roster.Load().ids[to-1], part, epoch, m)
+	h.answer(h.roster.Load().id(to), part, epoch, m)
 }
 
 func (h *Host) answer(to frame.GatewayID, part uint32, epoch uint64, m frame.ToGateway) {

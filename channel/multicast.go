@@ -14,9 +14,9 @@ func (h *Host) multicast(effects []Effect, part uint32, epoch uint64, d *frame.D
 	for n < len(effects) && effects[n].Copy == 0 && effects[n].Message == frame.ToGateway(d) {
 		n++
 	}
-	ids, to := h.roster.Load().ids, make([]frame.GatewayID, n)
+	gateways, to := h.roster.Load(), make([]frame.GatewayID, n)
 	for i := range to {
-		to[i] = ids[effects[i].To-1]
+		to[i] = gateways.id(effects[i].To)
 	}
 	if unsent := h.cfg.Multicaster.Multicast(to, part, epoch, d); unsent > 0 {
 		h.counters.unsent.Add(uint64(unsent))

@@ -101,7 +101,7 @@ func (p *partition) Receive([]Input, bool) actor.Next {
 		p.host.cfg.Log.Opened(p.id, gather(&o.open))
 		o.members, o.regions = p.logged(p.host.cfg.Members), p.logged(p.host.cfg.Regions)
 		for _, in := range p.open(t, o) {
-			p.host.FromGateway(p.host.roster.Load().ids[in.From-1], p.id, t.epoch, in.request())
+			p.host.FromGateway(p.host.roster.Load().id(in.From), p.id, t.epoch, in.request())
 		}
 	}
 	for _, l := range p.listable() {
@@ -278,7 +278,7 @@ func (p *partition) end() unserved {
 func (p *partition) refuseAll(left unserved) {
 	for i := range left.inputs {
 		if in := &left.inputs[i]; in.request() != nil {
-			p.host.refuse(p.host.roster.Load().ids[in.From-1], p.id, left.epoch, in.request(), frame.NotOwner)
+			p.host.refuse(p.host.roster.Load().id(in.From), p.id, left.epoch, in.request(), frame.NotOwner)
 		}
 	}
 	for _, l := range left.listings {

@@ -7,11 +7,11 @@ import (
 	"innkeeper/channel/frame"
 )
 
-// GatewayRegions has the region of each gateway, indexed by Gateway. It is immutable, and nil in a cluster without regions.
-type GatewayRegions []string
+// GatewayRegions has the region of each gateway. It is immutable, and nil in a cluster without regions.
+type GatewayRegions map[Gateway]string
 
 func (r *GatewayRegions) of(g Gateway) string {
-	if r == nil || int(g) >= len(*r) {
+	if r == nil {
 		return ""
 	}
 	return (*r)[g]
@@ -19,13 +19,11 @@ func (r *GatewayRegions) of(g Gateway) string {
 
 // SetRegions sets the regions of the live gateways. Call it before SetMembers, so that no registration is counted without its region.
 func (h *Host) SetRegions(byGateway map[frame.GatewayID]string) {
-	var regions GatewayRegions
+	regions := make(GatewayRegions, len(byGateway))
 	for id, region := range byGateway {
-		g := int(h.gateway(id))
-		regions = append(regions, make([]string, max(0, g+1-len(regions)))...)
-		regions[g] = region
+		regions[h.gateway(id)] = region
 	}
-	if regions == nil {
+	if len(regions) == 0 {
 		h.regions.Store(nil)
 		return
 	}

@@ -24,7 +24,7 @@ func (r replicationHost) IsLive(id frame.GatewayID) bool {
 func (r replicationHost) Peers() iter.Seq[frame.GatewayID] {
 	return func(yield func(frame.GatewayID) bool) {
 		for _, g := range r.p.roster.live {
-			if id := r.p.roster.ids[g-1]; id != r.p.host.cfg.Self && !yield(id) {
+			if id := r.p.roster.id(g); id != r.p.host.cfg.Self && !yield(id) {
 				return
 			}
 		}
