@@ -3,6 +3,8 @@ package channel
 import (
 	"strconv"
 	"strings"
+
+	"innkeeper/channel/frame"
 )
 
 // Stamp is a place in a channel's messages: the instant it was taken and a count within that millisecond. A channel's
@@ -110,7 +112,7 @@ func parseSerial(s string) Stamp {
 }
 
 // positionBytes is how long the part of a serial is that says where it stands; the series follows.
-const positionBytes = 14 + 1 + 3
+const positionBytes = frame.PositionBytes
 
 // SerialPosition is the part of a serial that says where it stands in its channel. Positions sort as texts.
-func SerialPosition(serial string) string { return serial[:min(len(serial), positionBytes)] }
+func SerialPosition(serial string) string { return frame.SerialPosition(serial) }

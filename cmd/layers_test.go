@@ -21,6 +21,8 @@ var boundaries = []struct {
 		dialects, "protocol-neutral packages serve every dialect",
 	},
 	{[]string{"transport/ws"}, []string{"channel", "transport/gateway"}, "WebSocket framing is independent of channels"},
+	{[]string{"transport/meter"}, dialects, "usage is recorded in the same way for every dialect"},
+	{[]string{"cmd/node/config"}, []string{"transport/gateway"}, "a configuration is read and validated without the code that serves clients"},
 	{[]string{"channel"}, []string{"transport"}, "channels are independent of how clients reach them"},
 	{[]string{"cmd/innkeeper", "cmd/node", "cmd/consumer"}, []string{"cmd/internal/testkit"}, "the product must not link test tooling"},
 }
@@ -98,5 +100,23 @@ func TestImportBoundariesFindPlantedImports(t *testing.T) {
 		if len(found) != 1 || !strings.HasPrefix(found[0], want+":") {
 			t.Errorf("found %q, want %s", found, want)
 		}
+	}
+}
+
+// TestGatewayKnowsOnlyFramesOfChannels is not among the boundaries, because those include the packages below a path.
+func TestGatewayKnowsOnlyFramesOfChannels(t *testing.T) {
+	graph := loadImportGraph(t)
+	seen := map[string]bool{}
+	for queue := []string{"transport/gateway"}; len(queue) > 0; queue = queue[1:] {
+		for _, next := range graph[queue[0]] {
+			if next == "channel" {
+				t.Errorf("transport/gateway depends on channel through %s; move what it needs to channel/frame", queue[0])
+			} else if !seen[next] {
+				seen[next], queue = true, append(queue, next)
+			}
+		}
+	}
+	if !seen["channel/frame"] {
+		t.Error("the search did not reach channel/frame")
 	}
 }

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/tracing"
@@ -27,7 +26,7 @@ func (c *continuity) deliver(ch *localChannel, d *frame.Delivery) {
 		return
 	}
 	ch.mayHaveMembers = ch.mayHaveMembers || d.Presence != nil
-	if ch.listeners > 0 && d.Prev != "" && ch.serial != "" && channel.SerialPosition(ch.serial) != d.Prev {
+	if ch.listeners > 0 && d.Prev != "" && ch.serial != "" && frame.SerialPosition(ch.serial) != d.Prev {
 		c.fillGap(ch)
 		return
 	}

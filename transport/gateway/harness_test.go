@@ -18,7 +18,6 @@ import (
 	"github.com/coder/websocket"
 	"go.uber.org/goleak"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/auth"
 )
@@ -144,7 +143,7 @@ func serialAt(n int) string { return fmt.Sprintf("01700000000000-%03d@test", n) 
 func (o *fakeOwner) serial(name string) string { return serialAt(len(o.history[name])) }
 
 func (o *fakeOwner) append(d *frame.Delivery) *frame.Delivery {
-	d.App, d.Prev, d.Serial = "demo", channel.SerialPosition(o.serial(d.Name)), serialAt(len(o.history[d.Name])+1)
+	d.App, d.Prev, d.Serial = "demo", frame.SerialPosition(o.serial(d.Name)), serialAt(len(o.history[d.Name])+1)
 	if o.epoch != "" && len(d.Messages) > 0 {
 		d.Epoch, d.Offset = o.epoch, o.top(d.Name)+1
 	}

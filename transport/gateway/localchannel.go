@@ -4,7 +4,6 @@ import (
 	"slices"
 	"unique"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
 )
 
@@ -44,7 +43,7 @@ type localChannel struct {
 }
 
 // newer reports whether serial a is later than serial b.
-func newer(a, b string) bool { return channel.SerialPosition(a) > channel.SerialPosition(b) }
+func newer(a, b string) bool { return frame.SerialPosition(a) > frame.SerialPosition(b) }
 
 func (ch *localChannel) empty() bool { return len(ch.attachments) == 0 && len(ch.presence) == 0 }
 

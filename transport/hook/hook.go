@@ -19,13 +19,6 @@ import (
 )
 
 const (
-	// MaxTimeout limits the time for all attempts of one request together.
-	MaxTimeout = 10 * time.Second
-	// DefaultRetries and MaxRetries count the attempts after the first.
-	DefaultRetries, MaxRetries = 2, 10
-	// DefaultConcurrency limits the requests of one hook on one node.
-	DefaultConcurrency = 256
-
 	defaultTimeout = 3 * time.Second
 	firstBackoff   = 50 * time.Millisecond
 )
@@ -62,7 +55,7 @@ type hook struct {
 }
 
 func withDefaults(r dispatch.Rule) dispatch.Rule {
-	r.Format, r.Timeout, r.Lanes = cmp.Or(r.Format, dispatch.Innkeeper), cmp.Or(r.Timeout, defaultTimeout), cmp.Or(r.Lanes, DefaultConcurrency)
+	r.Format, r.Timeout, r.Lanes = cmp.Or(r.Format, dispatch.Innkeeper), cmp.Or(r.Timeout, defaultTimeout), cmp.Or(r.Lanes, dispatch.HookDefaultConcurrency)
 	return r
 }
 

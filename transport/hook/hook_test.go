@@ -239,11 +239,11 @@ func TestHTTPAndLambdaInAChain(t *testing.T) {
 	defer s.Close()
 	err := s.Replace([]dispatch.Rule{
 		{
-			ID: "http", App: "demo", URL: server.URL, Timeout: MaxTimeout, Headers: map[string]string{"X-Key": "hidden-header"},
+			ID: "http", App: "demo", URL: server.URL, Timeout: dispatch.HookMaxTimeout, Headers: map[string]string{"X-Key": "hidden-header"},
 			Secrets: []string{"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"},
 		},
 		{
-			ID: "lambda", App: "demo", URL: "lambda://check", Timeout: MaxTimeout, Kind: &aws.Lambda,
+			ID: "lambda", App: "demo", URL: "lambda://check", Timeout: dispatch.HookMaxTimeout, Kind: &aws.Lambda,
 			Settings: target.Settings{AWS: target.AWS{Region: "eu-west-1", Endpoint: server.URL, AccessKeyID: "test", SecretAccessKey: "test"}},
 		},
 	})

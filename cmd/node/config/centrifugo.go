@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"innkeeper/transport/centrifugo/server"
 	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/centrifugo/validate"
 	"innkeeper/transport/certs"
 )
 
@@ -62,7 +62,7 @@ func (c checker) centrifugo() {
 		if len(problems) > 0 {
 			continue
 		}
-		if err := server.Check(s); err != nil {
+		if err := validate.Settings(s); err != nil {
 			c.add(at, "%v", err)
 		}
 		for _, route := range centrifugoRoutes(s) {

@@ -7,7 +7,6 @@ import (
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target/kinds"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/hook"
 )
 
 // BeforePublish holds the settings of a rule with the source channel.before_publish.
@@ -21,7 +20,7 @@ type BeforePublish struct {
 // fill sets the defaults of a rule.
 func (r *Rule) fill() {
 	if r.Source == dispatch.SourceBeforePublish {
-		preset(&r.Target.Lanes, hook.DefaultConcurrency)
+		preset(&r.Target.Lanes, dispatch.HookDefaultConcurrency)
 	}
 	if t := &r.Target; t.Format == "" && r.Source == dispatch.SourceChannelState {
 		t.Format = string(dispatch.DefaultFormat(t.URL))
@@ -34,7 +33,7 @@ func (r *Rule) fill() {
 
 // Policy returns the settings of a validated rule in the form that package hook uses.
 func (b *BeforePublish) Policy() dispatch.HookPolicy {
-	p := dispatch.HookPolicy{Retries: hook.DefaultRetries, RetryRateLimited: b.RetryRateLimited, PublishOnFailure: b.OnFailure == "publish"}
+	p := dispatch.HookPolicy{Retries: dispatch.HookDefaultRetries, RetryRateLimited: b.RetryRateLimited, PublishOnFailure: b.OnFailure == "publish"}
 	if b.Retries != nil {
 		p.Retries = *b.Retries
 	}
@@ -56,8 +55,8 @@ func (c checker) hook(at string, rule *Rule) {
 	if b.OnFailure != "" {
 		c.oneOf(at+".before_publish.on_failure", b.OnFailure, "reject", "publish")
 	}
-	if n := b.Retries; n != nil && (*n < 0 || *n > hook.MaxRetries) {
-		c.bad(at+".before_publish.retries", "%d is out of range; it must be from 0 to %d", *n, hook.MaxRetries)
+	if n := b.Retries; n != nil && (*n < 0 || *n > dispatch.HookMaxRetries) {
+		c.bad(at+".before_publish.retries", "%d is out of range; it must be from 0 to %d", *n, dispatch.HookMaxRetries)
 	}
 	if _, err := regexp.Compile(b.ChatRooms); err != nil {
 		c.coded(errcode.BadRegexp, at+".before_publish.chat_rooms", "%q is not a regular expression (%s); use RE2 syntax",
@@ -70,8 +69,8 @@ func (c checker) hook(at string, rule *Rule) {
 	} else if t.Format == string(dispatch.CloudEvents) {
 		c.bad(at+".format", "a before-publish hook does not support cloudevents; write innkeeper or ably")
 	}
-	if d := t.Timeout; d != nil && *d > hook.MaxTimeout && !c.has(at+".timeout") {
-		c.bad(at+".timeout", "%v is too long for a before-publish hook, because publishers wait for it; it must be at most %v", *d, hook.MaxTimeout)
+	if d := t.Timeout; d != nil && *d > dispatch.HookMaxTimeout && !c.has(at+".timeout") {
+		c.bad(at+".timeout", "%v is too long for a before-publish hook, because publishers wait for it; it must be at most %v", *d, dispatch.HookMaxTimeout)
 	}
 	if t.Mode == "plain" || t.Encoding == "msgpack" {
 		c.bad(at, "a before-publish hook always receives a JSON request; remove mode and encoding")

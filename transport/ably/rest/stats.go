@@ -15,22 +15,19 @@ import (
 	"innkeeper/transport/meter"
 )
 
-// Requests counts the requests for one app since the start. Those whose sender is not known are nobody's.
-type Requests struct {
-	Tokens, TokensFailed, TokensRefused uint64 // POST …/requestToken
-	Others, OthersFailed, OthersRefused uint64
-}
-
 // requestCounters are by kind (others, tokens) and end (succeeded, failed, refused because of a limit).
 type requestCounters [2][3]atomic.Uint64
 
 // Requests reads the counters of all apps.
-func (h *Handler) Requests() map[string]Requests {
-	apps := map[string]Requests{}
+func (h *Handler) Requests() map[string]meter.RequestCounts {
+	apps := map[string]meter.RequestCounts{}
 	h.byApp.Range(func(app, v any) bool {
 		n := v.(*requestCounters)
 		o, t := &n[0], &n[1]
-		apps[app.(string)] = Requests{t[0].Load(), t[1].Load(), t[2].Load(), o[0].Load(), o[1].Load(), o[2].Load()}
+		apps[app.(string)] = meter.RequestCounts{
+			Tokens: t[0].Load(), TokensFailed: t[1].Load(), TokensRefused: t[2].Load(),
+			Others: o[0].Load(), OthersFailed: o[1].Load(), OthersRefused: o[2].Load(),
+		}
 		return true
 	})
 	return apps

@@ -6,7 +6,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -14,7 +13,7 @@ import (
 
 	"innkeeper/transport/auth/issuers"
 	"innkeeper/transport/centrifugo/codes"
-	"innkeeper/transport/centrifugo/permission"
+	"innkeeper/transport/centrifugo/origins"
 	"innkeeper/transport/centrifugo/proxy"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/token"
@@ -49,7 +48,7 @@ type App struct {
 type policy struct {
 	settings           *settings.Settings
 	proxies            *proxy.Set
-	origins            permission.Origins
+	origins            origins.List
 	connectionTokens   *token.Verifier
 	subscriptionTokens *token.Verifier
 	routes             map[string]route
@@ -70,12 +69,6 @@ func New(c Config, s *settings.Settings, proxies *proxy.Set) (*App, error) {
 	return a, nil
 }
 
-// Check reports what New would find wrong with the settings.
-func Check(s *settings.Settings) error {
-	_, err := newPolicy(s, nil)
-	return err
-}
-
 // Update replaces the settings. Connections and subscriptions stay, and their next command uses the new settings.
 func (a *App) Update(s *settings.Settings, proxies *proxy.Set) error {
 	p, err := newPolicy(s, a.keys)
@@ -89,18 +82,11 @@ func (a *App) Update(s *settings.Settings, proxies *proxy.Set) error {
 
 func newPolicy(s *settings.Settings, keys *token.RemoteKeys) (p *policy, err error) {
 	p = &policy{settings: s}
-	c := &s.Client
-	if p.origins, err = permission.CompileOrigins(c.AllowedOrigins); err != nil {
+	if p.origins, err = origins.Compile(s.Client.AllowedOrigins); err != nil {
 		return nil, err
 	}
-	if p.connectionTokens, err = token.NewVerifier(c.Token, c.InsecureSkipTokenSignatureVerify, keys); err != nil {
-		return nil, fmt.Errorf("client.token: %w", err)
-	}
-	p.subscriptionTokens = p.connectionTokens
-	if c.SubscriptionToken.Enabled {
-		if p.subscriptionTokens, err = token.NewVerifier(c.SubscriptionToken.Token, c.InsecureSkipTokenSignatureVerify, keys); err != nil {
-			return nil, fmt.Errorf("client.subscription_token: %w", err)
-		}
+	if p.connectionTokens, p.subscriptionTokens, err = token.NewVerifiers(s, keys); err != nil {
+		return nil, err
 	}
 	return p, nil
 }

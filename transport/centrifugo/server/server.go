@@ -73,14 +73,6 @@ func New(c Config) *Server {
 	return s
 }
 
-// Check reports what would keep an app from being served: invalid public keys or origins, and unreadable TLS files.
-func Check(s *settings.Settings) error {
-	if _, err := proxy.New(s, proxy.Options{}); err != nil {
-		return err
-	}
-	return client.Check(s)
-}
-
 // Apply replaces the apps. Clients of an app that remains stay connected. The caller must then call Gateway.CredentialsChanged, which
 // disconnects the clients of removed and disabled apps.
 func (s *Server) Apply(definitions []Definition) {

@@ -17,7 +17,6 @@ import (
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/meter/history"
@@ -62,7 +61,7 @@ type Config struct {
 	Host    func() Host
 	Gateway func() Gateway
 	// Requests are those of the REST API, by app.
-	Requests func() map[string]rest.Requests
+	Requests func() map[string]meter.RequestCounts
 	// RefusedChannels calls yield with each app of which channels were not opened, and how many.
 	RefusedChannels func(yield func(app string, n uint64))
 	// Account is the account of an app. CatchUp applies what the log has about apps.

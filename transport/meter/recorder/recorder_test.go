@@ -14,7 +14,6 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/meter/recorder"
@@ -94,7 +93,7 @@ func start(count int) *nodes {
 		n.Recorder = recorder.New(recorder.Config{
 			Log: all.log, Cluster: n,
 			Host: func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
-			Requests:        func() map[string]rest.Requests { return map[string]rest.Requests{"shop": {Others: 3}} },
+			Requests:        func() map[string]meter.RequestCounts { return map[string]meter.RequestCounts{"shop": {Others: 3}} },
 			RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {}, Account: func(string) string { return "acme" },
 			Spread:     func(context.Context, string, uint64) error { return nil },
 			Understood: func(string) error { return all.older },

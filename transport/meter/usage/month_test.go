@@ -21,7 +21,6 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
@@ -162,7 +161,7 @@ func (c *cluster) start(index int) {
 	n.recorder = recorder.New(recorder.Config{
 		Log: c, Cluster: n, History: n.keeper, Retention: meter.DefaultRetention, Logger: silent, Account: account,
 		Host: func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
-		Requests: func() map[string]rest.Requests { return nil }, RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {},
+		Requests: func() map[string]meter.RequestCounts { return nil }, RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {},
 		Understood: func(string) error { return nil },
 	})
 	n.enforcer = enforcer.New(enforcer.Config{

@@ -15,7 +15,6 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
@@ -30,7 +29,7 @@ type Sources struct {
 	Host    *channel.Host
 	Gateway *gateway.Gateway
 	// Requests returns the counters of the HTTP APIs, by app.
-	Requests func() map[string]rest.Requests
+	Requests func() map[string]meter.RequestCounts
 	// LimitsChanged applies new limits to open channels.
 	LimitsChanged func()
 }
@@ -111,7 +110,7 @@ func (a *Accounting) newMeter(env *component.Env) {
 		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Gates.AccountID,
 		Host:       func() recorder.Host { return a.sources.Host },
 		Gateway:    func() recorder.Gateway { return a.sources.Gateway },
-		Requests:   func() map[string]rest.Requests { return a.sources.Requests() },
+		Requests:   func() map[string]meter.RequestCounts { return a.sources.Requests() },
 		Understood: func(feature string) error { return view.Store.Understood(feature, raftstore.Level2) },
 		Require: func(ctx context.Context, feature string) error {
 			return view.Store.Require(ctx, feature, raftstore.Level2)

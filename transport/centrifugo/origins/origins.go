@@ -1,4 +1,5 @@
-package permission
+// Package origins matches the Origin header against the patterns of a Centrifugo app.
+package origins
 
 import (
 	"fmt"
@@ -7,26 +8,26 @@ import (
 	"strings"
 )
 
-// Origins is the compiled client.allowed_origins.
-type Origins []*regexp.Regexp
+// List is the compiled client.allowed_origins.
+type List []*regexp.Regexp
 
 // globSyntax translates *, ?, {a,b}, [a-z] and [!a-z] after regexp.QuoteMeta.
 var globSyntax = strings.NewReplacer(`\*`, `.*`, `\?`, `.`, `\{`, `(?:`, `\}`, `)`, `,`, `|`, `\[!`, `[^`, `\[`, `[`, `\]`, `]`)
 
-// CompileOrigins compiles glob patterns, which ignore case.
-func CompileOrigins(patterns []string) (Origins, error) {
-	var origins Origins
+// Compile compiles glob patterns, which ignore case.
+func Compile(patterns []string) (List, error) {
+	var list List
 	for _, pattern := range patterns {
 		compiled, err := regexp.Compile(`(?i)^(?:` + globSyntax.Replace(regexp.QuoteMeta(pattern)) + `)$`)
 		if err != nil {
 			return nil, fmt.Errorf("client.allowed_origins: %q is not a valid pattern; check its brackets", pattern)
 		}
-		origins = append(origins, compiled)
+		list = append(list, compiled)
 	}
-	return origins, nil
+	return list, nil
 }
 
 // Allows reports whether a request with this Origin header may connect. Clients other than browsers send none.
-func (o Origins) Allows(origin string) bool {
-	return origin == "" || slices.ContainsFunc(o, func(pattern *regexp.Regexp) bool { return pattern.MatchString(origin) })
+func (l List) Allows(origin string) bool {
+	return origin == "" || slices.ContainsFunc(l, func(pattern *regexp.Regexp) bool { return pattern.MatchString(origin) })
 }

@@ -1,9 +1,9 @@
-package permission
+package origins
 
 import "testing"
 
 func TestOrigins(t *testing.T) {
-	origins, err := CompileOrigins([]string{"https://*.Example.com", "http://localhost:{3000,808?}", "https://node[1-3].test"})
+	origins, err := Compile([]string{"https://*.Example.com", "http://localhost:{3000,808?}", "https://node[1-3].test"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -15,7 +15,7 @@ func TestOrigins(t *testing.T) {
 			t.Errorf("%q: want %v", origin, want)
 		}
 	}
-	if _, err := CompileOrigins([]string{"https://{a"}); err == nil {
+	if _, err := Compile([]string{"https://{a"}); err == nil {
 		t.Error("an unbalanced pattern was accepted")
 	}
 }
