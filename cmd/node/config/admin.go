@@ -12,7 +12,8 @@ import (
 const minTokenLength = 16
 
 // admin checks who may use the admin address. Tokens are never repeated.
-func (c checker) admin() {
+func (base checker) admin() {
+	c := adminChecker{base}
 	a := &c.cfg.Admin
 	for i, token := range a.Tokens {
 		c.token(fmt.Sprintf("admin.tokens[%d]", i), token)
@@ -43,7 +44,7 @@ func (c checker) admin() {
 	c.oidc()
 }
 
-func (c checker) oidc() {
+func (c adminChecker) oidc() {
 	o := &c.cfg.Admin.OIDC
 	if o.Issuer == "" {
 		if o.ClientID+o.ClientSecret+o.URL+o.Claim != "" || len(o.Values)+len(o.Scopes) > 0 {
@@ -74,7 +75,7 @@ func (c checker) oidc() {
 	}
 }
 
-func (c checker) token(key, token string) {
+func (c adminChecker) token(key, token string) {
 	switch {
 	case len(token) < minTokenLength:
 		c.bad(key, "has %d characters; it needs at least %d; generate one with: openssl rand -base64 24", len(token), minTokenLength)
@@ -82,3 +83,6 @@ func (c checker) token(key, token string) {
 		c.bad(key, "contains white space or non-ASCII characters, which are not allowed in a header")
 	}
 }
+
+// adminChecker validates the admin section.
+type adminChecker struct{ checker }

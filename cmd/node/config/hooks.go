@@ -44,7 +44,7 @@ func (b *BeforePublish) Policy() dispatch.HookPolicy {
 }
 
 // hook checks what is specific to before-publish hooks.
-func (c checker) hook(at string, rule *Rule) {
+func (c ruleChecker) hook(at string, rule *Rule) {
 	b, t := &rule.BeforePublish, &rule.Target
 	if rule.Source != dispatch.SourceBeforePublish {
 		if *b != (BeforePublish{}) {

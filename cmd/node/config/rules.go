@@ -12,7 +12,8 @@ import (
 // sources are what a rule can listen to.
 var sources = []string{"channel.state", "channel.lifecycle", "channel.message", "channel.presence", "channel.occupancy", "channel.members", "limits", dispatch.SourceBeforePublish}
 
-func (c checker) rules(at string, app *App) {
+func (base checker) rules(at string, app *App) {
+	c := ruleChecker{base}
 	seen := map[string]int{}
 	for i := range app.Rules {
 		rule, at := &app.Rules[i], fmt.Sprintf("%s.rules[%d]", at, i)
@@ -52,7 +53,7 @@ var (
 )
 
 // form checks that the target's format has words for the rule's source.
-func (c checker) form(at string, app *App, rule *Rule) {
+func (c ruleChecker) form(at string, app *App, rule *Rule) {
 	t, at := &rule.Target, at+".target"
 	switch state := rule.Source == "channel.state"; {
 	case t.Format == "ably" && state:
@@ -104,3 +105,6 @@ func (a *App) SigningKey(t *Target) (name, secret string) {
 	name, secret, _ = a.signingKey(t.SigningKey)
 	return name, secret
 }
+
+// ruleChecker validates rules and their targets.
+type ruleChecker struct{ checker }

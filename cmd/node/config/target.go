@@ -41,7 +41,8 @@ var tlsSchemes = map[string]string{"kafka": "kafkas", "nats": "natss", "amqp": "
 // tlsScheme returns the scheme that the target needs for TLS, or "" if it has no other.
 func (t *Target) tlsScheme() string { return tlsSchemes[target.Scheme(t.URL)] }
 
-func (c checker) target(at string, t *Target) {
+func (base checker) target(at string, t *Target) {
+	c := ruleChecker{base}
 	c.url(at+".url", t)
 	if t.Format != "" {
 		c.oneOf(at+".format", t.Format, "innkeeper", "cloudevents", "centrifugo", "ably")
@@ -93,7 +94,7 @@ var (
 )
 
 // secrets are never repeated.
-func (c checker) secrets(at string, t *Target) {
+func (c ruleChecker) secrets(at string, t *Target) {
 	if t.grpc() && len(t.Secrets) > 0 {
 		c.bad(at+".secrets", "sign HTTP requests only; over gRPC send a header, or use a client certificate (tls.cert_file)")
 	}
@@ -104,7 +105,7 @@ func (c checker) secrets(at string, t *Target) {
 	}
 }
 
-func (c checker) url(at string, t *Target) {
+func (c ruleChecker) url(at string, t *Target) {
 	const example = "http://127.0.0.1:9000/events or grpc://127.0.0.1:9000"
 	if t.URL == "" {
 		c.bad(at, "is missing; it must be an address such as %s", example)

@@ -97,7 +97,7 @@ var kindSettings = []string{"headers", "secrets", "signing_key", "username", "pa
 var httpKind = target.Kind{Name: "HTTP or gRPC", Uses: []string{"headers", "secrets", "signing_key"}}
 
 // targetKind checks what depends on the scheme of the target's URL.
-func (c checker) targetKind(at string, rule *Rule) {
+func (c ruleChecker) targetKind(at string, rule *Rule) {
 	t := &rule.Target
 	kind := kinds.Of(t.URL)
 	if kind == nil {
@@ -130,7 +130,7 @@ func (c checker) targetKind(at string, rule *Rule) {
 	}
 }
 
-func (c checker) unusedSettings(at string, t *Target, kind *target.Kind) {
+func (c ruleChecker) unusedSettings(at string, t *Target, kind *target.Kind) {
 	for field, value := range reflect.ValueOf(t).Elem().Fields() {
 		key := field.Tag.Get("koanf")
 		empty := value.IsZero() || (value.Kind() == reflect.Map || value.Kind() == reflect.Slice) && value.Len() == 0
