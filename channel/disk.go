@@ -11,6 +11,7 @@ import (
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/cluster/backoff"
 )
 
 // stored is what an activation has beside its state when the channel is kept on disk: an actor never waits for a disk, so inputs that
@@ -239,7 +240,7 @@ func (a *activation) onceWritten(read func()) {
 func (a *activation) found(err error, take func(), again func()) {
 	if err != nil {
 		a.mu.Lock()
-		over, pause := a.disk.over, min(max(2*a.disk.pause, readAgain), readAgainMost)
+		over, pause := a.disk.over, backoff.Next(a.disk.pause, readAgain, readAgainMost)
 		a.disk.pause = pause
 		a.mu.Unlock()
 		if !over {

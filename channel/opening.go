@@ -2,9 +2,9 @@ package channel
 
 import (
 	"slices"
-	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tokenbucket"
 )
 
 // Admission gives leave to open channels, where an app may not have as many as it likes. Its methods do not block.
@@ -147,12 +147,6 @@ func (s *State) turnAway(now Moment, why frame.Refusal, effects []Effect) []Effe
 	return effects
 }
 
-// bucket is what is left of a second's worth of publishes. A channel has one owner, so the rate is exact.
-type bucket struct {
-	spent float64
-	at    time.Duration
-}
-
 // mayPublish takes n messages off the channel's rate. More than a second's worth is let through when nothing was published
 // for long enough.
 func (s *State) mayPublish(now Moment, n int) bool {
@@ -164,14 +158,8 @@ func (s *State) mayPublish(now Moment, n int) bool {
 		return true
 	}
 	if s.rate == nil {
-		s.ownExtras().rate = &bucket{at: now.Since}
+		s.ownExtras().rate = &tokenbucket.Bucket{}
 	}
-	b := s.rate
-	b.spent = max(b.spent-limit*(now.Since-b.at).Seconds(), 0)
-	b.at = now.Since
-	if b.spent > 0 && b.spent+float64(n) > limit {
-		return false
-	}
-	b.spent += float64(n)
-	return true
+	_, ok := s.rate.Take(now.Since, n, limit, limit)
+	return ok
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tokenbucket"
 )
 
 // A node has a State for every open channel, and most of them do nothing. What only some need is therefore in objects of its own.
@@ -21,13 +22,13 @@ type occupants struct {
 
 // extras are what a channel has that waits for something, that was recently published to, or that a limit or a tap applies to.
 type extras struct {
-	retryAt    time.Duration  // when to look for a lease again; 0: not needed
-	asking     *asking        // nil unless it waits for leave to open
-	parked     []Input        // what publishers asked for while there was no lease
-	tracker    *memberTracker // nil unless the channel has member events
-	regions    *regionTracker // nil unless the log has active regions for the channel
-	rate       *bucket        // nil unless publishes are limited
-	toldCounts *frame.Counts  // what everybody has accepted who is told of its counts; nil where nobody is. The shell writes it between steps
+	retryAt    time.Duration       // when to look for a lease again; 0: not needed
+	asking     *asking             // nil unless it waits for leave to open
+	parked     []Input             // what publishers asked for while there was no lease
+	tracker    *memberTracker      // nil unless the channel has member events
+	regions    *regionTracker      // nil unless the log has active regions for the channel
+	rate       *tokenbucket.Bucket // nil unless publishes are limited
+	toldCounts *frame.Counts       // what everybody has accepted who is told of its counts; nil where nobody is. The shell writes it between steps
 	traffic    trafficCounter
 }
 

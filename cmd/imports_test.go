@@ -34,7 +34,10 @@ var rooms = []struct {
 	{"channel/replication/replicas", []string{"channel/frame", "channel/replication", "cluster/ring", "cluster/tables"}, "who is in sync is rows of the log; the node passes it in"},
 	{"channel", []string{"cluster/clock", "actor", "actor/turn", "channel/annotations", "channel/frame", "channel/replication", "cluster/ring"}, "what a channel does is decided without sockets, Raft or gossip, so that it can be tested with plain calls"},
 	{"cluster/clock", nil, "cluster time is computed from clock readings; the node passes in how to ask its peers"},
+	{"cluster/backoff", nil, "every package may import it"},
 	{"cluster/protocol", nil, "every package may import it"},
+	{"cluster/tokenbucket", nil, "every package may import it"},
+	{"cluster/wire", nil, "every package may import it"},
 	{"cluster/ring", nil, "placement is a pure function that every node must compute alike"},
 	{"cluster/rawsocket", nil, "it reads and writes bytes, for links and for clients alike"},
 	{"cluster/secure", nil, "who may speak with nodes is decided before anything is understood of what they say; all cryptography between nodes is here"},
@@ -49,11 +52,11 @@ var rooms = []struct {
 	{"archive/dump", []string{"archive"}, "a file of messages is read without a node"},
 	{"archive/remote", []string{"archive"}, "it asks through what it is given, so that two archives in one test are two nodes"},
 	{"archive/stored", []string{"cluster/clock", "archive", "archive/dump", "archive/remote", "channel", "channel/frame", "cluster/ring", "cluster/tables"}, "which node has which messages is worked out with what the cluster and the log say; the node passes both in"},
-	{"transport", []string{"transport/retryafter", "cluster/clock", "actor/turn", "channel", "channel/annotations", "channel/frame", "cluster/rawsocket", "cluster/ring", "cluster/tables", "cluster/topology", "transport/tracing"}, "the edge speaks to owners through an interface; it never sees gossip or Raft"},
+	{"transport", []string{"transport/httpclient", "cluster/clock", "actor/turn", "channel", "channel/annotations", "channel/frame", "cluster/rawsocket", "cluster/ring", "cluster/tables", "cluster/topology", "transport/tracing"}, "the edge speaks to owners through an interface; it never sees gossip or Raft"},
 	{"transport/certs", nil, "certificates are read, judged and replaced without a node"},
 	{"transport/centrifugo/listeners", []string{"transport", "transport/certs"}, "it adds TLS to the server API; the node opens the sockets"},
-	{"transport/retryafter", nil, "every HTTP client of the node can use it"},
-	{"transport/certs/issuance", []string{"cluster/clock", "transport/retryafter", "transport/certs", "cluster/tables"}, "certificates are rows of the log, and are ordered through what the node passes in"},
+	{"transport/httpclient", nil, "every HTTP client of the node can use it"},
+	{"transport/certs/issuance", []string{"cluster/clock", "transport/httpclient", "transport/certs", "cluster/tables"}, "certificates are rows of the log, and are ordered through what the node passes in"},
 	{"transport/tracing", []string{"channel/frame"}, "spans are recorded and sent without knowing who does what they are about"},
 	{"transport/tracing/hops", []string{"channel", "channel/frame", "transport", "transport/tracing"}, "it stands between packages that know nothing of traces, and passes on what they say"},
 	{"cluster/tables", nil, "features read and write rows through its types, so that their tests run on a log in memory"},
@@ -72,12 +75,12 @@ var rooms = []struct {
 	{"cmd", []string{
 		"archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/gossip", "cluster/link", "cluster/multicast", "cluster/rawsocket", "cluster/ring", "cluster/secure", "cluster/topology", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
 		"transport/control/applied", "transport/control/provision", "transport/meter/usage", "transport/meter/recorder", "transport/dispatch/rules", "transport/admin/overview", "transport/admin/audit", "transport/peers",
-		"transport/certs", "transport/certs/issuance", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
+		"transport/certs", "transport/certs/issuance", "transport/httpclient", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
 	}, "it builds everything from its parts"},
 }
 
 // leaves are packages that every package may import. They import nothing from this module.
-var leaves = []string{"cluster/protocol"}
+var leaves = []string{"cluster/backoff", "cluster/protocol", "cluster/tokenbucket", "cluster/wire"}
 
 // homes are the rooms that alone use a module, outside of tests.
 var homes = []struct {

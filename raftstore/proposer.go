@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/backoff"
 )
 
 const (
@@ -207,7 +209,7 @@ func (p *proposer) take() []draft {
 
 // commit sends the batch until every record has its outcome.
 func (p *proposer) commit(ctx context.Context, drafts []draft) {
-	for backoff := backoffFirst; ; backoff = min(2*backoff, backoffMax) {
+	for delay := backoffFirst; ; delay = backoff.Next(delay, backoffFirst, backoffMax) {
 		if drafts = p.dropOver(drafts); len(drafts) == 0 {
 			return
 		}
@@ -217,7 +219,7 @@ func (p *proposer) commit(ctx context.Context, drafts []draft) {
 			return
 		}
 		p.stats.retries.Add(1)
-		if !p.pause(ctx, backoff) {
+		if !p.pause(ctx, delay) {
 			for _, d := range drafts {
 				p.finish(d.items, ErrClosed)
 			}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"innkeeper/cluster/backoff"
 )
 
 // Put is a row to be written to a table.
@@ -37,7 +39,7 @@ const (
 // tablePause is the pause before a try (0: the first one after a failure), by chance up to a quarter shorter or longer: who
 // failed together does not come again together.
 func tablePause(try int) time.Duration {
-	d := min(tableRetry<<min(try, 10), tableRetryMax)
+	d := backoff.After(try+1, tableRetry, tableRetryMax)
 	return d*3/4 + rand.N(d/2)
 }
 

@@ -12,6 +12,7 @@ import (
 	"innkeeper/archive"
 	"innkeeper/archive/remote"
 	"innkeeper/channel"
+	"innkeeper/cluster/backoff"
 )
 
 const (
@@ -99,7 +100,7 @@ func (fe *fetcher) fetchAll(s *archive.Store, at place, p *part, from *source) b
 				return false
 			}
 		}
-		again = min(2*again, fetchWaits)
+		again = backoff.Next(again, 0, fetchWaits)
 	}
 }
 

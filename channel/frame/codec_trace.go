@@ -1,6 +1,6 @@
 package frame
 
-import "encoding/binary"
+import "innkeeper/cluster/wire"
 
 // frameTraced stands before a frame of which something is traced: how many traces, and each behind the index of its Delivery (0 in a
 // frame with one place for a trace). Without it, nodes that do not know it read the frame all the same; see Untraced.
@@ -51,41 +51,27 @@ func Untraced(frame []byte) []byte {
 	if len(frame) == 0 || frame[0] != frameTraced {
 		return frame
 	}
-	r := traceReader{rest: frame[1:]}
-	for range r.uint() {
-		if r.next(); r.bad {
+	r := traceReader{wire.Reader{Rest: frame[1:]}}
+	for range r.Uvarint() {
+		if r.next(); r.Err != nil {
 			return nil
 		}
 	}
-	return r.rest
+	return r.Rest
 }
 
 // traceReader reads what stands before a frame.
-type traceReader struct {
-	rest []byte
-	bad  bool
-}
-
-func (r *traceReader) uint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 {
-		r.bad, r.rest = true, nil
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
-}
+type traceReader struct{ wire.Reader }
 
 func (r *traceReader) next() (index uint64, t *Trace) {
-	index = r.uint()
-	if r.bad || len(r.rest) < traceSize {
-		r.bad, r.rest = true, nil
+	index = r.Uvarint()
+	b := r.Take(traceSize)
+	if b == nil {
 		return 0, nil
 	}
 	t = &Trace{}
-	copy(t.ID[:], r.rest)
-	copy(t.Span[:], r.rest[len(t.ID):])
-	r.rest = r.rest[traceSize:]
+	copy(t.ID[:], b)
+	copy(t.Span[:], b[len(t.ID):])
 	return index, t
 }
 
@@ -105,8 +91,8 @@ func decodeTraced[T any](frame []byte, decode func([]byte) (T, error), place fun
 	if m, err = decode(inner); err != nil {
 		return none, err
 	}
-	r, after := traceReader{rest: frame[1:]}, uint64(0)
-	for range r.uint() {
+	r, after := traceReader{wire.Reader{Rest: frame[1:]}}, uint64(0)
+	for range r.Uvarint() {
 		index, t := r.next()
 		if index < after || !place(&m, index, t) {
 			return bad("a trace without a place")

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/wire"
 )
 
 // Replica names one copy of a partition's messages, on one boot of a node.
@@ -73,15 +74,15 @@ func (r *Record) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(r.InSync)))
 	for _, x := range r.InSync {
 		var b []byte
-		b = appendText(b, x.Node)
-		b = appendText(b, x.Boot)
+		b = wire.AppendBytes(b, x.Node)
+		b = wire.AppendBytes(b, x.Boot)
 		b = binary.AppendUvarint(b, x.Stream)
-		dst = appendText(dst, string(b))
+		dst = wire.AppendBytes(dst, string(b))
 	}
 	if len(r.Former) > 0 {
-		dst = binary.AppendUvarint(appendText(dst, r.FormerUntil), uint64(len(r.Former)))
+		dst = binary.AppendUvarint(wire.AppendBytes(dst, r.FormerUntil), uint64(len(r.Former)))
 		for _, node := range r.Former {
-			dst = appendText(dst, node)
+			dst = wire.AppendBytes(dst, node)
 		}
 	}
 	return dst
@@ -92,53 +93,25 @@ func DecodeRecord(b []byte) (r Record, ok bool) {
 	if len(b) == 0 || b[0] != recordFormat {
 		return Record{}, false
 	}
-	d := decoder{rest: b[1:]}
-	r.Epoch = d.uvarint()
-	n := d.uvarint()
-	for i := uint64(0); i < n && !d.failed; i++ {
-		one := decoder{rest: []byte(d.text())}
-		r.InSync = append(r.InSync, Replica{GatewayID: frame.GatewayID{Node: one.text(), Boot: one.text()}, Stream: one.uvarint()})
-		d.failed = d.failed || one.failed
+	d := wire.Reader{Rest: b[1:]}
+	r.Epoch = d.Uvarint()
+	n := d.Uvarint()
+	for i := uint64(0); i < n && d.Err == nil; i++ {
+		one := wire.Reader{Rest: d.Bytes(len(b))}
+		r.InSync = append(r.InSync, Replica{GatewayID: frame.GatewayID{Node: one.Text(), Boot: one.Text()}, Stream: one.Uvarint()})
+		if one.Err != nil {
+			d.Fail(one.Err)
+		}
 	}
-	if d.failed {
+	if d.Err != nil {
 		return Record{}, false
 	}
-	until, former := d.text(), []string(nil)
-	for n := d.uvarint(); n > 0 && !d.failed; n-- {
-		former = append(former, d.text())
+	until, former := d.Text(), []string(nil)
+	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+		former = append(former, d.Text())
 	}
-	if !d.failed && len(former) > 0 {
+	if d.Err == nil && len(former) > 0 {
 		r.Former, r.FormerUntil = former, until
 	}
 	return r, true
-}
-
-func appendText(dst []byte, s string) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
-}
-
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if n <= 0 {
-		d.failed, d.rest = true, nil
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) text() string {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.failed, d.rest = true, nil
-		return ""
-	}
-	s := string(d.rest[:n])
-	d.rest = d.rest[n:]
-	return s
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/backoff"
 )
 
 const (
@@ -172,7 +174,7 @@ func (h *History) nextHoldDown(now time.Time) time.Duration {
 	if h.rejoined.IsZero() || now.Sub(h.rejoined) >= flapWindow {
 		h.holdDown = holdDownMin
 	} else {
-		h.holdDown = min(2*h.holdDown, holdDownMax)
+		h.holdDown = backoff.Next(h.holdDown, holdDownMin, holdDownMax)
 	}
 	return h.holdDown
 }

@@ -3,6 +3,8 @@ package multicast
 import (
 	"encoding/binary"
 	"errors"
+
+	"innkeeper/cluster/wire"
 )
 
 var errMalformed = errors.New("multicast: malformed frame")
@@ -88,7 +90,7 @@ func (m probe) append(b []byte) []byte {
 	b = binary.AppendUvarint(append(b, typeProbe), uint64(m.id))
 	for _, x := range m.bindings {
 		b = binary.AppendUvarint(b, uint64(x.slot))
-		b = appendBytes(appendBytes(b, []byte(x.to.Node)), []byte(x.to.Boot))
+		b = wire.AppendBytes(wire.AppendBytes(b, x.to.Node), x.to.Boot)
 		b = binary.LittleEndian.AppendUint64(b, x.stream)
 	}
 	return b
@@ -96,15 +98,11 @@ func (m probe) append(b []byte) []byte {
 
 // append omits the payload, which follows.
 func (m *forward) append(b []byte) []byte {
-	b = binary.AppendUvarint(appendBytes(append(b, typeForward), m.slots), uint64(len(m.jumps)))
+	b = binary.AppendUvarint(wire.AppendBytes(append(b, typeForward), m.slots), uint64(len(m.jumps)))
 	for _, j := range m.jumps {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(j.slot)), j.seq)
 	}
 	return b
-}
-
-func appendBytes(b, field []byte) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
 }
 
 // decode parses a frame. The result refers to its bytes.
@@ -112,77 +110,43 @@ func decode(frame []byte) (m any, err error) {
 	if len(frame) == 0 {
 		return nil, errMalformed
 	}
-	r := reader{rest: frame[1:]}
+	r := reader{wire.Reader{Rest: frame[1:]}}
 	switch frame[0] {
 	case typeOpen:
 		m = open{r.fixed()}
 	case typeDirect:
-		m = direct{r.uvarint(), r.all()}
+		m = direct{r.Uvarint(), r.all()}
 	case typeAck:
-		m = ack{r.fixed(), r.uvarint(), ticks(r.uvarint())}
+		m = ack{r.fixed(), r.Uvarint(), ticks(r.Uvarint())}
 	case typeProbe:
-		p := probe{id: ticks(r.uvarint())}
-		for len(r.rest) > 0 {
-			p.bindings = append(p.bindings, binding{r.upTo(slotsMax - 1), Peer{r.name(), r.name()}, r.fixed()})
+		p := probe{id: ticks(r.Uvarint())}
+		for len(r.Rest) > 0 {
+			p.bindings = append(p.bindings, binding{r.UpTo(slotsMax - 1), Peer{r.name(), r.name()}, r.fixed()})
 		}
 		m = p
 	case typeForward:
-		f := forward{slots: r.take(r.upTo(slotsMax / 8))}
-		for n := r.upTo(slotsMax); n > 0 && !r.failed; n-- {
-			f.jumps = append(f.jumps, jump{r.upTo(slotsMax - 1), r.uvarint()})
+		f := forward{slots: r.Bytes(slotsMax / 8)}
+		for n := r.UpTo(slotsMax); n > 0 && r.Err == nil; n-- {
+			f.jumps = append(f.jumps, jump{r.UpTo(slotsMax - 1), r.Uvarint()})
 		}
 		f.payload = r.all()
 		m = f
 	}
-	if m == nil || r.failed || len(r.rest) > 0 {
+	if m == nil || r.End() != nil {
 		return nil, errMalformed
 	}
 	return m, nil
 }
 
-// reader consumes a frame. After a failure, it returns zero values.
-type reader struct {
-	rest   []byte
-	failed bool
-}
+// reader adds the field types of multicast frames.
+type reader struct{ wire.Reader }
 
-func (r *reader) fail() { r.rest, r.failed = nil, true }
-
-func (r *reader) take(n int) (b []byte) {
-	if n > len(r.rest) {
-		r.fail()
-		return nil
-	}
-	b, r.rest = r.rest[:n], r.rest[n:]
-	return b
-}
-
-func (r *reader) all() []byte { return r.take(len(r.rest)) }
+func (r *reader) all() []byte  { return r.Take(len(r.Rest)) }
+func (r *reader) name() string { return r.String(255) }
 
 func (r *reader) fixed() uint64 {
-	if b := r.take(8); b != nil {
+	if b := r.Take(8); b != nil {
 		return binary.LittleEndian.Uint64(b)
 	}
 	return 0
 }
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 {
-		r.fail()
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
-}
-
-func (r *reader) upTo(limit int) int {
-	v := r.uvarint()
-	if v > uint64(limit) {
-		r.fail()
-		return 0
-	}
-	return int(v)
-}
-
-func (r *reader) name() string { return string(r.take(r.upTo(255))) }

@@ -3,6 +3,8 @@ package stall
 import (
 	"slices"
 	"time"
+
+	"innkeeper/cluster/backoff"
 )
 
 const (
@@ -58,7 +60,7 @@ func (d *flapDetector) observe(s ended) {
 	if s.at-d.stableAt >= relapseWithin {
 		d.holdDown = 0
 	}
-	d.holdDown = min(max(2*d.holdDown, holdDownMin), holdDownMax)
+	d.holdDown = backoff.Next(d.holdDown, holdDownMin, holdDownMax)
 	d.recent, d.stableAt = nil, s.at+d.holdDown
 }
 

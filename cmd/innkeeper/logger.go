@@ -9,11 +9,6 @@ import (
 	"innkeeper/cmd/node/config"
 )
 
-// newLogger writes log lines as the configuration wants them.
-func newLogger(cfg config.Log, to io.Writer) *slog.Logger {
-	return slog.New(newHandler(cfg, to, levelOf(cfg)))
-}
-
 func levelOf(cfg config.Log) slog.Level {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(cfg.Level)); err != nil {

@@ -1,15 +1,14 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"time"
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/rotation"
+	"innkeeper/transport/httpclient"
 	"innkeeper/transport/tracing"
 )
 
@@ -51,12 +50,8 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 		IgnoreCaller: to.IgnoreCaller, Gzip: to.Gzip, QueueSize: to.QueueSize, BatchSize: to.BatchSize,
 		BatchDelay: to.BatchDelay, BatchTimeout: to.BatchTimeout, RequestTimeout: to.RequestTimeout,
 		Client: &http.Client{
-			Transport: &http.Transport{ // no Proxy, as for targets of rules
-				DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return n.net.Dial(ctx, addr) },
-				DialTLSContext:  dialTLS,
-				IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 1,
-			},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+			Transport:     httpclient.NewTransport(httpclient.Options{Dial: httpclient.TCP(n.net.Dial), DialTLS: dialTLS, IdleConns: 1, IdleTimeout: time.Minute}),
+			CheckRedirect: httpclient.NoRedirects,
 		},
 	}), nil
 }

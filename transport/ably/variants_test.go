@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
-	"innkeeper/transport/ably/vcdiff"
+	"innkeeper/transport/ably/vcdiff/vcdifftest"
 	"innkeeper/transport/ably/wire"
 )
 
@@ -39,7 +39,7 @@ func applied(t *testing.T, m *wire.Message, before []byte) (data []byte, delta b
 	if !strings.HasSuffix(c[0].Encoding, "vcdiff") {
 		return c[0].Data, false
 	}
-	out, bad := vcdiff.Decode(c[0].Data, before, 1<<20)
+	out, bad := vcdifftest.Decode(c[0].Data, before, 1<<20)
 	if bad != nil {
 		t.Fatal(bad)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch/target"
-	"innkeeper/transport/retryafter"
+	"innkeeper/transport/httpclient"
 )
 
 const (
@@ -82,7 +82,7 @@ func refusal(r *Rule, resp *http.Response, answer []byte) error {
 	default:
 		asked := ""
 		if status >= 400 {
-			if f.RetryAfter = retryafter.Parse(resp.Header, time.Now()); f.RetryAfter > 0 {
+			if f.RetryAfter = httpclient.RetryAfter(resp.Header, time.Now()); f.RetryAfter > 0 {
 				asked = fmt.Sprintf(" with Retry-After %v", f.RetryAfter.Round(time.Second))
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/transport/retryafter"
+	"innkeeper/transport/httpclient"
 )
 
 // answerWith is a sink's answer with headers.
@@ -77,7 +77,7 @@ func TestRetryAfter(t *testing.T) {
 		if test.date != "" {
 			h.Set("Date", test.date)
 		}
-		if got := retryafter.Parse(h, now); got != test.want {
+		if got := httpclient.RetryAfter(h, now); got != test.want {
 			t.Errorf("Retry-After %q, Date %q: %v, want %v", test.text, test.date, got, test.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/backoff"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/dispatch"
@@ -130,7 +131,7 @@ func (h *hook) decide(publisher context.Context, channel string, q *request) (ve
 		if publisher.Err() == nil {
 			h.monitor.record(attempt, err)
 		}
-		if err == nil || retries >= h.rule.Hook.Retries || !h.retryable(attempt.Status) || !wait(ctx, max(firstBackoff<<retries, dispatch.RetryAfter(err))) {
+		if err == nil || retries >= h.rule.Hook.Retries || !h.retryable(attempt.Status) || !wait(ctx, max(backoff.After(retries+1, firstBackoff, dispatch.HookMaxTimeout), dispatch.RetryAfter(err))) {
 			return v, err
 		}
 	}

@@ -3,32 +3,12 @@ package limits
 import (
 	"sync"
 	"time"
+
+	"innkeeper/cluster/tokenbucket"
 )
 
-// Bucket lets through so many things a second, and a second's worth at once after a pause. The zero Bucket is full. Its
-// clock is anything that goes forward.
-type Bucket struct {
-	spent float64       // of the second's worth that it holds when full
-	at    time.Duration // when spent was right
-}
-
-// Take takes n out if they are there. wait is how long it takes until they are. More than the whole bucket holds is let
-// through when it is full, so that a large publish is slow and not impossible.
-func (b *Bucket) Take(now time.Duration, n int, rate, size float64) (wait time.Duration, ok bool) {
-	if now > b.at {
-		b.spent = max(b.spent-rate*(now-b.at).Seconds(), 0)
-		b.at = now
-	}
-	if b.spent > 0 && b.spent+float64(n) > size {
-		missing := b.spent + min(float64(n), size) - size
-		if rate <= 0 {
-			return time.Second, false
-		}
-		return time.Duration(missing / rate * float64(time.Second)), false
-	}
-	b.spent += float64(n)
-	return 0, true
-}
+// Bucket is a token bucket. The zero Bucket is full.
+type Bucket = tokenbucket.Bucket
 
 // meteredBucket is a Bucket that many take from, and that knows what was asked of it.
 type meteredBucket struct {
@@ -52,7 +32,7 @@ func (m *meteredBucket) take(now time.Duration, n int) (wait time.Duration, ok b
 func (m *meteredBucket) give(n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.bucket.spent = max(m.bucket.spent-float64(n), 0)
+	m.bucket.Refund(n)
 }
 
 // limit sets the cluster's rate. A node that was told no share yet takes it for its own.

@@ -119,7 +119,10 @@ func (a *Archive) find(q Query, cache blockCache) (list []Entry, more bool, err 
 					continue
 				}
 			}
-			r := reader{rest: value, err: err}
+			if err != nil {
+return nil, false, err
+}
+			r := newReader(value)
 			e.Row = r.row()
 			if err := r.end(); err != nil {
 				return nil, false, err

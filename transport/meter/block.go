@@ -123,16 +123,16 @@ func appendRecord(dst []byte, r *record, window int64, sameSeries bool) []byte {
 // eachRecord calls yield for each of the uncompressed records of a block.
 func eachRecord(records []byte, window int64, yield func(record)) error {
 	var series []byte
-	r := reader{rest: records}
-	for len(r.rest) > 0 {
+	r := newReader(records)
+	for len(r.Rest) > 0 {
 		if name := r.bytes(); len(name) > 0 {
 			series = name
 		}
-		if p := (past{start: window + r.int()*minuteMs, term: r.uvarint(), value: r.bytes()}); r.err == nil {
+		if p := (past{start: window + r.int()*minuteMs, term: r.Uvarint(), value: r.bytes()}); r.err() == nil {
 			yield(record{series, p})
 		}
 	}
-	return r.err
+	return r.err()
 }
 
 // These options are valid, so the constructors cannot fail. EncodeAll and DecodeAll start no goroutines.

@@ -76,16 +76,16 @@ func (w *Window) each(yield func(record)) error {
 
 // eachPacked calls yield for each series in a pack.
 func eachPacked(pack past, yield func(record)) error {
-	r := reader{rest: pack.value}
-	r.uvarint()
-	r.uvarint()
-	for len(r.rest) > 0 {
+	r := newReader(pack.value)
+	r.Uvarint()
+	r.Uvarint()
+	for len(r.Rest) > 0 {
 		series := r.bytes()
-		if pack.value = r.bytes(); r.err == nil {
+		if pack.value = r.bytes(); r.err() == nil {
 			yield(record{series, pack})
 		}
 	}
-	return r.err
+	return r.err()
 }
 
 // Blocks returns the rows of TableBlocks that replace the window. serial returns a number that this term has not used. A block is kept

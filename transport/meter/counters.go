@@ -3,6 +3,8 @@ package meter
 import (
 	"encoding/binary"
 	"errors"
+
+	"innkeeper/cluster/wire"
 )
 
 // Counter names one of the things that are counted.
@@ -87,54 +89,44 @@ func (c *Counters) Bytes() uint64 {
 
 var errBad = errors.New("meter: the data is truncated or has an unknown format")
 
-// reader takes apart what the append functions wrote. After an error all reads give zero.
-type reader struct {
-	rest []byte
-	err  error
-}
+// reader adds the field types of the meter.
+type reader struct{ wire.Reader }
 
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 || r.err != nil {
-		r.err, r.rest = errBad, nil
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
-}
+func newReader(b []byte) reader { return reader{wire.Reader{Rest: b}} }
 
-func (r *reader) int() int64 { return int64(r.uvarint()) }
+func (r *reader) int() int64 { return int64(r.Uvarint()) }
 
-// count reads how many things follow that take at least so many bytes each.
+// count reads the number of the elements that follow, each of which takes at least the given number of bytes.
 func (r *reader) count(bytes int) int {
-	n := r.uvarint()
-	if n > uint64(len(r.rest)/bytes) {
-		r.err, r.rest = errBad, nil
+	n := r.Count(len(r.Rest))
+	if n > len(r.Rest)/bytes {
+		r.Fail(errBad)
 		return 0
 	}
-	return int(n)
+	return n
 }
-
-func (r *reader) string() string { return string(r.bytes()) }
 
 // bytes reads what appendString wrote, without a copy.
-func (r *reader) bytes() []byte {
-	n := r.count(1)
-	b := r.rest[:n]
-	r.rest = r.rest[n:]
-	return b
-}
+func (r *reader) bytes() []byte { return r.Bytes(len(r.Rest)) }
 
 func (r *reader) version(want uint64) {
-	if r.uvarint() != want {
-		r.err, r.rest = errBad, nil
+	if r.Uvarint() != want {
+		r.Fail(errBad)
 	}
+}
+
+// err reports any failure as errBad.
+func (r *reader) err() error {
+	if r.Err != nil {
+		return errBad
+	}
+	return nil
 }
 
 // counters skips those that this version does not know.
 func (r *reader) counters(extra ...*int64) (c Counters) {
 	for range r.count(2) {
-		i, v := r.uvarint(), r.uvarint()
+		i, v := r.Uvarint(), r.Uvarint()
 		if i < uint64(numCounters) {
 			c[i] = v
 		} else if i -= firstExtra; i < uint64(len(extra)) {
@@ -145,10 +137,10 @@ func (r *reader) counters(extra ...*int64) (c Counters) {
 }
 
 func (r *reader) end() error {
-	if r.err == nil && len(r.rest) > 0 {
-		r.err = errBad
+	if r.End() != nil {
+		return errBad
 	}
-	return r.err
+	return nil
 }
 
 func appendString(dst []byte, s string) []byte {

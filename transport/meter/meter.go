@@ -295,12 +295,12 @@ func (c *chunk) append(dst []byte) []byte {
 }
 
 func decodeChunk(b []byte) (map[string]*series, error) {
-	r := reader{rest: b}
+	r := newReader(b)
 	r.version(chunkVersion)
 	n := r.count(8)
 	list := make(map[string]*series, n)
 	for range n {
-		name := r.string()
+		name := r.Text()
 		list[name] = r.series()
 	}
 	return list, r.end()

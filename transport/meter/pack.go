@@ -104,20 +104,20 @@ func parsePackKey(key string) (u Unit, p past, ok bool) {
 
 // packHas says whether a series would be in a pack, if it was active then.
 func packHas(pack []byte, name string) bool {
-	r := reader{rest: pack}
-	n, i := r.uvarint(), r.uvarint()
+	r := newReader(pack)
+	n, i := r.Uvarint(), r.Uvarint()
 	return n > 0 && n <= 1<<20 && i == uint64(hashed(name, int(n)))
 }
 
 // unpack finds the row of a series, nil if it is not there.
 func unpack(pack []byte, name string) ([]byte, error) {
-	r := reader{rest: pack}
-	r.uvarint()
-	r.uvarint()
-	for len(r.rest) > 0 {
+	r := newReader(pack)
+	r.Uvarint()
+	r.Uvarint()
+	for len(r.Rest) > 0 {
 		if of, row := r.bytes(), r.bytes(); string(of) == name {
-			return row, r.err
+			return row, r.err()
 		}
 	}
-	return nil, r.err
+	return nil, r.err()
 }

@@ -54,16 +54,16 @@ func (r *Report) Append(dst []byte) []byte {
 
 // DecodeReport reads what Append wrote. It keeps nothing of b.
 func DecodeReport(b []byte) (*Report, error) {
-	d := reader{rest: b}
+	d := newReader(b)
 	text := string(b) // all names share this copy
 	name := func() string {
 		n := len(d.bytes())
-		return text[len(b)-len(d.rest)-n:][:n]
+		return text[len(b)-len(d.Rest)-n:][:n]
 	}
 	d.version(reportVersion)
-	r := &Report{N: d.uvarint(), Layout: d.uvarint()}
+	r := &Report{N: d.Uvarint(), Layout: d.Uvarint()}
 	for range d.count(3) {
-		p := Partition{Part: uint32(d.uvarint()), Epoch: d.uvarint()}
+		p := Partition{Part: uint32(d.Uvarint()), Epoch: d.Uvarint()}
 		if n := d.count(2); n > 0 {
 			p.Open = make(map[string]int64, n)
 			for range n {

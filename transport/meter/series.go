@@ -174,7 +174,7 @@ func (r *reader) series() *series {
 		s.now[u] = r.row()
 	}
 	for range r.count(3) {
-		s.boots = append(s.boots, sum{id: unique.Make(r.string()).Value(), seenMs: r.int(), counted: r.counters()})
+		s.boots = append(s.boots, sum{id: unique.Make(r.Text()).Value(), seenMs: r.int(), counted: r.counters()})
 	}
 	return s
 }

@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/handshake"
+	"innkeeper/transport/httpclient"
 )
 
 // Core is how a gateway node reaches core nodes.
@@ -36,13 +37,13 @@ func Forward(core Core, next http.Handler, fail func(http.ResponseWriter, *http.
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", core.Upstream()
 			r.Out.URL.RawQuery = r.In.URL.RawQuery // the core node judges malformed parameters
 		},
-		Transport: &http.Transport{
-			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+		Transport: httpclient.NewTransport(httpclient.Options{
+			Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 				node, _, _ := net.SplitHostPort(addr)
 				return core.DialForward(ctx, node)
 			},
-			MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, DisableCompression: true,
-		},
+			IdleConns: 16, IdleTimeout: time.Minute, NoCompression: true,
+		}),
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			log.Debug("request not forwarded to a core node", "path", r.URL.Path, "err", err)

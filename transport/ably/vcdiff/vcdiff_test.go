@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"innkeeper/transport/ably/vcdiff/vcdifftest"
 )
 
 const most = 1 << 20
@@ -17,7 +19,7 @@ const most = 1 << 20
 func roundTrip(t testing.TB, base, target []byte) []byte {
 	t.Helper()
 	delta := Encode(nil, base, target)
-	got, err := Decode(delta, base, most)
+	got, err := vcdifftest.Decode(delta, base, most)
 	if err != nil || !bytes.Equal(got, target) {
 		t.Fatalf("base %q, target %q: delta %x gives %q, %v", base, target, delta, got, err)
 	}
@@ -40,20 +42,6 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-func TestTableIsComplete(t *testing.T) {
-	// Samples of RFC 3284 §5.6.
-	for code, want := range map[int][2]half{
-		0: {{kind: run}}, 1: {{kind: add}}, 18: {{kind: add, size: 17}}, 19: {{kind: copying}}, 20: {{kind: copying, size: 4}},
-		162: {{kind: copying, size: 18, mode: 8}}, 163: {{kind: add, size: 1}, {kind: copying, size: 4}},
-		234: {{kind: add, size: 4}, {kind: copying, size: 6, mode: 5}}, 235: {{kind: add, size: 1}, {kind: copying, size: 4, mode: 6}},
-		247: {{kind: copying, size: 4}, {kind: add, size: 1}}, 255: {{kind: copying, size: 4, mode: 8}, {kind: add, size: 1}},
-	} {
-		if table[code] != want {
-			t.Errorf("code %d is %v, want %v", code, table[code], want)
-		}
-	}
-}
-
 func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		letters := rapid.IntRange(1, 256).Draw(t, "letters")
@@ -69,7 +57,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 		}
 		delta := Encode([]byte("before"), base, target)
-		got, err := Decode(delta[6:], base, most)
+		got, err := vcdifftest.Decode(delta[6:], base, most)
 		if err != nil || !bytes.Equal(got, target) {
 			t.Fatalf("%q, %v", got, err)
 		}
@@ -93,14 +81,14 @@ func TestDeltasAreSmall(t *testing.T) {
 
 func TestDecodeRefuses(t *testing.T) {
 	good := Encode(nil, []byte("some text to begin with"), []byte("some other text to begin with"))
-	if _, err := Decode(good, []byte("short"), most); !errors.Is(err, ErrFormat) {
+	if _, err := vcdifftest.Decode(good, []byte("short"), most); !errors.Is(err, vcdifftest.ErrFormat) {
 		t.Errorf("another base: %v", err)
 	}
-	if _, err := Decode(good, []byte("some text to begin with"), 10); !errors.Is(err, ErrFormat) {
+	if _, err := vcdifftest.Decode(good, []byte("some text to begin with"), 10); !errors.Is(err, vcdifftest.ErrFormat) {
 		t.Errorf("too much: %v", err)
 	}
 	for cut := 5 + 1; cut < len(good); cut++ {
-		if _, err := Decode(good[:cut], []byte("some text to begin with"), most); !errors.Is(err, ErrFormat) {
+		if _, err := vcdifftest.Decode(good[:cut], []byte("some text to begin with"), most); !errors.Is(err, vcdifftest.ErrFormat) {
 			t.Errorf("cut to %d bytes: %v", cut, err)
 		}
 	}
@@ -117,8 +105,8 @@ func FuzzDecode(f *testing.F) {
 	f.Add(Encode(nil, []byte("hello world"), []byte("hello, world")), []byte("hello world"))
 	f.Add(Encode(nil, nil, bytes.Repeat([]byte("ab"), 50)), []byte{})
 	f.Fuzz(func(t *testing.T, delta, base []byte) {
-		got, err := Decode(delta, base, 1<<12)
-		if err != nil && (!errors.Is(err, ErrFormat) || got != nil) || len(got) > 1<<12 {
+		got, err := vcdifftest.Decode(delta, base, 1<<12)
+		if err != nil && (!errors.Is(err, vcdifftest.ErrFormat) || got != nil) || len(got) > 1<<12 {
 			t.Fatalf("%d bytes, %v", len(got), err)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"innkeeper/transport/auth/jwks"
+	"innkeeper/transport/httpclient"
 	"innkeeper/transport/redact"
 )
 
@@ -27,11 +28,10 @@ const (
 
 func newClient(dial func(ctx context.Context, addr string) (net.Conn, error), tls *tls.Config) *http.Client {
 	return &http.Client{
-		Transport: &http.Transport{ // no Proxy, as for webhooks
-			DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
-			TLSClientConfig: tls, MaxResponseHeaderBytes: 64 << 10, ForceAttemptHTTP2: true,
-			DisableKeepAlives: true, // the next request comes in minutes
-		},
+		Transport: httpclient.NewTransport(httpclient.Options{
+			Dial: httpclient.TCP(dial), TLS: tls, HTTP2: true, MaxHeaderBytes: 64 << 10,
+			IdleConns: -1, // the next request comes in minutes
+		}),
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			switch {
 			case len(via) > maxRedirects:

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/backoff"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/jwks"
 )
@@ -74,7 +75,7 @@ func (s *source) run(life context.Context) {
 		}
 		wait := refreshEvery
 		if err != nil {
-			wait, retry = retry, min(2*retry, refreshEvery)
+			wait, retry = retry, backoff.Next(retry, 0, refreshEvery)
 			effect := "still using the previous keys"
 			if s.set.Load() == nil {
 				effect = "its tokens are rejected until the keys are available"

@@ -13,9 +13,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"slices"
 	"strings"
+
+	"github.com/go-jose/go-jose/v4"
 )
 
 // Bounds of what is read. Identity providers publish two to ten keys.
@@ -152,39 +153,48 @@ func (k *jwk) key() (Key, error) {
 	return key, nil
 }
 
+// coordinateBytes is the length of x and y on each supported curve.
+var coordinateBytes = map[string]int{"P-256": 32, "P-384": 48, "P-521": 66}
+
+// public parses the key with go-jose. It passes on only the public parameters, in their canonical form, because go-jose rejects what
+// some identity providers publish: padded base64, coordinates without leading zeros, and certificate fields that do not match.
 func (k *jwk) public() (crypto.PublicKey, error) {
+	size := 0
 	switch k.Type {
 	case "RSA":
-		n, e := number(k.N), number(k.E)
-		if n == nil || e == nil || !e.IsInt64() || e.Int64() > 1<<31-1 {
+		if k.N == "" || k.E == "" {
 			return nil, errors.New("n and e must be numbers in base64url")
 		}
-		return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
 	case "EC":
-		curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[k.Curve]
-		if curve == nil {
+		if size = coordinateBytes[k.Curve]; size == 0 {
 			return nil, fmt.Errorf("the curve %.100q is not supported", k.Curve)
 		}
-		x, y := number(k.X), number(k.Y)
-		size := (curve.Params().BitSize + 7) / 8
-		if x == nil || y == nil || x.BitLen() > 8*size || y.BitLen() > 8*size {
-			return nil, errors.New("x and y must be coordinates in base64url")
-		}
-		point := make([]byte, 1+2*size)
-		point[0] = 4 // uncompressed
-		x.FillBytes(point[1 : 1+size])
-		y.FillBytes(point[1+size:])
-		return ecdsa.ParseUncompressedPublicKey(curve, point)
 	case "OKP":
-		x, err := decode(k.X)
-		if k.Curve != "Ed25519" || err != nil || len(x) != ed25519.PublicKeySize {
+		if k.Curve != "Ed25519" || base64.RawURLEncoding.DecodedLen(len(strings.TrimRight(k.X, "="))) != ed25519.PublicKeySize {
 			return nil, errors.New("of the type OKP, only keys with the curve Ed25519 and an x of 32 bytes are supported")
 		}
-		return ed25519.PublicKey(x), nil
 	case "oct":
 		return nil, errors.New("it is a shared secret, not a public key")
+	default:
+		return nil, fmt.Errorf("the type kty %.100q is not supported", k.Type)
 	}
-	return nil, fmt.Errorf("the type kty %.100q is not supported", k.Type)
+	fields := map[string]string{"kty": k.Type, "crv": k.Curve}
+	for name, text := range map[string]string{"n": k.N, "e": k.E, "x": k.X, "y": k.Y} {
+		b, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
+		if k.Type != "OKP" {
+			b = bytes.TrimLeft(b, "\x00")
+		}
+		if err != nil || name == "e" && len(b) > 4 {
+			return nil, fmt.Errorf("its %s is not a valid number in base64url", name)
+		}
+		if len(b) > 0 {
+			fields[name] = base64.RawURLEncoding.EncodeToString(append(make([]byte, max(size-len(b), 0)), b...))
+		}
+	}
+	canonical, _ := json.Marshal(fields) // strings always encode
+	var key jose.JSONWebKey
+	err := key.UnmarshalJSON(canonical)
+	return key.Key, err
 }
 
 // familyOf tells which algorithms a public key is for, or why it verifies none.
@@ -212,17 +222,4 @@ func familyOf(public crypto.PublicKey) (family, error) {
 		return familyEd25519, nil
 	}
 	return "", fmt.Errorf("keys of the type %T are not supported; use RSA, ECDSA or Ed25519", public)
-}
-
-func decode(text string) ([]byte, error) {
-	return base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
-}
-
-// number reads a positive number, nil if it is none.
-func number(text string) *big.Int {
-	b, err := decode(text)
-	if err != nil || len(b) == 0 {
-		return nil
-	}
-	return new(big.Int).SetBytes(b)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/httpclient"
 )
 
 const (
@@ -36,7 +37,7 @@ func newHTTPBackend(p *settings.Proxy, o Options) (backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("http.tls.%w", err)
 	}
-	transport := &http.Transport{DialContext: o.Dial, TLSClientConfig: tlsConfig, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: 90 * time.Second}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: o.Dial, TLS: tlsConfig, IdleConns: idleConnections, IdleTimeout: 90 * time.Second})
 	return &httpBackend{p, &http.Client{Transport: transport}}, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/httpclient"
 )
 
 const (
@@ -32,10 +32,7 @@ const (
 func (o *Orderer) order(ctx context.Context, domain string, limits *rateLimits) error {
 	ctx, cancel := context.WithTimeout(ctx, orderFor)
 	defer cancel()
-	transport := &http.Transport{ // no Proxy, as for webhooks
-		DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return o.Dial(ctx, addr) },
-		TLSClientConfig: &tls.Config{RootCAs: o.Roots}, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
-	}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: httpclient.TCP(o.Dial), TLS: &tls.Config{RootCAs: o.Roots}, HTTP2: true, MaxHeaderBytes: 64 << 10})
 	defer transport.CloseIdleConnections()
 	limits.next = transport
 	client := acmez.Client{

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/retryafter"
+	"innkeeper/transport/httpclient"
 )
 
 // retryAfterMax caps the pause that a CA can ask for. The longest rate limit of Let's Encrypt lasts a week.
@@ -32,7 +32,7 @@ func (l *rateLimits) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil && (resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= http.StatusInternalServerError) {
 		now := time.Now()
 		l.mu.Lock()
-		l.until = now.Add(min(retryafter.Parse(resp.Header, now), retryAfterMax))
+		l.until = now.Add(min(httpclient.RetryAfter(resp.Header, now), retryAfterMax))
 		l.mu.Unlock()
 	}
 	return resp, err

@@ -26,8 +26,8 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/httpclient"
 	"innkeeper/transport/redact"
-	"innkeeper/transport/retryafter"
 )
 
 // maxResponseBytes is how much of a response is read. It covers the results of the largest batch.
@@ -47,14 +47,11 @@ type client struct {
 func newClient(c *target.Config, service string, classes map[string]target.Class) *client {
 	settings := &c.Settings.AWS
 	h := &http.Client{
-		Transport: &http.Transport{
-			DialContext:         target.NewSockets(c.Dial).Dial,
-			TLSClientConfig:     c.TLS.Clone(),
-			TLSHandshakeTimeout: c.Timeout,
-			MaxIdleConnsPerHost: max(c.Lanes, 8),
-			IdleConnTimeout:     5 * time.Second, // Kinesis closes idle connections after 6 s
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: httpclient.NewTransport(httpclient.Options{
+			Dial: target.NewSockets(c.Dial).Dial, TLS: c.TLS, HandshakeTimeout: c.Timeout, IdleConns: max(c.Lanes, 8),
+			IdleTimeout: 5 * time.Second, // Kinesis closes idle connections after 6 s
+		}),
+		CheckRedirect: httpclient.NoRedirects,
 	}
 	return &client{
 		config: c, service: service, http: h, signer: v4.NewSigner(), classes: classes,
@@ -172,7 +169,7 @@ func (c *client) rejection(resp *http.Response, answer []byte) error {
 	}
 	code := strings.TrimSpace(fmt.Sprintf("%d %.64s", resp.StatusCode, name))
 	e := target.Rejection(class, code, nil, fmt.Errorf("%s responded with %s: %s", c.service, code, body.Message))
-	e.RetryAfter = retryafter.Parse(resp.Header, time.Now())
+	e.RetryAfter = httpclient.RetryAfter(resp.Header, time.Now())
 	return e
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"innkeeper/cluster/backoff"
 	"innkeeper/transport/dispatch/target"
 )
 
@@ -31,7 +32,7 @@ func (d *database) Run(ctx context.Context) {
 	if !d.sql.tracksOccupied() || d.config.Occupied == nil {
 		return
 	}
-	for backoff := minBackoff; ; {
+	for delay := minBackoff; ; {
 		err := d.writeSnapshot(ctx)
 		if ctx.Err() != nil {
 			return
@@ -39,12 +40,12 @@ func (d *database) Run(ctx context.Context) {
 		var retry <-chan time.Time
 		stale := d.stale
 		if err == nil {
-			backoff = minBackoff
+			delay = minBackoff
 		} else {
-			if backoff == minBackoff {
+			if delay == minBackoff {
 				d.config.Logger.Warn("cannot synchronize the table of occupied channels; retrying", "app", d.config.App, "rule", d.config.Rule, "err", err)
 			}
-			retry, stale, backoff = time.After(backoff), nil, min(2*backoff, maxBackoff)
+			retry, stale, delay = time.After(delay), nil, backoff.Next(delay, 0, maxBackoff)
 		}
 		select {
 		case <-stale:

@@ -1,4 +1,4 @@
-package vcdiff
+package vcdifftest
 
 import (
 	"errors"

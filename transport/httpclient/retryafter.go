@@ -1,5 +1,4 @@
-// Package retryafter reads the Retry-After header of HTTP responses.
-package retryafter
+package httpclient
 
 import (
 	"errors"
@@ -9,9 +8,9 @@ import (
 	"time"
 )
 
-// Parse returns how long the server asks to wait, or 0 if it does not ask. A date is compared with the Date header of the same
+// RetryAfter returns how long the server asks to wait, or 0 if it does not ask. A date is compared with the Date header of the same
 // response, because the server's clock may differ from ours.
-func Parse(h http.Header, now time.Time) time.Duration {
+func RetryAfter(h http.Header, now time.Time) time.Duration {
 	text := strings.TrimSpace(h.Get("Retry-After"))
 	if seconds, err := strconv.ParseFloat(text, 64); err == nil || errors.Is(err, strconv.ErrRange) {
 		if seconds > 0 { // NaN is not
