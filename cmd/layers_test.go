@@ -91,10 +91,10 @@ func TestImportBoundaries(t *testing.T) {
 
 func TestImportBoundariesFindPlantedImports(t *testing.T) {
 	for want, graph := range map[string]importGraph{
-		"transport/gateway -> transport/meter -> transport/ably/wire": {"transport/gateway": {"transport/meter"}, "transport/meter": {"transport/ably/wire"}},
-		"transport/limits/enforcer -> transport/ably":                 {"transport/limits/enforcer": {"transport/ably"}},
-		"transport/pusher -> transport/ably/rest":                     {"transport/pusher": {"transport/ably/rest"}},
-		"cmd/innkeeper -> cmd/internal/testkit/checker":               {"cmd/innkeeper": {"cmd/internal/testkit/checker"}},
+		"transport/gateway -> transport/filter -> transport/ably/wire": {"transport/gateway": {"transport/filter"}, "transport/filter": {"transport/ably/wire"}},
+		"transport/limits/enforcer -> transport/ably":                  {"transport/limits/enforcer": {"transport/ably"}},
+		"transport/pusher -> transport/ably/rest":                      {"transport/pusher": {"transport/ably/rest"}},
+		"cmd/innkeeper -> cmd/internal/testkit/checker":                {"cmd/innkeeper": {"cmd/internal/testkit/checker"}},
 	} {
 		found := graph.violations([]string{"transport/ably", "transport/pusher"})
 		if len(found) != 1 || !strings.HasPrefix(found[0], want+":") {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/meter"
 )
@@ -161,5 +160,3 @@ func (r *Recorder) AddStats(ctx context.Context, app string, minutes []meter.Ent
 	}
 	return r.c.Spread(ctx, meter.TableRows, last)
 }
-
-var _ rest.Fixtures = (*Recorder)(nil)
