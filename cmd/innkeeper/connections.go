@@ -127,7 +127,7 @@ type connectionsEndCmd struct {
 }
 
 func (connectionsEndCmd) Help() string {
-	return `The client receives an error, and official SDKs stay disconnected until the application reconnects. To keep a client out, also revoke its key or token.
+	return `The client receives an error, and official SDKs stay disconnected until the application reconnects. To keep a client out, use innkeeper blocks create instead.
 
 Examples:
   innkeeper connections end KVSD8D3qzRMs

@@ -61,6 +61,7 @@ type commands struct {
 	Namespaces namespacesCmd `cmd:"" group:"manage" help:"Manage namespaces."`
 	Rules      rulesCmd      `cmd:"" group:"manage" help:"Manage the rules that deliver events to targets."`
 	Dialects   dialectsCmd   `cmd:"" group:"manage" help:"Manage the Centrifugo and Pusher settings of apps."`
+	Blocks     blocksCmd     `cmd:"" group:"manage" help:"Block users in all protocols."`
 	Limits     limitsCmd     `cmd:"" group:"manage" help:"Manage the limits of apps and accounts."`
 	Plans      plansCmd      `cmd:"" group:"manage" help:"Manage plans, which are named sets of limits."`
 	Usage      usageCmd      `cmd:"" group:"manage" help:"Report the usage of each account and app, for billing."`

@@ -38,7 +38,7 @@ func (k *Keys) blocksOf(app string) map[string]Block {
 	return nil
 }
 
-func (k *Keys) inForce(b Block) bool {
+func (k *Keys) inEffect(b Block) bool {
 	return b.ExpiresMs == 0 || k.Clock.Now().UnixMilli() < b.ExpiresMs
 }
 
@@ -47,17 +47,17 @@ func (k *Keys) HasBlocks(app string) bool { return len(k.blocksOf(app)) > 0 }
 
 // Blocked returns the refusal for a blocked user, or nil.
 func (k *Keys) Blocked(app, user string) *errcode.Error {
-	if b, found := k.blocksOf(app)[user]; found && k.inForce(b) {
+	if b, found := k.blocksOf(app)[user]; found && k.inEffect(b) {
 		return errBlocked
 	}
 	return nil
 }
 
-// Blocks lists the blocks of an app that are in force, ordered by user.
+// Blocks lists the blocks of an app that are in effect, ordered by user.
 func (k *Keys) Blocks(app string) []Block {
 	list := []Block{}
 	for _, b := range k.blocksOf(app) {
-		if k.inForce(b) {
+		if k.inEffect(b) {
 			list = append(list, b)
 		}
 	}

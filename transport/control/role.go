@@ -13,7 +13,7 @@ type Role int
 // The zero Role may do nothing.
 const (
 	Viewer   Role = iota + 1 // reads all but secrets
-	Operator                 // moves leadership, nodes and partitions, replays events, takes profiles, ends connections, deletes stored messages
+	Operator                 // moves leadership, nodes and partitions, replays events, takes profiles, ends connections, blocks users, deletes stored messages
 	Admin                    // changes apps, keys, rules and limits, and reads secrets
 )
 
@@ -92,6 +92,9 @@ func needed(r *http.Request) Role {
 // neededFor is the role for an operation of the control API. Keys and rules hold secrets.
 func neededFor(method, path string) Role {
 	if strings.Contains(path, "/rules/{rule}/") { // attempts, parked events and tests show no secrets
+		return Operator
+	}
+	if strings.HasSuffix(path, "/blocks/{user}") { // like ending a connection
 		return Operator
 	}
 	if method != http.MethodGet || strings.Contains(path, "/keys") || strings.Contains(path, "/rules") {

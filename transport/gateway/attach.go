@@ -56,8 +56,6 @@ type AttachOptions struct {
 	// Users folds presence by client ID. Attached.Users lists all users, including that of Enter. Later presence events report only
 	// the first Enter and the last Leave of the other users. It requires ModePresenceSubscribe.
 	Users bool
-	// MaxUsers, with Users and Enter, refuses a new user if the channel already has so many.
-	MaxUsers int
 }
 
 // LossPolicy is what happens when an attachment may have missed messages.

@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
+	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
@@ -15,7 +16,18 @@ import (
 
 // Channels makes requests to the owners of channels for callers other than connections. Its methods block until the answer arrives, and
 // set App, Name and Req of their frames. An error is a *errcode.Error or that of the context.
-type Channels struct{ hub *hub }
+type Channels struct {
+	hub      *hub
+	internal bool // internal channels are accessible; see Gateway.InternalChannels
+}
+
+// refusal returns the error for a channel that the caller may not use, or nil.
+func (c *Channels) refusal(name string) *errcode.Error {
+	if c.internal || !channelname.IsInternal(name) {
+		return nil
+	}
+	return channelname.CheckAccessible(name)
+}
 
 // Publish publishes messages that have passed Admission.Admit, and returns their position. It sets p.ID if that is empty. After an error
 // other than a refusal, it is unknown whether the messages were published.
@@ -37,7 +49,7 @@ func (c *Channels) Publish(ctx context.Context, app, name string, p frame.Publis
 	}
 	defer held.release()
 	span := c.hub.cfg.Tracer.Publish(&p)
-	published, err := callOwner[frame.Published](ctx, c.hub, app, name, p.Req, &p)
+	published, err := callOwner[frame.Published](ctx, c, app, name, p.Req, &p)
 	span.End(err)
 	if err != nil {
 		meter.countFailure(errcode.From(err), len(p.Messages))
@@ -63,19 +75,19 @@ func (c *Channels) Query(ctx context.Context, app, name string) (frame.QueryResu
 // QueryRegion is like Query, but counts only the attachments in one region, unless region is empty.
 func (c *Channels) QueryRegion(ctx context.Context, app, name, region string) (frame.QueryResult, error) {
 	q := frame.Query{App: app, Name: name, Req: c.hub.nextRequestID(), Region: region}
-	return callOwner[frame.QueryResult](ctx, c.hub, app, name, q.Req, &q)
+	return callOwner[frame.QueryResult](ctx, c, app, name, q.Req, &q)
 }
 
 // History returns deliveries that a channel has kept.
 func (c *Channels) History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error) {
 	q.App, q.Name, q.Req = app, name, c.hub.nextRequestID()
-	return callOwner[frame.HistoryResult](ctx, c.hub, app, name, q.Req, &q)
+	return callOwner[frame.HistoryResult](ctx, c, app, name, q.Req, &q)
 }
 
 // Presence returns members of a channel.
 func (c *Channels) Presence(ctx context.Context, app, name string, q frame.PresenceQuery) (frame.PresencePage, error) {
 	q.App, q.Name, q.Req = app, name, c.hub.nextRequestID()
-	return callOwner[frame.PresencePage](ctx, c.hub, app, name, q.Req, &q)
+	return callOwner[frame.PresencePage](ctx, c, app, name, q.Req, &q)
 }
 
 // Members returns all members of a channel. A large set is read in several pages, so it is not a snapshot of one moment.
@@ -97,12 +109,15 @@ func (c *Channels) Members(ctx context.Context, app, name string) (members []fra
 // Lookup returns one message that a channel has kept, its versions or its annotations.
 func (c *Channels) Lookup(ctx context.Context, app, name string, q frame.Lookup) (frame.HistoryResult, error) {
 	q.App, q.Name, q.Req = app, name, c.hub.nextRequestID()
-	return callOwner[frame.HistoryResult](ctx, c.hub, app, name, q.Req, &q)
+	return callOwner[frame.HistoryResult](ctx, c, app, name, q.Req, &q)
 }
 
 // callOwner sends a request about a channel and waits for an answer of type *T.
-func callOwner[T any](ctx context.Context, h *hub, app, name string, id uint64, m frame.ToOwner) (result T, err error) {
-	r := startCall(h, ring.Hash(app, name), id, m).wait(ctx)
+func callOwner[T any](ctx context.Context, c *Channels, app, name string, id uint64, m frame.ToOwner) (result T, err error) {
+	if err := c.refusal(name); err != nil {
+		return result, err
+	}
+	r := startCall(c.hub, ring.Hash(app, name), id, m).wait(ctx)
 	if r.err != nil {
 		return result, r.err
 	}

@@ -49,6 +49,8 @@ type Config struct {
 
 	// QueueDelay returns the longest queueing delay on the links to an owner and from there to its replicas. Optional.
 	QueueDelay func(ctx context.Context, node string) time.Duration
+	// MaxMembers returns the member limit of a channel, or 0. It must not block. If it is nil, only the limit in Gates applies.
+	MaxMembers func(app, channel string) int
 
 	Compression ws.Compression // for WebSocket clients; a CompressingDialect can replace it
 

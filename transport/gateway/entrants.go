@@ -30,7 +30,10 @@ func memberLimit(cfg *Config, a *attachment) int {
 	if a.granted.member() == nil || a.granted.hidden() {
 		return 0
 	}
-	ofChannel := a.granted.options.MaxUsers
+	var ofChannel int
+	if cfg.MaxMembers != nil {
+		ofChannel = cfg.MaxMembers(a.key.app, a.key.name)
+	}
 	return int(limits.Tighter(int64(ofChannel), cfg.Gates.Of(a.key.app).Single(limits.PresenceMembers)))
 }
 

@@ -68,7 +68,7 @@ func New(cfg Config) *Gateway {
 	}
 	g.sessions.init(&g.cfg)
 	g.hub = newHub(&g.cfg, &g.counters, &g.meters)
-	g.channels = Channels{g.hub}
+	g.channels = Channels{hub: g.hub}
 	g.users.nodes = cfg.Nodes
 	g.relay.init(g)
 	g.announcer = newAnnouncer(g)
@@ -88,8 +88,11 @@ func (g *Gateway) Config() Config { return g.cfg }
 // Admission returns the checks that every publish has to pass, for use by HTTP APIs.
 func (g *Gateway) Admission() *Admission { return &g.admission }
 
-// Channels returns the requests to owners that need no connection.
+// Channels returns the requests to owners that need no connection. They refuse internal channels, and omit them from lists.
 func (g *Gateway) Channels() *Channels { return &g.channels }
+
+// InternalChannels is Channels for the node's own components, and for names that no client has chosen.
+func (g *Gateway) InternalChannels() *Channels { return &Channels{hub: g.hub, internal: true} }
 
 // Users returns the commands to a user's connections.
 func (g *Gateway) Users() *Users { return &g.users }

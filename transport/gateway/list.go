@@ -19,6 +19,9 @@ func (c *Channels) List(ctx context.Context, app string, after frame.Position, p
 	if limit < 1 {
 		return nil, nil, nil
 	}
+	defer func() {
+		items = slices.DeleteFunc(items, func(l frame.Listed) bool { return c.refusal(l.Name) != nil })
+	}()
 	scan := ringScan{hub: c.hub, app: app, prefix: prefix}
 	defer scan.cancel()
 	scan.query(0, after, limit)

@@ -56,7 +56,7 @@ func (c *Channels) PublishMeta(ctx context.Context, app, meta, event, id string,
 		App: app, Name: metaPrefix + meta, Req: c.hub.nextRequestID(), ID: id,
 		Messages: []frame.Message{{Name: event, Encoding: "json", Kind: frame.StringData, Data: text}},
 	}
-	_, err = callOwner[frame.Published](ctx, c.hub, app, p.Name, p.Req, p)
+	_, err = callOwner[frame.Published](ctx, c, app, p.Name, p.Req, p)
 	return err
 }
 

@@ -152,7 +152,8 @@ func TestMemberEntersWithTheAttachAndLeavesAtOnce(t *testing.T) {
 
 func TestPresenceFoldedByUser(t *testing.T) {
 	runGateway(t, func(f *fixture) {
-		users := AttachOptions{Users: true, MaxUsers: 2}
+		f.cfg.MaxMembers = func(string, string) int { return 2 }
+		users := AttachOptions{Users: true}
 		ada := f.puppet("1", "ada").join(users)
 		ada.expect("attached room users=[ada]")
 		bob := f.puppet("2", "bob").join(users)

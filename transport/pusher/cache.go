@@ -47,7 +47,7 @@ func (d *Dialect) reportCacheMiss(app *App, channel string) {
 	id := fmt.Sprintf("miss-%x-%d", digest[:12], window)
 	miss := frame.Message{ID: frame.MessageID(id, 0), Kind: frame.StringData, Data: []byte(channel)}
 	p := frame.Publish{ID: id, MsgSerial: frame.NoSerial, Messages: []frame.Message{miss}}
-	if _, err := d.Gateway.Channels().Publish(ctx, app.ID, names.CacheMisses, p); err != nil {
+	if _, err := d.Gateway.InternalChannels().Publish(ctx, app.ID, names.CacheMisses, p); err != nil {
 		d.Logger.Warn("cache_miss webhook was not queued", "app", app.ID, "channel", channel, "err", err)
 	}
 }

@@ -23,8 +23,6 @@ const (
 type Dialect struct {
 	Apps    *Apps
 	Gateway *gateway.Gateway
-	// MaxUsers returns how many users a presence channel may have.
-	MaxUsers func(app, channel string) int
 	// Starting reports that Apps may still lack the apps that were configured at run time. It may be nil.
 	Starting func() bool
 	Logger   *slog.Logger

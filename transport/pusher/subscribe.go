@@ -119,7 +119,7 @@ func (d *Dialect) attachRequest(app *App, name names.Name, member *wire.User) ga
 	case names.Presence:
 		req.Modes |= frame.ModePublish | frame.ModePresence | frame.ModePresenceSubscribe
 		req.Options = &gateway.AttachOptions{
-			OnLoss: gateway.LossClose, Users: true, Enter: new(member.Member()), MaxUsers: d.MaxUsers(app.ID, name.Channel),
+			OnLoss: gateway.LossClose, Users: true, Enter: new(member.Member()),
 		}
 	case names.User:
 		req.Options = userOptions

@@ -99,6 +99,7 @@ var ungated = map[string]string{
 	"table:member-attributes":      "an older node ignores zones, and newer owners still keep a replica in another zone",
 	"table:versions":               "holds the levels; a node without a row counts as the first release",
 	"table:parked":                 "the dispatcher calls Require before it writes a row",
+	"table:blocked-users":          "the control API calls Require before it writes a row",
 	"table:pusher-public":          "matters only for Pusher apps, which are gated",
 	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
 

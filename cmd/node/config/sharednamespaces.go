@@ -5,13 +5,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"innkeeper/transport/centrifugo/settings"
 )
 
 // sharedNamespaces checks that an app's protocols do not open each other's channels by accident.
 func (c checker) sharedNamespaces(at string, app *App) {
-	switch conflict := PublicChannelsConflict(app); {
+	options := centrifugoOptions(app)
+	switch conflict := publicConflict(app, options); {
 	case conflict == "":
 	case nativePublicUse(app) != "":
 		c.bad(at+".public_channels", "%s", conflict)
@@ -19,7 +21,7 @@ func (c checker) sharedNamespaces(at string, app *App) {
 		c.warn(at+".public_channels", "%s; until then, public channels are off", conflict)
 	}
 	for _, namespace := range []string{"private", "presence", "pusher-user"} {
-		if o := centrifugoOptions(app, namespace); o != nil && (o.SubscribeForClient || o.PublishForClient) {
+		if o := options(namespace); o != nil && (o.SubscribeForClient || o.PublishForClient) {
 			c.warn(at, "Centrifugo clients can use the channels that start with %q without a Pusher signature; "+
 				"turn off allow_subscribe_for_client and allow_publish_for_client for them, or use separate apps", namespace+":")
 		}
@@ -28,12 +30,14 @@ func (c checker) sharedNamespaces(at string, app *App) {
 
 // PublicChannelsConflict explains why an app needs an explicit pusher.public_channels setting that it does not have. It returns "" if there
 // is no such conflict.
-func PublicChannelsConflict(app *App) string {
+func PublicChannelsConflict(app *App) string { return publicConflict(app, centrifugoOptions(app)) }
+
+func publicConflict(app *App, options namespaceOptions) string {
 	if app.Pusher == nil || app.Pusher.PublicChannels != nil {
 		return ""
 	}
 	use := nativePublicUse(app)
-	if use == "" && centrifugoOptions(app, "public") != nil {
+	if use == "" && options("public") != nil {
 		use = `the app's Centrifugo settings cover the channels that start with "public:"`
 	}
 	if use == "" {
@@ -58,16 +62,20 @@ func nativePublicUse(app *App) string {
 	return ""
 }
 
-// centrifugoOptions returns the Centrifugo options that apply to the channels of a namespace, or nil if Centrifugo clients cannot use them.
+// namespaceOptions returns the Centrifugo options that apply to the channels of a namespace, or nil if Centrifugo clients cannot use them.
 // With a namespace_boundary other than the colon, these are the options of channels without a namespace.
-func centrifugoOptions(app *App, namespace string) *settings.ChannelOptions {
-	if app.Centrifugo == nil {
-		return nil
+type namespaceOptions func(namespace string) *settings.ChannelOptions
+
+// centrifugoOptions parses the app's Centrifugo section when the result is first called.
+func centrifugoOptions(app *App) namespaceOptions {
+	parse := sync.OnceValues(func() (*settings.Settings, []settings.Problem) { return settings.Parse(app.Centrifugo) })
+	return func(namespace string) (options *settings.ChannelOptions) {
+		if app.Centrifugo == nil {
+			return nil
+		}
+		if s, problems := parse(); len(problems) == 0 { // otherwise the section is not served
+			options, _, _ = s.ChannelOptions(namespace + ":")
+		}
+		return options
 	}
-	s, problems := settings.Parse(app.Centrifugo)
-	if len(problems) > 0 {
-		return nil // the section is not served
-	}
-	options, _, _ := s.ChannelOptions(namespace + ":")
-	return options
 }

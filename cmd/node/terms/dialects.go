@@ -65,11 +65,10 @@ func withStoredParts(app config.App, stored auth.App) config.App {
 
 // Conflict implements provision.Schema.
 func (s Schema) Conflict(app *auth.App) *control.Problem {
-	all, _ := DialectApps(s.Apps, map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
-	for _, a := range all {
-		if a.ID == app.ID && a.PublicConflict != "" {
-			return &control.Problem{Field: "pusher.public_channels", Message: a.PublicConflict}
-		}
+	file := slices.DeleteFunc(slices.Clone(s.Apps), func(a config.App) bool { return a.ID != app.ID })
+	merged, _ := DialectApps(file, map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
+	if conflict := merged[0].PublicConflict; conflict != "" {
+		return &control.Problem{Field: "pusher.public_channels", Message: conflict}
 	}
 	return nil
 }

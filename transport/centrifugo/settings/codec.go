@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"innkeeper/transport/redact"
@@ -31,13 +32,19 @@ type Field struct {
 	index   []int
 }
 
-// Fields lists the settings and sections directly below a struct type.
+var fieldCache sync.Map // reflect.Type to []Field
+
+// Fields lists the settings and sections directly below a struct type. The result must not be modified.
 func Fields(t reflect.Type) (list []Field) {
+	if cached, ok := fieldCache.Load(t); ok {
+		return cached.([]Field)
+	}
 	for _, f := range reflect.VisibleFields(t) {
 		if key := f.Tag.Get("key"); key != "" {
 			list = append(list, Field{key, f.Type, f.Tag.Get("default"), f.Tag.Get("secret") != "", f.Index})
 		}
 	}
+	fieldCache.Store(t, list)
 	return list
 }
 

@@ -228,6 +228,9 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 	if err == nil {
 		err = s.c.Spread(r.Context(), authority.TableApps, version)
 	}
+	if err == nil {
+		err = blockOps{&s.c}.removeAll(r.Context(), id)
+	}
 	return control.NoContent, err
 }
 

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 
 	"innkeeper/cluster/clock"
@@ -32,6 +33,7 @@ type Log interface {
 	Row(table, key string) (tables.Row, bool)
 	// Swap writes or removes a row that has not changed since version was; 0: that does not exist.
 	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
+	Put(context.Context, tables.Put) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 	ReadIndex(context.Context) error // returns when this node has applied what was committed before the call
 	LastSeq() uint64                 // of the events
@@ -103,6 +105,7 @@ type Config struct {
 		Find(meter.Query) ([]meter.Entry, bool, error)
 	}
 	Schema     Schema
+	Blocks     Blocks
 	Configured []App
 	// Adopts says that apps which operators made stay in force when the configuration drops them: see authority.Reload.
 	Adopts bool
@@ -124,7 +127,7 @@ func New(c Config) *Service { return &Service{c} }
 
 // Ops are the operations by their id in openapi.json.
 func (s *Service) Ops() map[string]control.Op {
-	return map[string]control.Op{
+	ops := map[string]control.Op{
 		"me":                  s.me,
 		"listAccounts":        s.listAccounts,
 		"listAccountApps":     s.listAccountApps,
@@ -164,6 +167,8 @@ func (s *Service) Ops() map[string]control.Op {
 		"updateAccountLimits": func(r *control.Request) (any, error) { return s.updateLimits(r, s.accountScope) },
 		"deleteAccountLimits": func(r *control.Request) (any, error) { return s.deleteLimits(r, s.accountScope) },
 	}
+	maps.Copy(ops, blockOpsOf(s))
+	return ops
 }
 
 // The values of keptIn and kept_in.

@@ -142,6 +142,7 @@ func newWorld(t *testing.T) *world {
 	log, asked := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}, new(int)
 	s := provision.New(provision.Config{
 		Log: log, Apps: apps{log, asked}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{},
+		Blocks: provision.Blocks{List: auth.NewKeys(nil).Blocks, Supported: func(context.Context) error { return nil }},
 		Configured: []provision.App{{
 			ID: "demo", Keys: []provision.Key{{ID: "root"}},
 			Rules: []provision.Part{{ID: "file", Shown: map[string]any{"source": "channel.state"}}},

@@ -84,6 +84,7 @@ func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 		tables.Handler{Table: applied.Table, Apply: r.applyClusterApps},
 		tables.Handler{Table: authority.TableApps, After: []string{applied.Table}, Apply: cfg.Catalog.Authority.ApplyApps},
 		tables.Handler{Table: authority.TableRevocations, Apply: cfg.Catalog.Authority.ApplyRevocations},
+		tables.Handler{Table: authority.TableBlocks, Apply: cfg.Catalog.Authority.ApplyBlocks},
 	)
 	return r
 }

@@ -111,6 +111,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		NodeID: env.NodeID, Boot: env.BootID, Partitions: c.Cluster.Partitions, Owners: router, Peers: directory, Nodes: nodes,
 		Auth: cfg.Keys, Gates: cfg.Limits.Gates, Purse: cfg.Limits.Purse, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace,
+		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
 		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
 		Logger:      env.Logger, Tracer: env.Tracer, Turns: env.Turns,
 	})
@@ -130,7 +131,7 @@ type Client struct {
 }
 
 // Client returns the Client of the gateway.
-func (p *Plane) Client() Client { return Client{p.Gateway, p.Gateway.Channels()} }
+func (p *Plane) Client() Client { return Client{p.Gateway, p.Gateway.InternalChannels()} }
 
 // lease implements channel.Lease.
 type lease struct{ *cluster.Cluster }

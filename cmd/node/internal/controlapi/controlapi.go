@@ -58,6 +58,12 @@ func (a *API) newProvisioning() *provision.Service {
 		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured(),
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
 		Node: a.env.NodeID, Logger: a.env.Logger,
+		Blocks: provision.Blocks{
+			List: a.cfg.Catalog.Keys.Blocks,
+			Supported: func(ctx context.Context) error {
+				return view.Log.RequireForRequest(ctx, "blocked users", raftstore.Level4)
+			},
+		},
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: func(app string) bool { return store.HasOccupied(app) || store.HasChannelMembers(app) },
 	})

@@ -43,7 +43,6 @@ func (p *Pusher) handler(next http.Handler, perAddress *peraddress.Limiter) http
 	view, guard := p.cfg.View, p.env.Resources
 	dialect := &pusher.Dialect{
 		Apps: &p.apps, Gateway: p.cfg.Gateway, Logger: p.env.Logger, Starting: func() bool { return !view.Lease.CaughtUp() },
-		MaxUsers: func(app, channel string) int { return p.cfg.Settings.Of(app, channel).MembersMax },
 	}
 	backend := &httpapi.Handler{Apps: &p.apps, Gateway: p.cfg.Gateway, Standing: view.Standing, Count: p.count}
 	connect := perAddress.Clients(guard.Clients(p.cfg.Gateway.WebSocketHandler(dialect), httpapi.Fail), httpapi.Fail)

@@ -127,7 +127,7 @@ func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 	return admin.New(admin.Config{
 		Version: s.env.Release, Ready: cfg.Health.Readiness, Stale: stale, Beside: index, Gatherer: s.Metrics, Logger: s.env.Logger,
 		Replay: cfg.Operator.Replay, Operations: cfg.Operator.Operations(), Stored: cfg.Storage.Admin(), Relay: cfg.Monitor.Relay,
-		List:        cfg.Gateway.Channels().List,
+		List:        cfg.Gateway.InternalChannels().List,
 		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.Connections, End: cfg.Gateway.EndConnection},
 		Cluster: func() any {
 			return struct {

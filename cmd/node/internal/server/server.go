@@ -100,6 +100,7 @@ func New(env *component.Env, cfg Config) *Server {
 			return l.AddressConnections, l.AddressRequests
 		},
 	})
+	cfg.Keys.SetThrottle(s.perAddress)
 	s.audit = audit.New(audit.Config{Log: cfg.View.Log, Node: env.NodeID, Stale: cfg.Health.Stale, Now: cfg.View.Clock.Now, Logger: env.Logger})
 	s.Metrics.MustRegister(append(cfg.Monitor.Collectors(), admin.AddressCollector(s.perAddress.Stats))...)
 	s.HandleClient(Path(health.ClientPath), cfg.Health)
