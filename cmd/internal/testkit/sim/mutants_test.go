@@ -88,6 +88,20 @@ var mutants = []bug{
 		run:  "TestLostPollResponseEndsTheConnection", in: "./transport/gateway", says: "echo later",
 	},
 	{
+		name: "Pusher's public channels open a Centrifugo namespace",
+		file: "cmd/node/config/sharednamespaces.go",
+		old:  `use == "" && options("public") != nil`,
+		new:  `false`,
+		run:  "TestNoDialectWidensACredential", in: "./cmd/node/sharedrules", says: `the pusher client reads "public:`,
+	},
+	{
+		name: "a member that enters with its attachment has no size limit",
+		file: "transport/gateway/entrants.go",
+		old:  `size > maxSize {`,
+		new:  `size > maxSize && false {`,
+		run:  "TestEveryRuleOnEveryEntry/messageSize_of", in: "./cmd/node/sharedrules", says: "the rule is not applied",
+	},
+	{
 		name: "a new owner waits for nobody",
 		file: "channel/barrier.go",
 		old:  `return len(b.live) > 0 && len(b.Missing()) == 0`,

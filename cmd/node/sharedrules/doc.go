@@ -1,0 +1,3 @@
+// Package sharedrules tests that the same rules hold in every dialect and on every transport. It runs whole nodes on an in-memory network
+// with fake time.
+package sharedrules

@@ -1,0 +1,426 @@
+package sharedrules
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/limits"
+)
+
+// rule is one row of the table.
+type rule struct {
+	name string
+	// cells has one letter for each of the entries: x if the rule applies, and otherwise a key of exemptions.
+	cells string
+	// probe uses an entry, and returns the refusal that it meets. It runs twice on one app: without the rule, when it must meet none, and
+	// then with it.
+	probe func(*cell) error
+	// refusal matches the errors by which the dialects report the rule.
+	refusal string
+}
+
+// exemptions say why a rule does not apply to an entry. For capital letters, the test verifies that the rule has no effect.
+var exemptions = map[rune]string{
+	'a': "an API has no connections, subscriptions or members",
+	'c': "the limit counts the requests of APIs; what a connection sends counts toward the message rates",
+	'r': "the transport only receives",
+	'm': "an event stream cannot enter presence",
+	'j': "Centrifugo clients present only JWTs, which are not throttled in any dialect",
+	's': "Pusher's signatures are bound to one connection or request, and have no expiry to outlive",
+	'K': "the credential names no user and does not expire",
+	'G': "gRPC has a listener of its own, to which the limits of the client listener do not apply",
+	'O': "the action belongs to another dialect; see docs/security.md",
+	'B': "the action concerns clients, and this is the backend's API",
+	'N': "the action ends connections, and an API has none",
+}
+
+// The columns: Ably's WebSocket, comet, SSE and REST; Centrifugo's three bidirectional and three unidirectional transports, HTTP API and
+// gRPC API; Pusher's WebSocket without and with a sign-in, and HTTP API.
+var rules = []rule{
+	{"channels", "xxxx xxx xxx xx xxx", limit(`1`, useChannels), `40114|"code":111|3013|channels`},
+	{"channelRate", "xxxx xxx xxx xx xxx", limit(`1`, useChannels), `90021|"code":111|3013|channelRate`},
+	{"connections", "xxxa xxx xxx aa xxa", limit(`1`, connectOften), `40150|3013|4004`},
+	{"connectionRate", "xxxa xxx xxx aa xxa", limit(`1`, connectOften), `80021|3013|4100`},
+	{"messageRate", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `42917|"code":111|per second`},
+	{"channelMessageRate", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `42913|"code":111|channelMessageRate`},
+	{"connectionInRate", "xxra xxx rrr aa xxa", limit(`1`, publishOften), `42911|"code":111|4301`},
+	{"connectionOutRate", "xxxa xxx xxx aa xxa", limit(`5`, receiveBurst), `42915|"code":2500|3010|exceeded the limit`},
+	{"presenceMembers", "xxma xxx xxx aa xxa", limit(`2`, joinWithFour), `91003|"code":111|3013|maximum of 2 users`},
+	{"messageSize", "xxrx xxx rrr xx xxx", limit(`1024`, publishLarge), `40009|"code":106|limit is 1024`},
+	{"messageSize of a member", "xxma xxx xxx aa xxa", limit(`1024`, joinLarge), `40009|"code":106|3505|limit is 1024`},
+	{"apiRequestRate", "cccx ccc ccc xx ccx", limit(`1`, publishOften), `42918|"code":111|status 429`},
+	{"monthlyMessages", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `40112|"code":106|month`},
+	{"monthlyBytes", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `40112|"code":106|month`},
+
+	{"namespaces.presence_members", "xxma xxx xxx aa xxa", change("POST", "/namespaces", `{"id":"presence","presence_members":2}`, joinWithFour),
+		`91003|"code":111|3013|maximum of 2 users`},
+	{"channels.per_connection", "xxxa xxx xxx aa xxa", subscribeToMany, `90010|"code":106|3505|at most 3 channels`},
+	{"limits.address_connections", "xxxa xxx xxx aa xxa", connectFromOneAddress, `429`},
+	{"limits.address_requests", "cccx ccc ccc xG ccx", requestFromOneAddress, `429`},
+	{"wrong credentials", "xxxx jjj jjj xx xxx", guess, `429|ResourceExhausted|too many wrong`},
+	{"internal channels", "xxxx xxx xxx xx xxx", useInternalChannel, `40010|"code":107|3004|reserved`},
+
+	{"before-publish hook", "xxrx xxx rrr xx xxx", publishThroughHook, `rude|"code":422`},
+	{"Centrifugo's publish proxy", "OOrO xxx rrr BB OOO", publishThroughProxy, `"code":403`},
+
+	{"token expiry", "xxxx xxx xxx KK sss", outliveToken, `4014\d|3005`},
+	{"key revocation", "xxxx OOO OOO OO OOO", interrupt(revokeKey), `40131`},
+	{"revokeTokens", "xxxx OOO OOO OO OOO", interrupt(revokeTokens), `40141`},
+	{"block_user", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("block_user", `{"user":"ann"}`)), `3503`},
+	{"revoke_token", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("revoke_token", `{"uid":"token-of-ann"}`)), `3005`},
+	{"invalidate_user_tokens", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("invalidate_user_tokens", `{"user":"ann"}`)), `3005`},
+	{"disconnect", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("disconnect", `{"user":"ann"}`)), `3503`},
+	{"terminate_connections", "OOOO OOO OOO OO xxB", interrupt(terminate), `4009`},
+
+	{"connections end --client-id", "xxxN xxx xxx NN xxN", interrupt(endConnections), `operator|3503|4009`},
+	{"blocks create, when connected", "xxxx xxx xxx KK xxK", interrupt(block), `40300|3503|4009`},
+	{"blocks create, before connecting", "xxxx xxx xxx KK xxK", connectBlocked, `40300|3503|4009`},
+	{"apps update --status disabled", "xxxx xxx xxx xx xxx", interrupt(control("PATCH", "", `{"status":"disabled"}`)), `40120|3001|4003|403|Unauthenticated`},
+	{"apps delete", "xxxx xxx xxx xx xxx", interrupt(control("DELETE", "", "")), `4013\d|40400|3001|4001|status 40[14]|Unauthenticated`},
+	{"dialects delete centrifugo", "OOOO xxx xxx xx OOO", interrupt(control("DELETE", "/dialects/centrifugo", "")), `3001|status 40[14]|Unauthenticated`},
+	{"dialects delete pusher", "OOOO OOO OOO OO xxx", interrupt(control("DELETE", "/dialects/pusher", "")), `4001|status 401`},
+}
+
+// nodeSettings are what the rules need that are not settings of an app.
+var nodeSettings = map[string]func(*config.Config){
+	"channels.per_connection":    func(c *config.Config) { c.Channels.PerConnection = 3 },
+	"limits.address_connections": func(c *config.Config) { c.Limits.AddressConnections = 1 },
+	"limits.address_requests":    func(c *config.Config) { c.Limits.AddressRequests = 1 },
+}
+
+// cell is one run of a probe.
+type cell struct {
+	*app
+	entry    entry
+	rule     string
+	enforced bool
+}
+
+func TestEveryRuleOnEveryEntry(t *testing.T) {
+	for _, r := range rules {
+		t.Run(r.name, func(t *testing.T) {
+			run(t, 1, nodeSettings[r.name], func(c *cluster) {
+				c.backend.HandleFunc("/hook", respond(`{"action":"reject","reason":"rude"}`))
+				c.backend.HandleFunc("/proxy", respond(`{"error":{"code":403,"message":"no"}}`))
+				for i, mark := range r.marks() {
+					if i < len(entries) && (mark == 'x' || mark < 'a') {
+						c.task(entries[i].name, func(a *app) { r.check(a.createWithAllDialects(), entries[i], mark) })
+					}
+				}
+			})
+		})
+	}
+}
+
+func respond(body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) }
+}
+
+func (r rule) marks() []rune { return []rune(strings.ReplaceAll(r.cells, " ", "")) }
+
+func (r rule) check(a *app, e entry, mark rune) {
+	if err := r.probe(&cell{a, e, r.name, false}); err != nil {
+		a.fatalf("refused without the rule: %v", err)
+	}
+	switch err := r.probe(&cell{a, e, r.name, true}); {
+	case mark != 'x' && err != nil:
+		a.fatalf("refused, although %s: %v", exemptions[mark], err)
+	case mark == 'x' && err == nil:
+		a.fatalf("the rule is not applied")
+	case mark == 'x' && !regexp.MustCompile(r.refusal).MatchString(err.Error()):
+		a.fatalf("refused for another reason than %s: %v", r.refusal, err)
+	}
+}
+
+// gaps lists what the table lacks.
+func gaps(rules []rule, entries []entry, wantRules, wantEntries []string) (found []string) {
+	for _, r := range rules {
+		if len(r.marks()) != len(entries) {
+			found = append(found, fmt.Sprintf("the rule %s has %d cells for %d entries", r.name, len(r.marks()), len(entries)))
+		}
+		for _, mark := range r.marks() {
+			if mark != 'x' && exemptions[mark] == "" {
+				found = append(found, fmt.Sprintf("the rule %s has the cell %c, which gives no reason", r.name, mark))
+			}
+		}
+	}
+	for _, name := range wantRules {
+		if !slices.ContainsFunc(rules, func(r rule) bool { return r.name == name }) {
+			found = append(found, "no rule for "+name)
+		}
+	}
+	for _, prefix := range wantEntries {
+		if !slices.ContainsFunc(entries, func(e entry) bool { return strings.HasPrefix(e.name, prefix) }) {
+			found = append(found, "no entry for "+prefix)
+		}
+	}
+	return found
+}
+
+// required derives the rules and entries that the table must have from the product.
+func required() (rules, entries []string) {
+	for name := range limits.NumNames {
+		rules = append(rules, name.String())
+	}
+	for f := range reflect.TypeFor[config.Limits]().Fields() {
+		if key := f.Tag.Get("koanf"); strings.HasPrefix(key, "address_") {
+			rules = append(rules, "limits."+key)
+		}
+	}
+	for _, dialect := range config.Dialects() {
+		rules, entries = append(rules, "dialects delete "+dialect), append(entries, dialect+"/")
+	}
+	for f := range reflect.TypeFor[settings.Settings]().Fields() {
+		if key := f.Tag.Get("key"); f.Type.Kind() == reflect.Struct && !slices.Contains([]string{"emulation", "health", "init"}, key) {
+			if _, hasRoute := f.Type.FieldByName("HandlerPrefix"); hasRoute {
+				entries = append(entries, "centrifugo/"+key)
+			}
+		}
+	}
+	return rules, entries
+}
+
+func TestTheTableIsComplete(t *testing.T) {
+	wantRules, wantEntries := required()
+	for _, gap := range gaps(rules, entries, wantRules, wantEntries) {
+		t.Error(gap)
+	}
+	for planted, found := range map[string][]string{
+		"a new limit":            gaps(rules, entries, append(wantRules, "newLimit"), wantEntries),
+		"a new dialect":          gaps(rules, entries, wantRules, append(wantEntries, "mqtt/")),
+		"an entry without cells": gaps(rules, append(slices.Clip(entries), entry{name: "mqtt/tcp"}), wantRules, wantEntries),
+		"a cell without reason":  gaps([]rule{{cells: "?"}}, entries[:1], nil, nil),
+	} {
+		if len(found) == 0 {
+			t.Errorf("%s is not noticed", planted)
+		}
+	}
+}
+
+func (c *cell) open(who user, channels ...string) (*session, error) {
+	return c.entry.open(c.app, who, channels...)
+}
+
+// pick returns the first value for the run without the rule, and the second for the run with it.
+func pick[T any](c *cell, without, with T) T {
+	if c.enforced {
+		return with
+	}
+	return without
+}
+
+// channel returns a channel that the other run does not use.
+func (c *cell) channel(namespace string, i int) string {
+	return fmt.Sprintf("%s:%s%d", namespace, pick(c, "free", "ruled"), i)
+}
+
+// use subscribes to a channel, or publishes on it through an API.
+func (c *cell) use(who user, channel string) error {
+	s, err := c.open(who, channel)
+	if err == nil && s.messages == nil {
+		return s.publish(channel, "x")
+	}
+	return err
+}
+
+// repeat returns the first error of n calls.
+func repeat(n int, f func(i int) error) (err error) {
+	for i := 0; i < n && err == nil; i++ {
+		err = f(i)
+	}
+	return err
+}
+
+// change makes a call of the control API before the second run of a probe.
+func change(method, path, body string, probe func(*cell) error) func(*cell) error {
+	return func(c *cell) error {
+		if c.enforced {
+			c.change(method, path, body)
+			time.Sleep(spread)
+		}
+		return probe(c)
+	}
+}
+
+// limit sets the limit that the rule's name starts with.
+func limit(hard string, probe func(*cell) error) func(*cell) error {
+	return func(c *cell) error {
+		return change("PATCH", "/limits", fmt.Sprintf(`{%q:{"hard":%s}}`, strings.Fields(c.rule)[0], hard), probe)(c)
+	}
+}
+
+func useChannels(c *cell) error {
+	return repeat(6, func(i int) error { return c.use(ann, c.channel("private", i)) })
+}
+
+func connectOften(c *cell) error {
+	return repeat(6, func(int) error { return c.use(ann, "private:a") })
+}
+
+func publishTimes(c *cell, n int, text string) error {
+	s, err := c.open(ann, "private:a")
+	c.must(err)
+	return repeat(n, func(int) error { return s.publish("private:a", text) })
+}
+
+func publishOften(c *cell) error { return publishTimes(c, 6, "x") }
+func publishLarge(c *cell) error { return publishTimes(c, 1, strings.Repeat("x", 2000)) }
+
+func joinLarge(c *cell) error {
+	return c.use(user{id: "ann", info: strings.Repeat("x", 2000)}, c.channel("presence", 0))
+}
+
+func joinWithFour(c *cell) error {
+	join := func(i int) error { return c.use(user{id: fmt.Sprint("user", i)}, c.channel("presence", 0)) }
+	c.must(repeat(2, join))
+	return errors.Join(join(2), join(3))
+}
+
+// receiveBurst returns what tells a subscriber that it has missed messages.
+func receiveBurst(c *cell) error {
+	const n = 30
+	s, err := c.open(ann, c.channel("private", 0))
+	c.must(err)
+	publisher := c.mustOpen("ably/rest", ann)
+	c.must(repeat(n, func(int) error { return publisher.publish(c.channel("private", 0), "payload") }))
+	text, _ := s.collect(spread)
+	if strings.Count(text, "payload") == n {
+		return nil
+	}
+	return errors.New(text)
+}
+
+func subscribeToMany(c *cell) error {
+	c.change("PATCH", "/dialects/centrifugo", `{"client":{"channel_limit":3}}`) // replaces the node's setting
+	_, err := c.open(ann, []string{"private:a", "private:b", "private:c", "private:d"}[:pick(c, 3, 4)]...)
+	return err
+}
+
+func connectFromOneAddress(c *cell) error {
+	return repeat(pick(c, 2, 20), func(int) error { return c.use(ann, "private:a") })
+}
+
+func requestFromOneAddress(c *cell) error { return publishTimes(c, pick(c, 2, 20), "x") }
+
+// guess tries different wrong secrets, and returns the last refusal if that is the throttle's.
+func guess(c *cell) error {
+	name, _, _ := strings.Cut(c.key, ":")
+	var last error
+	for i := range pick(c, 3, 110) {
+		guesser := c.on(0)
+		guesser.secret = fmt.Sprintf("wrong-%t-%d", c.enforced, i)
+		guesser.key = name + ":" + guesser.secret
+		if last = (&cell{app: guesser, entry: c.entry}).use(user{id: "ann", withKey: true}, "private:a"); last == nil {
+			c.fatalf("a wrong secret is accepted")
+		}
+	}
+	c.must(c.use(user{id: "ann", withKey: true}, "private:a")) // a secret that was accepted from this address before stays usable
+	if !regexp.MustCompile(`too many wrong|status 429|got 429`).MatchString(last.Error()) {
+		return nil
+	}
+	return last
+}
+
+func useInternalChannel(c *cell) error {
+	return c.use(ann, pick(c, "private:a", ":pusher:cache-misses"))
+}
+
+func publishThroughHook(c *cell) error {
+	const rule = `{"id":"check","source":"channel.before_publish","target":{"url":"http://` + backendAddr + `/hook"}}`
+	return change("POST", "/rules", rule, publishOften)(c)
+}
+
+func publishThroughProxy(c *cell) error {
+	const patch = `{"channel":{"proxy":{"publish":{"endpoint":"http://` + backendAddr + `/proxy"}},
+		"namespaces":[{"name":"private","allow_subscribe_for_client":true,"publish_proxy_enabled":true}]}}`
+	return change("PATCH", "/dialects/centrifugo", patch, publishOften)(c)
+}
+
+func outliveToken(c *cell) error {
+	s, err := c.open(user{id: "ann", ttl: pick(c, time.Hour, 2*time.Second)}, "private:a")
+	c.must(err)
+	return ended(s, pick(c, spread, 40*time.Second)) // Centrifugo allows 25 seconds more
+}
+
+// ended returns why a session is unusable after some time, or nil.
+func ended(s *session, after time.Duration) error {
+	text, _ := s.collect(after)
+	if err := s.usable(); err != nil {
+		return fmt.Errorf("%s%w", text, err)
+	}
+	return nil
+}
+
+// interrupt acts while the user ann is connected.
+func interrupt(act func(*cell)) func(*cell) error {
+	return func(c *cell) error {
+		s, err := c.open(ann, "presence:a")
+		c.must(err)
+		if time.Sleep(time.Second); c.enforced { // tokens state whole seconds
+			act(c)
+		}
+		return ended(s, spread)
+	}
+}
+
+func control(method, path, body string) func(*cell) {
+	return func(c *cell) { c.change(method, path, body) }
+}
+
+func block(c *cell) { c.change("PUT", "/blocks/ann", "") }
+
+func connectBlocked(c *cell) error {
+	if c.enforced {
+		block(c)
+	}
+	c.must(c.use(user{id: "bob"}, "presence:a"))
+	return c.use(ann, "presence:a")
+}
+
+func revokeKey(c *cell) {
+	name, _, _ := strings.Cut(c.key, ":")
+	c.change("POST", "/keys/"+strings.TrimPrefix(name, c.id+".")+"/revoke", "")
+}
+
+func revokeTokens(c *cell) {
+	name, _, _ := strings.Cut(c.key, ":")
+	_, err := c.call("POST", c.url("/keys/"+name+"/revokeTokens?"+c.ablyQuery(user{withKey: true})), `{"targets":["clientId:ann"]}`)
+	c.must(err)
+}
+
+func centrifugoCall(method, body string) func(*cell) {
+	return func(c *cell) {
+		_, err := c.centrifugoAPI(method, body)
+		c.must(err)
+	}
+}
+
+func terminate(c *cell) {
+	status, answer, err := c.pusher().Call(c.ctx, "POST", "/users/ann/terminate_connections", nil, "{}")
+	if err != nil || status != http.StatusOK {
+		c.fatalf("terminate_connections: %d %s, %v", status, answer, err)
+	}
+}
+
+// endConnections makes the requests of the command line and the dashboard.
+func endConnections(c *cell) {
+	answer, err := c.admin("GET", "/connections?client_id=ann&app="+c.id, "")
+	c.must(err)
+	var page struct{ Connections []struct{ ID string } }
+	c.must(json.Unmarshal([]byte(answer), &page))
+	for _, conn := range page.Connections {
+		_, err := c.admin("POST", "/connections/"+conn.ID+"/end", "")
+		c.must(err)
+	}
+}
