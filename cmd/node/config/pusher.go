@@ -94,7 +94,7 @@ func (c checker) pusherOf(at string, app *App) {
 	if d := p.AuthorizeWithin; d != nil && (*d < time.Second || *d > time.Hour) {
 		c.bad(at+".authorize_within", "%v is out of range; it must be from 1s to 1h, or left out for no limit", *d)
 	}
-	c.sharedNamespaces(at, app)
+	checkSharedNamespaces(c, at, app)
 	for i := range p.Webhooks {
 		c.pusherWebhook(fmt.Sprintf("%s.webhooks[%d]", at, i), app, i)
 	}

@@ -10,8 +10,8 @@ import (
 	"innkeeper/transport/centrifugo/settings"
 )
 
-// sharedNamespaces checks that an app's protocols do not open each other's channels by accident.
-func (c checker) sharedNamespaces(at string, app *App) {
+// checkSharedNamespaces checks that an app's protocols do not open each other's channels by accident.
+func checkSharedNamespaces(c checker, at string, app *App) {
 	options := centrifugoOptions(app)
 	switch conflict := publicConflict(app, options); {
 	case conflict == "":
