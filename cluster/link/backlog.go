@@ -26,6 +26,15 @@ func (c Congestion) Backlog(node string) Backlog {
 	return Backlog{}
 }
 
+// Backlogs describes the links to all other nodes.
+func (c Congestion) Backlogs() map[string]Backlog {
+	all := map[string]Backlog{}
+	for node, p := range *c.links.peers.Load() {
+		all[node] = p.backlog()
+	}
+	return all
+}
+
 func (p *peerLink) backlog() Backlog {
 	if !p.unacked.Load() {
 		return Backlog{}
@@ -64,8 +73,8 @@ func (c Congestion) serveQueueDelay(context.Context, Peer, []byte) ([]byte, erro
 
 // sendPaced sends a request or a response on the data connection. A large one first waits until the backlog is short, so that history,
 // repairs and backups take only what the link can carry. It returns false if ctx or the session ends first.
-func sendPaced(ctx context.Context, l *Manager, node string, session uint64, typ frameType, kind byte, prefix, payload []byte) bool {
-	if p := l.peer(node); p != nil && len(payload) >= bulkFrom {
+func (r *requests) sendPaced(ctx context.Context, node string, session uint64, typ frameType, kind byte, prefix, payload []byte) bool {
+	if p := r.links.peer(node); p != nil && len(payload) >= bulkFrom {
 		select {
 		case p.bulk <- struct{}{}:
 			defer func() { <-p.bulk }()
@@ -80,7 +89,7 @@ func sendPaced(ctx context.Context, l *Manager, node string, session uint64, typ
 			}
 		}
 	}
-	return l.send(node, session, typ, kind, prefix, payload)
+	return r.links.send(node, session, typ, kind, prefix, payload)
 }
 
 // queuePing appends a ping to the send queue. The caller holds mu.

@@ -40,10 +40,17 @@ type controlConn struct {
 	pinged time.Time // when the unanswered ping was sent; zero if there is none
 }
 
-// controlFor returns the control connection for a kind of request, or nil if the request has to use the data connection.
-func controlFor(l *Manager, node string, kind byte) *controlConn {
+// controlService opens and accepts control connections.
+type controlService struct {
+	links     *Manager
+	isControl func(kind byte) bool
+}
+
+// connFor returns the control connection for a kind of request, or nil if the request has to use the data connection.
+func (s controlService) connFor(node string, kind byte) *controlConn {
+	l := s.links
 	p := l.peer(node)
-	if p == nil || l.level < levelControl || kind != kindReach && kind != kindQueueDelay && !l.isControl(kind) {
+	if p == nil || l.level < levelControl || kind != kindReach && kind != kindQueueDelay && !s.isControl(kind) {
 		return nil
 	}
 	p.mu.Lock()
@@ -103,8 +110,9 @@ func (p *peerLink) dialControl(session context.Context, boot string) (net.Conn, 
 	return conn, nil
 }
 
-// serveControl serves a control connection of a linked peer until the session ends.
-func serveControl(l *Manager, conn net.Conn) {
+// accept serves a control connection of a linked peer until the session ends.
+func (s controlService) accept(conn net.Conn) {
+	l := s.links
 	defer conn.Close()
 	defer context.AfterFunc(l.ctx, func() { conn.Close() })()
 	conn.SetDeadline(time.Now().Add(l.timeout))
@@ -135,7 +143,7 @@ func serveControl(l *Manager, conn net.Conn) {
 	c := &controlConn{conn: conn, links: l, wake: make(signal, 1)}
 	c.run(ctx, func(f frame) {
 		if f.typ == frameRequest {
-			runHandler(ctx, l, from, f, func(_ context.Context, status byte, prefix, body []byte) {
+			l.requests.runHandler(ctx, from, f, func(_ context.Context, status byte, prefix, body []byte) {
 				if !c.send(frameResponse, status, prefix, body) {
 					conn.Close() // tells the caller that the response is lost
 				}

@@ -44,7 +44,6 @@ type Manager struct {
 	twin       func(Twin) (yielded bool)
 	canRelay   func(node string) bool
 	isCore     func(node string) bool
-	isControl  func(kind byte) bool
 	relaying   []Service
 	mux        *mux // set by Listen
 
@@ -71,7 +70,7 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	l := &Manager{
 		me: cfg.Self, net: cfg.Net, log: cfg.Logger, count: new(counters), now: cfg.Boottime,
-		changed: cfg.Changed, needs: cfg.Required, twin: cfg.OnTwin, canRelay: cfg.CanRelay, isCore: cfg.IsCore, isControl: cfg.IsControl,
+		changed: cfg.Changed, needs: cfg.Required, twin: cfg.OnTwin, canRelay: cfg.CanRelay, isCore: cfg.IsCore,
 		level: max(cfg.Level, levelReleased), older: map[Peer]bool{}, relay: cfg.Relay && cfg.Level >= levelRelay,
 		turns: cfg.Turns, pingEvery: cfg.PingEvery, timeout: cfg.Timeout, frameMax: cfg.FrameMax, queueBytes: cfg.QueueBytes,
 	}
@@ -85,7 +84,7 @@ func New(cfg Config) *Manager {
 	l.Congestion = Congestion{l}
 	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.Congestion.serveQueueDelay, levelControl
 	l.relaying = tunnels{l}.services()
-	l.requests = newRequests()
+	l.requests = newRequests(l, cfg.IsControl)
 	l.local = newSelfLink(l)
 	l.peers.Store(&map[string]*peerLink{})
 	l.turns.Join(l)
@@ -104,7 +103,7 @@ func (l *Manager) RequestHandler(kind byte) RequestHandler { return l.servers[ki
 // Listen takes over the cluster listener. Raft connections are accepted at once, and links from Start on. A connection must name its
 // service within the handshake timeout.
 func (l *Manager) Listen(ln net.Listener, handshake time.Duration, services ...Service) {
-	services = append(services, Service{serviceControl, func(conn net.Conn) { serveControl(l, conn) }})
+	services = append(services, Service{serviceControl, l.requests.control.accept})
 	l.mux = newMux(ln, handshake, l.accept, l.count, slices.Concat(services, l.relaying)...)
 }
 
@@ -359,7 +358,7 @@ func (l *Manager) deliver(ctx context.Context, from Peer, f frame) {
 		}
 		l.count.framesUnhandled.Add(1)
 	case frameRequest:
-		l.serveRequest(ctx, from, f)
+		l.requests.serve(ctx, from, f)
 	case frameResponse:
 		l.requests.answered(from.Node, f)
 	}

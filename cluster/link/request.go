@@ -29,8 +29,11 @@ const (
 	requestTimeout = 30 * time.Second // when the caller's context has no deadline
 )
 
-// requests are the open requests of this node.
+// requests sends the requests of this node, and serves those of its peers.
 type requests struct {
+	links   *Manager
+	control controlService
+
 	mu     sync.Mutex
 	last   uint64
 	open   map[uint64]*call
@@ -59,8 +62,8 @@ type result struct {
 	err     error
 }
 
-func newRequests() *requests {
-	return &requests{open: map[uint64]*call{}, serving: map[place]int{}}
+func newRequests(l *Manager, isControl func(kind byte) bool) *requests {
+	return &requests{links: l, control: controlService{l, isControl}, open: map[uint64]*call{}, serving: map[place]int{}}
 }
 
 func (r *requests) add(node string, control *controlConn) (uint64, *call, error) {
@@ -160,8 +163,13 @@ func (r *requests) leave(at place) {
 // Request asks a node and waits for the answer.
 func (l *Manager) Request(ctx context.Context, node string, kind byte, payload []byte) ([]byte, error) {
 	if node == l.me.Node {
-		return l.requestSelf(ctx, kind, payload)
+		return l.requests.callSelf(ctx, kind, payload)
 	}
+	return l.requests.call(ctx, node, kind, payload)
+}
+
+func (r *requests) call(ctx context.Context, node string, kind byte, payload []byte) ([]byte, error) {
+	l := r.links
 	session := l.Session(node)
 	if session == 0 {
 		return nil, ErrDown
@@ -175,19 +183,19 @@ func (l *Manager) Request(ctx context.Context, node string, kind byte, payload [
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	control := controlFor(l, node, kind)
-	id, c, err := l.requests.add(node, control)
+	control := r.control.connFor(node, kind)
+	id, c, err := r.add(node, control)
 	if err != nil {
 		return nil, err
 	}
-	defer l.requests.forget(id)
+	defer r.forget(id)
 	prefix := binary.LittleEndian.AppendUint64(make([]byte, 0, requestPrefix), id)
 	prefix = binary.LittleEndian.AppendUint32(prefix, uint32(max(1, timeout/time.Millisecond)))
 	var sent bool
 	if control != nil {
 		sent = control.send(frameRequest, kind, prefix, payload)
 	} else {
-		sent = sendPaced(ctx, l, node, session, frameRequest, kind, prefix, payload)
+		sent = r.sendPaced(ctx, node, session, frameRequest, kind, prefix, payload)
 	}
 	if !sent {
 		return nil, cmp.Or(ctx.Err(), ErrDown)
@@ -200,28 +208,29 @@ func (l *Manager) Request(ctx context.Context, node string, kind byte, payload [
 	}
 }
 
-func (l *Manager) requestSelf(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
-	fn := l.servers[kind]
+func (r *requests) callSelf(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+	fn := r.links.servers[kind]
 	if fn == nil {
 		return nil, &RemoteError{fmt.Sprintf("cluster: no handler for requests of kind %d", kind)}
 	}
-	return fn(ctx, l.me, payload)
+	return fn(ctx, r.links.me, payload)
 }
 
-// serveRequest serves a request from the data connection. ctx ends with that connection. The handler's context ends with the session,
+// serve serves a request from the data connection. ctx ends with that connection. The handler's context ends with the session,
 // because the caller has given up by then.
-func (l *Manager) serveRequest(ctx context.Context, from Peer, f frame) {
+func (r *requests) serve(ctx context.Context, from Peer, f frame) {
 	var session uint64
-	if p := l.peer(from.Node); p != nil {
+	if p := r.links.peer(from.Node); p != nil {
 		ctx, session = p.during(ctx)
 	}
-	runHandler(ctx, l, from, f, func(ctx context.Context, status byte, prefix, body []byte) {
-		sendPaced(ctx, l, from.Node, session, frameResponse, status, prefix, body)
+	r.runHandler(ctx, from, f, func(ctx context.Context, status byte, prefix, body []byte) {
+		r.sendPaced(ctx, from.Node, session, frameResponse, status, prefix, body)
 	})
 }
 
 // runHandler starts the handler of a request, and passes its response to send.
-func runHandler(ctx context.Context, l *Manager, from Peer, f frame, send func(ctx context.Context, status byte, prefix, body []byte)) {
+func (r *requests) runHandler(ctx context.Context, from Peer, f frame, send func(ctx context.Context, status byte, prefix, body []byte)) {
+	l := r.links
 	timeout := time.Duration(binary.LittleEndian.Uint32(f.payload[8:])) * time.Millisecond
 	respond := func(ctx context.Context, status byte, body []byte) {
 		send(ctx, status, f.payload[:responsePrefix], body)
@@ -232,13 +241,13 @@ func runHandler(ctx context.Context, l *Manager, from Peer, f frame, send func(c
 		l.count.framesUnhandled.Add(1)
 		respond(ctx, statusError, fmt.Appendf(nil, "cluster: no handler for requests of kind %d", f.kind))
 		return
-	case !l.requests.enter(at):
+	case !r.enter(at):
 		l.count.requestsRefused.Add(1)
 		respond(ctx, statusBusy, nil)
 		return
 	}
 	l.wg.Go(func() {
-		defer l.requests.leave(at)
+		defer r.leave(at)
 		ctx, cancel := context.WithTimeout(ctx, min(timeout, requestTimeout))
 		defer cancel()
 		body, err := fn(ctx, from, f.payload[requestPrefix:])
