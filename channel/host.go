@@ -75,6 +75,7 @@ func NewHost(cfg HostConfig) *Host {
 	h.replication = replication.Node{
 		Self: cfg.Self, Replicas: cfg.Replicas, Transport: cfg.Hosts, Records: cfg.Records, Now: h.elapsed, Size: deliverySize, Logger: log,
 	}
+	h.replication.MinReplicas = cfg.MinReplicas
 	h.readers.room = make(chan struct{}, readersMax)
 	h.scratch.New = func() any { return &scratch{} }
 	h.roster.Store(&roster{})

@@ -80,6 +80,8 @@ type HostConfig struct {
 	Records  Records
 	Self     frame.GatewayID
 	Replicas int // in-sync replicas of each partition that are kept beside the owner's
+	// MinReplicas is how many of them a publish needs. With fewer, it waits for a new replica, or is refused if there can be none.
+	MinReplicas int
 	// Archive has the channels whose settings say Persist; nil: none are kept on disk.
 	Archive Archive
 	// Level returns the cluster's feature level. Below level 3, offsets and epochs are not written to disk. nil: the newest level.

@@ -428,6 +428,9 @@ func (p *partition) put(g Gateway, epoch uint64, app, name string, in Input) fra
 		}
 		return frame.NotOwner
 	}
+	if p.tenure.routes.Load().refuses {
+		return frame.TooFewReplicas
+	}
 	if in.Kind == InPresence && p.roster.isGone(g) {
 		return frame.NotOwner // likewise
 	}

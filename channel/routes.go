@@ -13,6 +13,7 @@ type routes struct {
 	streams    []*replication.Stream // nil where the session is over
 	catchingUp bool                  // a replica is receiving its backlog; see tenure.sending
 	blocked    bool                  // publishes wait for a replica whose session is over
+	refuses    bool                  // too few replicas can be reached; see HostConfig.MinReplicas
 }
 
 func newRoutes(list []replication.Route, catchingUp bool) *routes {
@@ -20,7 +21,7 @@ func newRoutes(list []replication.Route, catchingUp bool) *routes {
 	for _, route := range list {
 		r.streams = append(r.streams, route.Stream)
 		r.To = append(r.To, CopyTo{Stream: route.ID, Waits: route.Waits, Gone: route.Stream == nil})
-		r.Waits = r.Waits || route.Waits
+		r.Waits, r.refuses = r.Waits || route.Waits, r.refuses || route.Refuses
 		r.blocked = r.blocked || route.Waits && route.Stream == nil
 	}
 	r.stored = &Copies{Waits: true, To: append(slices.Clone(r.To), CopyTo{Stream: diskStream, Waits: true})}

@@ -264,6 +264,9 @@ channels:
   # Number of other nodes that must have a message before it is acknowledged, 0 to 4. Messages survive that many simultaneous node failures.
   # Use 2 with five or more nodes. You can change it one node at a time.
   replicas: 1
+  # Number of in-sync replicas below which publishes and presence changes wait or are rejected, 0 to channels.replicas. With 0, they are
+  # acknowledged with fewer copies after a failure (docs/overload.md).
+  min_replicas: 0
   # Maximum uncompressed size of one app's stored messages on a node. Further messages are rejected until older ones expire or are deleted.
   # 0 means no limit.
   persist_app_bytes: 0

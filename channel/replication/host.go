@@ -39,6 +39,9 @@ type Node struct {
 	Size      func(*frame.Delivery) int // estimated size of a publish, in bytes
 	Logger    *slog.Logger
 
+	// MinReplicas is how many in-sync replicas a publish needs in order to be acknowledged. It must not exceed Replicas.
+	MinReplicas int
+
 	streams atomic.Uint64 // the last stream id
 	limiter limiter
 }

@@ -1,12 +1,13 @@
 package replication
 
 import (
+	"math"
 	"slices"
 
 	"innkeeper/channel/frame"
 )
 
-// RoutesMax is how many replicas a term sends to at most, including those that are being replaced.
+// RoutesMax is how many routes a term has at most, including replicas that are being replaced and missingReplica.
 const RoutesMax = 31
 
 // Route is a replica that publishes are sent to or wait for.
@@ -14,7 +15,13 @@ type Route struct {
 	ID     uint64
 	Stream *Stream // nil if the session is over
 	Waits  bool    // a publish is neither delivered nor acknowledged before this replica has it
+
+	// Refuses is set on the route missingReplica if no replica is catching up to take its place, so that waiting would be futile.
+	Refuses bool
 }
+
+// missingReplica is the ID of a route without a stream, which publishes wait for while there are fewer than Node.MinReplicas in sync.
+const missingReplica = math.MaxUint64 - 1
 
 func (r Route) blocks() bool { return r.Waits && r.Stream == nil }
 
@@ -136,7 +143,7 @@ func (s *Sender) committed() {
 // updateRoutes derives the routes from the replica set and hands them to the channels. added is a stream that has no route yet.
 func (s *Sender) updateRoutes(added *Stream) {
 	var routes []Route
-	catchingUp := false
+	catchingUp, reachable := false, 0
 	for _, c := range s.isr.Copies() {
 		r := Route{ID: c.Stream, Stream: s.stream(c.Stream), Waits: c.Waits}
 		if added != nil && added.ID == c.Stream {
@@ -144,9 +151,14 @@ func (s *Sender) updateRoutes(added *Stream) {
 		}
 		if c.Lost {
 			r.Stream = nil
+		} else {
+			reachable++
 		}
 		routes = append(routes, r)
 		catchingUp = catchingUp || c.Stage == CatchingUp && r.Stream != nil
+	}
+	if s.isr.InSync() < s.env.MinReplicas {
+		routes = append(routes, Route{ID: missingReplica, Waits: true, Refuses: reachable < s.env.MinReplicas})
 	}
 	if slices.Equal(routes, s.routes) && catchingUp == s.catchingUp {
 		return
@@ -168,7 +180,7 @@ func (s *Sender) updateRoutes(added *Stream) {
 // open starts a new replica on a peer.
 func (s *Sender) open(peer Peer) {
 	st := &Stream{Peer: peer, ID: s.env.nextStream(), env: s.env, epoch: s.epoch}
-	if len(s.isr.Copies()) == RoutesMax || !st.Send(&frame.CopyBegin{Stream: st.ID, Since: s.term.Since(), Floor: s.env.host.Floor()}) {
+	if len(s.isr.Copies()) == RoutesMax-1 || !st.Send(&frame.CopyBegin{Stream: st.ID, Since: s.term.Since(), Floor: s.env.host.Floor()}) {
 		s.isr.Lost(peer) // SetPeers will name a new session
 		return
 	}

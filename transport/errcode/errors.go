@@ -60,6 +60,8 @@ func Refused(r frame.Refusal) *Error {
 		return Errorf(Timeout, "the channel is moving between nodes and could not be reached in time; try again")
 	case frame.Busy:
 		return Errorf(Busy, "the channel is overloaded; try again")
+	case frame.TooFewReplicas:
+		return Errorf(Busy, "the channel has fewer replicas than channels.min_replicas requires; try again, and have the operator start the nodes that are down")
 	case frame.Congested:
 		return Overloaded("too many reads are waiting for the node that has this channel; try again")
 	case frame.DiskFull:

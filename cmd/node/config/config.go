@@ -193,6 +193,7 @@ type Channels struct {
 	PerConnection     int           `koanf:"per_connection" help:"Maximum number of channels that one connection can attach to."`
 	Retention         time.Duration `koanf:"retention" help:"How long messages are retained in memory for resume, rewind and history, at most 1h. 0s disables retention."`
 	Replicas          *int          `koanf:"replicas" help:"Number of other nodes that must have a message before it is acknowledged, 0 to 4. Messages survive that many simultaneous node failures."`
+	MinReplicas       int           `koanf:"min_replicas" help:"Number of in-sync replicas below which publishes and presence changes wait or are rejected, 0 to channels.replicas. With 0, they are acknowledged with fewer copies after a failure."`
 	PersistAppBytes   int           `koanf:"persist_app_bytes" help:"Maximum uncompressed size of one app's stored messages on a node. Further messages are rejected. 0 means no limit." reload:"yes"`
 	PersistWait       time.Duration `koanf:"persist_wait" help:"How long to wait for unavailable nodes that hold the only copy of stored messages, before discarding those messages. 0s waits until the nodes return or are removed." reload:"yes"`
 }

@@ -230,6 +230,8 @@ func (c checker) durations() {
 	}
 	if *ch.Replicas < 0 || *ch.Replicas > maxReplicas {
 		c.bad("channels.replicas", "%d is out of range; it must be from 0 to %d nodes", *ch.Replicas, maxReplicas)
+	} else if ch.MinReplicas < 0 || ch.MinReplicas > *ch.Replicas {
+		c.bad("channels.min_replicas", "%d is out of range; it must be from 0 to channels.replicas, which is %d", ch.MinReplicas, *ch.Replicas)
 	}
 	if s.Retention < minRetention || s.Retention > maxRetention {
 		c.bad("state_events.retention", "%d is out of range; it must be from %d to %d events", s.Retention, minRetention, maxRetention)
