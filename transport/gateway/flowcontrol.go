@@ -13,6 +13,8 @@ import (
 const (
 	// publishOverhead is what a publish takes in a window besides its messages.
 	publishOverhead = 256
+	// largePresence is the size from which a presence change needs room in a window. Smaller ones, as after a reconnect, never wait.
+	largePresence = 1 << 10
 	// callerPatience is how long a publish without a connection, such as an HTTP request, waits for a window.
 	callerPatience = 2 * time.Second
 

@@ -97,7 +97,7 @@ func TestFullWindowRejectsOnlyTheAppThatFillsIt(t *testing.T) {
 		var window lazyWindow
 		time.AfterFunc(time.Second, window.close)
 		began := time.Now()
-		if _, err := f.acquire(0, "loud", 1, time.Hour, window.closing); err == nil || time.Since(began) != time.Second {
+		if _, err := f.acquire(0, "loud", 1, time.Hour, window.beginWait); err == nil || time.Since(began) != time.Second {
 			t.Errorf("a closed connection waited %v: %v", time.Since(began), err)
 		}
 		time.AfterFunc(time.Second, huge.release)
@@ -169,5 +169,29 @@ func TestLongQueueShedsInsteadOfRefusing(t *testing.T) {
 	notice, _ := items[len(items)-1].payload.(*frame.Skipped)
 	if len(items) > 50 || read == nil || read.Req != 7 || read.Refusal != frame.Congested || notice == nil || notice.Serial != "last" {
 		t.Errorf("%d commands, ending with %+v and %+v", len(items), read, notice)
+	}
+}
+
+// A publisher's pongs wait behind its publishes, and the read loop is briefly idle between any two of those.
+func TestDelayedPublisherIsNotClosedAsSilent(t *testing.T) {
+	for _, policy := range []PingPolicy{{}, {Interval: 5 * time.Second, Timeout: time.Second}} {
+		runGateway(t, func(f *fixture) {
+			p := f.open(Handshake{Login: loginAs("1", ""), Ping: policy})
+			synctest.Wait()
+			full, _ := f.hub.flow.acquire(0, "demo", 2*windowMax, 0, nil)
+			defer full.release()
+			for i := range int64(5) {
+				p.conn.Do(func() {
+					p.conn.Publish(Request{Ref: i}, Draft{Publish: &frame.Publish{Name: "room", Messages: []frame.Message{{}}}})
+				})
+				if policy.Timeout > 0 {
+					time.Sleep(2 * time.Second)
+				}
+			}
+			synctest.Wait()
+			if s := f.Stats(); !p.conn.isOpen() || s.PublishesRejected != 5 || s.Nacks != 5 {
+				f.t.Errorf("%+v: open: %v, %+v", policy, p.conn.isOpen(), s)
+			}
+		})
 	}
 }

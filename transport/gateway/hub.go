@@ -136,13 +136,21 @@ func (h *hub) withPartition(part uint32, f func(*shard, *partition)) {
 // push runs a client's task on the shard of a channel. It blocks while that shard's queue is full.
 func (h *hub) push(hash uint64, t task) { h.shardOf(hash).queue.push(command{payload: t}) }
 
+// awaitWindow waits for room for a client's request in its owner's window. If it returns false, it has failed the request. The caller must
+// not be in a turn.
+func (h *hub) awaitWindow(r *request, bytes int) bool {
+	held, err := h.flow.acquire(r.hash, r.app(), bytes, h.cfg.RequestTimeout, r.conn.window.beginWait)
+	if r.credit = held; err != nil {
+		h.shardOf(r.hash).queue.post(func(s *shard) { s.requests.complete(r, nil, err) })
+	}
+	return err == nil
+}
+
 // publish hands a client's publish to its shard, after waiting for room in the owner's window. With inline, an idle shard processes it on
 // the calling goroutine (see package turn).
 func (h *hub) publish(r *request, inline bool) {
 	q, c := h.shardOf(r.hash).queue, command{payload: r}
-	held, err := h.flow.acquire(r.hash, r.app(), r.bytes, h.cfg.RequestTimeout, r.conn.window.closing)
-	if r.credit = held; err != nil {
-		q.post(func(s *shard) { s.requests.complete(r, nil, err) })
+	if !h.awaitWindow(r, r.bytes) {
 		return
 	}
 	if inline {

@@ -91,7 +91,7 @@ func checkLiveness(c *Conn, b *ws.Batch) {
 	if !readyForPing(c) {
 		return
 	}
-	dead, heartbeat := c.liveness.visit(c.link.alive() || c.wait.Load() != nil) // pongs are not read while a hook runs
+	dead, heartbeat := c.liveness.visit(c.link.alive() || c.wait.Load() != nil || c.window.recentlyDelayed(sweepRound)) // pongs are not read while a publish waits
 	if dead {
 		c.Close(Closure{Reason: CloseSilent})
 		return

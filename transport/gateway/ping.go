@@ -67,9 +67,10 @@ func (w *pingWheel) advance(scratch []*Conn, b *ws.Batch) []*Conn {
 	return scratch
 }
 
-// checkPong spares a connection whose handler is blocked, for example by a hook, because its pong cannot have been read.
+// checkPong spares a connection whose handler is blocked, for example by a hook, or whose publishes are being slowed down, because its pong
+// may not have been read yet.
 func checkPong(c *Conn) {
-	if !c.handling() && c.liveness.pongDue.Load() {
+	if !c.handling() && c.liveness.pongDue.Load() && !c.window.recentlyDelayed(2*c.g.cfg.RequestTimeout) {
 		c.disconnect(CloseNoPong, errNoPong)
 	}
 }

@@ -94,6 +94,9 @@ func (c *Conn) Presence(req Request, d PresenceDraft) {
 		RemainMs: int64(c.graceMs), MsgSerial: d.MsgSerial, ID: c.messageIDBase(d.MsgSerial), Members: d.Members,
 	}
 	r := &request{id: change.Req, hash: a.hash, message: change, conn: c, use: a.use, slot: slot}
+	if size >= largePresence && cost.limited > 0 && !c.g.hub.awaitWindow(r, size) {
+		return
+	}
 	c.g.hub.push(a.hash, func(s *shard) { s.presence.change(a, r) })
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // maxIdleCapacity is the capacity that an empty slice may keep.
@@ -26,7 +27,8 @@ type publishWindow struct {
 	answered    bool
 
 	closed      bool
-	gone        chan struct{} // closed with the window; nil until closing is called
+	delayedAt   time.Time     // when a publish last had to wait for an owner's window
+	gone        chan struct{} // closed with the window; nil until beginWait is called
 	sending     bool          // the head is resolved, and a caller of resolve will call takeReady
 	unsequenced uint64        // counts the requests without a sequence number
 }
@@ -186,12 +188,23 @@ func (l *lazyWindow) get() *publishWindow {
 	return l.window.Load()
 }
 
-// closing returns a channel that is closed when the connection is.
-func (l *lazyWindow) closing() <-chan struct{} {
+// recentlyDelayed reports whether the read loop is being slowed down, so that the client's latest frames may still be unread.
+func (l *lazyWindow) recentlyDelayed(within time.Duration) bool {
+	w := l.window.Load()
+	if w == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.delayedAt) < within
+}
+
+// beginWait notes that a publish has to wait, and returns a channel that is closed when the connection is.
+func (l *lazyWindow) beginWait() <-chan struct{} {
 	w := l.get()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.gone == nil {
+	if w.delayedAt = time.Now(); w.gone == nil {
 		if w.gone = make(chan struct{}); w.closed {
 			close(w.gone)
 		}
