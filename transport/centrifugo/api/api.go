@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/centrifugal/protocol"
@@ -71,7 +72,15 @@ type App struct {
 // scope is the app and the format of one request.
 type scope struct {
 	*App
-	forJSON bool
+	forJSON    bool
+	overloaded *atomic.Bool // set if a command was refused because of overload; may be nil
+}
+
+// noteOverload lets the HTTP response ask for a pause.
+func (s scope) noteOverload(err error) {
+	if e, ok := errors.AsType[*errcode.Error](err); ok && errcode.IsOverload(e) && s.overloaded != nil {
+		s.overloaded.Store(true)
+	}
 }
 
 // call is a decoded request.
@@ -130,7 +139,9 @@ func handle[Request, Result any](f func(context.Context, scope, *Request) (*Resu
 				s.Count(true, true)
 				return respond[Result](nil, refusal)
 			}
-			answer := respond(f(ctx, s, request))
+			result, err := f(ctx, s, request)
+			s.noteOverload(err)
+			answer := respond(result, err)
 			s.Count(answer.Error != nil, false)
 			return answer
 		}, nil

@@ -92,6 +92,7 @@ func publishData(ctx context.Context, s scope, channel string, data []byte, r *p
 		return nil, refusal
 	}
 	published, err := s.Channels.Publish(ctx, s.ID, channel, p)
+	s.noteOverload(err) // a broadcast reports no error of its own
 	return &position{published.Offset, published.Epoch}, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/codes"
@@ -75,12 +76,16 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 			return
 		}
 		var out output
+		var overloaded atomic.Bool
 		if err == nil {
-			out, err = serve(scope{a, true}, r, bytes.TrimPrefix(body, []byte("\ufeff")))
+			out, err = serve(scope{a, true, &overloaded}, r, bytes.TrimPrefix(body, []byte("\ufeff")))
 		}
 		if err != nil {
 			http.Error(w, "invalid request body: "+err.Error(), http.StatusBadRequest)
 			return
+		}
+		if overloaded.Load() {
+			w.Header().Set("Retry-After", "1")
 		}
 		out.write(w)
 	}

@@ -2,6 +2,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -147,6 +148,7 @@ func Fail(w http.ResponseWriter, _ *http.Request, err *errcode.Error) {
 		status = http.StatusForbidden
 	case errcode.Timeout, errcode.Busy:
 		status = http.StatusServiceUnavailable
+		w.Header().Set("Retry-After", cmp.Or(w.Header().Get("Retry-After"), "1"))
 	}
 	http.Error(w, strings.ToValidUTF8(err.Message, "\uFFFD"), status)
 }

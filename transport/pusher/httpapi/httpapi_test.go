@@ -24,10 +24,10 @@ func TestOtherAPIsKeepTheirPaths(t *testing.T) {
 }
 
 func TestStatusOfGatewayErrors(t *testing.T) {
-	for code, want := range map[int]int{errcode.TooLarge: 413, errcode.ChannelLimit: 403, errcode.RateMessages: 429, errcode.Timeout: 503} {
+	for code, want := range map[int]int{errcode.TooLarge: 413, errcode.ChannelLimit: 403, errcode.RateMessages: 429, errcode.Timeout: 503, errcode.Busy: 503} {
 		w := httptest.NewRecorder()
-		if Fail(w, nil, errcode.New(code)); w.Code != want {
-			t.Errorf("error %d has status %d, want %d", code, w.Code, want)
+		if Fail(w, nil, errcode.New(code)); w.Code != want || want == 503 && w.Header().Get("Retry-After") != "1" {
+			t.Errorf("error %d has status %d and headers %v, want %d", code, w.Code, w.Header(), want)
 		}
 	}
 }
