@@ -49,6 +49,8 @@ type Config struct {
 	Multicast *multicast.Node
 	// InSync names the nodes that have all messages of a partition: one of them owns it next if its owner dies. Optional.
 	InSync func(part uint32) []string
+	// Replicas is how many in-sync replicas a partition should have besides its owner. It is used for the status.
+	Replicas int
 	// Needed is nil when no live node lacks anything that only disks of former members have. Until then none of them is forgotten by
 	// itself. Optional.
 	Needed   func(context.Context) error

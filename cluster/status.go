@@ -24,6 +24,8 @@ type Status struct {
 	Servers   []ServerStatus `json:"servers"`
 	Table     []SlotStatus   `json:"partitions"`
 
+	Replication *ReplicationStatus `json:"replication,omitempty"` // nil from gateway nodes and older versions
+
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 
@@ -131,6 +133,7 @@ func (c *Cluster) Status() Status {
 		s.Servers = append(s.Servers, ServerStatus{srv.ID, srv.Addr, srv.Voter})
 	}
 	assessDomains(view, c.cfg.InSync, &s)
+	s.Replication = replicationStatus(view, &c.cfg)
 	return s
 }
 

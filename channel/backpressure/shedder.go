@@ -67,6 +67,14 @@ func (s *Shedder) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fra
 	return s.cfg.Gateways.ToGateway(to, part, epoch, m)
 }
 
+// Multicaster returns the Shedder, or nil if Config.Multicaster is.
+func (s *Shedder) Multicaster() channel.Multicaster {
+	if s.cfg.Multicaster == nil {
+		return nil
+	}
+	return s
+}
+
 // Multicast implements channel.Multicaster. It overwrites to.
 func (s *Shedder) Multicast(to []frame.GatewayID, part uint32, epoch uint64, d *frame.Delivery) int {
 	kept := to[:0]

@@ -129,6 +129,9 @@ func (c clusterStatusCmd) Run(w world) error {
 				alone++
 			}
 		}
+		if s.Replication != nil {
+			alone = s.Replication.Unreplicated
+		}
 		word, problems := verdict(s.Status)
 		fmt.Fprintf(out, "status\t%s\n", word)
 		for _, problem := range problems {

@@ -138,6 +138,7 @@ func TestVerdict(t *testing.T) {
 		"all well":       {func(*cluster.Status) {}, "healthy []"},
 		"a removed node": {func(s *cluster.Status) { s.Members = append(s.Members, cluster.MemberStatus{Node: "d", State: "dead"}) }, "healthy []"},
 		"a dead node":    {func(s *cluster.Status) { s.Members[2].State = "dead" }, "degraded [node fra-c (c) is down; start it, or if it is permanently lost, run: innkeeper cluster remove c]"},
+		"no replica":     {func(s *cluster.Status) { s.Replication = &cluster.ReplicationStatus{Wanted: 1, UnderReplicated: 2} }, "degraded [2 partitions with too few in-sync replicas"},
 		"a broken link":  {func(s *cluster.Status) { s.Members[2].Link = "down" }, "degraded [node fra-c (c) is unreachable from fra-a (a)"},
 		"a wrong clock":  {func(s *cluster.Status) { s.Members[1].ClockOffsetMs = new(int64(-7_200_000)) }, "degraded [the clock of node fra-b (b) is off by 2h0m0s"},
 		"a full disk":    {func(s *cluster.Status) { s.Members[1].Disk = "full" }, "degraded [node fra-b (b) has a disk problem"},

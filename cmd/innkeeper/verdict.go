@@ -80,6 +80,9 @@ func clusterProblems(s cluster.Status) (problems []string) {
 	if unowned > 0 {
 		problems = append(problems, fmt.Sprintf("%s without an owner; if that lasts, see the leader's log", number(unowned, "partition")))
 	}
+	if r := s.Replication; r != nil && r.UnderReplicated > 0 {
+		problems = append(problems, fmt.Sprintf("%s with too few in-sync replicas, so another failure may lose messages; if that lasts, check the links between the nodes", number(r.UnderReplicated, "partition")))
+	}
 	if s.Leader != "" && s.LeaseMs <= 0 {
 		problems = append(problems, fmt.Sprintf("node %s has no lease and serves no clients; for the reason, run innkeeper health on it", nodeLabel(s, s.Node)))
 	}

@@ -74,7 +74,7 @@ func (b *boot) openCluster(l *listeners) (err error) {
 			ClusterListener: l.cluster, GossipListener: l.gossip, GossipPacket: l.packet, Net: n.net, Keys: n.keys,
 			Join: c.Node.Join, BootstrapExpect: c.Node.BootstrapExpect, Partitions: c.Cluster.Partitions,
 			Level: int(cmp.Or(n.opts.Level, raftstore.LevelNewest)), Kinds: kindLevels, Multicast: b.regional.Node,
-			Observer: b.observer, InSync: b.observer.InSync, Needed: b.observer.Needed, MayJoin: b.observer.MayJoin,
+			Observer: b.observer, InSync: b.observer.InSync, Needed: b.observer.Needed, MayJoin: b.observer.MayJoin, Replicas: *c.Channels.Replicas,
 			OnTwin:       func(err *cluster.TwinError) { env.Fail(err) },
 			TrustRefused: c.Cluster.TrustRefused == nil || *c.Cluster.TrustRefused,
 			Relay:        c.Cluster.Relay == nil || *c.Cluster.Relay,
@@ -130,6 +130,7 @@ func (b *boot) addChannels() error {
 		Brake: b.brake, Taps: b.delivery.Taps, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle,
 		Log: wrapped[channel.Log](hooks.log, logadapter.ChannelLog{Store: store}), WrapOwner: hooks.owner,
 	})
+	b.group.Go(b.plane.Shedder.Run)
 	b.group.Defer(b.plane.Close)
 	b.group.Defer(b.delivery.Close)
 	b.observer.OnMembers(b.plane.Peers.Members)
@@ -185,7 +186,7 @@ func (b *boot) addServer() error {
 	})
 	controlAPI := controlapi.New(b.env, controlapi.Config{View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
-	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats))
+	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats), b.plane.OverloadCollector(b.view.Cluster))
 	b.reconciler.OnConfig(b.server.RebuildAdmin)
 	return nil
 }

@@ -49,6 +49,20 @@ groups:
     annotations:
       summary: "{{ $labels.job }}: {{ $value }} partitions have no replica, so another node failure may lose messages"
       action: "Check the links between the nodes: innkeeper cluster status"
+  - alert: InnkeeperOverloaded
+    expr: sum by (job, instance) (rate(innkeeper_publishes_overloaded_total[5m])) > 0
+    for: 10m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} rejects publishes because an app publishes faster than the cluster can accept"
+      action: "Limit the busiest app, or add bandwidth or nodes. docs/overload.md"
+  - alert: InnkeeperDeliveriesSkipped
+    expr: sum by (job, instance) (rate(innkeeper_deliveries_skipped_total[5m])) > 0
+    for: 10m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.instance }} skips deliveries because a node with subscribers cannot keep up, so they arrive late or not at all"
+      action: "Find the slow link with innkeeper_link_delay_seconds, and add bandwidth or limit the busiest app. docs/overload.md"
   - alert: InnkeeperShortOfCPU
     expr: sum by (job, instance, cause) (rate(innkeeper_cpu_stalled_seconds_total[5m])) > 0.05
     for: 5m

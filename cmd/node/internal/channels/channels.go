@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"innkeeper/channel"
+	"innkeeper/channel/backpressure"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster"
 	"innkeeper/cluster/protocol"
@@ -53,6 +54,7 @@ type Config struct {
 type Plane struct {
 	Host    *channel.Host
 	Gateway *gateway.Gateway
+	Shedder *backpressure.Shedder
 	Peers   *peers.Directory
 	Hops    *hops.Recorder // nil if tracing is off
 
@@ -64,7 +66,8 @@ func New(env *component.Env, cfg Config) *Plane {
 	view, router := cfg.View, routing.New(env, cfg.View)
 	cfg.Regional.Bind(router)
 	p := &Plane{Hops: hops.New(env.Tracer), Peers: peers.New(env.BootID, view.Requester(protocol.KindWhereabouts))}
-	p.Host = newHost(env, cfg, router, p.Hops)
+	p.Shedder = newShedder(cfg)
+	p.Host = newHost(env, cfg, router, p.Shedder, p.Hops)
 	p.Gateway = newGateway(env, cfg, router, p.Peers)
 	p.Gateway.Fence(false)
 
@@ -86,12 +89,11 @@ func New(env *component.Env, cfg Config) *Plane {
 	return p
 }
 
-func newHost(env *component.Env, cfg Config, router *routing.Router, traces *hops.Recorder) *channel.Host {
+func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *backpressure.Shedder, traces *hops.Recorder) *channel.Host {
 	view, c := cfg.View, env.Config
-	toGateways, multicaster := cfg.Regional.ForHost()
 	return channel.NewHost(channel.HostConfig{
-		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas,
-		Gateways: traces.Gateways(toGateways), Multicaster: multicaster, Hosts: router,
+		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
+		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router,
 		Log: traces.Log(cfg.Log), Members: view.Store.ChannelMembers, Regions: view.Store.ChannelRegions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Tap: cfg.Taps, Settings: cfg.Settings.Of,
@@ -113,7 +115,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace,
 		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
 		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
-		Logger:      env.Logger, Tracer: env.Tracer, Turns: env.Turns,
+		Logger:      env.Logger, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
 	})
 }
 

@@ -1,0 +1,37 @@
+package channels
+
+import (
+	"time"
+
+	"innkeeper/channel/backpressure"
+	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
+	"innkeeper/transport/admin"
+)
+
+// newShedder returns what the host sends its frames for gateways through.
+func newShedder(cfg Config) *backpressure.Shedder {
+	c := cfg.View.Cluster
+	gateways, multicaster := cfg.Regional.ForHost()
+	return backpressure.New(backpressure.Config{Gateways: gateways, Multicaster: multicaster, Backlog: func(node string) (b backpressure.Backlog) {
+		if backlog := backpressure.Backlog(c.Congestion().Backlog(node)); backlog != b && c.PeerLevel(node) >= protocol.Level4 {
+			return backlog
+		}
+		return b
+	}})
+}
+
+// OverloadCollector exports how the plane slows down and sheds load.
+func (p *Plane) OverloadCollector(c *cluster.Cluster) admin.OverloadCollector {
+	return func() admin.OverloadStats {
+		g, shed := p.Gateway.Stats(), p.Shedder.Stats()
+		delays := map[string]time.Duration{}
+		for node, backlog := range c.Congestion().Backlogs() {
+			delays[node] = backlog.Delay
+		}
+		return admin.OverloadStats{
+			PublishersWaiting: g.Throttled, PublishesDelayed: g.PublishesDelayed, PublishesRejected: g.PublishesRejected,
+			DeliveriesSkipped: shed.SkippedDeliveries + g.Shed, ReadsDeferred: shed.DeferredReads, LinkDelays: delays,
+		}
+	}
+}
