@@ -125,15 +125,20 @@ func (c *Conn) Attach(ctx context.Context, names ...string) error {
 
 // Send writes one encoded frame. A failed write closes the socket, which the reader notices.
 func (c *Conn) Send(frame []byte) {
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	defer cancel()
+	if c.Write(ctx, frame) != nil {
+		c.Close()
+	}
+}
+
+// Write is Send for a caller that accepts backpressure. The end of ctx closes the socket.
+func (c *Conn) Write(ctx context.Context, frame []byte) error {
 	kind := websocket.MessageText
 	if c.Format == wire.MsgPack {
 		kind = websocket.MessageBinary
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
-	defer cancel()
-	if c.ws.Write(ctx, kind, frame) != nil {
-		c.Close()
-	}
+	return c.ws.Write(ctx, kind, frame)
 }
 
 // Close closes the socket without a closing handshake, as a crashed client would.

@@ -10,6 +10,7 @@
 //	chaos upgrade            every node replaced by one of another version, and back, under the same
 //	chaos campaign           a seeded schedule of faults under clients that come and go
 //	chaos faults             one scenario per fault of a clock, a disk or a file; checks that the fault stays on its node (G10)
+//	chaos overload           one app overloads links with a bandwidth limit; checks that another app is still served (G12)
 //	chaos capture            all that nodes, clients, an operator and a receiver send each other is recorded: with TLS and a secret
 //	                         nothing in it can be read
 //	chaos continuity         nodes are killed one after the other while messages flow and members come and go: all acknowledged
@@ -87,6 +88,9 @@ func main() {
 	if flag.Arg(0) == "isolation" {
 		os.Exit(isolationMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "overload" {
+		os.Exit(overloadMain(*bin, flag.Args()[1:]))
+	}
 	if flag.Arg(0) == "pods" {
 		os.Exit(podsMain(*bin, flag.Args()[1:]))
 	}
@@ -109,7 +113,7 @@ func main() {
 		os.Exit(upgradeMain(*bin, flag.Args()[1:]))
 	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"pods\", \"regions\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000

@@ -53,13 +53,13 @@ func (c Case) Options() Options {
 	if o.Nodes == 0 {
 		o.Nodes = 3 + int(c.Seed%5)
 	}
-	o.Gateways = c.Gateways
+	o.Gateways, o.Overload = c.Gateways, slices.ContainsFunc(c.NodeFaults, NodeFault.overloads)
 	// Chosen by digits of the seed that have nothing to do with each other.
 	o.Hasty = c.Seed%4 == 3
 	if len(c.NodeFaults) > 0 {
 		o.Persist, o.Hasty, o.Clients, o.Channels = true, true, 6, 12 // G10's time limit assumes real election timeouts
 	}
-	if c.Seed/4%3 == 1 {
+	if c.Seed/4%3 == 1 && !o.Overload { // recordOverloadEvents needs all events
 		o.EventsMax = 50
 	}
 	o.RestartGrace = []time.Duration{10 * time.Second, 20 * time.Second}[c.Seed/12%2]

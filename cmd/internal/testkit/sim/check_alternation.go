@@ -12,6 +12,9 @@ func CheckAlternation(h *History) []Violation {
 	l := list{promise: "G1", found: plain(checker.Alternation(h.Log()))}
 	last, open := uint64(0), make(map[string]Event)
 	for _, e := range h.Log() {
+		for h.OtherApps[last+1] {
+			last++
+		}
 		if e.Seq != last+1 {
 			l.add(e.Channel, "seq %d follows %d", e.Seq, last)
 		}

@@ -58,6 +58,8 @@ func drawNodeFault(rng *rand.Rand, name NodeFault) Fault {
 		f.Delay = between(rng, time.Second, 2500*time.Millisecond)
 	case ResyncHang, ResyncCrash, ResyncPowerLoss:
 		f.For, f.Delay = 2*f.For, between(rng, 0, 100*time.Millisecond)
+	case PublishBurst, ReadStorm, SlowSubscriber:
+		drawOverload(rng, &f)
 	case PartialCut:
 		f.Shape, f.Peer = Shapes[rng.IntN(len(Shapes))], rng.IntN(6)
 	case LoseZone:
@@ -78,6 +80,8 @@ func (f Fault) describeNodeFault() string {
 		return fmt.Sprintf("%s (%v)", f.Name, f.Delay)
 	case PartialCut:
 		return fmt.Sprintf("%s (%s)", f.Name, f.Shape)
+	case PublishBurst, ReadStorm, SlowSubscriber:
+		return fmt.Sprintf("%s at %d bytes/s (kill: %v)", f.Name, f.Bandwidth, f.Stopped)
 	case LoseZone:
 		return fmt.Sprintf("%s (%s)", f.Name, f.Loss)
 	case BitFlip, Truncation:

@@ -60,6 +60,27 @@ var mutants = []bug{
 		run:  "TestStreamsSurviveShutdown", want: "G7",
 	},
 	{
+		name: "overload: publishers never wait, so links are reset and replicas are dropped",
+		file: "transport/gateway/ownerwindow.go",
+		old:  `return w.total < w.limit || w.inflight[app]*len(w.inflight) < w.limit`,
+		new:  `return true`,
+		run:  "TestOverload/burst-then-kill", want: "G12",
+	},
+	{
+		name: "overload: windows ignore the delay of the links",
+		file: "transport/gateway/hub.go",
+		old:  `delay = h.cfg.QueueDelay(ctx, node)`,
+		new:  `h.cfg.QueueDelay(ctx, node)`,
+		run:  "TestOverload/burst-everywhere", want: "G12", says: "p99 latency",
+	},
+	{
+		name: "overload: no delivery is skipped on a slow link",
+		file: "channel/backpressure/shedder.go",
+		old:  `if !s.link(to).skips(b, part, epoch, d) {`,
+		new:  `if !b.Full || !s.link(to).skips(b, part, epoch, d) {`,
+		run:  "TestOverload/slow-subscriber", want: "G12", says: "p99 latency",
+	},
+	{
 		name: "a new owner ignores the logged regions, so region.inactive is lost",
 		file: "channel/partition.go",
 		old:  `p.restoreLogged(now, log.regions, (*State).RestoreRegions)`,

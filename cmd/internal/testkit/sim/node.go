@@ -121,7 +121,7 @@ func (n *Node) config() config.Config {
 	if o.Dialects > 0 {
 		enableDialects(&app, o)
 	}
-	cfg.Apps = []config.App{app}
+	cfg.Apps = append([]config.App{app}, o.overloadApps()...)
 	cfg.StateEvents.VacatedDelay = o.VacateDelay
 	cfg.StateEvents.RestartGrace = o.RestartGrace
 	cfg.StateEvents.Retention = cmp.Or(o.Retention, cfg.StateEvents.Retention)

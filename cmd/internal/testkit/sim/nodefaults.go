@@ -42,7 +42,7 @@ const LoseZone NodeFault = "lose-zone"
 const PartialCut NodeFault = "partial-cut"
 
 // TopologyFaults involve several nodes, or take long. Schedules include them only when they are named.
-var TopologyFaults = []NodeFault{LoseZone, PartialCut, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss}
+var TopologyFaults = []NodeFault{LoseZone, PartialCut, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss, PublishBurst, ReadStorm, SlowSubscriber}
 
 // NodeFaults lists the faults of single nodes.
 var NodeFaults = []NodeFault{
@@ -82,6 +82,8 @@ func (s *Sim) injectNodeFault(f Fault) {
 		s.restoreDisk(n, s.Nodes(), f.For)
 	case PartialCut:
 		s.cutPartially(n, f)
+	case PublishBurst, ReadStorm, SlowSubscriber:
+		s.injectOverload(n, f)
 	case LoseZone:
 		s.loseDomain(n, f)
 	case Stall:

@@ -186,6 +186,7 @@ func (s *Sim) collect() *History {
 		}
 		s.Reader.recordMembers(s.ctx, n.Index, 2)
 	}
+	s.recordOverloadEvents()
 	wanted := make(map[int][]Want)
 	for _, c := range s.Clients() {
 		wanted[c.ID] = c.Wants()

@@ -70,14 +70,15 @@ type Fault struct {
 	Number  int           // Repartition: of partitions
 
 	// Node faults only; see NodeFault.
-	Name     NodeFault
-	Leader   bool // hit the current leader instead of Node
-	Follower bool // hit the next node if Node is the leader
-	Offset   time.Duration
-	File     damage.Kind
-	Stopped  bool
-	Loss     Loss
-	Shape    Shape
+	Name      NodeFault
+	Leader    bool // hit the current leader instead of Node
+	Follower  bool // hit the next node if Node is the leader
+	Offset    time.Duration
+	File      damage.Kind
+	Stopped   bool
+	Loss      Loss
+	Shape     Shape
+	Bandwidth int // bytes per second
 }
 
 func (f Fault) String() string {

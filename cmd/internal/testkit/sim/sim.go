@@ -39,6 +39,7 @@ type Options struct {
 	Replicas     int           // of each partition beside its owner's; as nodes do by default
 	NoRelay      bool          // nodes do not relay around partial partitions
 	Lifecycle    bool          // the app has lifecycle events
+	Overload     bool          // the cluster has the apps of package overload
 	NoHooks      bool          // no webhook rules
 	Retention    int           // events kept for readers; as nodes do by default
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
