@@ -36,12 +36,18 @@ type memberTracker struct {
 }
 
 type trackedUser struct {
-	name     string
+	name     string        // as in the log; see frame.Member.LoggedUser
 	removeAt time.Duration // valid while conns is 0
 	conns    int32
 	outage   uint16 // number of the last outage before the user was added
 	logged   bool   // is in the log, or proposed to it
 	queued   bool   // has an entry in removals
+}
+
+// clientID is the user's key in memberTracker.users.
+func (u *trackedUser) clientID() string {
+	id, _ := frame.SplitLoggedUser(u.name)
+	return id
 }
 
 // ackKey identifies the answer to a presence change.
@@ -172,7 +178,8 @@ func (t *memberTracker) confirmable(g Gateway, latest uint64) (version uint64, o
 func (s *State) RestoreMembers(users []string) {
 	t := &memberTracker{users: make(map[string]*trackedUser, len(users))}
 	for _, name := range users {
-		t.users[name] = &trackedUser{name: name, logged: true}
+		u := &trackedUser{name: name, logged: true}
+		t.users[u.clientID()] = u
 	}
 	s.ownExtras().tracker = t
 }
@@ -226,8 +233,8 @@ func (s *State) countConnection(now Moment, m *frame.Member, effects []Effect) [
 		if !t.enabled || m.ClientID == "" || len(s.name)+len(m.ClientID) > memberKeyMax {
 			return effects
 		}
-		u = &trackedUser{name: strings.Clone(m.ClientID)}
-		t.users[u.name] = u
+		u = &trackedUser{name: strings.Clone(m.LoggedUser())}
+		t.users[u.clientID()] = u
 		t.unlogged++
 	}
 	u.conns++
@@ -323,7 +330,7 @@ func (s *State) reconcileMembers(now Moment, effects []Effect) []Effect {
 		case u.removeAt > now.Since:
 			t.scheduleRemoval(u, u.removeAt)
 		default:
-			delete(t.users, u.name)
+			delete(t.users, u.clientID())
 			effects = append(effects, Effect{Propose: RemoveMember, User: u.name, TimeMs: now.UnixMs})
 		}
 	}

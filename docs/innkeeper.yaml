@@ -165,9 +165,13 @@ apps:
   #   subscription_count: false
   #   watchlist: false
   #   authorize_within: 30s      # close connections that present no valid signature in this time; no limit by default
+  #   allowed_origins: [shop.example.com, "*.example.org"]   # all by default
+  #   payloads: pusher           # or soketi
   #   webhooks:
   #   - url: https://backend.example.com/pusher
   #     events: [member_added, member_removed]   # all by default
+  #     channel_prefix: presence-                # all channels by default
+  #     channel_suffix: -eu
   #     encrypted_channels: false
   #     batch_size: 1            # headers, timeout and tls are as for targets below
 

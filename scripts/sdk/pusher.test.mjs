@@ -134,8 +134,7 @@ test('sign-in, messages to a user, watchlists and termination', async () => {
   assert.deepEqual((await online.next())[0].user_ids, ['friend']);
 
   await within(patience, 'the sign-in', friend.user.signinDonePromise);
-  const inbox = friend.user.serverToUserChannel, note = listen(friend.user, 'note');
-  if (!inbox.subscribed) await listen(inbox, 'pusher:subscription_succeeded').next();
+  const note = listen(friend.user, 'note');
   await backend.sendToUser('friend', 'note', { text: 'hello' });
   assert.deepEqual((await note.next())[0], { text: 'hello' });
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"unicode/utf8"
+
+	"innkeeper/channel/frame"
 )
 
 // Bodies are laid by hand: with reflection the encoding alone would cost more than all the rest of sending an event.
@@ -33,8 +35,8 @@ func appendEvent(dst []byte, e *Event) []byte {
 	if e.Limit != "" {
 		dst = append(append(dst, `,"limit":`...), e.Limit...)
 	}
-	if e.User != "" {
-		dst = appendString(append(dst, `,"user":`...), e.User)
+	if user, _ := frame.SplitLoggedUser(e.User); user != "" {
+		dst = appendString(append(dst, `,"user":`...), user)
 	}
 	if e.Kind == Vacated || e.Kind == Closed || e.Kind == MemberRemoved {
 		dst = strconv.AppendUint(append(dst, `,"ends":`...), e.Ends, 10)

@@ -16,8 +16,8 @@ var pusherKinds = map[Kind]webhook.Kind{
 // pusherCodec is the format of Pusher's webhooks. It has no gap markers, because Pusher's libraries fail on unknown events.
 type pusherCodec struct{}
 
-func (pusherCodec) event(_ *Rule, e *Event, _ *frame.Counts) Item {
-	return dataItem(webhook.State(pusherKinds[e.Kind], e.Channel, e.User, e.ID, e.Seq))
+func (pusherCodec) event(r *Rule, e *Event, _ *frame.Counts) Item {
+	return dataItem(r.Pusher.State(pusherKinds[e.Kind], e.Channel, e.User, e.ID, e.Seq))
 }
 
 func (pusherCodec) deliveries(r *Rule, _ string, list []*frame.Delivery, _ string) (items []Item) {

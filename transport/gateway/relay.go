@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 
 	"innkeeper/transport/auth"
@@ -38,6 +39,8 @@ const (
 	opConfirm     = 5 // a session whose last output has been written to its client
 	opAbandon     = 6 // a session whose client has given up a poll
 	opSendStream  = 7 // a session, the SHA-256 of a Scope, then a message
+
+	opCountConnections = 18 // an app ID; the answer is a decimal number. Earlier releases take it for an unknown session.
 )
 
 // The first byte of the answer to a request about a session.
@@ -113,6 +116,8 @@ func (r *Relay) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	switch {
 	case len(request) > 0 && request[0] == opUserCommand:
 		return r.g.users.answer(ctx, request[1:])
+	case len(request) > 0 && request[0] == opCountConnections:
+		return strconv.AppendInt(nil, r.g.ConnectionsOfApp(string(request[1:])), 10), nil
 	case len(request) < 1+sessionLength:
 		return nil, fmt.Errorf("a request about a session has only %d bytes", len(request))
 	}

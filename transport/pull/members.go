@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
 )
 
@@ -77,6 +78,9 @@ func (h *Handler) listMembers(r *http.Request, app string) (any, error) {
 		return nil, err
 	}
 	answer := membersAnswer{AsOf: c.asOf, Members: append([]Member{}, members...)}
+	for i := range answer.Members {
+		answer.Members[i].User, _ = frame.SplitLoggedUser(members[i].User)
+	}
 	if more {
 		last := members[len(members)-1]
 		c.at = Position{Hash: uint64(len(last.Channel)), Name: last.Channel + last.User}

@@ -22,6 +22,8 @@ type App struct {
 	ClientEvents      bool
 	SubscriptionCount bool
 	Watchlist         bool
+	Soketi            bool          // payloads have soketi's forms where those differ from Pusher's
+	AllowedOrigins    []string      // patterns; see checkOrigin
 	AuthorizeWithin   time.Duration // if not 0, closes connections that present no valid signature in this time
 	Webhooks          webhook.Kinds // the events that any webhook wants
 }
@@ -97,6 +99,12 @@ func (a *Apps) ByKey(key string) *App {
 		return index.byKey[key]
 	}
 	return nil
+}
+
+// Any reports whether some app serves Pusher's protocol.
+func (a *Apps) Any() bool {
+	index := a.index.Load()
+	return index != nil && len(index.byID) > 0
 }
 
 // ByID returns the app with an Innkeeper ID, or nil if it does not serve Pusher's protocol.

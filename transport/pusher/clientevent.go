@@ -20,8 +20,11 @@ func (h *handler) clientEvent(c *gateway.Conn, app *App, m wire.Message) error {
 	if !subscribed {
 		return fmt.Errorf("client event rejected: the connection is not subscribed to %q", name.Pusher)
 	}
-	data, _ := wire.Text(m.Data)
+	data, wasString := wire.Text(m.Data)
 	message := wire.NewMessage(m.Event, data)
+	if app.Soketi {
+		message.Extras = wire.Types{NumericUser: options.Enter != nil && options.Enter.HasNumericID(), RawData: !wasString}.Extras()
+	}
 	if options.Enter != nil {
 		message.ClientID = options.Enter.ClientID
 	} else if h.user != nil {

@@ -60,6 +60,9 @@ func (d *Dialect) Open(r *http.Request) gateway.Handshake {
 	if login.Err == nil {
 		login.Err = checkApp(app, key)
 	}
+	if login.Err == nil {
+		login.Err = checkOrigin(app.AllowedOrigins, r.Header.Get("Origin"))
+	}
 	if app != nil {
 		login.Identity = app.Identity()
 	}
@@ -68,8 +71,7 @@ func (d *Dialect) Open(r *http.Request) gateway.Handshake {
 
 func checkProtocol(text string) *errcode.Error {
 	switch version, err := strconv.Atoi(text); {
-	case text == "":
-		return closeError(wire.CodeNoProtocol, http.StatusBadRequest, "the protocol version is missing; add protocol=%d to the query", newestProtocol)
+	case text == "": // Reverb and soketi accept this, and many mobile clients rely on it
 	case err != nil:
 		return closeError(wire.CodeBadVersion, http.StatusBadRequest, "the protocol version %.20q is not a number", text)
 	case version < oldestProtocol || version > newestProtocol:

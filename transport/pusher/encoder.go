@@ -28,11 +28,14 @@ func (encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []b
 		if !ok {
 			continue
 		}
-		userID := ""
-		if names.IsClientEvent(event) && isPresence(v.Name) {
-			userID = m.ClientID
+		switch {
+		case !names.IsClientEvent(event):
+			dst = wire.AppendEvent(dst, event, v.Name, data)
+		case isPresence(v.Name):
+			dst = wire.AppendClientEvent(dst, event, v.Name, data, m.ClientID, wire.TypesOf(m))
+		default:
+			dst = wire.AppendClientEvent(dst, event, v.Name, data, "", wire.TypesOf(m))
 		}
-		dst = wire.AppendEvent(dst, event, v.Name, data, userID)
 	}
 	for i := range d.Presence {
 		dst = appendPresence(dst, v.Name, &d.Presence[i])
@@ -52,7 +55,7 @@ func appendPresence(dst []byte, name string, m *frame.Member) []byte {
 	case m.Action == frame.Enter:
 		return wire.AppendMemberAdded(dst, name, m)
 	}
-	return wire.AppendMemberRemoved(dst, name, m.ClientID)
+	return wire.AppendMemberRemoved(dst, name, m)
 }
 
 func (encoder) AppendMembers(dst []byte, _ gateway.View, _ gateway.MemberPage) []byte { return dst }

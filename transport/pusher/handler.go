@@ -3,6 +3,7 @@ package pusher
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"innkeeper/transport/gateway"
@@ -75,7 +76,8 @@ func (h *handler) currentApp(c *gateway.Conn) *App {
 		c.Close(gateway.Closure{Reason: gateway.CloseRevoked, Err: err})
 		return nil
 	}
-	if app.ID != h.app.ID || app.Secret != h.app.Secret || app.PublicChannels < h.app.PublicChannels {
+	originsChanged := len(app.AllowedOrigins) > 0 && !slices.Equal(app.AllowedOrigins, h.app.AllowedOrigins)
+	if app.ID != h.app.ID || app.Secret != h.app.Secret || app.PublicChannels < h.app.PublicChannels || originsChanged {
 		err := closeError(wire.CodeOverCapacity, http.StatusUnauthorized, "the app's Pusher settings have changed; reconnect")
 		c.Close(gateway.Closure{Reason: gateway.CloseRevoked, Err: err, Reconnect: true})
 		return nil

@@ -41,12 +41,23 @@ func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
 		if !c.SetUser(user.ID) {
 			return
 		}
+		attachUserChannel(c, user.ID)
 	}
 	c.SetPassive(isPassive(req.UserData))
 	c.Send(func(dst []byte) []byte { return wire.AppendSignedIn(dst, req.UserData) })
 	if first && app.Watchlist {
 		watch(c, user)
 	}
+}
+
+// attachUserChannel subscribes to the user's channel, and waits until that is in effect. A backend may send to the user as soon as the
+// client reports its sign-in, which is before the client's own subscription arrives.
+func attachUserChannel(c *gateway.Conn, userID string) {
+	name := names.UserPrefix + userID
+	c.Attach(gateway.AttachRequest{
+		Ref: unconfirmed, Name: name, Channel: names.UserChannel(userID), Modes: frame.ModeSubscribe, NoEcho: true, Options: userOptions,
+	})
+	c.AwaitAttachment(name)
 }
 
 func authenticate(socketID string, app *App, req wire.Request) (wire.User, error) {

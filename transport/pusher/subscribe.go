@@ -18,6 +18,9 @@ import (
 // gateway sends unasked, which have Ref 0.
 const requested = 1
 
+// unconfirmed is the Ref of an attach that the client has not asked for, and gets no answer to.
+const unconfirmed = 2
+
 // Clients never retry a subscription and cannot resume, so every attachment closes its connection if it is lost or misses messages.
 // Attachments share these options, which keeps idle connections small.
 var (
@@ -34,7 +37,11 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 		refuseSubscription(c, req.Channel, http.StatusBadRequest, err)
 		return nil
 	}
-	if _, subscribed := c.Attachment(name.Pusher); subscribed {
+	if _, subscribed := c.Attachment(name.Pusher); subscribed && name.Kind == names.User { // since the sign-in
+		c.AwaitAttachment(name.Pusher)
+		c.Send(func(dst []byte) []byte { return wire.AppendSubscribed(dst, name.Pusher) })
+		return nil
+	} else if subscribed {
 		return fmt.Errorf("the connection is already subscribed to %q", name.Pusher)
 	}
 	if name.Kind == names.Public && !h.admitPublic(c, app, name) {
@@ -100,6 +107,7 @@ func (h *handler) authorize(socketID string, app *App, name names.Name, req wire
 		return nil, err
 	case req.ChannelData != "":
 		member, err := wire.ParseChannelData(req.ChannelData)
+		member.NumericID = member.NumericID && app.Soketi
 		return &member, err
 	case h.user == nil:
 		return nil, errors.New("a presence channel needs channel_data with a user_id, or a signed-in user")

@@ -43,6 +43,8 @@ var features = []Feature{
 	{"passive keys", raftstore.Level4, usesPassiveKeys},
 	// An older node cannot decode applied apps that have limits, and does not enforce those of another node's file.
 	{"apps with limits in the configuration file", raftstore.Level4, usesDeclaredLimits},
+	// An older node cannot decode the section, and would show numeric user IDs as they are stored.
+	{"Pusher settings for origins, payloads or webhook filters", raftstore.Level4, usesLevel4Pusher},
 	// An older node stops at a member event in the partition log.
 	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
 	// The same holds for a region event.

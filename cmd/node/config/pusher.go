@@ -23,6 +23,8 @@ type Pusher struct {
 	SubscriptionCount bool            `koanf:"subscription_count" help:"Send the number of subscribers to clients and webhooks, except on presence channels." reload:"yes"`
 	Watchlist         bool            `koanf:"watchlist" help:"Tell signed-in users when the users on their watchlist go online and offline." reload:"yes"`
 	AuthorizeWithin   *time.Duration  `koanf:"authorize_within" help:"Close connections that neither sign in nor subscribe to a private or presence channel in this time. Default: no limit." example:"30s" reload:"yes"`
+	AllowedOrigins    []string        `koanf:"allowed_origins" help:"Hosts or origins from which clients may connect, in which * matches any text. Clients must then send an Origin header. Default: all." example:"[shop.example.com, \"*.example.org\"]" reload:"yes"`
+	Payloads          string          `koanf:"payloads" help:"Server whose payloads to send where they differ: pusher or soketi. Default: pusher." example:"soketi" reload:"yes"`
 	Webhooks          []PusherWebhook `koanf:"webhooks"`
 }
 
@@ -30,6 +32,8 @@ type Pusher struct {
 type PusherWebhook struct {
 	URL               string            `koanf:"url" help:"Endpoint that receives the events: http:// or https://. Delivery progress is stored per URL." example:"https://backend.example.com/pusher" reload:"yes"`
 	Events            []string          `koanf:"events" help:"Events to deliver: channel_occupied, channel_vacated, member_added, member_removed, client_event, cache_miss or subscription_count. Default: all." example:"[member_added, member_removed]" reload:"yes"`
+	ChannelPrefix     string            `koanf:"channel_prefix" help:"Deliver only the events of channels whose Pusher name starts with this text." example:"presence-" reload:"yes"`
+	ChannelSuffix     string            `koanf:"channel_suffix" help:"Deliver only the events of channels whose Pusher name ends with this text." example:"-eu" reload:"yes"`
 	EncryptedChannels bool              `koanf:"encrypted_channels" help:"Include events of private-encrypted- channels. Pusher's PHP and Go libraries fail on them." reload:"yes"`
 	BatchSize         *int              `koanf:"batch_size" help:"Maximum number of events per request, 1 to 1000. Default: 1, because some receivers read only the first event." example:"100" reload:"yes"`
 	Headers           map[string]string `koanf:"headers" help:"Headers to add to every request." example:"{Authorization: \"Bearer abc\"}" reload:"yes"`
@@ -54,6 +58,28 @@ func (w *PusherWebhook) RulePrefix() string {
 	digest := sha256.Sum256([]byte(w.URL))
 	return fmt.Sprintf("pusher-%x-", digest[:4])
 }
+
+// WebhookRulePrefix starts the IDs of the rules that serve Webhooks[i]. The first webhook with a URL has that URL's RulePrefix, so that
+// it keeps its progress when its filter changes. Further ones are told apart by their filters.
+func (p *Pusher) WebhookRulePrefix(i int) string {
+	w := &p.Webhooks[i]
+	if !slices.ContainsFunc(p.Webhooks[:i], func(earlier PusherWebhook) bool { return earlier.URL == w.URL }) {
+		return w.RulePrefix()
+	}
+	digest := sha256.Sum256([]byte(w.ChannelPrefix + " " + w.ChannelSuffix))
+	return fmt.Sprintf("%s%x-", w.RulePrefix(), digest[:4])
+}
+
+// NeedsLevel4 reports whether the section has a setting that nodes below feature level 4 do not know.
+func (p *Pusher) NeedsLevel4() bool {
+	filtered := func(w PusherWebhook) bool { return w.ChannelPrefix != "" || w.ChannelSuffix != "" }
+	return len(p.AllowedOrigins) > 0 || p.Payloads != "" || slices.ContainsFunc(p.Webhooks, filtered)
+}
+
+var (
+	originPattern     = regexp.MustCompile(`^([A-Za-z*][\w+.*-]*://)?[\w*.:-]+/?$`)
+	pusherChannelText = regexp.MustCompile(`^[\w=@,.;-]*$`)
+)
 
 // pusherName excludes the characters that delimit a key or an app ID in paths, queries and signatures.
 var pusherName = regexp.MustCompile(`^[A-Za-z0-9_.@~=-]{1,128}$`)
@@ -94,6 +120,15 @@ func (c checker) pusherOf(at string, app *App) {
 	if d := p.AuthorizeWithin; d != nil && (*d < time.Second || *d > time.Hour) {
 		c.bad(at+".authorize_within", "%v is out of range; it must be from 1s to 1h, or left out for no limit", *d)
 	}
+	for i, origin := range p.AllowedOrigins {
+		if !originPattern.MatchString(origin) {
+			c.bad(fmt.Sprintf("%s.allowed_origins[%d]", at, i), "%q is not a host or an origin; it must look like shop.example.com, *.example.com "+
+				"or https://shop.example.com", origin)
+		}
+	}
+	if p.Payloads != "" {
+		c.oneOf(at+".payloads", p.Payloads, "pusher", "soketi")
+	}
 	checkSharedNamespaces(c, at, app)
 	for i := range p.Webhooks {
 		c.pusherWebhook(fmt.Sprintf("%s.webhooks[%d]", at, i), app, i)
@@ -111,8 +146,16 @@ func (c checker) pusherWebhook(at string, app *App, index int) {
 	default:
 		c.target(at, new(w.Target()))
 	}
-	if first := slices.IndexFunc(p.Webhooks, func(o PusherWebhook) bool { return o.URL == w.URL }); first < index {
-		c.bad(at+".url", "is also the URL of webhooks[%d]; list all events for one URL in one entry", first)
+	same := func(o PusherWebhook) bool {
+		return o.URL == w.URL && o.ChannelPrefix == w.ChannelPrefix && o.ChannelSuffix == w.ChannelSuffix
+	}
+	if first := slices.IndexFunc(p.Webhooks, same); first < index {
+		c.bad(at+".url", "is also the URL of webhooks[%d], for the same channels; list all their events in one entry", first)
+	}
+	for _, filter := range [][2]string{{"channel_prefix", w.ChannelPrefix}, {"channel_suffix", w.ChannelSuffix}} {
+		if !pusherChannelText.MatchString(filter[1]) {
+			c.bad(at+"."+filter[0], "%q matches no channel; it must be plain text of letters, digits and _ - = @ , . ;", filter[1])
+		}
 	}
 	if i := slices.IndexFunc(app.Rules, func(r Rule) bool { return strings.HasPrefix(r.ID, w.RulePrefix()) }); i >= 0 {
 		c.bad(at+".url", "needs the rule IDs that start with %s, but rules[%d] has one; rename that rule", w.RulePrefix(), i)

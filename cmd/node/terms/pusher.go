@@ -27,6 +27,7 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, Disabled: a.Disabled || a.Deleting,
 			PublicChannels: publicAccess(p.PublicChannels, a.PublicConflict), PublicConflict: a.PublicConflict, ClientEvents: p.ClientEvents,
 			SubscriptionCount: p.SubscriptionCount, Watchlist: p.Watchlist, AuthorizeWithin: orZero(p.AuthorizeWithin),
+			Soketi: p.Payloads == "soketi", AllowedOrigins: p.AllowedOrigins,
 		}
 		for i := range p.Webhooks {
 			app.Webhooks |= pusherEvents(p, &p.Webhooks[i])
@@ -84,26 +85,30 @@ func PusherRules(apps []DialectApp, read func(config.TLS) (*tls.Config, error)) 
 			continue
 		}
 		for i := range app.Pusher.Webhooks {
-			list, err := webhookRules(app.ID, app.Pusher, &app.Pusher.Webhooks[i], read)
+			list, err := webhookRules(app.ID, app.Pusher, i, read)
 			rules, unread = append(rules, list...), errors.Join(unread, err)
 		}
 	}
 	return rules, unread
 }
 
-func webhookRules(app string, p *config.Pusher, w *config.PusherWebhook, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
+func webhookRules(app string, p *config.Pusher, index int, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
+	w := &p.Webhooks[index]
 	for _, s := range pusherSources {
 		events := pusherEvents(p, w) & s.events
 		if events == 0 {
 			continue
 		}
-		rule := config.Rule{ID: w.RulePrefix() + s.suffix, Source: s.source, Channels: s.channels, Target: w.Target()}
+		rule := config.Rule{ID: p.WebhookRulePrefix(index) + s.suffix, Source: s.source, Channels: s.channels, Target: w.Target()}
 		list, err := Rules([]config.App{{ID: app, Rules: []config.Rule{rule}}}, read)
 		if err != nil {
 			unread = fmt.Errorf("pusher webhook %s of app %s: %w", redact.URL(w.URL), app, err)
 		}
 		list[0].Format = dispatch.Pusher
-		list[0].Pusher = webhook.Endpoint{Key: p.Key, Secret: p.Secret, Events: events, Encrypted: w.EncryptedChannels}
+		list[0].Pusher = webhook.Endpoint{
+			Key: p.Key, Secret: p.Secret, Events: events, Encrypted: w.EncryptedChannels,
+			Prefix: w.ChannelPrefix, Suffix: w.ChannelSuffix, Soketi: p.Payloads == "soketi",
+		}
 		rules = append(rules, list[0])
 	}
 	return rules, unread

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
+	"innkeeper/transport/pusher/wire"
 )
 
 const (
@@ -28,6 +30,9 @@ func listChannels(r *request) (any, error) {
 	case wanted&cache != 0:
 		return nil, invalid(errors.New("cache is available only for a single channel; use /channels/NAME"))
 	}
+	if r.app.Soketi {
+		wanted |= subscriptionCount
+	}
 	list, err := occupiedChannels(r, prefix)
 	if err != nil {
 		return nil, err
@@ -36,6 +41,9 @@ func listChannels(r *request) (any, error) {
 	err = inParallel(len(list), func(i int) (err error) {
 		if infos[i], err = queryChannel(r, list[i].name, wanted&userCount); err == nil && wanted&subscriptionCount != 0 {
 			infos[i]["subscription_count"] = list[i].subscribers
+		}
+		if err == nil && r.app.Soketi {
+			infos[i]["occupied"] = true
 		}
 		return err
 	})
@@ -79,6 +87,8 @@ func describeChannel(r *request) (any, error) {
 	switch inapplicable := wanted &^ wanted.applicableTo(name); {
 	case err != nil:
 		return nil, invalid(err)
+	case r.app.Soketi:
+		wanted = (wanted | subscriptionCount | userCount).applicableTo(name)
 	case inapplicable&userCount != 0:
 		return nil, invalid(fmt.Errorf("user_count exists only for presence channels, and %q is not one", name.Pusher))
 	case inapplicable&cache != 0:
@@ -95,12 +105,25 @@ func listUsers(r *request) (any, error) {
 	if err != nil {
 		return nil, invalid(err)
 	}
-	ids, err := userIDs(r, name)
-	users := make([]map[string]string, len(ids))
-	for i, id := range ids {
-		users[i] = map[string]string{"id": id}
+	members, err := distinctUsers(r, name)
+	users := make([]map[string]json.RawMessage, len(members))
+	for i := range members {
+		m := &members[i]
+		users[i] = map[string]json.RawMessage{"id": wire.AppendUserID(nil, m.ClientID, r.app.Soketi && m.HasNumericID())}
+		if r.app.Soketi && r.query["with_user_info"] == "1" {
+			users[i]["user_info"] = wire.AppendUserInfo(nil, m)
+		}
 	}
 	return map[string]any{"users": users}, err
+}
+
+// countConnections serves Reverb's addition to the API, which Laravel Pulse polls.
+func countConnections(r *request) (any, error) {
+	n, err := r.gateway.Relay().CountConnections(r.Context(), r.app.ID)
+	if err != nil {
+		return nil, failure(http.StatusServiceUnavailable, "a node did not report its connections; try again: %v", err)
+	}
+	return map[string]int64{"connections": n}, nil
 }
 
 func terminate(r *request) (any, error) {

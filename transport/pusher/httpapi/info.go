@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -61,11 +60,11 @@ func queryChannel(r *request, name names.Name, wanted attributes) (channelInfo, 
 		}
 	}
 	if wanted&userCount != 0 {
-		ids, err := userIDs(r, name)
+		users, err := distinctUsers(r, name)
 		if err != nil {
 			return nil, err
 		}
-		info["user_count"] = len(ids)
+		info["user_count"] = len(users)
 	}
 	if wanted&cache != 0 {
 		data, expires, ok, err := pusher.CachedEvent(r.Context(), r.gateway, r.app.ID, name.Channel)
@@ -80,13 +79,10 @@ func queryChannel(r *request, name names.Name, wanted attributes) (channelInfo, 
 	return info, nil
 }
 
-// userIDs returns the distinct users of a presence channel, sorted.
-func userIDs(r *request, name names.Name) ([]string, error) {
+// distinctUsers returns one member for each user of a presence channel, sorted by ID.
+func distinctUsers(r *request, name names.Name) ([]frame.Member, error) {
 	members, err := r.gateway.Channels().Members(r.Context(), r.app.ID, name.Channel)
-	ids := map[string]bool{}
-	for i := range members {
-		ids[members[i].ClientID] = true
-	}
-	delete(ids, "") // anonymous Centrifugo clients are members, but not users
-	return slices.Sorted(maps.Keys(ids)), err
+	members = slices.DeleteFunc(slices.Clone(members), func(m frame.Member) bool { return m.ClientID == "" }) // anonymous Centrifugo clients
+	slices.SortStableFunc(members, func(a, b frame.Member) int { return strings.Compare(a.ClientID, b.ClientID) })
+	return slices.CompactFunc(members, func(a, b frame.Member) bool { return a.ClientID == b.ClientID }), err
 }

@@ -15,12 +15,24 @@ type endpoint struct {
 }
 
 var endpoints = []endpoint{
-	{http.MethodPost, "events", "", false, trigger},
-	{http.MethodPost, "batch_events", "", false, triggerBatch},
+	{http.MethodPost, "events", "", false, confirmed(trigger)},
+	{http.MethodPost, "batch_events", "", false, confirmed(triggerBatch)},
 	{http.MethodGet, "channels", "", false, listChannels},
 	{http.MethodGet, "channels/", "/users", true, listUsers},
 	{http.MethodGet, "channels/", "", true, describeChannel},
-	{http.MethodPost, "users/", "/terminate_connections", true, terminate},
+	{http.MethodPost, "users/", "/terminate_connections", true, confirmed(terminate)},
+	{http.MethodGet, "connections", "", false, countConnections},
+}
+
+// confirmed replaces the empty answer of an operation with soketi's, for apps that want its forms.
+func confirmed(serve func(*request) (any, error)) func(*request) (any, error) {
+	return func(r *request) (any, error) {
+		answer, err := serve(r)
+		if _, empty := answer.(struct{}); empty && r.app.Soketi {
+			answer = map[string]bool{"ok": true}
+		}
+		return answer, err
+	}
 }
 
 type route struct {

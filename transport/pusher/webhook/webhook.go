@@ -66,6 +66,10 @@ type Endpoint struct {
 	// Encrypted includes private-encrypted- channels. Pusher's PHP and Go libraries try to decrypt every event of such a channel, and
 	// fail on those without data, which would block later events.
 	Encrypted bool
+	// Prefix and Suffix select channels by their Pusher names.
+	Prefix, Suffix string
+	// Soketi keeps the JSON types of user IDs and of the data of client events.
+	Soketi bool
 }
 
 // Wants reports whether the endpoint gets an event of an Innkeeper channel.
@@ -74,7 +78,7 @@ func (e Endpoint) Wants(kind Kind, channel string) bool {
 		return false
 	}
 	name, ok := names.FromChannel(channel)
-	if !ok || name.Encrypted && !e.Encrypted {
+	if !ok || name.Encrypted && !e.Encrypted || !strings.HasPrefix(name.Pusher, e.Prefix) || !strings.HasSuffix(name.Pusher, e.Suffix) {
 		return false
 	}
 	switch kind {
@@ -102,10 +106,10 @@ func Body(timeMs int64, items [][]byte) []byte {
 
 // State returns the item of an event from the partition log. user is empty except for member events. Delivery is at least once, so the
 // item has id and seq in addition to Pusher's fields.
-func State(kind Kind, channel, user, id string, seq uint64) []byte {
+func (e Endpoint) State(kind Kind, channel, user, id string, seq uint64) []byte {
 	b := startItem(kind, channel)
-	if user != "" {
-		b = appendField(b, "user_id", user)
+	if userID, numeric := frame.SplitLoggedUser(user); userID != "" {
+		b = wire.AppendUserID(append(b, `,"user_id":`...), userID, numeric && e.Soketi)
 	}
 	b = appendField(b, "id", id)
 	return append(strconv.AppendUint(append(b, `,"seq":`...), seq, 10), '}')
@@ -128,7 +132,7 @@ func (e Endpoint) Messages(d *frame.Delivery) (items [][]byte) {
 				items = append(items, append(appendField(startItem(CacheMiss, channel), "id", frame.MessageID(d.ID, i)), '}'))
 			}
 		case isClientEvent(d, m) && e.Wants(ClientEvent, d.Name):
-			items = append(items, clientEventItem(d.Name, d.ConnID, frame.MessageID(d.ID, i), m))
+			items = append(items, e.clientEventItem(d.Name, d.ConnID, frame.MessageID(d.ID, i), m))
 		}
 	}
 	return items
@@ -141,13 +145,14 @@ func isClientEvent(d *frame.Delivery, m *frame.Message) bool {
 	return expressible && names.IsClientEvent(m.Name) && d.ConnID != "" && strings.HasPrefix(d.ID, d.ConnID+":")
 }
 
-func clientEventItem(channel, connectionID, id string, m *frame.Message) []byte {
+func (e Endpoint) clientEventItem(channel, connectionID, id string, m *frame.Message) []byte {
 	event, data, _ := wire.EventOf(m)
 	b := appendField(startItem(ClientEvent, channel), "event", event)
-	b = appendField(b, "data", string(data))
+	types := wire.TypesOf(m)
+	b = wire.AppendData(append(b, `,"data":`...), data, types.RawData && e.Soketi)
 	b = appendField(b, "socket_id", wire.SocketID(connectionID))
 	if name, _ := names.FromChannel(channel); name.Kind == names.Presence && m.ClientID != "" {
-		b = appendField(b, "user_id", m.ClientID)
+		b = wire.AppendUserID(append(b, `,"user_id":`...), m.ClientID, types.NumericUser && e.Soketi)
 	}
 	return append(appendField(b, "id", id), '}')
 }

@@ -88,6 +88,7 @@ func Text(value json.RawMessage) (text []byte, wasString bool) {
 // User is a presence member or a signed-in user.
 type User struct {
 	ID        string
+	NumericID bool            // the ID was a JSON number
 	Info      json.RawMessage // nil if absent
 	Watchlist []string
 }
@@ -105,7 +106,7 @@ func ParseChannelData(text string) (User, error) {
 	if err != nil {
 		return User{}, fmt.Errorf("user_id of channel_data: %w", err)
 	}
-	return User{ID: id, Info: data.Info}, nil
+	return User{ID: id, NumericID: data.ID[0] != '"', Info: data.Info}, nil
 }
 
 // ParseUserData decodes the user_data of a sign-in.

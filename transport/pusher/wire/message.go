@@ -44,15 +44,15 @@ func EventOf(m *frame.Message) (event string, data []byte, ok bool) {
 
 // Member returns the presence member that stands for the user.
 func (u *User) Member() frame.Member {
-	m := frame.Member{Action: frame.Enter, ClientID: u.ID}
+	m := frame.Member{Action: frame.Enter, ClientID: u.ID, Extras: Types{NumericUser: u.NumericID}.Extras()}
 	if len(u.Info) > 0 && string(u.Info) != "null" {
 		m.Kind, m.Encoding, m.Data = frame.StringData, jsonEncoding, u.Info
 	}
 	return m
 }
 
-// appendUserInfo appends a member's data as a JSON value. Clients of other protocols may declare invalid text as JSON.
-func appendUserInfo(dst []byte, m *frame.Member) []byte {
+// AppendUserInfo appends a member's data as a JSON value. Clients of other protocols may declare invalid text as JSON.
+func AppendUserInfo(dst []byte, m *frame.Member) []byte {
 	switch {
 	case m.Kind != frame.StringData:
 		return append(dst, "null"...)

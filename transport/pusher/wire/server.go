@@ -20,7 +20,6 @@ const (
 	CodeOverQuota           = 4004
 	CodeBadVersion          = 4006
 	CodeUnsupportedProtocol = 4007
-	CodeNoProtocol          = 4008
 	CodeUnauthorized        = 4009
 	CodeOverCapacity        = 4100
 	CodeReconnect           = 4200
@@ -28,33 +27,30 @@ const (
 	CodeWatchlistTooLong    = 4302
 )
 
-// AppendEvent appends an event whose data is a string. channel and userID are left out if they are empty.
-func AppendEvent[T string | []byte](dst []byte, event, channel string, data T, userID string) []byte {
+// AppendEvent appends an event whose data is a string. The channel is left out if it is empty.
+func AppendEvent[T string | []byte](dst []byte, event, channel string, data T) []byte {
 	dst = AppendString(append(dst, `{"event":`...), event)
 	if channel != "" {
 		dst = AppendString(append(dst, `,"channel":`...), channel)
 	}
 	dst = AppendString(append(dst, `,"data":`...), data)
-	if userID != "" {
-		dst = AppendString(append(dst, `,"user_id":`...), userID)
-	}
 	return append(dst, "}\n"...)
 }
 
 // AppendEstablished appends the first message of a connection.
 func AppendEstablished(dst []byte, socketID string, activityTimeoutSeconds int) []byte {
 	data := `{"socket_id":"` + socketID + `","activity_timeout":` + strconv.Itoa(activityTimeoutSeconds) + "}"
-	return AppendEvent(dst, "pusher:connection_established", "", data, "")
+	return AppendEvent(dst, "pusher:connection_established", "", data)
 }
 
 // AppendPong appends the answer to pusher:ping.
-func AppendPong(dst []byte) []byte { return AppendEvent(dst, EventPong, "", "{}", "") }
+func AppendPong(dst []byte) []byte { return AppendEvent(dst, EventPong, "", "{}") }
 
 const eventSubscribed = "pusher_internal:subscription_succeeded"
 
 // AppendSubscribed confirms a subscription to a channel without presence.
 func AppendSubscribed(dst []byte, channel string) []byte {
-	return AppendEvent(dst, eventSubscribed, channel, "{}", "")
+	return AppendEvent(dst, eventSubscribed, channel, "{}")
 }
 
 // AppendPresenceSubscribed confirms a subscription to a presence channel. users has one member per user.
@@ -68,13 +64,17 @@ func AppendPresenceSubscribed(dst []byte, channel string, users []frame.Member) 
 	dst = AppendString(append(slices.Grow(dst, size), `{"event":"`+eventSubscribed+`","channel":`...), channel)
 	dst = append(dst, `,"data":"{\"presence\":{\"ids\":[`...)
 	for i := range users {
-		dst = appendNestedString(appendComma(dst, i), users[i].ClientID)
+		if dst = appendComma(dst, i); users[i].HasNumericID() && isNumber(users[i].ClientID) {
+			dst = append(dst, users[i].ClientID...)
+		} else {
+			dst = appendNestedString(dst, users[i].ClientID)
+		}
 	}
 	dst = append(dst, `],\"hash\":{`...)
 	var info []byte
 	for i := range users {
 		dst = appendNestedString(appendComma(dst, i), users[i].ClientID)
-		info = appendUserInfo(info[:0], &users[i])
+		info = AppendUserInfo(info[:0], &users[i])
 		dst = appendEscaped(append(dst, ':'), info)
 	}
 	dst = strconv.AppendInt(append(dst, `},\"count\":`...), int64(len(users)), 10)
@@ -93,30 +93,30 @@ func appendNestedString(dst []byte, s string) []byte {
 
 // AppendMemberAdded announces a user's first connection on a presence channel.
 func AppendMemberAdded(dst []byte, channel string, m *frame.Member) []byte {
-	data := AppendString([]byte(`{"user_id":`), m.ClientID)
-	data = appendUserInfo(append(data, `,"user_info":`...), m)
-	return AppendEvent(dst, "pusher_internal:member_added", channel, append(data, '}'), "")
+	data := AppendUserID([]byte(`{"user_id":`), m.ClientID, m.HasNumericID())
+	data = AppendUserInfo(append(data, `,"user_info":`...), m)
+	return AppendEvent(dst, "pusher_internal:member_added", channel, append(data, '}'))
 }
 
 // AppendMemberRemoved announces the end of a user's last connection on a presence channel.
-func AppendMemberRemoved(dst []byte, channel, userID string) []byte {
-	data := AppendString([]byte(`{"user_id":`), userID)
-	return AppendEvent(dst, "pusher_internal:member_removed", channel, append(data, '}'), "")
+func AppendMemberRemoved(dst []byte, channel string, m *frame.Member) []byte {
+	data := AppendUserID([]byte(`{"user_id":`), m.ClientID, m.HasNumericID())
+	return AppendEvent(dst, "pusher_internal:member_removed", channel, append(data, '}'))
 }
 
 // AppendSubscriptionCount appends the number of a channel's subscribers.
 func AppendSubscriptionCount(dst []byte, channel string, count int) []byte {
-	return AppendEvent(dst, "pusher_internal:subscription_count", channel, `{"subscription_count":`+strconv.Itoa(count)+"}", "")
+	return AppendEvent(dst, "pusher_internal:subscription_count", channel, `{"subscription_count":`+strconv.Itoa(count)+"}")
 }
 
 // AppendCacheMiss reports that a cache channel has no event.
 func AppendCacheMiss(dst []byte, channel string) []byte {
-	return AppendEvent(dst, "pusher:cache_miss", channel, "{}", "")
+	return AppendEvent(dst, "pusher:cache_miss", channel, "{}")
 }
 
 // AppendSignedIn confirms a sign-in. userData is the text that the client sent.
 func AppendSignedIn(dst []byte, userData string) []byte {
-	return AppendEvent(dst, "pusher:signin_success", "", append(AppendString([]byte(`{"user_data":`), userData), '}'), "")
+	return AppendEvent(dst, "pusher:signin_success", "", append(AppendString([]byte(`{"user_data":`), userData), '}'))
 }
 
 // AppendWatchlist reports whether a user on the watchlist is online.
@@ -126,7 +126,7 @@ func AppendWatchlist(dst []byte, userID string, online bool) []byte {
 		state = "online"
 	}
 	data := AppendString([]byte(`{"events":[{"name":"`+state+`","user_ids":[`), userID)
-	return AppendEvent(dst, "pusher_internal:watchlist_events", "", append(data, "]}]}"...), "")
+	return AppendEvent(dst, "pusher_internal:watchlist_events", "", append(data, "]}]}"...))
 }
 
 // AppendError appends pusher:error. Its data is an object, because the Swift client ignores errors in a string.
@@ -146,7 +146,7 @@ func AppendSubscriptionError(dst []byte, channel string, status int, message str
 		kind = "AuthError"
 	}
 	data := AppendString([]byte(`{"type":"`+kind+`","status":`+strconv.Itoa(status)+`,"error":`), message)
-	return AppendEvent(AppendError(dst, NoCode, message), "pusher:subscription_error", channel, append(data, '}'), "")
+	return AppendEvent(AppendError(dst, NoCode, message), "pusher:subscription_error", channel, append(data, '}'))
 }
 
 func appendComma(dst []byte, index int) []byte {

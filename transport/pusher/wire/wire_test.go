@@ -50,7 +50,7 @@ func FuzzEncode(f *testing.F) {
 	f.Add("\"", `1},"admin":{`)
 	f.Add("ann", "{\"a\":\n\"\\\"\"}")
 	f.Fuzz(func(t *testing.T, name, data string) {
-		if got := dataOf(t, AppendEvent(nil, name, name, []byte(data), name)); got != string([]rune(data)) {
+		if got := dataOf(t, AppendClientEvent(nil, name, name, []byte(data), name, Types{})); got != string([]rune(data)) {
 			t.Fatalf("data %q arrives as %q", data, got)
 		}
 		checkMember(t, frame.Member{ClientID: name, Kind: frame.StringData, Encoding: "json", Data: []byte(data)})

@@ -30,7 +30,7 @@ func pusherRefusals(e pusherEnv) {
 		code             int
 	}{
 		{"unknown", "protocol=7", `"unknown"`, 4001}, {"key", "protocol=x", `"x"`, 4006}, {"key", "protocol=4", "version 4", 4007},
-		{"key", "protocol=8", "version 8", 4007}, {"key", "client=js", "missing", 4008},
+		{"key", "protocol=8", "version 8", 4007},
 	} {
 		app := e.backend(0)
 		app.Key = c.key

@@ -47,10 +47,12 @@ func (p *Pusher) handler(next http.Handler, perAddress *peraddress.Limiter) http
 	backend := &httpapi.Handler{Apps: &p.apps, Gateway: p.cfg.Gateway, Standing: view.Standing, Count: p.count}
 	connect := perAddress.Clients(guard.Clients(p.cfg.Gateway.WebSocketHandler(dialect), httpapi.Fail), httpapi.Fail)
 	request := perAddress.Clients(guard.Bodies(backend, httpapi.Fail), httpapi.Fail)
+	probes := httpapi.Probes{Apps: &p.apps, NotReady: p.cfg.Health.Unavailable}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch upgrade := handshake.Asked(r); {
 		case upgrade && pusher.Connects(r):
 			connect.ServeHTTP(w, r)
+		case !upgrade && probes.Serve(w, r):
 		case !upgrade && httpapi.Serves(r):
 			request.ServeHTTP(w, r)
 		default:

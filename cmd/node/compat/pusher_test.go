@@ -1,0 +1,19 @@
+package compat
+
+import (
+	"testing"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
+)
+
+func TestNewPusherSettingsRequireLevel4(t *testing.T) {
+	for _, p := range []config.Pusher{
+		{AllowedOrigins: []string{"shop.example"}}, {Payloads: "soketi"},
+		{Webhooks: []config.PusherWebhook{{ChannelPrefix: "a"}}}, {Webhooks: []config.PusherWebhook{{ChannelSuffix: "a"}}},
+	} {
+		if got, _ := Required(Usage{Apps: []config.App{{Pusher: &p}}}); got.Level != raftstore.Level4 {
+			t.Errorf("%+v requires level %d, want 4", p, got.Level)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+)
+
+// CountConnections returns the number of an app's open connections on all nodes.
+func (r *Relay) CountConnections(ctx context.Context, app string) (int64, error) {
+	var boots []uint64
+	nodes := r.g.cfg.Nodes
+	if nodes != nil {
+		boots = nodes.Others()
+	}
+	counts, errs := make([]int64, len(boots)), make([]error, len(boots))
+	var asking sync.WaitGroup
+	for i, boot := range boots {
+		asking.Go(func() { counts[i], errs[i] = askForCount(ctx, nodes, boot, app) })
+	}
+	asking.Wait()
+	total := r.g.ConnectionsOfApp(app)
+	for _, n := range counts {
+		total += n
+	}
+	return total, errors.Join(errs...)
+}
+
+func askForCount(ctx context.Context, nodes Nodes, boot uint64, app string) (int64, error) {
+	answer, err := nodes.Ask(ctx, boot, append([]byte{opCountConnections}, app...))
+	if errors.Is(err, ErrNodeGone) {
+		return 0, nil // its connections are gone too
+	}
+	var n int64
+	if err == nil {
+		n, err = strconv.ParseInt(string(answer), 10, 64)
+	}
+	if err != nil && ctx.Err() == nil {
+		err = fmt.Errorf("a node is unreachable or runs an earlier release: %w", err)
+	}
+	return n, err
+}
