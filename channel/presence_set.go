@@ -55,6 +55,14 @@ func (p *presence) find(conn, client string) (int, bool) {
 	return slices.BinarySearchFunc(p.members, conn, func(m *frame.Member, conn string) int { return compareMember(m, conn, client) })
 }
 
+func (p *presence) has(conn, client string) bool {
+	if p == nil {
+		return false
+	}
+	_, found := p.find(conn, client)
+	return found
+}
+
 // of is the range of a connection's members.
 func (p *presence) of(conn string) (from, to int) {
 	from, _ = p.find(conn, "")
@@ -154,11 +162,34 @@ func (p *presence) change(now Moment, from Gateway, c *frame.PresenceChange, mos
 	}
 	h.taken = c.MsgSerial + 1
 	for i := range c.Members {
-		if e, news := p.apply(c.Member(now.UnixMs, i)); news {
+		switch e, news := p.apply(c.Member(now.UnixMs, i)); {
+		case news:
+			events = append(events, e)
+		case e.Action == frame.Leave && e.Kind != frame.NoData && !past.hasChange(c):
+			e.Action = frame.Absent // see announceAbsent
 			events = append(events, e)
 		}
 	}
 	return events, frame.Accepted
+}
+
+// hasChange reports whether a change is in the history. Gateways send unanswered changes again to a new owner.
+func (h *history) hasChange(c *frame.PresenceChange) bool {
+	if h == nil {
+		return false
+	}
+	e, _ := h.find(c.ID)
+	return e != nil
+}
+
+// announceAbsent turns events with the action Absent into leaves. They stand for leaves with data of clients that were not present,
+// which subscribers receive but which must not reduce a user's connection count.
+func announceAbsent(events []frame.Member) {
+	for i := range events {
+		if events[i].Action == frame.Absent {
+			events[i].Action = frame.Leave
+		}
+	}
 }
 
 // stands says of a change that was said before one that was taken whether it, or what the client said later of the same
@@ -210,6 +241,9 @@ func (p *presence) entering(c *frame.PresenceChange) (n int) {
 	for i := range c.Members {
 		m := c.Members[i]
 		if m.Action == frame.Leave {
+			if m.Kind != frame.NoData && !p.has(c.ConnID, m.ClientID) {
+				n++ // it only carries data, like a message
+			}
 			continue
 		}
 		if p != nil && m.ID != "" {

@@ -664,6 +664,7 @@ func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway
 	if d.Presence != nil {
 		nameEvents(d, s.last.ms())
 		effects = s.recordMembers(now, d.Presence, effects)
+		announceAbsent(d.Presence)
 	}
 	live := d
 	switch {

@@ -347,7 +347,7 @@ func (h *history) reveal(i int) *frame.Delivery {
 }
 
 // retold is an entry as it is delivered to clients that missed it. An append comes with the text that the message had then: later appends
-// follow it. An annotation comes with the latest summary.
+// follow it. An annotation comes with the latest summary and version of its message.
 func (h *history) retold(e *entry) *frame.Delivery {
 	if !e.edits() || e.delivery().Messages[0].Edit.Action == frame.MessageUpdate || e.delivery().Messages[0].Edit.Action == frame.MessageDelete {
 		return e.delivery()
@@ -370,9 +370,33 @@ func (h *history) retold(e *entry) *frame.Delivery {
 		if edit.Summary = now.Edit.Summary; edit.Summary == nil {
 			edit.Summary = []byte("{}")
 		}
+		now.Edit = nil
+		edit.Whole = &now
 		d.Messages[i].Edit = &edit
 	}
+	limitAnnotated(d.Messages)
 	return &d
+}
+
+// annotatedBytes bounds the annotated messages that one delivery carries after the first. A publish may annotate a thousand large ones.
+const annotatedBytes = 256 << 10
+
+// limitAnnotated keeps an annotated message only with the annotation that its summary is made from, which is the last one that is
+// counted. Beyond annotatedBytes, messages keep their name but not their data.
+func limitAnnotated(messages []frame.Message) {
+	seen, bytes := map[string]bool{}, 0
+	for i := len(messages) - 1; i >= 0; i-- {
+		switch e := messages[i].Edit; {
+		case e.Whole == nil || !e.Annotates():
+		case seen[e.Serial] || annotations.Method(e.Type) == "":
+			e.Whole = nil
+		case bytes > annotatedBytes:
+			seen[e.Serial], e.Whole = true, &frame.Message{Name: e.Whole.Name}
+		default:
+			seen[e.Serial] = true
+			bytes += messageSize(e.Whole)
+		}
+	}
 }
 
 // summarizeOnce has only the last annotation of a message in an answer bring the summary: it is the same for all, and may be long.
@@ -393,7 +417,10 @@ func (p *picker) summarizeOnce(d *frame.Delivery) {
 		}
 		if last != nil { // retold made it for this answer
 			p.bytes -= len(last.Summary)
-			last.Summary = nil
+			if last.Whole != nil {
+				p.bytes -= messageSize(last.Whole)
+			}
+			last.Summary, last.Whole = nil, nil
 		}
 	}
 }

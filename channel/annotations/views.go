@@ -11,8 +11,8 @@ func NeedsClient(typ string) bool {
 	return false
 }
 
-// Summaries is what subscribers hear of annotations: for each message they are about, what all of its annotations come to
-// now. It has no messages when nothing is known of them any more.
+// Summaries is what subscribers hear of annotations: for each message they are about, that message with what all of its
+// annotations come to now. It has no messages when nothing is known of them any more.
 func Summaries(d *frame.Delivery) *frame.Delivery {
 	out := *d
 	out.ConnID, out.Messages = "", nil
@@ -21,10 +21,12 @@ func Summaries(d *frame.Delivery) *frame.Delivery {
 		if e == nil || e.Summary == nil || Method(e.Type) == "" { // nothing changed in the last case
 			continue
 		}
-		m := frame.Message{
-			ID:   frame.MessageID(d.ID, i),
-			Edit: &frame.Edit{Action: frame.MessageSummary, Serial: e.Serial, CreatedMs: e.CreatedMs, Summary: e.Summary},
+		var m frame.Message
+		if e.Whole != nil {
+			m = *e.Whole
 		}
+		m.ID = frame.MessageID(d.ID, i)
+		m.Edit = &frame.Edit{Action: frame.MessageSummary, Serial: e.Serial, CreatedMs: e.CreatedMs, Summary: e.Summary}
 		again := false
 		for j := range out.Messages {
 			if out.Messages[j].Edit.Serial == e.Serial {

@@ -32,8 +32,10 @@ type Edit struct {
 	Type  string // of an annotation: namespace:method
 	Count int64  // that an annotation counts for; 0 is 1
 
-	Summary []byte   // JSON object: the annotations of the message, by type; nil when there are none
-	Whole   *Message // of an Append on its way: the message with all that was appended; nil when it is not known
+	Summary []byte // JSON object: the annotations of the message, by type; nil when there are none
+	// Whole is set in deliveries. For an append, it is the message with all that was appended. For an annotation, it is the current
+	// version of the annotated message. It is nil when that is not known.
+	Whole *Message
 }
 
 // Annotates says whether a message is an annotation.

@@ -23,7 +23,7 @@ func Full(d *Delivery) *Delivery {
 	full := d
 	for i := range d.Messages {
 		e := d.Messages[i].Edit
-		if e == nil || e.Whole == nil {
+		if e == nil || e.Whole == nil || e.Annotates() {
 			continue
 		}
 		if full == d {

@@ -276,7 +276,7 @@ func TestWrongKey(t *testing.T) {
 		code int
 	}{
 		"wrong secret": {"demo.root:wrong", 40101}, "unknown key": {"demo.nobody:secret", 40101},
-		"unknown app": {"other.root:secret", 40101}, "none": {"", 40101}, "no key at all": {"gibberish", 40005},
+		"unknown app": {"other.root:secret", 40101}, "none": {"", 40101}, "no key at all": {"gibberish", 40101},
 	} {
 		for _, format := range []string{"json", "msgpack"} {
 			t.Run(name+" "+format, func(t *testing.T) {

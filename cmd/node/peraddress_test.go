@@ -69,7 +69,7 @@ func TestGuessingEnds(t *testing.T) {
 		{"one guess more, in the URL", neighbour, channels + "?key=demo.reader:x", "", 429, "42910"},
 		{"a guess that comes again", neighbour, channels, "demo.reader:1", 401, "40101"},
 		{"a key that was used before", neighbour, channels, rootKey, 200, ""},
-		{"a token", neighbour, channels, "demo.token", 401, "40145"},
+		{"a token", neighbour, channels, "demo.token", 401, "40101"},
 		{"nothing", neighbour, "http://" + n.ClientAddr() + "/time", "", 200, ""},
 		{"somebody else", stranger, channels, readerKey, 401, "40160"},
 		{"a guess of a token of operators", neighbour, backup, "x", 429, ""},

@@ -318,6 +318,34 @@ paths:
                   $ref: '#/components/schemas/Message'
         default:
           $ref: '#/components/responses/Error'
+  /channels/{channel}/publish:
+    parameters:
+    - $ref: '#/components/parameters/channel'
+    post:
+      operationId: publishAlias
+      summary: Publish one or more messages (alias of /messages)
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              oneOf:
+              - $ref: '#/components/schemas/Message'
+              - type: array
+                items:
+                  $ref: '#/components/schemas/Message'
+            example:
+              name: greeting
+              data: hello
+      responses:
+        '201':
+          description: Success. The body is the same as for /messages.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
   /channels/{channel}/history:
     parameters:
     - $ref: '#/components/parameters/channel'
@@ -1331,13 +1359,13 @@ components:
     start:
       name: start
       in: query
-      description: Start of the time range, in Unix milliseconds.
+      description: Start of the time range, in Unix milliseconds. ISO 8601 is also accepted.
       schema:
         type: integer
     end:
       name: end
       in: query
-      description: End of the time range, in Unix milliseconds.
+      description: End of the time range, in Unix milliseconds. ISO 8601 is also accepted.
       schema:
         type: integer
   responses:

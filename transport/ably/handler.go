@@ -105,5 +105,5 @@ func (h *handler) authenticate(current *auth.Identity, token string) (auth.Ident
 	if current.Concrete() {
 		credentials.ClientID = current.ClientID
 	}
-	return h.keys.Authenticate(credentials)
+	return h.keys.Reauthenticate(credentials)
 }

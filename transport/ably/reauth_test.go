@@ -118,7 +118,7 @@ func TestReauthKeepsTheIdentity(t *testing.T) {
 			{"unidentified becomes somebody", withToken(format, issue("demo.root", "", 0, "")), "demo.root", "alice", "", 40102},
 			{"a key for alice, then her token", format + "&clientId=alice", "demo.root", "alice", "", 0},
 			{"a key for anybody, then a token for alice", format, "demo.root", "alice", "", 0},
-			{"nonsense", format, "", "", "demo.nonsense!", 40145},
+			{"nonsense", format, "", "", "demo.nonsense!", 40005},
 			{"nothing", format, "", "", "", 40101},
 		} {
 			client := w.connect(c.connect)
@@ -171,7 +171,7 @@ func TestResumeAfterARefusedToken(t *testing.T) {
 		good := withToken(format, issue("demo.root", "alice", 0, ""))
 		for token, resumes := range map[string]bool{
 			issue("demo.root", "alice", time.Millisecond, ""): true, // expired by then
-			"demo.nonsense!":                    true,
+			"demo.nonsense!":                    false, // SDKs give up
 			issue("demo.root", "bob", 0, ""):    false,
 			issue("other.root", "alice", 0, ""): false,
 		} {

@@ -47,10 +47,10 @@ func TestAuthenticate(t *testing.T) {
 		{"secret of another app", Credentials{Key: "demo.root:secret2"}, "", 40101},
 		{"unknown key", Credentials{Key: "demo.nope:secret"}, "", 40101},
 		{"unknown app", Credentials{Key: "this.is:wrong"}, "", 40101},
-		{"empty secret of an unknown key", Credentials{Key: "demo.nope:"}, "", 40005},
-		{"not a key", Credentials{Key: "nonsense"}, "", 40005},
+		{"empty secret of an unknown key", Credentials{Key: "demo.nope:"}, "", 40101},
+		{"not a key", Credentials{Key: "nonsense"}, "", 40101},
 		{"nothing", Credentials{}, "", 40101},
-		{"neither token nor JWT", Credentials{Token: "abc"}, "", 40005},
+		{"neither token nor JWT", Credentials{Token: "abc"}, "", 40101},
 		{"client id too long", Credentials{Key: "demo.root:secret", ClientID: strings.Repeat("x", 1025)}, "", 40012},
 		{"client id not text", Credentials{Key: "demo.root:secret", ClientID: "\xff"}, "", 40012},
 	} {
@@ -102,8 +102,8 @@ func TestFromRequest(t *testing.T) {
 		{"bearer token in base64", "", "Bearer " + b64([]byte("app.token!")), "", Credentials{Token: "app.token!"}, 0},
 		{"bearer JWT", "", "Bearer eyJh.eyJz.c2ln", "", Credentials{Token: "eyJh.eyJz.c2ln"}, 0},
 		{"client id header", "clientId=a", "", b64([]byte("älice")), Credentials{ClientID: "älice"}, 0},
-		{"bad basic", "", "Basic %%%", "", Credentials{}, 40005},
-		{"scheme", "", "Digest abc", "", Credentials{}, 40005},
+		{"bad basic", "", "Basic %%%", "", Credentials{}, 40101},
+		{"scheme", "", "Digest abc", "", Credentials{}, 40101},
 		{"bad client id header", "", "", "%%%", Credentials{}, 40012},
 	} {
 		r := httptest.NewRequest("GET", "/?"+c.query, nil)

@@ -46,7 +46,7 @@ func FromUpgrade(r *http.Request, query url.Values) (Credentials, *errcode.Error
 
 // FromRequest collects the credentials of a REST request: the query parameters key, access_token and accessToken, the
 // header Authorization (Basic, Bearer), and the header X-Ably-ClientId. Headers win over parameters. A parameter clientId
-// is what the request is about, as in a question for members, not who sends it. What cannot be read is an error (40005,
+// is what the request is about, as in a question for members, not who sends it. What cannot be read is an error (40101,
 // 40012), nothing offered is not.
 func FromRequest(r *http.Request, query url.Values) (Credentials, *errcode.Error) {
 	c := Credentials{Key: query.Get("key"), Token: query.Get("access_token")}
@@ -76,7 +76,7 @@ func (c *Credentials) authorization(h string) *errcode.Error {
 	case "basic":
 		key, ok := decodeBase64(value)
 		if !ok {
-			return errcode.Errorf(errcode.BadCredential, "header Authorization: the Basic credential is not base64").WithStatus(401)
+			return errcode.Errorf(errcode.Unauthorized, "header Authorization: the Basic credential is not base64")
 		}
 		c.Key, c.Token = key, ""
 	case "bearer":
@@ -92,7 +92,7 @@ func (c *Credentials) authorization(h string) *errcode.Error {
 			c.Key, c.Token = "", text
 		}
 	default:
-		return errcode.Errorf(errcode.BadCredential, "header Authorization: the scheme must be Basic or Bearer").WithStatus(401)
+		return errcode.Errorf(errcode.Unauthorized, "header Authorization: the scheme must be Basic or Bearer")
 	}
 	return nil
 }
@@ -114,10 +114,19 @@ func decodeBase64(s string) (string, bool) {
 // Authenticate says who offers these credentials, as of now.
 //
 // Failures that a fresh token can cure are 40141 (revoked), 40142 (expired), 40143 (unknown), 40144 (bad JWT) and 40145
-// (bad token). The others keep outside 40140–40149: 40101 for missing or wrong ones, 40005 for text that is neither key
-// nor token, 40012 for an impossible clientId, 40102 for one that the token does not allow, 40400 for a JWT of an unknown
+// (a token of another release). The others keep outside 40140–40149: 40101 for missing, malformed or wrong ones,
+// 40012 for an impossible clientId, 40102 for one that the token does not allow, 40400 for a JWT of an unknown
 // key, 40131 for a revoked key and 40120 for one of a disabled app, and for tokens of such keys, and 40300 for a blocked user.
 func (k *Keys) Authenticate(c Credentials) (Identity, *errcode.Error) {
+	id, err := k.Reauthenticate(c)
+	if err != nil && err.Code == errcode.BadCredential {
+		err = errcode.Errorf(errcode.Unauthorized, "%s", err.Message)
+	}
+	return id, err
+}
+
+// Reauthenticate is Authenticate for an open connection, whose SDK expects 40005 for malformed credentials.
+func (k *Keys) Reauthenticate(c Credentials) (Identity, *errcode.Error) {
 	id, err := k.authenticate(c)
 	if err != nil {
 		return id, err
@@ -192,12 +201,27 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 // readText reads a token of either form. inner says that it was carried by another.
 func (k *Keys) readText(text string, now time.Time, inner bool) (*Token, Key, *errcode.Error) {
 	switch {
-	case looksLikeJWT(text):
+	case looksLikeJWT(text) && !k.startsWithApp(text):
 		return k.readJWT(text, now, inner)
 	case strings.Contains(text, "."):
 		return k.readToken(text)
 	}
-	return nil, Key{}, errcode.Errorf(errcode.BadCredential, "the credential is neither a token nor a JWT").WithStatus(401)
+	return nil, Key{}, malformedToken()
+}
+
+// startsWithApp reports whether a token has an app's ID where a JWT has its header.
+func (k *Keys) startsWithApp(text string) bool {
+	first, _, _ := strings.Cut(text, ".")
+	if !k.HasApp(first) {
+		return false
+	}
+	_, isHeader := readPart(first)
+	return !isHeader
+}
+
+// malformedToken is outside the range of token errors, after which SDKs would renew the token without end.
+func malformedToken() *errcode.Error {
+	return errcode.Errorf(errcode.BadCredential, "invalid accessToken: the credential is neither a token nor a JWT").WithStatus(401)
 }
 
 // AuthenticateREST is Authenticate with the two differences that REST clients expect: an unknown key of a known app is

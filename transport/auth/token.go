@@ -98,19 +98,19 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// readToken reads a token of ours: 40145 when it cannot be one, 40143 when its key is unknown or did not seal it, 40131 or
+// readToken reads a token of ours: 40005 when it cannot be one, 40143 when its key is unknown or did not seal it, 40131 or
 // 40120 when its key is shut.
 func (k *Keys) readToken(text string) (*Token, Key, *errcode.Error) {
 	app, rest, _ := strings.Cut(text, ".")
 	b, ok := opaque.Bytes(strings.TrimRight(rest, "="))
 	if !ok || len(b) < 2 || b[0] != tokenVersion {
-		return nil, Key{}, errcode.Errorf(errcode.BadToken, "invalid token format: %s", errToken)
+		return nil, Key{}, malformedToken()
 	}
 	r := reader{rest: b[1:]}
 	id := r.text()
 	open := len(b) - len(r.rest)
 	if r.bad || id == "" || len(r.rest) < tokenNonce {
-		return nil, Key{}, errcode.Errorf(errcode.BadToken, "invalid token format: %s", errToken)
+		return nil, Key{}, malformedToken()
 	}
 	key, known := k.find(app, id)
 	if !known {

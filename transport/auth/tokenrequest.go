@@ -15,7 +15,6 @@ import (
 const (
 	// TimestampWindow is how far the timestamp of a token request may be off, before and after.
 	TimestampWindow = 2 * time.Minute
-	nonceMin        = 16
 	nonceMax        = 1024
 )
 
@@ -76,10 +75,10 @@ type TokenDetails struct {
 }
 
 // Issue makes a token of the key keyName. The request is signed with that key, or by is who sent it with that very key.
-// That a nonce comes once only is the caller's to see to, after this: a request that is refused uses up none.
+// That a nonce and timestamp come once only is the caller's to see to, after this: a request that is refused uses up none.
 //
 // Refusals: 40400 for an unknown key, 40101 for a wrong or missing signature, 40131 and 40120 for a key that is shut, 40104
-// for a clock that is off, 40003 for values that cannot be, 40012 for an impossible client id, 40160 when nothing of what is
+// for a clock that is off, 40000 for an invalid capability, 40003 for other invalid values, 40012 for an impossible client id, 40160 when nothing of what is
 // asked for is allowed.
 func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Time) (*TokenDetails, *errcode.Error) {
 	key, known := k.set.Load().keys[keyName]
@@ -104,7 +103,7 @@ func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Tim
 	if r.Capability != "" {
 		asked, bad := ParseCapabilityJSON(r.Capability)
 		if bad != nil {
-			return nil, errcode.Errorf(errcode.BadParamValue, "%v", bad)
+			return nil, errcode.Errorf(errcode.BadRequest, "%v", bad)
 		}
 		if t.Capability = asked.Intersect(key.Capability); t.Capability.Empty() {
 			return nil, errcode.Errorf(errcode.NoCapability, "the key's capability allows none of the requested operations")
@@ -140,8 +139,8 @@ func (r *TokenRequest) proven(key *Key, by *Identity, now time.Time) *errcode.Er
 	if off := now.UnixMilli() - at; off > TimestampWindow.Milliseconds() || off < -TimestampWindow.Milliseconds() {
 		return errcode.Errorf(errcode.ClockSkew, "timestamp of the token request is not current: it is off by %d ms", off)
 	}
-	if len(r.Nonce) < nonceMin || len(r.Nonce) > nonceMax {
-		return errcode.Errorf(errcode.BadParamValue, "nonce of a token request must have %d to %d characters", nonceMin, nonceMax)
+	if r.Nonce == "" || len(r.Nonce) > nonceMax {
+		return errcode.Errorf(errcode.BadParamValue, "nonce of a token request must have 1 to %d characters", nonceMax)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -50,4 +51,11 @@ func (c *Channels) Absent(app string) {
 			}
 		})
 	}
+}
+
+// compareByIndex orders the members of a fixture by the index in their IDs.
+func compareByIndex(a, b frame.Member) int {
+	_, i, _ := a.Said()
+	_, j, _ := b.Said()
+	return cmp.Compare(i, j)
 }

@@ -6,6 +6,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
 )
 
 var errDetached = errcode.Errorf(errcode.PresenceState, "the channel was detached, or reattached without the presence mode")
@@ -27,7 +28,14 @@ func (t *presenceTracker) change(a *attachment, r *request) {
 			t.requests.fail(r, errDetached)
 			return
 		}
-		t.ownerFor(a).begin(r, time.Now(), t.cfg.ConnectionStateTTL)
+		o := t.ownerFor(a)
+		if n := o.absentLeaves(r.message.(*frame.PresenceChange)); n > 0 {
+			if refusal := a.conn.limiter.gate.Spend(limits.MessageRate, n); refusal != nil {
+				t.requests.fail(r, refusal.Info())
+				return
+			}
+		}
+		o.begin(r, time.Now(), t.cfg.ConnectionStateTTL)
 		t.requests.start(r)
 	})
 }

@@ -122,6 +122,9 @@ func (o *presenceOwner) report() frame.Hold {
 	for _, clientID := range slices.Sorted(maps.Keys(members)) {
 		hold.Members = append(hold.Members, members[clientID])
 	}
+	if o.fixture { // they enter in the order in which they were given
+		slices.SortFunc(hold.Members, compareByIndex)
+	}
 	hold.Members = append(hold.Members, o.entered...)
 	return hold
 }
@@ -159,6 +162,17 @@ func (o *presenceOwner) dropStaleReentries(change *frame.PresenceChange, now tim
 func (o *presenceOwner) mayHave(clientID string) bool {
 	_, isMember := o.members[clientID]
 	return isMember || !o.complete || o.entering[clientID] > 0
+}
+
+// absentLeaves counts the leaves with data of clients that are not members. They are delivered like messages, and so count toward the
+// app's message rate and quota, from which other leaves are exempt.
+func (o *presenceOwner) absentLeaves(change *frame.PresenceChange) (n int) {
+	for i := range change.Members {
+		if m := &change.Members[i]; m.Action == frame.Leave && m.Kind != frame.NoData && !o.mayHave(m.ClientID) {
+			n++
+		}
+	}
+	return n
 }
 
 func (o *presenceOwner) countEntering(change *frame.PresenceChange, n int) {

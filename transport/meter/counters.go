@@ -123,14 +123,14 @@ func (r *reader) err() error {
 	return nil
 }
 
-// counters skips those that this version does not know.
-func (r *reader) counters(extra ...*int64) (c Counters) {
+// counters skips those that this version does not know. It stores the values from firstExtra on in extra.
+func (r *reader) counters(extra ...uint64) (c Counters) {
 	for range r.count(2) {
 		i, v := r.Uvarint(), r.Uvarint()
 		if i < uint64(numCounters) {
 			c[i] = v
 		} else if i -= firstExtra; i < uint64(len(extra)) {
-			*extra[i] = int64(v)
+			extra[i] = v
 		}
 	}
 	return c

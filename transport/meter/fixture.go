@@ -18,7 +18,8 @@ type fixture struct {
 	Unit          string            `json:"unit"`
 	Inbound       fixtureDirections `json:"inbound"`
 	Outbound      fixtureDirections `json:"outbound"`
-	Connections   map[string]gauge  `json:"connections"` // by kind, or all; none is counted apart
+	Persisted     Persisted         `json:"persisted"`
+	Connections   map[string]gauge  `json:"connections"` // by kind, or all
 	Channels      gauge             `json:"channels"`
 	APIRequests   Requests          `json:"apiRequests"`
 	TokenRequests Requests          `json:"tokenRequests"`
@@ -98,7 +99,9 @@ func (f *fixture) row() (r Row, err error) {
 	c[ChannelsOpened], c[ChannelsRefused] = f.Channels.Opened, f.Channels.Refused
 	c[APIRequests], c[APIRequestsFailed] = f.APIRequests.Succeeded, f.APIRequests.Failed
 	c[TokenRequests], c[TokenRequestsFailed] = f.TokenRequests.Succeeded, f.TokenRequests.Failed
-	return r, nil
+	c[APIRequestsRefused], c[TokenRequestsRefused] = f.APIRequests.Refused, f.TokenRequests.Refused
+	r.details, err = f.details(r.Ms)
+	return r, err
 }
 
 func (g *gauge) measured(ms int64) (Gauge, error) {

@@ -12,6 +12,8 @@ type Row struct {
 	// ChannelsPeakAt and ConnectionsPeakAt are when each peak was first reached, in Unix seconds. They are 0 if the peak is 0, or if a
 	// released version measured it.
 	ChannelsPeakAt, ConnectionsPeakAt int64
+
+	details *fixtureDetails // nil in measured rows; never written to
 }
 
 // Gauge is what became of a number that goes up and down.
@@ -54,6 +56,9 @@ func (r *Row) Merge(o *Row) {
 		return
 	}
 	first := r.Samples == 0
+	if o.details != nil {
+		r.details = o.details.merged(r.details)
+	}
 	if o.Channels.Peak > r.Channels.Peak || o.Channels.Peak == r.Channels.Peak && o.ChannelsPeakAt < r.ChannelsPeakAt {
 		r.ChannelsPeakAt = o.ChannelsPeakAt
 	}
@@ -86,6 +91,9 @@ func (r *Row) append(dst []byte) []byte {
 	} {
 		dst = binary.AppendUvarint(dst, uint64(v))
 	}
+	if r.details != nil {
+		return r.Counters.append(dst, append([]uint64{uint64(r.ChannelsPeakAt), uint64(r.ConnectionsPeakAt)}, r.details[:]...)...)
+	}
 	return r.Counters.append(dst, uint64(r.ChannelsPeakAt), uint64(r.ConnectionsPeakAt))
 }
 
@@ -96,6 +104,11 @@ func (r *reader) row() (w Row) {
 	} {
 		*v = r.int()
 	}
-	w.Counters = r.counters(&w.ChannelsPeakAt, &w.ConnectionsPeakAt)
+	var extra [2 + numDetails]uint64
+	w.Counters = r.counters(extra[:]...)
+	w.ChannelsPeakAt, w.ConnectionsPeakAt = int64(extra[0]), int64(extra[1])
+	if details := fixtureDetails(extra[2:]); details != (fixtureDetails{}) {
+		w.details = new(details)
+	}
 	return w
 }

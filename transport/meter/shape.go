@@ -68,6 +68,9 @@ func leaves(r *Row) []leaf {
 	traffic("outbound.realtime", out, outBytes)
 	traffic("outbound.all", out, outBytes)
 	traffic("all", in+out, inBytes+outBytes)
+	if r.details != nil {
+		list = append(list, r.details.leaves(r)...)
+	}
 	return list
 }
 
@@ -97,9 +100,10 @@ type Nested struct {
 	All           Traffic     `json:"all"`
 	Inbound       Directions  `json:"inbound"`
 	Outbound      Directions  `json:"outbound"`
+	Persisted     Persisted   `json:"persisted,omitzero"` // only in fixtures
 	Connections   Connections `json:"connections"`
 	Channels      Resource    `json:"channels"`
-	APIRequests   Requests    `json:"apiRequests"`
+	APIRequests   Requests    `json:"apiRequests"` // without token requests
 	TokenRequests Requests    `json:"tokenRequests"`
 }
 
@@ -127,7 +131,9 @@ type Directions struct {
 
 // Connections is connections by kind.
 type Connections struct {
-	All Resource `json:"all"`
+	All   Resource `json:"all"`
+	Plain Resource `json:"plain,omitzero"` // only in fixtures
+	TLS   Resource `json:"tls,omitzero"`   // likewise
 }
 
 // Resource is a gauge and what goes with it.
@@ -165,17 +171,18 @@ func (e *Entry) Nested() Nested {
 	}
 	connections := resource(&r.Connections, ConnectionsOpened, ConnectionsRefused)
 	connections.Failed = c[ConnectionsFailed]
-	tokens := Requests{c[TokenRequests], c[TokenRequestsFailed], c[TokenRequestsRefused]}
-	return Nested{
+	n := Nested{
 		IntervalID: e.Unit.ID(e.StartMs), Unit: e.Unit.String(), InProgress: e.inProgress(),
-		All:         traffic(in+c[OutboundRealtime], inBytes+c[OutboundRealtimeBytes], failed, refused),
-		Inbound:     Directions{All: traffic(in, inBytes, failed, refused), Realtime: realtime, REST: &rest},
-		Outbound:    Directions{All: out, Realtime: out},
-		Connections: Connections{All: connections},
-		Channels:    resource(&r.Channels, ChannelsOpened, ChannelsRefused),
-		APIRequests: Requests{
-			tokens.Succeeded + c[APIRequests], tokens.Failed + c[APIRequestsFailed], tokens.Refused + c[APIRequestsRefused],
-		},
-		TokenRequests: tokens,
+		All:           traffic(in+c[OutboundRealtime], inBytes+c[OutboundRealtimeBytes], failed, refused),
+		Inbound:       Directions{All: traffic(in, inBytes, failed, refused), Realtime: realtime, REST: &rest},
+		Outbound:      Directions{All: out, Realtime: out},
+		Connections:   Connections{All: connections},
+		Channels:      resource(&r.Channels, ChannelsOpened, ChannelsRefused),
+		APIRequests:   Requests{c[APIRequests], c[APIRequestsFailed], c[APIRequestsRefused]},
+		TokenRequests: Requests{c[TokenRequests], c[TokenRequestsFailed], c[TokenRequestsRefused]},
 	}
+	if d := r.details; d != nil {
+		n.Persisted, n.Connections.Plain, n.Connections.TLS = d.persisted(), d.connections(r, plainConnections), d.connections(r, tlsConnections)
+	}
+	return n
 }

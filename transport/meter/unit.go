@@ -84,6 +84,9 @@ func ParseTime(text string) (first, last int64, err error) {
 			return first, Unit(u).End(first) - 1, nil
 		}
 	}
+	if ms, ok := ParseTimestamp(text); ok {
+		return ms, ms, nil
+	}
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || ms < 0 || ms > maxMs {
 		return 0, 0, fmt.Errorf("%.40q is neither a time in ms nor an interval like 2006-01-02:15:04", text)

@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/filter"
+	"innkeeper/transport/meter"
 )
 
 // past is a page of a channel's history, as its links carry it.
@@ -158,13 +159,11 @@ func (c *call) readPast() (p past, err *errcode.Error) {
 	if p.limit, err = c.number("limit", limitDefault, 1, limitMax); err != nil {
 		return p, err
 	}
-	const latest = 1 << 53
-	for key, into := range map[string]*int64{"start": &p.start, "end": &p.end} {
-		n, err := c.number(key, 0, 0, latest)
-		if err != nil {
-			return p, err
-		}
-		*into = int64(n)
+	if p.start, err = c.instant("start"); err != nil {
+		return p, err
+	}
+	if p.end, err = c.instant("end"); err != nil {
+		return p, err
 	}
 	if p.end > 0 && p.start > p.end {
 		return p, errcode.Errorf(errcode.BadParamValue, "start is later than end")
@@ -188,6 +187,21 @@ func (c *call) readPast() (p past, err *errcode.Error) {
 		p.cursor, p.skip = position, n
 	}
 	return p, nil
+}
+
+// instant reads a parameter that is a time, in Unix milliseconds or in ISO 8601. It returns 0 if the parameter is absent.
+func (c *call) instant(key string) (int64, *errcode.Error) {
+	const latest = 1 << 53
+	text := c.query.Get(key)
+	if ms, ok := meter.ParseTimestamp(text); ok {
+		return max(ms, 1), nil // 0 would mean that there is no bound
+	}
+	ms, err := c.number(key, 0, 0, latest)
+	if err != nil {
+		return 0, errcode.Errorf(errcode.BadParamValue,
+			"%s must be a number of milliseconds from 0 to %d, or a time such as 2006-01-02T15:04:05Z, got %.40q", key, latest, text)
+	}
+	return int64(ms), nil
 }
 
 // number reads a parameter that is a number.

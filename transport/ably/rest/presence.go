@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -50,7 +51,10 @@ func (c *call) presence(_ string, name channelname.Name) *errcode.Error {
 	if err := mayLook(&id, name.Resource()); err != nil {
 		return err
 	}
-	p := roster{clientID: c.query.Get("clientId"), connID: c.query.Get("connectionId")}
+	p := roster{ // the Ruby SDK sends the names of its options unchanged
+		clientID: cmp.Or(c.query.Get("clientId"), c.query.Get("client_id")),
+		connID:   cmp.Or(c.query.Get("connectionId"), c.query.Get("connection_id")),
+	}
 	if p.limit, err = c.number("limit", limitDefault, 1, limitMax); err != nil {
 		return err
 	}

@@ -253,6 +253,9 @@ func (c *call) route() *errcode.Error {
 	if name, ok := strings.CutSuffix(rest, "/messages"); ok && c.r.Method == http.MethodPost {
 		return c.onChannel(name, c.publish)
 	}
+	if name, ok := strings.CutSuffix(rest, "/publish"); ok && c.r.Method == http.MethodPost && !hasSubresource(name) {
+		return c.onChannel(name, c.publish) // the path that the Ruby SDK uses
+	}
 	if name, ok := strings.CutSuffix(rest, "/presence/history"); ok && get && !hasSubresource(name) {
 		return c.onChannel(name, func(_ string, name channelname.Name) *errcode.Error {
 			return c.history("history", name, frame.OnlyPresence)

@@ -290,7 +290,7 @@ func TestErrors(t *testing.T) {
 		{"wrong secret", "POST", publish, `{}`, []string{"Authorization: " + basic("demo.root:wrong")}, 401, 40101, ""},
 		{"unknown key", "GET", "/channels", ``, []string{"Authorization: " + basic("demo.nope:secret")}, 401, 40400, "no key"},
 		{"unknown app", "GET", "/channels", ``, []string{"Authorization: " + basic("nope.root:secret")}, 401, 40101, ""},
-		{"not a key", "GET", "/channels", ``, []string{"Authorization: " + basic("nonsense")}, 401, 40005, "appId.keyId:secret"},
+		{"not a key", "GET", "/channels", ``, []string{"Authorization: " + basic("nonsense")}, 401, 40101, "appId.keyId:secret"},
 		{"no capability to publish", "POST", publish, `{}`, []string{"Authorization: " + basic("demo.sub:secret")}, 401, 40160, "publish"},
 		{"no capability on the channel", "POST", publish, `{}`, []string{"Authorization: " + basic("demo.foo:secret")}, 401, 40160, ""},
 		{"no capability to look", "GET", "/channels/a", ``, []string{"Authorization: " + basic("demo.sub:secret")}, 401, 40160, "channel-metadata"},

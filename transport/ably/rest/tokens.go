@@ -81,12 +81,12 @@ func (c *call) requestToken(keyName string) *errcode.Error {
 		return err
 	}
 	if request.MAC != "" {
-		fresh, failure := c.cfg.Authority.ClaimNonce(c.r.Context(), keyName, request.Nonce, now.Add(2*auth.TimestampWindow+nonceLeeway))
+		fresh, failure := c.cfg.Authority.ClaimNonce(c.r.Context(), keyName, request.Nonce, request.Timestamp, now.Add(2*auth.TimestampWindow+nonceLeeway))
 		switch {
 		case failure != nil:
 			return c.backendError("claim a nonce", failure)
 		case !fresh:
-			return errcode.Errorf(errcode.NonceReplayed, "the nonce of the token request has already been used")
+			return errcode.Errorf(errcode.NonceReplayed, "the nonce of the token request has already been used with this timestamp")
 		}
 	}
 	return c.replyDocument(http.StatusCreated, details)

@@ -27,11 +27,11 @@ type fakeAuthority struct {
 	err     error
 }
 
-func (a *fakeAuthority) ClaimNonce(_ context.Context, keyName, nonce string, until time.Time) (bool, error) {
+func (a *fakeAuthority) ClaimNonce(_ context.Context, keyName, nonce, timestamp string, until time.Time) (bool, error) {
 	if a.err != nil {
 		return false, a.err
 	}
-	at := keyName + " " + nonce
+	at := keyName + " " + nonce + " " + timestamp
 	if a.nonces[at].After(time.Now()) {
 		return false, nil
 	}
@@ -142,10 +142,10 @@ func TestRequestTokenRefusals(t *testing.T) {
 		{"unknown key", "/keys/demo.nope/requestToken", tokenRequest(nil), []string{noAuth}, 404, 40400},
 		{"bad mac", requestToken, `{"mac":"x","keyName":"demo.root"}`, []string{noAuth}, 401, 40101},
 		{"old", requestToken, tokenRequest(func(r *auth.TokenRequest) { r.Timestamp = "1700000000000" }), []string{noAuth}, 401, 40104},
-		{"short nonce", requestToken, tokenRequest(func(r *auth.TokenRequest) { r.Nonce = "short" }), []string{noAuth}, 400, 40003},
+		{"no nonce", requestToken, tokenRequest(func(r *auth.TokenRequest) { r.Nonce = "" }), []string{noAuth}, 400, 40003},
 		{"ttl", requestToken, `{"ttl":-1}`, nil, 400, 40003},
 		{"ttl no number", requestToken, `{"ttl":"x"}`, nil, 400, 40003},
-		{"capability", requestToken, `{"capability":"{\"a\":[\"fly\"]}"}`, nil, 400, 40003},
+		{"capability", requestToken, `{"capability":"{\"a\":[\"fly\"]}"}`, nil, 400, 40000},
 		{"capability as an object", requestToken, `{"capability":{"a":["*"]}}`, nil, 400, 40003},
 		{"no object", requestToken, `[]`, nil, 400, 40001},
 		{"not JSON", requestToken, `{`, nil, 400, 40001},

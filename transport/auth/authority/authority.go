@@ -26,7 +26,7 @@ import (
 const (
 	TableApps        = "apps"        // app id → auth.App as JSON
 	TableRevocations = "revocations" // key name, target and times → auth.Revocation as JSON
-	TableNonces      = "nonces"      // key name and hash of the nonce → who claimed it
+	TableNonces      = "nonces"      // key name and hash of the timestamp and nonce → who claimed it
 )
 
 // DefaultAccount is the account of apps that name none.
@@ -93,18 +93,26 @@ func (a *Authority) Reload(keys []auth.Key, accounts map[string]string, adopts b
 }
 
 // ClaimNonce implements rest.Authority.
-func (a *Authority) ClaimNonce(ctx context.Context, keyName, nonce string, until time.Time) (bool, error) {
-	hash := sha256.Sum256([]byte(nonce))
+func (a *Authority) ClaimNonce(ctx context.Context, keyName, nonce, timestamp string, until time.Time) (bool, error) {
+	// Earlier releases claim the nonce alone. During an upgrade, their claims count for every timestamp.
+	if _, claimed := a.c.Log.Row(TableNonces, nonceKey(keyName, nonce)); claimed {
+		return false, nil
+	}
 	claim := make([]byte, 8) // distinguishes a retried claim from another one
 	rand.Read(claim)
 	_, err := a.c.Log.Put(ctx, tables.Put{
-		Table: TableNonces, Key: keyName + " " + string(hash[:16]), Value: claim, IfAbsent: true, ExpireMs: until.UnixMilli(),
+		Table: TableNonces, Key: nonceKey(keyName, timestamp+"\n"+nonce), Value: claim, IfAbsent: true, ExpireMs: until.UnixMilli(),
 		NoWait: true, // the commit decides; nobody reads the row here
 	})
 	if errors.Is(err, tables.ErrExists) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+func nonceKey(keyName, text string) string {
+	hash := sha256.Sum256([]byte(text))
+	return keyName + " " + string(hash[:16])
 }
 
 // Revoke implements rest.Authority.

@@ -168,13 +168,20 @@ func TestKeyThatCannotBeRead(t *testing.T) {
 func TestNonces(t *testing.T) {
 	w := newWorld(t)
 	until := time.Now().Add(time.Minute)
-	for i, want := range []bool{true, false} {
-		if ok, err := w.ClaimNonce(t.Context(), "demo.root", "once", until); ok != want || err != nil {
-			t.Errorf("claim %d: %v %v, want %v", i, ok, err, want)
+	earlier := sha256.Sum256([]byte("of an earlier release"))
+	if _, err := w.log.Put(t.Context(), tables.Put{Table: authority.TableNonces, Key: "demo.root " + string(earlier[:16])}); err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range []struct {
+		nonce, timestamp string
+		fresh            bool
+	}{{"once", "1", true}, {"once", "1", false}, {"once", "2", true}, {"of an earlier release", "1", false}} {
+		if ok, err := w.ClaimNonce(t.Context(), "demo.root", c.nonce, c.timestamp, until); ok != c.fresh || err != nil {
+			t.Errorf("claim %d: %v %v, want %v", i, ok, err, c.fresh)
 		}
 	}
 	w.log.Fail = func(string, string) error { return &tables.Unavailable{Err: errors.New("no leader")} }
-	if ok, err := w.ClaimNonce(t.Context(), "demo.root", "another", until); ok || err == nil {
+	if ok, err := w.ClaimNonce(t.Context(), "demo.root", "another", "1", until); ok || err == nil {
 		t.Errorf("claimed without a log: %v %v", ok, err)
 	}
 }

@@ -47,7 +47,7 @@ func rules() []check {
 			c.silent(nack)
 		}},
 		{section: "0.6", name: "the ERROR of a connection has no key channel", run: func(e *env) {
-			e.fails(e.refused(0, "key=nonsense"), 40005, 401)
+			e.fails(e.refused(0, "key=nonsense"), 40101, 401)
 		}},
 		{section: "0.6", name: "the ERROR of a channel has its name", run: func(e *env) {
 			c := e.connect(0)

@@ -157,8 +157,13 @@ func edits() []check {
 			e.is("action", got["action"], summaryAction)
 			e.is("serial", got["serial"], serial)
 			e.is("total", got.obj("annotations").obj("summary").obj("likes:flag.v1")["total"], 1)
+			e.is("message", []any{got["name"], got["data"], got["clientId"]}, []any{"n", "one", "alice"})
+			c.publish(name, edit(updateAction, serial, "data", "two"))
+			s.hear(name)
 			annotate(1, c)
-			total := s.hear(name).obj("annotations").obj("summary").obj("likes:flag.v1")
+			got = s.hear(name)
+			e.is("current message", []any{got["action"], got["name"], got["data"]}, []any{summaryAction, "n", "two"})
+			total := got.obj("annotations").obj("summary").obj("likes:flag.v1")
 			e.ok("taken back", len(total) == 0 || equal(total["total"], 0))
 		}},
 		{section: "4.8", name: "annotations themselves reach who asks for them", run: func(e *env) {

@@ -169,10 +169,14 @@ func presence() []check {
 			a.enters(name, member(leave, ""))
 			e.is("data", w.sees(name)["data"], "kept")
 		}},
-		{section: "5.1", name: "a leave of who is not there is acknowledged and not told", run: func(e *env) {
+		{section: "5.1", name: "a leave of an absent client is delivered only if it has data", run: func(e *env) {
 			name, a, w := watched(e)
 			a.enters(name, member(leave, ""))
 			w.silent(presenceFrame)
+			a.enters(name, member(leave, "", "data", "bye"))
+			got := w.sees(name)
+			e.is("leave", []any{got["action"], got["clientId"], got["data"]}, []any{leave, "alice", "bye"})
+			e.is("members", len(present(e, 2, name)), 0)
 		}},
 		{section: "5.1", name: "an update of who is not there enters", run: func(e *env) {
 			name, a, w := watched(e)

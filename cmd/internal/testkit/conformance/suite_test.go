@@ -36,6 +36,7 @@ func suite() []check {
 		webClients(),
 		eventStreams(),
 		quickStarts(),
+		backendSDKs(),
 		reconnecting(),
 		fences(),
 	)
