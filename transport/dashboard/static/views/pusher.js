@@ -21,7 +21,7 @@ const fields = [
   { name: 'key', label: 'Key', kind: 'text', needed: true, about: 'Use the key that your clients already have.' },
   { name: 'secret', label: 'Secret', kind: 'text', about: 'The secret is never displayed. Leave this empty to keep the current one.' },
   { name: 'authorize_within', label: 'Close unauthorized connections after', kind: 'text', hint: 'never' },
-  { name: 'allowed_origins', label: 'Allowed origins', kind: 'json', hint: '["shop.example.com", "*.example.org"]', about: 'Leave this empty to allow all.' },
+  { name: 'allowed_origins', label: 'Allowed origins', kind: 'lines', hint: 'shop.example.com', about: 'One host or origin per line. Leave this empty to allow all.' },
   { name: 'payloads', label: 'Payloads', kind: 'text', hint: 'pusher or soketi' },
   ...switches,
   { name: 'webhooks', label: 'Webhooks', kind: 'json', hint: '[{"url": "URL of your backend", "events": ["member_removed"]}]' },
