@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -11,7 +13,7 @@ import (
 )
 
 type importSoketiCmd struct {
-	File string `arg:"" help:"soketi's JSON configuration, a .env file with its variables, or - for standard input."`
+	File string `arg:"" help:"soketi's JSON configuration, a .env or Compose file with its variables, or - for standard input."`
 }
 
 func (importSoketiCmd) Help() string {
@@ -25,7 +27,7 @@ Example:
 func (c importSoketiCmd) Run(w world) error { return importPusher(w, c.File, pusherimport.Soketi) }
 
 type importLaravelCmd struct {
-	File string `arg:"" help:"The application's .env file, or - for standard input."`
+	File string `arg:"" help:"The application's .env or Compose file, or - for standard input."`
 }
 
 func (importLaravelCmd) Help() string {
@@ -38,19 +40,21 @@ Example:
 // Run prints the converted configuration.
 func (c importLaravelCmd) Run(w world) error { return importPusher(w, c.File, pusherimport.Laravel) }
 
-func importPusher(w world, path string, convert func(text string) (pusherimport.Result, error)) error {
+func importPusher(w world, path string, convert func(pusherimport.Source) (pusherimport.Result, error)) error {
 	full, err := config.ExpandHome(path)
 	if err != nil {
 		return err
 	}
-	text, err := readFileOrStdin(w, full)
-	if err == nil {
-		text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text) // editors on Windows write a BOM, or UTF-16
-	}
+	text, err := decodeText(readFileOrStdin(w, full))
 	if err != nil {
 		return fmt.Errorf("cannot read the configuration: %w", err)
 	}
-	imported, err := convert(string(text))
+	imported, err := convert(pusherimport.Source{Text: text, Environ: w.environ, ReadFile: func(name string) (string, error) {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(filepath.Dir(full), name)
+		}
+		return decodeText(os.ReadFile(name))
+	}})
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -58,4 +62,12 @@ func importPusher(w world, path string, convert func(text string) (pusherimport.
 		return fmt.Errorf("%s cannot be converted: %v", path, problems[0])
 	}
 	return printImported(w, imported.Document, imported.Notes)
+}
+
+// decodeText converts the result of reading a file to UTF-8. Editors on Windows write a BOM, or UTF-16.
+func decodeText(data []byte, err error) (string, error) {
+	if err == nil {
+		data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	}
+	return string(data), err
 }

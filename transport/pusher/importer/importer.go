@@ -2,8 +2,10 @@
 package importer
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -11,10 +13,26 @@ import (
 type Result struct {
 	Document map[string]any // with the keys of Innkeeper's configuration file
 	Notes    []string       // what could not be converted, and what the operator has to do
+
+	problems []error
 }
 
 func (r *Result) note(format string, args ...any) {
-	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); !slices.Contains(r.Notes, text) { // apps share the global settings
+		r.Notes = append(r.Notes, text)
+	}
+}
+
+// fail records an invalid value. The conversion goes on, so that all of them are reported together.
+func (r *Result) fail(format string, args ...any) {
+	r.problems = append(r.problems, fmt.Errorf(format, args...))
+}
+
+func (r *Result) finish() (Result, error) {
+	if len(r.problems) > 0 {
+		return Result{}, errors.Join(r.problems...)
+	}
+	return *r, nil
 }
 
 // set sets a key in a section of the document.
@@ -28,7 +46,7 @@ func (r *Result) set(section, key string, value any) {
 var notInID = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
 
 // addApp adds an app, with an unused ID that is derived from name.
-func (r *Result) addApp(name string, pusher map[string]any) {
+func (r *Result) addApp(name string, pusher, limits map[string]any) {
 	base := strings.Trim(notInID.ReplaceAllString(name, "-"), "-")
 	if base = base[:min(len(base), 56)]; base == "" {
 		base = "app"
@@ -42,5 +60,9 @@ func (r *Result) addApp(name string, pusher map[string]any) {
 	for n := 2; taken[id]; n++ {
 		id = fmt.Sprintf("%s-%d", base, n)
 	}
-	r.Document["apps"] = append(apps, map[string]any{"id": id, "pusher": pusher})
+	app := map[string]any{"id": id, "pusher": pusher}
+	if len(limits) > 0 {
+		app["limits"] = limits
+	}
+	r.Document["apps"] = append(apps, app)
 }

@@ -3,43 +3,144 @@ package importer
 import (
 	"cmp"
 	"errors"
-	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
 	"strings"
 )
 
-// Laravel converts the .env file of an application that broadcasts through Pusher, soketi or Reverb.
-func Laravel(text string) (Result, error) {
-	vars, err := parseEnv(text)
+var laravelServices = []*regexp.Regexp{
+	regexp.MustCompile(`reverb:start`), regexp.MustCompile(`(?im)^(REVERB_APP_KEY|PUSHER_APP_KEY|PUSHER_URL)`), regexp.MustCompile(`(?m)^env_file`),
+}
+
+// reverbOption matches the options of reverb:start that override variables.
+var reverbOption = regexp.MustCompile(`--(host|port|path)[= ]["']?([^\s"']+)`)
+
+// Laravel converts the variables of an application that broadcasts through Pusher, soketi or Reverb. They are in a .env file or a Compose
+// file.
+func Laravel(src Source) (Result, error) {
+	r := Result{Document: map[string]any{}}
+	vars, err := r.readLaravel(src)
 	if err != nil {
 		return Result{}, err
 	}
-	driver := strings.ToLower(cmp.Or(vars["BROADCAST_CONNECTION"], vars["BROADCAST_DRIVER"]))
-	prefix := "PUSHER"
-	if driver == "reverb" || driver != "pusher" && vars["REVERB_APP_KEY"] != "" {
-		prefix = "REVERB"
+	s := newSettings(vars)
+	for _, found := range s {
+		if word := strings.ToLower(strings.Trim(found.value, "()")); word == "null" || word == "empty" { // as Laravel's env function
+			found.value = ""
+		}
 	}
-	pusher := map[string]any{"client_events": true}
-	var missing []error
-	for _, field := range [][2]string{{"app_id", "_APP_ID"}, {"key", "_APP_KEY"}, {"secret", "_APP_SECRET"}} {
-		name := prefix + field[1]
-		switch value := vars[name]; {
-		case value == "" || strings.EqualFold(value, "null"):
-			missing = append(missing, fmt.Errorf("%s is not set; import the .env file of the environment that has the credentials", name))
+	name := strings.ToLower(cmp.Or(s.peek("APP_NAME"), "laravel"))
+	r.set("channels", "per_connection", unlimited)
+	driver := strings.ToLower(cmp.Or(s.peek("BROADCAST_CONNECTION"), s.peek("BROADCAST_DRIVER")))
+	if driver == "reverb" || driver != "pusher" && s.peek("REVERB_APP_KEY") != "" {
+		r.addReverbApp(name, s)
+	} else {
+		r.addPusherApp(name, s)
+	}
+	r.reportUnused(s, []explanation{{"SOKETI_", "they configure the server, so import this file with: innkeeper config import soketi"}})
+	return r.finish()
+}
+
+func (r *Result) readLaravel(src Source) (map[string]string, error) {
+	if strings.HasPrefix(strings.TrimSpace(src.Text), "<?php") {
+		return nil, errors.New("PHP files cannot be imported; pass the application's .env file")
+	}
+	if !composeStart.MatchString(src.Text) {
+		return parseEnv(src.Text)
+	}
+	c, err := parseCompose(src)
+	if err != nil {
+		return nil, err
+	}
+	name, ok := c.choose(r, laravelServices...)
+	if !ok {
+		return nil, errors.New("no service of the Compose file runs reverb:start or has REVERB_ or PUSHER_ variables; import the application's " +
+			".env file, or use: innkeeper config import soketi")
+	}
+	own, err := c.variables(r, name)
+	if err != nil {
+		return nil, err
+	}
+	vars := map[string]string{}
+	if own["REVERB_APP_KEY"]+own["PUSHER_APP_KEY"]+own["PUSHER_URL"] == "" { // the application reads its .env file itself
+		if file, err := c.readEnvFile(".env"); err == nil {
+			vars = file
+		}
+	}
+	maps.Copy(vars, own)
+	command, _ := c.interpolate(c.services[name].command())
+	if _, options, found := strings.Cut(command, "reverb:start"); found {
+		vars["BROADCAST_CONNECTION"] = "reverb"
+		for _, m := range reverbOption.FindAllStringSubmatch(options, -1) {
+			vars["REVERB_SERVER_"+strings.ToUpper(m[1])] = m[2]
+		}
+	}
+	return vars, nil
+}
+
+// credentials returns a pusher section with the app ID, key and secret in the variables with a prefix. fallback supplies missing ones.
+func (r *Result) credentials(s settings, prefix string, fallback map[string]string) map[string]any {
+	pusher := map[string]any{}
+	for _, field := range [][2]string{{"app_id", "APP_ID"}, {"key", "APP_KEY"}, {"secret", "APP_SECRET"}} {
+		found := s.use(prefix + field[1])
+		switch value := cmp.Or(found.value, fallback[field[0]]); {
+		case value == "":
+			r.fail("%s is not set; import the .env file of the environment that has the credentials", found.name)
 		case reference.MatchString(value):
-			missing = append(missing, fmt.Errorf("%s refers to a variable that the file does not define; write the value itself", name))
+			r.fail("%s refers to a variable that the file does not define; write the value itself", found.name)
 		default:
 			pusher[field[0]] = value
 		}
 	}
-	if len(missing) > 0 {
-		return Result{}, errors.Join(missing...)
+	return pusher
+}
+
+func (r *Result) addPusherApp(name string, s settings) {
+	fallback := r.pusherURL(s.use("PUSHER_URL"), s.peek("PUSHER_APP_KEY") == "")
+	fallback["key"], fallback["secret"] = cmp.Or(s.get("PUSHER_KEY"), fallback["key"]), cmp.Or(s.get("PUSHER_SECRET"), fallback["secret"])
+	pusher := r.credentials(s, "PUSHER_", fallback)
+	pusher["client_events"] = true
+	r.addApp(name, pusher, nil)
+	if host := cmp.Or(s.peek("PUSHER_HOST"), fallback["host"]); host != "" && !pusherHost.MatchString(host) {
+		r.set("channels", "presence_members", unlimited) // the limit of a self-hosted server is not known
 	}
-	r := Result{Document: map[string]any{}}
-	r.addApp(strings.ToLower(cmp.Or(vars["APP_NAME"], "laravel")), pusher)
-	r.note("Set %[1]s_HOST, %[1]s_PORT and %[1]s_SCHEME to Innkeeper's client address, and rebuild the frontend.", prefix)
+	if fallback["host"] != "" {
+		r.note("Replace the host in PUSHER_URL with Innkeeper's client address, and set that host in the clients.")
+	}
+	r.noteClientAddress(s, "PUSHER_")
 	r.note("client_events is on, so that Echo's whisper works. Turn it off if the application does not use it.")
-	if prefix == "PUSHER" {
-		r.note("A .env file has no webhooks. Copy them from Pusher's dashboard or soketi's configuration to pusher.webhooks.")
+	r.note("A .env file has no webhooks. Copy them from Pusher's dashboard or soketi's configuration to pusher.webhooks.")
+	r.reportUnused(s, []explanation{
+		{"PUSHER_APP_CLUSTER PUSHER_CLUSTER", "Innkeeper ignores the cluster, but pusher-js still requires one"},
+		{"PUSHER_SOCKET_URL", "replace its host with Innkeeper's client address"},
+		{"PUSHER_", unknownReason},
+		{"REVERB_", "the application broadcasts with the pusher driver"},
+	})
+}
+
+var (
+	pusherHost = regexp.MustCompile(`(?i)\.pusher(app)?\.com$`)
+	appPath    = regexp.MustCompile(`/apps/([^/]+)/?$`)
+)
+
+// pusherURL returns the credentials and the host in a URL, as Heroku's add-on and Pusher's libraries use it.
+func (r *Result) pusherURL(found *setting, required bool) map[string]string {
+	if found.value == "" {
+		return map[string]string{}
 	}
-	return r, nil
+	if u, err := url.Parse(strings.TrimSpace(found.value)); err == nil && u.User != nil && appPath.MatchString(u.Path) {
+		secret, _ := u.User.Password()
+		return map[string]string{"app_id": appPath.FindStringSubmatch(u.Path)[1], "key": u.User.Username(), "secret": secret, "host": u.Hostname()}
+	}
+	if required {
+		r.fail("%s does not have the form https://KEY:SECRET@HOST/apps/ID", found.name)
+	}
+	r.note("Not converted: %s (it does not have the form https://KEY:SECRET@HOST/apps/ID).", found.name)
+	return map[string]string{}
+}
+
+func (r *Result) noteClientAddress(s settings, prefix string) {
+	r.note("Set %s, %s and %s to the address at which clients reach Innkeeper, and rebuild the frontend if they change.",
+		s.use(prefix+"HOST").name, s.use(prefix+"PORT").name, s.use(prefix+"SCHEME").name)
 }
