@@ -20,13 +20,24 @@ func TestImportedPusherAppsLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	const soketi = `{"userAuthenticationTimeout": 5000, "appManager.array.apps": [{"id": "007", "key": "true", "secret": "a${b}: #c",
-		"enableUserAuthentication": true, "webhooks": [{"url": "https://a.example/", "event_types": ["member_added"]}]}]}`
+		"enableUserAuthentication": true, "webhooks": [{"url": "https://a.example/", "event_types": ["member_added"]},
+		{"url": "https://a.example/", "event_types": ["cache_miss"], "filter": {"channel_name_ends_with": "-eu"}}], "maxConnections": 5}]}`
+	compose := filepath.Join(t.TempDir(), "compose.yaml")
+	for path, text := range map[string]string{
+		compose: "services: {reverb: {command: 'php artisan reverb:start', env_file: shop.env}}",
+		filepath.Join(filepath.Dir(compose), "shop.env"): "\ufeff" + strings.ReplaceAll(env, "PUSHER", "REVERB") + "REVERB_ALLOWED_ORIGINS=*",
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for name, c := range map[string]struct {
 		run   func(world) error
 		input string
 	}{
 		"laravel": {importLaravelCmd{"-"}.Run, env}, "laravel in UTF-16": {importLaravelCmd{"-"}.Run, utf16},
-		"soketi": {importSoketiCmd{"-"}.Run, soketi}, "soketi with a BOM": {importSoketiCmd{"-"}.Run, "\ufeff" + soketi},
+		"laravel from Compose": {importLaravelCmd{compose}.Run, ""},
+		"soketi":               {importSoketiCmd{"-"}.Run, soketi}, "soketi with a BOM": {importSoketiCmd{"-"}.Run, "\ufeff" + soketi},
 	} {
 		var out, notes bytes.Buffer
 		if err := c.run(world{stdin: strings.NewReader(c.input), stdout: &out, stderr: &notes}); err != nil {
