@@ -323,7 +323,7 @@ describe('three nodes and a client that is cut off', () => {
     await rest.appendMessage({ serial, data: ' three' });
     await rest.annotations.publish(serial, { type: 'r:flag.v1' });
     const heard = [await got.next(), await got.next(), await got.next()];
-    assert.deepEqual(heard.map((m) => [m.action, m.data]), [['message.update', 'two'], ['message.append', ' three'], ['message.summary', undefined]]);
+    assert.deepEqual(heard.map((m) => [m.action, m.data]), [['message.update', 'two'], ['message.append', ' three'], ['message.summary', 'two three']]);
     assert.deepEqual(heard[2].annotations.summary, { 'r:flag.v1': { total: 1, clientIds: ['x'], clipped: false } });
     await rest.publish('m', 'end');
     assert.equal((await got.next()).data, 'end');
