@@ -3,6 +3,8 @@ package raftstore
 import (
 	"encoding/binary"
 	"fmt"
+
+	"innkeeper/workers"
 )
 
 // A command is what a raft entry carries: a byte that says which, a byte with the version of its layout, the rest by
@@ -28,6 +30,8 @@ const (
 	cmdTableSwap    command = 17
 	// cmdMemberRecords has the layout of cmdRecords. It is used for entries that contain a member transition.
 	cmdMemberRecords command = 18
+	// cmdWorkers carries a workers.Command.
+	cmdWorkers command = 32
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -69,6 +73,8 @@ func (c command) String() string {
 		return "table-swap"
 	case cmdMemberRecords:
 		return "member-records"
+	case cmdWorkers:
+		return "workers"
 	case cmdPlanted:
 		return "planted"
 	}
@@ -258,6 +264,8 @@ func checkCommand(b []byte) error {
 		_, err = decodeNotice(body)
 	case cmdRepartition:
 		_, err = decodeRepartition(body)
+	case cmdWorkers:
+		_, err = workers.DecodeCommand(body)
 	}
 	return err
 }

@@ -32,6 +32,7 @@ type notes struct {
 	events    uint64 // came
 	entries   uint64
 	bytes     uint64
+	sessions  []uint64 // workers whose assignments changed
 }
 
 func newFSM(onFatal func(*FatalError), onApplied func(notes)) *fsm {
@@ -80,7 +81,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		n.servers = n.servers || l.Type == raft.LogConfiguration
 		f.state.index, n.index = l.Index, l.Index
 	}
-	n.events = f.state.events.last - before
+	n.events, n.sessions = f.state.events.last-before, f.state.workers.TakeTouched()
 	f.publish()
 	f.mu.Unlock()
 	if fatal != nil {

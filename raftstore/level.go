@@ -52,6 +52,7 @@ var sinceLevel = [256]Level{
 	cmdTableSwap:    LevelReleased,
 
 	cmdMemberRecords: Level3,
+	cmdWorkers:       Level4,
 }
 
 // The table of versions has a row for each node, which that node writes, and one for the level in force. Released nodes keep it

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -165,6 +166,7 @@ func (s *state) reincarnate(node string) {
 		s.slots[i] = ring.Slot{Epoch: slot.Epoch}
 	}
 	s.version++
+	s.workers.Reincarnate(time.Now().UnixMilli())
 }
 
 func (s *state) addRows(node string, rows func(string, func(table string) []Row) []Put) {

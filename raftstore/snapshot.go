@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/workers"
 )
 
 // A snapshot is a magic string and frames: uvarint length, kind, payload, CRC-32C of kind and payload (4 bytes, little
@@ -32,6 +33,7 @@ import (
 //	layout    uvarint first epoch of the layout, then the last epoch of each partition of the one before; absent in the first
 //	users     uvarint partition, entries of channel members in their laid-out form and order; level 3
 //	regions   uvarint partition, entries of active regions in their laid-out form and order; level 3
+//	workers   one part of a workers.Snapshot; level 4
 //	end       uvarint number of occupied channels, open ones, channel members and active regions (trailing zeros after the first are absent)
 const (
 	snapshotMagic      = "innkeeper log 1\n"
@@ -48,6 +50,7 @@ const (
 	frameLayout   byte = 13
 	frameUsers    byte = 14
 	frameRegions  byte = 15
+	frameWorkers  byte = 29
 
 	frameBytesMax    = 64 << 20
 	occupiedPerFrame = 32 << 10 // bytes
@@ -72,6 +75,7 @@ type snapshot struct {
 	tables    []frozenTable
 	nowMs     int64 // of the tables
 	fold      fold
+	workers   workers.Snapshot
 	rewound   []byte // payload of the frame; empty: no frame
 	former    []byte // likewise
 	layout    []byte // likewise
@@ -81,7 +85,7 @@ type snapshot struct {
 func (s *state) snapshot() *snapshot {
 	f := &snapshot{
 		head: s.appendHead(nil), events: s.events.view(), occupied: s.occupied, tables: s.tables.freeze(), nowMs: s.tables.nowMs,
-		fold: s.fold, opened: s.opened, userCount: s.userCount, layout: s.appendLayout(nil),
+		fold: s.fold, opened: s.opened, userCount: s.userCount, layout: s.appendLayout(nil), workers: s.workers.Snapshot(),
 	}
 	for _, sink := range slices.Sorted(maps.Keys(s.rewound)) {
 		f.rewound = binary.AppendUvarint(appendBytes(f.rewound, sink), s.rewound[sink])
@@ -196,6 +200,9 @@ func (s *snapshot) write(w io.Writer) error {
 	}
 	for part, f := range s.regions {
 		writeSet(&fw, frameRegions, uint64(part), f)
+	}
+	for part := range s.workers.Parts() {
+		fw.frame(frameWorkers, nil, part)
 	}
 	writeTables(&fw, s.nowMs, s.tables, s.rowValue)
 	end := binary.AppendUvarint(nil, uint64(s.occupied))
@@ -341,6 +348,7 @@ type loader struct {
 	prev []byte // last entry of that partition
 
 	skipValues bool
+	groups     workers.Loader
 }
 
 func (l *loader) load(kind byte, b []byte) error {
@@ -362,6 +370,9 @@ func (l *loader) load(kind byte, b []byte) error {
 		return l.loadSet(kind, b, l.users, &l.userCount)
 	case frameRegions:
 		return l.loadSet(kind, b, l.regions, &l.regional)
+	case frameWorkers:
+		l.groups.State = &l.workers
+		return l.groups.Load(b)
 	case frameTables:
 		return l.tables.loadClock(b)
 	case frameTable:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/workers"
 )
 
 // state is everything that follows from the log. It is a pure function of the entries applied: no clock, no
@@ -27,6 +28,7 @@ type state struct {
 	reach      uint64            // CursorReach, less in tests
 	former     []formerCluster   // whose log this was; see eventIDs
 	tables     tables
+	workers    workers.State
 	misplaced  uint64 // transitions dropped since their channel is not of the record's partition
 	repetitive uint64 // transitions dropped since the channel was in that state already
 }
@@ -120,6 +122,12 @@ func (s *state) apply(b []byte) (result any, placed bool, err error) {
 		}
 		refused := s.repartition(c)
 		return refused, refused == nil, nil
+	case cmdWorkers:
+		c, err := workers.DecodeCommand(body)
+		if err != nil {
+			return nil, false, fmt.Errorf("%v: %w", cmd, err)
+		}
+		return s.workers.Apply(c, s.occupiedOf), false, nil
 	}
 	return nil, false, fmt.Errorf("%v is not handled", cmd)
 }
@@ -243,6 +251,9 @@ func (s *state) transition(part uint32, t *rawTransition) {
 		}
 		*n--
 		s.events.append(t, seq, sinceMs)
+		if t.kind == Vacated {
+			s.workers.Vacate(t.app, t.name)
+		}
 		return
 	}
 	if !set.insert(&entry{key: k, seq: s.events.last + 1, sinceMs: t.timeMs}) {
@@ -251,6 +262,9 @@ func (s *state) transition(part uint32, t *rawTransition) {
 	}
 	*n++
 	s.events.append(t, 0, 0)
+	if t.kind == Occupied {
+		s.workers.Occupy(t.app, t.name, t.timeMs)
+	}
 }
 
 // setOf returns the set that transitions of a kind change, by partition, and its size.

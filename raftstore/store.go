@@ -49,6 +49,7 @@ type Store struct {
 	leaderMoved    chan struct{} // cap 1, from raft's observer to watch
 	placed         chan struct{} // cap 1, from the FSM to watch
 	applied        signal        // fired after each batch with events
+	assigned       sessionSignals
 	tabled         signal        // fired after each batch with table commands
 	advanced       signal        // an entry was applied
 	tablesChanged  chan struct{} // cap 1, for TablesChanged

@@ -37,6 +37,9 @@ func (s *Store) onApplied(n notes) {
 	s.calls.committed(n.index)
 	s.witness.saw(s.config.NodeID, n.index)
 	s.advanced.fire()
+	for _, session := range n.sessions {
+		s.assigned.of(session).fire()
+	}
 	s.stats.entries.Add(n.entries)
 	s.stats.bytes.Add(n.bytes)
 	if n.placement {

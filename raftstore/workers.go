@@ -1,0 +1,66 @@
+package raftstore
+
+import (
+	"context"
+	"iter"
+
+	"innkeeper/cluster/ring"
+	"innkeeper/workers"
+)
+
+// sessionSignals wakes the requests that wait for a change of a worker's assignments. Sessions share signals, so wake-ups can be spurious.
+type sessionSignals [251]signal
+
+func (s *sessionSignals) of(session uint64) *signal { return &s[session%uint64(len(s))] }
+
+// occupiedOf implements workers.Occupied.
+func (s *state) occupiedOf(app string) iter.Seq2[[]byte, int64] {
+	return func(yield func([]byte, int64) bool) {
+		for i := range s.parts {
+			if !(frozen{list: s.parts[i].list}).after(key{}, func(e entry) bool { return string(e.app) != app || yield(e.name, e.sinceMs) }) {
+				return
+			}
+		}
+	}
+}
+
+// WorkerLog is the part of a Store that holds worker groups. The store of a gateway node has none.
+type WorkerLog struct{ *Store }
+
+// Read calls f with the state as applied on this node. It blocks the state machine meanwhile, so f must be brief.
+func (l WorkerLog) Read(f func(*workers.State)) {
+	l.fsm.mu.Lock()
+	defer l.fsm.mu.Unlock()
+	f(&l.fsm.state.workers)
+}
+
+// Changed returns a channel that is closed when the session's assignments may have changed. Call Read afterwards.
+func (l WorkerLog) Changed(session uint64) <-chan struct{} { return l.assigned.of(session).wait() }
+
+// Apply commits a command with the current time, and returns when it is applied. Only the leader can.
+func (l WorkerLog) Apply(ctx context.Context, c workers.Command) error {
+	c.TimeMs = l.config.Clock.Now().UnixMilli()
+	_, err := l.apply(ctx, c.Append(cmdWorkers.head(nil)))
+	return err
+}
+
+// Supported returns an error that names the nodes that must be upgraded before worker groups can be used.
+func (l WorkerLog) Supported() error { return l.Understood("worker groups", sinceLevel[cmdWorkers]) }
+
+// Confirm returns nil if a quorum confirms that this node leads. Unlike Store.Verify, it takes no priority from the leases of nodes.
+func (l WorkerLog) Confirm(ctx context.Context) error {
+	return l.await(ctx, func() error { return l.raft.VerifyLeader().Error() })
+}
+
+// CheckFence returns the validity of a fencing token for the owner of a channel. It returns Unknown unless this node's state has the
+// owner's epoch. Successive owners therefore judge by successive parts of the log, and never accept a lower token after a higher one.
+func (l WorkerLog) CheckFence(app, name string, epoch, token uint64) workers.Validity {
+	hash := ring.Hash(app, name)
+	l.fsm.mu.Lock()
+	defer l.fsm.mu.Unlock()
+	s := l.fsm.state
+	if len(s.slots) == 0 || s.slots[ring.Partition(hash, len(s.slots))].Epoch != epoch {
+		return workers.Unknown
+	}
+	return s.workers.Check(token)
+}

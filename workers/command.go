@@ -1,0 +1,249 @@
+package workers
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+)
+
+// The limits of the state machine. All nodes must apply the same ones, so changing them needs a new command.
+const (
+	MaxGroups  = 100  // per app
+	MaxOverlap = 4    // groups that one channel can belong to
+	MaxWorkers = 1000 // per group
+)
+
+// Op is the kind of a Command.
+type Op string
+
+// The kinds of commands, with the fields that they use besides App, Group and TimeMs.
+const (
+	OpCreate Op = "create" // Prefix
+	OpDelete Op = "delete"
+	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining; it does nothing if the worker exists
+	OpUpdate Op = "update" // Worker, Session, Capacity, Draining, Releases
+	OpLeave  Op = "leave"  // Worker
+	OpExpire Op = "expire" // Sessions
+	OpRetry  Op = "retry"  // ends the backoffs that are due
+)
+
+// Outcome is why a worker releases an assignment.
+type Outcome string
+
+// The outcomes.
+const (
+	OutcomeReleased Outcome = "released" // the channel is assigned again at once, if it is still occupied
+	OutcomeFinished Outcome = "finished"
+	OutcomeFailed   Outcome = "failed"
+	outcomeLost     Outcome = "lost"
+)
+
+// Release is a worker's statement that the work of an assignment has stopped.
+type Release struct {
+	Token   uint64  `json:"fencing_token"`
+	Outcome Outcome `json:"outcome,omitempty"`
+	Error   string  `json:"error,omitempty"`
+}
+
+// Command changes one group. It is stored in the partition log as JSON; never rename its fields. Every command can be repeated safely.
+type Command struct {
+	Op       Op        `json:"op"`
+	TimeMs   int64     `json:"time_ms"`
+	App      string    `json:"app"`
+	Group    string    `json:"group"`
+	Prefix   string    `json:"prefix,omitempty"`
+	Worker   string    `json:"worker,omitempty"`
+	Session  uint64    `json:"session,omitempty"`
+	Capacity int       `json:"capacity,omitempty"`
+	LeaseMs  int64     `json:"lease_ms,omitempty"`
+	Draining bool      `json:"draining,omitempty"`
+	Releases []Release `json:"releases,omitempty"`
+	Sessions []uint64  `json:"sessions,omitempty"`
+}
+
+// Append appends the command's stored form to dst.
+func (c *Command) Append(dst []byte) []byte {
+	b, _ := json.Marshal(c) // strings and numbers always encode
+	return append(dst, b...)
+}
+
+// DecodeCommand reads what Append wrote.
+func DecodeCommand(b []byte) (*Command, error) {
+	c := new(Command)
+	if err := json.Unmarshal(b, c); err != nil {
+		return nil, err
+	}
+	if !slices.Contains([]Op{OpCreate, OpDelete, OpJoin, OpUpdate, OpLeave, OpExpire, OpRetry}, c.Op) {
+		return nil, fmt.Errorf("unknown operation %.40q", c.Op)
+	}
+	return c, nil
+}
+
+// The reasons for which Apply refuses a command. Its errors match one of them with errors.Is.
+var (
+	ErrNoGroup   = errors.New("the group does not exist")
+	ErrNoSession = errors.New("the worker's session has ended")
+	ErrConflict  = errors.New("the command contradicts the group")
+	ErrLimit     = errors.New("a limit is reached")
+)
+
+// refusal is a reason with a message for users.
+type refusal struct {
+	reason error
+	text   string
+}
+
+func (r *refusal) Error() string { return r.text }
+func (r *refusal) Unwrap() error { return r.reason }
+
+func refuse(reason error, format string, args ...any) error {
+	return &refusal{reason, fmt.Sprintf(format, args...)}
+}
+
+// Occupied yields an app's occupied channels with the times of their occupied events, in any order.
+type Occupied func(app string) iter.Seq2[[]byte, int64]
+
+// Apply applies a command, or refuses it and changes nothing.
+func (s *State) Apply(c *Command, occupied Occupied) error {
+	g := s.group(c.App, c.Group)
+	switch {
+	case c.Op == OpCreate && g == nil:
+		return s.create(c, occupied)
+	case c.Op == OpCreate:
+		return CheckPrefix(g.ID, g.Prefix, c.Prefix)
+	case g == nil:
+		return NoGroup(c.Group)
+	}
+	var err error
+	switch c.Op {
+	case OpDelete:
+		return s.delete(g)
+	case OpJoin:
+		err = s.join(g, c)
+	case OpUpdate:
+		err = s.update(g, c)
+	case OpLeave:
+		if w := g.worker(c.Worker); w != nil {
+			s.remove(g, w, OutcomeReleased, c.TimeMs)
+		}
+	case OpExpire:
+		s.expire(g, c)
+	case OpRetry:
+		for len(g.backoff) > 0 && g.backoff[0].RetryMs <= c.TimeMs {
+			t := g.backoff[0]
+			g.leavePhase(t)
+			g.enterPhase(t, Waiting)
+		}
+	}
+	s.assign(g, c.TimeMs)
+	return err
+}
+
+// NoGroup returns the error for a group that does not exist.
+func NoGroup(id string) error {
+	return refuse(ErrNoGroup, "there is no worker group %q; check the name, or create the group by giving it a prefix", id)
+}
+
+// CheckPrefix refuses a prefix that differs from that of the existing group.
+func CheckPrefix(id, has, wanted string) error {
+	if has == wanted {
+		return nil
+	}
+	return refuse(ErrConflict, "worker group %q has the prefix %q, not %q; use that prefix, choose another group, or delete the group first", id, has, wanted)
+}
+
+func (s *State) create(c *Command, occupied Occupied) error {
+	others := s.groups[c.App]
+	if len(others) >= MaxGroups {
+		return refuse(ErrLimit, "an app can have at most %d worker groups; delete one that is no longer used", MaxGroups)
+	}
+	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix}, tasks: map[string]*task{}}
+	if overlap(append(slices.Clip(others), g)) > MaxOverlap {
+		return refuse(ErrLimit, "with the prefix %q, a channel would belong to more than %d worker groups; choose another prefix, or delete a group", c.Prefix, MaxOverlap)
+	}
+	s.advance(c.TimeMs)
+	s.insert(g)
+	for name, timeMs := range occupied(c.App) {
+		if hasPrefix(name, g.Prefix) {
+			g.add(string(name), timeMs)
+		}
+	}
+	return nil
+}
+
+func (s *State) insert(g *group) {
+	if s.groups == nil {
+		s.groups = map[string][]*group{}
+	}
+	i, _ := slices.BinarySearchFunc(s.groups[g.App], g.ID, (*group).compare)
+	s.groups[g.App] = slices.Insert(s.groups[g.App], i, g)
+}
+
+// overlap returns the largest number of groups that one channel can belong to.
+func overlap(groups []*group) (most int) {
+	for _, g := range groups {
+		n := 0
+		for _, other := range groups {
+			if strings.HasPrefix(g.Prefix, other.Prefix) {
+				n++
+			}
+		}
+		most = max(most, n)
+	}
+	return most
+}
+
+func (s *State) delete(g *group) error {
+	if len(g.workers) > 0 {
+		return refuse(ErrConflict, "worker group %q still has workers, such as %q; stop them first", g.ID, g.workers[0].ID)
+	}
+	if s.groups[g.App] = slices.DeleteFunc(s.groups[g.App], func(other *group) bool { return other == g }); len(s.groups[g.App]) == 0 {
+		delete(s.groups, g.App)
+	}
+	return nil
+}
+
+func (s *State) join(g *group, c *Command) error {
+	i, exists := slices.BinarySearchFunc(g.workers, c.Worker, (*worker).compare)
+	if exists {
+		return nil
+	}
+	if len(g.workers) >= MaxWorkers {
+		return refuse(ErrLimit, "worker group %q has the maximum of %d workers; run fewer workers with a higher capacity", g.ID, MaxWorkers)
+	}
+	s.advance(c.TimeMs)
+	record := workerRecord{ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining}
+	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record})
+	return nil
+}
+
+func (s *State) update(g *group, c *Command) error {
+	w := g.worker(c.Worker)
+	if w == nil || w.Session != c.Session {
+		return ErrNoSession
+	}
+	w.Capacity, w.Draining = c.Capacity, w.Draining || c.Draining // a delayed request must not undo a drain
+	for _, r := range c.Releases {
+		t := s.held[r.Token]
+		if t == nil || t.worker != w {
+			continue
+		}
+		if r.Outcome == OutcomeFailed && t.Phase == Running {
+			g.recordFailure(Failure{TimeMs: c.TimeMs, Worker: w.ID, Channel: strings.ToValidUTF8(t.channel, "?"), Error: r.Error})
+		}
+		s.release(g, t, r.Outcome, c.TimeMs)
+	}
+	return nil
+}
+
+func (s *State) expire(g *group, c *Command) {
+	for _, w := range slices.Clone(g.workers) {
+		if slices.Contains(c.Sessions, w.Session) {
+			g.recordFailure(Failure{TimeMs: c.TimeMs, Worker: w.ID, Error: fmt.Sprintf("the worker's lease expired; assignments lost: %d", w.tasks.Len())})
+			s.remove(g, w, outcomeLost, c.TimeMs)
+		}
+	}
+}

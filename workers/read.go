@@ -1,0 +1,223 @@
+package workers
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Validity is what a copy of the state knows about a fencing token.
+type Validity uint8
+
+// The validities.
+const (
+	Unknown Validity = iota // the token is newer than this copy
+	Valid
+	Ended
+)
+
+// Check returns the validity of a fencing token.
+func (s *State) Check(token uint64) Validity {
+	if token > s.last {
+		return Unknown
+	}
+	if t := s.held[token]; t != nil && t.Phase == Running {
+		return Valid
+	}
+	return Ended
+}
+
+// Group summarizes a group. Its JSON is that of the HTTP API.
+type Group struct {
+	App      string `json:"app"`
+	ID       string `json:"id"`
+	Prefix   string `json:"prefix"`
+	Workers  int    `json:"workers"`
+	Capacity int    `json:"capacity"` // of the workers that are not draining
+	Assigned int    `json:"assigned"`
+	Waiting  int    `json:"waiting"` // for capacity, for the end of a backoff, or for the previous holder to stop
+	Total    int    `json:"total"`   // Assigned plus Waiting
+	Finished int    `json:"finished"`
+	Failed   uint64 `json:"failed"` // failures since the group was created
+
+	RetryMs int64 `json:"-"` // when the next backoff ends; 0 if there is none
+}
+
+func (g *group) summary() Group {
+	sum := Group{
+		App: g.App, ID: g.ID, Prefix: g.Prefix, Workers: len(g.workers), Failed: g.Failed,
+		Assigned: g.counts[Running], Waiting: g.counts[Waiting] + g.counts[Backoff] + g.counts[Reoccupied], Finished: g.counts[Finished],
+	}
+	sum.Total = sum.Assigned + sum.Waiting
+	for _, w := range g.workers {
+		if !w.Draining {
+			sum.Capacity += w.Capacity
+		}
+	}
+	if len(g.backoff) > 0 {
+		sum.RetryMs = g.backoff[0].RetryMs
+	}
+	return sum
+}
+
+func (s *State) allGroups() (groups []*group) {
+	for _, app := range slices.Sorted(maps.Keys(s.groups)) {
+		groups = append(groups, s.groups[app]...)
+	}
+	return groups
+}
+
+// Groups summarizes the groups of an app, or of all apps if app is empty.
+func (s *State) Groups(app string) []Group {
+	groups := s.groups[app]
+	if app == "" {
+		groups = s.allGroups()
+	}
+	list := make([]Group, len(groups))
+	for i, g := range groups {
+		list[i] = g.summary()
+	}
+	return list
+}
+
+// Group summarizes one group.
+func (s *State) Group(app, id string) (Group, error) {
+	if g := s.group(app, id); g != nil {
+		return g.summary(), nil
+	}
+	return Group{}, NoGroup(id)
+}
+
+// Worker describes a worker. Its JSON is that of the HTTP API.
+type Worker struct {
+	ID       string `json:"id"`
+	Capacity int    `json:"capacity"`
+	Assigned int    `json:"assigned"` // including the ended assignments that it has not released
+	Draining bool   `json:"draining"`
+	LeaseMs  int64  `json:"lease_ms"`
+	JoinedMs int64  `json:"joined_ms"`
+
+	Session uint64 `json:"-"`
+}
+
+func (w *worker) describe() Worker {
+	return Worker{ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session}
+}
+
+// Workers describes the workers of a group, ordered by ID.
+func (s *State) Workers(app, id string) []Worker {
+	list := []Worker{}
+	if g := s.group(app, id); g != nil {
+		for _, w := range g.workers {
+			list = append(list, w.describe())
+		}
+	}
+	return list
+}
+
+// Worker describes one worker, and returns the prefix of its group. The error is ErrNoSession if only the group exists.
+func (s *State) Worker(app, group, id string) (w Worker, prefix string, err error) {
+	g := s.group(app, group)
+	if g == nil {
+		return w, "", NoGroup(group)
+	}
+	if found := g.worker(id); found != nil {
+		return found.describe(), g.Prefix, nil
+	}
+	return w, g.Prefix, ErrNoSession
+}
+
+// Channel describes a channel of a group. Its JSON is that of the HTTP API.
+type Channel struct {
+	Name     string `json:"channel"`
+	State    string `json:"state"`
+	Worker   string `json:"worker,omitempty"`
+	Token    uint64 `json:"fencing_token,omitempty"`
+	SinceMs  int64  `json:"since_ms"` // when it became occupied
+	Failures int    `json:"failures,omitempty"`
+	RetryMs  int64  `json:"retry_ms,omitempty"`
+}
+
+func (t *task) describe() Channel {
+	c := Channel{Name: t.channel, State: t.Phase.String(), Token: t.Token, SinceMs: t.OccupiedMs, Failures: t.Failures, RetryMs: t.RetryMs}
+	if t.worker != nil {
+		c.Worker = t.worker.ID
+	}
+	return c
+}
+
+// Details is a group with its workers, recent failures and a sample of its channels.
+type Details struct {
+	Group
+	WorkerList []Worker  `json:"worker_list"`
+	Channels   []Channel `json:"channels"`
+	Failures   []Failure `json:"recent_failures"`
+}
+
+// Details describes a group. It lists up to limit channels that are not assigned, and up to limit that are, so its cost does not depend
+// on the size of the group. If channel is not empty, it lists only that one.
+func (s *State) Details(app, id, channel string, limit int) (Details, error) {
+	g := s.group(app, id)
+	if g == nil {
+		return Details{}, NoGroup(id)
+	}
+	d := Details{Group: g.summary(), WorkerList: s.Workers(app, id), Channels: []Channel{}, Failures: append([]Failure{}, g.Failures...)}
+	if channel != "" {
+		if t := g.tasks[channel]; t != nil {
+			d.Channels = append(d.Channels, t.describe())
+		}
+		return d, nil
+	}
+	for _, q := range []taskQueue{g.backoff, g.waiting} {
+		for _, t := range q[:min(len(q), limit-len(d.Channels))] {
+			d.Channels = append(d.Channels, t.describe())
+		}
+	}
+	limit += len(d.Channels)
+	for _, w := range g.workers {
+		for e := w.tasks.Front(); e != nil && len(d.Channels) < limit; e = e.Next() {
+			d.Channels = append(d.Channels, e.Value.(*task).describe())
+		}
+	}
+	slices.SortFunc(d.Channels, func(a, b Channel) int {
+		return cmp.Or(strings.Compare(a.Worker, b.Worker), strings.Compare(a.Name, b.Name))
+	})
+	return d, nil
+}
+
+// Changes is what has happened to a worker's assignments after a cursor.
+type Changes struct {
+	Cursor      uint64
+	Start, Stop []Channel
+}
+
+// Changes returns up to limit changes after a cursor, oldest first. Cursor 0 yields all assignments that the worker has not released.
+// The cost depends only on the number of changes after the cursor. The error is ErrNoSession if the cursor is from another session.
+func (s *State) Changes(app, group, id string, cursor uint64, limit int) (Changes, error) {
+	g := s.group(app, group)
+	if g == nil {
+		return Changes{}, ErrNoSession
+	}
+	w := g.worker(id)
+	if w == nil || cursor != 0 && cursor < w.Session || cursor > s.last {
+		return Changes{}, ErrNoSession
+	}
+	c := Changes{Cursor: max(cursor, w.Session)}
+	e := w.tasks.Back()
+	if e == nil || e.Value.(*task).Changed <= cursor {
+		return c, nil
+	}
+	for e.Prev() != nil && e.Prev().Value.(*task).Changed > cursor {
+		e = e.Prev()
+	}
+	for ; e != nil && limit > 0; e, limit = e.Next(), limit-1 {
+		t := e.Value.(*task)
+		if c.Cursor = t.Changed; t.Phase == Running {
+			c.Start = append(c.Start, t.describe())
+		} else {
+			c.Stop = append(c.Stop, t.describe())
+		}
+	}
+	return c, nil
+}

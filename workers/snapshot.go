@@ -1,0 +1,121 @@
+package workers
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+)
+
+// tasksPerPart keeps the parts of a snapshot small.
+const tasksPerPart = 1000
+
+// part is one frame of a snapshot, in JSON. The first has the counter. Each group follows with its workers, and then with its tasks in
+// the order of their changes.
+type part struct {
+	Last    uint64         `json:"last,omitempty"`
+	Group   *groupRecord   `json:"group,omitempty"`
+	Workers []workerRecord `json:"workers,omitempty"`
+	Tasks   []storedTask   `json:"tasks,omitempty"`
+}
+
+type storedTask struct {
+	Channel []byte `json:"c"` // JSON strings cannot hold arbitrary bytes
+	taskRecord
+}
+
+// Snapshot is a copy of the state.
+type Snapshot struct {
+	last   uint64
+	groups []part // each with all its tasks, unordered
+}
+
+// Snapshot copies the state. Sorting and encoding are left to Parts, which may run concurrently with later changes.
+func (s *State) Snapshot() Snapshot {
+	snap := Snapshot{last: s.last}
+	for _, g := range s.allGroups() {
+		p := part{Group: new(g.groupRecord), Tasks: make([]storedTask, 0, len(g.tasks))}
+		for _, w := range g.workers {
+			p.Workers = append(p.Workers, w.workerRecord)
+		}
+		for _, t := range g.tasks {
+			p.Tasks = append(p.Tasks, storedTask{[]byte(t.channel), t.taskRecord})
+		}
+		snap.groups = append(snap.groups, p)
+	}
+	return snap
+}
+
+// Parts yields the encoded snapshot. Equal states yield equal bytes, and a state that never had a group yields nothing.
+func (s Snapshot) Parts() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		emit := func(p part) bool {
+			b, _ := json.Marshal(p) // strings and numbers always encode
+			return yield(b)
+		}
+		if s.last == 0 && len(s.groups) == 0 || !emit(part{Last: s.last}) {
+			return
+		}
+		for _, g := range s.groups {
+			if !emit(part{Group: g.Group, Workers: g.Workers}) {
+				return
+			}
+			slices.SortFunc(g.Tasks, func(a, b storedTask) int {
+				return cmp.Or(cmp.Compare(a.Changed, b.Changed), bytes.Compare(a.Channel, b.Channel))
+			})
+			for tasks := range slices.Chunk(g.Tasks, tasksPerPart) {
+				if !emit(part{Tasks: tasks}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Loader rebuilds a state from the parts of a snapshot.
+type Loader struct {
+	State *State // initially empty
+
+	group    *group
+	sessions map[uint64]*worker // of group
+}
+
+// Load adds the next part.
+func (l *Loader) Load(b []byte) error {
+	var p part
+	if err := json.Unmarshal(b, &p); err != nil {
+		return fmt.Errorf("worker groups: %w", err)
+	}
+	s := l.State
+	s.last = max(s.last, p.Last)
+	if p.Group != nil {
+		if s.group(p.Group.App, p.Group.ID) != nil {
+			return fmt.Errorf("worker group %q occurs twice", p.Group.ID)
+		}
+		l.group, l.sessions = &group{groupRecord: *p.Group, tasks: map[string]*task{}}, map[uint64]*worker{}
+		s.insert(l.group)
+		for _, record := range p.Workers {
+			l.sessions[record.Session] = &worker{workerRecord: record}
+			l.group.workers = append(l.group.workers, l.sessions[record.Session])
+		}
+	}
+	for _, stored := range p.Tasks {
+		if l.group == nil {
+			return errors.New("worker groups: channels without a group")
+		}
+		t := &task{channel: string(stored.Channel), taskRecord: stored.taskRecord}
+		held := t.Phase == Running || t.Phase == Stopping || t.Phase == Reoccupied
+		if t.Phase >= phases || l.group.tasks[t.channel] != nil || held && (l.sessions[t.Session] == nil || s.held[t.Token] != nil) {
+			return fmt.Errorf("worker group %q: invalid state of channel %q", l.group.ID, t.channel)
+		}
+		if held {
+			s.hold(l.sessions[t.Session], t)
+		}
+		l.group.tasks[t.channel] = t
+		l.group.enterPhase(t, t.Phase)
+	}
+	return nil
+}

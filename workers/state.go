@@ -1,0 +1,364 @@
+// Package workers is the state machine of worker groups, which assigns each occupied channel to one worker (guarantee G13).
+//
+// [State] is part of the partition log's state. It is a pure function of the occupancy transitions and the commands in the log, so an
+// assignment shares the commit of its occupied event, and every node knows which fencing tokens are valid. [Leases] is the leader's
+// record of which workers are alive. It is not replicated, so idle workers write nothing to the log.
+//
+// One counter numbers sessions, assignments and their ends. The number of an assignment is its fencing token, and a worker's cursor is
+// the last number that it has seen.
+package workers
+
+import (
+	"container/heap"
+	"container/list"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Phase is the state of a channel within a group.
+type Phase uint8
+
+// The phases. Their numbers are stored in snapshots.
+const (
+	Waiting    Phase = iota // for a worker with spare capacity
+	Running                 // assigned; the only phase in which the fencing token is valid
+	Stopping                // vacated, and not yet released by its worker
+	Reoccupied              // like Stopping, but it will be assigned again after the release
+	Backoff                 // its work has failed, and is retried later
+	Finished                // its work has succeeded, and is not repeated until the channel is next occupied
+	phases
+)
+
+func (p Phase) String() string {
+	return [phases]string{"waiting", "running", "stopping", "reoccupied", "backoff", "finished"}[p]
+}
+
+// The backoff of a failing channel doubles from firstBackoff to maxBackoff. It starts again after an assignment has lasted stableAfter.
+const (
+	firstBackoff = time.Second
+	maxBackoff   = time.Minute
+	stableAfter  = time.Minute
+	// freeLosses is how often in a row a channel moves without a delay when its worker is lost. After that, the channel itself may be
+	// what crashes the workers.
+	freeLosses = 2
+	// keptFailures is the number of recent failures that a group lists.
+	keptFailures = 20
+)
+
+// State holds all groups. The zero value is empty. It is not safe for concurrent use.
+type State struct {
+	last    uint64              // the counter
+	groups  map[string][]*group // by app, ordered by ID
+	held    map[uint64]*task    // by fencing token, until the worker releases it
+	touched []uint64            // see TakeTouched
+}
+
+type group struct {
+	groupRecord
+	workers          []*worker        // ordered by ID
+	tasks            map[string]*task // by channel
+	waiting, backoff taskQueue
+	counts           [phases]int
+}
+
+// groupRecord, workerRecord and taskRecord are stored in snapshots. Never rename their JSON fields.
+type groupRecord struct {
+	App      string    `json:"app"`
+	ID       string    `json:"id"`
+	Prefix   string    `json:"prefix"`
+	Failed   uint64    `json:"failed,omitempty"`   // number of failures so far
+	Failures []Failure `json:"failures,omitempty"` // newest first; replaced, never modified
+}
+
+type worker struct {
+	workerRecord
+	tasks list.List // of *task, ordered by Changed
+}
+
+type workerRecord struct {
+	ID       string `json:"id"`
+	Session  uint64 `json:"session"`
+	Capacity int    `json:"capacity"`
+	LeaseMs  int64  `json:"lease_ms"`
+	JoinedMs int64  `json:"joined_ms"`
+	Draining bool   `json:"draining,omitempty"`
+}
+
+// task is an occupied channel of a group, or a vacated one that its worker has not released yet.
+type task struct {
+	taskRecord
+	channel string
+	worker  *worker       // while Running, Stopping or Reoccupied
+	element *list.Element // in worker.tasks
+	index   int           // in the queue of its phase
+}
+
+type taskRecord struct {
+	Phase      Phase  `json:"p,omitempty"`
+	OccupiedMs int64  `json:"o,omitempty"`
+	AssignedMs int64  `json:"a,omitempty"`
+	RetryMs    int64  `json:"r,omitempty"` // only in Backoff
+	Token      uint64 `json:"t,omitempty"`
+	Changed    uint64 `json:"n,omitempty"` // the number of its start or its end
+	Session    uint64 `json:"s,omitempty"` // of its worker, or of the worker on which it failed last
+	Failures   int    `json:"f,omitempty"` // in a row
+}
+
+// Failure is a failed assignment, or the loss of a worker with its assignments.
+type Failure struct {
+	TimeMs  int64  `json:"time_ms"`
+	Worker  string `json:"worker"`
+	Channel string `json:"channel,omitempty"` // empty for the loss of a worker
+	Error   string `json:"error"`
+}
+
+func (s *State) next() uint64 {
+	s.last++
+	return s.last
+}
+
+// advance moves the counter up to a time in microseconds. A cluster that is restored from an old backup therefore continues above the
+// tokens that were issued after that backup. The result stays below 2^53, so it is exact in JSON.
+func (s *State) advance(nowMs int64) { s.last = max(s.last, uint64(min(max(nowMs, 0), 1<<42))*1000) }
+
+func (s *State) group(app, id string) *group {
+	if i, ok := slices.BinarySearchFunc(s.groups[app], id, (*group).compare); ok {
+		return s.groups[app][i]
+	}
+	return nil
+}
+
+func (g *group) compare(id string) int  { return strings.Compare(g.ID, id) }
+func (w *worker) compare(id string) int { return strings.Compare(w.ID, id) }
+
+func (g *group) worker(id string) *worker {
+	if i, ok := slices.BinarySearchFunc(g.workers, id, (*worker).compare); ok {
+		return g.workers[i]
+	}
+	return nil
+}
+
+func hasPrefix(name []byte, prefix string) bool {
+	return len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix
+}
+
+// Occupy applies an occupied event. It does not allocate for a channel outside of all groups.
+func (s *State) Occupy(app, name []byte, timeMs int64) {
+	for _, g := range s.groups[string(app)] {
+		if !hasPrefix(name, g.Prefix) {
+			continue
+		}
+		if t := g.tasks[string(name)]; t != nil {
+			g.leavePhase(t)
+			t.OccupiedMs = timeMs
+			g.enterPhase(t, Reoccupied)
+			continue
+		}
+		g.add(string(name), timeMs)
+		s.assign(g, timeMs)
+	}
+}
+
+// Vacate applies a vacated event. It ends the channel's assignments.
+func (s *State) Vacate(app, name []byte) {
+	for _, g := range s.groups[string(app)] {
+		t := g.tasks[string(name)]
+		if t == nil {
+			continue
+		}
+		g.leavePhase(t)
+		if t.worker == nil {
+			delete(g.tasks, t.channel)
+			continue
+		}
+		if t.Phase == Running {
+			t.Changed = s.next()
+			t.worker.tasks.MoveToBack(t.element)
+			s.touch(t.worker)
+		}
+		g.enterPhase(t, Stopping)
+	}
+}
+
+func (g *group) add(channel string, occupiedMs int64) {
+	t := &task{channel: channel, taskRecord: taskRecord{OccupiedMs: occupiedMs}}
+	g.tasks[channel] = t
+	g.enterPhase(t, Waiting)
+}
+
+func (g *group) queueOf(p Phase) *taskQueue {
+	switch p {
+	case Waiting:
+		return &g.waiting
+	case Backoff:
+		return &g.backoff
+	}
+	return nil
+}
+
+func (g *group) enterPhase(t *task, p Phase) {
+	t.Phase = p
+	g.counts[p]++
+	if q := g.queueOf(p); q != nil {
+		heap.Push(q, t)
+	}
+}
+
+func (g *group) leavePhase(t *task) {
+	g.counts[t.Phase]--
+	if q := g.queueOf(t.Phase); q != nil {
+		heap.Remove(q, t.index)
+	}
+	t.RetryMs = 0
+}
+
+// assign gives waiting channels to workers, oldest first, until no channel or no capacity is left.
+func (s *State) assign(g *group, nowMs int64) {
+	for len(g.waiting) > 0 {
+		t := g.waiting[0]
+		w := g.leastLoaded(t.Session)
+		if w == nil {
+			return
+		}
+		g.leavePhase(t)
+		t.Token = s.next()
+		t.Changed, t.Session, t.AssignedMs = t.Token, w.Session, nowMs
+		s.hold(w, t)
+		g.enterPhase(t, Running)
+		s.touch(w)
+	}
+}
+
+func (s *State) hold(w *worker, t *task) {
+	if s.held == nil {
+		s.held = map[uint64]*task{}
+	}
+	s.held[t.Token], t.worker, t.element = t, w, w.tasks.PushBack(t)
+}
+
+// leastLoaded returns the worker that uses the smallest share of its capacity, or nil if all are full. It returns the session to avoid
+// only as a last resort, because a broken worker is always the least loaded one.
+func (g *group) leastLoaded(avoid uint64) *worker {
+	var best, avoided *worker
+	for _, w := range g.workers {
+		switch {
+		case w.Draining || w.tasks.Len() >= w.Capacity:
+		case w.Session == avoid:
+			avoided = w
+		case best == nil || int64(w.tasks.Len())*int64(best.Capacity) < int64(best.tasks.Len())*int64(w.Capacity):
+			best = w
+		}
+	}
+	if best == nil {
+		return avoided
+	}
+	return best
+}
+
+// release takes a channel from its worker, and decides what happens to it next. The caller calls assign afterwards.
+func (s *State) release(g *group, t *task, outcome Outcome, nowMs int64) {
+	t.worker.tasks.Remove(t.element)
+	delete(s.held, t.Token)
+	g.leavePhase(t)
+	if nowMs-t.AssignedMs >= stableAfter.Milliseconds() {
+		t.Failures = 0
+	}
+	t.worker, t.element, t.Token, t.Changed, t.AssignedMs = nil, nil, 0, 0, 0
+	switch {
+	case t.Phase == Stopping:
+		delete(g.tasks, t.channel)
+	case t.Phase == Reoccupied: // the outcome belongs to the previous occupancy
+		t.Failures, t.Session = 0, 0
+		g.enterPhase(t, Waiting)
+	case outcome == OutcomeFinished:
+		g.enterPhase(t, Finished)
+	case outcome == OutcomeFailed || outcome == outcomeLost:
+		t.Failures++
+		doublings := t.Failures - 1
+		if outcome == outcomeLost {
+			doublings -= freeLosses
+		}
+		if doublings < 0 {
+			g.enterPhase(t, Waiting)
+			return
+		}
+		t.RetryMs = nowMs + min(firstBackoff<<min(doublings, 10), maxBackoff).Milliseconds()
+		g.enterPhase(t, Backoff)
+	default:
+		g.enterPhase(t, Waiting)
+	}
+}
+
+// remove ends a worker's session and all its assignments. The caller calls assign afterwards.
+func (s *State) remove(g *group, w *worker, outcome Outcome, nowMs int64) {
+	for w.tasks.Len() > 0 {
+		s.release(g, w.tasks.Front().Value.(*task), outcome, nowMs)
+	}
+	g.workers = slices.DeleteFunc(g.workers, func(other *worker) bool { return other == w })
+	s.touch(w)
+}
+
+func (g *group) recordFailure(f Failure) {
+	g.Failed++
+	g.Failures = append([]Failure{f}, g.Failures[:min(len(g.Failures), keptFailures-1)]...)
+}
+
+func (s *State) touch(w *worker) {
+	if n := len(s.touched); n == 0 || s.touched[n-1] != w.Session {
+		s.touched = append(s.touched, w.Session)
+	}
+}
+
+// TakeTouched returns the sessions whose assignments have changed since the last call, possibly with repetitions.
+func (s *State) TakeTouched() (sessions []uint64) {
+	sessions, s.touched = s.touched, nil
+	return sessions
+}
+
+// Reincarnate prepares the state of a backup for a new cluster. The groups stay. The sessions and their assignments end, because they
+// may have been superseded after the backup.
+func (s *State) Reincarnate(nowMs int64) {
+	if s.last == 0 {
+		return // the backup stays readable for releases without worker groups
+	}
+	s.advance(nowMs)
+	for _, g := range s.allGroups() {
+		for len(g.workers) > 0 {
+			s.remove(g, g.workers[0], OutcomeReleased, nowMs)
+		}
+	}
+}
+
+// taskQueue is a min-heap. Its order is total, so the first task does not depend on the history of the heap.
+type taskQueue []*task
+
+func (q taskQueue) Len() int { return len(q) }
+
+func (q taskQueue) Less(i, j int) bool {
+	switch a, b := q[i], q[j]; {
+	case a.RetryMs != b.RetryMs:
+		return a.RetryMs < b.RetryMs
+	case a.OccupiedMs != b.OccupiedMs:
+		return a.OccupiedMs < b.OccupiedMs
+	default:
+		return a.channel < b.channel
+	}
+}
+
+func (q taskQueue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+func (q *taskQueue) Push(x any) {
+	t := x.(*task)
+	t.index, *q = len(*q), append(*q, t)
+}
+
+func (q *taskQueue) Pop() any {
+	last := len(*q) - 1
+	t := (*q)[last]
+	(*q)[last], *q = nil, (*q)[:last]
+	return t
+}
