@@ -68,6 +68,7 @@ func holderBit(g Gateway) uint64 { return 1 << (g % 64) }
 func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 	host := a.tenure.partition.host
 	now := host.moment()
+	now.Fences = a.tenure
 	if a.disk != nil {
 		var ok bool
 		if batch, ok = a.admit(now, batch); !ok {

@@ -88,6 +88,8 @@ type HostConfig struct {
 	Level func() int
 	Lease Lease
 	Clock *clock.Clock // source of serials and timestamps; nil: the local clock
+	// CheckFence is Fences.CheckFence for the owner of an epoch. If it is nil, all publishes with a fencing token are refused.
+	CheckFence func(app, name string, epoch, token uint64) frame.Refusal
 	// Tap is told of news on channels whose settings want it; nil: nobody is.
 	Tap Tap
 	// Settings gives a channel's settings. It is asked when the channel's actor is made and must not block.

@@ -22,9 +22,11 @@ type occupants struct {
 
 // extras are what a channel has that waits for something, that was recently published to, or that a limit or a tap applies to.
 type extras struct {
-	retryAt    time.Duration       // when to look for a lease again; 0: not needed
-	asking     *asking             // nil unless it waits for leave to open
-	parked     []Input             // what publishers asked for while there was no lease
+	retryAt    time.Duration // when to look for a lease again; 0: not needed
+	asking     *asking       // nil unless it waits for leave to open
+	parked     []Input       // what publishers asked for while there was no lease
+	unchecked  []Input       // publishes whose fencing tokens are not known yet; see awaitFence
+	recheckAt  time.Duration
 	tracker    *memberTracker      // nil unless the channel has member events
 	regions    *regionTracker      // nil unless the log has active regions for the channel
 	rate       *tokenbucket.Bucket // nil unless publishes are limited
@@ -82,7 +84,7 @@ func (s *State) trim() {
 	if s.tracker != nil && s.tracker.idle() && (!s.profile.MemberEvents || s.present.len() == 0) {
 		s.tracker = nil
 	}
-	if s.tracker == nil && s.regions == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && s.rate == nil && s.toldCounts == nil && s.traffic.end == 0 {
+	if s.tracker == nil && s.regions == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && len(s.unchecked) == 0 && s.rate == nil && s.toldCounts == nil && s.traffic.end == 0 {
 		s.extras = noExtras
 	}
 }

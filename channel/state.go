@@ -49,6 +49,7 @@ type Moment struct {
 	Outage Outage        // the last one
 
 	Regions *GatewayRegions
+	Fences  Fences
 }
 
 // Outage is a time in which clients had nowhere to go, since no node could serve them. What was occupied before is not vacated until
@@ -249,7 +250,7 @@ func (s *State) Counts() frame.Counts { return s.sum }
 
 // Done reports that nothing would be lost if the state were forgotten.
 func (s *State) Done() bool {
-	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && s.tracker.idle() && s.regions == nil
+	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && len(s.unchecked) == 0 && s.tracker.idle() && s.regions == nil
 }
 
 // Wake is when a tick is needed at the latest; 0 is never.
@@ -281,6 +282,9 @@ func (s *State) Wake() time.Duration {
 		if s.present != nil && s.present.soonest > 0 {
 			sooner(s.present.soonest)
 		}
+	}
+	if len(s.unchecked) > 0 {
+		sooner(s.recheckAt)
 	}
 	if s.open && !s.attached() {
 		sooner(s.usedAt + s.profile.IdleClose)
@@ -317,8 +321,15 @@ func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
 		if !now.Leased && !s.waiting {
 			return s.park(now, in, effects)
 		}
+		if in.Kind == InPublish && s.mustAwaitFence(now, in.Publish) {
+			return s.awaitFence(now, in, effects)
+		}
 		if s.mustAsk(now) {
 			return s.hold(now, in, effects)
+		}
+	case InTick:
+		if len(s.unchecked) > 0 {
+			effects = s.recheckFences(now, effects)
 		}
 	}
 	switch in.Kind {
@@ -618,6 +629,9 @@ func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Ef
 		if reply := s.superseded(now, p); reply != nil {
 			return s.answerWhenShown(from, reply, effects)
 		}
+	}
+	if refusal := s.checkFence(now, p); refusal != frame.Accepted {
+		return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Refusal: refusal}})
 	}
 	if s.turnPassed(now, p) {
 		return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Refusal: frame.OutOfTurn}})

@@ -38,6 +38,9 @@ func (w *writer) publishOptions(m *Publish) {
 	fields.uint(m.Version)
 	fields.text(Bounded(m.VersionEpoch))
 	fields.bool(m.RemoveHistory)
+	if m.Fence != 0 {
+		fields.uint(m.Fence)
+	}
 	w.extension(fields)
 }
 
@@ -131,6 +134,9 @@ func (r *reader) extendToOwner(m ToOwner) {
 	case *Publish:
 		m.Exclude, m.SkipHistory, m.IdempotencyKey = r.string(), r.bool(), r.string()
 		m.Version, m.VersionEpoch, m.RemoveHistory = r.uint(), r.string(), r.bool()
+		if r.left() > 0 {
+			m.Fence = r.uint()
+		}
 	case *Query:
 		m.Region = r.string()
 	case *History:

@@ -67,6 +67,9 @@ type Publish struct {
 	Version        uint64 // if not 0, the publish is dropped unless this exceeds the stream's version
 	VersionEpoch   string // if not empty and not the stream's, Version is accepted whatever its value
 	RemoveHistory  bool   // instead of publishing, empty the stream; its epoch and top offset stay
+
+	// Fence is the fencing token of a worker's assignment, or 0. Assignments exist only when all nodes support level 4.
+	Fence uint64
 }
 
 // NoSerial is the MsgSerial of a publish on behalf of a connection that did not come over it, and so has no turn there.
@@ -233,6 +236,7 @@ const (
 	StorageLimit             // the app has reached its limit of stored messages
 	StoreUnavailable         // the publish depends on stored messages that cannot be read now
 	Damaged                  // stored messages of the channel are damaged, and no intact copy has been found
+	Fenced                   // the publisher's assignment has ended
 )
 
 // DataKind says what a message's Data is.

@@ -64,5 +64,5 @@ func (d *Delivery) extended() bool {
 }
 
 func (m *Publish) extended() bool {
-	return m.Exclude != "" || m.SkipHistory || m.IdempotencyKey != "" || m.Version != 0 || m.VersionEpoch != "" || m.RemoveHistory
+	return m.Exclude != "" || m.SkipHistory || m.IdempotencyKey != "" || m.Version != 0 || m.VersionEpoch != "" || m.RemoveHistory || m.Fence != 0
 }

@@ -33,6 +33,7 @@ const (
 	PushSubscribe
 	PushAdmin
 	PrivilegedHeaders
+	Work
 
 	// AllOps is what "*" stands for.
 	AllOps OpSet = 1<<iota - 1
@@ -42,7 +43,7 @@ const (
 var opNames = [...]string{
 	"subscribe", "publish", "presence", "history", "channel-metadata", "stats", "annotation-publish",
 	"annotation-subscribe", "object-publish", "object-subscribe", "message-update-own", "message-update-any",
-	"message-delete-own", "message-delete-any", "push-subscribe", "push-admin", "privileged-headers",
+	"message-delete-own", "message-delete-any", "push-subscribe", "push-admin", "privileged-headers", "work",
 }
 
 // Has says whether all operations of op are in the set.
@@ -116,6 +117,7 @@ type rule struct {
 	kind     string   // "" for ordinary channels, "*" for all, else "meta", "queue", "filter"
 	segments []string // behind the kind, split at ":"
 	ops      OpSet
+	literal  bool // resource is the name of one channel, and segments is nil
 }
 
 // AllowAll is the capability {"[*]*":["*"]}.
@@ -191,7 +193,11 @@ func (c Capability) Ops(name string) OpSet {
 	isRoom = isRoom && kind == ""
 	var s OpSet
 	for i := range c.rules {
-		if r := &c.rules[i]; (r.kind == kind || r.kind == "*") && (matchSegments(r.segments, rest) || isRoom && matchSegments(r.segments, room)) {
+		if r := &c.rules[i]; r.literal {
+			if r.resource == name {
+				s |= r.ops
+			}
+		} else if (r.kind == kind || r.kind == "*") && (matchSegments(r.segments, rest) || isRoom && matchSegments(r.segments, room)) {
 			s |= r.ops
 		}
 	}

@@ -127,7 +127,7 @@ func TestCapabilityText(t *testing.T) {
 	if again := parse(t, c.String()); again.Ops("b") != c.Ops("b") || again.Ops("a") != AllOps {
 		t.Error("the text does not give the capability back")
 	}
-	if len(opNames) != 17 || AllOps != 1<<17-1 {
+	if len(opNames) != 18 || AllOps != 1<<18-1 {
 		t.Errorf("%d names, all operations %b", len(opNames), AllOps)
 	}
 }

@@ -172,7 +172,7 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	if err != nil {
 		return Identity{}, err
 	}
-	if key.Revocable { // revocations are kept for that long and no longer
+	if key.Revocable && t.fence == 0 { // revocations are kept for that long and no longer
 		t.ExpiresMs = min(t.ExpiresMs, t.IssuedMs+RevocableTTLMax.Milliseconds())
 	}
 	if now.UnixMilli() >= t.ExpiresMs {
@@ -181,6 +181,9 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	id := Identity{App: key.App, KeyName: t.KeyName, ClientID: t.ClientID, Capability: key.Capability, Token: t, Passive: key.Passive || t.Passive}
 	if !t.Whole {
 		id.Capability = t.Capability.Intersect(key.Capability)
+	}
+	if err := k.restrictToAssignment(&id); err != nil {
+		return Identity{}, err
 	}
 	if r, found := k.Revoked(&id); found && r.AppliesAtMs <= now.UnixMilli() {
 		return Identity{}, errcode.New(errcode.TokenRevoked)

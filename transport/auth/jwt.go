@@ -219,6 +219,9 @@ func (t *Token) readClaims(claims jwt.MapClaims, now time.Time) (why string) {
 			return "the claim " + ClaimPassive + " must be true or false"
 		}
 	}
+	if why := t.readAssignment(claims); why != "" {
+		return why
+	}
 	t.userClaims, why = readUserClaims(claims)
 	return why
 }

@@ -16,7 +16,12 @@ func PassiveJWT(key string, now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	t := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"iat": now.Unix(), "exp": now.Add(TTLMax).Unix(), ClaimPassive: true})
-	t.Header["kid"] = app + "." + id
-	return t.SignedString([]byte(secret))
+	return signJWT(&Key{App: app, ID: id, Secret: secret}, jwt.MapClaims{"iat": now.Unix(), "exp": now.Add(TTLMax).Unix(), ClaimPassive: true}), nil
+}
+
+func signJWT(key *Key, claims jwt.MapClaims) string {
+	t := jwt.NewWithClaims(jwt.SigningMethodHS256, claims)
+	t.Header["kid"] = key.Name()
+	text, _ := t.SignedString([]byte(key.Secret)) // HMAC accepts any key, and the claims always encode
+	return text
 }

@@ -34,6 +34,8 @@ type Token struct {
 	Capability Capability // unless Whole
 	Passive    bool
 
+	channel    string      // of an assignment
+	fence      uint64      // likewise; see AssignmentToken
 	userClaims []userClaim // of a JWT
 	inSeconds  bool        // IssuedMs is a whole second, and the token may be younger by up to one
 }

@@ -96,6 +96,14 @@ const (
 	NotRevocable  = 40163 // tokens of this key cannot be revoked
 )
 
+// The codes of worker groups.
+const (
+	GroupConflict   = 40900 // another prefix, or a deletion while there are workers
+	AssignmentEnded = 40901
+	WorkerLimit     = 40902
+	WorkerGone      = 41000
+)
+
 type codeEntry struct {
 	status int
 	text   string
@@ -147,6 +155,10 @@ var codeTable = map[int]codeEntry{
 	TLSRequired:        {403, "TLS required"},
 	NotFound:           {404, "not found"},
 	MethodNotAllowed:   {405, "method not allowed"},
+	GroupConflict:      {409, "the request conflicts with the worker group"},
+	AssignmentEnded:    {409, "the assignment of this token has ended, and another worker may hold the channel; stop working on it"},
+	WorkerLimit:        {409, "a limit on worker groups is reached"},
+	WorkerGone:         {410, "the worker's lease has expired; stop all its work, then poll again with cursor 0"},
 	RateSystem:         {429, "rate limit exceeded"},
 	RateConnection:     {429, "connection's publish rate exceeded"},
 	EnumerationRunning: {429, "another enumeration is running"},

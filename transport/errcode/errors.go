@@ -82,6 +82,8 @@ func Refused(r frame.Refusal) *Error {
 		return Errorf(Presence, "this presence change was rejected earlier, and later changes from this connection have been accepted; send it again as a new request")
 	case frame.OutOfTurn:
 		return Errorf(ContinuityLost, "the outcome of this publish is unknown, and later publishes from this connection have been accepted; publish it again if needed")
+	case frame.Fenced:
+		return New(AssignmentEnded)
 	case frame.NotMutable:
 		return New(NotMutable)
 	case frame.NotFound:

@@ -105,7 +105,7 @@ func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	if err := id.MayPrivilege(p.Messages, p.Name); err != nil {
 		return err
 	}
-	p.App = id.App
+	p.App, p.Fence = id.App, id.Fence()
 	id.Vouch(p.Messages, p.Name)
 	switch d.Kind {
 	case KindEdit:

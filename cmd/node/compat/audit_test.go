@@ -178,6 +178,10 @@ func TestGatedFeaturesRequireTheirLevel(t *testing.T) {
 	if got, _ := Required(Usage{RegionEvents: true}); got.Level != raftstore.Level3 {
 		t.Errorf("region events require level %d, want 3", got.Level)
 	}
+	worker := auth.App{Keys: []auth.AppKey{{Capability: `{"feed:*":["work"]}`}}}
+	if got, _ := Required(Usage{RuntimeApps: map[string]auth.App{"shop": worker}}); got.Level != raftstore.Level4 {
+		t.Errorf("the work operation requires level %d, want 4", got.Level)
+	}
 	plain := fileNamespace(config.Namespace{MutableMessages: true})
 	plain.RuntimeApps = runtimeNamespace(auth.Namespace{MutableMessages: true}).RuntimeApps
 	if f, ok := Required(plain); ok {

@@ -7,6 +7,7 @@ package compat
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"slices"
@@ -39,8 +40,8 @@ type Feature struct {
 
 // features is ordered by descending level.
 var features = []Feature{
-	// An older node counts the clients of such a key as subscribers.
-	{"passive keys", raftstore.Level4, usesPassiveKeys},
+	// An older node counts the clients of a passive key as subscribers, and cannot read a capability that names the work operation.
+	{"keys that are passive or have the work operation", raftstore.Level4, usesWorkerKeys},
 	// An older node cannot decode applied apps that have limits, and does not enforce those of another node's file.
 	{"apps with limits in the configuration file", raftstore.Level4, usesDeclaredLimits},
 	// An older node cannot decode the section, and would show numeric user IDs as they are stored.
@@ -78,19 +79,33 @@ func usesDialects(u Usage) bool {
 	return slices.ContainsFunc(u.Apps, func(app config.App) bool { return app.HasDialects() })
 }
 
-func usesPassiveKeys(u Usage) bool {
+func usesWorkerKeys(u Usage) bool {
 	for _, app := range u.RuntimeApps {
-		if slices.ContainsFunc(app.Keys, func(k auth.AppKey) bool { return k.Passive }) {
+		if slices.ContainsFunc(app.Keys, func(k auth.AppKey) bool { return k.Passive || namesWork(k.Capability) }) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(u.Apps, func(app config.App) bool {
-		return slices.ContainsFunc(app.Keys, func(k config.Key) bool { return k.Passive })
+		return slices.ContainsFunc(app.Keys, func(k config.Key) bool { return k.Passive || listsWork(k.Capability) })
 	})
 }
 
 func usesDeclaredLimits(u Usage) bool {
 	return slices.ContainsFunc(u.Apps, func(app config.App) bool { return app.Plan != "" || len(app.Limits) > 0 })
+}
+
+func namesWork(capability string) bool {
+	var parsed map[string][]string
+	return json.Unmarshal([]byte(capability), &parsed) == nil && listsWork(parsed)
+}
+
+func listsWork(capability map[string][]string) bool {
+	for _, operations := range capability {
+		if slices.Contains(operations, auth.Work.String()) {
+			return true
+		}
+	}
+	return false
 }
 
 func usesPersist(u Usage) bool {
