@@ -27,6 +27,7 @@ import (
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/cmd/node/internal/shutdown"
 	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/transport/work"
 )
 
 // failedTimeout bounds the shutdown of a boot that failed. The partition log alone may take most of it when its disk hangs.
@@ -63,6 +64,7 @@ type boot struct {
 	dialects   *dialects.Set
 	reconciler *apps.Reconciler
 	server     *server.Server
+	workers    *work.Service
 }
 
 // start builds the components in the order of their dependencies, and then starts them. They are closed in reverse order. After an error,
@@ -73,15 +75,16 @@ func (n *Node) start(ctx context.Context, l *listeners) (*boot, error) {
 		return nil, err
 	}
 	for _, step := range []func() error{
-		b.openStorage,    // stored messages and disk health
-		b.addApps,        // apps, keys, usage and limits
-		b.addChannels,    // rules, the host and the gateway
-		b.addOperations,  // health, status and the operator's commands
-		b.addDialects,    // Ably, Centrifugo and Pusher
-		b.addReconciler,  // applies changes of apps to all of the above
-		b.addServer,      // HTTP routes
-		b.addPullAPI,     // /events, /occupied and /members
-		b.addTestFeature, // nothing, except in upgrade tests
+		b.openStorage,     // stored messages and disk health
+		b.addApps,         // apps, keys, usage and limits
+		b.addChannels,     // rules, the host and the gateway
+		b.addOperations,   // health, status and the operator's commands
+		b.addDialects,     // Ably, Centrifugo and Pusher
+		b.addReconciler,   // applies changes of apps to all of the above
+		b.addServer,       // HTTP routes
+		b.addPullAPI,      // /events, /occupied and /members
+		b.addWorkerGroups, // /worker-groups, and the supervision of workers
+		b.addTestFeature,  // nothing, except in upgrade tests
 		func() error { return n.role.addComponents(b) },
 		func() error { return b.run(ctx, l) },
 	} {

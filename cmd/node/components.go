@@ -30,6 +30,7 @@ import (
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/cmd/node/internal/shutdown"
 	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/cmd/node/internal/workergroups"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
@@ -188,6 +189,14 @@ func (b *boot) addServer() error {
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats), b.plane.OverloadCollector(b.view.Cluster))
 	b.reconciler.OnConfig(b.server.RebuildAdmin)
+	return nil
+}
+
+func (b *boot) addWorkerGroups() error {
+	b.workers = workergroups.New(b.env, workergroups.Config{
+		View: b.view, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, REST: b.dialects.Ably.REST, Server: b.server, Stale: b.health.Stale,
+	})
+	b.group.Go(b.workers.Run)
 	return nil
 }
 

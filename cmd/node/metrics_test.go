@@ -71,6 +71,10 @@ func TestMetricsArePublished(t *testing.T) {
 	second := run(t, other).ready()
 	n.steer("PATCH", "/apps/demo/limits", `{"channels":{"hard":100}}`, 200, nil)
 	n.occupy("chat:a")
+	n.until("a worker group", func() bool {
+		res, _ := request(t, http.MethodPut, "http://"+n.ClientAddr()+"/worker-groups/chat", rootKey, "application/json", []byte(`{"prefix":"chat:"}`))
+		return res.StatusCode == http.StatusOK
+	})
 	if res, body := request(t, http.MethodPost, "http://"+n.ClientAddr()+"/channels/chat:a/messages", rootKey, "application/json", []byte(`{"data":"stored"}`)); res.StatusCode != http.StatusCreated {
 		t.Fatal(res.Status, string(body))
 	}

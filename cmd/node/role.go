@@ -33,7 +33,7 @@ func addCoreComponents(b *boot) error {
 		b.group.Go(b.health.TrackJoin())
 	}
 	b.group.Go(b.storage.WatchDisk, b.catalog.Applied.Run, b.monitor.Overview.Run)
-	b.group.Go(b.server.Task(b.view.Cluster.ForwardListener(), gatewaynode.Forwarded(http.HandlerFunc(b.server.ServeNative))))
+	b.group.Go(b.server.Task(b.view.Cluster.ForwardListener(), b.workers.Forwarded(gatewaynode.Forwarded(http.HandlerFunc(b.server.ServeNative)))))
 	return nil
 }
 

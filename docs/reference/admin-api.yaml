@@ -281,6 +281,29 @@ paths:
                 type: object
         default:
           $ref: '#/components/responses/Error'
+  /workers:
+    get:
+      operationId: listWorkerGroups
+      summary: List the worker groups of all apps, or show one in detail
+      description: client-api.yaml describes the fields of a group and of its details.
+      parameters:
+      - {name: app, in: query, description: App ID of the group., schema: {type: string}}
+      - {name: group, in: query, description: Show only this group and add its details., schema: {type: string}}
+      - {name: channel, in: query, description: List only this channel in the details., schema: {type: string}}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [groups]
+                properties:
+                  groups: {type: array, items: {type: object}}
+                  details: {type: object}
+                  stale: {type: string}
+        default:
+          $ref: '#/components/responses/Error'
   /connections:
     get:
       operationId: listConnections

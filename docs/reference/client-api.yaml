@@ -1297,6 +1297,187 @@ paths:
                     type: integer
         default:
           $ref: '#/components/responses/Error'
+  /worker-groups:
+    get:
+      operationId: listWorkerGroups
+      summary: List the worker groups on whose prefix the credentials have work or channel-metadata
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [groups]
+                properties:
+                  groups: {type: array, items: {$ref: '#/components/schemas/WorkerGroup'}}
+        default:
+          $ref: '#/components/responses/Error'
+  /worker-groups/{group}:
+    parameters:
+    - {name: group, in: path, required: true, example: feeds, schema: {type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$'}}
+    put:
+      operationId: createWorkerGroup
+      summary: Create a worker group, unless it exists with the same prefix
+      description: Requires an API key with work on the prefix. Returns 409 if the group has another prefix.
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object, required: [prefix], properties: {prefix: {type: string}}}
+            example: {prefix: 'feed:'}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/WorkerGroup'
+        default:
+          $ref: '#/components/responses/Error'
+    get:
+      operationId: getWorkerGroup
+      summary: Get a group's counts, for autoscalers
+      description: Returns 503 if a quorum cannot confirm the counts.
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/WorkerGroup'
+        '404':
+          description: The group does not exist.
+        default:
+          $ref: '#/components/responses/Error'
+    delete:
+      operationId: deleteWorkerGroup
+      summary: Delete a worker group
+      description: Returns 409 while the group has workers.
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        '404':
+          description: The group does not exist.
+        default:
+          $ref: '#/components/responses/Error'
+  /worker-groups/{group}/details:
+    parameters:
+    - {name: group, in: path, required: true, example: feeds, schema: {type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$'}}
+    get:
+      operationId: getWorkerGroupDetails
+      summary: Get a group's counts, workers, channels and recent failures
+      parameters:
+      - {name: limit, in: query, description: How many assigned and how many waiting channels to list., schema: {type: integer, default: 100, maximum: 10000}}
+      - {name: channel, in: query, description: List only this channel., schema: {type: string}}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                allOf: [{$ref: '#/components/schemas/WorkerGroup'}]
+                type: object
+                required: [worker_list, channels, recent_failures]
+                properties:
+                  worker_list:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        id: {type: string}
+                        capacity: {type: integer}
+                        assigned: {type: integer}
+                        draining: {type: boolean}
+                        lease_ms: {type: integer}
+                        joined_ms: {type: integer}
+                  channels:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        channel: {type: string}
+                        state: {type: string, enum: [waiting, running, stopping, reoccupied, backoff, finished]}
+                        worker: {type: string}
+                        fencing_token: {type: integer}
+                        since_ms: {type: integer}
+                        failures: {type: integer}
+                        retry_ms: {type: integer}
+                  recent_failures:
+                    type: array
+                    items:
+                      type: object
+                      properties: {time_ms: {type: integer}, worker: {type: string}, channel: {type: string}, error: {type: string}}
+        '404':
+          description: The group does not exist.
+        default:
+          $ref: '#/components/responses/Error'
+  /worker-groups/{group}/workers/{worker}:
+    parameters:
+    - {name: group, in: path, required: true, example: feeds, schema: {type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$'}}
+    - {name: worker, in: path, required: true, example: host-1, description: No two running processes may share an ID., schema: {type: string}}
+    post:
+      operationId: pollAssignments
+      summary: Join a group, renew the lease, release assignments and receive changes
+      description: Requires an API key with work on the group's prefix. After status 410, stop all jobs and send cursor 0.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                cursor: {type: integer, description: 'The cursor of the last response, or 0 if the worker runs nothing.'}
+                prefix: {type: string, description: 'With cursor 0, creates the group or checks its prefix.'}
+                capacity: {type: integer, default: 100, minimum: 1, maximum: 100000}
+                lease_ms: {type: integer, default: 8000, minimum: 2000, maximum: 240000, description: Applies when the worker joins.}
+                draining: {type: boolean, description: Take no new assignments from now on.}
+                wait: {type: boolean, description: 'Wait for a change, for up to an eighth of the lease.'}
+                release:
+                  type: array
+                  maxItems: 1000
+                  items:
+                    type: object
+                    required: [fencing_token]
+                    properties:
+                      fencing_token: {type: integer}
+                      outcome: {type: string, enum: [released, finished, failed], default: released}
+                      error: {type: string, description: The first 256 bytes are kept.}
+            example: {prefix: 'feed:', capacity: 50, cursor: 0, wait: true}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [cursor, lease_ms, start, stop]
+                properties:
+                  cursor: {type: integer}
+                  lease_ms: {type: integer, description: Counts from when the request was sent.}
+                  start: {type: array, items: {$ref: '#/components/schemas/Assignment'}}
+                  stop: {type: array, items: {$ref: '#/components/schemas/Assignment'}}
+                  nodes: {type: array, items: {type: string}, description: 'The client addresses of all nodes, if the request was sent directly to one of them.'}
+        '404':
+          description: The group does not exist.
+        default:
+          $ref: '#/components/responses/Error'
+    delete:
+      operationId: leaveWorkerGroup
+      summary: Leave a group after stopping all jobs, so that their channels move immediately
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        '404':
+          description: The group does not exist.
+        default:
+          $ref: '#/components/responses/Error'
 components:
   securitySchemes:
     key:
@@ -1386,6 +1567,28 @@ components:
                   message:
                     type: string
   schemas:
+    WorkerGroup:
+      type: object
+      required: [app, id, prefix, workers, capacity, assigned, waiting, total, finished, failed]
+      properties:
+        app: {type: string}
+        id: {type: string}
+        prefix: {type: string}
+        workers: {type: integer}
+        capacity: {type: integer, description: Of the workers that are not draining.}
+        assigned: {type: integer}
+        waiting: {type: integer, description: 'Channels that wait for capacity, a backoff or their previous holder.'}
+        total: {type: integer, description: The sum of assigned and waiting.}
+        finished: {type: integer, description: Occupied channels whose job has finished.}
+        failed: {type: integer, description: Failed jobs and expired leases so far.}
+    Assignment:
+      type: object
+      required: [channel, fencing_token]
+      properties:
+        channel: {type: string}
+        fencing_token: {type: integer}
+        since_ms: {type: integer, description: When the channel became occupied. Only in start.}
+        token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
     Message:
       type: object
       properties:

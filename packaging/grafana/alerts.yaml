@@ -221,3 +221,10 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} has not erased deleted messages from its disk for ten minutes"
       action: "Check the log of the node and the free space: erasing rewrites files"
+  - alert: InnkeeperChannelsWaiting
+    expr: max by (app, group) (innkeeper_worker_group_waiting_channels) > 0
+    for: 5m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $value }} occupied channels of worker group {{ $labels.group }} in app {{ $labels.app }} have no worker"
+      action: "Run innkeeper workers with the group's ID. Add workers if the group is at its capacity, or fix the failing jobs"

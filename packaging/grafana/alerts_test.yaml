@@ -215,3 +215,12 @@ tests:
   - expr: count by (instance, node) (ALERTS{alertname="InnkeeperDeletionStuck", alertstate="firing"})
     eval_time: 30m
     exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperChannelsWaiting
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_worker_group_waiting_channels{job="j", instance="a", app="demo", group="bad"}', values: 3x60}
+  - {series: 'innkeeper_worker_group_waiting_channels{job="j", instance="a", app="demo", group="good"}', values: 0x27 3x2 0x30}
+  promql_expr_test:
+  - expr: count by (group) (ALERTS{alertname="InnkeeperChannelsWaiting", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{group="bad"}', value: 1}]

@@ -22,6 +22,7 @@ import { overview } from './views/overview.js';
 import { targets } from './views/targets.js';
 import { trial } from './views/try.js';
 import { usage } from './views/usage.js';
+import { workers } from './views/workers.js';
 
 // What views share: the last summary, sums over the nodes, samples of the last minutes, and events.
 const world = { summary: null, sums: null, past: memory(), feed: feed() };
@@ -30,7 +31,7 @@ const back = sessionStorage.getItem('view'); // before signing in elsewhere
 sessionStorage.removeItem('view');
 if (back && !location.hash) history.replaceState(null, '', back);
 
-const view = route({ '': overview, channels, channel, connections, events, nodes, targets, usage, deliveries, limits, apps, app, account, try: trial }, world);
+const view = route({ '': overview, channels, channel, connections, events, nodes, targets, workers, usage, deliveries, limits, apps, app, account, try: trial }, world);
 const slow = 5000; // ms that figures may be behind
 let connection = { state: 'connecting' }, heard = 0, missed = true; // heard: when the figures were gathered; missed: samples of the last minutes are to be read
 let least = Infinity, late = 0; // ms between the clocks of node and page at the best summary of this connection, and how much longer the last one took

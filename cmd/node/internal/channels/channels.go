@@ -16,6 +16,7 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/rules"
@@ -97,9 +98,10 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Log: traces.Log(cfg.Log), Members: view.Store.ChannelMembers, Regions: view.Store.ChannelRegions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Tap: cfg.Taps, Settings: cfg.Settings.Of,
-		Admission: admission{cfg.Limits, env.Resources},
-		Room:      func(bytes int) bool { return env.Resources.Admit(resources.Message, bytes) == nil },
-		Logger:    env.Logger, Turns: env.Turns,
+		CheckFence: fences{raftstore.WorkerLog{Store: view.Store}}.check,
+		Admission:  admission{cfg.Limits, env.Resources},
+		Room:       func(bytes int) bool { return env.Resources.Admit(resources.Message, bytes) == nil },
+		Logger:     env.Logger, Turns: env.Turns,
 	})
 }
 

@@ -1,0 +1,52 @@
+// Package workergroups connects the worker API to a node's partition log, gateway and listeners.
+package workergroups
+
+import (
+	"net/http"
+
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/netaddr"
+	"innkeeper/cmd/node/internal/server"
+	"innkeeper/raftstore"
+	"innkeeper/transport/ably/rest"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/handshake"
+	"innkeeper/transport/work"
+)
+
+// Config holds the dependencies of worker groups.
+type Config struct {
+	View    *clusterview.View
+	Keys    *auth.Keys
+	Gateway *gateway.Gateway
+	REST    *rest.Handler
+	Server  *server.Server
+	Stale   func() string
+}
+
+// New builds the service, and adds its routes and metrics to the server.
+func New(env *component.Env, cfg Config) *work.Service {
+	view := cfg.View
+	s := work.New(work.Config{
+		Log: raftstore.WorkerLog{Store: view.Store}, Keys: cfg.Keys, Mirror: env.Config.Node.IsGateway(),
+		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
+		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Logger: env.Logger,
+	})
+	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, env.Resources.Bodies(s, cfg.REST.Fail))
+	operators := admin.Workers{Groups: s.Groups, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}
+	cfg.Server.HandleAdmin("GET "+admin.WorkersEndpoint.Path, operators, admin.WorkersEndpoint)
+	cfg.Server.Metrics.MustRegister(operators)
+	return s
+}
+
+func clientAddresses(members []raftstore.Member) (addrs []string) {
+	for _, m := range members {
+		if addr := netaddr.Reachable(m.Client, m.Cluster); addr != "" && m.State != raftstore.Dead {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}

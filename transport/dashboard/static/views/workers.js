@@ -1,0 +1,69 @@
+// The worker groups, and for one of them its workers, channels and recent failures.
+import { read, repeat } from '../api.js';
+import { el, moment, name, note, rows, say, section, table, visible } from '../dom.js';
+import { count } from '../format.js';
+import { link } from '../router.js';
+
+/** @param {number} n */
+const number = (n) => el('td', { class: 'number' }, count(n));
+/** @param {Node | string} content */
+const cell = (content) => el('td', {}, content);
+/** @param {string} text @param {string} level */
+const state = (text, level) => cell(el('span', { class: `state ${level}` }, text));
+
+/** @type {Record<string, string>} */
+const levels = { running: 'good', finished: 'good', backoff: 'bad' };
+
+/**
+ * Rows are rebuilt only when their data changes.
+ * @type {(list: {body: HTMLElement}, items: any[], empty: string, columns: (item: any) => Node[]) => void}
+ */
+const show = (list, items, empty, columns) => rows(list.body, items, empty, JSON.stringify, (/** @type {any} */ item) => el('tr', {}, columns(item)));
+
+/** @param {{app?: string, group?: string}} params */
+export function workers({ app = '', group = '' }) {
+  const status = el('p', { class: 'note', role: 'status' }, 'Loading…');
+  const groups = table('Worker groups', ['Group', 'App', 'Prefix', ...['Workers', 'Capacity', 'Assigned', 'Waiting', 'Failures'].map((title) => [title, 'number'])]);
+  const members = table('Workers', ['Worker', 'State', ['Assigned', 'number'], ['Capacity', 'number'], 'Joined']);
+  const channels = table('Channels', ['Channel', 'State', 'Worker', 'Fencing token', 'Occupied since']);
+  const failures = table('Recent failures', ['Time', 'Worker', 'Channel', 'Error']);
+  const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', placeholder: 'full name' });
+  /** @param {string} channel */
+  const channelLink = (channel) => el('a', { href: link('channel', { app, channel }) }, name(channel));
+
+  const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
+    try {
+      const { groups: list, details, stale } = await read(`../workers?${new URLSearchParams({ app, group, channel: search.value })}`, signal);
+      say(status, stale ? `This may be out of date: ${stale}` : '', stale ? 'note bad' : 'note');
+      show(groups, list, 'There are no worker groups. Start one with innkeeper work.', (g) => [
+        cell(el('a', { href: link('workers', { app: g.app, group: g.id }) }, name(g.id))), cell(name(g.app)), cell(name(g.prefix)),
+        ...[g.workers, g.capacity, g.assigned, g.waiting, g.failed].map(number),
+      ]);
+      if (!details) return true;
+      show(members, details.worker_list, 'No workers are connected.', (w) => [
+        cell(name(w.id)), w.draining ? state('draining', 'warn') : state('active', 'good'), number(w.assigned), number(w.capacity), moment(w.joined_ms),
+      ]);
+      show(channels, details.channels, 'No channels.', (c) => [
+        cell(channelLink(c.channel)), state(c.state, levels[c.state] ?? 'warn'), cell(name(c.worker ?? '–')), cell(String(c.fencing_token ?? '–')), moment(c.since_ms),
+      ]);
+      show(failures, details.recent_failures, 'No failures.', (f) => [
+        moment(f.time_ms), cell(name(f.worker)), cell(f.channel ? channelLink(f.channel) : '–'), cell(visible(f.error)),
+      ]);
+      return true;
+    } catch (e) {
+      if (!signal.aborted) say(status, `The worker groups cannot be read: ${/** @type {Error} */ (e).message}. Trying again…`, 'note bad');
+      return false;
+    }
+  }, 2000);
+  search.addEventListener('input', polling.now);
+
+  const parts = [el('section', { 'aria-label': 'Groups' }, status, groups.node)];
+  if (group) {
+    parts.push(
+      section('Workers', {}, members.node),
+      section('Channels', {}, el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Find a channel ', search)),
+        note('Up to 100 waiting and 100 assigned channels are listed.'), channels.node),
+      section('Recent failures', {}, failures.node));
+  }
+  return { title: group ? `Worker group ${visible(group)}` : 'Workers', parts, end: polling.end };
+}

@@ -1,0 +1,272 @@
+package work
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"innkeeper/transport/auth"
+	"innkeeper/transport/channelname"
+	"innkeeper/transport/errcode"
+	"innkeeper/workers"
+)
+
+// Path is the root of the API on the client listener.
+const Path = "/worker-groups"
+
+const (
+	maxBodyBytes = 512 << 10
+	defaultLimit = 100
+	maxLimit     = 10_000
+)
+
+var idForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+
+// Serves reports whether a path belongs to the API.
+func Serves(path string) bool { return path == Path || strings.HasPrefix(path, Path+"/") }
+
+// call is an authenticated request on the leader.
+type call struct {
+	*Service
+	ctx           context.Context // bounds the operations on the log
+	r             *http.Request
+	id            auth.Identity
+	term          uint64
+	group, worker string
+}
+
+// routes are keyed by method and pattern.
+var routes = map[string]func(*call) (any, error){
+	"GET ":                   (*call).listGroups,
+	"GET /group":             (*call).getGroup,
+	"PUT /group":             (*call).putGroup,
+	"DELETE /group":          (*call).deleteGroup,
+	"GET /group/details":     (*call).getDetails,
+	"POST /group/workers/id": (*call).poll,
+
+	"DELETE /group/workers/id": (*call).leave,
+}
+
+func (s *Service) serve(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), logTimeout)
+	defer cancel()
+	c := &call{Service: s, ctx: ctx, r: r}
+	if answer, err := c.answer(w); err == nil {
+		respond(w, answer)
+	} else if r.Context().Err() == nil {
+		s.cfg.Fail(w, r, explain(err))
+	}
+}
+
+func (c *call) answer(w http.ResponseWriter) (any, error) {
+	parts := strings.Split(strings.TrimSuffix(strings.TrimPrefix(c.r.URL.Path, Path), "/"), "/")
+	if len(parts) > 1 {
+		c.group, parts[1] = parts[1], "group"
+	}
+	if len(parts) > 3 {
+		c.worker, parts[3] = parts[3], "id"
+	}
+	pattern := " " + strings.Join(parts, "/")
+	route := routes[c.r.Method+pattern]
+	if route == nil {
+		allowed := slices.DeleteFunc([]string{"GET", "PUT", "POST", "DELETE"}, func(method string) bool { return routes[method+pattern] == nil })
+		if len(allowed) == 0 {
+			return nil, errcode.Errorf(errcode.NotFound, "no route for %s %.200s", c.r.Method, c.r.URL.EscapedPath())
+		}
+		w.Header().Set("Allow", strings.Join(allowed, ", "))
+		return nil, errcode.Errorf(errcode.MethodNotAllowed, "method %s is not allowed here; use %s", c.r.Method, strings.Join(allowed, " or "))
+	}
+	var refusal *errcode.Error
+	c.id, refusal = c.cfg.Authorize(c.r, func(id auth.Identity) *errcode.Error {
+		if id.Token != nil && c.r.Method != http.MethodGet { // otherwise, every client whose token allows "*" could take assignments
+			return errcode.Errorf(errcode.BasicOnly, "workers must authenticate with an API key, not with a token")
+		}
+		return nil
+	})
+	switch {
+	case refusal != nil:
+		return nil, refusal
+	case len(parts) > 1 && !idForm.MatchString(c.group):
+		return nil, errBadID("group", c.group)
+	case len(parts) > 3 && !idForm.MatchString(c.worker):
+		return nil, errBadID("worker", c.worker)
+	}
+	var err error
+	if c.term, err = c.lead(c.ctx); err != nil {
+		return nil, err
+	}
+	return route(c)
+}
+
+func errBadID(kind, id string) error {
+	return errcode.Errorf(errcode.BadParamValue, "the %s ID %.140q is invalid; use 1 to 128 letters, digits, dots, dashes and underscores, starting with a letter or digit", kind, id)
+}
+
+// mayWork checks that the key has the work operation on all channels with a prefix.
+func (c *call) mayWork(prefix string) error {
+	if c.id.Capability.AllowsPrefix(prefix, auth.Work) {
+		return nil
+	}
+	return errcode.Errorf(errcode.NoCapability, "the key %s lacks the operation \"work\" on the channels that start with %q; add %q: [\"work\"] to its capability",
+		c.id.KeyName, prefix, prefix[:strings.LastIndexByte(prefix, ':')+1]+"*")
+}
+
+// mayRead also accepts the operation that lists channels, so that an autoscaler needs no worker's key.
+func (c *call) mayRead(prefix string) error {
+	if c.id.Capability.AllowsPrefix(prefix, auth.ChannelMetadata) {
+		return nil
+	}
+	return c.mayWork(prefix)
+}
+
+func (c *call) apply(command workers.Command) error {
+	command.App, command.Group, command.Worker = c.id.App, c.group, c.worker
+	return c.cfg.Log.Apply(c.ctx, command)
+}
+
+// find returns the group if the caller passes a check of its prefix.
+func (c *call) find(may func(prefix string) error) (g workers.Group, err error) {
+	c.cfg.Log.Read(func(s *workers.State) { g, err = s.Group(c.id.App, c.group) })
+	if err != nil {
+		return g, err
+	}
+	return g, may(g.Prefix)
+}
+
+func (c *call) listGroups() (any, error) {
+	if err := c.confirm(c.ctx, c.term); err != nil {
+		return nil, err
+	}
+	var groups []workers.Group
+	c.cfg.Log.Read(func(s *workers.State) { groups = s.Groups(c.id.App) })
+	return map[string]any{"groups": slices.DeleteFunc(groups, func(g workers.Group) bool { return c.mayRead(g.Prefix) != nil })}, nil
+}
+
+// getGroup returns an error instead of counts that a quorum has not confirmed, because autoscalers act on them.
+func (c *call) getGroup() (any, error) {
+	if err := c.confirm(c.ctx, c.term); err != nil {
+		return nil, err
+	}
+	return c.find(c.mayRead)
+}
+
+func (c *call) getDetails() (any, error) {
+	query, limit := c.r.URL.Query(), defaultLimit
+	if text := query.Get("limit"); text != "" {
+		var err error
+		if limit, err = strconv.Atoi(text); err != nil || limit < 0 || limit > maxLimit {
+			return nil, errcode.Errorf(errcode.BadParamValue, "parameter limit is %.40q; it must be a whole number from 0 to %d", text, maxLimit)
+		}
+	}
+	if _, err := c.getGroup(); err != nil {
+		return nil, err
+	}
+	return c.Details(c.id.App, c.group, query.Get("channel"), limit)
+}
+
+func (c *call) putGroup() (any, error) {
+	var body struct {
+		Prefix *string `json:"prefix"`
+	}
+	if err := c.decode(&body); err != nil {
+		return nil, err
+	}
+	if body.Prefix == nil {
+		return nil, errcode.Errorf(errcode.BadBody, `the body has no prefix; send one like {"prefix": "feed:"}`)
+	}
+	if err := c.ensureGroup(*body.Prefix); err != nil {
+		return nil, err
+	}
+	return c.getGroup()
+}
+
+// ensureGroup creates the group unless it exists with that prefix.
+func (c *call) ensureGroup(prefix string) error {
+	if name, err := channelname.Parse(prefix + "x"); err != nil || name.Channel() != prefix+"x" || strings.HasPrefix(prefix, "[") {
+		return errcode.Errorf(errcode.BadParamValue, "no ordinary channel can start with the prefix %.100q; use one such as \"feed:\"", prefix)
+	}
+	if strings.HasSuffix(prefix, "*") {
+		return errcode.Errorf(errcode.BadParamValue, "the prefix %.100q is not a pattern; use %.100q", prefix, strings.TrimRight(prefix, "*"))
+	}
+	if err := c.mayWork(prefix); err != nil {
+		return err
+	}
+	switch g, err := c.find(c.mayWork); {
+	case errors.Is(err, workers.ErrNoGroup):
+		return c.apply(workers.Command{Op: workers.OpCreate, Prefix: prefix})
+	case err != nil:
+		return err
+	default:
+		return workers.CheckPrefix(g.ID, g.Prefix, prefix)
+	}
+}
+
+func (c *call) deleteGroup() (any, error) { return c.change(workers.OpDelete) }
+func (c *call) leave() (any, error)       { return c.change(workers.OpLeave) }
+
+func (c *call) change(op workers.Op) (any, error) {
+	if _, err := c.find(c.mayWork); err != nil {
+		return nil, err
+	}
+	return struct{}{}, c.apply(workers.Command{Op: op})
+}
+
+// decode reads a JSON body. An empty one leaves v unchanged.
+func (c *call) decode(v any) error {
+	body, err := io.ReadAll(io.LimitReader(c.r.Body, maxBodyBytes+1))
+	if len(body) > maxBodyBytes {
+		return errcode.Errorf(errcode.TooLarge, "the body has more than %d bytes; release fewer assignments per request", maxBodyBytes).
+			WithStatus(http.StatusRequestEntityTooLarge)
+	}
+	if body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))); err == nil && len(body) > 0 {
+		d := json.NewDecoder(bytes.NewReader(body))
+		d.DisallowUnknownFields()
+		if err = d.Decode(v); err == nil && d.InputOffset() < int64(len(body)) {
+			err = errors.New("text follows the JSON object")
+		}
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		return errcode.Errorf(errcode.BadBody, "the field %s cannot be a JSON %.60s; see the description of the worker API", wrong.Field, wrong.Value)
+	}
+	if err != nil {
+		return errcode.Errorf(errcode.BadBody, "the body is not a valid request: %.200v", strings.TrimPrefix(err.Error(), "json: "))
+	}
+	return nil
+}
+
+func respond(w http.ResponseWriter, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	json.NewEncoder(w).Encode(v)
+}
+
+func explain(err error) *errcode.Error {
+	if e, ok := errors.AsType[*errcode.Error](err); ok {
+		return e
+	}
+	switch {
+	case errors.Is(err, workers.ErrNoGroup):
+		return errcode.Errorf(errcode.NotFound, "%v", err)
+	case errors.Is(err, workers.ErrConflict):
+		return errcode.Errorf(errcode.GroupConflict, "%v", err)
+	case errors.Is(err, workers.ErrLimit):
+		return errcode.Errorf(errcode.WorkerLimit, "%v", err)
+	case errors.Is(err, workers.ErrNoSession):
+		return errcode.New(errcode.WorkerGone)
+	}
+	return unavailable(err)
+}
+
+func unavailable(err error) *errcode.Error {
+	if errors.Is(err, errNotLeader) {
+		err = errors.New("the cluster is electing a leader, or this node cannot reach a quorum")
+	}
+	return errcode.Errorf(errcode.Timeout, "worker groups are unavailable: %v; retry, or use another node", err).WithStatus(http.StatusServiceUnavailable)
+}

@@ -1,0 +1,238 @@
+// Package work serves worker groups: the HTTP API through which workers receive their assignments, and the leader's supervision of their
+// leases. The decisions are in package workers.
+//
+// Every node accepts requests, and proxies them to the leader. The leader applies an assignment first, so workers hear of it as early as
+// webhooks do.
+package work
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/workers"
+)
+
+const (
+	// superviseEvery is how often the leader looks for expired leases and for backoffs that are due.
+	superviseEvery = 250 * time.Millisecond
+	// sweepEvery is how often a node closes the connections of ended assignments.
+	sweepEvery = 5 * time.Second
+	// logTimeout bounds one operation on the partition log.
+	logTimeout = 5 * time.Second
+	// orphanAfter is how long the groups of a deleted app are kept.
+	orphanAfter = time.Hour
+)
+
+// Log is the partition log. See raftstore.WorkerLog.
+type Log interface {
+	Read(func(*workers.State))
+	Changed(session uint64) <-chan struct{}
+	Apply(context.Context, workers.Command) error
+	Supported() error
+	Confirm(context.Context) error
+	ReadIndex(context.Context) error
+	IsLeader() bool
+	Leader() string
+	Term() uint64
+}
+
+// Config is what a Service needs.
+type Config struct {
+	Log  Log
+	Keys *auth.Keys
+	// Mirror is set on gateway nodes, whose log has no worker groups.
+	Mirror bool
+	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
+	Authorize func(*http.Request, func(auth.Identity) *errcode.Error) (auth.Identity, *errcode.Error)
+	Fail      func(http.ResponseWriter, *http.Request, *errcode.Error)
+	// Dial connects to the listener on which another node serves Service.Forwarded.
+	Dial func(ctx context.Context, node string) (net.Conn, error)
+	// ClientAddresses returns the host:port at which each live node serves clients.
+	ClientAddresses func() []string
+	// CloseEnded is gateway.Gateway.CloseEndedAssignments.
+	CloseEnded func(ended func(tokens []uint64) []uint64)
+	Logger     *slog.Logger
+}
+
+// Service is one node's part of worker groups.
+type Service struct {
+	cfg        Config
+	toLeader   *http.Transport
+	tokensSeen atomic.Bool // a client has presented the token of an assignment
+
+	mu     sync.Mutex
+	term   uint64 // in which this node leads, and has applied all earlier entries
+	leases workers.Leases
+}
+
+// New returns a Service, and makes cfg.Keys refuse the tokens of ended assignments.
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial)}
+	cfg.Keys.AssignmentEnded.Store(new(func(token uint64) bool {
+		s.tokensSeen.Store(true)
+		return len(s.ended(context.Background(), []uint64{token})) > 0
+	}))
+	return s
+}
+
+// Run supervises the workers while this node leads, and closes the connections of ended assignments, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	defer s.toLeader.CloseIdleConnections()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
+		every(ctx, sweepEvery, func() {
+			if s.tokensSeen.Load() {
+				s.cfg.CloseEnded(func(tokens []uint64) []uint64 { return s.ended(ctx, tokens) })
+			}
+		})
+	})
+	missing := map[string]time.Time{}
+	every(ctx, superviseEvery, func() {
+		if !s.cfg.Log.IsLeader() {
+			clear(missing)
+		} else if err := s.supervise(ctx, missing); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Debug("supervision of workers interrupted", "err", err)
+		}
+	})
+}
+
+func every(ctx context.Context, interval time.Duration, f func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			f()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+var errNotLeader = errors.New("this node is not the leader")
+
+// lead returns the term in which this node leads. In a new term, it first applies the entries of earlier leaders, which may have ended
+// sessions, and restarts all leases.
+func (s *Service) lead(ctx context.Context) (term uint64, err error) {
+	if term = s.cfg.Log.Term(); !s.cfg.Log.IsLeader() {
+		return 0, errNotLeader
+	}
+	s.mu.Lock()
+	known := s.term == term
+	s.mu.Unlock()
+	if known {
+		return term, nil
+	}
+	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
+		return 0, err
+	}
+	if !s.leadsIn(term) {
+		return 0, errNotLeader
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if term > s.term {
+		s.term, s.leases = term, workers.Leases{}
+	}
+	return term, nil
+}
+
+func (s *Service) leadsIn(term uint64) bool { return s.cfg.Log.IsLeader() && s.cfg.Log.Term() == term }
+
+// confirm returns nil if no other node had become the leader when it was called.
+func (s *Service) confirm(ctx context.Context, term uint64) error {
+	if err := s.cfg.Log.Confirm(ctx); err != nil {
+		return err
+	}
+	if !s.leadsIn(term) {
+		return errNotLeader
+	}
+	return nil
+}
+
+// renew extends a lease. A later leader waits for a full lease from its election, which confirm proves to be after this renewal.
+func (s *Service) renew(ctx context.Context, term, session uint64) error {
+	s.mu.Lock()
+	renewed := s.leases.Renew(session, time.Now())
+	s.mu.Unlock()
+	if !renewed {
+		return workers.ErrNoSession
+	}
+	return s.confirm(ctx, term)
+}
+
+// supervise ends the sessions whose leases have expired, and the backoffs that are due. missing records since when each app of a group
+// has not existed.
+func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) error {
+	var groups []workers.Group
+	var members [][]workers.Worker
+	s.cfg.Log.Read(func(state *workers.State) {
+		groups = state.Groups("")
+		for _, g := range groups {
+			members = append(members, state.Workers(g.App, g.ID))
+		}
+	})
+	if len(groups) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	term, err := s.lead(ctx)
+	if err != nil {
+		return err
+	}
+	var commands []workers.Command
+	s.mu.Lock()
+	now, nowMs := time.Now(), s.cfg.Keys.Clock.Now().UnixMilli()
+	s.leases.Check(now)
+	for i, g := range groups {
+		if expired := s.leases.Expired(members[i]); len(expired) > 0 {
+			commands = append(commands, workers.Command{Op: workers.OpExpire, App: g.App, Group: g.ID, Sessions: expired})
+		}
+		if g.RetryMs != 0 && g.RetryMs <= nowMs {
+			commands = append(commands, workers.Command{Op: workers.OpRetry, App: g.App, Group: g.ID})
+		}
+		switch since, known := missing[g.App]; {
+		case s.cfg.Keys.HasApp(g.App):
+			delete(missing, g.App)
+		case !known:
+			missing[g.App] = now
+		case now.Sub(since) > orphanAfter && g.Workers == 0:
+			commands = append(commands, workers.Command{Op: workers.OpDelete, App: g.App, Group: g.ID})
+		}
+	}
+	s.mu.Unlock()
+	for _, c := range commands {
+		if !s.leadsIn(term) {
+			return errNotLeader
+		}
+		if err := s.cfg.Log.Apply(ctx, c); err != nil {
+			return err
+		}
+		if c.Op == workers.OpExpire {
+			s.cfg.Logger.Warn("worker leases expired; their channels are reassigned", "app", c.App, "group", c.Group, "workers", len(c.Sessions))
+		}
+	}
+	return nil
+}
+
+// Groups summarizes the groups of all apps, as far as this node has applied the log.
+func (s *Service) Groups() (groups []workers.Group) {
+	s.cfg.Log.Read(func(state *workers.State) { groups = state.Groups("") })
+	return groups
+}
+
+// Details describes a group, as far as this node has applied the log.
+func (s *Service) Details(app, group, channel string, limit int) (d workers.Details, err error) {
+	s.cfg.Log.Read(func(state *workers.State) { d, err = state.Details(app, group, channel, limit) })
+	return d, err
+}
