@@ -37,6 +37,8 @@ type commands struct {
 	Subscribe subscribeCmd `cmd:"" group:"use" help:"Subscribe to channels and print messages, presence and occupancy."`
 	Channels  channelsCmd  `cmd:"" group:"use" help:"List open channels and show their occupancy."`
 	Presence  presenceCmd  `cmd:"" group:"use" help:"List a channel's presence members, or enter presence."`
+	Work      workCmd      `cmd:"" group:"use" help:"Run a command for each occupied channel, on one worker of a group."`
+	Workers   workersCmd   `cmd:"" group:"use" help:"Show and manage worker groups."`
 	Bench     benchCmd     `cmd:"" group:"use" help:"Measure a cluster's throughput and latency."`
 	Token     tokenCmd     `cmd:"" group:"use" help:"Create tokens for clients."`
 	Context   contextCmd   `cmd:"" group:"use" help:"Save cluster addresses and credentials under a name."`

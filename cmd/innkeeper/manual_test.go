@@ -161,7 +161,7 @@ func checkConfiguration(t *testing.T, text string) error {
 // TestManualConfiguration loads every configuration example. For Helm values, it loads the config section.
 func TestManualConfiguration(t *testing.T) {
 	t.Parallel()
-	otherProgram := regexp.MustCompile(`^(# (restore\.yaml|prometheus\.yml)|x-node:| +healthcheck:)`)
+	otherProgram := regexp.MustCompile(`^(# (restore\.yaml|prometheus\.yml|scaledobject\.yaml)|x-node:| +healthcheck:)`)
 	checked := 0
 	for path, page := range manualPages(t) {
 		for _, block := range fencedBlocks(page, "yaml") {

@@ -159,6 +159,10 @@ func (r resolver) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (any, 
 	if v := r.world.variable(env); v != "" {
 		return v, nil
 	}
+	if token := r.world.variable(assignmentTokenEnv); flag.Name == "key" && isToken(token) && r.world.variable(env+config.FileSuffix) == "" &&
+		r.world.variable(config.EnvPrefix+"FENCING_TOKEN") != "" {
+		return token, nil // the command runs below innkeeper work
+	}
 	addressed := slices.ContainsFunc([]string{"url", "admin", "context"}, func(name string) bool {
 		return given[name] != "" || r.world.variable(flagEnv[name]) != ""
 	})

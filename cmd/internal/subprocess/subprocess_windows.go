@@ -1,0 +1,25 @@
+package subprocess
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"time"
+)
+
+var errUnsupported = errors.New("this command needs Unix process groups; run it in WSL or a container, or use the HTTP API of worker groups")
+
+// Supervisor is not available on Windows.
+type Supervisor struct{}
+
+// Start returns an error.
+func Start() (*Supervisor, error) { return nil, errUnsupported }
+
+// Close does nothing.
+func (*Supervisor) Close() {}
+
+// KillAt does nothing.
+func (*Supervisor) KillAt(time.Time) {}
+
+// Run returns an error.
+func (*Supervisor) Run(context.Context, *exec.Cmd, time.Duration) error { return errUnsupported }
