@@ -20,6 +20,7 @@ type tuning struct {
 	tls                     bool          // for clients
 	persist                 bool          // messages are kept on disk
 	memberEvents            bool
+	rules                   string // of the app, as a YAML list without brackets
 	pusher                  bool   // the app serves Pusher clients; see pusherApp
 	centrifugo              []byte // the app's Centrifugo settings as JSON; nil if it does not serve such clients
 }
@@ -54,6 +55,9 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 	features := ""
 	if t.memberEvents {
 		features = "member_events: true, "
+	}
+	if t.rules != "" {
+		features += fmt.Sprintf("rules: [%s], ", t.rules)
 	}
 	if t.centrifugo != nil {
 		features += fmt.Sprintf("centrifugo: %s, ", t.centrifugo)

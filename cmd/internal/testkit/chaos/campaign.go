@@ -187,6 +187,8 @@ func (c *campaign) play(ctx context.Context) error {
 		return err
 	}
 	defer c.dialects.Stop()
+	workers := c.startCrew(ctx)
+	defer workers.Stop()
 	c.began = time.Now()
 	for _, a := range c.agents(rng) {
 		running.Go(func() { a.run(clients, calm) })
@@ -229,6 +231,7 @@ func (c *campaign) play(ctx context.Context) error {
 	c.say("the last fault is over; %d attachments asked for so far", len(c.witness.attachments()))
 	close(calm)
 	c.dialects.EndChurn()
+	workers.EndFaults()
 	if c.sdk != nil {
 		c.sdk.calm()
 	}
@@ -238,6 +241,10 @@ func (c *campaign) play(ctx context.Context) error {
 	observed := c.dialects.Observed()
 	c.found = append(c.found, observed.Check()...)
 	c.say("%v", observed)
+	jobs := workers.Finish()
+	workers.Stop()
+	c.found = append(c.found, jobs.Check()...)
+	c.say("%v", jobs)
 	if err := c.judge(); err != nil || !c.nodeFaults {
 		return err
 	}

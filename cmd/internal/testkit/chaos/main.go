@@ -17,6 +17,7 @@
 //	                         is heard once, in order, and all agree on who is present
 //	chaos pods               what Kubernetes does to the pods of a StatefulSet: new addresses, rolling updates, scaling, lost machines
 //	chaos repartition        the number of partitions changes while channels come and go and messages flow: nothing is noticed but a pause
+//	chaos workers            copies of innkeeper work run while every node is killed; then one is killed and one is suspended (G13)
 //	chaos -cleanup           remove what a campaign left that was itself killed with -9
 //
 // The scenarios use loopback addresses. A campaign that may make network namespaces gives each node one; their names begin
@@ -112,8 +113,11 @@ func main() {
 	if flag.Arg(0) == "upgrade" {
 		os.Exit(upgradeMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "workers" {
+		os.Exit(workersMain(*bin, flag.Args()[1:]))
+	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\" and \"upgrade\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\", \"upgrade\" and \"workers\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000

@@ -23,6 +23,7 @@ var Checkers = []struct {
 	{"counts", CheckCounts},
 	{"continuity", CheckContinuity},
 	{"dialects", CheckDialects},
+	{"workers", CheckCrew},
 	{"owners", CheckOwners},
 	{"sent away", CheckSentAway},
 	{"buried", CheckBuried},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/cmd/internal/testkit/dialects"
 )
 
@@ -152,6 +153,7 @@ type History struct {
 	NodeLog     []byte               // what the nodes logged at level INFO and above; only with Options.Persist
 	Containment *checker.Containment // nil unless Options.Persist is set
 	Dialects    *dialects.Observed   // nil unless Options.Dialects is set
+	Crew        *crew.Observed       // nil unless Options.Workers is set
 	Logs        [][]Event            // the event log as each node told it at the end
 	Wanted      map[int][]Want       // per client, what it wants attached at the end
 	Rules       map[string]Rule      // by id

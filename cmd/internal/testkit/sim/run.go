@@ -54,9 +54,13 @@ func (s *Sim) Run(schedule Schedule) (*History, []Violation) {
 	s.Follow()
 	s.startDialects()
 	s.startWriters()
+	s.startCrew(crewFaultEvery)
 	s.Play(schedule)
 	s.note("all faults are over")
 	s.calmDialects()
+	if s.crew != nil {
+		s.crew.EndFaults()
+	}
 	healed := s.healedBy()
 	s.stopWriters()
 	time.Sleep(time.Until(healed))
@@ -119,6 +123,7 @@ func (s *Sim) Finish() (*History, []Violation) {
 	s.count()
 	time.Sleep(s.Options.VacateDelay + 5*time.Second)
 	s.finishDialects()
+	s.finishCrew()
 	s.drain()
 	h := s.collect()
 	return h, append(Check(h), s.Failures()...)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/cmd/internal/testkit/dialects"
 	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/internal/testkit/writers"
@@ -48,6 +49,7 @@ type Options struct {
 	LogFiles     bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
 	PagePause    time.Duration // between the pages of a snapshot, so that the set changes while it is read
 	Dialects     int           // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
+	Workers      int           // of a worker group on the "fast:" channels in Run, with faults of their own
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 
 	Configure func(*config.Config) // changes the configuration of every node; optional
@@ -159,6 +161,7 @@ type Sim struct {
 	unfollow func() // ends Follow; set by it
 
 	dialects  *dialects.Group // the multi-protocol workload; nil until startDialects
+	crew      *crew.Crew      // the G13 workload; nil until startCrew
 	writers   *writers.Group  // the G10 workload; nil until startWriters
 	unhealthy atomic.Bool     // the cluster did not recover from a fault, which has been reported
 	damaged   atomic.Int64    // files that were damaged
@@ -263,6 +266,9 @@ func (s *Sim) Close() {
 	}
 	if s.dialects != nil {
 		s.dialects.Stop()
+	}
+	if s.crew != nil {
+		s.crew.Stop()
 	}
 	s.Hooks.Close()
 	for _, n := range s.Nodes() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/client"
+	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
 )
@@ -66,6 +67,9 @@ func (w witness) Received(ch *client.Channel, pm *wire.ProtocolMessage) {
 	}
 	w.sim.rec.record(func(*History) {
 		for _, m := range pm.Messages {
+			if m.Name == crew.MessageName {
+				continue
+			}
 			x := Heard{Client: -1, Serial: m.Serial, At: time.Now()}
 			fmt.Sscanf(string(m.Data), "%d/%d", &x.Client, &x.Number)
 			l.Heard = append(l.Heard, x)

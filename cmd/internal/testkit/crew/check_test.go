@@ -1,0 +1,28 @@
+package crew
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestCheckFindsEachViolation(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	for want, plant := range map[string]func(*Observed){
+		"":                     func(*Observed) {},
+		"two holders":          func(o *Observed) { o.Runs[0].Ended = at(6) },
+		"does not increase":    func(o *Observed) { o.Runs[1].Token = 1 },
+		"exceeds its capacity": func(o *Observed) { o.Runs = append(o.Runs, Run{Worker: "b", Channel: "y", Token: 3, Began: at(9)}) },
+		"was accepted after":   func(o *Observed) { o.Publishes[1].Sent = at(7) },
+	} {
+		o := &Observed{
+			Capacity:  1,
+			Runs:      []Run{{"a", "x", 1, at(1), at(5)}, {"b", "x", 2, at(5), time.Time{}}},
+			Publishes: []Publish{{"x", 2, at(5), at(6)}, {"x", 1, at(4), at(8)}}, // concurrent, so either order is possible
+		}
+		plant(o)
+		if found := o.Check(); want == "" && len(found) > 0 || want != "" && (len(found) != 1 || !strings.Contains(found[0].What, want)) {
+			t.Errorf("got %v, want %q", found, want)
+		}
+	}
+}
