@@ -211,11 +211,11 @@ func get(t *testing.T, address string) io.ReadCloser {
 	return answer.Body
 }
 
-func TestWorker(t *testing.T) {
+func TestWebhook(t *testing.T) {
 	for name, needs := range map[string]string{"node": "node", "python": "python3", "go": "go"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e := run(t, needs, "worker", name)
+			e := run(t, needs, "webhook", name)
 			forged, err := http.Post("http://"+e.receiver, "application/json", strings.NewReader(`{"events":[{"seq":99,"type":"occupied","channel":"clock:forged"}]}`))
 			if err != nil {
 				t.Fatal(err)
@@ -229,6 +229,24 @@ func TestWorker(t *testing.T) {
 			e.until("stopped clock:berlin")
 			if text := strings.Join(e.seen, "\n"); strings.Contains(text, "forged") {
 				t.Error("the receiver believed a request without a signature")
+			}
+		})
+	}
+}
+
+// TestWorker has two copies of the worker share a channel: one of them starts it, and stops it when its subscriber has left.
+func TestWorker(t *testing.T) {
+	for name, needs := range map[string]string{"node": "node", "python": "python3", "go": "go"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := run(t, needs, "worker", name)
+			e.until("ready") // the second copy
+			for range 2 {    // the second assignment begins only if the first was released
+				watch(t, "http://"+e.broker+"/sse?v=1.2&channels=clock:berlin&key=demo.root:secret", func(m message) bool { return m.Name == "time" })
+				e.until("stopped clock:berlin")
+			}
+			if starts := strings.Count(strings.Join(e.seen, "\n"), "started clock:berlin"); starts != 2 {
+				t.Errorf("the channel was occupied twice, and started %d times", starts)
 			}
 		})
 	}
@@ -253,7 +271,7 @@ func TestAgent(t *testing.T) {
 		}
 	}
 	watch(t, stream.URL, func(m message) bool { add(m); return strings.Contains(text, "think") })
-	e.until("paused " + asked.Channel)
+	e.until("innkeeper: " + asked.Channel + ": stopped, because the channel was vacated")
 	first := text
 	text = ""
 	watch(t, stream.URL, func(m message) bool {
@@ -266,6 +284,12 @@ func TestAgent(t *testing.T) {
 	if want := "You asked: why I shall think about it for sixty seconds. 0 1 2"; !strings.HasPrefix(text, want) {
 		t.Errorf("the answer is %q, want it to begin with %q", text, want)
 	}
+	watch(t, stream.URL, func(m message) bool { // a running agent hears the next question
+		if add(m); strings.HasSuffix(text, " 4 ") || strings.HasSuffix(text, "0 ") {
+			read(t, agent+"/ask?question=how&channel="+url.QueryEscape(asked.Channel), &asked)
+		}
+		return strings.HasPrefix(text, "You asked: how")
+	})
 }
 
 // TestCluster kills a node as the script says. What was published before is still there, and publishing goes on.

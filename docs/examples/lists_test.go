@@ -38,7 +38,7 @@ func TestWorkerWithASlowList(t *testing.T) {
 	t.Parallel()
 	var lists atomic.Int32
 	asked, answer := make(chan bool), make(chan bool)
-	e := against(t, "worker", "worker.mjs", func(w http.ResponseWriter, r *http.Request) {
+	e := against(t, "webhook", "worker.mjs", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/occupied" {
 			return // a message of the worker
 		}
@@ -84,35 +84,4 @@ func TestWorkerWithASlowList(t *testing.T) {
 	if last != "stopped clock:a" {
 		t.Errorf("of the channel that is vacated the worker said %q last", last)
 	}
-}
-
-// TestAgentBehindTheLog has the log forget events before the agent has read them: it lists who watches instead.
-func TestAgentBehindTheLog(t *testing.T) {
-	t.Parallel()
-	var watched atomic.Value
-	watched.Store("")
-	forget := make(chan bool)
-	e := against(t, "agent", "agent.mjs", func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/occupied":
-			io.WriteString(w, `{"as_of":10,"channels":[`+watched.Load().(string)+`]}`)
-		case "/events":
-			select {
-			case <-forget:
-				w.Header().Set("X-Ably-Errorcode", "40011")
-				w.WriteHeader(http.StatusBadRequest)
-			case <-r.Context().Done():
-			}
-		default:
-			io.WriteString(w, `{"serials":["1"]}`)
-		}
-	})
-	var asked struct{ Channel string }
-	read(t, "http://"+e.receiver+"/ask?question=why", &asked)
-	watched.Store(`{"channel":"` + asked.Channel + `"}`)
-	forget <- true
-	e.until("writing " + asked.Channel)
-	watched.Store("")
-	forget <- true
-	e.until("paused " + asked.Channel)
 }

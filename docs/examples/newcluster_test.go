@@ -28,7 +28,7 @@ func TestWorkerOfANewCluster(t *testing.T) {
 			}
 			if program[0] == "go" {
 				program = []string{filepath.Join(t.TempDir(), "worker")}
-				if out, err := exec.Command("go", "build", "-o", program[0], "./worker").CombinedOutput(); err != nil {
+				if out, err := exec.Command("go", "build", "-o", program[0], "./webhook").CombinedOutput(); err != nil {
 					t.Fatalf("%v: %s", err, out)
 				}
 			}
@@ -43,7 +43,7 @@ func TestWorkerOfANewCluster(t *testing.T) {
 			e := &example{t: t, receiver: free(t)}
 			_, port, _ := net.SplitHostPort(e.receiver)
 			cmd := exec.Command(program[0], program[1:]...)
-			cmd.Dir = "worker"
+			cmd.Dir = "webhook"
 			cmd.Env = append(os.Environ(), "BROKER_URL="+broker.URL, "BROKER_KEY=demo.root:secret", "PORT="+port, "WEBHOOK_SECRET=whsec_"+base64.StdEncoding.EncodeToString([]byte("secret")))
 			e.start(cmd)
 			e.until("ready")

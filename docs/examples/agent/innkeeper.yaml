@@ -9,6 +9,7 @@ apps:
 - id: demo
   keys:
   - {key: "demo.root:secret", capability: {"[*]*": ["*"]}}
+  - {key: "demo.agent:secret", capability: {"answer:*": [work, subscribe, publish, history, message-update-any]}}
   namespaces:
-  - {id: answer, mutable_messages: true, vacated_delay: 3s}
+  - {id: answer, mutable_messages: true, persist: 1h, vacated_delay: 3s}
 log: {level: warn}

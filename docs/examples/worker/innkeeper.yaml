@@ -1,4 +1,4 @@
-# One node for the example. Its rule sends occupied and vacated events of channels that begin with "clock:" to the receiver.
+# One node for the example. The workers create their group, so it needs no configuration besides their key.
 node:
   data_dir: ${DATA}
   listen: ${LISTEN}
@@ -8,15 +8,8 @@ node:
 apps:
 - id: demo
   keys:
-  - {key: "demo.root:secret", capability: {"[*]*": ["*"]}}
-  rules:
-  - id: workers
-    source: channel.state
-    channels: "^clock:"
-    target:
-      url: ${RECEIVER}
-      secrets: ["${WEBHOOK_SECRET}"]
-      lanes: 1          # keeps all events in order, so the receiver needs to store only one seq
+  - {key: "demo.root:secret"}
+  - {key: "demo.worker:secret", capability: {"clock:*": [work, publish]}}
 state_events:
   vacated_delay: 2s     # 5s by default
 log: {level: warn}

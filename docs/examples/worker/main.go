@@ -1,197 +1,152 @@
-// Command worker starts a worker when a channel is occupied, and stops it when the channel is vacated.
+// Command worker is a worker of the group "clock". Start it several times: each occupied channel is assigned to one of the copies.
 package main
 
 import (
 	"bytes"
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
+	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 )
 
-// work is what runs while somebody is there, until ctx ends. Put your own here: this one publishes the time.
-func work(ctx context.Context, channel string) {
-	ticks := time.NewTicker(time.Second)
-	defer ticks.Stop()
+type assignment struct {
+	Channel      string `json:"channel"`
+	FencingToken uint64 `json:"fencing_token"`
+	Token        string `json:"token"`
+}
+
+type release struct {
+	FencingToken uint64 `json:"fencing_token"`
+	Outcome      string `json:"outcome,omitempty"`
+	Error        string `json:"error,omitempty"`
+}
+
+// work runs until ctx ends. Put your own here: this one publishes the time.
+func work(ctx context.Context, a assignment) error {
 	for {
+		message := map[string]string{"name": "time", "data": time.Now().Format(time.TimeOnly)}
+		if err := post(ctx, "/channels/"+url.PathEscape(a.Channel)+"/messages", "Bearer "+a.Token, message, new(any)); err != nil && ctx.Err() == nil {
+			log.Print(err)
+		}
 		select {
 		case <-ctx.Done():
-			return
-		case now := <-ticks.C:
-			body, _ := json.Marshal(map[string]string{"name": "time", "data": now.Format(time.TimeOnly)})
-			if err := call("POST", "/channels/"+url.PathEscape(channel)+"/messages", body, nil); err != nil {
-				log.Print(err)
-			}
+			return ctx.Err()
+		case <-time.After(time.Second):
 		}
 	}
-}
-
-// workers are those that run, and how far events were applied.
-type workers struct {
-	mu      sync.Mutex
-	stop    map[string]context.CancelFunc // by channel
-	last    uint64                        // seq of the last event that was applied
-	cluster string                        // where it came from: another cluster numbers its events anew
-}
-
-func (w *workers) started(channel string) {
-	if w.stop[channel] != nil {
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	w.stop[channel] = cancel
-	go work(ctx, channel)
-	fmt.Println("started", channel)
-}
-
-func (w *workers) stopped(channel string) {
-	if cancel := w.stop[channel]; cancel != nil {
-		cancel()
-		delete(w.stop, channel)
-		fmt.Println("stopped", channel)
-	}
-}
-
-// sync starts and stops workers as channels are occupied now: at the start, and when events were missed.
-func (w *workers) sync() error {
-	occupied := map[string]bool{}
-	for cursor := ""; ; {
-		var page struct {
-			AsOf     uint64 `json:"as_of"`
-			Channels []struct{ Channel string }
-			Next     string
-		}
-		if err := call("GET", "/occupied?prefix=clock:&cursor="+url.QueryEscape(cursor), nil, &page); err != nil {
-			return err
-		}
-		for _, item := range page.Channels {
-			occupied[item.Channel] = true
-		}
-		if cursor = page.Next; cursor == "" {
-			w.last = page.AsOf
-			break
-		}
-	}
-	for channel := range w.stop {
-		if !occupied[channel] {
-			w.stopped(channel)
-		}
-	}
-	for channel := range occupied {
-		w.started(channel)
-	}
-	return nil
-}
-
-var client = http.Client{Timeout: 10 * time.Second} // requests wait while sync does
-
-// call asks Innkeeper, and reads the answer into result unless that is nil.
-func call(method, path string, body []byte, result any) error {
-	r, err := http.NewRequest(method, os.Getenv("BROKER_URL")+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	name, secret, _ := strings.Cut(os.Getenv("BROKER_KEY"), ":")
-	r.SetBasicAuth(name, secret)
-	r.Header.Set("Content-Type", "application/json")
-	answer, err := client.Do(r)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode >= 300 {
-		text, _ := io.ReadAll(answer.Body)
-		return fmt.Errorf("%s %s: %s", method, path, text)
-	}
-	if result == nil {
-		return nil
-	}
-	return json.NewDecoder(answer.Body).Decode(result)
-}
-
-// verified checks a signature as Standard Webhooks defines it. Old requests are refused, so that nobody can replay them.
-func verified(h http.Header, body []byte) bool {
-	sent, err := strconv.ParseInt(h.Get("Webhook-Timestamp"), 10, 64)
-	if err != nil || time.Since(time.Unix(sent, 0)).Abs() > 5*time.Minute {
-		return false
-	}
-	key, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(os.Getenv("WEBHOOK_SECRET"), "whsec_"))
-	mac := hmac.New(sha256.New, key)
-	fmt.Fprintf(mac, "%s.%d.%s", h.Get("Webhook-Id"), sent, body)
-	expected := "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
-	for _, given := range strings.Fields(h.Get("Webhook-Signature")) {
-		if hmac.Equal([]byte(given), []byte(expected)) {
-			return true
-		}
-	}
-	return false
-}
-
-func (w *workers) ServeHTTP(answer http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body)
-	if err != nil || !verified(r.Header, body) {
-		answer.WriteHeader(http.StatusUnauthorized)
-		return
-	}
-	var batch struct {
-		Events []struct {
-			Seq               uint64
-			ID, Type, Channel string
-		}
-	}
-	if err := json.Unmarshal(body, &batch); err != nil {
-		http.Error(answer, err.Error(), http.StatusBadRequest)
-		return
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, event := range batch.Events {
-		from := event.ID[:max(0, strings.LastIndex(event.ID, "-"))]
-		if event.Type == "gap" || from != w.cluster {
-			if err := w.sync(); err != nil {
-				http.Error(answer, err.Error(), http.StatusServiceUnavailable) // the events come again
-				return
-			}
-		}
-		if event.Type == "gap" {
-			continue
-		}
-		w.cluster = from
-		if event.Seq <= w.last {
-			continue // sent again
-		}
-		switch event.Type {
-		case "occupied":
-			w.started(event.Channel)
-		case "vacated":
-			w.stopped(event.Channel)
-		}
-		w.last = event.Seq
-	}
-	answer.WriteHeader(http.StatusNoContent)
 }
 
 func main() {
-	w := &workers{stop: map[string]context.CancelFunc{}}
-	if err := w.sync(); err != nil {
-		log.Fatal(err)
+	for path := "/worker-groups/clock/workers/" + rand.Text(); ; time.Sleep(200 * time.Millisecond) {
+		session(path)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:"+os.Getenv("PORT"))
+}
+
+// session works until the lease is lost, and returns when all work has stopped.
+func session(path string) {
+	var (
+		running  sync.WaitGroup
+		mu       sync.Mutex
+		jobs     = map[uint64]context.CancelFunc{} // by fencing token
+		releases []release                         // until the cluster has confirmed them
+		cursor   uint64
+	)
+	defer running.Wait()
+	lease, endLease := context.WithCancel(context.Background())
+	defer endLease()
+	timer := time.AfterFunc(time.Minute, endLease)
+	defer timer.Stop()
+	start := func(a assignment) {
+		ctx, cancel := context.WithCancel(lease)
+		jobs[a.FencingToken] = cancel
+		fmt.Println("started", a.Channel)
+		running.Go(func() {
+			defer cancel()
+			r := release{FencingToken: a.FencingToken}
+			if err := work(ctx, a); ctx.Err() == nil && err != nil {
+				r.Outcome, r.Error = "failed", err.Error()
+			} else if ctx.Err() == nil {
+				r.Outcome = "finished"
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			delete(jobs, a.FencingToken)
+			releases = append(releases, r)
+			fmt.Println("stopped", a.Channel)
+		})
+	}
+	authorization := "Basic " + base64.StdEncoding.EncodeToString([]byte(os.Getenv("INNKEEPER_KEY")))
+	for lease.Err() == nil {
+		var update struct {
+			Cursor      uint64
+			LeaseMs     int64 `json:"lease_ms"`
+			Start, Stop []assignment
+		}
+		mu.Lock()
+		sent, releasing := time.Now(), releases[:min(len(releases), 1000)]
+		mu.Unlock()
+		if err := post(lease, path, authorization, map[string]any{"prefix": "clock:", "cursor": cursor, "release": releasing, "wait": true}, &update); err != nil {
+			if log.Print(err); err == errGone {
+				return
+			}
+			time.Sleep(200 * time.Millisecond)
+			continue
+		}
+		left := time.Duration(update.LeaseMs)*time.Millisecond - time.Since(sent) - time.Second // leaves a second for stopping
+		if left <= 0 || !timer.Reset(left) {
+			return // the channels may belong to another worker by now
+		}
+		if cursor == 0 {
+			fmt.Println("ready")
+		}
+		mu.Lock()
+		cursor, releases = update.Cursor, releases[len(releasing):]
+		for _, a := range update.Start {
+			start(a)
+		}
+		for _, a := range update.Stop {
+			if cancel := jobs[a.FencingToken]; cancel != nil {
+				cancel()
+			} else {
+				releases = append(releases, release{FencingToken: a.FencingToken})
+			}
+		}
+		mu.Unlock()
+	}
+}
+
+var errGone = errors.New("the lease has expired")
+
+func post(ctx context.Context, path, authorization string, body, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	text, _ := json.Marshal(body)
+	r, err := http.NewRequestWithContext(ctx, "POST", os.Getenv("INNKEEPER_URL")+path, bytes.NewReader(text))
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
-	fmt.Println("ready")
-	log.Fatal(http.Serve(l, w))
+	r.Header = http.Header{"Authorization": {authorization}, "Content-Type": {"application/json"}}
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	switch text, err = io.ReadAll(response.Body); {
+	case err != nil:
+		return err
+	case response.StatusCode == http.StatusGone:
+		return errGone
+	case response.StatusCode/100 != 2:
+		return fmt.Errorf("POST %s: %s", path, text)
+	}
+	return json.Unmarshal(text, answer)
 }

@@ -1,90 +1,67 @@
-// Starts a worker when a channel is occupied, and stops it when the channel is vacated.
-import { createHmac, timingSafeEqual } from 'node:crypto'
-import { createServer } from 'node:http'
+// A worker of the group "clock". Start it several times: each occupied channel is assigned to one of the copies.
+import { randomUUID } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
 
-const { BROKER_URL, BROKER_KEY, WEBHOOK_SECRET, PORT } = process.env
-const headers = { authorization: 'Basic ' + btoa(BROKER_KEY), 'content-type': 'application/json' }
+const { INNKEEPER_URL, INNKEEPER_KEY } = process.env
 
-// work is what runs while somebody is there. It returns what ends it. Put your own here: this one publishes the time.
-function work(channel) {
-  const publish = () => {
-    const body = JSON.stringify({ name: 'time', data: new Date().toISOString() })
-    fetch(`${BROKER_URL}/channels/${encodeURIComponent(channel)}/messages`, { method: 'POST', headers, body }).catch(console.error)
+const post = (path, authorization, body, signal) =>
+  fetch(INNKEEPER_URL + path, { method: 'POST', headers: { authorization, 'content-type': 'application/json' }, body: JSON.stringify(body), signal })
+
+// work runs until signal is aborted. Put your own here: this one publishes the time.
+async function work({ channel, token }, signal) {
+  for (;;) {
+    const message = { name: 'time', data: new Date().toISOString() }
+    await post(`/channels/${encodeURIComponent(channel)}/messages`, `Bearer ${token}`, message, signal).then((r) => r.text(), () => {})
+    await pause(1000, undefined, { signal })
   }
-  const timer = setInterval(publish, 1000)
-  return () => clearInterval(timer)
 }
 
-const workers = new Map() // channel → what ends its worker
-let last = 0 // seq of the last event that was applied
-let cluster = '' // where it came from: another cluster numbers its events anew
+const path = `/worker-groups/clock/workers/${randomUUID()}`
+const jobs = new Map() // fencing token → { controller, done }
+const release = [] // assignments whose work has ended, until the cluster has confirmed that
+let cursor = 0, leaseEnds = Infinity, leaseTimer
 
-function start(channel) {
-  if (workers.has(channel)) return
-  workers.set(channel, work(channel))
+function start(assignment) {
+  const { channel, fencing_token } = assignment
+  const controller = new AbortController()
   console.log('started', channel)
-}
-
-function stop(channel) {
-  workers.get(channel)?.()
-  if (workers.delete(channel)) console.log('stopped', channel)
-}
-
-// sync starts and stops workers as channels are occupied now: at the start, and when events were missed.
-async function sync() {
-  const occupied = new Set()
-  let page = { next: '' }
-  do {
-    const signal = AbortSignal.timeout(10_000) // requests wait for it
-    const answer = await fetch(`${BROKER_URL}/occupied?prefix=clock:&cursor=${encodeURIComponent(page.next)}`, { headers, signal })
-    if (!answer.ok) throw new Error(`GET /occupied: ${await answer.text()}`)
-    page = await answer.json()
-    for (const { channel } of page.channels) occupied.add(channel)
-  } while (page.next)
-  for (const channel of workers.keys()) if (!occupied.has(channel)) stop(channel)
-  occupied.forEach(start)
-  last = page.as_of
-}
-
-// verified checks a signature as Standard Webhooks defines it. Old requests are refused, so that nobody can replay them.
-function verified(headers, body) {
-  const { 'webhook-id': id, 'webhook-timestamp': time, 'webhook-signature': signatures = '' } = headers
-  if (!(Math.abs(Date.now() / 1000 - time) < 300)) return false
-  const key = Buffer.from(WEBHOOK_SECRET.replace('whsec_', ''), 'base64')
-  const expected = createHmac('sha256', key).update(`${id}.${time}.`).update(body).digest()
-  return signatures.split(' ').some((s) => {
-    const given = Buffer.from(s.replace('v1,', ''), 'base64')
-    return given.length === expected.length && timingSafeEqual(given, expected)
+  const done = work(assignment, controller.signal).then(() => ({ outcome: 'finished' }), (error) => ({ outcome: 'failed', error: error.message })).then((result) => {
+    jobs.delete(fencing_token)
+    release.push({ fencing_token, ...(!controller.signal.aborted && result) })
+    console.log('stopped', channel)
   })
+  jobs.set(fencing_token, { controller, done })
 }
 
-let turn = Promise.resolve() // of the last request: they are applied one after the other, so that no old list undoes later events
+const stopAll = () => Promise.all([...jobs.values()].map((job) => (job.controller.abort(), job.done)))
 
-async function receive(request) {
-  const body = Buffer.concat(await request.toArray())
-  if (!verified(request.headers, body)) return 401
-  turn = turn.catch(() => {}).then(() => apply(JSON.parse(body).events))
-  await turn
-  return 204
-}
-
-async function apply(events) {
-  for (const event of events) {
-    const from = event.id.replace(/-\d+$/, '')
-    if (event.type === 'gap' || from !== cluster) await sync()
-    if (event.type === 'gap') continue
-    cluster = from
-    if (event.seq <= last) continue // sent again
-    if (event.type === 'occupied') start(event.channel)
-    if (event.type === 'vacated') stop(event.channel)
-    last = event.seq
+for (;;) {
+  if (performance.now() >= leaseEnds) { // the channels may belong to another worker by now
+    await stopAll()
+    cursor = 0
+    leaseEnds = Infinity
+  }
+  const sent = performance.now(), releasing = release.slice(0, 1000)
+  try {
+    const response = await post(path, 'Basic ' + btoa(INNKEEPER_KEY), { prefix: 'clock:', cursor, release: releasing, wait: true }, AbortSignal.timeout(3000))
+    const update = await response.json()
+    if (response.status === 410) leaseEnds = 0
+    if (!response.ok) throw new Error(update.error.message)
+    const renewedUntil = sent + update.lease_ms - 1000 // leaves a second for stopping
+    if (performance.now() >= Math.min(leaseEnds, renewedUntil)) continue
+    leaseEnds = renewedUntil
+    clearTimeout(leaseTimer)
+    leaseTimer = setTimeout(stopAll, leaseEnds - performance.now())
+    if (cursor === 0) console.log('ready')
+    cursor = update.cursor
+    release.splice(0, releasing.length)
+    update.start.forEach(start)
+    for (const { fencing_token } of update.stop) {
+      if (jobs.has(fencing_token)) jobs.get(fencing_token).controller.abort()
+      else release.push({ fencing_token })
+    }
+  } catch (error) {
+    console.error(error.message)
+    await pause(200)
   }
 }
-
-await sync()
-createServer((request, response) => {
-  receive(request).then((status) => response.writeHead(status).end(), (error) => {
-    console.error(error)
-    response.writeHead(500).end() // the events come again
-  })
-}).listen(PORT, '127.0.0.1', () => console.log('ready'))

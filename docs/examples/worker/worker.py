@@ -1,98 +1,88 @@
-"""Starts a worker when a channel is occupied, and stops it when the channel is vacated."""
-import base64, hashlib, hmac, json, os, threading, time
-from http.server import BaseHTTPRequestHandler, HTTPServer
+"""A worker of the group "clock". Start it several times: each occupied channel is assigned to one of the copies."""
+import base64, json, math, os, sys, threading, time, uuid
+from http.client import HTTPException
 from urllib.parse import quote
 from urllib.request import Request, urlopen
 
-URL, SECRET = os.environ["BROKER_URL"], os.environ["WEBHOOK_SECRET"]
-HEADERS = {"Authorization": "Basic " + base64.b64encode(os.environ["BROKER_KEY"].encode()).decode(), "Content-Type": "application/json"}
+URL, KEY = os.environ["INNKEEPER_URL"], os.environ["INNKEEPER_KEY"]
 
 
-def work(channel, stopped):
-    """What runs while somebody is there, until stopped is set. Put your own here: this one publishes the time."""
-    while not stopped.wait(1):
-        body = json.dumps({"name": "time", "data": time.strftime("%H:%M:%S")}).encode()
+def post(path, authorization, body, timeout):
+    headers = {"Authorization": authorization, "Content-Type": "application/json"}
+    with urlopen(Request(URL + path, json.dumps(body).encode(), headers), timeout=timeout) as response:
+        return json.load(response)
+
+
+def log(text):
+    sys.stdout.write(f"{text}\n")  # one write, so that the lines of threads stay whole
+    sys.stdout.flush()
+
+
+def work(assignment, stopped):
+    """Runs until stopped is set. Put your own here: this one publishes the time."""
+    path = f"/channels/{quote(assignment['channel'], safe='')}/messages"
+    while not stopped.is_set():
         try:
-            urlopen(Request(f"{URL}/channels/{quote(channel, safe='')}/messages", body, HEADERS)).close()
+            post(path, "Bearer " + assignment["token"], {"name": "time", "data": time.strftime("%H:%M:%S")}, timeout=1)
         except OSError as error:
-            print(error, flush=True)
+            log(error)
+        stopped.wait(1)
 
 
-workers = {}  # channel → the event that ends its worker
-last = 0  # seq of the last event that was applied
-cluster = ""  # where it came from: another cluster numbers its events anew
+jobs = {}  # fencing token → (thread, the event that stops it)
+release = []  # assignments whose work has ended, until the cluster has confirmed that
 
 
-def start(channel):
-    if channel not in workers:
-        workers[channel] = threading.Event()
-        threading.Thread(target=work, args=(channel, workers[channel]), daemon=True).start()
-        print("started", channel, flush=True)
+def run(assignment, stopped):
+    log("started " + assignment["channel"])
+    try:
+        work(assignment, stopped)
+        result = {"outcome": "finished"}
+    except Exception as error:
+        result = {"outcome": "failed", "error": repr(error)}
+    release.append({"fencing_token": assignment["fencing_token"], **({} if stopped.is_set() else result)})
+    del jobs[assignment["fencing_token"]]
+    log("stopped " + assignment["channel"])
 
 
-def stop(channel):
-    if channel in workers:
-        workers.pop(channel).set()
-        print("stopped", channel, flush=True)
+def stop_all():
+    running = list(jobs.values())
+    for _, stopped in running:
+        stopped.set()
+    for thread, _ in running:
+        thread.join()
 
 
-def sync():
-    """Starts and stops workers as channels are occupied now: at the start, and when events were missed."""
-    global last
-    occupied, page = set(), {"next": ""}
-    while "next" in page:
-        with urlopen(Request(f"{URL}/occupied?prefix=clock:&cursor={quote(page['next'], safe='')}", headers=HEADERS), timeout=10) as answer:  # requests wait for it
-            page = json.load(answer)
-        occupied.update(item["channel"] for item in page["channels"])
-    for channel in set(workers) - occupied:
-        stop(channel)
-    for channel in occupied:
-        start(channel)
-    last = page["as_of"]
-
-
-def verified(headers, body):
-    """Checks a signature as Standard Webhooks defines it. Old requests are refused, so that nobody can replay them."""
-    sent = headers.get("Webhook-Timestamp", "")
-    if not sent.isdigit() or abs(time.time() - int(sent)) > 300:
-        return False
-    text = f"{headers.get('Webhook-Id')}.{sent}.".encode() + body
-    expected = hmac.new(base64.b64decode(SECRET.removeprefix("whsec_")), text, hashlib.sha256).digest()
-    expected = "v1," + base64.b64encode(expected).decode()
-    return any(hmac.compare_digest(given, expected) for given in headers.get("Webhook-Signature", "").split())
-
-
-class Receiver(BaseHTTPRequestHandler):
-    def do_POST(self):
-        global last, cluster
-        body = self.rfile.read(int(self.headers["Content-Length"]))
-        if not verified(self.headers, body):
-            return self.answer(401)
-        for event in json.loads(body)["events"]:
-            source = event["id"].rpartition("-")[0]
-            if event["type"] == "gap" or source != cluster:
-                sync()
-            if event["type"] == "gap":
-                continue
-            cluster = source
-            if event["seq"] <= last:
-                continue  # sent again
-            if event["type"] == "occupied":
-                start(event["channel"])
-            elif event["type"] == "vacated":
-                stop(event["channel"])
-            last = event["seq"]
-        self.answer(204)  # an exception closes the connection instead, and the events come again
-
-    def answer(self, status):
-        self.send_response(status)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
-sync()
-server = HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Receiver)
-print("ready", flush=True)
-server.serve_forever()
+path, authorization = f"/worker-groups/clock/workers/{uuid.uuid4()}", "Basic " + base64.b64encode(KEY.encode()).decode()
+cursor, lease_ends = 0, math.inf
+while True:
+    if time.monotonic() >= lease_ends:  # the channels may belong to another worker by now
+        stop_all()
+        cursor, lease_ends = 0, math.inf
+    sent, releasing = time.monotonic(), release[:1000]
+    try:
+        poll = {"prefix": "clock:", "cursor": cursor, "release": releasing, "wait": True}
+        update = post(path, authorization, poll, timeout=min(3, max(lease_ends - sent, 0.01)))
+    except (OSError, HTTPException) as error:
+        log(error)
+        if getattr(error, "code", None) == 410:
+            lease_ends = 0
+        time.sleep(0.2)
+        continue
+    renewed_until = sent + update["lease_ms"] / 1000 - 1.5  # leaves time for stopping
+    if time.monotonic() >= min(lease_ends, renewed_until):
+        continue
+    if cursor == 0:
+        log("ready")
+    cursor, lease_ends = update["cursor"], renewed_until
+    del release[: len(releasing)]
+    for assignment in update["start"]:
+        stopped = threading.Event()
+        thread = threading.Thread(target=run, args=(assignment, stopped), daemon=True)
+        jobs[assignment["fencing_token"]] = (thread, stopped)
+        thread.start()
+    for assignment in update["stop"]:
+        if job := jobs.get(assignment["fencing_token"]):
+            job[1].set()
+        else:
+            release.append({"fencing_token": assignment["fencing_token"]})
