@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 // A command is what a raft entry carries: a byte that says which, a byte with the version of its layout, the rest by

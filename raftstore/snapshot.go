@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/cluster/ring"
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 // A snapshot is a magic string and frames: uvarint length, kind, payload, CRC-32C of kind and payload (4 bytes, little

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"innkeeper/cluster/ring"
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 // state is everything that follows from the log. It is a pure function of the entries applied: no clock, no

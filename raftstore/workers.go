@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"innkeeper/cluster/ring"
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 // sessionSignals wakes the requests that wait for a change of a worker's assignments. Sessions share signals, so wake-ups can be spurious.

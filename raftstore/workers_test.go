@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 // TestGoldenWorkers pins the layouts, and shows that an assignment shares the entry of its event and is part of snapshots and backups.

@@ -11,8 +11,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/work"
-	"innkeeper/workers"
 )
 
 type workersCmd struct {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 // WorkersEndpoint is the route of Workers.

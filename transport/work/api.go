@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"strings"
 
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
-	"innkeeper/workers"
 )
 
 // Path is the root of the API on the client listener.

@@ -11,7 +11,7 @@ import (
 	"net/http/httputil"
 	"time"
 
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/workers"
 )
 
 // The bounds and defaults of a Poll.

@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/workers"
 )
 
 const (

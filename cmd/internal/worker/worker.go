@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/work"
-	"innkeeper/workers"
 )
 
 const (

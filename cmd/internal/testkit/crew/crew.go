@@ -20,8 +20,8 @@ import (
 
 	"innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/worker"
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/work"
-	"innkeeper/workers"
 )
 
 const (

@@ -369,7 +369,7 @@ var mutants = []bug{
 	},
 	{
 		name: "the leader ends a worker's lease before the worker does",
-		file: "workers/leases.go",
+		file: "raftstore/workers/leases.go",
 		old:  `> w.LeaseMs;`,
 		new:  `> w.LeaseMs/5;`,
 		run:  "TestWorkersUnderFaults", want: "G13", says: "two holders",
@@ -390,17 +390,17 @@ var mutants = []bug{
 	},
 	{
 		name: "a new leader grants workers no grace period",
-		file: "workers/leases.go",
+		file: "raftstore/workers/leases.go",
 		old:  `&lease{renewed: now, listed: now}`,
 		new:  `&lease{listed: now}`,
-		run:  "TestLeases", in: "./workers",
+		run:  "TestLeases", in: "./raftstore/workers",
 	},
 	{
 		name: "a restored cluster repeats fencing tokens",
-		file: "workers/state.go",
+		file: "raftstore/workers/state.go",
 		old:  `s.advance(nowMs)`,
 		new:  ``,
-		run:  "TestTokensIncreaseAcrossARestore", in: "./workers",
+		run:  "TestTokensIncreaseAcrossARestore", in: "./raftstore/workers",
 	},
 	{
 		name: "persist does not raise the feature level",

@@ -3,7 +3,7 @@ package channels
 import (
 	"innkeeper/channel/frame"
 	"innkeeper/raftstore"
-	"innkeeper/workers"
+	"innkeeper/raftstore/workers"
 )
 
 // fences checks the fencing tokens of publishes against the partition log.
