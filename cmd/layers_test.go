@@ -23,6 +23,8 @@ var boundaries = []struct {
 	{[]string{"transport/ws"}, []string{"channel", "transport/gateway"}, "WebSocket framing is independent of channels"},
 	{[]string{"transport/meter"}, dialects, "usage is recorded in the same way for every dialect"},
 	{[]string{"cmd/node/config"}, []string{"transport/gateway"}, "a configuration is read and validated without the code that serves clients"},
+	{[]string{"transport/dispatch/events"}, []string{"transport/dispatch/messages"}, "the delivery engines are independent"},
+	{[]string{"transport/dispatch/messages"}, []string{"transport/dispatch/events"}, "the delivery engines are independent"},
 	{[]string{"channel"}, []string{"transport"}, "channels are independent of how clients reach them"},
 	{[]string{"cmd/innkeeper", "cmd/node", "cmd/consumer"}, []string{"cmd/internal/testkit"}, "the product must not link test tooling"},
 }

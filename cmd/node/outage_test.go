@@ -22,6 +22,7 @@ import (
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/pull"
 	"innkeeper/transport/standing"
 )
@@ -141,7 +142,7 @@ type outage struct {
 	store    *raftstore.Store
 	receiver *receiver
 	truth    map[string]bool
-	dispatch *dispatch.Dispatcher
+	dispatch *events.Dispatcher
 
 	// What things took when the receiver came back.
 	events, heap int // bytes
@@ -183,7 +184,7 @@ func newOutage(t *testing.T, retentionMax int) *outage {
 			t.Errorf("%s answers %d: %s", path, w.Code, w.Body)
 		}
 	})
-	o.dispatch, err = dispatch.New(dispatch.Config{
+	o.dispatch, err = events.New(events.Config{
 		Log: logadapter.EventLog{Store: o.store}, Client: &http.Client{Transport: o.receiver},
 		Rules: []dispatch.Rule{{ID: "state", App: "demo", URL: "http://backend.test/events"}},
 	})

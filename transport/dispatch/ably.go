@@ -120,7 +120,7 @@ func (ablyCodec) occupancy(r *Rule, channel string, nowMs int64, active bool, co
 
 func (ablyCodec) gap(r *Rule, channel, after, reason string) Item {
 	it := gapItem(r, channel, after)
-	it.Data, it.About = wire.AppendRuleGap(nil, r.Ably.Encoding, channel, after, reason), map[string]string{"Name": gapName}
+	it.Data, it.About = wire.AppendRuleGap(nil, r.Ably.Encoding, channel, after, reason), map[string]string{"Name": GapName}
 	return it.details()
 }
 

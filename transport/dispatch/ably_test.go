@@ -9,12 +9,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"sync"
 	"testing"
-	"time"
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
@@ -27,9 +22,9 @@ var lives = []Event{
 }
 
 // ablySink is a sink of that form which knows of one connection on every channel.
-func ablySink(form AblyForm) *sink {
+func ablySink(form AblyForm) *Sink {
 	r := Rule{ID: "life", App: "demo", Source: SourceChannelLifecycle, Format: Ably, Ably: form}
-	return &sink{rule: &r, codec: ablyCodec{}, config: &Config{
+	return &Sink{rule: &r, codec: ablyCodec{}, config: &SinkConfig{
 		Site: func() string { return "7f3a91c2" },
 		Counts: func(context.Context, string, string) (frame.Counts, error) {
 			return frame.Counts{frame.Connections: 1, frame.Publishers: 1}, nil
@@ -38,7 +33,7 @@ func ablySink(form AblyForm) *sink {
 }
 
 // payload returns the request for a batch of events.
-func (s *sink) payload(ctx context.Context, events []Event) ([]byte, map[string]string, error) {
+func (s *Sink) payload(ctx context.Context, events []Event) ([]byte, map[string]string, error) {
 	items, err := s.items(ctx, events)
 	if err != nil {
 		return nil, nil, err
@@ -49,7 +44,7 @@ func (s *sink) payload(ctx context.Context, events []Event) ([]byte, map[string]
 
 // body returns the request body for a batch of events, in a format whose encoding cannot fail.
 func body(r *Rule, events []Event) []byte {
-	b, _, _ := (&sink{rule: r, codec: formats[r.Format].codec, config: &Config{}}).payload(context.Background(), events)
+	b, _, _ := (&Sink{rule: r, codec: formats[r.Format].codec, config: &SinkConfig{}}).payload(context.Background(), events)
 	return b
 }
 
@@ -116,76 +111,5 @@ func TestSourcesPartTheEvents(t *testing.T) {
 		if got := feed.Matches(&e); got != life.Matches(&Event{App: "demo", Kind: kind}) {
 			t.Errorf("the feed wants %s of any app: %v", kind, got)
 		}
-	}
-}
-
-// TestAblyRules sends lifecycle events to a backend: batched and signed, and one by one; what fails is sent again.
-func TestAblyRules(t *testing.T) {
-	type request struct {
-		path, key, contentType string
-		body                   []byte
-	}
-	var mu sync.Mutex
-	var got []request
-	failures := 2
-	arrived := make(chan struct{}, 100)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		mu.Lock()
-		defer mu.Unlock()
-		if failures > 0 {
-			failures--
-			http.Error(w, "later", http.StatusInternalServerError)
-			return
-		}
-		got = append(got, request{r.URL.Path, r.Header.Get("X-Ably-Key"), r.Header.Get("Content-Type"), body})
-		arrived <- struct{}{}
-	}))
-	defer server.Close()
-	log := newFakeLog()
-	rules := []Rule{
-		{ID: "batched", App: "demo", Source: SourceChannelLifecycle, Format: Ably, URL: server.URL + "/batched", Ably: AblyForm{KeyName: "demo.root", KeySecret: "s"}, Linger: 20 * time.Millisecond, Lanes: 1},
-		{ID: "single", App: "demo", Source: SourceChannelLifecycle, Format: Ably, URL: server.URL + "/single", Ably: AblyForm{Single: true}, Lanes: 1},
-	}
-	d, err := New(Config{Log: log, Rules: rules})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer d.Close()
-	for i, e := range lives {
-		e.Seq = uint64(i + 1)
-		log.events = append(log.events, e)
-	}
-	d.Lead(true)
-	for range 4 {
-		select {
-		case <-arrived:
-		case <-time.After(20 * time.Second):
-			t.Fatal("not all arrived")
-		}
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	singles := 0
-	for _, r := range got {
-		if r.contentType != "application/json" {
-			t.Errorf("content type %q", r.contentType)
-		}
-		switch r.path {
-		case "/batched":
-			var b struct{ Items []struct{ Name string } }
-			if err := json.Unmarshal(r.body, &b); err != nil || len(b.Items) != 3 || b.Items[2].Name != "channel.closed" || r.key != "demo.root" {
-				t.Errorf("batched: %s (%v)", r.body, err)
-			}
-		case "/single":
-			var e struct{ RuleID, Source, Channel string }
-			if err := json.Unmarshal(r.body, &e); err != nil || e.RuleID != "single" || e.Source != "channel.lifecycle" {
-				t.Errorf("single: %s (%v)", r.body, err)
-			}
-			singles++
-		}
-	}
-	if singles != 3 {
-		t.Errorf("%d single requests", singles)
 	}
 }

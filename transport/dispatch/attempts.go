@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -31,21 +30,6 @@ type Attempt struct {
 	Channel   string    `json:"channel,omitempty"`  // of the first event
 	Response  string    `json:"response,omitempty"` // the beginning of the response body
 	Error     string    `json:"error,omitempty"`
-}
-
-// Response is what a target answered.
-type Response struct {
-	Status string
-	Body   []byte
-}
-
-// responseKey is the context key of a *Response that the HTTP and gRPC targets fill in.
-type responseKey struct{}
-
-func reportResponse(ctx context.Context, r *Rule, response Response) {
-	if to, ok := ctx.Value(responseKey{}).(*Response); ok {
-		*to = Response{response.Status, r.Redact(response.Body)}
-	}
 }
 
 // NewAttempt describes a finished request. The response must already be redacted.
@@ -94,3 +78,6 @@ func SortAttempts(list []Attempt) []Attempt {
 	slices.SortStableFunc(list, func(a, b Attempt) int { return b.Time.Compare(a.Time) })
 	return list
 }
+
+// Response is what a target answered.
+type Response = target.Reply

@@ -60,3 +60,6 @@ func dataItem(data []byte) (it Item) {
 	it.Data = data
 	return it
 }
+
+// MarksGaps reports whether the format has a marker for gaps in the partition log.
+func (f Format) MarksGaps() bool { return formats[f].logGaps }

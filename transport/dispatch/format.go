@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/dispatch/target"
 )
 
 // Bodies are laid by hand: with reflection the encoding alone would cost more than all the rest of sending an event.
@@ -86,22 +87,13 @@ func appendEscaped(dst []byte, s string) []byte {
 func accepted(answer []byte) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(answer, &fields); err != nil {
-		return fmt.Errorf("the response is not a JSON object such as {\"result\":{}} (%v): %s", err, excerpt(answer))
+		return fmt.Errorf("the response is not a JSON object such as {\"result\":{}} (%v): %s", err, target.Excerpt(answer))
 	}
 	if fields == nil {
 		return errors.New(`the response is not a JSON object such as {"result":{}}: null`)
 	}
 	if e, ok := fields["error"]; ok && string(e) != "null" {
-		return fmt.Errorf("the response contains an error: %s", excerpt(e))
+		return fmt.Errorf("the response contains an error: %s", target.Excerpt(e))
 	}
 	return nil
-}
-
-// excerpt is the beginning of what a sink said, safe to log.
-func excerpt(b []byte) string {
-	const most = 200
-	if len(b) <= most {
-		return fmt.Sprintf("%q", b)
-	}
-	return fmt.Sprintf("%q…", b[:most])
 }

@@ -11,28 +11,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-var update = flag.Bool("update", false, "write the golden files")
-
-func golden(t *testing.T, name string, got []byte) {
-	t.Helper()
-	file := filepath.Join("testdata", name)
-	if *update {
-		if err := os.MkdirAll("testdata", 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, append(got, '\n'), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(bytes.TrimSuffix(want, []byte("\n")), got) {
-		t.Errorf("%s:\n got %s\nwant %s", name, got, want)
-	}
-}
-
 func TestBodies(t *testing.T) {
 	events := []Event{
 		{Seq: 123, ID: "7f3a91c2-123", App: "demo", Channel: "chat:a", Kind: Occupied, TimeMs: 1697206286533},
@@ -93,3 +71,39 @@ func TestBodiesRoundTrip(t *testing.T) {
 
 // valid is s with each byte that is no UTF-8 replaced.
 func valid(s string) string { return string([]rune(s)) }
+
+func TestGapBody(t *testing.T) {
+	golden(t, "gap.json", body(&Rule{ID: "state", App: "demo", Format: Innkeeper}, []Event{
+		{Kind: Gap, ID: "7f3a91c2-gap-123-456", App: "demo", From: 123, To: 456},
+	}))
+}
+
+func TestGapOfMessagesInTheNativeFormat(t *testing.T) {
+	it := nativeCodec{}.gap(&Rule{App: "demo"}, "c", "s1", "too large")
+	it.Rename("gap-s1-s7")
+	if want := `{"id":"gap-s1-s7","app":"demo","channel":"c","type":"gap","after":"s1","reason":"too large"}`; string(it.Data) != want {
+		t.Errorf("got %s, want %s", it.Data, want)
+	}
+}
+
+var update = flag.Bool("update", false, "rewrite the golden files")
+
+func golden(t *testing.T, name string, got []byte) {
+	t.Helper()
+	file := filepath.Join("testdata", name)
+	if *update {
+		if err := os.MkdirAll("testdata", 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, append(got, '\n'), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(bytes.TrimSuffix(want, []byte("\n")), got) {
+		t.Errorf("%s:\n got %s\nwant %s", name, got, want)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/dispatch/target/grpc"
 )
 
 // nativeCodec is the innkeeper format. Each item's data is one JSON object with id, app and type.
@@ -90,8 +91,8 @@ func nativeHead(r *Rule, it *Item) []byte {
 	return dst
 }
 
-// rename changes the ID of an item, also in its data if that begins with the ID.
-func (it *Item) rename(id string) {
+// Rename changes the ID of an item, also in its data if that begins with the ID.
+func (it *Item) Rename(id string) {
 	const head = `{"id":`
 	if rest, ok := bytes.CutPrefix(it.Data, appendString([]byte(head), it.ID)); ok {
 		it.Data = append(appendString([]byte(head), id), rest...)
@@ -140,7 +141,7 @@ type centrifugoCodec struct{ nativeCodec }
 
 func (centrifugoCodec) event(r *Rule, e *Event, _ *frame.Counts) Item {
 	if r.Kind == nil && r.grpc() {
-		return dataItem(notifyRequest([]Event{*e}))
+		return dataItem(grpc.AppendNotifyEvent(nil, e.Channel, e.Kind.String(), e.TimeMs))
 	}
 	return dataItem(appendCentrifugo(nil, e))
 }

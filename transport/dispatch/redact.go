@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"innkeeper/transport/dispatch/target/webhook"
 	"innkeeper/transport/redact"
 )
 
@@ -29,7 +30,7 @@ func (r *Rule) Redact(response []byte) []byte {
 func (r *Rule) credentials() []string {
 	list := []string{r.Ably.KeySecret, r.Pusher.Secret, r.Settings.AWS.SecretAccessKey, r.Settings.AWS.SessionToken}
 	for _, secret := range r.Secrets {
-		list = append(list, strings.TrimPrefix(secret, secretPrefix))
+		list = append(list, strings.TrimPrefix(secret, webhook.SecretPrefix))
 	}
 	for _, value := range r.Headers {
 		list = append(list, strings.Fields(value)...)

@@ -2,12 +2,12 @@ package dispatch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"reflect"
 	"regexp"
@@ -54,6 +54,14 @@ var kindsOf = map[string][2]Kind{
 	SourceChannelLifecycle: {Opened, Closed},
 	SourceChannelMembers:   {MemberAdded, MemberRemoved},
 	SourceLimits:           {LimitNear, LimitOver},
+}
+
+// KindsOf returns the kinds of the events that begin and end a state, for a source in the partition log.
+func KindsOf(source string) [2]Kind { return kindsOf[source] }
+
+// IsTap reports whether the owners of channels serve the rules of a source; see package messages.
+func IsTap(source string) bool {
+	return source == SourceChannelMessage || source == SourceChannelPresence || source == SourceChannelOccupancy
 }
 
 // Format says how a sink wants its requests and what it answers.
@@ -184,16 +192,29 @@ func DefaultFormat(url string) Format {
 	return Innkeeper
 }
 
-// withDefaults fills what was left out.
-func (r Rule) withDefaults(c *Config) Rule {
-	def(&r.Source, SourceChannelState)
+// Defaults are an engine's values for the settings that a rule leaves out.
+type Defaults struct {
+	Lanes, Batch int
+	Linger       time.Duration
+}
+
+// The defaults that all engines share.
+const (
+	DefaultLanes   = 8
+	DefaultBatch   = 100
+	DefaultTimeout = 3 * time.Second
+)
+
+// WithDefaults returns the rule with all settings filled in.
+func (r Rule) WithDefaults(c Defaults) Rule {
+	r.Source = cmp.Or(r.Source, SourceChannelState)
 	if r.Source == SourceChannelState {
-		def(&r.Format, DefaultFormat(r.URL))
+		r.Format = cmp.Or(r.Format, DefaultFormat(r.URL))
 	}
-	def(&r.Format, Innkeeper)
-	def(&r.Timeout, defaultTimeout)
-	def(&r.Lanes, c.Lanes)
-	def(&r.Batch, c.Batch)
+	r.Format = cmp.Or(r.Format, Innkeeper)
+	r.Timeout = cmp.Or(r.Timeout, DefaultTimeout)
+	r.Lanes = cmp.Or(r.Lanes, c.Lanes)
+	r.Batch = cmp.Or(r.Batch, c.Batch)
 	switch {
 	case !r.batched():
 		r.Ably.Single = r.Format == Ably // each event is a record of its own
@@ -203,20 +224,12 @@ func (r Rule) withDefaults(c *Config) Rule {
 	case r.Format == Ably && r.Ably.Single:
 		r.Batch = 1
 	}
-	def(&r.Linger, c.Linger)
+	r.Linger = cmp.Or(r.Linger, c.Linger)
 	return r
 }
 
-// limits are what the rule's pump keeps to.
-func (r *Rule) limits(c *Config) limits {
-	return limits{
-		lanes: r.Lanes, batch: r.Batch, window: c.Window, linger: max(r.Linger, 0),
-		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: Reach,
-	}
-}
-
-// validate says what is wrong with the rule.
-func (r *Rule) validate() error {
+// Validate returns all errors in a rule that has its defaults.
+func (r *Rule) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if r.ID == "" {
@@ -260,7 +273,7 @@ func (r *Rule) validate() error {
 			bad("the value of header %q has control characters", name)
 		}
 	}
-	if _, err := newSigner(r); err != nil {
+	if err := r.checkSecrets(); err != nil {
 		bad("%v", err)
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -301,18 +314,4 @@ func validHeaderName(name string) bool {
 		}
 	}
 	return name != ""
-}
-
-const userAgent = "innkeeper"
-
-// header is what every request of the rule carries. The rule's own headers win.
-func (r *Rule) header() http.Header {
-	h := http.Header{
-		"Content-Type": {"application/json"},
-		"User-Agent":   {userAgent},
-	}
-	for name, value := range r.Headers {
-		h.Set(name, value)
-	}
-	return h
 }

@@ -3,44 +3,105 @@ package dispatch
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/http"
 	"slices"
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/dispatch/target/grpc"
+	"innkeeper/transport/dispatch/target/webhook"
+	"innkeeper/transport/tracing"
 )
 
-// sink encodes the events of one rule and sends them to its target. send and deliver are safe for concurrent use.
-type sink struct {
-	config   *Config
+// DialFunc opens a connection to host:port.
+type DialFunc = target.DialFunc
+
+// SinkConfig is what the sinks of all rules share. Every field is optional.
+type SinkConfig struct {
+	// Dial opens connections to targets. The default is TCP on the machine's network.
+	Dial DialFunc
+	// Client replaces the HTTP clients of webhooks; see webhook.Config.
+	Client *http.Client
+	// Site returns the name of this cluster.
+	Site func() string
+	// Counts returns a channel's occupancy, for formats that include it.
+	Counts func(ctx context.Context, app, channel string) (frame.Counts, error)
+	// Occupied returns the occupied channels of an app, in a slice that the caller may modify; see target.Config.
+	Occupied func(ctx context.Context, app string) (target.Snapshot, error)
+	Tracer   *tracing.Tracer
+	Clock    *clock.Clock
+	Logger   *slog.Logger
+}
+
+// Sink encodes the events of one rule and sends them to its target. It is safe for concurrent use.
+type Sink struct {
+	config   *SinkConfig
 	rule     *Rule
 	codec    codec
 	target   target.Target // nil if the rule has a Deliver function
 	attempts *AttemptLog   // may be nil
 }
 
-// openSink returns the sink of a validated rule. It does not connect before the first batch.
-func openSink(c *Config, r *Rule, attempts *AttemptLog) (s *sink, err error) {
-	s = &sink{config: c, rule: r, codec: formats[r.Format].codec, attempts: attempts}
-	switch {
+// OpenSink returns the sink of a validated rule. It does not connect before the first batch.
+func OpenSink(c *SinkConfig, r *Rule, attempts *AttemptLog) (s *Sink, err error) {
+	s = &Sink{config: c, rule: r, codec: formats[r.Format].codec, attempts: attempts}
+	switch base := r.targetConfig(c); {
 	case r.Deliver != nil:
 	case r.Kind != nil:
-		s.target, err = r.Kind.Open(target.Config{
-			App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, Headers: r.Headers, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes,
-			Dial: target.DialFunc(c.Dial), Logger: c.Logger, Occupied: s.occupied,
-		})
+		base.Occupied = s.occupied
+		s.target, err = r.Kind.Open(base)
 	case r.grpc():
-		s.target, err = newGRPCTarget(c, r)
+		s.target, err = grpc.New(grpc.Config{Config: base, Source: r.Source, Notify: r.batched(), Redact: r.Redact})
 	default:
-		s.target, err = newWebhook(c, r)
+		s.target, err = OpenWebhook(c, r)
 	}
 	return s, err
 }
 
+// OpenWebhook returns the target of a rule with an HTTP URL. Timeout and Lanes of the rule must be set.
+func OpenWebhook(c *SinkConfig, r *Rule) (*webhook.Target, error) {
+	cfg := webhook.Config{Config: r.targetConfig(c), Secrets: r.Secrets, Redact: r.Redact, Client: c.Client, Clock: c.Clock}
+	if r.Format == Centrifugo {
+		cfg.CheckBody = accepted
+	}
+	return webhook.New(cfg)
+}
+
+func (r *Rule) targetConfig(c *SinkConfig) target.Config {
+	t := target.Config{
+		App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, Headers: r.Headers, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes,
+		Dial: c.Dial, Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)),
+	}
+	if t.Dial == nil {
+		t.Dial = target.HostDial
+	}
+	return t
+}
+
+// Deliveries encodes the messages or presence changes of one channel. The publish with the serial split gets one item per message.
+func (s *Sink) Deliveries(list []*frame.Delivery, split string) []Item {
+	return s.codec.deliveries(s.rule, s.site(), list, split)
+}
+
+// Occupancy encodes a channel's counts.
+func (s *Sink) Occupancy(channel string, nowMs int64, active bool, counts *frame.Counts) Item {
+	return s.codec.occupancy(s.rule, channel, nowMs, active, counts)
+}
+
+// Gap encodes that the publishes of a channel after a position were not delivered.
+func (s *Sink) Gap(channel, after, reason string) Item {
+	return s.codec.gap(s.rule, channel, after, reason)
+}
+
 // occupied returns the occupied channels that match the rule.
-func (s *sink) occupied(ctx context.Context) (target.Snapshot, error) {
+func (s *Sink) occupied(ctx context.Context) (target.Snapshot, error) {
 	if s.config.Occupied == nil {
 		return target.Snapshot{}, errors.New("the set of occupied channels is not available to this rule")
 	}
@@ -51,8 +112,8 @@ func (s *sink) occupied(ctx context.Context) (target.Snapshot, error) {
 	return snapshot, err
 }
 
-// send delivers events of the partition log. It returns nil if the target accepted all of them.
-func (s *sink) send(ctx context.Context, events []Event) error {
+// Send delivers events of the partition log. It returns nil if the target accepted all of them.
+func (s *Sink) Send(ctx context.Context, events []Event) error {
 	if s.rule.Deliver != nil {
 		ctx, cancel := context.WithTimeout(ctx, s.rule.Timeout)
 		defer cancel()
@@ -62,11 +123,11 @@ func (s *sink) send(ctx context.Context, events []Event) error {
 	if err != nil {
 		return err
 	}
-	return s.deliver(ctx, items, events)
+	return s.Deliver(ctx, items, events)
 }
 
 // items encodes events of the partition log.
-func (s *sink) items(ctx context.Context, events []Event) ([]Item, error) {
+func (s *Sink) items(ctx context.Context, events []Event) ([]Item, error) {
 	items := make([]Item, len(events))
 	for i := range events {
 		e := &events[i]
@@ -84,8 +145,8 @@ func (s *sink) items(ctx context.Context, events []Event) ([]Item, error) {
 	return items, nil
 }
 
-// deliver sends items and records the attempt. ids has the ID, the channel and the trace of each item.
-func (s *sink) deliver(ctx context.Context, items []Item, ids []Event) (err error) {
+// Deliver sends items and records the attempt. ids has the ID, the channel and the trace of each item.
+func (s *Sink) Deliver(ctx context.Context, items []Item, ids []Event) (err error) {
 	omitted := func(it Item) bool { return it.Omit }
 	if slices.ContainsFunc(items, omitted) {
 		if items = slices.DeleteFunc(slices.Clone(items), omitted); len(items) == 0 {
@@ -98,7 +159,7 @@ func (s *sink) deliver(ctx context.Context, items []Item, ids []Event) (err erro
 	trace.inject(records)
 	var response Response
 	start, began := s.config.Clock.Now(), time.Now()
-	err = s.target.Send(context.WithValue(ctx, responseKey{}, &response), records)
+	err = s.target.Send(target.WithReply(ctx, &response), records)
 	if e, ok := errors.AsType[*target.Error](err); ok && s.rule.batched() {
 		e.Record = nil // the record is the whole batch
 		if e.Class == target.TooLarge && len(items) == 1 {
@@ -115,7 +176,7 @@ func (s *sink) deliver(ctx context.Context, items []Item, ids []Event) (err erro
 }
 
 // records converts items to what the target receives. See Rule.batched.
-func (s *sink) records(items []Item, ids []Event) []target.Record {
+func (s *Sink) records(items []Item, ids []Event) []target.Record {
 	if s.rule.batched() {
 		record := s.codec.batch(s.rule, s.site(), items)
 		record.ID, record.Source = batchID(s.rule.Cursor(), ids), s.rule.Source
@@ -137,22 +198,35 @@ func (it *Item) record(r *Rule) target.Record {
 	}
 }
 
-func (s *sink) site() string {
+func (s *Sink) site() string {
 	if s.config.Site == nil {
 		return ""
 	}
 	return s.config.Site()
 }
 
-// run does the target's background work, if it has any, until ctx ends.
-func (s *sink) run(ctx context.Context) {
+// Run does the target's background work, if it has any, until ctx ends.
+func (s *Sink) Run(ctx context.Context) {
 	if runner, ok := s.target.(target.Runner); ok {
 		runner.Run(ctx)
 	}
 }
 
-func (s *sink) close() {
+// Close releases the target's connections.
+func (s *Sink) Close() {
 	if s.target != nil {
 		s.target.Close()
 	}
+}
+
+// batchID names a batch by what is in it: the same events for the same rule have the same id, whichever node sends them
+// and however often. It has no dot, for dots separate what is signed.
+func batchID(rule string, events []Event) string {
+	sum := sha256.New()
+	sum.Write([]byte(rule))
+	for i := range events {
+		sum.Write([]byte{0})
+		sum.Write([]byte(events[i].ID))
+	}
+	return "msg_" + hex.EncodeToString(sum.Sum(nil)[:16])
 }

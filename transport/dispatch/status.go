@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"maps"
-	"sync"
 	"time"
 )
 
@@ -46,89 +45,6 @@ type RuleStatus struct {
 	ParkedChannels int  `json:"parked_channels"`
 	ParkedFull     bool `json:"parked_full,omitempty"` // further rejected events block other channels
 	Failing        bool `json:"failing,omitempty"`     // the last request of some lane failed
-
-	waits    bool  // there is an oldest event
-	oldestMs int64 // when it was decided
-}
-
-// Status returns a copy of what is known now.
-func (d *Dispatcher) Status() Status {
-	d.mu.Lock()
-	out := Status{Leading: d.term != nil, Rules: []RuleStatus{}}
-	d.mu.Unlock()
-	cursors, now := d.config.Log.Cursors(), d.config.Clock.Now()
-	for _, s := range d.senders() {
-		if s.rule.Deliver != nil {
-			continue
-		}
-		r := s.tally.copy()
-		r.App, r.Rule, r.Format = s.rule.App, s.rule.ID, s.rule.Format
-		r.Cursor = max(r.Cursor, cursors[s.rule.Cursor()])
-		_, last, _, _ := d.config.Log.Events(r.Cursor, 1)
-		r.Last = max(r.Last, last)
-		if r.waits { // the clock that decided may be ahead of ours
-			r.LagSeconds = max(now.Sub(time.UnixMilli(r.oldestMs)), 0).Seconds()
-		}
-		r.Lag = r.Last - min(r.Cursor, r.Last)
-		out.Rules = append(out.Rules, r)
-	}
-	return out
-}
-
-// tally collects the numbers of one rule.
-type tally struct {
-	mu     sync.Mutex
-	status RuleStatus
-}
-
-func (t *tally) with(fn func(*RuleStatus)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	fn(&t.status)
-}
-
-func (t *tally) copy() (s RuleStatus) {
-	t.with(func(r *RuleStatus) { s = *r })
-	return s
-}
-
-// watch takes over what the pump knows. While the sink does not accept the marker of a gap nothing else is read.
-func (t *tally) watch(p *pump, g *gap) {
-	t.with(func(s *RuleStatus) {
-		s.oldestMs, s.waits = p.oldest()
-		s.Cursor, s.Held, s.InFlight, s.InBackoff = p.prefix.cursor(), p.prefix.held(), p.inFlight(), p.waiting()
-		if since := g.since.UnixMilli(); g.marker != nil && (!s.waits || since < s.oldestMs) {
-			s.oldestMs, s.waits = since, true
-		}
-		s.InBackoff = s.InBackoff || g.failures > 0 && g.waits()
-		s.ParkedEvents, s.ParkedChannels, s.ParkedFull = p.parking.size(), len(p.parking.channels), p.parking.exhausted()
-		s.Failing = p.failing() || g.failures > 0
-		s.pause(&p.hold)
-	})
-}
-
-// pause takes over what the target asked for.
-func (s *RuleStatus) pause(h *hold) { s.Paused, s.NextTry = h.gone, h.until }
-
-// leave forgets what ends with a term.
-func (t *tally) leave() {
-	t.with(func(s *RuleStatus) {
-		s.Cursor, s.Last, s.Held, s.InFlight, s.InBackoff, s.waits = 0, 0, 0, 0, false, false
-		s.ParkedEvents, s.ParkedChannels, s.ParkedFull, s.Failing = 0, 0, false, false
-		s.pause(&hold{})
-	})
-}
-
-func (t *tally) see(last uint64) { t.with(func(s *RuleStatus) { s.Last = last }) }
-func (t *tally) skip(n uint64)   { t.with(func(s *RuleStatus) { s.Skipped += n }) }
-func (t *tally) gap()            { t.with(func(s *RuleStatus) { s.Gaps++ }) }
-func (t *tally) attempt()        { t.with(func(s *RuleStatus) { s.Attempts++ }) }
-func (t *tally) accepted(n int, last uint64) {
-	t.with(func(s *RuleStatus) { s.Sent += uint64(n); s.LastSent = max(s.LastSent, last) })
-}
-
-func (t *tally) failed(now time.Time, err error) {
-	t.with(func(s *RuleStatus) { s.CountFailure(now, err) })
 }
 
 // CountFailure records a failed request.

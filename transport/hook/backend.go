@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/aws"
+	"innkeeper/transport/dispatch/target/webhook"
 )
 
 // backend makes one request. A response without an error has the verdict as its body.
@@ -22,17 +23,17 @@ type backend interface {
 
 func openBackend(c *Config, r *dispatch.Rule) (backend, error) {
 	if r.Kind == nil {
-		w, err := dispatch.NewWebhook(r, c.Dial, c.Clock)
+		w, err := dispatch.OpenWebhook(&dispatch.SinkConfig{Dial: c.Dial, Clock: c.Clock}, r)
 		return httpBackend{w, r.Ably}, err
 	}
 	f, err := aws.NewFunction(target.Config{
-		App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes, Dial: target.DialFunc(c.Dial), Logger: c.Logger,
+		App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes, Dial: c.Dial, Logger: c.Logger,
 	})
 	return lambdaBackend{f}, err
 }
 
 type httpBackend struct {
-	*dispatch.Webhook
+	*webhook.Target
 	ably dispatch.AblyForm
 }
 
@@ -42,7 +43,7 @@ func (b httpBackend) Call(ctx context.Context, record *target.Record) (dispatch.
 		mac.Write(record.Body)
 		record.Headers = map[string]string{"X-Ably-Key": b.ably.KeyName, "X-Ably-Signature": base64.StdEncoding.EncodeToString(mac.Sum(nil))}
 	}
-	return b.Webhook.Call(ctx, record)
+	return b.Target.Call(ctx, record)
 }
 
 type lambdaBackend struct{ *aws.Function }

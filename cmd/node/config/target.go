@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/kinds"
+	"innkeeper/transport/dispatch/target/webhook"
 	"innkeeper/transport/redact"
 )
 
@@ -99,7 +100,7 @@ func (c ruleChecker) secrets(at string, t *Target) {
 		c.bad(at+".secrets", "sign HTTP requests only; over gRPC send a header, or use a client certificate (tls.cert_file)")
 	}
 	for i, text := range t.Secrets {
-		if _, err := dispatch.ParseSecret(text); err != nil {
+		if _, err := webhook.ParseSecret(text); err != nil {
 			c.bad(fmt.Sprintf("%s.secrets[%d]", at, i), "%v; write whsec_ and at least 16 random bytes in base64, or generate a secret with: echo whsec_$(openssl rand -base64 24)", err)
 		}
 	}

@@ -8,14 +8,14 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/meter"
 )
 
 // Unmirrored lists the tables that gateway nodes do not receive: those that are large or change often, and that only core nodes read.
 // Every other table is mirrored, so a new one is correct by default.
 var Unmirrored = []string{
-	audit.Table, authority.TableNonces, dispatch.ParkedTable, replicas.Name,
+	audit.Table, authority.TableNonces, events.ParkedTable, replicas.Name,
 	meter.TableState, meter.TableRows, meter.TablePacks, meter.TableBlocks,
 }
 

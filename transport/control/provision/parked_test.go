@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 )
 
 func TestTheGapOfADisabledRuleCoversItsParkedEvents(t *testing.T) {
 	w := newWorld(t)
 	w.ask("POST", "/apps/demo/rules", `{"id":"hook","source":"channel.state"}`, 201)
 	occupiedAtSeq12 := []byte{1, 1, 'c', 0, 0, 1, 1, 12, 0, 0, 0, 0, 0}
-	if _, err := w.log.Put(t.Context(), tables.Put{Table: dispatch.ParkedTable, Key: "demo/hook", Value: occupiedAtSeq12}); err != nil {
+	if _, err := w.log.Put(t.Context(), tables.Put{Table: events.ParkedTable, Key: "demo/hook", Value: occupiedAtSeq12}); err != nil {
 		t.Fatal(err)
 	}
 	w.log.cursors["demo/hook"], w.log.last = 20, 20

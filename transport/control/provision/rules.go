@@ -8,6 +8,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/dispatch/target"
 )
 
@@ -221,8 +222,8 @@ func (s *Service) followOn(app string, was, is *auth.Rule) {
 		if was.GapFrom == 0 || cursor > was.After { // if not, it was not even told of the gap before
 			is.GapFrom = cursor + 1
 		}
-		row, _ := s.c.Log.Row(dispatch.ParkedTable, app+"/"+is.ID)
-		if parked := dispatch.OldestParked(row.Value); parked != 0 { // these events are dropped with the cursor
+		row, _ := s.c.Log.Row(events.ParkedTable, app+"/"+is.ID)
+		if parked := events.OldestParked(row.Value); parked != 0 { // these events are dropped with the cursor
 			is.GapFrom = min(is.GapFrom, parked)
 		}
 	case off && on:

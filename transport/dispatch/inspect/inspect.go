@@ -16,6 +16,7 @@ import (
 
 	"innkeeper/transport/control"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 )
 
 // askTimeout bounds the wait for other nodes.
@@ -25,7 +26,7 @@ const askTimeout = 2 * time.Second
 type Dispatcher interface {
 	Status() dispatch.Status
 	Probe(app, id string) *dispatch.Probe
-	Parked(ctx context.Context, app, id string) ([]dispatch.ParkedChannel, error)
+	Parked(ctx context.Context, app, id string) ([]events.ParkedChannel, error)
 	Retry(ctx context.Context, app, id string, channel *string) error
 	Skip(ctx context.Context, app, id string, channel *string) (int, error)
 }
@@ -77,7 +78,7 @@ type response struct {
 	Parked   json.RawMessage       `json:"parked,omitempty"`
 	Skipped  int                   `json:"skipped,omitempty"`
 
-	NotParked string `json:"not_parked,omitempty"` // the text of dispatch.ErrNotParked
+	NotParked string `json:"not_parked,omitempty"` // the text of events.ErrNotParked
 }
 
 // Answer serves a request from another node.
@@ -109,7 +110,7 @@ func (s *Service) answer(ctx context.Context, q request) (r response, err error)
 			r.Attempts[i].Node = s.c.Node
 		}
 	case opParked:
-		var list []dispatch.ParkedChannel
+		var list []events.ParkedChannel
 		if list, err = s.c.Dispatcher.Parked(ctx, q.App, q.Rule); err == nil {
 			r.Parked, err = json.Marshal(list)
 		}
@@ -122,7 +123,7 @@ func (s *Service) answer(ctx context.Context, q request) (r response, err error)
 	default:
 		err = fmt.Errorf("unknown operation %.40q", q.Op)
 	}
-	if errors.Is(err, dispatch.ErrNotParked) {
+	if errors.Is(err, events.ErrNotParked) {
 		return response{NotParked: err.Error()}, nil
 	}
 	return r, err

@@ -15,6 +15,7 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/dispatch/target/grpc"
 	"innkeeper/transport/dispatch/target/kinds"
 	"innkeeper/transport/dispatch/target/targettest"
 )
@@ -87,9 +88,9 @@ func direct(t *testing.T, d Destination) targettest.Destination {
 var httpOrGRPC = target.Kind{Open: func(c target.Config) (target.Target, error) {
 	r := &dispatch.Rule{App: c.App, ID: c.Rule, URL: c.URL, Format: dispatch.Innkeeper, Headers: c.Headers, TLS: c.TLS, Timeout: c.Timeout, Lanes: c.Lanes}
 	if target.Scheme(c.URL) == "grpcs" {
-		return dispatch.NewGRPC(r, dispatch.DialFunc(c.Dial))
+		return grpc.New(grpc.Config{Config: c, Redact: r.Redact})
 	}
-	return dispatch.NewWebhook(r, dispatch.DialFunc(c.Dial), nil)
+	return dispatch.OpenWebhook(&dispatch.SinkConfig{Dial: c.Dial}, r)
 }}
 
 func setHeader(name, value string) func(*target.Config) {

@@ -33,7 +33,7 @@ var mutants = []bug{
 	},
 	{
 		name: "power failure: the cursor passes unacknowledged events",
-		file: "transport/dispatch/prefix.go",
+		file: "transport/dispatch/events/prefix.go",
 		old:  `return p.marks[0].seq - 1`,
 		new:  `return p.read`,
 		run:  "TestPowerFailsAtEveryStep/single.*", in: "./cmd/node", says: "was never received",
@@ -145,7 +145,7 @@ var mutants = []bug{
 	},
 	{
 		name: "what a receiver refused is passed over",
-		file: "transport/dispatch/pump.go",
+		file: "transport/dispatch/events/pump.go",
 		old:  `l.busy, l.tried = 0, l.busy`,
 		new:  `p.sent(now, lane)`,
 		run:  "TestAllKilled", want: "G4",

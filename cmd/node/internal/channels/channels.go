@@ -18,7 +18,7 @@ import (
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/hook"
@@ -41,7 +41,7 @@ type Config struct {
 	Keys      *auth.Keys
 	Limits    *enforcer.Enforcer
 	Brake     *brake.Controller
-	Taps      *dispatch.Taps
+	Taps      *messages.Taps
 	Hooks     *hook.Set
 	Lifecycle *rules.Lifecycle
 

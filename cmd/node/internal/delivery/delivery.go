@@ -17,7 +17,9 @@ import (
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/dispatch/inspect"
+	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/hook"
 )
@@ -34,12 +36,12 @@ type Config struct {
 // Delivery is needed by the data plane and also reads from it, so Bind must be called before the cluster starts.
 type Delivery struct {
 	Lifecycle *rules.Lifecycle
-	Taps      *dispatch.Taps
+	Taps      *messages.Taps
 	Hooks     *hook.Set
 	Rules     *rules.Set
 
 	// These are set by Bind.
-	Dispatcher *dispatch.Dispatcher
+	Dispatcher *events.Dispatcher
 	Inspector  *inspect.Service
 
 	env    *component.Env
@@ -56,7 +58,7 @@ func New(env *component.Env, cfg Config) *Delivery {
 		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
 	}
-	d.Taps = dispatch.NewTaps(dispatch.TapsConfig{
+	d.Taps = messages.New(messages.Config{
 		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Complain: d.Lifecycle.Complain,
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Tracer: env.Tracer, Logger: env.Logger,
 	})
@@ -76,7 +78,7 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	if err != nil {
 		return err
 	}
-	d.Dispatcher, err = dispatch.New(dispatch.Config{
+	d.Dispatcher, err = events.New(events.Config{
 		Log: d.cfg.Events, Rules: eventRules, Parked: view.Log, Settled: d.source.settled, Unserved: d.source.unserved,
 		Counts: d.local.counts, Occupied: logadapter.EventLog{Store: view.Store}.OccupiedSnapshot, Complain: d.Lifecycle.Complain,
 		Holds: view.Cluster.LeaseHeld, Dial: env.Dial, Site: view.Site, Clock: view.Clock, Tracer: env.Tracer, Logger: env.Logger,

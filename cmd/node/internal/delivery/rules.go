@@ -15,6 +15,7 @@ import (
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/applied"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/hook"
 )
 
@@ -92,7 +93,7 @@ func (s *ruleSource) settled(ctx context.Context) error {
 
 // NodeRules are the rules that every node serves: message, presence and occupancy rules, and before-publish hooks.
 type NodeRules struct {
-	taps  *dispatch.Taps
+	taps  *messages.Taps
 	hooks *hook.Set
 }
 

@@ -14,7 +14,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/meter/recorder"
 )
 
@@ -25,7 +25,7 @@ const operationTimeout = 10 * time.Second
 type Config struct {
 	View       *clusterview.View
 	Meter      *recorder.Recorder
-	Dispatcher *dispatch.Dispatcher
+	Dispatcher *events.Dispatcher
 	// Apps returns the IDs of all apps.
 	Apps func() []string
 	// BeginDrain makes this node stop gracefully. It does not block.
@@ -78,15 +78,15 @@ func (o *Operator) Replay(ctx context.Context, app, rule string, from uint64) er
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	err := o.cfg.Dispatcher.Replay(ctx, app, rule, from)
-	_, outOfRange := errors.AsType[*dispatch.RangeError](err)
+	_, outOfRange := errors.AsType[*events.RangeError](err)
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, dispatch.ErrNoRule):
+	case errors.Is(err, events.ErrNoRule):
 		return &admin.Refusal{Status: http.StatusNotFound, Err: err}
 	case outOfRange, errors.Is(err, raftstore.ErrCompacted):
 		return &admin.Refusal{Status: http.StatusConflict, Err: err}
-	case errors.Is(err, dispatch.ErrNotLeading), errors.Is(err, raftstore.ErrNotLeader):
+	case errors.Is(err, events.ErrNotLeading), errors.Is(err, raftstore.ErrNotLeader):
 		return o.redirectToLeader()
 	}
 	return err

@@ -1,0 +1,201 @@
+package events
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"strconv"
+	"strings"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/wire"
+	"innkeeper/transport/dispatch"
+)
+
+// ParkedTable has one row for each rule with stored parked events. The key is the name of the rule's cursor.
+const ParkedTable = "parked"
+
+// ParkedStore is the part of the partition log that keeps parked events.
+type ParkedStore interface {
+	Row(table, key string) (tables.Row, bool)
+	Rows(table string) (rows []tables.Row, version uint64)
+	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
+	// CanPark reports whether every node understands the table. An older leader would lose the events in it.
+	CanPark() bool
+	// RequireParking makes the cluster refuse nodes that do not understand the table.
+	RequireParking(ctx context.Context) error
+}
+
+// errRowChanged means that a write of an earlier leader or pass took effect after the row was read.
+var errRowChanged = errors.New("the parked events were changed by an earlier write")
+
+// parkedRow reads and writes the row of one rule during one pass. It is not safe for concurrent use.
+type parkedRow struct {
+	store ParkedStore // nil: nothing is stored
+	key   string
+	saved []byte // the expected value; nil if there is no row
+}
+
+func (r *parkedRow) load(app string) ([]*parkedChannel, error) {
+	if r.store == nil {
+		return nil, nil
+	}
+	row, _ := r.store.Row(ParkedTable, r.key)
+	r.saved = row.Value
+	return decodeParked(row.Value, app)
+}
+
+// save verifies that no one else has changed the row and, if write is set, replaces it. An empty value deletes it.
+func (r *parkedRow) save(ctx context.Context, value []byte, write bool) error {
+	if r.store == nil {
+		return nil
+	}
+	row, _ := r.store.Row(ParkedTable, r.key)
+	if !bytes.Equal(row.Value, r.saved) {
+		return errRowChanged
+	}
+	if !write || bytes.Equal(value, r.saved) {
+		return nil
+	}
+	if err := r.store.RequireParking(ctx); err != nil {
+		return err
+	}
+	_, err := r.store.Swap(ctx, tables.Put{Table: ParkedTable, Key: r.key, Value: value}, row.Version, len(value) == 0)
+	if err == nil {
+		r.saved = value
+	}
+	return err
+}
+
+// dropOrphanedRows deletes the parked events of rules that have no cursor any more.
+func (d *Dispatcher) dropOrphanedRows(ctx context.Context) {
+	store := d.config.Parked
+	if store == nil {
+		return
+	}
+	rows, _ := store.Rows(ParkedTable)
+	for _, listed := range rows {
+		insist(ctx, &d.config, "drop parked events", func(ctx context.Context) error {
+			row, exists := store.Row(ParkedTable, listed.Key)
+			if _, hasCursor := d.config.Log.Cursors()[listed.Key]; !exists || hasCursor || d.serves(listed.Key) {
+				return nil
+			}
+			_, err := store.Swap(ctx, tables.Put{Table: ParkedTable, Key: listed.Key}, row.Version, true)
+			return err
+		})
+	}
+}
+
+// OldestParked returns the lowest sequence number in a row of ParkedTable, or 0 if it has none.
+func OldestParked(row []byte) (seq uint64) {
+	channels, _ := decodeParked(row, "")
+	for _, c := range channels {
+		if first := c.events[0].Seq; seq == 0 || first < seq {
+			seq = first
+		}
+	}
+	return seq
+}
+
+// The row is a version byte followed by the channels. Numbers are varints, and strings have a length prefix.
+//
+//	channel: name, since, number of skipped events, number of events, events
+//	event:   kind, seq, time, distance to the event that it ends, ID, limit, user
+//
+// Within a channel, seq and time are differences from the previous event, and the ID is empty if it follows from the previous one.
+const parkedVersion = 1
+
+// encode returns the row, or nil if no event is stored.
+func (k *parking) encode() []byte {
+	if k.events == 0 {
+		return nil
+	}
+	dst := append(make([]byte, 0, k.bytes+1), parkedVersion)
+	for _, c := range k.channels {
+		if c.stored == 0 {
+			continue
+		}
+		dst = binary.AppendUvarint(wire.AppendBytes(dst, c.name), uint64(c.sinceMs))
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(min(c.skipped, c.stored))), uint64(c.stored))
+		for i := range c.stored {
+			dst = c.appendEvent(dst, i)
+		}
+	}
+	return dst
+}
+
+func (c *parkedChannel) appendEvent(dst []byte, i int) []byte {
+	e, previous := &c.events[i], &dispatch.Event{}
+	if i > 0 {
+		previous = &c.events[i-1]
+	}
+	id := e.ID
+	if id == followingID(previous, e.Seq) {
+		id = ""
+	}
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Kind)), e.Seq-previous.Seq)
+	dst = binary.AppendUvarint(dst, uint64(e.TimeMs-previous.TimeMs))
+	var distance uint64
+	if e.Ends != 0 {
+		distance = e.Seq - e.Ends
+	}
+	return wire.AppendBytes(wire.AppendBytes(wire.AppendBytes(binary.AppendUvarint(dst, distance), id), e.Limit), e.User)
+}
+
+// followingID returns the ID of the event at seq, assuming that it has the same series as an earlier event.
+func followingID(earlier *dispatch.Event, seq uint64) string {
+	return earlier.ID[:strings.LastIndexByte(earlier.ID, '-')+1] + strconv.FormatUint(seq, 10)
+}
+
+// eventSize is an upper bound of the bytes that storing event i adds to the row.
+func (c *parkedChannel) eventSize(i int) int {
+	var buffer [128]byte
+	size := len(c.appendEvent(buffer[:0], i))
+	if i == 0 {
+		size += len(c.name) + 16
+	}
+	return size
+}
+
+func (c *parkedChannel) storedSize() (size int) {
+	for i := range c.stored {
+		size += c.eventSize(i)
+	}
+	return size
+}
+
+var errParkedRow = errors.New("the stored parked events cannot be decoded; disable and re-enable the rule to discard them")
+
+func decodeParked(row []byte, app string) (channels []*parkedChannel, err error) {
+	if len(row) == 0 {
+		return nil, nil
+	}
+	if row[0] != parkedVersion {
+		return nil, errParkedRow
+	}
+	r := wire.Reader{Rest: row[1:]}
+	for len(r.Rest) > 0 {
+		c := &parkedChannel{name: r.Text(), sinceMs: int64(r.Uvarint())}
+		skipped, count := r.Uvarint(), r.Uvarint()
+		if count == 0 || skipped > count {
+			r.Fail(errParkedRow)
+		}
+		for previous := (dispatch.Event{}); uint64(len(c.events)) < count && r.Err == nil; {
+			e := dispatch.Event{App: app, Channel: c.name, Kind: dispatch.Kind(r.Uvarint()), Seq: previous.Seq + r.Uvarint(), TimeMs: previous.TimeMs + int64(r.Uvarint())}
+			if distance := r.Uvarint(); distance != 0 {
+				e.Ends = e.Seq - distance
+			}
+			if e.ID, e.Limit, e.User = r.Text(), r.Text(), r.Text(); e.ID == "" {
+				e.ID = followingID(&previous, e.Seq)
+			}
+			c.events, previous = append(c.events, e), e
+		}
+		c.skipped, c.stored = int(skipped), len(c.events)
+		channels = append(channels, c)
+	}
+	if r.Err != nil {
+		return nil, errParkedRow
+	}
+	return channels, nil
+}

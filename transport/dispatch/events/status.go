@@ -1,0 +1,68 @@
+package events
+
+import (
+	"time"
+
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/policy"
+)
+
+// Status returns a copy of what is known now.
+func (d *Dispatcher) Status() dispatch.Status {
+	d.mu.Lock()
+	out := dispatch.Status{Leading: d.term != nil, Rules: []dispatch.RuleStatus{}}
+	d.mu.Unlock()
+	cursors, now := d.config.Log.Cursors(), d.config.Clock.Now()
+	for _, s := range d.senders() {
+		if s.rule.Deliver != nil {
+			continue
+		}
+		var r dispatch.RuleStatus
+		var waits bool
+		var oldestMs int64
+		s.tally.With(func(current *dispatch.RuleStatus) { r, waits, oldestMs = *current, s.tally.waits, s.tally.oldestMs })
+		r.App, r.Rule, r.Format = s.rule.App, s.rule.ID, s.rule.Format
+		r.Cursor = max(r.Cursor, cursors[s.rule.Cursor()])
+		_, last, _, _ := d.config.Log.Events(r.Cursor, 1)
+		r.Last = max(r.Last, last)
+		if waits { // the clock that decided may be ahead of ours
+			r.LagSeconds = max(now.Sub(time.UnixMilli(oldestMs)), 0).Seconds()
+		}
+		r.Lag = r.Last - min(r.Cursor, r.Last)
+		out.Rules = append(out.Rules, r)
+	}
+	return out
+}
+
+// tally adds the age of the oldest undelivered event to the status of a rule. Its fields are accessed only within With.
+type tally struct {
+	policy.Tally
+	waits    bool  // there is such an event
+	oldestMs int64 // when it was decided
+}
+
+// watch takes over what the pump knows. While the sink does not accept the marker of a gap nothing else is read.
+func (t *tally) watch(p *pump, g *gap) {
+	t.With(func(s *dispatch.RuleStatus) {
+		t.oldestMs, t.waits = p.oldest()
+		s.Cursor, s.Held, s.InFlight, s.InBackoff = p.prefix.cursor(), p.prefix.held(), p.inFlight(), p.waiting()
+		if since := g.since.UnixMilli(); g.marker != nil && (!t.waits || since < t.oldestMs) {
+			t.oldestMs, t.waits = since, true
+		}
+		s.InBackoff = s.InBackoff || g.failures > 0 && g.waits()
+		s.ParkedEvents, s.ParkedChannels, s.ParkedFull = p.parking.size(), len(p.parking.channels), p.parking.exhausted()
+		s.Failing = p.failing() || g.failures > 0
+		p.hold.Report(s)
+	})
+}
+
+// leave forgets what ends with a term.
+func (t *tally) leave() {
+	t.With(func(s *dispatch.RuleStatus) {
+		s.Cursor, s.Last, s.Held, s.InFlight, s.InBackoff, t.waits = 0, 0, 0, 0, false, false
+		s.ParkedEvents, s.ParkedChannels, s.ParkedFull, s.Failing = 0, 0, false, false
+		new(policy.Breaker).Report(s)
+	})
+}
+
+func (t *tally) see(last uint64) { t.With(func(s *dispatch.RuleStatus) { s.Last = last }) }

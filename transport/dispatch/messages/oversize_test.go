@@ -1,0 +1,212 @@
+package messages
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/target"
+)
+
+// TestMessageThatIsTooLarge publishes messages that the target never takes: it receives a gap in the place of each, in order.
+func TestMessageThatIsTooLarge(t *testing.T) {
+	large := strings.Repeat(".", 200_000)
+	for _, single := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := tapRule("all", dispatch.SourceChannelMessage)
+			r.Ably.Single, r.Ably.Plain = single, single
+			w := newTapWorld(t, r)
+			defer w.taps.Close()
+			w.most = 100 << 10
+			var want []string
+			publish := func(texts ...string) {
+				w.publish("room", texts...)
+				for _, text := range texts {
+					if text == large {
+						text = "gap"
+					}
+					want = append(want, text)
+				}
+			}
+			publish("a")
+			publish(large)
+			if single { // each has a request
+				publish("b", large, "c", large, large, "d")
+			}
+			publish("e")
+			publish(large)
+			for i := range 20 {
+				w.publish(fmt.Sprint("other", i), "x")
+			}
+			rest(2 * time.Hour)
+			var got []string
+			for _, r := range w.requests {
+				if single && r.header.Get("X-Ably-Envelope-Channel") == "room" {
+					got = append(got, r.body)
+				}
+			}
+			if !single {
+				got = slices.DeleteFunc(w.texts("/all"), func(text string) bool { return text == "x" })
+			}
+			for i, text := range got {
+				if strings.Contains(text, `"reason":"too large: the target answered 413"`) {
+					got[i] = "gap"
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("single %v: accepted %q, want %q", single, got, want)
+			}
+			if s := w.taps.Status()[0]; s.InBackoff || s.Sent != uint64(len(want)+20) {
+				t.Errorf("single %v: status %+v", single, s)
+			}
+		})
+	}
+}
+
+// TestTooLargeForAWhile has a proxy that takes only small requests, and is corrected before the backend misses anything.
+func TestTooLargeForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
+		defer w.taps.Close()
+		w.most = 10 << 10
+		large := strings.Repeat(".", 20_000)
+		w.publish("room", large)
+		rest(oversizedFor - time.Minute)
+		w.mu.Lock()
+		w.most = 0
+		w.mu.Unlock()
+		rest(time.Minute)
+		if got := w.texts("/all"); !slices.Equal(got, []string{large}) {
+			t.Errorf("told %d items", len(got))
+		}
+	})
+}
+
+// TestPublishThatIsTooLarge publishes many messages at once: they arrive in smaller requests, none is skipped.
+func TestPublishThatIsTooLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
+		defer w.taps.Close()
+		w.most = 50 << 10
+		want := []string{"before"}
+		w.publish("room", "before")
+		for i := range 30 {
+			want = append(want, fmt.Sprint(i, strings.Repeat(".", 10_000)))
+		}
+		w.publish("room", want[1:]...)
+		want = append(want, "behind")
+		w.publish("room", "behind")
+		rest(5 * time.Minute)
+		if got := w.texts("/all"); !slices.Equal(got, want) {
+			t.Errorf("told %d messages, want %d", len(got), len(want))
+		}
+	})
+}
+
+// TestTooLargeAndSoonForgotten has a channel that keeps messages for two minutes only: those behind the one that is too large arrive.
+func TestTooLargeAndSoonForgotten(t *testing.T) {
+	const keeps = 2 * time.Minute
+	synctest.Test(t, func(t *testing.T) {
+		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
+		defer w.taps.Close()
+		w.taps.cfg.Keeps = func(string, string) time.Duration { return keeps }
+		w.most = 10 << 10
+		w.publish("room", strings.Repeat(".", 20_000))
+		w.publish("room", "behind")
+		w.mu.Lock()
+		w.kept["room"][0].TimeMs = time.Now().UnixMilli()
+		w.mu.Unlock()
+		rest(keeps * 2 / 3)
+		if got := w.texts("/all"); len(got) != 2 || got[1] != "behind" {
+			t.Errorf("told %q", got)
+		}
+	})
+}
+
+// TestManyTooLarge publishes one message after the other that is too large: the channel does not lag ever more.
+func TestManyTooLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
+		defer w.taps.Close()
+		w.most = 10 << 10
+		large := strings.Repeat(".", 20_000)
+		for i := range 20 {
+			w.publish("room", large)
+			w.publish("room", fmt.Sprint(i))
+		}
+		rest(oversizedFor + 2*time.Minute)
+		if got := w.texts("/all"); len(got) != 40 || got[39] != "19" {
+			t.Errorf("told %d items", len(got))
+		}
+	})
+}
+
+// TestTooLargeAgainLater has a target that is down keep the channel in memory: for the other target, each large message has its ten minutes.
+func TestTooLargeAgainLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage), tapRule("down", dispatch.SourceChannelMessage))
+		defer w.taps.Close()
+		w.most, w.refuse["/down"] = 10<<10, 1<<30
+		large := strings.Repeat(".", 20_000)
+		for i := range 2 {
+			w.publish("room", large)
+			rest(oversizedFor / 2)
+			if n := len(w.texts("/all")); n != 2*i {
+				t.Fatalf("after half the time there are %d items, want %d", n, 2*i)
+			}
+			rest(oversizedFor)
+			w.publish("room", "behind")
+			rest(time.Minute)
+		}
+		if n := len(w.texts("/all")); n != 4 {
+			t.Errorf("there are %d items, want 4", n)
+		}
+	})
+}
+
+// TestOversized replaces an item only after several refusals in a row, over some time.
+func TestOversized(t *testing.T) {
+	var o oversized
+	now := time.Unix(0, 0)
+	for i, step := range []struct {
+		v    verdict
+		want string
+	}{
+		{verdict{alone: "a"}, ""}, {verdict{}, ""}, {verdict{alone: "a"}, ""}, {verdict{alone: "b"}, ""}, {verdict{alone: "a"}, ""},
+		{verdict{alone: "a"}, ""}, {verdict{alone: "a"}, "a"}, {verdict{}, "a"}, {verdict{gap: true}, ""}, {verdict{alone: "a"}, ""},
+		{verdict{alone: "c", last: 1}, ""}, {verdict{alone: "c", last: 1}, ""}, {verdict{alone: "c", last: 1}, "c"},
+		{verdict{alone: "d"}, ""}, {verdict{alone: "d"}, ""}, {verdict{alone: "d"}, "d"}, // behind one that was replaced
+	} {
+		o.refused(now, step.v)
+		if got := o.skip(now); got != step.want {
+			t.Errorf("after step %d: skips %q, want %q", i+1, got, step.want)
+		}
+		now = now.Add(oversizedFor / 2)
+	}
+}
+
+// TestVerdictOn tells what a smaller request helps from what it does not.
+func TestVerdictOn(t *testing.T) {
+	large := &target.Error{Class: target.TooLarge}
+	one, many := dispatch.Item{ID: "s:0", Count: 1}, dispatch.Item{RuleItem: wire.RuleItem{Serial: "s"}, ID: "s", Count: 2}
+	for _, c := range []struct {
+		it   dispatch.Item
+		err  error
+		want verdict
+	}{
+		{one, large, verdict{alone: "s:0"}},
+		{many, large, verdict{split: "s"}},
+		{one, &target.Error{}, verdict{}},
+		{one, &target.Error{Class: target.TooLarge, RetryAfter: time.Second}, verdict{}}, // it says itself that this passes
+		{dispatch.Item{ID: "gap-s:0", Of: "s:0"}, &target.Error{}, verdict{gap: true}},
+	} {
+		if got := verdictOn(&c.it, c.err); got != c.want {
+			t.Errorf("%+v with %+v: %+v, want %+v", c.it, c.err, got, c.want)
+		}
+	}
+}
