@@ -59,6 +59,28 @@ apps:
 	}
 }
 
+func TestCentrifugoVariablesNeedNoFile(t *testing.T) {
+	inDirectoryWith(t, "n1.yaml", "log: {level: info}")
+	environ := []string{"CENTRIFUGO_HTTP_SERVER_ADDRESS=127.0.0.1", "CENTRIFUGO_CHANNEL_NAMESPACES=chat feed"}
+	for _, args := range [][]string{nil, {"--centrifugo-config", "env", "--config", "n1.yaml"}} {
+		if cfg, _ := serveConfig(t, environ, args...); cfg.Node.Listen != "127.0.0.1:8000" || !strings.Contains(cfg.Summary(), "namespaces: 2") {
+			t.Errorf("serve %q has\n%s", args, cfg.Summary())
+		}
+	}
+	if s := start(t, environ, nil, "config", "import", "centrifugo"); s.exit() != 0 || !strings.Contains(s.out.String(), "name: feed") {
+		t.Errorf("config import printed %s%s", s.out.String(), s.err.String())
+	}
+}
+
+func TestRedisWithoutJoinWarns(t *testing.T) {
+	inDirectoryWith(t, "config.json", centrifugoFile)
+	for join, want := range map[string]bool{"": true, "INNKEEPER_NODE_JOIN=127.0.0.1:1": false} {
+		if _, log := serveConfig(t, []string{join}, "--centrifugo-config", "config.json"); strings.Contains(log, "FORMS ITS OWN CLUSTER") != want {
+			t.Errorf("with %q, the log is %s", join, log)
+		}
+	}
+}
+
 func TestImportedCentrifugoConfigIsEquivalent(t *testing.T) {
 	inDirectoryWith(t, "config.json", centrifugoFile)
 	s := start(t, nil, nil, "config", "import", "centrifugo", "config.json")

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"innkeeper/cmd/node"
@@ -40,7 +41,7 @@ func (c checkCmd) Run(w world) error {
 	if err := node.CheckCertificates(cfg); err != nil {
 		return fmt.Errorf("configuration %s: %w", c.File, err)
 	}
-	for _, one := range append(warnings, ignored...) {
+	for _, one := range slices.Concat(warnings, ignored, joinWarning(imported, cfg)) {
 		fmt.Fprintf(w.stderr, "warning: %s\n", one)
 	}
 	fmt.Fprintf(w.stdout, "%s is valid. Effective configuration:\n\n%s\n", c.File, strings.TrimSpace(cfg.Summary()))

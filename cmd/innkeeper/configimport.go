@@ -22,8 +22,11 @@ type configImportCmd struct {
 // centrifugoApp is the ID of the app that a Centrifugo configuration defines.
 const centrifugoApp = "centrifugo"
 
+// onlyVariables stands for the file of a Centrifugo configuration that consists of variables.
+const onlyVariables = "env"
+
 type importCentrifugoCmd struct {
-	File       string   `arg:"" help:"Centrifugo v6 or v5 configuration in JSON, YAML or TOML, or - for standard input."`
+	File       string   `arg:"" optional:"" default:"env" help:"Centrifugo v6 or v5 configuration in JSON, YAML or TOML, or - for standard input. Default: only the CENTRIFUGO_ variables."`
 	App        string   `default:"centrifugo" placeholder:"ID" help:"App ID. Default: ${default}."`
 	Host       []string `placeholder:"NAME" help:"Serve the app only for requests to this host name. The flag can be repeated."`
 	PathPrefix string   `placeholder:"PATH" help:"Serve the app below this path, such as /shop."`
@@ -54,6 +57,9 @@ func (c importCentrifugoCmd) Run(w world) error {
 	if len(imported.Storage) > 0 {
 		notes = append(notes, strings.Join(imported.Storage, ", ")+": ignored, because Innkeeper needs no Redis or other external store")
 	}
+	for _, warning := range joinWarning(imported, config.Config{}) {
+		notes = append(notes, warning.Key+": "+warning.Text)
+	}
 	for _, warning := range imported.Warnings {
 		notes = append(notes, warning.String())
 	}
@@ -62,7 +68,7 @@ func (c importCentrifugoCmd) Run(w world) error {
 
 // centrifugoFlag adds the app of a Centrifugo configuration to the commands that load a configuration.
 type centrifugoFlag struct {
-	CentrifugoConfig string `placeholder:"FILE" help:"Centrifugo configuration file, which defines an app and the client listener; also as $INNKEEPER_CENTRIFUGO_CONFIG. All other sources override it."`
+	CentrifugoConfig string `placeholder:"FILE" help:"Centrifugo configuration file, which defines an app and the client listener, or env for only the CENTRIFUGO_ variables; also as $INNKEEPER_CENTRIFUGO_CONFIG. All other sources override it."`
 }
 
 // imported returns the converted Centrifugo configuration, which is empty if there is none, and its warnings.
@@ -76,12 +82,33 @@ func (f centrifugoFlag) imported(w world) (imported configfile.Result, warnings 
 	return imported, warnings, err
 }
 
-func importCentrifugo(w world, path, app string) (configfile.Result, error) {
+// joinWarning warns if Centrifugo servers shared a store, but the nodes that replace them would not find each other.
+func joinWarning(imported configfile.Result, cfg config.Config) []config.Problem {
+	if imported.SharedStore == "" || len(cfg.Node.Join) > 0 {
+		return nil
+	}
+	return []config.Problem{{Key: "node.join", Text: fmt.Sprintf("is not set, so EACH REPLICA FORMS ITS OWN CLUSTER, and publications do not reach "+
+		"the subscribers of other replicas. Innkeeper does not use %s to connect them. If you run several replicas, set INNKEEPER_NODE_JOIN to their "+
+		"gossip addresses, and follow \"Form a cluster\" in docs/migrate/centrifugo.md", imported.SharedStore)}}
+}
+
+func readCentrifugoFile(w world, path string) ([]byte, error) {
+	if info, err := os.Stat(path); path == onlyVariables && (err != nil || info.IsDir()) {
+		return []byte("{}"), nil
+	}
 	full, err := config.ExpandHome(path)
 	if err != nil {
-		return configfile.Result{}, err
+		return nil, err
 	}
 	text, err := readFileOrStdin(w, full)
+	if errors.Is(err, fs.ErrNotExist) && configfile.HasVariables(w.environ) {
+		err = fmt.Errorf("%w; to use only the CENTRIFUGO_ variables, give %s in place of the file name", err, onlyVariables)
+	}
+	return text, err
+}
+
+func importCentrifugo(w world, path, app string) (configfile.Result, error) {
+	text, err := readCentrifugoFile(w, path)
 	if err != nil {
 		return configfile.Result{}, fmt.Errorf("cannot read the Centrifugo configuration: %w", err)
 	}

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
 
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/centrifugo/configfile"
 )
 
 type serveCmd struct {
@@ -79,16 +81,19 @@ func (c serveCmd) Run(w world) error {
 
 // load reads all sources. storage names the settings of a Centrifugo configuration that configure an external store.
 func (c serveCmd) load(w world) (cfg config.Config, warnings []config.Problem, storage []string, err error) {
+	path := cmp.Or(c.Config, w.variable(config.FileEnv))
+	if cmp.Or(path, c.CentrifugoConfig, w.variable(config.CentrifugoFileEnv)) == "" && configfile.HasVariables(w.environ) {
+		c.CentrifugoConfig = onlyVariables
+	}
 	imported, ignored, err := c.imported(w)
 	if err != nil {
 		return cfg, nil, nil, err
 	}
-	path := cmp.Or(c.Config, w.variable(config.FileEnv))
 	cfg, made, warnings, err := config.StartOver(imported.Config, path, w.environ, given(c.Settings))
 	if err == nil {
 		announce(w.stdout, made, cfg)
 	}
-	return cfg, append(warnings, ignored...), imported.Storage, err
+	return cfg, slices.Concat(warnings, ignored, joinWarning(imported, cfg)), imported.Storage, err
 }
 
 // warnOf logs what a configuration has that is accepted and probably a mistake.

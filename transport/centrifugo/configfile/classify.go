@@ -64,6 +64,7 @@ var listIndex = regexp.MustCompile(`\[\d+\]`)
 // classify handles an option that has no setting. name is how the user wrote it.
 func (c *conversion) classify(name, path string, value any) {
 	normal := toVariable.Replace(listIndex.ReplaceAllString(path, ""))
+	c.noteStore(name, normal, value)
 	expression := strings.HasSuffix(normal, "_cel") && value != nil && value != "" // The expression "false" denies everything.
 	if !isSet(value) && !expression || value == "stream" && strings.HasSuffix(normal, "subscription_type") {
 		return

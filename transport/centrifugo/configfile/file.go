@@ -51,7 +51,7 @@ func parseFile(name string, text []byte) (doc map[string]any, err error) {
 		return nil, err
 	}
 	if doc == nil {
-		return nil, errors.New("the file is empty; write {} to use only environment variables")
+		return nil, errors.New("the file is empty; to use only CENTRIFUGO_ variables, give env in place of the file name")
 	}
 	return doc, lowerKeys(doc)
 }

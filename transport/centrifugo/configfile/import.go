@@ -26,6 +26,8 @@ type Result struct {
 	Config map[string]any
 	// Storage names the sections that configure Redis or another external store. They are not needed.
 	Storage []string
+	// SharedStore names the option through which several Centrifugo servers form a cluster, or is empty.
+	SharedStore string
 	// Warnings describe the options that are ignored.
 	Warnings []settings.Problem
 }
@@ -50,6 +52,7 @@ type conversion struct {
 	Result
 	problems    []settings.Problem
 	messageSize int // 0 keeps the default
+	stores      map[string]storeOption
 }
 
 func (c *conversion) refuse(key, format string, args ...any) {
@@ -77,9 +80,14 @@ func Import(src Source, appID string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	c := new(conversion)
+	c := &conversion{stores: map[string]storeOption{}}
 	env := readVariables(append(environ, src.Environ...))
 	if isV5(doc, env) {
+		for _, name := range []string{"engine", "broker"} {
+			if value, ok := env.values[name]; ok {
+				c.noteStore(variablePrefix+strings.ToUpper(name), name, value)
+			}
+		}
 		doc = c.fromV5(doc, env)
 		c.refuseV6Variables(env)
 	} else {
@@ -100,7 +108,7 @@ func Import(src Source, appID string) (Result, error) {
 			c.classify(key, key, value)
 		}
 	}
-	if len(c.problems) == 0 {
+	if c.checkStores(); len(c.problems) == 0 {
 		c.convert(appID, &app, &srv)
 	}
 	if len(c.problems) > 0 {

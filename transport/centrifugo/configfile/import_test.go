@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -204,6 +205,58 @@ func TestVariablesOverrideDotEnvWhichOverridesTheFile(t *testing.T) {
 	}
 }
 
+func TestListsOfNamesInVariables(t *testing.T) {
+	r := mustImport(t, "config.json", `{"channel": {"namespaces": [{"name": "news"}, {"name": "chat", "join_leave": true}]}}`,
+		"CENTRIFUGO_CHANNEL_NAMESPACES= chat  my-feed", "CENTRIFUGO_CHANNEL_NAMESPACES_CHAT_PRESENCE=true",
+		"CENTRIFUGO_CHANNEL_NAMESPACES_MY_FEED_PUBLISH_PROXY_ENABLED=true", "CENTRIFUGO_CHANNEL_NAMESPACES_MY_FEED_PUBLISH_PROXY_NAME=backend",
+		"CENTRIFUGO_PROXIES=backend", "CENTRIFUGO_PROXIES_BACKEND_ENDPOINT=http://backend/", "CENTRIFUGO_RPC_NAMESPACES=calc")
+	r.expect(t,
+		"app.centrifugo.channel.namespaces", `[{"name":"news"},{"join_leave":true,"name":"chat","presence":true},`+
+			`{"name":"my-feed","publish_proxy_enabled":true,"publish_proxy_name":"backend"}]`,
+		"app.centrifugo.proxies", `[{"endpoint":"http://backend/","name":"backend"}]`,
+		"app.centrifugo.rpc.namespaces", `[{"name":"calc"}]`,
+	)
+	if len(r.Warnings) > 0 {
+		t.Error(r.Warnings)
+	}
+}
+
+func TestVersionFollowsFromAllKeys(t *testing.T) {
+	const v5 = `"token_hmac_secret_key": "v5", "api_key": "k", "allowed_origins": ["*"], `
+	for _, c := range []struct{ config, variable, client, warned string }{
+		{`{` + v5 + `"admin": true, "engine": "redis", "log": {"level": "debug"}}`, "", "v5", "log"},
+		{`{` + v5 + `"health": {"path": "/up"}}`, "", "v5", "health"},
+		{`{` + v5 + `"client": {"insecure": true}}`, "", "v5", "client"},
+		{`{` + v5 + `"health": true, "client": {"token": {"hmac_secret_key": "v6"}}}`, "", "v5", "client"},
+		{`{` + v5 + `"custom": {"a": 1}}`, "", "v5", "custom_a"},
+		{`{` + v5 + `"client_insecure": true, "client": {"token": {"hmac_secret_key": "v6"}}}`, "", "v6", "client_insecure"},
+		{`{` + v5 + `"client": {"token": {"hmac_secret_key": "v6"}}}`, "", "v6", "api_key"},
+		{`{` + v5 + `"client_insecure": true, "log": {"level": "info"}}`, "CENTRIFUGO_CLIENT_TOKEN_HMAC_SECRET_KEY=v6", "v6", "client_insecure"},
+	} {
+		r := mustImport(t, "config.json", c.config, c.variable)
+		r.expect(t, "app.centrifugo.client.token.hmac_secret_key", `"`+c.client+`"`, "app.centrifugo.client.insecure", "null")
+		if !slices.ContainsFunc(r.Warnings, func(p settings.Problem) bool { return p.Key == c.warned }) {
+			t.Errorf("%s: no warning about %s in %v", c.config, c.warned, r.Warnings)
+		}
+	}
+}
+
+func TestSharedStore(t *testing.T) {
+	for _, c := range []struct{ config, variable, want string }{
+		{`{"engine": {"type": "redis"}}`, "", "engine.type"},
+		{`{"engine": "redis"}`, "", "engine"},
+		{`{"engine": "redis"}`, "CENTRIFUGO_ENGINE=memory", ""},
+		{`{"broker": {"enabled": true, "type": "nats"}}`, "", "broker.type"},
+		{`{"broker": {"enabled": false, "type": "postgres"}}`, "", ""},
+		{`{"engine": {"type": "memory", "redis": {"address": "redis:6379"}}}`, "", ""},
+		{`{"engine": {"type": "memory"}}`, "CENTRIFUGO_ENGINE_TYPE=redis", "CENTRIFUGO_ENGINE_TYPE"},
+	} {
+		if got := mustImport(t, "config.json", c.config, c.variable).SharedStore; got != c.want {
+			t.Errorf("%s %s: got %q, want %q", c.config, c.variable, got, c.want)
+		}
+	}
+}
+
 func TestV5GranularProxies(t *testing.T) {
 	mustImport(t, "config.json", `{
 	  "granular_proxy_mode": true, "connect_proxy_name": "auth",
@@ -273,7 +326,11 @@ func TestRestrictionsAreNeverIgnored(t *testing.T) {
 		{`{"token_hmac_secret_key": "s"}`, "CENTRIFUGO_CLIENT_TOKEN_AUDIENCE=chat", "CENTRIFUGO_CLIENT_TOKEN_AUDIENCE: is a v6 variable"},
 		{`{"client": {"channel_limit": "ten"}}`, "", `client.channel_limit: must be a whole number of at least 0, not "ten"`},
 		{`{"client": {"insecure": "no"}}`, "", `client.insecure: must be true or false, not "no"`},
-		{`{}`, "CENTRIFUGO_CHANNEL_NAMESPACES=chat", "CENTRIFUGO_CHANNEL_NAMESPACES: must be JSON"},
+		{`{}`, "CENTRIFUGO_CHANNEL_NAMESPACES=[{chat}]", "CENTRIFUGO_CHANNEL_NAMESPACES: must be JSON"},
+		{`{}`, "CENTRIFUGO_CHANNEL_NAMESPACES=chat,feed", `channel.namespaces[0].name: "chat,feed"`},
+		{`{"broker": {"enabled": true, "type": "postgres"}}`, "", "broker.type: the PostgreSQL broker is not supported"},
+		{`{"broker": {"enabled": true, "type": "nats"}}`, "CENTRIFUGO_BROKER_TYPE=postgres", "CENTRIFUGO_BROKER_TYPE: the PostgreSQL broker"},
+		{`{"broker": {"enabled": false, "type": "postgres"}}`, "CENTRIFUGO_BROKER_ENABLED=true", "broker.type: the PostgreSQL broker"},
 	} {
 		if _, err := Import(Source{Name: "config.json", Text: []byte(c.config), Environ: []string{c.variable}}, "app"); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s %s: got %v, want an error with %q", c.config, c.variable, err, c.want)

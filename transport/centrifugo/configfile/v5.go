@@ -89,32 +89,6 @@ func deriveV5(paths map[string]reflect.Type, renamed map[string]string) map[stri
 	return keys
 }
 
-// isV5 reports whether the configuration has the flat layout. As in Centrifugo 6, v5 keys next to v6 sections are merely unknown: a
-// stale client_insecure must not come back into effect.
-func isV5(doc map[string]any, env variables) bool {
-	v6Names, flat := map[string]bool{}, false
-	for path := range known {
-		section, _, _ := strings.Cut(path, ".")
-		if _, ok := doc[section].(map[string]any); ok {
-			return false
-		}
-		v6Names[toVariable.Replace(path)] = true
-	}
-	for key := range doc {
-		flat = flat || known[key] == nil && (v5Keys[key] != "" || key == "engine" || slices.Contains(v5Switches, key))
-	}
-	if flat {
-		return true
-	}
-	for name := range env.values {
-		if v6Names[name] && v5Keys[name] == "" {
-			return false
-		}
-		flat = flat || !v6Names[name] && v5Keys[name] != "" || slices.Contains(v5Switches, name)
-	}
-	return flat
-}
-
 // refuseV6Variables refuses the v6 variables next to a v5 file. Each version of Centrifugo ignores one of the two, and either may restrict access.
 func (c *conversion) refuseV6Variables(env variables) {
 	for _, path := range slices.Sorted(maps.Keys(known)) {
@@ -140,6 +114,7 @@ func isHeaderMap(key string) bool { return strings.Contains(key, "static_") }
 
 // fromV5 returns the v6 document for a v5 file and its variables.
 func (c *conversion) fromV5(file map[string]any, env variables) map[string]any {
+	c.dropV6Sections(file)
 	flat := flatten("", file, isHeaderMap, map[string]any{})
 	for _, name := range slices.Sorted(maps.Keys(env.values)) {
 		t := known[v5Keys[name]]

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"reflect"
 	"regexp"
@@ -112,6 +113,7 @@ func (c *conversion) applyVariables(doc map[string]any, env variables) {
 			}
 		}
 	}
+	addNamedItems(doc, env)
 	apply(doc, "", known)
 	for path, types := range namedLists {
 		for _, item := range objects(get(doc, path)) {
@@ -120,6 +122,39 @@ func (c *conversion) applyVariables(doc map[string]any, env variables) {
 			}
 		}
 	}
+}
+
+// addNamedItems handles variables such as CENTRIFUGO_CHANNEL_NAMESPACES="chat feed". As in Centrifugo, the names are added to the file's list.
+func addNamedItems(doc map[string]any, env variables) {
+	for path := range namedLists {
+		variable := toVariable.Replace(path)
+		text := strings.TrimSpace(env.values[variable])
+		if text == "" || text[0] == '[' || text[0] == '{' {
+			continue
+		}
+		delete(env.values, variable)
+		list, _ := get(doc, path).([]any)
+		names := map[string]bool{}
+		for _, item := range objects(list) {
+			names[fmt.Sprint(item["name"])] = true
+		}
+		for name := range strings.FieldsSeq(text) {
+			if !names[name] {
+				list, names[name] = append(list, map[string]any{"name": name}), true
+			}
+		}
+		put(doc, path, list)
+	}
+}
+
+// HasVariables reports whether environ sets any option of a Centrifugo server.
+func HasVariables(environ []string) bool {
+	for name := range readVariables(environ).values {
+		if v6Names[name] || v5Keys[name] != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // variableValue converts the text of a variable. Lists of strings are separated by spaces, and other lists and maps are JSON.
