@@ -53,12 +53,20 @@ type claims struct {
 }
 
 type subscriptionClaims struct {
-	Info       json.RawMessage      `json:"info"`
-	Base64Info []byte               `json:"b64info"`
-	Data       json.RawMessage      `json:"data"`
-	Base64Data []byte               `json:"b64data"`
-	Allow      []string             `json:"allow"`
-	Override   map[string]*override `json:"override"`
+	Info       json.RawMessage `json:"info"`
+	Base64Info []byte          `json:"b64info"`
+	Data       json.RawMessage `json:"data"`
+	Base64Data []byte          `json:"b64data"`
+	Allow      proList[string] `json:"allow"`
+	Override   overrides       `json:"override"`
+}
+
+type overrides struct {
+	Presence           *override `json:"presence"`
+	JoinLeave          *override `json:"join_leave"`
+	ForcePushJoinLeave *override `json:"force_push_join_leave"`
+	ForcePositioning   *override `json:"force_positioning"`
+	ForceRecovery      *override `json:"force_recovery"`
 }
 
 type override struct {
@@ -88,9 +96,9 @@ func (t *unixTime) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-func parseClaims(text []byte, userClaim string) (*claims, error) {
+func parseClaims(text []byte, userClaim string, of kind) (*claims, error) {
 	c := new(claims)
-	if err := json.Unmarshal(text, c); err != nil || userClaim == "" {
+	if err := json.Unmarshal(text, of(c)); err != nil || userClaim == "" {
 		return c, err
 	}
 	var all map[string]json.RawMessage
@@ -128,15 +136,15 @@ func (c *subscriptionClaims) grant() grant.Subscription {
 	return grant.Subscription{
 		Info: prefer(c.Base64Info, c.Info), Data: prefer(c.Base64Data, c.Data), Allow: capability.ParseOps(c.Allow),
 		Override: grant.Override{
-			Presence: o["presence"].value(), JoinLeave: o["join_leave"].value(), ForcePushJoinLeave: o["force_push_join_leave"].value(),
-			ForcePositioning: o["force_positioning"].value(), ForceRecovery: o["force_recovery"].value(),
+			Presence: o.Presence.value(), JoinLeave: o.JoinLeave.value(), ForcePushJoinLeave: o.ForcePushJoinLeave.value(),
+			ForcePositioning: o.ForcePositioning.value(), ForceRecovery: o.ForceRecovery.value(),
 		},
 	}
 }
 
 // Connection verifies a connection token.
 func (v *Verifier) Connection(text string, now time.Time) (*Connection, error) {
-	c, err := v.verify(text, now)
+	c, err := v.verify(text, now, connectionKind)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +171,7 @@ func (v *Verifier) Connection(text string, now time.Time) (*Connection, error) {
 
 // Subscription verifies a subscription token.
 func (v *Verifier) Subscription(text string, now time.Time) (*Subscription, error) {
-	c, err := v.verify(text, now)
+	c, err := v.verify(text, now, subscriptionKind)
 	if err != nil {
 		return nil, err
 	}

@@ -89,6 +89,29 @@ func TestClaims(t *testing.T) {
 	}
 }
 
+func TestUnrelatedClaimsMayHaveAnyType(t *testing.T) {
+	v := must(NewVerifier(settings.Token{HMACSecretKey: "k"}, false, nil))
+	for _, value := range []string{`7`, `true`, `"!"`, `["sub",1]`, `{"a":1}`, `null`} {
+		with := func(claims string, names ...string) string {
+			for _, name := range names {
+				claims += fmt.Sprintf(`,%q:%s`, name, value)
+			}
+			return sign("HS256", []byte("k"), "{"+claims+"}")
+		}
+		c, err := v.Connection(with(`"sub":"a","subs":{"x":{"allow":`+value+`}}`, "client", "allow", "override", "data", "b64data", "caps"), now)
+		if err != nil || c.User != "a" || len(c.Caps) > 0 || c.Subs["x"].Allow != 0 {
+			t.Errorf("connection token with %s: %+v, %v", value, c, err)
+		}
+		s, err := v.Subscription(with(`"channel":"x","override":{"other":`+value+`}`, "channels", "subs", "meta", "caps", "allow"), now)
+		if err != nil || s.Channel != "x" || s.Allow != 0 {
+			t.Errorf("subscription token with %s: %+v, %v", value, s, err)
+		}
+	}
+	if _, err := v.Subscription(sign("HS256", []byte("k"), `{"channel":"x","client":7}`), now); err == nil {
+		t.Error("the client claim of a subscription token was ignored")
+	}
+}
+
 func TestJWKSEndpointPerTenant(t *testing.T) {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	point, encode := must(key.PublicKey.Bytes()), base64.RawURLEncoding.EncodeToString

@@ -75,7 +75,7 @@ func compileClaim(name, exact, expression string) (*regexp.Regexp, error) {
 }
 
 // verify checks everything that both kinds of tokens have in common, and returns the claims.
-func (v *Verifier) verify(text string, now time.Time) (*claims, error) {
+func (v *Verifier) verify(text string, now time.Time, of kind) (*claims, error) {
 	parts := strings.SplitN(text, ".", 4)
 	if len(parts) != 3 {
 		return nil, errors.New("a JWT has three parts")
@@ -91,7 +91,7 @@ func (v *Verifier) verify(text string, now time.Time) (*claims, error) {
 	if err := json.Unmarshal(decoded[0], &header); err != nil {
 		return nil, fmt.Errorf("header: %w", err)
 	}
-	c, err := parseClaims(decoded[1], v.UserIDClaim)
+	c, err := parseClaims(decoded[1], v.UserIDClaim, of)
 	if err != nil {
 		return nil, fmt.Errorf("claims: %w", err)
 	}
