@@ -85,7 +85,7 @@ func TestSlowCallDelaysNoOtherCommand(t *testing.T) {
 
 func TestPublishProxyRunsBetweenTheGatewaysChecksAndTheRules(t *testing.T) {
 	rule := config.Rule{ID: "check", Source: "channel.before_publish", Target: config.Target{URL: "http://" + backendAddr + "/hook"}}
-	run(t, strings.Replace(proxied, "{", `{"websocket":{"message_size_limit":2000000},`, 1), func(w *world) {
+	run(t, strings.Replace(strings.Replace(proxied, `"concurrency":4,`, "", 1), "{", `{"websocket":{"message_size_limit":2000000},`, 1), func(w *world) {
 		answers := make(chan string, 1)
 		proxy, hook := w.answer("/publish", func() string { return <-answers }), w.answer("/hook", always(`{"action":"reject","reason":"rude"}`))
 		c := w.connect(`{"sub":"a"}`)

@@ -178,7 +178,7 @@ func TestInvalidRequestsHaveNoEffect(t *testing.T) {
 		{"/api/publish", `{"channel":"a"}`, failure(107)},
 		{"/api/publish", `{"channel":"a","b64data":"!"}`, failure(107)},
 		{"/api/publish", `{"channel":"[meta]log","data":1}`, failure(107)},
-		{"/api/publish", `{"channel":"` + strings.Repeat("a", 256) + `","data":1}`, failure(107)},
+		{"/api/publish", `{"channel":"` + strings.Repeat("a", 2049) + `","data":1}`, failure(107)},
 		{"/api/publish", `{"channel":"other:a","data":1}`, failure(102)},
 		{"/api/publish", `{"channel":"a","data":"` + strings.Repeat("a", 100) + `"}`, failure(106)},
 		{"/api/broadcast", `{"data":1,"channels":[` + strings.Repeat(`"a",`, MaxItems) + `"a"]}`, failure(106)},

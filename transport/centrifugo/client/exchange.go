@@ -96,6 +96,7 @@ func (x exchange) caller() proxy.Caller {
 // subscription returns the connection's subscription to a channel, or nil. It first waits for the answer to a pending subscribe, so
 // that the commands for a channel take effect in order.
 func (x exchange) subscription(channel string) *subscription {
+	x.tasks.awaitChannel(channel)
 	x.conn.AwaitAttachment(channel)
 	return x.pendingOrActive(channel)
 }

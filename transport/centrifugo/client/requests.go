@@ -88,30 +88,14 @@ func read(x exchange, f func(context.Context, streams.Reader) (*protocol.Reply, 
 	})
 }
 
-// maxConcurrency bounds client.concurrency.
-const maxConcurrency = 1024
-
 // answer sends the outcome of f. With client.concurrency, f runs beside later commands, so it must not change the session.
 func answer(x exchange, f func() (*protocol.Reply, error)) {
-	run := func() {
+	x.run(&task{work: func() func() {
 		if reply, err := f(); err != nil {
 			x.fail(err)
 		} else {
 			x.send(reply)
 		}
-	}
-	concurrency := x.settings.Client.Concurrency
-	if concurrency <= 1 {
-		run()
-		return
-	}
-	if x.workers == nil {
-		x.workers = make(chan struct{}, min(concurrency, maxConcurrency))
-	}
-	workers := x.workers
-	workers <- struct{}{}
-	go func() {
-		defer func() { <-workers }()
-		run()
-	}()
+		return nil
+	}})
 }

@@ -23,8 +23,8 @@ type session struct {
 	credentials atomic.Pointer[credentials] // nil before the connect; Revalidate reads it concurrently
 	handshake   *handshake                  // nil if there is nothing to retain
 	software    unique.Handle[software]
-	timer       *time.Timer   // for the next expiry; nil if there is none
-	workers     chan struct{} // a semaphore for concurrent commands; nil before the first
+	timer       *time.Timer // for the next expiry; nil if there is none
+	tasks       *tasks      // nil before the first concurrent command
 	publishes   int64
 	counted     bool // towards user_connection_limit
 }
@@ -59,6 +59,8 @@ var noExtraCredentials = new(extraCredentials)
 // Receive implements gateway.Handler.
 func (s *session) Receive(c *gateway.Conn, message []byte) {
 	x := s.exchange(c)
+	s.tasks.enter()
+	defer func() { s.tasks.leave() }()
 	switch {
 	case s.app.ctx.Err() != nil:
 		x.disconnect(codes.DisconnectShutdown)
@@ -148,7 +150,5 @@ func (s *session) Closed(c *gateway.Conn) {
 	if s.counted {
 		s.app.quota.releaseUser(c.Identity().ClientID)
 	}
-	for range cap(s.workers) {
-		s.workers <- struct{}{}
-	}
+	s.tasks.discard()
 }

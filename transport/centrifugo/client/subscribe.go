@@ -35,15 +35,30 @@ func subscribe(x exchange, r *protocol.SubscribeRequest) error {
 		}
 		p.grant, p.source = t.Subscription, fromToken
 	case decision == permission.AskProxy:
-		if p.grant, err = x.proxies.Subscribe(x.app.ctx, x.caller(), ch.ChannelOptions, ch.Name, r.Token, r.Data); err != nil {
-			return err
-		}
-		p.source = fromProxy
+		subscribeThroughProxy(x, p)
+		return nil
 	case decision == permission.Deny:
 		return codes.PermissionDenied
 	case p.client.Granted&capability.Subscribe != 0:
 		p.source = fromCaps
 	}
+	return attachPlanned(x, p, t)
+}
+
+func subscribeThroughProxy(x exchange, p subscriptionPlan) {
+	caller, ch, r := x.caller(), p.channel, p.request
+	x.run(&task{channel: ch.Name, subscribes: true, work: func() func() {
+		var err error
+		if p.grant, err = x.proxies.Subscribe(x.app.ctx, caller, ch.ChannelOptions, ch.Name, r.Token, r.Data); err != nil {
+			return func() { x.fail(err) }
+		}
+		p.source = fromProxy
+		return func() { x.fail(attachPlanned(x, p, nil)) }
+	}})
+}
+
+// attachPlanned starts a subscription that the client asked for. t is nil unless a token allowed it.
+func attachPlanned(x exchange, p subscriptionPlan, t *token.Subscription) error {
 	attach, err := planSubscription(x, p)
 	if err != nil {
 		return err
@@ -63,6 +78,7 @@ func unsubscribe(x exchange, r *protocol.UnsubscribeRequest) error {
 	if r.Channel == "" {
 		return codes.DisconnectBadRequest
 	}
+	x.tasks.awaitChannel(r.Channel)
 	x.conn.AwaitAttachment(r.Channel)
 	x.conn.Detach(int64(x.id), r.Channel)
 	return nil
@@ -70,6 +86,7 @@ func unsubscribe(x exchange, r *protocol.UnsubscribeRequest) error {
 
 // endSubscription unsubscribes a client on the server's initiative.
 func endSubscription(x exchange, channel string, why codes.Unsubscribe) {
+	x.tasks.awaitChannel(channel)
 	x.conn.AwaitAttachment(channel)
 	x.conn.EndAttachment(gateway.Detached{Name: channel, Data: why})
 }

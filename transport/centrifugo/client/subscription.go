@@ -66,7 +66,7 @@ func channelLimit(x exchange) int {
 }
 
 func atChannelLimit(x exchange) bool {
-	n := 0
+	n := x.tasks.subscribing()
 	for range x.conn.Attachments() {
 		n++
 	}

@@ -113,6 +113,8 @@ func (s *session) Command(c *gateway.Conn, kind string, payload []byte) (reply [
 	if kind != commandKind || json.Unmarshal(payload, &cmd) != nil || !cmd.Target.selects(c.ID()) {
 		return nil
 	}
+	s.tasks.enter()
+	defer s.tasks.leave()
 	switch x := s.exchange(c); {
 	case cmd.Subscribe != nil:
 		if err := subscribeByServer(x, &cmd); err != nil {
@@ -121,6 +123,7 @@ func (s *session) Command(c *gateway.Conn, kind string, payload []byte) (reply [
 	case cmd.Unsubscribe && cmd.Channel != "":
 		endSubscription(x, cmd.Channel, codes.UnsubscribeServer)
 	case cmd.Unsubscribe:
+		x.tasks.await(func(t *task) bool { return t.subscribes })
 		for channel := range c.Attachments() {
 			endSubscription(x, channel, codes.UnsubscribeServer)
 		}

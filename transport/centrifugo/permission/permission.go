@@ -21,13 +21,13 @@ type Channel struct {
 	rest     string // the name without its namespace
 }
 
-// Resolve finds the options of a channel that the backend names.
+// Resolve finds the options of a channel that the backend names. As in Centrifugo, channel.max_length restricts only clients.
 func Resolve(s *settings.Settings, name string) (Channel, error) {
 	options, rest, ok := s.ChannelOptions(name)
 	switch {
 	case !ok:
 		return Channel{}, codes.UnknownChannel
-	case channelname.CheckAccessible(name) != nil, gateway.IsMeta(name), s.Channel.MaxLength > 0 && len(name) > s.Channel.MaxLength:
+	case channelname.CheckAccessible(name) != nil, gateway.IsMeta(name), len(name) > max(s.Channel.MaxLength, channelname.MaxBytes):
 		return Channel{}, codes.BadRequest
 	}
 	return Channel{options, name, s, rest}, nil
@@ -42,6 +42,8 @@ func ResolveForClient(s *settings.Settings, name string) (Channel, error) {
 	switch {
 	case err != nil:
 		return ch, err
+	case len(name) > s.Channel.MaxLength:
+		return ch, codes.BadRequest
 	case ch.Regex != nil && !ch.Regex.MatchString(ch.rest), ch.Regex == nil && utf8.RuneCountInString(name) != len(name):
 		return ch, codes.BadRequest
 	}

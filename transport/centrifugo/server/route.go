@@ -4,6 +4,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -47,7 +49,26 @@ func (s *Server) Connects(r *http.Request) bool {
 
 // route returns the handler for a request on the client listener, or nil if no app serves it.
 func (s *Server) route(r *http.Request) (h http.HandlerFunc, connects bool) {
-	a, path := s.find(r.Host, r.URL.Path)
+	return routeOrRedirect(r, s.clientRoute)
+}
+
+// routeOrRedirect redirects a path such as //api/publish to its canonical form, as Centrifugo does. Serving it directly would bypass the
+// rules of a reverse proxy that match the canonical path.
+func routeOrRedirect(r *http.Request, route func(host, path string) (http.HandlerFunc, bool)) (h http.HandlerFunc, connects bool) {
+	if h, connects = route(r.Host, r.URL.Path); h != nil {
+		return h, connects
+	}
+	if clean := path.Clean(r.URL.Path); clean != strings.TrimSuffix(r.URL.Path, "/") && clean != r.URL.Path {
+		if h, _ = route(r.Host, clean); h != nil {
+			to := url.URL{Path: clean, RawQuery: r.URL.RawQuery}
+			return http.RedirectHandler(to.String(), http.StatusTemporaryRedirect).ServeHTTP, false
+		}
+	}
+	return nil, false
+}
+
+func (s *Server) clientRoute(host, path string) (h http.HandlerFunc, connects bool) {
+	a, path := s.find(host, path)
 	switch {
 	case a == nil:
 		return nil, false
@@ -69,16 +90,20 @@ func (s *Server) ServeInternal(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, starting.Message, http.StatusServiceUnavailable)
 		return
 	}
-	var h http.HandlerFunc
-	if a, path := s.find(r.Host, r.URL.Path); a != nil && a.clients == nil {
-		h = a.refusal(path)
-	} else if a != nil {
-		h = s.backendRoute(a, path, true)
-	}
+	h, _ := routeOrRedirect(r, s.internalRoute)
 	if h == nil {
 		h = http.NotFound
 	}
 	h(w, r)
+}
+
+func (s *Server) internalRoute(host, path string) (h http.HandlerFunc, connects bool) {
+	if a, path := s.find(host, path); a != nil && a.clients == nil {
+		h = a.refusal(path)
+	} else if a != nil {
+		h = s.backendRoute(a, path, true)
+	}
+	return h, false
 }
 
 func (s *Server) backendRoute(a *app, path string, withAPI bool) http.HandlerFunc {
