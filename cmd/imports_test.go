@@ -100,7 +100,7 @@ var homes = []struct {
 	{"github.com/twmb", []string{"transport/dispatch/target/kafka", "cmd/internal/testkit/backends"}, "the dispatcher knows targets only through their interface"},
 	{"github.com/nats-io", []string{"transport/dispatch/target/nats", "cmd/internal/testkit/backends"}, "the dispatcher knows targets only through their interface"},
 	{"github.com/rabbitmq", []string{"transport/dispatch/target/amqp", "cmd/internal/testkit/backends"}, "the dispatcher knows targets only through their interface"},
-	{"github.com/jackc", []string{"transport/dispatch/target/postgres", "cmd/internal/testkit/backends"}, "the dispatcher knows targets only through their interface"},
+	{"github.com/jackc", []string{"transport/dispatch/target/postgres", "transport/outbox", "cmd/internal/testkit/backends"}, "other packages know targets and outboxes only through interfaces"},
 	{"github.com/mholt/acmez", []string{"transport/certs/issuance"}, "how often a CA is asked is decided in one place"},
 	{"github.com/coreos/go-oidc", []string{"transport/admin/signon"}, "people sign in at identity providers in one place"},
 	{"github.com/pires/go-proxyproto", []string{"transport/forwarded"}, "whose word about a client's address counts is decided in one place"},

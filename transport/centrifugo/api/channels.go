@@ -85,7 +85,7 @@ func publishData(ctx context.Context, s scope, channel string, data []byte, r *p
 		return nil, codes.BadRequest
 	}
 	p := frame.Publish{
-		Name: channel, MsgSerial: frame.NoSerial, Messages: []frame.Message{publication.Message(data, r.Tags, nil, r.Delta || o.DeltaPublish)},
+		Name: channel, ID: r.messageID, MsgSerial: frame.NoSerial, Messages: []frame.Message{publication.Message(data, r.Tags, nil, r.Delta || o.DeltaPublish)},
 		SkipHistory: r.SkipHistory, IdempotencyKey: frame.Bounded(r.IdempotencyKey), Version: r.Version, VersionEpoch: frame.Bounded(r.VersionEpoch),
 	}
 	if refusal := s.Admit(&auth.Identity{App: s.ID, Capability: backendCapability}, gateway.Draft{Publish: &p, Context: ctx}); refusal != nil {
@@ -129,7 +129,7 @@ func historyRemove(ctx context.Context, s scope, r *channelRequest) (*empty, err
 	if _, err := s.options(r.Channel, (*settings.ChannelOptions).HasHistory); err != nil {
 		return nil, err
 	}
-	_, err := s.Channels.Publish(ctx, s.ID, r.Channel, frame.Publish{MsgSerial: frame.NoSerial, RemoveHistory: true})
+	_, err := s.Channels.Publish(ctx, s.ID, r.Channel, frame.Publish{ID: r.messageID, MsgSerial: frame.NoSerial, RemoveHistory: true})
 	return &empty{}, err
 }
 

@@ -54,6 +54,8 @@ type publishOptions struct {
 	Delta          bool            `json:"delta" pb:"7"`
 	Version        uint64          `json:"version" pb:"8"`
 	VersionEpoch   string          `json:"version_epoch" pb:"9"`
+
+	messageID string // set by a Command
 }
 
 type publishRequest struct {
@@ -129,6 +131,8 @@ type refreshRequest struct {
 
 type channelRequest struct {
 	Channel string `json:"channel" pb:"1"`
+
+	messageID string // set by a Command
 }
 
 type clientInfo struct {

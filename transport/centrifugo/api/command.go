@@ -1,0 +1,152 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+)
+
+// Command is a call from an outbox. Unlike a request, it has no caller that could retry, so it tells temporary errors from permanent
+// ones, and repeats only what has not succeeded. It does not count towards the app's request rate.
+type Command func(context.Context, *App) (retry bool, err error)
+
+// ParseCommand decodes a command. Its publications get message IDs that follow from key, so the owners of their channels drop a repeated
+// execution. An empty key is replaced with a random one.
+func ParseCommand(key, method string, payload []byte) Command {
+	c, err := parseCommand(key, method, payload)
+	if err != nil {
+		return func(context.Context, *App) (bool, error) { return false, err }
+	}
+	return c
+}
+
+func parseCommand(key, method string, payload []byte) (Command, error) {
+	if key == "" {
+		key = gateway.NewMessageIDBase()
+	}
+	if method == "" {
+		var envelope struct {
+			Method  string          `json:"method"`
+			Payload json.RawMessage `json:"payload"`
+		}
+		if err := json.Unmarshal(payload, &envelope); err != nil {
+			return nil, fmt.Errorf("a row without a method needs a payload with method and payload: %w", err)
+		}
+		var quoted string
+		if method, payload = envelope.Method, envelope.Payload; json.Unmarshal(payload, &quoted) == nil {
+			payload = []byte(quoted)
+		}
+	}
+	switch method {
+	case "publish":
+		return commandOf(payload, func(ctx context.Context, s scope, r *publishRequest) (*position, error) {
+			r.messageID = key
+			published, err := publish(ctx, s, r)
+			return published, onChannel(r.Channel, err)
+		})
+	case "broadcast":
+		return broadcastCommand(key, payload)
+	case "history_remove":
+		return commandOf(payload, func(ctx context.Context, s scope, r *channelRequest) (*empty, error) {
+			r.messageID = key
+			return historyRemove(ctx, s, r)
+		})
+	case "subscribe":
+		return commandOf(payload, onClients(subscribe))
+	case "unsubscribe":
+		return commandOf(payload, onClients(unsubscribe))
+	case "disconnect":
+		return commandOf(payload, onClients(disconnect))
+	case "refresh":
+		return commandOf(payload, onClients(refresh))
+	}
+	return nil, fmt.Errorf("unknown method %.40q; use publish, broadcast, subscribe, unsubscribe, disconnect, refresh or history_remove", method)
+}
+
+func commandOf[Request, Result any](payload []byte, f func(context.Context, scope, *Request) (*Result, error)) (Command, error) {
+	request := new(Request)
+	if err := json.Unmarshal(payload, request); err != nil {
+		return nil, fmt.Errorf("invalid payload: %w", err)
+	}
+	return func(ctx context.Context, a *App) (bool, error) {
+		_, err := f(ctx, scope{App: a, forJSON: true}, request)
+		return isTemporary(err), err
+	}, nil
+}
+
+func onClients[Request any](f func(context.Context, scope, *Request) (*empty, error)) func(context.Context, scope, *Request) (*empty, error) {
+	return func(ctx context.Context, s scope, r *Request) (*empty, error) {
+		if s.Clients == nil {
+			return nil, fmt.Errorf("%w: the method acts on Centrifugo clients, and the app has no centrifugo section", codes.NotAvailable)
+		}
+		return f(ctx, s, r)
+	}
+}
+
+func onChannel(channel string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("channel %.100q: %w", channel, err)
+}
+
+// isTemporary reports whether a command may succeed later. Clients get a permanent error for a quota or a disabled app, but a row can wait.
+func isTemporary(err error) bool {
+	if e, ok := errors.AsType[*errcode.Error](err); ok && (e.Code == errcode.MonthlyQuota || e.Code == errcode.AppDisabled) {
+		return true
+	}
+	return err != nil && codes.FromGateway(err).Temporary
+}
+
+// broadcastCommand remembers the channels that are done. Otherwise a broadcast above the burst of a rate limit would never complete.
+func broadcastCommand(key string, payload []byte) (Command, error) {
+	var r broadcastRequest
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, fmt.Errorf("invalid payload: %w", err)
+	}
+	data, err := decodeBytes(r.Data, r.B64Data)
+	if err != nil || len(r.Channels) == 0 || len(r.Channels) > MaxItems {
+		return nil, fmt.Errorf("a broadcast needs data or valid b64data, and from 1 to %d channels", MaxItems)
+	}
+	const stride = 8 * concurrency // bounds the attempts that follow a temporary error
+	var next int                   // the channels before it have been attempted
+	var waiting []int
+	var permanent error
+	return func(ctx context.Context, a *App) (bool, error) {
+		for {
+			for ; len(waiting) < stride && next < len(r.Channels); next++ {
+				waiting = append(waiting, next)
+			}
+			if len(waiting) == 0 {
+				return false, permanent
+			}
+			attempted, errs := waiting, make([]error, len(waiting))
+			collect(len(attempted), concurrency, func(i int) response {
+				options, channel := r.publishOptions, r.Channels[attempted[i]]
+				options.messageID = key + "." + strconv.Itoa(attempted[i])
+				_, err := publishData(ctx, scope{App: a, forJSON: true}, channel, data, &options)
+				errs[i] = onChannel(channel, err)
+				return response{}
+			})
+			var temporary error
+			waiting = nil
+			for i, err := range errs {
+				if isTemporary(err) {
+					waiting, temporary = append(waiting, attempted[i]), err
+				} else {
+					permanent = cmp.Or(permanent, err)
+				}
+			}
+			if temporary != nil {
+				return true, temporary
+			}
+		}
+	}, nil
+}

@@ -1,0 +1,104 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+)
+
+func TestCommands(t *testing.T) {
+	for _, c := range []struct{ method, payload, want string }{
+		{"publish", `{"channel":"a","data":1}`, "[publish a 1] <nil>"},
+		{"", `{"method":"publish","payload":{"channel":"a","data":1}}`, "[publish a 1] <nil>"},
+		{"", `{"method":"publish","payload":"{\"channel\":\"a\",\"data\":1}"}`, "[publish a 1] <nil>"},
+		{"broadcast", `{"channels":["no:a","b"],"data":1}`, `[publish b 1] channel "no:a": 102`},
+		{"history_remove", `{"channel":"chat:a"}`, "[remove chat:a] <nil>"},
+		{"subscribe", `{"user":"u","channel":"a"}`, "[subscribe {u "},
+		{"unsubscribe", `{"user":"u","channel":"a"}`, "[unsubscribe {u "},
+		{"disconnect", `{"user":"u"}`, "[disconnect {u "},
+		{"refresh", `{"user":"u"}`, "[refresh {u "},
+		{"publish", `{"channel":"a","data":"` + strings.Repeat("x", 200) + `"}`, `[] channel "a": `},
+		{"publish", `{"channel":1}`, "[] invalid payload"},
+		{"disconnect", ``, "[] invalid payload"},
+		{"broadcast", `{"data":1}`, "[] a broadcast needs"},
+		{"batch", `{}`, `[] unknown method "batch"`},
+		{"", `{}`, `[] unknown method ""`},
+		{"", `[`, "[] a row without a method"},
+	} {
+		app, cluster := newApp(withKey)
+		retry, err := ParseCommand("key", c.method, []byte(c.payload))(t.Context(), app)
+		if got := fmt.Sprint(cluster.calls, " ", err); retry || !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s %.80s: got %s and retry %t, want %s", c.method, c.payload, got, retry, c.want)
+		}
+	}
+}
+
+func TestCommandsWaitForWhatCanPass(t *testing.T) {
+	for code, want := range map[int]bool{
+		errcode.RateMessages: true, errcode.RateChannel: true, errcode.MonthlyQuota: true, errcode.ChannelLimit: true, errcode.AppDisabled: true,
+		errcode.Timeout: true, errcode.Busy: true, errcode.TooLarge: false, errcode.RejectedByRule: false, errcode.BadExtras: false,
+	} {
+		app, cluster := newApp(withKey)
+		cluster.err = errcode.Errorf(code, "refused")
+		for _, method := range []string{"publish", "broadcast"} {
+			retry, err := ParseCommand("key", method, []byte(`{"channel":"a","channels":["a"],"data":1}`))(t.Context(), app)
+			if retry != want || err == nil {
+				t.Errorf("%s with error %d: retry %t, error %v", method, code, retry, err)
+			}
+		}
+	}
+}
+
+// rationed accepts a number of publishes, and records their message IDs.
+type rationed struct {
+	cluster
+	tokens int
+	ids    []string
+}
+
+func (r *rationed) Publish(_ context.Context, _, _ string, p frame.Publish) (frame.Published, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.tokens--; r.tokens < 0 {
+		return frame.Published{}, errcode.Errorf(errcode.RateMessages, "too fast")
+	}
+	r.ids = append(r.ids, p.ID)
+	return frame.Published{}, nil
+}
+
+func TestBroadcastAboveTheBurstCompletesWithStableIDs(t *testing.T) {
+	const channels, burst = 2500, 100
+	payload, _ := json.Marshal(map[string]any{"data": 1, "channels": slices.Repeat([]string{"a"}, channels)})
+	execute := func() []string {
+		app, _ := newApp(withKey)
+		owners, command := new(rationed), ParseCommand("key", "broadcast", payload)
+		app.Channels = owners
+		for attempt := 1; attempt <= channels/burst; attempt++ {
+			owners.tokens = burst
+			if retry, err := command(t.Context(), app); retry != (attempt < channels/burst) {
+				t.Fatalf("attempt %d: retry %t, error %v", attempt, retry, err)
+			}
+		}
+		return slices.Compact(slices.Sorted(slices.Values(owners.ids)))
+	}
+	if first := execute(); len(first) != channels || !slices.Equal(first, execute()) {
+		t.Errorf("got %d distinct IDs, want %d, and the same ones in a second execution", len(first), channels)
+	}
+}
+
+func FuzzOutboxCommand(f *testing.F) {
+	f.Add("", `{"method":"broadcast","payload":"{\"channels\":[\"a\"],\"b64data\":\"AA==\"}"}`)
+	f.Add("subscribe", `{"user":"u","channel":"chat:a","override":{"presence":{"value":true}}}`)
+	f.Fuzz(func(t *testing.T, method, payload string) {
+		app, _ := newApp(withKey)
+		if retry, err := ParseCommand("", method, []byte(payload))(t.Context(), app); retry {
+			t.Errorf("the row blocks its partition although the cluster is healthy: %v", err)
+		}
+	})
+}

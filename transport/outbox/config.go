@@ -1,0 +1,80 @@
+package outbox
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// The defaults and limits of a Config.
+const (
+	DefaultBatchSize    = 1000
+	DefaultPollInterval = 300 * time.Millisecond
+	MaxBatchSize        = 10_000
+	MaxPartitions       = 4096
+)
+
+// Config describes one outbox table. It is comparable, and zero values select the defaults.
+type Config struct {
+	App, ID      string // the ID is also part of the lock key
+	DSN, Table   string
+	Partitions   int
+	BatchSize    int
+	PollInterval time.Duration
+	// NotificationChannel, if set, is the channel for LISTEN. NotificationDSN defaults to DSN.
+	NotificationChannel, NotificationDSN string
+	// TLS may be nil. It is called for each connection, and a nil result leaves the decision to the DSN.
+	TLS interface{ Config() (*tls.Config, error) }
+}
+
+func (c Config) withDefaults() Config {
+	c.Partitions, c.BatchSize, c.PollInterval = cmp.Or(c.Partitions, 1), cmp.Or(c.BatchSize, DefaultBatchSize), cmp.Or(c.PollInterval, DefaultPollInterval)
+	c.NotificationDSN = cmp.Or(c.NotificationDSN, c.DSN)
+	return c
+}
+
+const identifier = `(?:[\pL_][\pL\pN_$]*|"(?:[^"\x00]|"")+")`
+
+var tableForm = regexp.MustCompile(`^` + identifier + `(?:\.` + identifier + `){0,2}$`)
+
+// CheckTable reports whether a name can be placed in a statement. As in SQL, a name without quotes is folded to lower case.
+func CheckTable(name string) error {
+	if !tableForm.MatchString(name) {
+		return fmt.Errorf(`%q is not a table name; it must look like outbox, app.outbox or "Outbox"`, name)
+	}
+	return nil
+}
+
+// CheckDSN reports what is wrong with a connection string, without repeating it.
+func CheckDSN(dsn string) error {
+	_, err := parseDSN(dsn)
+	return err
+}
+
+func parseDSN(dsn string) (*pgconn.Config, error) {
+	config, err := pgconn.ParseConfig(strings.TrimSpace(dsn))
+	if file, ok := errors.AsType[*fs.PathError](err); ok {
+		return nil, fmt.Errorf("names a file that cannot be read: %w", file)
+	}
+	if err != nil || strings.TrimSpace(dsn) == "" { // The library's message may contain the password.
+		return nil, errors.New("must be a PostgreSQL connection string, such as postgres://USER:PASSWORD@host:5432/DATABASE?sslmode=require; " +
+			"check its port and sslmode, and percent-encode special characters in the password")
+	}
+	return config, nil
+}
+
+// Describe returns the server and database of a connection string, without credentials.
+func Describe(dsn string) string {
+	config, err := parseDSN(dsn)
+	if err != nil {
+		return "an invalid DSN"
+	}
+	return fmt.Sprintf("%s:%d/%s", config.Host, config.Port, config.Database)
+}

@@ -1,0 +1,224 @@
+package outbox
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"sync"
+	"time"
+)
+
+const (
+	// A round starts no command after roundTime, so that its transaction stays short. commandTime bounds the last command.
+	roundTime   = 2 * time.Second
+	commandTime = 10 * time.Second
+	// idleTimeout is when PostgreSQL releases the lock of a frozen node.
+	idleTimeout = roundTime + commandTime + 3*time.Second
+
+	minBackoff, maxBackoff = 20 * time.Millisecond, 5 * time.Second
+	minBatchSize           = 16
+	warnInterval           = time.Minute
+)
+
+// row is one command in the table.
+type row struct {
+	id, key, method string // see Host.Prepare for key
+	payload         []byte
+	oversized       bool // the payload is missing for that reason
+}
+
+// store is an outbox table.
+type store interface {
+	// lock returns the first rows of a partition, or nil if there are none or another consumer has the lock.
+	lock(ctx context.Context, partition, limit int) (*batch, error)
+	// listen passes on the payloads of notifications until it fails. It starts with an empty one.
+	listen(ctx context.Context, notified func(payload string)) error
+	// strayPartition returns the partition of a row that no loop reads, or "".
+	strayPartition(ctx context.Context) (string, error)
+}
+
+// batch is a transaction that holds the lock of a partition.
+type batch struct {
+	rows []row
+	more bool // further rows may follow
+	// commit deletes rows and releases the lock. It must be called once.
+	commit func(rows []row) error
+}
+
+// consumer consumes one table.
+type consumer struct {
+	cfg      Config
+	host     Host
+	store    store
+	counters *counters
+	log      *slog.Logger
+	wake     []chan struct{} // by partition
+
+	mu     sync.Mutex
+	warned map[string]time.Time // by message
+}
+
+func newConsumer(cfg Config, host Host, s store, counters *counters) *consumer {
+	c := &consumer{cfg: cfg, host: host, store: s, counters: counters, log: host.Logger.With("app", cfg.App, "outbox", cfg.ID), warned: map[string]time.Time{}}
+	for range cfg.Partitions {
+		c.wake = append(c.wake, make(chan struct{}, 1))
+	}
+	return c
+}
+
+func (c *consumer) run(ctx context.Context) {
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	for number := range c.cfg.Partitions {
+		p := &partition{consumer: c, number: number, limit: min(c.cfg.BatchSize, 100)}
+		loops.Go(func() { p.run(ctx) })
+	}
+	if c.cfg.NotificationChannel != "" {
+		loops.Go(func() { c.listen(ctx) })
+	}
+	for delay := time.Second; pause(ctx, delay, nil); delay = warnInterval {
+		// The partitions report database errors.
+		if stray, _ := c.store.strayPartition(ctx); stray != "" {
+			c.warn(ctx, "outbox rows are never read, because their partition is out of range; correct them, or raise the number of partitions",
+				"partition", stray, "partitions", c.cfg.Partitions)
+		}
+	}
+}
+
+func (c *consumer) listen(ctx context.Context) {
+	for {
+		err := c.store.listen(ctx, func(payload string) {
+			if n, err := strconv.Atoi(payload); err == nil && n >= 0 && n < len(c.wake) {
+				signal(c.wake[n])
+				return
+			}
+			for _, wake := range c.wake {
+				signal(wake)
+			}
+		})
+		c.warn(ctx, "cannot listen for outbox notifications; polling continues", "err", err)
+		if !pause(ctx, time.Second, nil) {
+			return
+		}
+	}
+}
+
+// warn counts an error, and logs each message at most once in warnInterval.
+func (c *consumer) warn(ctx context.Context, message string, attributes ...any) {
+	if ctx.Err() != nil {
+		return
+	}
+	c.counters.errors.Add(1)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last, ok := c.warned[message]; !ok || time.Since(last) >= warnInterval {
+		c.warned[message] = time.Now()
+		c.log.Warn(message, attributes...)
+	}
+}
+
+// pause waits for a duration or a signal. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func longer(backoff time.Duration) time.Duration { return min(max(2*backoff, minBackoff), maxBackoff) }
+
+// partition is the loop of one partition.
+type partition struct {
+	*consumer
+	number int
+	limit  int // follows how many rows a round can execute
+
+	// The first row that is not done, so that its command continues where it stopped. A broadcast may exceed the burst of a rate limit.
+	current row
+	command Command
+}
+
+func (p *partition) run(ctx context.Context) {
+	for backoff := time.Duration(0); ctx.Err() == nil; {
+		more, err := p.round(ctx)
+		if err != nil {
+			backoff = longer(backoff)
+			pause(ctx, backoff, nil)
+		} else if backoff = 0; !more {
+			pause(ctx, p.cfg.PollInterval, p.wake[p.number])
+		}
+	}
+}
+
+var errNoProgress = errors.New("no row was executed")
+
+// round executes rows in one transaction, and reports whether more are waiting.
+func (p *partition) round(ctx context.Context) (more bool, err error) {
+	if !p.host.Ready() {
+		return false, nil
+	}
+	b, err := p.store.lock(ctx, p.number, p.limit)
+	if err != nil {
+		p.warn(ctx, "cannot read the outbox; retrying", "table", p.cfg.Table, "err", err)
+	}
+	if b == nil {
+		return false, err
+	}
+	done, discarded := p.execute(ctx, b.rows)
+	if err := b.commit(b.rows[:done]); err != nil {
+		p.warn(ctx, "cannot delete executed outbox rows; they will be executed again", "table", p.cfg.Table, "err", err)
+		return false, err
+	}
+	p.counters.executed.Add(uint64(done - discarded))
+	p.counters.discarded.Add(uint64(discarded))
+	if more = b.more || done < len(b.rows); more {
+		p.limit = min(max(2*done, minBatchSize), p.cfg.BatchSize)
+	}
+	if done == 0 {
+		return false, errNoProgress
+	}
+	return more, nil
+}
+
+// execute runs the commands of rows in order, until all are done or the round's time is over.
+func (p *partition) execute(life context.Context, rows []row) (done, discarded int) {
+	end := time.Now().Add(roundTime)
+	ctx, cancel := context.WithDeadline(life, end.Add(commandTime))
+	defer cancel()
+	for backoff := time.Duration(0); done < len(rows) && ctx.Err() == nil && time.Now().Before(end); {
+		r := &rows[done]
+		retry, err := p.commandOf(r)(ctx)
+		if retry {
+			p.warn(life, "an outbox row cannot be executed yet; retrying", "partition", p.number, "id", r.id, "err", err)
+			backoff = longer(backoff)
+			pause(ctx, min(backoff, time.Until(end)), nil)
+			continue
+		}
+		if err != nil {
+			p.log.Error("discarding an outbox row that cannot be executed", "partition", p.number, "id", r.id, "method", fmt.Sprintf("%.40s", r.method), "err", err)
+			discarded++
+		}
+		p.current, p.command, backoff = row{}, nil, 0
+		done++
+	}
+	return done, discarded
+}
+
+func (p *partition) commandOf(r *row) Command {
+	if r.oversized {
+		return func(context.Context) (bool, error) {
+			return false, fmt.Errorf("the payload is larger than %d bytes", maxPayloadSize)
+		}
+	}
+	if c := &p.current; p.command == nil || c.id != r.id || c.key != r.key || c.method != r.method || !bytes.Equal(c.payload, r.payload) {
+		p.current, p.command = *r, p.host.Prepare(p.cfg.App, r.key, r.method, r.payload)
+	}
+	return p.command
+}
