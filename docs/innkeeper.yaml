@@ -107,6 +107,18 @@ apps:
   # Clients of a passive key receive messages without occupying channels. Use it for workers and agents.
   - {key: "demo.agent:change-me-too", passive: true}
 
+  # PostgreSQL tables whose rows are published and then deleted (docs/outbox.md).
+  # outboxes:
+  # - id: orders
+  #   dsn: postgres://innkeeper@db.example/shop
+  #   table: outbox
+  #   partitions: 1                             # rows of one partition are executed in order
+  #   batch_size: 1000                          # rows per transaction
+  #   poll_interval: 300ms
+  #   notification_channel: outbox              # for NOTIFY, which ends the wait
+  #   notification_dsn: postgres://innkeeper@primary.example/shop   # if dsn leads to PgBouncer
+  #   tls: {ca_file: ca.pem}                    # the same fields as for targets below
+
   # Identity providers or backends that sign JWTs for this app with their own private key (docs/tokens.md).
   # issuers:
   # - issuer: https://example.eu.auth0.com/     # exact value of the iss claim

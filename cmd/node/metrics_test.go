@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -55,6 +56,12 @@ func TestMetricsArePublished(t *testing.T) {
 	cfg := settings(t.TempDir())
 	cfg.Apps[0].Rules = []config.Rule{{ID: "state", Source: "channel.state", Target: config.Target{URL: "http://127.0.0.1:9/"}}}
 	cfg.Apps[0].Namespaces = []config.Namespace{{ID: "chat", Persist: new(time.Hour)}}
+	database, err := net.Listen("tcp", "127.0.0.1:0") // It never answers, which must not affect the node.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer database.Close()
+	cfg.Apps[0].Outboxes = []config.Outbox{{ID: "orders", DSN: "postgres://user:password@" + database.Addr().String() + "/shop", Table: "outbox"}}
 	log := newLogs()
 	guard, err := resources.New(log.logger())
 	if err != nil {

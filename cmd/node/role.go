@@ -7,6 +7,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/gatewaynode"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin"
 )
 
 // role is everything that differs between a core node and a gateway node.
@@ -34,6 +35,8 @@ func addCoreComponents(b *boot) error {
 	}
 	b.group.Go(b.storage.WatchDisk, b.catalog.Applied.Run, b.monitor.Overview.Run)
 	b.group.Go(b.server.Task(b.view.Cluster.ForwardListener(), b.workers.Forwarded(gatewaynode.Forwarded(http.HandlerFunc(b.server.ServeNative)))))
+	b.group.Go(b.dialects.Outboxes.Run)
+	b.server.Metrics.MustRegister(admin.OutboxCollector(b.dialects.Outboxes.Stats))
 	return nil
 }
 

@@ -71,6 +71,7 @@ var gated = map[string]struct {
 	"setting:member_events":               {raftstore.Level3, Usage{MemberEvents: true}},
 	"setting:plan":                        {raftstore.Level4, Usage{Apps: []config.App{{Plan: "free"}}}},
 	"setting:limits":                      {raftstore.Level4, Usage{Apps: []config.App{{Limits: config.LimitSet{"channels": {Hard: 1}}}}}},
+	"setting:outboxes":                    {raftstore.Level4, Usage{Apps: []config.App{{Outboxes: []config.Outbox{{}}}}}},
 	"setting:pusher":                      {raftstore.Level3, Usage{Apps: []config.App{{Pusher: &config.Pusher{}}}}},
 	"setting:centrifugo":                  {raftstore.Level3, Usage{Apps: []config.App{{Centrifugo: map[string]any{}}}}},
 	"field:dialects":                      {raftstore.Level3, Usage{RuntimeApps: map[string]auth.App{"shop": {Dialects: map[string]json.RawMessage{"centrifugo": []byte("{}")}}}}},
@@ -122,7 +123,7 @@ func leaves(t reflect.Type, tag, prefix string) (paths []string) {
 		for inner.Kind() == reflect.Pointer || inner.Kind() == reflect.Slice {
 			inner = inner.Elem()
 		}
-		if inner.Kind() == reflect.Struct && !slices.Contains(config.Dialects(), name) { // a dialect is gated as a whole
+		if inner.Kind() == reflect.Struct && !slices.Contains(config.Dialects(), name) && name != "outboxes" { // these are gated as a whole
 			paths = append(paths, leaves(inner, tag, prefix+name+".")...)
 		} else {
 			paths = append(paths, prefix+name)

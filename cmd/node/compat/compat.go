@@ -42,6 +42,10 @@ type Feature struct {
 var features = []Feature{
 	// An older node counts the clients of a passive key as subscribers, and cannot read a capability that names the work operation.
 	{"keys that are passive or have the work operation", raftstore.Level4, usesWorkerKeys},
+	// An older node cannot decode applied apps that have them.
+	{"apps with outboxes", raftstore.Level4, func(u Usage) bool {
+		return slices.ContainsFunc(u.Apps, func(app config.App) bool { return len(app.Outboxes) > 0 })
+	}},
 	// An older node cannot decode applied apps that have limits, and does not enforce those of another node's file.
 	{"apps with limits in the configuration file", raftstore.Level4, usesDeclaredLimits},
 	// An older node cannot decode the section, and would show numeric user IDs as they are stored.

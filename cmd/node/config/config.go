@@ -83,6 +83,7 @@ type App struct {
 	Issuers      []Issuer    `koanf:"issuers"`
 	Namespaces   []Namespace `koanf:"namespaces"`
 	Rules        []Rule      `koanf:"rules"`
+	Outboxes     []Outbox    `koanf:"outboxes"`
 
 	Pusher     *Pusher        `koanf:"pusher"`
 	Centrifugo map[string]any `koanf:"centrifugo" help:"Serve the app to Centrifugo clients and backends. The keys are those of Centrifugo v6, plus hosts and path_prefix, which select the app. innkeeper config import centrifugo writes this section." example:"{http_api: {key: change-me}, client: {token: {hmac_secret_key: change-me}}}" reload:"yes"`

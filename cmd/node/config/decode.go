@@ -334,7 +334,7 @@ func hasSecrets(path string) bool {
 
 func isSecret(path string) bool {
 	return isTargetSecretPath(path) || strings.Contains(path, "secret") || strings.Contains(path, ".keys") || strings.Contains(path, ".headers") ||
-		strings.HasPrefix(path, "admin.tokens") || strings.HasPrefix(path, "admin.access[")
+		strings.HasPrefix(path, "admin.tokens") || strings.HasPrefix(path, "admin.access[") || strings.Contains(path, ".outboxes")
 }
 
 // parseText turns the text of a flag or variable into what the file would hold for the setting at a path.

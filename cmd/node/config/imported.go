@@ -41,7 +41,7 @@ func underlay(base, file map[string]any) error {
 				_ = underlay(section, above)
 			}
 		case []any:
-			if list, ok := below.([]any); ok && (key == "apps" || key == "rules") {
+			if list, ok := below.([]any); ok && (key == "apps" || key == "rules" || key == "outboxes") {
 				file[key] = underlayByID(list, above)
 			}
 		}

@@ -83,7 +83,7 @@ func (a *App) parts() []part {
 	if a.Lifecycle {
 		about = append(about, "lifecycle")
 	}
-	dialects := self.dialectParts()
+	dialects := append(self.dialectParts(), self.outboxParts()...)
 	list := append([]part{{"app " + a.ID, strings.Join(about, "  "), self}}, dialects...)
 	for _, k := range a.Keys {
 		name, _, _ := strings.Cut(k.Key, ":")

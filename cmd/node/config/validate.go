@@ -288,6 +288,7 @@ func (c checker) apps() {
 		}
 		c.appLimits(at, app)
 		c.keys(at, app)
+		c.outboxes(at, app)
 		c.issuers(at, app)
 		c.namespaces(at, app)
 		c.rules(at, app)

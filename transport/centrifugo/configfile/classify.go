@@ -49,7 +49,8 @@ var unconverted = []struct {
 	{match(`^(http_server_h2c_external|grpc_api_reflection)$`), unsupported, "is not supported and is ignored"},
 
 	{match(`^(uni_grpc|webtransport|sockjs|prometheus|debug|opentelemetry|graphite|swagger|clickhouse_analytics|user_status|distributed_rate_limit|push_notifications)_`), harmless, ""},
-	{match(`^(admin|usage_stats|shutdown|license|gomaxprocs|consumers|shared_poll|singleflight|use_singleflight|enable_unreleased_features|node_info|\$schema)`), harmless, ""},
+	{match(`^(admin|usage_stats|shutdown|license|gomaxprocs|shared_poll|singleflight|use_singleflight|enable_unreleased_features|node_info|\$schema)`), harmless, ""},
+	{match(`^consumers_(\w+_)?(disabled$|tls_client_ca_pem$|(kafka|nats_jetstream|redis_stream|google_pub_sub|aws_sqs|azure_service_bus)_)`), harmless, ""},
 	{match(`^(client_rate_limit|\w+_command_rate_limit|client_error_limits)|subscribe_stream|(^|_)tls_(server_name|server_ca_pem|root_ca\w*|insecure_skip_verify)$|tls_autocert_`), harmless, ""},
 	{match(`^(\w+_proxy|proxies)_\w*tls_client_ca_pem$`), harmless, ""}, // Innkeeper is the client of a proxy
 	{match(`^channel_\w+_(map|shared_poll)_`), harmless, ""},            // they apply only with a subscription_type

@@ -125,6 +125,9 @@ func (c *conversion) convert(appID string, app *settings.Settings, srv *server) 
 	_, problems := settings.Parse(section)
 	c.problems = append(c.problems, problems...)
 	native := map[string]any{"id": appID, "centrifugo": section}
+	if outboxes := c.outboxes(srv.Consumers); len(outboxes) > 0 {
+		native["outboxes"] = outboxes
+	}
 	if rules := c.stateRules(app, srv); len(rules) > 0 {
 		native["rules"] = rules
 	}

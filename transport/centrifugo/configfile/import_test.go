@@ -269,6 +269,29 @@ func TestV5GranularProxies(t *testing.T) {
 	)
 }
 
+func TestConsumersBecomeOutboxes(t *testing.T) {
+	const options = `"type": "postgresql", "postgresql": {"dsn": "postgres://db/shop", "outbox_table_name": "outbox", "num_partitions": 4, "use_try_lock": true}`
+	for name, r := range map[string]Result{
+		"v6": mustImport(t, "a.json", `{"consumers": [{"name": "off", "type": "kafka", "kafka": {"topics": ["a"]}}, {"name": "pg", "enabled": true, `+options+`}]}`),
+		"v5": mustImport(t, "a.json", `{"api_key": "k", "consumers": [{"name": "pg", `+options+`}, {"name": "off", "disabled": true}]}`),
+		"variables": mustImport(t, "a.json", `{}`, "CENTRIFUGO_CONSUMERS=pg", "CENTRIFUGO_CONSUMERS_PG_ENABLED=true", "CENTRIFUGO_CONSUMERS_PG_TYPE=postgresql",
+			"CENTRIFUGO_CONSUMERS_PG_POSTGRESQL_DSN=postgres://db/shop", "CENTRIFUGO_CONSUMERS_PG_POSTGRESQL_OUTBOX_TABLE_NAME=outbox",
+			"CENTRIFUGO_CONSUMERS_PG_POSTGRESQL_NUM_PARTITIONS=4"),
+	} {
+		if r.expect(t, "app.outboxes", `[{"dsn":"postgres://db/shop","id":"pg","partitions":4,"table":"outbox"}]`); len(r.Warnings) > 0 {
+			t.Error(name, r.Warnings)
+		}
+	}
+	r := mustImport(t, "a.json", `{"consumers": [{"name": "pg", "enabled": true, "type": "postgresql", "postgresql": {"dsn": "host=db", "outbox_table_name": "o",
+	  "partition_select_limit": 5, "partition_poll_interval": "2s", "partition_notification_channel": "c", "partition_notification_dsn": "host=direct",
+	  "tls": {"enabled": true}, "typo": 1}}]}`)
+	r.expect(t, "app.outboxes",
+		`[{"batch_size":5,"dsn":"host=db sslmode=verify-full","id":"pg","notification_channel":"c","notification_dsn":"host=direct","poll_interval":"2s","table":"o"}]`)
+	if len(r.Warnings) != 1 {
+		t.Errorf("warnings %v, want one about the unknown key", r.Warnings)
+	}
+}
+
 func TestListeners(t *testing.T) {
 	const files = `{"cert_file":"a.crt","key_file":"a.key"}`
 	for config, want := range map[string]string{
@@ -321,8 +344,9 @@ func TestRestrictionsAreNeverIgnored(t *testing.T) {
 		{`{"tls": true, "tls_cert": "a", "tls_key": "b", "tls_client_ca": "c"}`, "", "client certificates"},
 		{`{"http_server": {"tls": {"enabled": true}}}`, "", "needs cert_pem and key_pem"},
 		{`{"granular_proxy_mode": true, "connect_proxy_name": "missing"}`, "", "client.proxy.connect.endpoint: is required"},
-		{`{"consumers": [{"name": "kafka", "enabled": true}]}`, "", "consumers[0]: consumers are not supported"},
-		{`{"api_key": "k", "consumers": [{"name": "kafka"}]}`, "", "consumers[0]: consumers are not supported"},
+		{`{"consumers": [{"name": "kafka", "type": "kafka", "enabled": true}]}`, "", `consumers[0]: consumers of type "kafka" are not supported`},
+		{`{"api_key": "k", "consumers": [{"name": "kafka", "type": "kafka"}]}`, "", `consumers[0]: consumers of type "kafka"`},
+		{`{"consumers": [{"name": "pg", "type": "postgresql", "enabled": true}]}`, "", "consumers[0].postgresql.dsn: must be"},
 		{`{"token_hmac_secret_key": "s"}`, "CENTRIFUGO_CLIENT_TOKEN_AUDIENCE=chat", "CENTRIFUGO_CLIENT_TOKEN_AUDIENCE: is a v6 variable"},
 		{`{"client": {"channel_limit": "ten"}}`, "", `client.channel_limit: must be a whole number of at least 0, not "ten"`},
 		{`{"client": {"insecure": "no"}}`, "", `client.insecure: must be true or false, not "no"`},

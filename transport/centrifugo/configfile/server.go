@@ -2,7 +2,6 @@ package configfile
 
 import (
 	"cmp"
-	"fmt"
 	"net"
 	"regexp"
 	"strconv"
@@ -64,10 +63,6 @@ type serverTLS struct {
 	ClientCAPEM string `key:"client_ca_pem"`
 }
 
-type consumer struct {
-	Enabled bool `key:"enabled"`
-}
-
 type redisState struct {
 	Redis struct {
 		ChannelState channelState `key:"channel_state"`
@@ -123,11 +118,6 @@ func (c *conversion) nodeSettings(app *settings.Settings, srv *server) {
 			put(c.Config, "admin.tokens", []any{a.Password})
 		} else if !a.Insecure && a.Password != "" {
 			c.warn("admin.password", "cannot be a token, which needs 16 printable ASCII characters or more; set admin.tokens to open the dashboard")
-		}
-	}
-	for i, consumer := range srv.Consumers {
-		if consumer.Enabled {
-			c.refuse(fmt.Sprintf("consumers[%d]", i), "consumers are not supported, and their publications would be lost; publish through the server API")
 		}
 	}
 }

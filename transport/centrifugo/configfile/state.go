@@ -95,17 +95,23 @@ func (c *conversion) stateTarget(key string, p *settings.Proxy) map[string]any {
 	if p.Timeout != time.Second { // A rule's default is longer, which causes fewer repeated deliveries.
 		target["timeout"] = min(p.Timeout, maxTimeout).String()
 	}
-	if !tls.Enabled {
-		return target
-	}
-	c.pemFile(target, tlsKey+".server_ca_pem", "tls.ca_file", tls.ServerCAPEM)
-	c.pemFile(target, tlsKey+".cert_pem", "tls.cert_file", tls.CertPEM)
-	c.pemFile(target, tlsKey+".key_pem", "tls.key_file", tls.KeyPEM)
-	if tls.ServerName != "" {
-		put(target, "tls.server_name", tls.ServerName)
-	}
-	if tls.InsecureSkipVerify {
-		put(target, "tls.insecure_skip_verify", true)
-	}
+	c.clientTLS(target, tlsKey, tls)
 	return target
+}
+
+// clientTLS converts TLS options to the tls section of a target or an outbox.
+func (c *conversion) clientTLS(to map[string]any, key string, tls settings.TLS) {
+	if !tls.Enabled {
+		return
+	}
+	c.pemFile(to, key+".cert_pem", "tls.cert_file", tls.CertPEM)
+	c.pemFile(to, key+".key_pem", "tls.key_file", tls.KeyPEM)
+	if tls.InsecureSkipVerify { // It overrides the remaining options.
+		put(to, "tls.insecure_skip_verify", true)
+		return
+	}
+	c.pemFile(to, key+".server_ca_pem", "tls.ca_file", tls.ServerCAPEM)
+	if tls.ServerName != "" {
+		put(to, "tls.server_name", tls.ServerName)
+	}
 }

@@ -79,14 +79,21 @@ func allDestinations(t *testing.T) map[string]Destination {
 }
 
 func startCluster(t *testing.T, size int, rules []config.Rule) []*process.Node {
+	nodes, _ := startApp(t, size, config.App{Rules: rules})
+	return nodes
+}
+
+// startApp starts a cluster with the app demo, and also returns the path of the program.
+func startApp(t *testing.T, size int, app config.App) ([]*process.Node, string) {
 	dir, bin := t.TempDir(), *binary
+	app.ID, app.Keys = "demo", []config.Key{{Key: appKey, Capability: map[string][]string{"*": {"*"}}}}
 	if bin == "" {
 		bin = filepath.Join(dir, "innkeeper")
 		if out, err := exec.Command("go", "build", "-o", bin, "innkeeper/cmd/innkeeper").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	apps, err := json.Marshal([]any{config.Record(config.App{ID: "demo", Keys: []config.Key{{Key: appKey, Capability: map[string][]string{"*": {"*"}}}}, Rules: rules})})
+	apps, err := json.Marshal([]any{config.Record(app)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,14 +128,18 @@ func startCluster(t *testing.T, size int, rules []config.Rule) []*process.Node {
 			t.Fatal(err)
 		}
 	}
-	return nodes
+	return nodes, bin
 }
 
 // connect returns a client that reconnects to any of the nodes. Its methods need its lock.
 func connect(t *testing.T, nodes []*process.Node) *client.Client {
+	return connectWith(t, nodes, client.Ignore{})
+}
+
+func connectWith(t *testing.T, nodes []*process.Node, events client.Events) *client.Client {
 	attempt := 0
 	c := client.New(client.Options{
-		Endpoint: client.Endpoint{Key: appKey}, On: client.Ignore{}, SyncAge: time.Minute,
+		Endpoint: client.Endpoint{Key: appKey}, On: events, SyncAge: time.Minute,
 		Next:  func() string { attempt++; return nodes[attempt%len(nodes)].Client },
 		Retry: func(bool) time.Duration { return 100 * time.Millisecond },
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"syscall"
@@ -50,6 +51,11 @@ func (p *Postgres) Start(ctx context.Context) error {
 // Connect opens a connection as the superuser.
 func (p *Postgres) Connect(ctx context.Context) (*pgconn.PgConn, error) {
 	return pgconn.Connect(ctx, fmt.Sprintf("host=127.0.0.1 port=%d dbname=postgres sslmode=disable user=%s password=%s", p.ports[0], user, password))
+}
+
+// DSN returns the superuser's URL, without parameters.
+func (p *Postgres) DSN() string {
+	return (&url.URL{Scheme: "postgres", User: url.UserPassword(user, password), Host: p.addr(0), Path: "/postgres"}).String()
 }
 
 // Query runs SQL and returns the first column of the last statement's rows.

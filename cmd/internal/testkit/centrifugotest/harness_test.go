@@ -40,7 +40,7 @@ func must[T any](value T, err error) T {
 func address(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
 // await polls until check returns nil.
-func await(t *testing.T, check func() error) {
+func await(t testing.TB, check func() error) {
 	t.Helper()
 	poll := time.NewTicker(20 * time.Millisecond)
 	defer poll.Stop()

@@ -38,7 +38,7 @@ type Rules struct {
 
 // Dialects is what a Reconciler needs of the client protocols.
 type Dialects interface {
-	// Apply passes on the apps that have a section for some dialect.
+	// Apply passes on the apps that have a section for some dialect, or outboxes.
 	Apply([]terms.DialectApp)
 	// ChannelSettings adds the settings of the dialects to those of the namespaces.
 	ChannelSettings(native func(app, name string) channel.Settings, cfg *config.Config) func(app, name string) channel.Settings
@@ -199,7 +199,7 @@ func (r *Reconciler) applyDialects() (changed bool) {
 	}
 	var apps []terms.DialectApp
 	for _, app := range all {
-		if app.HasDialects() {
+		if app.HasDialects() || len(app.Outboxes) > 0 {
 			apps = append(apps, app)
 		}
 	}

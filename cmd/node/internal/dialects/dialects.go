@@ -20,6 +20,7 @@ import (
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/peraddress"
+	"innkeeper/transport/outbox"
 )
 
 // Config holds the dependencies of the dialects.
@@ -38,12 +39,15 @@ type Set struct {
 	Ably       *Ably
 	Centrifugo *Centrifugo
 	Pusher     *Pusher
+	Outboxes   *outbox.Set // only core nodes run it
 }
 
 // New returns a Set without Centrifugo or Pusher apps. Ably's REST handler counts the HTTP requests of all dialects.
 func New(env *component.Env, cfg Config) *Set {
 	native := newAbly(env, cfg)
-	return &Set{Ably: native, Centrifugo: newCentrifugo(env, cfg, native.REST.CountRequest), Pusher: newPusher(env, cfg, native.REST.CountRequest)}
+	s := &Set{Ably: native, Centrifugo: newCentrifugo(env, cfg, native.REST.CountRequest), Pusher: newPusher(env, cfg, native.REST.CountRequest)}
+	s.Outboxes = newOutboxes(s.Centrifugo)
+	return s
 }
 
 // requestCounter counts one HTTP request for an app.
@@ -53,6 +57,7 @@ type requestCounter = func(app string, failed, limited bool)
 func (s *Set) Apply(list []terms.DialectApp) {
 	s.Pusher.apply(list)
 	s.Centrifugo.apply(list)
+	s.Outboxes.Apply(outboxesOf(list)) // last, so that rows find the namespaces of their app
 }
 
 // ChannelSettings implements apps.Dialects.

@@ -1,0 +1,26 @@
+package dialects
+
+import (
+	"innkeeper/cmd/node/terms"
+	"innkeeper/transport/outbox"
+)
+
+// newOutboxes returns the consumers of all apps' outboxes. Their rows are commands of Centrifugo's server API, whichever dialects an app has.
+func newOutboxes(c *Centrifugo) *outbox.Set {
+	return outbox.NewSet(outbox.Host{
+		Prepare: c.server.PrepareCommand, Dial: c.env.Dial, Logger: c.env.Logger,
+		Ready: func() bool { return c.cfg.View.Standing().Known() == nil && c.cfg.Health.Unavailable() == "" },
+	})
+}
+
+// outboxesOf leaves out disabled apps, whose rows stay in their tables.
+func outboxesOf(list []terms.DialectApp) (configs []outbox.Config) {
+	for _, app := range list {
+		for _, o := range app.Outboxes {
+			if !app.Disabled && !app.Deleting {
+				configs = append(configs, o.Consumer(app.ID))
+			}
+		}
+	}
+	return configs
+}

@@ -1,0 +1,30 @@
+package admin
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"innkeeper/transport/outbox"
+)
+
+var (
+	outboxRows   = desc("outbox_rows_total", "Outbox rows that this node deleted, by result: executed, or discarded because they can never succeed.", "app", "outbox", "result")
+	outboxErrors = desc("outbox_errors_total", "Database errors of an outbox, and attempts to execute a row that have to be repeated, as after a rate limit.", "app", "outbox")
+)
+
+// OutboxCollector exports the counters of outboxes, read at each scrape.
+type OutboxCollector func() []outbox.Stats
+
+// Describe implements prometheus.Collector.
+func (OutboxCollector) Describe(out chan<- *prometheus.Desc) {
+	out <- outboxRows
+	out <- outboxErrors
+}
+
+// Collect implements prometheus.Collector.
+func (c OutboxCollector) Collect(out chan<- prometheus.Metric) {
+	for _, s := range c() {
+		out <- prometheus.MustNewConstMetric(outboxRows, prometheus.CounterValue, float64(s.Executed), s.App, s.ID, "executed")
+		out <- prometheus.MustNewConstMetric(outboxRows, prometheus.CounterValue, float64(s.Discarded), s.App, s.ID, "discarded")
+		out <- prometheus.MustNewConstMetric(outboxErrors, prometheus.CounterValue, float64(s.Errors), s.App, s.ID)
+	}
+}
