@@ -21,7 +21,7 @@ type configApplyCmd struct {
 }
 
 func (configApplyCmd) Help() string {
-	return `Applies the file's apps, with their keys, issuers, namespaces and rules, to all nodes, and shows the changes without secrets. Other settings are per node; send SIGHUP to reload them.
+	return `Applies the file's apps, with their keys, issuers, namespaces, rules and outboxes, to all nodes, and shows the changes without secrets. Other settings are per node; send SIGHUP to reload them.
 
 A node also applies its own file on SIGHUP or at startup if the file has changed. Objects defined in a file can be changed only in the file. Manage all others with innkeeper apps, keys, namespaces and rules.
 

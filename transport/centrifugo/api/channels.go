@@ -70,10 +70,13 @@ func broadcast(ctx context.Context, s scope, r *broadcastRequest) (*broadcastRes
 	if err != nil || len(r.Channels) == 0 {
 		return nil, codes.BadRequest
 	}
-	workers := min(max(broadcastBytes/(len(data)+1), heavyConcurrency), concurrency)
-	return &broadcastResult{collect(len(r.Channels), workers, func(i int) response {
+	return &broadcastResult{collect(len(r.Channels), broadcastWorkers(data), func(i int) response {
 		return respond(publishData(ctx, s, r.Channels[i], data, &r.publishOptions))
 	})}, nil
+}
+
+func broadcastWorkers(data []byte) int {
+	return min(max(broadcastBytes/(len(data)+1), heavyConcurrency), concurrency)
 }
 
 func publishData(ctx context.Context, s scope, channel string, data []byte, r *publishOptions) (*position, error) {

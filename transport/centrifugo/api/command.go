@@ -112,8 +112,8 @@ func broadcastCommand(key string, payload []byte) (Command, error) {
 		return nil, fmt.Errorf("invalid payload: %w", err)
 	}
 	data, err := decodeBytes(r.Data, r.B64Data)
-	if err != nil || len(r.Channels) == 0 || len(r.Channels) > MaxItems {
-		return nil, fmt.Errorf("a broadcast needs data or valid b64data, and from 1 to %d channels", MaxItems)
+	if err != nil || len(r.Channels) == 0 {
+		return nil, errors.New("a broadcast needs channels, and data or valid b64data")
 	}
 	const stride = 8 * concurrency // bounds the attempts that follow a temporary error
 	var next int                   // the channels before it have been attempted
@@ -127,13 +127,12 @@ func broadcastCommand(key string, payload []byte) (Command, error) {
 			if len(waiting) == 0 {
 				return false, permanent
 			}
-			attempted, errs := waiting, make([]error, len(waiting))
-			collect(len(attempted), concurrency, func(i int) response {
+			attempted := waiting
+			errs := collect(len(attempted), broadcastWorkers(data), func(i int) error {
 				options, channel := r.publishOptions, r.Channels[attempted[i]]
 				options.messageID = key + "." + strconv.Itoa(attempted[i])
 				_, err := publishData(ctx, scope{App: a, forJSON: true}, channel, data, &options)
-				errs[i] = onChannel(channel, err)
-				return response{}
+				return onChannel(channel, err)
 			})
 			var temporary error
 			waiting = nil

@@ -39,6 +39,13 @@ var mutants = []bug{
 		run:  "TestPowerFailsAtEveryStep/single.*", in: "./cmd/node", says: "was never received",
 	},
 	{
+		name: "an outbox deletes rows that it has not executed",
+		file: "transport/outbox/consumer.go",
+		old:  `b.commit(b.rows[:done])`,
+		new:  `b.commit(b.rows)`,
+		run:  "TestRowsKeepTheirOrderThroughFailures", in: "./transport/outbox", says: "want [",
+	},
+	{
 		name: "power failure: an unknown outcome counts as success",
 		file: "raftstore/proposer.go",
 		old:  `p.stats.retries.Add(1)`,
