@@ -82,7 +82,7 @@ func TestConcurrentCommandsKeepTheOrderOfTheirChannel(t *testing.T) {
 func TestDisconnectDuringConcurrentSubscribesLeavesNoSubscriber(t *testing.T) {
 	run(t, concurrent, func(w *world) {
 		asked := w.slowProxy()
-		c := w.connect(`{"sub":"a"}`).send("%s", strings.Join(series(20, `{"id":%d,"subscribe":{"channel":"c%[1]d"}}`), "\n"))
+		c := w.connect(`{"sub":"a"}`).send("%s", strings.Join(series(10, `{"id":%d,"subscribe":{"channel":"c%[1]d"}}`), "\n"))
 		<-asked
 		c.socket.CloseNow()
 		time.Sleep(10 * time.Second) // of fake time

@@ -119,6 +119,7 @@ func (ts *tasks) discard() {
 	if ts == nil {
 		return
 	}
+	ts.enter()
 	for range ts.running {
 		<-ts.done
 	}
