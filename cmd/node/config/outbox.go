@@ -29,7 +29,7 @@ func (o Outbox) Consumer(app string) outbox.Config {
 	}
 }
 
-func (c checker) outboxes(appAt string, app *App) {
+func checkOutboxes(c checker, appAt string, app *App) {
 	seen := map[string]bool{}
 	for i, o := range app.Outboxes {
 		at := fmt.Sprintf("%s.outboxes[%d]", appAt, i)

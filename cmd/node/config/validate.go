@@ -288,7 +288,7 @@ func (c checker) apps() {
 		}
 		c.appLimits(at, app)
 		c.keys(at, app)
-		c.outboxes(at, app)
+		checkOutboxes(c, at, app)
 		c.issuers(at, app)
 		c.namespaces(at, app)
 		c.rules(at, app)
