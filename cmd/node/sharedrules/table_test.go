@@ -83,7 +83,9 @@ var rules = []rule{
 	{"disconnect", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("disconnect", `{"user":"ann"}`)), `3503`},
 	{"terminate_connections", "OOOO OOO OOO OO xxB", interrupt(terminate), `4009`},
 
-	{"connections end --client-id", "xxxN xxx xxx NN xxN", interrupt(endConnections), `operator|3503|4009`},
+	{"connections end --client-id", "xxxN xxx xxx NN xxN", interrupt(endConnections("false")), `operator|3503|4009`},
+	{"connections end --reconnect", "xxxN xxx xxx NN xxN", interrupt(endConnections("true")), `operator|3011|4200`},
+	{"drain", "xxxa xxx xxx aa xxa", interrupt(drain), `shutting down|3001|4200`},
 	{"blocks create, when connected", "xxxx xxx xxx KK xxK", interrupt(block), `40300|3503|4009`},
 	{"blocks create, before connecting", "xxxx xxx xxx KK xxK", connectBlocked, `40300|3503|4009`},
 	{"apps update --status disabled", "xxxx xxx xxx xx xxx", interrupt(control("PATCH", "", `{"status":"disabled"}`)), `40120|3001|4003|403|Unauthenticated`},
@@ -414,13 +416,21 @@ func terminate(c *cell) {
 }
 
 // endConnections makes the requests of the command line and the dashboard.
-func endConnections(c *cell) {
-	answer, err := c.admin("GET", "/connections?client_id=ann&app="+c.id, "")
-	c.must(err)
-	var page struct{ Connections []struct{ ID string } }
-	c.must(json.Unmarshal([]byte(answer), &page))
-	for _, conn := range page.Connections {
-		_, err := c.admin("POST", "/connections/"+conn.ID+"/end", "")
+func endConnections(reconnect string) func(*cell) {
+	return func(c *cell) {
+		answer, err := c.admin("GET", "/connections?client_id=ann&app="+c.id, "")
 		c.must(err)
+		var page struct{ Connections []struct{ ID string } }
+		c.must(json.Unmarshal([]byte(answer), &page))
+		for _, conn := range page.Connections {
+			_, err := c.admin("POST", "/connections/"+conn.ID+"/end?reconnect="+reconnect, "")
+			c.must(err)
+		}
 	}
+}
+
+// drain stops the node, which all cells share, so it first waits for the others to connect.
+func drain(c *cell) {
+	time.Sleep(spread)
+	c.must(c.nodes[0].Drain(c.ctx))
 }
