@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"innkeeper/cluster/topology"
+	"innkeeper/cluster/wire"
 )
 
 // levelAttributes is the feature level from which a leader accepts Attributes in a renewal.
@@ -50,22 +51,22 @@ func appendAttributes(dst []byte, a Attributes) []byte {
 		return dst
 	}
 	for _, field := range a.fields() {
-		dst = appendString(dst, field)
+		dst = wire.AppendBytes(dst, field)
 	}
 	return dst
 }
 
 // attributes reads what appendAttributes wrote at the end of a message.
 func (r *wireReader) attributes() Attributes {
-	if len(r.b) == 0 {
+	if len(r.Rest) == 0 {
 		return Attributes{}
 	}
 	a := Attributes{
-		Role: Role(r.string(idMax)), Region: r.string(idMax), Zone: r.string(idMax),
-		Survive: topology.Level(r.string(idMax)), PreferredRegion: r.string(idMax),
+		Role: Role(r.String(idMax)), Region: r.String(idMax), Zone: r.String(idMax),
+		Survive: topology.Level(r.String(idMax)), PreferredRegion: r.String(idMax),
 	}
 	if a == (Attributes{}) {
-		r.fail()
+		r.Fail(errWire)
 	}
 	return a
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/gossip"
+	"innkeeper/cluster/wire"
 )
 
 // A cluster is founded once. Every node that is to be among the founders promises itself to one proposal at a time, and the
@@ -56,16 +57,16 @@ func proposed(me Server, expect int, others []gossip.Node) (proposal, bool) {
 func appendProposal(dst []byte, p proposal) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(p.nodes)))
 	for _, s := range p.nodes {
-		dst = appendString(appendString(dst, s.ID), s.Addr)
+		dst = wire.AppendBytes(wire.AppendBytes(dst, s.ID), s.Addr)
 	}
 	return dst
 }
 
 func decodeProposal(b []byte) (proposal, error) {
-	r := wireReader{b: b}
+	r := newWireReader(b)
 	var p proposal
-	for range r.count(255) {
-		p.nodes = append(p.nodes, Server{ID: r.string(idMax), Addr: r.string(idMax)})
+	for range r.UpTo(255) {
+		p.nodes = append(p.nodes, Server{ID: r.String(idMax), Addr: r.String(idMax)})
 	}
 	if err := r.end(); err != nil {
 		return proposal{}, err

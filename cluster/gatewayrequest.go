@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/wire"
 )
 
 // Gateway nodes have no links with each other, so a core node passes on their requests, such as the one for a connection that resumes
@@ -21,7 +22,7 @@ func (g *gatewayNode) request(ctx context.Context, node string, kind byte, paylo
 	if g.linksWith(node) {
 		return g.links.Request(ctx, node, kind, payload)
 	}
-	body := append(append(appendString(nil, node), kind), payload...)
+	body := append(append(wire.AppendBytes(nil, node), kind), payload...)
 	cores := g.linkedCore()
 	first := crc32.ChecksumIEEE([]byte(g.me.Node+node)) >> 1
 	for i := range uint32(len(cores)) {
@@ -32,8 +33,8 @@ func (g *gatewayNode) request(ctx context.Context, node string, kind byte, paylo
 		if err != nil {
 			return nil, err
 		}
-		if r := (wireReader{b: answer}); r.bool() {
-			return r.b, nil
+		if r := newWireReader(answer); r.Bool() {
+			return r.Rest, nil
 		}
 	}
 	return nil, link.ErrDown
@@ -41,28 +42,28 @@ func (g *gatewayNode) request(ctx context.Context, node string, kind byte, paylo
 
 // passToGateway runs on the core node.
 func (n *coreNode) passToGateway(ctx context.Context, from Peer, body []byte) ([]byte, error) {
-	r := wireReader{b: body}
-	target := r.string(idMax)
-	if r.err != nil || !IsGateway(target) {
+	r := newWireReader(body)
+	target := r.String(idMax)
+	if r.Err != nil || !IsGateway(target) {
 		return nil, errWire
 	}
 	if n.links.Session(target) == 0 {
-		return appendBool(nil, false), nil
+		return wire.AppendBool(nil, false), nil
 	}
-	answer, err := n.links.Request(ctx, target, kindFromGatewayNode, append(appendPeer(nil, from), r.b...))
-	return append(appendBool(nil, true), answer...), err
+	answer, err := n.links.Request(ctx, target, kindFromGatewayNode, append(appendPeer(nil, from), r.Rest...))
+	return append(wire.AppendBool(nil, true), answer...), err
 }
 
 // serveFromGateway runs on the target.
 func (g *gatewayNode) serveFromGateway(ctx context.Context, _ Peer, body []byte) ([]byte, error) {
-	r := wireReader{b: body}
-	from, kind := r.peer(), r.byte()
-	if r.err != nil {
-		return nil, r.err
+	r := newWireReader(body)
+	from, kind := r.peer(), r.Byte()
+	if r.Err != nil {
+		return nil, errWire
 	}
 	serve := g.links.RequestHandler(kind)
 	if serve == nil || kind >= kindToGatewayNode {
 		return nil, fmt.Errorf("cluster: no handler for requests of kind %d", kind)
 	}
-	return serve(ctx, link.Peer(from), r.b)
+	return serve(ctx, link.Peer(from), r.Rest)
 }

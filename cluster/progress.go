@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/wire"
 )
 
 // question asks a node to answer when something is so: when it has applied a version of the view, and each of these
@@ -24,21 +25,21 @@ type asked struct {
 }
 
 func appendQuestion(dst []byte, q question) []byte {
-	dst = appendBool(binary.AppendUvarint(dst, q.version), q.opened)
+	dst = wire.AppendBool(binary.AppendUvarint(dst, q.version), q.opened)
 	dst = binary.AppendUvarint(dst, uint64(len(q.parts)))
 	for _, a := range q.parts {
 		dst = binary.AppendUvarint(dst, uint64(a.part))
-		dst = appendString(binary.AppendUvarint(dst, a.epoch), a.to)
+		dst = wire.AppendBytes(binary.AppendUvarint(dst, a.epoch), a.to)
 	}
 	return dst
 }
 
 func decodeQuestion(b []byte) (question, error) {
-	r := wireReader{b: b}
-	q := question{version: r.uvarint(), opened: r.bool()}
-	for range r.count(questionMax) {
-		a := asked{part: uint32(r.count(1<<31 - 1)), epoch: r.uvarint(), to: r.string(idMax)}
-		if r.err != nil {
+	r := newWireReader(b)
+	q := question{version: r.Uvarint(), opened: r.Bool()}
+	for range r.UpTo(questionMax) {
+		a := asked{part: uint32(r.UpTo(1<<31 - 1)), epoch: r.Uvarint(), to: r.String(idMax)}
+		if r.Err != nil {
 			break
 		}
 		q.parts = append(q.parts, a)

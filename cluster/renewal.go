@@ -3,6 +3,8 @@ package cluster
 import (
 	"encoding/binary"
 	"time"
+
+	"innkeeper/cluster/wire"
 )
 
 // renewal is what a member tells the leader when it asks for its lease.
@@ -23,7 +25,7 @@ const goneMax = 256
 func appendRenewal(dst []byte, r renewal) []byte {
 	dst = appendPeer(dst, r.member.Peer())
 	for _, a := range []string{r.member.Cluster, r.member.Gossip, r.member.Client, r.member.Admin, r.replaces} {
-		dst = appendString(dst, a)
+		dst = wire.AppendBytes(dst, a)
 	}
 	dst = binary.AppendUvarint(dst, r.version)
 	gone := r.gone[:min(len(r.gone), goneMax)]
@@ -31,27 +33,27 @@ func appendRenewal(dst []byte, r renewal) []byte {
 	for _, p := range gone {
 		dst = appendPeer(dst, p)
 	}
-	dst = appendBool(dst, r.recovering)
+	dst = wire.AppendBool(dst, r.recovering)
 	return appendAttributes(binary.AppendUvarint(dst, uint64(r.coldMs)), r.member.Attributes)
 }
 
 func decodeRenewal(b []byte) (renewal, error) {
-	r := wireReader{b: b}
+	r := newWireReader(b)
 	p := r.peer()
 	v := renewal{member: Member{
 		Node: p.Node, Boot: p.Boot, State: Alive,
-		Cluster: r.string(idMax), Gossip: r.string(idMax), Client: r.string(idMax), Admin: r.string(idMax),
+		Cluster: r.String(idMax), Gossip: r.String(idMax), Client: r.String(idMax), Admin: r.String(idMax),
 	}}
-	v.replaces = r.string(idMax)
-	v.version = r.uvarint()
-	for range r.count(goneMax) {
+	v.replaces = r.String(idMax)
+	v.version = r.Uvarint()
+	for range r.UpTo(goneMax) {
 		v.gone = append(v.gone, r.peer())
 	}
-	v.recovering = r.bool()
-	v.coldMs = int64(r.uvarint())
+	v.recovering = r.Bool()
+	v.coldMs = int64(r.Uvarint())
 	v.member.Attributes = r.attributes()
-	if r.err == nil && (p.Node == "" || p.Boot == "") {
-		r.fail()
+	if r.Err == nil && (p.Node == "" || p.Boot == "") {
+		r.Fail(errWire)
 	}
 	if err := r.end(); err != nil {
 		return renewal{}, err
@@ -88,21 +90,21 @@ type answer struct {
 func appendAnswer(dst []byte, a answer) []byte {
 	dst = append(dst, byte(a.verdict))
 	for _, s := range []string{a.node, a.addr, a.boot} {
-		dst = appendString(dst, s)
+		dst = wire.AppendBytes(dst, s)
 	}
 	dst = binary.AppendUvarint(dst, uint64(a.ttl/time.Millisecond))
-	dst = appendBool(dst, a.recovering)
+	dst = wire.AppendBool(dst, a.recovering)
 	return binary.AppendUvarint(dst, uint64(a.coldMs))
 }
 
 func decodeAnswer(b []byte) (answer, error) {
-	r := wireReader{b: b}
-	a := answer{verdict: verdict(r.byte()), node: r.string(idMax), addr: r.string(idMax), boot: r.string(idMax)}
-	a.ttl = time.Duration(r.count(int(time.Hour/time.Millisecond))) * time.Millisecond
-	a.recovering = r.bool()
-	a.coldMs = int64(r.uvarint())
-	if r.err == nil && (a.verdict < verdictGranted || a.verdict > verdictChallenge) {
-		r.fail()
+	r := newWireReader(b)
+	a := answer{verdict: verdict(r.Byte()), node: r.String(idMax), addr: r.String(idMax), boot: r.String(idMax)}
+	a.ttl = time.Duration(r.UpTo(int(time.Hour/time.Millisecond))) * time.Millisecond
+	a.recovering = r.Bool()
+	a.coldMs = int64(r.Uvarint())
+	if r.Err == nil && (a.verdict < verdictGranted || a.verdict > verdictChallenge) {
+		r.Fail(errWire)
 	}
 	if err := r.end(); err != nil {
 		return answer{}, err

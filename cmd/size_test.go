@@ -14,7 +14,7 @@ import (
 const maxMethods = 50
 
 // sizeLimited lists the packages, with those below them, whose types tend to absorb every new feature.
-var sizeLimited = []string{"cmd/node"}
+var sizeLimited = []string{"cluster", "cmd/node"}
 
 // stricterLimits are by package and type.
 var stricterLimits = map[string]int{"cmd/node.boot": 30}

@@ -4,7 +4,7 @@ package backoff
 import "time"
 
 // Next returns twice the previous delay, within first and limit. A previous delay of zero gives first.
-func Next(previous, first, limit time.Duration) time.Duration {
+func Next[T ~int64 | ~uint64](previous, first, limit T) T {
 	if previous > limit/2 {
 		return limit
 	}

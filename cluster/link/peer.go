@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/cluster/backoff"
 	"innkeeper/cluster/rawsocket"
 )
 
@@ -275,7 +276,7 @@ func (p *peerLink) nudge() {
 
 // run keeps the outbound connection up until ctx ends.
 func (p *peerLink) run(ctx context.Context) {
-	backoff, lost := backoffMin, time.Now()
+	delay, lost := backoffMin, time.Now()
 	for {
 		out, err := p.dial(ctx)
 		if err == nil {
@@ -284,7 +285,7 @@ func (p *peerLink) run(ctx context.Context) {
 			p.links.log.Debug("link broke", "peer", p.node, "reason", err)
 			lost = time.Now()
 			if ctx.Err() == nil && lost.Sub(began) > backoffMax {
-				backoff = backoffMin
+				delay = backoffMin
 				continue // it stood for a while: the first attempt after it is due at once
 			}
 		}
@@ -292,15 +293,15 @@ func (p *peerLink) run(ctx context.Context) {
 			return
 		}
 		p.logRefusal(err)
-		timer := time.NewTimer(backoff)
+		timer := time.NewTimer(delay)
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
 			if !errors.Is(err, syscall.ECONNREFUSED) || time.Since(lost) > eagerFor {
-				backoff = min(2*backoff, backoffMax)
+				delay = backoff.Next(delay, backoffMin, backoffMax)
 			}
 		case <-p.wake:
-			backoff = backoffMin
+			delay = backoffMin
 		}
 		timer.Stop()
 	}

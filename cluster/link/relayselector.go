@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"innkeeper/cluster/backoff"
 )
 
 const (
@@ -113,7 +115,7 @@ func (f *relaySelector) watch(p *peerLink, w *pathWatch, now time.Time) {
 // search looks for a working path to a peer whose link is down or unresponsive.
 func (f *relaySelector) search(p *peerLink, w *pathWatch) {
 	defer func() { w.next = time.Now().Add(w.backoff) }()
-	w.backoff = min(max(pathTick, 2*w.backoff), searchEveryMax)
+	w.backoff = backoff.Next(w.backoff, pathTick, searchEveryMax)
 	current, paths := p.via(), f.findRelays(p.node)
 	if len(current) > 0 && !slices.ContainsFunc(paths, func(via []string) bool { return slices.Equal(via, current) }) {
 		paths = append(paths, current)

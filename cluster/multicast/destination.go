@@ -2,6 +2,8 @@ package multicast
 
 import (
 	"github.com/cespare/xxhash/v2"
+
+	"innkeeper/cluster/backoff"
 )
 
 const (
@@ -90,7 +92,7 @@ type path struct {
 	probe     ticks  // the probe that is under way; 0 if there is none
 	nextProbe ticks  // the earliest time for the next probe
 	verify    bool   // probe although the path is working
-	retry     backoff
+	retry     retryDelay
 }
 
 type pathState uint8
@@ -111,15 +113,15 @@ const (
 	backoffReset = 120 * second
 )
 
-// backoff spaces out retries, because every failure can delay messages.
-type backoff struct{ wait, last ticks }
+// retryDelay spaces out retries, because every failure can delay messages.
+type retryDelay struct{ wait, last ticks }
 
 // next records a failure and returns when to retry.
-func (b *backoff) next(now ticks) ticks {
+func (b *retryDelay) next(now ticks) ticks {
 	if b.last == 0 || now-b.last > backoffReset {
 		b.wait = 0
 	} else {
-		b.wait = min(max(2*b.wait, 2*second), backoffMax)
+		b.wait = backoff.Next(b.wait, 2*second, backoffMax)
 	}
 	b.last = now
 	return now + b.wait

@@ -17,7 +17,7 @@ type region struct {
 	slots     []*destination // nil where a slot is free; changed only under the sender's write lock
 	forwarder *destination   // nil if there is none
 	appointAt ticks          // the earliest time for the next forwarder
-	retry     backoff
+	retry     retryDelay
 	header    []byte  // scratch
 	frame     forward // scratch
 

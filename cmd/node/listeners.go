@@ -9,8 +9,8 @@ import (
 
 	"innkeeper/cmd/internal/neterr"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/dnswait"
 	"innkeeper/cmd/node/internal/server"
-	"innkeeper/cmd/node/ownnames"
 	"innkeeper/transport/certs"
 )
 
@@ -34,11 +34,11 @@ func (l *listeners) close() {
 	}
 }
 
-// bind listens on all addresses, or on none. An *ownnames.Error says that it is worth another try.
+// bind listens on all addresses, or on none. An *dnswait.Error says that it is worth another try.
 func (n *Node) bind() (*listeners, error) {
 	l, addr := &listeners{}, *n.addr.Load()
 	var errs []error
-	var names ownnames.Error
+	var names dnswait.Error
 	failed := func(key, addr, how string, err error) {
 		err = fmt.Errorf("%s: cannot listen on %s%s: %w%s", key, addr, how, err, listenRemedy(err))
 		names.Add(addr, err, n.net.Listen)

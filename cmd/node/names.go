@@ -8,13 +8,13 @@ import (
 	"net/http"
 	"time"
 
-	"innkeeper/cmd/node/ownnames"
+	"innkeeper/cmd/node/internal/dnswait"
 )
 
-// awaitsGossip turns an error of making the cluster into an *ownnames.Error if it is about the name that gossip advertises, which has
+// awaitsGossip turns an error of making the cluster into an *dnswait.Error if it is about the name that gossip advertises, which has
 // to be told as an IP address.
 func (n *Node) awaitsGossip(err error) error {
-	var names ownnames.Error
+	var names dnswait.Error
 	addr := n.cfg.Node.GossipAdvertise
 	if dns, unresolved := errors.AsType[*net.DNSError](err); unresolved && names.Add(addr, fmt.Errorf("node.gossip_advertise: cannot resolve %s: %w", addr, dns), nil) {
 		return &names
@@ -24,7 +24,7 @@ func (n *Node) awaitsGossip(err error) error {
 
 // await waits until names can be used. Meanwhile the admin listener, if it can be had, says that the process is alive and what
 // it waits for. again is false when the node is to stop instead.
-func (n *Node) await(ctx context.Context, names *ownnames.Error) (again bool, err error) {
+func (n *Node) await(ctx context.Context, names *dnswait.Error) (again bool, err error) {
 	n.waits.Store(names)
 	defer n.waits.Store(nil)
 	defer n.serveWaiting(names)()
@@ -45,7 +45,7 @@ func (n *Node) await(ctx context.Context, names *ownnames.Error) (again bool, er
 }
 
 // serveWaiting answers on the admin listener, if it can be had, until the function is called that it returns.
-func (n *Node) serveWaiting(names *ownnames.Error) (end func()) {
+func (n *Node) serveWaiting(names *dnswait.Error) (end func()) {
 	if n.AdminAddr() == "" {
 		return func() {}
 	}

@@ -16,10 +16,10 @@ import (
 	"innkeeper/cluster/secure"
 	"innkeeper/cluster/stall"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/dnswait"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/cmd/node/internal/tlscerts"
-	"innkeeper/cmd/node/ownnames"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/issuers"
@@ -77,9 +77,9 @@ type Node struct {
 	ownsDisk bool
 	repairs  repairs // of Run's goroutine
 	certs    tlscerts.Set
-	tracer   *tracing.Tracer                // nil: tracing is off
-	addr     atomic.Pointer[addresses]      // as bound: port 0 and names are resolved when they are
-	waits    atomic.Pointer[ownnames.Error] // what Run waits for; nil for nothing
+	tracer   *tracing.Tracer               // nil: tracing is off
+	addr     atomic.Pointer[addresses]     // as bound: port 0 and names are resolved when they are
+	waits    atomic.Pointer[dnswait.Error] // what Run waits for; nil for nothing
 
 	role       role
 	live       *liveconfig.Store
@@ -137,7 +137,7 @@ func New(o Options) (*Node, error) {
 	c := n.cfg.Node
 	n.addr.Store(&addresses{client: c.Listen, admin: c.AdminListen, cluster: c.ClusterListen, gossip: c.GossipListen})
 	l, err := n.bind()
-	if _, wait := errors.AsType[*ownnames.Error](err); err != nil && !wait {
+	if _, wait := errors.AsType[*dnswait.Error](err); err != nil && !wait {
 		if n.ownsDisk {
 			n.disk.Close()
 		}
@@ -174,7 +174,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer end()
 	for {
 		b, err := n.begin(ctx)
-		if names, wait := errors.AsType[*ownnames.Error](err); wait {
+		if names, wait := errors.AsType[*dnswait.Error](err); wait {
 			if again, err := n.await(ctx, names); !again {
 				return err
 			}

@@ -1,6 +1,6 @@
-// Package ownnames waits for the names in a node's own addresses. Orchestrators start a container before, or while, its name gets known, so
+// Package dnswait waits for the names in a node's own addresses. Orchestrators start a container before, or while, its name gets known, so
 // the node waits for them as it does for the nodes to join.
-package ownnames
+package dnswait
 
 import (
 	"context"

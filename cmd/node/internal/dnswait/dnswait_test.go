@@ -1,4 +1,4 @@
-package ownnames
+package dnswait
 
 import (
 	"context"
