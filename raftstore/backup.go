@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"innkeeper/cluster/wire"
 )
 
 // A backup is a magic string, a frame that says what is in it, a snapshot, and the SHA-256 of all that. Frames are those
@@ -32,7 +34,7 @@ type BackupInfo struct {
 }
 
 func (i *BackupInfo) append(dst []byte) []byte {
-	dst = appendBytes(dst, i.ClusterID)
+	dst = wire.AppendBytes(dst, i.ClusterID)
 	dst = binary.AppendUvarint(dst, i.LastSeq)
 	dst = binary.AppendUvarint(dst, i.Index)
 	dst = binary.AppendVarint(dst, i.TimeMs)
@@ -41,12 +43,12 @@ func (i *BackupInfo) append(dst []byte) []byte {
 }
 
 func decodeBackupInfo(b []byte) (BackupInfo, error) {
-	d := decoder{rest: b}
+	d := wire.Reader{Rest: b}
 	i := BackupInfo{
-		ClusterID: d.string(stringBytesMax), LastSeq: d.uvarint(), Index: d.uvarint(), TimeMs: d.varint(),
-		Partitions: int(d.uvarint()), Occupied: int(d.uvarint()),
+		ClusterID: d.String(stringBytesMax), LastSeq: d.Uvarint(), Index: d.Uvarint(), TimeMs: d.Varint(),
+		Partitions: int(d.Uvarint()), Occupied: int(d.Uvarint()),
 	}
-	return i, d.end()
+	return i, d.End()
 }
 
 // Backup writes what this node has applied, as it is at one moment, while the log goes on. That is its last snapshot until a

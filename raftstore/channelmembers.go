@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/wire"
 )
 
 // Channel members are the users that are present on a channel, as opposed to the members of the cluster. They are stored like occupied
@@ -38,12 +39,12 @@ func splitMemberKey(key []byte) (channel, user []byte) {
 }
 
 // checkMemberKey fails the decoder if t is a member transition with a malformed key.
-func (t *rawTransition) checkMemberKey(d *decoder) {
+func (t *rawTransition) checkMemberKey(d *wire.Reader) {
 	if !t.kind.hasMemberKey() {
 		return
 	}
 	if _, user := splitMemberKey(t.name); len(user) == 0 {
-		d.fail(errors.New("member event without a user"))
+		d.Fail(errors.New("member event without a user"))
 	}
 }
 
@@ -63,9 +64,9 @@ func (t *rawTransition) key() key {
 
 // hasMemberTransitions reports whether valid records contain a transition with a member key.
 func hasMemberTransitions(records []byte) bool {
-	for d := (decoder{rest: records}); len(d.rest) > 0; {
+	for d := (wire.Reader{Rest: records}); len(d.Rest) > 0; {
 		r := readRecord(&d)
-		body := decoder{rest: r.body}
+		body := wire.Reader{Rest: r.body}
 		var t rawTransition
 		for range r.count {
 			if t.read(&body); t.kind.hasMemberKey() {

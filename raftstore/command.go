@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/workers"
 )
 
@@ -86,7 +87,7 @@ func (c command) head(dst []byte) []byte { return append(dst, byte(c), commandVe
 // splitCommand takes the two leading bytes off an entry.
 func splitCommand(b []byte) (command, []byte, error) {
 	if len(b) < 2 {
-		return 0, nil, fmt.Errorf("command: %w", errShort)
+		return 0, nil, fmt.Errorf("command: %w", wire.ErrShort)
 	}
 	c := command(b[0])
 	if sinceLevel[c] == 0 {
@@ -105,15 +106,15 @@ type clusterInit struct {
 }
 
 func (c clusterInit) append(dst []byte) []byte {
-	dst = appendBytes(cmdInit.head(dst), c.clusterID)
+	dst = wire.AppendBytes(cmdInit.head(dst), c.clusterID)
 	return binary.AppendUvarint(dst, uint64(c.partitions))
 }
 
 func decodeInit(b []byte) (clusterInit, error) {
-	d := decoder{rest: b}
-	c := clusterInit{clusterID: d.string(stringBytesMax)}
-	n := d.uvarint()
-	if err := d.end(); err != nil {
+	d := wire.Reader{Rest: b}
+	c := clusterInit{clusterID: d.String(stringBytesMax)}
+	n := d.Uvarint()
+	if err := d.End(); err != nil {
 		return clusterInit{}, err
 	}
 	if c.clusterID == "" || n == 0 || n > partitionsMax {
@@ -124,27 +125,27 @@ func decodeInit(b []byte) (clusterInit, error) {
 }
 
 func appendMember(dst []byte, m *Member) []byte {
-	dst = appendBytes(dst, m.Node)
-	dst = appendBytes(dst, m.Boot)
+	dst = wire.AppendBytes(dst, m.Node)
+	dst = wire.AppendBytes(dst, m.Boot)
 	dst = append(dst, byte(m.State))
-	dst = appendBytes(dst, m.Cluster)
-	dst = appendBytes(dst, m.Gossip)
-	dst = appendBytes(dst, m.Client)
-	return appendBytes(dst, m.Admin)
+	dst = wire.AppendBytes(dst, m.Cluster)
+	dst = wire.AppendBytes(dst, m.Gossip)
+	dst = wire.AppendBytes(dst, m.Client)
+	return wire.AppendBytes(dst, m.Admin)
 }
 
-func readMember(d *decoder) Member {
+func readMember(d *wire.Reader) Member {
 	m := Member{
-		Node:    d.string(stringBytesMax),
-		Boot:    d.string(stringBytesMax),
-		State:   MemberState(d.byte()),
-		Cluster: d.string(stringBytesMax),
-		Gossip:  d.string(stringBytesMax),
-		Client:  d.string(stringBytesMax),
-		Admin:   d.string(stringBytesMax),
+		Node:    d.String(stringBytesMax),
+		Boot:    d.String(stringBytesMax),
+		State:   MemberState(d.Byte()),
+		Cluster: d.String(stringBytesMax),
+		Gossip:  d.String(stringBytesMax),
+		Client:  d.String(stringBytesMax),
+		Admin:   d.String(stringBytesMax),
 	}
-	if d.err == nil && (m.State < Alive || m.State > Dead || m.Node == "") {
-		d.fail(fmt.Errorf("member %q in state %d", m.Node, m.State))
+	if d.Err == nil && (m.State < Alive || m.State > Dead || m.Node == "") {
+		d.Fail(fmt.Errorf("member %q in state %d", m.Node, m.State))
 	}
 	return m
 }
@@ -157,46 +158,46 @@ func (c *MembershipChange) append(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(c.Forget)))
 	for _, node := range c.Forget {
-		dst = appendBytes(dst, node)
+		dst = wire.AppendBytes(dst, node)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(c.Slots)))
 	for _, s := range c.Slots {
 		dst = binary.AppendUvarint(dst, uint64(s.Part))
-		dst = appendBytes(dst, s.Owner)
-		dst = appendBytes(dst, s.Follower)
-		dst = appendBool(dst, s.Bump)
+		dst = wire.AppendBytes(dst, s.Owner)
+		dst = wire.AppendBytes(dst, s.Follower)
+		dst = wire.AppendBool(dst, s.Bump)
 	}
-	dst = appendBool(dst, c.Cold)
+	dst = wire.AppendBool(dst, c.Cold)
 	return binary.AppendVarint(dst, c.TimeMs)
 }
 
 func decodeMembership(b []byte) (*MembershipChange, error) {
-	d := decoder{rest: b}
-	c := &MembershipChange{IfVersion: d.uvarint()}
-	for range d.count(membersMax) {
+	d := wire.Reader{Rest: b}
+	c := &MembershipChange{IfVersion: d.Uvarint()}
+	for range d.Count(membersMax) {
 		c.Members = append(c.Members, readMember(&d))
 	}
-	for range d.count(membersMax) {
-		c.Forget = append(c.Forget, d.string(stringBytesMax))
+	for range d.Count(membersMax) {
+		c.Forget = append(c.Forget, d.String(stringBytesMax))
 	}
-	for range d.count(partitionsMax) {
-		part := d.uvarint()
+	for range d.Count(partitionsMax) {
+		part := d.Uvarint()
 		if part >= partitionsMax {
-			d.fail(fmt.Errorf("partition %d is out of bounds", part))
+			d.Fail(fmt.Errorf("partition %d is out of bounds", part))
 		}
 		c.Slots = append(c.Slots, SlotChange{
 			Part:     uint32(part),
-			Owner:    d.string(stringBytesMax),
-			Follower: d.string(stringBytesMax),
-			Bump:     d.bool(),
+			Owner:    d.String(stringBytesMax),
+			Follower: d.String(stringBytesMax),
+			Bump:     d.Bool(),
 		})
-		if d.err != nil {
+		if d.Err != nil {
 			break
 		}
 	}
-	c.Cold = d.bool()
-	c.TimeMs = d.varint()
-	if err := d.end(); err != nil {
+	c.Cold = d.Bool()
+	c.TimeMs = d.Varint()
+	if err := d.End(); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -209,14 +210,14 @@ type cursorChange struct {
 }
 
 func (c cursorChange) append(dst []byte, cmd command) []byte {
-	dst = appendBytes(cmd.head(dst), c.sink)
+	dst = wire.AppendBytes(cmd.head(dst), c.sink)
 	return binary.AppendUvarint(dst, c.seq)
 }
 
 func decodeCursor(b []byte) (cursorChange, error) {
-	d := decoder{rest: b}
-	c := cursorChange{sink: d.string(stringBytesMax), seq: d.uvarint()}
-	if err := d.end(); err != nil {
+	d := wire.Reader{Rest: b}
+	c := cursorChange{sink: d.String(stringBytesMax), seq: d.Uvarint()}
+	if err := d.End(); err != nil {
 		return cursorChange{}, err
 	}
 	if c.sink == "" {
@@ -236,9 +237,9 @@ func appendFold(dst []byte, seq uint64) []byte {
 }
 
 func decodeTrim(b []byte) (uint64, error) {
-	d := decoder{rest: b}
-	seq := d.uvarint()
-	return seq, d.end()
+	d := wire.Reader{Rest: b}
+	seq := d.Uvarint()
+	return seq, d.End()
 }
 
 // checkCommand makes sure that every node can decode a command before it is put in the log.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"innkeeper/cluster/wire"
 )
 
 // The events from first to last lie in chunks of a fixed number of seqs, each one byte string with the offset of every
@@ -57,8 +59,8 @@ func (l *eventLog) append(t *rawTransition, ends uint64, sinceMs int64) {
 	c := l.chunks[len(l.chunks)-1]
 	c.off[l.last%chunkEvents] = uint32(len(c.data))
 	c.data = append(c.data, byte(t.kind))
-	c.data = appendBytes(c.data, t.app)
-	c.data = appendBytes(c.data, t.name)
+	c.data = wire.AppendBytes(c.data, t.app)
+	c.data = wire.AppendBytes(c.data, t.name)
 	c.data = binary.AppendVarint(c.data, t.timeMs)
 	if t.kind.ends() {
 		c.data = binary.AppendUvarint(c.data, l.last-ends)
@@ -101,24 +103,24 @@ type rawEvent struct {
 }
 
 // readEvent reads the event of that seq off d.
-func readEvent(d *decoder, seq uint64) rawEvent {
+func readEvent(d *wire.Reader, seq uint64) rawEvent {
 	e := rawEvent{seq: seq}
-	e.kind = Kind(d.byte())
-	e.app = d.bytes(appBytesMax)
-	e.name = d.bytes(nameBytesMax)
-	e.timeMs = d.varint()
+	e.kind = Kind(d.Byte())
+	e.app = d.Bytes(appBytesMax)
+	e.name = d.Bytes(nameBytesMax)
+	e.timeMs = d.Varint()
 	e.checkMemberKey(d)
 	switch e.kind {
 	case Occupied, Opened, LimitNear, LimitOver, MemberAdded, RegionActive:
 	case Vacated, Closed, MemberRemoved, RegionInactive:
-		back := d.uvarint()
+		back := d.Uvarint()
 		if back == 0 || back >= seq {
-			d.fail(fmt.Errorf("event %d ends event %d before it", seq, back))
+			d.Fail(fmt.Errorf("event %d ends event %d before it", seq, back))
 		}
 		e.ends = seq - back
-		e.sinceMs = e.timeMs - d.varint()
+		e.sinceMs = e.timeMs - d.Varint()
 	default:
-		d.fail(fmt.Errorf("event %d has kind %d", seq, e.kind))
+		d.Fail(fmt.Errorf("event %d has kind %d", seq, e.kind))
 	}
 	return e
 }
@@ -138,12 +140,12 @@ func (v eventView) walkRaw(seq uint64, yield func(e *rawEvent, raw []byte) bool)
 			data = c.data // sealed: later chunks exist
 		}
 		raw := data[c.off[seq%chunkEvents]:]
-		d := decoder{rest: raw}
+		d := wire.Reader{Rest: raw}
 		e := readEvent(&d, seq)
-		if d.err != nil {
-			panic(fmt.Sprintf("raftstore: event %d: %v", seq, d.err))
+		if d.Err != nil {
+			panic(fmt.Sprintf("raftstore: event %d: %v", seq, d.Err))
 		}
-		if !yield(&e, raw[:len(raw)-len(d.rest)]) {
+		if !yield(&e, raw[:len(raw)-len(d.Rest)]) {
 			return
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"innkeeper/cluster/wire"
 )
 
 // CursorReach bounds how far ahead of its cursor a sink may be: who delivers events never sends one whose seq is above
@@ -62,14 +64,14 @@ func (f fold) walk(after uint64, yield func(e *rawEvent, raw []byte) bool) {
 // walk decodes a chunk. errStopped when yield said so.
 func (c *foldChunk) walk(yield func(e *rawEvent, raw []byte) bool) error {
 	seq := c.first
-	for d := (decoder{rest: c.data}); len(d.rest) > 0; {
-		seq += d.uvarint()
-		start := d.rest
+	for d := (wire.Reader{Rest: c.data}); len(d.Rest) > 0; {
+		seq += d.Uvarint()
+		start := d.Rest
 		e := readEvent(&d, seq)
-		if d.err != nil {
-			return d.err
+		if d.Err != nil {
+			return d.Err
 		}
-		if !yield(&e, start[:len(start)-len(d.rest)]) {
+		if !yield(&e, start[:len(start)-len(d.Rest)]) {
 			return errStopped
 		}
 	}
@@ -207,12 +209,12 @@ func (f fold) write(fw *frameWriter) {
 }
 
 func (f *fold) load(b []byte) error {
-	d := decoder{rest: b}
-	c := &foldChunk{first: d.uvarint(), count: int(d.uvarint())}
-	if d.err != nil {
-		return d.err
+	d := wire.Reader{Rest: b}
+	c := &foldChunk{first: d.Uvarint(), count: int(d.Uvarint())}
+	if d.Err != nil {
+		return d.Err
 	}
-	c.data, c.last = slices.Clone(d.rest), 0
+	c.data, c.last = slices.Clone(d.Rest), 0
 	if n := len(f.chunks); n > 0 {
 		c.last = f.chunks[n-1].last
 	}

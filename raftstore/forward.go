@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"innkeeper/cluster/wire"
 )
 
 // What Forwarder carries. A request is a byte that says what it asks, a version, and
@@ -44,7 +46,7 @@ const (
 
 func splitForward(b []byte) (kind byte, body []byte, err error) {
 	if len(b) < 2 {
-		return 0, nil, errShort
+		return 0, nil, wire.ErrShort
 	}
 	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardIndex {
 		return 0, nil, fmt.Errorf("unknown kind %d version %d", b[0], b[1])
@@ -75,30 +77,30 @@ func appendRefusal(dst []byte, err error) []byte {
 
 // decodeAnswer returns the verdicts, or the refusal as an error: NotLeaderError or ErrUnknownOutcome.
 func decodeAnswer(b []byte) ([]verdict, error) {
-	d := decoder{rest: b}
-	switch status := d.byte(); status {
+	d := wire.Reader{Rest: b}
+	switch status := d.Byte(); status {
 	case statusAnswered:
 		var verdicts []verdict
-		for range d.count(recordBytesMax) {
-			v := verdict{outcome(d.byte()), d.uvarint()}
-			if d.err == nil && (v.outcome < outcomeDone || v.outcome > outcomeGap) {
-				d.fail(fmt.Errorf("unknown outcome %d", v.outcome))
+		for range d.Count(recordBytesMax) {
+			v := verdict{outcome(d.Byte()), d.Uvarint()}
+			if d.Err == nil && (v.outcome < outcomeDone || v.outcome > outcomeGap) {
+				d.Fail(fmt.Errorf("unknown outcome %d", v.outcome))
 			}
-			if d.err != nil {
+			if d.Err != nil {
 				break
 			}
 			verdicts = append(verdicts, v)
 		}
-		if err := d.end(); err != nil {
+		if err := d.End(); err != nil {
 			return nil, fmt.Errorf("%w: leader's answer: %w", ErrUnknownOutcome, err)
 		}
 		return verdicts, nil
 	case statusNotLeader:
-		return nil, &NotLeaderError{Leader: string(d.rest)}
+		return nil, &NotLeaderError{Leader: string(d.Rest)}
 	case statusUnknown:
-		return nil, fmt.Errorf("%w: the leader reported: %s", ErrUnknownOutcome, d.rest)
+		return nil, fmt.Errorf("%w: the leader reported: %s", ErrUnknownOutcome, d.Rest)
 	case statusOlder:
-		return nil, &OlderError{string(d.rest)}
+		return nil, &OlderError{string(d.Rest)}
 	default:
 		return nil, fmt.Errorf("%w: leader's answer has status %d", ErrUnknownOutcome, status)
 	}
@@ -111,9 +113,9 @@ func appendNewest(dst []byte, seq uint64) []byte {
 // decodeNewest returns the seq, or the refusal as decodeAnswer does.
 func decodeNewest(b []byte) (uint64, error) {
 	if len(b) > 0 && b[0] == statusNewest {
-		d := decoder{rest: b[1:]}
-		seq := d.uvarint()
-		if err := d.end(); err != nil {
+		d := wire.Reader{Rest: b[1:]}
+		seq := d.Uvarint()
+		if err := d.End(); err != nil {
 			return 0, fmt.Errorf("%w: leader's answer: %w", ErrUnknownOutcome, err)
 		}
 		return seq, nil

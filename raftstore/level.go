@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/wire"
 )
 
 // Level says how much of the language of the partition log and of the links a node understands. It is what etcd calls the
@@ -109,16 +110,16 @@ type Reader struct {
 }
 
 func (r *Reader) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(appendBytes(dst, r.boot), uint64(r.Level))
+	dst = binary.AppendUvarint(wire.AppendBytes(dst, r.boot), uint64(r.Level))
 	return append(dst, r.Release...)
 }
 
 // decodeReader reads the row of a node. One that a later version laid out otherwise counts as none.
 func decodeReader(node string, b []byte) (Reader, bool) {
-	d := decoder{rest: b}
-	r := Reader{Node: node, boot: d.string(stringBytesMax), Level: Level(d.uvarint())}
-	r.Release = string(d.rest)
-	return r, d.err == nil && r.Level >= LevelReleased
+	d := wire.Reader{Rest: b}
+	r := Reader{Node: node, boot: d.String(stringBytesMax), Level: Level(d.Uvarint())}
+	r.Release = string(d.Rest)
+	return r, d.Err == nil && r.Level >= LevelReleased
 }
 
 // readersOf lists all that read the log: members, and servers that are no members yet. A dead member reads it when it returns, as

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/cluster/wire"
 )
 
 // A stored entry is
@@ -24,7 +26,7 @@ func appendLogEntry(dst []byte, l *raft.Log) []byte {
 		ns = l.AppendedAt.UnixNano()
 	}
 	dst = binary.AppendVarint(dst, ns)
-	dst = appendBytes(dst, l.Extensions)
+	dst = wire.AppendBytes(dst, l.Extensions)
 	dst = append(dst, l.Data...)
 	binary.LittleEndian.PutUint32(dst[start:], crc32.Checksum(dst[start+4:], castagnoli))
 	return dst
@@ -33,25 +35,25 @@ func appendLogEntry(dst []byte, l *raft.Log) []byte {
 // decodeLogEntry fills in l, whose bytes alias b.
 func decodeLogEntry(b []byte, index uint64, l *raft.Log) error {
 	if len(b) < 6 {
-		return fmt.Errorf("entry %d: %w", index, errShort)
+		return fmt.Errorf("entry %d: %w", index, wire.ErrShort)
 	}
 	if got, want := crc32.Checksum(b[4:], castagnoli), binary.LittleEndian.Uint32(b); got != want {
 		return fmt.Errorf("entry %d: checksum %08x, want %08x", index, got, want)
 	}
-	d := decoder{rest: b[4:]}
-	if v := d.byte(); v != logEntryVersion {
+	d := wire.Reader{Rest: b[4:]}
+	if v := d.Byte(); v != logEntryVersion {
 		return fmt.Errorf("entry %d: unknown version %d", index, v)
 	}
-	*l = raft.Log{Index: index, Type: raft.LogType(d.byte()), Term: d.uvarint()}
-	if ns := d.varint(); ns != 0 {
+	*l = raft.Log{Index: index, Type: raft.LogType(d.Byte()), Term: d.Uvarint()}
+	if ns := d.Varint(); ns != 0 {
 		l.AppendedAt = time.Unix(0, ns)
 	}
-	if ext := d.bytes(len(d.rest)); len(ext) > 0 {
+	if ext := d.Bytes(len(d.Rest)); len(ext) > 0 {
 		l.Extensions = ext
 	}
-	l.Data = d.rest
-	if d.err != nil {
-		return fmt.Errorf("entry %d: %w", index, d.err)
+	l.Data = d.Rest
+	if d.Err != nil {
+		return fmt.Errorf("entry %d: %w", index, d.Err)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"time"
+
+	"innkeeper/cluster/wire"
 )
 
 // keyManifest of the stable store holds the encoded manifest. A data directory keeps it in manifestFile instead.
@@ -19,16 +21,16 @@ type manifest struct {
 }
 
 func (m manifest) encode() []byte {
-	b := appendBytes(appendBytes(nil, m.node), m.cluster)
-	return appendChecksum(appendBool(binary.AppendUvarint(b, uint64(m.writer)), m.redundant))
+	b := wire.AppendBytes(wire.AppendBytes(nil, m.node), m.cluster)
+	return appendChecksum(wire.AppendBool(binary.AppendUvarint(b, uint64(m.writer)), m.redundant))
 }
 
 // decodeManifest returns the zero manifest for one that is missing or damaged. A later version may append fields.
 func decodeManifest(b []byte) manifest {
 	body, _ := cutChecksum(b)
-	d := decoder{rest: body}
-	m := manifest{node: d.string(stringBytesMax), cluster: d.string(stringBytesMax), writer: Level(d.uvarint()), redundant: d.bool()}
-	if d.err != nil {
+	d := wire.Reader{Rest: body}
+	m := manifest{node: d.String(stringBytesMax), cluster: d.String(stringBytesMax), writer: Level(d.Uvarint()), redundant: d.Bool()}
+	if d.Err != nil {
 		return manifest{}
 	}
 	return m

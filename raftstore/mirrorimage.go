@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"innkeeper/cluster/wire"
 )
 
 // mirrorPageBytes is the amount of row data after which a page ends. It keeps a page far below the size limit of a response.
@@ -44,22 +46,22 @@ func (m *image) request(wait bool) mirrorRequest {
 }
 
 func (r mirrorRequest) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(appendBool(dst, r.wait), r.version)
-	dst = appendBytes(binary.AppendUvarint(dst, r.term), r.leader)
+	dst = binary.AppendUvarint(wire.AppendBool(dst, r.wait), r.version)
+	dst = wire.AppendBytes(binary.AppendUvarint(dst, r.term), r.leader)
 	for name, version := range r.tables {
-		dst = binary.AppendUvarint(appendBytes(dst, name), version)
+		dst = binary.AppendUvarint(wire.AppendBytes(dst, name), version)
 	}
 	return dst
 }
 
 func decodeMirrorRequest(b []byte) (mirrorRequest, error) {
-	d := decoder{rest: b}
-	r := mirrorRequest{wait: d.bool(), version: d.uvarint(), term: d.uvarint(), leader: d.string(stringBytesMax), tables: map[string]uint64{}}
-	for len(d.rest) > 0 {
-		name := d.string(tableNameMax)
-		r.tables[name] = d.uvarint()
+	d := wire.Reader{Rest: b}
+	r := mirrorRequest{wait: d.Bool(), version: d.Uvarint(), term: d.Uvarint(), leader: d.String(stringBytesMax), tables: map[string]uint64{}}
+	for len(d.Rest) > 0 {
+		name := d.String(tableNameMax)
+		r.tables[name] = d.Uvarint()
 	}
-	return r, d.end()
+	return r, d.End()
 }
 
 // mirrorPage is the difference between a source's state and a request.
@@ -147,20 +149,20 @@ func (m *image) with(p *mirrorPage) *image {
 }
 
 func (p *mirrorPage) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(appendBool(dst, p.more), p.index)
-	dst = appendBytes(binary.AppendUvarint(dst, p.term), p.leader)
+	dst = binary.AppendUvarint(wire.AppendBool(dst, p.more), p.index)
+	dst = wire.AppendBytes(binary.AppendUvarint(dst, p.term), p.leader)
 	dst = binary.AppendUvarint(dst, uint64(len(p.servers)))
 	for _, s := range p.servers {
-		dst = appendBool(appendBytes(appendBytes(dst, s.ID), s.Addr), s.Voter)
+		dst = wire.AppendBool(wire.AppendBytes(wire.AppendBytes(dst, s.ID), s.Addr), s.Voter)
 	}
-	if dst = appendBool(dst, p.placement != nil); p.placement != nil {
+	if dst = wire.AppendBool(dst, p.placement != nil); p.placement != nil {
 		// The encoding is that of a snapshot of a state without events.
 		s := newState()
 		s.placement, s.taken = *p.placement, make([]uint64, len(p.placement.slots))
-		dst = appendBytes(appendBytes(dst, s.appendHead(nil)), s.appendLayout(nil))
+		dst = wire.AppendBytes(wire.AppendBytes(dst, s.appendHead(nil)), s.appendLayout(nil))
 	}
 	for _, t := range p.tables {
-		dst = appendBool(binary.AppendUvarint(appendBytes(dst, t.name), t.version), t.pruned)
+		dst = wire.AppendBool(binary.AppendUvarint(wire.AppendBytes(dst, t.name), t.version), t.pruned)
 		dst = binary.AppendUvarint(dst, uint64(len(t.kept)))
 		previous := uint64(0)
 		for _, version := range t.kept {
@@ -168,7 +170,7 @@ func (p *mirrorPage) append(dst []byte) []byte {
 		}
 		dst = binary.AppendUvarint(dst, uint64(len(t.written)))
 		for _, r := range t.written {
-			dst = appendBytes(appendBytes(dst, r.Key), r.Value)
+			dst = wire.AppendBytes(wire.AppendBytes(dst, r.Key), r.Value)
 			dst = binary.AppendUvarint(binary.AppendVarint(dst, r.ExpireMs), r.Version)
 		}
 	}
@@ -176,13 +178,13 @@ func (p *mirrorPage) append(dst []byte) []byte {
 }
 
 func decodeMirrorPage(b []byte) (*mirrorPage, error) {
-	d := decoder{rest: b}
-	p := &mirrorPage{more: d.bool(), index: d.uvarint(), leadership: leadership{term: d.uvarint(), leader: d.string(stringBytesMax)}}
-	for range d.count(membersMax) {
-		p.servers = append(p.servers, ServerInfo{ID: d.string(stringBytesMax), Addr: d.string(stringBytesMax), Voter: d.bool()})
+	d := wire.Reader{Rest: b}
+	p := &mirrorPage{more: d.Bool(), index: d.Uvarint(), leadership: leadership{term: d.Uvarint(), leader: d.String(stringBytesMax)}}
+	for range d.Count(membersMax) {
+		p.servers = append(p.servers, ServerInfo{ID: d.String(stringBytesMax), Addr: d.String(stringBytesMax), Voter: d.Bool()})
 	}
-	if d.bool() {
-		s, head, layout := newState(), d.bytes(len(b)), d.bytes(len(b))
+	if d.Bool() {
+		s, head, layout := newState(), d.Bytes(len(b)), d.Bytes(len(b))
 		err := s.readHead(head)
 		if err == nil && len(layout) > 0 {
 			err = s.loadLayout(layout)
@@ -192,19 +194,19 @@ func decodeMirrorPage(b []byte) (*mirrorPage, error) {
 		}
 		p.placement = &s.placement
 	}
-	for len(d.rest) > 0 {
-		t := tableDelta{name: d.string(tableNameMax), version: d.uvarint(), pruned: d.bool()}
+	for len(d.Rest) > 0 {
+		t := tableDelta{name: d.String(tableNameMax), version: d.Uvarint(), pruned: d.Bool()}
 		previous := uint64(0)
-		for range d.count(len(b)) {
-			previous += d.uvarint()
+		for range d.Count(len(b)) {
+			previous += d.Uvarint()
 			t.kept = append(t.kept, previous)
 		}
-		for n := d.count(len(b)); n > 0 && d.err == nil; n-- {
+		for n := d.Count(len(b)); n > 0 && d.Err == nil; n-- {
 			t.written = append(t.written, Row{
-				Key: d.string(tableKeyMax), Value: slices.Clone(d.bytes(tableValueMax)), ExpireMs: d.varint(), Version: d.uvarint(),
+				Key: d.String(tableKeyMax), Value: slices.Clone(d.Bytes(tableValueMax)), ExpireMs: d.Varint(), Version: d.Uvarint(),
 			})
 		}
 		p.tables = append(p.tables, t)
 	}
-	return p, d.end()
+	return p, d.End()
 }

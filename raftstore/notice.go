@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"innkeeper/cluster/wire"
 )
 
 // Notice notes in a row of a table how things stand, and if that is news it tells apps of it by an event.
@@ -38,35 +40,35 @@ func (s *Store) Notify(ctx context.Context, n Notice) error {
 }
 
 func (n *Notice) append(dst []byte) []byte {
-	dst = appendBytes(cmdNotice.head(dst), n.Table)
-	dst = appendBytes(dst, n.Key)
+	dst = wire.AppendBytes(cmdNotice.head(dst), n.Table)
+	dst = wire.AppendBytes(dst, n.Key)
 	dst = append(dst, n.Level)
-	dst = appendBytes(dst, n.About)
+	dst = wire.AppendBytes(dst, n.About)
 	dst = append(dst, byte(n.Kind))
 	dst = binary.AppendUvarint(dst, uint64(len(n.Apps)))
 	for _, app := range n.Apps {
-		dst = appendBytes(dst, app)
+		dst = wire.AppendBytes(dst, app)
 	}
-	dst = appendBytes(dst, n.Text)
+	dst = wire.AppendBytes(dst, n.Text)
 	return binary.AppendVarint(dst, n.TimeMs)
 }
 
 func decodeNotice(b []byte) (*Notice, error) {
-	d := decoder{rest: b}
-	n := &Notice{Table: d.string(tableNameMax), Key: d.string(tableKeyMax), Level: d.byte(), About: d.bytes(tableValueMax - 1), Kind: Kind(d.byte())}
-	count := d.uvarint()
+	d := wire.Reader{Rest: b}
+	n := &Notice{Table: d.String(tableNameMax), Key: d.String(tableKeyMax), Level: d.Byte(), About: d.Bytes(tableValueMax - 1), Kind: Kind(d.Byte())}
+	count := d.Uvarint()
 	if count > noticeAppsMax {
-		d.fail(fmt.Errorf("%d apps", count))
+		d.Fail(fmt.Errorf("%d apps", count))
 		count = 0
 	}
 	for range count {
-		n.Apps = append(n.Apps, d.string(appBytesMax))
-		if d.err != nil {
+		n.Apps = append(n.Apps, d.String(appBytesMax))
+		if d.Err != nil {
 			break
 		}
 	}
-	n.Text, n.TimeMs = d.string(nameBytesMax), d.varint()
-	if err := d.end(); err != nil {
+	n.Text, n.TimeMs = d.String(nameBytesMax), d.Varint()
+	if err := d.End(); err != nil {
 		return nil, err
 	}
 	if n.Table == "" || n.Key == "" || n.Kind != 0 && n.Kind != LimitNear && n.Kind != LimitOver {

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"innkeeper/cluster/wire"
 )
 
 // The occupied set keeps every occupied channel in the order of enumeration: by hash, app, name. Each partition is a
@@ -60,8 +62,8 @@ func (e *entry) size() int {
 func (e *entry) append(dst []byte, size int) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(size))
 	dst = binary.LittleEndian.AppendUint64(dst, e.hash)
-	dst = appendBytes(dst, e.app)
-	dst = appendBytes(dst, e.name)
+	dst = wire.AppendBytes(dst, e.app)
+	dst = wire.AppendBytes(dst, e.name)
 	dst = binary.AppendUvarint(dst, e.seq)
 	return binary.AppendVarint(dst, e.sinceMs)
 }
@@ -72,13 +74,13 @@ func entryHash(b []byte) uint64 { return binary.LittleEndian.Uint64(b[2:]) }
 // readEntry reads the entry at the start of b, which was written by append.
 func readEntry(b []byte) (entry, error) {
 	if len(b) < entryHeadBytes || entrySize(b) > len(b) || entrySize(b) < entryHeadBytes {
-		return entry{}, errShort
+		return entry{}, wire.ErrShort
 	}
-	d := decoder{rest: b[entryHeadBytes:entrySize(b)]}
-	e := entry{key: key{hash: entryHash(b), app: d.bytes(appBytesMax), name: d.bytes(nameBytesMax)}}
-	e.seq = d.uvarint()
-	e.sinceMs = d.varint()
-	return e, d.end()
+	d := wire.Reader{Rest: b[entryHeadBytes:entrySize(b)]}
+	e := entry{key: key{hash: entryHash(b), app: d.Bytes(appBytesMax), name: d.Bytes(nameBytesMax)}}
+	e.seq = d.Uvarint()
+	e.sinceMs = d.Varint()
+	return e, d.End()
 }
 
 // mustRead is readEntry of what this set has laid out itself.

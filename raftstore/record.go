@@ -3,6 +3,8 @@ package raftstore
 import (
 	"encoding/binary"
 	"fmt"
+
+	"innkeeper/cluster/wire"
 )
 
 // A record is what one owner says about one partition, as a unit: the FSM takes all of it or nothing.
@@ -32,7 +34,7 @@ func appendRecord(dst []byte, r record) []byte {
 	dst = binary.AppendUvarint(dst, r.epoch)
 	dst = binary.AppendUvarint(dst, r.n)
 	dst = binary.AppendUvarint(dst, uint64(r.count))
-	return appendBytes(dst, r.body)
+	return wire.AppendBytes(dst, r.body)
 }
 
 // bodyWriter lays out the body of a record.
@@ -48,13 +50,13 @@ func (w *bodyWriter) add(t *Transition) {
 	if w.count > 0 && w.app == t.App {
 		w.buf = append(w.buf, flags|sameApp)
 	} else {
-		w.buf = appendBytes(append(w.buf, flags), t.App)
+		w.buf = wire.AppendBytes(append(w.buf, flags), t.App)
 		w.app = t.App
 	}
 	if t.Kind.hasMemberKey() {
-		w.buf = appendBytes(w.buf, memberKey(t.Name, t.User))
+		w.buf = wire.AppendBytes(w.buf, memberKey(t.Name, t.User))
 	} else {
-		w.buf = appendBytes(w.buf, t.Name)
+		w.buf = wire.AppendBytes(w.buf, t.Name)
 	}
 	w.buf = binary.AppendVarint(w.buf, t.TimeMs-w.timeMs)
 	w.timeMs = t.TimeMs
@@ -62,16 +64,16 @@ func (w *bodyWriter) add(t *Transition) {
 }
 
 // readRecord takes the next record off d. Its body aliases the input.
-func readRecord(d *decoder) record {
-	part := d.uvarint()
+func readRecord(d *wire.Reader) record {
+	part := d.Uvarint()
 	if part >= partitionsMax {
-		d.fail(fmt.Errorf("partition %d is out of bounds", part))
+		d.Fail(fmt.Errorf("partition %d is out of bounds", part))
 	}
-	r := record{part: uint32(part), epoch: d.uvarint(), n: d.uvarint()}
-	count := d.uvarint()
-	r.body = d.bytes(recordBytesMax)
+	r := record{part: uint32(part), epoch: d.Uvarint(), n: d.Uvarint()}
+	count := d.Uvarint()
+	r.body = d.Bytes(recordBytesMax)
 	if count > uint64(len(r.body)) {
-		d.fail(fmt.Errorf("%d transitions cannot fit in %d bytes", count, len(r.body)))
+		d.Fail(fmt.Errorf("%d transitions cannot fit in %d bytes", count, len(r.body)))
 		return record{}
 	}
 	r.count = int(count)
@@ -86,45 +88,45 @@ type rawTransition struct {
 }
 
 // read fills in the next transition of a body; t carries over from the one before, and starts as the zero value.
-func (t *rawTransition) read(d *decoder) {
-	flags := d.byte()
+func (t *rawTransition) read(d *wire.Reader) {
+	flags := d.Byte()
 	t.kind = Kind(flags & kindMask)
 	if !t.kind.known() {
-		d.fail(fmt.Errorf("unknown kind of transition %d", t.kind))
+		d.Fail(fmt.Errorf("unknown kind of transition %d", t.kind))
 		return
 	}
 	if flags&sameApp == 0 {
-		t.app = d.bytes(appBytesMax)
+		t.app = d.Bytes(appBytesMax)
 	} else if t.app == nil {
-		d.fail(fmt.Errorf("first transition has no app"))
+		d.Fail(fmt.Errorf("first transition has no app"))
 	}
-	t.name = d.bytes(nameBytesMax)
-	t.timeMs += d.varint()
+	t.name = d.Bytes(nameBytesMax)
+	t.timeMs += d.Varint()
 	t.checkMemberKey(d)
 }
 
 // checkRecords walks through all of b and says how many records it holds, or what is wrong with it. What passes can be
 // applied: a leader appends nothing that has not passed, since an entry that cannot be decoded stops every node.
 func checkRecords(b []byte) (int, error) {
-	d := decoder{rest: b}
+	d := wire.Reader{Rest: b}
 	count := 0
-	for d.err == nil && len(d.rest) > 0 {
+	for d.Err == nil && len(d.Rest) > 0 {
 		r := readRecord(&d)
-		if d.err == nil && r.n == 0 {
+		if d.Err == nil && r.n == 0 {
 			return 0, fmt.Errorf("record %d: has number 0, the first one is 1", count)
 		}
-		body := decoder{rest: r.body}
+		body := wire.Reader{Rest: r.body}
 		var t rawTransition
 		for range r.count {
 			t.read(&body)
 		}
-		if err := body.end(); err != nil {
+		if err := body.End(); err != nil {
 			return 0, fmt.Errorf("record %d: %w", count, err)
 		}
 		count++
 	}
-	if d.err != nil {
-		return 0, fmt.Errorf("record %d: %w", count, d.err)
+	if d.Err != nil {
+		return 0, fmt.Errorf("record %d: %w", count, d.Err)
 	}
 	return count, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/wire"
 )
 
 // Repartition cuts the ring anew: as many partitions as there are Slots, placed from the beginning. It is one entry of the
@@ -51,7 +52,7 @@ func (c *Repartition) append(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(names)))
 	for _, node := range names {
-		dst = appendBytes(dst, node)
+		dst = wire.AppendBytes(dst, node)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(c.Slots)))
 	for _, s := range c.Slots {
@@ -62,24 +63,24 @@ func (c *Repartition) append(dst []byte) []byte {
 }
 
 func decodeRepartition(b []byte) (*Repartition, error) {
-	d := decoder{rest: b}
-	c := &Repartition{IfVersion: d.uvarint(), TimeMs: d.varint()}
+	d := wire.Reader{Rest: b}
+	c := &Repartition{IfVersion: d.Uvarint(), TimeMs: d.Varint()}
 	names := []string{""}
-	for range d.count(membersMax) {
-		names = append(names, d.string(stringBytesMax))
+	for range d.Count(membersMax) {
+		names = append(names, d.String(stringBytesMax))
 	}
 	node := func() string {
-		n := d.uvarint()
+		n := d.Uvarint()
 		if n >= uint64(len(names)) {
-			d.fail(fmt.Errorf("node %d of %d", n, len(names)-1))
+			d.Fail(fmt.Errorf("node %d of %d", n, len(names)-1))
 			return ""
 		}
 		return names[n]
 	}
-	for range d.count(partitionsMax) {
+	for range d.Count(partitionsMax) {
 		c.Slots = append(c.Slots, Placement{Owner: node(), Follower: node()})
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return nil, err
 	}
 	if len(c.Slots) == 0 {
@@ -179,10 +180,10 @@ func (p *placement) appendLayout(dst []byte) []byte {
 }
 
 func (p *placement) loadLayout(b []byte) error {
-	d := decoder{rest: b}
-	p.began = d.uvarint()
-	for d.err == nil && len(d.rest) > 0 {
-		p.before = append(p.before, d.uvarint())
+	d := wire.Reader{Rest: b}
+	p.began = d.Uvarint()
+	for d.Err == nil && len(d.Rest) > 0 {
+		p.before = append(p.before, d.Uvarint())
 	}
-	return d.err
+	return d.Err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/workers"
 )
 
@@ -88,10 +89,10 @@ func (s *state) snapshot() *snapshot {
 		fold: s.fold, opened: s.opened, userCount: s.userCount, layout: s.appendLayout(nil), workers: s.workers.Snapshot(),
 	}
 	for _, sink := range slices.Sorted(maps.Keys(s.rewound)) {
-		f.rewound = binary.AppendUvarint(appendBytes(f.rewound, sink), s.rewound[sink])
+		f.rewound = binary.AppendUvarint(wire.AppendBytes(f.rewound, sink), s.rewound[sink])
 	}
 	for _, c := range s.former {
-		f.former = binary.AppendUvarint(appendBytes(f.former, c.id), c.last)
+		f.former = binary.AppendUvarint(wire.AppendBytes(f.former, c.id), c.last)
 	}
 	f.parts, f.open, f.users = freezeAll(s.parts), freezeAll(s.open), freezeAll(s.users)
 	f.regions, f.regional = freezeAll(s.regions), s.regional
@@ -100,7 +101,7 @@ func (s *state) snapshot() *snapshot {
 
 func (s *state) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, s.index)
-	dst = appendBytes(dst, s.clusterID)
+	dst = wire.AppendBytes(dst, s.clusterID)
 	dst = binary.AppendUvarint(dst, s.version)
 	dst = binary.AppendVarint(dst, s.coldMs)
 	dst = binary.AppendUvarint(dst, uint64(len(s.members)))
@@ -109,14 +110,14 @@ func (s *state) appendHead(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.slots)))
 	for i, slot := range s.slots {
-		dst = appendBytes(dst, slot.Owner)
-		dst = appendBytes(dst, slot.Follower)
+		dst = wire.AppendBytes(dst, slot.Owner)
+		dst = wire.AppendBytes(dst, slot.Follower)
 		dst = binary.AppendUvarint(dst, slot.Epoch)
 		dst = binary.AppendUvarint(dst, s.taken[i])
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.cursors)))
 	for _, sink := range s.cursors.names() {
-		dst = appendBytes(dst, sink)
+		dst = wire.AppendBytes(dst, sink)
 		dst = binary.AppendUvarint(dst, s.cursors[sink])
 	}
 	dst = binary.AppendUvarint(dst, s.misplaced)
@@ -126,33 +127,33 @@ func (s *state) appendHead(dst []byte) []byte {
 }
 
 func (s *state) readHead(b []byte) error {
-	d := decoder{rest: b}
-	s.index = d.uvarint()
-	s.clusterID = d.string(stringBytesMax)
-	s.version = d.uvarint()
-	s.coldMs = d.varint()
-	for range d.count(membersMax) {
+	d := wire.Reader{Rest: b}
+	s.index = d.Uvarint()
+	s.clusterID = d.String(stringBytesMax)
+	s.version = d.Uvarint()
+	s.coldMs = d.Varint()
+	for range d.Count(membersMax) {
 		s.members = append(s.members, readMember(&d))
 	}
-	for range d.count(partitionsMax) {
+	for range d.Count(partitionsMax) {
 		s.slots = append(s.slots, ring.Slot{
-			Owner: d.string(stringBytesMax), Follower: d.string(stringBytesMax), Epoch: d.uvarint(),
+			Owner: d.String(stringBytesMax), Follower: d.String(stringBytesMax), Epoch: d.Uvarint(),
 		})
-		s.taken = append(s.taken, d.uvarint())
+		s.taken = append(s.taken, d.Uvarint())
 	}
-	for range d.count(math.MaxInt32) {
-		sink := d.string(stringBytesMax)
-		s.cursors[sink] = d.uvarint()
+	for range d.Count(math.MaxInt32) {
+		sink := d.String(stringBytesMax)
+		s.cursors[sink] = d.Uvarint()
 	}
-	s.misplaced = d.uvarint()
-	s.repetitive = d.uvarint()
-	s.events.first = d.uvarint()
-	s.events.last = d.uvarint()
+	s.misplaced = d.Uvarint()
+	s.repetitive = d.Uvarint()
+	s.events.first = d.Uvarint()
+	s.events.last = d.Uvarint()
 	s.parts = make([]partition, len(s.slots))
 	s.open = make([]partition, len(s.slots))
 	s.users = make([]partition, len(s.slots))
 	s.regions = make([]partition, len(s.slots))
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	if s.events.first == 0 || s.events.last+1 < s.events.first {
@@ -382,55 +383,55 @@ func (l *loader) load(kind byte, b []byte) error {
 	case frameFold:
 		return l.fold.load(b)
 	case frameRewound:
-		d := decoder{rest: b}
-		for len(d.rest) > 0 {
-			sink := d.string(stringBytesMax)
-			l.rewound[sink] = d.uvarint()
+		d := wire.Reader{Rest: b}
+		for len(d.Rest) > 0 {
+			sink := d.String(stringBytesMax)
+			l.rewound[sink] = d.Uvarint()
 		}
-		return d.err
+		return d.Err
 	case frameFormer:
-		d := decoder{rest: b}
-		for len(d.rest) > 0 {
-			l.former = append(l.former, formerCluster{d.string(stringBytesMax), d.uvarint()})
+		d := wire.Reader{Rest: b}
+		for len(d.Rest) > 0 {
+			l.former = append(l.former, formerCluster{d.String(stringBytesMax), d.Uvarint()})
 		}
-		return d.err
+		return d.Err
 	}
 	return fmt.Errorf("unknown kind %d", kind)
 }
 
 func (l *loader) loadEvents(b []byte) error {
-	d := decoder{rest: b}
-	if seq := d.uvarint(); d.err == nil && seq != l.events.last+1 {
+	d := wire.Reader{Rest: b}
+	if seq := d.Uvarint(); d.Err == nil && seq != l.events.last+1 {
 		return fmt.Errorf("events from %d, want %d", seq, l.events.last+1)
 	}
-	for d.err == nil && len(d.rest) > 0 {
+	for d.Err == nil && len(d.Rest) > 0 {
 		e := readEvent(&d, l.events.last+1)
-		if d.err == nil {
+		if d.Err == nil {
 			l.events.append(&e.rawTransition, e.ends, e.sinceMs)
 		}
 	}
-	return d.err
+	return d.Err
 }
 
 func (l *loader) loadSet(kind byte, b []byte, set []partition, n *int) error {
 	if kind != l.kind {
 		l.kind, l.part, l.prev = kind, 0, nil
 	}
-	d := decoder{rest: b}
-	part := d.uvarint()
-	if d.err != nil || part < l.part || part >= uint64(len(set)) {
+	d := wire.Reader{Rest: b}
+	part := d.Uvarint()
+	if d.Err != nil || part < l.part || part >= uint64(len(set)) {
 		return fmt.Errorf("channels of partition %d after %d", part, l.part)
 	}
 	if part != l.part {
 		l.part, l.prev = part, nil
 	}
-	for b := d.rest; len(b) > 0; {
+	for b := d.Rest; len(b) > 0; {
 		if len(b) < entryHeadBytes || entrySize(b) > len(b) {
-			return errShort
+			return wire.ErrShort
 		}
 		size := entrySize(b)
 		if size < entryHeadBytes {
-			return errShort
+			return wire.ErrShort
 		}
 		if err := set[part].load(b[:size], l.prev); err != nil {
 			return err
@@ -442,26 +443,26 @@ func (l *loader) loadSet(kind byte, b []byte, set []partition, n *int) error {
 }
 
 func (l *loader) end(b []byte) error {
-	d := decoder{rest: b}
-	occupied, opened := d.uvarint(), uint64(0)
-	if len(d.rest) > 0 {
-		opened = d.uvarint()
+	d := wire.Reader{Rest: b}
+	occupied, opened := d.Uvarint(), uint64(0)
+	if len(d.Rest) > 0 {
+		opened = d.Uvarint()
 	}
 	users := uint64(0)
-	if len(d.rest) > 0 {
-		users = d.uvarint()
+	if len(d.Rest) > 0 {
+		users = d.Uvarint()
 	}
 	if users != uint64(l.userCount) {
 		return fmt.Errorf("%d channel members, want %d", l.userCount, users)
 	}
 	regional := uint64(0)
-	if len(d.rest) > 0 {
-		regional = d.uvarint()
+	if len(d.Rest) > 0 {
+		regional = d.Uvarint()
 	}
 	if regional != uint64(l.regional) {
 		return fmt.Errorf("%d active regions of channels, want %d", l.regional, regional)
 	}
-	if d.end() != nil || occupied != uint64(l.occupied) || opened != uint64(l.opened) {
+	if d.End() != nil || occupied != uint64(l.occupied) || opened != uint64(l.opened) {
 		return fmt.Errorf("%d occupied and %d open channels, want %d and %d", l.occupied, l.opened, occupied, opened)
 	}
 	if l.events.last != l.last {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/workers"
 )
 
@@ -189,10 +190,10 @@ func (s *state) cursor(cmd command, c cursorChange) any {
 // refuses the others.
 func (s *state) records(body []byte) ([]verdict, error) {
 	verdicts := make([]verdict, 0, 16)
-	for d := (decoder{rest: body}); len(d.rest) > 0; {
+	for d := (wire.Reader{Rest: body}); len(d.Rest) > 0; {
 		r := readRecord(&d)
-		if d.err != nil {
-			return nil, d.err
+		if d.Err != nil {
+			return nil, d.Err
 		}
 		v := s.judge(&r)
 		if v.outcome == 0 {
@@ -222,16 +223,16 @@ func (s *state) judge(r *record) verdict {
 }
 
 func (s *state) take(r *record) error {
-	d := decoder{rest: r.body}
+	d := wire.Reader{Rest: r.body}
 	var t rawTransition
 	for range r.count {
 		t.read(&d)
-		if d.err != nil {
-			return d.err
+		if d.Err != nil {
+			return d.Err
 		}
 		s.transition(r.part, &t)
 	}
-	return d.end()
+	return d.End()
 }
 
 // transition enforces alternation: what is already so is dropped.

@@ -5,6 +5,8 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+
+	"innkeeper/cluster/wire"
 )
 
 // streamVersionLevels begins the greeting of a node that announces levels, to a node that surely understands it: behind the id
@@ -26,9 +28,9 @@ type streamLevels struct {
 func (l *streamLevels) greeting(node string) (b []byte, level Level) {
 	force := l.inForce()
 	if force == LevelReleased && (l.linked == nil || l.linked(node) <= LevelReleased) {
-		return appendBytes([]byte{streamVersion}, node), LevelReleased
+		return wire.AppendBytes([]byte{streamVersion}, node), LevelReleased
 	}
-	return append(appendBytes([]byte{streamVersionLevels}, node), byte(l.mine), byte(force)), force
+	return append(wire.AppendBytes([]byte{streamVersionLevels}, node), byte(l.mine), byte(force)), force
 }
 
 // judgeLevel reads the levels of a greeting and refuses a connection over which nodes would not understand each other.

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/wire"
 )
 
 // surveysPerHeartbeat is how often, per Config.Heartbeat, a node whose state is not verified asks the other servers about theirs.
@@ -21,22 +23,22 @@ func (r peerReport) append(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, n)
 	}
 	for _, node := range r.dead {
-		dst = appendBytes(dst, node)
+		dst = wire.AppendBytes(dst, node)
 	}
 	return dst
 }
 
 // decodePeerReport ignores trailing bytes, so that a later version can add fields.
 func decodePeerReport(b []byte) (peerReport, error) {
-	d := decoder{rest: b}
-	if status := d.byte(); status != statusReport {
+	d := wire.Reader{Rest: b}
+	if status := d.Byte(); status != statusReport {
 		return peerReport{}, fmt.Errorf("report has status %d", status)
 	}
-	r := peerReport{term: d.uvarint(), last: logPosition{d.uvarint(), d.uvarint()}, witnessed: d.uvarint()}
-	for range d.count(membersMax) {
-		r.dead = append(r.dead, d.string(stringBytesMax))
+	r := peerReport{term: d.Uvarint(), last: logPosition{d.Uvarint(), d.Uvarint()}, witnessed: d.Uvarint()}
+	for range d.Count(membersMax) {
+		r.dead = append(r.dead, d.String(stringBytesMax))
 	}
-	return r, d.err
+	return r, d.Err
 }
 
 // reportTo describes this server's Raft state to a node that has just started.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+
+	"innkeeper/cluster/wire"
 )
 
 // tableChange is the body of the table commands. A delete has neither value nor conditions.
@@ -25,12 +27,12 @@ func (c *tableChange) append(dst []byte) []byte {
 		return c.appendSwap(dst)
 	}
 	if c.remove {
-		dst = appendBytes(cmdTableDelete.head(dst), c.Table)
-		dst = appendBytes(dst, c.Key)
+		dst = wire.AppendBytes(cmdTableDelete.head(dst), c.Table)
+		dst = wire.AppendBytes(dst, c.Key)
 		return binary.AppendVarint(dst, c.NowMs)
 	}
-	dst = appendBytes(cmp.Or(c.as, cmdTablePut).head(dst), c.Table)
-	dst = appendBytes(dst, c.Key)
+	dst = wire.AppendBytes(cmp.Or(c.as, cmdTablePut).head(dst), c.Table)
+	dst = wire.AppendBytes(dst, c.Key)
 	dst = binary.AppendVarint(dst, c.NowMs)
 	var flags byte
 	if c.IfAbsent {
@@ -38,13 +40,13 @@ func (c *tableChange) append(dst []byte) []byte {
 	}
 	dst = append(dst, flags)
 	dst = binary.AppendVarint(dst, c.ExpireMs)
-	return appendBytes(dst, c.Value)
+	return wire.AppendBytes(dst, c.Value)
 }
 
 // A swap is the change with the version of the row that it is to meet.
 func (c *tableChange) appendSwap(dst []byte) []byte {
-	dst = appendBytes(cmdTableSwap.head(dst), c.Table)
-	dst = appendBytes(dst, c.Key)
+	dst = wire.AppendBytes(cmdTableSwap.head(dst), c.Table)
+	dst = wire.AppendBytes(dst, c.Key)
 	dst = binary.AppendVarint(dst, c.NowMs)
 	var flags byte
 	if c.remove {
@@ -53,36 +55,36 @@ func (c *tableChange) appendSwap(dst []byte) []byte {
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, *c.was)
 	dst = binary.AppendVarint(dst, c.ExpireMs)
-	return appendBytes(dst, c.Value)
+	return wire.AppendBytes(dst, c.Value)
 }
 
 // decodeTableChange reads what append wrote behind the head. The value aliases b.
 func decodeTableChange(cmd command, b []byte) (*tableChange, error) {
-	d := decoder{rest: b}
+	d := wire.Reader{Rest: b}
 	c := &tableChange{remove: cmd == cmdTableDelete}
 	if cmd == cmdPlanted {
 		c.as = cmd
 	}
-	c.Table, c.Key, c.NowMs = d.string(tableNameMax), d.string(tableKeyMax), d.varint()
+	c.Table, c.Key, c.NowMs = d.String(tableNameMax), d.String(tableKeyMax), d.Varint()
 	if cmd == cmdTableSwap {
-		flags := d.byte()
+		flags := d.Byte()
 		if flags&^tableRemove != 0 {
-			d.fail(fmt.Errorf("unknown flags %#x", flags))
+			d.Fail(fmt.Errorf("unknown flags %#x", flags))
 		}
 		c.remove = flags&tableRemove != 0
-		c.was = new(d.uvarint())
-		c.ExpireMs = d.varint()
-		c.Value = d.bytes(tableValueMax)
+		c.was = new(d.Uvarint())
+		c.ExpireMs = d.Varint()
+		c.Value = d.Bytes(tableValueMax)
 	} else if !c.remove {
-		flags := d.byte()
+		flags := d.Byte()
 		if flags&^tableIfAbsent != 0 {
-			d.fail(fmt.Errorf("unknown flags %#x", flags))
+			d.Fail(fmt.Errorf("unknown flags %#x", flags))
 		}
 		c.IfAbsent = flags&tableIfAbsent != 0
-		c.ExpireMs = d.varint()
-		c.Value = d.bytes(tableValueMax)
+		c.ExpireMs = d.Varint()
+		c.Value = d.Bytes(tableValueMax)
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return nil, err
 	}
 	if c.Table == "" || c.Key == "" {
@@ -94,15 +96,15 @@ func decodeTableChange(cmd command, b []byte) (*tableChange, error) {
 // A forwarded table command is the command as it stands in the log; the leader stamps it anew. The answer is a status
 // byte, uvarint version of the table, and whether the row was there.
 func appendTableVerdict(dst []byte, v tableVerdict) []byte {
-	return appendBool(binary.AppendUvarint(append(dst, statusTable), v.version), v.exists)
+	return wire.AppendBool(binary.AppendUvarint(append(dst, statusTable), v.version), v.exists)
 }
 
 // decodeTableVerdict returns the verdict, or the refusal as decodeAnswer does.
 func decodeTableVerdict(b []byte) (tableVerdict, error) {
 	if len(b) > 0 && b[0] == statusTable {
-		d := decoder{rest: b[1:]}
-		v := tableVerdict{version: d.uvarint(), exists: d.bool()}
-		if err := d.end(); err != nil {
+		d := wire.Reader{Rest: b[1:]}
+		v := tableVerdict{version: d.Uvarint(), exists: d.Bool()}
+		if err := d.End(); err != nil {
 			return tableVerdict{}, fmt.Errorf("%w: leader's answer: %w", ErrUnknownOutcome, err)
 		}
 		return v, nil

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"innkeeper/cluster/wire"
 )
 
 // Bounds of what a table holds.
@@ -227,7 +229,7 @@ func writeTables(fw *frameWriter, nowMs int64, list []frozenTable, value RowValu
 		fw.frame(frameTables, nil, binary.AppendVarint(nil, nowMs))
 	}
 	for i := range list {
-		head := appendBytes(nil, list[i].name)
+		head := wire.AppendBytes(nil, list[i].name)
 		head = binary.AppendUvarint(head, list[i].version)
 		var buf []byte
 		written := false
@@ -235,8 +237,8 @@ func writeTables(fw *frameWriter, nowMs int64, list []frozenTable, value RowValu
 			if value != nil && fw.err == nil {
 				r.Value, fw.err = value(list[i].name, r)
 			}
-			buf = appendBytes(buf, r.Key)
-			buf = appendBytes(buf, r.Value)
+			buf = wire.AppendBytes(buf, r.Key)
+			buf = wire.AppendBytes(buf, r.Value)
 			buf = binary.AppendVarint(buf, r.ExpireMs)
 			buf = binary.AppendUvarint(buf, r.Version)
 			if len(buf) > occupiedPerFrame {
@@ -252,17 +254,17 @@ func writeTables(fw *frameWriter, nowMs int64, list []frozenTable, value RowValu
 
 // loadClock takes the first frame of a snapshot's tables.
 func (t *tables) loadClock(b []byte) error {
-	d := decoder{rest: b}
-	t.nowMs = d.varint()
-	return d.end()
+	d := wire.Reader{Rest: b}
+	t.nowMs = d.Varint()
+	return d.End()
 }
 
 // load takes the frame of a table. With skipValues, it validates the rows and stores them empty.
 func (t *tables) load(b []byte, skipValues bool) error {
-	d := decoder{rest: b}
-	name, version := d.string(tableNameMax), d.uvarint()
-	if d.err != nil || name == "" {
-		return fmt.Errorf("table %q: %w", name, cmp.Or(d.err, errShort))
+	d := wire.Reader{Rest: b}
+	name, version := d.String(tableNameMax), d.Uvarint()
+	if d.Err != nil || name == "" {
+		return fmt.Errorf("table %q: %w", name, cmp.Or(d.Err, wire.ErrShort))
 	}
 	tb := t.byName[name]
 	if tb == nil {
@@ -273,11 +275,11 @@ func (t *tables) load(b []byte, skipValues bool) error {
 		t.byName[name] = tb
 	}
 	tb.version = version
-	for len(d.rest) > 0 {
-		key := d.string(tableKeyMax)
-		r := row{value: d.bytes(tableValueMax), expireMs: d.varint(), version: d.uvarint()}
-		if d.err != nil {
-			return fmt.Errorf("table %q: %w", name, d.err)
+	for len(d.Rest) > 0 {
+		key := d.String(tableKeyMax)
+		r := row{value: d.Bytes(tableValueMax), expireMs: d.Varint(), version: d.Uvarint()}
+		if d.Err != nil {
+			return fmt.Errorf("table %q: %w", name, d.Err)
 		}
 		if skipValues {
 			r.value = nil
@@ -285,5 +287,5 @@ func (t *tables) load(b []byte, skipValues bool) error {
 		r.value = slices.Clone(r.value)
 		t.set(name, tb, key, r)
 	}
-	return d.err
+	return d.Err
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"innkeeper/cluster/wire"
 )
 
 // do applies a table command the way the log does.
@@ -275,8 +277,8 @@ func FuzzTables(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		decodeTableVerdict(b)
 		s := newState()
-		if d := (decoder{rest: b}); d.byte() == frameTables {
-			s.tables.loadClock(d.rest)
+		if d := (wire.Reader{Rest: b}); d.Byte() == frameTables {
+			s.tables.loadClock(d.Rest)
 		} else {
 			s.tables.load(b, false)
 		}

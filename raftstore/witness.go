@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/cluster/wire"
 )
 
 // keyWitness of the stable store holds the encoded witness.
@@ -30,9 +32,9 @@ type witness struct {
 func loadWitness(b []byte, log *slog.Logger, stats *counters) *witness {
 	w := &witness{log: log, stats: stats, indexes: map[string]uint64{}, reported: map[string]uint64{}}
 	body, ok := cutChecksum(b)
-	for d := (decoder{rest: body}); ok && len(d.rest) > 0; {
-		node := d.string(stringBytesMax)
-		w.indexes[node] = d.uvarint()
+	for d := (wire.Reader{Rest: body}); ok && len(d.Rest) > 0; {
+		node := d.String(stringBytesMax)
+		w.indexes[node] = d.Uvarint()
 	}
 	return w
 }
@@ -43,7 +45,7 @@ func (w *witness) encode(servers []ServerInfo) (b []byte) {
 	defer w.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(w.indexes)) {
 		if slices.ContainsFunc(servers, func(s ServerInfo) bool { return s.ID == node }) {
-			b = binary.AppendUvarint(appendBytes(b, node), w.indexes[node])
+			b = binary.AppendUvarint(wire.AppendBytes(b, node), w.indexes[node])
 		} else {
 			delete(w.indexes, node)
 			delete(w.reported, node)

@@ -25,7 +25,7 @@ func TestGoldenWorkers(t *testing.T) {
 	}
 	transition(Vacated, "feed:b")
 	b := golden(t, "snapshot-workers", snapshotBytes(t, s))
-	_, r, err := parseBackup(bytes.NewReader(backupOf(t, s)))
+	_, r, err := parseBackup(bytes.NewReader(backupOf(t, s)), readState)
 	if err != nil || !bytes.Equal(snapshotBytes(t, r), b) {
 		t.Fatalf("the backup does not read back: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/cluster/wire"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/opaque"
 )
@@ -108,17 +109,17 @@ func (k *Keys) readToken(text string) (*Token, Key, *errcode.Error) {
 	if !ok || len(b) < 2 || b[0] != tokenVersion {
 		return nil, Key{}, malformedToken()
 	}
-	r := reader{rest: b[1:]}
-	id := r.text()
-	open := len(b) - len(r.rest)
-	if r.bad || id == "" || len(r.rest) < tokenNonce {
+	r := wire.Reader{Rest: b[1:]}
+	id := r.Text()
+	open := len(b) - len(r.Rest)
+	if r.Err != nil || id == "" || len(r.Rest) < tokenNonce {
 		return nil, Key{}, malformedToken()
 	}
 	key, known := k.find(app, id)
 	if !known {
 		return nil, Key{}, errcode.Errorf(errcode.TokenUnknown, "token unrecognised: its key is not known")
 	}
-	plain, err := sealer(&key).Open(nil, r.rest[:tokenNonce], r.rest[tokenNonce:], []byte(app+string(b[:open])))
+	plain, err := sealer(&key).Open(nil, r.Rest[:tokenNonce], r.Rest[tokenNonce:], []byte(app+string(b[:open])))
 	if err != nil {
 		return nil, Key{}, errcode.Errorf(errcode.TokenUnknown, "token unrecognised: it was not issued by its key")
 	}
@@ -133,54 +134,19 @@ func (k *Keys) readToken(text string) (*Token, Key, *errcode.Error) {
 }
 
 func (t *Token) read(plain []byte) bool {
-	r := reader{rest: plain}
-	t.IssuedMs = r.varint()
-	t.ExpiresMs = t.IssuedMs + int64(r.uvarint())
-	t.ClientID, t.RevocationKey = r.text(), r.text()
-	n := r.uvarint()
+	r := wire.Reader{Rest: plain}
+	t.IssuedMs = r.Varint()
+	t.ExpiresMs = t.IssuedMs + int64(r.Uvarint())
+	t.ClientID, t.RevocationKey = r.Text(), r.Text()
+	n := r.Uvarint()
 	t.Whole = n == 0
-	for ; n > 1 && !r.bad; n-- {
-		one, err := parseResource(r.text())
-		one.ops = OpSet(r.uvarint()) & AllOps
-		r.bad = r.bad || err != nil
+	for ; n > 1 && r.Err == nil; n-- {
+		one, err := parseResource(r.Text())
+		one.ops = OpSet(r.Uvarint()) & AllOps
+		if err != nil {
+			r.Fail(err)
+		}
 		t.Capability.rules = append(t.Capability.rules, one)
 	}
-	return !r.bad && len(r.rest) == 0
-}
-
-// reader reads laid-out values; bad sticks, and what follows it is zero.
-type reader struct {
-	rest []byte
-	bad  bool
-}
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	return v * uint64(r.took(n))
-}
-
-func (r *reader) varint() int64 {
-	v, n := binary.Varint(r.rest)
-	return v * int64(r.took(n))
-}
-
-// took moves on by n bytes and is 1, or 0 when there is nothing readable.
-func (r *reader) took(n int) int {
-	if r.bad = r.bad || n <= 0; r.bad {
-		r.rest = nil
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return 1
-}
-
-func (r *reader) text() string {
-	n := r.uvarint()
-	if n > uint64(len(r.rest)) {
-		r.bad = true
-		return ""
-	}
-	s := string(r.rest[:n])
-	r.rest = r.rest[n:]
-	return s
+	return r.End() == nil
 }

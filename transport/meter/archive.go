@@ -120,8 +120,8 @@ func (a *Archive) find(q Query, cache blockCache) (list []Entry, more bool, err 
 				}
 			}
 			if err != nil {
-return nil, false, err
-}
+				return nil, false, err
+			}
 			r := newReader(value)
 			e.Row = r.row()
 			if err := r.end(); err != nil {

@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -615,8 +614,4 @@ func TestTapQueueOrder(t *testing.T) {
 			t.Fatalf("at rest: %d entries, %d in flight", len(q.entries), q.inFlight)
 		}
 	})
-}
-
-func reply(status int, body string) *http.Response {
-	return &http.Response{StatusCode: status, Header: http.Header{}, Body: io.NopCloser(bytes.NewBufferString(body))}
 }

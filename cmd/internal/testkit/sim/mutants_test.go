@@ -235,8 +235,8 @@ var mutants = []bug{
 	{
 		name: "a snapshot of the log has no cursors",
 		file: "raftstore/snapshot.go",
-		old:  `s.cursors[sink] = d.uvarint()`,
-		new:  `_, _ = sink, d.uvarint()`,
+		old:  `s.cursors[sink] = d.Uvarint()`,
+		new:  `_, _ = sink, d.Uvarint()`,
 		run:  "TestForgetting", want: "G4",
 	},
 	{

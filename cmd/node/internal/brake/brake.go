@@ -1,6 +1,6 @@
 // Package brake protects a node's lease while the process is short of CPU.
 //
-// A starved process divides its CPU time evenly. When thousands of clients reconnect at once, lease renewals wait behind them until the
+// A starved process divides its CPU time evenly. When thousands of clients reconnect together, they delay lease renewals until the
 // lease is lost, which disconnects all clients again. So the node stops reading from clients while its lease is overdue and it is starved.
 package brake
 

@@ -46,7 +46,7 @@ func (e *Env) Stalled(d time.Duration) (lost time.Duration, why string) {
 	return s.Lost, s.Cause.String()
 }
 
-// Signal wakes one waiting goroutine. Signals that arrive while nobody waits are merged into one.
+// Signal wakes one waiting goroutine. Signals that arrive while no goroutine waits are merged into one.
 type Signal chan struct{}
 
 // NewSignal returns a Signal that has not been raised.

@@ -65,7 +65,7 @@ var eventKinds = [...]dispatch.Kind{
 	raftstore.RegionActive: dispatch.RegionActive, raftstore.RegionInactive: dispatch.RegionInactive,
 }
 
-// snapshotPage is how many channels OccupiedSnapshot reads at once.
+// snapshotPage is how many channels OccupiedSnapshot reads in one call.
 const snapshotPage = 10_000
 
 // OccupiedSnapshot lists the occupied channels of an app. The read index makes it linearizable.
