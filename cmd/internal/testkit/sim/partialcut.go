@@ -39,8 +39,6 @@ func (s Shape) repairTime() time.Duration {
 	switch s {
 	case ShapeDrop, ShapeOneWay, ShapeReject:
 		return rerouteLimit
-	case ShapeChain:
-		return 30 * time.Second
 	}
 	return 15 * time.Second
 }
@@ -57,12 +55,9 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 	s.note("the peer is node %d (leader: %v)", peer.Index, peer == s.Leader())
 	s.applyShape(f.Shape, n, peer, 1)
 	if f.Shape.repairTime() == rerouteLimit {
-		defer s.writers.BeginFault(s.mayLoseLease(n, peer), string(f.Shape), rerouteLimit)()
+		defer s.writers.BeginFault("the network", string(f.Shape), rerouteLimit)()
 	}
 	time.Sleep(f.Shape.repairTime())
-	if f.Shape == ShapeChain && s.Options.Regions > 0 {
-		time.Sleep(2 * f.Shape.repairTime()) // paths are found hop by hop, and every hop crosses to another region
-	}
 	during := fmt.Sprintf("during a partial partition (%s)", f.Shape)
 	// A lossy link is relayed only after it stalls, which can happen at any time, but only once.
 	mayStall := f.Shape == ShapeLossy
@@ -83,18 +78,6 @@ func (s *Sim) cutPartially(n *Node, f Fault) {
 		s.fail("some links are not direct %v after the partial partition", recoverWait)
 	}
 	s.checkAvailable(nodes, "after a partial partition")
-}
-
-// mayLoseLease names the node whose clients a clean cut between a and b may disconnect, or "the network" if there is none. Across
-// regions, a relay to the leader can take longer to set up than the rest of a lease.
-func (s *Sim) mayLoseLease(a, b *Node) string {
-	if a == s.Leader() {
-		a, b = b, a
-	}
-	if s.Options.Regions > 0 && b == s.Leader() {
-		return a.name()
-	}
-	return "the network"
 }
 
 // peersFor lists the nodes that can be the peer of n in a shape, beginning after n.
