@@ -7,8 +7,8 @@ import (
 )
 
 var (
-	outboxRows   = desc("outbox_rows_total", "Outbox rows that this node deleted, by result: executed, or discarded because they can never succeed.", "app", "outbox", "result")
-	outboxErrors = desc("outbox_errors_total", "Database errors of an outbox, and attempts to execute a row that have to be repeated, as after a rate limit.", "app", "outbox")
+	outboxRows   = desc("postgres_outbox_rows_total", "Outbox rows that this node deleted, by result: executed, or discarded because they can never succeed.", "app", "outbox", "result")
+	outboxErrors = desc("postgres_outbox_errors_total", "Database errors of an outbox, and attempts to execute a row that have to be repeated, as after a rate limit.", "app", "outbox")
 )
 
 // OutboxCollector exports the counters of outboxes, read at each scrape.

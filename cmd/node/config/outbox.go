@@ -21,14 +21,6 @@ type Outbox struct {
 	TLS                 TLS           `koanf:"tls"`
 }
 
-// Consumer returns the settings of the outbox's consumer.
-func (o Outbox) Consumer(app string) outbox.Config {
-	return outbox.Config{
-		App: app, ID: o.ID, DSN: o.DSN, Table: o.Table, Partitions: o.Partitions, BatchSize: o.BatchSize, PollInterval: o.PollInterval,
-		NotificationChannel: o.NotificationChannel, NotificationDSN: o.NotificationDSN, TLS: o.TLS,
-	}
-}
-
 func checkOutboxes(c checker, appAt string, app *App) {
 	seen := map[string]bool{}
 	for i, o := range app.Outboxes {

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"innkeeper/transport/outbox"
 )
 
 func withOutboxes(list string) string {
@@ -15,12 +13,12 @@ func withOutboxes(list string) string {
 func TestOutboxSettings(t *testing.T) {
 	cfg := load(t, withOutboxes(`{id: orders, dsn: "postgres://u:hunter2@db:6432/shop", table: app.outbox, partitions: 4, batch_size: 50, poll_interval: 2s,
 		notification_channel: rows, notification_dsn: "host=db password=hunter2", tls: {server_name: primary}}`))
-	want := outbox.Config{
-		App: "shop", ID: "orders", DSN: "postgres://u:hunter2@db:6432/shop", Table: "app.outbox", Partitions: 4, BatchSize: 50, PollInterval: 2 * time.Second,
+	want := Outbox{
+		ID: "orders", DSN: "postgres://u:hunter2@db:6432/shop", Table: "app.outbox", Partitions: 4, BatchSize: 50, PollInterval: 2 * time.Second,
 		NotificationChannel: "rows", NotificationDSN: "host=db password=hunter2", TLS: TLS{ServerName: "primary"},
 	}
 	stored, _, problems := ReadApps(AppRecords(cfg.Apps))
-	if got := stored[0].Outboxes[0].Consumer("shop"); got != want || len(problems) > 0 {
+	if got := stored[0].Outboxes[0]; got != want || len(problems) > 0 {
 		t.Errorf("got %+v and %v, want %+v", got, problems, want)
 	}
 	if text := cfg.Summary(); strings.Contains(text, "hunter2") || !strings.Contains(text, "outbox orders  app.outbox in db:6432/shop  partitions: 4") {

@@ -91,8 +91,13 @@ func TestOutboxFailover(t *testing.T) {
 		ID: "orders", DSN: postgres(t).DSN(), Table: table, Partitions: partitions, NotificationChannel: "outbox",
 		TLS: config.TLS{CAFile: postgres(t).path("cert.pem")},
 	}}})
-	if status, body := request(t, "PATCH", nodes[0].Admin+"/v1/apps/demo/limits", `{"messageRate":{"hard":1200}}`); status != http.StatusOK {
-		t.Fatal(status, body)
+	limit := func(n *process.Node, rate int) {
+		eventually(t, func() error {
+			if status, body := request(t, "PATCH", n.Admin+"/v1/apps/demo/limits", fmt.Sprintf(`{"messageRate":{"hard":%d}}`, rate)); status != http.StatusOK {
+				return fmt.Errorf("status %d: %s", status, body)
+			}
+			return nil
+		})
 	}
 	s := &subscriber{numbers: map[string][]int{}}
 	c := connectWith(t, nodes, s)
@@ -117,10 +122,12 @@ func TestOutboxFailover(t *testing.T) {
 
 	const refusals = `limit_refused_total\{[^}]*messageRate`
 	for phase := range phases {
+		const lowRate = 20 // even an overloaded machine exceeds it
+		limit(nodes[0], lowRate)
 		before := map[*process.Node]float64{}
 		eventually(t, func() error {
 			for _, n := range nodes {
-				if !n.IsReady() || metric(t, n, "partitions_uncopied") > 0 || metric(t, n, `limit\{[^}]*messageRate`) == 0 {
+				if !n.IsReady() || metric(t, n, "partitions_uncopied") > 0 || metric(t, n, `limit\{[^}]*messageRate[^}]*hard`) != lowRate {
 					return fmt.Errorf("%s is not ready, or lacks replicas or the limit", n.Name)
 				}
 				before[n] = metric(t, n, refusals)
@@ -147,6 +154,7 @@ func TestOutboxFailover(t *testing.T) {
 		} else {
 			process.Kill(busy)
 		}
+		limit(nodes[(slices.Index(nodes, busy)+1)%len(nodes)], 4000)
 		t.Logf("phase %d: %s rows were in the table after the crash", phase, execute(t, "SELECT count(*) FROM "+table)[0])
 		eventually(t, locked(func() error {
 			for p := range partitions {

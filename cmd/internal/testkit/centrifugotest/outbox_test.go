@@ -3,6 +3,7 @@ package centrifugotest
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -25,6 +26,8 @@ const outboxConfig = `{
   "consumers": [{"enabled": true, "name": %[4]q, "type": "postgresql", "postgresql": {"dsn": %[3]q, "outbox_table_name": %[4]q,
     "num_partitions": %[5]d, "partition_select_limit": %[6]d, "partition_notification_channel": %[4]q}}]
 }`
+
+var outboxRowCount = flag.Int("rows", 50_000, "rows in each iteration of BenchmarkOutbox")
 
 type database struct {
 	testing.TB
@@ -162,7 +165,7 @@ func BenchmarkOutbox(b *testing.B) {
 	for _, c := range []struct{ nodes, partitions int }{{1, 1}, {1, 8}, {3, 1}, {3, 8}} {
 		for _, server := range []string{"centrifugo", "innkeeper"} {
 			b.Run(fmt.Sprintf("nodes=%d/partitions=%d/%s", c.nodes, c.partitions, server), func(b *testing.B) {
-				const rows = 50_000
+				rows := *outboxRowCount
 				tables++
 				db, table := database{b, db.Postgres}, fmt.Sprint("outbox", tables)
 				db.create(table)

@@ -25,7 +25,7 @@ async def main():
         inbox.remove(found)
         print(json.dumps(found))
 
-    async def call(method, **fields):
+    async def call(method, /, **fields):
         nonlocal last_id
         last_id += 1
         await socket.send(json.dumps({"id": last_id, method: fields}))

@@ -16,10 +16,14 @@ func newOutboxes(c *Centrifugo) *outbox.Set {
 // outboxesOf leaves out disabled apps, whose rows stay in their tables.
 func outboxesOf(list []terms.DialectApp) (configs []outbox.Config) {
 	for _, app := range list {
+		if app.Disabled || app.Deleting {
+			continue
+		}
 		for _, o := range app.Outboxes {
-			if !app.Disabled && !app.Deleting {
-				configs = append(configs, o.Consumer(app.ID))
-			}
+			configs = append(configs, outbox.Config{
+				App: app.ID, ID: o.ID, DSN: o.DSN, Table: o.Table, Partitions: o.Partitions, BatchSize: o.BatchSize, PollInterval: o.PollInterval,
+				NotificationChannel: o.NotificationChannel, NotificationDSN: o.NotificationDSN, TLS: o.TLS,
+			})
 		}
 	}
 	return configs
