@@ -173,6 +173,12 @@ func TestOutboxFailover(t *testing.T) {
 			if err := busy.Start(bin); err != nil {
 				t.Fatal(err)
 			}
+			eventually(t, func() error {
+				if !busy.IsReady() {
+					return fmt.Errorf("%s is not ready after its restart", busy.Name)
+				}
+				return nil
+			})
 		}
 	}
 	c.Lock()
