@@ -61,8 +61,9 @@ const (
 // injectNodeFault waits until the cluster is healthy, applies one node fault, and waits until the node has recovered.
 func (s *Sim) injectNodeFault(f Fault) {
 	s.resetClocks()
-	// A link that returns from a relay begins a new session, and its replicas have to catch up. That would be a second fault.
-	await(recoverWait, time.Second, s.allLinksDirect)
+	if slices.Contains(TopologyFaults, f.Name) {
+		await(recoverWait, time.Second, s.allLinksDirect) // they could disturb a relay that an earlier fault has left in use
+	}
 	if !s.awaitHealthy() {
 		return
 	}
