@@ -32,10 +32,11 @@ type activation struct {
 	tenure *tenure
 
 	// Guarded by partition.mu.
-	holders uint64 // bit g%64 is set when gateway g may hold something here; never misses one
+	holders uint32 // bit g%32 is set when gateway g may hold something here; never misses one
 	mark    uint32 // the last Snapshot that named this channel
 
 	mu       sync.Mutex // below partition.mu; nothing is called with it held but Admission.Settle and Tap.News
+	charged  footprint  // what this channel adds to the host's accounting
 	counted  gauge      // what this channel adds to the host's gauges
 	retired  bool
 	settling bool // it was made before the tenure served, and does not count itself yet
@@ -62,7 +63,7 @@ type oldParts struct {
 // gauge is one channel's share of the host's gauges.
 type gauge struct{ open, occupied bool }
 
-func holderBit(g Gateway) uint64 { return 1 << (g % 64) }
+func holderBit(g Gateway) uint32 { return 1 << (g % 32) }
 
 // Receive steps the state through a batch, then performs the effects in order.
 func (a *activation) Receive(batch []Input, woken bool) actor.Next {
@@ -152,6 +153,9 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	}
 	effects = a.state.tracker.holdAcks(effects)
 	a.state.trim()
+	if !a.retired {
+		a.charge(a.state.footprint())
+	}
 	if !a.spend(batch) {
 		a.recount()
 	}
@@ -354,6 +358,7 @@ func (a *activation) retire() {
 	defer a.mu.Unlock()
 	a.retired = true
 	a.count(gauge{})
+	a.charge(0)
 	a.tenure.partition.host.raiseFloor(a.state.last)
 }
 

@@ -220,6 +220,9 @@ func (h *history) drop(n int) {
 	h.entries = h.entries[n:] // append moves what is left when the room behind it is used up
 	h.first += uint64(n)
 	h.shown -= n
+	if len(h.entries) == 0 {
+		h.entries, h.index = nil, nil // an idle stream can outlive its messages by weeks
+	}
 }
 
 // expire forgets what was published at or before a time, and returns the stamp of the last of it, zero for nothing. Ids by

@@ -50,6 +50,7 @@ type Host struct {
 
 	replication replication.Node
 	readers     readers
+	accounting  Accounting
 
 	cutting sync.RWMutex // above partition.mu; held to write while the ring is cut anew
 	early   map[earlyKey]*session
@@ -76,6 +77,10 @@ func NewHost(cfg HostConfig) *Host {
 		Self: cfg.Self, Replicas: cfg.Replicas, Transport: cfg.Hosts, Records: cfg.Records, Now: h.elapsed, Size: deliverySize, Logger: log,
 	}
 	h.replication.MinReplicas = cfg.MinReplicas
+	h.accounting.host = h
+	if cfg.Budget != nil {
+		h.replication.Postponed = cfg.Budget.Postponed
+	}
 	h.readers.room = make(chan struct{}, readersMax)
 	h.scratch.New = func() any { return &scratch{} }
 	h.roster.Store(&roster{})

@@ -682,7 +682,7 @@ func TestPassivationLosesNoPublish(t *testing.T) {
 	}
 }
 
-// TestGatewaysDieTogether: holders are noted in 64 bits, so that two may share one.
+// TestGatewaysDieTogether: holders are noted in 32 bits, so that two may share one.
 func TestGatewaysDieTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var boots []frame.GatewayID

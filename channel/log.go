@@ -97,9 +97,8 @@ type HostConfig struct {
 	Partitions int
 	// Admission says whether channels may open; nil: all may.
 	Admission Admission
-	// Room says whether there is memory for so many bytes that clients want kept, messages and members; nil: there is. It must
-	// not block. What it refuses is Busy.
-	Room func(bytes int) bool
+	// Budget decides what there is memory for; nil admits everything.
+	Budget Budget
 	// RestartGraceUntil is until when clients may still come back after a stop or another outage of the whole cluster; zero or nil:
 	// there was none. Channels that were occupied before are not vacated earlier. After an outage it must be known before the lease
 	// is held again. It is asked once per batch of a channel, from many goroutines.

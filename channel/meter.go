@@ -48,7 +48,8 @@ type tallies struct {
 type tally struct {
 	open   atomic.Int64
 	opened *atomic.Uint64 // of the host
-	now    *atomic.Int64  // of the host, over all its partitions
+	memory *account
+	now    *atomic.Int64 // of the host, over all its partitions
 }
 
 // of is an app's tally; partition.mu is held.
@@ -60,7 +61,7 @@ func (t *tallies) of(h *Host, app string) *tally {
 		}
 		n, _ := h.opened.LoadOrStore(app, new(atomic.Uint64))
 		now, _ := h.openNow.LoadOrStore(app, new(atomic.Int64))
-		one = &tally{opened: n.(*atomic.Uint64), now: now.(*atomic.Int64)}
+		one = &tally{opened: n.(*atomic.Uint64), now: now.(*atomic.Int64), memory: h.accounting.account(app)}
 		t.byApp[app] = one
 	}
 	return one

@@ -434,8 +434,8 @@ func (p *partition) put(g Gateway, epoch uint64, app, name string, in Input) fra
 	if in.Kind == InPresence && p.roster.isGone(g) {
 		return frame.NotOwner // likewise
 	}
-	if !p.host.room(&in) {
-		return frame.Busy
+	if refusal := p.host.room(app, &in); refusal != frame.Accepted {
+		return refusal
 	}
 	in.From = g
 	switch _, outcome := p.offer(pos, in, p.host.cfg.Mailbox); outcome {
@@ -499,7 +499,7 @@ func (p *partition) ask(g Gateway, epoch uint64, app, name string, in Input) (re
 		outcome = a.Offer(in, p.host.cfg.Mailbox)
 	}
 	if outcome == actor.Stopped && (p.isStored(&in, app, name) || p.isStreamQuery(&in, app, name)) {
-		if outcome = actor.Full; p.host.room(&in) {
+		if outcome = actor.Full; p.host.room(app, &in) == frame.Accepted {
 			_, outcome = p.offer(pos, in, p.host.cfg.Mailbox)
 		}
 	}

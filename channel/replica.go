@@ -9,12 +9,13 @@ import (
 // replica is the content of a copy of a partition's history. Package replication tracks which term it belongs to and whether it is complete.
 // Guarded by the partition's lock.
 type replica struct {
-	stores   bool  // some channels are persisted
-	outdated bool  // a later term has served, and its history is lost
-	since    Stamp // no publish after this stamp is missing
-	floor    Stamp // above all serials given
-	begun    Stamp // floor when the replica began
-	channels map[replicaKey]*copied
+	stores     bool  // some channels are persisted
+	outdated   bool  // a later term has served, and its history is lost
+	since      Stamp // no publish after this stamp is missing
+	floor      Stamp // above all serials given
+	begun      Stamp // floor when the replica began
+	channels   map[replicaKey]*copied
+	accounting *Accounting // nil while the replica is not charged
 }
 
 type replicaKey struct{ app, name string }
@@ -28,6 +29,7 @@ type copied struct {
 	told      Stamp         // what was told to a Tap
 	outdated  bool          // as in replica
 	stored    bool          // this node's disk has all of it
+	charged   footprint
 }
 
 func newReplica(since, floor Stamp) *replica {
@@ -73,6 +75,7 @@ func (r *replica) add(m *frame.CopyPart, of Settings, now time.Duration, unixMs 
 		r.floor = maxStamp(r.floor, stamp)
 	}
 	c.outlive(now, unixMs)
+	r.charge(m.App, c, c.footprint())
 	return c
 }
 
@@ -85,11 +88,20 @@ func (c *copied) outlive(now time.Duration, unixMs int64) {
 // sweep forgets what is too old, and shows forget what goes.
 func (r *replica) sweep(now time.Duration, unixMs int64, forget func(replicaKey, *copied)) {
 	for key, c := range r.channels {
-		if c.outlive(now, unixMs); c.history.empty() && c.since == (Stamp{}) && c.present.len() == 0 {
+		c.outlive(now, unixMs)
+		// A loss that is older than the retention says no more than the expiry does.
+		if c.history.empty() && c.since.ms() <= max(unixMs-2*c.known.Milliseconds(), 0) && c.present.len() == 0 {
 			forget(key, c)
-			delete(r.channels, key)
+			r.remove(key, c)
+		} else {
+			r.charge(key.app, c, c.footprint())
 		}
 	}
+}
+
+func (r *replica) remove(key replicaKey, c *copied) {
+	r.charge(key.app, c, 0)
+	delete(r.channels, key)
 }
 
 // adopt gives a channel the past that another owner has left.

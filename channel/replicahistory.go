@@ -119,7 +119,10 @@ func (h *replicaHistory) Channels() iter.Seq2[replication.Key, replication.Chann
 
 func (h *replicaHistory) Len() int { return len(h.channels) }
 
-func (h *replicaHistory) Clear() { h.channels = make(map[replicaKey]*copied) }
+func (h *replicaHistory) Clear() {
+	h.discharge()
+	h.channels = make(map[replicaKey]*copied)
+}
 
 // Expire saves the rule cursor of each persisted channel that leaves memory.
 func (h *replicaHistory) Expire() {

@@ -34,7 +34,7 @@ func (r replicationHost) Peers() iter.Seq[frame.GatewayID] {
 func (r replicationHost) Floor() replication.Offset { return r.p.host.now().position() }
 
 func (r replicationHost) NewHistory(since, floor replication.Offset) replication.History {
-	return &replicaHistory{replica: newReplica(parseSerial(since), parseSerial(floor)), host: r.p.host}
+	return &replicaHistory{replica: r.p.host.accounting.track(r.p, newReplica(parseSerial(since), parseSerial(floor))), host: r.p.host}
 }
 
 // MarkInSync notes that the disk has everything since the replica began, and that the owner has what is older.

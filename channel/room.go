@@ -2,28 +2,42 @@ package channel
 
 import "innkeeper/channel/frame"
 
-// room says whether there is memory for what a client wants a channel to keep. What is not kept, and members that leave, need
-// none.
-func (h *Host) room(in *Input) bool {
-	if h.cfg.Room == nil {
-		return true
+// Budget decides what a host has memory for. Its methods must not block.
+type Budget interface {
+	// Admit decides whether an app may retain more. Presence is essential: refusing it would look as if users had left.
+	Admit(app string, essential bool) frame.Refusal
+	// Postponed reports whether a node has no memory for new replicas. Host.ResumeReplication must be called when that ends.
+	Postponed(node string) bool
+}
+
+// room asks the budget about a request that would retain something. Ephemeral messages and members that leave need no memory.
+func (h *Host) room(app string, in *Input) frame.Refusal {
+	if h.cfg.Budget == nil {
+		return frame.Accepted
 	}
-	size := 0
 	switch in.Kind {
 	case InPublish:
-		if !in.Publish.Ephemeral {
-			size = entryCost + messagesSize(in.Publish.Messages)
+		if !in.Publish.Ephemeral && !in.Publish.RemoveHistory {
+			return h.cfg.Budget.Admit(app, false)
 		}
 	case InHistory:
-		if in.History.ByOffset != nil {
-			size = entryCost // it may begin an epoch
+		if in.History.ByOffset != nil { // it may begin an epoch
+			return h.cfg.Budget.Admit(app, true)
 		}
 	case InPresence:
 		for i := range in.Presence.Members {
-			if m := &in.Presence.Members[i]; m.Action != frame.Leave {
-				size += m.Size()
+			if in.Presence.Members[i].Action != frame.Leave {
+				return h.cfg.Budget.Admit(app, true)
 			}
 		}
 	}
-	return size == 0 || h.cfg.Room(size)
+	return frame.Accepted
+}
+
+// ResumeReplication continues the transfers of replicas that the budget has postponed.
+func (h *Host) ResumeReplication() {
+	parts := h.layout.Load().parts
+	for i := range parts {
+		parts[i].nudge()
+	}
 }

@@ -93,7 +93,7 @@ func (t replicationTerm) Detach() replication.History {
 			r.stores = r.stores || c.stored
 		}
 	})
-	return &replicaHistory{replica: r, host: host}
+	return &replicaHistory{replica: host.accounting.track(t.partition, r), host: host}
 }
 
 // eachLocked calls f for every channel, with the channel's lock held.
@@ -120,6 +120,7 @@ func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) 
 		return p.activate(pos, func(s *State) { s.Restore(Moment{}, false) })
 	}
 	if history != nil {
+		p.host.accounting.untrack(history)
 		for key, c := range history.channels {
 			if a := restore(key.app, key.name); a != nil {
 				c.outdated = history.outdated
@@ -137,6 +138,7 @@ func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) 
 // adopt gives a channel that has not run yet its history from the previous term.
 func (a *activation) adopt(c *copied) {
 	a.state.adopt(c)
+	a.charge(a.state.footprint())
 	a.state.stream().distrustBefore(a.tenure.since)
 	if c.stored && a.disk != nil {
 		a.state.copies, a.disk.given = a.tenure.routes.Load().stored, a.state.last

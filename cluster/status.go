@@ -29,6 +29,8 @@ type Status struct {
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 
+	AppsOutOfMemory []string `json:"apps_out_of_memory,omitempty"` // they have used up their share, so their publishes are rejected
+
 	Zones            []topology.Outlook `json:"zones,omitempty"` // what the loss of each zone would mean
 	Regions          []topology.Outlook `json:"regions,omitempty"`
 	Survive          topology.Level     `json:"survive,omitempty"` // the goal in effect; "" if no node has a zone

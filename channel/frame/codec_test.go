@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -309,4 +310,27 @@ func FuzzDecodeToHost(f *testing.F) {
 			t.Fatalf("read %+v, then %+v, %v", m, again, err)
 		}
 	})
+}
+
+func TestASerialDoesNotKeepItsPageAlive(t *testing.T) {
+	page := &HistoryResult{Serial: "serial", Deliveries: []*Delivery{{Serial: "s", Messages: []Message{{Kind: BinaryData, Data: make([]byte, 100_000)}}}}}
+	encoded := AppendToGateway(nil, page)
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before, serials := heap(), make([]string, 200)
+	for i := range serials {
+		m, err := DecodeToGateway(encoded)
+		if err != nil {
+			t.Fatal(err)
+		}
+		serials[i] = m.(*HistoryResult).Serial
+	}
+	if held := heap() - before; held > 2<<20 {
+		t.Errorf("%d serials hold %d bytes", len(serials), held)
+	}
+	runtime.KeepAlive(serials)
 }

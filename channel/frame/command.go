@@ -237,6 +237,8 @@ const (
 	StoreUnavailable         // the publish depends on stored messages that cannot be read now
 	Damaged                  // stored messages of the channel are damaged, and no intact copy has been found
 	Fenced                   // the publisher's assignment has ended
+	MemoryShare              // the app has used up its share of the cluster's memory
+	RetainedLimit            // the app or its account has reached its limit of retained bytes
 )
 
 // DataKind says what a message's Data is.

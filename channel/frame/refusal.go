@@ -1,7 +1,8 @@
 package frame
 
 // WithKnownRefusal returns m in a form that the receiving node can explain to its client. Nodes before level 3 would report the
-// storage refusals as internal errors, so they receive Busy. peerLevel is called only for those refusals. m is not modified.
+// storage refusals as internal errors, and nodes before level 4 those for memory, so they receive Busy.
+// peerLevel is called only for those refusals. m is not modified.
 func WithKnownRefusal(m ToGateway, peerLevel func() int) ToGateway {
 	if p, ok := m.(*Published); ok && p.Refusal == TooFewReplicas && peerLevel() < Level4 {
 		return &Published{Req: p.Req, Refusal: Busy}
@@ -11,11 +12,27 @@ func WithKnownRefusal(m ToGateway, peerLevel func() int) ToGateway {
 		busy.Refusal = Busy
 		return &busy
 	}
+	if r, ok := m.(*Refused); ok && r.Why == MemoryShare && peerLevel() < Level4 {
+		busy := *r
+		busy.Why = Busy
+		return &busy
+	}
 	p, ok := m.(*Published)
-	if !ok || p.Refusal < DiskFull || p.Refusal > Damaged || peerLevel() >= Level3 {
+	if !ok || p.Refusal.level() == 0 || peerLevel() >= p.Refusal.level() {
 		return m
 	}
 	busy := *p
 	busy.Refusal = Busy
 	return &busy
+}
+
+// level returns the feature level that introduced a refusal, or 0 if every node knows it.
+func (r Refusal) level() int {
+	switch {
+	case r == MemoryShare || r == RetainedLimit:
+		return Level4
+	case r >= DiskFull && r <= Damaged:
+		return Level3
+	}
+	return 0
 }

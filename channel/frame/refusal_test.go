@@ -18,3 +18,13 @@ func TestOlderNodesReceiveStorageRefusalsAsBusy(t *testing.T) {
 		}
 	}
 }
+
+func TestOlderNodesGetBusyForMemory(t *testing.T) {
+	for level, want := range map[int]Refusal{Level3: Busy, Level4: MemoryShare} {
+		peer := func() int { return level }
+		published, refused := WithKnownRefusal(&Published{Refusal: MemoryShare}, peer), WithKnownRefusal(&Refused{Why: MemoryShare}, peer)
+		if published.(*Published).Refusal != want || refused.(*Refused).Why != want {
+			t.Errorf("level %d gets %+v and %+v", level, published, refused)
+		}
+	}
+}

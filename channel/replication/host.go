@@ -37,6 +37,7 @@ type Node struct {
 	Records   Records
 	Now       func() time.Duration      // monotonic clock
 	Size      func(*frame.Delivery) int // estimated size of a publish, in bytes
+	Postponed func(node string) bool    // reports that a node has no memory for backlogs now; optional
 	Logger    *slog.Logger
 
 	// MinReplicas is how many in-sync replicas a publish needs in order to be acknowledged. It must not exceed Replicas.

@@ -120,6 +120,12 @@ func (p *Partition) Histories() iter.Seq[History] {
 	replicas := []*localReplica{p.receiver.current, p.receiver.incoming}
 	if p.takeover != nil {
 		replicas = append(replicas, p.takeover.history)
+		if search := p.takeover.layout; !p.takeover.found && search != nil {
+			replicas = append(replicas, search.result)
+		}
+		if !p.takeover.found {
+			replicas = append(replicas, p.takeover.fetch.replica)
+		}
 	}
 	return func(yield func(History) bool) {
 		for _, r := range replicas {

@@ -238,7 +238,11 @@ func (s *Sender) caughtUp(st *Stream) {
 // pump continues the backlog transfers.
 func (s *Sender) pump() {
 	for _, r := range s.routes {
-		if r.Stream != nil {
+		switch {
+		case r.Stream == nil:
+		case s.env.Postponed != nil && s.env.Postponed(r.Stream.Node):
+			r.Stream.permit.release()
+		default:
 			r.Stream.pump() // the backlog consists of live channels, which report failed sends themselves
 		}
 	}

@@ -20,6 +20,7 @@ const (
 	KindDelivery    = 44 // request: a rule's health, attempts or parked events (inspect.Service)
 	KindUsageFiles  = 60 // request: usage files (history.Files)
 	KindAdminRelay  = 62 // request: a call of the admin API (admin.Relay)
+	KindMemory      = 69 // message: a budget.Report
 )
 
 // Kind describes one kind of frame.
@@ -48,6 +49,7 @@ var kinds = [0xe0]Kind{
 	KindDelivery:    {"delivery", Level3},
 	KindUsageFiles:  {"usage-files", Level3},
 	KindAdminRelay:  {"admin-relay", Level3},
+	KindMemory:      {"memory", Level4},
 }
 
 // KindOf describes the kind with a number. It returns the zero Kind if the number is unassigned.

@@ -81,7 +81,7 @@ func TestTooFewDescriptors(t *testing.T) {
 }
 
 // TestMemoryRunsShort publishes three times as much as the node has memory for. It refuses what it cannot keep, stays below its
-// limit, and goes on serving the client that was there; when messages have expired it takes new ones, and new clients.
+// limit, and goes on serving old and new clients; when messages have expired it takes new ones.
 func TestMemoryRunsShort(t *testing.T) {
 	if processes.Raced {
 		t.Skip("with the race detector a node collects garbage without an end below this limit; scripts/test runs this without it")
@@ -137,35 +137,28 @@ func TestMemoryRunsShort(t *testing.T) {
 	if peak > limit+slack {
 		t.Errorf("the node took %d MB, its limit is %d MB", peak>>20, limit>>20)
 	}
-	p.says("rejecting clients: the node is running out of memory")
 
-	stream := func() *http.Response {
+	next := 0
+	until(t, "the app's share used up", func() bool {
+		next++
+		pong(there)
+		_, answer := publish(next) // others expire meanwhile
+		return strings.Contains(answer, "share of the cluster's memory")
+	})
+	if answer := say(t, there, `{"action":0}`); !strings.Contains(answer, `"action":0`) {
+		t.Errorf("a client that was there gets %q", answer)
+	}
+	until(t, "a new client admitted", func() bool {
+		next++
+		publish(next)
 		res, err := http.Get("http://" + s.client + "/sse?key=demo.root:geheim&channels=x")
 		if err != nil {
 			t.Fatal(err)
 		}
 		res.Body.Close()
-		return res
-	}
-	next := 0
-	until(t, "new client refused", func() bool {
-		next++
-		pong(there)
-		publish(next) // others expire meanwhile
-		res := stream()
-		return res.StatusCode == http.StatusServiceUnavailable && res.Header.Get("Retry-After") != ""
-	})
-	if answer := say(t, there, `{"action":0}`); !strings.Contains(answer, `"action":0`) {
-		t.Errorf("a client that was there gets %q", answer)
-	}
-	until(t, "new channel refused", func() bool {
-		next++
-		publish(next)
-		answer := say(t, there, fmt.Sprintf(`{"action":10,"channel":"new:%d"}`, next))
-		return strings.Contains(answer, `"action":13`) && strings.Contains(answer, "50004") // DETACHED: it tries again
+		return res.StatusCode == http.StatusOK
 	})
 	until(t, "messages taken again", func() bool { status, _ := publish(0); return status == http.StatusCreated })
-	until(t, "clients admitted again", func() bool { return stream().StatusCode == http.StatusOK })
 }
 
 // say sends a short frame and returns the answer, with the pings before it.

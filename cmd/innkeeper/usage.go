@@ -23,7 +23,7 @@ type usageCmd struct {
 }
 
 func (usageCmd) Help() string {
-	return `Prints one row for each account and app. Messages and bytes count those published plus those delivered. An account's peak is that of its apps together, so it can be lower than the sum of their peaks. STORED is the current size of the stored messages on all replicas. In a cluster with regions, a second table shows the connections in each region. Times are in UTC.
+	return `Prints one row for each account and app. Messages and bytes count those published plus those delivered. An account's peak is that of its apps together, so it can be lower than the sum of their peaks. STORED is the current size of the stored messages on all replicas, and MEMORY that of the channels in memory, without replicas. In a cluster with regions, a second table shows the connections in each region. Times are in UTC.
 
 Examples:
   innkeeper usage
@@ -72,7 +72,7 @@ func drawUsage(w world, report *usage.Report) error {
 	}
 	fmt.Fprintf(w.stdout, "Usage from %s to %s UTC%s\n\n", report.Start.Format(minutes), report.End.Format(minutes), state)
 	out := tabwriter.NewWriter(w.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, "ACCOUNT\tAPP\tPEAK CHANNELS\tAT\tPEAK CONNECTIONS\tAT\tCHANNEL-MIN\tCONNECTION-MIN\tMESSAGES\tBYTES\tSTORED")
+	fmt.Fprintln(out, "ACCOUNT\tAPP\tPEAK CHANNELS\tAT\tPEAK CONNECTIONS\tAT\tCHANNEL-MIN\tCONNECTION-MIN\tMESSAGES\tBYTES\tSTORED\tMEMORY")
 	peak := func(g usage.Gauge) string {
 		if g.PeakAt.IsZero() {
 			return fmt.Sprint(g.Peak, "\t-")
@@ -80,8 +80,8 @@ func drawUsage(w world, report *usage.Report) error {
 		return fmt.Sprint(g.Peak, "\t", g.PeakAt.Format(time.DateTime))
 	}
 	for _, row := range report.Rows {
-		fmt.Fprintf(out, "%s\t%s\t%s\t%.1f\t%.1f\t%d\t%d\t%d\n", usageScope(&row), peak(row.Channels), peak(row.Connections),
-			row.Channels.Minutes, row.Connections.Minutes, row.Messages.Total, row.Bytes.Total, row.StoredBytes)
+		fmt.Fprintf(out, "%s\t%s\t%s\t%.1f\t%.1f\t%d\t%d\t%d\t%d\n", usageScope(&row), peak(row.Channels), peak(row.Connections),
+			row.Channels.Minutes, row.Connections.Minutes, row.Messages.Total, row.Bytes.Total, row.StoredBytes, row.RetainedBytes)
 	}
 	if slices.ContainsFunc(report.Rows, func(row usage.Row) bool { return len(row.Regions) > 0 }) {
 		fmt.Fprintln(out, "\nACCOUNT\tAPP\tREGION\tPEAK CONNECTIONS\tAT\tCONNECTION-MIN")

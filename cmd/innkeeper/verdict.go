@@ -89,6 +89,9 @@ func clusterProblems(s cluster.Status) (problems []string) {
 	if s.ClocksDisagree {
 		problems = append(problems, "no majority of the clocks agrees; check time synchronization (NTP) on all nodes")
 	}
+	for _, app := range s.AppsOutOfMemory {
+		problems = append(problems, fmt.Sprintf("app %s has used up its share of memory, so its publishes are rejected; see innkeeper usage, and shorten its retention or add memory", printable(app)))
+	}
 	// After config apply, files that differ are normal. Before it, they make nodes accept different keys.
 	if len(s.Differ) > 0 && len(s.StaleFiles) == 0 {
 		var labels []string

@@ -8,6 +8,7 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/cluster"
+	"innkeeper/cluster/diskhealth"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/attributes"
@@ -101,7 +102,10 @@ func (b *boot) openCluster(l *listeners) (err error) {
 var kindLevels = protocol.KindLevels()
 
 func (b *boot) openStorage() (err error) {
-	b.storage, err = storage.Open(b.env, storage.Config{View: b.view, Settings: b.settings, Record: &b.node.diskRecord, FS: b.node.opts.MessageFS})
+	b.storage, err = storage.Open(b.env, storage.Config{
+		View: b.view, Settings: b.settings, Record: &b.node.diskRecord, FS: b.node.opts.MessageFS,
+		Memory: func() diskhealth.Impairment { return b.accounting.MemoryImpairment() },
+	})
 	if err != nil {
 		return err
 	}
@@ -115,7 +119,7 @@ func (b *boot) addApps() (err error) {
 		return err
 	}
 	b.accounting = accounting.New(b.env, b.view, b.catalog.Authority)
-	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run)
+	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)
 	return nil
 }
 
@@ -127,7 +131,7 @@ func (b *boot) addChannels() error {
 	b.brake = brake.New(b.env.CPU, b.view)
 	b.group.Go(b.brake.Run)
 	b.plane = channels.New(b.env, channels.Config{
-		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits,
+		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits, Budget: b.accounting.Budget,
 		Brake: b.brake, Taps: b.delivery.Taps, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle,
 		Log: wrapped[channel.Log](hooks.log, logadapter.ChannelLog{Store: store}), WrapOwner: hooks.owner,
 	})

@@ -77,6 +77,13 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} refuses clients: it is out of {{ $labels.resource }}"
       action: "Raise the limit of open files or the memory, or add nodes. docs/sizing.md"
+  - alert: InnkeeperAppOutOfMemory
+    expr: max by (job, app) (innkeeper_app_memory_full) == 1
+    for: 1m
+    labels: {severity: ticket}
+    annotations:
+      summary: "App {{ $labels.app }} has used up its share of memory, so its publishes are rejected"
+      action: "innkeeper usage shows the memory of each app. Shorten its retention, or add memory or nodes. docs/sizing.md"
   - alert: InnkeeperWebhookBehind
     expr: max by (job, app, rule) (innkeeper_rule_lag_seconds) > 300
     for: 5m

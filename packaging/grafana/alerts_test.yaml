@@ -90,6 +90,15 @@ tests:
   - expr: count by (instance, node) (ALERTS{alertname="InnkeeperClockOffset", alertstate="firing"})
     eval_time: 30m
     exp_samples: [{labels: '{instance="bad"}', value: 1}]
+- name: InnkeeperAppOutOfMemory
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_app_memory_full{job="j", instance="a", app="bad"}', values: 1x60}
+  - {series: 'innkeeper_app_memory_full{job="j", instance="a", app="good"}', values: 0x60}
+  promql_expr_test:
+  - expr: count by (app) (ALERTS{alertname="InnkeeperAppOutOfMemory", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{app="bad"}', value: 1}]
 - name: InnkeeperClocksDisagree
   interval: 1m
   input_series:

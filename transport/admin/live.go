@@ -137,7 +137,7 @@ type Security struct {
 	UntilMs int64  `json:"certificate_until_ms,omitempty"` // when the first certificate for clients ends; absent while the authority has not issued all of them
 }
 
-// Figures are what one node counts. The numbers after Short are since its start.
+// Figures are what one node counts. The numbers after AppsOutOfMemory are since its start.
 type Figures struct {
 	Connections int `json:"connections"`
 	Attachments int `json:"attachments"`
@@ -145,7 +145,8 @@ type Figures struct {
 	Serving     int `json:"partitions_serving"`
 	Rebuilding  int `json:"partitions_rebuilding"`
 
-	Short []string `json:"short,omitempty"` // resources for want of which it refuses clients
+	Short           []string `json:"short,omitempty"`              // resources for want of which it refuses clients
+	AppsOutOfMemory []string `json:"apps_out_of_memory,omitempty"` // they have used up their share of the cluster's memory
 
 	MessagesIn  uint64 `json:"messages_in"`  // published through it
 	MessagesOut uint64 `json:"messages_out"` // delivered to its connections

@@ -60,7 +60,7 @@ func New(cfg Config) *Gateway {
 		cfg:       cfg,
 		started:   time.Now(),
 		admission: Admission{Gates: cfg.Gates, MaxMessageSize: cfg.MaxMessageSize, Hooks: cfg.Hooks},
-		sockets:   ws.Server{MaxMessageSize: cfg.MaxFrameSize, Brake: cfg.Brake},
+		sockets:   ws.Server{MaxMessageSize: cfg.MaxFrameSize, Brake: cfg.Brake, Charge: chargeFrames(cfg.Inflight)},
 		outboxes:  ws.Group{Limit: cfg.OutboxBytes},
 		expiry:    tokenExpiry{keys: cfg.Auth, wake: make(chan struct{}, 1)},
 		refusing:  make(chan struct{}),

@@ -1,6 +1,9 @@
 package gateway
 
-import "innkeeper/transport/limits"
+import (
+	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/inflight"
+)
 
 // queuedLargeMessages is how many of an app's largest messages may wait for a connection, in addition to Config.OutboxBytes.
 const queuedLargeMessages = 8
@@ -21,4 +24,15 @@ func (g *Gateway) largeMessageRoom(app string) int {
 // sizeOutbox adapts the connection's outbox to its attachments and its app. The caller holds the lock of the attachments.
 func sizeOutbox(c *Conn) {
 	c.out.SetAllowance(len(c.attachments.list)*attachAllowance + c.g.largeMessageRoom(c.Identity().App))
+}
+
+// chargeFrames returns a ws.Server.Charge that uses a pool.
+func chargeFrames(pool *inflight.Pool) func() (func(int) bool, func()) {
+	if pool == nil {
+		return nil
+	}
+	return func() (func(int) bool, func()) {
+		account := &inflight.Account{Pool: pool}
+		return func(bytes int) bool { return account.Charge(bytes) == nil }, account.End
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/ws"
 )
 
@@ -79,6 +80,8 @@ func (l *socketLink) HandleEnd(err error) {
 	switch err {
 	case ws.ErrTooLarge:
 		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes", l.socket.MaxMessageSize()))
+	case ws.ErrNoMemory:
+		c.disconnect(CloseOverflow, inflight.ErrExhausted)
 	case ws.ErrExpandsTooMuch:
 		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes after decompression", l.socket.MaxDecompressedSize()))
 	}

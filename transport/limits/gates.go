@@ -228,6 +228,21 @@ func (o *Gate) Spend(name Name, n int) *Refusal {
 	return nil
 }
 
+// Exceeds reports whether the usage of the app or its account has reached the hard threshold of a limit, and counts that as a refusal.
+func (o *Gate) Exceeds(name Name, usage func(Scope) int64) bool {
+	v := o.view.Load()
+	if v == nil {
+		return false
+	}
+	for _, s := range v.scopes {
+		if hard := s.limits[name].Hard; hard > 0 && usage(s.id) >= hard {
+			o.gates.Refused(Key{s.id, name})
+			return true
+		}
+	}
+	return false
+}
+
 // Single is the hard threshold of what is of one channel, connection or publish; 0 is none.
 func (o *Gate) Single(name Name) int64 {
 	if v := o.view.Load(); v != nil {

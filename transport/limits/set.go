@@ -26,20 +26,21 @@ const (
 	APIRequestRate                 // REST requests per second
 	MonthlyMessages                // published plus delivered in a calendar month
 	MonthlyBytes                   // of those messages
+	RetainedBytes                  // in the memory of channels, without replicas
 
 	NumNames
 )
 
 var names = [NumNames]string{
 	"channels", "channelRate", "connections", "connectionRate", "messageRate", "channelMessageRate", "connectionInRate",
-	"connectionOutRate", "presenceMembers", "messageSize", "apiRequestRate", "monthlyMessages", "monthlyBytes",
+	"connectionOutRate", "presenceMembers", "messageSize", "apiRequestRate", "monthlyMessages", "monthlyBytes", "retainedBytes",
 }
 
 var units = [NumNames]string{
 	"open at once", "opened per second", "at once", "opened per second", "messages published per second",
 	"messages published per second on one channel", "messages published per second by one connection",
 	"messages delivered per second to one connection", "members of one channel", "bytes of one publish", "requests per second",
-	"messages published and delivered per month", "bytes published and delivered per month",
+	"messages published and delivered per month", "bytes published and delivered per month", "bytes retained in memory",
 }
 
 // String is the name in JSON and on the command line.
@@ -107,7 +108,9 @@ const (
 )
 
 // NeedsLevel4 reports whether a node below feature level 4 would reject the set, and thus ignore all of its limits.
-func (s *Set) NeedsLevel4() bool { return s[MessageSize].Hard > DefaultMessageSize }
+func (s *Set) NeedsLevel4() bool {
+	return s[MessageSize].Hard > DefaultMessageSize || s[RetainedBytes] != Limit{}
+}
 
 // Bounds of what can be set.
 const (
@@ -203,7 +206,7 @@ func (l Limit) check(n Name) error {
 		low, high = MinMessageSize, MaxMessageSize
 	case PresenceMembers:
 		high = membersMax
-	case MonthlyMessages, MonthlyBytes:
+	case MonthlyMessages, MonthlyBytes, RetainedBytes:
 		high = monthlyMax
 	}
 	for _, part := range []struct {

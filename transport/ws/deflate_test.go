@@ -133,7 +133,7 @@ func TestDecompressedSizeIsLimited(t *testing.T) {
 	} {
 		r := deflateReader(bytes.NewReader(compressedFrame(OpBinary, deflated(tc.content))))
 		first, _ := r.nextDataFrame(false, nil)
-		got, err := r.readMessage(nil, first, tc.limit, nil)
+		got, err := r.readMessage(nil, first, tc.limit, nil, nil)
 		if err != tc.want || err == nil && !bytes.Equal(got, tc.content) || cap(got) > 250_000 {
 			t.Errorf("%s: got %d bytes in a buffer of %d, %v; want %v", name, len(got), cap(got), err, tc.want)
 		}

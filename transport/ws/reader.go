@@ -55,7 +55,7 @@ func (r *Reader) ReadMessage(dst []byte, limit int, onPing func(payload []byte))
 	if err != nil {
 		return 0, dst, err
 	}
-	dst, err = r.readMessage(dst, first, sizeLimit{message: limit}, onPing)
+	dst, err = r.readMessage(dst, first, sizeLimit{message: limit}, onPing, nil)
 	return first.op, dst, err
 }
 
@@ -88,7 +88,7 @@ func (r *Reader) nextDataFrame(mayIdle bool, onPing func([]byte)) (header, error
 }
 
 func (r *Reader) readControl(h header, onPing func([]byte)) error {
-	payload, err := r.readPayload(make([]byte, 0, h.size), h)
+	payload, err := r.readPayload(make([]byte, 0, h.size), h, nil)
 	switch {
 	case err != nil:
 		return err
@@ -122,25 +122,28 @@ func validStatus(code uint16) bool {
 	return code >= 1000 && code <= 1014 || code >= 3000 && code <= 4999
 }
 
-// readMessage appends the message whose first frame has the header h.
-func (r *Reader) readMessage(dst []byte, h header, limit sizeLimit, onPing func([]byte)) ([]byte, error) {
+// readMessage appends the message whose first frame has the header h. charge, which may be nil, is told of the memory that it takes.
+func (r *Reader) readMessage(dst []byte, h header, limit sizeLimit, onPing func([]byte), charge func(bytes int) bool) ([]byte, error) {
 	if !h.compressed {
-		return r.readFragments(dst, h, limit.message, onPing)
+		return r.readFragments(dst, h, limit.message, onPing, charge)
 	}
 	if limit.decompressed == 0 {
 		limit = sizeLimit{maxDeflatedSize(limit.message), limit.message}
 	}
 	// The whole message is read first, so that a slow client cannot hold on to a decompressor.
 	start := len(dst)
-	dst, err := r.readFragments(dst, h, limit.message, onPing)
+	dst, err := r.readFragments(dst, h, limit.message, onPing, charge)
 	if err != nil {
 		return dst, err
 	}
-	return inflate(dst, start, limit.decompressed)
+	if dst, err = inflate(dst, start, limit.decompressed); err == nil && charge != nil && !charge(len(dst)-start) {
+		err = ErrNoMemory
+	}
+	return dst, err
 }
 
 // readFragments appends the payloads of a message's frames.
-func (r *Reader) readFragments(dst []byte, h header, limit int, onPing func([]byte)) ([]byte, error) {
+func (r *Reader) readFragments(dst []byte, h header, limit int, onPing func([]byte), charge func(int) bool) ([]byte, error) {
 	if h.op == OpContinuation {
 		return dst, protocolError("a message begins with a continuation frame")
 	}
@@ -149,7 +152,7 @@ func (r *Reader) readFragments(dst []byte, h header, limit int, onPing func([]by
 			return dst, ErrTooLarge
 		}
 		var err error
-		if dst, err = r.readPayload(dst, h); err != nil || h.final {
+		if dst, err = r.readPayload(dst, h, charge); err != nil || h.final {
 			return dst, err
 		}
 		if h, err = r.nextDataFrame(false, onPing); err != nil {
@@ -161,11 +164,23 @@ func (r *Reader) readFragments(dst []byte, h header, limit int, onPing func([]by
 	}
 }
 
-func (r *Reader) readPayload(dst []byte, h header) ([]byte, error) {
+// chargeStep is how much of a payload is charged at a time, so that a header alone cannot claim much memory.
+const chargeStep = 64 << 10
+
+// ErrNoMemory ends a message for which Server.Charge has found no memory.
+var ErrNoMemory = errors.New("ws: not enough memory for the message")
+
+func (r *Reader) readPayload(dst []byte, h header, charge func(int) bool) (_ []byte, err error) {
 	start := len(dst)
-	dst, err := r.in.appendN(dst, h.size)
-	if err == nil {
-		unmask(dst[start:], h.mask)
+	for left := h.size; left > 0; left -= chargeStep {
+		n := min(left, chargeStep)
+		if charge != nil && !charge(n) {
+			return dst, ErrNoMemory
+		}
+		if dst, err = r.in.appendN(dst, n); err != nil {
+			return dst, err
+		}
 	}
-	return dst, err
+	unmask(dst[start:], h.mask)
+	return dst, nil
 }

@@ -36,6 +36,9 @@ var messagePool = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); retur
 
 // Server holds what the sockets of one server share. Set its fields before the first upgrade.
 type Server struct {
+	// Charge begins to account for a message that may be large. add reports whether there is memory for more of it. It may be nil.
+	Charge func() (add func(bytes int) bool, end func())
+
 	MaxMessageSize int             // bytes of one message from a client
 	Brake          *arrivals.Brake // delays reading while the node is overloaded; may be nil
 
@@ -192,8 +195,14 @@ func (s *Socket) handleNext() error {
 		return err
 	}
 	s.server.Brake.Wait()
+	var charge func(int) bool
+	if s.server.Charge != nil && (first.size > chargeStep || !first.final || first.compressed) {
+		var end func()
+		charge, end = s.server.Charge()
+		defer end()
+	}
 	buf := messagePool.Get().(*[]byte)
-	message, err := s.reader.readMessage((*buf)[:0], first, sizeLimit{s.MaxMessageSize(), int(s.inflateLimit)}, s.pong)
+	message, err := s.reader.readMessage((*buf)[:0], first, sizeLimit{s.MaxMessageSize(), int(s.inflateLimit)}, s.pong, charge)
 	if err == nil && !s.reader.in.stopped.Load() {
 		if !s.sentMessage.Load() {
 			s.sentMessage.Store(true)

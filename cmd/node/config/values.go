@@ -76,7 +76,7 @@ func parseNumber(path, text string) (int, error) {
 
 // isSize says whether a setting is a number of bytes.
 func isSize(path string) bool {
-	return strings.HasSuffix(path, "_bytes") || strings.Contains(path, "messageSize") || strings.Contains(path, "monthlyBytes")
+	return strings.HasSuffix(path, "_bytes") || strings.Contains(path, "messageSize") || strings.Contains(path, "monthlyBytes") || strings.Contains(path, "retainedBytes")
 }
 
 func parseSwitch(text string) (bool, error) {

@@ -97,6 +97,8 @@ type Config struct {
 	Stale    func() string   // why its replica of the log may be old, "" if it is not
 	Stopping func() bool
 	Short    func() []string // resources for want of which the node refuses clients; nil: none ever
+	// AppsOutOfMemory lists the apps that have used up their share of memory. It may be nil.
+	AppsOutOfMemory func() []string
 	// Stalled says for how long of the last d this process got no CPU, and why. Nil: not known.
 	Stalled  func(d time.Duration) (lost time.Duration, why string)
 	Security func() admin.Security
@@ -138,6 +140,9 @@ func (s *Service) figures() figures {
 	}, LeaseAges: s.c.Cluster.LeaseAges(), Taps: s.c.Taps.Status()}
 	if s.c.Short != nil {
 		f.Counts.Short = s.c.Short()
+	}
+	if s.c.AppsOutOfMemory != nil {
+		f.Counts.AppsOutOfMemory = s.c.AppsOutOfMemory()
 	}
 	if s.c.Fetching != nil {
 		f.Fetching = s.c.Fetching()

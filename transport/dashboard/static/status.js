@@ -22,6 +22,7 @@ function grouped(level, items, one, many, all, number = items.length) {
 const nodes = { href: (m) => link('nodes', { node: m?.node }) };
 const targets = { href: (r) => link('targets', { app: r?.app, rule: r?.rule }) };
 const limits = { href: (l) => link('limits', { of: l && `${l.scope} ${l.id}` }) };
+const usage = { href: (app) => link('usage', { of: app && `app/${app}` }) };
 
 function ofNodes(s) {
   const members = current(s.members);
@@ -48,8 +49,10 @@ export function problems(s) {
   const rules = s.rules?.rules ?? [];
   const met = (level) => (s.limits ?? []).filter((l) => l.level === level);
   const ofLimit = (l) => `${l.limit} of ${l.scope} ${visible(l.id)}`;
+  const outOfMemory = [...new Set(current(s.members).flatMap((m) => m.figures?.apps_out_of_memory ?? []))];
   const list = [
     ...ofNodes(s),
+    ...grouped('warn', outOfMemory, (app) => `App ${visible(app)} has used up its share of memory`, (n) => `${n} apps have used up their share of memory`, usage),
     ...grouped('bad', rules.filter((r) => r.paused || r.in_backoff), (r) => `Target ${visible(r.rule)} of ${visible(r.app)} is failing`, (n) => `${n} targets are failing`, targets, s.rules_failing),
     ...grouped('warn', met('exceeded'), (l) => `Limit ${ofLimit(l)} is exceeded`, (n) => `${n} limits are exceeded`, limits, s.limits_exceeded),
     ...grouped('info', met('approaching'), (l) => `Limit ${ofLimit(l)} is nearly reached`, (n) => `${n} limits are nearly reached`, limits, s.limits_approaching),

@@ -62,6 +62,8 @@ type Config struct {
 	ChannelsOf, ConnectionsOf func(app string) int64
 	// Open is what each app has open in the cluster; whole says that all nodes have reported.
 	Open func() (apps map[string]meter.Now, whole bool)
+	// Retained returns the bytes that each app retains in the cluster.
+	Retained func() map[string]int64
 	// Month returns the counters of a series in the month that begins at startMs.
 	Month func(series string, startMs int64) meter.Counters
 	// RequireLevel makes the cluster refuse releases that know neither monthly limits nor plans. It fails while one is a member.

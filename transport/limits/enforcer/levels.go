@@ -171,6 +171,14 @@ func (e *Enforcer) value(k limits.Key, apps map[string]meter.Now, met uint64, ha
 				add(now)
 			}
 		}
+	case k.Name == limits.RetainedBytes && one:
+		value = e.Retained()[app]
+	case k.Name == limits.RetainedBytes:
+		for app, bytes := range e.Retained() {
+			if has(app) {
+				value += bytes
+			}
+		}
 	case k.Name.Rate():
 		value = int64(math.Round(e.asked[k]))
 	case k.Name.Single():

@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	// freeBytes of a request are never charged, so small requests succeed even when the pool is exhausted.
-	freeBytes = 32 << 10
+	// freeBytes of a request are never charged, so a message of the default size gets through even when the pool is exhausted.
+	freeBytes = 96 << 10
 	// copies is how many times a byte is in memory at once: as received, decoded and encoded again.
 	copies = 3
 	// alpha is the dynamic threshold: a request may hold this many times what is still free, so the largest ones fail first.
 	alpha = 8
 )
 
-var errExhausted = errcode.Errorf(errcode.Busy, "this node does not have enough memory for a request or response of this size now; try again, or use smaller requests")
+// ErrExhausted refuses a request for which the pool has no room.
+var ErrExhausted = errcode.Errorf(errcode.Busy, "this node does not have enough memory for a request or response of this size now; try again, or use smaller requests")
 
 // Pool is the memory that the requests of one process share. The zero value and nil have no limit.
 type Pool struct {
@@ -42,37 +43,50 @@ func (p *Pool) Used() int64 { return p.used.Load() }
 
 type key struct{}
 
-// account is the charge of one request.
-type account struct {
-	pool  *Pool
+// Account is the charge of one request. It must not be copied.
+type Account struct {
+	Pool *Pool // may be nil
+
 	bytes atomic.Int64 // including freeBytes
 	held  atomic.Int64 // of the pool; negative once the request has ended
 }
 
-// Begin returns the context of a new request. The caller must call end when the response has been written.
+// Charge adds bytes to the request. After an error, the request should end. a may be nil.
+func (a *Account) Charge(bytes int) *errcode.Error {
+	if a == nil || a.Pool == nil || bytes == 0 || a.bytes.Add(int64(bytes)) <= freeBytes {
+		return nil
+	}
+	cost := copies * int64(bytes)
+	used, held := a.Pool.used.Add(cost), a.held.Add(cost)
+	switch size := a.Pool.Size(); {
+	case held < 0:
+		a.Pool.used.Add(-cost)
+	case size > 0 && held > alpha*(size-used):
+		return ErrExhausted
+	}
+	return nil
+}
+
+// End releases the charge.
+func (a *Account) End() {
+	if held := a.held.Swap(-1 << 62); held > 0 {
+		a.Pool.used.Add(-held)
+	}
+}
+
+// Begin returns a context with the account of a new request. The caller must call end when the response has been written.
 func (p *Pool) Begin(ctx context.Context) (_ context.Context, end func()) {
 	if p.Size() == 0 {
 		return ctx, func() {}
 	}
-	a := &account{pool: p}
-	return context.WithValue(ctx, key{}, a), func() { p.used.Add(-max(a.held.Swap(-1<<62), 0)) }
+	a := &Account{Pool: p}
+	return context.WithValue(ctx, key{}, a), a.End
 }
 
 // Charge adds bytes to the request of ctx. It does nothing for a context that does not come from Begin.
 func Charge(ctx context.Context, bytes int) *errcode.Error {
-	a, _ := ctx.Value(key{}).(*account)
-	if a == nil || bytes == 0 || a.bytes.Add(int64(bytes)) <= freeBytes {
-		return nil
-	}
-	cost := copies * int64(bytes)
-	used, held := a.pool.used.Add(cost), a.held.Add(cost)
-	switch size := a.pool.size.Load(); {
-	case held < 0:
-		a.pool.used.Add(-cost)
-	case size > 0 && held > alpha*(size-used):
-		return errExhausted
-	}
-	return nil
+	a, _ := ctx.Value(key{}).(*Account)
+	return a.Charge(bytes)
 }
 
 // Body charges the request of ctx for what is read from body. Reading fails with an *errcode.Error if the pool has no room.

@@ -14,7 +14,7 @@ func TestLargeRequestsFailFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	second, endSecond := p.Begin(t.Context())
-	if _, err := io.ReadAll(Body(second, io.NopCloser(strings.NewReader(strings.Repeat("x", 4<<20))))); err != errExhausted {
+	if _, err := io.ReadAll(Body(second, io.NopCloser(strings.NewReader(strings.Repeat("x", 4<<20))))); err != ErrExhausted {
 		t.Errorf("a body that does not fit is read with the error %v", err)
 	}
 	small, endSmall := p.Begin(t.Context())

@@ -5,6 +5,6 @@
 // reserve for the log, other nodes, webhooks and the admin listener, and how much memory there is, and it has Go's collector
 // keep to that. One goroutine, Run, samples; Admit only compares numbers. Listener applies a gate to the sockets of clients.
 //
-// Memory is refused by kind: new clients and channels first, later messages, so that clients that are there go on for
-// longest. Each kind is admitted again when there is a tenth of the limit more room, so that it does not flap.
+// Package budget bounds what channels retain, and refuses single apps. The guard is the last resort behind it, and refuses by kind: new
+// clients and channels first, then messages. Each kind is admitted again only when there is some more room, so that it does not flap.
 package resources

@@ -39,10 +39,12 @@ type Guard struct {
 	inflight   inflight.Pool
 	refused    [numKinds]atomic.Uint64
 	stats      atomic.Pointer[Stats]
+	share      atomic.Pointer[Memory]
 
 	mu       sync.Mutex
-	relieves map[int]func() // guarded by mu; by a number that is not used again
-	number   int            // guarded by mu
+	relieves map[int]func()      // guarded by mu; by a number that is not used again
+	loads    map[int]func() Load // likewise
+	number   int                 // guarded by mu
 }
 
 // Stats are for metrics.
@@ -114,7 +116,7 @@ func (g *Guard) Sockets(l net.Listener, above func(net.Listener) net.Listener) n
 	return &Listener{Listener: l, Gate: g, Opened: func() { g.sockets.Add(1) }, Closed: func() { g.sockets.Add(-1) }, Above: above}
 }
 
-// Relieve has fn called each second while messages are refused for want of memory. fn frees what it can and does not wait. It is not called any more once stop has returned.
+// Relieve has fn called after each sample while messages are refused for want of memory. fn frees what it can and does not wait. It is not called any more once stop has returned.
 func (g *Guard) Relieve(fn func()) (stop func()) {
 	if g == nil {
 		return func() {}
@@ -168,7 +170,7 @@ func (g *Guard) Run(ctx context.Context) {
 	r := newReader()
 	var looked, collected time.Time
 	var idle idleRelease
-	pause := collectEvery
+	var pause time.Duration
 	reports := [2]report{{what: "file descriptors"}, {what: "memory"}}
 	for {
 		select {
@@ -181,13 +183,15 @@ func (g *Guard) Run(ctx context.Context) {
 		if u.collections != last.collections {
 			collected = now
 		}
-		g.memory.sample(u, g.memory.limit)
-		g.inflight.Resize(g.memory.inflightSize(g.inflight.Used()))
-		if g.memory.refuses() && now.Sub(collected) > pause {
+		g.sample(u)
+		if since := now.Sub(collected); g.memory.refuses() && since > max(pause, collectEvery) || g.memory.uncertain() && since > pause {
 			// What was used may be free again, and nothing is allocated that would have the runtime find out.
 			runtime.GC()
 			collected = time.Now()
-			pause = max(collectEvery, 10*collected.Sub(now))
+			pause = 10 * collected.Sub(now)
+		}
+		if g.memory.shut[Message] {
+			g.relieve()
 		}
 		if idle.due(now, u) {
 			debug.FreeOSMemory()
@@ -200,9 +204,6 @@ func (g *Guard) Run(ctx context.Context) {
 		g.lookAtDescriptors()
 		g.limitMemory(u)
 		s := g.publish()
-		if g.memory.shut[Message] {
-			g.relieve()
-		}
 		reports[0].update(g.log, now, s.ShortOfDescriptors, g.refused[Socket].Load(),
 			"clients", s.Sockets, "limit", g.descriptors, "remedy", "raise the limit of open files, or add nodes")
 		reports[1].update(g.log, now, s.ShortOfMemory, g.refused[Client].Load()+g.refused[Channel].Load()+g.refused[Message].Load(),

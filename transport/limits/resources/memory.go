@@ -9,11 +9,22 @@ import (
 // Memory is judged by what the last garbage collection found in use plus what was admitted since: the heap as such is full of
 // garbage shortly before each collection, however little is in use.
 
-// shutAt is the share of the memory limit, in percent, at which a kind is refused. It is admitted again at reopen percent
-// less. What is above is for the clients that are there, and for the collector, which works the harder the less it has.
+// shutAt is the share of the memory limit, in percent, at which a kind is refused, not counting what channels retain: package budget
+// bounds that by app. It is admitted again at reopen percent less. What is above is for the clients that are there, and for the collector,
+// which works the harder the less it has.
 var shutAt = [numKinds]int64{Socket: 100, Client: 70, Channel: 70, Message: 80}
 
 const reopen = 10
+
+// Thresholds for all memory in use, in percent of the limit, in the order in which load is shed.
+const (
+	retainedAt  = 82 // what channels may fill after a failover
+	fullAt      = 88 // new replicas are postponed, and new clients are refused if the reserve would reach it
+	totalAt     = 92 // everything is refused
+	totalReopen = 3
+	// failoverExtra raises shutAt while the clients of a failed node return.
+	failoverExtra = 12
+)
 
 // costs are what each kind takes beyond the bytes that are named when it is admitted. docs/sizing.md has them measured.
 var costs = [numKinds]int64{Client: 16 << 10, Channel: 1 << 10}
@@ -38,6 +49,12 @@ type budget struct {
 	shut     [numKinds]bool
 	limit    int64
 	estimate int64 // in use, as of the last sample
+
+	load      Load
+	earlier   int64 // load.Retained at the sample before
+	collected int64 // load.Retained at the last collection
+	other     int64 // in use apart from load.Retained
+	steady    int64 // other without its bursts: it rises slowly
 }
 
 func (b *budget) admit(k Kind, bytes int) bool {
@@ -50,30 +67,61 @@ func (b *budget) admit(k Kind, bytes int) bool {
 	return false
 }
 
+// setLoad must precede each sample.
+func (b *budget) setLoad(load Load) { b.earlier, b.load = b.load.Retained, load }
+
+func (b *budget) percent(n int64) int64 { return b.limit / 100 * n }
+
 // sample takes in what is used, under a limit; 0 is none.
 func (b *budget) sample(u usage, limit int64) {
 	spent := b.spent.Load()
 	if u.collections != b.last.collections {
 		spent = b.spent.Add(-b.was) // was found by the collection, or is gone
 	}
-	b.last, b.was, b.limit, b.estimate = u, spent, limit, u.live+max(spent, 0)
+	if u.collections != b.last.collections || u.collections == 0 {
+		b.collected = min(b.earlier, b.load.Retained) // it ran between the two samples
+	}
+	b.other = u.live - b.collected
+	b.steady = min(b.other, b.steady+limit/500)
+	live := b.other + b.load.Retained
+	b.last, b.was, b.limit, b.estimate = u, spent, limit, live+max(spent, 0)
 	for k := range numKinds {
 		if limit == 0 || k == Socket {
 			b.most[k].Store(math.MaxInt64)
 			continue
 		}
+		shut, open := b.thresholds(k)
 		short := b.short[k].Swap(false)
 		if b.shut[k] {
-			b.shut[k] = b.estimate >= limit/100*(shutAt[k]-reopen)
+			b.shut[k] = b.estimate >= open
 		} else {
-			b.shut[k] = short || b.estimate >= limit/100*shutAt[k]
+			b.shut[k] = short || b.estimate >= shut
 		}
-		most := limit/100*shutAt[k] - u.live
+		most := shut - live
 		if b.shut[k] {
 			most = math.MinInt64
 		}
 		b.most[k].Store(most)
 	}
+}
+
+// thresholds returns the memory in use at which a kind is refused, and below which it is admitted again.
+func (b *budget) thresholds(k Kind) (shut, open int64) {
+	own, total := b.percent(shutAt[k])+b.load.Retained, b.percent(totalAt)
+	switch {
+	case b.load.Failover:
+		own += b.percent(failoverExtra)
+	case k == Client:
+		// A burst of requests will be gone before the reserve is needed.
+		total = min(total, b.percent(fullAt)-b.load.Reserved+b.other-b.steady)
+	}
+	return min(own, total), min(own-b.percent(reopen), total-b.percent(totalReopen))
+}
+
+// uncertain reports whether the estimated costs of new clients have used half of their room, so that a collection should replace them
+// with the actual ones.
+func (b *budget) uncertain() bool {
+	return !b.shut[Client] && b.was > b.percent(1) && b.was > b.most[Client].Load()/2
 }
 
 // inflightSize returns the size of the pool for requests in progress, which hold used bytes now. It shrinks as memory fills up.

@@ -115,3 +115,29 @@ func TestRelieve(t *testing.T) {
 		t.Errorf("asked %d and %d times, want 1 and 2", first, second)
 	}
 }
+
+// TestClientsComeLast: retained messages do not keep clients out, and the reserve is kept from new clients but not from returning ones.
+func TestClientsComeLast(t *testing.T) {
+	for _, c := range []struct {
+		other           int64
+		load            Load
+		client, message bool
+	}{
+		{15, Load{Retained: 66 * mb}, true, true},
+		{15, Load{Retained: 44 * mb, Reserved: 22 * mb}, true, true},
+		{25, Load{Retained: 44 * mb, Reserved: 22 * mb}, false, true},
+		{25, Load{Retained: 66 * mb, Failover: true}, true, true},
+		{78, Load{Failover: true}, true, true},
+		{30, Load{Retained: 66 * mb, Failover: true}, false, false},
+	} {
+		var b budget
+		for i := range uint64(300) {
+			b.setLoad(c.load)
+			b.sample(usage{live: c.other*mb + c.load.Retained, collections: i + 1}, 100*mb)
+			clear(b.shut[:])
+		}
+		if client, message := b.admit(Client, 0), b.admit(Message, 0); client != c.client || message != c.message {
+			t.Errorf("%+v: a client is admitted: %v, and a message: %v", c, client, message)
+		}
+	}
+}

@@ -46,6 +46,8 @@ type Row struct {
 	Bytes    Traffic `json:"bytes"`
 	// StoredBytes is the size of the stored messages at the time of the report, summed over all replicas.
 	StoredBytes int64 `json:"storedBytes"`
+	// RetainedBytes is the estimated memory of the channels at the time of the report, without replicas.
+	RetainedBytes int64 `json:"retainedBytes"`
 }
 
 // Gauge describes a number of open channels or connections over the period.
@@ -74,7 +76,9 @@ type Service struct {
 	Plan func(scope, id string) string
 	// Stored returns the stored bytes of each app. complete is false if a node did not answer.
 	Stored func(context.Context) (byApp map[string]int64, complete bool)
-	Clock  *clock.Clock // nil: the local clock
+	// Retained returns the bytes that each app retains in memory. It may be nil.
+	Retained func() map[string]int64
+	Clock    *clock.Clock // nil: the local clock
 }
 
 // Get implements GET /v1/usage.
@@ -113,11 +117,16 @@ func (s *Service) Report(ctx context.Context, period meter.Period, account, app 
 	}
 	stored, complete := s.Stored(ctx)
 	report.StoredBytesIncomplete = !complete
+	var retained map[string]int64
+	if s.Retained != nil {
+		retained = s.Retained()
+	}
 	for _, row := range rows {
 		if row.Scope == "app" {
-			row.StoredBytes = stored[row.App]
+			row.StoredBytes, row.RetainedBytes = stored[row.App], retained[row.App]
 			if owner := rows[meter.AccountSeries(row.Account)]; owner != nil {
 				owner.StoredBytes += row.StoredBytes
+				owner.RetainedBytes += row.RetainedBytes
 			}
 		}
 	}

@@ -15,6 +15,8 @@
 //	                         nothing in it can be read
 //	chaos continuity         nodes are killed one after the other while messages flow and members come and go: all acknowledged
 //	                         is heard once, in order, and all agree on who is present
+//	chaos memory             a greedy app fills small nodes, which are then restarted and killed; checks G12
+//	chaos soak               an hour of churn in all protocols; heap, goroutines, descriptors and disk use must level off
 //	chaos pods               what Kubernetes does to the pods of a StatefulSet: new addresses, rolling updates, scaling, lost machines
 //	chaos repartition        the number of partitions changes while channels come and go and messages flow: nothing is noticed but a pause
 //	chaos workers            copies of innkeeper work run while every node is killed; then one is killed and one is suspended (G13)
@@ -92,6 +94,12 @@ func main() {
 	if flag.Arg(0) == "overload" {
 		os.Exit(overloadMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "memory" {
+		os.Exit(memoryMain(*bin, flag.Args()[1:]))
+	}
+	if flag.Arg(0) == "soak" {
+		os.Exit(soakMain(*bin, flag.Args()[1:]))
+	}
 	if flag.Arg(0) == "pods" {
 		os.Exit(podsMain(*bin, flag.Args()[1:]))
 	}
@@ -117,7 +125,7 @@ func main() {
 		os.Exit(workersMain(*bin, flag.Args()[1:]))
 	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\", \"upgrade\" and \"workers\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"memory\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\", \"soak\", \"upgrade\" and \"workers\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000

@@ -115,18 +115,23 @@ func parseCPU(stat []byte) (time.Duration, error) {
 }
 
 // Memory is the resident memory of the process, in bytes.
-func (p *Process) Memory() (int64, error) {
+func (p *Process) Memory() (int64, error) { return p.memoryField("VmRSS:") }
+
+// AnonymousMemory is Memory without mapped files, which the kernel can drop.
+func (p *Process) AnonymousMemory() (int64, error) { return p.memoryField("RssAnon:") }
+
+func (p *Process) memoryField(name string) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
 		return 0, p.gone(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, name); ok {
 			kb, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
 			return kb * 1024, err
 		}
 	}
-	return 0, fmt.Errorf("no VmRSS of process %d", p.cmd.Process.Pid)
+	return 0, fmt.Errorf("no %s in the status of process %d", name, p.cmd.Process.Pid)
 }
 
 func (p *Process) gone(err error) error {

@@ -42,6 +42,7 @@ func call(s *Sim, node int, key, method, path, body string) (int, string) {
 // socket is a WebSocket that speaks JSON in any dialect.
 type socket struct {
 	*testing.T
+	ctx context.Context
 	conn *websocket.Conn
 }
 
@@ -52,12 +53,12 @@ func dialSocket(t *testing.T, s *Sim, node int, path string) socket {
 		t.Fatal(err)
 	}
 	conn.SetReadLimit(-1)
-	return socket{t, conn}
+	return socket{t, s.ctx, conn}
 }
 
 func (c socket) send(format string, args ...any) socket {
 	c.Helper()
-	if err := c.conn.Write(c.Context(), websocket.MessageText, fmt.Appendf(nil, format, args...)); err != nil {
+	if err := c.conn.Write(c.ctx, websocket.MessageText, fmt.Appendf(nil, format, args...)); err != nil {
 		c.Fatal(err)
 	}
 	return c
@@ -66,7 +67,7 @@ func (c socket) send(format string, args ...any) socket {
 // await reads until a message contains a text.
 func (c socket) await(text string) socket {
 	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
 	defer cancel()
 	for last := []byte(nil); !bytes.Contains(last, []byte(text)); {
 		_, message, err := c.conn.Read(ctx)

@@ -88,6 +88,20 @@ var mutants = []bug{
 		run:  "TestOverload/slow-subscriber", want: "G12", says: "p99 latency",
 	},
 	{
+		name: "owners retain messages without asking the memory budget",
+		file: "channel/room.go",
+		old:  `return h.cfg.Budget.Admit(app, false)`,
+		new:  `return frame.Accepted`,
+		run:  "TestAGreedyAppOnSmallNodes", want: "G12", says: "and its limit is",
+	},
+	{
+		name: "no memory is reserved for a failover",
+		file: "transport/limits/budget/plan.go",
+		old:  `survivors := max(min(active, peak-1), 1)`,
+		new:  `survivors := max(active, 1)`,
+		run:  "TestAGreedyAppLeavesRoomAndAReserve", in: "./transport/limits/budget", says: "of what fits without a reserve",
+	},
+	{
 		name: "a new owner ignores the logged regions, so region.inactive is lost",
 		file: "channel/partition.go",
 		old:  `p.restoreLogged(now, log.regions, (*State).RestoreRegions)`,

@@ -171,6 +171,8 @@ func (n *Node) Start() {
 	if n.downgraded.Load() {
 		downgrade(&opts)
 	}
+	guard, runGuard := n.limitMemory()
+	opts.Resources = guard
 	built, err := node.New(opts)
 	if err != nil {
 		n.trouble("cannot start", err)
@@ -182,6 +184,7 @@ func (n *Node) Start() {
 	n.process.Store(p)
 	n.sim.wg.Go(func() {
 		defer close(p.done)
+		defer runGuard()()
 		if err := built.Run(ctx); err != nil && !p.bye.Load() {
 			n.trouble("stops by itself", err)
 			n.fell(p)

@@ -52,6 +52,7 @@ type Options struct {
 	Workers      int           // of a worker group on the "fast:" channels in Run, with faults of their own
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 
+	Memory    []int64              // the memory limit of each node, in bytes; nodes beyond the list have none
 	Configure func(*config.Config) // changes the configuration of every node; optional
 }
 

@@ -1,4 +1,4 @@
-// Package accounting connects the meter, which records usage, and the enforcer, which applies limits to it.
+// Package accounting connects the meter, which records usage, the enforcer, which applies limits to it, and the memory budget.
 package accounting
 
 import (
@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/budget"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/meter"
 	"innkeeper/transport/meter/history"
@@ -38,6 +39,7 @@ type Sources struct {
 type Accounting struct {
 	Limits    *enforcer.Enforcer
 	Meter     *recorder.Recorder
+	Budget    *budget.Manager
 	Retention meter.Retention
 
 	view    *clusterview.View
@@ -53,6 +55,7 @@ func New(env *component.Env, view *clusterview.View, apps *authority.Authority) 
 	}}
 	a.newEnforcer(env, apps)
 	a.newMeter(env)
+	a.newBudget(env)
 	return a
 }
 
@@ -75,6 +78,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Connections:   func(has func(string) bool) int64 { return a.sources.Gateway.ConnectionsOf(has) },
 		ConnectionsOf: func(app string) int64 { return a.sources.Gateway.ConnectionsOfApp(app) },
 		Changed:       func() { a.sources.LimitsChanged() },
+		Retained:      func() map[string]int64 { return a.Budget.Retained() },
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
 		NewApps: func() (limits.Entry, error) {

@@ -22,6 +22,7 @@ import (
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/hook"
+	"innkeeper/transport/limits/budget"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/peers"
@@ -40,6 +41,7 @@ type Config struct {
 	Settings  *liveconfig.ChannelSettings
 	Keys      *auth.Keys
 	Limits    *enforcer.Enforcer
+	Budget    *budget.Manager
 	Brake     *brake.Controller
 	Taps      *messages.Taps
 	Hooks     *hook.Set
@@ -99,9 +101,8 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Tap: cfg.Taps, Settings: cfg.Settings.Of,
 		CheckFence: fences{raftstore.WorkerLog{Store: view.Store}}.check,
-		Admission:  admission{cfg.Limits, env.Resources},
-		Room:       func(bytes int) bool { return env.Resources.Admit(resources.Message, bytes) == nil },
-		Logger:     env.Logger, Turns: env.Turns,
+		Admission:  admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget,
+		Logger: env.Logger, Turns: env.Turns,
 	})
 }
 
@@ -145,14 +146,19 @@ func (l lease) Held() bool { return l.LeaseHeld() }
 // admission implements channel.Admission. It checks this node's memory first, and then the limits of the app and its account.
 type admission struct {
 	*enforcer.Enforcer
-	guard *resources.Guard
+	budget *budget.Manager
+	guard  *resources.Guard
 }
 
 func (a admission) Limited(app string) bool {
-	return a.guard.Short(resources.Channel) || a.Enforcer.Limited(app)
+	return a.guard.Short(resources.Channel) || a.budget.Exhausted(app) || a.Enforcer.Limited(app)
 }
 
 func (a admission) Ask(app string, done func(frame.Refusal)) {
+	if refusal := a.budget.Admit(app, true); refusal != frame.Accepted {
+		done(refusal)
+		return
+	}
 	if a.guard.Admit(resources.Channel, 0) != nil {
 		done(frame.Busy)
 		return

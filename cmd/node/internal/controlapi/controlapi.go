@@ -72,7 +72,7 @@ func (a *API) newProvisioning() *provision.Service {
 func (a *API) newUsage(provisioning *provision.Service) *usage.Service {
 	view, accounts := a.cfg.View, a.cfg.Accounting
 	return &usage.Service{
-		Archive: accounts.Meter.Archive, Retention: accounts.Retention, Apps: provisioning.UsageApps, Clock: view.Clock,
+		Archive: accounts.Meter.Archive, Retention: accounts.Retention, Apps: provisioning.UsageApps, Retained: accounts.Budget.Retained, Clock: view.Clock,
 		Stored: func(ctx context.Context) (map[string]int64, bool) {
 			return a.cfg.Monitor.Relay.StoredBytes(ctx, view.OtherCoreNodes())
 		},

@@ -58,8 +58,9 @@ func New(env *component.Env, cfg Config) *Monitor {
 		Gateway: cfg.Plane.Client(), Host: cfg.Plane.Host, Rules: cfg.Delivery.Dispatcher, Taps: cfg.Delivery.NodeRules(),
 		Limits: cfg.Accounting.Limits, Meter: cfg.Accounting.Meter, Fetching: cfg.Storage.Messages.Fetching,
 		Stale: cfg.Health.Stale, Stopping: cfg.Health.Stopping, Stalled: env.Stalled, Security: cfg.Security,
-		Reasons: func() []string { return cfg.Health.Readiness().Reasons() },
-		Short:   func() []string { return env.Resources.Stats().Short() },
+		Reasons:         func() []string { return cfg.Health.Readiness().Reasons() },
+		AppsOutOfMemory: cfg.Accounting.Budget.AppsAtShare,
+		Short:           func() []string { return env.Resources.Stats().Short() },
 	})
 	view.Serve(protocol.KindFigures, func(context.Context, []byte) ([]byte, error) { return m.Overview.Figures() })
 	view.Serve(protocol.KindAttachments, func(_ context.Context, request []byte) ([]byte, error) { return m.Overview.Attachments(request) })
@@ -73,6 +74,7 @@ func (m *Monitor) Status() cluster.Status {
 	m.addClocks(&s)
 	s.StaleFiles = m.cfg.Catalog.StaleFiles()
 	m.addDisks(&s)
+	s.AppsOutOfMemory = m.cfg.Accounting.Budget.AppsAtShare()
 	s.Level, s.Differ = int(m.cfg.View.Store.Level()), m.cfg.Catalog.DifferingFiles()
 	readers, newest := map[string]raftstore.Reader{}, raftstore.LevelReleased
 	for _, r := range m.cfg.View.Store.Readers() {

@@ -41,6 +41,8 @@ type Config struct {
 	Settings *liveconfig.ChannelSettings
 	Record   *DiskRecord
 	FS       archive.FS // nil is the operating system's
+	// Memory asks for a handover when the node is too small. It is first called when Disk runs.
+	Memory func() diskhealth.Impairment
 }
 
 // Storage calls the host when messages are deleted or recovered, so Bind must be called before the cluster starts.
@@ -79,7 +81,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		Node: env.NodeID, Cluster: diskControl{env, view, s.Replicas}, Tracker: &cfg.Record.Writes, History: &cfg.Record.History,
 		Ask:   view.Requester(protocol.KindDisk), // fails for an older node, which then does not count as healthy
 		Space: s.diskSpace, Probe: s.probeDisk, Logger: env.Logger,
-		Impairments: []func() diskhealth.Impairment{s.stalls},
+		Impairments: []func() diskhealth.Impairment{s.stalls, cfg.Memory},
 	})
 	view.Cluster.HandleRequest(protocol.KindStored, s.answer)
 	view.Cluster.HandleRequest(protocol.KindDisk, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {

@@ -67,6 +67,7 @@ function limitBars(set, row) {
   const totals = [
     ['channels', 'Peak channels in the period', row.channels.peak, count], ['connections', 'Peak connections in the period', row.connections.peak, count],
     ['monthlyMessages', 'Messages this month', set.now.monthlyMessages?.value, count], ['monthlyBytes', 'Data this month', set.now.monthlyBytes?.value, bytes],
+    ['retainedBytes', 'Memory now', row.retainedBytes, bytes],
   ];
   const bars = totals.filter(([limit]) => set.limits[limit]).map(([limit, label, value = 0, format]) => {
     const { soft, hard } = set.limits[limit], max = hard ?? soft ?? 1, near = soft ?? 0.8 * max;
@@ -74,6 +75,17 @@ function limitBars(set, row) {
     return el('label', { class: `quota ${level}` }, el('span', {}, label), el('span', {}, `${format(value)} of ${format(max)}${hard ? '' : ' (soft)'}`), el('progress', { value, max }));
   });
   return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', {}, bars.length ? el('div', { class: 'charts' }, bars) : note('No limit applies to channels, connections, monthly messages or monthly data.'));
+}
+
+/**
+ * Returns a table of the apps that retain the most memory.
+ * @param {{app?: string, retainedBytes?: number}[]} rows
+ */
+function memoryByApp(rows) {
+  const apps = rows.filter((r) => r.app).map(({ app = '', retainedBytes = 0 }) => ({ app, retainedBytes })).sort((a, b) => b.retainedBytes - a.retainedBytes);
+  const list = table('Memory by app', ['App', ['Retained now', 'number']]);
+  list.body.append(...apps.slice(0, 20).map(({ app, retainedBytes }) => el('tr', {}, el('th', { scope: 'row' }, visible(app)), el('td', { class: 'number' }, bytes(retainedBytes)))));
+  return section('Memory', {}, list.node, note('Channels, messages and presence in memory, without replicas. At most 20 apps are listed.'));
 }
 
 /** @param {Range[]} ranges */
@@ -208,7 +220,7 @@ export function usage(params) {
       const made = figures(period, report.rows[0], stats), regional = byRegion(period, regions, regionStats);
       for (const chart of charts) chart.end();
       charts = [...made.charts, ...regional.charts];
-      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail, regional.node);
+      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail, regional.node, memoryByApp(report.rows));
     } catch (e) {
       if (mine === latest) shown.replaceChildren(locked(e, load));
     }

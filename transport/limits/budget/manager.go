@@ -1,0 +1,354 @@
+package budget
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/resources"
+)
+
+const (
+	// A node with a memory limit looks for changes every checkEvery. Every node makes a new plan at least every planEvery.
+	checkEvery = 100 * time.Millisecond
+	planEvery  = time.Second
+	// repeatEvery is how often an unchanged report is sent again.
+	repeatEvery = 5 * time.Second
+	// reserveReturnsAfter is how long after a node has left the others begin to reserve memory for the next failure.
+	reserveReturnsAfter = 5 * time.Minute
+	// takeoverTime covers the moment in which the channels of a failed node have no owner that reports them.
+	takeoverTime = 3 * time.Second
+	shedEvery    = 2 * time.Second
+)
+
+// Member is a node that is not dead.
+type Member struct {
+	Node, Boot       string
+	Gateway, Leaving bool
+}
+
+// Host is the part of *channel.Host that a Manager uses.
+type Host interface {
+	Memory() *channel.Accounting
+	DropIdle(apps map[string]channel.Idle) (dropped int)
+	ResumeReplication()
+}
+
+// Config configures a Manager.
+type Config struct {
+	Boot     string
+	Replicas int
+	Guard    *resources.Guard // nil if the node has no memory limit
+	Gates    *limits.Gates
+	Members  func() []Member
+	Clients  func() int64
+	// Send sends a report to another node's OnReport, and returns false if it should be sent again soon. It must not block.
+	Send   func(node string, report []byte) bool
+	Logger *slog.Logger
+}
+
+// Manager applies the budget on one node. It is safe for concurrent use.
+type Manager struct {
+	cfg     Config
+	view    atomic.Pointer[view] // nil before the first plan
+	stale   atomic.Bool          // a report or a refusal calls for a new plan
+	refused sync.Map             // app → *atomic.Uint64
+
+	mu      sync.Mutex
+	reports map[string]*Report // by boot
+}
+
+// view is a plan together with this node's state at the time. It is immutable.
+type view struct {
+	*plan
+	accounting *channel.Accounting // nil on a gateway node
+	local      map[string]channel.AppMemory
+	owned      int64
+	scopes     map[limits.Scope]int64 // retained bytes of the scopes with a retainedBytes limit
+	full       []string               // nodes without memory for new replicas
+	load       resources.Load
+	handover   bool
+}
+
+// New returns a Manager that admits everything until Run has made a plan.
+func New(cfg Config) *Manager { return &Manager{cfg: cfg, reports: map[string]*Report{}} }
+
+// OnReport takes the report of another node's boot.
+func (m *Manager) OnReport(boot string, encoded []byte) {
+	r, err := decodeReport(encoded)
+	if err != nil {
+		m.cfg.Logger.Warn("ignoring a memory report", "boot", boot, "err", err)
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reports[boot] = &r
+	m.stale.Store(true)
+}
+
+// Admit implements channel.Budget.
+func (m *Manager) Admit(app string, essential bool) frame.Refusal {
+	if refusal := m.checkShare(app, essential); refusal != frame.Accepted {
+		m.stale.Store(true)
+		count, ok := m.refused.Load(app)
+		if !ok {
+			count, _ = m.refused.LoadOrStore(strings.Clone(app), new(atomic.Uint64))
+		}
+		count.(*atomic.Uint64).Add(1)
+		return refusal
+	}
+	if m.cfg.Guard.Admit(resources.Message, 0) != nil {
+		return frame.Busy
+	}
+	return frame.Accepted
+}
+
+// Exhausted reports whether Admit would refuse an app even what is essential. It counts no refusal.
+func (m *Manager) Exhausted(app string) bool { return m.checkShare(app, true) != frame.Accepted }
+
+func (m *Manager) checkShare(app string, essential bool) frame.Refusal {
+	v := m.view.Load()
+	if v == nil || v.accounting == nil {
+		return frame.Accepted
+	}
+	owned, total := v.accounting.Owned(app)
+	grown := owned - v.local[app].Owned
+	if !essential && len(v.scopes) > 0 && m.cfg.Gates.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
+		return frame.RetainedLimit
+	}
+	if !v.admits(app, grown, total-v.owned, essential) {
+		return frame.MemoryShare
+	}
+	return frame.Accepted
+}
+
+// Postponed implements channel.Budget.
+func (m *Manager) Postponed(node string) bool {
+	v := m.view.Load()
+	return v != nil && slices.Contains(v.full, node)
+}
+
+// Handover reports whether this node is too small for its partitions and replicas.
+func (m *Manager) Handover() bool {
+	v := m.view.Load()
+	return v != nil && v.handover
+}
+
+// Run exchanges reports and renews the plan until ctx ends. host is nil on a gateway node.
+func (m *Manager) Run(ctx context.Context, host Host) {
+	p := &planner{Manager: m, host: host}
+	if host != nil {
+		p.accounting = host.Memory()
+	}
+	defer m.cfg.Guard.Attach(func() (load resources.Load) {
+		if v := m.view.Load(); v != nil {
+			load = v.load
+		}
+		load.Retained = p.accounting.Total()
+		return load
+	})()
+	interval := planEvery
+	if m.cfg.Guard != nil && host != nil {
+		interval = checkEvery
+	}
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		if now := time.Now(); p.due(now) {
+			p.renew(now)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// planner is the state of Run.
+type planner struct {
+	*Manager
+	host       Host
+	accounting *channel.Accounting
+
+	planned, shed time.Time
+	self          Report // as of planned
+	sent          Report
+	sentAt        time.Time
+	members       []Member
+
+	peak, peakMembers recentMax
+	beforeChange      map[string]int64 // plan.retained when a member last left
+	changedAt         time.Time
+	handover          handover
+	atShare           []string // as logged
+}
+
+// recentMax is the highest value within reserveReturnsAfter.
+type recentMax struct {
+	value int
+	at    time.Time
+}
+
+func (r *recentMax) update(now time.Time, value int) int {
+	if value >= r.value || now.Sub(r.at) > reserveReturnsAfter {
+		r.value, r.at = value, now
+	}
+	return r.value
+}
+
+// differs reports whether two sizes are far enough apart to matter on this node.
+func (p *planner) differs(a, b int64) bool {
+	return p.self.Limit > 0 && max(a-b, b-a) > p.self.Limit/512
+}
+
+func (p *planner) due(now time.Time) bool {
+	return p.stale.Swap(false) || now.Sub(p.planned) >= planEvery-checkEvery/2 || p.differs(p.accounting.Total(), p.self.total())
+}
+
+func (p *planner) renew(now time.Time) {
+	v, previous := &view{accounting: p.accounting, local: p.accounting.Apps()}, p.view.Load()
+	members := p.cfg.Members()
+	left := slices.ContainsFunc(p.members, func(was Member) bool {
+		return !slices.ContainsFunc(members, func(is Member) bool { return is.Boot == was.Boot })
+	})
+	if left && previous != nil {
+		p.beforeChange, p.changedAt = previous.retained, now
+	} else if now.Sub(p.changedAt) > takeoverTime {
+		p.beforeChange = nil
+	}
+	changed := !slices.Equal(members, p.members)
+	p.members, p.planned = members, now
+	p.measure(v)
+
+	nodes, active, serving := p.nodes(v), 0, 0
+	for _, n := range nodes {
+		if n.active() {
+			active++
+		}
+	}
+	for _, member := range members {
+		if !member.Leaving {
+			serving++
+		}
+	}
+	v.plan = newPlan(nodes, p.peak.update(now, active), p.cfg.Replicas, p.beforeChange)
+	v.load = resources.Load{Failover: serving < p.peakMembers.update(now, serving)}
+	v.scopes = p.limitedScopes(v.retained)
+	if p.host != nil {
+		v.handover = p.handover.update(now, &p.self, nodes, v.used)
+		p.self.Handover = v.handover
+		v.load.Reserved = v.reserve(&p.self)
+	}
+	p.view.Store(v)
+	if p.host != nil {
+		p.report(now, changed)
+		p.apply(now, v, previous)
+	}
+}
+
+// measure makes this node's report.
+func (p *planner) measure(v *view) {
+	memory := p.cfg.Guard.Memory()
+	p.self = Report{Limit: memory.Limit, Capacity: memory.Capacity, Full: memory.Full, Clients: p.cfg.Clients(), Handover: p.self.Handover}
+	for _, app := range slices.Sorted(maps.Keys(v.local)) {
+		p.self.Apps = append(p.self.Apps, Usage{app, v.local[app].Owned, v.local[app].Replica})
+		v.owned += v.local[app].Owned
+	}
+}
+
+// nodes returns the core members with their reports, and forgets the reports of other boots.
+func (p *planner) nodes(v *view) (nodes []node) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	kept := make(map[string]*Report, len(p.members))
+	for _, member := range p.members {
+		r := p.reports[member.Boot]
+		if member.Boot == p.cfg.Boot {
+			r = &p.self
+		}
+		if member.Gateway {
+			continue
+		}
+		if kept[member.Boot] = r; r != nil && r.Full {
+			v.full = append(v.full, member.Node)
+		}
+		nodes = append(nodes, node{r, member.Leaving})
+	}
+	p.reports = kept
+	return nodes
+}
+
+func (p *planner) limitedScopes(retained map[string]int64) map[limits.Scope]int64 {
+	scopes := map[limits.Scope]int64{}
+	accounts := false
+	for _, s := range p.cfg.Gates.Scopes() {
+		if s.Limits[limits.RetainedBytes] == (limits.Limit{}) {
+			continue
+		}
+		if app, ok := s.ID.App(); ok {
+			scopes[s.ID] = retained[app]
+		} else {
+			scopes[s.ID], accounts = 0, true
+		}
+	}
+	if accounts {
+		for app, bytes := range retained {
+			scopes[p.cfg.Gates.Account(app)] += bytes
+		}
+	}
+	return scopes
+}
+
+// report sends this node's report if it has changed materially, and otherwise at a slower pace.
+func (p *planner) report(now time.Time, membersChanged bool) {
+	r, was, age := &p.self, &p.sent, now.Sub(p.sentAt)
+	urgent := membersChanged || r.Handover != was.Handover || r.Full != was.Full || p.differs(r.total(), was.total()) || p.differs(r.Capacity, was.Capacity)
+	if !urgent && age < repeatEvery && (age < planEvery-checkEvery/2 || slices.Equal(r.Apps, was.Apps)) {
+		return
+	}
+	p.sent, p.sentAt = *r, now
+	encoded := r.encode()
+	for _, member := range p.members {
+		if member.Boot != p.cfg.Boot && !p.cfg.Send(member.Node, encoded) {
+			p.sentAt = now.Add(planEvery/2 - repeatEvery)
+		}
+	}
+}
+
+// apply does what a new plan asks of this node's channels, and logs what has changed.
+func (p *planner) apply(now time.Time, v, previous *view) {
+	if previous == nil {
+		return
+	}
+	if !slices.Equal(v.full, previous.full) {
+		p.host.ResumeReplication()
+	}
+	if v.handover && !previous.handover {
+		p.cfg.Logger.Warn("handing over partitions and replicas: this node has much less memory than the others", "limit", p.self.Limit)
+	}
+	if now.Sub(p.shed) < shedEvery {
+		return
+	}
+	p.shed = now
+	if apps := v.shedding(v.local); len(apps) > 0 {
+		dropped := p.host.DropIdle(apps)
+		p.cfg.Logger.Debug("dropped the stream positions of idle channels to free memory", "channels", dropped)
+	}
+	apps := v.appsAtShare()
+	for _, app := range apps {
+		if !slices.Contains(p.atShare, app) {
+			p.cfg.Logger.Warn("an app has used up its share of memory, so its publishes are rejected; add memory or nodes, or retain less",
+				"app", app, "retained_bytes", v.retained[app])
+		}
+	}
+	p.atShare = apps
+}

@@ -1,0 +1,163 @@
+package budget
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"innkeeper/channel"
+)
+
+const mb = 1 << 20
+
+// model is a cluster of equal nodes over which apps are spread evenly, with one replica.
+type model struct {
+	nodes, peak int
+	capacity    int64
+	retained    map[string]int64
+}
+
+func (m *model) plan() *plan {
+	r := &Report{Limit: 100 * mb, Capacity: m.capacity}
+	for _, app := range slices.Sorted(maps.Keys(m.retained)) {
+		part := m.retained[app] / int64(m.nodes)
+		r.Apps = append(r.Apps, Usage{app, part, part * int64(min(m.nodes-1, 1))})
+	}
+	return newPlan(slices.Repeat([]node{{Report: r}}, m.nodes), m.peak, 1, nil)
+}
+
+// fill lets every owner add messages of 10 KB for the apps in turn, until a plan admits nothing or limit bytes have been added to each.
+func (m *model) fill(limit int64, apps ...string) {
+	start := maps.Clone(m.retained)
+	for progress := true; progress; {
+		p, grown, total := m.plan(), map[string]int64{}, int64(0)
+		progress = false
+		for admitted := true; admitted; {
+			admitted = false
+			for _, app := range apps {
+				if m.retained[app]-start[app] < limit && p.admits(app, grown[app], total, false) {
+					grown[app], total, admitted, progress = grown[app]+10_000, total+10_000, true, true
+					m.retained[app] += 10_000 * int64(m.nodes)
+				}
+			}
+		}
+	}
+}
+
+func TestAGreedyAppLeavesRoomAndAReserve(t *testing.T) {
+	m := &model{nodes: 3, peak: 3, capacity: 70 * mb, retained: map[string]int64{}}
+	m.fill(1<<40, "greedy")
+	// Without a reserve, each node could hold its capacity, which is two thirds of all messages.
+	if got := float64(m.retained["greedy"]) / (1.5 * 70 * mb); got < 0.6 || got > 2.0/3 {
+		t.Errorf("one app retains %.2f of what fits without a reserve", got)
+	}
+	for _, step := range []struct {
+		name   string
+		change func()
+	}{
+		{"at first", func() {}},
+		{"after a failure", func() { m.nodes = 2 }},
+		{"when clients have taken memory", func() { m.capacity = 55 * mb }},
+	} {
+		step.change()
+		before := m.retained["small"]
+		m.fill(mb, "small", "greedy")
+		if p := m.plan(); m.retained["small"] < before+mb || !slices.Equal(p.appsAtShare(), []string{"greedy"}) {
+			t.Errorf("%s: the small app added %d bytes, and %v are at their share", step.name, m.retained["small"]-before, p.appsAtShare())
+		}
+	}
+}
+
+func TestAFailoverChangesNoShare(t *testing.T) {
+	for nodes := 3; nodes < 8; nodes++ {
+		m := &model{nodes: nodes, peak: nodes, capacity: 70 * mb, retained: map[string]int64{"app": 42 * mb}}
+		before, _ := m.plan().room("app")
+		m.nodes--
+		if after, _ := m.plan().room("app"); after < before-1000 {
+			t.Errorf("with %d nodes, a failure reduces the room from %.0f to %.0f bytes", nodes, before, after)
+		}
+	}
+}
+
+// TestAdmittedLoadFitsAfterAFailure: small apps may overdraw the pool by their protected part, and by no more.
+func TestAdmittedLoadFitsAfterAFailure(t *testing.T) {
+	for seed := range uint64(30) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		nodes := 3 + r.IntN(4)
+		m := &model{nodes: nodes, peak: nodes, capacity: 70 * mb, retained: map[string]int64{}}
+		for range 10 {
+			var apps []string
+			for range 1 + r.IntN(10) {
+				apps = append(apps, fmt.Sprint("app", r.IntN(30)))
+			}
+			m.fill(1<<r.IntN(30), apps...)
+		}
+		var total int64
+		for _, bytes := range m.retained {
+			total += bytes
+		}
+		if held := 2 * total / int64(nodes-1); float64(held) > (1+smallShare)*float64(m.capacity) {
+			t.Errorf("seed %d: each of %d survivors would hold %d MB", seed, nodes-1, held/mb)
+		}
+	}
+}
+
+func TestIdleStreamsGoFirstAndOnlyThoseOfTheLargeApp(t *testing.T) {
+	m := &model{nodes: 3, peak: 3, capacity: 64 * mb, retained: map[string]int64{"large": 20 * mb, "small": mb}}
+	local := map[string]channel.AppMemory{"large": {Unused: mb, Expired: mb}, "small": {Unused: 1000, Expired: 1000}}
+	expect := func(want channel.Idle) {
+		t.Helper()
+		if got := m.plan().shedding(local); got["large"] != want || got["small"] != 0 {
+			t.Errorf("with %+v, %v are dropped, want class %d of the large app", local, got, want)
+		}
+	}
+	expect(0)
+	local["large"] = channel.AppMemory{Unused: 5 * mb, Expired: mb}
+	expect(channel.IdleUnused)
+	local["large"] = channel.AppMemory{Expired: 10 * mb}
+	expect(0)
+	m.retained["large"] = 50 * mb
+	expect(channel.IdleExpired)
+}
+
+func TestOnlyASmallMinorityHandsOver(t *testing.T) {
+	small, large := &Report{Limit: 96 * mb, Capacity: 60 * mb}, &Report{Limit: 1024 * mb, Capacity: 800 * mb}
+	var h handover
+	now := time.Now()
+	if h.update(now, small, []node{{Report: small}, {Report: small}, {Report: large}}, 60*mb) {
+		t.Error("a node of the usual size hands over")
+	}
+	nodes := []node{{Report: small}, {Report: large}, {Report: large}}
+	for i, step := range []struct {
+		after  time.Duration
+		needed float64
+		want   bool
+	}{{0, 20 * mb, false}, {0, 35 * mb, true}, {time.Hour, 20 * mb, true}, {time.Second, mb, true}, {returnAfter, mb, false}} {
+		if now = now.Add(step.after); h.update(now, small, nodes, step.needed) != step.want {
+			t.Errorf("step %d: want %v", i, step.want)
+		}
+	}
+	small.Handover = true
+	if p := newPlan(nodes, 3, 1, nil); p.pool != 800*mb {
+		t.Errorf("the pool is %.0f bytes after the handover", p.pool)
+	}
+}
+
+func FuzzMemoryReport(f *testing.F) {
+	f.Add((&Report{Limit: 1, Capacity: 2, Clients: 3, Handover: true, Full: true, Apps: []Usage{{"a", 4, 5}, {"b", 0, 1 << 40}}}).encode())
+	f.Add([]byte{0, 0, 0, 0, 9, 1, 1, 200})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r, err := decodeReport(b)
+		if err != nil {
+			return
+		}
+		if again, err := decodeReport(r.encode()); err != nil || !reflect.DeepEqual(again, r) {
+			t.Errorf("%+v became %+v, %v", r, again, err)
+		}
+		newPlan([]node{{Report: &r}, {}}, 2, 1, nil).appsAtShare()
+	})
+}

@@ -1,0 +1,37 @@
+package resources
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"time"
+)
+
+// Simulated returns a guard for a node in a simulation, which shares its process with others. The node uses base bytes plus what its
+// channels retain. run samples until ctx ends.
+func Simulated(limit, base int64) (g *Guard, run func(context.Context)) {
+	g = &Guard{log: slog.New(slog.DiscardHandler)}
+	g.socketsMax.Store(math.MaxInt64)
+	g.memory.limit = limit
+	var collections uint64
+	sample := func() {
+		load, _ := g.load()
+		collections++
+		g.memory.load = load // the collection is exact, and takes no time
+		g.sample(usage{live: base + load.Retained, collections: collections})
+		g.publish()
+	}
+	sample()
+	return g, func(ctx context.Context) {
+		tick := time.NewTicker(memoryEvery)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				sample()
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
