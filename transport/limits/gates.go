@@ -309,6 +309,7 @@ func (g *Gates) Refusals() map[Scope][NumNames]uint64 {
 type Demand struct {
 	Key
 	Asked uint64 `json:"asked"`
+	Hard  int64  `json:"hard,omitempty"` // the threshold that the node knows
 }
 
 // Demands are those since the last call.
@@ -316,7 +317,7 @@ func (g *Gates) Demands() (list []Demand) {
 	for _, s := range g.scopes() {
 		for n, b := range s.buckets {
 			if b != nil {
-				list = append(list, Demand{Key{s.id, Name(n)}, b.demand()})
+				list = append(list, Demand{Key{s.id, Name(n)}, b.demand(), s.limits[n].Hard})
 			}
 		}
 	}

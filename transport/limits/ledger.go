@@ -15,9 +15,10 @@ func NewLedger() *Ledger { return &Ledger{boots: map[string]map[Key]*record{}} }
 // Hold is what a boot says of one limit, of what is there at once.
 type Hold struct {
 	Key
-	Used int64 `json:"used"` // open, and what has leave to be in a moment
-	Keep int64 `json:"keep"` // leave that it has beyond that, and wants to keep
-	Want int64 `json:"want"` // how many wait for leave
+	Used int64 `json:"used"`           // open, and what has leave to be in a moment
+	Keep int64 `json:"keep"`           // leave that it has beyond that, and wants to keep
+	Want int64 `json:"want"`           // how many wait for leave
+	Hard int64 `json:"hard,omitempty"` // the threshold that the boot knows
 }
 
 // Grant answers a Hold.
@@ -39,6 +40,18 @@ type Cluster struct {
 	Live []string        // boots that are members and not dead
 	Hard func(Key) int64 // the hard threshold; 0: none
 	Open func(Key) int64 // what all nodes together reported a moment ago; partitions that move count with their last
+
+	// unlimited is nil while all limits come from the partition log, so that nodes disagree only for a moment. Otherwise each boot is
+	// served under its own threshold, and unlimited reports whether a boot without a hold for a limit does not have that limit.
+	unlimited func(boot string) bool
+}
+
+// hard returns the threshold that applies to a boot which knows own.
+func (c Cluster) hard(k Key, own int64) int64 {
+	if c.unlimited != nil && own > 0 {
+		return own
+	}
+	return c.Hard(k)
 }
 
 // Sync takes in what a boot says and answers it. The boot says nothing more before it has the answer, or has given up
@@ -71,7 +84,7 @@ func (l *Ledger) bury(live []string) {
 }
 
 func (l *Ledger) grant(mine *record, h Hold, c Cluster) Grant {
-	hard := c.Hard(h.Key)
+	hard := c.hard(h.Key, h.Hard)
 	g := Grant{Key: h.Key, Hard: hard}
 	if hard == 0 {
 		return g // one of both has not heard of a change yet
@@ -79,6 +92,9 @@ func (l *Ledger) grant(mine *record, h Hold, c Cluster) Grant {
 	var used, leave int64
 	for _, boot := range c.Live {
 		r := l.boots[boot][h.Key]
+		if r == nil && c.unlimited != nil && c.unlimited(boot) {
+			continue
+		}
 		if r == nil {
 			g.Unheard = true
 			return g

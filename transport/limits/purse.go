@@ -163,7 +163,7 @@ func (p *Purse) Begin() (holds []Hold, ok bool) {
 				p.leave[key] = l
 			}
 			l.under(s.limits[n].Hard)
-			h := Hold{Key: key, Used: p.open(n, s)}
+			h := Hold{Key: key, Used: p.open(n, s), Hard: l.hard}
 			h.Keep = max(min(l.most-h.Used, l.spare), 0)
 			l.said = h.Used + h.Keep
 			l.most = min(l.most, l.said)

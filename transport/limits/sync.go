@@ -7,6 +7,8 @@ type Sync struct {
 	Holds   []Hold                     `json:"holds,omitempty"`
 	Demands []Demand                   `json:"demands,omitempty"`
 	Refused map[Scope][NumNames]uint64 `json:"refused,omitempty"` // since the boot began
+	// Declares reports that the node's configuration file has limits or plans, which other nodes may lack for a long time.
+	Declares bool `json:"declares,omitempty"`
 }
 
 // Answer is what the leader says to that.
@@ -18,12 +20,21 @@ type Answer struct {
 // demandKept is for how long what a boot asked for counts, in which it should have said it again.
 const demandKept = 3 * time.Second
 
+// silentAfter is when a member that has never reported counts as having no limits. A node that has some reports twice per second.
+const silentAfter = 2 * time.Second
+
 // Leader is what one term of a leader knows. It is pure, and not safe for concurrent use.
 type Leader struct {
 	ledger  *Ledger
 	demands map[string]demanded                   // by boot
 	refused map[string]map[Scope][NumNames]uint64 // by boot: as last heard
 	fresh   map[Scope][NumNames]uint64            // refused since Refusals was called
+	members map[string]member                     // by boot
+}
+
+type member struct {
+	since    time.Time // this leader has known it
+	declares bool      // see Sync
 }
 
 type demanded struct {
@@ -40,6 +51,7 @@ func NewLeader() *Leader {
 
 // Sync takes in what a live boot says, and answers it.
 func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
+	c.unlimited = l.noteMembers(now, boot, s.Declares, c.Live)
 	a := &Answer{Grants: l.ledger.Sync(boot, s.Holds, c)}
 	if len(s.Demands) > 0 {
 		d := demanded{at: now, rate: make(map[Key]float64, len(s.Demands))}
@@ -52,7 +64,7 @@ func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
 		}
 		l.demands[boot] = d
 		for _, one := range s.Demands {
-			share := l.share(now, boot, one.Key, float64(c.Hard(one.Key)), c.Live)
+			share := l.share(now, boot, one.Key, float64(c.hard(one.Key, one.Hard)), c.Live)
 			a.Shares = append(a.Shares, Share{one.Key, share, l.Rate(now, one.Key)})
 		}
 	}
@@ -64,6 +76,28 @@ func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
 		}
 	}
 	return a
+}
+
+// noteMembers records a report, and returns Cluster.unlimited.
+func (l *Leader) noteMembers(now time.Time, reporter string, declares bool, live []string) func(boot string) bool {
+	members, anyDeclares := make(map[string]member, len(live)), false
+	for _, boot := range live {
+		m, known := l.members[boot]
+		if !known {
+			m.since = now
+		}
+		if boot == reporter {
+			m.declares = declares
+		}
+		members[boot], anyDeclares = m, anyDeclares || m.declares
+	}
+	if l.members = members; !anyDeclares {
+		return nil
+	}
+	return func(boot string) bool {
+		_, reported := l.ledger.boots[boot]
+		return reported || now.Sub(members[boot].since) > silentAfter
+	}
 }
 
 func (l *Leader) share(now time.Time, boot string, key Key, rate float64, live []string) float64 {

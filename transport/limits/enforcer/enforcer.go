@@ -210,7 +210,7 @@ func (e *Enforcer) Run(ctx context.Context) {
 			e.Purse.Close()
 			return
 		}
-		if e.Gates.Any() || e.Purse.Waiting() {
+		if e.Gates.Any() || e.declares() || e.Purse.Waiting() {
 			now := time.Now()
 			whole := now.Sub(reported) >= time.Second-limitsEvery/2
 			if whole {

@@ -17,7 +17,7 @@ func (e *Enforcer) sync(ctx context.Context, whole bool) {
 	if !ok {
 		return
 	}
-	s := &limits.Sync{Holds: holds}
+	s := &limits.Sync{Holds: holds, Declares: e.declares()}
 	if whole {
 		s.Demands, s.Refused = e.Gates.Demands(), e.Gates.Refusals()
 	}

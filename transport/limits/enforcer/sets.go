@@ -61,6 +61,8 @@ func (e *Enforcer) setGates(rows []tables.Row) {
 	e.Gates.Set(limits.Config{Sets: sets, MessageSizes: declared.MessageSizes, Account: e.Accounts()})
 }
 
+func (e *Enforcer) declares() bool { return len(e.declared.Load().Entries) > 0 }
+
 // InFile returns what the configuration declares for an app or a plan.
 func (e *Enforcer) InFile(scope limits.Scope) (entry limits.Entry, ok bool) {
 	entry, ok = e.declared.Load().Entries[scope]
