@@ -24,9 +24,11 @@ const (
 	repeatEvery = 5 * time.Second
 	// reserveReturnsAfter is how long after a node has left the others begin to reserve memory for the next failure.
 	reserveReturnsAfter = 5 * time.Minute
-	// takeoverTime covers the moment in which the channels of a failed node have no owner that reports them.
-	takeoverTime = 3 * time.Second
-	shedEvery    = 2 * time.Second
+	// For moveTime after the members have changed, some channels are between two owners and in neither's report.
+	moveTime = 10 * time.Second
+	// For settleTime, some are also held twice, so new clients are not refused for the sake of the reserve.
+	settleTime = time.Minute
+	shedEvery  = 2 * time.Second
 )
 
 // Member is a node that is not dead.
@@ -186,8 +188,8 @@ type planner struct {
 	members       []Member
 
 	peak, peakMembers recentMax
-	beforeChange      map[string]int64 // plan.retained when a member last left
-	changedAt         time.Time
+	beforeChange      map[string]int64 // plan.retained at heldAt, when the members changed
+	heldAt, changedAt time.Time
 	handover          handover
 	atShare           []string // as logged
 }
@@ -217,15 +219,15 @@ func (p *planner) due(now time.Time) bool {
 func (p *planner) renew(now time.Time) {
 	v, previous := &view{accounting: p.accounting, local: p.accounting.Apps()}, p.view.Load()
 	members := p.cfg.Members()
-	left := slices.ContainsFunc(p.members, func(was Member) bool {
-		return !slices.ContainsFunc(members, func(is Member) bool { return is.Boot == was.Boot })
-	})
-	if left && previous != nil {
-		p.beforeChange, p.changedAt = previous.retained, now
-	} else if now.Sub(p.changedAt) > takeoverTime {
-		p.beforeChange = nil
-	}
 	changed := !slices.Equal(members, p.members)
+	if changed && previous != nil {
+		p.changedAt = now
+	}
+	if now.Sub(p.heldAt) > moveTime { // further changes do not extend the time, or expiry would go unnoticed
+		if p.beforeChange = nil; p.changedAt.Equal(now) {
+			p.beforeChange, p.heldAt = previous.retained, now
+		}
+	}
 	p.members, p.planned = members, now
 	p.measure(v)
 
@@ -241,7 +243,7 @@ func (p *planner) renew(now time.Time) {
 		}
 	}
 	v.plan = newPlan(nodes, p.peak.update(now, active), p.cfg.Replicas, p.beforeChange)
-	v.load = resources.Load{Failover: serving < p.peakMembers.update(now, serving)}
+	v.load = resources.Load{Failover: serving < p.peakMembers.update(now, serving) || now.Sub(p.changedAt) < settleTime}
 	v.scopes = p.limitedScopes(v.retained)
 	if p.host != nil {
 		v.handover = p.handover.update(now, &p.self, nodes, v.used)

@@ -9,7 +9,7 @@ import (
 type Load struct {
 	Retained int64 // on owners and replicas
 	Reserved int64 // for a failover; new clients must leave it free
-	Failover bool  // a node has left recently, so new clients are probably its former ones
+	Failover bool  // the members have changed recently, so new clients probably come from another node
 }
 
 // Memory is a node's part of the memory of the process, in bytes. The zero value has no limit.
