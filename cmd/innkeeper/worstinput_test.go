@@ -41,7 +41,7 @@ func TestWorstInput(t *testing.T) {
 	if err == nil {
 		err = os.WriteFile(s.file, []byte(strings.Replace(string(text), "{id: demo,", `{id: demo, limits: {messageSize: 1MB},
   pusher: {app_id: "1", key: k, secret: s, public_channels: true},
-  centrifugo: {http_api: {insecure: true}, client: {insecure: true}, channel: {without_namespace: {history_size: 100, history_ttl: 5m}}},`, 1)), 0o644)
+  centrifugo: {http_api: {insecure: true}, http_stream: {enabled: true}, client: {insecure: true}, channel: {without_namespace: {history_size: 100, history_ttl: 5m}}},`, 1)), 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
