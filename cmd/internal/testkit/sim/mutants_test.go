@@ -352,8 +352,8 @@ var mutants = []bug{
 	{
 		name: "a recovery omits the first publication",
 		file: "transport/gateway/recovery.go",
-		old:  `c.fetchAfter(r, r.Epoch, r.Offset)`,
-		new:  `c.fetchAfter(r, r.Epoch, min(r.Offset+1, top.offset))`,
+		old:  "c.fetchAfter(r, r.Epoch, r.Offset)\n",
+		new:  "c.fetchAfter(r, r.Epoch, min(r.Offset+1, top.offset))\n",
 		run:  "TestDialectFailovers", want: "G7",
 	},
 	{
