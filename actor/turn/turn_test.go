@@ -107,6 +107,9 @@ func TestNothingIsForgotten(t *testing.T) {
 	last.done = make(chan struct{}, 1)
 	const items = 10_000
 	var item, over atomic.Int64 // the present item; the last one whose turn is over
+	// On a busy machine, the two goroutines may never overlap by chance. Some items are therefore put while a turn is certainly open.
+	forced := func(i int64) bool { return i%100 == 0 }
+	handshake := make(chan struct{})
 	go func() {
 		r := rand.New(rand.NewPCG(1, 2))
 		for i := range int64(items) {
@@ -114,6 +117,10 @@ func TestNothingIsForgotten(t *testing.T) {
 				runtime.Gosched()
 			}
 			turns.Begin()
+			if forced(i) {
+				handshake <- struct{}{}
+				<-handshake
+			}
 			pass(r.IntN(2000))
 			turns.End()
 			over.Store(i + 1)
@@ -128,7 +135,13 @@ func TestNothingIsForgotten(t *testing.T) {
 			turns.Hold()
 			turns.Resume()
 		}
+		if forced(i) {
+			<-handshake
+		}
 		parts[0].put(1)
+		if forced(i) {
+			handshake <- struct{}{}
+		}
 		stuck.Reset(20 * time.Second)
 		select {
 		case <-last.done:
