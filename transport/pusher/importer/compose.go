@@ -34,7 +34,7 @@ type compose struct {
 func parseCompose(src Source) (*compose, error) {
 	var file struct{ Services map[string]*service }
 	if err := yaml.Unmarshal([]byte(src.Text), &file); err != nil {
-		return nil, fmt.Errorf("invalid Compose file: %w", err)
+		return nil, fmt.Errorf("invalid Compose file: %w; look for tabs, non-breaking spaces and Markdown fences", err)
 	}
 	maps.DeleteFunc(file.Services, func(_ string, s *service) bool { return s == nil })
 	c := &compose{Source: src, services: file.Services}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // Result is a converted configuration.
@@ -43,11 +45,14 @@ func (r *Result) set(section, key string, value any) {
 	r.Document[section].(map[string]any)[key] = value
 }
 
-var notInID = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
+var (
+	notInID = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
+	accents = regexp.MustCompile(`\p{Mn}+`)
+)
 
 // addApp adds an app, with an unused ID that is derived from name.
 func (r *Result) addApp(name string, pusher, limits map[string]any) {
-	base := strings.Trim(notInID.ReplaceAllString(name, "-"), "-")
+	base := strings.Trim(notInID.ReplaceAllString(accents.ReplaceAllString(norm.NFD.String(name), ""), "-"), "-")
 	if base = base[:min(len(base), 56)]; base == "" {
 		base = "app"
 	}

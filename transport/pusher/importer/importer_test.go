@@ -22,7 +22,7 @@ const soketiEnv = `SOKETI_DEFAULT_APP_ID=my.app
 SOKETI_DEFAULT_APP_KEY=k
 SOKETI_DEFAULT_APP_WEBHOOKS='[{"url":"http://b/h","event_types":["channel_vacated"]}]'`
 
-const laravelEnv = "APP_NAME=\"My Shop\"\r\nBROADCAST_CONNECTION=reverb\r\nPUSHER_APP_KEY=unused\r\n\r\n# Reverb\r\nREVERB_APP_ID=7\r\n" +
+const laravelEnv = "APP_NAME=\"My Shöp\"\r\nBROADCAST_CONNECTION=reverb\r\nPUSHER_APP_KEY=unused\r\n\r\n# Reverb\r\nREVERB_APP_ID=7\r\n" +
 	"REVERB_APP_KEY=k # public\r\nREVERB_APP_SECRET=a$BC\r\nVITE_REVERB_APP_KEY=\"${REVERB_APP_KEY}\"\r\n"
 
 func TestConversions(t *testing.T) {
@@ -37,7 +37,7 @@ func TestConversions(t *testing.T) {
 			`"pusher":{"app_id":"12345678901234567890","client_events":true,"key":"k","payloads":"soketi","secret":"s","webhooks":[` +
 			`{"events":["member_added","cache_miss"],"headers":{"X-A.b":"c"},"timeout":"30s","url":"https://a.example/h"},` +
 			`{"channel_prefix":"presence-","events":["member_removed"],"timeout":"30s","url":"https://a.example/h"}]}}],` +
-			channels + `500},"node":{"listen":"127.0.0.1:6002"}}`, []string{`"other"`, "Lambda", `"old" is disabled`, "adapter.driver"}},
+			channels + `500},"node":{"listen":"127.0.0.1:6002"}}`, []string{"event other", "Lambda", "old is disabled", "adapter.driver"}},
 		{Soketi, soketiEnv, `{"apps":[{"id":"my-app",` + defaults + `,"pusher":{"app_id":"my.app","key":"k","payloads":"soketi","secret":"app-secret",` +
 			`"webhooks":[{"events":["channel_vacated"],"timeout":"30s","url":"http://b/h"}]}}],` + channels + `100},"node":{"listen":":6001"}}`,
 			[]string{"default secret"}},

@@ -90,7 +90,7 @@ func (app *soketiApp) inherited(field, option string) *setting {
 func (r *Result) addSoketiApp(app *soketiApp) bool {
 	f := app.fields
 	if enabled := f.use("enabled"); !r.isOn(enabled, true) {
-		r.note("The app %q is disabled (%s) and was left out.", app.id, enabled.name)
+		r.note("The app %s is disabled (%s) and was left out.", app.id, enabled.name)
 		for key := range f {
 			f.use(key)
 		}
@@ -101,11 +101,11 @@ func (r *Result) addSoketiApp(app *soketiApp) bool {
 	}
 	for _, field := range []string{"id", "key"} {
 		if f.peek(field) == "" {
-			r.note("The app %q has no %s, so it gets soketi's default, app-%[2]s. Check that your clients and backend use that.", app.id, field)
+			r.note("The app %s has no %s, so it gets soketi's default, app-%[2]s. Check that your clients and backend use that.", app.id, field)
 		}
 	}
 	if pusher["secret"] == "app-secret" {
-		r.note("The app %q has soketi's default secret, which is publicly known. Replace it here and in your backend.", app.id)
+		r.note("The app %s has soketi's default secret, which is publicly known. Replace it here and in your backend.", app.id)
 	}
 	if r.isOn(f.use("enableClientMessages"), false) {
 		pusher["client_events"] = true
@@ -113,7 +113,7 @@ func (r *Result) addSoketiApp(app *soketiApp) bool {
 	if r.isOn(f.use("enableUserAuthentication"), false) {
 		timeout := app.global.use("userAuthenticationTimeout")
 		pusher["authorize_within"] = fmt.Sprintf("%dms", r.clamp(timeout, r.number(timeout, soketiSignInTimeout), 1000, 3_600_000, "milliseconds"))
-		r.note("The app %q requires sign-in. With authorize_within, a subscription to a private or presence channel also suffices.", app.id)
+		r.note("The app %s requires sign-in. With authorize_within, a subscription to a private or presence channel also suffices.", app.id)
 	}
 	if hooks := r.soketiWebhooks(app); len(hooks) > 0 {
 		pusher["webhooks"] = hooks

@@ -20,7 +20,7 @@ func (r *Result) soketiWebhooks(app *soketiApp) (list []any) {
 		events := r.soketiEvents(app.id, hook)
 		if key[0] == "" || len(events) == 0 {
 			r.reportUnused(hook, []explanation{{"lambda", "for AWS Lambda, add a rule; see docs/targets.md"}, {"", "the webhook was left out"}})
-			r.note("A webhook of the app %q has no url or no event_types, and was left out.", app.id)
+			r.note("A webhook of the app %s has no url or no event_types, and was left out.", app.id)
 			continue
 		}
 		if merged[key] == nil {
@@ -70,7 +70,7 @@ func (r *Result) soketiEvents(id string, hook settings) (events []string) {
 		if event := strings.ToLower(element.get("")); webhook.KindsOf(event) != 0 {
 			events = append(events, event)
 		} else {
-			r.note("The webhook event %.40q of the app %q is unknown and was left out.", event, id)
+			r.note("The webhook event %.40s of the app %s is unknown and was left out.", event, id)
 		}
 	}
 	return events

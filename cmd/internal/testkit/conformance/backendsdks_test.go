@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"net/url"
+	"testing"
 	"time"
 )
 
@@ -75,6 +76,25 @@ func noncesOfSDKs(e *env) {
 	later := e.tokenRequest(keyAll, m{"nonce": nonce, "timestamp": now + 1})
 	e.post(1, path, later, "Authorization:", phpAgent)
 	e.refuses(e.rest(2, "POST", path, later, "Authorization:", phpAgent), 40105, 401)
+}
+
+func TestLeaveOfAbsentClient(t *testing.T) {
+	runPusher(t, nil, pusherCheck{"it does not remove the user, and counts as a message", func(e pusherEnv) {
+		const name, channel = "presence-absent", "presence:absent"
+		p, ably := e.join(0), e.connect(1, "key="+pusherRootKey)
+		p.enter(name, pusherUser("ann"))
+		ably.attach(channel)
+		ably.enters(channel, member(leave, "ann", "data", "bye"))
+		e.sleep(20)
+		p.idle()
+		e.hookedInOrder(name, "member", "member_added ann")
+
+		e.control("PATCH", "/apps/demo/limits", `{"monthlyMessages":{"hard":1}}`, 200)
+		e.trigger(name, "e", "x")
+		e.sleep(90)
+		ably.send(m{"action": presenceFrame, "channel": channel, "msgSerial": ably.serial, "presence": []m{member(leave, "ann", "data", "bye")}})
+		e.is("code", ably.expect(nack, "msgSerial", ably.serial).obj("error")["code"], 40112)
+	}})
 }
 
 // sandboxApp creates an app, and returns the header with its key.

@@ -160,7 +160,9 @@ func soketiPayloads(e pusherEnv) {
 	numeric.subscribe("wanted-1").subscribe("other").request("presence-b", pusherUser("9"))
 	e.sleep(2)
 
-	get := func(path string, params map[string]string) (int, string, error) { return app.Call(ctx, "GET", path, params, "") }
+	get := func(path string, params map[string]string) (int, string, error) {
+		return app.Call(ctx, "GET", path, params, "")
+	}
 	e.answered(200, `{"occupied":true,"subscription_count":2,"user_count":2}`)(get("/channels/"+name, nil))
 	e.answered(200, `{"channels":{"other":{"occupied":true,"subscription_count":1}}}`)(get("/channels", map[string]string{"filter_by_prefix": "o"}))
 	e.answered(200, `{"users":[{"id":7},{"id":"8"}]}`)(get("/channels/"+name+"/users", nil))
