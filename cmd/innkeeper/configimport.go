@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/centrifugo/configfile"
+	"innkeeper/transport/centrifugo/settings"
 )
 
 type configImportCmd struct {
@@ -20,7 +21,7 @@ type configImportCmd struct {
 }
 
 // centrifugoApp is the ID of the app that a Centrifugo configuration defines.
-const centrifugoApp = "centrifugo"
+const centrifugoApp = settings.ImportedApp
 
 // onlyVariables stands for the file of a Centrifugo configuration that consists of variables.
 const onlyVariables = "env"

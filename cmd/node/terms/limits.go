@@ -2,14 +2,13 @@ package terms
 
 import (
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 )
 
-// Limits returns the limits and plans that a validated configuration declares. stored has the apps of the partition log.
-func Limits(cfg *config.Config, stored map[string]auth.App) enforcer.Declared {
+// Limits returns the limits and plans that a validated configuration declares.
+func Limits(cfg *config.Config) enforcer.Declared {
 	d := enforcer.Declared{Entries: map[limits.Scope]limits.Entry{}, MessageSizes: map[string]int{}}
 	for name, plan := range cfg.Limits.Plans {
 		d.Entries[limits.PlanScope(name)] = limits.Entry{Own: limitSet(plan)}
@@ -18,13 +17,8 @@ func Limits(cfg *config.Config, stored map[string]auth.App) enforcer.Declared {
 		if entry := (limits.Entry{Plan: app.Plan, Own: limitSet(app.Limits)}); entry != (limits.Entry{}) {
 			d.Entries[limits.AppScope(app.ID)] = entry
 		}
-		if app.Centrifugo != nil {
+		if app.ID == settings.ImportedApp && app.Centrifugo != nil {
 			d.MessageSizes[app.ID] = settings.MessageSize
-		}
-	}
-	for id, app := range stored {
-		if app.Dialects["centrifugo"] != nil {
-			d.MessageSizes[id] = settings.MessageSize
 		}
 	}
 	return d

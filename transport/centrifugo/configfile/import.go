@@ -131,6 +131,9 @@ func (c *conversion) convert(appID string, app *settings.Settings, srv *server) 
 	if rules := c.stateRules(app, srv); len(rules) > 0 {
 		native["rules"] = rules
 	}
+	if appID != settings.ImportedApp {
+		c.messageSize = max(c.messageSize, settings.MessageSize)
+	}
 	if c.messageSize > 0 {
 		native["limits"] = map[string]any{"messageSize": c.messageSize}
 	}

@@ -431,10 +431,18 @@ func FuzzCentrifugoConfig(f *testing.F) {
 }
 
 func TestALargeQueueRaisesTheMessageSize(t *testing.T) {
-	for queue, want := range map[int]string{1000: "<nil>", 1_500_000: "map[messageSize:1500000]", 10 << 20: "map[messageSize:2097152]"} {
+	for queue, want := range map[int]string{1000: "map[messageSize:1048576]", 1_500_000: "map[messageSize:1500000]", 10 << 20: "map[messageSize:2097152]"} {
 		r := mustImport(t, "config.json", fmt.Sprintf(`{"client": {"queue_max_size": %d}}`, queue))
 		if got := fmt.Sprint(r.Config["apps"].([]any)[0].(map[string]any)["limits"]); got != want || (len(r.Warnings) > 0) != (queue == 10<<20) {
 			t.Errorf("a queue of %d bytes gives the limits %s and the warnings %v, want %s", queue, got, r.Warnings, want)
 		}
+	}
+}
+
+// A declared limit would raise the feature level of a cluster that runs from a Centrifugo configuration as soon as it is upgraded.
+func TestTheDefaultAppDeclaresNoLimit(t *testing.T) {
+	r, err := Import(Source{Name: "config.json", Text: []byte("{}")}, "centrifugo")
+	if err != nil || r.Config["apps"].([]any)[0].(map[string]any)["limits"] != nil {
+		t.Errorf("got %v, %v", r.Config, err)
 	}
 }

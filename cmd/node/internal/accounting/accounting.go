@@ -92,7 +92,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		RequireLevel4: func(ctx context.Context, feature string) error {
 			return view.Log.RequireForRequest(ctx, feature, raftstore.Level4)
 		},
-		Declared: func() enforcer.Declared { return terms.Limits(env.Live.Load(), apps.Apps()) },
+		Declared: func() enforcer.Declared { return terms.Limits(env.Live.Load()) },
 	})
 	view.Cluster.HandleRequest(protocol.KindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return a.Limits.Answer(from.Boot, request)
