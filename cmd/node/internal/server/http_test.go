@@ -78,7 +78,7 @@ func TestBodiesHaveADeadline(t *testing.T) {
 					t.Errorf("took %s, want %s", took, c.after)
 				}
 				conn.Close()
-				synctest.Wait()
+				time.Sleep(time.Second) // net/http lingers before it closes a connection with an unread body
 				group.Close()
 			})
 		})
