@@ -108,33 +108,43 @@ func (p *plan) divide(nodes []node) {
 
 func (p *plan) isSmall(size float64) bool { return size <= smallShare*p.pool }
 
-// room returns how much an app may still add, and how much all apps like it may add together. Both can be negative.
-func (p *plan) room(app string) (own, shared float64) {
+// allowance is how much an app may still add, and how much all apps may add together. Both can be negative.
+type allowance struct{ own, shared float64 }
+
+// allowances returns an app's allowance by its dynamic threshold, and the one that it has while it is small. The first leaves some of
+// the free memory even if many apps grow at once, so that the second is not used up before the next plan.
+func (p *plan) allowances(app string) (ordinary, small allowance) {
 	size := float64(p.retained[app]) * p.factor
-	own, shared = (alpha*p.free-size)/(alpha+1), p.free
-	if p.isSmall(size) && !math.IsInf(p.pool, 1) {
-		own = max(own, min((alpha*p.smallFree-size)/(alpha+1), smallShare*p.pool-size))
-		shared = p.smallFree + essentialShare*p.pool
+	ordinary = allowance{(alpha*p.free - size) / (alpha + 1), alpha * p.free / (alpha + 1)}
+	if !p.isSmall(size) || math.IsInf(p.pool, 1) {
+		return ordinary, ordinary
 	}
-	return own, shared
+	return ordinary, allowance{min((alpha*p.smallFree-size)/(alpha+1), smallShare*p.pool-size), p.smallFree}
+}
+
+// room returns how much an app may still add.
+func (p *plan) room(app string) float64 {
+	ordinary, small := p.allowances(app)
+	return max(ordinary.own, small.own)
 }
 
 // admits reports whether an owner may retain more for an app. grown and grownTotal are what it has added since the plan was made, for
-// that app and for all apps. Each owner gets an equal part of the room.
+// that app and for all apps. Each owner gets an equal part of the allowances.
 func (p *plan) admits(app string, grown, grownTotal int64, essential bool) bool {
-	own, shared := p.room(app)
-	extra := 0.0
+	extra, scale := 0.0, p.factor*p.nodes
 	if essential {
 		extra = essentialShare * p.pool
 	}
-	scale := p.factor * p.nodes
-	return float64(grown)*scale < own+extra && float64(grownTotal)*scale < shared+extra
+	within := func(a allowance) bool {
+		return float64(grown)*scale < a.own+extra && float64(grownTotal)*scale < a.shared+extra
+	}
+	ordinary, small := p.allowances(app)
+	return within(ordinary) || within(small)
 }
 
 // atShare reports whether an app has used up its share, or very nearly.
 func (p *plan) atShare(app string) bool {
-	own, _ := p.room(app)
-	return p.retained[app] > 0 && own < float64(p.retained[app])*p.factor/64
+	return p.retained[app] > 0 && p.room(app) < float64(p.retained[app])*p.factor/64
 }
 
 // appsAtShare lists the apps that have used up their shares, sorted.

@@ -75,9 +75,9 @@ func TestAGreedyAppLeavesRoomAndAReserve(t *testing.T) {
 func TestAFailoverChangesNoShare(t *testing.T) {
 	for nodes := 3; nodes < 8; nodes++ {
 		m := &model{nodes: nodes, peak: nodes, capacity: 70 * mb, retained: map[string]int64{"app": 42 * mb}}
-		before, _ := m.plan().room("app")
+		before := m.plan().room("app")
 		m.nodes--
-		if after, _ := m.plan().room("app"); after < before-1000 {
+		if after := m.plan().room("app"); after < before-1000 {
 			t.Errorf("with %d nodes, a failure reduces the room from %.0f to %.0f bytes", nodes, before, after)
 		}
 	}

@@ -45,7 +45,7 @@ func memoryMain(bin string, args []string) int {
 	flags := flag.NewFlagSet("memory", flag.ExitOnError)
 	r := &memoryRun{bin: bin}
 	size := flags.Int64("size", 128, "memory of each node, in MiB")
-	small := flags.Bool("small-node", false, "give one node 96 MiB and the others 1 GiB; nothing may be refused then")
+	small := flags.Bool("small-node", false, "give one node 96 MiB and the others 1 GiB; nothing may be refused then, and no node fails")
 	flags.IntVar(&r.clients, "clients", 60, "clients of the well-behaved app")
 	flags.IntVar(&r.rewinds, "rewinds", 500, "clients that rewind 250 KB at the same moment")
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
@@ -115,6 +115,10 @@ func (r *memoryRun) run(ctx context.Context, dir string) ([]string, error) {
 	running.Go(func() { r.probe(ctx) })
 	r.flood(ctx)
 	fmt.Printf("      the greedy app retains %d MB\n", r.retained.Load()/1e6)
+	if r.sizes[0] != r.sizes[2] { // without one of the large nodes, the small one would have to take work again
+		pass(ctx, 10*time.Second)
+		return r.judge()
+	}
 	for i, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		p := r.ps.procs[i]
 		r.faulty.Store(p)
