@@ -42,7 +42,7 @@ func call(s *Sim, node int, key, method, path, body string) (int, string) {
 // socket is a WebSocket that speaks JSON in any dialect.
 type socket struct {
 	*testing.T
-	ctx context.Context
+	ctx  context.Context
 	conn *websocket.Conn
 }
 
