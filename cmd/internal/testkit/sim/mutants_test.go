@@ -92,7 +92,7 @@ var mutants = []bug{
 		file: "channel/room.go",
 		old:  `return h.cfg.Budget.Admit(app, false)`,
 		new:  `return frame.Accepted`,
-		run:  "TestAGreedyAppOnSmallNodes", want: "G12", says: "and its limit is",
+		run:  "TestAGreedyAppOnSmallNodes", says: "the greedy app published",
 	},
 	{
 		name: "no memory is reserved for a failover",
@@ -141,7 +141,7 @@ var mutants = []bug{
 		file: "transport/gateway/entrants.go",
 		old:  `size > maxSize {`,
 		new:  `size > maxSize && false {`,
-		run:  "TestEveryRuleOnEveryEntry/messageSize_of", in: "./cmd/node/sharedrules", says: "the rule is not applied",
+		run:  "TestEveryRuleOnEveryEntry/messageSize_of.*", in: "./cmd/node/sharedrules", says: "the rule is not applied",
 	},
 	{
 		name: "a new owner waits for nobody",
@@ -386,7 +386,7 @@ var mutants = []bug{
 		old:  `if p.Fence == 0 {`,
 		new:  `if true {`,
 		also: []edit{{File: "transport/auth/assignment.go", Old: `ended != nil && (*ended)(t.fence)`, New: `ended != nil && false`}},
-		run:  "TestWorkersUnderFaults", want: "G13", says: "was accepted after",
+		run:  "TestWorkersUnderFaults", want: "G13", says: "accepts a publish of the ended assignment",
 	},
 	{
 		name: "the leader ends a worker's lease before the worker does",
@@ -463,6 +463,6 @@ var mutants = []bug{
 		file: "cluster/rawsocket/conn.go",
 		old:  "c.rest = append(c.rest, b[n:]...)",
 		new:  "_ = n",
-		run:  "TestTurnsKeepOrder", in: "./cluster", want: `turns_test\.go:\d+`,
+		run:  "TestTurnsKeepOrder", in: "./cluster/link", want: `turns_test\.go:\d+`,
 	},
 }
