@@ -128,7 +128,7 @@ func (r router) serve(ctx context.Context, _ Peer, body []byte) (answer []byte, 
 
 // isNeighbor reports whether this node has a working direct link with a node that understands routed requests.
 func (r router) isNeighbor(node string) bool {
-	return r.links.PeerLevel(node) >= protocol.Level4 && (tunnels{r.links}).directAddr(node) != ""
+	return r.links.PeerLevel(node) >= protocol.Level4 && tunnels(r).directAddr(node) != ""
 }
 
 // spread passes a request to the neighbors that have not received it, and returns the first answer.

@@ -340,7 +340,8 @@ func (c *Crew) Finish() *Observed {
 		}
 	}
 	for channel, r := range running {
-		if !c.publish(channel, r.Token) && !c.publish(channel, r.Token) { // the first may find a broken connection
+		accepted := c.publish(channel, r.Token)
+		if !accepted && !c.publish(channel, r.Token) { // the first may find a broken connection
 			problems = append(problems, fmt.Sprintf("%s refuses the publishes of its holder", channel))
 		}
 	}
