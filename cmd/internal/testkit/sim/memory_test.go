@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	processes "innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 )
 
@@ -92,6 +93,9 @@ func TestAGreedyAppOnSmallNodes(t *testing.T) {
 
 // withoutClients runs a test on a settled cluster, and reports the violations that are noted meanwhile.
 func withoutClients(t *testing.T, seed uint64, o Options, test func(*testing.T, *Sim)) {
+	if processes.Raced {
+		t.Skip("runs without the race detector; see racedTests")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		o.Clients = -1
 		s, err := New(seed, o)
@@ -154,6 +158,8 @@ func TestUnusedStreamsAreDropped(t *testing.T) {
 		enableDialects(&cfg.Apps[0], Options{})
 		cfg.Apps[0].MemberEvents, cfg.Channels.IdleClose = false, time.Second
 		cfg.Apps[0].Centrifugo["client"].(map[string]any)["insecure"] = true
+		// Presence events would be retained like messages.
+		cfg.Apps[0].Centrifugo["channel"].(map[string]any)["namespaces"].([]any)[0].(map[string]any)["presence"] = false
 	}
 	withoutClients(t, 6, Options{Nodes: 1, NoHooks: true, VacateDelay: time.Second, Memory: []int64{limit}, Configure: configure}, func(t *testing.T, s *Sim) {
 		time.Sleep(5 * time.Second)
