@@ -65,9 +65,9 @@ func Refused(r frame.Refusal) *Error {
 	case frame.Congested:
 		return Overloaded("too many reads are waiting for the node that has this channel; try again")
 	case frame.MemoryShare:
-		return Errorf(Busy, "the app has used up its share of the cluster's memory; try again when retained messages have expired, or have the operator add memory")
+		return Overloaded("the app has used up its share of the cluster's memory; try again when retained messages have expired, or have the operator add memory")
 	case frame.RetainedLimit:
-		return Errorf(Busy, "the app or its account has reached the limit retainedBytes; try again when retained messages have expired, or raise the limit")
+		return Overloaded("the app or its account has reached the limit retainedBytes; try again when retained messages have expired, or raise the limit")
 	case frame.DiskFull:
 		return Errorf(Busy, "the message cannot be stored: the disk of a node that stores this channel is full; try again, and have the operator free disk space")
 	case frame.DiskBehind:

@@ -62,6 +62,7 @@ var rules = []rule{
 	{"apiRequestRate", "cccx ccc ccc xx ccx", limit(`1`, publishOften), `42918|"code":111|status 429`},
 	{"monthlyMessages", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `40112|"code":106|month`},
 	{"monthlyBytes", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `40112|"code":106|month`},
+	{"retainedBytes", "xxrx xxx rrr xx xxx", limit(`1024`, publishLarge), `50004|"code":111|retainedBytes`},
 
 	{"namespaces.presence_members", "xxma xxx xxx aa xxa", change("POST", "/namespaces", `{"id":"presence","presence_members":2}`, joinWithFour),
 		`91003|"code":111|3013|maximum of 2 users`},
