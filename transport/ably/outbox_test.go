@@ -53,7 +53,10 @@ func TestSlowConsumer(t *testing.T) {
 						time.Sleep(time.Millisecond)
 					}
 					if network != "pipe" && i%100 == 0 {
-						time.Sleep(time.Millisecond)
+						// A shard that falls behind skips deliveries instead of queueing them for the client.
+						for s := w.g.Stats(); s.OverflowCloses == 0 && s.Deliveries <= uint64(i); s = w.g.Stats() {
+							time.Sleep(time.Millisecond)
+						}
 					} else if network == "pipe" {
 						synctest.Wait()
 					}
