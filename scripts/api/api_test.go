@@ -25,6 +25,7 @@ var accepted = []string{
 	// New limits are appended. The existing names keep their values, and a Set is indexed by them.
 	"innkeeper/transport/limits: NumNames: value changed",
 	"innkeeper/transport/limits: Set: changed from [11]Limit",
+	"innkeeper/transport/limits: Set: changed from [13]Limit",
 	// The two releases differ: 5716b61 added a slice field. No later version can match both.
 	"innkeeper/cmd/node/config: Cluster: old is comparable",
 	// The constant is the text of a warning, and messages may be reworded.
