@@ -3,11 +3,11 @@ package main
 import (
 	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"encoding/pem"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -92,9 +92,14 @@ func layer(files []file) (v1.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tarball.LayerFromOpener(func() (io.ReadCloser, error) {
-		return io.NopCloser(bytes.NewReader(packed)), nil
-	}, tarball.WithCompressedCaching, tarball.WithCompressionLevel(gzip.DefaultCompression))
+	// The gzip command, which releases need anyway, makes the program's layer 2% smaller than Go's best compression does.
+	gzip := exec.Command("gzip", "-9", "-n")
+	gzip.Stdin, gzip.Stderr = bytes.NewReader(packed), os.Stderr
+	compressed, err := gzip.Output()
+	if err != nil {
+		return nil, fmt.Errorf("compressing a layer: %w", err)
+	}
+	return tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(compressed)), nil })
 }
 
 // pack writes files to a tar archive, all with the same time.
