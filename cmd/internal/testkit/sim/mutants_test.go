@@ -64,7 +64,7 @@ var mutants = []bug{
 		file: "archive/stored/union.go",
 		old:  `return !rd.client.absences.longerThan(node, returnGrace)`,
 		new:  `return false`,
-		run:  "TestStreamsSurviveShutdown", want: "G7",
+		run:  "TestCompleteReadsWaitForReturningMembers", in: "./archive/stored", says: "while b and c are down",
 	},
 	{
 		name: "overload: publishers never wait, so links are reset and replicas are dropped",
