@@ -43,7 +43,7 @@ type movableConn struct {
 	left    int  // unread bytes of the current record; owned by the reader
 	readNew bool // likewise
 
-	writing  sync.Mutex
+	writing  chan struct{} // held during a write. It is not a mutex, because waiting for one would stop the simulator's clock.
 	writeNew bool
 	record   []byte
 
@@ -53,7 +53,7 @@ type movableConn struct {
 }
 
 func newMovableConn(relayed net.Conn, token moveToken) *movableConn {
-	return &movableConn{Conn: relayed, token: token, onClose: func() {}, drained: make(chan struct{}), closed: make(chan struct{})}
+	return &movableConn{Conn: relayed, token: token, onClose: func() {}, writing: make(chan struct{}, 1), drained: make(chan struct{}), closed: make(chan struct{})}
 }
 
 // movablePreamble wraps the preamble of a service, and returns the token that it has chosen.
@@ -91,8 +91,8 @@ func (c *movableConn) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *movableConn) Write(b []byte) (written int, err error) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
 	if c.writeNew {
 		return c.direct.Write(b)
 	}
@@ -180,8 +180,8 @@ func (c *movableConn) adopt(direct net.Conn, confirmation ...byte) bool {
 
 // switchWrites writes the end marker. Later writes use the direct connection.
 func (c *movableConn) switchWrites(timeout time.Duration) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
 	c.Conn.SetWriteDeadline(time.Now().Add(timeout))
 	c.writeNew, c.record = true, nil
 	_, err := c.Conn.Write(appendRecord(nil, nil))

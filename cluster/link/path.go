@@ -16,9 +16,19 @@ type path struct {
 	via      []string // the relays, nearest first; empty for the direct path. The slice is never modified.
 	rejected bool     // via is in use, and the latest direct attempt was refused
 	changes  uint64
-	conns    map[*pathConn]bool // open connections that must be closed or moved when the path changes
-	movable  bool               // the peer supports movable connections, as of the latest probe
-	movedTo  string             // the address to which the link's connections have moved, or ""
+	conns    *sync.Map // of *pathConn: open connections that must be closed or moved when the path changes; may be nil
+	movable  bool      // the peer supports movable connections, as of the latest probe
+	movedTo  string    // the address to which the link's connections have moved, or ""
+}
+
+// open lists the open connections on the path.
+func (p *path) open() (conns []*pathConn) {
+	if p.conns != nil {
+		for conn := range p.conns.Range {
+			conns = append(conns, conn.(*pathConn))
+		}
+	}
+	return conns
 }
 
 // dialTimeoutVia is the timeout for a connection through relays. Each hop has its own TCP and TLS handshakes, one after the other.
@@ -51,14 +61,14 @@ func (l *Manager) Relayed() (nodes []string) {
 // setPath makes all connections to the peer use another path, which begins a new session.
 func (p *peerLink) setPath(via []string, rejected bool) {
 	p.mu.Lock()
-	out, conns := p.out, p.path.conns
+	out, conns := p.out, p.path.open()
 	p.path = path{via: via, rejected: rejected && len(via) > 0, movable: p.path.movable, changes: p.path.changes + 1}
 	p.rethink()
 	p.mu.Unlock()
 	if out != nil {
 		out.fail(errLinkRerouted)
 	}
-	for conn := range conns {
+	for _, conn := range conns {
 		conn.Conn.Close()
 	}
 	p.nudge()
@@ -78,7 +88,7 @@ func (p *peerLink) noteRejected(rejected bool) {
 // returnDirect moves a relayed link to the direct path. It keeps the session if all of the link's connections can move.
 func (p *peerLink) returnDirect() {
 	p.mu.Lock()
-	conns, addrs := p.path.conns, p.places()
+	conns, addrs := p.path.open(), p.places()
 	seamless := p.path.movable && p.session != 0
 	if seamless {
 		p.path = path{movable: true, changes: p.path.changes + 1}
@@ -89,7 +99,7 @@ func (p *peerLink) returnDirect() {
 		return
 	}
 	var moving sync.WaitGroup
-	for conn := range conns {
+	for _, conn := range conns {
 		moving.Go(func() {
 			if c, ok := conn.Conn.(*movableConn); ok {
 				if addr, err := c.move(p.links.ctx, p.links.net, addrs, p.links.timeout); err == nil {
@@ -135,11 +145,11 @@ func (p *peerLink) connect(ctx context.Context, addrs []string, preamble ...byte
 		conn.Close()
 		return nil, "", errLinkRerouted
 	}
-	tracked := &pathConn{conn, p}
 	if p.path.conns == nil {
-		p.path.conns = map[*pathConn]bool{}
+		p.path.conns = &sync.Map{}
 	}
-	p.path.conns[tracked] = true
+	tracked := &pathConn{conn, p.path.conns}
+	p.path.conns.Store(tracked, nil)
 	return tracked, at, nil
 }
 
@@ -152,13 +162,11 @@ func (p *peerLink) connectRaft(ctx context.Context, addr string, preamble []byte
 // pathConn is a connection that is listed in path.conns.
 type pathConn struct {
 	net.Conn
-	link *peerLink
+	listed *sync.Map
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn. It may be called with the link's mutex held.
 func (c *pathConn) Close() error {
-	c.link.mu.Lock()
-	delete(c.link.path.conns, c)
-	c.link.mu.Unlock()
+	c.listed.Delete(c)
 	return c.Conn.Close()
 }

@@ -81,3 +81,26 @@ func TestStaleOfferDoesNotDelayTheSearch(t *testing.T) {
 		})
 	}
 }
+
+// The link closes its outbound connection while it holds its mutex, so closing a relayed connection must not need that mutex.
+func TestPeerRestartsWhileTheLinkIsRelayed(t *testing.T) {
+	meshAt(t, levelControl, 3, func(p *pair, a, _ *end) {
+		p.cut("n1", "n2")
+		time.Sleep(3 * time.Second)
+		link := a.peer("n2")
+		link.mu.Lock()
+		out, in := link.out, link.in
+		if _, relayed := out.conn.(*pathConn); !relayed {
+			t.Error("the link is not relayed")
+		}
+		boot := in.from.Boot
+		link.order++
+		in.from.Boot, in.order = "b2", link.order // the next boot connects before the old connection has failed
+		link.settle(true)
+		in.from.Boot = boot
+		link.mu.Unlock()
+		if <-out.done; out.err != errLinkRestart {
+			t.Errorf("the connection ended with %v", out.err)
+		}
+	})
+}
