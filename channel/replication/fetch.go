@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"time"
 
 	"innkeeper/channel/frame"
 )
@@ -13,15 +14,25 @@ const (
 	transferTimeout = 2 * requestTimeout
 	// attemptsMax is how often each silent in-sync replica is asked before the owner continues without a history.
 	attemptsMax = 10
+	// congestionTimeout is how long a connected replica may stay silent before its silence counts as failed attempts.
+	congestionTimeout = 30 * time.Second
 )
 
 // historyFetch downloads the history from one of the live in-sync replicas, trying them in turn.
+//
+// Silence may only mean that the answer is queued on a congested link. Starting over would add to that queue, and giving up would lose
+// acknowledged messages. The fetch therefore sends a probe first. A link delivers in order, so the transfer has failed only if the
+// answer to the probe arrives without any frame of the transfer before it.
 type historyFetch struct {
 	request
 	epoch     uint64        // of the term whose history is fetched
 	replica   *localReplica // what has arrived
 	attempts  int           // consecutive requests without an answer
 	exhausted bool          // no in-sync replica is left
+
+	heard   time.Duration // when the fetch began or last made progress
+	probe   uint64        // the stream ID of the probes since then; 0 if none was sent
+	stalled bool          // the probe was answered
 }
 
 // result returns the history once it is complete.
@@ -49,6 +60,7 @@ func (f *historyFetch) step(e *env, epoch uint64, record *Record, registered boo
 	}
 	switch {
 	case len(sources) == 0 && !registered:
+	case slices.Contains(sources, f.to) && (f.replica != nil || f.attempts >= len(sources)) && f.sendProbe(e, epoch):
 	case f.attempts >= attemptsMax*len(sources):
 		level := slog.LevelWarn
 		if slices.ContainsFunc(record.InSync, func(r Replica) bool { return r.Node == e.Self.Node }) {
@@ -59,18 +71,39 @@ func (f *historyFetch) step(e *env, epoch uint64, record *Record, registered boo
 		f.finish()
 	default:
 		f.to, f.stream, f.epoch, f.replica = sources[f.attempts%len(sources)], e.nextStream(), record.Epoch, nil
-		f.attempts++
+		if f.attempts == 0 {
+			f.heard = now
+		}
+		f.attempts, f.probe, f.stalled = f.attempts+1, 0, false
 		f.extend(now, transferTimeout)
 		e.send(f.to, epoch, &frame.CopyFetch{Stream: f.stream, Take: true, Back: epoch - 1 - record.Epoch})
 	}
+}
+
+// sendProbe asks the current source for a short answer, and reports whether that answer is worth waiting for.
+func (f *historyFetch) sendProbe(e *env, epoch uint64) bool {
+	now := e.Now()
+	if f.stalled || now-f.heard >= congestionTimeout {
+		return false
+	}
+	if f.probe == 0 {
+		f.probe = e.nextStream()
+	}
+	f.extend(now, transferTimeout)
+	return e.send(f.to, epoch, &frame.CopyFetch{Stream: f.probe, Back: epoch - 1 - f.epoch})
+}
+
+// progressed records that a frame of the transfer has arrived.
+func (f *historyFetch) progressed(now time.Duration) {
+	f.heard, f.attempts, f.probe, f.stalled = now, 0, 0, false
+	f.extend(now, transferTimeout)
 }
 
 // handle applies a frame of the transfer and returns its confirmation, or nil.
 func (f *historyFetch) handle(e *env, from frame.GatewayID, m frame.ToHost) (reply frame.ToHost) {
 	if m, ok := m.(*frame.CopyBegin); ok && f.replica == nil {
 		f.replica = &localReplica{label: label{f.epoch, m.Stream}, source: from, history: e.host.NewHistory(m.Since, m.Floor)}
-		f.attempts = 0
-		f.extend(e.Now(), transferTimeout)
+		f.progressed(e.Now())
 	}
 	r := f.replica
 	if r == nil || r.source != from {
@@ -79,7 +112,7 @@ func (f *historyFetch) handle(e *env, from frame.GatewayID, m frame.ToHost) (rep
 	switch m := m.(type) {
 	case *frame.CopyPart:
 		r.history.Append(m)
-		f.extend(e.Now(), transferTimeout)
+		f.progressed(e.Now())
 		return r.received(m)
 	case *frame.TapTold:
 		r.history.SetCursor(m.App, m.Name, m.Serial)

@@ -68,6 +68,15 @@ func (h *handoff) stopTransfer() {
 	}
 }
 
+// stillWanted keeps the transfer to a new owner alive, and sends what it can, before a probe of that owner is answered.
+func (h *handoff) stillWanted(by frame.GatewayID, epoch uint64) {
+	if st := h.transfer; st != nil && st.epoch == epoch && st.GatewayID == by {
+		now := h.env.Now()
+		h.transferUntil = now + requestTimeout
+		h.tick(now)
+	}
+}
+
 // confirmed handles the new owner's confirmation of a frame.
 func (h *handoff) confirmed(from frame.GatewayID, epoch uint64, m *frame.Copied) {
 	switch st := h.transfer; {

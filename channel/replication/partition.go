@@ -254,6 +254,7 @@ func (p *Partition) answerSuccessor(from frame.GatewayID, epoch uint64, m frame.
 	switch m := m.(type) {
 	case *frame.CopyFetch:
 		if !m.Take {
+			p.handoff.stillWanted(from, epoch)
 			p.describe(from, epoch, m)
 			return
 		}

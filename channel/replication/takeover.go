@@ -107,9 +107,12 @@ func (t *takeover) handle(from frame.GatewayID, m frame.ToHost) {
 	case *frame.Left:
 		t.timers.received(m, t.env.Now())
 	case *frame.CopyHave:
-		if t.timers.stream == m.Stream && t.timers.to == from {
+		switch {
+		case t.timers.stream == m.Stream && t.timers.to == from:
 			t.timers.finish()
-		} else {
+		case t.fetch.probe == m.Stream && t.fetch.to == from:
+			t.fetch.stalled, t.fetch.retryAt = true, t.env.Now()
+		default:
 			t.legacy.received(from, m)
 		}
 	case *frame.CopyStands:
