@@ -17,18 +17,18 @@
 #
 # SIGHUP reloads this file. docs/reference/configuration.md shows which settings require a restart instead.
 #
-# There is no setting for the maximum number of clients. A node derives it from its file descriptor and memory limits (docs/sizing.md).
+# There is no setting for the maximum number of clients. A node derives it from its file descriptor and memory limits (docs/deploy/sizing.md).
 
 node:
   # Display name in the dashboard and in the cluster status. The default is the host name.
   # name: fra-1
 
-  # Availability zone or rack. Replicas and voters are spread across zones (docs/zones.md).
+  # Availability zone or rack. Replicas and voters are spread across zones (docs/deploy/zones.md).
   # zone: eu-west-1a
-  # Region, in a cluster that spans regions (docs/regions.md). Requires a zone.
+  # Region, in a cluster that spans regions (docs/deploy/regions.md). Requires a zone.
   # region: eu-west-1
 
-  # A gateway node only holds client connections and needs no disk (docs/gateway-nodes.md). The default is core.
+  # A gateway node only holds client connections and needs no disk (docs/deploy/gateway-nodes.md). The default is core.
   # role: gateway
 
   # Directory for the node's identity, partition log and stored messages. Each node needs its own, on a persistent disk (not tmpfs).
@@ -41,7 +41,7 @@ node:
   admin_listen: 127.0.0.1:8180
 
   # TLS for clients, with PEM files. The server certificate comes first, followed by its intermediates. Changed files are reloaded within
-  # 10 seconds, or on SIGHUP, without closing connections (docs/tls.md).
+  # 10 seconds, or on SIGHUP, without closing connections (docs/deploy/tls.md).
   # tls: {cert_file: /etc/innkeeper/tls/tls.crt, key_file: /etc/innkeeper/tls/tls.key}
 
   # Alternatively, obtain certificates through ACME. Port 443 of each domain must reach the client listeners. By enabling this, you agree to
@@ -93,7 +93,7 @@ node:
   drain_timeout: 10s
   drain_spread: 3s
 
-# Apps are cluster-wide. Apply changes to all nodes with "innkeeper config apply FILE", or send SIGHUP to one node (docs/operations.md).
+# Apps are cluster-wide. Apply changes to all nodes with "innkeeper config apply FILE", or send SIGHUP to one node (docs/operate/operations.md).
 # The list may be empty if you create apps at run time with "innkeeper apps create".
 apps:
 - id: demo
@@ -107,7 +107,7 @@ apps:
   # Clients of a passive key receive messages without occupying channels. Use it for workers and agents.
   - {key: "demo.agent:change-me-too", passive: true}
 
-  # PostgreSQL tables whose rows are published and then deleted (docs/outbox.md).
+  # PostgreSQL tables whose rows are published and then deleted (docs/backend/outbox.md).
   # outboxes:
   # - id: orders
   #   dsn: postgres://innkeeper@db.example/shop
@@ -119,7 +119,7 @@ apps:
   #   notification_dsn: postgres://innkeeper@primary.example/shop   # if dsn leads to PgBouncer
   #   tls: {ca_file: ca.pem}                    # the same fields as for targets below
 
-  # Identity providers or backends that sign JWTs for this app with their own private key (docs/tokens.md).
+  # Identity providers or backends that sign JWTs for this app with their own private key (docs/clients/tokens.md).
   # issuers:
   # - issuer: https://example.eu.auth0.com/     # exact value of the iss claim
   #   audience: https://chat.example.com        # must be in the aud claim
@@ -158,7 +158,7 @@ apps:
   # Record which users are present on each channel, for GET /members and GET /events. A rule with the source channel.members also enables this.
   member_events: false
 
-  # Limits of this app (docs/limits.md). A number is the hard threshold. They take precedence over limits that are set at run time.
+  # Limits of this app (docs/backend/limits.md). A number is the hard threshold. They take precedence over limits that are set at run time.
   limits: {}
   # limits:
   #   connections: 100
@@ -195,7 +195,7 @@ apps:
   #   client: {token: {hmac_secret_key: change-me}, allowed_origins: ["https://example.com"]}
   #   channel: {namespaces: [{name: chat, presence: true}]}
 
-  # Rules deliver events to targets (docs/webhooks.md). A rule that is added to this file starts with the oldest retained event.
+  # Rules deliver events to targets (docs/backend/webhooks.md). A rule that is added to this file starts with the oldest retained event.
   rules:
   - id: state
     # channel.state (occupied and vacated), channel.lifecycle (opened and closed), limits, channel.message,
@@ -211,7 +211,7 @@ apps:
     #   chat_rooms: "^public-"       # check only chat rooms with a matching name
     target:
       # http:// or https://, or grpc://host:port or grpcs://host:port.
-      # For Lambda, SQS, Kinesis, Kafka, NATS JetStream, AMQP and PostgreSQL, see targets.md.
+      # For Lambda, SQS, Kinesis, Kafka, NATS JetStream, AMQP and PostgreSQL, see docs/backend/targets.md.
       url: http://127.0.0.1:9000/events
       # innkeeper, cloudevents, centrifugo (the default for channel.state over gRPC) or ably. The ably format does not support channel.state, and has these options:
       #   mode: batched            # or single (one event per request), or plain (only the payload)
@@ -281,7 +281,7 @@ channels:
   # Use 2 with five or more nodes. You can change it one node at a time.
   replicas: 1
   # Number of in-sync replicas below which publishes and presence changes wait or are rejected, 0 to channels.replicas. With 0, they are
-  # acknowledged with fewer copies after a failure (docs/overload.md).
+  # acknowledged with fewer copies after a failure (docs/operate/overload.md).
   min_replicas: 0
   # Maximum uncompressed size of one app's stored messages on a node. Further messages are rejected until older ones expire or are deleted.
   # 0 means no limit.
@@ -290,7 +290,7 @@ channels:
   # returning clients are notified of the gap. 0s waits until a node returns or all of them are removed with "innkeeper cluster remove".
   persist_wait: 0s
 
-# Access to the admin listener (docs/access.md).
+# Access to the admin listener (docs/deploy/access.md).
 admin:
   # Bearer tokens with the admin role. If no admin tokens are configured, only localhost can use the control API.
   # Generate one with: innkeeper secret
@@ -319,7 +319,7 @@ limits:
   #   free: {connections: 200, monthlyBytes: 5GB}
   # The plan that apps created at run time refer to.
   new_apps_plan: ""
-  # Initial limits of apps created at run time (docs/limits.md). They are copied when an app is created, so a change here affects only later
+  # Initial limits of apps created at run time (docs/backend/limits.md). They are copied when an app is created, so a change here affects only later
   # apps. Change an existing app with "innkeeper limits update".
   new_apps: {}
   # new_apps:
@@ -331,7 +331,7 @@ limits:
   address_connections: 0
   address_requests: 0
 
-# permessage-deflate for the clients of all dialects (docs/compression.md).
+# permessage-deflate for the clients of all dialects (docs/clients/compression.md).
 websocket:
   compression: false
   compression_level: 1           # 1 (fastest) to 9 (smallest)
@@ -347,7 +347,7 @@ meter:
   # Above this size, past statistics are compressed and moved to the data directory.
   memory_bytes: 33554432
 
-# OpenTelemetry traces of publishes and state events, off by default (docs/monitoring.md#traces). The standard OTEL_ variables
+# OpenTelemetry traces of publishes and state events, off by default (docs/operate/monitoring.md#traces). The standard OTEL_ variables
 # provide defaults, but they do not enable tracing.
 tracing:
   # enabled: true                # the default is true if endpoint is set
@@ -370,16 +370,16 @@ cluster:
   # Treat refused connections as proof that a node has crashed, which allows failover within a second. Disable this if a firewall between the
   # nodes rejects packets instead of dropping them.
   trust_refused: true
-  # Relay traffic through other nodes when two nodes cannot reach each other directly (docs/partial-partitions.md).
+  # Relay traffic through other nodes when two nodes cannot reach each other directly (docs/deploy/partial-partitions.md).
   relay: true
-  # Failure that the cluster must survive: zone, or region (docs/regions.md). Use the same value on all nodes.
+  # Failure that the cluster must survive: zone, or region (docs/deploy/regions.md). Use the same value on all nodes.
   survive: zone
   # Region that runs the leader and owns all partitions while it has a live node.
   # preferred_region: eu-west-1
   # Expected cluster ID. The node refuses a data directory from any other cluster.
   # id: …
   # Shared secrets that authenticate nodes and encrypt their traffic. Without one, anyone who can reach cluster_listen or gossip_listen can
-  # join the cluster and read every key. Generate one with "innkeeper secret". The first is used, and all are accepted (docs/security.md).
+  # join the cluster and read every key. Generate one with "innkeeper secret". The first is used, and all are accepted (docs/deploy/security.md).
   # secrets: ["${file:/run/secrets/innkeeper-cluster}"]
 
 log:

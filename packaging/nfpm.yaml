@@ -20,9 +20,9 @@ contents:
 # Ubuntu runs needrestart after each upgrade.
 - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/innkeeper.conf, type: config, packager: deb, file_info: {mode: 0644}}
 - {src: docs/innkeeper.yaml, dst: /usr/share/doc/innkeeper/innkeeper.yaml, file_info: {mode: 0644}}
-- {src: docs/operations.md, dst: /usr/share/doc/innkeeper/operations.md, file_info: {mode: 0644}}
-- {src: docs/systemd.md, dst: /usr/share/doc/innkeeper/systemd.md, file_info: {mode: 0644}}
-- {src: docs/upgrading.md, dst: /usr/share/doc/innkeeper/upgrading.md, file_info: {mode: 0644}}
+- {src: docs/operate/operations.md, dst: /usr/share/doc/innkeeper/operations.md, file_info: {mode: 0644}}
+- {src: docs/deploy/systemd.md, dst: /usr/share/doc/innkeeper/systemd.md, file_info: {mode: 0644}}
+- {src: docs/operate/upgrading.md, dst: /usr/share/doc/innkeeper/upgrading.md, file_info: {mode: 0644}}
 - {src: packaging/grafana/innkeeper.json, dst: /usr/share/doc/innkeeper/grafana.json, file_info: {mode: 0644}}
 - {src: packaging/grafana/alerts.yaml, dst: /usr/share/doc/innkeeper/alerts.yaml, file_info: {mode: 0644}}
 - {src: LICENSE, dst: /usr/share/doc/innkeeper/copyright, file_info: {mode: 0644}}

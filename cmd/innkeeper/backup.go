@@ -105,7 +105,7 @@ func (c backupCmd) Run(w world) error {
 		return err
 	}
 	if why := resp.Header.Get(admin.StaleHeader); why != "" {
-		fmt.Fprintf(w.stderr, "innkeeper: the backup may lack the newest changes, see docs/operations.md: %s\n", why)
+		fmt.Fprintf(w.stderr, "innkeeper: the backup may lack the newest changes, see docs/operate/operations.md: %s\n", why)
 	}
 	if state != "" {
 		fmt.Fprintf(w.stdout, "%s: %s\n", c.File, contents(info))
@@ -181,7 +181,7 @@ type restoreCmd struct {
 }
 
 func (restoreCmd) Help() string {
-	return `Creates the first node of a new cluster with the backup's state and a new cluster ID. Start a node on this data directory, and join the others with empty directories. When run as root, the command gives the files to the directory's owner. Event consumers must rebuild their state afterward; see docs/operations.md.`
+	return `Creates the first node of a new cluster with the backup's state and a new cluster ID. Start a node on this data directory, and join the others with empty directories. When run as root, the command gives the files to the directory's owner. Event consumers must rebuild their state afterward; see docs/operate/operations.md.`
 }
 
 // Run restores the backup.

@@ -99,12 +99,12 @@ func (b box) enter(p *process) string {
 		strings.Join(b.env, " "), p.cmd.Process.Pid, strings.Split(b.user, ":")[0], strings.Split(b.user, ":")[1])
 }
 
-// TestPackageContainersPage runs the Compose file of docs/containers.md without Compose: three containers of the image with the
+// TestPackageContainersPage runs the Compose file of docs/deploy/containers.md without Compose: three containers of the image with the
 // names, variables, volumes, secrets and ports that it gives them.
 func TestPackageContainersPage(t *testing.T) {
 	img := imageOf(t, runtime.GOARCH)
 	n := newLAN(t, 3)
-	section := openPage(t, "containers.md").after("## Three nodes with Compose")
+	section := openPage(t, "deploy/containers.md").after("## Three nodes with Compose")
 	dir := img.volume(t)
 	n.shell(t, dir, "", section.block("sh"))
 	dir = filepath.Join(dir, "innkeeper")
@@ -184,10 +184,10 @@ func TestPackageContainersPage(t *testing.T) {
 	}
 }
 
-// TestPackageSystemdPage installs the package on three hosts as docs/systemd.md does, and starts what its unit starts.
+// TestPackageSystemdPage installs the package on three hosts as docs/deploy/systemd.md does, and starts what its unit starts.
 func TestPackageSystemdPage(t *testing.T) {
 	n := newLAN(t, 3)
-	section := openPage(t, "systemd.md").after("## Three hosts")
+	section := openPage(t, "deploy/systemd.md").after("## Three hosts")
 	const service = "65532:65532" // stands for the user that the package makes
 	var hosts []unpacked
 	for range n.hosts {

@@ -33,7 +33,7 @@ func frameHead(first byte, length uint64) string {
 
 const text, binaryFrame, unfinished, continuation = 0x81, 0x82, 0x01, 0x00
 
-// TestTooMuch sends more than docs/limits.md allows of everything. Each time the node says so within moments, uses little memory
+// TestTooMuch sends more than docs/backend/limits.md allows of everything. Each time the node says so within moments, uses little memory
 // and goes on serving others.
 func TestTooMuch(t *testing.T) {
 	t.Parallel()

@@ -257,9 +257,13 @@ func TestManualRequests(t *testing.T) {
 	n := manualNode(t)
 	local := strings.NewReplacer("127.0.0.1:8080", n.ClientAddr(), "127.0.0.1:8180", n.AdminAddr(), "curl ", "curl --noproxy '*' -sS --fail-with-body ")
 	example := regexp.MustCompile(`(?m)^ *curl (-u "?demo\.|-H "Authorization).*127\.0\.0\.1:8[01]80.*$`)
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
+	var pages []string
+	for _, folder := range []string{".", "concepts", "clients", "backend", "deploy", "operate"} {
+		found, err := filepath.Glob(filepath.Join("../../docs", folder, "*.md"))
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no pages in the folder %s of the manual: %v", folder, err)
+		}
+		pages = append(pages, found...)
 	}
 	ran := 0
 	for _, page := range append(pages, "../../docs/reference/http.md") {
@@ -284,7 +288,7 @@ func TestManualRequests(t *testing.T) {
 // TestManualBodyLimits sends bodies of exactly the documented size, and of one byte more.
 func TestManualBodyLimits(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/limits.md")
+	page, err := os.ReadFile("../../docs/backend/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -295,7 +299,7 @@ func TestManualBodyLimits(t *testing.T) {
 	} {
 		m := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(c.row) + ` \| (\d+) ([KM])iB \|`).FindStringSubmatch(string(page))
 		if m == nil {
-			t.Fatalf("docs/limits.md has no row %q", c.row)
+			t.Fatalf("docs/backend/limits.md has no row %q", c.row)
 		}
 		limit, _ := strconv.Atoi(m[1])
 		limit <<= map[string]int{"K": 10, "M": 20}[m[2]]

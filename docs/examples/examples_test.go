@@ -327,16 +327,16 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// TestTokenOfThePage has the program in docs/connect.md sign a token, and a node judge it.
+// TestTokenOfThePage has the program in docs/clients/connect.md sign a token, and a node judge it.
 func TestTokenOfThePage(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../connect.md")
+	page, err := os.ReadFile("../clients/connect.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	program := regexp.MustCompile("(?s)```js\n(import \\{ createHmac.*?)```").FindSubmatch(page)
 	if program == nil {
-		t.Fatal("docs/connect.md shows no program that signs tokens")
+		t.Fatal("docs/clients/connect.md shows no program that signs tokens")
 	}
 	e := run(t, "node", "agent")
 	file := filepath.Join(t.TempDir(), "token.mjs")

@@ -13,7 +13,7 @@ groups:
     labels: {severity: page}
     annotations:
       summary: "{{ $labels.job }}: no leader. Clients are disconnected, and no channel becomes occupied or vacated"
-      action: "Start the nodes that are down, on their own disks. docs/operations.md, Quorum loss"
+      action: "Start the nodes that are down, on their own disks. docs/operate/operations.md, Quorum loss"
   # The first line is for a target that does not answer. The rest is for a node that service discovery has dropped, as Kubernetes
   # does with a pod that has no address: the job has lost a target, and no remaining node has a link to that member.
   - alert: InnkeeperNodeDown
@@ -27,7 +27,7 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "Node {{ or $labels.instance $labels.node }} is down. The other nodes serve its channels"
-      action: "Start it again or replace it. After a scale-down, run innkeeper cluster remove NODE. docs/operations.md, Replace a dead node"
+      action: "Start it again or replace it. After a scale-down, run innkeeper cluster remove NODE. docs/operate/operations.md, Replace a dead node"
   - alert: InnkeeperNodeServesNobody
     expr: innkeeper_lease_held == 0
     for: 1m
@@ -55,14 +55,14 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "{{ $labels.instance }} rejects publishes because an app publishes faster than the cluster can accept"
-      action: "Limit the busiest app, or add bandwidth or nodes. docs/overload.md"
+      action: "Limit the busiest app, or add bandwidth or nodes. docs/operate/overload.md"
   - alert: InnkeeperDeliveriesSkipped
     expr: sum by (job, instance) (rate(innkeeper_deliveries_skipped_total[5m])) > 0
     for: 10m
     labels: {severity: ticket}
     annotations:
       summary: "{{ $labels.instance }} skips deliveries because a node with subscribers cannot keep up, so they arrive late or not at all"
-      action: "Find the slow link with innkeeper_link_delay_seconds, and add bandwidth or limit the busiest app. docs/overload.md"
+      action: "Find the slow link with innkeeper_link_delay_seconds, and add bandwidth or limit the busiest app. docs/operate/overload.md"
   - alert: InnkeeperShortOfCPU
     expr: sum by (job, instance, cause) (rate(innkeeper_cpu_stalled_seconds_total[5m])) > 0.05
     for: 5m
@@ -76,14 +76,14 @@ groups:
     labels: {severity: page}
     annotations:
       summary: "{{ $labels.instance }} refuses clients: it is out of {{ $labels.resource }}"
-      action: "Raise the limit of open files or the memory, or add nodes. docs/sizing.md"
+      action: "Raise the limit of open files or the memory, or add nodes. docs/deploy/sizing.md"
   - alert: InnkeeperAppOutOfMemory
     expr: max by (job, app) (innkeeper_app_memory_full) == 1
     for: 1m
     labels: {severity: ticket}
     annotations:
       summary: "App {{ $labels.app }} has used up its share of memory, so its publishes are rejected"
-      action: "innkeeper usage shows the memory of each app. Shorten its retention, or add memory or nodes. docs/sizing.md"
+      action: "innkeeper usage shows the memory of each app. Shorten its retention, or add memory or nodes. docs/deploy/sizing.md"
   - alert: InnkeeperWebhookBehind
     expr: max by (job, app, rule) (innkeeper_rule_lag_seconds) > 300
     for: 5m
@@ -109,7 +109,7 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) missed events because it was down for longer than the retention"
-      action: "If the backend mirrors channel state, resynchronize it from GET /occupied. docs/pulling.md"
+      action: "If the backend mirrors channel state, resynchronize it from GET /occupied. docs/backend/pulling.md"
   - alert: InnkeeperLimitExceeded
     expr: max by (job, scope, id, limit) (innkeeper_limit_level) == 2
     for: 5m
@@ -127,7 +127,7 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} is missing, has expired, or expires soon"
-      action: "Renew it. docs/tls.md"
+      action: "Renew it. docs/deploy/tls.md"
   - alert: InnkeeperClockOffset
     expr: abs(innkeeper_clock_offset_seconds) > 1
     for: 5m

@@ -13,20 +13,20 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// row is a line of the table of values in docs/kubernetes.md: | `path` | `default` | meaning |
+// row is a line of the table of values in docs/deploy/kubernetes.md: | `path` | `default` | meaning |
 var row = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\| (?:([^|]+) )?\\|")
 
 // whole are values that the table describes in one row, though they have parts.
 var whole = []string{"config", "resources", "gateways.resources", "ingress.annotations"}
 
 func TestEveryValueIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/kubernetes.md")
+	page, err := os.ReadFile("../../docs/deploy/kubernetes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, table, ok := strings.Cut(string(page), "\n## Values\n")
 	if !ok {
-		t.Fatal("docs/kubernetes.md has no section Values")
+		t.Fatal("docs/deploy/kubernetes.md has no section Values")
 	}
 	table, _, _ = strings.Cut(table, "\n## ")
 	documented := map[string]string{}
@@ -45,14 +45,14 @@ func TestEveryValueIsDocumented(t *testing.T) {
 		got, ok := documented[path]
 		delete(documented, path)
 		if !ok {
-			t.Errorf("docs/kubernetes.md lacks the value %s", path)
+			t.Errorf("docs/deploy/kubernetes.md lacks the value %s", path)
 		}
 		if want, ok := shown(value); ok && got != want {
-			t.Errorf("docs/kubernetes.md says that the default of %s is %s; it is %s", path, got, want)
+			t.Errorf("docs/deploy/kubernetes.md says that the default of %s is %s; it is %s", path, got, want)
 		}
 	})
 	for path := range documented {
-		t.Errorf("docs/kubernetes.md describes %s, which values.yaml lacks", path)
+		t.Errorf("docs/deploy/kubernetes.md describes %s, which values.yaml lacks", path)
 	}
 }
 
@@ -87,13 +87,13 @@ var example = regexp.MustCompile("(?ms)^( *)```yaml\n(.*?)^ *```$")
 
 // TestExamples installs the chart with each example of values, decodes the manifests among the examples strictly, and checks their pods.
 func TestExamples(t *testing.T) {
-	page, err := os.ReadFile("../../docs/kubernetes.md")
+	page, err := os.ReadFile("../../docs/deploy/kubernetes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	examples := example.FindAllStringSubmatch(string(page), -1)
 	if len(examples) < 3 {
-		t.Fatalf("docs/kubernetes.md has %d examples", len(examples))
+		t.Fatalf("docs/deploy/kubernetes.md has %d examples", len(examples))
 	}
 	for _, e := range examples {
 		text := strings.ReplaceAll("\n"+e[2], "\n"+e[1], "\n")
@@ -113,7 +113,7 @@ func TestExamples(t *testing.T) {
 				t.Errorf("%v\n%s", err, doc)
 			}
 			if object == pod {
-				checkRestricted(t, "docs/kubernetes.md", &pod.ObjectMeta, &pod.Spec)
+				checkRestricted(t, "docs/deploy/kubernetes.md", &pod.ObjectMeta, &pod.Spec)
 			}
 		}
 	}
@@ -121,7 +121,7 @@ func TestExamples(t *testing.T) {
 
 // TestValuesOnOtherPages renders the chart with the examples of values outside the Kubernetes page.
 func TestValuesOnOtherPages(t *testing.T) {
-	for _, name := range []string{"gateway-nodes.md", "tls.md"} {
+	for _, name := range []string{"deploy/gateway-nodes.md", "deploy/tls.md"} {
 		page, err := os.ReadFile("../../docs/" + name)
 		if err != nil {
 			t.Fatal(err)

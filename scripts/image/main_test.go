@@ -73,9 +73,9 @@ func TestSameFilesSameDigest(t *testing.T) {
 	}
 }
 
-// TestComposeFile has the parser of Docker Compose check the file in docs/containers.md against the schema of its specification.
+// TestComposeFile has the parser of Docker Compose check the file in docs/deploy/containers.md against the schema of its specification.
 func TestComposeFile(t *testing.T) {
-	page, err := os.ReadFile("../../docs/containers.md")
+	page, err := os.ReadFile("../../docs/deploy/containers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

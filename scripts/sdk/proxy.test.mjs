@@ -1,4 +1,4 @@
-// The proxies of docs/proxies.md, configured as printed there, before three nodes: TLS, WebSocket, event streams, REST.
+// The proxies of docs/deploy/proxies.md, configured as printed there, before three nodes: TLS, WebSocket, event streams, REST.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
@@ -15,7 +15,7 @@ import { freeBase, key, queue, within } from './server.mjs';
 process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // ably-js takes no certificate authority, and the certificate is our own
 process.env.PATH += ':/usr/sbin';
 
-const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'proxies.md'), 'utf8');
+const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'proxies.md'), 'utf8');
 
 // printed returns the page's first configuration in a language.
 const printed = (language) => page.match(new RegExp('^```' + language + '\\n(.*?)^```', 'ms'))[1];

@@ -1,4 +1,4 @@
-// The runbooks of docs/operations.md, carried out as they stand there: real processes, the command line, and ably-js clients
+// The runbooks of docs/operate/operations.md, carried out as they stand there: real processes, the command line, and ably-js clients
 // that are attached meanwhile.
 import { test, describe } from 'node:test';
 import assert from 'node:assert/strict';

@@ -74,7 +74,7 @@ const (
 	// Centrifugo is the channel state event of Centrifugo PRO; a 2xx answer with a JSON object that has no error
 	// accepts the batch.
 	Centrifugo Format = "centrifugo"
-	// Ably is the form of Ably's integration rules (docs/webhooks.md); any 2xx answer accepts the batch.
+	// Ably is the form of Ably's integration rules (docs/backend/webhooks.md); any 2xx answer accepts the batch.
 	Ably Format = "ably"
 	// CloudEvents wraps the events of the Innkeeper format in CloudEvents 1.0.
 	CloudEvents Format = "cloudevents"

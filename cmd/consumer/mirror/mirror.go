@@ -1,4 +1,4 @@
-// Package mirror keeps a copy of the set of occupied channels by pulling: the recipe of docs/pulling.md as a program.
+// Package mirror keeps a copy of the set of occupied channels by pulling: the recipe of docs/backend/pulling.md as a program.
 //
 // A [Mirror] that knows nothing lists GET /occupied, whose pages all show the set as of one seq, and goes on with the
 // stream of GET /events behind that seq. It goes on there after a broken connection, at whichever node answers, and after

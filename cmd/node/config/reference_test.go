@@ -25,7 +25,7 @@ Validate a file with ` + "`innkeeper config check FILE`" + `.
   with commas. Append ` + "`_FILE`" + ` to a variable's name to read its value from a file.
 - Flags override environment variables, which override the file.
 - Durations need a unit, such as ` + "`500ms`" + `, ` + "`5s`" + `, ` + "`2m`" + `, ` + "`1h`" + ` or ` + "`1d`" + `. Sizes may have a binary unit: ` + "`512MB`" + ` is 512 × 1024 × 1024 bytes.
-- Any value can [refer to](../secrets.md#references-in-the-configuration) an environment variable with ` + "`${NAME}`" + ` or a file with ` + "`${file:PATH}`" + `.
+- Any value can [refer to](../deploy/secrets.md#references-in-the-configuration) an environment variable with ` + "`${NAME}`" + ` or a file with ` + "`${file:PATH}`" + `.
 - The *Reload* column shows whether SIGHUP applies a change or the node must be restarted.
 `
 

@@ -40,7 +40,7 @@ var exemptions = map[rune]string{
 	's': "Pusher's signatures are bound to one connection or request, and have no expiry to outlive",
 	'K': "the credential names no user and does not expire",
 	'G': "gRPC has a listener of its own, to which the limits of the client listener do not apply",
-	'O': "the action belongs to another dialect; see docs/security.md",
+	'O': "the action belongs to another dialect; see docs/deploy/security.md",
 	'B': "the action concerns clients, and this is the backend's API",
 	'N': "the action ends connections, and an API has none",
 }

@@ -26,7 +26,7 @@ const (
 	failoverExtra = 12
 )
 
-// costs are what each kind takes beyond the bytes that are named when it is admitted. docs/sizing.md has them measured.
+// costs are what each kind takes beyond the bytes that are named when it is admitted. docs/deploy/sizing.md has them measured.
 var costs = [numKinds]int64{Client: 16 << 10, Channel: 1 << 10}
 
 // usage is a sample of the memory of this process.

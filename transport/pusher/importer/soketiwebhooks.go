@@ -19,7 +19,7 @@ func (r *Result) soketiWebhooks(app *soketiApp) (list []any) {
 		key := [3]string{hook.get("url"), hook.get("filter.channel_name_starts_with"), hook.get("filter.channel_name_ends_with")}
 		events := r.soketiEvents(app.id, hook)
 		if key[0] == "" || len(events) == 0 {
-			r.reportUnused(hook, []explanation{{"lambda", "for AWS Lambda, add a rule; see docs/targets.md"}, {"", "the webhook was left out"}})
+			r.reportUnused(hook, []explanation{{"lambda", "for AWS Lambda, add a rule; see docs/backend/targets.md"}, {"", "the webhook was left out"}})
 			r.note("A webhook of the app %s has no url or no event_types, and was left out.", app.id)
 			continue
 		}

@@ -23,10 +23,10 @@ import (
 	"innkeeper/transport/outbox"
 )
 
-// createOutbox creates the table of docs/outbox.md in a schema of its own.
+// createOutbox creates the table of docs/backend/outbox.md in a schema of its own.
 func createOutbox(t *testing.T) string {
 	table := fmt.Sprint("outbox", destinations.Add(1), ".outbox")
-	page, err := os.ReadFile("../../../../docs/outbox.md")
+	page, err := os.ReadFile("../../../../docs/backend/outbox.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ const (
 	talkKey     = "talk.root:secret"
 )
 
-// podConfig is the configuration of docs/operations.md for Kubernetes, with apps for the clients. What of it depends on the number
+// podConfig is the configuration of docs/operate/operations.md for Kubernetes, with apps for the clients. What of it depends on the number
 // of pods comes from podMembers.
 const podConfig = `node:
   data_dir: ${DATA_DIR}

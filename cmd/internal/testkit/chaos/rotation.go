@@ -14,7 +14,7 @@ import (
 	"innkeeper/cluster/secure"
 )
 
-// rotation changes the secret of a cluster again and again, as docs/security.md says: a first round lets nodes in with the new
+// rotation changes the secret of a cluster again and again, as docs/deploy/security.md says: a first round lets nodes in with the new
 // secret and the old one, a second round only with the new one. In each round one node after the other gets its new configuration. It
 // takes that over on SIGHUP, or when it starts, if a fault has ended it.
 type rotation struct {
