@@ -17,8 +17,18 @@ import (
 // index is the page that leads to all others of the manual.
 const index = "docs/README.md"
 
-// printed are the pages that released programs name in their messages: they stay where they are.
-var printed = []string{"docs/innkeeper.yaml", "docs/operations.md"}
+// printed lists the pages and sections that released versions name in errors, help, alerts and the output of "config example".
+// When such a page moves, a pointer page stays at the old path.
+var printed = []string{
+	"docs/access.md", "docs/compression.md", "docs/gateway-nodes.md", "docs/innkeeper.yaml", "docs/limits.md",
+	"docs/migrate/centrifugo.md", "docs/migrate/pusher.md", "docs/monitoring.md#traces", "docs/operations.md#quorum-loss",
+	"docs/operations.md#replace-a-dead-node", "docs/operations.md#the-majority-is-lost", "docs/partial-partitions.md",
+	"docs/pulling.md", "docs/reference/configuration.md", "docs/regions.md", "docs/security.md#certificates", "docs/sizing.md",
+	"docs/targets.md", "docs/tls.md", "docs/tokens.md", "docs/webhooks.md", "docs/zones.md",
+}
+
+// isPointer reports whether a page only links to its new location.
+func isPointer(page string) bool { return strings.HasPrefix(page, "Moved to [") }
 
 // texts reads the files of the repository that people write, by path from its root.
 func texts(t *testing.T) map[string]string {
@@ -136,9 +146,22 @@ func TestNamedPagesExist(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range printed {
-		if !exists(name) {
-			t.Errorf("%s is missing, and released programs name it", name)
+}
+
+// TestReleasedPathsStillWork requires every printed page and section, and allows pointer pages only for those.
+func TestReleasedPathsStillWork(t *testing.T) {
+	files := texts(t)
+	needed := map[string]bool{}
+	for _, place := range printed {
+		name, anchor, _ := strings.Cut(place, "#")
+		needed[name] = true
+		if page, ok := files[name]; !ok || anchor != "" && !anchors(page)[anchor] {
+			t.Errorf("%s is missing, and released versions name it", place)
+		}
+	}
+	for name, page := range files {
+		if isPointer(page) && !needed[name] {
+			t.Errorf("%s is a pointer page that no released version names; delete it", name)
 		}
 	}
 }
@@ -169,7 +192,10 @@ func TestIndexLeadsToEveryPage(t *testing.T) {
 		}
 	}
 	visit(index)
-	for name := range files {
+	for name, text := range files {
+		if isPointer(text) {
+			continue
+		}
 		if strings.HasPrefix(name, "docs/") && !strings.HasPrefix(name, "docs/examples/") && !strings.HasSuffix(name, ".go") && !reached[name] {
 			t.Errorf("no link leads from %s to %s", index, name)
 		}
