@@ -28,6 +28,7 @@ type plan struct {
 	network         bool // run in the hub's namespace
 	secrets         bool // the nodes have a secret, which is changed all the time
 	nodeFaults      bool // node faults are injected and G10 is checked; bin has a clock that can be skewed
+	overload        bool // overload faults are injected and G12 is checked
 	volumes         bool // each node has a file system of its own
 	dir             string
 }
@@ -114,6 +115,11 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 	defer c.recv.close()
 	if c.ps, err = newProcesses(pl.bin, nodes, c.recv.url, vacateDelay, campaignGrace); err != nil {
 		return err
+	}
+	if pl.overload {
+		if err := addOverloadApps(c.ps.procs); err != nil {
+			return err
+		}
 	}
 	if pl.secrets {
 		if c.rotation, err = newRotation(c.ps.procs); err != nil {
@@ -219,6 +225,9 @@ func (c *campaign) play(ctx context.Context) error {
 		defer c.striker.injector.load.Stop()
 		faults = slices.DeleteFunc(faults, func(f fault) bool { return f.kind == diskFull }) // node faults fill disks instead
 		faults = mixNodeFaults(faults, c.seed, c.length, c.volumes)
+	}
+	if c.overload {
+		faults = mixOverload(faults, c.seed, c.length)
 	}
 	c.striker.run(ctx, faults)
 	if err := endRotation(); err != nil {

@@ -204,6 +204,7 @@ func campaignMain(bin string, args []string) int {
 	loop := flags.Bool("loopback", false, "use loopback addresses even where network namespaces are possible")
 	flags.BoolVar(&pl.secrets, "secrets", false, "give the nodes a cluster secret and change it, in two rounds, again and again while faults go on")
 	flags.BoolVar(&pl.nodeFaults, "node-faults", false, "mix in faults of clocks, disks and files, restored copies and downgrades, and check G10")
+	flags.BoolVar(&pl.overload, "overload", false, "mix in publish bursts and read storms on limited links, and check G12")
 	file := flags.String("report", "", "`file` for the report in Markdown; the timeline goes beside it as .svg")
 	keep := flags.Bool("keep", false, "keep the directory with configurations, logs and all that was seen")
 	flags.Parse(args)
@@ -225,6 +226,10 @@ func campaignMain(bin string, args []string) int {
 		return fail(err)
 	} else if over {
 		return code
+	}
+	if pl.overload && !pl.network {
+		discard(pl.dir)
+		return fail(errors.New("-overload limits the bandwidth in network namespaces; run it as root, and without -loopback"))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -24,6 +24,12 @@ import (
 // privateNetwork is set in a process that has a network namespace of its own.
 const privateNetwork = "CHAOS_PRIVATE_NETWORK"
 
+// overloadApps is the part of a configuration file that declares the apps of package overload.
+const overloadApps = `apps:
+- {id: ` + overload.LoudApp + `, keys: [{key: "` + overload.LoudKey + `", capability: {"[*]*": ["*"]}}]}
+- {id: ` + overload.QuietApp + `, keys: [{key: "` + overload.QuietKey + `", capability: {"[*]*": ["*"]}}]}
+`
+
 // overloadScenario is one test of G12 on a new cluster of three core nodes.
 type overloadScenario struct {
 	name    string
@@ -36,16 +42,16 @@ type overloadScenario struct {
 
 func overloadScenarios() []overloadScenario {
 	const mbit = 1_000_000 / 8
-	burst := func(rate int) overload.Load {
+	flood := func(rate int) overload.Load {
 		return overload.Load{Through: []int{0, 1, 2}, Publishers: 120, Size: 30_000, Rate: rate * mbit}
 	}
 	shortDelay := overload.Limits{P99: time.Second}
 	return []overloadScenario{
-		{name: "benchmark", mbit: 100, load: burst(500), limits: overload.Limits{P99: 250 * time.Millisecond, Throughput: 70 * mbit}},
-		{name: "burst-40", mbit: 40, load: burst(500), limits: shortDelay},
-		{name: "burst-40-kill", mbit: 40, kill: true, load: burst(500), limits: shortDelay},
-		{name: "burst-100-kill", mbit: 100, kill: true, load: burst(500), limits: shortDelay},
-		{name: "burst-500-kill", mbit: 500, kill: true, load: burst(2500), limits: shortDelay},
+		{name: "benchmark", mbit: 100, load: flood(500), limits: overload.Limits{P99: 250 * time.Millisecond, Throughput: 70 * mbit}},
+		{name: "burst-40", mbit: 40, load: flood(500), limits: shortDelay},
+		{name: "burst-40-kill", mbit: 40, kill: true, load: flood(500), limits: shortDelay},
+		{name: "burst-100-kill", mbit: 100, kill: true, load: flood(500), limits: shortDelay},
+		{name: "burst-500-kill", mbit: 500, kill: true, load: flood(2500), limits: shortDelay},
 		{
 			name: "slow-subscriber", mbit: 40, gateway: true, limits: overload.Limits{P99: time.Second, Throughput: 72 * mbit},
 			load: overload.Load{Through: []int{0}, Publishers: 1, Size: 30_000, Rate: 80 * mbit, Subscribers: []int{3}},
@@ -114,19 +120,30 @@ func limitClusterPorts(nodes []*process.Node, mbit int) (undo func(), err error)
 	if interfaces, err := net.Interfaces(); err != nil || slices.ContainsFunc(interfaces, external) {
 		return nil, errors.Join(errors.New("refusing to limit the bandwidth outside a private network namespace"), err)
 	}
-	lines := []string{"qdisc add dev lo root handle 1: htb"}
-	for i, n := range nodes {
-		_, port, _ := net.SplitHostPort(n.Cluster)
+	var addrs []string
+	for _, n := range nodes {
+		addrs = append(addrs, n.Cluster)
+	}
+	return limitPorts("lo", mbit, addrs...)
+}
+
+// limitPorts limits what a network device sends to the port of each address.
+func limitPorts(device string, mbit int, addrs ...string) (undo func(), err error) {
+	undo = func() { command("tc", "qdisc", "del", "dev", device, "root") }
+	lines := []string{"qdisc add dev " + device + " root handle 1: htb"}
+	for i, addr := range addrs {
+		_, port, _ := net.SplitHostPort(addr)
 		lines = append(lines,
-			fmt.Sprintf("class add dev lo parent 1: classid 1:%d htb rate %dmbit burst 128k cburst 128k quantum 65536", i+1, mbit),
-			fmt.Sprintf("filter add dev lo parent 1: protocol ip u32 match ip dport %s 0xffff flowid 1:%d", port, i+1))
+			fmt.Sprintf("class add dev %s parent 1: classid 1:%d htb rate %dmbit burst 128k cburst 128k quantum 65536", device, i+1, mbit),
+			fmt.Sprintf("filter add dev %s parent 1: protocol ip u32 match ip dport %s 0xffff flowid 1:%d", device, port, i+1))
 	}
 	for _, line := range lines {
 		if err := command("tc", strings.Fields(line)...); err != nil {
+			undo()
 			return nil, err
 		}
 	}
-	return func() { command("tc", "qdisc", "del", "dev", "lo", "root") }, nil
+	return undo, nil
 }
 
 // start runs the scenario's nodes until they serve. The caller kills them, even after an error.
@@ -138,8 +155,7 @@ func (sc overloadScenario) start(ctx context.Context, bin, dir string) (nodes []
 	if err != nil {
 		return nil, err
 	}
-	const app = "- {id: %s, keys: [{key: %q, capability: {\"[*]*\": [\"*\"]}}]}\n"
-	if err := process.Configure(core, fmt.Sprintf("apps:\n"+app+app, overload.LoudApp, overload.LoudKey, overload.QuietApp, overload.QuietKey)); err != nil {
+	if err := process.Configure(core, overloadApps); err != nil {
 		return nil, err
 	}
 	ps := &processes{bin: bin}

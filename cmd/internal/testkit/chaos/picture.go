@@ -36,6 +36,7 @@ var inks = []struct {
 	{"cable out", "#2c3e50", []kind{dark}},
 	{"lossy or slow", "#16a085", []kind{loss, slow}},
 	{"node fault", "#6d4c41", append([]kind{diskFull}, nodeFaultKinds...)},
+	{"overload", "#ad1457", overloadKinds},
 	{"webhook down", "#2980b9", []kind{hookFails, hookHangs, hookCuts}},
 }
 

@@ -76,6 +76,9 @@ func (s *striker) run(ctx context.Context, faults []fault) {
 				s.broke("before %s: %v", f.title(), err)
 			}
 		}
+		if f.kind.isOverload() {
+			under.Wait()
+		}
 		b, ok := s.reserve(ctx, f)
 		if !ok {
 			return
@@ -85,7 +88,7 @@ func (s *striker) run(ctx context.Context, faults []fault) {
 			s.release(b)
 			s.say("%s", b.line(s.began))
 		})
-		if f.kind.isNodeFault() {
+		if f.kind.isNodeFault() || f.kind.isOverload() {
 			under.Wait() // it runs alone
 		}
 	}
@@ -205,6 +208,8 @@ func (s *striker) strike(ctx context.Context, b *blow) {
 		}
 	case diskFull:
 		err = s.fill(ctx, b)
+	case burst, burstKill, readStorm:
+		err = s.overload(ctx, b)
 	default:
 		if b.kind.isNodeFault() {
 			err = s.injector.inject(ctx, b)
