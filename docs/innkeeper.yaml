@@ -25,7 +25,7 @@ node:
 
   # Availability zone or rack. Replicas and voters are spread across zones (docs/deploy/zones.md).
   # zone: eu-west-1a
-  # Region, in a cluster that spans regions (docs/deploy/regions.md). Requires a zone.
+  # Region, in a cluster that spans regions (docs/deploy/zones.md#regions). Requires a zone.
   # region: eu-west-1
 
   # A gateway node only holds client connections and needs no disk (docs/deploy/gateway-nodes.md). The default is core.
@@ -370,9 +370,9 @@ cluster:
   # Treat refused connections as proof that a node has crashed, which allows failover within a second. Disable this if a firewall between the
   # nodes rejects packets instead of dropping them.
   trust_refused: true
-  # Relay traffic through other nodes when two nodes cannot reach each other directly (docs/deploy/partial-partitions.md).
+  # Relay traffic through other nodes when two nodes cannot reach each other directly (docs/deploy/zones.md#partial-partitions).
   relay: true
-  # Failure that the cluster must survive: zone, or region (docs/deploy/regions.md). Use the same value on all nodes.
+  # Failure that the cluster must survive: zone, or region (docs/deploy/zones.md#regions). Use the same value on all nodes.
   survive: zone
   # Region that runs the leader and owns all partitions while it has a live node.
   # preferred_region: eu-west-1
