@@ -92,7 +92,7 @@ func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 		return nil, err
 	}
 	greeting, level := s.levels.greeting(node)
-	sc, err := s.track(&streamConn{Conn: c, greeting: greeting, level: level})
+	sc, err := s.track(&streamConn{Conn: c, dialed: node, greeting: greeting, level: level})
 	if err == nil && level < s.levels.inForce() { // it rose meanwhile, and closeOlder may have come before
 		sc.Close()
 		return nil, fmt.Errorf("dial %s: the cluster's feature level was raised", to)
@@ -140,6 +140,7 @@ const streamVersion = 1
 type streamConn struct {
 	net.Conn
 	stream   *stream
+	dialed   string // the node; "" if the connection was accepted
 	greeting []byte // dialed: goes before what is written first; nil when it has gone. Of the writer
 	unread   bool   // accepted: the greeting is still to be read. Of the reader
 	level    Level  // the other side understands at least that; 0 until the greeting is read. Guarded by stream.mu

@@ -64,12 +64,14 @@ func (c *streamConn) judgeLevel(version byte) error {
 	return nil
 }
 
-// closeOlder ends the connections with nodes that may not understand a level.
+// closeOlder ends the connections with nodes that may not understand a level. A dialed connection stays if the link to its node
+// vouches for the level: between regions, replacing it would interrupt the leader for long enough to cost leases.
 func (s *stream) closeOlder(level Level) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		if c.level != 0 && c.level < level {
+		vouched := c.dialed != "" && s.levels.linked != nil && s.levels.linked(c.dialed) >= level
+		if c.level != 0 && c.level < level && !vouched {
 			c.Conn.Close()
 		}
 	}
