@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { request as plainRequest } from 'node:http';
+import { createServer, request as plainRequest } from 'node:http';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -212,6 +212,25 @@ for (const kind of Object.keys(kinds)) {
         assert.equal(event.data.headers['x-forwarded-for'], '127.0.0.2');
       } finally {
         watcher.close();
+      }
+    });
+
+    test('handshakes of Pusher and Centrifugo clients are retried after a 503', async (t) => {
+      // This node has begun to drain, but no health check has noticed.
+      const draining = createServer((r, w) => w.writeHead(r.url === '/innkeeper/ready' ? 200 : 503).end());
+      await once(draining.listen(0, '127.0.0.1'), 'listening');
+      t.after(() => draining.close());
+      for (const path of ['/app/key?protocol=7', '/connection/websocket']) {
+        const retrying = await launch(kind, `${kind}-retry`, [[`127.0.0.1:${cluster.port(0)}`, `127.0.0.1:${draining.address().port}`]]);
+        try {
+          for (let i = 0; i < 8; i++) {
+            const answer = await get(retrying, path);
+            await text(answer);
+            assert.ok(answer.statusCode < 500, `${path}: status ${answer.statusCode}`);
+          }
+        } finally {
+          await retrying.stop();
+        }
       }
     });
 
