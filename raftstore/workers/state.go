@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"innkeeper/cluster/backoff"
 )
 
 // Phase is the state of a channel within a group.
@@ -275,15 +277,15 @@ func (s *State) release(g *group, t *task, outcome Outcome, nowMs int64) {
 		g.enterPhase(t, Finished)
 	case outcome == OutcomeFailed || outcome == outcomeLost:
 		t.Failures++
-		doublings := t.Failures - 1
+		counted := t.Failures
 		if outcome == outcomeLost {
-			doublings -= freeLosses
+			counted -= freeLosses
 		}
-		if doublings < 0 {
+		if counted <= 0 {
 			g.enterPhase(t, Waiting)
 			return
 		}
-		t.RetryMs = nowMs + min(firstBackoff<<min(doublings, 10), maxBackoff).Milliseconds()
+		t.RetryMs = nowMs + backoff.After(counted, firstBackoff, maxBackoff).Milliseconds()
 		g.enterPhase(t, Backoff)
 	default:
 		g.enterPhase(t, Waiting)

@@ -32,32 +32,48 @@ func (c *Channels) refusal(name string) *errcode.Error {
 // Publish publishes messages that have passed Admission.Admit, and returns their position. It sets p.ID if that is empty. After an error
 // other than a refusal, it is unknown whether the messages were published.
 func (c *Channels) Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error) {
+	wait, err := c.StartPublish(ctx, app, name, p)
+	if err != nil {
+		return frame.Published{}, err
+	}
+	return wait()
+}
+
+// StartPublish is Publish for pipelining. It returns once the publish has passed the app's limits and is on its way to the owner. Unless
+// it fails, wait must be called once. The owner may refuse one publish and accept the next, even on the same channel.
+func (c *Channels) StartPublish(ctx context.Context, app, name string, p frame.Publish) (wait func() (frame.Published, error), err error) {
 	p.App, p.Name, p.Req = app, name, c.hub.nextRequestID()
 	if p.ID == "" {
 		p.ID = NewMessageIDBase()
 	}
-	meter := &c.hub.meters.of(app).rest
-	if r := c.hub.cfg.Gates.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
-		refusal := r.Info()
+	meter, hash, size := &c.hub.meters.of(app).rest, ring.Hash(app, name), frame.Size(p.Messages)
+	var held credit
+	refusal := c.refusal(name)
+	if refusal == nil {
+		if r := c.hub.cfg.Gates.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
+			refusal = r.Info()
+		} else {
+			held, refusal = c.hub.flow.acquire(hash, app, size, callerPatience, ctx.Done)
+		}
+	}
+	if refusal != nil {
 		meter.countFailure(refusal, len(p.Messages))
-		return frame.Published{}, refusal
+		return nil, refusal
 	}
-	held, overload := c.hub.flow.acquire(ring.Hash(app, name), app, frame.Size(p.Messages), callerPatience, ctx.Done)
-	if overload != nil {
-		meter.countFailure(overload, len(p.Messages))
-		return frame.Published{}, overload
-	}
-	defer held.release()
 	span := c.hub.cfg.Tracer.Publish(&p)
-	published, err := callOwner[frame.Published](ctx, c, app, name, p.Req, &p)
-	span.End(err)
-	if err != nil {
-		meter.countFailure(errcode.From(err), len(p.Messages))
-		return frame.Published{}, err
-	}
-	c.hub.counters.messagesIn.Add(uint64(len(p.Messages)))
-	meter.add(len(p.Messages), frame.Size(p.Messages))
-	return published, nil
+	// The answer releases the credit, so that a caller's next publish never waits for the caller itself.
+	sent := startRequest(c.hub, &request{hash: hash, id: p.Req, message: &p, credit: held})
+	return func() (frame.Published, error) {
+		r := sent.wait(ctx)
+		span.End(r.err)
+		if r.err != nil {
+			meter.countFailure(errcode.From(r.err), len(p.Messages))
+			return frame.Published{}, r.err
+		}
+		c.hub.counters.messagesIn.Add(uint64(len(p.Messages)))
+		meter.add(len(p.Messages), size)
+		return *r.message.(*frame.Published), nil
+	}, nil
 }
 
 // NewMessageIDBase returns a random value for frame.Publish.ID.
@@ -150,12 +166,19 @@ type call struct {
 }
 
 func startCall(h *hub, hash, id uint64, m frame.ToOwner) call {
-	c := call{h.shardOf(hash), id, make(chan reply, 1)}
-	r := &request{hash: hash, id: id, message: m, onReply: func(r reply) { c.reply <- r }}
-	if err := checkTextLengths(m); err != nil {
+	return startRequest(h, &request{hash: hash, id: id, message: m})
+}
+
+func startRequest(h *hub, r *request) call {
+	c := call{h.shardOf(r.hash), r.id, make(chan reply, 1)}
+	r.onReply = func(r reply) { c.reply <- r }
+	err := checkTextLengths(r.message)
+	if err == nil && !c.shard.queue.push(command{payload: r}) {
+		err = errClosed
+	}
+	if err != nil {
+		r.credit.release()
 		c.reply <- reply{err: err}
-	} else if !c.shard.queue.push(command{payload: r}) {
-		c.reply <- reply{err: errClosed}
 	}
 	return c
 }

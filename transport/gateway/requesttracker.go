@@ -248,6 +248,7 @@ func (t *requestTracker) fail(r *request, err *errcode.Error) {
 func (t *requestTracker) cancel(id uint64) {
 	if r := t.byID[id]; r != nil {
 		t.untrack(r)
+		r.credit.release()
 	}
 }
 

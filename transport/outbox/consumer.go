@@ -1,14 +1,14 @@
 package outbox
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strconv"
 	"sync"
 	"time"
+
+	"innkeeper/cluster/backoff"
 )
 
 const (
@@ -28,6 +28,9 @@ type row struct {
 	id, key, method string // see Host.Prepare for key
 	payload         []byte
 	oversized       bool // the payload is missing for that reason
+
+	command Command // nil until the row is first started
+	done    bool    // executed or discarded
 }
 
 // store is an outbox table.
@@ -108,7 +111,7 @@ func (c *consumer) listen(ctx context.Context) {
 
 // warn counts an error, and logs each message at most once in warnInterval.
 func (c *consumer) warn(ctx context.Context, message string, attributes ...any) {
-	if ctx.Err() != nil {
+	if ctx.Err() == context.Canceled { // the consumer is stopping
 		return
 	}
 	c.counters.errors.Add(1)
@@ -132,26 +135,24 @@ func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-func longer(backoff time.Duration) time.Duration { return min(max(2*backoff, minBackoff), maxBackoff) }
-
 // partition is the loop of one partition.
 type partition struct {
 	*consumer
 	number int
 	limit  int // follows how many rows a round can execute
 
-	// The first row that is not done, so that its command continues where it stopped. A broadcast may exceed the burst of a rate limit.
-	current row
-	command Command
+	// stalled is the first row that has to be retried. Its command continues where it stopped, because a broadcast may exceed the burst of
+	// a rate limit.
+	stalled row
 }
 
 func (p *partition) run(ctx context.Context) {
-	for backoff := time.Duration(0); ctx.Err() == nil; {
+	for delay := time.Duration(0); ctx.Err() == nil; {
 		more, err := p.round(ctx)
 		if err != nil {
-			backoff = longer(backoff)
-			pause(ctx, backoff, nil)
-		} else if backoff = 0; !more {
+			delay = backoff.Next(delay, minBackoff, maxBackoff)
+			pause(ctx, delay, nil)
+		} else if delay = 0; !more {
 			pause(ctx, p.cfg.PollInterval, p.wake[p.number])
 		}
 	}
@@ -172,53 +173,17 @@ func (p *partition) round(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	done, discarded := p.execute(ctx, b.rows)
-	if err := b.commit(b.rows[:done]); err != nil {
+	if err := b.commit(done); err != nil {
 		p.warn(ctx, "cannot delete executed outbox rows; they will be executed again", "table", p.cfg.Table, "err", err)
 		return false, err
 	}
-	p.counters.executed.Add(uint64(done - discarded))
+	p.counters.executed.Add(uint64(len(done) - discarded))
 	p.counters.discarded.Add(uint64(discarded))
-	if more = b.more || done < len(b.rows); more {
-		p.limit = min(max(2*done, minBatchSize), p.cfg.BatchSize)
+	if more = b.more || len(done) < len(b.rows); more {
+		p.limit = min(max(2*len(done), minBatchSize), p.cfg.BatchSize)
 	}
-	if done == 0 {
+	if len(done) == 0 {
 		return false, errNoProgress
 	}
 	return more, nil
-}
-
-// execute runs the commands of rows in order, until all are done or the round's time is over.
-func (p *partition) execute(life context.Context, rows []row) (done, discarded int) {
-	end := time.Now().Add(roundTime)
-	ctx, cancel := context.WithDeadline(life, end.Add(commandTime))
-	defer cancel()
-	for backoff := time.Duration(0); done < len(rows) && ctx.Err() == nil && time.Now().Before(end); {
-		r := &rows[done]
-		retry, err := p.commandOf(r)(ctx)
-		if retry {
-			p.warn(life, "an outbox row cannot be executed yet; retrying", "partition", p.number, "id", r.id, "err", err)
-			backoff = longer(backoff)
-			pause(ctx, min(backoff, time.Until(end)), nil)
-			continue
-		}
-		if err != nil {
-			p.log.Error("discarding an outbox row that cannot be executed", "partition", p.number, "id", r.id, "method", fmt.Sprintf("%.40s", r.method), "err", err)
-			discarded++
-		}
-		p.current, p.command, backoff = row{}, nil, 0
-		done++
-	}
-	return done, discarded
-}
-
-func (p *partition) commandOf(r *row) Command {
-	if r.oversized {
-		return func(context.Context) (bool, error) {
-			return false, fmt.Errorf("the payload is larger than %d bytes", maxPayloadSize)
-		}
-	}
-	if c := &p.current; p.command == nil || c.id != r.id || c.key != r.key || c.method != r.method || !bytes.Equal(c.payload, r.payload) {
-		p.current, p.command = *r, p.host.Prepare(p.cfg.App, r.key, r.method, r.payload)
-	}
-	return p.command
 }

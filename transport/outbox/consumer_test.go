@@ -24,6 +24,8 @@ type table struct {
 	fails    func() bool // decides on each database call and command
 	executed map[string]bool
 	order    []string // the keys of rows, without repeats
+	// ownersFail moves the failures of commands from their start, like a rate limit, to their acknowledgement.
+	ownersFail bool
 }
 
 func newTable() *table {
@@ -54,7 +56,9 @@ func (t *table) lock(_ context.Context, partition, limit int) (*batch, error) {
 		if t.locked[partition] = false; t.fails() {
 			return errPlanned
 		}
-		t.rows[partition] = t.rows[partition][len(done):]
+		t.rows[partition] = slices.DeleteFunc(t.rows[partition], func(r row) bool {
+			return slices.ContainsFunc(done, func(d row) bool { return d.id == r.id })
+		})
 		return nil
 	}}, nil
 }
@@ -72,21 +76,40 @@ func (t *table) listen(ctx context.Context, notified func(string)) error {
 
 func (t *table) strayPartition(context.Context) (string, error) { return "", nil }
 
+// command is a Command made of functions.
+type command struct {
+	channel     string
+	start, wait func() (bool, error)
+}
+
+func (c command) Channel() string                     { return c.channel }
+func (c command) Start(context.Context) (bool, error) { return c.start() }
+func (c command) Wait() (bool, error)                 { return c.wait() }
+
+const roundTrip = time.Millisecond // of fake time
+
+// prepare uses the method as the channel.
 func (t *table) prepare(_, key, method string, _ []byte) Command {
-	return func(context.Context) (bool, error) {
-		time.Sleep(time.Millisecond) // of fake time
+	var answered time.Time
+	var refusal error
+	return command{method, func() (bool, error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if method == "invalid" {
+		switch answered, refusal = time.Now().Add(roundTrip), nil; {
+		case method == "invalid":
 			return false, errPlanned
-		} else if t.fails() {
-			return true, errPlanned
-		}
-		if !t.executed[key] {
+		case t.fails():
+			if refusal = errPlanned; !t.ownersFail {
+				return true, refusal
+			}
+		case !t.executed[key]:
 			t.executed[key], t.order = true, append(t.order, key)
 		}
 		return false, nil
-	}
+	}, func() (bool, error) {
+		time.Sleep(time.Until(answered))
+		return refusal != nil, refusal
+	}}
 }
 
 func (t *table) delivered() []string {
@@ -105,17 +128,23 @@ func (t *table) start(cfg Config, c *counters, prepare func(_, _, _ string, _ []
 	return func() { cancel(); running.Wait() }
 }
 
+// The whole partition keeps its order if rows are refused at their start. If owners refuse them, each channel keeps its order, also
+// relative to the commands without a channel.
 func TestRowsKeepTheirOrderThroughFailures(t *testing.T) {
 	const partitions, each = 3, 300
+	channels := []string{"a", "b", "c", "d", "e", ""}
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			table, random, counted := newTable(), rand.New(rand.NewPCG(seed, 0)), new(counters)
-			table.fails = func() bool { return random.IntN(4) == 0 }
-			want := make([][]string, partitions)
+			table.fails, table.ownersFail = func() bool { return random.IntN(4) == 0 }, seed%2 == 1
+			var want []string
 			for i := range partitions * each {
-				key, method := fmt.Sprint(i%partitions, "/", i), "invalid"
-				if i%100 != 0 {
-					want[i%partitions], method = append(want[i%partitions], key), "publish"
+				method := channels[random.IntN(len(channels))]
+				key := fmt.Sprint(i%partitions, "/", method, "/", i)
+				if i%100 == 0 {
+					method = "invalid"
+				} else {
+					want = append(want, key)
 				}
 				table.insert(i%partitions, key, method)
 			}
@@ -127,9 +156,14 @@ func TestRowsKeepTheirOrderThroughFailures(t *testing.T) {
 				stop()
 			}
 			for p := range partitions {
-				got := slices.DeleteFunc(table.delivered(), func(key string) bool { return !strings.HasPrefix(key, strconv.Itoa(p)+"/") })
-				if !slices.Equal(got, want[p]) {
-					t.Errorf("seed %d, partition %d:\n got %v\nwant %v", seed, p, got, want[p])
+				for _, channel := range channels {
+					unrelated := func(key string) bool {
+						parts := strings.Split(key, "/")
+						return parts[0] != strconv.Itoa(p) || table.ownersFail && parts[1] != channel && parts[1] != ""
+					}
+					if got, want := slices.DeleteFunc(table.delivered(), unrelated), slices.DeleteFunc(slices.Clone(want), unrelated); !slices.Equal(got, want) {
+						t.Fatalf("seed %d, partition %d:\n got %v\nwant %v", seed, p, got, want)
+					}
 				}
 			}
 			if executed, discarded := counted.executed.Load(), counted.discarded.Load(); executed != 891 || discarded != 9 {
@@ -137,6 +171,19 @@ func TestRowsKeepTheirOrderThroughFailures(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestChannelsShareARoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table, counted := newTable(), new(counters)
+		for i := range 90 {
+			table.insert(0, strconv.Itoa(i), strconv.Itoa(i%30))
+		}
+		defer table.start(Config{}, counted, table.prepare)()
+		if time.Sleep(3*roundTrip + 1); counted.executed.Load() != 90 {
+			t.Errorf("%d of 90 rows on 30 channels were started in three round trips", len(table.delivered()))
+		}
+	})
 }
 
 func TestNotificationsEndTheWait(t *testing.T) {
@@ -160,12 +207,12 @@ func TestUnfinishedCommandContinuesInTheNextRound(t *testing.T) {
 		table.insert(0, "a", "broadcast")
 		defer table.start(Config{}, counted, func(_, _, _ string, _ []byte) Command {
 			remaining := 50
-			return func(context.Context) (bool, error) {
+			return command{start: func() (bool, error) {
 				if remaining--; remaining > 0 {
 					return true, errPlanned
 				}
 				return false, nil
-			}
+			}, wait: func() (bool, error) { return false, nil }}
 		})()
 		if time.Sleep(time.Minute); counted.executed.Load() != 1 {
 			t.Error("the command did not finish")

@@ -1,8 +1,8 @@
 // Package outbox consumes transactional outboxes: PostgreSQL tables into which a backend inserts commands in its own transactions.
 //
 // Every node runs a loop for each partition of a table. In one database transaction, the loop takes the partition's advisory lock, reads
-// the rows with the lowest IDs, executes them in order and deletes them. The table is the only state. There is no cursor, because a row
-// with a lower ID can be committed later.
+// the rows with the lowest IDs, starts them in order and deletes those that are done. The table is the only state. There is no cursor,
+// because a row with a lower ID can be committed later.
 package outbox
 
 import (
@@ -16,8 +16,14 @@ import (
 	"sync/atomic"
 )
 
-// Command executes a row. With retry, it is called again later. An error without retry discards the row.
-type Command = func(context.Context) (retry bool, err error)
+// Command executes a row. After an error with retry, it is started again later. An error without retry discards the row.
+type Command interface {
+	// Channel returns the only channel that the command affects. If it is empty, the command never overlaps with another.
+	Channel() string
+	// Start begins an attempt. If it succeeds, Wait is called once, and returns at the latest when the context ends.
+	Start(context.Context) (retry bool, err error)
+	Wait() (retry bool, err error)
+}
 
 // Host is what consumers need from their node.
 type Host struct {

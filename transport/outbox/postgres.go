@@ -95,10 +95,10 @@ func (d *database) open(ctx context.Context) (*session, error) {
 	s := &session{PgConn: conn}
 	s.server, _ = s.value(ctx, "SELECT system_identifier FROM pg_control_system()") // Some services restrict the function.
 	// The ID alone does not identify a row, because its sequence can be reset. xmin is the transaction that wrote the row.
-	version := "tableoid::text || ' ' || xmin::text"
+	version := "tableoid, xmin"
 	_, err = s.value(ctx, fmt.Sprintf("SELECT %s FROM %s LIMIT 0", version, d.cfg.Table))
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42703" { // A view has no system columns.
-		version, err = "''", nil
+		version, err = "NULL AS tableoid, NULL AS xmin", nil
 	}
 	if err == nil { // Rows that cannot be deleted, as on a standby, must not be executed.
 		_, err = s.value(ctx, "DELETE FROM "+d.cfg.Table+" WHERE false")
@@ -107,8 +107,9 @@ func (d *database) open(ctx context.Context) (*session, error) {
 		disconnect(conn)
 		return nil, err
 	}
-	s.selectRows = fmt.Sprintf("SELECT id, %s, method, left(payload::text, %d) FROM %s WHERE partition = $1 ORDER BY id LIMIT $2",
-		version, maxPayloadSize+1, d.cfg.Table)
+	// The subquery keeps a plan with a sort from converting the payloads of all rows. left is slow, and small values cannot be oversized.
+	s.selectRows = fmt.Sprintf("SELECT id, tableoid, xmin, method, CASE WHEN pg_column_size(payload) < 500 THEN payload::text ELSE left(payload::text, %d) END "+
+		"FROM (SELECT id, %s, method, payload FROM %s WHERE partition = $1 ORDER BY id LIMIT $2) r ORDER BY id", maxPayloadSize+1, version, d.cfg.Table)
 	return s, nil
 }
 
@@ -167,8 +168,11 @@ func (s *session) tryLock(ctx context.Context, key string) (bool, error) {
 func (s *session) read(ctx context.Context, b *batch, partition, limit int) error {
 	result, size := s.ExecParams(ctx, s.selectRows, params(partition, limit), nil, nil, nil), 0
 	for size < batchBytes && result.NextRow() {
+		if b.rows == nil {
+			b.rows = make([]row, 0, limit)
+		}
 		columns := result.Values()
-		r := decodeRow(s.server, columns[0], columns[1], columns[2], columns[3])
+		r := decodeRow(s.server, columns[0], columns[1], columns[2], columns[3], columns[4])
 		b.rows, size = append(b.rows, r), size+len(r.method)+len(r.payload)
 	}
 	b.more = size >= batchBytes || len(b.rows) == limit
@@ -177,10 +181,14 @@ func (s *session) read(ctx context.Context, b *batch, partition, limit int) erro
 }
 
 // decodeRow copies the text of a row. Its payload is of type jsonb, json, text or bytea.
-func decodeRow(server string, id, version, method, payload []byte) row {
+func decodeRow(server string, id, table, version, method, payload []byte) row {
 	r := row{id: string(id), method: string(method), oversized: len(payload) > maxPayloadSize}
 	if len(version) > 0 {
-		digest := sha256.Sum256([]byte(server + " " + string(version) + " " + r.id))
+		text := append(make([]byte, 0, 128), server...)
+		for _, part := range [][]byte{table, version, id} {
+			text = append(append(text, ' '), part...)
+		}
+		digest := sha256.Sum256(text)
 		r.key = base64.RawURLEncoding.EncodeToString(digest[:12])
 	}
 	switch digits, isBytea := bytes.CutPrefix(payload, []byte(`\x`)); {

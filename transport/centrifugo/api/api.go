@@ -40,6 +40,7 @@ const (
 type Channels interface {
 	streams.Channels
 	Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error)
+	StartPublish(ctx context.Context, app, name string, p frame.Publish) (wait func() (frame.Published, error), err error)
 	List(ctx context.Context, app string, after frame.Position, prefix string, limit int) ([]frame.Listed, *frame.Position, error)
 }
 

@@ -54,6 +54,10 @@ func (c *cluster) Publish(_ context.Context, _, name string, p frame.Publish) (f
 	return frame.Published{Offset: 1, Epoch: "e"}, c.record("publish %s %s", name, p.Messages[0].Data)
 }
 
+func (c *cluster) StartPublish(ctx context.Context, app, name string, p frame.Publish) (func() (frame.Published, error), error) {
+	return func() (frame.Published, error) { return c.Publish(ctx, app, name, p) }, nil
+}
+
 func (c *cluster) History(_ context.Context, _, name string, _ frame.History) (frame.HistoryResult, error) {
 	return frame.HistoryResult{Epoch: "e"}, c.record("history %s", name)
 }

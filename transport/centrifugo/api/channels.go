@@ -80,6 +80,17 @@ func broadcastWorkers(data []byte) int {
 }
 
 func publishData(ctx context.Context, s scope, channel string, data []byte, r *publishOptions) (*position, error) {
+	p, err := s.admit(ctx, channel, data, r)
+	if err != nil {
+		return nil, err
+	}
+	published, err := s.Channels.Publish(ctx, s.ID, channel, *p)
+	s.noteOverload(err) // a broadcast reports no error of its own
+	return &position{published.Offset, published.Epoch}, err
+}
+
+// admit validates a publication, and runs the hooks of its channel.
+func (s scope) admit(ctx context.Context, channel string, data []byte, r *publishOptions) (*frame.Publish, error) {
 	o, err := s.options(channel, nil)
 	if err != nil {
 		return nil, err
@@ -94,9 +105,7 @@ func publishData(ctx context.Context, s scope, channel string, data []byte, r *p
 	if refusal := s.Admit(&auth.Identity{App: s.ID, Capability: backendCapability}, gateway.Draft{Publish: &p, Context: ctx}); refusal != nil {
 		return nil, refusal
 	}
-	published, err := s.Channels.Publish(ctx, s.ID, channel, p)
-	s.noteOverload(err) // a broadcast reports no error of its own
-	return &position{published.Offset, published.Epoch}, err
+	return &p, nil
 }
 
 func history(ctx context.Context, s scope, r *historyRequest) (*historyResult, error) {

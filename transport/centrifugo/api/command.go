@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -8,6 +9,9 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/centrifugal/protocol/cfjson"
+
+	"innkeeper/channel/frame"
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
@@ -15,19 +19,40 @@ import (
 
 // Command is a call from an outbox. Unlike a request, it has no caller that could retry, so it tells temporary errors from permanent
 // ones, and repeats only what has not succeeded. It does not count towards the app's request rate.
-type Command func(context.Context, *App) (retry bool, err error)
+type Command struct {
+	channel string
+	start   attempt
+	wait    func() (frame.Published, error) // of the publish in flight
+}
+
+type attempt func(context.Context, *App) (retry bool, err error)
 
 // ParseCommand decodes a command. Its publications get message IDs that follow from key, so the owners of their channels drop a repeated
 // execution. An empty key is replaced with a random one.
-func ParseCommand(key, method string, payload []byte) Command {
-	c, err := parseCommand(key, method, payload)
-	if err != nil {
-		return func(context.Context, *App) (bool, error) { return false, err }
+func ParseCommand(key, method string, payload []byte) *Command {
+	c := new(Command)
+	var err error
+	if c.start, err = c.parse(key, method, payload); err != nil {
+		c.start = func(context.Context, *App) (bool, error) { return false, err }
 	}
 	return c
 }
 
-func parseCommand(key, method string, payload []byte) (Command, error) {
+// Channel returns the channel of a publish, and "" for all other commands.
+func (c *Command) Channel() string { return c.channel }
+
+// Start begins an attempt. It sends a publish without waiting for the acknowledgement, and executes any other command completely.
+func (c *Command) Start(ctx context.Context, a *App) (retry bool, err error) { return c.start(ctx, a) }
+
+// Wait completes an attempt whose Start has succeeded.
+func (c *Command) Wait() (retry bool, err error) {
+	if c.wait != nil {
+		_, err = c.wait()
+	}
+	return isTemporary(err), onChannel(c.channel, err)
+}
+
+func (c *Command) parse(key, method string, payload []byte) (attempt, error) {
 	if key == "" {
 		key = gateway.NewMessageIDBase()
 	}
@@ -46,11 +71,7 @@ func parseCommand(key, method string, payload []byte) (Command, error) {
 	}
 	switch method {
 	case "publish":
-		return commandOf(payload, func(ctx context.Context, s scope, r *publishRequest) (*position, error) {
-			r.messageID = key
-			published, err := publish(ctx, s, r)
-			return published, onChannel(r.Channel, err)
-		})
+		return c.parsePublish(key, payload)
 	case "broadcast":
 		return broadcastCommand(key, payload)
 	case "history_remove":
@@ -70,7 +91,66 @@ func parseCommand(key, method string, payload []byte) (Command, error) {
 	return nil, fmt.Errorf("unknown method %.40q; use publish, broadcast, subscribe, unsubscribe, disconnect, refresh or history_remove", method)
 }
 
-func commandOf[Request, Result any](payload []byte, f func(context.Context, scope, *Request) (*Result, error)) (Command, error) {
+func (c *Command) parsePublish(key string, payload []byte) (attempt, error) {
+	var r publishRequest
+	if !r.decodeCommon(payload) {
+		r = publishRequest{}
+		if err := json.Unmarshal(payload, &r); err != nil {
+			return nil, fmt.Errorf("invalid payload: %w", err)
+		}
+	}
+	data, err := decodeBytes(r.Data, r.B64Data)
+	if err != nil {
+		return nil, onChannel(r.Channel, err)
+	}
+	c.channel, r.messageID = r.Channel, key
+	return func(ctx context.Context, a *App) (bool, error) {
+		p, err := scope{App: a, forJSON: true}.admit(ctx, r.Channel, data, &r.publishOptions)
+		if err == nil {
+			c.wait, err = a.Channels.StartPublish(ctx, a.ID, r.Channel, *p)
+		}
+		return isTemporary(err), onChannel(r.Channel, err)
+	}, nil
+}
+
+// decodeCommon is a fast path for json.Unmarshal, which would take a fifth of a row's CPU time. It returns false unless the payload is a
+// small, valid object with only the usual fields.
+func (r *publishRequest) decodeCommon(b []byte) bool {
+	const maxSize = 16 << 10 // too short to exceed the depth limit of encoding/json
+	if len(b) > maxSize {
+		return false
+	}
+	flags, i := cfjson.Prescan(b, 0), cfjson.SkipSpace(b, 0)
+	for separator := byte('{'); i < len(b) && b[i] == separator; separator = ',' {
+		key, start := cfjson.Key(b, cfjson.SkipSpace(b, i+1), flags)
+		if start < 0 {
+			return false
+		}
+		switch string(key) {
+		case "channel":
+			i = cfjson.String(b, start, flags, &r.Channel)
+		case "idempotency_key":
+			i = cfjson.String(b, start, flags, &r.IdempotencyKey)
+		case "tags":
+			i = cfjson.DecodeUnmarshaler(b, start, flags, &r.Tags)
+		case "data":
+			if i = cfjson.Skip(b, start, flags); i >= 0 {
+				r.Data = bytes.Clone(b[start:i]) // the channel retains it
+			}
+		default:
+			return false
+		}
+		if i < 0 {
+			return false
+		}
+		if i = cfjson.SkipSpace(b, i); i < len(b) && b[i] == '}' {
+			return cfjson.SkipSpace(b, i+1) == len(b)
+		}
+	}
+	return false
+}
+
+func commandOf[Request, Result any](payload []byte, f func(context.Context, scope, *Request) (*Result, error)) (attempt, error) {
 	request := new(Request)
 	if err := json.Unmarshal(payload, request); err != nil {
 		return nil, fmt.Errorf("invalid payload: %w", err)
@@ -106,7 +186,7 @@ func isTemporary(err error) bool {
 }
 
 // broadcastCommand remembers the channels that are done. Otherwise a broadcast above the burst of a rate limit would never complete.
-func broadcastCommand(key string, payload []byte) (Command, error) {
+func broadcastCommand(key string, payload []byte) (attempt, error) {
 	var r broadcastRequest
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, fmt.Errorf("invalid payload: %w", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,13 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
 )
+
+func (c *Command) run(ctx context.Context, a *App) (retry bool, err error) {
+	if retry, err = c.Start(ctx, a); err != nil {
+		return retry, err
+	}
+	return c.Wait()
+}
 
 func TestCommands(t *testing.T) {
 	for _, c := range []struct{ method, payload, want string }{
@@ -32,7 +40,7 @@ func TestCommands(t *testing.T) {
 		{"", `[`, "[] a row without a method"},
 	} {
 		app, cluster := newApp(withKey)
-		retry, err := ParseCommand("key", c.method, []byte(c.payload))(t.Context(), app)
+		retry, err := ParseCommand("key", c.method, []byte(c.payload)).run(t.Context(), app)
 		if got := fmt.Sprint(cluster.calls, " ", err); retry || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s %.80s: got %s and retry %t, want %s", c.method, c.payload, got, retry, c.want)
 		}
@@ -47,7 +55,7 @@ func TestCommandsWaitForWhatCanPass(t *testing.T) {
 		app, cluster := newApp(withKey)
 		cluster.err = errcode.Errorf(code, "refused")
 		for _, method := range []string{"publish", "broadcast"} {
-			retry, err := ParseCommand("key", method, []byte(`{"channel":"a","channels":["a"],"data":1}`))(t.Context(), app)
+			retry, err := ParseCommand("key", method, []byte(`{"channel":"a","channels":["a"],"data":1}`)).run(t.Context(), app)
 			if retry != want || err == nil {
 				t.Errorf("%s with error %d: retry %t, error %v", method, code, retry, err)
 			}
@@ -81,7 +89,7 @@ func TestBroadcastAboveTheBurstCompletesWithStableIDs(t *testing.T) {
 		app.Channels = owners
 		for attempt := 1; attempt <= channels/burst; attempt++ {
 			owners.tokens = burst
-			if retry, err := command(t.Context(), app); retry != (attempt < channels/burst) {
+			if retry, err := command.run(t.Context(), app); retry != (attempt < channels/burst) {
 				t.Fatalf("attempt %d: retry %t, error %v", attempt, retry, err)
 			}
 		}
@@ -97,8 +105,30 @@ func FuzzOutboxCommand(f *testing.F) {
 	f.Add("subscribe", `{"user":"u","channel":"chat:a","override":{"presence":{"value":true}}}`)
 	f.Fuzz(func(t *testing.T, method, payload string) {
 		app, _ := newApp(withKey)
-		if retry, err := ParseCommand("", method, []byte(payload))(t.Context(), app); retry {
+		if retry, err := ParseCommand("", method, []byte(payload)).run(t.Context(), app); retry {
 			t.Errorf("the row blocks its partition although the cluster is healthy: %v", err)
+		}
+	})
+}
+
+func FuzzDecodeCommon(f *testing.F) {
+	for payload, common := range map[string]bool{
+		` { "data" : {"a": [1, "é"]} , "tags": {"name": "n"}, "channel": "a\u00e9\n", "idempotency_key": null } `: true,
+		`{"data":null,"channel":"a","channel":"b","tags":null}`:                                                   true,
+		`{"Channel":"a"}`: false, `{"channel":"a",}`: false, `{"channel":"a"} 1`: false, `{"data":}`: false, `{"data":1`: false, `{`: false,
+		"{\"channel\":\"\xff\"}": false, `{"tags":{"a":1}}`: false,
+	} {
+		if f.Add(payload); new(publishRequest).decodeCommon([]byte(payload)) != common {
+			f.Errorf("%s: the fast path must return %t", payload, common)
+		}
+	}
+	f.Fuzz(func(t *testing.T, payload string) {
+		var got, want publishRequest
+		if !got.decodeCommon([]byte(payload)) {
+			return
+		}
+		if err := json.Unmarshal([]byte(payload), &want); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, but encoding/json returns %+v and %v", got, want, err)
 		}
 	})
 }

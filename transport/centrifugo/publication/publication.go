@@ -9,7 +9,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/centrifugal/protocol"
 	"github.com/centrifugal/protocol/cfjson"
@@ -55,7 +54,10 @@ func decodeExtras(b []byte) (e extras) {
 }
 
 // IsJSON reports whether data can be embedded in a JSON message.
-func IsJSON(data []byte) bool { return json.Valid(data) && utf8.Valid(data) }
+func IsJSON(data []byte) bool {
+	const maxDepth = 10_000 // of encoding/json; cfjson is faster, but has no such limit
+	return cfjson.Valid(data) && (len(data) <= 2*maxDepth || json.Valid(data))
+}
 
 func classify(data []byte) (kind frame.DataKind, encoding string) {
 	switch {
@@ -84,7 +86,9 @@ func Message(data []byte, tags map[string]string, info *protocol.ClientInfo, del
 	if info != nil {
 		m.ClientID, a.ConnInfo, a.ChanInfo = info.User, info.ConnInfo, info.ChanInfo
 	}
-	m.Extras = e.encode()
+	if len(tags) > 0 || info != nil || delta {
+		m.Extras = e.encode()
+	}
 	return m
 }
 

@@ -13,18 +13,27 @@ var withoutNamespaces = settings.MustParse(`{"channel": {"namespace_boundary": "
 
 var errNotServed = errors.New("the app is disabled, or this node cannot use its Centrifugo settings")
 
-// PrepareCommand is outbox.Host.Prepare. The app may use any protocol. Each attempt uses its current settings.
-func (s *Server) PrepareCommand(appID, key, method string, payload []byte) func(context.Context) (retry bool, err error) {
-	command := api.ParseCommand(key, method, payload)
-	return func(ctx context.Context) (bool, error) {
-		switch a := (*s.apps.Load())[appID]; {
-		case a == nil:
-			gw := s.cfg.Gateway()
-			return command(ctx, &api.App{ID: appID, Settings: withoutNamespaces, Channels: gw.Channels(), Admit: gw.Admission().Admit})
-		case a.api == nil:
-			return true, errNotServed
-		default:
-			return command(ctx, a.api)
-		}
+// Command is an outbox.Command. Its app may use any protocol. Each attempt uses the app's current settings.
+type Command struct {
+	*api.Command
+	server *Server
+	app    string
+}
+
+// PrepareCommand decodes a row of an outbox.
+func (s *Server) PrepareCommand(appID, key, method string, payload []byte) *Command {
+	return &Command{api.ParseCommand(key, method, payload), s, appID}
+}
+
+// Start begins an attempt.
+func (c *Command) Start(ctx context.Context) (retry bool, err error) {
+	switch a := (*c.server.apps.Load())[c.app]; {
+	case a == nil:
+		gw := c.server.cfg.Gateway()
+		return c.Command.Start(ctx, &api.App{ID: c.app, Settings: withoutNamespaces, Channels: gw.Channels(), Admit: gw.Admission().Admit})
+	case a.api == nil:
+		return true, errNotServed
+	default:
+		return c.Command.Start(ctx, a.api)
 	}
 }

@@ -209,6 +209,13 @@ type recorder struct {
 	payloads, keys []string
 }
 
+// command is an outbox.Command that always succeeds.
+type command func()
+
+func (c command) Channel() string                     { return "" }
+func (c command) Start(context.Context) (bool, error) { c(); return false, nil }
+func (c command) Wait() (bool, error)                 { return false, nil }
+
 func record(t *testing.T, cfg outbox.Config) *recorder {
 	r := &recorder{t: t, log: filepath.Join(t.TempDir(), "log")}
 	log, err := os.Create(r.log)
@@ -221,12 +228,11 @@ func record(t *testing.T, cfg outbox.Config) *recorder {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		},
 		Prepare: func(_, key, method string, payload []byte) outbox.Command {
-			return func(context.Context) (bool, error) {
+			return command(func() {
 				r.mu.Lock()
 				defer r.mu.Unlock()
 				r.payloads, r.keys = append(r.payloads, fmt.Sprintf("%s%.20s", method, payload)), append(r.keys, key)
-				return false, nil
-			}
+			})
 		},
 	})
 	if cfg.ID = "test"; cfg.DSN == "" {

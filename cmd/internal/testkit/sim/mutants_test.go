@@ -41,8 +41,15 @@ var mutants = []bug{
 	{
 		name: "an outbox deletes rows that it has not executed",
 		file: "transport/outbox/consumer.go",
-		old:  `b.commit(b.rows[:done])`,
+		old:  `b.commit(done)`,
 		new:  `b.commit(b.rows)`,
+		run:  "TestRowsKeepTheirOrderThroughFailures", in: "./transport/outbox", says: "want [",
+	},
+	{
+		name: "an outbox has two rows of a channel in flight",
+		file: "transport/outbox/pipeline.go",
+		old:  ` || l.busy[channel]`,
+		new:  ``,
 		run:  "TestRowsKeepTheirOrderThroughFailures", in: "./transport/outbox", says: "want [",
 	},
 	{

@@ -8,7 +8,10 @@ import (
 // newOutboxes returns the consumers of all apps' outboxes. Their rows are commands of Centrifugo's server API, whichever dialects an app has.
 func newOutboxes(c *Centrifugo) *outbox.Set {
 	return outbox.NewSet(outbox.Host{
-		Prepare: c.server.PrepareCommand, Dial: c.env.Dial, Logger: c.env.Logger,
+		Prepare: func(app, key, method string, payload []byte) outbox.Command {
+			return c.server.PrepareCommand(app, key, method, payload)
+		},
+		Dial: c.env.Dial, Logger: c.env.Logger,
 		Ready: func() bool { return c.cfg.View.Standing().Known() == nil && c.cfg.Health.Unavailable() == "" },
 	})
 }
