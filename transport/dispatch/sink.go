@@ -47,6 +47,7 @@ type Sink struct {
 	codec    codec
 	target   target.Target // nil if the rule has a Deliver function
 	attempts *AttemptLog   // may be nil
+	report   func(error)   // set by Run
 }
 
 // OpenSink returns the sink of a validated rule. It does not connect before the first batch.
@@ -55,7 +56,7 @@ func OpenSink(c *SinkConfig, r *Rule, attempts *AttemptLog) (s *Sink, err error)
 	switch base := r.targetConfig(c); {
 	case r.Deliver != nil:
 	case r.Kind != nil:
-		base.Occupied = s.occupied
+		base.Occupied, base.Report = s.occupied, func(err error) { s.report(err) }
 		s.target, err = r.Kind.Open(base)
 	case r.grpc():
 		s.target, err = grpc.New(grpc.Config{Config: base, Source: r.Source, Notify: r.batched(), Redact: r.Redact})
@@ -205,11 +206,19 @@ func (s *Sink) site() string {
 	return s.config.Site()
 }
 
-// Run does the target's background work, if it has any, until ctx ends.
-func (s *Sink) Run(ctx context.Context) {
-	if runner, ok := s.target.(target.Runner); ok {
-		runner.Run(ctx)
+// Run does the target's background work, if it has any, until ctx ends. It passes the result of each step to report.
+func (s *Sink) Run(ctx context.Context, report func(error)) {
+	runner, ok := s.target.(target.Runner)
+	if !ok {
+		return
 	}
+	s.report = func(err error) {
+		if err != nil {
+			s.attempts.Add(NewAttempt(s.config.Clock.Now(), 0, Response{}, err))
+		}
+		report(err)
+	}
+	runner.Run(ctx)
 }
 
 // Close releases the target's connections.

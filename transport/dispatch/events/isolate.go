@@ -14,12 +14,28 @@ import (
 // rejectionsBeforeSplit is how often a batch is rejected unchanged before the lane looks for the cause in its events.
 const rejectionsBeforeSplit = 3
 
+// outliersBeforeSplit is how often a lane fails while others succeed before its errors count as rejections, whatever their class.
+const outliersBeforeSplit = 3
+
 // streakMax is how many channels a lane parks in a row before it needs new evidence that the target works.
 const streakMax = 16
 
 // ordered reports whether the rule promises a total order. Then a parked event blocks all later ones, and is parked only so that an
 // operator can see and skip it.
 func (p *pump) ordered() bool { return len(p.lanes) == 1 }
+
+// failsAlone records a failure that is not a rejection, and reports whether to treat it as one. No list of a system's errors is complete, so
+// without this rule one event with an unforeseen error would block its lane, and then the whole rule.
+func (p *pump) failsAlone(l *lane, err error) bool {
+	if !policy.MayBeContent(err) {
+		return false
+	}
+	if l.failures > 1 && p.accepts > l.seen {
+		l.outliers++
+	}
+	l.seen = p.accepts
+	return l.outliers >= outliersBeforeSplit
+}
 
 // isolate handles a rejected batch. It bisects the batch until one channel remains, and parks that channel.
 func (p *pump) isolate(now time.Time, l *lane, err error, jitter float64) {
@@ -48,7 +64,7 @@ func (p *pump) isolate(now time.Time, l *lane, err error, jitter float64) {
 		l.streak++
 		switch {
 		case p.ordered() || len(l.queue) == 0 || targetWorks && l.streak >= streakMax:
-			l.failures, l.rejections, l.suspects, l.streak = 0, 0, 0, 0
+			l.failures, l.rejections, l.suspects, l.streak, l.outliers = 0, 0, 0, 0, 0
 		case targetWorks: // rejected channels often come in runs, so try the next event alone
 			l.failures, l.suspects = 0, 1
 		default:
@@ -74,7 +90,7 @@ func (p *pump) culprit(batch []dispatch.Event, err error) (name string, found bo
 func (p *pump) park(now time.Time, l *lane, name string, err error, jitter float64) {
 	c := &parkedChannel{
 		name: name, sinceMs: now.UnixMilli(), accepts: l.accepts, batch: 1, failures: rejectionsBeforeSplit, lastError: err.Error(),
-		ready: now.Add(policy.Backoff(rejectionsBeforeSplit, jitter)),
+		ready: now.Add(policy.Backoff(rejectionsBeforeSplit, jitter)), unclassified: !policy.IsRejection(err),
 	}
 	if l.streak > 0 {
 		c.accepts = p.accepts

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
 )
 
 // ErrNotParked means that a rule has no parked events for a channel.
@@ -159,7 +158,7 @@ func (w *work) onRetry(now time.Time, err error) {
 	switch {
 	case err == errNoLease:
 		return
-	case err != nil && !(c.confirmed && policy.IsRejection(err)):
+	case err != nil && !(c.confirmed && c.rejectedWith(err)):
 		w.complain(now, err)
 		return
 	case err != nil:

@@ -118,6 +118,49 @@ func TestOneRejectedChannelAmong20000(t *testing.T) {
 	}
 }
 
+// A target can fail in a way that looks temporary whenever it reads a certain event.
+func TestAChannelWithATemporaryErrorIsParked(t *testing.T) {
+	for name, fail := range map[string]func() (*http.Response, error){
+		"503":               func() (*http.Response, error) { return reply(503, "try again"), nil },
+		"broken connection": func() (*http.Response, error) { return nil, errors.New("connection reset") },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newParkingWorld(t, 0)
+			w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
+				if slices.ContainsFunc(events, func(e received) bool { return e.Channel == "bad" }) {
+					return fail()
+				}
+				return reply(200, "{}"), nil
+			})
+			last := w.log.occupy("bad")
+			for _, name := range names(600) {
+				time.Sleep(100 * time.Millisecond)
+				last = w.log.occupy(name)
+			}
+			w.awaitCursor(last)
+			s := w.status()
+			if state, detail := s.State(); state != dispatch.StateDegraded || detail != "1 channel parked" || s.Sent != 600 {
+				t.Errorf("%s: the rule is %s (%s): %+v", name, state, detail, s)
+			}
+			w.sink.set(nil)
+			eventually(t, "drained", func() bool { return !w.hasRow() })
+			expectOnce(t, w.sink.take(), last)
+		})
+	}
+}
+
+func TestAnOutageParksNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, 0)
+		w.sink.set(func(*http.Request, []received) (*http.Response, error) { return reply(503, "down"), nil })
+		w.log.occupy(names(100)...)
+		time.Sleep(10 * time.Minute)
+		if s := w.status(); s.ParkedChannels != 0 || !s.Failing {
+			t.Errorf("status %+v", s)
+		}
+	})
+}
+
 func TestARunOfRejectedChannelsDoesNotHideOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newParkingWorld(t, 401)

@@ -29,14 +29,20 @@ type parkedChannel struct {
 	skipped int              // leading events to replace with a gap marker
 	silent  bool             // the marker is not sent
 
-	accepts   uint64 // pump.accepts at the first rejection
-	confirmed bool   // it was rejected again after the target had accepted another request
+	accepts      uint64 // pump.accepts at the first rejection
+	confirmed    bool   // it was rejected again after the target had accepted another request
+	unclassified bool   // it was parked for an error that the target reports as temporary; see pump.failsAlone
 
 	batch          int // events in the next retry
 	failures       int // consecutive
 	markerRejected bool
 	ready          time.Time
 	lastError      string
+}
+
+// rejectedWith reports whether a failed retry counts against the channel rather than against the target.
+func (c *parkedChannel) rejectedWith(err error) bool {
+	return policy.IsRejection(err) || c.unclassified && policy.MayBeContent(err)
 }
 
 // parking is the dead-letter queue of one rule. It retries one channel at a time. Like pump, it does no I/O.
@@ -97,6 +103,7 @@ func (k *parking) restore(channels []*parkedChannel, cursor uint64, wanted func(
 			continue
 		}
 		c.stored, c.skipped, c.confirmed, c.batch = len(c.events), 0, true, 1
+		c.unclassified = true // the row does not record the class of the error
 		for i := range c.events {
 			if c.events[i].Seq <= lastSkipped {
 				c.skipped++
@@ -169,7 +176,8 @@ func (k *parking) delivered(now time.Time, finish func(seq uint64)) {
 
 // failed schedules the next attempt after a failed retry. It returns true if the failure confirms that the channel is the cause.
 func (k *parking) failed(now time.Time, err error, accepts uint64, jitter float64) (confirms bool) {
-	c, rejected := k.flying.channel, policy.IsRejection(err)
+	c := k.flying.channel
+	rejected := c.rejectedWith(err)
 	c.markerRejected = c.markerRejected || rejected && k.flying.skip
 	c.batch, c.failures, c.lastError = 1, c.failures+1, err.Error()
 	if c.skipped == 0 || k.flying.skip { // a skip that arrived meanwhile takes effect immediately

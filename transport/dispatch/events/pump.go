@@ -34,6 +34,8 @@ type lane struct {
 	accepts    uint64 // pump.accepts at the first rejection
 	streak     int    // channels parked since the lane's last accepted request
 	reordered  bool   // the head of the queue may not be its oldest event
+	outliers   int    // failures during whose backoff the target accepted other requests
+	seen       uint64 // pump.accepts at the last failure
 }
 
 // pump is what there is to know about sending one rule's events: which are read, which lane they wait in, which are in
@@ -161,6 +163,9 @@ func (p *pump) sent(now time.Time, lane int) {
 	}
 	recovered := l.failures > 0
 	l.suspects, l.rejections, l.streak = max(l.suspects-l.busy, 0), 0, 0
+	if l.suspects == 0 {
+		l.outliers = 0
+	}
 	l.busy, l.tried, l.failures, l.ready = 0, 0, 0, now
 	p.accepted(now, recovered)
 }
@@ -200,7 +205,7 @@ func (p *pump) refused(now time.Time, lane int, err error, jitter float64) {
 	if l := &p.lanes[lane]; policy.TooLarge(err) && l.tried > 1 {
 		p.batch.Refused(l.tried)
 		l.tried /= 2
-	} else if policy.IsRejection(err) {
+	} else if policy.IsRejection(err) || p.failsAlone(l, err) {
 		p.isolate(now, l, err, jitter)
 	}
 	if p.hold.Refused(now, err, policy.MaxEventPause) {

@@ -105,7 +105,7 @@ func (s *sender) run(ctx context.Context) {
 	defer sink.Close()
 	var background sync.WaitGroup
 	defer background.Wait()
-	background.Go(func() { sink.Run(ctx) })
+	background.Go(func() { sink.Run(ctx, s.tally.background) })
 	after := s.anew()
 	after.flying = true // of another node, or of the rule before it was changed
 	for ctx.Err() == nil {

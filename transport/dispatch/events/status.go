@@ -20,7 +20,10 @@ func (d *Dispatcher) Status() dispatch.Status {
 		var r dispatch.RuleStatus
 		var waits bool
 		var oldestMs int64
-		s.tally.With(func(current *dispatch.RuleStatus) { r, waits, oldestMs = *current, s.tally.waits, s.tally.oldestMs })
+		s.tally.With(func(current *dispatch.RuleStatus) {
+			r, waits, oldestMs = *current, s.tally.waits, s.tally.oldestMs
+			r.Failing = r.Failing || s.tally.backgroundFails
+		})
 		r.App, r.Rule, r.Format = s.rule.App, s.rule.ID, s.rule.Format
 		r.Cursor = max(r.Cursor, cursors[s.rule.Cursor()])
 		_, last, _, _ := d.config.Log.Events(r.Cursor, 1)
@@ -39,6 +42,18 @@ type tally struct {
 	policy.Tally
 	waits    bool  // there is such an event
 	oldestMs int64 // when it was decided
+
+	backgroundFails bool // the last step of the target's background work failed
+}
+
+// background records the result of a step of the target's background work, such as a snapshot of the occupied channels.
+func (t *tally) background(err error) {
+	t.With(func(s *dispatch.RuleStatus) {
+		if t.backgroundFails = err != nil; err != nil {
+			s.Attempts++
+			s.CountFailure(time.Now(), err)
+		}
+	})
 }
 
 // watch takes over what the pump knows. While the sink does not accept the marker of a gap nothing else is read.
@@ -60,7 +75,7 @@ func (t *tally) watch(p *pump, g *gap) {
 func (t *tally) leave() {
 	t.With(func(s *dispatch.RuleStatus) {
 		s.Cursor, s.Last, s.Held, s.InFlight, s.InBackoff, t.waits = 0, 0, 0, 0, false, false
-		s.ParkedEvents, s.ParkedChannels, s.ParkedFull, s.Failing = 0, 0, false, false
+		s.ParkedEvents, s.ParkedChannels, s.ParkedFull, s.Failing, t.backgroundFails = 0, 0, false, false, false
 		new(policy.Breaker).Report(s)
 	})
 }

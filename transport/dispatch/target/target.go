@@ -149,6 +149,8 @@ type Config struct {
 	// Occupied returns the occupied channels that match the rule. The read must be linearizable: it reflects every event that
 	// was committed before the call. Only rules with the source channel.state need it.
 	Occupied func(ctx context.Context) (Snapshot, error)
+	// Report receives the result of each step of Runner.Run. The rule is failing from an error until the next nil. It may be nil.
+	Report func(error)
 }
 
 // Snapshot is the set of occupied channels at one position of the partition log.

@@ -65,8 +65,8 @@ func (k *tracked) setState(seq uint64, channels ...target.OccupiedChannel) {
 }
 
 // lead opens the target as a new leader does.
-func (k *tracked) lead() target.Target {
-	to := k.destination.Open(k.t)
+func (k *tracked) lead(changes ...func(*target.Config)) target.Target {
+	to := k.destination.Open(k.t, changes...)
 	var running sync.WaitGroup
 	running.Go(func() { to.(target.Runner).Run(k.t.Context()) })
 	k.t.Cleanup(running.Wait)
@@ -115,12 +115,12 @@ func TestOccupiedTableAppliesEachEventOnce(t *testing.T) {
 	k.expect("old 7") // both are older than the snapshot
 	first := event(11, "occupied", "a")
 	k.send(to, first, event(12, "occupied", "nul\x00"), event(13, "occupied", "b"), event(14, "vacated", "b"), event(15, "vacated", "old"))
-	k.expect("a 11", "nul\n 12")
+	k.expect("a 11", "nul\ufffd00 12")
 	k.send(to, event(17, "vacated", "a"))
 	k.send(k.destination.Open(t), first) // a late duplicate from a former leader
-	k.expect("nul\n 12")
+	k.expect("nul\ufffd00 12")
 	k.send(to, event(16, "occupied", "parked"), event(0, "occupied", "sample"))
-	k.expect("nul\n 12", "parked 16")
+	k.expect("nul\ufffd00 12", "parked 16")
 }
 
 func TestOccupiedTableIsReplacedWhenEventsAreMissing(t *testing.T) {

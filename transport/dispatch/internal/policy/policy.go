@@ -38,6 +38,13 @@ func IsRejection(err error) bool {
 	return e.RetryAfter == 0 && (e.Class == target.Refused || e.Class == target.TooLarge)
 }
 
+// MayBeContent reports whether an error leaves open that the events caused it, although the target does not say so. For example, a
+// server may close the connection, time out or report a temporary error whenever it reads a certain event.
+func MayBeContent(err error) bool {
+	e := target.Classify(err)
+	return e.RetryAfter == 0 && e.Class == target.Retry && e.Stage != "" && e.Stage != target.Connect
+}
+
 // Sleep waits, and returns false if ctx ends first.
 func Sleep(ctx context.Context, wait time.Duration) bool {
 	t := time.NewTimer(wait)

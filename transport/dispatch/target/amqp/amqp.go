@@ -142,10 +142,19 @@ func (p *publisher) Write(ctx context.Context, records []*target.Record) error {
 
 func (p *publisher) publish(ctx context.Context, records []*target.Record) error {
 	c := p.exchange.config
+	messages := make([]amqp.Publishing, len(records))
+	for i, r := range records {
+		messages[i] = message(c, r)
+		// Properties cannot be split across frames, and the broker closes the connection if they do not fit into one.
+		if size, limit := propertyBytes(&messages[i]), p.conn.Config.FrameSize; limit > 0 && size > limit {
+			return target.Rejection(target.TooLarge, "frame_too_large", r, fmt.Errorf(
+				"the headers of an event have %d bytes, which exceeds the broker's frame_max of %d; raise it, or use an enveloped format", size, limit))
+		}
+	}
 	confirms := make([]*amqp.DeferredConfirmation, len(records))
 	for i, r := range records {
 		var err error
-		confirms[i], err = p.channel.PublishWithDeferredConfirm(c.Settings.AMQP.Exchange, p.exchange.routingKey(r), !c.Settings.AMQP.AllowUnroutable, false, message(c, r))
+		confirms[i], err = p.channel.PublishWithDeferredConfirm(c.Settings.AMQP.Exchange, p.exchange.routingKey(r), !c.Settings.AMQP.AllowUnroutable, false, messages[i])
 		if err != nil {
 			return p.closeReason(ctx, records)
 		}
@@ -227,6 +236,17 @@ func message(c *target.Config, r *target.Record) amqp.Publishing {
 	return m
 }
 
+// propertyBytes returns an upper bound for the size of a message's header frame.
+func propertyBytes(m *amqp.Publishing) int {
+	const fixed, perHeader = 48, 6 // framing, flags, the timestamp and length prefixes
+	size := fixed + len(m.ContentType) + len(m.MessageId) + len(m.Type) + len(m.AppId) + len(m.Expiration)
+	for name, value := range m.Headers {
+		text, _ := value.(string)
+		size += perHeader + len(name) + len(text)
+	}
+	return size
+}
+
 // classify attributes a size error to largest.
 func classify(err error, largest *target.Record) error {
 	e, ok := errors.AsType[*amqp.Error](err)
@@ -238,6 +258,8 @@ func classify(err error, largest *target.Record) error {
 	switch {
 	case e.Code == amqp.ContentTooLarge, e.Code == amqp.PreconditionFailed && strings.Contains(e.Reason, "size"):
 		return target.Rejection(target.TooLarge, code, largest, err)
+	case e.Code == amqp.FrameError && strings.Contains(e.Reason, "frame_too_large"):
+		return target.Rejection(target.TooLarge, code, nil, err)
 	case e.Code == amqp.AccessRefused, e.Code == amqp.NotFound, e.Code == amqp.NotAllowed:
 		return target.Rejection(target.Setup, code, nil, err)
 	case e.Server:

@@ -285,7 +285,7 @@ func classify(err error, records []*target.Record) error {
 		only = records[0]
 	}
 	switch e.Code[:2] {
-	case "22", "23": // invalid data, or a constraint that the user added
+	case "21", "22", "23", "44", "P0": // invalid data, or a collation, constraint, view or trigger that the user added
 		return target.Rejection(target.Refused, e.Code, only, err)
 	case "54":
 		return target.Rejection(target.TooLarge, e.Code, only, err)

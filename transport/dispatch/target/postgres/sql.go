@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -42,7 +43,7 @@ func limitTransaction(statement time.Duration) query {
 type statements struct {
 	createTables, insertEvents string
 	// These are empty without an occupied table.
-	upsertOccupied, deleteVacated, deleteOthers, selectPosition, setPosition string
+	upsertOccupied, deleteVacated, deleteOthers, selectPosition, setPosition, selectServer string
 }
 
 func (s *statements) tracksOccupied() bool { return s.upsertOccupied != "" }
@@ -83,6 +84,7 @@ func newStatements(eventsTable, occupiedTable string) statements {
 	s.deleteOthers = sql(`DELETE FROM {occupied} WHERE app = $1 AND rule = $2
 		AND channel = ANY (ARRAY(SELECT channel FROM {occupied} WHERE app = $1 AND rule = $2 EXCEPT SELECT unnest($3::text[])))`)
 	s.selectPosition = sql(`SELECT seq FROM {position} WHERE app = $1 AND rule = $2`)
+	s.selectServer = sql(`SELECT extract(epoch FROM pg_postmaster_start_time()) FROM {position} WHERE app = $1 AND rule = $2`)
 	s.setPosition = sql(`INSERT INTO {position} (app, rule, seq) VALUES ($1, $2, $3::bigint) ON CONFLICT (app, rule) DO UPDATE SET seq = excluded.seq`)
 	return s
 }
@@ -148,11 +150,38 @@ func (a *array) encode(oid uint32) param {
 
 type textArray struct{ array }
 
-// add replaces NUL, which PostgreSQL cannot store, with a line feed. Channel names never contain one, so they stay distinct.
+// add appends valid UTF-8 without NUL.
 func (a *textArray) add(value string) {
-	value = strings.ReplaceAll(strings.ToValidUTF8(value, "\ufffd"), "\x00", "\n")
 	a.elements = append(binary.BigEndian.AppendUint32(a.elements, uint32(len(value))), value...)
 	a.length++
+}
+
+// maxNameBytes keeps a key of the occupied table below the 2,704 bytes that an index entry can have.
+const maxNameBytes = 2200
+
+// storedName returns a channel name as PostgreSQL can store it. Different names stay different: NUL and each byte of invalid UTF-8 become
+// U+FFFD and two hexadecimal digits, U+FFFD itself is doubled, and a name that is too long ends with U+FFFD, "#" and its hash.
+func storedName(name string) string {
+	if len(name) <= maxNameBytes && !strings.ContainsAny(name, "\x00\ufffd") { // U+FFFD also matches invalid UTF-8
+		return name
+	}
+	var stored strings.Builder
+	for rest := name; rest != ""; {
+		if stored.Len() > maxNameBytes {
+			return stored.String() + "\ufffd#" + target.Digest(name)
+		}
+		r, size := utf8.DecodeRuneInString(rest)
+		switch {
+		case r == 0 || r == utf8.RuneError && size == 1:
+			fmt.Fprintf(&stored, "\ufffd%02X", rest[0])
+		case r == utf8.RuneError:
+			stored.WriteString("\ufffd\ufffd")
+		default:
+			stored.WriteRune(r)
+		}
+		rest = rest[size:]
+	}
+	return stored.String()
 }
 
 func (a *textArray) param() param { return a.encode(oidText) }
@@ -176,10 +205,10 @@ func (e *eventRows) add(id string, r *target.Record) {
 	e.ids.add(id)
 	e.sources.add(r.Source)
 	e.types.add(r.Type)
-	e.channels.add(r.Channel)
+	e.channels.add(storedName(r.Channel))
 	e.seqs.add(r.Seq)
 	e.times.add(uint64(r.TimeMs))
-	e.bodies.add(string(r.JSON()))
+	e.bodies.add(strings.ToValidUTF8(string(r.JSON()), "\ufffd"))
 }
 
 func (e *eventRows) params(c *target.Config) []param {
@@ -193,7 +222,7 @@ type occupiedRows struct {
 }
 
 func (o *occupiedRows) add(channel string, seq uint64, timeMs int64) {
-	o.channels.add(channel)
+	o.channels.add(storedName(channel))
 	o.seqs.add(seq)
 	o.times.add(uint64(timeMs))
 }

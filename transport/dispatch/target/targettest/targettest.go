@@ -163,7 +163,7 @@ func interleaved(first uint64, n int, channels ...string) []Event {
 // HostileChannels are valid channel names that are syntax in SQL, subjects, routing keys or headers, or exceed a key's length.
 var HostileChannels = []string{
 	`'); DROP TABLE innkeeper_events; --`, `a "b" \c {d,e}`, "a.b", "a%2Eb", "a..b.", "*", ">", "#", "$JS.API.STREAM.PURGE.x", "with space\tand tab",
-	"nul\x00byte", "nulbyte", "#{channelName}", "日本語 🙂 \uffff", "NULL", strings.Repeat("é.", 682), strings.Repeat("x", 2048),
+	"nul\x00byte", "nul\nbyte", "nulbyte", "cr\r\nlf", "#{channelName}", "日本語 🙂 \uffff", "NULL", strings.Repeat("é.", 682), strings.Repeat("x", 2048),
 }
 
 // Run runs the contract test. Its subtests run one after the other, because one restarts the server.

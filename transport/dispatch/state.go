@@ -1,0 +1,76 @@
+package dispatch
+
+import (
+	"fmt"
+	"time"
+)
+
+// State summarizes a rule. The CLI, the dashboard, the control API and the metrics all show this value.
+type State string
+
+// The states of a rule.
+const (
+	StateDisabled State = "disabled"
+	StateUnknown  State = "unknown" // no node that delivers the rule responded
+	StateHealthy  State = "healthy"
+	StateDegraded State = "degraded" // the target accepts events, but some are parked or late
+	StateFailing  State = "failing"
+	StatePaused   State = "paused"
+)
+
+// lateAfter is the age of the oldest undelivered event at which a rule is degraded. It is longer than a leader failover.
+const lateAfter = 15 * time.Second
+
+// State returns the state of a rule that is being delivered, and a short explanation.
+func (s *RuleStatus) State() (state State, detail string) {
+	switch {
+	case s.Paused:
+		return StatePaused, "the target returned 410 Gone"
+	case s.ParkedFull:
+		return StateFailing, "too many events are parked"
+	case s.Failing && s.Hook:
+		return StateFailing, "the last call failed"
+	case s.Failing, s.InBackoff && s.ParkedChannels == 0: // older versions report only InBackoff
+		return StateFailing, "retrying"
+	case s.ParkedChannels == 1:
+		return StateDegraded, "1 channel parked"
+	case s.ParkedChannels > 1:
+		return StateDegraded, fmt.Sprintf("%d channels parked", s.ParkedChannels)
+	case s.LagSeconds > lateAfter.Seconds():
+		return StateDegraded, "behind"
+	case s.Hook:
+		return StateHealthy, ""
+	}
+	return StateHealthy, "up to date"
+}
+
+// Merge adds the status of the same rule on another node. The rule fails if it fails on any node, and the newest error is kept.
+func (s *RuleStatus) Merge(other *RuleStatus) {
+	s.Hook = s.Hook || other.Hook
+	s.Sent += other.Sent
+	s.Attempts += other.Attempts
+	s.Failures += other.Failures
+	s.Skipped += other.Skipped
+	s.Gaps += other.Gaps
+	s.Held += other.Held
+	s.InFlight += other.InFlight
+	s.ParkedEvents += other.ParkedEvents
+	s.ParkedChannels += other.ParkedChannels
+	s.LagSeconds = max(s.LagSeconds, other.LagSeconds)
+	s.InBackoff = s.InBackoff || other.InBackoff
+	s.Failing = s.Failing || other.Failing
+	s.Paused = s.Paused || other.Paused
+	s.ParkedFull = s.ParkedFull || other.ParkedFull
+	for kind, n := range other.ByKind {
+		if s.ByKind == nil {
+			s.ByKind = map[FailureKind]uint64{}
+		}
+		s.ByKind[kind] += n
+	}
+	if s.NextTry.IsZero() || !other.NextTry.IsZero() && other.NextTry.Before(s.NextTry) {
+		s.NextTry = other.NextTry
+	}
+	if other.LastError != "" && !other.ErrorTime.Before(s.ErrorTime) {
+		s.LastError, s.ErrorTime = other.LastError, other.ErrorTime
+	}
+}
