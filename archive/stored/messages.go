@@ -309,6 +309,16 @@ func (m *Messages) Stats() *Stats {
 	}
 }
 
+// Damage returns how often this disk was found corrupt, and how many partitions have no intact copy in reach. It does not wait for the disk.
+func (m *Messages) Damage() (corruptions uint64, unrepairable int) {
+	s := m.store.Load()
+	if s == nil {
+		return 0, 0
+	}
+	_, unrepairable = m.damagedPartitions(s)
+	return s.Corruptions(), unrepairable
+}
+
 // Largest are the channels that take most of this disk, the largest first.
 func (m *Messages) Largest(most int) ([]archive.ChannelUsage, error) {
 	s := m.store.Load()

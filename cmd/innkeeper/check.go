@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 )
 
 type configCmd struct {
-	Check   checkCmd        `cmd:"" help:"Validate a configuration file and show the effective settings."`
+	Check   checkCmd        `cmd:"" help:"Validate a configuration file and show the settings that it changes."`
 	Example exampleCmd      `cmd:"" help:"Print a starter configuration file."`
 	Import  configImportCmd `cmd:"" help:"Convert the configuration of another server."`
 	Apply   configApplyCmd  `cmd:"" help:"Apply the apps in a configuration file to all nodes."`
@@ -18,6 +19,7 @@ type configCmd struct {
 
 type checkCmd struct {
 	centrifugoFlag
+	All  bool   `help:"Also show the settings that have their default value."`
 	File string `arg:"" help:"Path of the configuration file."`
 }
 
@@ -44,6 +46,11 @@ func (c checkCmd) Run(w world) error {
 	for _, one := range slices.Concat(warnings, ignored, joinWarning(imported, cfg)) {
 		fmt.Fprintf(w.stderr, "warning: %s\n", one)
 	}
-	fmt.Fprintf(w.stdout, "%s is valid. Effective configuration:\n\n%s\n", c.File, strings.TrimSpace(cfg.Summary()))
+	heading, lines := "Effective configuration", slices.Collect(strings.Lines(cfg.Summary()))
+	if !c.All {
+		heading = "Settings that differ from the defaults (--all shows every setting)"
+		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, "  (default)\n") })
+	}
+	fmt.Fprintf(w.stdout, "%s is valid. %s:\n\n%s", c.File, heading, cmp.Or(strings.Join(lines, ""), "none\n"))
 	return nil
 }

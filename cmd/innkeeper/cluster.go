@@ -16,6 +16,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/secure"
+	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/cmd/node"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
@@ -90,24 +91,12 @@ type clusterStatusCmd struct {
 }
 
 func (clusterStatusCmd) Help() string {
-	return `The first line says healthy, degraded or unavailable, and each problem follows with the next step. The command exits with code 1 if the cluster has no leader or no quorum.`
-}
-
-// works says why a cluster does not, nil when it does.
-func works(s cluster.Status) error {
-	voters, unseen := votes(s)
-	switch missing := voters/2 + 1 - (voters - unseen); {
-	case voters > 0 && missing > 0:
-		return fmt.Errorf("the cluster has no quorum: %d of its %d voters are unreachable; start %d of them, or repair the network between them", unseen, voters, missing)
-	case s.Leader == "":
-		return errors.New("the cluster has no leader: it is starting, electing one, or this node is cut off from the others")
-	}
-	return nil
+	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum.`
 }
 
 // Run shows the cluster as one node sees it.
 func (c clusterStatusCmd) Run(w world) error {
-	return showJudged(w, c.adminFlags, "/cluster", func(_ context.Context, _ remote, s guardedStatus, out io.Writer) error {
+	return showJudged(w, c.adminFlags, "/cluster?health=true", func(_ context.Context, _ remote, s guardedStatus, out io.Writer) error {
 		states, gateways := map[string]int{}, map[string]int{}
 		linksDown := 0
 		for _, m := range s.Members {
@@ -132,10 +121,10 @@ func (c clusterStatusCmd) Run(w world) error {
 		if s.Replication != nil {
 			alone = s.Replication.Unreplicated
 		}
-		word, problems := verdict(s.Status)
-		fmt.Fprintf(out, "status\t%s\n", word)
-		for _, problem := range problems {
-			fmt.Fprintf(out, "problem\t%s\n", problem)
+		health := s.health()
+		fmt.Fprintf(out, "status\t%s\n", escaped(health.Status))
+		for _, p := range health.Problems {
+			fmt.Fprintf(out, "problem\t%s\n", escaped(fmt.Sprintf("%s: %s", p.Severity, p)))
 		}
 		fmt.Fprintf(out, "cluster\t%s\n", orDash(s.ClusterID))
 		fmt.Fprintf(out, "seen by\t%s (boot %s)\n", s.Node, s.Boot)
@@ -150,9 +139,6 @@ func (c clusterStatusCmd) Run(w world) error {
 		fmt.Fprintf(out, "versions\t%s\n", versions(s.Status))
 		if clocks := describeClocks(s.Status); clocks != "" {
 			fmt.Fprintf(out, "clocks\t%s\n", clocks)
-		}
-		if disks := describeDisks(s.Status); disks != "" {
-			fmt.Fprintf(out, "disks\t%s\n", disks)
 		}
 		if len(s.StaleFiles) > 0 {
 			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; these files are STALE and ignored. Update them, or apply one with: innkeeper config apply FILE\n", strings.Join(s.StaleFiles, ", "))
@@ -171,13 +157,37 @@ func (c clusterStatusCmd) Run(w world) error {
 			fmt.Fprintf(out, "last full stop\t%s\n", time.UnixMilli(s.ColdMs).UTC().Format(time.RFC3339))
 		}
 		return nil
-	}, func(s guardedStatus) error { return works(s.Status) })
+	}, func(s guardedStatus) error {
+		if h := s.health(); h.Status == admin.Unavailable && len(h.Problems) > 0 {
+			return errors.New(escaped(h.Problems[0].String()))
+		}
+		return nil
+	})
 }
 
 // guardedStatus is what a node answers.
 type guardedStatus struct {
 	cluster.Status
 	Security *admin.Security // nil: an older version
+	Health   *admin.Health   // likewise
+}
+
+// health returns the node's assessment. For an older version, it assesses what the status shows.
+func (s guardedStatus) health() admin.Health {
+	if s.Health != nil {
+		return *s.Health
+	}
+	return diagnosis.Assess(diagnosis.Facts{Cluster: s.Status}, diagnosis.AllProblems)
+}
+
+// nodeLabel is a node's name with its ID, which commands need.
+func nodeLabel(s cluster.Status, id string) string {
+	for _, m := range s.Members {
+		if m.Node == id && m.Name != "" {
+			return fmt.Sprintf("%s (%s)", printable(m.Name), id)
+		}
+	}
+	return id
 }
 
 // served says whether clients reach the node that was asked over TLS, and until when.
@@ -242,29 +252,9 @@ func versions(s cluster.Status) string {
 // older stands for the version of a node that announces none.
 const older = "an older version"
 
-// votes counts the voters, and those that the node does not see: neither itself nor linked with it. What the cluster agreed
-// on would not do: without a majority nobody is declared dead.
-func votes(s cluster.Status) (voters, unseen int) {
-	seen := map[string]bool{}
-	for _, m := range s.Members {
-		if m.State != "dead" && (m.Link == "self" || m.Link == "up") {
-			seen[m.Node] = true
-		}
-	}
-	for _, server := range s.Servers {
-		if server.Voter {
-			voters++
-			if !seen[server.Node] {
-				unseen++
-			}
-		}
-	}
-	return voters, unseen
-}
-
 // margin says how many of the voters may fail from now on.
 func margin(s cluster.Status) string {
-	voters, unseen := votes(s)
+	voters, unseen := diagnosis.Votes(s)
 	text := fmt.Sprintf("%d servers, %d vote", len(s.Servers), voters)
 	if unseen > 0 {
 		text += fmt.Sprintf(", %d of them unreachable", unseen)
@@ -403,21 +393,12 @@ func leadersRules(ctx context.Context, base remote, have dispatch.Status) (dispa
 	return have, nil
 }
 
-func ruleState(leading bool, r dispatch.RuleStatus) string {
-	switch {
-	case !leading:
-		return "unknown"
-	case r.Paused:
-		return "paused"
-	case r.ParkedChannels > 0 && !r.Failing && !r.ParkedFull:
-		return "degraded"
-	case r.InBackoff || r.Failing:
-		return "failing"
-	case r.Held > 0:
-		return "sending"
-	default:
-		return "idle"
+func ruleState(leading bool, r dispatch.RuleStatus) dispatch.State {
+	if !leading {
+		return dispatch.StateUnknown
 	}
+	state, _ := r.State()
+	return state
 }
 
 func lastError(r dispatch.RuleStatus) string {

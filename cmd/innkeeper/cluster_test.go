@@ -72,8 +72,8 @@ func TestClusterTables(t *testing.T) {
 		return out
 	}
 	expectLines(t, show("status"),
-		"status degraded", "problem node n3 is down; start it, or if it is permanently lost, run: innkeeper cluster remove n3",
-		"problem 1 partition without an owner; if that lasts, see the leader's log",
+		"status degraded", "problem error: node n3 is down; start it, or if it is permanently lost, run: innkeeper cluster remove n3",
+		"problem error: 1 partition has no owner; if that lasts, see the leader's log",
 		"cluster c0ffee", "seen by n1 (boot b1)", "leader n2 (term 7)", "lease of this node held, 3.5s left", "members 2 alive, 1 dead",
 		"log 4 servers, 3 vote, 1 of them unreachable, 0 may fail",
 		"versions 0.2.0 on 1, an older version on 1; new features wait until n2 is upgraded (feature level 1)", "secret NONE: "+node.OpenCluster, "links from this node down 0",
@@ -151,7 +151,7 @@ func TestClusterRulesAreTheLeaders(t *testing.T) {
 		}
 		expectLines(t, out, head,
 			`demo state innkeeper failing 10 12 2 1m1.3s 9 5 3 2026-01-02T03:04:05Z: answered 500: "no"`,
-			"demo calm centrifugo idle 12 12 0 - 1 1 0 -")
+			"demo calm centrifugo healthy 12 12 0 - 1 1 0 -")
 	}
 	leader.Close()
 	_, out, _ := command("cluster", "rules", "--admin", follower.URL)
@@ -206,7 +206,7 @@ func TestSecretInStatus(t *testing.T) {
 		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(time.Hour), "TLS, CERTIFICATE EXPIRED on 2027-01-02T03:04:05Z"},
 		{"10.0.0.1:8080", admin.Security{TLS: true}, until, "TLS, NO CERTIFICATE from the authority yet; see its log for the reason"},
 	} {
-		s := guardedStatus{cluster.Status{Node: "n1", Members: []cluster.MemberStatus{{Node: "n1", Client: c.client}}}, &c.security}
+		s := guardedStatus{cluster.Status{Node: "n1", Members: []cluster.MemberStatus{{Node: "n1", Client: c.client}}}, &c.security, nil}
 		if got := served(s, c.now); got != c.want {
 			t.Errorf("%+v: got %q, want %q", c.security, got, c.want)
 		}

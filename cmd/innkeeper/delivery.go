@@ -102,6 +102,9 @@ func (c rulesTestCmd) Run(w world) error {
 	if !a.Accepted {
 		return fmt.Errorf("the target did not accept the sample event: %s", printable(a.Error))
 	}
+	if !c.JSON {
+		fmt.Fprintln(w.stdout, "The target accepted the sample event.")
+	}
 	return nil
 }
 

@@ -28,7 +28,7 @@ func TestDeliveryCommands(t *testing.T) {
 		{"rules test shop state", false, []string{"status:   401", "unsigned", "did not accept"}},
 		{"rules attempts shop state --failed", true, []string{"failed (test)", "401", "unsigned"}},
 		{"rules generate-secret shop state", true, []string{"whsec_"}},
-		{"rules test shop state", true, []string{"status:   200"}},
+		{"rules test shop state", true, []string{"status:   200", "accepted the sample event"}},
 		{"rules list shop", true, []string{"HEALTH", "healthy"}},
 		{"rules parked shop state", true, []string{"CHANNEL"}},
 		{"rules retry shop state", true, []string{"retrying now"}},

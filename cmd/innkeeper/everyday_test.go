@@ -130,31 +130,6 @@ func TestEndAllConnectionsOfAClient(t *testing.T) {
 	}
 }
 
-func TestVerdict(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func(*cluster.Status)
-		want   string
-	}{
-		"all well":       {func(*cluster.Status) {}, "healthy []"},
-		"a removed node": {func(s *cluster.Status) { s.Members = append(s.Members, cluster.MemberStatus{Node: "d", State: "dead"}) }, "healthy []"},
-		"a dead node":    {func(s *cluster.Status) { s.Members[2].State = "dead" }, "degraded [node fra-c (c) is down; start it, or if it is permanently lost, run: innkeeper cluster remove c]"},
-		"no replica":     {func(s *cluster.Status) { s.Replication = &cluster.ReplicationStatus{Wanted: 1, UnderReplicated: 2} }, "degraded [2 partitions with too few in-sync replicas"},
-		"a broken link":  {func(s *cluster.Status) { s.Members[2].Link = "down" }, "degraded [node fra-c (c) is unreachable from fra-a (a)"},
-		"a wrong clock":  {func(s *cluster.Status) { s.Members[1].ClockOffsetMs = new(int64(-7_200_000)) }, "degraded [the clock of node fra-b (b) is off by 2h0m0s"},
-		"a full disk":    {func(s *cluster.Status) { s.Members[1].Disk = "full" }, "degraded [node fra-b (b) has a disk problem"},
-		"no quorum":      {func(s *cluster.Status) { s.Members[1].Link, s.Members[2].Link = "down", "down" }, "unavailable [the cluster has no quorum"},
-	} {
-		s := cluster.Status{Node: "a", Leader: "a", LeaseMs: 1}
-		for _, id := range []string{"a", "b", "c"} {
-			s.Members = append(s.Members, cluster.MemberStatus{Node: id, Name: "fra-" + id, State: "alive", Link: "up"})
-			s.Servers = append(s.Servers, cluster.ServerStatus{Node: id, Voter: true})
-		}
-		c.change(&s)
-		word, problems := verdict(s)
-		wantParts(t, name, fmt.Sprint(word, " ", problems), c.want)
-	}
-}
-
 // TestEverydayCommands runs commands against a real node whose namespace chat has persist.
 func TestEverydayCommands(t *testing.T) {
 	t.Parallel()

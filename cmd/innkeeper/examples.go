@@ -13,6 +13,7 @@ var examples = map[string]string{
 	"context remove": "innkeeper context remove prod",
 
 	"restore": "innkeeper restore innkeeper.backup --data-dir ./data\ninnkeeper restore innkeeper.backup --messages messages.backup --data-dir ./data",
+	"status":  "innkeeper status\ninnkeeper status --admin 10.0.0.2:8180 --json",
 	"version": "innkeeper version",
 	"health":  "innkeeper health\ninnkeeper health --admin 10.0.0.2:8180",
 	"audit":   "innkeeper audit --limit 20",

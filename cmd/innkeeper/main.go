@@ -33,18 +33,20 @@ Exit codes: 0 success or graceful shutdown; 1 startup failure, rejected request 
 
 // commands is the command line.
 type commands struct {
-	Publish   publishCmd   `cmd:"" group:"use" help:"Publish a message on a channel."`
-	Subscribe subscribeCmd `cmd:"" group:"use" help:"Subscribe to channels and print messages, presence and occupancy."`
-	Channels  channelsCmd  `cmd:"" group:"use" help:"List open channels and show their occupancy."`
-	Presence  presenceCmd  `cmd:"" group:"use" help:"List a channel's presence members, or enter presence."`
-	Work      workCmd      `cmd:"" group:"use" help:"Run a command for each occupied channel, on one worker of a group."`
-	Workers   workersCmd   `cmd:"" group:"use" help:"Show and manage worker groups."`
-	Bench     benchCmd     `cmd:"" group:"use" help:"Measure a cluster's throughput and latency."`
-	Token     tokenCmd     `cmd:"" group:"use" help:"Create tokens for clients."`
-	Context   contextCmd   `cmd:"" group:"use" help:"Save cluster addresses and credentials under a name."`
+	Dev       devCmd           `cmd:"" group:"start" help:"Run a development cluster in one process."`
+	Subscribe subscribeCmd     `cmd:"" group:"start" help:"Subscribe to channels and print messages, presence and occupancy."`
+	Publish   publishCmd       `cmd:"" group:"start" help:"Publish a message on a channel."`
+	Channels  channelsCmd      `cmd:"" group:"start" help:"List open channels and show their occupancy."`
+	Serve     serveCmd         `cmd:"" group:"start" help:"Run one node of a cluster."`
+	Status    clusterStatusCmd `cmd:"" group:"start" help:"Show whether a cluster is healthy, and list its problems."`
 
-	Serve  serveCmd  `cmd:"" group:"run" help:"Run one node of a cluster."`
-	Dev    devCmd    `cmd:"" group:"run" help:"Run a development cluster in one process."`
+	Presence presenceCmd `cmd:"" group:"use" help:"List a channel's presence members, or enter presence."`
+	Work     workCmd     `cmd:"" group:"use" help:"Run a command for each occupied channel, on one worker of a group."`
+	Workers  workersCmd  `cmd:"" group:"use" help:"Show and manage worker groups."`
+	Bench    benchCmd    `cmd:"" group:"use" help:"Measure a cluster's throughput and latency."`
+	Token    tokenCmd    `cmd:"" group:"use" help:"Create tokens for clients."`
+	Context  contextCmd  `cmd:"" group:"use" help:"Save cluster addresses and credentials under a name."`
+
 	Config configCmd `cmd:"" group:"run" help:"Work with configuration files."`
 
 	Cluster     clusterCmd     `cmd:"" group:"operate" help:"Inspect a cluster and manage its members."`
@@ -82,6 +84,7 @@ type commands struct {
 
 // commandGroups order the list of commands.
 var commandGroups = []kong.Group{
+	{Key: "start", Title: "Get started:"},
 	{Key: "use", Title: "Use a cluster:"},
 	{Key: "run", Title: "Run nodes:"},
 	{Key: "operate", Title: "Operate a cluster:"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 
@@ -36,13 +37,19 @@ Examples:
 // Run runs one node until a signal or a failure.
 func (c serveCmd) Run(w world) error {
 	cfg, warnings, storage, err := c.load(w)
-	if err != nil {
+	unused := c.unusedFile(w)
+	if err != nil && unused != "" {
+		return fmt.Errorf("%w\n%s in this directory is ignored; to use it, run: innkeeper serve --config %[2]s", err, unused)
+	} else if err != nil {
 		return err
 	}
 	lost := w.serveOutput(cfg.Log)
 	level := new(slog.LevelVar)
 	level.Set(levelOf(cfg.Log))
 	log := slog.New(newHandler(cfg.Log, w.stderr, level))
+	if unused != "" {
+		log.Warn("ignoring the configuration file in this directory; to use it, run: innkeeper serve --config "+unused, "file", unused)
+	}
 	warnOfSecrets(log, c.Settings)
 	warnOf(log, warnings)
 	if len(storage) > 0 {
@@ -77,6 +84,16 @@ func (c serveCmd) Run(w world) error {
 		alive:   systemd.alive,
 	})
 	return explain(err, cfg)
+}
+
+// unusedFile returns the name of a configuration file in the working directory, if no file was specified.
+func (c serveCmd) unusedFile(w world) string {
+	for _, name := range []string{"innkeeper.yaml", "innkeeper.yml"} {
+		if info, err := os.Stat(name); err == nil && !info.IsDir() && cmp.Or(c.Config, w.variable(config.FileEnv)) == "" {
+			return name
+		}
+	}
+	return ""
 }
 
 // load reads all sources. storage names the settings of a Centrifugo configuration that configure an external store.

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/topology"
@@ -26,19 +25,4 @@ func printOutlooks(out io.Writer, level topology.Level, outlooks []topology.Outl
 		}
 		fmt.Fprintf(out, "%s %s\t%s, %s; %s\n", level, printable(o.Name()), number(len(o.Nodes), "node"), number(o.Voters, "voter"), outlook)
 	}
-}
-
-// domainProblems lists the errors in the topology, and the domains whose loss the cluster should survive but would not.
-func domainProblems(s cluster.Status) []string {
-	problems := slices.Clone(s.TopologyProblems)
-	level, outlooks := topology.Zone, s.Zones
-	if s.Survive == topology.Region {
-		level, outlooks = topology.Region, s.Regions
-	}
-	for _, o := range outlooks {
-		if !o.Survives && len(outlooks) >= topology.MinDomains {
-			problems = append(problems, fmt.Sprintf("the cluster would not survive the loss of %s %s; check that all nodes run and set node.%s, and that channels.replicas is at least 1", level, printable(o.Name()), level))
-		}
-	}
-	return problems
 }

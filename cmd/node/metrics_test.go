@@ -100,7 +100,8 @@ func TestMetricsArePublished(t *testing.T) {
 	var there map[string]string
 	n.until("metrics of the app, of its limit and of the rule's sender", func() bool {
 		there = n.exposed()
-		return there["innkeeper_app_connections"] != "" && there["innkeeper_app_memory_bytes"] != "" && there["innkeeper_limit_value"] != "" && there["innkeeper_rule_lag_seconds"] != "" && there["innkeeper_link_up"] != "" && there["innkeeper_stored_bytes"] != ""
+		return there["innkeeper_app_connections"] != "" && there["innkeeper_app_memory_bytes"] != "" && there["innkeeper_limit_value"] != "" && there["innkeeper_rule_lag_seconds"] != "" && there["innkeeper_link_up"] != "" && there["innkeeper_stored_bytes"] != "" &&
+			there["innkeeper_health_problem"] != ""
 	})
 	overTLS := second.exposed()
 	for _, name := range []string{"innkeeper_certificate_expires_timestamp_seconds", "innkeeper_certificate_valid_from_timestamp_seconds"} {

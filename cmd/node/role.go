@@ -33,7 +33,7 @@ func addCoreComponents(b *boot) error {
 	if !b.view.Store.HasState() {
 		b.group.Go(b.health.TrackJoin())
 	}
-	b.group.Go(b.storage.WatchDisk, b.catalog.Applied.Run, b.monitor.Overview.Run)
+	b.group.Go(b.storage.WatchDisk, b.catalog.Applied.Run, b.monitor.Overview.Run, b.monitor.Run)
 	b.group.Go(b.server.Task(b.view.Cluster.ForwardListener(), b.workers.Forwarded(gatewaynode.Forwarded(http.HandlerFunc(b.server.ServeNative)))))
 	b.group.Go(b.dialects.Outboxes.Run)
 	b.server.Metrics.MustRegister(admin.OutboxCollector(b.dialects.Outboxes.Stats))
@@ -44,6 +44,7 @@ func addCoreComponents(b *boot) error {
 func addGatewayComponents(b *boot) error {
 	view, fail, logger := b.view, b.dialects.Ably.REST.Fail, b.env.Logger
 	view.Cluster.ForwardListener().Close()
+	b.group.Go(b.monitor.Run)
 	b.server.WrapNative(func(local http.Handler) http.Handler { return gatewaynode.Forward(view.Cluster, local, fail, logger) })
 	b.server.WrapAdmin(func(all http.Handler) http.Handler { return gatewaynode.Admin(all, view.CoreAdminAddrs) })
 	return nil

@@ -70,6 +70,12 @@ paths:
       operationId: getCluster
       summary: Show the leader, members and partitions
       description: 'Each member includes clock_offset_ms and, if its disk is unhealthy, disk: low, full, slow, stalled or no_space. Gateway nodes have role: gateway. If nodes set node.zone, zones says whether the cluster would survive the loss of each zone, and regions does the same for regions.'
+      parameters:
+      - name: health
+        in: query
+        description: Ask all nodes, and add the field health. It has the status (healthy, degraded or unavailable) and the problems, each with a kind, a severity, a summary and a remedy.
+        schema:
+          type: boolean
       responses:
         '200':
           description: Success.

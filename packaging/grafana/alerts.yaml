@@ -1,5 +1,5 @@
 # Alerts for Prometheus: name this file under rule_files, or put its groups into the spec of a PrometheusRule.
-# They take each job for one cluster. page: somebody has to act now; ticket: within days.
+# They take each job for one cluster. page: somebody has to act now; ticket: within days; info: normal operation.
 groups:
 - name: innkeeper
   rules:
@@ -49,6 +49,18 @@ groups:
     annotations:
       summary: "{{ $labels.job }}: {{ $value }} partitions have no replica, so another node failure may lose messages"
       action: "Check the links between the nodes: innkeeper cluster status"
+  # This covers every problem in innkeeper status that has no alert of its own, including kinds that later versions add.
+  - alert: InnkeeperDegraded
+    expr: |
+      max by (job, kind, node, app, rule) (innkeeper_health_problem{
+        severity!="info",
+        kind!~"no_quorum|no_leader|no_lease|node_down|node_impaired|node_overloaded|low_resources|data_damaged|under_replicated|clock.*|certificate_.*|app_out_of_memory|rule_failing|rule_paused"
+      })
+    for: 10m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.job }} is degraded: {{ $labels.kind }} {{ $labels.node }}{{ $labels.app }} {{ $labels.rule }}"
+      action: "Run innkeeper status to see the problem and its remedy"
   - alert: InnkeeperOverloaded
     expr: sum by (job, instance) (rate(innkeeper_publishes_overloaded_total[5m])) > 0
     for: 10m
@@ -78,7 +90,7 @@ groups:
       summary: "{{ $labels.instance }} refuses clients: it is out of {{ $labels.resource }}"
       action: "Raise the limit of open files or the memory, or add nodes. docs/deploy/sizing.md"
   - alert: InnkeeperAppOutOfMemory
-    expr: max by (job, app) (innkeeper_app_memory_full) == 1
+    expr: max by (job, app) (innkeeper_health_problem{kind="app_out_of_memory"})
     for: 1m
     labels: {severity: ticket}
     annotations:
@@ -92,14 +104,14 @@ groups:
       summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) is {{ $value | humanizeDuration }} behind"
       action: "innkeeper cluster rules shows its last error. Events are retained up to the limits in state_events"
   - alert: InnkeeperWebhookFailing
-    expr: max by (job, app, rule) (innkeeper_rule_in_backoff) == 1 unless on (job, app, rule) innkeeper_rule_lag_events
+    expr: max by (job, app, rule) (innkeeper_health_problem{kind="rule_failing"})
     for: 5m
     labels: {severity: ticket}
     annotations:
-      summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) does not accept messages, presence or counts"
-      action: "innkeeper cluster rules shows its last error. Messages are retried for channels.retention"
+      summary: "Rule {{ $labels.rule }} (app {{ $labels.app }}) is failing"
+      action: "innkeeper status shows its last error. State events are retained, and messages are retried for channels.retention"
   - alert: InnkeeperWebhookPaused
-    expr: max by (job, app, rule) (innkeeper_rule_paused) == 1
+    expr: max by (job, app, rule) (innkeeper_health_problem{kind="rule_paused"})
     labels: {severity: ticket}
     annotations:
       summary: "Rule {{ $labels.rule }} (app {{ $labels.app }}) is paused: its target answered 410 Gone"
@@ -113,7 +125,7 @@ groups:
   - alert: InnkeeperLimitExceeded
     expr: max by (job, scope, id, limit) (innkeeper_limit_level) == 2
     for: 5m
-    labels: {severity: ticket}
+    labels: {severity: info}
     annotations:
       summary: "{{ $labels.scope }} {{ $labels.id }} has exceeded its limit {{ $labels.limit }}"
       action: "Review the usage and raise the limit if appropriate: innkeeper limits get {{ $labels.scope }}/{{ $labels.id }}"

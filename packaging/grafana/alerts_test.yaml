@@ -93,12 +93,27 @@ tests:
 - name: InnkeeperAppOutOfMemory
   interval: 1m
   input_series:
-  - {series: 'innkeeper_app_memory_full{job="j", instance="a", app="bad"}', values: 1x60}
-  - {series: 'innkeeper_app_memory_full{job="j", instance="a", app="good"}', values: 0x60}
+  - {series: 'innkeeper_health_problem{job="j", instance="a", kind="app_out_of_memory", severity="warning", app="bad"}', values: 1x60}
+  - {series: 'innkeeper_health_problem{job="j", instance="a", kind="rule_failing", severity="error", app="good"}', values: 1x60}
   promql_expr_test:
   - expr: count by (app) (ALERTS{alertname="InnkeeperAppOutOfMemory", alertstate="firing"})
     eval_time: 30m
     exp_samples: [{labels: '{app="bad"}', value: 1}]
+- name: each problem has one alert
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_health_problem{job="j", instance="a", kind="rule_failing", severity="error", app="shop", rule="down"}', values: 1x60}
+  - {series: 'innkeeper_health_problem{job="j", instance="b", kind="rule_failing", severity="error", app="shop", rule="down"}', values: 1x60}
+  - {series: 'innkeeper_health_problem{job="j", instance="a", kind="rule_paused", severity="error", app="shop", rule="gone"}', values: 1x60}
+  - {series: 'innkeeper_health_problem{job="j", instance="a", kind="rule_degraded", severity="warning", app="shop", rule="parked"}', values: 1x60}
+  - {series: 'innkeeper_health_problem{job="j", instance="a", kind="cpu_starved", severity="info", node="n1"}', values: 1x60}
+  promql_expr_test:
+  - expr: count by (alertname, rule) (ALERTS{alertstate="firing"})
+    eval_time: 30m
+    exp_samples:
+    - {labels: '{alertname="InnkeeperWebhookFailing", rule="down"}', value: 1}
+    - {labels: '{alertname="InnkeeperWebhookPaused", rule="gone"}', value: 1}
+    - {labels: '{alertname="InnkeeperDegraded", rule="parked"}', value: 1}
 - name: InnkeeperClocksDisagree
   interval: 1m
   input_series:

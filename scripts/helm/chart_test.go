@@ -120,7 +120,7 @@ func (m *manifests) loads(t *testing.T, existingSecret string, pod int) string {
 	t.Helper()
 	more := map[string]map[string][]byte{existingSecret: {"root-secret": []byte("mine\n"), "admin-token": []byte("a-token-of-mine-0\n"), "cluster-secret": []byte("a-cluster-secret-of-mine-0123456789\n")}}
 	p := m.newPod(t, fmt.Sprintf("%s-%d", m.set.Name, pod), "fd00::7", more, asIs)
-	out, err := p.innkeeper(t, "config", "check", filepath.Join(p.root, "etc/innkeeper/innkeeper.yaml")).CombinedOutput()
+	out, err := p.innkeeper(t, "config", "check", "--all", filepath.Join(p.root, "etc/innkeeper/innkeeper.yaml")).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s\n%s", err, out, m.config(t))
 	}

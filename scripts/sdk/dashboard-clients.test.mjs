@@ -246,16 +246,6 @@ async function summaryNow() {
   return JSON.parse(/^data: (.*)$/m.exec(text)[1]);
 }
 
-test('a certificate that lives for a day is of concern in its last quarter', async () => {
-  const summary = await summaryNow(), hour = 3_600_000;
-  const warned = (left) => page.evaluate(async ([s, from, until]) => {
-    const { problems } = await import('/dashboard/status.js');
-    const members = s.members.map((m) => ({ ...m, security: { ...m.security, certificate_from_ms: from, certificate_until_ms: until } }));
-    return problems({ ...s, members }).some((p) => p.text.startsWith('The certificate of node'));
-  }, [summary, summary.time_ms - (24 - left) * hour, summary.time_ms + left * hour]);
-  assert.deepEqual([await warned(7), await warned(5)], [false, true]);
-});
-
 test('a slow connection is not called live', async () => {
   const summary = await summaryNow(), second = await browser.context.newPage();
   await second.addInitScript((summaries) => {
@@ -274,7 +264,7 @@ test('a slow connection is not called live', async () => {
 
 test('no wait is told while no node sends', async () => {
   const summary = await summaryNow();
-  const rules = { leading: false, rules: [{ app: 'demo', rule: 'state', lag_seconds: 0 }] };
+  const rules = { leading: false, rules: [{ app: 'demo', rule: 'state', lag_seconds: 0, state: 'unknown', state_detail: 'no node is delivering' }] };
   const second = await browser.context.newPage();
   await second.route(/\/live(\?|$)/, (r) => r.fulfill({ contentType: 'text/event-stream', body: `event: summary\ndata: ${JSON.stringify({ ...summary, rules })}\n\n` }));
   await second.goto(`${node.admin(0)}/dashboard/`);

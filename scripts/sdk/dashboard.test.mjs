@@ -128,7 +128,7 @@ test('a browser that comes to / is sent to the dashboard, a program is not', asy
 });
 
 test('empty: every view says so', async () => {
-  await page.locator('#status[data-level=good], #status[data-level=warn]').waitFor(); // a busy machine is worth a warning
+  await page.locator('#status[data-level=good], #status[data-level=info]').waitFor(); // a busy machine is worth a note
   await page.getByText('There are no open channels.').waitFor();
   await page.getByText('No channel has been occupied or vacated yet.').waitFor();
   await page.getByText('Nodes responding').locator('..').getByText('3 of 3').waitFor();
@@ -329,14 +329,14 @@ test('a failing target turns the line on top red, which leads to its lag and its
   await open('channels');
   answer = 503;
   await realtime(1).channels.get('late').attach();
-  await status('bad', 'Target state of demo is failing').click();
+  await status('bad', 'Rule state of app demo is failing').click();
   const rule = page.locator('.rule.chosen');
   await rule.getByText('failing, retrying').waitFor();
   await rule.getByText(/Last error, .*503/).waitFor();
   await shot('failing-target');
   answer = 204;
   await rule.getByText('up to date').waitFor();
-  await page.locator('#status').getByText('Target state of demo is failing').waitFor({ state: 'detached' });
+  await page.locator('#status').getByText('Rule state of app demo is failing').waitFor({ state: 'detached' });
 });
 
 test('a rule for messages is a target too, and fails on whichever node owns the channel', async () => {
@@ -351,7 +351,7 @@ test('a rule for messages is a target too, and fails on whichever node owns the 
   answer = 500;
   const c = realtime(0);
   for (let i = 0; i < 9; i++) await c.channels.get(`texts:${i}`).publish('m', 'x');
-  await status('bad', 'Target texts of demo is failing').waitFor();
+  await status('bad', 'Rule texts of app demo is failing').waitFor();
   await rule.getByText(/Last error, .*500/).waitFor();
   answer = 204;
   await rule.getByText('up to date').waitFor();
@@ -371,7 +371,7 @@ test('limits are shown with how they stand, those that are met on top', async ()
   await line.getByText('100,000').waitFor();
   await page.locator('#limits-table tr').filter({ hasText: 'messageRate' }).getByText('within').waitFor();
   assert.equal((await patch({ channels: { hard: 1 } })).status, 200);
-  await status('warn', 'Limit channels of app demo is exceeded').waitFor();
+  await status('info', 'Limit channels of app demo is exceeded').waitFor();
   await open('events');
   await page.locator('#event-table tbody tr').filter({ hasText: 'limit.approaching' }).filter({ hasText: 'channels of app demo' }).waitFor();
   assert.equal((await patch({ channels: null, messageRate: null })).status, 200);
@@ -438,7 +438,7 @@ test('a node dies: the line on top leads to it, it keeps its name, and its parti
     return partitions_owned > 10 && (await page.locator('#partitions > span', { hasText: letter }).count()) === partitions_owned && partitions_owned;
   });
   nodes[2].child.kill('SIGKILL');
-  await status('bad', `Node ${names[2]} is dead`).click({ timeout: 30_000 });
+  await status('bad', `Node ${names[2]} is down`).click({ timeout: 30_000 });
   await page.locator('#members tr.chosen', { hasText: dead }).getByText('dead').waitFor();
   await poll('the partitions move', 30_000, async () => (await page.locator('#partitions > span', { hasText: letter }).count()) === 0);
   await poll('the partitions are marked as moved', 20_000, async () => (await page.locator('#partitions > .moved').count()) >= owned);

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,8 +21,10 @@ type Config struct {
 	Version string           // of the program
 	Ready   func() Readiness // for /readyz
 	Cluster func() any       // for /cluster: members, partitions, leader, epochs; anything that marshals to JSON
-	Rules   func() any       // for /rules: the dispatcher's status
-	Stale   func() string    // why what the node has of the log may be old; "" while it is not; nil: it never is
+	// Health returns the same with the field health, for /cluster?health=true. Nil: the parameter is ignored.
+	Health func(context.Context) any
+	Rules  func() any    // for /rules: the dispatcher's status
+	Stale  func() string // why what the node has of the log may be old; "" while it is not; nil: it never is
 	// List returns up to limit open channels behind after, in order, of one app or (app "") of all, and where to go on
 	// (nil: that was all). It fails rather than leave out a partition.
 	List func(ctx context.Context, app string, after frame.Position, prefix string, limit int) ([]frame.Listed, *frame.Position, error)
@@ -48,7 +51,7 @@ var endpoints = []Endpoint{
 	{Path: "/healthz", Is: "liveness: 200 while the process is running"},
 	{Path: "/readyz", Is: "readiness: 200 if this node can serve clients, otherwise 503 with the reasons"},
 	{Path: "/metrics", Is: "metrics for Prometheus"},
-	{Path: "/cluster", Is: "members, partitions, leader and epochs as this node knows them"},
+	{Path: "/cluster", Is: "members, partitions, leader and epochs as this node knows them; parameter health: true adds the status and the problems of the whole cluster"},
 	{Path: "/channels", Is: "open channels of the cluster; parameters app, prefix, contains, sort (subscribers, messages, bytes, name, …), limit, cursor"},
 	{Path: "/rules", Is: "rules with their lag and their last error"},
 	{Path: "/backup", Is: "a backup of the cluster; parameter consistency: leader (default) or stale"},
@@ -84,7 +87,7 @@ func New(c Config) http.Handler {
 		"/{$}":      h.index,
 		"/healthz":  h.healthz,
 		"/readyz":   h.readyz,
-		"/cluster":  func(w http.ResponseWriter, r *http.Request) { respond(w, http.StatusOK, c.Cluster()) },
+		"/cluster":  h.cluster,
 		"/rules":    func(w http.ResponseWriter, r *http.Request) { respond(w, http.StatusOK, c.Rules()) },
 		"/channels": h.channels,
 		"/backup":   h.backup,
@@ -134,6 +137,19 @@ func only(next http.HandlerFunc, methods ...string) http.HandlerFunc {
 
 func (h *handler) index(w http.ResponseWriter, _ *http.Request) {
 	respond(w, http.StatusOK, map[string]any{"innkeeper": h.Version, "endpoints": append(slices.Clip(endpoints), h.Beside...)})
+}
+
+// cluster asks other nodes only if the request wants the health.
+func (h *handler) cluster(w http.ResponseWriter, r *http.Request) {
+	text := r.URL.Query().Get("health")
+	switch wanted, err := strconv.ParseBool(text); {
+	case err != nil && text != "":
+		refuse(w, http.StatusBadRequest, "parameter health is %.40q; it must be true or false", text)
+	case wanted && h.Health != nil:
+		respond(w, http.StatusOK, h.Health(r.Context()))
+	default:
+		respond(w, http.StatusOK, h.Cluster())
+	}
 }
 
 func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {

@@ -85,7 +85,8 @@ type Summary struct {
 	LastSeq    uint64          `json:"last_seq"`           // newest event
 	Occupied   int             `json:"occupied"`           // channels of the whole cluster, by this node's copy of the log
 
-	Zones []topology.Outlook `json:"zones,omitempty"`
+	Zones  []topology.Outlook `json:"zones,omitempty"`
+	Health Health             `json:"health"`
 }
 
 // LimitState is how one limit of an app or an account stands.
@@ -157,6 +158,8 @@ type Figures struct {
 
 	StalledMs int64  `json:"stalled_ms,omitempty"` // of the last minute in which its process got no CPU
 	Stalled   string `json:"stalled,omitempty"`    // why, for most of that
+
+	Conditions
 }
 
 // Placement says who owns each partition, in few bytes.

@@ -37,6 +37,8 @@ type Readiness struct {
 	Impaired string
 	// Ordered has GET /readyz answer 200 all the same: the node waits for others that are started when it is ready.
 	Ordered bool
+	// Handover also has GET /readyz answer 200: the node was ready, and only waits for partitions or for the leadership to move.
+	Handover bool
 }
 
 // Reasons says what is missing; empty when the node is ready.
@@ -97,7 +99,7 @@ func (r Readiness) Ready() bool { return len(r.Reasons()) == 0 }
 func (h *handler) readyz(w http.ResponseWriter, _ *http.Request) {
 	r := h.Ready()
 	reasons := r.Reasons()
-	ready, status := len(reasons) == 0 || r.Ordered, http.StatusOK
+	ready, status := len(reasons) == 0 || r.Ordered || r.Handover, http.StatusOK
 	if !ready {
 		status = http.StatusServiceUnavailable
 	}

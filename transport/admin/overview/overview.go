@@ -104,6 +104,9 @@ type Config struct {
 	Security func() admin.Security
 	// Fetching counts the partitions of which this node's disk lacks messages that other disks have. Nil: none.
 	Fetching func() int
+	// Conditions returns what only this node knows about its health, and Diagnose judges a summary with all its rules. Both may be nil.
+	Conditions func() admin.Conditions
+	Diagnose   func(*admin.Summary, []dispatch.RuleStatus) admin.Health
 }
 
 // Service is safe for concurrent use. Without Run it remembers nothing.
@@ -143,6 +146,9 @@ func (s *Service) figures() figures {
 	}
 	if s.c.AppsOutOfMemory != nil {
 		f.Counts.AppsOutOfMemory = s.c.AppsOutOfMemory()
+	}
+	if s.c.Conditions != nil {
+		f.Counts.Conditions = s.c.Conditions()
 	}
 	if s.c.Fetching != nil {
 		f.Fetching = s.c.Fetching()
@@ -204,10 +210,24 @@ func (s *Service) Summary(ctx context.Context) admin.Summary {
 		rules, sum.RulesFrom = &own, self.Node
 	}
 	all := combined(*rules, tapsOf(status.Members, answers))
+	s.limits(&sum)
+	if s.c.Diagnose != nil {
+		sum.Health = s.c.Diagnose(&sum, all.delivered())
+	}
 	sum.RulesSet, sum.RulesFail = all.cut()
 	sum.Rules, _ = json.Marshal(all) // plain data
-	s.limits(&sum)
 	return sum
+}
+
+// Local returns a summary that has only this node's figures, and the rules that it delivers.
+func (s *Service) Local() (admin.Summary, []dispatch.RuleStatus) {
+	f, self := s.figures(), s.c.Cluster.Self()
+	rules := f.Taps
+	if f.Rules != nil {
+		rules = append(rules, f.Rules.Rules...)
+	}
+	own := admin.Member{Node: self.Node, Boot: self.Boot, Figures: &f.Counts, Security: f.Security}
+	return admin.Summary{TimeMs: time.Now().UnixMilli(), Reasons: s.c.Reasons(), Members: []admin.Member{own}}, rules
 }
 
 // Whole is nil when each live node says that its disk has all stored messages that it should have. Where a partition has just changed its

@@ -20,6 +20,9 @@ type Rules struct {
 type ruleStatus struct {
 	dispatch.RuleStatus
 	Owners int `json:"owners,omitempty"` // nodes whose counts these are the sum of; 0 for a rule that one node serves
+
+	State       dispatch.State `json:"state"`
+	StateDetail string         `json:"state_detail,omitempty"`
 }
 
 // Rules is how the rules fare as far as this node knows; of those that all nodes serve, each node tells its part.
@@ -53,7 +56,8 @@ func combined(sends dispatch.Status, taps map[string][]dispatch.RuleStatus) Rule
 			if sums[key] == nil {
 				sums[key] = &ruleStatus{RuleStatus: dispatch.RuleStatus{App: key.app, Rule: key.rule, Format: node[i].Format, Hook: node[i].Hook}}
 			}
-			sums[key].add(&node[i])
+			sums[key].Merge(&node[i])
+			sums[key].Owners++
 		}
 	}
 	first := len(out.Rules)
@@ -63,14 +67,31 @@ func combined(sends dispatch.Status, taps map[string][]dispatch.RuleStatus) Rule
 	slices.SortFunc(out.Rules[first:], func(a, b ruleStatus) int {
 		return cmp.Or(strings.Compare(a.App, b.App), strings.Compare(a.Rule, b.Rule))
 	})
+	for i := range out.Rules {
+		if r := &out.Rules[i]; out.Leading || r.Owners > 0 {
+			r.State, r.StateDetail = r.RuleStatus.State()
+		} else {
+			r.State, r.StateDetail = dispatch.StateUnknown, "no node is delivering"
+		}
+	}
 	return out
+}
+
+// delivered returns the rules whose state is known.
+func (r *Rules) delivered() (list []dispatch.RuleStatus) {
+	for i := range r.Rules {
+		if r.Rules[i].State != dispatch.StateUnknown {
+			list = append(list, r.Rules[i].RuleStatus)
+		}
+	}
+	return list
 }
 
 // cut leaves as many rules as a summary may have, those that fail first and then those whose events wait longest. It returns how many
 // there were, and how many of them fail.
 func (r *Rules) cut() (set, failing int) {
 	wait := func(one *ruleStatus) float64 {
-		if one.Paused || one.InBackoff || one.Failing {
+		if one.State == dispatch.StatePaused || one.State == dispatch.StateFailing {
 			return math.Inf(1)
 		}
 		return one.LagSeconds
@@ -86,31 +107,4 @@ func (r *Rules) cut() (set, failing int) {
 		r.Rules = r.Rules[:admin.RulesShown]
 	}
 	return set, failing
-}
-
-// add counts what another node did. The rule fails if it fails on any node, and the newest error is shown.
-func (r *ruleStatus) add(one *dispatch.RuleStatus) {
-	r.Owners++
-	r.Sent += one.Sent
-	r.Attempts += one.Attempts
-	r.Failures += one.Failures
-	r.Skipped += one.Skipped
-	r.Gaps += one.Gaps
-	r.Held += one.Held
-	r.InFlight += one.InFlight
-	r.InBackoff = r.InBackoff || one.InBackoff
-	r.Failing = r.Failing || one.Failing
-	r.Paused = r.Paused || one.Paused
-	for kind, n := range one.ByKind {
-		if r.ByKind == nil {
-			r.ByKind = map[dispatch.FailureKind]uint64{}
-		}
-		r.ByKind[kind] += n
-	}
-	if r.NextTry.IsZero() || !one.NextTry.IsZero() && one.NextTry.Before(r.NextTry) {
-		r.NextTry = one.NextTry
-	}
-	if one.LastError != "" && !one.ErrorTime.Before(r.ErrorTime) {
-		r.LastError, r.ErrorTime = one.LastError, one.ErrorTime
-	}
 }

@@ -35,6 +35,7 @@ type Checker struct {
 
 	stopping atomic.Bool
 	joining  atomic.Pointer[string] // what a new node still waits for, or nil
+	probe    probe
 }
 
 // New returns a Checker.

@@ -17,6 +17,7 @@ func (m *Monitor) Collectors() []prometheus.Collector {
 	list := append(cfg.Certs.Collectors(),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		admin.AppCollector(recorded.Open), admin.MemoryCollector(cfg.Accounting.Budget.Stats), admin.UsageFilesMissing(recorded.MissingFiles),
+		admin.HealthCollector(m.localHealth),
 		admin.NewCollector(admin.Sources{
 			Node: m.nodeStats, Log: m.logStats, Rules: m.ruleStats, Links: m.linkStats, Limits: m.limitStats, Traffic: m.trafficStats,
 			Clock: m.ClockStats, Certificates: cfg.Certs.Stats, Stored: cfg.Storage.Stats, Disk: cfg.Storage.DiskStats, FileStale: cfg.Catalog.FileStale,

@@ -47,6 +47,8 @@ type Monitor struct {
 
 	env *component.Env
 	cfg Config
+
+	shed, repairs increase
 }
 
 // New returns a Monitor that answers the requests of other nodes.
@@ -61,6 +63,7 @@ func New(env *component.Env, cfg Config) *Monitor {
 		Reasons:         func() []string { return cfg.Health.Readiness().Reasons() },
 		AppsOutOfMemory: cfg.Accounting.Budget.AppsAtShare,
 		Short:           func() []string { return env.Resources.Stats().Short() },
+		Conditions:      m.conditions, Diagnose: m.diagnose,
 	})
 	view.Serve(protocol.KindFigures, func(context.Context, []byte) ([]byte, error) { return m.Overview.Figures() })
 	view.Serve(protocol.KindAttachments, func(_ context.Context, request []byte) ([]byte, error) { return m.Overview.Attachments(request) })

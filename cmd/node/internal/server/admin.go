@@ -125,17 +125,12 @@ func handleDirectory(mux *http.ServeMux, dir string, h http.Handler) {
 func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 	cfg, stale := s.cfg, s.cfg.Health.Stale
 	return admin.New(admin.Config{
-		Version: s.env.Release, Ready: cfg.Health.Readiness, Stale: stale, Beside: index, Gatherer: s.Metrics, Logger: s.env.Logger,
+		Version: s.env.Release, Ready: cfg.Health.Probe, Stale: stale, Beside: index, Gatherer: s.Metrics, Logger: s.env.Logger,
 		Replay: cfg.Operator.Replay, Operations: cfg.Operator.Operations(), Stored: cfg.Storage.Admin(), Relay: cfg.Monitor.Relay,
 		List:        cfg.Gateway.InternalChannels().List,
 		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.Connections, End: cfg.Gateway.EndConnection},
-		Cluster: func() any {
-			return struct {
-				cluster.Status
-				Security admin.Security `json:"security"` // of this node
-				Stale    string         `json:"stale,omitempty"`
-			}{cfg.Monitor.Status(), cfg.Security(), stale()}
-		},
+		Cluster:     func() any { return s.status(nil) },
+		Health:      func(ctx context.Context) any { return s.status(new(cfg.Monitor.Health(ctx))) },
 		Rules: func() any {
 			return struct {
 				overview.Rules
@@ -143,6 +138,16 @@ func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 			}{cfg.Monitor.Overview.Rules(context.Background()), stale()}
 		},
 	})
+}
+
+// status is the response to GET /cluster.
+func (s *Server) status(health *admin.Health) any {
+	return struct {
+		Health *admin.Health `json:"health,omitempty"`
+		cluster.Status
+		Security admin.Security `json:"security"` // of this node
+		Stale    string         `json:"stale,omitempty"`
+	}{health, s.cfg.Monitor.Status(), s.cfg.Security(), s.cfg.Health.Stale()}
 }
 
 // AccessOf returns who may use the admin listener, according to validated settings.

@@ -10,7 +10,7 @@ const waiting = (r) => (r.owners ? [r.held, 'channel'] : [r.lag, 'event']);
 const failureKinds = { connect: 'connection failed', timeout: 'timeout', broken: 'connection lost', status: 'error status', answer: 'invalid response' };
 
 const figures = [
-  ['Waiting', (r) => { const [n, what] = waiting(r); return `${count(n)} ${what}${n === 1 ? '' : 's'}`; }],
+  ['Waiting', (r) => { const [n, what] = waiting(r); return `${count(n)} ${what}${n === 1 ? '' : 's'}${r.parked_events ? `, ${count(r.parked_events)} parked` : ''}`; }],
   ['Lag', (r) => (r.leading && !r.owners ? span(r.lag_seconds) : '–')],
   ['Delivered', (r) => count(r.sent)],
   ['Cursor (seq)', (r) => (r.owners ? '–' : count(r.cursor))],
@@ -20,15 +20,12 @@ const figures = [
   ['Skipped', (r) => count(r.skipped)],
 ];
 
-// judge is [level, text] of a rule.
+const levels = { healthy: 'good', failing: 'bad', paused: 'bad' };
+
+// judge is [level, text] of the state that the node reports for a rule.
 export function judge(r) {
-  if (r.paused) return ['bad', `paused: the target returned 410 Gone; next attempt ${when(Date.parse(r.next_attempt))}`];
-  if (r.hook) return r.failing ? ['bad', 'failing'] : ['good', 'healthy'];
-  if (r.parked_channels && !r.failing && !r.parked_full) return ['warn', `${count(r.parked_channels)} channel${r.parked_channels === 1 ? '' : 's'} parked`];
-  if (r.in_backoff) return ['bad', 'failing, retrying'];
-  if (!r.leading && !r.owners) return ['warn', 'no node is delivering'];
-  if (r.lag_seconds > 5) return ['warn', 'behind'];
-  return ['good', 'up to date'];
+  const next = r.paused && `next attempt ${when(Date.parse(r.next_attempt))}`;
+  return [levels[r.state] ?? 'warn', [r.state ?? 'unknown', r.state_detail, next].filter(Boolean).join(', ')];
 }
 
 // rulesOf are the rules of a summary, those that fail first.

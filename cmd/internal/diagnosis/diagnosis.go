@@ -1,0 +1,271 @@
+// Package diagnosis computes the health of a cluster from facts, without I/O. The CLI, the dashboard, the metrics and the alerts all show
+// its result, and none of them judges facts on its own.
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"innkeeper/cluster"
+	"innkeeper/cluster/topology"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/dispatch"
+)
+
+// Facts is what one node knows or has gathered. Only Cluster is required.
+type Facts struct {
+	Cluster cluster.Status
+	// Summary has the limits, and the members that were asked for their figures. A member without figures did not respond.
+	Summary admin.Summary
+	Rules   []dispatch.RuleStatus // that are being delivered
+}
+
+// kind is a type of problem.
+type kind struct {
+	name     string
+	severity admin.Severity
+	plural   string // follows a number
+}
+
+// The kinds of problems. Their names are part of the admin API and the metrics.
+var (
+	noQuorum           = kind{"no_quorum", admin.Error, ""}
+	noLeader           = kind{"no_leader", admin.Error, ""}
+	nodeDown           = kind{"node_down", admin.Error, "nodes are down"}
+	noLease            = kind{"no_lease", admin.Error, "nodes have no lease"}
+	diskFailing        = kind{"disk_failing", admin.Error, "nodes have a disk problem"}
+	lowResources       = kind{"low_resources", admin.Error, "nodes are low on resources"}
+	dataDamaged        = kind{"data_damaged", admin.Error, "nodes have damaged messages"}
+	certificateExpired = kind{"certificate_expired", admin.Error, "certificates are missing or have expired"}
+	unowned            = kind{"partitions_unowned", admin.Error, ""}
+	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}
+	rulePaused         = kind{"rule_paused", admin.Error, "rules are paused"}
+
+	nodeUnreachable     = kind{"node_unreachable", admin.Warning, "nodes are unreachable"}
+	nodeUnresponsive    = kind{"node_unresponsive", admin.Warning, "nodes are not responding"}
+	nodeImpaired        = kind{"node_impaired", admin.Warning, "nodes are impaired"}
+	nodeOverloaded      = kind{"node_overloaded", admin.Warning, "nodes are overloaded"}
+	nodeNotReady        = kind{"node_not_ready", admin.Warning, ""}
+	linkRelayed         = kind{"link_relayed", admin.Warning, "links are relayed"}
+	linkSlow            = kind{"link_slow", admin.Warning, "links are slow"}
+	diskLow             = kind{"disk_low", admin.Warning, "nodes are low on disk space"}
+	clockOffset         = kind{"clock_offset", admin.Warning, "clocks are wrong"}
+	clocksDisagree      = kind{"clocks_disagree", admin.Warning, ""}
+	underReplicated     = kind{"under_replicated", admin.Warning, ""}
+	placement           = kind{"placement", admin.Warning, "placement goals are not met"}
+	configDiffers       = kind{"config_differs", admin.Warning, "nodes have other apps"}
+	certificateExpiring = kind{"certificate_expiring", admin.Warning, "certificates expire soon"}
+	noSecret            = kind{"no_secret", admin.Warning, ""}
+	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
+	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
+
+	nodeStopped      = kind{"node_stopped", admin.Info, "nodes are stopping or have stopped"}
+	cpuStarved       = kind{"cpu_starved", admin.Info, "nodes were starved of CPU"}
+	dataRepaired     = kind{"data_repaired", admin.Info, "nodes found damaged data"}
+	configStale      = kind{"config_stale", admin.Info, "configuration files are stale"}
+	limitExceeded    = kind{"limit_exceeded", admin.Info, "limits are exceeded"}
+	limitApproaching = kind{"limit_approaching", admin.Info, "limits are nearly reached"}
+)
+
+var severities = []admin.Severity{admin.Error, admin.Warning, admin.Info}
+
+// AllProblems is the limit for Assess that summarizes nothing.
+const AllProblems = 1<<31 - 1
+
+// Assess returns the health of a cluster. It lists at most perKind problems of each kind, and one more that counts the rest.
+func Assess(f Facts, perKind int) admin.Health {
+	a := &assessment{Facts: f, perKind: perKind, counts: map[kind]int{}, labels: labels(f.Cluster.Members)}
+	a.availability()
+	status := admin.Healthy
+	if len(a.problems) > 0 {
+		status = admin.Unavailable
+	}
+	a.nodes()
+	a.partitions()
+	a.configuration()
+	a.rules()
+	if reasons := f.Summary.Reasons; len(reasons) > 0 && !a.serious() {
+		a.add(nodeNotReady, admin.Problem{
+			Node: f.Cluster.Node, Summary: a.node(f.Cluster.Node) + " is not ready", Detail: strings.Join(reasons, ", "), Remedy: "if that lasts, see its log",
+		})
+	}
+	a.limits()
+	for _, k := range a.truncated {
+		a.problems = append(a.problems, admin.Problem{
+			Kind: k.name, Severity: k.severity, Summary: fmt.Sprintf("%d %s in total", a.counts[k], k.plural), Remedy: "the metric innkeeper_health_problem lists all of them",
+		})
+	}
+	slices.SortStableFunc(a.problems, func(x, y admin.Problem) int {
+		return slices.Index(severities, x.Severity) - slices.Index(severities, y.Severity)
+	})
+	if status == admin.Healthy && a.serious() {
+		status = admin.Degraded
+	}
+	return admin.Health{Status: status, Problems: append([]admin.Problem{}, a.problems...)}
+}
+
+type assessment struct {
+	Facts
+	perKind   int
+	labels    map[string]string
+	problems  []admin.Problem
+	counts    map[kind]int
+	truncated []kind
+}
+
+func (a *assessment) add(k kind, p admin.Problem) {
+	switch a.counts[k]++; {
+	case a.counts[k] <= a.perKind:
+		p.Kind, p.Severity = k.name, k.severity
+		a.problems = append(a.problems, p)
+	case a.counts[k] == a.perKind+1:
+		a.truncated = append(a.truncated, k)
+	}
+}
+
+// serious reports whether a problem so far is worse than Info.
+func (a *assessment) serious() bool {
+	return slices.ContainsFunc(a.problems, func(p admin.Problem) bool { return p.Severity != admin.Info })
+}
+
+// Votes counts the voters, and those to which the node has no link. The committed membership would not do, because no node is declared dead
+// without a quorum.
+func Votes(s cluster.Status) (voters, unreachable int) {
+	seen := map[string]bool{}
+	for _, m := range s.Members {
+		if m.State != "dead" && (m.Link == "self" || m.Link == "up") {
+			seen[m.Node] = true
+		}
+	}
+	for _, server := range s.Servers {
+		if server.Voter {
+			voters++
+			if !seen[server.Node] {
+				unreachable++
+			}
+		}
+	}
+	return voters, unreachable
+}
+
+func (a *assessment) availability() {
+	voters, unreachable := Votes(a.Cluster)
+	switch missing := voters/2 + 1 - (voters - unreachable); {
+	case voters > 0 && missing > 0:
+		a.add(noQuorum, admin.Problem{
+			Summary: "the cluster has no quorum", Detail: fmt.Sprintf("%d of its %d voters are unreachable", unreachable, voters),
+			Remedy: fmt.Sprintf("start %d of them, or repair the network between them", missing),
+		})
+	case a.Cluster.Leader == "":
+		a.add(noLeader, admin.Problem{
+			Summary: "the cluster has no leader", Detail: "it is starting, electing one, or this node is cut off from the others", Remedy: "if that lasts, ask another node",
+		})
+	}
+}
+
+func (a *assessment) partitions() {
+	s, n := &a.Cluster, 0
+	for _, p := range s.Table {
+		if p.Owner == "" {
+			n++
+		}
+	}
+	if n > 0 {
+		a.add(unowned, admin.Problem{Summary: partitionsHave(n) + " no owner", Remedy: "if that lasts, see the leader's log"})
+	}
+	if r := s.Replication; r != nil && r.UnderReplicated > 0 {
+		a.add(underReplicated, admin.Problem{
+			Summary: partitionsHave(r.UnderReplicated) + " too few in-sync replicas", Detail: "another failure may lose messages", Remedy: "if that lasts, check the links between the nodes",
+		})
+	}
+	for _, text := range s.TopologyProblems {
+		a.add(placement, admin.Problem{Summary: "the cluster cannot meet its placement goals", Detail: text, Remedy: "check node.zone, node.region and the cluster settings of all nodes"})
+	}
+	level, outlooks := topology.Zone, s.Zones
+	if s.Survive == topology.Region {
+		level, outlooks = topology.Region, s.Regions
+	}
+	for _, o := range outlooks {
+		if !o.Survives && len(outlooks) >= topology.MinDomains {
+			a.add(placement, admin.Problem{
+				Summary: fmt.Sprintf("the cluster would not survive the loss of %s %s", level, o.Name()),
+				Remedy:  fmt.Sprintf("check that all nodes run and set node.%s, and that channels.replicas is at least 1", level),
+			})
+		}
+	}
+}
+
+func partitionsHave(n int) string {
+	if n == 1 {
+		return "1 partition has"
+	}
+	return fmt.Sprintf("%d partitions have", n)
+}
+
+// configuration reports files that differ. After config apply they are ignored, but before it they make nodes accept different keys.
+func (a *assessment) configuration() {
+	for _, id := range a.Cluster.Differ {
+		if len(a.Cluster.StaleFiles) == 0 {
+			a.add(configDiffers, admin.Problem{Node: id, Summary: "other apps are in effect on " + a.node(id), Remedy: "run: innkeeper config apply FILE"})
+		} else {
+			a.add(configStale, admin.Problem{
+				Node: id, Summary: "the configuration file of " + a.node(id) + " differs from the applied apps", Remedy: "update the file, or run: innkeeper config apply FILE",
+			})
+		}
+	}
+}
+
+func (a *assessment) rules() {
+	for i := range a.Rules {
+		r := &a.Rules[i]
+		state, detail := r.State()
+		k, command := ruleFailing, "attempts"
+		switch state {
+		case dispatch.StateHealthy:
+			continue
+		case dispatch.StatePaused:
+			k = rulePaused
+		case dispatch.StateDegraded:
+			if k = ruleDegraded; r.ParkedChannels > 0 {
+				command = "parked"
+			}
+		default:
+			detail = cmp.Or(fmt.Sprintf("%.300s", strings.Join(strings.Fields(r.LastError), " ")), detail)
+		}
+		a.add(k, admin.Problem{
+			App: r.App, Rule: r.Rule, Summary: fmt.Sprintf("rule %s of app %s is %s", r.Rule, r.App, state), Detail: detail,
+			Remedy: fmt.Sprintf("check its target, and run: innkeeper rules %s %s %s", command, r.App, r.Rule),
+		})
+	}
+}
+
+// limitsNamed is how many limits of one level are listed by name. More of them become a single problem.
+const limitsNamed = 2
+
+func (a *assessment) limits() {
+	for _, c := range []struct {
+		kind
+		level, text string
+		total       int
+	}{
+		{limitExceeded, "exceeded", "exceeded", a.Summary.LimitsOver},
+		{limitApproaching, "approaching", "nearly reached", a.Summary.LimitsNear},
+	} {
+		if c.total > limitsNamed {
+			a.add(c.kind, admin.Problem{Summary: fmt.Sprintf("%d %s", c.total, c.plural), Remedy: "to see them, run: innkeeper limits list"})
+			continue
+		}
+		for _, l := range a.Summary.Limits {
+			if scope := l.Scope + "/" + l.ID; l.Level == c.level {
+				a.add(c.kind, admin.Problem{
+					Scope: scope, Summary: fmt.Sprintf("limit %s of %s %s is %s", l.Limit, l.Scope, l.ID, c.text), Remedy: "to review it, run: innkeeper limits get " + scope,
+				})
+			}
+		}
+	}
+}
+
+func milliseconds(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -1,0 +1,128 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"innkeeper/cluster"
+	"innkeeper/cluster/diskhealth"
+	"innkeeper/cluster/topology"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/dispatch"
+)
+
+const hour = int64(time.Hour / time.Millisecond)
+
+// well returns the facts of a healthy cluster of the nodes a, b and c, as a sees them.
+func well() Facts {
+	f := Facts{Cluster: cluster.Status{Node: "a", Leader: "a", LeaseMs: 1}, Summary: admin.Summary{TimeMs: 1000 * hour}}
+	for _, id := range []string{"a", "b", "c"} {
+		f.Cluster.Members = append(f.Cluster.Members, cluster.MemberStatus{Node: id, Boot: id, Name: "fra-" + id, State: "alive", Link: "up"})
+		f.Cluster.Servers = append(f.Cluster.Servers, cluster.ServerStatus{Node: id, Voter: true})
+		f.Summary.Members = append(f.Summary.Members, admin.Member{Node: id, Boot: id, Figures: &admin.Figures{}, Security: &admin.Security{Secret: "closed"}})
+	}
+	f.Rules = []dispatch.RuleStatus{{App: "shop", Rule: "state"}}
+	return f
+}
+
+func TestAssess(t *testing.T) {
+	certificate := func(hoursLeft int64) func(*Facts) {
+		return func(f *Facts) {
+			s := f.Summary.Members[1].Security
+			s.TLS, s.FromMs, s.UntilMs = true, f.Summary.TimeMs+(hoursLeft-24)*hour, f.Summary.TimeMs+hoursLeft*hour
+		}
+	}
+	zones := []topology.Outlook{{Zone: "x"}, {Zone: "y", Survives: true}, {Zone: "z", Survives: true}}
+	for _, c := range []struct {
+		name   string
+		change func(*Facts)
+		want   string // the status and the kinds
+		text   string
+	}{
+		{"all well", func(*Facts) {}, "healthy", ""},
+		{"a removed node", func(f *Facts) {
+			f.Cluster.Members = append(f.Cluster.Members, cluster.MemberStatus{Node: "d", State: "dead"})
+		}, "healthy", ""},
+		{"a former boot", func(f *Facts) {
+			f.Cluster.Members = append(f.Cluster.Members, cluster.MemberStatus{Node: "c", Boot: "old", State: "dead", Link: "up"})
+			f.Summary.Members = append(f.Summary.Members, admin.Member{Node: "c", Boot: "old"})
+		}, "healthy", ""},
+		{"a dead node", func(f *Facts) {
+			f.Cluster.Members[2].State, f.Summary.Members[1].Figures.Unlinked = "dead", []string{"c"}
+		},
+			"degraded node_down", "node fra-c is down; start it, or if it is permanently lost, run: innkeeper cluster remove c"},
+		{"a shared name", func(f *Facts) { f.Cluster.Members[2].State, f.Cluster.Members[2].Name = "dead", "fra-a" }, "degraded node_down", "node fra-a (c) is down"},
+		{"a broken link", func(f *Facts) {
+			f.Cluster.Members[2].Link, f.Summary.Members[2].Figures, f.Summary.Members[1].Figures.Unlinked = "down", nil, []string{"c"}
+		}, "degraded node_unreachable", "node fra-c is unreachable from node fra-a"},
+		{"a relay between others", func(f *Facts) {
+			f.Summary.Members[1].Figures.Relays, f.Summary.Members[2].Figures.Relays = map[string]string{"c": "a"}, map[string]string{"b": "a"}
+		}, "degraded link_relayed", "node fra-b reaches node fra-c only through node fra-a"},
+		{"a silent node", func(f *Facts) { f.Summary.Members[1].Figures = nil }, "degraded node_unresponsive", "node fra-b is not responding"},
+		{"another node has no lease", func(f *Facts) { f.Summary.Members[1].Figures.NoLease = true }, "degraded no_lease", "node fra-b has no lease"},
+		{"no quorum", func(f *Facts) { f.Cluster.Members[1].Link, f.Cluster.Members[2].Link = "down", "down" },
+			"unavailable no_quorum node_unreachable node_unreachable", "2 of its 3 voters are unreachable; start 1 of them"},
+		{"no leader", func(f *Facts) { f.Cluster.Leader = "" }, "unavailable no_leader", ""},
+		{"no replica", func(f *Facts) { f.Cluster.Replication = &cluster.ReplicationStatus{UnderReplicated: 2} }, "degraded under_replicated", "2 partitions have too few"},
+		{"a wrong clock", func(f *Facts) { f.Cluster.Members[1].ClockOffsetMs = new(-2 * hour) }, "degraded clock_offset", "node fra-b is off by 2h0m0s"},
+		{"a full disk", func(f *Facts) { f.Cluster.Members[1].Disk = "full" }, "degraded disk_failing", "the disk of node fra-b is almost full"},
+		{"a node that left because of its disk", func(f *Facts) { f.Cluster.Members[1].State, f.Cluster.Members[1].Disk = "dead", "stalled" }, "degraded node_down disk_failing", ""},
+		{"two zones cannot do better", func(f *Facts) { f.Cluster.Zones = zones[:2] }, "healthy", ""},
+		{"three zones can", func(f *Facts) { f.Cluster.Zones = zones }, "degraded placement", "loss of zone x;"},
+		{"regions that are no goal", func(f *Facts) { f.Cluster.Regions = zones }, "healthy", ""},
+		{"regions that are", func(f *Facts) {
+			f.Cluster.Survive, f.Cluster.Regions = topology.Region, []topology.Outlook{{Region: "eu"}, {Survives: true}, {Survives: true}}
+		}, "degraded placement", "loss of region eu;"},
+		{"a certificate for a day, before its last quarter", certificate(7), "healthy", ""},
+		{"in its last quarter", certificate(5), "degraded certificate_expiring", ""},
+		{"after its end", certificate(-1), "degraded certificate_expired", ""},
+		{"no certificate", func(f *Facts) { f.Summary.Members[1].Security.TLS = true }, "degraded certificate_expired", "has no certificate"},
+		{"no secret", func(f *Facts) { f.Summary.Members[1].Security.Secret = "open" }, "degraded no_secret", ""},
+		{"a failing rule", func(f *Facts) { f.Rules[0].Failing, f.Rules[0].LastError = true, "answered\n500" },
+			"degraded rule_failing", "rule state of app shop is failing: answered 500; check its target, and run: innkeeper rules attempts shop state"},
+		{"a parked channel", func(f *Facts) { f.Rules[0].ParkedChannels, f.Rules[0].InBackoff, f.Rules[0].LagSeconds = 1, true, 360 },
+			"degraded rule_degraded", "is degraded: 1 channel parked"},
+		{"a customer over a quota", func(f *Facts) {
+			f.Summary.LimitsOver, f.Summary.Limits = 1, []admin.LimitState{{Scope: "app", ID: "shop", Limit: "channels", Level: "exceeded"}}
+		}, "healthy limit_exceeded", "limit channels of app shop is exceeded"},
+		{"many of them", func(f *Facts) { f.Summary.LimitsOver = 500 }, "healthy limit_exceeded", "500 limits are exceeded"},
+		{"the worst comes first", func(f *Facts) {
+			f.Summary.Members[0].Figures.StalledMs, f.Cluster.Members[1].Disk, f.Rules[0].Paused = 2000, "low", true
+		}, "degraded rule_paused disk_low cpu_starved", ""},
+		{"not ready for another reason", func(f *Facts) { f.Summary.Reasons = []string{"it is new"} }, "degraded node_not_ready", "it is new"},
+	} {
+		f := well()
+		c.change(&f)
+		h := Assess(f, AllProblems)
+		got := h.Status
+		for _, p := range h.Problems {
+			got += " " + p.Kind
+			if p.Remedy == "" || p.Severity == "" {
+				t.Errorf("%s: %+v lacks a remedy or a severity", c.name, p)
+			}
+		}
+		if got != c.want || !strings.Contains(fmt.Sprint(h.Problems), c.text) {
+			t.Errorf("%s: got %s %q, want %s and %q", c.name, got, h.Problems, c.want, c.text)
+		}
+	}
+}
+
+func TestManyProblemsAreCounted(t *testing.T) {
+	f := well()
+	for i := range 1000 {
+		f.Rules = append(f.Rules, dispatch.RuleStatus{App: fmt.Sprint(i), Failing: true})
+	}
+	if p := Assess(f, 10).Problems; len(p) != 11 || p[10].Summary != "1000 rules are failing in total" {
+		t.Errorf("got %q", p)
+	}
+}
+
+func TestEveryDiskConditionHasAText(t *testing.T) {
+	for _, condition := range diskhealth.ConditionNames()[1:] {
+		if diskTexts[condition] == "" {
+			t.Errorf("%s has none", condition)
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"innkeeper/cmd/internal/diagnosis"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/dispatch"
+)
+
+const (
+	// problemsPerKind limits the lists that people read.
+	problemsPerKind = 10
+	// slowLink is the queueing delay from which a link is reported.
+	slowLink = time.Second
+
+	sampleEvery = 2 * time.Second
+	// These are how long a node reports that it has shed load, and that it has found damaged data.
+	overloadShown, repairShown = 10 * time.Second, time.Hour
+)
+
+// Health asks all nodes, and returns the health of the cluster.
+func (m *Monitor) Health(ctx context.Context) admin.Health { return m.Overview.Summary(ctx).Health }
+
+func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.Health {
+	return diagnosis.Assess(diagnosis.Facts{Cluster: m.Status(), Summary: *s, Rules: rules}, problemsPerKind)
+}
+
+// localHealth asks no other node, so that a scrape never waits for one. Together, the scrapes of all nodes cover the cluster.
+func (m *Monitor) localHealth() admin.Health {
+	s, rules := m.Overview.Local()
+	return diagnosis.Assess(diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules}, diagnosis.AllProblems)
+}
+
+// Run notices increases of the counters that indicate a problem, until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	tick := time.NewTicker(sampleEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		overload, log := m.overload(), m.cfg.View.Store.Stats()
+		corruptions, _ := m.cfg.Storage.Messages.Damage()
+		m.shed.observe(overload.PublishesRejected + overload.DeliveriesSkipped)
+		m.repairs.observe(corruptions + log.StaleDetected + log.DamageDiscarded)
+	}
+}
+
+func (m *Monitor) overload() admin.OverloadStats {
+	return m.cfg.Plane.OverloadCollector(m.cfg.View.Cluster)()
+}
+
+func (m *Monitor) conditions() admin.Conditions {
+	links := m.cfg.View.Cluster
+	c := admin.Conditions{NoLease: !links.LeaseHeld(), Overloaded: m.shed.within(overloadShown), Repaired: m.repairs.within(repairShown)}
+	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
+	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
+	for node, backlog := range links.Congestion().Backlogs() {
+		if backlog.Delay >= slowLink {
+			c.SlowLinks = append(c.SlowLinks, node)
+		}
+	}
+	slices.Sort(c.SlowLinks)
+	return c
+}
+
+// increase remembers when a counter last changed.
+type increase struct {
+	mu    sync.Mutex
+	value uint64
+	at    time.Time
+}
+
+func (i *increase) observe(value uint64) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if value > i.value {
+		i.at = time.Now()
+	}
+	i.value = value
+}
+
+func (i *increase) within(d time.Duration) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return !i.at.IsZero() && time.Since(i.at) < d
+}

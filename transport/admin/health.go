@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// The values of Health.Status.
+const (
+	Healthy     = "healthy"     // no problem is worse than Info
+	Degraded    = "degraded"    // the cluster serves clients, but has a problem
+	Unavailable = "unavailable" // the cluster has no quorum or no leader
+)
+
+// Severity says how urgent a problem is.
+type Severity string
+
+// The severities.
+const (
+	Error   Severity = "error"   // something does not work
+	Warning Severity = "warning" // something is slow or at risk
+	Info    Severity = "info"    // normal operation, such as a customer at a limit
+)
+
+// Health is the state of a cluster, with its problems from the most to the least severe.
+type Health struct {
+	Status   string    `json:"status"`
+	Problems []Problem `json:"problems"`
+}
+
+// Problem is one finding. Its texts can contain names and errors that users or targets chose.
+type Problem struct {
+	Kind     string   `json:"kind"` // stable, for programs and alerts
+	Severity Severity `json:"severity"`
+	Summary  string   `json:"summary"`
+	Detail   string   `json:"detail,omitempty"`
+	Remedy   string   `json:"remedy"`
+
+	// These say what the problem is about, where that applies.
+	Node  string `json:"node,omitempty"`
+	App   string `json:"app,omitempty"`
+	Rule  string `json:"rule,omitempty"`
+	Scope string `json:"scope,omitempty"` // of a limit: app/ID or account/ID
+}
+
+// String returns the problem as one line.
+func (p Problem) String() string {
+	if p.Detail == "" {
+		return p.Summary + "; " + p.Remedy
+	}
+	return p.Summary + ": " + p.Detail + "; " + p.Remedy
+}
+
+// Conditions are facts about a node that only the node itself knows. Older versions report none.
+type Conditions struct {
+	NoLease      bool              `json:"no_lease,omitempty"`
+	Unlinked     []string          `json:"unlinked,omitempty"`   // live members to which it has no link
+	Relays       map[string]string `json:"relays,omitempty"`     // by member, the node that relays the link to it
+	SlowLinks    []string          `json:"slow_links,omitempty"` // members for which frames wait too long
+	Overloaded   bool              `json:"overloaded,omitempty"` // it has just rejected publishes or skipped deliveries
+	Repaired     bool              `json:"repaired,omitempty"`   // it has recently found damaged or outdated data
+	Unrepairable int               `json:"unrepairable,omitempty"`
+}
+
+var (
+	healthStatus  = desc("health_status", "1 for the status of the cluster as this node sees it, 0 for the others: healthy, degraded or unavailable.", "status")
+	healthProblem = desc("health_problem", "1 for each problem that this node knows without asking the others. Labels that do not apply are empty.", "kind", "severity", "node", "app", "rule")
+)
+
+// HealthCollector exports Health, read at each scrape.
+type HealthCollector func() Health
+
+// Describe implements prometheus.Collector. It sends nothing, because the problems vary.
+func (HealthCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (read HealthCollector) Collect(out chan<- prometheus.Metric) {
+	h := read()
+	for _, status := range []string{Healthy, Degraded, Unavailable} {
+		gauge(out, healthStatus, one(h.Status == status), status)
+	}
+	seen := map[[5]string]bool{}
+	for _, p := range h.Problems {
+		if labels := [5]string{p.Kind, string(p.Severity), p.Node, p.App, p.Rule}; !seen[labels] {
+			seen[labels] = true
+			gauge(out, healthProblem, 1, labels[:]...)
+		}
+	}
+}
