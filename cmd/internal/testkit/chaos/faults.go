@@ -42,11 +42,21 @@ func injecting(name string, faults ...fault) faultScenario {
 			if !f.lead {
 				b.nodes[0] = (leader.index + 1) % len(in.striker.ps.procs)
 			}
-			if err := in.inject(ctx, b); err != nil {
+			// Not all damage to a file is detectable, and a node restarts too quickly for a reliable check. See `chaos status`.
+			if f.kind.needsVolume() || f.offset != 0 || f.kind == stalling {
+				b.watch = in.striker.ps.watchStatus(ctx, b)
+			}
+			if err = in.inject(ctx, b); err == nil && b.watch != nil {
+				_, err = b.watch.result()
+			}
+			if err != nil {
 				return err
 			}
 		}
-		return nil
+		if err := in.prepare(ctx); err != nil {
+			return err
+		}
+		return in.striker.ps.awaitHealthyStatus(ctx)
 	}}
 }
 

@@ -109,7 +109,7 @@ func (in *injector) degrade(ctx context.Context, b *blow, p *proc) (err error) {
 	}
 	defer in.striker.note(b, checker.Cut)()
 	defer in.load.BeginFault(p.Name, b.title(), limit)()
-	pass(ctx, b.lasts)
+	b.sustain(ctx)
 	err = undo()
 	b.to = time.Now()
 	return errors.Join(err, in.striker.serving(ctx, p))

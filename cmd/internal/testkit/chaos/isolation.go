@@ -166,6 +166,7 @@ func (t trial) tell(ctx context.Context, c *campaign) (string, error) {
 	b := &blow{fault: fault{kind: t.kind, lasts: t.lasts}, nodes: []int{victim.index}}
 	c.striker.blows = append(c.striker.blows, b)
 	w := watchTable(others[0], victim.id)
+	b.watch = c.ps.watchStatus(ctx, b)
 	c.striker.strike(ctx, b)
 	c.calm = b.to
 	takeover := w.end()
@@ -182,7 +183,8 @@ func (t trial) tell(ctx context.Context, c *campaign) (string, error) {
 	}
 	said := fmt.Sprintf("the majority took over %.2f s after it began; counts agree %.2f s after its end", takeover.seen.Sub(b.from).Seconds(), converged.Seconds())
 	about, err := t.away(c, b, sleeper, takeover)
-	return about + "; " + said, errors.Join(err, t.events(c, here, there))
+	named, unnamed := b.watch.result()
+	return about + "; " + said + "; " + named, errors.Join(err, t.events(c, here, there), unnamed, c.ps.awaitHealthyStatus(ctx))
 }
 
 // cast chooses the node to isolate.

@@ -10,6 +10,7 @@
 //	chaos upgrade            every node replaced by one of another version, and back, under the same
 //	chaos campaign           a seeded schedule of faults under clients that come and go
 //	chaos faults             one scenario per fault of a clock, a disk or a file; checks that the fault stays on its node (G10)
+//	chaos status             every kind of fault on a new cluster; the status must name it within 30 s, and be healthy afterwards
 //	chaos overload           one app overloads links with a bandwidth limit; checks that another app is still served (G12)
 //	chaos capture            all that nodes, clients, an operator and a receiver send each other is recorded: with TLS and a secret
 //	                         nothing in it can be read
@@ -118,6 +119,9 @@ func main() {
 	if flag.Arg(0) == "rolling" {
 		os.Exit(rollingMain(*bin, flag.Args()[1:]))
 	}
+	if flag.Arg(0) == "status" {
+		os.Exit(statusMain(*bin, flag.Args()[1:]))
+	}
 	if flag.Arg(0) == "upgrade" {
 		os.Exit(upgradeMain(*bin, flag.Args()[1:]))
 	}
@@ -125,7 +129,7 @@ func main() {
 		os.Exit(workersMain(*bin, flag.Args()[1:]))
 	}
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"memory\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\", \"soak\", \"upgrade\" and \"workers\"\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; there are \"campaign\", \"capture\", \"continuity\", \"faults\", \"freeze\", \"gateways\", \"isolation\", \"memory\", \"overload\", \"pods\", \"regions\", \"repartition\", \"rolling\", \"soak\", \"status\", \"upgrade\" and \"workers\"\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	n := 2000

@@ -159,7 +159,8 @@ func (s *stage) killGateway(ctx context.Context, isLeader, isOwner bool) (string
 	if last > vacateDelay+3*time.Second {
 		return "", fmt.Errorf("too late: %s", measured)
 	}
-	return measured, nil
+	_, err = s.ps.watchStatus(ctx, &blow{fault: fault{kind: kill}, nodes: []int{a.index}}).result()
+	return measured, err
 }
 
 // killAll kills all nodes while events wait for a receiver that is down, starts them again, and lets half of the
@@ -236,7 +237,7 @@ func killAll(ctx context.Context, s *stage) (string, error) {
 			return "", fmt.Errorf("event %d (%s %s) was committed as %s before the stop and did not arrive under that id", e.Seq, e.Type, e.Channel, e.ID)
 		}
 	}
-	return fmt.Sprintf("%d occupied kept, %d undelivered arrived with their ids, %d vacated, serving again after %.2f s", len(all), n, len(away), up.Seconds()), nil
+	return fmt.Sprintf("%d occupied kept, %d undelivered arrived with their ids, %d vacated, serving again after %.2f s", len(all), n, len(away), up.Seconds()), s.ps.awaitHealthyStatus(ctx)
 }
 
 // expect judges the receiver's log: each occupied name has exactly one occupied, each vacated name exactly one vacated after

@@ -22,6 +22,8 @@ type blow struct {
 	from, to time.Time // begun, taken back
 	ready    time.Time // all nodes hit were ready again
 	wrong    string    // what did not go as it must
+
+	watch *statusWatch // nil unless the status must name the fault
 }
 
 const (
@@ -186,7 +188,7 @@ func (s *striker) strike(ctx context.Context, b *blow) {
 	switch b.kind {
 	case hookFails, hookHangs, hookCuts:
 		s.recv.answer(map[kind]mood{hookFails: fails, hookHangs: hangs, hookCuts: cuts}[b.kind])
-		pass(ctx, b.lasts)
+		b.sustain(ctx)
 		s.recv.answer(takes)
 		b.to = time.Now()
 		b.ready = b.to
@@ -278,10 +280,17 @@ func (s *striker) kill(ctx context.Context, b *blow) error {
 		procs = append(procs, s.ps.procs[i])
 	}
 	s.ps.kill9(procs...)
-	pass(ctx, b.lasts)
+	if len(procs) < len(s.ps.procs) {
+		b.sustain(ctx)
+	} else {
+		pass(ctx, b.lasts)
+	}
 	var err error
 	for _, p := range procs {
 		err = errors.Join(err, s.restart(p))
+		if b.watch != nil { // after a power cut, the first node reports the missing quorum
+			<-b.watch.done
+		}
 	}
 	over()
 	return err
@@ -292,7 +301,7 @@ func (s *striker) pause(ctx context.Context, b *blow) error {
 	over := s.note(b, checker.Paused)
 	defer over()
 	err := p.Signal(syscall.SIGSTOP)
-	pass(ctx, b.lasts)
+	b.sustain(ctx)
 	return errors.Join(err, p.Signal(syscall.SIGCONT))
 }
 
@@ -321,7 +330,7 @@ func (s *striker) leaves(ctx context.Context, b *blow, p *proc) error {
 		err = fmt.Errorf("%s has not ended %v after %s", p.Name, exitMax, b.kind)
 		s.ps.kill9(p)
 	}
-	pass(ctx, b.lasts)
+	b.sustain(ctx)
 	return errors.Join(err, s.restart(p))
 }
 
@@ -350,6 +359,9 @@ func (s *striker) fill(ctx context.Context, b *blow) error {
 	ended := false
 	if errors.Is(err, syscall.ENOSPC) {
 		err = nil
+	}
+	if b.watch != nil {
+		<-b.watch.done
 	}
 	select {
 	case <-p.Gone():
@@ -410,7 +422,7 @@ func (s *striker) disconnect(ctx context.Context, b *blow) error {
 	if err != nil {
 		return err
 	}
-	pass(ctx, b.lasts)
+	b.sustain(ctx)
 	return undo()
 }
 
