@@ -155,6 +155,13 @@ search:
 // until waits for a line of the program.
 func (e *example) until(want string) {
 	e.t.Helper()
+	e.untilMatch("^" + regexp.QuoteMeta(want) + "$")
+}
+
+// untilMatch waits for a line that matches a pattern.
+func (e *example) untilMatch(want string) {
+	e.t.Helper()
+	pattern := regexp.MustCompile(want)
 	late := time.After(patience)
 	for {
 		select {
@@ -163,7 +170,7 @@ func (e *example) until(want string) {
 				e.t.Fatalf("the example ended before it said %q", want)
 			}
 			e.seen = append(e.seen, line)
-			if line == want {
+			if pattern.MatchString(line) {
 				return
 			}
 		case <-late:

@@ -1,0 +1,53 @@
+package examples
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// TestREADME types the README's first three commands into three shells, in the root of the repository and with the default ports.
+func TestREADME(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the program once more")
+	}
+	t.Parallel()
+	for _, port := range []string{"8080", "8180"} {
+		l, err := net.Listen("tcp", "127.0.0.1:"+port)
+		if err != nil {
+			t.Skipf("the default ports must be free: %v", err)
+		}
+		l.Close()
+	}
+	page, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := program(); err != nil { // compiles the packages, which may take longer than patience
+		t.Fatal(err)
+	}
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, 3)
+	terminal := func(block int) (e *example, interrupt func()) {
+		e, cmd := &example{t: t}, exec.Command("sh", "-c", string(blocks[block][1]))
+		cmd.Dir = "../.."
+		cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, "INNKEEPER_") })
+		e.start(cmd)
+		return e, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+	}
+	node, _ := terminal(0)
+	node.untilMatch("is ready")
+	worker, _ := terminal(1)
+	worker.untilMatch("connected to worker group")
+	subscriber, interrupt := terminal(2)
+	worker.untilMatch("clock:berlin: starting")
+	for range 2 {
+		subscriber.untilMatch(`\d\d:\d\d:\d\d .*\b20\d\d\b|\b20\d\d \d\d:\d\d:\d\d`) // the output of date
+	}
+	interrupt()
+	worker.untilMatch("clock:berlin: stopped, because the channel was vacated")
+}
