@@ -11,6 +11,8 @@ import (
 const (
 	fenceRetry    = 2 * time.Millisecond
 	fencePatience = 5 * time.Second
+	// fenceQueueBytes bounds the waiting publishes of a channel, as does heldMax. A single larger publish may still wait.
+	fenceQueueBytes = 1 << 20
 )
 
 // Fences checks the fencing tokens of publishes.
@@ -40,7 +42,11 @@ func (s *State) mustAwaitFence(now Moment, p *frame.Publish) bool {
 }
 
 func (s *State) awaitFence(now Moment, in Input, effects []Effect) []Effect {
-	if len(s.unchecked) >= heldMax {
+	size := frame.Size(in.Publish.Messages)
+	for i := range s.unchecked {
+		size += frame.Size(s.unchecked[i].Publish.Messages)
+	}
+	if len(s.unchecked) >= heldMax || len(s.unchecked) > 0 && size > fenceQueueBytes {
 		return s.refuse(in, frame.Busy, effects)
 	}
 	in.held = now.Since

@@ -43,3 +43,17 @@ func TestPublishesWaitUntilTheirFenceIsKnown(t *testing.T) {
 	st.step(publish(gwA, "never known", 9))
 	st.after(fencePatience).tick(refused(frame.Busy))
 }
+
+func TestFenceQueueIsBoundedInBytes(t *testing.T) {
+	st := newStand(t, standSettings)
+	publish := func(from Gateway, size int) Input {
+		return Input{Kind: InPublish, From: from, Publish: &frame.Publish{ID: fmt.Sprint(from, size), Fence: 2, Messages: []frame.Message{{Data: make([]byte, size)}}}}
+	}
+	st.now.Fences = validUpTo(1)
+	st.step(publish(gwA, fenceQueueBytes/2))
+	st.step(publish(gwB, fenceQueueBytes/4))
+	st.step(publish(gwC, fenceQueueBytes/2), fmt.Sprint("refused C ", frame.Busy))
+	st.after(fencePatience).tick(fmt.Sprint("refused A ", frame.Busy), fmt.Sprint("refused B ", frame.Busy))
+	st.step(publish(gwA, 2*fenceQueueBytes))
+	st.step(publish(gwB, 1), fmt.Sprint("refused B ", frame.Busy))
+}
