@@ -69,7 +69,7 @@ func (c workersListCmd) Run(w world) error {
 		if len(list.Groups) == 0 {
 			w.hint("there are no worker groups that this key can read; start one with: %s work --help", programName())
 		}
-		printGroups(table, list.Groups...)
+		printGroups(w, table, list.Groups...)
 		return table.Flush()
 	}
 	var d workers.Details
@@ -80,15 +80,18 @@ func (c workersListCmd) Run(w world) error {
 	if c.JSON {
 		return writeJSON(w.stdout, d)
 	}
-	printGroups(table, d.Group)
+	printGroups(w, table, d.Group)
 	printDetails(table, &d)
 	return table.Flush()
 }
 
-func printGroups(table io.Writer, groups ...workers.Group) {
+func printGroups(w world, table io.Writer, groups ...workers.Group) {
 	fmt.Fprintln(table, "GROUP\tPREFIX\tWORKERS\tCAPACITY\tASSIGNED\tWAITING\tFINISHED\tFAILURES")
 	for _, g := range groups {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", g.ID, cmp.Or(printable(g.Prefix), `""`), g.Workers, g.Capacity, g.Assigned, g.Waiting, g.Finished, g.Failed)
+		if g.LimitedBy != "" {
+			w.hint("channels of %s are waiting because %s has reached its limit on assignments; see: %s limits get %[2]s", g.ID, printable(g.LimitedBy), programName())
+		}
 	}
 }
 
@@ -138,7 +141,7 @@ func (c workersCreateCmd) Run(w world) error {
 		return err
 	}
 	table := tabwriter.NewWriter(w.stdout, 0, 0, 2, ' ', 0)
-	printGroups(table, g)
+	printGroups(w, table, g)
 	return table.Flush()
 }
 

@@ -1581,6 +1581,7 @@ components:
         total: {type: integer, description: The sum of assigned and waiting.}
         finished: {type: integer, description: Occupied channels whose job has finished.}
         failed: {type: integer, description: Failed jobs and expired leases so far.}
+        limited_by: {type: string, description: The app or account whose limit on assignments makes channels wait., examples: [app/demo]}
     Assignment:
       type: object
       required: [channel, fencing_token]

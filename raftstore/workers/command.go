@@ -21,12 +21,13 @@ type Op string
 
 // The kinds of commands, with the fields that they use besides App, Group and TimeMs.
 const (
-	OpCreate Op = "create" // Prefix
+	OpCreate Op = "create" // Prefix, Quotas
 	OpDelete Op = "delete"
 	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining; it does nothing if the worker exists
 	OpUpdate Op = "update" // Worker, Session, Capacity, Draining, Releases
 	OpLeave  Op = "leave"  // Worker
 	OpExpire Op = "expire" // Sessions
+	OpLimit  Op = "limit"  // Quotas
 	OpRetry  Op = "retry"  // ends the backoffs that are due
 )
 
@@ -62,6 +63,7 @@ type Command struct {
 	Draining bool      `json:"draining,omitempty"`
 	Releases []Release `json:"releases,omitempty"`
 	Sessions []uint64  `json:"sessions,omitempty"`
+	Quotas   []Quota   `json:"quotas,omitempty"`
 }
 
 // Append appends the command's stored form to dst.
@@ -76,7 +78,7 @@ func DecodeCommand(b []byte) (*Command, error) {
 	if err := json.Unmarshal(b, c); err != nil {
 		return nil, err
 	}
-	if !slices.Contains([]Op{OpCreate, OpDelete, OpJoin, OpUpdate, OpLeave, OpExpire, OpRetry}, c.Op) {
+	if !slices.Contains([]Op{OpCreate, OpDelete, OpJoin, OpUpdate, OpLeave, OpExpire, OpLimit, OpRetry}, c.Op) {
 		return nil, fmt.Errorf("unknown operation %.40q", c.Op)
 	}
 	return c, nil
@@ -118,6 +120,7 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 		return NoGroup(c.Group)
 	}
 	var err error
+	peers := g.peers()
 	switch c.Op {
 	case OpDelete:
 		return s.delete(g)
@@ -131,6 +134,8 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 		}
 	case OpExpire:
 		s.expire(g, c)
+	case OpLimit:
+		s.setQuotas(g, c.Quotas)
 	case OpRetry:
 		for len(g.backoff) > 0 && g.backoff[0].RetryMs <= c.TimeMs {
 			t := g.backoff[0]
@@ -138,7 +143,7 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 			g.enterPhase(t, Waiting)
 		}
 	}
-	s.assign(g, c.TimeMs)
+	s.assignAmong(peers, c.TimeMs)
 	return err
 }
 
@@ -160,7 +165,7 @@ func (s *State) create(c *Command, occupied Occupied) error {
 	if len(others) >= MaxGroups {
 		return refuse(ErrLimit, "an app can have at most %d worker groups; delete one that is no longer used", MaxGroups)
 	}
-	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix}, tasks: map[string]*task{}}
+	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix, Quotas: c.Quotas}, tasks: map[string]*task{}}
 	if overlap(append(slices.Clip(others), g)) > MaxOverlap {
 		return refuse(ErrLimit, "with the prefix %q, a channel would belong to more than %d worker groups; choose another prefix, or delete a group", c.Prefix, MaxOverlap)
 	}
@@ -180,6 +185,7 @@ func (s *State) insert(g *group) {
 	}
 	i, _ := slices.BinarySearchFunc(s.groups[g.App], g.ID, (*group).compare)
 	s.groups[g.App] = slices.Insert(s.groups[g.App], i, g)
+	s.setQuotas(g, g.Quotas)
 }
 
 // overlap returns the largest number of groups that one channel can belong to.
@@ -200,6 +206,7 @@ func (s *State) delete(g *group) error {
 	if len(g.workers) > 0 {
 		return refuse(ErrConflict, "worker group %q still has workers, such as %q; stop them first", g.ID, g.workers[0].ID)
 	}
+	s.setQuotas(g, nil)
 	if s.groups[g.App] = slices.DeleteFunc(s.groups[g.App], func(other *group) bool { return other == g }); len(s.groups[g.App]) == 0 {
 		delete(s.groups, g.App)
 	}

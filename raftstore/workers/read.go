@@ -40,13 +40,17 @@ type Group struct {
 	Total    int    `json:"total"`   // Assigned plus Waiting
 	Finished int    `json:"finished"`
 	Failed   uint64 `json:"failed"` // failures since the group was created
+	// LimitedBy is the scope, such as app/demo, whose limit on assignments makes channels wait.
+	LimitedBy string `json:"limited_by,omitempty"`
 
-	RetryMs int64 `json:"-"` // when the next backoff ends; 0 if there is none
+	Held    int     `json:"-"` // assignments that have not been released
+	Quotas  []Quota `json:"-"`
+	RetryMs int64   `json:"-"` // when the next backoff ends; 0 if there is none
 }
 
 func (g *group) summary() Group {
 	sum := Group{
-		App: g.App, ID: g.ID, Prefix: g.Prefix, Workers: len(g.workers), Failed: g.Failed,
+		App: g.App, ID: g.ID, Prefix: g.Prefix, Workers: len(g.workers), Failed: g.Failed, Held: g.held(), Quotas: g.Quotas,
 		Assigned: g.counts[Running], Waiting: g.counts[Waiting] + g.counts[Backoff] + g.counts[Reoccupied], Finished: g.counts[Finished],
 	}
 	sum.Total = sum.Assigned + sum.Waiting
@@ -54,6 +58,9 @@ func (g *group) summary() Group {
 		if !w.Draining {
 			sum.Capacity += w.Capacity
 		}
+	}
+	if len(g.waiting) > 0 {
+		sum.LimitedBy = g.exhausted()
 	}
 	if len(g.backoff) > 0 {
 		sum.RetryMs = g.backoff[0].RetryMs

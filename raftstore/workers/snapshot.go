@@ -107,7 +107,7 @@ func (l *Loader) Load(b []byte) error {
 			return errors.New("worker groups: channels without a group")
 		}
 		t := &task{channel: string(stored.Channel), taskRecord: stored.taskRecord}
-		held := t.Phase == Running || t.Phase == Stopping || t.Phase == Reoccupied
+		held := t.Phase.held()
 		if t.Phase >= phases || l.group.tasks[t.channel] != nil || held && (l.sessions[t.Session] == nil || s.held[t.Token] != nil) {
 			return fmt.Errorf("worker group %q: invalid state of channel %q", l.group.ID, t.channel)
 		}

@@ -53,6 +53,7 @@ type State struct {
 	last    uint64              // the counter
 	groups  map[string][]*group // by app, ordered by ID
 	held    map[uint64]*task    // by fencing token, until the worker releases it
+	pools   map[string]*pool    // by the scope of a quota
 	touched []uint64            // see TakeTouched
 }
 
@@ -62,6 +63,7 @@ type group struct {
 	tasks            map[string]*task // by channel
 	waiting, backoff taskQueue
 	counts           [phases]int
+	pools            []*pool // one for each of its Quotas
 }
 
 // groupRecord, workerRecord and taskRecord are stored in snapshots. Never rename their JSON fields.
@@ -69,6 +71,7 @@ type groupRecord struct {
 	App      string    `json:"app"`
 	ID       string    `json:"id"`
 	Prefix   string    `json:"prefix"`
+	Quotas   []Quota   `json:"quotas,omitempty"`   // replaced, never modified
 	Failed   uint64    `json:"failed,omitempty"`   // number of failures so far
 	Failures []Failure `json:"failures,omitempty"` // newest first; replaced, never modified
 }
@@ -201,35 +204,48 @@ func (g *group) queueOf(p Phase) *taskQueue {
 
 func (g *group) enterPhase(t *task, p Phase) {
 	t.Phase = p
-	g.counts[p]++
+	g.count(p, 1)
 	if q := g.queueOf(p); q != nil {
 		heap.Push(q, t)
 	}
 }
 
 func (g *group) leavePhase(t *task) {
-	g.counts[t.Phase]--
+	g.count(t.Phase, -1)
 	if q := g.queueOf(t.Phase); q != nil {
 		heap.Remove(q, t.index)
 	}
 	t.RetryMs = 0
 }
 
-// assign gives waiting channels to workers, oldest first, until no channel or no capacity is left.
+// assign gives waiting channels to workers, oldest first, until no channel, no capacity or no quota is left.
 func (s *State) assign(g *group, nowMs int64) {
-	for len(g.waiting) > 0 {
-		t := g.waiting[0]
-		w := g.leastLoaded(t.Session)
-		if w == nil {
-			return
-		}
-		g.leavePhase(t)
-		t.Token = s.next()
-		t.Changed, t.Session, t.AssignedMs = t.Token, w.Session, nowMs
-		s.hold(w, t)
-		g.enterPhase(t, Running)
-		s.touch(w)
+	for s.assignNext(g, nowMs) {
 	}
+}
+
+// assignNext assigns the channel that has waited longest, if that is possible.
+func (s *State) assignNext(g *group, nowMs int64) bool {
+	w := g.nextWorker()
+	if w == nil {
+		return false
+	}
+	t := g.waiting[0]
+	g.leavePhase(t)
+	t.Token = s.next()
+	t.Changed, t.Session, t.AssignedMs = s.last, w.Session, nowMs
+	s.hold(w, t)
+	g.enterPhase(t, Running)
+	s.touch(w)
+	return true
+}
+
+// nextWorker returns the worker for the channel that has waited longest, or nil if nothing can be assigned.
+func (g *group) nextWorker() *worker {
+	if len(g.waiting) == 0 || g.exhausted() != "" {
+		return nil
+	}
+	return g.leastLoaded(g.waiting[0].Session)
 }
 
 func (s *State) hold(w *worker, t *task) {

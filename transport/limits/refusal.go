@@ -36,6 +36,8 @@ func refusalCode(n Name, s Scope) int {
 		return errcode.RateRequests
 	case MessageSize:
 		return errcode.TooLarge
+	case WorkerGroups, Workers:
+		return errcode.WorkerLimit
 	case PresenceMembers:
 		return errcode.TooManyMembers
 	}

@@ -27,6 +27,9 @@ const (
 	MonthlyMessages                // published plus delivered in a calendar month
 	MonthlyBytes                   // of those messages
 	RetainedBytes                  // in the memory of channels, without replicas
+	WorkerGroups                   // at once
+	Workers                        // in all worker groups
+	Assignments                    // of channels to workers
 
 	NumNames
 )
@@ -34,6 +37,7 @@ const (
 var names = [NumNames]string{
 	"channels", "channelRate", "connections", "connectionRate", "messageRate", "channelMessageRate", "connectionInRate",
 	"connectionOutRate", "presenceMembers", "messageSize", "apiRequestRate", "monthlyMessages", "monthlyBytes", "retainedBytes",
+	"workerGroups", "workers", "assignments",
 }
 
 var units = [NumNames]string{
@@ -41,6 +45,7 @@ var units = [NumNames]string{
 	"messages published per second on one channel", "messages published per second by one connection",
 	"messages delivered per second to one connection", "members of one channel", "bytes of one publish", "requests per second",
 	"messages published and delivered per month", "bytes published and delivered per month", "bytes retained in memory",
+	"worker groups", "workers in all groups", "channels assigned to workers",
 }
 
 // String is the name in JSON and on the command line.
@@ -77,6 +82,9 @@ func (n Name) AtOnce() bool { return n == Channels || n == Connections }
 // Monthly reports whether the limit applies to a scope's total in a calendar month, in UTC.
 func (n Name) Monthly() bool { return n == MonthlyMessages || n == MonthlyBytes }
 
+// OfWorkers reports whether the limit applies to worker groups.
+func (n Name) OfWorkers() bool { return n == WorkerGroups || n == Workers || n == Assignments }
+
 // Limit is two thresholds; 0 is none.
 type Limit struct {
 	Soft int64 `json:"soft,omitempty"` // who asked for it is told when this is reached
@@ -109,7 +117,7 @@ const (
 
 // NeedsLevel4 reports whether a node below feature level 4 would reject the set, and thus ignore all of its limits.
 func (s *Set) NeedsLevel4() bool {
-	return s[MessageSize].Hard > DefaultMessageSize || s[RetainedBytes] != Limit{}
+	return s[MessageSize].Hard > DefaultMessageSize || slices.ContainsFunc(s[RetainedBytes:], func(l Limit) bool { return l != Limit{} })
 }
 
 // Bounds of what can be set.

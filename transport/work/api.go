@@ -16,6 +16,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
 )
 
 // Path is the root of the API on the client listener.
@@ -200,7 +201,11 @@ func (c *call) ensureGroup(prefix string) error {
 	}
 	switch g, err := c.find(c.mayWork); {
 	case errors.Is(err, workers.ErrNoGroup):
-		return c.apply(workers.Command{Op: workers.OpCreate, Prefix: prefix})
+		create := workers.Command{Op: workers.OpCreate, Prefix: prefix, Quotas: c.quotas(c.id.App, limits.Assignments)}
+		return c.add(limits.WorkerGroups, create, func(s *workers.State) bool {
+			_, err := s.Group(c.id.App, c.group)
+			return err == nil
+		})
 	case err != nil:
 		return err
 	default:

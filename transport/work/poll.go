@@ -10,6 +10,7 @@ import (
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
 )
 
 // The bounds and defaults of a Poll.
@@ -133,9 +134,10 @@ func (c *call) session(p *Poll) (w workers.Worker, err error) {
 	case p.Cursor != 0 || err == nil:
 		return w, err
 	}
-	if err := c.apply(workers.Command{
+	join := workers.Command{
 		Op: workers.OpJoin, Capacity: cmp.Or(p.Capacity, DefaultCapacity), LeaseMs: cmp.Or(p.LeaseMs, DefaultLease.Milliseconds()), Draining: p.Draining,
-	}); err != nil {
+	}
+	if err := c.add(limits.Workers, join, func(s *workers.State) bool { read(s); return err == nil }); err != nil {
 		return w, err
 	}
 	c.cfg.Log.Read(read)

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits"
 )
 
 const (
@@ -46,8 +48,9 @@ type Log interface {
 
 // Config is what a Service needs.
 type Config struct {
-	Log  Log
-	Keys *auth.Keys
+	Log   Log
+	Keys  *auth.Keys
+	Gates *limits.Gates
 	// Mirror is set on gateway nodes, whose log has no worker groups.
 	Mirror bool
 	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
@@ -66,7 +69,8 @@ type Config struct {
 type Service struct {
 	cfg        Config
 	toLeader   *http.Transport
-	tokensSeen atomic.Bool // a client has presented the token of an assignment
+	adding     chan struct{} // a semaphore, held from the check of a limit until the command is applied
+	tokensSeen atomic.Bool   // a client has presented the token of an assignment
 
 	mu     sync.Mutex
 	term   uint64 // in which this node leads, and has applied all earlier entries
@@ -75,7 +79,7 @@ type Service struct {
 
 // New returns a Service, and makes cfg.Keys refuse the tokens of ended assignments.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial)}
+	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1)}
 	cfg.Keys.AssignmentEnded.Store(new(func(token uint64) bool {
 		s.tokensSeen.Store(true)
 		return len(s.ended(context.Background(), []uint64{token})) > 0
@@ -170,8 +174,8 @@ func (s *Service) renew(ctx context.Context, term, session uint64) error {
 	return s.confirm(ctx, term)
 }
 
-// supervise ends the sessions whose leases have expired, and the backoffs that are due. missing records since when each app of a group
-// has not existed.
+// supervise ends the sessions whose leases have expired, and the backoffs that are due. It also copies changed limits on assignments
+// to the groups. missing records since when each app of a group has not existed.
 func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) error {
 	var groups []workers.Group
 	var members [][]workers.Worker
@@ -197,6 +201,11 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 	for i, g := range groups {
 		if expired := s.leases.Expired(members[i]); len(expired) > 0 {
 			commands = append(commands, workers.Command{Op: workers.OpExpire, App: g.App, Group: g.ID, Sessions: expired})
+		}
+		if quotas := s.quotas(g.App, limits.Assignments); !slices.Equal(quotas, g.Quotas) {
+			commands = append(commands, workers.Command{Op: workers.OpLimit, App: g.App, Group: g.ID, Quotas: quotas})
+		} else if g.LimitedBy != "" {
+			s.cfg.Gates.Refused(limits.Key{Scope: limits.Scope(g.LimitedBy), Name: limits.Assignments})
 		}
 		if g.RetryMs != 0 && g.RetryMs <= nowMs {
 			commands = append(commands, workers.Command{Op: workers.OpRetry, App: g.App, Group: g.ID})

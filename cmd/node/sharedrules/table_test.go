@@ -38,6 +38,7 @@ var exemptions = map[rune]string{
 	'm': "an event stream cannot enter presence",
 	'j': "Centrifugo clients present only JWTs, which are not throttled in any dialect",
 	's': "Pusher's signatures are bound to one connection or request, and have no expiry to outlive",
+	'w': "the limit applies to the worker API; see TestWorkerLimits in the simulator",
 	'K': "the credential names no user and does not expire",
 	'G': "gRPC has a listener of its own, to which the limits of the client listener do not apply",
 	'O': "the action belongs to another dialect; see docs/deploy/security.md",
@@ -63,6 +64,9 @@ var rules = []rule{
 	{"monthlyMessages", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `40112|"code":106|month`},
 	{"monthlyBytes", "xxrx xxx rrr xx xxx", limit(`1`, publishOften), `40112|"code":106|month`},
 	{"retainedBytes", "xxrx xxx rrr xx xxx", limit(`1024`, publishLarge), `50004|"code":111|retainedBytes`},
+	{"workerGroups", "wwww www www ww www", nil, ""},
+	{"workers", "wwww www www ww www", nil, ""},
+	{"assignments", "wwww www www ww www", nil, ""},
 
 	{"namespaces.presence_members", "xxma xxx xxx aa xxa", change("POST", "/namespaces", `{"id":"presence","presence_members":2}`, joinWithFour),
 		`91003|"code":111|3013|maximum of 2 users`},

@@ -64,6 +64,8 @@ type Config struct {
 	Open func() (apps map[string]meter.Now, whole bool)
 	// Retained returns the bytes that each app retains in the cluster.
 	Retained func() map[string]int64
+	// Workers returns the usage of a limit on worker groups, by the apps that has names.
+	Workers func(n limits.Name, has func(app string) bool) int64
 	// Month returns the counters of a series in the month that begins at startMs.
 	Month func(series string, startMs int64) meter.Counters
 	// RequireLevel makes the cluster refuse releases that know neither monthly limits nor plans. It fails while one is a member.

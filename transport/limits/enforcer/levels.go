@@ -179,6 +179,8 @@ func (e *Enforcer) value(k limits.Key, apps map[string]meter.Now, met uint64, ha
 				value += bytes
 			}
 		}
+	case k.Name.OfWorkers():
+		value = e.Workers(k.Name, has)
 	case k.Name.Rate():
 		value = int64(math.Round(e.asked[k]))
 	case k.Name.Single():

@@ -120,7 +120,7 @@ func (e *Enforcer) Prepare(ctx context.Context, scope limits.Scope, entry limits
 		return e.RequireLevel4(ctx, "plans in the configuration file")
 	}
 	if entry.Own.NeedsLevel4() {
-		return e.RequireLevel4(ctx, "retainedBytes, or a messageSize above 64 KiB")
+		return e.RequireLevel4(ctx, "retainedBytes, limits on workers, or a messageSize above 64 KiB")
 	}
 	if !scope.IsPlan() && entry.Plan == "" && !entry.Own.HasMonthly() {
 		return nil

@@ -158,6 +158,13 @@ func (c *Crew) Crash(place int) (id string) {
 	return id
 }
 
+// CutOff makes a worker lose its requests for a while.
+func (c *Crew) CutOff(place int, d time.Duration) {
+	c.locked(func() { c.members[place].fault = cutOff; c.observed.Faults++ })
+	c.sleep(d, nil)
+	c.locked(func() { c.members[place].fault = healthy })
+}
+
 // Restart starts a new worker in a place.
 func (c *Crew) Restart(place int) {
 	ctx, crash := context.WithCancel(c.ctx)

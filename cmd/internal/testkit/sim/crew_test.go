@@ -18,7 +18,7 @@ import (
 	"innkeeper/transport/work"
 )
 
-// TestWorkersUnderFaults is the scenario in which the planted bugs of G13 must be found.
+// TestWorkersUnderFaults combines random faults of workers with failures of the leader.
 func TestWorkersUnderFaults(t *testing.T) {
 	t.Parallel()
 	schedule := Schedule{{At: 15 * time.Second, Kind: KillLeader, For: 5 * time.Second}, {At: 40 * time.Second, Kind: KillLeader, For: 30 * time.Second}}
@@ -30,6 +30,71 @@ func TestWorkersUnderFaults(t *testing.T) {
 	if t.Log(h.Crew); h.Crew == nil || h.Crew.Faults < 3 || h.Crew.Fenced == 0 || len(h.Crew.Publishes) == 0 {
 		t.Error("the scenario is vacuous")
 	}
+}
+
+// TestWorkerHandover is the scenario in which the planted bugs of G13 must be found. Its faults follow a script, so they do not depend on
+// scheduling: a worker is cut off while the other lacks the capacity for all channels, the leader fails, and a channel is vacated.
+func TestWorkerHandover(t *testing.T) {
+	t.Parallel()
+	scenario(t, 3, Options{Workers: 2, Channels: 48, Hasty: true, NoHooks: true, VacateDelay: 20 * time.Second}, func(s *Sim) (*History, []Violation) {
+		s.Ready()
+		s.begin()
+		s.crew = crew.Start(s.ctx, crew.Config{
+			HTTP: httpClient(s.Net.Host(crewIP), true), Key: Key, Prefix: "room:", Nodes: s.Addresses, Workers: 2, Capacity: 3, Every: 3 * time.Second,
+		})
+		await(settleWait, time.Second, func() bool { return s.crew.Unsettled() == "" })
+		channels := channelNames("room:job-", 4)
+		user := s.holders(channels, 0)[0]
+		time.Sleep(3 * time.Second)
+		s.crew.CutOff(0, work.DefaultLease+3*time.Second)
+		time.Sleep(5 * time.Second)
+
+		before, leader := s.crew.Observed(), s.Leader()
+		leader.Kill(true)
+		time.Sleep(work.DefaultLease)
+		leader.Start()
+		s.Ready()
+		if after := s.crew.Observed(); len(after.Runs) != len(before.Runs) {
+			s.violate("G13", "the failure of a node has restarted jobs: %+v", after.Runs)
+		}
+		user.Detach(channels[0])
+		return s.Finish()
+	})
+}
+
+func TestWorkerLimits(t *testing.T) {
+	t.Parallel()
+	scenario(t, 3, Options{Hasty: true, NoHooks: true}, func(s *Sim) (*History, []Violation) {
+		s.Ready()
+		s.begin()
+		w := &apiWorker{Sim: s, t: t, node: s.Core()[(s.Leader().Index+1)%3]}
+		steer(t, s, 0, "PATCH", "/apps/demo/limits", `{"workerGroups":{"hard":1},"workers":{"hard":1},"assignments":{"hard":2}}`)
+		s.holders(channelNames("fast:job-", 3), 0)
+		time.Sleep(time.Second)
+		if u := w.next(""); len(u.Start) != 2 {
+			t.Errorf("%d channels are assigned, want 2", len(u.Start))
+		}
+		w.expect("GET", "/worker-groups/g", Key, "", http.StatusOK, `"waiting":1,"total":3,"finished":0,"failed":0,"limited_by":"app/demo"`)
+		w.expect("PUT", "/worker-groups/g", Key, `{"prefix":"fast:"}`, http.StatusOK, "")
+		w.expect("PUT", "/worker-groups/h", Key, `{"prefix":"room:"}`, http.StatusConflict, "raise the limit workerGroups")
+		w.expect("POST", "/worker-groups/g/workers/x", Key, `{}`, http.StatusConflict, "raise the limit workers")
+		time.Sleep(3 * time.Second)
+		var shown struct {
+			Now map[string]struct {
+				Value int
+				Level string
+			}
+		}
+		json.Unmarshal([]byte(steer(t, s, 1, "GET", "/apps/demo/limits", "")), &shown)
+		if got := fmt.Sprint(shown.Now); got != "map[assignments:{2 exceeded} workerGroups:{1 exceeded} workers:{1 exceeded}]" {
+			t.Errorf("the limits are shown as %s", got)
+		}
+		steer(t, s, 0, "PATCH", "/apps/demo/limits", `{"assignments":null}`)
+		if u := w.next(""); len(u.Start) != 1 {
+			t.Errorf("%d channels are assigned after the limit is removed, want 1", len(u.Start))
+		}
+		return s.Finish()
+	})
 }
 
 // TestWorkerFailover kills each node, which must restart no job, and then a worker, whose channels must move within 10 seconds.

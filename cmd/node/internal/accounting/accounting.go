@@ -23,6 +23,7 @@ import (
 	"innkeeper/transport/meter"
 	"innkeeper/transport/meter/history"
 	"innkeeper/transport/meter/recorder"
+	"innkeeper/transport/work"
 )
 
 // Sources are what is measured and limited.
@@ -81,6 +82,9 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Retained:      func() map[string]int64 { return a.Budget.Retained() },
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
+		Workers: func(n limits.Name, has func(string) bool) int64 {
+			return work.Usage(raftstore.WorkerLog{Store: view.Store}, n, has)
+		},
 		NewApps: func() (limits.Entry, error) {
 			settings := &env.Live.Load().Limits
 			own, err := settings.OfNewApps()

@@ -31,7 +31,7 @@ type Config struct {
 func New(env *component.Env, cfg Config) *work.Service {
 	view := cfg.View
 	s := work.New(work.Config{
-		Log: raftstore.WorkerLog{Store: view.Store}, Keys: cfg.Keys, Mirror: env.Config.Node.IsGateway(),
+		Log: raftstore.WorkerLog{Store: view.Store}, Keys: cfg.Keys, Gates: cfg.Gateway.Admission().Gates, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Logger: env.Logger,
 	})

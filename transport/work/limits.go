@@ -1,0 +1,63 @@
+package work
+
+import (
+	"innkeeper/raftstore/workers"
+	"innkeeper/transport/limits"
+)
+
+// Usage returns the usage of a limit on worker groups, by the apps that has names.
+func Usage(log Log, n limits.Name, has func(app string) bool) (sum int64) {
+	var groups []workers.Group
+	log.Read(func(s *workers.State) { groups = s.Groups("") })
+	for _, g := range groups {
+		switch {
+		case !has(g.App):
+		case n == limits.WorkerGroups:
+			sum++
+		case n == limits.Workers:
+			sum += int64(g.Workers)
+		default:
+			sum += int64(g.Held)
+		}
+	}
+	return sum
+}
+
+// quotas returns the hard thresholds of a limit for an app and its account.
+func (s *Service) quotas(app string, n limits.Name) (quotas []workers.Quota) {
+	if !s.cfg.Gates.Any() {
+		return nil
+	}
+	for _, scope := range []limits.Scope{limits.AppScope(app), s.cfg.Gates.Account(app)} {
+		if hard := s.cfg.Gates.Hard(scope, n); hard > 0 {
+			quotas = append(quotas, workers.Quota{Scope: string(scope), Max: hard})
+		}
+	}
+	return quotas
+}
+
+// add applies a command that creates a group or a worker, unless a limit is reached. exists reports whether a concurrent request has
+// already created it.
+func (c *call) add(n limits.Name, command workers.Command, exists func(*workers.State) bool) error {
+	quotas, gates := c.quotas(c.id.App, n), c.cfg.Gates
+	if len(quotas) == 0 {
+		return c.apply(command)
+	}
+	select {
+	case c.adding <- struct{}{}:
+		defer func() { <-c.adding }()
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	}
+	var repeated bool
+	c.cfg.Log.Read(func(s *workers.State) { repeated = exists(s) })
+	for _, q := range quotas {
+		scope := limits.Scope(q.Scope)
+		has := func(app string) bool { return scope == limits.AppScope(app) || scope == gates.Account(app) }
+		if !repeated && Usage(c.cfg.Log, n, has) >= q.Max {
+			gates.Refused(limits.Key{Scope: scope, Name: n})
+			return (&limits.Refusal{Name: n, Scope: scope, Hard: q.Max}).Info()
+		}
+	}
+	return c.apply(command)
+}
