@@ -161,6 +161,21 @@ func TestEverydayCommands(t *testing.T) {
 	_, errs = run(s.reach(), lines+`{"data":"three"}`+"\n"+`{"text":"four"}`+"\n", exitRefused, "messages", "import", "chat:a")
 	wantParts(t, "second import", errs, "1 message stored, 2 skipped (0 deleted, 2 already published), 1 rejected", `line 4: unknown field "text"`)
 
+	// The channel remembers the IDs of deleted messages.
+	exported, _ := run(s.reach(), "", exitOK, "messages", "export", "chat:a")
+	for range 2 {
+		run(nil, "", exitOK, "messages", "delete", "demo", "chat:a", "--wait", "--admin", s.admin)
+		_, errs = run(s.reach(), exported, exitOK, "messages", "import", "chat:a")
+		wantParts(t, "import after a deletion", errs, "3 messages stored, 0 skipped")
+		_, errs = run(s.reach(), exported, exitOK, "messages", "import", "chat:a")
+		wantParts(t, "repeated import after a deletion", errs, "0 messages stored, 3 skipped")
+		var restored []struct{ ID, Data string }
+		if s.get(t, "/channels/chat:a/messages?direction=forwards", &restored); len(restored) != 3 || restored[0].ID != "a" || restored[2].Data != "three" ||
+			!strings.Contains(exported, `"`+restored[2].ID+`"`) {
+			t.Errorf("restored %+v from\n%s", restored, exported)
+		}
+	}
+
 	var out string
 	until(t, "the warning about stored messages", func() bool {
 		out, errs = run(s.reach(), "", exitOK, "backup", "-")

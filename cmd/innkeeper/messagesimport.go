@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"innkeeper/transport/ably/wire"
@@ -21,7 +22,7 @@ type messagesImportCmd struct {
 }
 
 func (messagesImportCmd) Help() string {
-	return `Reads one JSON object per line from standard input, with the fields id, name, data, encoding, clientId and extras, and publishes the messages in order. They get new serials and timestamps, and subscribers receive them. Edited messages are published in their latest version. Deleted messages are skipped, and so are IDs that were published within channels.retention. The import stops at the first line that is rejected.
+	return `Reads one JSON object per line from standard input, with the fields id, name, data, encoding, clientId and extras, and publishes the messages in order. They get new serials and timestamps, and subscribers receive them. Edited messages are published in their latest version. Deleted messages are skipped, and so are IDs that were published within channels.retention and are still in the history. The import stops at the first line that is rejected.
 
 Example:
   innkeeper messages import chat:hello < hello.jsonl`
@@ -45,6 +46,9 @@ func (c messagesImportCmd) Run(w world) error {
 	im := importer{base: base, key: key, channel: c.Channel, line: 1}
 	err = w.eachLine(ctx, importLine, func(text []byte) error { return im.add(ctx, text) })
 	fmt.Fprintf(w.stderr, "innkeeper: %s\n", im.summary())
+	if im.unverified {
+		fmt.Fprintln(w.stderr, `warning: the history could not be read, so messages whose IDs the channel remembers may be missing or miscounted; use a key with the operation "history"`)
+	}
 	switch {
 	case err == nil:
 		return nil
@@ -66,6 +70,9 @@ type importer struct {
 	// newest is the highest serial known on the channel. The reply to a duplicate has the serial of the original, which is not higher.
 	newest      string
 	readHistory bool
+	// beganMs is the time of the cluster before the first publish. An earlier serial that is higher than newest is that of a deleted message.
+	beganMs    int64
+	unverified bool // the history could not be read
 }
 
 func (im *importer) add(ctx context.Context, text []byte) error {
@@ -89,28 +96,92 @@ func (im *importer) add(ctx context.Context, text []byte) error {
 
 func (im *importer) publish(ctx context.Context, message []byte) error {
 	if !im.readHistory {
-		im.newest, im.readHistory = im.newestInHistory(ctx), true
+		im.newest, im.beganMs, im.readHistory = im.newestInHistory(ctx), im.clusterTime(ctx), true
 	}
-	body, err := rest(ctx, im.base, im.key, http.MethodPost, message, "channels", im.channel, "messages")
+	// A channel remembers the IDs of deleted messages, and answers with their serials. Such a message is published again under a key that
+	// follows from that serial, so a repeated import still finds it.
+	for key, attempts := "", 0; ; attempts++ {
+		serial, err := im.send(ctx, message, key)
+		switch {
+		case err != nil:
+			return err
+		case key == restoreKey+serial || attempts == maxRestores:
+			im.rejected++
+			return errors.New("the channel still remembers the ID of this deleted message; import it again after channels.retention")
+		case serial == "":
+			im.stored++
+		case (serial <= im.newest || serialTime(serial) < im.beganMs) && im.missing(ctx, message, serial):
+			key = restoreKey + serial
+			continue
+		case serial <= im.newest:
+			im.duplicates++
+		default:
+			im.stored, im.newest = im.stored+1, serial
+		}
+		return nil
+	}
+}
+
+const (
+	restoreKey = "restored/"
+	// maxRestores bounds how often one message can be deleted and imported within channels.retention.
+	maxRestores = 10
+)
+
+// clusterTime returns Unix milliseconds, or 0 if the request fails.
+func (im *importer) clusterTime(ctx context.Context) int64 {
+	var ms [1]int64
+	if body, err := rest(ctx, im.base, im.key, http.MethodGet, nil, "time"); err == nil {
+		json.Unmarshal(body, &ms)
+	}
+	return ms[0]
+}
+
+// serialTime returns the Unix milliseconds with which a serial begins.
+func serialTime(serial string) int64 {
+	digits, _, _ := strings.Cut(serial, "-")
+	ms, _ := strconv.ParseInt(digits, 10, 64)
+	return ms
+}
+
+// send publishes a message, and returns its serial if it has one.
+func (im *importer) send(ctx context.Context, message []byte, idempotencyKey string) (serial string, err error) {
+	query := url.Values{}
+	if idempotencyKey != "" {
+		query.Set("idempotencyKey", idempotencyKey)
+	}
+	_, body, err := restPage(ctx, im.base, im.key, http.MethodPost, message, query, "channels", im.channel, "messages")
 	if said, ok := errors.AsType[*refusal](err); ok && said.status < http.StatusInternalServerError {
 		im.rejected++ // after any other error the outcome is unknown
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	var reply struct{ Serials []string }
 	if err := json.Unmarshal(body, &reply); err != nil {
-		return foreign(im.base.Redacted(), "client", err)
+		return "", foreign(im.base.Redacted(), "client", err)
 	}
-	if len(reply.Serials) > 0 && reply.Serials[0] != "" {
-		if reply.Serials[0] <= im.newest {
-			im.duplicates++
-			return nil
-		}
-		im.newest = reply.Serials[0]
+	if len(reply.Serials) == 0 {
+		return "", nil
 	}
-	im.stored++
-	return nil
+	return reply.Serials[0], nil
+}
+
+// missing reports whether the history lacks a message that the channel has acknowledged with a serial.
+func (im *importer) missing(ctx context.Context, message []byte, serial string) bool {
+	var sent struct {
+		ID     string
+		Extras struct{ Ephemeral bool }
+	}
+	if json.Unmarshal(message, &sent); sent.ID == "" || sent.Extras.Ephemeral {
+		return false // it cannot be a duplicate, or is never kept
+	}
+	_, err := rest(ctx, im.base, im.key, http.MethodGet, nil, "channels", im.channel, "messages", serial)
+	if said, ok := errors.AsType[*refusal](err); ok && said.status == http.StatusNotFound {
+		return true
+	}
+	im.unverified = im.unverified || err != nil
+	return false
 }
 
 // newestInHistory returns "" if the channel is empty or the key may not read its history.

@@ -263,6 +263,11 @@ paths:
         description: If false, the body is the data of one message.
         schema:
           type: boolean
+      - name: idempotencyKey
+        in: query
+        description: Identifies a repeated publish instead of the message IDs. Use it to publish a deleted message again under its ID.
+        schema:
+          type: string
       requestBody:
         required: true
         content:

@@ -33,12 +33,26 @@ func (c *call) publish(given string, name channelname.Name) *errcode.Error {
 	if err != nil {
 		return err
 	}
+	base := p.ID
+	if key := c.query.Get("idempotencyKey"); key != "" && !frame.Edits(p.Messages) {
+		deduplicateBy(&p, key)
+	}
 	serial, err := c.put(id, name, p)
 	if err != nil {
 		return err
 	}
-	c.reply(http.StatusCreated, wire.AppendPublished(nil, c.format, given, p.ID, serial, len(p.Messages)))
+	c.reply(http.StatusCreated, wire.AppendPublished(nil, c.format, given, base, serial, len(p.Messages)))
 	return nil
+}
+
+// deduplicateBy makes the owner recognize a repeated publish by a key instead of by the IDs of its messages, which stay as they are.
+func deduplicateBy(p *frame.Publish, key string) {
+	for i := range p.Messages {
+		if m := &p.Messages[i]; m.ID == "" {
+			m.ID = frame.MessageID(p.ID, i)
+		}
+	}
+	p.ID = frame.Bounded(key)
 }
 
 // mayBePublishedOn refuses metachannels.
