@@ -192,7 +192,7 @@ type appsCmd struct {
 	List   appsListCmd   `cmd:"" help:"List the apps."`
 	Get    appsGetCmd    `cmd:"" help:"Show an app."`
 	Create appsCreateCmd `cmd:"" help:"Create an app."`
-	Update appsUpdateCmd `cmd:"" help:"Rename, enable or disable an app."`
+	Update appsUpdateCmd `cmd:"" help:"Rename, enable or disable an app, or move it to another account."`
 	Delete appsDeleteCmd `cmd:"" help:"Delete an app, with its keys, namespaces, rules and limits."`
 }
 
@@ -241,9 +241,10 @@ func (c appsCreateCmd) Run(w world) error {
 type appsUpdateCmd struct {
 	controlFlags
 	confirmFlags
-	App    string  `arg:"" help:"App ID."`
-	Name   *string `placeholder:"TEXT" help:"Display name."`
-	Status *string `placeholder:"STATUS" help:"enabled or disabled. A disabled app rejects all clients."`
+	App     string  `arg:"" help:"App ID."`
+	Name    *string `placeholder:"TEXT" help:"Display name."`
+	Status  *string `placeholder:"STATUS" help:"enabled or disabled. A disabled app rejects all clients."`
+	Account *string `placeholder:"ID" help:"Move the app to this account, whose limits then apply. Past usage stays with the previous account."`
 }
 
 // Run changes an app.
@@ -255,7 +256,10 @@ func (c appsUpdateCmd) Run(w world) error {
 			return err
 		}
 	}
-	return c.show(w, appColumns, "PATCH", present(map[string]*string{"name": c.Name, "status": c.Status}), "apps", c.App)
+	if c.Account != nil {
+		c.warnOfEmptyAccount(w, *c.Account, "is new")
+	}
+	return c.show(w, appColumns, "PATCH", present(map[string]*string{"name": c.Name, "status": c.Status, "accountId": c.Account}), "apps", c.App)
 }
 
 type appsDeleteCmd struct {

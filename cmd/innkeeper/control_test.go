@@ -2,9 +2,12 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/transport/meter/usage"
 
 	"innkeeper/cmd/node/config"
 )
@@ -70,6 +73,17 @@ func TestControlCommands(t *testing.T) {
 		{[]string{"usage", "--csv", "--app", "shop", "--month", "2020-02"}, exitOK, []string{"\r\napp,default,shop,", ",2026,2020-02-01 00:00:00,2020-03-01 00:00:00,0,"}},
 		{[]string{"usage", "--json", "--account", "nobody"}, exitRefused, []string{"nobody"}},
 		{[]string{"usage", "--month", "02/2020"}, exitRefused, []string{"write it like 2026-01"}},
+		{[]string{"usage", "--month", "2999-01"}, exitRefused, []string{`"2999-01" is in the future`}},
+		{[]string{"usage", "--start", "2999-01", "--end", "2999-02"}, exitRefused, []string{"start", "is in the future"}},
+		{[]string{"usage", "--xlsx"}, exitOK, []string{"xl/worksheets/sheet1.xml"}},
+		{[]string{"usage", "--xlsx", "--csv"}, exitUsage, []string{"choose one"}},
+		{[]string{"limits", "update", "app/shop", "connections=5"}, exitUsage, []string{"write connections.hard=5"}},
+		{[]string{"limits", "update", "app/shop", "connections.hard=0"}, exitOK, []string{"connections.hard=0 removes the limit", "apps update shop --status disabled"}},
+		{[]string{"plans", "update", "2026", "channels.hard=0"}, exitOK, []string{"channels.hard=0 removes the limit"}},
+		{[]string{"apps", "update", "shop", "--account", "a b"}, exitRefused, []string{"not a valid account id"}},
+		{[]string{"apps", "update", "demo", "--account", "acme"}, exitRefused, []string{"change the file"}},
+		{[]string{"apps", "update", "shop", "--account", "acme"}, exitOK, []string{`account "acme" is new`, "Shop  acme"}},
+		{[]string{"limits", "update", "account/acmee", "channels.hard=5"}, exitOK, []string{`"acmee" has no apps`, `nearest account with apps is "acme"`}},
 		{[]string{"namespaces", "create", "shop", "kept", "persist=1h"}, exitOK, []string{"PERSIST", "1h"}},
 		{[]string{"limits", "delete", "app/shop"}, exitOK, []string{"limits of app/shop are deleted"}},
 		{[]string{"plans", "delete", "2026"}, exitOK, []string{"plan 2026 is deleted"}},
@@ -88,6 +102,44 @@ func TestControlCommands(t *testing.T) {
 	code, out, errs := command("apps", "list", "--json", "--admin", s.admin)
 	if code != exitOK || !json.Valid([]byte(out)) {
 		t.Errorf("as JSON: code %d, %s%s", code, out, errs)
+	}
+}
+
+func TestMovedAppLeavesItsPastUsage(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	s.serve(t).ready(s)
+	operate := func(args ...string) string { return begin(t, nil, nil, append(args, "--admin", s.admin)...).done() }
+	operate("apps", "create", "shop", "--account", "old")
+	var made struct{ Key string }
+	json.Unmarshal([]byte(operate("keys", "create", "shop", "--json")), &made)
+	publish := func(data string) (code int, errs string) {
+		code, _, errs = command("publish", "chat:a", data, "--url", s.client, "--key", made.Key)
+		return code, errs
+	}
+	expect := func(want string) {
+		t.Helper()
+		if code, errs := publish("x"); code != exitOK {
+			t.Fatal(errs)
+		}
+		until(t, "the usage "+want, func() bool {
+			var report usage.Report
+			json.Unmarshal([]byte(operate("usage", "--json", "--start", "2020-01")), &report)
+			var got []string
+			for _, row := range report.Rows {
+				if row.Messages.Published > 0 {
+					got = append(got, fmt.Sprint(row.Account, "/", row.App, "=", row.Messages.Published))
+				}
+			}
+			return strings.Join(got, " ") == want
+		})
+	}
+	expect("old/=1 old/shop=1")
+	operate("limits", "update", "account/new", "messageSize.hard=1024")
+	operate("apps", "update", "shop", "--account", "new")
+	expect("new/=1 new/shop=2 old/=1")
+	if _, errs := publish(strings.Repeat("x", 2000)); !strings.Contains(errs, "limit is 1024") {
+		t.Errorf("the new account's limit does not apply: %s", errs)
 	}
 }
 

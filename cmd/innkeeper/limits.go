@@ -21,7 +21,7 @@ type limitsCmd struct {
 	Delete limitsDeleteCmd `cmd:"" help:"Remove all limits of an app or account."`
 }
 
-const limitNamesHelp = `Set NAME.hard to reject requests above a limit. An empty value removes the limit.
+const limitNamesHelp = `Set NAME.hard to reject requests above a limit. An empty value or 0 removes the limit.
 
 Totals for the scope are channels, connections, retainedBytes (memory, such as 100MB), workerGroups, workers, assignments, the per-second rates channelRate, connectionRate, messageRate and apiRequestRate, and the quotas monthlyMessages and monthlyBytes (such as 50GB). These also accept NAME.soft, which triggers rules with the source "limits" and defaults to 80% of hard.
 
@@ -110,7 +110,10 @@ func limitValues(arguments []string) (map[string]any, error) {
 	for _, argument := range arguments {
 		key, text, _ := strings.Cut(argument, "=")
 		name, threshold, _ := strings.Cut(key, ".")
-		parts, _ := change[name].(map[string]any)
+		parts, isObject := change[name].(map[string]any)
+		if _, err := limits.ParseName(key); err == nil && !isObject && change[name] != nil {
+			return nil, &exitError{exitUsage, fmt.Errorf("%s names no threshold; write %s.hard=%s", printable(argument), name, printable(text))}
+		}
 		if _, unread := parts[threshold].(string); unread {
 			_, parts[threshold] = config.Argument(map[string]int{}, "limits.new_apps."+key, text)
 		} else if key == "plan" && text != "" {
@@ -118,6 +121,40 @@ func limitValues(arguments []string) (map[string]any, error) {
 		}
 	}
 	return change, nil
+}
+
+// warnOfZeros explains that a hard threshold of 0 does not block anything. app is the app's ID, or a placeholder.
+func warnOfZeros(w world, change map[string]any, app string) {
+	for _, name := range slices.Sorted(maps.Keys(change)) {
+		if parts, _ := change[name].(map[string]any); fmt.Sprint(parts["hard"]) == "0" {
+			fmt.Fprintf(w.stderr, "warning: %s.hard=0 removes the limit and blocks nothing; to block an app, run: %s apps update %s --status disabled\n",
+				name, programName(), printable(app))
+		}
+	}
+}
+
+// warnOfEmptyAccount warns of a possible typo. An account exists as soon as an app or a limit names it, so any ID is valid.
+func (f controlFlags) warnOfEmptyAccount(w world, id, problem string) {
+	var accounts []struct {
+		ID   string
+		Apps []string
+	}
+	if body, err := f.steer(w, "GET", nil, "accounts"); err != nil || json.Unmarshal(body, &accounts) != nil {
+		return // the command's own request reports the error
+	}
+	var inUse []string
+	for _, a := range accounts {
+		if len(a.Apps) > 0 {
+			inUse = append(inUse, a.ID)
+		}
+	}
+	if slices.Contains(inUse, id) {
+		return
+	}
+	if near := config.Nearest(id, inUse); near != "" {
+		problem += fmt.Sprintf("; the nearest account with apps is %q", near)
+	}
+	fmt.Fprintf(w.stderr, "warning: account %q %s\n", id, problem)
 }
 
 // scopePath is where the limits of app/ID or account/ID are.
@@ -173,6 +210,12 @@ func (c limitsUpdateCmd) Run(w world) error {
 		return err
 	}
 	body, err := c.steer(w, "PATCH", change, path...)
+	if app, isApp := limits.Scope(c.Scope).App(); err == nil && isApp {
+		warnOfZeros(w, change, app)
+	} else if err == nil {
+		warnOfZeros(w, change, "APP")
+		c.warnOfEmptyAccount(w, path[1], "has no apps, so these limits have no effect yet")
+	}
 	return c.showLimits(w, body, err)
 }
 

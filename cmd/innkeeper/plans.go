@@ -78,6 +78,7 @@ func (c plansCreateCmd) Run(w world) error {
 	if err != nil {
 		return err
 	}
+	warnOfZeros(w, change, "APP")
 	change["id"] = c.Plan
 	return c.showPlans(w, "POST", change)
 }
@@ -93,6 +94,7 @@ func (c plansUpdateCmd) Run(w world) error {
 	if err != nil {
 		return err
 	}
+	warnOfZeros(w, change, "APP")
 	return c.showPlans(w, "PATCH", change, c.Plan)
 }
 

@@ -19,7 +19,8 @@ type usageCmd struct {
 	End     string `placeholder:"TIME" aliases:"to" help:"End of that period. A month or a day is included; a time is excluded. Default: now."`
 	Account string `placeholder:"ID" help:"Show only this account and its apps."`
 	App     string `placeholder:"ID" help:"Show only this app."`
-	CSV     bool   `name:"csv" help:"Print CSV for a spreadsheet."`
+	CSV     bool   `name:"csv" help:"Print CSV for programs."`
+	XLSX    bool   `name:"xlsx" help:"Write an Excel workbook to standard output. Unlike in CSV, IDs such as 007 stay text."`
 }
 
 func (usageCmd) Help() string {
@@ -28,13 +29,17 @@ func (usageCmd) Help() string {
 Examples:
   innkeeper usage
   innkeeper usage --month 2026-01 --csv
+  innkeeper usage --month 2026-01 --xlsx > usage.xlsx
   innkeeper usage --start 2026-01-15 --end 2026-02-14 --account acme`
 }
 
 // Run prints the report.
 func (c usageCmd) Run(w world) error {
-	if c.CSV && c.JSON {
-		return &exitError{exitUsage, errors.New("--csv and --json cannot be combined; choose one")}
+	if c.CSV && c.JSON || c.XLSX && (c.CSV || c.JSON) {
+		return &exitError{exitUsage, errors.New("--csv, --xlsx and --json cannot be combined; choose one")}
+	}
+	if c.XLSX && tty(w.stdout) {
+		return &exitError{exitUsage, errors.New("--xlsx writes a binary file; redirect it, as in: innkeeper usage --xlsx > usage.xlsx")}
 	}
 	query := url.Values{}
 	for name, value := range map[string]string{"month": c.Month, "start": c.Start, "end": c.End, "account": c.Account, "app": c.App} {
@@ -56,6 +61,8 @@ func (c usageCmd) Run(w world) error {
 	switch {
 	case c.CSV:
 		_, err = w.stdout.Write(report.CSV())
+	case c.XLSX:
+		_, err = w.stdout.Write(report.XLSX())
 	case c.JSON:
 		_, err = w.stdout.Write(body)
 	default:

@@ -177,7 +177,10 @@ func (s *Service) getApp(r *control.Request) (any, error) {
 }
 
 func (s *Service) updateApp(r *control.Request) (any, error) {
-	var in struct{ Name, Status *string }
+	var in struct {
+		Name, Status *string
+		Account      *string `json:"accountId"`
+	}
 	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
@@ -185,12 +188,27 @@ func (s *Service) updateApp(r *control.Request) (any, error) {
 		if file != nil {
 			return readOnly("app", app.ID)
 		}
-		return setApp(app, in.Name, in.Status)
+		return cmp.Or(s.moveApp(app, in.Account), setApp(app, in.Name, in.Status))
 	})
 	if err != nil {
 		return nil, err
 	}
 	return s.show(nil, &app), nil
+}
+
+// moveApp changes the account of an app. The meter leaves past usage with the previous account.
+func (s *Service) moveApp(app *auth.App, account *string) error {
+	if account == nil {
+		return nil
+	}
+	if text := s.c.Schema.CheckID(*account); text != "" {
+		return control.Invalid(control.Problem{Field: "accountId", Message: fmt.Sprintf("%.80q is not a valid account id; %s", *account, text)})
+	}
+	if !app.Managed {
+		return control.Conflict("app %q was created through the sandbox API and cannot belong to an account; create an app with: innkeeper apps create", app.ID)
+	}
+	app.AccountID = *account
+	return nil
 }
 
 func readOnly(kind, id string) error {

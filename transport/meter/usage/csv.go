@@ -3,6 +3,7 @@ package usage
 import (
 	"bytes"
 	"encoding/csv"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,29 +20,53 @@ var csvHeader = []string{
 	"messages", "messages_published", "messages_delivered", "bytes", "bytes_published", "bytes_delivered", "stored_bytes",
 }
 
-// CSV encodes the report for spreadsheets, as RFC 4180 with a byte order mark.
+// table returns the header and the rows of an export. A cell is a string, a time, an integer or a float64.
+func (r *Report) table() (table [][]any) {
+	regions := r.regionNames()
+	var header []any
+	for _, name := range slices.Concat(csvHeader, regionHeader(regions)) {
+		header = append(header, name)
+	}
+	table = append(table, header)
+	for _, row := range r.Rows {
+		table = append(table, append([]any{
+			row.Scope, row.Account, row.App, row.Name, row.Plan, r.Start, r.End,
+			row.Channels.Peak, row.Channels.PeakAt, row.Connections.Peak, row.Connections.PeakAt, row.Channels.Minutes, row.Connections.Minutes,
+			row.Messages.Total, row.Messages.Published, row.Messages.Delivered, row.Bytes.Total, row.Bytes.Published, row.Bytes.Delivered, row.StoredBytes,
+		}, row.regionCells(regions)...))
+	}
+	return table
+}
+
+// CSV encodes the report as RFC 4180 with a byte order mark.
 func (r *Report) CSV() []byte {
 	out := bytes.NewBufferString(byteOrderMark)
 	w := csv.NewWriter(out)
 	w.UseCRLF = true
-	regions := r.regionNames()
-	records := [][]string{slices.Concat(csvHeader, regionHeader(regions))}
-	for _, row := range r.Rows {
-		record := []string{row.Scope, text(row.Account), text(row.App), text(row.Name), text(row.Plan), moment(r.Start), moment(r.End)}
-		for _, g := range []Gauge{row.Channels, row.Connections} {
-			record = append(record, strconv.FormatInt(g.Peak, 10), moment(g.PeakAt))
+	for _, cells := range r.table() {
+		record := make([]string, len(cells))
+		for i, cell := range cells {
+			switch v := cell.(type) {
+			case string:
+				record[i] = text(v)
+			case time.Time:
+				record[i] = moment(v)
+			default:
+				record[i] = number(v)
+			}
 		}
-		for _, g := range []Gauge{row.Channels, row.Connections} {
-			record = append(record, strconv.FormatFloat(g.Minutes, 'f', -1, 64))
-		}
-		for _, n := range []uint64{row.Messages.Total, row.Messages.Published, row.Messages.Delivered, row.Bytes.Total, row.Bytes.Published, row.Bytes.Delivered} {
-			record = append(record, strconv.FormatUint(n, 10))
-		}
-		record = append(record, strconv.FormatInt(row.StoredBytes, 10))
-		records = append(records, append(record, row.regionCells(regions)...))
+		_ = w.Write(record) // a buffer does not fail
 	}
-	_ = w.WriteAll(records) // a buffer does not fail
+	w.Flush()
 	return out.Bytes()
+}
+
+// number formats a number without an exponent.
+func number(v any) string {
+	if f, ok := v.(float64); ok {
+		return strconv.FormatFloat(f, 'f', -1, 64)
+	}
+	return fmt.Sprint(v)
 }
 
 // moment formats a time so that spreadsheets recognize it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 
 	"innkeeper/transport/meter"
 )
@@ -50,19 +49,19 @@ func (r *Report) regionNames() []string {
 // regionHeader returns the names of the CSV columns of regions. Regions are columns and not rows, so that sums over rows stay correct.
 func regionHeader(regions []string) (header []string) {
 	for _, name := range regions {
-		header = append(header, text("peak_connections:"+name), text("peak_connections_at_utc:"+name), text("connection_minutes:"+name))
+		header = append(header, "peak_connections:"+name, "peak_connections_at_utc:"+name, "connection_minutes:"+name)
 	}
 	return header
 }
 
 // regionCells returns the row's values for regionHeader.
-func (r *Row) regionCells(regions []string) (cells []string) {
+func (r *Row) regionCells(regions []string) (cells []any) {
 	for _, name := range regions {
 		var g Gauge
 		if i := slices.IndexFunc(r.Regions, func(region Region) bool { return region.Region == name }); i >= 0 {
 			g = r.Regions[i].Connections
 		}
-		cells = append(cells, strconv.FormatInt(g.Peak, 10), moment(g.PeakAt), strconv.FormatFloat(g.Minutes, 'f', -1, 64))
+		cells = append(cells, g.Peak, g.PeakAt, g.Minutes)
 	}
 	return cells
 }

@@ -85,21 +85,30 @@ type Service struct {
 func (s *Service) Get(r *control.Request) (any, error) {
 	q, nowMs := r.Query(), s.Clock.Now().UnixMilli()
 	period, bad := meter.ParsePeriod(q.Get("month"), q.Get("start"), q.Get("end"), nowMs)
-	if bad == nil {
+	switch {
+	case bad != nil:
+	case period.FromMs <= nowMs:
 		bad = period.Check(s.Retention, nowMs)
+	case q.Get("month") != "":
+		bad = &meter.BadParam{Field: "month", Text: fmt.Sprintf("%.40q is in the future; the current month in UTC is %s", q.Get("month"), meter.Month.ID(nowMs))}
+	default:
+		bad = &meter.BadParam{Field: "start", Text: fmt.Sprintf("%.40q is in the future; it is now %s", q.Get("start"), time.UnixMilli(nowMs).UTC().Format(time.RFC3339))}
 	}
 	format := strings.ToLower(q.Get("format"))
-	if format != "" && format != "json" && format != "csv" {
-		bad = &meter.BadParam{Field: "format", Text: fmt.Sprintf("%.40q is not a format; use json or csv", format)}
+	if !slices.Contains([]string{"", "json", "csv", "xlsx"}, format) {
+		bad = &meter.BadParam{Field: "format", Text: fmt.Sprintf("%.40q is not a format; use json, csv or xlsx", format)}
 	}
 	if bad != nil {
 		return nil, control.Invalid(control.Problem{Field: bad.Field, Message: bad.Text})
 	}
 	report, err := s.Report(r.Context(), period, q.Get("account"), q.Get("app"))
-	if err != nil || format != "csv" {
+	if err != nil || format == "" || format == "json" {
 		return report, err
 	}
-	name := fmt.Sprintf("usage-%s-%s.csv", report.Start.Format(time.DateOnly), report.End.Add(-time.Minute).Format(time.DateOnly))
+	name := fmt.Sprintf("usage-%s-%s.%s", report.Start.Format(time.DateOnly), report.End.Add(-time.Minute).Format(time.DateOnly), format)
+	if format == "xlsx" {
+		return control.Download{Name: name, ContentType: xlsxType + ".sheet", Content: report.XLSX()}, nil
+	}
 	return control.Download{Name: name, ContentType: "text/csv; charset=utf-8", Content: report.CSV()}, nil
 }
 
