@@ -93,7 +93,7 @@ func TestWorkerLimits(t *testing.T) {
 		if u := w.next(""); len(u.Start) != 1 {
 			t.Errorf("%d channels are assigned after the limit is removed, want 1", len(u.Start))
 		}
-		return s.Finish()
+		return s.rec.History(), s.Failures() // the checkers of the event log expect no limit events in it
 	})
 }
 

@@ -406,7 +406,7 @@ var mutants = []bug{
 		name: "fencing tokens decrease",
 		file: "raftstore/workers/state.go",
 		old:  `t.Token = s.next()`,
-		new:  `t.Token = 1<<40 - s.next()%(1<<40)`,
+		new:  `t.Token = 1<<52 - s.next()`,
 		run:  "TestWorkerHandover", want: "G13", says: "the fencing token does not increase",
 	},
 	{
