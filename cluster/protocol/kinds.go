@@ -21,6 +21,7 @@ const (
 	KindUsageFiles  = 60 // request: usage files (history.Files)
 	KindAdminRelay  = 62 // request: a call of the admin API (admin.Relay)
 	KindMemory      = 69 // message: a budget.Report
+	KindConsole     = 76 // request: entries for a viewer of the debug console (console.Hub)
 )
 
 // Kind describes one kind of frame.
@@ -50,6 +51,7 @@ var kinds = [0xe0]Kind{
 	KindUsageFiles:  {"usage-files", Level3},
 	KindAdminRelay:  {"admin-relay", Level3},
 	KindMemory:      {"memory", Level4},
+	KindConsole:     {"console", Level4},
 }
 
 // KindOf describes the kind with a number. It returns the zero Kind if the number is unassigned.

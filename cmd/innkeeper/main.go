@@ -35,6 +35,7 @@ Exit codes: 0 success or graceful shutdown; 1 startup failure, rejected request 
 type commands struct {
 	Dev       devCmd           `cmd:"" group:"start" help:"Run a development cluster in one process."`
 	Subscribe subscribeCmd     `cmd:"" group:"start" help:"Subscribe to channels and print messages, presence and occupancy."`
+	Debug     debugCmd         `cmd:"" group:"start" help:"Watch an app live, and see why clients are refused."`
 	Publish   publishCmd       `cmd:"" group:"start" help:"Publish a message on a channel."`
 	Channels  channelsCmd      `cmd:"" group:"start" help:"List open channels and show their occupancy."`
 	Serve     serveCmd         `cmd:"" group:"start" help:"Run one node of a cluster."`

@@ -27,6 +27,7 @@ import (
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/cmd/node/internal/shutdown"
 	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/transport/console"
 	"innkeeper/transport/work"
 )
 
@@ -57,6 +58,7 @@ type boot struct {
 	delivery   *delivery.Delivery
 	brake      *brake.Controller
 	plane      *channels.Plane
+	console    *console.Hub
 	health     *health.Checker
 	monitor    *monitor.Monitor
 	operator   *operator.Operator
@@ -84,6 +86,7 @@ func (n *Node) start(ctx context.Context, l *listeners) (*boot, error) {
 		b.addServer,       // HTTP routes
 		b.addPullAPI,      // /events, /occupied and /members
 		b.addWorkerGroups, // /worker-groups, and the supervision of workers
+		b.addConsole,      // the debug console
 		b.addTestFeature,  // nothing, except in upgrade tests
 		func() error { return n.role.addComponents(b) },
 		func() error { return b.run(ctx, l) },

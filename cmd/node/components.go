@@ -20,6 +20,7 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/controlapi"
+	"innkeeper/cmd/node/internal/debugconsole"
 	"innkeeper/cmd/node/internal/delivery"
 	"innkeeper/cmd/node/internal/dialects"
 	"innkeeper/cmd/node/internal/health"
@@ -34,6 +35,7 @@ import (
 	"innkeeper/cmd/node/internal/workergroups"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/pull"
 )
@@ -125,14 +127,17 @@ func (b *boot) addApps() (err error) {
 
 func (b *boot) addChannels() error {
 	hooks, store := b.node.opts.hooks, b.view.Store
+	b.console = console.NewHub(cmp.Or(b.env.Name, b.env.NodeID), b.view.Clock.Now)
+	b.group.Defer(b.console.Close)
 	b.delivery = delivery.New(b.env, delivery.Config{
-		View: b.view, Catalog: b.catalog, Settings: b.settings, Events: wrapped[dispatch.EventLog](hooks.events, logadapter.EventLog{Store: store}),
+		Console: b.console,
+		View:    b.view, Catalog: b.catalog, Settings: b.settings, Events: wrapped[dispatch.EventLog](hooks.events, logadapter.EventLog{Store: store}),
 	})
 	b.brake = brake.New(b.env.CPU, b.view)
 	b.group.Go(b.brake.Run)
 	b.plane = channels.New(b.env, channels.Config{
 		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits, Budget: b.accounting.Budget,
-		Brake: b.brake, Taps: b.delivery.Taps, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle,
+		Brake: b.brake, Taps: b.delivery.Taps, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle, Console: b.console,
 		Log: wrapped[channel.Log](hooks.log, logadapter.ChannelLog{Store: store}), WrapOwner: hooks.owner,
 	})
 	b.group.Go(b.plane.Shedder.Run)
@@ -201,6 +206,14 @@ func (b *boot) addWorkerGroups() error {
 		View: b.view, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, REST: b.dialects.Ably.REST, Server: b.server, Stale: b.health.Stale,
 	})
 	b.group.Go(b.workers.Run)
+	return nil
+}
+
+func (b *boot) addConsole() error {
+	debugconsole.Register(b.env, debugconsole.Config{
+		Hub: b.console, View: b.view, Gateway: b.plane.Gateway, Server: b.server, Apps: b.catalog.Authority.IDs,
+		ServesPusher: b.dialects.Pusher.Serves, Events: b.monitor.Overview.Events, Stopping: b.health.Stopping,
+	})
 	return nil
 }
 

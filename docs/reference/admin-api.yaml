@@ -547,6 +547,83 @@ paths:
                 type: object
         default:
           $ref: '#/components/responses/Error'
+  /console:
+    get:
+      operationId: streamConsole
+      summary: Stream the debug console of an app; needs the role admin
+      parameters:
+      - name: app
+        example: demo
+        in: query
+        required: true
+        description: App ID.
+        schema:
+          type: string
+      - name: channel
+        in: query
+        description: Only channels whose name contains this text.
+        schema:
+          type: string
+      - name: user
+        in: query
+        description: Only this user or client ID.
+        schema:
+          type: string
+      - name: connection
+        in: query
+        description: Only this connection ID or Pusher socket ID.
+        schema:
+          type: string
+      - name: type
+        in: query
+        description: Only these types, separated by commas. `refusal` selects the failed entries of every type.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: One JSON object per line, with `entries`, the number of `skipped` entries, the number of `nodes` that answered, and the `missing` nodes.
+          content:
+            application/x-ndjson:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /console/publish:
+    post:
+      operationId: publishTestEvent
+      summary: Publish a test event; needs the role admin
+      parameters:
+      - name: app
+        in: query
+        required: true
+        description: App ID.
+        schema:
+          type: string
+      - name: channel
+        in: query
+        required: true
+        description: Channel, as the protocol names it.
+        schema:
+          type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                protocol:
+                  type: string
+                  enum: [ably, centrifugo, pusher]
+                name:
+                  type: string
+                data:
+                  type: string
+      responses:
+        '204':
+          description: Published.
+        default:
+          $ref: '#/components/responses/Error'
   /live:
     get:
       operationId: streamSummary

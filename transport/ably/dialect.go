@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unique"
 
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
@@ -20,6 +21,9 @@ const (
 	minPresenceGrace = time.Second
 	maxPresenceGrace = 15 * time.Second
 )
+
+// Protocol describes Ably's protocol to operators.
+var Protocol = gateway.Protocol{Name: "ably"}
 
 // Dialect serves Ably's realtime protocol.
 type Dialect struct {
@@ -59,9 +63,10 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 		login = Authenticate(d.Keys, r, query)
 		login.ResumeKey = cmp.Or(query.Get("resume"), query.Get("recover"))
 	}
+	agent := gateway.SDKName(cmp.Or(query.Get("agent"), r.Header.Get("Ably-Agent"), query.Get("lib")), "")
 	return gateway.Handshake{
 		Format:        generations.of(version),
-		Handler:       &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0},
+		Handler:       &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0, agent: unique.Make(agent)},
 		Login:         login,
 		IdleInterval:  parseIdleInterval(query.Get("heartbeatInterval")),
 		Heartbeats:    d.Comet || needsHeartbeats(query, r.Header),
@@ -82,10 +87,11 @@ func Authenticate(keys *auth.Keys, r *http.Request, query url.Values) *gateway.L
 	return &gateway.Login{Identity: id}
 }
 
-// refusedLogin attributes a refusal to an app if the request names an existing key.
+// refusedLogin attributes a refusal to an app if the request names an existing key. The debug console also sees other credentials.
 func refusedLogin(keys *auth.Keys, r *http.Request, refusal *errcode.Error) *gateway.Login {
 	login := &gateway.Login{Err: refusal}
 	if credentials, err := auth.FromRequest(r, r.URL.Query()); err == nil {
+		login.ClaimedApp = keys.ClaimedApp(credentials)
 		name, _, _ := strings.Cut(credentials.Key, ":")
 		app, id, _ := strings.Cut(name, ".")
 		if _, exists := keys.Lookup(app, id); exists {

@@ -22,7 +22,7 @@ func newGenerations(f wire.Format, framing ws.Framing) *generations {
 	all := new(generations)
 	for generation := range all {
 		all[generation] = gateway.Format{
-			Name: f.String(), Framing: framing, Encoder: &encoder{format: f, v3: generation == 2}, WholeAppends: generation > 0,
+			Name: f.String(), Protocol: Protocol, Framing: framing, Encoder: &encoder{format: f, v3: generation == 2}, WholeAppends: generation > 0,
 		}
 	}
 	return all

@@ -7,16 +7,21 @@ import (
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"unique"
 )
 
 // handler decodes the frames of one connection.
 type handler struct {
 	keys    *auth.Keys
 	serials *serials // nil until the first publish, to keep idle connections small
+	agent   unique.Handle[string]
 	format  wire.Format
 	sdk     bool // the client names its SDK and protocol version
 	noEcho  bool // the default for the connection's attachments
 }
+
+// SDK implements gateway.SDKReporter.
+func (h *handler) SDK() string { return h.agent.Value() }
 
 // Receive implements gateway.Handler. It ignores unknown actions, and those that only servers send.
 func (h *handler) Receive(c *gateway.Conn, message []byte) {

@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/opaque"
+	"innkeeper/transport/pusher/names"
 )
 
 // How many channels a page may hold.
@@ -101,7 +102,7 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	var total *int
 	var err error
 	if rank {
-		ask := ranking{app: q.Get("app"), prefix: q.Get("prefix"), contains: contains, value: sorts[by], limit: limit}
+		ask := ranking{app: q.Get("app"), prefix: q.Get("prefix"), contains: contains, native: names.SearchText(contains), value: sorts[by], limit: limit}
 		if q.Get("cursor") != "" {
 			ask.after = &after
 		}

@@ -13,11 +13,16 @@ import (
 type Connections struct {
 	Node string
 	List func(limit int) []gateway.ConnectionInfo
-	End  func(id string, comeBack bool) (found bool)
+	// AddChannels completes listed connections. It may be nil.
+	AddChannels func([]gateway.ConnectionInfo)
+	End         func(id string, comeBack bool) (found bool)
 }
 
 // connectionsMost bounds the answer to one request.
 const connectionsMost = 10000
+
+// connectionsWithChannels is how many connections of one answer list their channels.
+const connectionsWithChannels = 100
 
 // connectionsPage is the answer to GET /connections.
 type connectionsPage struct {
@@ -48,6 +53,9 @@ func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 		if page.Total++; len(page.Connections) < limit {
 			page.Connections = append(page.Connections, c)
 		}
+	}
+	if add := h.Connections.AddChannels; add != nil {
+		add(page.Connections[:min(len(page.Connections), connectionsWithChannels)])
 	}
 	respond(w, http.StatusOK, page)
 }

@@ -32,6 +32,7 @@ const rankStep = 16_384
 // ranking is a question for channels in an order of their own. It looks at all that are open, and keeps no more than a page.
 type ranking struct {
 	app, prefix, contains string                     // contains: in lower case
+	native                string                     // contains, if it is read as a part of a Pusher name
 	value                 func(*frame.Listed) uint64 // from sorts
 	after                 *frame.Position
 	limit                 int
@@ -49,7 +50,11 @@ func before(a, b frame.Position) int {
 
 // wants reports whether a channel belongs to the answer, on whatever page.
 func (q *ranking) wants(l *frame.Listed) bool {
-	return q.contains == "" || strings.Contains(strings.ToLower(l.Name), q.contains)
+	if q.contains == "" {
+		return true
+	}
+	name := strings.ToLower(l.Name)
+	return strings.Contains(name, q.contains) || q.native != "" && strings.Contains(name, q.native)
 }
 
 // ranked answers a ranking: a page, how many channels there are on all pages, and whether there are more behind it.

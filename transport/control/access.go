@@ -170,7 +170,7 @@ func (a *Access) Guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		role := needed(r)
 		open := public(r) || role == Viewer && a.Anonymous.open(r) ||
-			!a.HasTokens() && a.Anonymous == AnonymousViewer && r.URL.Path != AuditPath
+			!a.HasTokens() && a.Anonymous == AnonymousViewer && r.URL.Path != AuditPath && !isConsole(r)
 		if !open {
 			who, err := a.require(r, role)
 			if err != nil {

@@ -14,7 +14,7 @@ type Role int
 const (
 	Viewer   Role = iota + 1 // reads all but secrets
 	Operator                 // moves leadership, nodes and partitions, replays events, takes profiles, ends connections, blocks users, deletes stored messages
-	Admin                    // changes apps, keys, rules and limits, and reads secrets
+	Admin                    // changes apps, keys, rules and limits, and reads secrets and messages
 )
 
 // Roles are the names of roles in the configuration, the least one first.
@@ -67,6 +67,13 @@ const (
 // AuditPath is where the audit log is read.
 const AuditPath = "/audit"
 
+// ConsolePath is the debug console. It shows messages, so it needs the same role as their backup.
+const ConsolePath = "/console"
+
+func isConsole(r *http.Request) bool {
+	return r.URL.Path == ConsolePath || strings.HasPrefix(r.URL.Path, ConsolePath+"/")
+}
+
 // public reports whether a request needs no role: probes have no tokens, and the pages of the dashboard, among them the one to sign
 // in, hold nothing of the cluster. The control API asks for the role of each operation itself.
 func public(r *http.Request) bool {
@@ -81,7 +88,7 @@ func public(r *http.Request) bool {
 // needed is the role for any other request on the admin listener.
 func needed(r *http.Request) Role {
 	switch path := r.URL.Path; {
-	case path == "/backup", path == "/backup/messages":
+	case path == "/backup", path == "/backup/messages", isConsole(r):
 		return Admin
 	case !reads(r), strings.HasPrefix(path, "/debug/"):
 		return Operator

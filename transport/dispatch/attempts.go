@@ -1,12 +1,16 @@
 package dispatch
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch/target"
 )
 
@@ -15,6 +19,8 @@ const (
 	AttemptsKept = 25
 	// responseShown is how many bytes of a response an attempt keeps.
 	responseShown = 512
+	// requestShown is the same for a request.
+	requestShown = 1024
 )
 
 // Attempt describes one request to a target. It contains no secrets.
@@ -28,6 +34,7 @@ type Attempt struct {
 	Events    int       `json:"events"`
 	EventID   string    `json:"event_id,omitempty"` // of the first event
 	Channel   string    `json:"channel,omitempty"`  // of the first event
+	Request   string    `json:"request,omitempty"`  // the beginning of the request body, or of the first record
 	Response  string    `json:"response,omitempty"` // the beginning of the response body
 	Error     string    `json:"error,omitempty"`
 }
@@ -43,6 +50,38 @@ func NewAttempt(start time.Time, took time.Duration, response Response, err erro
 		a.Status = e.Code
 	}
 	return a
+}
+
+// SetRequest keeps the beginning of a request body, without the rule's credentials.
+func (a *Attempt) SetRequest(r *Rule, body []byte) {
+	shown := r.Redact(body[:min(len(body), 2*requestShown)]) // a credential may cross the limit
+	text := strings.ToValidUTF8(string(shown[:min(len(shown), requestShown)]), "")
+	switch {
+	case min(len(shown), requestShown)-len(text) >= utf8.UTFMax, strings.ContainsRune(text, 0):
+		a.Request = fmt.Sprintf("%d bytes of binary data", len(body))
+	case len(shown) > requestShown || len(body) > 2*requestShown:
+		a.Request = text + "…"
+	default:
+		a.Request = text
+	}
+}
+
+// Report shows the attempt in the debug console of the rule's app.
+func (a *Attempt) Report(hub *console.Hub, r *Rule) {
+	if !hub.Watched(r.App) {
+		return
+	}
+	e := console.Entry{
+		Type: console.Rule, Channel: a.Channel, Payload: []byte(a.Request), Failed: !a.Accepted, Cause: a.Error,
+		Summary: fmt.Sprintf("%s: %s in %.0f ms", r.ID, cmp.Or(a.Status, "request"), a.LatencyMs),
+	}
+	if a.Events > 1 {
+		e.Summary += fmt.Sprintf(", %d events", a.Events)
+	}
+	if e.Failed {
+		e.Remedy = "check the rule's target; innkeeper rules attempts shows its responses"
+	}
+	hub.Record(r.App, e)
 }
 
 // AttemptLog keeps the latest attempts of a rule. Failures are kept separately, so that successful requests do not displace them.

@@ -14,6 +14,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/grpc"
 	"innkeeper/transport/dispatch/target/webhook"
@@ -35,6 +36,7 @@ type SinkConfig struct {
 	Counts func(ctx context.Context, app, channel string) (frame.Counts, error)
 	// Occupied returns the occupied channels of an app, in a slice that the caller may modify; see target.Config.
 	Occupied func(ctx context.Context, app string) (target.Snapshot, error)
+	Console  *console.Hub
 	Tracer   *tracing.Tracer
 	Clock    *clock.Clock
 	Logger   *slog.Logger
@@ -171,6 +173,8 @@ func (s *Sink) Deliver(ctx context.Context, items []Item, ids []Event) (err erro
 	if ctx.Err() == nil {
 		a := NewAttempt(start, time.Since(began), response, err)
 		a.Events, a.EventID, a.Channel = len(items), items[0].ID, items[0].Channel
+		a.SetRequest(s.rule, records[0].Body)
+		a.Report(s.config.Console, s.rule)
 		s.attempts.Add(a)
 	}
 	return err

@@ -13,10 +13,11 @@ type Status struct {
 
 // RuleStatus is how one rule fares. Cursor, Last and Lag are the cluster's; all else is what this process did.
 type RuleStatus struct {
-	App    string `json:"app"`
-	Rule   string `json:"rule"`
-	Format Format `json:"format"`
-	Hook   bool   `json:"hook,omitempty"` // it is a before-publish hook
+	App    string      `json:"app"`
+	Rule   string      `json:"rule"`
+	Format Format      `json:"format"`
+	Target Destination `json:"target,omitzero"` // older nodes omit it
+	Hook   bool        `json:"hook,omitempty"`  // it is a before-publish hook
 
 	Cursor uint64 `json:"cursor"`   // everything up to this seq is done
 	Last   uint64 `json:"last_seq"` // last seq of the log

@@ -101,6 +101,9 @@ func (c *Conn) Attach(req AttachRequest) {
 		c.endAttachment(Detached{Ref: req.Ref, Name: req.Name, Err: err, Permanent: true, Options: req.Options})
 		return
 	}
+	if wanted.modes.Has(frame.ModeSubscribe) && !granted.modes.Has(frame.ModeSubscribe) {
+		reportNoSubscribeMode(c, req.Name)
+	}
 	if a == nil {
 		a = c.newAttachment(req.Name, channelKey{c.Identity().App, req.Channel})
 	}
@@ -209,6 +212,7 @@ func (c *Conn) Attachments() iter.Seq2[string, *AttachOptions] {
 // it follows the answers to earlier requests.
 func (c *Conn) endAttachment(d Detached) {
 	a := c.attachments.remove(d.Name)
+	reportDetached(c, a, &d)
 	if a == nil {
 		if !c.gathering().fail(d) {
 			c.Send(func(dst []byte) []byte { return c.format.Encoder.AppendDetached(dst, d) })

@@ -256,6 +256,7 @@ func (t *attacher) endLost() {
 // fail ends an attachment on the shard's initiative. It stays in its connection's set, marked as failed.
 func (t *attacher) fail(a *attachment, d Detached, keepMembers bool) {
 	d.Ref, d.Name, d.Options = a.ref, a.name, a.granted.options
+	reportDetached(a.conn, a, &d)
 	t.remove(a, keepMembers)
 	t.failures.Add(1)
 	a.markFailed()

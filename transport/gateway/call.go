@@ -19,6 +19,7 @@ import (
 type Channels struct {
 	hub      *hub
 	internal bool // internal channels are accessible; see Gateway.InternalChannels
+	protocol Protocol
 }
 
 // refusal returns the error for a channel that the caller may not use, or nil.
@@ -72,6 +73,7 @@ func (c *Channels) StartPublish(ctx context.Context, app, name string, p frame.P
 		}
 		c.hub.counters.messagesIn.Add(uint64(len(p.Messages)))
 		meter.add(len(p.Messages), size)
+		reportPublished(c, &p)
 		return *r.message.(*frame.Published), nil
 	}, nil
 }

@@ -76,6 +76,9 @@ type Closure struct {
 	Err       *errcode.Error // nil if the client asked for it, or has moved to another socket
 	Reconnect bool           // the client should reconnect by itself
 
+	// Cause replaces Err in the debug console, for protocols that tell clients less.
+	Cause *errcode.Error
+
 	// For the dialect's own use in AppendClose.
 	Code uint16
 	Text string
@@ -88,6 +91,7 @@ func (c *Conn) Close(closure Closure) {
 		return
 	}
 	c.g.counters.closes[closure.Reason].Add(1)
+	reportClose(c, closure)
 	var last []byte
 	if closure.Reason.reachable() {
 		b := ws.GetBatch()

@@ -12,6 +12,7 @@ import (
 	"innkeeper/actor/turn"
 	"innkeeper/transport/arrivals"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/console"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/tracing"
@@ -42,6 +43,7 @@ type Config struct {
 	Purse     *limits.Purse                         // cluster-wide connection quotas; nil for none
 	Inflight  *inflight.Pool                        // memory for responses and backlogs; nil for no limit
 	Tracer    *tracing.Tracer                       // nil disables tracing
+	Console   *console.Hub                          // the debug console; optional
 	Turns     *turn.Turns                           // lets a lone publish run to completion on the goroutine that read it; optional
 	Brake     *arrivals.Brake                       // delays reading while the node is overloaded; optional
 	Lifecycle func(app string) bool                 // reports whether an app has channel lifecycle events; nil means that all do

@@ -52,9 +52,10 @@ type Login struct {
 	Ref      int64 // returned in Accepted
 	Identity auth.Identity
 	// Err refuses the connection. Identity.App may then name the app that the client claimed, for statistics and events.
-	Err       *errcode.Error
-	ResumeKey string          // Accepted.ResumeKey of the connection to continue, if any
-	Attach    []AttachRequest // attachments to make on the client's behalf
+	Err        *errcode.Error
+	ClaimedApp string          // with Err, names the app for the debug console only
+	ResumeKey  string          // Accepted.ResumeKey of the connection to continue, if any
+	Attach     []AttachRequest // attachments to make on the client's behalf
 	// Gather puts the answers to Attach into Accepted, and sends nothing before that. The login blocks until all are answered, and
 	// closes the connection with CloseRefused if one fails.
 	Gather bool
@@ -91,6 +92,7 @@ type Revalidator interface {
 // Format is one wire format of a dialect. Connections with the same *Format share encoded frames, so declare each format once.
 type Format struct {
 	Name         string // shown to operators
+	Protocol     Protocol
 	Framing      ws.Framing
 	Encoder      Encoder
 	WholeAppends bool // the format cannot express appends, so each one is sent as an update with the whole message

@@ -91,6 +91,9 @@ func (g *Gateway) Admission() *Admission { return &g.admission }
 // Channels returns the requests to owners that need no connection. They refuse internal channels, and omit them from lists.
 func (g *Gateway) Channels() *Channels { return &g.channels }
 
+// ChannelsFor is Channels for the HTTP API of a protocol, under which the debug console shows its publishes.
+func (g *Gateway) ChannelsFor(p Protocol) *Channels { return &Channels{hub: g.hub, protocol: p} }
+
 // InternalChannels is Channels for the node's own components, and for names that no client has chosen.
 func (g *Gateway) InternalChannels() *Channels { return &Channels{hub: g.hub, internal: true} }
 

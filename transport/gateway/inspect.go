@@ -15,6 +15,8 @@ type ConnectionInfo struct {
 	App         string    `json:"app"`
 	ClientID    string    `json:"client_id,omitempty"`
 	Remote      string    `json:"remote"`
+	Protocol    string    `json:"protocol,omitempty"`
+	SDK         string    `json:"sdk,omitempty"`
 	Format      string    `json:"format"`
 	Since       time.Time `json:"since"`
 	Attachments int       `json:"attachments"`
@@ -22,6 +24,7 @@ type ConnectionInfo struct {
 	Ending      string    `json:"ending,omitempty"`
 
 	OtherClientIDs []string `json:"other_client_ids,omitempty"` // further IDs under which it has joined presence channels
+	Channels       []string `json:"channels,omitempty"`         // see Gateway.AddChannels
 }
 
 // Connections describes up to limit connections, starting with the fullest outbox.
@@ -29,11 +32,11 @@ func (g *Gateway) Connections(limit int) []ConnectionInfo {
 	list := make([]ConnectionInfo, 0, g.conns.len())
 	g.conns.each(func(c *Conn) {
 		info := ConnectionInfo{
-			Remote: c.link.remoteAddr(), Format: c.format.Name, Since: time.UnixMilli(c.openedMs).UTC(),
+			Remote: c.link.remoteAddr(), Protocol: c.format.Protocol.Name, Format: c.format.Name, Since: time.UnixMilli(c.openedMs).UTC(),
 			Attachments: int(c.attachments.size.Load()), OutboxBytes: c.out.Pending(),
 		}
 		if id := c.Identity(); id != nil {
-			info.ID, info.App = c.session.id, id.App
+			info.ID, info.App, info.SDK = c.session.id, id.App, sdkOf(c)
 			info.ClientID, info.OtherClientIDs = g.users.describe(c)
 		}
 		if reason := c.closeReason(); reason != notClosed {
@@ -45,6 +48,29 @@ func (g *Gateway) Connections(limit int) []ConnectionInfo {
 		return cmp.Or(cmp.Compare(b.OutboxBytes, a.OutboxBytes), a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID))
 	})
 	return list[:min(len(list), limit)]
+}
+
+// maxListedChannels bounds ConnectionInfo.Channels.
+const maxListedChannels = 20
+
+// AddChannels fills in some channels of each connection, as its client named them. It skips connections that are handling a message.
+func (g *Gateway) AddChannels(list []ConnectionInfo) {
+	byID := make(map[string]*ConnectionInfo, len(list))
+	for i := range list {
+		byID[list[i].ID] = &list[i]
+	}
+	g.conns.each(func(c *Conn) {
+		if c.Identity() == nil || byID[c.session.id] == nil || !c.isOpen() || !c.input.TryLock() {
+			return
+		}
+		defer c.input.Unlock()
+		info := byID[c.session.id]
+		for _, a := range c.attachments.list {
+			if len(info.Channels) < maxListedChannels && !a.hasFailed() && !a.wanted.hidden() {
+				info.Channels = append(info.Channels, eventText(a.name))
+			}
+		}
+	})
 }
 
 // PartitionInfo describes to an operator what a gateway holds in one partition.

@@ -38,6 +38,7 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 		return false
 	case refusal != nil:
 		g.cfg.Logger.Debug("connect refused", "error", refusal, "remote", c.link.remoteAddr())
+		reportRefusedLogin(c, l)
 		c.refuse(CloseRefused, refusal)
 		if l.Identity.App != "" {
 			g.meters.of(l.Identity.App).connectsFailed.Add(1)
@@ -56,6 +57,7 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 	if l.Indexed {
 		g.users.index.add(c, l.Identity.App, c.Identity().ClientID)
 	}
+	reportLogin(c)
 	accepted := c.describe(l.Ref)
 	accepted.ResumeErr, accepted.Data = resumeErr, l.Data
 	gather := l.Gather && len(l.Attach) > 0

@@ -114,8 +114,10 @@ func (t *presenceTracker) detached(ch *localChannel, a *attachment, keepMembers 
 	switch {
 	case o == nil || o.conn != a.conn || a.use.withPresence > 0:
 	case keepMembers:
+		reportDeparture(a, o, true)
 		t.startGrace(o)
 	default:
+		reportDeparture(a, o, false)
 		t.release(o)
 	}
 }

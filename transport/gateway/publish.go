@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"strconv"
 
 	"innkeeper/channel/frame"
@@ -18,6 +19,8 @@ type Request struct {
 	Sequenced bool
 	Name      string // the channel as the client wrote it, which selects the attachment
 	Items     int    // the number of messages or members, for the statistics of refusals
+
+	presence bool
 }
 
 // Publish admits a publish and sends it to the channel's owner. The dialect sets Name, Messages and MsgSerial of d.Publish, and may set
@@ -31,7 +34,7 @@ func (c *Conn) Publish(req Request, d Draft) {
 	if err := c.attachments.checkMode(req.Name, d.Kind); err != nil {
 		d.Invalid = err
 	}
-	p.ConnID, d.conn = c.session.id, c
+	p.ConnID, d.conn, req.Name = c.session.id, c, cmp.Or(req.Name, p.Name)
 	err := c.g.checkChannel(id.App, p.Name)
 	if err == nil {
 		err = c.g.admission.Admit(id, d)
@@ -69,6 +72,7 @@ func (c *Conn) Presence(req Request, d PresenceDraft) {
 		return
 	}
 	a := c.attachments.find(req.Name)
+	req.presence = true
 	if err := c.admitPresence(a, req.Name, d); err != nil {
 		c.Reject(req, err)
 		return
@@ -126,6 +130,7 @@ func (c *Conn) Reject(req Request, err *errcode.Error) {
 		return
 	}
 	c.meter.realtime.countFailure(err, req.Items)
+	reportRejection(c, req, err)
 	if slot, ok := c.window.get().add(req, 0, &c.g.cfg); ok && c.window.get().resolve(slot, Result{Err: err}) {
 		b := ws.GetBatch()
 		c.sendResults(b, nil)

@@ -297,6 +297,7 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 		t.hub.counters.messagesIn.Add(uint64(r.messages))
 		r.conn.meter.realtime.add(r.messages, r.bytes)
 	}
+	reportOutcome(r, failure)
 	t.sender.result(r.conn, r.slot, result)
 }
 

@@ -98,7 +98,9 @@ func (s *sender) attached(a *attachment, m Attached) {
 	if m.HasMembers = a.seesMembers(); m.HasMembers {
 		a.membersPromised = true
 	}
-	if !a.pending || a.replay != nil && a.replay.answered { // otherwise a request is still waiting for its own answer
+	final := !a.pending || a.replay != nil && a.replay.answered // otherwise a request is still waiting for its own answer
+	reportAttached(a, &m, final && a.blocking)
+	if final {
 		m.Ref, a.ref = a.ref, 0
 		s.sequencer.unblock(a)
 	}

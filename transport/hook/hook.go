@@ -63,7 +63,7 @@ func withDefaults(r dispatch.Rule) dispatch.Rule {
 // open returns a usable hook even with an error. All of its calls then fail.
 func open(c *Config, r dispatch.Rule) (*hook, error) {
 	h := &hook{config: c, rule: r, protocol: nativeProtocol{}, slots: make(chan struct{}, r.Lanes)}
-	h.monitor.status = dispatch.RuleStatus{App: r.App, Rule: r.ID, Format: r.Format, Hook: true}
+	h.monitor.status = dispatch.RuleStatus{App: r.App, Rule: r.ID, Format: r.Format, Target: r.Destination(), Hook: true}
 	h.monitor.log = c.Logger.With("app", r.App, "rule", r.ID)
 	if r.Format == dispatch.Ably {
 		h.protocol = ablyProtocol{}
@@ -153,6 +153,8 @@ func (h *hook) attempt(ctx context.Context, channel string, q *request, record *
 	response.Body = h.rule.Redact(response.Body)
 	a = dispatch.NewAttempt(start, time.Since(began), response, err)
 	a.Events, a.EventID, a.Channel = 1, record.ID, channel
+	a.SetRequest(&h.rule, record.Body)
+	a.Report(h.config.Console, &h.rule)
 	return v, a, err
 }
 

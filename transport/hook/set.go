@@ -14,6 +14,7 @@ import (
 
 	"innkeeper/cluster/clock"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
@@ -21,10 +22,11 @@ import (
 
 // Config is what a Set needs. All fields are optional.
 type Config struct {
-	Dial   dispatch.DialFunc
-	Site   func() string // the name of this cluster
-	Clock  *clock.Clock
-	Logger *slog.Logger
+	Dial    dispatch.DialFunc
+	Site    func() string // the name of this cluster
+	Console *console.Hub
+	Clock   *clock.Clock
+	Logger  *slog.Logger
 }
 
 // Set holds the hooks of all apps. It is safe for concurrent use, except that calls of Replace must not overlap.

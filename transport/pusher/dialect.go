@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"unique"
 
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
@@ -53,7 +54,8 @@ func (d *Dialect) Open(r *http.Request) gateway.Handshake {
 	key, _ := keyInPath(r.URL.Path)
 	starting := d.Starting != nil && d.Starting()
 	app := d.Apps.ByKey(key)
-	login := &gateway.Login{Err: checkProtocol(r.URL.Query().Get("protocol"))}
+	query := r.URL.Query()
+	login := &gateway.Login{Err: checkProtocol(query.Get("protocol"))}
 	if login.Err == nil && app == nil && starting { // clients give up after an unknown key
 		login.Err = closeError(wire.CodeOverCapacity, http.StatusServiceUnavailable, "this node is still starting; reconnect")
 	}
@@ -66,7 +68,8 @@ func (d *Dialect) Open(r *http.Request) gateway.Handshake {
 	if app != nil {
 		login.Identity = app.Identity()
 	}
-	return gateway.Handshake{Format: format, Handler: &handler{dialect: d, app: app}, Login: login, NoResume: true}
+	sdk := unique.Make(gateway.SDKName(query.Get("client"), query.Get("version")))
+	return gateway.Handshake{Format: format, Handler: &handler{dialect: d, app: app, sdk: sdk}, Login: login, NoResume: true}
 }
 
 func checkProtocol(text string) *errcode.Error {

@@ -16,7 +16,7 @@ import (
 // determines how soon they notice a node that has stopped responding.
 const activityTimeout = 30
 
-var format = &gateway.Format{Name: "pusher", Framing: ws.Text, SplitLines: true, Encoder: encoder{}}
+var format = &gateway.Format{Name: "pusher", Protocol: Protocol, Framing: ws.Text, SplitLines: true, Encoder: encoder{}}
 
 // encoder implements gateway.Encoder.
 type encoder struct{}

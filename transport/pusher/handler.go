@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"slices"
 	"time"
+	"unique"
 
+	"innkeeper/transport/console"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"
@@ -18,6 +20,7 @@ type handler struct {
 	user      *wire.User  // nil before a sign-in
 	deadline  *time.Timer // see App.AuthorizeWithin; nil once the client has presented a valid signature
 	msgSerial int64
+	sdk       unique.Handle[string]
 }
 
 // Receive implements gateway.Handler. A message that cannot be served is answered with an error, and never ends the connection.
@@ -31,6 +34,11 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 		err = h.serve(c, app, m)
 	}
 	if err != nil {
+		kind := console.Request
+		if names.IsClientEvent(m.Event) {
+			kind = console.Publish
+		}
+		h.report(c, kind, m.Channel, http.StatusBadRequest, err)
 		sendError(c, wire.NoCode, err.Error())
 	}
 }

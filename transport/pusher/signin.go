@@ -3,8 +3,10 @@ package pusher
 import (
 	"errors"
 	"fmt"
+	"net/http"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/console"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/signature"
@@ -31,7 +33,9 @@ func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
 		err = fmt.Errorf("the connection is already signed in as %.80q; reconnect to sign in as another user", h.user.ID)
 	}
 	if err != nil {
-		sendError(c, wire.CodeUnauthorized, "sign-in failed: "+err.Error())
+		err = fmt.Errorf("sign-in failed: %w", err)
+		h.report(c, console.Request, "", http.StatusUnauthorized, err)
+		sendError(c, wire.CodeUnauthorized, err.Error())
 		return
 	}
 	first := h.user == nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/console"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/signature"
@@ -34,7 +35,7 @@ var (
 func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	name, err := names.Parse(req.Channel)
 	if err != nil {
-		refuseSubscription(c, req.Channel, http.StatusBadRequest, err)
+		h.refuseSubscription(c, req.Channel, http.StatusBadRequest, err)
 		return nil
 	}
 	if _, subscribed := c.Attachment(name.Pusher); subscribed && name.Kind == names.User { // since the sign-in
@@ -50,12 +51,12 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	member, err := h.authorize(wire.SocketID(c.ID()), app, name, req)
 	if name.Kind == names.Private || name.Kind == names.Presence {
 		if refusal := h.throttle(c, req.Auth, err); refusal != nil {
-			refuseSubscription(c, name.Pusher, refusal.Err.StatusCode, errors.New(refusal.Err.Message))
+			h.refuseSubscription(c, name.Pusher, refusal.Err.StatusCode, errors.New(refusal.Err.Message))
 			return nil
 		}
 	}
 	if err != nil {
-		refuseSubscription(c, name.Pusher, http.StatusUnauthorized, err)
+		h.refuseSubscription(c, name.Pusher, http.StatusUnauthorized, err)
 		return nil
 	}
 	if name.Kind != names.Public {
@@ -81,12 +82,13 @@ func (h *handler) admitPublic(c *gateway.Conn, app *App, name names.Name) bool {
 		retry := closeError(wire.CodeOverCapacity, http.StatusServiceUnavailable, "%v; reconnect", err)
 		c.Close(gateway.Closure{Reason: gateway.CloseContinuity, Err: retry, Reconnect: true})
 	case refusal != "":
-		refuseSubscription(c, name.Pusher, http.StatusUnauthorized, fmt.Errorf("%q is a public channel, and %s", name.Pusher, refusal))
+		h.refuseSubscription(c, name.Pusher, http.StatusUnauthorized, fmt.Errorf("%q is a public channel, and %s", name.Pusher, refusal))
 	}
 	return err == nil && refusal == ""
 }
 
-func refuseSubscription(c *gateway.Conn, channel string, status int, err error) {
+func (h *handler) refuseSubscription(c *gateway.Conn, channel string, status int, err error) {
+	h.report(c, console.Subscribe, channel, status, err)
 	c.Send(func(dst []byte) []byte { return wire.AppendSubscriptionError(dst, channel, status, err.Error()) })
 }
 

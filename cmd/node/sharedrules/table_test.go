@@ -140,6 +140,11 @@ func (r rule) check(a *app, e entry, mark rune) {
 	if err := r.probe(&cell{a, e, r.name, false}); err != nil {
 		a.fatalf("refused without the rule: %v", err)
 	}
+	var v *viewer // the debug console must explain every refusal; a drain ends its stream
+	if mark == 'x' && r.name != "drain" && !testing.Short() {
+		v = a.watch("&type=refusal")
+		defer v.close()
+	}
 	switch err := r.probe(&cell{a, e, r.name, true}); {
 	case mark != 'x' && err != nil:
 		a.fatalf("refused, although %s: %v", exemptions[mark], err)
@@ -147,6 +152,8 @@ func (r rule) check(a *app, e entry, mark rune) {
 		a.fatalf("the rule is not applied")
 	case mark == 'x' && !regexp.MustCompile(r.refusal).MatchString(err.Error()):
 		a.fatalf("refused for another reason than %s: %v", r.refusal, err)
+	case v != nil:
+		v.await("the refusal", explained)
 	}
 }
 

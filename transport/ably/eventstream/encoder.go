@@ -21,7 +21,7 @@ type encoder struct {
 var formats = func() map[encoder]*gateway.Format {
 	all := map[encoder]*gateway.Format{}
 	for _, e := range []encoder{{false, false}, {false, true}, {true, false}, {true, true}} {
-		all[e] = &gateway.Format{Name: "json", Framing: ws.Unframed, Encoder: e}
+		all[e] = &gateway.Format{Name: "json", Protocol: ably.Protocol, Framing: ws.Unframed, Encoder: e}
 	}
 	return all
 }()

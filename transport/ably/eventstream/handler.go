@@ -8,6 +8,7 @@ import (
 	"innkeeper/transport/ably"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
+	"innkeeper/transport/console"
 	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
@@ -48,7 +49,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q, query, err := parseRequest(r)
-	if err == nil && r.Method == http.MethodHead {
+	if err != nil {
+		credentials, _ := auth.FromRequest(r, r.URL.Query()) // empty if they are malformed
+		h.cfg.Gateway.ReportRequest(r, h.keys.ClaimedApp(credentials), ably.Protocol, console.Connect, err)
+	} else if r.Method == http.MethodHead {
 		_, err = h.cfg.Authorize(r, q.allowed)
 	}
 	switch {

@@ -69,6 +69,9 @@ type Config struct {
 	// Observe is told of each request of an app when it was served; err is nil when it succeeded. It must not block. May be nil.
 	Observe func(r *http.Request, app string, err *errcode.Error)
 
+	// Refused receives each failed request, also if its credentials are wrong. app is then empty. It must not block. May be nil.
+	Refused func(r *http.Request, app string, err *errcode.Error)
+
 	// Fixtures serves POST /stats, for tests of clients; nil does not.
 	Fixtures Fixtures
 
@@ -151,7 +154,14 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c.served(err)
 	if err != nil {
+		h.refused(r, c.app, err)
 		c.fail(err)
+	}
+}
+
+func (h *Handler) refused(r *http.Request, app string, err *errcode.Error) {
+	if h.cfg.Refused != nil {
+		h.cfg.Refused(r, app, err)
 	}
 }
 
@@ -321,6 +331,9 @@ func (h *Handler) Authorize(r *http.Request, allowed func(auth.Identity) *errcod
 		}
 		return err
 	})
+	if err != nil {
+		h.refused(r, id.App, err)
+	}
 	return id, err
 }
 

@@ -96,6 +96,11 @@ func recorded(r *http.Request) bool {
 // refused has changed nothing and is left out, and so is what another node is asked to do instead.
 func (t *Trail) Record(who func(*http.Request) string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.URL.Path == control.ConsolePath {
+			w = &stream{w, func() {
+				t.write(r.Context(), Entry{By: who(r), From: host(r.RemoteAddr), Change: change(r), Status: http.StatusOK})
+			}}
+		}
 		if !recorded(r) {
 			next.ServeHTTP(w, r)
 			return
@@ -210,7 +215,7 @@ func (t *Trail) Serve(w http.ResponseWriter, r *http.Request) {
 func change(r *http.Request) string {
 	text := r.Method + " " + cut(r.URL.EscapedPath())
 	given, known := r.URL.Query(), url.Values{}
-	for _, name := range []string{"app", "channel", "client_id", "consistency", "force", "from", "partitions"} {
+	for _, name := range []string{"app", "channel", "client_id", "connection", "consistency", "force", "from", "partitions", "type", "user"} {
 		if given.Has(name) {
 			known.Set(name, cut(given.Get(name)))
 		}
@@ -234,6 +239,23 @@ func host(address string) string {
 		return a.Addr().Unmap().String()
 	}
 	return address
+}
+
+// stream records a response when it begins, because it may last for hours, and its node may not see the end.
+type stream struct {
+	http.ResponseWriter
+	record func()
+}
+
+// Unwrap is for http.ResponseController.
+func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+
+// WriteHeader implements http.ResponseWriter.
+func (s *stream) WriteHeader(status int) {
+	if status == http.StatusOK {
+		s.record()
+	}
+	s.ResponseWriter.WriteHeader(status)
 }
 
 // answer notes what a request is answered: the id of what was made, and errors. The rest may hold secrets.

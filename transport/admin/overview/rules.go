@@ -54,7 +54,7 @@ func combined(sends dispatch.Status, taps map[string][]dispatch.RuleStatus) Rule
 		for i := range node {
 			key := id{node[i].App, node[i].Rule}
 			if sums[key] == nil {
-				sums[key] = &ruleStatus{RuleStatus: dispatch.RuleStatus{App: key.app, Rule: key.rule, Format: node[i].Format, Hook: node[i].Hook}}
+				sums[key] = &ruleStatus{RuleStatus: dispatch.RuleStatus{App: key.app, Rule: key.rule, Format: node[i].Format, Target: node[i].Target, Hook: node[i].Hook}}
 			}
 			sums[key].Merge(&node[i])
 			sums[key].Owners++

@@ -22,6 +22,7 @@ import (
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/streams"
+	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/inflight"
@@ -65,6 +66,7 @@ type App struct {
 	Now         func() time.Time
 	Judge       func(auth.Attempt) *auth.Throttled // limits wrong API keys
 	Inflight    *inflight.Pool                     // for gRPC requests; HTTP requests are charged before they reach the API
+	Console     *console.Hub                       // may be nil
 	// Throttle refuses a request that exceeds the app's request rate, and Count meters each request.
 	Throttle func() *errcode.Error
 	Count    func(failed, limited bool)
@@ -138,10 +140,12 @@ func handle[Request, Result any](f func(context.Context, scope, *Request) (*Resu
 			// Each command of a batch counts as a request, so that batches do not evade the limit.
 			if refusal := s.Throttle(); refusal != nil {
 				s.Count(true, true)
+				s.reportCommand(request, refusal)
 				return respond[Result](nil, refusal)
 			}
 			result, err := f(ctx, s, request)
 			s.noteOverload(err)
+			s.reportCommand(request, err)
 			answer := respond(result, err)
 			s.Count(answer.Error != nil, false)
 			return answer

@@ -71,7 +71,11 @@ func broadcast(ctx context.Context, s scope, r *broadcastRequest) (*broadcastRes
 		return nil, codes.BadRequest
 	}
 	return &broadcastResult{collect(len(r.Channels), broadcastWorkers(data), func(i int) response {
-		return respond(publishData(ctx, s, r.Channels[i], data, &r.publishOptions))
+		published, err := publishData(ctx, s, r.Channels[i], data, &r.publishOptions)
+		if err != nil {
+			s.reportCommand(&publishRequest{Channel: r.Channels[i]}, err)
+		}
+		return respond(published, err)
 	})}, nil
 }
 

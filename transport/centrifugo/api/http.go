@@ -53,26 +53,26 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 		attempt := a.checkKey(r)
 		if refusal := a.Judge(attempt); refusal != nil {
 			w.Header().Set("Retry-After", refusal.RetryAfter)
-			http.Error(w, refusal.Err.Message, refusal.Err.StatusCode)
+			a.refuse(w, r, refusal.Err.Message, refusal.Err.StatusCode)
 			return
 		}
 		if !attempt.Valid {
-			http.Error(w, "the API key is missing or wrong; send http_api.key in the header X-API-Key", http.StatusUnauthorized)
+			a.refuse(w, r, "the API key is missing or wrong; send http_api.key in the header X-API-Key", http.StatusUnauthorized)
 			return
 		}
 		if r.Method != http.MethodPost {
 			w.Header().Set("Allow", http.MethodPost)
-			http.Error(w, "the server API accepts only POST", http.StatusMethodNotAllowed)
+			a.refuse(w, r, "the server API accepts only POST", http.StatusMethodNotAllowed)
 			return
 		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxRequestSize))
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-			http.Error(w, fmt.Sprintf("the body is larger than %d bytes; send several requests", MaxRequestSize), http.StatusRequestEntityTooLarge)
+			a.refuse(w, r, fmt.Sprintf("the body is larger than %d bytes; send several requests", MaxRequestSize), http.StatusRequestEntityTooLarge)
 			return
 		}
 		if refusal, ok := errors.AsType[*errcode.Error](err); ok {
 			w.Header().Set("Retry-After", "1")
-			http.Error(w, refusal.Message, http.StatusServiceUnavailable)
+			a.refuse(w, r, refusal.Message, http.StatusServiceUnavailable)
 			return
 		}
 		var out output
@@ -81,7 +81,7 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 			out, err = serve(scope{a, true, &overloaded}, r, bytes.TrimPrefix(body, []byte("\ufeff")))
 		}
 		if err != nil {
-			http.Error(w, "invalid request body: "+err.Error(), http.StatusBadRequest)
+			a.refuse(w, r, "invalid request body: "+err.Error(), http.StatusBadRequest)
 			return
 		}
 		if overloaded.Load() {

@@ -68,7 +68,8 @@ func connectUnidirectional(x exchange, message []byte) {
 		err = connect(x, r)
 	}
 	if e, ok := errors.AsType[*codes.Error](err); ok {
-		err = disconnectForError(x, e)
+		x.disconnectFor(disconnectForError(x, e), err)
+		return
 	}
 	x.fail(err)
 }
@@ -124,7 +125,7 @@ func identify(x exchange, r *protocol.ConnectRequest, l *login) error {
 			return tokenError(x, err, codes.TokenExpired, codes.DisconnectInvalidToken)
 		}
 		if t.User == "" && c.DisallowAnonymousConnectionTokens {
-			return codes.DisconnectPermissionDenied
+			return errAnonymousToken
 		}
 		if l.Connection = *t; c.Insecure {
 			l.ExpireAt = 0
@@ -150,7 +151,7 @@ func identify(x exchange, r *protocol.ConnectRequest, l *login) error {
 	case x.handshake != nil && x.handshake.user != "":
 		l.User, l.source = x.handshake.user, byHeader
 	default:
-		return codes.DisconnectBadRequest
+		return errNoToken
 	}
 	return nil
 }
@@ -159,12 +160,12 @@ func identify(x exchange, r *protocol.ConnectRequest, l *login) error {
 func tokenError(x exchange, err, ifExpired, ifInvalid error) error {
 	switch {
 	case errors.Is(err, token.ErrExpired):
-		return ifExpired
+		return codes.Because(ifExpired, err.Error()+"; issue a new token, and give the SDK a getToken callback so that it renews tokens by itself")
 	case errors.Is(err, token.ErrUnavailable):
 		return codes.Internal
 	}
 	x.app.cfg.Logger.Debug("Centrifugo token refused", "app", x.app.cfg.App, "error", err)
-	return ifInvalid
+	return codes.Because(ifInvalid, "invalid token: "+err.Error()+"; compare how the backend signs tokens with the app's client.token settings")
 }
 
 // checkRevocation answers a revoked token like an expired one, so that the SDK fetches another.
@@ -199,7 +200,7 @@ func planServerSubscriptions(x exchange, r *protocol.ConnectRequest, l *login) e
 		}
 		ch, err := permission.ResolveForClient(x.settings, name)
 		if errors.Is(err, codes.UnknownChannel) {
-			return codes.DisconnectBadRequest
+			return codes.Because(codes.DisconnectBadRequest, fmt.Sprintf("the namespace of %.200q is not configured; add it to channel.namespaces", name))
 		}
 		if err == nil && ch.Subscribe(permission.Client{User: l.User, Granted: l.Caps.Ops(name)}) == permission.Allow {
 			sources[name] = fromServer

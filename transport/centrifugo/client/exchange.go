@@ -17,8 +17,9 @@ import (
 type exchange struct {
 	*session
 	*policy
-	conn *gateway.Conn
-	id   uint32 // of the command
+	conn    *gateway.Conn
+	id      uint32            // of the command
+	command *protocol.Command // nil for a timer or an API call
 }
 
 func (s *session) exchange(c *gateway.Conn) exchange {
@@ -44,8 +45,9 @@ func (x exchange) send(r *protocol.Reply) {
 // fail sends an error reply or closes the connection, according to the type of err. It does nothing if err is nil.
 func (x exchange) fail(err error) {
 	if d, ok := errors.AsType[*codes.Disconnect](err); ok {
-		x.disconnect(d)
+		x.disconnectFor(d, err)
 	} else if err != nil {
+		x.report(err)
 		x.send(wire.ErrorReply(x.id, codes.FromGateway(err)))
 	}
 }
@@ -65,12 +67,15 @@ var closeReasons = map[*codes.Disconnect]gateway.CloseReason{
 	codes.DisconnectInappropriateProtocol: gateway.CloseUnencodable,
 }
 
-func (x exchange) disconnect(d *codes.Disconnect) {
+func (x exchange) disconnect(d *codes.Disconnect) { x.disconnectFor(d, d) }
+
+// disconnectFor closes the connection with d. The debug console shows the explanation of cause.
+func (x exchange) disconnectFor(d *codes.Disconnect, cause error) {
 	reason, ok := closeReasons[d]
 	if !ok {
 		reason = gateway.CloseBackend
 	}
-	x.conn.Close(gateway.Closure{Reason: reason, Reconnect: d.Reconnects(), Code: uint16(d.Code), Text: d.Reason})
+	x.conn.Close(gateway.Closure{Reason: reason, Reconnect: d.Reconnects(), Code: uint16(d.Code), Text: d.Reason, Cause: codes.Explain(cause)})
 }
 
 // checkPayload refuses data that the connection's encoding cannot carry.

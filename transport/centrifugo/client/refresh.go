@@ -97,7 +97,7 @@ func refreshSubscription(x exchange, r *protocol.SubRefreshRequest) error {
 	case r.Channel == "":
 		return codes.DisconnectBadRequest
 	case sub == nil:
-		return codes.PermissionDenied
+		return errNotSubscribed
 	case sub.proxied || sub.ServerSide:
 		return codes.DisconnectBadRequest
 	case r.Token == "":

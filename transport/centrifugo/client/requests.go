@@ -5,7 +5,6 @@ import (
 
 	"github.com/centrifugal/protocol"
 
-	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/permission"
 	"innkeeper/transport/centrifugo/streams"
 )
@@ -16,9 +15,9 @@ func checkPresenceAccess(x exchange, channel string) error {
 	case err != nil:
 		return err
 	case !ch.Presence:
-		return codes.NotAvailable
+		return errNoPresence
 	case !ch.MayReadPresence(x.client(channel, x.subscription(channel))):
-		return codes.PermissionDenied
+		return errMayNotReadPresence
 	}
 	return nil
 }
@@ -51,9 +50,9 @@ func history(x exchange, r *protocol.HistoryRequest) error {
 	case err != nil:
 		return err
 	case !ch.HasHistory():
-		return codes.NotAvailable
+		return errNoHistory
 	case !ch.MayReadHistory(x.client(ch.Name, x.subscription(ch.Name))):
-		return codes.PermissionDenied
+		return errMayNotReadHistory
 	}
 	q := streams.Query{Since: r.Since, Limit: int(r.Limit), Reverse: r.Reverse}
 	if limit := x.settings.Client.HistoryMaxPublicationLimit; limit > 0 && (q.Limit < 0 || q.Limit > limit) {

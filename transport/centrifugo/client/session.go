@@ -80,7 +80,7 @@ func (s *session) Receive(c *gateway.Conn, message []byte) {
 
 // dispatch handles one command, and reports whether the rest of the message should be handled too.
 func dispatch(x exchange, command *protocol.Command) (proceed bool) {
-	x.id = command.Id
+	x.id, x.command = command.Id, command
 	var err error
 	switch connected := x.conn.Identity() != nil; {
 	case command.Connect != nil && x.id != 0 && !connected:

@@ -20,7 +20,7 @@ func subscribe(x exchange, r *protocol.SubscribeRequest) error {
 	case x.subscription(r.Channel) != nil:
 		return codes.AlreadySubscribed
 	case atChannelLimit(x):
-		return codes.LimitExceeded
+		return errChannelLimit
 	case err != nil:
 		return err
 	case r.Type != 0: // map and shared poll subscriptions
@@ -38,7 +38,7 @@ func subscribe(x exchange, r *protocol.SubscribeRequest) error {
 		subscribeThroughProxy(x, p)
 		return nil
 	case decision == permission.Deny:
-		return codes.PermissionDenied
+		return errMayNotSubscribe
 	case p.client.Granted&capability.Subscribe != 0:
 		p.source = fromCaps
 	}
@@ -97,7 +97,7 @@ func verifySubscriptionToken(x exchange, channel, text string, ifInvalid error) 
 	case err != nil:
 		return nil, tokenError(x, err, codes.TokenExpired, ifInvalid)
 	case t.Channel != channel || t.User != x.user() || t.Client != "" && t.Client != x.conn.ID():
-		return nil, codes.DisconnectInvalidToken
+		return nil, errForeignToken
 	}
 	return t, checkRevocation(x, t.User, t.Identifier, channel)
 }

@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/wire"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 )
 
@@ -101,7 +102,9 @@ func messageLimit(configured int) int {
 func (t transports) open(w http.ResponseWriter, r *http.Request, codec *wire.Codec) *opening {
 	c := &t.settings.Client
 	if !t.app.quota.admits(c) {
-		http.Error(w, "client.connection_limit or client.connection_rate_limit is reached; try again later", http.StatusServiceUnavailable)
+		const message = "client.connection_limit or client.connection_rate_limit is reached; try again later"
+		t.app.reportRefusedRequest(r, &errcode.Error{Message: message + ", or raise the limit"})
+		http.Error(w, message, http.StatusServiceUnavailable)
 		return nil
 	}
 	s, h := &session{app: t.app, codec: codec}, handshake{headers: t.proxies.Capture(r)}
@@ -141,7 +144,8 @@ func (t transports) serveUniWebSocket(w http.ResponseWriter, r *http.Request) {
 }
 
 func (t transports) upgrade(w http.ResponseWriter, r *http.Request, codec *wire.Codec, options opening) {
-	if !t.origins.Allows(r.Header.Get("Origin")) {
+	if origin := r.Header.Get("Origin"); !t.origins.Allows(origin) {
+		t.app.reportRefusedRequest(r, errcode.Errorf(errcode.Forbidden, "the origin %.200q is not allowed; add it to client.allowed_origins", origin))
 		http.Error(w, "the origin of the request is not in client.allowed_origins", http.StatusForbidden)
 		return
 	}
@@ -236,6 +240,7 @@ func (t transports) unidirectional(codec *wire.Codec, s *settings.UniHTTP) http.
 		if responses := s.ConnectCodeToHTTPResponse; responses.Enabled { // the status depends on the outcome
 			l, err := authenticate(o.session.exchange(nil), request)
 			if err != nil {
+				t.app.reportRefusedRequest(r, codes.Explain(err))
 				respondWithError(w, responses.Transforms, err)
 				return
 			}

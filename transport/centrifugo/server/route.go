@@ -11,6 +11,8 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/api"
+	"innkeeper/transport/centrifugo/wire"
+	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/resources"
@@ -73,7 +75,7 @@ func (s *Server) clientRoute(host, path string) (h http.HandlerFunc, connects bo
 	case a == nil:
 		return nil, false
 	case a.clients == nil:
-		return a.refusal(path), false
+		return s.refusal(a, path), false
 	}
 	if h, connects = a.clients.Route(path); h != nil {
 		return h, connects
@@ -99,7 +101,7 @@ func (s *Server) ServeInternal(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) internalRoute(host, path string) (h http.HandlerFunc, connects bool) {
 	if a, path := s.find(host, path); a != nil && a.clients == nil {
-		h = a.refusal(path)
+		h = s.refusal(a, path)
 	} else if a != nil {
 		h = s.backendRoute(a, path, true)
 	}
@@ -130,16 +132,17 @@ func serveEmpty(w http.ResponseWriter, _ *http.Request) {
 }
 
 // refusal returns the handler of an app that is not being served, or nil if the path is not one of the app's.
-func (a *app) refusal(path string) http.HandlerFunc {
+func (s *Server) refusal(a *app, path string) http.HandlerFunc {
 	if !a.settings.HasRoute(path) {
 		return nil
 	}
-	return func(w http.ResponseWriter, _ *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request) {
+		err := errcode.Errorf(errcode.Busy, "this node cannot use the app's Centrifugo settings; see its log")
 		if a.Disabled {
-			http.Error(w, "the app is disabled", http.StatusForbidden)
-		} else {
-			http.Error(w, "this node cannot use the app's Centrifugo settings; see its log", http.StatusServiceUnavailable)
+			err = errcode.Errorf(errcode.AppDisabled, "the app is disabled")
 		}
+		s.cfg.Gateway().ReportRequest(r, a.ID, wire.Protocol, console.Request, err)
+		http.Error(w, err.Message, err.StatusCode)
 	}
 }
 
@@ -159,6 +162,7 @@ func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Erro
 	if key != "" { // every key is a guess at the keys of all apps
 		attempt := auth.Attempt{Remote: remote, Name: "centrifugo gRPC", Given: key, Valid: selected != nil}
 		if refusal := s.cfg.Gateway().Config().Auth.Judge(attempt); refusal != nil {
+			s.reportGRPC(remote, refusal.Err)
 			return nil, refusal.Err
 		}
 	}
@@ -168,7 +172,17 @@ func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Erro
 	if a, _ := s.find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
 		return a.api, nil
 	}
+	s.reportGRPC(remote, errGRPCKey)
 	return nil, nil
+}
+
+var errGRPCKey = errcode.Errorf(errcode.Unauthorized, "the API key is missing or wrong; send the grpc_api.key of an enabled app")
+
+// reportGRPC shows the debug console a call whose key selects no app.
+func (s *Server) reportGRPC(remote string, err *errcode.Error) {
+	if hub := s.cfg.Gateway().Config().Console; hub.Active() {
+		hub.Record("", console.Entry{Type: console.Request, Protocol: wire.Protocol.Name, Summary: "gRPC API", Remote: remote}.Refused(err))
+	}
 }
 
 // find returns the app with the most specific host and, among those, the longest path prefix. rest is the path without that prefix.

@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/centrifugo/proxy"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/centrifugo/wire"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
@@ -148,7 +149,7 @@ func (s *Server) start(a, old *app) error {
 	}
 	a.proxies, a.clients = proxies, clients
 	a.api = &api.App{
-		ID: a.ID, Settings: a.settings, Channels: gw.Channels(), Admit: gw.Admission().Admit, Clients: clients,
+		ID: a.ID, Settings: a.settings, Channels: gw.ChannelsFor(wire.Protocol), Console: gw.Config().Console, Admit: gw.Admission().Admit, Clients: clients,
 		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now, Judge: gw.Config().Auth.Judge, Inflight: gw.Config().Inflight,
 		Count: func(failed, limited bool) { s.cfg.CountRequest(a.ID, failed, limited) },
 		Throttle: func() *errcode.Error {

@@ -24,6 +24,18 @@ var (
 	ErrUnavailable = auth.ErrNoKeys // the JWKS endpoint has not answered yet
 )
 
+// timeError is ErrExpired with the time in question.
+type timeError struct {
+	format string
+	unix   int64
+}
+
+func (e *timeError) Is(target error) bool { return target == ErrExpired }
+
+func (e *timeError) Error() string {
+	return "the token " + fmt.Sprintf(e.format, time.Unix(e.unix, 0).UTC().Format(time.RFC3339))
+}
+
 var hmacMethods = map[string]jwt.SigningMethod{
 	"HS256": jwt.SigningMethodHS256, "HS384": jwt.SigningMethodHS384, "HS512": jwt.SigningMethodHS512,
 }
@@ -106,8 +118,11 @@ func (v *Verifier) verify(text string, now time.Time, of kind) (*claims, error) 
 		return nil, err
 	}
 	seconds := float64(now.UnixMilli()) / 1000
-	if c.Expires != nil && float64(*c.Expires) <= seconds || float64(c.NotBefore) > seconds {
-		return nil, ErrExpired
+	switch {
+	case c.Expires != nil && float64(*c.Expires) <= seconds:
+		return nil, &timeError{"expired at %s (claim exp)", int64(*c.Expires)}
+	case float64(c.NotBefore) > seconds:
+		return nil, &timeError{"is not valid before %s (claim nbf)", int64(c.NotBefore)}
 	}
 	return c, nil
 }

@@ -35,6 +35,9 @@ const (
 	events                    // server-sent events
 )
 
+// Protocol describes Centrifugo's protocol to operators.
+var Protocol = gateway.Protocol{Name: "centrifugo"}
+
 // The codecs.
 var (
 	WebSocketJSON      = newCodec(Codec{Transport: "websocket"}, ws.Text)
@@ -50,7 +53,7 @@ var (
 )
 
 func newCodec(c Codec, f ws.Framing) *Codec {
-	c.format = gateway.Format{Name: "centrifugo-" + c.Protocol(), Framing: f, Encoder: &c, SplitLines: c.Unidirectional && f == ws.Text}
+	c.format = gateway.Format{Name: "centrifugo-" + c.Protocol(), Protocol: Protocol, Framing: f, Encoder: &c, SplitLines: c.Unidirectional && f == ws.Text}
 	return &c
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/policy"
 	"innkeeper/transport/dispatch/target"
@@ -62,6 +63,8 @@ type Config struct {
 
 	// Tracer traces requests with events that are traced; nil: none.
 	Tracer *tracing.Tracer
+	// Console receives the attempts; it may be nil.
+	Console *console.Hub
 	// Clock dates signatures, which targets reject if they are not current; nil: the local clock.
 	Clock *clock.Clock
 
@@ -174,7 +177,11 @@ func (d *Dispatcher) open(r dispatch.Rule) (*sender, error) {
 	if err := r.Validate(); err != nil {
 		return nil, err
 	}
-	return newSender(&d.config, r)
+	s, err := newSender(&d.config, r)
+	if err == nil {
+		s.tally.With(func(status *dispatch.RuleStatus) { status.Target = r.Destination() })
+	}
+	return s, err
 }
 
 // Put adds a rule, or takes it in the place of the one with its app and id, which ends first. It does nothing if that one comes
@@ -397,5 +404,5 @@ func limitsOf(r *dispatch.Rule, c *Config) limits {
 }
 
 func (c *Config) sink() *dispatch.SinkConfig {
-	return &dispatch.SinkConfig{Dial: c.Dial, Client: c.Client, Site: c.Site, Counts: c.Counts, Occupied: c.Occupied, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger}
+	return &dispatch.SinkConfig{Dial: c.Dial, Client: c.Client, Site: c.Site, Counts: c.Counts, Occupied: c.Occupied, Console: c.Console, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger}
 }

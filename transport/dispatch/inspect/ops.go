@@ -64,11 +64,21 @@ func (s *Service) withWarning(op control.Op) control.Op {
 	}
 }
 
+// hideRequest removes the request body, which can contain messages, unless the caller may read those.
+func hideRequest(r *control.Request, a *dispatch.Attempt) {
+	if r.Role < control.Admin {
+		a.Request = ""
+	}
+}
+
 func (s *Service) attempts(r *control.Request, p *dispatch.Probe) (any, error) {
 	responses, silent := s.askAll(r.Context(), request{Op: opAttempts, App: p.Rule.App, Rule: p.Rule.ID})
 	list := []dispatch.Attempt{}
 	for _, one := range responses {
 		list = append(list, one.Attempts...)
+	}
+	for i := range list {
+		hideRequest(r, &list[i])
 	}
 	return map[string]any{"attempts": dispatch.SortAttempts(list)[:min(len(list), attemptsShown)], "unreachable": silent}, nil
 }
@@ -134,5 +144,6 @@ func (s *Service) skip(r *control.Request, p *dispatch.Probe) (any, error) {
 func (s *Service) test(r *control.Request, p *dispatch.Probe) (any, error) {
 	a := p.Test(r.Context())
 	a.Node = s.c.Node
+	hideRequest(r, &a)
 	return a, nil
 }

@@ -16,6 +16,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/policy"
 	"innkeeper/transport/pusher/webhook"
@@ -49,6 +50,7 @@ type Config struct {
 	Logger   *slog.Logger
 	Complain func(app, rule string, failure error) // as in events.Config
 	Clock    *clock.Clock                          // as in events.Config
+	Console  *console.Hub                          // as in events.Config
 	Tracer   *tracing.Tracer                       // as in events.Config
 }
 
@@ -103,7 +105,7 @@ func New(c Config) *Taps {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	t := &Taps{cfg: c, sinks: dispatch.SinkConfig{Dial: c.Dial, Client: c.Client, Site: c.Site, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger}}
+	t := &Taps{cfg: c, sinks: dispatch.SinkConfig{Dial: c.Dial, Client: c.Client, Site: c.Site, Console: c.Console, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger}}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	return t
 }
@@ -132,6 +134,7 @@ func (t *Taps) Set(rules []dispatch.Rule) error {
 		}
 		r.WarnOfSecrets(t.cfg.Logger)
 		k := &ruleWorker{taps: t, rule: r, what: tapsOf[r.Source], since: sinceOf(&r, time.Now()), wake: make(chan struct{}, 1), done: make(chan struct{}), room: policy.NewBatchLimit(batchBytes)}
+		k.tally.With(func(s *dispatch.RuleStatus) { s.Target = r.Destination() })
 		var err error
 		if k.sink, err = dispatch.OpenSink(&t.sinks, &k.rule, &k.attempts); err != nil {
 			return err

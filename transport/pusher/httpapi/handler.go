@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"innkeeper/transport/auth"
+	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
@@ -50,12 +51,29 @@ type request struct {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer, err := h.serve(w, r)
 	if err != nil {
+		h.report(r, errcode.From(err))
 		Fail(w, r, errcode.From(err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	body, _ := json.Marshal(answer) // maps and structs of plain values
 	w.Write(body)                   // always 200 and an object: the PHP library throws on anything else
+}
+
+// report shows a refusal in the debug console of the app that the request's key names.
+func (h *Handler) report(r *http.Request, err *errcode.Error) {
+	if !h.Gateway.Config().Console.Active() {
+		return
+	}
+	route, _ := parseRoute(r.URL)
+	id, kind, shown := "", console.Request, *err
+	if app := h.Apps.ByKey(signature.ParseQuery(r.URL.RawQuery)["auth_key"]); app != nil {
+		id, shown.Message = app.ID, signature.Redact(err.Message, app.Secret)
+	}
+	if route.endpoint != nil && strings.HasSuffix(route.endpoint.prefix, "events") {
+		kind = console.Publish
+	}
+	h.Gateway.ReportRequest(r, id, pusher.Protocol, kind, &shown)
 }
 
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {

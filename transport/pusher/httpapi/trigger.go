@@ -10,6 +10,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/jsonscan"
+	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"
 )
@@ -196,7 +197,7 @@ func publishAll(r *request, list []publication) error {
 	groups := groupByChannel(list)
 	return inParallel(len(groups), func(i int) error {
 		for _, p := range groups[i] {
-			_, err := r.gateway.Channels().Publish(r.Context(), id.App, p.name.Channel, p.publish)
+			_, err := r.gateway.ChannelsFor(pusher.Protocol).Publish(r.Context(), id.App, p.name.Channel, p.publish)
 			if err == nil {
 				p.info, err = queryChannel(r, p.name, p.wanted.applicableTo(p.name))
 			}

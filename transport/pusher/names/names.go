@@ -113,6 +113,31 @@ func FromChannel(channel string) (Name, bool) {
 	return n, err == nil && n.Channel == channel
 }
 
+// Display returns the name under which operators know an Innkeeper channel in Pusher's protocol. Channels outside Pusher's namespaces
+// keep their name.
+func Display(channel string) string {
+	if escaped, ok := strings.CutPrefix(channel, userNamespace); ok {
+		if id, err := url.PathUnescape(escaped); err == nil {
+			return UserPrefix + id
+		}
+	}
+	if n, ok := FromChannel(channel); ok && !strings.HasPrefix(n.Pusher, rootPrefix) {
+		return n.Pusher
+	}
+	return channel
+}
+
+// SearchText returns the form that a part of a Pusher name has in the name of its Innkeeper channel.
+func SearchText(text string) string {
+	text = strings.ReplaceAll(text, ";", ":")
+	for _, form := range [][2]string{{rootPrefix, ""}, {"private-", "private:"}, {"presence-", "presence:"}, {UserPrefix, userNamespace}} {
+		if n := len(form[0]); len(text) >= n && strings.EqualFold(text[:n], form[0]) && form[1]+text[n:] != "" {
+			return form[1] + text[n:]
+		}
+	}
+	return text
+}
+
 // ChannelPrefix returns a prefix of all Innkeeper channels whose Pusher names start with prefix. Other channels may have it too.
 func ChannelPrefix(prefix string) string {
 	mapped := strings.ReplaceAll(prefix, ";", ":")

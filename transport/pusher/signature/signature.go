@@ -6,7 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
+
+	"innkeeper/transport/redact"
 )
 
 // Sign returns the signature of a text, in hexadecimal.
@@ -48,4 +52,16 @@ func CheckAuth(key, secret, text, auth string) error {
 		return fmt.Errorf("invalid signature: expected the HMAC SHA256 hex digest of %.300q; check the app's secret", text)
 	}
 	return nil
+}
+
+var hexSignature = regexp.MustCompile(`[0-9a-fA-F]{40,}`)
+
+// Redact removes signatures and the secret from an error message, which quotes them if a backend has put them into the wrong field.
+func Redact(message, secret string) string {
+	if len(secret) >= 8 {
+		message = strings.ReplaceAll(message, secret, redact.Hidden)
+	} else { // it may also be a part of a word
+		message = strings.ReplaceAll(message, strconv.Quote(secret), strconv.Quote(redact.Hidden))
+	}
+	return hexSignature.ReplaceAllString(message, redact.Hidden)
 }

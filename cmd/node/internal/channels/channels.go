@@ -18,6 +18,7 @@ import (
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
@@ -46,6 +47,7 @@ type Config struct {
 	Taps      *messages.Taps
 	Hooks     *hook.Set
 	Lifecycle *rules.Lifecycle
+	Console   *console.Hub
 
 	// Log is the partition log as the host sees it.
 	Log channel.Log
@@ -118,7 +120,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace,
 		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
 		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
-		Logger:      env.Logger, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
+		Logger:      env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
 	})
 }
 

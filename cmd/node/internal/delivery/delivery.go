@@ -16,6 +16,7 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/terms"
+	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/dispatch/inspect"
@@ -29,6 +30,7 @@ type Config struct {
 	View     *clusterview.View
 	Catalog  *apps.Catalog
 	Settings *liveconfig.ChannelSettings
+	Console  *console.Hub
 	// Events is the partition log as the dispatcher sees it.
 	Events dispatch.EventLog
 }
@@ -60,9 +62,9 @@ func New(env *component.Env, cfg Config) *Delivery {
 	}
 	d.Taps = messages.New(messages.Config{
 		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Complain: d.Lifecycle.Complain,
-		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Tracer: env.Tracer, Logger: env.Logger,
+		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
-	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Logger: env.Logger})
+	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Logger: env.Logger})
 	d.Rules = rules.New(rules.Config{
 		Dispatcher: func() rules.Dispatcher { return d.Dispatcher }, Taps: d.NodeRules(), Lifecycle: d.Lifecycle, Logger: env.Logger,
 		Configured: d.source.configured, Made: d.source.stored,
@@ -81,7 +83,7 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	d.Dispatcher, err = events.New(events.Config{
 		Log: d.cfg.Events, Rules: eventRules, Parked: view.Log, Settled: d.source.settled, Unserved: d.source.unserved,
 		Counts: d.local.counts, Occupied: logadapter.EventLog{Store: view.Store}.OccupiedSnapshot, Complain: d.Lifecycle.Complain,
-		Holds: view.Cluster.LeaseHeld, Dial: env.Dial, Site: view.Site, Clock: view.Clock, Tracer: env.Tracer, Logger: env.Logger,
+		Holds: view.Cluster.LeaseHeld, Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: d.cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
 	if err != nil {
 		return err

@@ -29,18 +29,19 @@ func newAbly(env *component.Env, cfg Config) *Ably {
 		fixtures = cfg.Accounting.Meter
 	}
 	handler := rest.New(rest.Config{
-		Backend: cfg.Gateway.Channels(), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
-		Keys: keys, Authority: cfg.Catalog.Authority, Apps: appsAPI, Fixtures: fixtures,
+		Backend: cfg.Gateway.ChannelsFor(ably.Protocol), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
+		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Authority: cfg.Catalog.Authority, Apps: appsAPI, Fixtures: fixtures,
 		Stats: cfg.Accounting.Meter.Archive, Gates: cfg.Accounting.Limits.Gates, Standing: view.Standing, Watch: view.Lease.Watch,
 		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer,
 	})
 	streams := eventstream.New(eventstream.Config{Gateway: cfg.Gateway, Authorize: handler.Authorize, Refuse: handler.Fail, Watch: view.Lease.Watch})
-	polling, failPoll := &comet.Handler{Gateway: cfg.Gateway, Authorize: handler.Authorize}, comet.Failing(handler.Fail)
+	polling := &comet.Handler{Gateway: cfg.Gateway, Authorize: handler.Authorize}
+	fail, failPoll := reporting(cfg.Gateway, ably.Protocol, handler.Fail), reporting(cfg.Gateway, ably.Protocol, comet.Failing(handler.Fail))
 	return &Ably{
 		REST: handler, keys: keys,
-		connect:      guard.Clients(cfg.Gateway.WebSocketHandler(ably.Dialect{Keys: keys}), handler.Fail),
-		stream:       guard.Clients(streams.ServeHTTP, handler.Fail),
-		request:      guard.Bodies(handler, handler.Fail),
+		connect:      guard.Clients(cfg.Gateway.WebSocketHandler(ably.Dialect{Keys: keys}), fail),
+		stream:       guard.Clients(streams.ServeHTTP, fail),
+		request:      guard.Bodies(handler, fail),
 		cometConnect: guard.Clients(polling.ServeHTTP, failPoll),
 		cometRequest: guard.Bodies(polling, failPoll),
 	}

@@ -72,7 +72,7 @@ func (s *Set) Connects(r *http.Request) bool {
 
 // Handler routes requests to Pusher and Centrifugo, and passes all others to native. It applies the limits of client addresses.
 func (s *Set) Handler(native http.Handler, perAddress *peraddress.Limiter) http.Handler {
-	fail := s.Ably.REST.Fail
+	fail := reporting(s.Pusher.cfg.Gateway, gateway.Protocol{}, s.Ably.REST.Fail)
 	return s.Pusher.handler(perAddress.Clients(s.Centrifugo.handler(native, fail), comet.Failing(fail)), perAddress)
 }
 

@@ -30,6 +30,9 @@ func newPusher(env *component.Env, cfg Config, count requestCounter) *Pusher {
 	return p
 }
 
+// Serves reports whether an app has Pusher settings.
+func (p *Pusher) Serves(app string) bool { return p.apps.ByID(app) != nil }
+
 // apply passes the apps in effect to the dialect and its open connections.
 func (p *Pusher) apply(list []terms.DialectApp) {
 	for _, app := range p.apps.Replace(terms.PusherApps(list)) {
@@ -45,8 +48,9 @@ func (p *Pusher) handler(next http.Handler, perAddress *peraddress.Limiter) http
 		Apps: &p.apps, Gateway: p.cfg.Gateway, Logger: p.env.Logger, Starting: func() bool { return !view.Lease.CaughtUp() },
 	}
 	backend := &httpapi.Handler{Apps: &p.apps, Gateway: p.cfg.Gateway, Standing: view.Standing, Count: p.count}
-	connect := perAddress.Clients(guard.Clients(p.cfg.Gateway.WebSocketHandler(dialect), httpapi.Fail), httpapi.Fail)
-	request := perAddress.Clients(guard.Bodies(backend, httpapi.Fail), httpapi.Fail)
+	fail := reporting(p.cfg.Gateway, pusher.Protocol, httpapi.Fail)
+	connect := perAddress.Clients(guard.Clients(p.cfg.Gateway.WebSocketHandler(dialect), fail), fail)
+	request := perAddress.Clients(guard.Bodies(backend, fail), fail)
 	probes := httpapi.Probes{Apps: &p.apps, NotReady: p.cfg.Health.Unavailable}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch upgrade := handshake.Asked(r); {

@@ -128,7 +128,7 @@ func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 		Version: s.env.Release, Ready: cfg.Health.Probe, Stale: stale, Beside: index, Gatherer: s.Metrics, Logger: s.env.Logger,
 		Replay: cfg.Operator.Replay, Operations: cfg.Operator.Operations(), Stored: cfg.Storage.Admin(), Relay: cfg.Monitor.Relay,
 		List:        cfg.Gateway.InternalChannels().List,
-		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.Connections, End: cfg.Gateway.EndConnection},
+		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.Connections, AddChannels: cfg.Gateway.AddChannels, End: cfg.Gateway.EndConnection},
 		Cluster:     func() any { return s.status(nil) },
 		Health:      func(ctx context.Context) any { return s.status(new(cfg.Monitor.Health(ctx))) },
 		Rules: func() any {
