@@ -42,8 +42,8 @@ const centrifugo = {
   },
 };
 
-// startCentrifugoCluster starts the nodes. The fields of app are added to those of the app "demo".
-export async function startCentrifugoCluster(app = {}) {
+// startCentrifugoCluster starts the nodes. The fields of app are added to those of the app "demo". configure returns further settings of a node.
+export async function startCentrifugoCluster(app = {}, configure = () => ({})) {
   const indexes = [0, 1, 2];
   const base = await freeBase(indexes.flatMap((i) => [i, 100 + i, 200 + i, 300 + i]));
   const at = (offset) => `127.0.0.1:${base + offset}`;
@@ -80,7 +80,8 @@ export async function startCentrifugoCluster(app = {}) {
       bootstrap_expect: indexes.length,
     };
     const file = join(dir, `node${i}.yaml`);
-    await writeFile(file, JSON.stringify({ node, apps: [{ id: 'demo', keys: [{ key, capability: { '*': ['*'] } }], centrifugo, ...app }] }));
+    const more = configure(i);
+    await writeFile(file, JSON.stringify({ ...more, node: { ...node, ...more.node }, apps: [{ id: 'demo', keys: [{ key, capability: { '*': ['*'] } }], centrifugo, ...app }] }));
     const child = spawn(binary, ['serve', '--config', file], { stdio: ['ignore', 'ignore', 'pipe'] });
     child.stderr.on('data', (d) => (output += d));
     nodes.push({ child, exited: once(child, 'exit') });

@@ -79,8 +79,8 @@ test('a viewer reads the apps, and a change asks for a token until one allows it
   await row('Web shop').waitFor({ state: 'detached' }); // it is called by its id
   await page.reload(); // the token is forgotten
   await open('app?id=shop');
-  await page.getByText('This cannot be shown').waitFor();
-  await press('Enter a token');
+  await page.getByText(/^Sign in .*to see this/).waitFor();
+  await press('Sign in');
   await page.getByLabel('Token with the role admin').fill(admin);
   await page.getByLabel('Token with the role admin').press('Enter');
   await page.getByText('There are no keys.').waitFor();

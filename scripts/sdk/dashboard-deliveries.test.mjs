@@ -52,7 +52,7 @@ async function nextEvent(matches) {
 
 test('an operator signs a new webhook, tests it, and retries and skips parked events', async () => {
   await page.goto(`${node.admin(0)}/dashboard/#/app?id=demo&part=rules`);
-  await press('Enter a token');
+  await press('Sign in');
   await page.getByLabel('Token with the role admin').fill(token);
   await press('Continue');
   await press('New rule');

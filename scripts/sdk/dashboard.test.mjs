@@ -151,7 +151,7 @@ test('empty: every view says so', async () => {
 
 test('addresses of the page before it had views lead to the same', async () => {
   await page.goto(`${nodes[0].admin}/dashboard/#deliveries`);
-  await page.getByRole('heading', { name: 'Targets', level: 1 }).waitFor();
+  await page.getByRole('heading', { name: 'Rules', level: 1 }).waitFor();
   await page.goto(`${nodes[0].admin}/dashboard/#channel?app=demo&channel=none`);
   await page.getByText('App demo: not open').waitFor();
 });

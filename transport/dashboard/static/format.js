@@ -10,7 +10,8 @@ const known = (n) => n !== null && n !== undefined && Number.isFinite(n);
 export const count = (n) => (known(n) ? whole.format(n) : none);
 // used is the current value of a limit. One of a single channel, connection or publish has none.
 const single = ['channelMessageRate', 'connectionInRate', 'connectionOutRate', 'presenceMembers', 'messageSize'];
-export const used = (limit, n) => (single.includes(limit) ? none : count(n));
+export const used = (limit, n) => (single.includes(limit) ? none : limitValue(limit, n));
+export const limitValue = (limit, n) => (/Bytes$|Size$/.test(limit) ? bytes(n) : count(n));
 export const rate = (n) => (known(n) ? (n < 100 ? fine : whole).format(n) : none);
 export const axis = (n) => (Math.abs(n) >= 10000 ? short.format(n) : fine.format(n));
 

@@ -7,7 +7,7 @@ export const link = (view, params = {}) => {
 };
 
 // Addresses of the page before it had views.
-const former = { '#history': '#/', '#cluster': '#/nodes', '#traffic': '#/nodes', '#channels': '#/channels', '#events': '#/events', '#deliveries': '#/targets', '#limits': '#/limits' };
+const former = { '#history': '#/', '#cluster': '#/nodes', '#traffic': '#/nodes', '#channels': '#/channels', '#events': '#/events', '#deliveries': '#/targets', '#limits': '#/limits', '#/rules': '#/targets' };
 
 function place() {
   let hash = former[location.hash] ?? location.hash;

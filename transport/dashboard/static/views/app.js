@@ -1,13 +1,14 @@
 // One app: its keys, namespaces, rules and limits, one part at a time.
 import { el, name, visible } from '../dom.js';
 import { link } from '../router.js';
+import { centrifugo } from './centrifugo.js';
 import { keys } from './keys.js';
 import { namespaces } from './namespaces.js';
 import { pusher } from './pusher.js';
 import { rules } from './rules.js';
 import { setLimits } from './setlimits.js';
 
-const parts = { keys: ['Keys', keys], namespaces: ['Namespaces', namespaces], rules: ['Rules', rules], pusher: ['Pusher', pusher], limits: ['Limits', (id) => setLimits('apps', id)] };
+const parts = { keys: ['Keys', keys], namespaces: ['Namespaces', namespaces], rules: ['Rules', rules], pusher: ['Pusher', pusher], centrifugo: ['Centrifugo', centrifugo], limits: ['Limits', (id) => setLimits('apps', id)] };
 
 export function app({ id = '', part = 'keys' }) {
   const [title, show] = parts[part] ?? parts.keys;
@@ -17,7 +18,8 @@ export function app({ id = '', part = 'keys' }) {
     parts: [
       el('nav', { class: 'parts', 'aria-label': 'Parts of the app' }, ...Object.entries(parts).map(([p, [text]]) => el('a', { href: link('app', { id, part: p }), 'aria-current': text === title && 'page' }, text)),
         el('a', { href: link('usage', { of: `app/${id}` }) }, 'Usage'),
-        el('a', { href: link('channels', { app: id }) }, 'Open channels')),
+        el('a', { href: link('channels', { app: id }) }, 'Open channels'),
+        el('a', { href: link('console', { app: id }) }, 'Debug console')),
       el('section', { 'aria-label': title }, show(id)),
     ],
   };

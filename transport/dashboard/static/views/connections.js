@@ -6,7 +6,8 @@ import { change } from '../control.js';
 import { cells, el, moment, name, rows, say, table, visible } from '../dom.js';
 import { bytes, count, failed } from '../format.js';
 import { nodeLink } from '../nodes.js';
-import { moved } from '../router.js';
+import { link, moved } from '../router.js';
+import { protocols } from './console.js';
 
 /**
  * @typedef {object} Connection
@@ -14,6 +15,9 @@ import { moved } from '../router.js';
  * @property {string} node
  * @property {string} app
  * @property {string} [client_id]
+ * @property {string} [protocol]
+ * @property {string} [sdk]
+ * @property {string[]} [channels] some of them; absent while the connection is busy, and on older nodes
  * @property {string} remote
  * @property {string} since
  * @property {number} attachments
@@ -21,6 +25,8 @@ import { moved } from '../router.js';
  */
 
 const pageSize = 100;
+const wildcard = '*'; // the client ID of a connection that names no user
+const mostListed = 20; // channels that a node lists for one connection
 const mostPerNode = 10_000; // the limit of GET /connections
 
 /**
@@ -34,14 +40,14 @@ export function connections(params, world) {
   const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search connections ', search), el('label', {}, 'App ', app));
   const state = el('p', { class: 'note' }, 'Loading…'), outcome = el('p', { class: 'note', role: 'status' });
   const list = table('Connections', [
-    'Client', ['App', 'minor'], ['Connection', 'minor least'], ['Address', 'minor'], ['Node', 'minor least'], 'Since', ['Channels', 'number minor'],
+    'Client', ['App', 'minor'], 'Protocol', ['Connection', 'minor least'], ['Address', 'minor least'], ['Node', 'minor least'], ['Since', 'minor'], 'Channels',
     ['Queued', 'number minor', 'Data that the client has not read yet'], ['', 'actions'],
-  ]);
+  ], { id: 'connection-table' });
 
   /** @type {(query: Record<string, string>, signal: AbortSignal) => Promise<{found: Connection[], total: number, warning: string}>} */
   const find = async (query, signal) => {
     const { pages, warning } = await eachNode(world.summary.members, 'connections', query, signal);
-    const found = pages.flatMap((page) => page.connections.map((/** @type {Connection} */ c) => ({ ...c, node: page.node })));
+    const found = pages.flatMap((page) => page.connections.map((/** @type {Connection} */ c) => ({ ...c, node: page.node, client_id: c.client_id === wildcard ? '' : c.client_id })));
     return { found, total: pages.reduce((sum, page) => sum + page.total, 0), warning };
   };
 
@@ -70,9 +76,11 @@ export function connections(params, world) {
 
   /** @param {Connection} c */
   const row = (c) => el('tr', {},
-    el('td', {}, c.client_id ? name(c.client_id) : 'anonymous'), el('td', { class: 'minor' }, name(c.app)), el('td', { class: 'id minor least' }, c.id),
-    el('td', { class: 'id minor' }, c.remote), el('td', { class: 'minor least' }, nodeLink(c.node)), moment(Date.parse(c.since)),
-    el('td', { class: 'number minor' }), el('td', { class: 'number minor' }),
+    el('td', {}, c.client_id ? name(c.client_id) : 'anonymous'), el('td', { class: 'minor' }, name(c.app)),
+    el('td', {}, protocols[c.protocol ?? ''] ?? '–', c.sdk && el('small', { class: 'sdk' }, visible(c.sdk))),
+    el('td', { class: 'id minor least' }, c.app ? el('a', { href: link('console', { app: c.app, connection: c.id }), title: `Watch ${c.id} in the debug console` }, c.id) : c.id),
+    el('td', { class: 'id minor least' }, c.remote), el('td', { class: 'minor least' }, nodeLink(c.node)), Object.assign(moment(Date.parse(c.since)), { className: 'time minor' }),
+    el('td', { class: 'channels' }), el('td', { class: 'number minor' }),
     el('td', { class: 'actions' }, el('button', { type: 'button', class: 'link', onclick: () => disconnect(c) }, 'Disconnect')));
 
   const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
@@ -84,7 +92,10 @@ export function connections(params, world) {
       const part = total > pageSize ? ` Showing ${pageSize}, slowest readers first; search to find others.` : '';
       say(state, `${amount(total)}.${part} ${warning}`.trim(), warning ? 'note bad' : 'note');
       rows(list.body, found.slice(0, pageSize), 'No connections.', (/** @type {Connection} */ c) => `${c.node} ${c.id}`, row,
-        (/** @type {HTMLElement} */ tr, /** @type {Connection} */ c) => cells(tr, 6, [count(c.attachments), bytes(c.outbox_bytes)]));
+        (/** @type {HTMLElement} */ tr, /** @type {Connection} */ c) => {
+          showChannels(tr.children[7], c);
+          cells(tr, 8, [bytes(c.outbox_bytes)]);
+        });
       return true;
     } catch (e) {
       if (!signal.aborted) say(state, `The connections cannot be listed: ${/** @type {Error} */ (e).message}. Trying again…`, 'note bad');
@@ -108,6 +119,23 @@ export function connections(params, world) {
     },
     end() { clearTimeout(typing); polling.end(); },
   };
+}
+
+const channelsShown = 3; // without expanding the list
+
+/**
+ * @param {any} cell
+ * @param {Connection} c
+ */
+function showChannels(cell, c) {
+  const names = c.channels ?? [], key = JSON.stringify([names, c.attachments]);
+  if (key === cell.shown || (cell.shown && c.attachments && !c.channels)) return;
+  cell.shown = key;
+  const lines = names.map((channel) => el('div', {}, name(channel)));
+  if (names.length === mostListed && c.attachments > mostListed) lines.push(el('small', {}, `and ${count(c.attachments - mostListed)} more`));
+  if (!names.length) cell.replaceChildren(c.attachments ? count(c.attachments) : el('small', {}, 'no channels'));
+  else if (names.length <= channelsShown) cell.replaceChildren(...lines);
+  else cell.replaceChildren(el('details', {}, el('summary', {}, `${count(names.length < mostListed ? names.length : c.attachments)} channels`), lines));
 }
 
 /** @param {number} n */

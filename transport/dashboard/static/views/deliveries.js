@@ -9,7 +9,7 @@ import { judge, rulesOf } from './targets.js';
 
 /**
  * @typedef {{time: string, node: string, test?: boolean, accepted: boolean, status?: string, latency_ms: number, events: number,
- *   channel?: string, response?: string, error?: string}} Attempt
+ *   channel?: string, request?: string, response?: string, error?: string}} Attempt
  * @typedef {{channel: string, since: string, events: number, skipping: boolean, next_event: {id: string, type: string}, last_error?: string}} Parked
  */
 
@@ -17,12 +17,13 @@ import { judge, rulesOf } from './targets.js';
 const attemptRow = (a) => el('tr', {},
   el('td', { class: 'time' }, when(Date.parse(a.time))),
   el('td', {}, el('span', { class: `state ${a.accepted ? 'good' : 'bad'}` }, `${a.accepted ? 'ok' : 'failed'}${a.test ? ' (test)' : ''}`)),
-  el('td', {}, visible(a.status ?? '–')),
-  el('td', { class: 'number' }, `${a.latency_ms.toFixed(1)} ms`),
-  el('td', { class: 'number' }, count(a.events)),
-  el('td', {}, name(a.channel ?? '–')),
+  el('td', { class: 'minor' }, visible(a.status ?? '–')),
+  el('td', { class: 'number minor' }, `${a.latency_ms.toFixed(1)} ms`),
+  el('td', { class: 'number minor' }, count(a.events)),
+  el('td', { class: 'minor' }, name(a.channel ?? '–')),
   el('td', { class: 'minor' }, visible(nodeName(a.node))),
-  el('td', {}, name((a.response || a.error || '–').trim())));
+  el('td', {}, name((a.response || a.error || a.status || '–').trim()),
+    a.request && el('details', {}, el('summary', {}, 'Request body'), el('pre', { class: 'payload', tabindex: 0 }, visible(a.request)))));
 
 /** @param {{app?: string, rule?: string}} query */
 export function deliveries({ app = '', rule = '' }) {
@@ -32,7 +33,7 @@ export function deliveries({ app = '', rule = '' }) {
   const problem = el('div');
   const unreachable = note();
   const parked = table('Parked channels', ['Channel', ['Events', 'number'], 'Since', 'Next event', 'Last error', ['', 'actions']]);
-  const attempts = table('Recent attempts', ['Time', 'Result', 'Status', ['Latency', 'number'], ['Events', 'number'], 'First channel', ['Node', 'minor'], 'Response']);
+  const attempts = table('Recent attempts', ['Time', 'Result', ['Status', 'minor'], ['Latency', 'number minor'], ['Events', 'number minor'], ['First channel', 'minor'], ['Node', 'minor'], 'Response'], { id: 'attempts' });
   const parkedSection = section('Parked channels', { hidden: true },
     note('The target rejects the events of these channels. They are retried until it accepts them or you skip them.'), parked.node);
   let loading = false;
@@ -106,7 +107,7 @@ export function deliveries({ app = '', rule = '' }) {
   load();
   return {
     title: `Deliveries of ${visible(rule)}`, of: 'targets', summary,
-    heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('targets', { app, rule }) }, 'Targets'), ' /'), el('h1', {}, name(rule), ' of ', name(app))),
+    heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('targets', { app, rule }) }, 'Rules'), ' /'), el('h1', {}, name(rule), ' of ', name(app))),
     parts: [
       el('section', { 'aria-label': 'Health' }, el('div', { class: 'controls' },
         el('button', { type: 'button', class: 'first', onclick: () => retry() }, 'Retry now'),

@@ -1,6 +1,6 @@
 // How the limits that are set stand.
 import { cells, el, name, note, rows, say, table } from '../dom.js';
-import { count, used, when } from '../format.js';
+import { count, limitValue, used, when } from '../format.js';
 import { link } from '../router.js';
 
 const states = { calm: ['good', 'within'], approaching: ['warn', 'near'], exceeded: ['bad', 'exceeded'] };
@@ -16,9 +16,9 @@ export function limits({ of }) {
     say(state, !all.length ? 'No limits are set.'
       : `${count(set)} ${set === 1 ? 'limit is' : 'limits are'} set, ${part && met === all.length ? 'at least ' : ''}${met ? count(met) : 'none'} near or exceeded.${part ? ` Showing ${count(all.length)}, with exceeded and nearly reached limits first. Each app’s page lists all of its limits.` : ''}`);
     rows(list.body, all, 'No limits.', (l) => JSON.stringify([l.scope, l.id, l.limit]),
-      (l) => el('tr', { class: `${l.scope} ${l.id}` === of ? 'chosen' : undefined }, el('td', {}, `${l.scope} `, scopeLink(l)), el('td', {}, l.limit, el('small', {}, ` ${l.unit}`)), ...Array.from({ length: 3 }, () => el('td', { class: 'number' })), el('td', {}, el('span'))),
+      (l) => el('tr', { class: `${l.scope} ${l.id}` === of ? 'chosen' : undefined }, el('td', {}, `${l.scope} `, scopeLink(l)), el('td', {}, l.limit, el('small', {}, ` ${l.unit}`)), ...['Now', 'Soft', 'Hard'].map((label) => el('td', { class: 'number', 'data-label': label })), el('td', {}, el('span'))),
       (row, l) => {
-        cells(row, 2, [used(l.limit, l.value), l.soft ? count(l.soft) : '–', l.hard ? count(l.hard) : '–']);
+        cells(row, 2, [used(l.limit, l.value), l.soft ? limitValue(l.limit, l.soft) : '–', l.hard ? limitValue(l.limit, l.hard) : '–']);
         const [cls, text] = states[l.level] ?? ['warn', l.level];
         say(row.lastChild.firstChild, l.level !== 'calm' && l.since_ms ? `${text} since ${when(l.since_ms)}` : text, `state ${cls}`);
       });

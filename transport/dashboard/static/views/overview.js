@@ -76,7 +76,7 @@ export function overview(_, world) {
       ['Nodes responding', `${members.filter((m) => m.figures).length} of ${members.length}`, dead && `${dead} dead`],
       ['Leader', s.leader ? visible(nodeName(s.leader)) : 'none'],
       ['Attachments', count(sums.total.attachments)],
-      ['Maximum target lag', worst ? duration(worst.lag_seconds) : '–', rules.length ? '' : 'no rules'],
+      ['Maximum rule lag', worst ? duration(worst.lag_seconds) : '–', rules.length ? '' : 'no rules'],
     ]);
     for (const [c, keys] of charts) c.draw(world.past.of(...keys), s.time_ms);
     places.show(s);
@@ -103,7 +103,7 @@ export function overview(_, world) {
       notes, main, others,
       el('section', { class: 'charts', 'aria-label': 'Last ten minutes' }, ...charts.map(([c]) => c.figure)),
       places.node,
-      el('div', { class: 'columns' }, channels.node, events.node, section('Nodes', {}, nodes.node, more('nodes', 'Traffic, partitions and moves')), section('Targets', {}, targets, more('targets', 'All targets'))),
+      el('div', { class: 'columns' }, channels.node, events.node, section('Nodes', {}, nodes.node, more('nodes', 'Traffic, partitions and moves')), section('Rules', {}, targets, more('targets', 'All targets'))),
       past.node,
     ],
     summary,

@@ -1,13 +1,9 @@
 // The Pusher settings of an app.
-import { confirmed } from '../collection.js';
-import { change, locked, look, path } from '../control.js';
-import { el, name, note, visible } from '../dom.js';
-import { form } from '../form.js';
-import { failed } from '../format.js';
+import { el, name, visible } from '../dom.js';
+import { dialect } from './dialect.js';
 
 /** @typedef {{url: string, events?: string[]}} Webhook */
 /** @typedef {{app_id: string, key: string, webhooks?: Webhook[], [name: string]: unknown}} Settings */
-/** @typedef {{id: string, kept_in: string, settings: Settings}} Dialect */
 
 const switches = [
   { name: 'public_channels', label: 'Public channels', kind: 'check', about: 'Anyone who knows the key can subscribe to the channels whose names start with “public:”.' },
@@ -40,52 +36,7 @@ function describe(settings) {
 }
 
 /** @param {string} app */
-export function pusher(app) {
-  const where = path('apps', app, 'dialects', 'pusher');
-  const answer = el('div', { role: 'status' }), shown = el('div', { class: 'stack' }, note('Loading…'));
-  /** @type {(label: string, onclick: () => unknown) => Node} */
-  const button = (label, onclick) => el('button', { type: 'button', onclick }, label);
-
-  /** @param {Settings | null} settings */
-  function edit(settings) {
-    answer.replaceChildren();
-    shown.replaceChildren(form({
-      fields, item: settings, title: 'Pusher settings', verb: 'Save', cancel: load,
-      /** @param {object} input */
-      async save(input) {
-        await change(settings ? 'PATCH' : 'PUT', where, input);
-        answer.replaceChildren(el('p', { class: 'notice good' }, 'Saved the Pusher settings.'));
-        await load();
-      },
-    }));
-    shown.querySelector('input').focus();
-  }
-
-  async function disable() {
-    if (!(await confirmed('Disable Pusher’s protocol and disconnect its clients?', 'Yes'))) return;
-    try {
-      await change('DELETE', where);
-      answer.replaceChildren();
-      await load();
-    } catch (e) {
-      answer.replaceChildren(el('p', { class: 'note bad' }, failed('done', e)));
-    }
-  }
-
-  async function load() {
-    /** @type {Dialect[]} */
-    let dialects;
-    try {
-      dialects = await look(path('apps', app, 'dialects'));
-    } catch (e) {
-      return shown.replaceChildren(locked(e, load));
-    }
-    const found = dialects.find((d) => d.id === 'pusher');
-    if (!found) return shown.replaceChildren(note('This app does not serve Pusher clients.'), el('div', { class: 'controls' }, button('Enable Pusher', () => edit(null))));
-    const { settings } = found;
-    const actions = found.kept_in === 'configuration' ? note('These settings are in the configuration file.') : el('div', { class: 'controls' }, button('Edit', () => edit(settings)), button('Disable', disable));
-    shown.replaceChildren(...describe(settings), actions);
-  }
-  load();
-  return el('div', { class: 'stack' }, note('Pusher clients and Laravel Echo connect with this key, and backends sign their requests with the secret.'), answer, shown);
-}
+export const pusher = (app) => dialect(app, {
+  id: 'pusher', title: 'Pusher', fields, describe,
+  about: 'Pusher clients and Laravel Echo connect with this key, and backends sign their requests with the secret.',
+});

@@ -9,7 +9,7 @@ const states = { calm: ['good', 'within'], approaching: ['warn', 'near'], exceed
 // setLimits edits the limits at apps/ID or accounts/ID.
 export function setLimits(kind, id) {
   const where = `${path(kind, id)}/limits`;
-  const list = table('Limits to set', ['Limit', ['Now', 'number minor'], 'Soft', 'Hard', ['State', 'minor']]);
+  const list = table('Limits to set', ['Limit', ['Now', 'number minor'], 'Soft', 'Hard', ['State', 'minor']], { id: 'set-limits' });
   const answer = el('p', { class: 'note', role: 'status' }), button = el('button', { class: 'first' }, 'Save');
   const body = el('form', { novalidate: true }, note('Loading…'));
   const plan = el('select');
@@ -21,7 +21,7 @@ export function setLimits(kind, id) {
       const input = (which) => el('input', { inputmode: 'numeric', autocomplete: 'off', size: 8, value: was[which] || '', placeholder: planned[which] ?? 'none', 'aria-label': `${which === 'soft' ? 'Soft' : 'Hard'} limit ${name}` });
       const [cls, text] = states[now?.level] ?? ['', ''];
       const r = { name, was, soft: input('soft'), hard: input('hard') };
-      r.node = el('tr', {}, el('th', { scope: 'row' }, name, el('small', {}, ` ${about}`)), el('td', { class: 'number minor' }, now ? used(name, now.value) : ''), el('td', {}, r.soft), el('td', {}, r.hard), el('td', { class: 'minor' }, el('span', { class: `state ${cls}` }, text)));
+      r.node = el('tr', {}, el('th', { scope: 'row' }, name, el('small', {}, ` ${about}`)), el('td', { class: 'number minor' }, now ? used(name, now.value) : ''), el('td', { 'data-label': 'Soft' }, r.soft), el('td', { 'data-label': 'Hard' }, r.hard), el('td', { class: 'minor' }, el('span', { class: `state ${cls}` }, text)));
       return r;
     });
     list.body.replaceChildren(...rows.map((r) => r.node));

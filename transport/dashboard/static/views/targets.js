@@ -54,10 +54,12 @@ export function targets({ app, rule }) {
     sync(list, rules, (r) => JSON.stringify([r.app, r.rule]),
       (r) => el('section', { class: 'rule', 'aria-label': `Rule ${visible(r.rule)}` },
         el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.format}`)), el('span')),
+        el('p', { class: 'note target' }),
         el('dl', { class: 'pairs' }, ...figures.map(([label]) => el('div', {}, el('dt', {}, label), el('dd')))),
         note(), note(el('a', { href: link('deliveries', { app: r.app, rule: r.rule }) }, 'Attempts and parked events'))),
       (node, r) => {
-        const [head, pairs, error] = node.children;
+        const [head, target, pairs, error] = node.children;
+        if (r.target && target.lastChild?.textContent !== visible(r.target.address)) target.replaceChildren(`${r.target.kind} `, name(r.target.address));
         const [cls, text] = judge(r);
         say(head.lastChild, text, `state ${cls}`);
         figures.forEach(([, get], i) => say(pairs.children[i].lastChild, get(r)));
@@ -69,5 +71,5 @@ export function targets({ app, rule }) {
         chosen = null;
       });
   }
-  return { title: 'Targets', parts: [state, list], summary };
+  return { title: 'Rules', parts: [state, list], summary };
 }

@@ -1,9 +1,9 @@
 // The usage of one account or app over a period, compared with its limits.
 import { locked, look, path } from '../control.js';
-import { el, note, say, section, table, tiles, visible } from '../dom.js';
+import { el, name, note, say, section, table, tiles, visible } from '../dom.js';
 import { bytes, count, failed, rate } from '../format.js';
 import { rangeChart, rangeLegend, rangeText } from '../ranges.js';
-import { moved } from '../router.js';
+import { link, moved } from '../router.js';
 
 /** @import {Range} from '../ranges.js' */
 /** @typedef {{start: Date, end: Date, unit: 'minute' | 'hour' | 'day' | 'month'}} Period */
@@ -86,6 +86,36 @@ function memoryByApp(rows) {
   const list = table('Memory by app', ['App', ['Retained now', 'number']]);
   list.body.append(...apps.slice(0, 20).map(({ app, retainedBytes }) => el('tr', {}, el('th', { scope: 'row' }, visible(app)), el('td', { class: 'number' }, bytes(retainedBytes)))));
   return section('Memory', {}, list.node, note('Channels, messages and presence in memory, without replicas. At most 20 apps are listed.'));
+}
+
+const customersShown = 200;
+
+/**
+ * Returns a table of all accounts and their apps, those with the most messages first.
+ * @param {any[]} rows of a report on all accounts
+ * @param {Record<string, string>} period the parameters that a link to another scope keeps
+ * @param {string} chosen
+ */
+function customers(rows, period, chosen) {
+  const busiest = (/** @type {any[]} */ some) => some.sort((a, b) => b.messages.total - a.messages.total);
+  const appsOf = new Map(); // by account; deleted apps have none
+  for (const r of rows.filter((one) => one.app)) {
+    const account = r.deleted ? '' : r.account;
+    if (!appsOf.has(account)) appsOf.set(account, []);
+    appsOf.get(account).push(r);
+  }
+  const all = [...busiest(rows.filter((r) => !r.app)).flatMap((account) => [account, ...busiest(appsOf.get(account.account) ?? [])]), ...appsOf.get('') ?? []];
+  const list = table('Usage of all customers', ['Account or app', 'Plan', ['Messages', 'number'], ['Data', 'number minor'], ['Peak connections', 'number minor'],
+    ['Peak channels', 'number minor'], ['Stored', 'number minor']], { id: 'customers', tall: true });
+  list.body.append(...all.slice(0, customersShown).map((r) => {
+    const of = r.app ? `app/${r.app}` : `account/${r.account}`, id = name(r.app ?? r.account);
+    const selectable = r.app ? !r.deleted : appsOf.has(r.account);
+    return el('tr', { class: r.app ? 'of-account' : undefined, 'aria-current': of === chosen && 'true' },
+      el('th', { scope: 'row' }, selectable ? el('a', { href: link('usage', { of, ...period }) }, id) : id, r.deleted && el('small', {}, ' deleted')), el('td', {}, visible(r.plan ?? '–')),
+      el('td', { class: 'number' }, count(r.messages.total)),
+      [bytes(r.bytes.total), count(r.connections.peak), count(r.channels.peak), bytes(r.storedBytes)].map((text) => el('td', { class: 'number minor' }, text)));
+  }));
+  return section('All customers in this period', {}, list.node, all.length > customersShown && note(`Showing ${customersShown} of ${count(all.length)} rows. The CSV of all accounts has every row.`));
 }
 
 /** @param {Range[]} ranges */
@@ -211,16 +241,17 @@ export function usage(params) {
       if (!scope.length) throw new Error('there are no apps yet');
       const { period, kind, id, text } = query(true), where = path(`${kind}s`, id);
       const statsPath = `${where}/stats?unit=${period.unit}&start=${+period.start}&end=${+period.end - 1}&limit=1000`;
-      const [report, stats, limits] = await Promise.all([look(`usage?${text}`), look(statsPath), look(`${where}/limits`)]);
+      const [report, stats, limits, everyone] = await Promise.all([look(`usage?${text}`), look(statsPath), look(`${where}/limits`), look(`usage?${query(false).text}`)]);
       /** @type {Parameters<typeof byRegion>[1]} */
       const regions = report.rows[0].regions ?? [];
       const regionStats = await Promise.all(regions.map(({ region }) => look(`${statsPath}&region=${encodeURIComponent(region)}`)));
       if (mine !== latest) return;
-      moved('usage', { of: scope.value, period: preset.value, ...(custom && { from: from.value, to: to.value }) });
+      const when = { period: preset.value, ...(custom && { from: from.value, to: to.value }) };
+      moved('usage', { of: scope.value, ...when });
       const made = figures(period, report.rows[0], stats), regional = byRegion(period, regions, regionStats);
       for (const chart of charts) chart.end();
       charts = [...made.charts, ...regional.charts];
-      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail, regional.node, memoryByApp(report.rows));
+      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail, regional.node, customers(everyone.rows, when, scope.value), memoryByApp(report.rows));
     } catch (e) {
       if (mine === latest) shown.replaceChildren(locked(e, load));
     }
