@@ -8,7 +8,7 @@ const fields = [
   { name: 'client.token.hmac_secret_key', label: 'Token secret', kind: 'text', about: 'The HMAC key of connection and subscription tokens. It is never displayed.' },
   { name: 'http_api.key', label: 'API key', kind: 'text', about: 'For the server API. It is never displayed.' },
   { name: 'client.allow_anonymous_connect_without_token', label: 'Connections without a token', kind: 'check' },
-  { name: 'client.allowed_origins', label: 'Allowed origins', kind: 'lines', hint: 'https://shop.example.com', about: 'One per line. Browsers on other origins are refused.' },
+  { name: 'client.allowed_origins', label: 'Allowed origins', kind: 'lines', hint: 'the origin of your website', about: 'One per line, with the scheme. Browsers on other origins are refused.' },
   { name: 'channel.without_namespace', label: 'Options of channels without a namespace', kind: 'json', merged: true, hint: '{"allow_subscribe_for_client": true}' },
   { name: 'channel.namespaces', label: 'Namespaces', kind: 'json', hint: '[{"name": "chat", "presence": true}]' },
 ];
