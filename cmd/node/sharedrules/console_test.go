@@ -81,7 +81,7 @@ func explained(e console.Entry) bool { return e.Failed && e.Cause != "" && e.Rem
 func TestConsoleShowsEveryEntry(t *testing.T) {
 	lastIsGateway := func(c *config.Config) {
 		if c.Node.BootstrapExpect = 1; c.Node.Listen == nodeIP(1)+":8000" {
-			c.Node.Role, c.Node.BootstrapExpect, c.Node.Join, c.Node.Name = "gateway", 0, []string{nodeIP(0) + ":8002"}, "edge"
+			c.Node.Role, c.Node.Name = config.RoleGateway, "edge"
 		}
 	}
 	run(t, 2, lastIsGateway, func(c *cluster) {
