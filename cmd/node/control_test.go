@@ -370,12 +370,17 @@ func TestRuleThatCannotBeRead(t *testing.T) {
 	if strings.Contains(fmt.Sprint(rules), "MfKQ9r8G") {
 		t.Errorf("shows secrets: %v", rules)
 	}
+	reported := func() bool {
+		return strings.Contains(fmt.Sprint(n.boot.Load().monitor.Health(t.Context())), "rule said of app demo is failing: the rule is ignored")
+	}
+	n.until("the rule in the status", reported)
 	n.says("PATCH", "/apps/demo/rules/said", `{"channels":"^chat:"}`, 400, `"lost"`)
 	var rule map[string]any
 	n.steer("PATCH", "/apps/demo/rules/said", `{"target":{"signing_key":null,"secrets":null}}`, 200, &rule)
 	if rule["problem"] != nil {
 		t.Errorf("%v", rule)
 	}
+	n.until("a status without the rule", func() bool { return !reported() })
 }
 
 func TestLimitsAtRunTime(t *testing.T) {

@@ -128,7 +128,7 @@ test('a browser that comes to / is sent to the dashboard, a program is not', asy
 });
 
 test('empty: every view says so', async () => {
-  await page.locator('#status[data-level=good], #status[data-level=info], #status[data-level=warn]').waitFor(); // a busy machine is worth a warning
+  await page.locator('#status[data-level=good], #status[data-level=info]').waitFor(); // a busy machine is worth a note
   await page.getByText('There are no open channels.').waitFor();
   await page.getByText('No channel has been occupied or vacated yet.').waitFor();
   await page.getByText('Nodes responding').locator('..').getByText('3 of 3').waitFor();

@@ -127,12 +127,13 @@ func checkStatusOf(ctx context.Context, pl plan, f fault) (said string, err erro
 	return said, err
 }
 
-// exercise makes the traffic without which a failing webhook or a narrow link has no effect, until the status has named the fault.
+// exercise makes the traffic without which a failing webhook, a restored disk or a narrow link has no effect, until the status has named
+// the fault.
 func (c *campaign) exercise(ctx context.Context, b *blow) {
 	through := c.ps.procs[b.peer]
 	for i := 0; ; i++ {
 		switch name := fmt.Sprint("status:", i); {
-		case len(b.nodes) == 0:
+		case len(b.nodes) == 0 || b.kind == restoreOne:
 			if h, err := hold(ctx, through.Client, name); err == nil {
 				defer h.close()
 			}

@@ -55,7 +55,7 @@ type Delivery struct {
 // New returns a Delivery that serves no rules yet.
 func New(env *component.Env, cfg Config) *Delivery {
 	view := cfg.View
-	d := &Delivery{env: env, cfg: cfg, source: &ruleSource{env, view, cfg.Catalog}}
+	d := &Delivery{env: env, cfg: cfg, source: &ruleSource{env: env, view: view, catalog: cfg.Catalog}}
 	d.Lifecycle = &rules.Lifecycle{
 		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,

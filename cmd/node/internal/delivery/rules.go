@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps"
@@ -24,6 +25,8 @@ type ruleSource struct {
 	env     *component.Env
 	view    *clusterview.View
 	catalog *apps.Catalog
+
+	ignored sync.Map // by cursor, the dispatch.RuleStatus of each rule that stored has omitted because of an error
 }
 
 // configured returns the rules of the configuration, and those that serve the Pusher webhooks of all apps.
@@ -51,11 +54,15 @@ func (s *ruleSource) stored(app *auth.App) (list []dispatch.Rule) {
 		one := &app.Rules[i]
 		named := func(r config.Rule) bool { return r.ID == one.ID }
 		if one.Disabled || s.catalog.Adopts() && slices.ContainsFunc(whole.Rules, named) { // the configuration wins
+			s.ignored.Delete(app.ID + "/" + one.ID)
 			continue
 		}
 		made, unread, err := terms.Made(whole, one, s.env.Live.TargetTLS)
 		if err != nil {
 			s.env.Logger.Error("rule ignored: this node cannot serve it", "app", app.ID, "rule", one.ID, "err", err)
+			s.ignored.Store(app.ID+"/"+one.ID, dispatch.RuleStatus{
+				App: app.ID, Rule: one.ID, Failing: true, LastError: "the rule is ignored: " + err.Error(), ErrorTime: s.view.Clock.Now(),
+			})
 			continue
 		}
 		s.logUnread(unread)
@@ -76,6 +83,18 @@ func (s *ruleSource) unserved(cursor string) bool {
 	return err != nil
 }
 
+// ignoredRules returns the rules that are enabled but still cannot be served, as failing.
+func (s *ruleSource) ignoredRules() (list []dispatch.RuleStatus) {
+	for cursor, status := range s.ignored.Range {
+		if s.unserved(cursor.(string)) {
+			list = append(list, status.(dispatch.RuleStatus))
+		} else {
+			s.ignored.Delete(cursor)
+		}
+	}
+	return list
+}
+
 // settled returns when this node serves all rules that were created on any node before the call.
 func (s *ruleSource) settled(ctx context.Context) error {
 	if err := s.view.Store.ReadIndex(ctx); err != nil {
@@ -93,12 +112,13 @@ func (s *ruleSource) settled(ctx context.Context) error {
 
 // NodeRules are the rules that every node serves: message, presence and occupancy rules, and before-publish hooks.
 type NodeRules struct {
-	taps  *messages.Taps
-	hooks *hook.Set
+	taps   *messages.Taps
+	hooks  *hook.Set
+	source *ruleSource
 }
 
 // NodeRules returns the rules that every node serves.
-func (d *Delivery) NodeRules() NodeRules { return NodeRules{d.Taps, d.Hooks} }
+func (d *Delivery) NodeRules() NodeRules { return NodeRules{d.Taps, d.Hooks, d.source} }
 
 func (n NodeRules) Set(rules []dispatch.Rule) error {
 	hooks := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return dispatch.IsTap(r.Source) })
@@ -107,7 +127,7 @@ func (n NodeRules) Set(rules []dispatch.Rule) error {
 }
 
 func (n NodeRules) Status() []dispatch.RuleStatus {
-	return append(n.taps.Status(), n.hooks.Status()...)
+	return slices.Concat(n.taps.Status(), n.hooks.Status(), n.source.ignoredRules())
 }
 
 func (n NodeRules) Retry(app, id string) bool {
