@@ -28,8 +28,9 @@ func TestREADME(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := program(); err != nil { // compiles the packages, which may take longer than patience
-		t.Fatal(err)
+	// Building may take longer than patience. Afterwards, the README's build command has nothing left to do.
+	if out, err := exec.Command("go", "build", "-C", "../..", "-o", "bin/", "./cmd/innkeeper").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, 3)
 	terminal := func(block int) (e *example, interrupt func()) {
