@@ -13,8 +13,18 @@ type Destination struct {
 	Address string `json:"address"`
 }
 
-// tokenSegment matches a part of a path that is long enough to be a credential, as in the webhook URLs of chat services.
-var tokenSegment = regexp.MustCompile(`[^/?&=]{16,}`)
+// A path can contain a credential, as in the webhook URLs of chat services. Only short lowercase words and versions are shown.
+var (
+	segment     = regexp.MustCompile(`[^/?&=]+`)
+	wordSegment = regexp.MustCompile(`^(?:[a-z._-]{1,15}|v\d{1,2})$`)
+)
+
+func hideUnlessWord(s string) string {
+	if wordSegment.MatchString(s) {
+		return s
+	}
+	return redact.Hidden
+}
 
 // Destination returns the kind of the rule's target, and its address without credentials.
 func (r *Rule) Destination() Destination {
@@ -26,7 +36,7 @@ func (r *Rule) Destination() Destination {
 		return Destination{"gRPC", address}
 	}
 	if parts := strings.SplitN(address, "/", 4); len(parts) == 4 { // the scheme, nothing, the host and the rest
-		parts[3] = tokenSegment.ReplaceAllString(parts[3], redact.Hidden)
+		parts[3] = segment.ReplaceAllStringFunc(parts[3], hideUnlessWord)
 		address = strings.Join(parts, "/")
 	}
 	return Destination{"Webhook", address}
