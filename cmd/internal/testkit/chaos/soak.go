@@ -37,7 +37,7 @@ var soakGauges = []struct {
 func soakMain(bin string, args []string) int {
 	flags := flag.NewFlagSet("soak", flag.ExitOnError)
 	duration := flags.Duration("duration", time.Hour, "how long the churn lasts; below about 20m, the nodes are still filling their retention")
-	clients := flags.Int("clients", 50, "clients of each protocol")
+	clients := flags.Int("clients", 12, "clients of each protocol; the other load grows in proportion")
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
 	flags.Parse(args)
 	if *duration < 10*time.Second || *clients < 2 || flags.NArg() > 0 {
@@ -69,21 +69,25 @@ func soak(ctx context.Context, bin, dir string, duration time.Duration, clients 
 	if err := ps.startAll(ctx); err != nil {
 		return nil, err
 	}
-	workload, err := startDialects(ctx, ps.procs, "", dialects.Config{Seed: 1, Clients: clients, Channels: clients / 2, Every: 200 * time.Millisecond})
+	workload, err := startDialects(ctx, ps.procs, "", dialects.Config{Seed: 1, Clients: clients, Channels: clients / 2, Every: time.Second})
 	if err != nil {
 		return nil, err
 	}
 	defer workload.Stop()
 	churn, stop := context.WithCancel(ctx)
 	var churning sync.WaitGroup
-	churning.Go(func() { churnChannels(churn, ps.procs) })
+	var visits, failed int
+	churning.Go(func() { visits, failed = churnChannels(churn, workload, 3*time.Second/time.Duration(clients)) })
 	series, err := sampleGauges(ctx, ps.procs, duration)
 	stop()
 	if churning.Wait(); err != nil {
 		return nil, err
 	}
 	summary, found := finishDialects(ctx, workload)
-	fmt.Println("     ", summary)
+	fmt.Printf("      %s; %d visits to new channels, of which %d failed\n", summary, visits, failed)
+	if failed > visits/100 { // a busy machine may delay a few beyond their timeout
+		found = append(found, fmt.Sprintf("%d of %d visits to new channels failed", failed, visits))
+	}
 	for i, g := range soakGauges {
 		middle, end := slices.Max(series[i][soakSamples/4:soakSamples*5/8]), slices.Max(series[i][soakSamples*5/8:])
 		line := fmt.Sprintf("%s: at most %.0f in the middle of the run, and %.0f at its end", g.name, middle, end)
@@ -94,29 +98,31 @@ func soak(ctx context.Context, bin, dir string, duration time.Duration, clients 
 	return found, nil
 }
 
-// churnChannels uses each channel name only once, so that whatever outlives a channel adds up.
-func churnChannels(ctx context.Context, procs []*proc) {
-	for i := 0; ctx.Err() == nil; i++ {
-		p, channel := procs[i%len(procs)], fmt.Sprint("once-", i)
-		if conn, err := attachOn(ctx, p, channel); err == nil {
-			postText(ctx, p, demoKey, channel, "x") // the other workload checks what is delivered
-			conn.Close()
+// churnChannels uses each channel name and user ID only once, in all three protocols, until ctx ends.
+func churnChannels(ctx context.Context, workload *dialects.Group, every time.Duration) (visits, failed int) {
+	for ; ctx.Err() == nil; visits++ {
+		if err := workload.Visit(ctx, visits); err != nil && ctx.Err() == nil {
+			failed++
+			fmt.Println("      a visit failed:", err)
 		}
-		pass(ctx, 50*time.Millisecond)
+		pass(ctx, every)
 	}
+	return visits, failed
 }
 
 // sampleGauges returns a series for each of soakGauges, with the highest value among the nodes at each time.
 func sampleGauges(ctx context.Context, procs []*proc, duration time.Duration) ([][]float64, error) {
 	series := make([][]float64, len(soakGauges))
+	began := time.Now()
 	for sample := range soakSamples {
-		if pass(ctx, duration/soakSamples); ctx.Err() != nil {
+		if pass(ctx, duration/soakSamples*time.Duration(sample+1)-time.Since(began)); ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		highest := make([]float64, len(soakGauges))
 		for _, p := range procs {
-			values, err := readGauges(p)
-			if err != nil {
+			var values []float64
+			var err error
+			if !poll(ctx, time.Minute, func() bool { values, err = readGauges(p); return err == nil }) {
 				return nil, fmt.Errorf("%s: %w", p.Name, err)
 			}
 			for i, v := range values {
@@ -126,8 +132,9 @@ func sampleGauges(ctx context.Context, procs []*proc, duration time.Duration) ([
 		for i, v := range highest {
 			series[i] = append(series[i], v)
 		}
-		if (sample+1)%(soakSamples/10) == 0 {
-			fmt.Printf("      %3d%%: heap, goroutines, descriptors and disk are %.0f\n", (sample+1)*100/soakSamples, highest)
+		if (sample+1)%(soakSamples/30) == 0 {
+			fmt.Printf("      %7s: heap %5.1f MB, %3.0f goroutines, %3.0f descriptors, disk %5.1f MB\n",
+				time.Since(began).Round(time.Second), highest[0]/1e6, highest[1], highest[2], highest[3]/1e6)
 		}
 	}
 	return series, nil

@@ -28,7 +28,8 @@ const (
 // CentrifugoSettings is the app's centrifugo section, in JSON.
 const CentrifugoSettings = `{"client":{"token":{"hmac_secret_key":"` + tokenSecret + `"}},"http_api":{"key":"` + apiKey + `"},` +
 	`"channel":{"namespaces":[{"name":"stream","presence":true,"history_size":1000,"history_ttl":"300s","force_recovery":true,` +
-	`"allow_subscribe_for_client":true}]}}`
+	`"allow_subscribe_for_client":true},{"name":"once","presence":true,"history_size":10,"history_ttl":"30s","history_meta_ttl":"60s",` +
+	`"force_recovery":true,"allow_subscribe_for_client":true}]}}`
 
 // Config describes a workload.
 type Config struct {
