@@ -2,7 +2,8 @@ package budget
 
 import (
 	"encoding/binary"
-	"errors"
+
+	"innkeeper/cluster/wire"
 )
 
 // Report is what a core node tells the other nodes about its memory. Sizes are in bytes.
@@ -52,34 +53,20 @@ func (r *Report) encode() []byte {
 	}
 	numbers(r.Limit, r.Capacity, r.Clients, int64(len(r.Apps)))
 	for _, u := range r.Apps {
-		numbers(u.Owned, u.Replica, int64(len(u.App)))
-		b = append(b, u.App...)
+		numbers(u.Owned, u.Replica)
+		b = wire.AppendBytes(b, u.App)
 	}
 	return b
 }
 
-var errMalformed = errors.New("malformed memory report")
-
 // decodeReport ignores unknown flags and trailing bytes, which later versions may add.
-func decodeReport(b []byte) (r Report, err error) {
-	number := func() int64 {
-		v, n := binary.Uvarint(b)
-		if n <= 0 || v > maxValue {
-			b, err = nil, errMalformed
-			return 0
-		}
-		b = b[n:]
-		return int64(v)
+func decodeReport(b []byte) (Report, error) {
+	in := wire.Reader{Rest: b}
+	number := func() int64 { return int64(min(in.Uvarint(), maxValue)) }
+	flags := in.Uvarint()
+	r := Report{Limit: number(), Capacity: number(), Clients: number(), Handover: flags&flagHandover != 0, Full: flags&flagFull != 0}
+	for range in.Count(len(b)) {
+		r.Apps = append(r.Apps, Usage{Owned: number(), Replica: number(), App: in.Text()})
 	}
-	flags := number()
-	r = Report{Limit: number(), Capacity: number(), Clients: number(), Handover: flags&flagHandover != 0, Full: flags&flagFull != 0}
-	for n := number(); n > 0 && err == nil; n-- {
-		u, length := Usage{Owned: number(), Replica: number()}, number()
-		if length > int64(len(b)) {
-			return Report{}, errMalformed
-		}
-		u.App, b = string(b[:length]), b[length:]
-		r.Apps = append(r.Apps, u)
-	}
-	return r, err
+	return r, in.Err
 }
