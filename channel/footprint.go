@@ -1,6 +1,10 @@
 package channel
 
-import "innkeeper/actor"
+import (
+	"slices"
+
+	"innkeeper/actor"
+)
 
 // Estimated bytes beside the messages and members themselves. TestFootprintMatchesTheHeap compares them with the heap.
 const (
@@ -12,17 +16,19 @@ const (
 	keyCost     = 500
 	// packedSaving is how much smaller than its estimate a packed entry is.
 	packedSaving = 210
+	// idleEntries bounds the entries of an idle stream, because they are scanned after each change.
+	idleEntries = 256
 )
 
-// Idle classifies a closed channel that has nothing left but the position of its stream. That is cheap to lose: its next subscriber gets
-// a new epoch.
+// Idle classifies a closed channel that has nothing left but the position of its stream, and the presence events of members that have left.
+// That is cheap to lose: its next subscriber gets a new epoch.
 type Idle uint8
 
 // The classes, in the order in which they are dropped.
 const (
 	notIdle     Idle = iota
 	IdleUnused       // nothing was published in its epoch
-	IdleExpired      // its messages have expired
+	IdleExpired      // its messages have expired, or it has presence events
 )
 
 // footprint is a channel's estimated size in bytes, with its Idle class in the two lowest bits.
@@ -71,31 +77,44 @@ func (h *history) size() int {
 
 // idle classifies a history. A durable stream is never idle, because its disk continues the epoch. h may be nil.
 func (h *history) idle() Idle {
-	if h == nil || h.stream == nil || h.old != nil || h.older != nil || len(h.entries) > 1 || h.pending() {
+	if h == nil || h.stream == nil || h.old != nil || h.older != nil || len(h.entries) > idleEntries || h.pending() {
 		return notIdle
 	}
-	switch st := h.stream; {
-	case st.tip.d == nil || st.tip.d.Mark.Durable || len(st.log)+len(st.keys) > 0:
+	st := h.stream
+	if st.tip.d == nil || st.tip.d.Mark.Durable || len(st.log)+len(st.keys) > 0 {
 		return notIdle
-	case len(h.entries) == 1 && (h.entries[0].kept != st.tip.d || !st.tip.d.IsEmpty() || st.tip.d.ID != ""):
-		return notIdle
-	case st.tip.d.Mark.Top == 0:
-		return IdleUnused
 	}
-	return IdleExpired
+	class := IdleUnused
+	if st.tip.d.Mark.Top > 0 {
+		class = IdleExpired
+	}
+	for i := range h.entries {
+		switch e := &h.entries[i]; {
+		case len(e.presence()) > 0:
+			class = IdleExpired
+		case e.hasMessages() || e.kept.ID != "":
+			return notIdle
+		}
+	}
+	return class
+}
+
+// awaitsRule reports whether a history has presence events after a rule's cursor.
+func (h *history) awaitsRule(taps Taps, cursor Stamp) bool {
+	return taps&TapHistory != 0 && slices.ContainsFunc(h.entries, func(e entry) bool { return len(e.presence()) > 0 && cursor.less(e.stamp) })
 }
 
 // DropIdle forgets the idle streams of some apps up to a class, in owned channels and in replicas. It returns their number.
 //
 // Owners and replicas may do that independently: every delivery carries the complete state of its stream, and a new owner without that
-// state begins a new epoch.
+// state begins a new epoch. Presence events that a rule has not delivered yet are kept.
 func (h *Host) DropIdle(apps map[string]Idle) (dropped int) {
 	due := func(app string, f footprint) bool { return f.idle() != notIdle && f.idle() <= apps[app] }
 	h.eachPartition(func(p *partition) {
 		p.channels.all(func(a *activation) bool {
 			a.mu.Lock()
 			s := &a.state
-			drop := a.disk == nil && !a.retired && due(s.app, s.footprint())
+			drop := a.disk == nil && !a.retired && due(s.app, s.footprint()) && (a.tap == nil || !s.past.awaitsRule(a.tap.what, a.tap.told))
 			if drop {
 				s.expired, s.past = maxStamp(s.expired, s.past.last), nil
 				a.charge(s.footprint())
@@ -110,7 +129,7 @@ func (h *Host) DropIdle(apps map[string]Idle) (dropped int) {
 		for history := range p.replication.Histories() {
 			r := replicaOf(history)
 			for key, c := range r.channels {
-				if !c.stored && due(key.app, c.charged) {
+				if !c.stored && due(key.app, c.charged) && !c.awaitsRule(h.cfg.Settings(key.app, key.name).Taps, c.told) {
 					r.remove(key, c)
 					dropped++
 				}

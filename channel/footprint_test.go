@@ -64,6 +64,24 @@ func TestOnlyAClosedStreamWithoutMessagesIsIdle(t *testing.T) {
 	expect("after the message has expired", IdleExpired)
 }
 
+func TestAStreamWithOnlyPresenceEventsIsIdle(t *testing.T) {
+	st := newStreamStand(t, Stream{Size: 5, TTL: time.Hour})
+	st.byOffset(frame.OffsetQuery{})
+	st.s.Step(st.now, changes(gwA, 0, frame.Enter, "alice"), nil)
+	entered := st.s.last
+	st.s.Step(st.now, changes(gwA, 1, frame.Leave, "alice"), nil)
+	h := st.s.past
+	if len(h.entries) != 3 || h.idle() != IdleExpired {
+		t.Errorf("with %d entries, the class is %d, want %d", len(h.entries), h.idle(), IdleExpired)
+	}
+	if !h.awaitsRule(TapHistory, entered) || h.awaitsRule(TapHistory, st.s.last) || h.awaitsRule(TapOccupancy, entered) {
+		t.Error("only a rule that has not delivered the leave should keep the events")
+	}
+	if st.put(frame.Publish{SkipHistory: true}, "a"); h.idle() != notIdle {
+		t.Errorf("with a message outside the stream, the class is %d", h.idle())
+	}
+}
+
 func TestRetentionFollowsLargeMessages(t *testing.T) {
 	st := newStreamStand(t, Stream{Size: 30, TTL: time.Hour})
 	for range 30 {
