@@ -15,6 +15,7 @@ type Accounting struct {
 	host           *Host
 	accounts       sync.Map // app → *account
 	owned, replica atomic.Int64
+	added          atomic.Int64 // see Added
 
 	mu       sync.Mutex              // below partition.mu
 	replicas map[*replica]*partition // those that are charged, and the partitions in which they were created
@@ -28,6 +29,7 @@ type AppMemory struct {
 
 type account struct {
 	owned, replica atomic.Int64
+	added          atomic.Int64
 	idle           [IdleExpired + 1]atomic.Int64
 }
 
@@ -52,13 +54,22 @@ func (a *account) move(was, is footprint) int64 {
 
 // charge updates the footprint of an owned channel. a.mu is held.
 func (a *activation) charge(is footprint) {
-	if is == a.charged || a.tally == nil {
-		return
+	if grown := a.recharge(is); grown != 0 {
+		a.tally.memory.added.Add(grown)
+		a.tenure.partition.host.accounting.added.Add(grown)
 	}
-	grown := a.tally.memory.move(a.charged, is)
+}
+
+// recharge is charge for a change that does not count as added. It returns the difference in bytes.
+func (a *activation) recharge(is footprint) (grown int64) {
+	if is == a.charged || a.tally == nil {
+		return 0
+	}
+	grown = a.tally.memory.move(a.charged, is)
 	a.charged = is
 	a.tally.memory.owned.Add(grown)
 	a.tenure.partition.host.accounting.owned.Add(grown)
+	return grown
 }
 
 // charge updates the footprint of a channel of the replica.
@@ -107,12 +118,26 @@ func (m *Accounting) untrack(r *replica) {
 	delete(m.replicas, r)
 }
 
-// Owned returns the bytes of the channels that this host owns, for one app and for all apps.
-func (m *Accounting) Owned(app string) (bytes, total int64) {
+// Added returns a running total of the growth of the channels that this host owns, for one app and for all apps. Only the difference between
+// two readings has a meaning. Histories that were taken over from another owner do not count, because the cluster held them before.
+func (m *Accounting) Added(app string) (bytes, total int64) {
 	if a, ok := m.accounts.Load(app); ok {
-		bytes = a.(*account).owned.Load()
+		bytes = a.(*account).added.Load()
 	}
-	return bytes, m.owned.Load()
+	return bytes, m.added.Load()
+}
+
+// AllAdded returns Added for every app.
+func (m *Accounting) AllAdded() (apps map[string]int64, total int64) {
+	if m == nil {
+		return nil, 0
+	}
+	apps = map[string]int64{}
+	m.accounts.Range(func(app, a any) bool {
+		apps[app.(string)] = a.(*account).added.Load()
+		return true
+	})
+	return apps, m.added.Load()
 }
 
 // Total returns the bytes of all channels and replicas.

@@ -138,7 +138,7 @@ func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) 
 // adopt gives a channel that has not run yet its history from the previous term.
 func (a *activation) adopt(c *copied) {
 	a.state.adopt(c)
-	a.charge(a.state.footprint())
+	a.recharge(a.state.footprint())
 	a.state.stream().distrustBefore(a.tenure.since)
 	if c.stored && a.disk != nil {
 		a.state.copies, a.disk.given = a.tenure.routes.Load().stored, a.state.last

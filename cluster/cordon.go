@@ -9,6 +9,15 @@ func (c *Cluster) Cordon(nodes []string) {
 	c.stateChanged()
 }
 
+// candidates returns the nodes that partitions may be placed on. A leaving node keeps its partitions if only cordoned nodes could take them.
+func (v *View) candidates(members []Member) []string {
+	rest := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return slices.Contains(v.cordoned, m.Node) })
+	if nodes := eligible(rest); len(nodes) > 0 {
+		return nodes
+	}
+	return eligible(members)
+}
+
 // uncordoned removes the cordoned nodes from candidates, unless none would remain.
 func (v *View) uncordoned(candidates []string) []string {
 	rest := slices.DeleteFunc(slices.Clone(candidates), func(node string) bool { return slices.Contains(v.cordoned, node) })

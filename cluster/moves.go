@@ -74,7 +74,7 @@ func moves(view *View) (list []move, changes []ring.Change) {
 	for _, p := range view.live() {
 		live[p.Node] = true
 	}
-	for _, c := range topologyOf(view.Members).Place(view.Table, view.uncordoned(eligible(view.Members)), nil, nil) {
+	for _, c := range topologyOf(view.Members).Place(view.Table, view.candidates(view.Members), nil, nil) {
 		slot := view.Table.Slots[c.Part]
 		if slot.Owner != c.Owner && live[slot.Owner] {
 			list = append(list, move{part: c.Part, epoch: slot.Epoch, from: slot.Owner, to: c.Owner})

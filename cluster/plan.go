@@ -65,7 +65,7 @@ func plan(view *View, f findings) MembershipChange {
 		members = append(members, m)
 		live[m.Node] = m.State != Dead
 	}
-	candidates := view.uncordoned(eligible(members))
+	candidates := view.candidates(members)
 	for _, node := range view.cordoned {
 		live[node] = live[node] && slices.Contains(candidates, node) // it refuses publishes, so its partitions cannot wait for a planned move
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"innkeeper/cluster/link"
@@ -29,7 +30,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 	var asked time.Time
 	led := time.Now()
 	for {
-		view := c.cfg.Log.View()
+		view := c.self.placementView()
 		me, _ := view.Member(c.me.Node)
 		if me.Peer() != c.me || me.State == Dead || c.self.suspension.Load() != nil {
 			return nil // nothing here is this boot's
@@ -39,7 +40,7 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 		} else if time.Since(led) >= c.cfg.LeaseTTL {
 			return ErrNoLeader
 		}
-		if !othersAlive(view.core(), c.me) {
+		if !othersAlive(view, c.me) {
 			return ErrNobodyElse
 		}
 		if view.Table.Began != began { // the ring was cut anew: what was owned here is part of any of them
@@ -81,8 +82,8 @@ func (c *Cluster) Withdraw(ctx context.Context, left func(partitions int)) error
 }
 
 func othersAlive(view *View, me Peer) bool {
-	for _, m := range view.Members {
-		if m.State == Alive && m.Node != me.Node {
+	for _, m := range view.core().Members {
+		if m.State == Alive && m.Node != me.Node && !slices.Contains(view.cordoned, m.Node) {
 			return true
 		}
 	}

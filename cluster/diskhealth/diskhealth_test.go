@@ -115,7 +115,8 @@ func TestPolicy(t *testing.T) {
 func TestOnlyAMinorityIsCordoned(t *testing.T) {
 	type byNode = map[string]message
 	low, full, asks := message{condition: Low}, message{condition: Full}, message{condition: Full, evacuate: true}
-	suspect, impaired := message{impairment: Impairment{Problem: "stalls"}}, message{impairment: Impairment{"stalls", true}}
+	suspect, impaired := message{impairment: Impairment{Problem: "stalls"}}, message{impairment: Impairment{Problem: "stalls", Handover: true}}
+	small := message{impairment: Impairment{Problem: "is small", Handover: true, Required: true}}
 	for _, tc := range []struct {
 		members string
 		reports byNode
@@ -138,6 +139,9 @@ func TestOnlyAMinorityIsCordoned(t *testing.T) {
 		{"a b c", byNode{"a": low, "b": impaired}, ""},
 		{"a b c", byNode{"a": asks, "b": impaired}, "a"},
 		{"a b c d e", byNode{"a": asks, "b": impaired}, "a b"},
+		{"a b", byNode{"b": small}, "b"},
+		{"a b c", byNode{"a": impaired, "b": small}, "b"},
+		{"a b c", byNode{"a": asks, "b": small}, "b"},
 	} {
 		if got := strings.Join(cordon(strings.Fields(tc.members), tc.reports), " "); got != tc.want {
 			t.Errorf("members %s, reports %v: cordoned %q, want %q", tc.members, tc.reports, got, tc.want)
@@ -183,8 +187,9 @@ func TestMessagesTolerateLaterVersions(t *testing.T) {
 	for _, want := range []message{
 		{condition: Stalled, probe: true, evacuate: true},
 		{impairment: Impairment{Problem: "stalls"}},
-		{impairment: Impairment{"stalls", true}},
-		{condition: Full, evacuate: true, impairment: Impairment{"stalls", true}},
+		{impairment: Impairment{Problem: "is small", Handover: true, Required: true}},
+		{impairment: Impairment{Problem: "stalls", Handover: true}},
+		{condition: Full, evacuate: true, impairment: Impairment{Problem: "stalls", Handover: true}},
 	} {
 		b := want.encode()
 		if got, err := decodeMessage(append(b, 1, 2, 3)); err != nil || got != want {
@@ -200,7 +205,7 @@ func TestMessagesTolerateLaterVersions(t *testing.T) {
 }
 
 func FuzzDiskReport(f *testing.F) {
-	f.Add(message{impairment: Impairment{"stalls", true}}.encode())
+	f.Add(message{impairment: Impairment{Problem: "stalls", Handover: true}}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, err := decodeMessage(b); err == nil {
 			if again, err := decodeMessage(m.encode()); err != nil || again != m {

@@ -10,5 +10,5 @@
 // space remains a member and keeps its clients, but is cordoned: it owns and replicates no partitions.
 //
 // A node can ask for the same cordon because of an [Impairment] that has nothing to do with its disk. One mechanism serves both, so that
-// the cordoned nodes together remain a minority.
+// the cordoned nodes together remain a minority. Only a node that cannot hold its share at all is exempt from that rule.
 package diskhealth

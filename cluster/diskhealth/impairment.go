@@ -10,12 +10,15 @@ type Impairment struct {
 	Problem string
 	// Handover asks for the node to be cordoned. The source applies its own hysteresis.
 	Handover bool
+	// Required, together with Handover, means that the node would fail under its share of the partitions. It is cordoned even if no
+	// majority remains. The source must check that the other nodes can take its work.
+	Required bool
 }
 
-// worstImpairment polls the sources, and prefers one that asks for a handover.
+// worstImpairment polls the sources, and prefers one that requires or asks for a handover.
 func worstImpairment(sources []func() Impairment) (worst Impairment) {
 	for _, source := range sources {
-		if i := source(); i.Problem != "" && !worst.Handover {
+		if i := source(); i.Problem != "" && (!worst.Handover || i.Required) {
 			worst = i
 		}
 	}

@@ -31,6 +31,7 @@ const (
 	// flag would not be set otherwise.
 	flagHandover
 	flagDiskFine
+	flagRequired
 )
 
 var errMessage = errors.New("malformed disk report")
@@ -48,6 +49,9 @@ func (m message) encode() []byte {
 	}
 	if m.impairment.Handover {
 		flags |= flagHandover
+		if m.impairment.Required {
+			flags |= flagRequired
+		}
 		if !m.evacuate {
 			flags |= flagEvacuate | flagDiskFine
 		}
@@ -67,7 +71,7 @@ func decodeMessage(b []byte) (message, error) {
 	if len(rest) == 0 || rest[0] == 0 || int(rest[0]) >= len(rest) {
 		return message{}, errMessage
 	}
-	m.impairment = Impairment{Problem: string(rest[1:][:rest[0]]), Handover: flags&flagHandover != 0}
+	m.impairment = Impairment{Problem: string(rest[1:][:rest[0]]), Handover: flags&flagHandover != 0, Required: flags&flagRequired != 0}
 	return m, nil
 }
 

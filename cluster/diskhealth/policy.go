@@ -126,14 +126,23 @@ func (p *policy) whileSuspended(r reading, c checks) stage {
 
 // cordon selects the nodes that must not own or replicate partitions: those that ask for it, provided that only a minority has a
 // problem. Otherwise the remaining nodes could not take the load. Full disks come first, because such a node refuses publishes.
+// A node whose handover is required is always selected.
 func cordon(members []string, reports map[string]message) []string {
 	lacksSpace := func(r message) bool { return r.condition == Low || r.condition == Full }
-	if nodes := minority(members, reports,
+	nodes := minority(members, reports,
 		func(r message) bool { return r.evacuate || r.impairment.Handover },
-		func(r message) bool { return lacksSpace(r) || r.impairment.Problem != "" }); nodes != nil {
+		func(r message) bool { return lacksSpace(r) || r.impairment.Problem != "" })
+	if nodes != nil {
 		return nodes
 	}
-	return minority(members, reports, func(r message) bool { return r.evacuate }, lacksSpace)
+	nodes = minority(members, reports, func(r message) bool { return r.evacuate }, func(r message) bool { return lacksSpace(r) || r.impairment.Required })
+	for node, r := range reports {
+		if r.impairment.Required {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // minority returns the nodes that ask, or nil unless they and the affected members are a minority. A node that asks counts even before

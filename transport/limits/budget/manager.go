@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -29,6 +30,10 @@ const (
 	// For settleTime, some are also held twice, so new clients are not refused for the sake of the reserve.
 	settleTime = time.Minute
 	shedEvery  = 2 * time.Second
+	// A node with a memory limit that holds more than largeTransfer sends no backlog to a new member before that has reported its size, or
+	// has been silent for reportWait, as nodes of older releases are.
+	largeTransfer = 4 << 20
+	reportWait    = 3 * time.Second
 )
 
 // Member is a node that is not dead.
@@ -73,9 +78,11 @@ type view struct {
 	*plan
 	accounting *channel.Accounting // nil on a gateway node
 	local      map[string]channel.AppMemory
-	owned      int64
+	added      map[string]int64 // Accounting.Added by app
+	addedTotal int64
 	scopes     map[limits.Scope]int64 // retained bytes of the scopes with a retainedBytes limit
 	full       []string               // nodes without memory for new replicas
+	sized      []string               // nodes whose memory is known; nil if that does not matter
 	load       resources.Load
 	handover   bool
 }
@@ -121,12 +128,12 @@ func (m *Manager) checkShare(app string, essential bool) frame.Refusal {
 	if v == nil || v.accounting == nil {
 		return frame.Accepted
 	}
-	owned, total := v.accounting.Owned(app)
-	grown := owned - v.local[app].Owned
+	added, total := v.accounting.Added(app)
+	grown := added - v.added[app]
 	if !essential && len(v.scopes) > 0 && m.cfg.Gates.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
 		return frame.RetainedLimit
 	}
-	if !v.admits(app, grown, total-v.owned, essential) {
+	if !v.admits(app, grown, total-v.addedTotal, essential) {
 		return frame.MemoryShare
 	}
 	return frame.Accepted
@@ -135,7 +142,7 @@ func (m *Manager) checkShare(app string, essential bool) frame.Refusal {
 // Postponed implements channel.Budget.
 func (m *Manager) Postponed(node string) bool {
 	v := m.view.Load()
-	return v != nil && slices.Contains(v.full, node)
+	return v != nil && (slices.Contains(v.full, node) || v.sized != nil && !slices.Contains(v.sized, node))
 }
 
 // Handover reports whether this node is too small for its partitions and replicas.
@@ -186,6 +193,7 @@ type planner struct {
 	sent          Report
 	sentAt        time.Time
 	members       []Member
+	since         map[string]time.Time // by boot: when each member was first seen
 
 	peak, peakMembers recentMax
 	beforeChange      map[string]int64 // plan.retained at heldAt, when the members changed
@@ -217,7 +225,9 @@ func (p *planner) due(now time.Time) bool {
 }
 
 func (p *planner) renew(now time.Time) {
-	v, previous := &view{accounting: p.accounting, local: p.accounting.Apps()}, p.view.Load()
+	v, previous := &view{accounting: p.accounting}, p.view.Load()
+	v.added, v.addedTotal = p.accounting.AllAdded()
+	v.local = p.accounting.Apps()
 	members := p.cfg.Members()
 	changed := !slices.Equal(members, p.members)
 	if changed && previous != nil {
@@ -231,10 +241,12 @@ func (p *planner) renew(now time.Time) {
 	p.members, p.planned = members, now
 	p.measure(v)
 
-	nodes, active, serving := p.nodes(v), 0, 0
+	nodes, staying, small, serving := p.nodes(now), 0, 0, 0
 	for _, n := range nodes {
-		if n.active() {
-			active++
+		if !n.leaving {
+			if staying++; !n.active() {
+				small++
+			}
 		}
 	}
 	for _, member := range members {
@@ -242,11 +254,19 @@ func (p *planner) renew(now time.Time) {
 			serving++
 		}
 	}
-	v.plan = newPlan(nodes, p.peak.update(now, active), p.cfg.Replicas, p.beforeChange)
+	v.plan = newPlan(nodes, p.peak.update(now, staying)-small, p.cfg.Replicas, p.beforeChange) // a handover does not use up the reserve
+	for _, n := range nodes {
+		if n.Report != nil && (n.Full || v.tooSmall(n.Report, nodes)) {
+			v.full = append(v.full, n.name)
+		}
+		if p.self.Limit > 0 && p.self.total() > largeTransfer && !n.awaited {
+			v.sized = append(v.sized, n.name)
+		}
+	}
 	v.load = resources.Load{Failover: serving < p.peakMembers.update(now, serving) || now.Sub(p.changedAt) < settleTime}
 	v.scopes = p.limitedScopes(v.retained)
 	if p.host != nil {
-		v.handover = p.handover.update(now, &p.self, nodes, v.used)
+		v.handover = p.handover.update(now, &p.self, nodes, v.plan)
 		p.self.Handover = v.handover
 		v.load.Reserved = v.reserve(&p.self)
 	}
@@ -263,15 +283,14 @@ func (p *planner) measure(v *view) {
 	p.self = Report{Limit: memory.Limit, Capacity: memory.Capacity, Full: memory.Full, Clients: p.cfg.Clients(), Handover: p.self.Handover}
 	for _, app := range slices.Sorted(maps.Keys(v.local)) {
 		p.self.Apps = append(p.self.Apps, Usage{app, v.local[app].Owned, v.local[app].Replica})
-		v.owned += v.local[app].Owned
 	}
 }
 
 // nodes returns the core members with their reports, and forgets the reports of other boots.
-func (p *planner) nodes(v *view) (nodes []node) {
+func (p *planner) nodes(now time.Time) (nodes []node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	kept := make(map[string]*Report, len(p.members))
+	kept, since := make(map[string]*Report, len(p.members)), make(map[string]time.Time, len(p.members))
 	for _, member := range p.members {
 		r := p.reports[member.Boot]
 		if member.Boot == p.cfg.Boot {
@@ -280,12 +299,10 @@ func (p *planner) nodes(v *view) (nodes []node) {
 		if member.Gateway {
 			continue
 		}
-		if kept[member.Boot] = r; r != nil && r.Full {
-			v.full = append(v.full, member.Node)
-		}
-		nodes = append(nodes, node{r, member.Leaving})
+		kept[member.Boot], since[member.Boot] = r, cmp.Or(p.since[member.Boot], now)
+		nodes = append(nodes, node{Report: r, name: member.Node, leaving: member.Leaving, awaited: r == nil && now.Sub(since[member.Boot]) < reportWait})
 	}
-	p.reports = kept
+	p.reports, p.since = kept, since
 	return nodes
 }
 
@@ -331,7 +348,7 @@ func (p *planner) apply(now time.Time, v, previous *view) {
 	if previous == nil {
 		return
 	}
-	if !slices.Equal(v.full, previous.full) {
+	if !slices.Equal(v.full, previous.full) || !slices.Equal(v.sized, previous.sized) {
 		p.host.ResumeReplication()
 	}
 	if v.handover && !previous.handover {

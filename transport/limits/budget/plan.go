@@ -21,8 +21,10 @@ const (
 
 // node is a core member as the plan sees it.
 type node struct {
-	*Report      // nil if none has arrived
+	*Report // nil if none has arrived
+	name    string
 	leaving bool // it is shutting down
+	awaited bool // it has just joined, and its first report has not arrived
 }
 
 // active reports whether partitions and replicas are placed on the node.

@@ -122,22 +122,51 @@ func TestIdleStreamsGoFirstAndOnlyThoseOfTheLargeApp(t *testing.T) {
 	expect(0)
 	m.retained["large"] = 50 * mb
 	expect(channel.IdleExpired)
+	local["large"] = channel.AppMemory{Unused: 1000, Expired: 10 * mb}
+	expect(channel.IdleExpired)
+}
+
+// holding returns a plan in which an equal share is all of the bytes.
+func holding(bytes int64) *plan {
+	return &plan{retained: map[string]int64{"app": bytes}, used: float64(bytes)}
+}
+
+func TestASmallNodeBesideOneLargeNode(t *testing.T) {
+	small, large := &Report{Limit: 96 * mb, Capacity: 60 * mb}, &Report{Limit: 1024 * mb, Capacity: 800 * mb}
+	nodes, now := []node{{Report: small}, {Report: large}}, time.Now()
+	for _, c := range []struct {
+		name        string
+		handingOver bool
+		bytes       int64
+		want        bool
+	}{
+		{"the share fits", false, 60 * mb, false},
+		{"the share does not fit", false, 150 * mb, true},
+		{"the large node could not hold it either", false, 1000 * mb, false},
+		{"another large node has left", true, 40 * mb, true},
+		{"the messages have expired", true, mb, false},
+	} {
+		h, p := handover{active: c.handingOver, calmSince: now}, holding(c.bytes)
+		if got := h.update(now.Add(time.Hour), small, nodes, p); got != c.want || !c.handingOver && p.tooSmall(small, nodes) != c.want {
+			t.Errorf("%s: the handover is %v and other nodes assume %v, want %v", c.name, got, p.tooSmall(small, nodes), c.want)
+		}
+	}
 }
 
 func TestOnlyASmallMinorityHandsOver(t *testing.T) {
 	small, large := &Report{Limit: 96 * mb, Capacity: 60 * mb}, &Report{Limit: 1024 * mb, Capacity: 800 * mb}
 	var h handover
 	now := time.Now()
-	if h.update(now, small, []node{{Report: small}, {Report: small}, {Report: large}}, 60*mb) {
+	if h.update(now, small, []node{{Report: small}, {Report: small}, {Report: large}}, holding(60*mb)) {
 		t.Error("a node of the usual size hands over")
 	}
 	nodes := []node{{Report: small}, {Report: large}, {Report: large}}
 	for i, step := range []struct {
 		after  time.Duration
-		needed float64
+		needed int64
 		want   bool
 	}{{0, 20 * mb, false}, {0, 35 * mb, true}, {time.Hour, 20 * mb, true}, {time.Second, mb, true}, {returnAfter, mb, false}} {
-		if now = now.Add(step.after); h.update(now, small, nodes, step.needed) != step.want {
+		if now = now.Add(step.after); h.update(now, small, nodes, holding(step.needed)) != step.want {
 			t.Errorf("step %d: want %v", i, step.want)
 		}
 	}

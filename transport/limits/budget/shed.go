@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -27,10 +28,10 @@ func (p *plan) shedding(apps map[string]channel.AppMemory) map[string]channel.Id
 		size := float64(p.retained[app]) * p.factor
 		pressed := p.free < pressureShare*p.pool && (!p.isSmall(size) || p.atShare(app))
 		switch {
+		case m.Expired > m.Unused && pressed:
+			drop[app] = channel.IdleExpired
 		case m.Unused > 0 && (pressed || float64(m.Unused) > alpha*max(free, 0) && m.Unused > unused/alpha):
 			drop[app] = channel.IdleUnused
-		case m.Expired > 0 && pressed:
-			drop[app] = channel.IdleExpired
 		}
 	}
 	return drop
@@ -44,6 +45,9 @@ const (
 	handoverAt  = 0.5
 	returnAt    = 0.2
 	returnAfter = time.Minute
+	// overdrawnAt is more than the plan admits for a node that takes part. It is reached if a node joins a cluster of larger ones that is
+	// already filled. That node hands over even if it is not below the median.
+	overdrawnAt = 1 + smallShare
 )
 
 // handover decides whether this node gives up its partitions and replicas because it is too small.
@@ -52,18 +56,48 @@ type handover struct {
 	calmSince time.Time
 }
 
-// update returns the decision. needed is what an equal share would take on this node.
-func (h *handover) update(now time.Time, self *Report, nodes []node, needed float64) bool {
-	switch load := needed / float64(max(self.Capacity, 1)); {
-	case !isSmallNode(self, nodes):
+// update returns the decision.
+//
+// A handover outlasts the loss of a large node, although the small node may then be no minority. The cluster keeps fewer replicas meanwhile.
+func (h *handover) update(now time.Time, self *Report, nodes []node, p *plan) bool {
+	switch load := p.load(self); {
+	case !p.fitsOnLarger(self, nodes):
 		// A missing report does not end a handover at once.
-	case load > handoverAt:
+	case load > overdrawnAt, load > handoverAt && isSmallNode(self, nodes):
 		h.active, h.calmSince = true, now
 	case load > returnAt:
 		h.calmSince = now
 	}
 	h.active = h.active && now.Sub(h.calmSince) < returnAfter
 	return h.active
+}
+
+// load returns the part of a node's capacity that an equal share would fill.
+func (p *plan) load(r *Report) float64 { return p.used / float64(max(r.Capacity, 1)) }
+
+// tooSmall reports whether a node is handing over, or will do so as soon as it has the reports of the other nodes.
+func (p *plan) tooSmall(r *Report, nodes []node) bool {
+	return r.Handover || p.load(r) > overdrawnAt && p.fitsOnLarger(r, nodes)
+}
+
+// fitsOnLarger reports whether the much larger nodes could hold everything without a node and others of its size. Replicas do not
+// count, because they can be postponed.
+func (p *plan) fitsOnLarger(self *Report, nodes []node) bool {
+	larger, capacity := 0, math.Inf(1)
+	for _, n := range nodes {
+		switch {
+		case n.Report == nil || n.Handover:
+		case n.Limit == 0:
+			larger++
+		case smallRatio*float64(self.Limit) <= float64(n.Limit):
+			larger, capacity = larger+1, min(capacity, float64(n.Capacity))
+		}
+	}
+	var total int64
+	for _, bytes := range p.retained {
+		total += bytes
+	}
+	return self.Limit > 0 && larger > 0 && float64(total)/float64(larger) <= overdrawnAt*capacity
 }
 
 // isSmallNode compares with the lower median, so it is never true for half of the nodes or more.

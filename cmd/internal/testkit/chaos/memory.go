@@ -45,7 +45,7 @@ func memoryMain(bin string, args []string) int {
 	flags := flag.NewFlagSet("memory", flag.ExitOnError)
 	r := &memoryRun{bin: bin}
 	size := flags.Int64("size", 128, "memory of each node, in MiB")
-	small := flags.Bool("small-node", false, "give one node 96 MiB and the others 1 GiB; nothing may be refused then, and no node fails")
+	small := flags.Bool("small-node", false, "give one node 96 MiB and the others 1 GiB; nothing may be refused then")
 	flags.IntVar(&r.clients, "clients", 60, "clients of the well-behaved app")
 	flags.IntVar(&r.rewinds, "rewinds", 500, "clients that rewind 250 KB at the same moment")
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
@@ -113,26 +113,28 @@ func (r *memoryRun) run(ctx context.Context, dir string) ([]string, error) {
 		return nil, err
 	}
 	running.Go(func() { r.probe(ctx) })
-	r.flood(ctx)
+	r.flood(ctx, 150e6)
 	fmt.Printf("      the greedy app retains %d MB\n", r.retained.Load()/1e6)
-	if r.sizes[0] != r.sizes[2] { // without one of the large nodes, the small one would have to take work again
-		pass(ctx, 10*time.Second)
-		return r.judge()
+	signals := []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
+	if r.unequal() { // the small node returns to a cluster that holds more than would fit on it
+		signals = append(signals, syscall.SIGKILL)
 	}
-	for i, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+	for i, signal := range signals {
 		p := r.ps.procs[i]
 		r.faulty.Store(p)
 		p.Signal(signal)
 		<-p.Gone()
 		pass(ctx, 12*time.Second) // the others take over and make new replicas
-		r.flood(ctx)
+		r.flood(ctx, 10e6)
 		if !poll(ctx, 10*time.Second, whole) {
 			r.fail("after %s was %v, %d of %d clients are attached", p.Name, signal, r.attached.Load(), r.clients)
 		}
 		if err := r.ps.start(p); err != nil {
 			return nil, err
 		}
-		if err := r.ps.ready(ctx, p); err != nil {
+		if i == 2 { // it reports that it is not ready while it has handed over
+			pass(ctx, 10*time.Second)
+		} else if err := r.ps.ready(ctx, p); err != nil {
 			return nil, err
 		}
 		pass(ctx, 5*time.Second)
@@ -140,6 +142,9 @@ func (r *memoryRun) run(ctx context.Context, dir string) ([]string, error) {
 	}
 	return r.judge()
 }
+
+// unequal reports whether the last node is a small one.
+func (r *memoryRun) unequal() bool { return r.sizes[0] != r.sizes[2] }
 
 func (r *memoryRun) judge() ([]string, error) {
 	events, err := pull(r.ps.procs[0])
@@ -232,10 +237,10 @@ func (r *memoryRun) probe(ctx context.Context) {
 	}
 }
 
-// flood publishes for the greedy app until it has been refused for a while. Beside a small node it stops at 150 MB, which must all fit.
-func (r *memoryRun) flood(ctx context.Context) {
-	const enough = 150e6
-	unequal, data := r.sizes[0] != r.sizes[2], strings.Repeat("x", 50_000)
+// flood publishes for the greedy app until it has been refused for a while. Beside a small node it stops after amount bytes, which
+// must all fit.
+func (r *memoryRun) flood(ctx context.Context, amount int64) {
+	unequal, enough, data := r.unequal(), r.retained.Load()+amount, strings.Repeat("x", 50_000)
 	var publishers sync.WaitGroup
 	for w := range 4 {
 		publishers.Go(func() {

@@ -122,6 +122,28 @@ func TestASmallNodeTakesOnlyWhatFits(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		expectServed(t, s, "after the handover")
+		outage := func(when string, d time.Duration) {
+			time.Sleep(d)
+			if _, refusal := flood(s, 2, 100_000); refusal != "" {
+				s.violate("G12", "%s, a publish was refused although a large node has room: %s", when, refusal)
+			}
+			expectServed(t, s, when)
+		}
+		nodes := s.Nodes()
+		nodes[0].Stop()
+		outage("after a large node has left", 80*time.Second) // longer than a handover lasts without a reason
+		nodes[2].Kill(true)
+		nodes[2].Start()
+		outage("after the small node has restarted beside one large node", 20*time.Second)
+		nodes[0].Start()
+		outage("after the large node has returned", 20*time.Second)
+		nodes[1].Kill(true)
+		outage("after a large node has failed", 20*time.Second)
+		if _, answer := call(s, 0, greedyKey, "GET", "/channels/flood:7/messages?limit=10&direction=forwards", ""); strings.Count(answer, `"data"`) != 10 {
+			t.Errorf("the history has %d of 10 messages: %.200s", strings.Count(answer, `"data"`), answer)
+		}
+		nodes[0].Stop() // the small node must not take over from the last large one either
+		time.Sleep(time.Second)
 	})
 }
 
@@ -152,14 +174,20 @@ func TestRetainedBytesLimit(t *testing.T) {
 
 // TestUnusedStreamsAreDropped subscribes once to more streams than the nodes have memory for.
 func TestUnusedStreamsAreDropped(t *testing.T) {
+	for _, presence := range []bool{false, true} {
+		t.Run(fmt.Sprint("presence=", presence), func(t *testing.T) { testUnusedStreams(t, presence) })
+	}
+}
+
+func testUnusedStreams(t *testing.T, presence bool) {
 	t.Parallel()
 	const limit = 2 << 20
 	configure := func(cfg *config.Config) {
 		enableDialects(&cfg.Apps[0], Options{})
 		cfg.Apps[0].MemberEvents, cfg.Channels.IdleClose = false, time.Second
 		cfg.Apps[0].Centrifugo["client"].(map[string]any)["insecure"] = true
-		// Presence events would be retained like messages.
-		cfg.Apps[0].Centrifugo["channel"].(map[string]any)["namespaces"].([]any)[0].(map[string]any)["presence"] = false
+		cfg.Channels.Retention = time.Hour
+		cfg.Apps[0].Centrifugo["channel"].(map[string]any)["namespaces"].([]any)[0].(map[string]any)["presence"] = presence
 	}
 	withoutClients(t, 6, Options{Nodes: 1, NoHooks: true, VacateDelay: time.Second, Memory: []int64{limit}, Configure: configure}, func(t *testing.T, s *Sim) {
 		time.Sleep(5 * time.Second)

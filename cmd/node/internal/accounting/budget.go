@@ -48,5 +48,5 @@ func (a *Accounting) MemoryImpairment() diskhealth.Impairment {
 	if !a.Budget.Handover() {
 		return diskhealth.Impairment{}
 	}
-	return diskhealth.Impairment{Problem: "has too little memory for an equal share of the channels", Handover: true}
+	return diskhealth.Impairment{Problem: "has too little memory for an equal share of the channels", Handover: true, Required: true}
 }
