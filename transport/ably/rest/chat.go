@@ -139,7 +139,7 @@ func (c *call) sendToRoom(name channelname.Name) *errcode.Error {
 	if err != nil {
 		return err
 	}
-	body, err := c.document()
+	body, err := c.publishDocument(id.App)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 	if id.Capability.Ops(name.Resource())&ops == 0 {
 		return auth.Denied(ops, name.Resource())
 	}
-	body, err := c.document()
+	body, err := c.publishDocument(id.App)
 	if err != nil {
 		return err
 	}
@@ -269,7 +269,7 @@ func (c *call) react(serial string, name channelname.Name) *errcode.Error {
 	if err != nil {
 		return err
 	}
-	body, err := c.document()
+	body, err := c.publishDocument(id.App)
 	if err != nil {
 		return err
 	}

@@ -32,8 +32,14 @@ func (c *call) keys(rest string) *errcode.Error {
 }
 
 // document reads the request's body as JSON, whatever its format.
-func (c *call) document() ([]byte, *errcode.Error) {
-	body, err := c.body(c.cfg.MaxBodyBytes)
+func (c *call) document() ([]byte, *errcode.Error) { return c.asDocument(c.body(c.cfg.MaxBodyBytes)) }
+
+// publishDocument is document for a body that carries a message.
+func (c *call) publishDocument(app string) ([]byte, *errcode.Error) {
+	return c.asDocument(c.publishBody(app, c.cfg.MaxBodyBytes))
+}
+
+func (c *call) asDocument(body []byte, err *errcode.Error) ([]byte, *errcode.Error) {
 	if err != nil || len(body) == 0 {
 		return nil, err
 	}

@@ -7,7 +7,11 @@ import (
 
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/jsonscan"
 )
+
+// maxFields bounds the objects that are decoded into maps. A message of the default size cannot have as many headers.
+const maxFields = 1 << 14
 
 // MessageName is the name that the messages of a room have on its channel.
 const MessageName = "chat.message"
@@ -23,6 +27,9 @@ func read(body []byte) (fields, *errcode.Error) {
 	var f fields
 	if len(body) == 0 {
 		return f, nil
+	}
+	if json.Valid(body) && jsonscan.Len(body) > maxFields {
+		return nil, errcode.Errorf(errcode.BadBody, "an object has more than %d fields", maxFields)
 	}
 	if json.Unmarshal(body, &f) != nil {
 		return nil, errcode.Errorf(errcode.BadBody, "the body must be an object")
@@ -103,7 +110,10 @@ func Update(body []byte, serial string) (wire.Message, *errcode.Error) {
 	if err != nil {
 		return wire.Message{}, err
 	}
-	of, _ := read(message)
+	of, err := read(message)
+	if err != nil {
+		return wire.Message{}, err
+	}
 	m, err := of.content()
 	if err != nil {
 		return m, err
@@ -143,7 +153,10 @@ func (f fields) content() (m wire.Message, err *errcode.Error) {
 	if err != nil {
 		return m, err
 	}
-	flat, _ := read(headers)
+	flat, err := read(headers)
+	if err != nil {
+		return m, err
+	}
 	for name, value := range flat {
 		if value[0] == '{' || value[0] == '[' {
 			return m, errcode.Errorf(errcode.BadBody, "the header %.100q must be a string, a number, a boolean or null", name)
