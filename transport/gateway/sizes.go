@@ -36,3 +36,6 @@ func chargeFrames(pool *inflight.Pool) func() (func(int) bool, func()) {
 		return func(bytes int) bool { return account.Charge(bytes) == nil }, account.End
 	}
 }
+
+// IsClosed reports whether a connection has been closed, so that a dialect can skip the expensive commands that remain in a frame.
+func IsClosed(c *Conn) bool { return !c.isOpen() }

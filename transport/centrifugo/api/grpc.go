@@ -10,7 +10,6 @@ import (
 	spb "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc"
 	grpccodes "google.golang.org/grpc/codes"
-	_ "google.golang.org/grpc/encoding/gzip" // accepts compressed requests
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -89,7 +88,7 @@ func metadataValue(ctx context.Context, key string) string {
 }
 
 func (m *method) serveGRPC(ctx context.Context, s scope, receive func(any) error) (any, error) {
-	raw, err := receiveRaw(ctx, receive)
+	raw, err := receiveRaw(ctx, s, receive)
 	if err != nil {
 		return nil, err
 	}
@@ -108,8 +107,10 @@ func (m *method) serveGRPC(ctx context.Context, s scope, receive func(any) error
 }
 
 // receiveRaw reads a request without decoding it, and charges it.
-func receiveRaw(ctx context.Context, receive func(any) error) (raw pbstruct.Raw, err error) {
-	if err := receive(&raw); err != nil {
+func receiveRaw(ctx context.Context, s scope, receive func(any) error) (raw pbstruct.Raw, err error) {
+	arrived := chargeArrival(ctx, s.Inflight)
+	err = receive(&raw)
+	if arrived(len(raw)); err != nil {
 		return nil, err
 	}
 	if refusal := inflight.Charge(ctx, len(raw)); refusal != nil {
@@ -124,7 +125,7 @@ func protobufDecoder(message []byte) func(any) error {
 
 // serveGRPCBatch serves Batch. Each command and each reply is a message with one field, whose number identifies the method.
 func serveGRPCBatch(ctx context.Context, s scope, receive func(any) error) (any, error) {
-	raw, err := receiveRaw(ctx, receive)
+	raw, err := receiveRaw(ctx, s, receive)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package client
 import (
 	"slices"
 	"sync/atomic"
+
+	"innkeeper/transport/gateway"
 )
 
 // maxConcurrency bounds client.concurrency.
@@ -30,6 +32,9 @@ type tasks struct {
 
 // run executes a task. With client.concurrency it returns early, unless that many tasks are already running.
 func (x exchange) run(t *task) {
+	if t.channel == "" && gateway.IsClosed(x.conn) { // the remaining reads of one frame could produce gigabytes
+		return
+	}
 	if x.tasks == nil && x.settings.Client.Concurrency <= 1 {
 		if finish := t.work(); finish != nil {
 			finish()

@@ -43,7 +43,7 @@ func (l Listener) ServeGRPC(ctx context.Context, authenticate api.GRPCAuthentica
 	server := api.NewGRPCServer(authenticate, options...)
 	defer server.Stop()
 	defer context.AfterFunc(ctx, server.Stop)()
-	if err := server.Serve(l.Socket); ctx.Err() == nil {
+	if err := server.Serve(api.ChargedListener(l.Socket)); ctx.Err() == nil {
 		return err
 	}
 	return nil

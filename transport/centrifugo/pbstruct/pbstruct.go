@@ -24,6 +24,9 @@ const maxDepth = 64
 // MaxItems bounds the elements of a decoded slice or map.
 const MaxItems = 100_000
 
+// maxFields bounds the fields of one message, because a map that repeats a key never reaches MaxItems.
+const maxFields = 3 * MaxItems
+
 // ErrTooMany reports a slice or map with more than MaxItems elements.
 var ErrTooMany = fmt.Errorf("a list or map has more than %d elements", MaxItems)
 
@@ -153,7 +156,10 @@ func decodeMessage(b []byte, v reflect.Value, depth int) error {
 
 // decodeFields stores each field of b in the value that target returns for its number, if that value is valid.
 func decodeFields(b []byte, depth int, target func(protowire.Number) reflect.Value) error {
-	for len(b) > 0 {
+	for count := 0; len(b) > 0; count++ {
+		if count > maxFields {
+			return ErrTooMany
+		}
 		number, typ, n := protowire.ConsumeTag(b)
 		if n < 0 {
 			return protowire.ParseError(n)

@@ -66,7 +66,9 @@ func (c *Centrifugo) handler(next http.Handler, fail resources.Fail) http.Handle
 
 // ServeInternal serves the HTTP API on its own listener.
 func (c *Centrifugo) ServeInternal(w http.ResponseWriter, r *http.Request) {
-	c.server.ServeInternal(w, r)
+	c.env.Resources.Bodies(http.HandlerFunc(c.server.ServeInternal), func(w http.ResponseWriter, _ *http.Request, err *errcode.Error) {
+		http.Error(w, err.Message, err.StatusCode)
+	})(w, r)
 }
 
 // ServeGRPC serves the gRPC API until ctx ends.
