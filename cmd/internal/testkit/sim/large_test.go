@@ -119,6 +119,22 @@ func TestLargeMessages(t *testing.T) {
 		}
 		received("b")
 
+		// Each request of a comet connection goes to another node.
+		_, connected := call(s, 0, Key, "GET", "/comet/connect?v=2", "")
+		_, key, _ := strings.Cut(connected, `"connectionKey":"`)
+		key, _, _ = strings.Cut(key, `"`)
+		request := `[{"action":10,"channel":"public:news"},{"action":15,"channel":"public:news","msgSerial":0,"messages":[{"name":"n","data":"` + text("e") + `"}]}]`
+		if status, answer := call(s, 1, Key, "POST", "/comet/"+key+"/send", request); status != http.StatusNoContent {
+			t.Fatalf("sending over comet: %d %s", status, answer)
+		}
+		received("e")
+		if !await(10*time.Second, time.Second, func() bool {
+			_, answer := call(s, 2, Key, "GET", "/comet/"+key+"/recv", "")
+			return strings.Contains(answer, text("e"))
+		}) {
+			t.Error("the comet connection has not received its message")
+		}
+
 		stored := "/channels/" + writers.Namespace + ":large/messages"
 		escaped, _ := json.Marshal(strings.Repeat("\x01", 1<<20))
 		for _, data := range []string{`"` + text("c") + `"`, string(escaped)} {

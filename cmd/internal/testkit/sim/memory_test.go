@@ -147,6 +147,16 @@ func TestASmallNodeTakesOnlyWhatFits(t *testing.T) {
 	})
 }
 
+// TestAFloodStaysWithinTheLimit has no clients, so only the check of the node's memory can fail it.
+func TestAFloodStaysWithinTheLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 3 << 20
+	withoutClients(t, 8, Options{Nodes: 1, NoHooks: true, Memory: []int64{limit}, Configure: withGreedyApp}, func(_ *testing.T, s *Sim) {
+		flood(s, 0, 2*limit)
+		time.Sleep(time.Second)
+	})
+}
+
 func TestRetainedBytesLimit(t *testing.T) {
 	t.Parallel()
 	const limit = 500_000
