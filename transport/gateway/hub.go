@@ -73,6 +73,7 @@ type hub struct {
 	versions   atomic.Uint64 // of registrations
 	requestIDs atomic.Uint64
 	eventIDs   atomic.Uint64 // of occupancy events
+	backlogs   atomic.Int64  // bytes; see backlogPacer
 }
 
 func newHub(cfg *Config, counters *counters, meters *appMeters) *hub {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/transport/limits/inflight"
@@ -14,14 +15,13 @@ const (
 	pacedFor = 2 * time.Second
 )
 
-// backlogPacer bounds the earlier messages that wait in the outboxes of one shard, when many clients rewind or recover at once. Apps
-// share the bound by a dynamic threshold: each may have as much waiting as is still free.
+// backlogPacer bounds the earlier messages that wait in outboxes, when many clients rewind or recover at once. Each shard has one,
+// and they share the bound by a dynamic threshold: on each shard, an app may have as much waiting as is still free on the gateway.
 type backlogPacer struct {
-	pool   *inflight.Pool // its size determines the bound
-	shards int
+	pool  *inflight.Pool // its size determines the bound
+	total *atomic.Int64  // of all shards
 
 	sent  []pacedBacklog
-	total int
 	byApp map[string]int
 }
 
@@ -34,7 +34,7 @@ type pacedBacklog struct {
 
 // hasRoom reports whether a backlog may be sent to one of an app's clients now.
 func (p *backlogPacer) hasRoom(app string, bytes int) bool {
-	return !p.paces(bytes) || p.byApp[app] <= max(int(p.pool.Size()/4)/p.shards-p.total, 0)
+	return !p.paces(bytes) || p.byApp[app] <= max(int(p.pool.Size()/4-p.total.Load()), 0)
 }
 
 func (p *backlogPacer) paces(bytes int) bool { return bytes >= pacedFrom && p.pool.Size() > 0 }
@@ -51,7 +51,7 @@ func (p *backlogPacer) add(app string, conn *Conn, bytes int) {
 		p.byApp = map[string]int{}
 	}
 	p.sent = append(p.sent, pacedBacklog{conn, app, bytes, time.Now()})
-	p.total += bytes
+	p.total.Add(int64(bytes))
 	p.byApp[app] += bytes
 }
 
@@ -60,7 +60,7 @@ func (p *backlogPacer) refresh(now time.Time) {
 	p.sent = slices.DeleteFunc(p.sent, func(b pacedBacklog) bool {
 		done := b.conn == nil || now.Sub(b.at) > pacedFor || b.conn.out.Pending() < pacedFrom
 		if done {
-			p.total -= b.bytes
+			p.total.Add(-int64(b.bytes))
 			p.byApp[b.app] -= b.bytes
 		}
 		return done

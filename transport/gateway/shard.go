@@ -81,7 +81,7 @@ func newShard(h *hub, index int) *shard {
 		cfg: h.cfg, sender: &s.sender, requests: &s.requests, members: &s.members, fanout: &s.fanout, continuity: &s.continuity,
 		onFailure: s.attacher.timeOut,
 	}
-	s.replayer.pacer = backlogPacer{pool: h.cfg.Inflight, shards: len(h.shards)}
+	s.replayer.pacer = backlogPacer{pool: h.cfg.Inflight, total: &h.backlogs}
 	s.recoverer = recoverer{cfg: h.cfg, fanout: &s.fanout, replayer: &s.replayer, onRefusal: s.attacher.fail}
 	s.attacher = attacher{
 		cfg: h.cfg, channels: &s.channels, sequencer: &s.sequencer, sender: &s.sender, presence: &s.presence, members: &s.members,

@@ -271,9 +271,11 @@ func (r *memoryRun) rewindTogether(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	var conns []*client.Conn
+	var readers sync.WaitGroup
+	defer readers.Wait()
 	for range r.rewinds {
 		conn, _, err := client.Endpoint{Key: demoKey, Format: wire.JSON}.Connect(ctx, r.ps.procs[0].Client)
 		if err != nil {
@@ -281,11 +283,7 @@ func (r *memoryRun) rewindTogether(ctx context.Context) error {
 		}
 		defer conn.Close()
 		conns = append(conns, conn)
-	}
-	var readers sync.WaitGroup
-	for _, conn := range conns {
-		readers.Go(func() {
-			conn.Send([]byte(`{"action":10,"channel":"backlog","params":{"rewind":"100"}}`))
+		readers.Go(func() { // it also answers pings while the others connect
 			for n := 0; n < messages; {
 				frame, err := conn.Read(ctx)
 				if text := string(frame[:min(len(frame), 300)]); err != nil || strings.Contains(text, `"error"`) {
@@ -297,7 +295,12 @@ func (r *memoryRun) rewindTogether(ctx context.Context) error {
 			}
 		})
 	}
+	began := time.Now()
+	for _, conn := range conns {
+		conn.Send([]byte(`{"action":10,"channel":"backlog","params":{"rewind":"100"}}`))
+	}
 	readers.Wait()
+	fmt.Printf("      %d rewinds took %v\n", len(conns), time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
