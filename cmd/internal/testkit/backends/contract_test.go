@@ -101,7 +101,7 @@ func setHeader(name, value string) func(*target.Config) {
 }
 
 var receiverSystem = targettest.System{
-	TooLarge: ReceiverMaxBytes, WrongCredentials: setHeader("authorization", targettest.WrongSecret), RefusesCredentials: true,
+	Large: true, TooLarge: ReceiverMaxBytes, WrongCredentials: setHeader("authorization", targettest.WrongSecret), RefusesCredentials: true,
 	Missing: setHeader(DestinationHeader, "absent"), MissingClass: target.Setup,
 }
 
@@ -122,7 +122,7 @@ var systems = map[string]targettest.System{
 		TooLarge: AMQPMaxBytes, WrongCredentials: wrongPassword,
 		Missing: func(c *target.Config) { c.Settings.AMQP.Exchange = "absent" }, MissingClass: target.Setup,
 	},
-	"postgres": {Deduplicates: true, WrongCredentials: wrongPassword, Missing: otherPath, MissingClass: target.Setup},
+	"postgres": {Deduplicates: true, Large: true, WrongCredentials: wrongPassword, Missing: otherPath, MissingClass: target.Setup},
 }
 
 func TestContract(t *testing.T) {

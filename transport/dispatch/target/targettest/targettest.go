@@ -32,6 +32,7 @@ type System struct {
 	Restart func(context.Context) error // stops the server abruptly and starts it with the same data
 
 	Deduplicates bool // it drops a record whose ID it has seen
+	Large        bool // it accepts a message of 1 MiB by default
 	// The remaining fields are zero if the server cannot show the behavior.
 	TooLarge         int                  // size of a body that is rejected
 	WrongCredentials func(*target.Config) // must use WrongSecret
@@ -175,6 +176,7 @@ func Run(t *testing.T, s System) {
 		{"concurrent batches keep each channel in order", testOrder},
 		{"channel names and payloads are data", testHostileText},
 		{"a repeated batch is accepted", testRepeat},
+		{"a message of 1 MiB is delivered", testLarge},
 		{"an oversized record holds back its successors", testTooLarge},
 		{"wrong credentials", testWrongCredentials},
 		{"missing destination", testMissing},
@@ -219,6 +221,16 @@ func testRepeat(t *testing.T, s System, d Destination) {
 	d.mustSend(t, d.Open(t), events[:5])
 	d.mustSend(t, d.Open(t), events)
 	d.expect(t, events, s.Deduplicates)
+}
+
+func testLarge(t *testing.T, s System, d Destination) {
+	if !s.Large {
+		t.Skip("the server's own limit is lower")
+	}
+	events := interleaved(1, 3, "a")
+	events[1].Text = strings.Repeat("x", 1<<20)
+	d.mustSend(t, d.Open(t), events)
+	d.expect(t, events, false)
 }
 
 func testTooLarge(t *testing.T, s System, d Destination) {
