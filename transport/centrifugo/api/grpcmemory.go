@@ -23,7 +23,7 @@ const (
 )
 
 // ChargedListener returns a listener for NewGRPCServer that charges requests to App.Inflight while they arrive. A connection is closed if the
-// pool has no room for its requests, which gRPC clients report as the retryable status Unavailable.
+// pool is too small for its requests, which gRPC clients report as the retryable status Unavailable.
 func ChargedListener(l net.Listener) net.Listener { return chargedListener{l} }
 
 type chargedListener struct{ net.Listener }
@@ -69,12 +69,14 @@ func (c *chargedConn) Read(p []byte) (int, error) {
 
 // chargeArrival charges the connection of a call until done is called with the size of the request.
 func chargeArrival(ctx context.Context, pool *inflight.Pool) (done func(bytes int)) {
-	caller, _ := peer.FromContext(ctx) // a server always sets it
-	addr, ok := caller.LocalAddr.(chargedAddr)
-	if !ok {
-		return func(int) {}
+	var addr chargedAddr
+	if caller, ok := peer.FromContext(ctx); ok {
+		addr, _ = caller.LocalAddr.(chargedAddr)
 	}
 	c := addr.conn
+	if c == nil {
+		return func(int) {}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.receiving++; c.account == nil {
