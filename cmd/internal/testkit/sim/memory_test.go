@@ -152,7 +152,10 @@ func TestAFloodStaysWithinTheLimit(t *testing.T) {
 	t.Parallel()
 	const limit = 3 << 20
 	withoutClients(t, 8, Options{Nodes: 1, NoHooks: true, Memory: []int64{limit}, Configure: withGreedyApp}, func(_ *testing.T, s *Sim) {
-		flood(s, 0, 2*limit)
+		const size = 10_000 // larger bodies would be refused before they reach the budget
+		for i := range 2 * limit / size {
+			call(s, 0, greedyKey, "POST", fmt.Sprintf("/channels/flood:%d/messages", i%20), `{"data":"`+strings.Repeat("x", size)+`"}`)
+		}
 		time.Sleep(time.Second)
 	})
 }

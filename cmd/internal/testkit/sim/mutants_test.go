@@ -99,7 +99,7 @@ var mutants = []bug{
 		file: "channel/room.go",
 		old:  `return h.cfg.Budget.Admit(app, false)`,
 		new:  `return frame.Accepted`,
-		run:  "TestAGreedyAppOnSmallNodes", says: "the greedy app published",
+		run:  "TestAFloodStaysWithinTheLimit", says: "and its limit is",
 	},
 	{
 		name: "no memory is reserved for a failover",
