@@ -198,6 +198,9 @@ func (n *largeNode) call(method, request string, options ...grpc.CallOption) str
 
 // TestLargeMessagesEndToEnd follows messages of 1 MiB through a hook to the HTTP transports and a webhook, and through a backup and an export.
 func TestLargeMessagesEndToEnd(t *testing.T) {
+	if processes.Raced {
+		t.Skip("with the race detector, decoding 6 MB of JSON outlasts the protocols' timeouts; scripts/test runs this without it")
+	}
 	t.Parallel()
 	var mu sync.Mutex
 	var delivered strings.Builder

@@ -246,6 +246,24 @@ func (s site) attach(t *testing.T, channels ...string) net.Conn {
 	return conn
 }
 
+// keepAlive sends pongs on a connection from attach until the test ends. Without them, the node may close it after 14 seconds.
+func keepAlive(t *testing.T, conn net.Conn) {
+	conn.SetDeadline(time.Time{})
+	done := make(chan struct{})
+	t.Cleanup(func() { <-done })
+	go func() {
+		defer close(done)
+		for tick := time.Tick(time.Second); ; {
+			select {
+			case <-tick:
+				conn.Write([]byte{0x8a, 0x80, 0, 0, 0, 0})
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+}
+
 // TestEachPortInUse takes the ports of a node one by one. The message names the setting and the address; the disk is not
 // held by the failed start.
 func TestEachPortInUse(t *testing.T) {

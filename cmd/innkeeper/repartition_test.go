@@ -59,7 +59,7 @@ func TestRepartitionOfANode(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
 	p := s.serve(t).ready(s)
-	s.attach(t, "chat:a", "chat:b")
+	keepAlive(t, s.attach(t, "chat:a", "chat:b"))
 	before := s.events(t)
 	for _, n := range []string{"64", "16"} {
 		if code, out, errs := command("cluster", "repartition", n, "--admin", s.admin); code != exitOK || !strings.Contains(out, n+" of "+n+" open") {
@@ -74,7 +74,7 @@ func TestRepartitionOfANode(t *testing.T) {
 	}
 	p.kill()
 	s.serve(t).ready(s)
-	s.attach(t, "chat:b")
+	keepAlive(t, s.attach(t, "chat:b"))
 	if _, out, _ := command("cluster", "status", "--admin", s.admin); !strings.Contains(out, "16, 0 without an owner") {
 		t.Errorf("after a restart: %s", out)
 	}
