@@ -34,7 +34,7 @@ func TestVerifyOvertakesABusyLog(t *testing.T) {
 			time.Sleep(syncTime * 3 / 2)
 			began := time.Now()
 			if err := s.Verify(ctx); err != nil {
-				t.Errorf("a check failed: %v", err)
+				t.Errorf("the slowest check took %v and failed: %v", time.Since(began), err)
 				break
 			}
 			slowest = max(slowest, time.Since(began))

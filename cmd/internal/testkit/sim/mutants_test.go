@@ -442,7 +442,7 @@ var mutants = []bug{
 		file: "raftstore/workers/leases.go",
 		old:  `&lease{renewed: now, listed: now}`,
 		new:  `&lease{listed: now}`,
-		run:  "TestWorkerHandover", want: "G13", says: "has restarted jobs",
+		run:  "TestLeases", in: "./raftstore/workers", // in a cluster, a renewal may arrive before the leader's first check
 	},
 	{
 		name: "a restored cluster repeats fencing tokens",
