@@ -269,7 +269,7 @@ test('no wait is told while no node sends', async () => {
   await second.route(/\/live(\?|$)/, (r) => r.fulfill({ contentType: 'text/event-stream', body: `event: summary\ndata: ${JSON.stringify({ ...summary, rules })}\n\n` }));
   await second.goto(`${node.admin(0)}/dashboard/`);
   await second.getByText('no node is delivering').waitFor();
-  assert.match(await second.getByText('Maximum target lag').locator('..').textContent(), /–/);
+  assert.match(await second.getByText('Maximum rule lag').locator('..').textContent(), /–/);
   await second.close();
 });
 
