@@ -249,7 +249,7 @@ story('the disk is full', async (s, a, b, c) => {
       if (i % 100 === 0) client = a.client(); // a connection has at most 200 channels
       await within(8000, 'attached', client.channels.get(`chat:${i}-${'x'.repeat(100)}`).attach());
     }
-    await until('the other nodes name the disk', async () => new RegExp(`error: the disk of node .* is (almost )?full`).test(await a.status()));
+    await until('the other nodes name the disk', async () => new RegExp(`error: the disk of node .*${id}.* is (almost )?full`).test(await a.status()));
     await until('the node has left', async () => (await a.members()).members.find((m) => m.node === id).state === 'dead');
     assert.match(c.output, /node taken out of service.*the disk of this node is full/);
     await within(8000, 'attached', a.client().channels.get('chat:others-go-on').attach());
