@@ -30,9 +30,9 @@ type historyFetch struct {
 	attempts  int           // consecutive requests without an answer
 	exhausted bool          // no in-sync replica is left
 
-	heard   time.Duration // when the fetch began or last made progress
-	probe   uint64        // the stream ID of the probes since then; 0 if none was sent
-	stalled bool          // the probe was answered
+	progressAt time.Duration // when the fetch began or last made progress
+	probe      uint64        // the stream ID of the probes since then; 0 if none was sent
+	stalled    bool          // the probe was answered
 }
 
 // result returns the history once it is complete.
@@ -72,7 +72,7 @@ func (f *historyFetch) step(e *env, epoch uint64, record *Record, registered boo
 	default:
 		f.to, f.stream, f.epoch, f.replica = sources[f.attempts%len(sources)], e.nextStream(), record.Epoch, nil
 		if f.attempts == 0 {
-			f.heard = now
+			f.progressAt = now
 		}
 		f.attempts, f.probe, f.stalled = f.attempts+1, 0, false
 		f.extend(now, transferTimeout)
@@ -83,7 +83,7 @@ func (f *historyFetch) step(e *env, epoch uint64, record *Record, registered boo
 // sendProbe asks the current source for a short answer, and reports whether that answer is worth waiting for.
 func (f *historyFetch) sendProbe(e *env, epoch uint64) bool {
 	now := e.Now()
-	if f.stalled || now-f.heard >= congestionTimeout {
+	if f.stalled || now-f.progressAt >= congestionTimeout {
 		return false
 	}
 	if f.probe == 0 {
@@ -95,7 +95,7 @@ func (f *historyFetch) sendProbe(e *env, epoch uint64) bool {
 
 // progressed records that a frame of the transfer has arrived.
 func (f *historyFetch) progressed(now time.Duration) {
-	f.heard, f.attempts, f.probe, f.stalled = now, 0, 0, false
+	f.progressAt, f.attempts, f.probe, f.stalled = now, 0, 0, false
 	f.extend(now, transferTimeout)
 }
 
