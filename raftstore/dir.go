@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/base32"
 	"errors"
@@ -16,6 +15,8 @@ import (
 
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"innkeeper/raftstore/journal"
 )
 
 const (
@@ -38,13 +39,17 @@ const (
 	dirFormat = 1
 	// dirFormatDiscarded replaces dirFormat while keyDiscarded is set. It keeps out older releases, which would vote with an empty log.
 	dirFormatDiscarded = 2
+	// dirFormatJournal replaces both while journalFile is in use. It keeps out older releases, which would miss the newest entries.
+	dirFormatJournal = 3
 )
 
-// dir is a Disk in a directory: log.db, snapshots/, node.id, manifest and lock.
+// dir is a Disk in a directory: log.db, log.wal, snapshots/, node.id, manifest and lock.
 type dir struct {
 	path  string
 	node  string
 	newID string // the node id for a new log; "" draws one
+
+	openJournal func(path string) (journal.File, error) // nil: journal.Open
 
 	cluster atomic.Pointer[string] // id of the cluster; nil while unknown
 
@@ -272,7 +277,12 @@ func (d *dir) identify(known string, m manifest) error {
 		case node == "" && known != "":
 			return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("it is empty, but %s names node %s", nodeFile, known)}
 		case node == "":
-			node = cmp.Or(d.newID, newNodeID())
+			if node = d.newID; node == "" {
+				node = newNodeID()
+				if err := enableJournal(d.path); err != nil {
+					return err
+				}
+			}
 			if err := meta.Put(keyNode, []byte(node)); err != nil {
 				return err
 			}
@@ -282,7 +292,7 @@ func (d *dir) identify(known string, m manifest) error {
 		case known != "" && node != known && node != m.node: // two of the three places that name the node outvote the third
 			return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("it belongs to node %s, but %s names %s", node, nodeFile, known)}
 		}
-		if f := meta.Get(keyFormat); len(f) != 1 || f[0] != dirFormat && f[0] != dirFormatDiscarded {
+		if f := meta.Get(keyFormat); len(f) != 1 || f[0] < dirFormat || f[0] > dirFormatJournal {
 			return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("unknown format %v", f)}
 		}
 		if node == m.node && m.writer <= LevelNewest {

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"innkeeper/raftstore/journal"
 )
 
 // deleteChunk is how many entries one transaction deletes: appends wait for it.
@@ -29,6 +32,7 @@ type dirSession struct {
 	manifest  atomic.Pointer[[]byte] // the content of manifestFile
 
 	writing sync.Mutex // held for a whole change of the log, disk included
+	journal dirJournal
 
 	mu          sync.Mutex // held for moments, inside writing
 	first, last uint64     // guarded by mu, changed with writing held; 0, 0: no entries
@@ -46,6 +50,13 @@ func newDirSession(d *dir) (*dirSession, error) {
 	s.leftovers.add("*") // of a process that was killed
 	s.leftovers.remove()
 	s.leftovers.patterns = nil
+	s.journal.path, s.journal.open, s.journal.update = filepath.Join(d.path, journalFile), d.openJournal, s.update
+	if d.openJournal == nil {
+		s.journal.open = journal.Open
+	}
+	if err := s.journal.recover(s.view); err != nil {
+		return nil, err
+	}
 	if err := guard(s.file(), s.measure); err != nil {
 		return nil, err
 	}
@@ -80,7 +91,19 @@ func (s *dirSession) measure() error {
 func (s *dirSession) file() string   { return s.dir.logPath() }
 func (s *dirSession) fsyncs() uint64 { return s.syncs.Load() }
 func (s *dirSession) kill()          { s.killed.Store(true) }
-func (s *dirSession) close() error   { return s.dir.release() }
+
+// close leaves the journal for the next start if the session was killed or the disk is full.
+func (s *dirSession) close() (err error) {
+	if w := s.journal.writer; w != nil {
+		if err = w.Close(); err == nil && !s.killed.Load() {
+			err = s.journal.finish()
+		}
+		if s.journal.writer = nil; isNoSpace(err) {
+			err = nil
+		}
+	}
+	return errors.Join(err, s.dir.release())
+}
 
 func (s *dirSession) FirstIndex() (uint64, error) {
 	first, _ := s.bounds()
@@ -105,6 +128,9 @@ func (s *dirSession) setBounds(first, last uint64) {
 }
 
 func (s *dirSession) GetLog(index uint64, l *raft.Log) error {
+	if entry := s.journal.entry(index); entry != nil {
+		return decodeLogEntry(bytes.Clone(entry), index, l)
+	}
 	return s.view(func(tx *bbolt.Tx) error {
 		v := tx.Bucket(bucketLogs).Get(indexKey(index))
 		if v == nil {
@@ -130,28 +156,47 @@ func (s *dirSession) StoreLogs(logs []*raft.Log) error {
 	if err != nil {
 		return err
 	}
-	err = s.update(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(bucketLogs)
-		if replace {
-			if err := tx.DeleteBucket(bucketLogs); err != nil {
-				return err
-			}
-			if b, err = tx.CreateBucket(bucketLogs); err != nil {
-				return err
-			}
-		}
-		b.FillPercent = 0.95 // entries are appended
-		for _, l := range logs {
-			if err := b.Put(indexKey(l.Index), appendLogEntry(nil, l)); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	entries := make([][]byte, len(logs))
+	for i, l := range logs {
+		entries[i] = appendLogEntry(make([]byte, 0, logEntryHead+len(l.Extensions)+len(l.Data)), l)
+	}
+	stored := false
+	if logs[0].Index == s.last+1 && !s.killed.Load() {
+		stored, err = s.journal.append(logs[0].Index, entries)
+	}
+	if stored {
+		s.syncs.Add(1)
+	} else if err == nil {
+		err = s.journal.checkpoint(func(tx *bbolt.Tx) error { return putEntries(tx, logs[0].Index, entries, replace) })
+	}
 	if err == nil {
 		s.setBounds(first, last)
 	}
 	return err
+}
+
+// putEntries stores consecutive entries. With replace, it first deletes all others.
+func putEntries(tx *bbolt.Tx, first uint64, entries [][]byte, replace bool) error {
+	if replace {
+		if err := tx.DeleteBucket(bucketLogs); err != nil {
+			return err
+		}
+		if _, err := tx.CreateBucket(bucketLogs); err != nil {
+			return err
+		}
+	}
+	for i, entry := range entries {
+		if err := putEntry(tx, first+uint64(i), entry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func putEntry(tx *bbolt.Tx, index uint64, entry []byte) error {
+	b := tx.Bucket(bucketLogs)
+	b.FillPercent = 0.95 // entries are appended
+	return b.Put(indexKey(index), entry)
 }
 
 // DeleteRange deletes a prefix in several transactions (what remains is contiguous after each) and a suffix in one.
@@ -175,7 +220,7 @@ func (s *dirSession) deleteSome(lo, hi uint64) (done bool, err error) {
 	if err != nil || first == s.first && last == s.last {
 		return true, err
 	}
-	err = s.update(func(tx *bbolt.Tx) error {
+	err = s.journal.checkpoint(func(tx *bbolt.Tx) error {
 		b := tx.Bucket(bucketLogs)
 		for i := max(lo, s.first); i <= min(hi, s.last); i++ {
 			if err := b.Delete(indexKey(i)); err != nil {
@@ -195,17 +240,15 @@ func (s *dirSession) Set(key, val []byte) error {
 		return s.setManifest(val)
 	}
 	err := s.update(func(tx *bbolt.Tx) error {
-		if bytes.Equal(key, keyDiscarded) {
-			format := byte(dirFormat)
-			if len(val) > 0 {
-				format = dirFormatDiscarded
-			}
-			if err := tx.Bucket(bucketMeta).Put(keyFormat, []byte{format}); err != nil {
-				return err
-			}
+		if err := tx.Bucket(bucketStable).Put(key, val); err != nil || !bytes.Equal(key, keyDiscarded) {
+			return err
 		}
-		return tx.Bucket(bucketStable).Put(key, val)
+		_, journalInUse := journalKey(tx)
+		return putFormat(tx, journalInUse)
 	})
+	if err == nil && bytes.Equal(key, keyLevel) {
+		s.journal.allow(val)
+	}
 	if err == nil && bytes.Equal(key, keyCluster) {
 		s.dir.noteCluster(val)
 	}

@@ -17,6 +17,9 @@ import (
 //	uvarint length, extensions, data
 const logEntryVersion = 1
 
+// logEntryHead is the most that an entry takes beside its extensions and data.
+const logEntryHead = 6 + 3*binary.MaxVarintLen64
+
 func appendLogEntry(dst []byte, l *raft.Log) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, logEntryVersion, byte(l.Type))

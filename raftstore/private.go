@@ -25,7 +25,7 @@ func Restrict(path string) error {
 		return nil
 	}
 	var errs []error
-	for _, name := range []string{lockFile, logFile, nodeFile, nodeFile + ".tmp", manifestFile} {
+	for _, name := range []string{lockFile, logFile, journalFile, nodeFile, nodeFile + ".tmp", manifestFile} {
 		errs = append(errs, restrict(filepath.Join(path, name)))
 	}
 	return errors.Join(append(errs, restrictTree(filepath.Join(path, snapshotDir)))...)

@@ -5,12 +5,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"innkeeper/raftstore/journal"
 )
 
 // RecoverOptions are the options of Recover.
@@ -152,13 +155,31 @@ func (s *salvage) replayLog(file string) (node string, err error) {
 		if logs == nil {
 			return errors.New("the log has no entries bucket")
 		}
-		return s.applyEntries(logs.Cursor())
+		key, inUse := journalKey(tx)
+		journaled, damage := readJournal(filepath.Join(filepath.Dir(file), journalFile), key, inUse)
+		return cmp.Or(s.applyEntries(entriesAfter(s.last.index, logs.Cursor(), journaled)), damage)
 	})
 	return node, err
 }
 
-func (s *salvage) applyEntries(c *bbolt.Cursor) error {
-	for key, value := c.Seek(indexKey(s.last.index + 1)); key != nil; key, value = c.Next() {
+// entriesAfter yields the keys and values of the entries after an index, first from the log file and then from its journal.
+func entriesAfter(index uint64, c *bbolt.Cursor, journaled []journal.Entry) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		for key, value := c.Seek(indexKey(index + 1)); key != nil; key, value = c.Next() {
+			if !yield(key, value) {
+				return
+			}
+		}
+		for _, e := range journaled {
+			if e.Index > index && !yield(indexKey(e.Index), e.Data) {
+				return
+			}
+		}
+	}
+}
+
+func (s *salvage) applyEntries(entries iter.Seq2[[]byte, []byte]) error {
+	for key, value := range entries {
 		index := s.last.index + 1
 		if string(key) != string(indexKey(index)) {
 			return fmt.Errorf("entry %d is missing", index)

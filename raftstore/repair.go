@@ -105,7 +105,11 @@ func discardState(path string, m manifest, cause string) error {
 // across crashes. Other files, such as stored messages, are not touched.
 func replaceState(path string, m manifest, fill func(Disk) error) error {
 	staging := filepath.Join(path, stagingDir)
-	if err := stageState(staging, m, fill); err != nil {
+	err := stageState(staging, m, fill)
+	if err == nil && exists(filepath.Join(path, journalFile)) {
+		err = errors.Join(enableJournal(staging), syncDir(staging))
+	}
+	if err != nil {
 		return errors.Join(err, os.RemoveAll(staging))
 	}
 	if err := os.Rename(staging, filepath.Join(path, pendingDir)); err != nil {
@@ -139,7 +143,7 @@ func finishReplacement(path string) error {
 		return nil
 	}
 	// The log goes first: an older release refuses a directory without a log, and one with a discarded log.
-	for _, name := range []string{logFile, snapshotDir, nodeFile, manifestFile} {
+	for _, name := range []string{logFile, journalFile, snapshotDir, nodeFile, manifestFile} {
 		if !exists(filepath.Join(pending, name)) {
 			continue
 		}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/raftstore/journal"
 )
 
 // dirCluster is a testCluster on real data directories.
@@ -25,6 +27,7 @@ func newDirCluster(t *testing.T, n int) *dirCluster {
 	c.testCluster = newTestCluster(t, n, func(config *Config) {
 		id := config.Disk.NodeID()
 		must(t, os.MkdirAll(c.path(id), privateDir))
+		must(t, enableJournal(c.path(id)))
 		config.NodeID, config.TrailingEntries = id, 3
 		config.Disk = &dir{path: c.path(id), newID: id}
 	})
@@ -104,7 +107,9 @@ var damages = map[string]struct {
 	apply func(*testing.T, string)
 	local bool
 }{
-	"entry":                  {edit(logFile, flipIn("after")), false},
+	"entry":                  {edit(journalFile, flipIn("after")), false},
+	"journal truncated":      {edit(journalFile, func(b []byte) []byte { return b[:journal.PageSize] }), false},
+	"journal missing":        {func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, journalFile))) }, false},
 	"entry below a snapshot": {edit(logFile, flipIn("before")), true},
 	"bucket name":            {edit(logFile, flipIn("logs")), false},
 	"cluster id":             {edit(logFile, flipIn(string(keyCluster)+"0123")), true},
@@ -159,6 +164,7 @@ func TestDamagedSingleNode(t *testing.T) {
 		// What Repair preserves; the others have no readable state left.
 		preserved := map[string]string{
 			"entry": "before", "bucket name": "before", "log truncated": "before", "log missing": "before",
+			"journal truncated": "before", "journal missing": "before",
 			"voter in a snapshot": "last", "metadata truncated": "last",
 		}
 		for name, damage := range damages {

@@ -287,11 +287,12 @@ func (s *Store) stop(graceful bool) {
 	ok := waitFor(s.futures.Wait)
 	s.cutOff()
 	ok = ok && waitFor(func() { s.raft.Shutdown().Error() }) && waitFor(s.loops.Wait)
-	if !ok {
+	var err error
+	if !ok || !waitFor(func() { err = s.disk.close() }) {
 		s.err = fmt.Errorf("partition log: an operation on %s is blocked, so the file was left open", s.disk.file())
 		return
 	}
-	s.err = s.disk.close()
+	s.err = err
 }
 
 // handOver gives leadership away, if there is somebody to take it.

@@ -27,6 +27,7 @@ var Kinds = []Kind{
 	{Name: "manifest", Pattern: "messages/MANIFEST-*"},
 	{Name: "options", Pattern: "messages/OPTIONS-*"},
 	{Name: "raft-log", Pattern: "log.db"},
+	{Name: "raft-journal", Pattern: "log.wal"},
 	{Name: "node-id", Pattern: "node.id"},
 	{Name: "snapshot", Pattern: "snapshots/*/state.bin", AfterStop: true},
 	{Name: "snapshot-meta", Pattern: "snapshots/*/meta.json", AfterStop: true},
