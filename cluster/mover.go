@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"innkeeper/cluster/ring"
@@ -11,6 +12,9 @@ const (
 	// prepareFor is how long a batch of moves waits for whole copies, and for all members to show that they follow. Then
 	// it goes on without: what is missing is fetched, or waited for, by the new owner.
 	prepareFor = 5 * time.Second
+	// rebalanceAttempts is how often a batch waits that long if its moves only improve the balance. Copies take longer on saturated
+	// links, and a partition that moves without its copy is unavailable until the new owner has fetched it.
+	rebalanceAttempts = 12
 	// settleFor is how long the next batch waits for this one's partitions to be served.
 	settleFor = 2 * time.Second
 	// readyPoll is how often a node looks whether what it was asked for is so.
@@ -34,6 +38,7 @@ type batch struct {
 	moves   []move
 	changes []ring.Change
 	version uint64 // of the view that they were planned on
+	urgent  bool   // some partition, in this batch or a later one, has an owner that must give it up
 }
 
 // nextBatch takes the first moves there are; nil for none.
@@ -43,7 +48,9 @@ func nextBatch(view *View) *batch {
 		return nil
 	}
 	n := min(len(list), moveBatch(len(view.Table.Slots)))
-	return &batch{list[:n], changes[:n], view.Version}
+	candidates := view.candidates(view.Members)
+	urgent := slices.ContainsFunc(list, func(m move) bool { return !slices.Contains(candidates, m.from) })
+	return &batch{list[:n], changes[:n], view.Version, urgent}
 }
 
 // mover carries out planned moves in batches. Each batch is prepared, committed and served before the next one begins.
@@ -52,6 +59,7 @@ type mover struct {
 	busy     bool
 	prepared *batch // ready to be committed
 	balanced uint64 // the version of the view for which there was nothing to move
+	timeouts int    // consecutive preparations that were not complete in time
 }
 
 // replan discards what was planned on the current view.
@@ -101,10 +109,17 @@ func (m *mover) await(timeout time.Duration, questions map[string]*question, the
 	term := m.term
 	m.background(timeout, func(ctx context.Context) func() {
 		progress{m.env}.awaitAll(ctx, questions)
+		late := ctx.Err() != nil
 		return func() {
-			if m.busy = false; term == m.term {
-				m.prepared = then
+			if m.busy = false; term != m.term || then == nil {
+				return
 			}
+			if !late {
+				m.timeouts = 0
+			} else if m.timeouts++; !then.urgent && m.timeouts < rebalanceAttempts {
+				return
+			}
+			m.prepared = then
 		}
 	})
 }
