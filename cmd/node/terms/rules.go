@@ -39,7 +39,8 @@ func Rules(apps []config.App, read func(config.TLS) (*tls.Config, error)) (rules
 				out.Channels = regexp.MustCompile(r.Channels)
 			}
 			if t.Linger != nil {
-				if out.Linger = *t.Linger; out.Linger == 0 {
+				// Stored rules have their defaults filled in, so only the value can tell the default from a choice.
+				if out.Linger = *t.Linger; out.Linger == 0 || out.Linger == config.DefaultLinger && !dispatch.OnEveryNode(r.Source) {
 					out.Linger = -1 // none, where zero is the dispatcher's default
 				}
 			}
