@@ -1,0 +1,319 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/signal"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"innkeeper/cmd/internal/load"
+)
+
+const (
+	eventNodes   = 3
+	eventClients = 60
+	eventHold    = 500 * time.Millisecond // how long a channel is occupied, or a key exists
+	eventPrefix  = "bench:"
+)
+
+// events compares the cost of durable events at moderate rates with the cost of etcd's commits.
+type events struct {
+	Etcd      string        `required:"" type:"existingfile" help:"The etcd program."`
+	Bin       string        `default:"bin/innkeeper" type:"existingfile" help:"The innkeeper program to measure."`
+	Baseline  string        `type:"existingfile" help:"Another innkeeper program to measure in the same run."`
+	Dir       string        `type:"path" help:"Where servers keep their data. Default: the system's temporary directory."`
+	Rates     []int         `default:"30,300" help:"Channels or keys per second."`
+	Rounds    int           `default:"3" help:"How often each server is started and measured. The table has the medians."`
+	Seconds   int           `default:"6" help:"Duration of each measurement."`
+	SyncDelay time.Duration `help:"Add this to every fsync and fdatasync of the servers, as on a network volume."`
+}
+
+// eventSystem is a cluster in which clients create and delete items, and one observer is told of both.
+type eventSystem struct {
+	broker
+	create, remove func(ctx context.Context, client int, name string) error
+}
+
+// eventObserver is called for each event that the observer receives.
+type eventObserver func(name string, created bool)
+
+// eventCost is one column of the table. CPU and disk are totals of all servers per item, without their idle cost.
+type eventCost struct{ cpuMs, diskKB, confirmedMs, observedMs, idlePercent float64 }
+
+type eventContender struct {
+	name  string
+	start func(context.Context, eventObserver) (*eventSystem, error)
+	costs map[int][]eventCost // by rate, for each round
+}
+
+// Run prints one table per rate.
+func (e *events) Run() error {
+	if e.Rounds < 1 || e.Seconds < 1 || len(e.Rates) == 0 || slices.Min(e.Rates) < 1 {
+		return fmt.Errorf("--rounds %d, --seconds %d and --rates %v must all be 1 or more", e.Rounds, e.Seconds, e.Rates)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	innkeeper := func(bin string) func(context.Context, eventObserver) (*eventSystem, error) {
+		return func(ctx context.Context, observe eventObserver) (*eventSystem, error) {
+			return startEventCluster(ctx, bin, e.Dir, observe)
+		}
+	}
+	all := []*eventContender{
+		{name: "etcd", start: func(ctx context.Context, observe eventObserver) (*eventSystem, error) {
+			return startEtcd(ctx, e.Etcd, e.Dir, observe)
+		}},
+		{name: "Innkeeper", start: innkeeper(e.Bin)},
+	}
+	if e.Baseline != "" {
+		all = append(all, &eventContender{name: "baseline", start: innkeeper(e.Baseline)})
+	}
+	err := withSyncDelay(e.SyncDelay, func() error {
+		for round := range e.Rounds {
+			for _, c := range all {
+				fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", round+1, e.Rounds, c.name)
+				if err := e.measure(ctx, c); err != nil {
+					return fmt.Errorf("%s: %w", c.name, err)
+				}
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		fmt.Printf("Machine: %s. Added to each sync: %v.\n", machine(e.Dir), e.SyncDelay)
+		for _, rate := range e.Rates {
+			fmt.Print("\n", eventTable(rate, all))
+		}
+	}
+	return err
+}
+
+// measure starts a contender, and measures it without load and at each rate.
+func (e *events) measure(ctx context.Context, c *eventContender) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute+time.Duration((len(e.Rates)+1)*e.Seconds)*2*time.Second)
+	defer cancel()
+	var current atomic.Pointer[eventRun]
+	system, err := c.start(ctx, func(name string, created bool) {
+		if run := current.Load(); run != nil {
+			run.observe(name, created)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	defer system.stop()
+	items := 0
+	play := func(rate, count int) (*eventRun, usage, error) {
+		run := &eventRun{first: items, began: make([]atomic.Pointer[time.Time], count), complete: make(chan struct{})}
+		items += count
+		current.Store(run)
+		used, err := system.usageDuring(func() error { return run.play(ctx, system, rate) })
+		return run, used, err
+	}
+	if _, _, err = play(200, 200); err == nil { // warm up
+		err = sleep(ctx, 2*time.Second)
+	}
+	var idle usage
+	if err == nil {
+		idle, err = system.usageDuring(func() error { return sleep(ctx, time.Duration(e.Seconds)*time.Second/2) })
+	}
+	if err != nil {
+		return err
+	}
+	if c.costs == nil {
+		c.costs = map[int][]eventCost{}
+	}
+	for _, rate := range e.Rates {
+		run, used, err := play(rate, rate*e.Seconds)
+		if err != nil {
+			return err
+		}
+		count, share := float64(len(run.began)), used.seconds/idle.seconds
+		c.costs[rate] = append(c.costs[rate], eventCost{
+			cpuMs: (used.cpuMs - share*idle.cpuMs) / count, diskKB: (used.diskKB - share*idle.diskKB) / count,
+			confirmedMs: micros(run.confirmed.Quantile(0.5)) / 1000, observedMs: micros(run.observed.Quantile(0.5)) / 1000,
+			idlePercent: idle.cpuMs / idle.seconds / 10,
+		})
+	}
+	return nil
+}
+
+// usage is what all servers used in a period.
+type usage struct{ seconds, cpuMs, diskKB float64 }
+
+func (b *broker) usageDuring(fn func() error) (usage, error) {
+	before, err := b.written()
+	if err != nil {
+		return usage{}, err
+	}
+	start := time.Now()
+	cpuMs, err := b.during(1000, fn)
+	if err != nil {
+		return usage{}, err
+	}
+	after, err := b.written()
+	return usage{time.Since(start).Seconds(), cpuMs, float64(after-before) / 1000}, err
+}
+
+// written is the number of bytes that the kernel has sent, or will send, to the disk for all servers.
+func (b *broker) written() (total int64, err error) {
+	for _, p := range b.servers {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
+		if err != nil {
+			return 0, err
+		}
+		n, err := strconv.ParseInt(field(string(text), "write_bytes", ""), 10, 64)
+		if err != nil {
+			return 0, err
+		}
+		total += n
+	}
+	return total, nil
+}
+
+// eventRun creates and removes a range of items, at random times.
+type eventRun struct {
+	first               int
+	began               []atomic.Pointer[time.Time] // nil before the creation and after the event of the removal
+	confirmed, observed load.Latencies              // of creations
+	removed             atomic.Int64
+	complete            chan struct{}
+}
+
+func (r *eventRun) observe(name string, created bool) {
+	i, err := strconv.Atoi(strings.TrimPrefix(name, eventPrefix))
+	if i -= r.first; err != nil || i < 0 || i >= len(r.began) {
+		return
+	}
+	if began := r.began[i].Load(); began != nil && created {
+		r.observed.Add(time.Since(*began))
+	} else if !created && r.began[i].Swap(nil) != nil && r.removed.Add(1) == int64(len(r.began)) {
+		close(r.complete)
+	}
+}
+
+// play returns when the observer has received every removal.
+func (r *eventRun) play(ctx context.Context, system *eventSystem, rate int) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var items sync.WaitGroup
+	defer items.Wait()
+	defer cancel(nil)
+	random, next := rand.New(rand.NewPCG(1, uint64(rate))), time.Now()
+	for i := range r.began {
+		next = next.Add(time.Duration(random.ExpFloat64() * float64(time.Second) / float64(rate)))
+		if sleep(ctx, time.Until(next)) != nil {
+			break
+		}
+		items.Go(func() {
+			if err := r.item(ctx, system, i); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	select {
+	case <-r.complete:
+		items.Wait()
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("%d of %d removals were observed: %w", r.removed.Load(), len(r.began), context.Cause(ctx))
+	}
+}
+
+func (r *eventRun) item(ctx context.Context, system *eventSystem, i int) error {
+	name, began := eventPrefix+strconv.Itoa(r.first+i), time.Now()
+	r.began[i].Store(&began)
+	if err := system.create(ctx, i%eventClients, name); err != nil {
+		return err
+	}
+	r.confirmed.Add(time.Since(began))
+	if err := sleep(ctx, eventHold); err != nil {
+		return err
+	}
+	return system.remove(ctx, i%eventClients, name)
+}
+
+// startEventCluster starts Innkeeper with a webhook for state events.
+func startEventCluster(ctx context.Context, bin, dir string, observe eventObserver) (*eventSystem, error) {
+	webhook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body struct {
+			Events []struct{ Channel, Type string }
+		}
+		if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+		}
+		for _, e := range body.Events {
+			observe(e.Channel, e.Type == "occupied")
+		}
+	}))
+	c, err := startCluster(ctx, bin, dir, eventNodes, tuning{
+		idleClose: time.Minute, retention: 2 * time.Minute, rules: fmt.Sprintf("{id: state, source: channel.state, target: {url: %q}}", webhook.URL),
+	})
+	if err != nil {
+		webhook.Close()
+		return nil, err
+	}
+	conns, err := open(ctx, c.client, eventClients, 4<<10, func(int) string { return "" }, nil)
+	system := &eventSystem{broker: broker{stop: func() { conns.Close(); c.stop(); webhook.Close() }}}
+	if err != nil {
+		system.stop()
+		return nil, err
+	}
+	for _, n := range c.nodes {
+		system.servers = append(system.servers, n.Process())
+	}
+	var busy [eventClients]sync.Mutex // a client has one command in flight
+	send := func(command func(*load.Client, context.Context, string) error) func(context.Context, int, string) error {
+		return func(ctx context.Context, client int, name string) error {
+			busy[client].Lock()
+			defer busy[client].Unlock()
+			return command(conns[client], ctx, name)
+		}
+	}
+	system.create, system.remove = send((*load.Client).Attach), send((*load.Client).Detach)
+	return system, nil
+}
+
+// eventTable formats the medians at one rate. The first contender is etcd.
+func eventTable(rate int, all []*eventContender) string {
+	head := []string{fmt.Sprintf("%d per second", rate)}
+	for _, c := range all {
+		head = append(head, c.name)
+	}
+	text := tableLine(append(head, "goal")) + tableLine(slices.Repeat([]string{"---"}, len(head)+1))
+	for _, row := range []struct {
+		figure
+		of func(eventCost) float64
+	}{
+		{figure{"CPU", "ms", 0.6, "etcd"}, func(c eventCost) float64 { return c.cpuMs }},
+		{figure{"Bytes written to disk", "KB", 0.9, "etcd"}, func(c eventCost) float64 { return c.diskKB }},
+		{figure{"Attach or put confirmed, p50", "ms", 0.9, "etcd"}, func(c eventCost) float64 { return c.confirmedMs }},
+		{figure{"Webhook or watch event, p50", "ms", 0, ""}, func(c eventCost) float64 { return c.observedMs }},
+		{figure{"Event after the confirmation", "ms", 1, ""}, func(c eventCost) float64 { return c.observedMs - c.confirmedMs }},
+		{figure{"Idle CPU", "% of a core", 2, ""}, func(c eventCost) float64 { return c.idlePercent }},
+	} {
+		cells, reference, goal := []string{row.name}, 0.0, "–"
+		for i, c := range all {
+			sorted := slices.SortedFunc(slices.Values(c.costs[rate]), func(a, b eventCost) int { return cmp.Compare(row.of(a), row.of(b)) })
+			value := row.of(sorted[len(sorted)/2])
+			cells = append(cells, row.judge(value, reference))
+			if i == 0 && row.relativeTo != "" {
+				reference, goal = value, fmt.Sprintf("≤ %g × etcd", row.goal)
+			} else if i == 0 && row.goal > 0 {
+				reference, goal = 1, fmt.Sprintf("≤ %g %s", row.goal, row.unit)
+			}
+		}
+		text += tableLine(append(cells, goal))
+	}
+	return text
+}
