@@ -229,7 +229,7 @@ apps:
       # A channel always uses the same lane, and each lane has one request in flight, so each channel's events stay in order.
       lanes: 8                   # concurrent requests, 1 to 256; with 1, all events stay in order
       batch_size: 100            # events per request, 1 to 1000; messages from one publish stay together
-      linger: 5ms                # how long to wait for more events before sending a batch
+      linger: 5ms                # how long to wait for more events; at this default, state events do not wait
 
       # For Kafka, NATS, AMQP and PostgreSQL.
       # username: innkeeper
@@ -376,6 +376,8 @@ cluster:
   survive: zone
   # Region that runs the leader and owns all partitions while it has a live node.
   # preferred_region: eu-west-1
+  # Raise the feature level once all nodes support it. This rules out a rollback (docs/operate/upgrades.md#finish-an-upgrade).
+  # feature_level: 4
   # Expected cluster ID. The node refuses a data directory from any other cluster.
   # id: …
   # Shared secrets that authenticate nodes and encrypt their traffic. Without one, anyone who can reach cluster_listen or gossip_listen can

@@ -29,6 +29,8 @@ type Usage struct {
 
 	MemberEvents bool // some app has member events
 	RegionEvents bool // this node has a region, and some app has lifecycle events
+
+	Requested raftstore.Level // by the setting cluster.feature_level; 0 if it is not set
 }
 
 // Feature is something that nodes below Level would mishandle.
@@ -67,9 +69,12 @@ var features = []Feature{
 // Required returns the feature in use that has the highest level. It returns false if every release can serve the cluster.
 func Required(u Usage) (Feature, bool) {
 	for _, f := range features {
-		if f.inUse(u) {
+		if f.Level >= u.Requested && f.inUse(u) {
 			return f, true
 		}
+	}
+	if u.Requested > raftstore.LevelReleased {
+		return Feature{Name: "the setting cluster.feature_level", Level: u.Requested}, true
 	}
 	return Feature{}, false
 }

@@ -152,7 +152,7 @@ type Target struct {
 	Timeout    *time.Duration    `koanf:"timeout" help:"Request timeout, at most 30s. Default: 3s." example:"5s" reload:"yes"`
 	Lanes      *int              `koanf:"lanes" help:"Number of concurrent requests, 1 to 256. Each channel's events stay in order. With 1, all events do. Default: 8." example:"1" reload:"yes"`
 	BatchSize  *int              `koanf:"batch_size" help:"Maximum number of events per request, 1 to 1000. Default: 100, or 1000 for PostgreSQL." example:"500" reload:"yes"`
-	Linger     *time.Duration    `koanf:"linger" help:"How long to wait for more events before sending a batch, at most 10s. Default: 5ms." example:"50ms" reload:"yes"`
+	Linger     *time.Duration    `koanf:"linger" help:"How long to wait for more events before sending a batch, at most 10s. At the default, only message, presence and occupancy rules wait. Default: 5ms." example:"50ms" reload:"yes"`
 	TLS        TLS               `koanf:"tls"` // for encrypted connections
 
 	Username   string         `koanf:"username" help:"User name for Kafka, NATS, AMQP or PostgreSQL, unless the URL has one." example:"innkeeper" reload:"yes"`
@@ -283,6 +283,7 @@ type Cluster struct {
 	Relay           *bool  `koanf:"relay" help:"Relay traffic through other nodes when two nodes cannot reach each other directly."`
 	Survive         string `koanf:"survive" help:"Failure that the cluster must survive: zone, or region. With region, every publish waits for a replica in another region. Use the same value on all nodes."`
 	PreferredRegion string `koanf:"preferred_region" help:"Region that runs the leader and owns all partitions while it has a live node. Use the same value on all nodes." example:"eu-west-1"`
+	FeatureLevel    int    `koanf:"feature_level" help:"Raise the cluster's feature level to this value once all nodes support it, which rules out a rollback. With 4, nodes of an upgraded cluster commit events faster. Default: the level rises when a feature needs it." example:"4"`
 	// ID, when set, must equal the cluster id in the data dir.
 	ID string `koanf:"id" help:"Expected cluster ID, as shown by innkeeper cluster status. The node refuses a data directory from any other cluster." example:"9f2c41aa6f0e4d6c"`
 	// Secrets close the cluster: see package cluster/secure.

@@ -81,7 +81,7 @@ limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, n
 websocket: {compression: true, compression_level: 6, compression_min_size: 100}
 meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h, memory_bytes: 4096}
 tracing: {enabled: false, endpoint: "https://collector:4318", sample: 2.5%, service_name: chat, headers: {X-Key: abc}, tls: {server_name: c}}
-cluster: {partitions: 64, trust_refused: false, relay: false, survive: region, preferred_region: eu-west-1, id: abc, secrets: [a-cluster-secret-that-is-long-enough, plaintext]}
+cluster: {partitions: 64, trust_refused: false, relay: false, survive: region, preferred_region: eu-west-1, feature_level: 4, id: abc, secrets: [a-cluster-secret-that-is-long-enough, plaintext]}
 log: {level: debug, format: json}
 `)
 	want := Config{
@@ -128,7 +128,7 @@ log: {level: debug, format: json}
 			Enabled: new(false), Endpoint: "https://collector:4318", Sample: new(0.025), ServiceName: "chat", Headers: map[string]string{"X-Key": "abc"},
 			TLS: TracingTLS{ServerName: "c"},
 		},
-		Cluster: Cluster{Partitions: 64, TrustRefused: new(false), Relay: new(false), Survive: "region", PreferredRegion: "eu-west-1", ID: "abc", Secrets: []string{"a-cluster-secret-that-is-long-enough", "plaintext"}},
+		Cluster: Cluster{Partitions: 64, TrustRefused: new(false), Relay: new(false), Survive: "region", PreferredRegion: "eu-west-1", FeatureLevel: 4, ID: "abc", Secrets: []string{"a-cluster-secret-that-is-long-enough", "plaintext"}},
 		Log:     Log{Level: "debug", Format: "json"},
 	}
 	if !reflect.DeepEqual(got, want) {
@@ -317,6 +317,7 @@ func TestRefused(t *testing.T) {
 		{"negative", "node: {bootstrap_expect: -1}" + app, []string{"-1 is out of range", "0 to 15"}},
 
 		// Numbers and delays.
+		{"unknown feature level", "cluster: {feature_level: 99}" + app, []string{"cluster.feature_level: 99 is out of range", "levels 1 to"}},
 		{"no partitions", "cluster: {partitions: 0}" + app, []string{"cluster.partitions: 0 is not a valid number of partitions", "a power of two from 8 to 4096"}},
 		{"too many partitions", "cluster: {partitions: 5000}" + app, []string{"5000", "a power of two from 8 to 4096"}},
 		{"odd partitions", "cluster: {partitions: 100}" + app, []string{"100", "a power of two from 8 to 4096"}},

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/secure"
 	"innkeeper/transport/auth"
@@ -256,6 +257,9 @@ func (c checker) cluster() {
 	if ring.CheckPartitions(cl.Partitions) != nil {
 		c.bad("cluster.partitions", "%d is not a valid number of partitions; it must be a power of two from %d to %d, and 128 suits most clusters",
 			cl.Partitions, ring.PartitionsMin, ring.PartitionsMax)
+	}
+	if cl.FeatureLevel < 0 || cl.FeatureLevel > protocol.LevelNewest {
+		c.bad("cluster.feature_level", "%d is out of range; this version supports the levels 1 to %d", cl.FeatureLevel, protocol.LevelNewest)
 	}
 	if strings.ContainsAny(cl.ID, " \t\r\n") {
 		c.bad("cluster.id", "%q holds white space; copy the id as the node shows it", cl.ID)

@@ -217,5 +217,6 @@ func (r *Reconciler) Usage() compat.Usage {
 	return compat.Usage{
 		Apps: r.env.Live.Apps(), RuntimeApps: r.cfg.Catalog.Authority.Apps(), Applied: state.Apps, MemberEvents: r.MemberEvents.InUse(),
 		RegionEvents: r.env.Config.Node.Region != "" && r.cfg.Rules.Lifecycle.InUse(),
+		Requested:    raftstore.Level(r.env.Config.Cluster.FeatureLevel),
 	}
 }
