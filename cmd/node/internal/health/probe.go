@@ -10,6 +10,9 @@ import (
 // handoverGrace is how long a node that was ready may go without opening a partition, or without a leader, before GET /readyz fails.
 const handoverGrace = 15 * time.Second
 
+// formingGrace is how long a node that was ready only because of node.ordered_start stays ready after the other nodes have arrived.
+const formingGrace = time.Minute
+
 // Probe returns the facts for GET /readyz.
 func (c *Checker) Probe() admin.Readiness { return c.probe.smooth(time.Now(), c.Readiness()) }
 
@@ -20,6 +23,7 @@ type probe struct {
 	wasReady bool
 	open     int       // partitions at the last call
 	since    time.Time // of the last progress in the current handover; zero without one
+	ordered  time.Time // when the node was last ready only because of node.ordered_start; zero once it is really ready
 }
 
 func (p *probe) smooth(now time.Time, r admin.Readiness) admin.Readiness {
@@ -40,5 +44,17 @@ func (p *probe) smooth(now time.Time, r admin.Readiness) admin.Readiness {
 		r.Handover = p.wasReady
 	}
 	p.open = r.Open
+	r.Ordered = p.staysOrdered(now, r)
 	return r
+}
+
+// staysOrdered bridges the time between the arrival of the other nodes, which ends r.Ordered, and the election and rebuild that follow.
+func (p *probe) staysOrdered(now time.Time, r admin.Readiness) bool {
+	switch {
+	case r.Ordered:
+		p.ordered = now
+	case r.Ready() || r.Stopping || r.Disk != "" || r.Impaired != "" || now.Sub(p.ordered) >= formingGrace:
+		p.ordered = time.Time{}
+	}
+	return !p.ordered.IsZero()
 }

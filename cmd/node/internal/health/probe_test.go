@@ -32,9 +32,22 @@ func TestProbeStaysReadyDuringHandovers(t *testing.T) {
 		{"the lease is lost", 0, admin.Readiness{}, false},
 		{"ready once more", 0, serving(12, 12), true},
 		{"stopping", 0, admin.Readiness{LeaseHeld: true, Leader: "n1", Stopping: true}, false},
+
+		{"first in order", 0, admin.Readiness{Ordered: true}, true},
+		{"the others arrive", 30 * time.Second, admin.Readiness{}, true},
+		{"the new cluster settles", 0, admin.Readiness{LeaseHeld: true, Leader: "n1", Unsettled: "it is new"}, true},
+		{"its partitions are closed", 0, serving(0, 4), true},
+		{"the cluster has formed", 0, serving(4, 4), true},
+		{"a later failure shows at once", 0, admin.Readiness{}, false},
+		{"the quorum stays away", 0, admin.Readiness{Ordered: true}, true},
+		{"it returns, but no cluster forms", formingGrace, admin.Readiness{}, false},
+		{"waiting again", 0, admin.Readiness{Ordered: true}, true},
+		{"its disk fails", 0, admin.Readiness{Disk: "the disk is full"}, false},
+		{"waiting once more", 0, admin.Readiness{Ordered: true}, true},
+		{"stopped while waiting", 0, admin.Readiness{Stopping: true}, false},
 	} {
 		now = now.Add(step.after + 1)
-		if r := p.smooth(now, step.facts); (r.Ready() || r.Handover) != step.ready {
+		if r := p.smooth(now, step.facts); (r.Ready() || r.Handover || r.Ordered) != step.ready {
 			t.Errorf("%s: got %+v, want ready %v", step.name, r, step.ready)
 		}
 	}
