@@ -54,7 +54,7 @@ groups:
     expr: |
       max by (job, kind, node, app, rule) (innkeeper_health_problem{
         severity!="info",
-        kind!~"no_quorum|no_leader|no_lease|node_down|node_impaired|node_overloaded|low_resources|data_damaged|under_replicated|clock.*|certificate_.*|app_out_of_memory|rule_failing|rule_paused"
+        kind!~"no_quorum|no_leader|no_lease|node_down|node_impaired|node_overloaded|low_resources|data_damaged|under_replicated|clock.*|certificate_.*|app_out_of_memory|rule_failing|rule_paused|workers_lacking"
       })
     for: 10m
     labels: {severity: ticket}

@@ -59,6 +59,14 @@ type Conditions struct {
 	Overloaded   bool              `json:"overloaded,omitempty"` // it has just rejected publishes or skipped deliveries
 	Repaired     bool              `json:"repaired,omitempty"`   // it has recently found damaged or outdated data
 	Unrepairable int               `json:"unrepairable,omitempty"`
+	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`
+}
+
+// OutboxFailure is an outbox whose database keeps returning errors to a node.
+type OutboxFailure struct {
+	App   string `json:"app"`
+	ID    string `json:"id"`
+	Error string `json:"error"`
 }
 
 var (

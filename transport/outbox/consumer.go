@@ -147,8 +147,18 @@ type partition struct {
 }
 
 func (p *partition) run(ctx context.Context) {
+	defer p.counters.failures.Delete(p)
+	var failingSince time.Time
 	for delay := time.Duration(0); ctx.Err() == nil; {
 		more, err := p.round(ctx)
+		if err == nil || errors.Is(err, errNoProgress) { // a row that waits for a limit is normal
+			p.counters.failures.Delete(p)
+			failingSince = time.Time{}
+		} else if failingSince.IsZero() {
+			failingSince = time.Now()
+		} else if time.Since(failingSince) >= failingAfter {
+			p.counters.failures.Store(p, err.Error())
+		}
 		if err != nil {
 			delay = backoff.Next(delay, minBackoff, maxBackoff)
 			pause(ctx, delay, nil)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -216,6 +217,28 @@ func TestUnfinishedCommandContinuesInTheNextRound(t *testing.T) {
 		})()
 		if time.Sleep(time.Minute); counted.executed.Load() != 1 {
 			t.Error("the command did not finish")
+		}
+	})
+}
+
+func TestLastingDatabaseErrorsAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table, counted, down := newTable(), new(counters), new(atomic.Bool)
+		table.fails = down.Load
+		table.insert(0, "over a limit", "a")
+		limited := func(_, _, _ string, _ []byte) Command {
+			return command{"a", func() (bool, error) { return true, errPlanned }, nil}
+		}
+		defer table.start(Config{Partitions: 2, PollInterval: time.Second}, counted, limited)()
+		for i, step := range []struct {
+			down  bool
+			lasts time.Duration
+			want  string
+		}{{false, time.Minute, ""}, {true, 4 * time.Second, ""}, {true, 10 * time.Second, errPlanned.Error()}, {false, 2 * maxBackoff, ""}} {
+			down.Store(step.down)
+			if time.Sleep(step.lasts); counted.failure() != step.want {
+				t.Errorf("step %d: the failure is %q, want %q", i, counted.failure(), step.want)
+			}
 		}
 	})
 }

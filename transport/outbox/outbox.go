@@ -14,6 +14,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Command executes a row. After an error with retry, it is started again later. An error without retry discards the row.
@@ -40,9 +41,23 @@ type Stats struct {
 	App, ID             string
 	Executed, Discarded uint64 // deleted rows
 	Errors              uint64 // database errors, and commands that have to be repeated
+	Failure             string // the latest database error of a partition that has been failing for failingAfter, or ""
 }
 
-type counters struct{ executed, discarded, errors atomic.Uint64 }
+// failingAfter is how long database errors must last to be reported in Stats. A broken connection is replaced sooner.
+const failingAfter = 5 * time.Second
+
+type counters struct {
+	executed, discarded, errors atomic.Uint64
+	failures                    sync.Map // error texts by *partition
+}
+
+func (c *counters) failure() (text string) {
+	for _, v := range c.failures.Range {
+		text = max(text, v.(string)) // the same one in any order
+	}
+	return text
+}
 
 type name struct{ app, id string }
 
@@ -76,7 +91,7 @@ func (s *Set) Stats() (list []Stats) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for n, c := range s.counters {
-		list = append(list, Stats{n.app, n.id, c.executed.Load(), c.discarded.Load(), c.errors.Load()})
+		list = append(list, Stats{n.app, n.id, c.executed.Load(), c.discarded.Load(), c.errors.Load(), c.failure()})
 	}
 	return list
 }

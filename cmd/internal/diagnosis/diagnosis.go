@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/topology"
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 )
@@ -21,6 +22,8 @@ type Facts struct {
 	// Summary has the limits, and the members that were asked for their figures. A member without figures did not respond.
 	Summary admin.Summary
 	Rules   []dispatch.RuleStatus // that are being delivered
+
+	WorkerGroups []workers.Group
 }
 
 // kind is a type of problem.
@@ -43,6 +46,7 @@ var (
 	unowned            = kind{"partitions_unowned", admin.Error, ""}
 	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}
 	rulePaused         = kind{"rule_paused", admin.Error, "rules are paused"}
+	outboxFailing      = kind{"outbox_failing", admin.Error, "outboxes are failing"}
 
 	nodeUnreachable     = kind{"node_unreachable", admin.Warning, "nodes are unreachable"}
 	nodeUnresponsive    = kind{"node_unresponsive", admin.Warning, "nodes are not responding"}
@@ -61,6 +65,7 @@ var (
 	noSecret            = kind{"no_secret", admin.Warning, ""}
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
+	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
 
 	nodeStopped      = kind{"node_stopped", admin.Info, "nodes are stopping or have stopped"}
 	cpuStarved       = kind{"cpu_starved", admin.Info, "nodes were starved of CPU"}
@@ -87,6 +92,8 @@ func Assess(f Facts, perKind int) admin.Health {
 	a.partitions()
 	a.configuration()
 	a.rules()
+	a.outboxes()
+	a.workerGroups()
 	if reasons := f.Summary.Reasons; len(reasons) > 0 && !a.serious() {
 		a.add(nodeNotReady, admin.Problem{
 			Node: f.Cluster.Node, Summary: a.node(f.Cluster.Node) + " is not ready", Detail: strings.Join(reasons, ", "), Remedy: "if that lasts, see its log",
@@ -239,6 +246,37 @@ func (a *assessment) rules() {
 			App: r.App, Rule: r.Rule, Summary: fmt.Sprintf("rule %s of app %s is %s", r.Rule, r.App, state), Detail: detail,
 			Remedy: fmt.Sprintf("check its target, and run: innkeeper rules %s %s %s", command, r.App, r.Rule),
 		})
+	}
+}
+
+// outboxes reports each failing outbox once, although all core nodes read it.
+func (a *assessment) outboxes() {
+	seen := map[[2]string]bool{}
+	for _, m := range a.Summary.Members {
+		if m.Figures == nil {
+			continue
+		}
+		for _, o := range m.Figures.Outboxes {
+			if id := [2]string{o.App, o.ID}; !seen[id] {
+				seen[id] = true
+				a.add(outboxFailing, admin.Problem{
+					App: o.App, Summary: fmt.Sprintf("outbox %s of app %s is failing on %s", o.ID, o.App, a.node(m.Node)),
+					Detail: strings.Join(strings.Fields(o.Error), " "), Remedy: "check its database, DSN and table",
+				})
+			}
+		}
+	}
+}
+
+// workerGroups reports groups whose workers are all full. Channels also wait during a backoff or because of a limit, which is normal.
+func (a *assessment) workerGroups() {
+	for _, g := range a.WorkerGroups {
+		if g.Waiting > 0 && g.Assigned >= g.Capacity && g.LimitedBy == "" {
+			a.add(workersLacking, admin.Problem{
+				App: g.App, Summary: fmt.Sprintf("worker group %s of app %s lacks capacity", g.ID, g.App),
+				Detail: fmt.Sprintf("no worker can take %d of its %d channels", g.Waiting, g.Total), Remedy: "start more workers, or raise their capacity",
+			})
+		}
 	}
 }
 

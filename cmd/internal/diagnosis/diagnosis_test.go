@@ -9,6 +9,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
 	"innkeeper/cluster/topology"
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 )
@@ -84,6 +85,16 @@ func TestAssess(t *testing.T) {
 			"degraded rule_failing", "rule state of app shop is failing: answered 500; check its target, and run: innkeeper rules attempts shop state"},
 		{"a parked channel", func(f *Facts) { f.Rules[0].ParkedChannels, f.Rules[0].InBackoff, f.Rules[0].LagSeconds = 1, true, 360 },
 			"degraded rule_degraded", "is degraded: 1 channel parked"},
+		{"an outbox that two nodes cannot read", func(f *Facts) {
+			failing := []admin.OutboxFailure{{App: "shop", ID: "orders", Error: "connection\n\trefused"}}
+			f.Summary.Members[1].Figures.Outboxes, f.Summary.Members[2].Figures.Outboxes = failing, failing
+		}, "degraded outbox_failing", "outbox orders of app shop is failing on node fra-b: connection refused;"},
+		{"full workers", func(f *Facts) {
+			f.WorkerGroups = []workers.Group{{App: "shop", ID: "bots", Capacity: 2, Assigned: 2, Waiting: 3, Total: 5}}
+		}, "degraded workers_lacking", "worker group bots of app shop lacks capacity: no worker can take 3 of its 5 channels"},
+		{"groups that are idle, in a backoff or at a limit", func(f *Facts) {
+			f.WorkerGroups = []workers.Group{{}, {Capacity: 2, Assigned: 1, Waiting: 1}, {Waiting: 1, LimitedBy: "app/shop"}}
+		}, "healthy", ""},
 		{"a customer over a quota", func(f *Facts) {
 			f.Summary.LimitsOver, f.Summary.Limits = 1, []admin.LimitState{{Scope: "app", ID: "shop", Limit: "channels", Level: "exceeded"}}
 		}, "healthy limit_exceeded", "limit channels of app shop is exceeded"},

@@ -11,6 +11,8 @@ function viewOf(p) {
   if (p.kind.startsWith('rule_')) return link('targets', { app: p.app, rule: p.rule });
   if (p.kind.startsWith('limit_')) return link('limits', { of: p.scope?.replace('/', ' ') });
   if (p.kind.startsWith('app_')) return link('usage', { of: p.app && `app/${p.app}` });
+  if (p.kind.startsWith('workers_')) return link('workers');
+  if (p.kind.startsWith('outbox_')) return p.app ? link('app', { id: p.app }) : link('apps');
   return link('nodes', { node: p.node });
 }
 

@@ -1,12 +1,16 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"innkeeper/cmd/internal/diagnosis"
+	"innkeeper/raftstore"
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 )
@@ -14,6 +18,8 @@ import (
 const (
 	// problemsPerKind limits the lists that people read.
 	problemsPerKind = 10
+	// outboxesReported limits the failing outboxes in the figures of a node.
+	outboxesReported = 100
 	// slowLink is the queueing delay from which a link is reported.
 	slowLink = time.Second
 
@@ -26,13 +32,19 @@ const (
 func (m *Monitor) Health(ctx context.Context) admin.Health { return m.Overview.Summary(ctx).Health }
 
 func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.Health {
-	return diagnosis.Assess(diagnosis.Facts{Cluster: m.Status(), Summary: *s, Rules: rules}, problemsPerKind)
+	return diagnosis.Assess(m.facts(*s, rules), problemsPerKind)
+}
+
+func (m *Monitor) facts(s admin.Summary, rules []dispatch.RuleStatus) diagnosis.Facts {
+	f := diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules}
+	raftstore.WorkerLog{Store: m.cfg.View.Store}.Read(func(state *workers.State) { f.WorkerGroups = state.Groups("") })
+	return f
 }
 
 // localHealth asks no other node, so that a scrape never waits for one. Together, the scrapes of all nodes cover the cluster.
 func (m *Monitor) localHealth() admin.Health {
 	s, rules := m.Overview.Local()
-	return diagnosis.Assess(diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules}, diagnosis.AllProblems)
+	return diagnosis.Assess(m.facts(s, rules), diagnosis.AllProblems)
 }
 
 // Run notices increases of the counters that indicate a problem, until ctx ends.
@@ -67,6 +79,15 @@ func (m *Monitor) conditions() admin.Conditions {
 		}
 	}
 	slices.Sort(c.SlowLinks)
+	if set := m.Outboxes.Load(); set != nil {
+		for _, o := range set.Stats() {
+			if o.Failure != "" {
+				c.Outboxes = append(c.Outboxes, admin.OutboxFailure{App: o.App, ID: o.ID, Error: fmt.Sprintf("%.300s", o.Failure)})
+			}
+		}
+	}
+	slices.SortFunc(c.Outboxes, func(a, b admin.OutboxFailure) int { return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.ID, b.ID)) })
+	c.Outboxes = c.Outboxes[:min(len(c.Outboxes), outboxesReported)]
 	return c
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
@@ -22,6 +23,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
+	"innkeeper/transport/outbox"
 )
 
 // Config holds the components that a Monitor reads.
@@ -44,6 +46,8 @@ type Monitor struct {
 	Overview *overview.Service
 	// Relay passes requests of the admin API to other nodes.
 	Relay *admin.Relay
+	// Outboxes is set when the outboxes exist, which may be after other nodes have begun to ask for figures.
+	Outboxes atomic.Pointer[outbox.Set]
 
 	env *component.Env
 	cfg Config
