@@ -144,6 +144,20 @@ test('the Connections page finds a client on all nodes and disconnects it', asyn
   await row('Connections', 'ann').first().waitFor();
 });
 
+test('disconnecting a connection without a user leaves the other ones open', async () => {
+  const [chosen, ...others] = [1, 1, 2].map((node) => cluster.realtime(node).connection);
+  await Promise.all([chosen, ...others].map((connection) => connection.whenState('connected')));
+  const ids = others.map((connection) => connection.id), failed = chosen.once('failed');
+  await open('connections');
+  await page.getByText('5 connections.', { exact: true }).waitFor();
+  await row('Connections', chosen.id).getByRole('button', { name: 'Disconnect' }).click();
+  await page.getByRole('dialog', { name: `Close connection ${chosen.id} in app demo?` }).getByRole('button', { name: 'Close' }).click();
+  await page.getByText('Closed 1 connection.').waitFor();
+  await failed;
+  await page.getByText('4 connections.', { exact: true }).waitFor();
+  assert.deepEqual(others.map((connection) => connection.state === 'connected' && connection.id), ids);
+});
+
 test('stored messages are totaled over all nodes', async () => {
   await control('POST', 'apps/demo/namespaces', { id: 'kept', persist: '1h' });
   await cluster.rest(0).channels.get('kept:a').publish('n', 'x');

@@ -46,6 +46,13 @@ var mutants = []bug{
 		run:  "TestRowsKeepTheirOrderThroughFailures", in: "./transport/outbox", says: "want [",
 	},
 	{
+		name: "the debug console shows a credential that identifies no app",
+		file: "transport/console/entry.go",
+		old:  `maskQuoted(c.Cause)`,
+		new:  `e.Cause`,
+		run:  "TestEntriesAreBounded", in: "./transport/console", says: "a-secret-by-mistake",
+	},
+	{
 		name: "an outbox has two rows of a channel in flight",
 		file: "transport/outbox/pipeline.go",
 		old:  ` || l.busy[channel]`,
