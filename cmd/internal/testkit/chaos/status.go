@@ -36,6 +36,9 @@ var symptoms = map[kind][]string{
 	restoreAll: headless, midPublish: headless, downgrade: stopped,
 
 	burst: {"node_overloaded", "link_slow"}, readStorm: {"node_overloaded", "link_slow"}, burstKill: absent,
+
+	freezeAll: append([]string{"cpu_starved", "no_lease"}, headless...), memoryFull: {"app_out_of_memory"}, gatewayKill: stopped,
+	workerKill: {"workers_lacking"}, workerPause: {"workers_lacking"},
 }
 
 // health asks a node what innkeeper status shows.

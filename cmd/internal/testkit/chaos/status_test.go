@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -8,7 +9,7 @@ import (
 )
 
 func TestEveryFaultHasSymptoms(t *testing.T) {
-	kinds := slices.Concat(nodeFaultKinds, overloadKinds)
+	kinds := slices.Concat(nodeFaultKinds, overloadKinds, slices.Collect(maps.Keys(scenarioFaults)))
 	for _, trait := range traits {
 		kinds = append(kinds, trait.kind)
 	}

@@ -84,6 +84,9 @@ func statusMain(bin string, args []string) int {
 
 // checkStatusOf injects one fault into a new cluster. The status must be healthy before it, name it, and be healthy after it.
 func checkStatusOf(ctx context.Context, pl plan, f fault) (said string, err error) {
+	if inject := scenarioFaults[f.kind]; inject != nil {
+		return checkScenarioFault(ctx, pl, f.kind, inject)
+	}
 	if f.offset != 0 {
 		pl.bin, err = buildSkewed(ctx, filepath.Dir(pl.dir))
 	} else if f.release != "" {
