@@ -11,7 +11,8 @@ const (
 	channelCost = 400
 	historyCost = 350
 	streamCost  = 150
-	recordCost  = 200 // of a delivery with an offset
+	recordCost  = 220 // of a delivery with an offset
+	packedCost  = 75  // of the same, packed
 	knownIDCost = 90
 	keyCost     = 500
 	// packedSaving is how much smaller than its estimate a packed entry is.
@@ -63,11 +64,15 @@ func (h *history) size() int {
 		return 0
 	}
 	n := h.bytes
-	if len(h.entries) > 0 && h.entries[0].isPacked() {
+	if len(h.entries) > 0 && h.entries[max(h.shown-1, 0)/2].isPacked() {
 		n -= packedSaving * h.shown
 	}
 	if st := h.stream; st != nil {
-		n = max(n, st.bytes) + streamCost + recordCost*len(st.log) + keyCost*len(st.keys) // the log shares its deliveries with the entries
+		logBytes, perRecord := st.bytes, recordCost
+		if len(st.log) > 0 && st.log[len(st.log)/2].packed != "" {
+			logBytes, perRecord = st.bytes-packedSaving*len(st.log), packedCost
+		}
+		n = max(n, logBytes) + streamCost + perRecord*len(st.log) + keyCost*len(st.keys) // the log shares its deliveries with the entries
 		if len(h.entries) == 0 {
 			n += entryCost // the tip
 		}

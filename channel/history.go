@@ -207,10 +207,10 @@ func (h *history) cut(after Stamp) {
 
 // drop forgets the first n entries.
 func (h *history) drop(n int) {
+	h.stream.left(h.entries[:n])
 	for i := range n {
 		e := &h.entries[i]
 		h.outlive(e, h.first+uint64(n))
-		h.stream.left(e)
 		h.bytes -= e.size
 		if h.index != nil && h.index[e.key] == h.first+uint64(i) {
 			delete(h.index, e.key)

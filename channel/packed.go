@@ -9,11 +9,14 @@ import (
 
 // The structs of a Delivery with one small message take more memory than its data, and the garbage collector has to scan them. So a
 // history packs plain messages into one string each once they have been delivered. The kept field of a packed entry is a header that it
-// shares with its neighbors: a Delivery with only App, Name and a Serial of the same series.
+// shares with its neighbors: a Delivery with only App, Name, a Serial of the same series, and in a stream the Epoch and the constant
+// fields of the Mark. The stream's log shares the header and the string with the entry.
 //
 // The encoding is never sent or stored. It is a sequence of varints and length-prefixed strings:
 //
-//	ID, length of ConnID if it is a prefix of ID or else 0, ConnID otherwise, TimeMs and Prev relative to the stamp, messages to the end
+//	ID, length of ConnID if it is a prefix of ID or else 0, ConnID otherwise, TimeMs and Prev relative to the stamp,
+//	if the header has a Mark: Top, Offset and Floor relative to it, ExpiresMs and ForgetMs relative to the stamp, Version, Key,
+//	messages to the end
 
 // packMaxBytes is the estimated size above which a delivery is not worth copying.
 const packMaxBytes = 4 << 10
@@ -27,7 +30,11 @@ func (h *history) pack() {
 		if i > 0 && h.entries[i-1].isPacked() {
 			header = h.entries[i-1].kept
 		}
-		h.entries[i].pack(header)
+		e := &h.entries[i]
+		d := e.kept
+		if e.pack(header); d.Offset > 0 && e.isPacked() {
+			h.stream.share(d, e)
+		}
 	}
 	h.packTo = end
 }
@@ -42,8 +49,11 @@ func (e *entry) pack(header *frame.Delivery) {
 	if !isPosition(d.Prev, prev) {
 		return
 	}
-	if header == nil || header.App != d.App || header.Name != d.Name || header.Serial[positionBytes:] != d.Serial[positionBytes:] {
-		header = &frame.Delivery{App: d.App, Name: d.Name, Serial: d.Serial}
+	if header == nil || !fits(header, d) {
+		header = &frame.Delivery{App: d.App, Name: d.Name, Serial: d.Serial, Epoch: d.Epoch}
+		if d.Mark != nil {
+			header.Mark = &frame.Mark{VersionEpoch: d.Mark.VersionEpoch, Durable: d.Mark.Durable}
+		}
 	}
 	var space [512]byte
 	b := appendText(space[:0], d.ID)
@@ -54,6 +64,14 @@ func (e *entry) pack(header *frame.Delivery) {
 	}
 	b = binary.AppendUvarint(b, uint64(e.stamp.ms()-d.TimeMs))
 	b = binary.AppendUvarint(b, e.stamp.at-prev.at)
+	if m := d.Mark; m != nil {
+		for _, n := range [...]uint64{
+			m.Top, m.Top - d.Offset, m.Top - m.Floor, uint64(m.ExpiresMs - e.stamp.ms()), uint64(m.ForgetMs - e.stamp.ms()), m.Version,
+		} {
+			b = binary.AppendUvarint(b, n)
+		}
+		b = appendText(b, m.Key)
+	}
 	for i := range d.Messages {
 		m := &d.Messages[i]
 		b = appendText(appendText(appendText(appendText(b, m.ID), m.Name), m.ClientID), m.Encoding)
@@ -62,14 +80,21 @@ func (e *entry) pack(header *frame.Delivery) {
 	e.kept, e.packed = header, string(b)
 }
 
-// isPlain reports whether the encoding covers all that a delivery has. A stream refers to its deliveries, so packing them would gain nothing.
+// fits reports whether a header has the constant fields of a delivery.
+func fits(header, d *frame.Delivery) bool {
+	a, b := header.Mark, d.Mark
+	return header.App == d.App && header.Name == d.Name && header.Serial[positionBytes:] == d.Serial[positionBytes:] && header.Epoch == d.Epoch &&
+		(a == nil) == (b == nil) && (a == nil || a.VersionEpoch == b.VersionEpoch && a.Durable == b.Durable)
+}
+
+// isPlain reports whether the encoding covers all that a delivery has.
 func isPlain(d *frame.Delivery) bool {
 	for i := range d.Messages {
 		if d.Messages[i].Edit != nil {
 			return false
 		}
 	}
-	return len(d.Messages) > 0 && d.Presence == nil && d.Trace == nil && d.Mark == nil && d.Offset == 0 && d.Epoch == "" && d.Exclude == "" &&
+	return len(d.Messages) > 0 && d.Presence == nil && d.Trace == nil && (d.Mark != nil || d.Offset == 0) && !isRetained(d) && d.Exclude == "" &&
 		len(d.Serial) > positionBytes && d.Serial[positionBytes] == '@'
 }
 
@@ -133,10 +158,17 @@ func (e *entry) delivery() *frame.Delivery {
 		return e.kept
 	}
 	_, series, _ := strings.Cut(e.kept.Serial, "@")
-	d, u := &frame.Delivery{App: e.kept.App, Name: e.kept.Name, Serial: e.stamp.serial(series)}, unpacker(e.packed)
+	d, u := &frame.Delivery{App: e.kept.App, Name: e.kept.Name, Serial: e.stamp.serial(series), Epoch: e.kept.Epoch}, unpacker(e.packed)
 	d.ID, d.ConnID = u.ids()
 	d.TimeMs = e.stamp.ms() - int64(u.number())
 	d.Prev = Stamp{e.stamp.at - u.number()}.position()
+	if e.kept.Mark != nil {
+		m := *e.kept.Mark
+		m.Top = u.number()
+		d.Offset, m.Floor = m.Top-u.number(), m.Top-u.number()
+		m.ExpiresMs, m.ForgetMs = e.stamp.ms()+int64(u.number()), e.stamp.ms()+int64(u.number())
+		m.Version, m.Key, d.Mark = u.number(), u.text(), &m
+	}
 	for u != "" {
 		d.Messages = append(d.Messages, frame.Message{
 			ID: u.text(), Name: u.text(), ClientID: u.text(), Encoding: u.text(), Kind: frame.DataKind(u.number()), Data: u.bytes(), Extras: u.bytes(),

@@ -33,6 +33,10 @@ func TestHistoryReturnsWhatItPacked(t *testing.T) {
 					Kind: frame.DataKind(rapid.IntRange(0, 2).Draw(t, "kind")), Data: data.Draw(t, "data"), Extras: data.Draw(t, "extras"),
 				})
 			}
+			if d.Epoch = rapid.SampledFrom([]string{"", "one", "two"}).Draw(t, "epoch"); rapid.Bool().Draw(t, "marked") {
+				d.Offset, d.Mark = rapid.Uint64().Draw(t, "offset"), new(rapid.Make[frame.Mark]().Draw(t, "mark"))
+				d.Mark.Retained = 0
+			}
 			want = append(want, d)
 			h.add(stamp, 1, d)
 			h.shown++

@@ -27,9 +27,9 @@ type stream struct {
 	tip  streamRecord // the latest delivery of the current epoch; zero if there is no epoch
 	base streamRecord // the latest one that has left history.entries
 
-	log     []streamRecord // the deliveries of the current epoch that have offsets
-	bytes   int            // of log
-	largest int            // largeSize of the largest delivery since log was last empty
+	log     []logRecord // the deliveries of the current epoch that have offsets
+	bytes   int         // of log
+	largest int         // largeSize of the largest delivery since log was last empty
 
 	keys  []streamRecord // without messages
 	byKey map[string]streamRecord
@@ -104,6 +104,9 @@ func (h *history) restore(r streamRecord, parts frame.Retained) {
 	if parts&^frame.RetainedKey != 0 && hasState(r.d) {
 		st.advance(r)
 		st.base = r
+		if n := len(st.log); n > 0 && st.log[n-1].stamp == r.stamp {
+			packLast(st.log)
+		}
 	}
 }
 
@@ -120,7 +123,7 @@ func (st *stream) advance(r streamRecord) {
 		if len(st.log) == 0 {
 			st.largest = 0
 		}
-		st.log, st.largest = append(st.log, r), max(st.largest, largeSize(r.d))
+		st.log, st.largest = append(st.log, newLogRecord(r)), max(st.largest, largeSize(r.d))
 		st.bytes += deliverySize(r.d)
 	}
 }
@@ -147,10 +150,15 @@ func (st *stream) removeKey(r *streamRecord) {
 	*r = streamRecord{}
 }
 
-// left notes that a delivery has left the entries. st may be nil.
-func (st *stream) left(e *entry) {
-	if st != nil && st.tip.d != nil && e.delivery().Epoch == st.tip.d.Epoch && st.base.stamp.less(e.stamp) {
-		st.base = streamRecord{e.delivery(), e.stamp}
+// left notes that deliveries are leaving the entries. st may be nil.
+func (st *stream) left(entries []entry) {
+	if st == nil || st.tip.d == nil {
+		return
+	}
+	for i := len(entries) - 1; i >= 0 && st.base.stamp.less(entries[i].stamp); i-- {
+		if e := &entries[i]; e.kept.Epoch == st.tip.d.Epoch {
+			st.base = streamRecord{e.delivery(), e.stamp}
+		}
 	}
 }
 
@@ -175,24 +183,24 @@ func (h *history) truncateStream(after Stamp) {
 	if st.tip = h.lastState(len(h.entries)); st.tip.d == nil {
 		st.endEpoch()
 	}
-	st.setLog(slices.Delete(st.log, firstAfter(st.log, after), len(st.log)))
+	st.setLog(slices.Delete(st.log, logAfter(st.log, after), len(st.log)))
 }
 
 // lastState returns the latest record of the tip's epoch among base and the first n entries, or the zero record.
 func (h *history) lastState(n int) streamRecord {
 	st := h.stream
 	for i := n - 1; i >= 0 && st.base.stamp.less(h.entries[i].stamp); i-- {
-		if e := &h.entries[i]; hasState(e.delivery()) && e.delivery().Epoch == st.tip.d.Epoch {
+		if e := &h.entries[i]; hasState(e.kept) && e.kept.Epoch == st.tip.d.Epoch {
 			return streamRecord{e.delivery(), e.stamp}
 		}
 	}
 	return st.base
 }
 
-func (st *stream) setLog(log []streamRecord) {
+func (st *stream) setLog(log []logRecord) {
 	st.log, st.bytes = log, 0
 	for _, r := range log {
-		st.bytes += deliverySize(r.d)
+		st.bytes += int(r.size)
 	}
 }
 
@@ -213,12 +221,11 @@ func (h *history) expireStream(unixMs int64) {
 		st.base = st.tip // also if the entries were rebuilt from disk without it
 	}
 	for len(st.log) > 0 && !st.base.stamp.less(st.log[0].stamp) {
-		d := st.log[0].d
-		if d.Mark.Top > st.base.d.Mark.Floor && unixMs < st.tip.d.Mark.ExpiresMs && st.bytes <= max(streamBytes, streamLarge*st.largest) {
+		if st.log[0].top > st.base.d.Mark.Floor && unixMs < st.tip.d.Mark.ExpiresMs && st.bytes <= max(streamBytes, streamLarge*st.largest) {
 			break
 		}
-		st.bytes -= deliverySize(d)
-		st.log[0], st.log = streamRecord{}, st.log[1:]
+		st.bytes -= int(st.log[0].size)
+		st.log[0], st.log = logRecord{}, st.log[1:]
 	}
 	if st.idle() && len(st.log) == 0 {
 		st.log = nil
@@ -250,9 +257,13 @@ func (st *stream) forget(f *Forgotten) {
 		return
 	}
 	for i := range st.log {
-		st.log[i].d = f.from(st.log[i].d)
+		r := &st.log[i]
+		d := r.delivery()
+		if left := f.from(d); left != d {
+			r.kept, r.packed, r.size = left, "", uint32(deliverySize(left))
+		}
 	}
-	st.setLog(slices.DeleteFunc(st.log, func(r streamRecord) bool { return r.d.IsEmpty() }))
+	st.setLog(slices.DeleteFunc(st.log, func(r logRecord) bool { return r.packed == "" && r.kept.IsEmpty() }))
 	st.stripEnds()
 }
 
@@ -266,10 +277,13 @@ func (h *history) retained(after Stamp) iter.Seq[*frame.Delivery] {
 		lists := [...]struct {
 			part    frame.Retained
 			records []streamRecord
-		}{{frame.RetainedMessages, st.log}, {frame.RetainedKey, st.keys}, {frame.RetainedState, []streamRecord{st.base}}}
+		}{{frame.RetainedKey, st.keys}, {frame.RetainedState, []streamRecord{st.base}}}
 		for {
 			var next streamRecord
 			var parts frame.Retained
+			if i := logAfter(st.log, after); i < len(st.log) {
+				next, parts = streamRecord{st.log[i].delivery(), st.log[i].stamp}, frame.RetainedMessages
+			}
 			for _, l := range lists {
 				switch i := firstAfter(l.records, after); {
 				case i == len(l.records):

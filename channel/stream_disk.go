@@ -117,11 +117,15 @@ func (s *State) mergeStream(inherited *stream, stored *storedStream) {
 func (st *stream) prepend(stored *storedStream) {
 	first := st.tip.d.Mark.Top + 1
 	if len(st.log) > 0 {
-		first = st.log[0].d.Offset
+		first = st.log[0].offset()
 	}
-	older := slices.DeleteFunc(stored.records, func(r streamRecord) bool {
-		return r.d.Epoch != st.tip.d.Epoch || r.d.Offset == 0 || r.d.IsEmpty() || r.d.Mark.Top >= first
-	})
+	var older []logRecord
+	for _, r := range stored.records {
+		if r.d.Epoch == st.tip.d.Epoch && r.d.Offset > 0 && !r.d.IsEmpty() && r.d.Mark.Top < first {
+			older = append(older, newLogRecord(r))
+			packLast(older)
+		}
+	}
 	if n := len(older); n > 0 && !stored.conflict {
 		st.setLog(append(older, st.log...))
 	}

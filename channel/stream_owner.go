@@ -118,8 +118,10 @@ func published(req uint64, d *frame.Delivery) *frame.Published {
 // publishedAt is the answer to a retry of a publish that has left the entries.
 func (s *State) publishedAt(req uint64, serial string) *frame.Published {
 	if st := s.stream(); st != nil {
-		if i := firstAfter(st.log, parseSerial(serial)); i > 0 && st.log[i-1].d.Serial == serial {
-			return published(req, st.log[i-1].d)
+		if i := logAfter(st.log, parseSerial(serial)); i > 0 {
+			if d := st.log[i-1].delivery(); d.Serial == serial {
+				return published(req, d)
+			}
 		}
 	}
 	return &frame.Published{Req: req, Serial: serial}
@@ -206,7 +208,7 @@ func (s *State) scheduleStream(now Moment) {
 type streamView struct {
 	epoch      string // empty if there is no stream
 	floor, top uint64
-	log        []streamRecord // the deliveries with those offsets, as far as they are kept
+	log        []logRecord // the deliveries with those offsets, as far as they are kept
 }
 
 func (s *State) viewStream(now Moment) (v streamView) {
@@ -226,12 +228,12 @@ func (s *State) viewStream(now Moment) (v streamView) {
 }
 
 // between returns the records that have an offset above after and up to until.
-func between(log []streamRecord, after, until uint64) []streamRecord {
+func between(log []logRecord, after, until uint64) []logRecord {
 	if after >= until {
 		return nil
 	}
-	log = log[sort.Search(len(log), func(i int) bool { return log[i].d.Mark.Top > after }):]
-	return log[:sort.Search(len(log), func(i int) bool { return log[i].d.Offset > until })]
+	log = log[sort.Search(len(log), func(i int) bool { return log[i].top > after }):]
+	return log[:sort.Search(len(log), func(i int) bool { return log[i].offset() > until })]
 }
 
 // hasAllAfter reports whether no message after an offset is missing.
@@ -240,10 +242,10 @@ func (v streamView) hasAllAfter(offset uint64) bool {
 		return false
 	}
 	for _, r := range between(v.log, offset, v.top) {
-		if r.d.Offset > offset+1 {
+		if r.offset() > offset+1 {
 			return false
 		}
-		offset = r.d.Mark.Top
+		offset = r.top
 	}
 	return offset == v.top
 }
@@ -276,21 +278,21 @@ func (v streamView) query(q *frame.OffsetQuery) *frame.HistoryResult {
 	if q.Limit == 0 {
 		room = 0
 	}
-	order := slices.All[[]streamRecord]
+	order := slices.All[[]logRecord]
 	if q.Reverse {
-		order = slices.Backward[[]streamRecord]
+		order = slices.Backward[[]logRecord]
 	}
 	for _, record := range order(between(v.log, after, until)) {
 		if r.More = room == 0 || bytes >= resultBytes; r.More {
 			break
 		}
-		first, last := max(record.d.Offset, after+1), min(record.d.Mark.Top, until)
+		first, last := max(record.offset(), after+1), min(record.top, until)
 		if r.More = last-first >= room; r.More && q.Reverse {
 			first = last - room + 1
 		} else if r.More {
 			last = first + room - 1
 		}
-		d := *record.d
+		d := *record.delivery()
 		d.Messages, d.Offset = d.Messages[first-d.Offset:last-d.Offset+1], first
 		r.Deliveries = append(r.Deliveries, &d)
 		if room, bytes = room-uint64(len(d.Messages)), bytes+deliverySize(&d); r.More {
@@ -306,7 +308,7 @@ func (s *State) beforeEntries(now Moment) (list []entry) {
 		if oldest := s.past.oldest(); oldest != (Stamp{}) && !r.stamp.less(oldest) {
 			break
 		}
-		list = append(list, entry{kept: r.d, stamp: r.stamp, size: deliverySize(r.d)})
+		list = append(list, r.entry())
 	}
 	return list
 }
