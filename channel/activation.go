@@ -153,6 +153,9 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	}
 	effects = a.state.tracker.holdAcks(effects)
 	a.state.trim()
+	if expedite := t.partition.host.cfg.Expedite; expedite != nil && a.state.phase == vacating && a.state.isHeld() {
+		expedite()
+	}
 	if !a.retired {
 		a.charge(a.state.footprint())
 	}

@@ -68,6 +68,8 @@ type Lease interface{ Held() bool }
 type HostConfig struct {
 	Log      Log
 	Gateways Gateways
+	// Expedite is called when a subscriber waits for a Vacate, which the Log may be delaying. It must not block. Optional.
+	Expedite func()
 	// Multicaster sends deliveries in place of Gateways. Optional.
 	Multicaster Multicaster
 	// Members yields the channel members that the log has for a partition. It is called when Log.Occupied is. Optional.

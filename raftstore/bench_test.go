@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -180,4 +181,52 @@ func heap() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
+}
+
+// BenchmarkBareCommit commits empty commands at a steady rate on three stores in this process, with real sockets and disks. It has no
+// clients, forwarding or webhooks, so it is the least that an event can cost. The CPU is that of all three, without their idle cost.
+func BenchmarkBareCommit(b *testing.B) {
+	var stores []*Store
+	var servers []Server
+	for range 3 {
+		disk, err := OpenDir(b.TempDir())
+		must(b, err)
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		must(b, err)
+		s, err := Open(Config{Disk: disk, Listener: l, VoterWait: time.Millisecond, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}})
+		must(b, err)
+		defer s.Close()
+		stores, servers = append(stores, s), append(servers, Server{disk.NodeID(), l.Addr().String()})
+	}
+	leader := stores[0]
+	must(b, leader.Bootstrap("bench-cluster", 8, servers))
+	for leader.View().ClusterID == "" {
+		<-leader.Changed()
+	}
+	time.Sleep(2 * time.Second)
+	before := cpuTime()
+	time.Sleep(3 * time.Second)
+	idle := (cpuTime() - before).Seconds() / 3
+	for _, rate := range []int{30, 300} {
+		b.Run(fmt.Sprintf("%d per second", rate), func(b *testing.B) {
+			tick := time.NewTicker(time.Second / time.Duration(rate))
+			defer tick.Stop()
+			var took []time.Duration
+			before := cpuTime()
+			for b.Loop() {
+				<-tick.C
+				began := time.Now()
+				_, err := leader.apply(b.Context(), cmdNoop.head(nil))
+				must(b, err)
+				took = append(took, time.Since(began))
+			}
+			slices.Sort(took)
+			b.ReportMetric(((cpuTime()-before).Seconds()-idle*b.Elapsed().Seconds())*1000/float64(b.N), "cpu-ms/commit")
+			b.ReportMetric(took[len(took)/2].Seconds()*1000, "p50-ms")
+			b.ReportMetric(100*idle, "idle-%")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
 }

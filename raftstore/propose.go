@@ -22,6 +22,10 @@ func (s *Store) Propose(part uint32, epoch uint64, t Transition, done func(error
 	s.proposer.propose(part, epoch, t, done)
 }
 
+// Expedite sends the proposed transitions without delay. On a busy node, those that no client waits for are otherwise held for some
+// milliseconds, so that they can share a commit.
+func (s *Store) Expedite() { s.proposer.expedite() }
+
 // HandleForward answers what another node's Forwarder carried here. A node that does not lead answers who does, as far
 // as it knows, in the payload it returns; the error is for payloads that no version of this room has sent. The payload
 // is kept for a while after the return: do not write to it.

@@ -13,6 +13,12 @@ const (
 	batchBytes   = 64 << 10 // a batch is closed when it reaches this
 	backoffFirst = 10 * time.Millisecond
 	backoffMax   = 200 * time.Millisecond
+
+	// shareDelay is how long transitions that no client waits for may wait for a commit to share. They wait only if the node had an
+	// urgent one within shareWindow, because otherwise none is likely to come.
+	shareDelay  = 50 * time.Millisecond
+	shareWindow = 500 * time.Millisecond
+	shareItems  = 64 // in one partition are worth a commit
 )
 
 // proposer is the owner's side: it queues transitions, makes one record of everything that waits in a partition, and
@@ -43,6 +49,10 @@ type proposer struct {
 	abort  func()            // ends the call in flight
 	sentTo string            // node id that the call in flight goes to
 	closed bool
+
+	urgent     bool      // the next batch must not wait
+	lastUrgent time.Time // when an urgent batch was last taken
+	due        time.Time // of the next batch; zero while nothing is queued
 }
 
 // queue is what waits in one partition for one epoch.
@@ -103,8 +113,16 @@ func (p *proposer) propose(part uint32, epoch uint64, t Transition, done func(er
 	q.items = append(q.items, item{t, done})
 	p.stats.pending.Add(1)
 	p.enqueue(part, q)
+	p.urgent = p.urgent || t.Kind.awaited() || len(q.items) >= shareItems
+	first := p.due.IsZero()
+	if first {
+		p.due = time.Now().Add(shareDelay)
+	}
+	wake := first || p.urgent
 	p.mu.Unlock()
-	nudge(p.wake)
+	if wake {
+		nudge(p.wake)
+	}
 	if len(over) > 0 {
 		p.spawn(func() { p.finish(over, ErrEpochOver) })
 	}
@@ -153,13 +171,19 @@ func (p *proposer) finish(items []item, err error) {
 
 // run sends until ctx ends, and then tells everybody ErrClosed.
 func (p *proposer) run(ctx context.Context) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
 	for ctx.Err() == nil {
-		if drafts := p.take(); len(drafts) > 0 {
+		timer.Stop()
+		if delay := p.delay(time.Now()); delay > 0 {
+			timer.Reset(delay)
+		} else if drafts := p.take(); len(drafts) > 0 {
 			p.commit(ctx, drafts)
 			continue
 		}
 		select {
 		case <-p.wake:
+		case <-timer.C:
 		case <-ctx.Done():
 		}
 	}
@@ -171,6 +195,24 @@ func (p *proposer) run(ctx context.Context) {
 	for _, q := range parts {
 		p.finish(q.items, ErrClosed)
 	}
+}
+
+// delay returns how long the next batch should wait for more transitions.
+func (p *proposer) delay(now time.Time) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.urgent || p.due.IsZero() || now.Sub(p.lastUrgent) > shareWindow {
+		return 0
+	}
+	return p.due.Sub(now)
+}
+
+// expedite ends the wait of the next batch.
+func (p *proposer) expedite() {
+	p.mu.Lock()
+	p.urgent = true
+	p.mu.Unlock()
+	nudge(p.wake)
 }
 
 // take makes a batch: one record of what waits in each partition, up to the size of a batch.
@@ -203,6 +245,12 @@ func (p *proposer) take() []draft {
 		} else {
 			q.items = nil // the draft keeps the array
 		}
+	}
+	if len(drafts) > 0 && p.urgent {
+		p.urgent, p.lastUrgent = len(p.ready) > 0, time.Now()
+	}
+	if len(p.ready) == 0 {
+		p.due = time.Time{}
 	}
 	return drafts
 }
@@ -305,6 +353,7 @@ func (p *proposer) resync(d draft, n uint64) bool {
 	}
 	q.n = n
 	q.items = append(d.items, q.items...)
+	p.urgent = true
 	p.enqueue(d.part, q)
 	return true
 }

@@ -93,6 +93,9 @@ const (
 // known reports whether channels of this version have the kind.
 func (k Kind) known() bool { return k >= Occupied && k <= Closed || k.hasMemberKey() }
 
+// awaited reports whether a client's request is answered only after the transition is committed.
+func (k Kind) awaited() bool { return k == Occupied || k == MemberAdded }
+
 // ends reports whether a transition of this kind ends what one of another kind began.
 func (k Kind) ends() bool {
 	return k == Vacated || k == Closed || k == MemberRemoved || k == RegionInactive

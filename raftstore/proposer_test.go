@@ -1,0 +1,44 @@
+package raftstore
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestTransitionsThatNobodyAwaitsShareACommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, nil)
+		defer c.close()
+		c.own(func(uint32) string { return "n0" })
+		_, s := c.leader()
+		var p proposals
+		expect := func(about string, commits uint64, delay time.Duration, propose func()) {
+			t.Helper()
+			before, began := s.Stats().Commits.Count, time.Now()
+			propose()
+			p.wait(t)
+			if n, took := s.Stats().Commits.Count-before, time.Since(began); n != commits || took != delay {
+				t.Errorf("%s: %d commits after %v, want %d after %v", about, n, took, commits, delay)
+			}
+		}
+		expect("occupied", 1, 0, func() { p.propose(s, Occupied, "a") })
+		expect("vacated before occupied", 1, shareDelay/2, func() {
+			p.propose(s, Vacated, "a")
+			time.Sleep(shareDelay / 2)
+			p.propose(s, Occupied, "b")
+		})
+		expect("vacated and closed", 1, shareDelay, func() {
+			p.propose(s, Vacated, "b")
+			time.Sleep(shareDelay / 2)
+			p.propose(s, Closed, "b")
+		})
+		expect("vacated while a subscriber waits", 1, 0, func() {
+			p.propose(s, Vacated, "c")
+			synctest.Wait()
+			s.Expedite()
+		})
+		time.Sleep(2 * shareWindow)
+		expect("vacated on a quiet node", 1, 0, func() { p.propose(s, Vacated, "d") })
+	})
+}
