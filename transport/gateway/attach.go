@@ -91,10 +91,7 @@ func (c *Conn) Attach(req AttachRequest) {
 	if !c.requireLogin() {
 		return
 	}
-	wanted := subscription{modes: req.Modes, noEcho: req.NoEcho, options: req.Options}
-	if IsMeta(req.Channel) || req.Options != nil && req.Options.Filter != nil {
-		wanted.modes &= frame.ModeSubscribe
-	}
+	wanted := req.wanted()
 	a := c.attachments.find(req.Name)
 	granted, err := c.authorizeAttach(&req, wanted, a == nil)
 	if err != nil {
@@ -120,6 +117,43 @@ func (c *Conn) Attach(req AttachRequest) {
 	c.g.hub.push(a.hash, func(s *shard) { s.attacher.attach(a, update) })
 }
 
+func (req *AttachRequest) wanted() subscription {
+	s := subscription{modes: req.Modes, noEcho: req.NoEcho, options: req.Options}
+	if IsMeta(req.Channel) || req.Options != nil && req.Options.Filter != nil {
+		s.modes &= frame.ModeSubscribe
+	}
+	return s
+}
+
+// screenAttaches checks the attachments of a login before any is made. One refusal ends such a connection, so the other channels must not
+// become occupied. It returns all requests, or only the first refused one, with the reason in Invalid.
+func screenAttaches(c *Conn, requests []AttachRequest) []AttachRequest {
+	if len(requests) < 2 {
+		return requests
+	}
+	counted := map[string]bool{}
+	for _, req := range requests {
+		wanted := req.wanted()
+		_, err := c.authorizeAttach(&req, wanted, false)
+		if err == nil && !wanted.hidden() {
+			counted[req.Name] = true
+			if limit := cmp.Or(req.MaxChannels, c.g.cfg.MaxChannels); len(counted) > limit {
+				err = errTooManyChannels(limit)
+			}
+		}
+		if err != nil {
+			req.Invalid = err
+			return []AttachRequest{req}
+		}
+	}
+	return requests
+}
+
+func errTooManyChannels(limit int) *errcode.Error {
+	return errcode.Errorf(errcode.TooManyChannels,
+		"a connection can attach to at most %d channels (channels.per_connection); detach from some, or use another connection", limit)
+}
+
 func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bool) (granted subscription, err *errcode.Error) {
 	id := c.Identity()
 	if req.Invalid != nil {
@@ -138,8 +172,7 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 	case req.Options != nil && req.Options.Occupancy && !ops.Has(auth.ChannelMetadata):
 		return granted, auth.Denied(auth.ChannelMetadata, resource)
 	case isNew && !wanted.hidden() && !c.attachments.makeRoom(maxChannels):
-		return granted, errcode.Errorf(errcode.TooManyChannels,
-			"a connection can attach to at most %d channels (channels.per_connection); detach from some, or use another connection", maxChannels)
+		return granted, errTooManyChannels(maxChannels)
 	}
 	return granted, admitEntrant(c, granted.member())
 }

@@ -69,11 +69,12 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 	}
 	c.checkCredentials() // a change since the authentication is seen here or by CredentialsChanged
 	g.announcer.connectionOpened(c, r)
+	attaches := screenAttaches(c, l.Attach)
 	if gather {
-		return gatherAttaches(c, l.Attach, accepted)
+		return gatherAttaches(c, attaches, accepted)
 	}
-	for i := range l.Attach {
-		c.Attach(l.Attach[i])
+	for _, req := range attaches {
+		c.Attach(req)
 	}
 	return true
 }

@@ -2,15 +2,19 @@ package eventstream
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 )
 
@@ -95,5 +99,44 @@ func TestConnectionsAreUsedAgain(t *testing.T) {
 	}
 	if !reused {
 		t.Error("the second request has a connection of its own")
+	}
+}
+
+// countingOwner counts registrations, and confirms none.
+type countingOwner struct{ registrations atomic.Int32 }
+
+func (o *countingOwner) ToOwner(_ uint32, _ gateway.Route, m frame.ToOwner) bool {
+	if _, ok := m.(*frame.Register); ok {
+		o.registrations.Add(1)
+	}
+	return true
+}
+
+func TestRefusedStreamAttachesNothing(t *testing.T) {
+	capability, err := auth.ParseCapabilityJSON(`{"ok:*":["subscribe"]}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for channels, code := range map[string]int{
+		"ok:a,ok:b,ok:c":                  errcode.TooManyChannels,
+		"ok:a,other":                      errcode.NoCapability,
+		"ok:a,[%3Foccupancy=metrics]ok:b": errcode.NoCapability,
+		"ok:a,[meta]unknown":              errcode.BadChannelName,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o := new(countingOwner)
+			keys := auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: capability}})
+			g := gateway.New(gateway.Config{Owners: o, Auth: keys, Partitions: 1, MaxChannels: 2})
+			defer g.Close()
+			g.Routed(0, gateway.Route{Node: "n1", Epoch: 1})
+			w := httptest.NewRecorder()
+			New(Config{Gateway: g, Refuse: func(w http.ResponseWriter, _ *http.Request, err *errcode.Error) {
+				fmt.Fprint(w, err.Code)
+			}}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/sse?key=demo.root:secret&channels="+channels, nil))
+			synctest.Wait()
+			if n := o.registrations.Load(); n != 0 || w.Body.String() != fmt.Sprint(code) {
+				t.Errorf("%s: got %q and %d registrations, want code %d and none", channels, w.Body, n, code)
+			}
+		})
 	}
 }
