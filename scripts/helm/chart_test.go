@@ -361,7 +361,7 @@ func TestServesUntilLoadBalancersNotice(t *testing.T) {
 // TestDisruptionsLeaveAMajority also lets single nodes be evicted, or machines could never be drained.
 func TestDisruptionsLeaveAMajority(t *testing.T) {
 	for values, want := range map[string]int{
-		"replicas: 1": 1, "replicas: 2": 1, "replicas: 3": 1, "replicas: 4": 1, "replicas: 5": 2, "replicas: 7": 3,
+		"replicas: 1": 1, "replicas: 2": 1, "replicas: 3": 1, "replicas: 4": 1, "replicas: 5": 2, "replicas: 7": 2, "replicas: 9": 2,
 		"{replicas: 5, persistence: {enabled: false}}": 1,
 	} {
 		m := release{name: "innkeeper"}.install(t, values)
