@@ -25,6 +25,9 @@ type Settings struct {
 	Mutable               bool          // messages may be changed and annotated
 	Persist               Persist       // publishes are kept on disk as well
 	Stream                Stream        // messages get offsets, and the latest ones are kept; it needs a Retention above 0
+
+	// A namespace or a limit has set VacateDelay or MembersMax, so a dialect's default does not replace it.
+	VacateDelaySet, MembersMaxSet bool
 }
 
 // Stream configures a channel's stream: its messages, numbered by offset within an epoch. The channel has one if Size and TTL are above 0.

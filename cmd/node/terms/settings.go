@@ -26,10 +26,10 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 	of := func(n authority.Namespace) channel.Settings {
 		s := general
 		if n.VacatedDelay != nil {
-			s.VacateDelay = *n.VacatedDelay
+			s.VacateDelay, s.VacateDelaySet = *n.VacatedDelay, true
 		}
 		if n.PresenceMembers != nil {
-			s.MembersMax = *n.PresenceMembers
+			s.MembersMax, s.MembersMaxSet = *n.PresenceMembers, true
 		}
 		s.OccupiedByConnections, s.Mutable = n.OccupiedByConnections, n.Mutable
 		s.Persist = Persist(n)
@@ -65,8 +65,8 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 			s.Mutable = true // Chat SDKs edit, delete and react in any room
 		}
 		members, rate := limited(app)
-		if s.MessageRate = rate; members > 0 && (s.MembersMax > members || s.MembersMax == general.MembersMax) {
-			s.MembersMax = members
+		if s.MessageRate = rate; members > 0 && (s.MembersMax > members || !s.MembersMaxSet) {
+			s.MembersMax, s.MembersMaxSet = members, true
 		}
 		s.Lifecycle, s.Taps = lifecycle(app), taps(app, name)
 		if s.Taps&channel.TapOccupancy != 0 && !s.Lifecycle {

@@ -173,14 +173,14 @@ func (a *app) release(successor *app) {
 	}
 }
 
-// ChannelSettings adds what an app's Centrifugo namespace implies to the settings of a channel. general holds the node's defaults: values
-// that a native namespace or a limit has changed take precedence.
-func (s *Server) ChannelSettings(appID, name string, c, general channel.Settings) channel.Settings {
+// ChannelSettings adds what an app's Centrifugo namespace implies to the settings of a channel. Values that a native namespace or a limit
+// has set take precedence.
+func (s *Server) ChannelSettings(appID, name string, c channel.Settings) channel.Settings {
 	a := (*s.apps.Load())[appID]
 	if a == nil || c.Meta {
 		return c
 	}
-	if delay := a.settings.Channel.VacatedEventDelay; delay != nil && c.VacateDelay == general.VacateDelay {
+	if delay := a.settings.Channel.VacatedEventDelay; delay != nil && !c.VacateDelaySet {
 		c.VacateDelay = *delay
 	}
 	o, _, ok := a.settings.ChannelOptions(name)
@@ -191,7 +191,7 @@ func (s *Server) ChannelSettings(appID, name string, c, general channel.Settings
 		c.Stream = channel.Stream{Size: o.HistorySize, TTL: o.HistoryTTL, MetaTTL: o.HistoryMetaTTL}
 		c.Retention = max(c.Retention, time.Minute) // A stream depends on retained messages.
 	}
-	if (o.Presence || o.JoinLeave) && c.MembersMax == general.MembersMax {
+	if (o.Presence || o.JoinLeave) && !c.MembersMaxSet {
 		c.MembersMax = 0 // Every subscriber is a member.
 	}
 	return c

@@ -10,7 +10,6 @@ import (
 	"innkeeper/channel"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/compat"
-	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/liveconfig"
@@ -41,7 +40,7 @@ type Dialects interface {
 	// Apply passes on the apps that have a section for some dialect, or outboxes.
 	Apply([]terms.DialectApp)
 	// ChannelSettings adds the settings of the dialects to those of the namespaces.
-	ChannelSettings(native func(app, name string) channel.Settings, cfg *config.Config) func(app, name string) channel.Settings
+	ChannelSettings(native func(app, name string) channel.Settings) func(app, name string) channel.Settings
 }
 
 // ReconcilerConfig holds the components to which a Reconciler applies changes.

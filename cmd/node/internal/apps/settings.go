@@ -16,7 +16,7 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 		}
 	}
 	native := terms.Settings(*cfg, r.cfg.Catalog.Authority.Namespace, r.cfg.Rules.Tapped, r.cfg.Limits.OfChannel, r.cfg.Rules.Lifecycle.Of)
-	withDialects, store := r.cfg.Dialects.ChannelSettings(native, cfg), r.cfg.View.Store
+	withDialects, store := r.cfg.Dialects.ChannelSettings(native), r.cfg.View.Store
 	r.cfg.Settings.Set(func(app, name string) channel.Settings {
 		s := withDialects(app, name)
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)

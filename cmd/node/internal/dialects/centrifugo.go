@@ -9,7 +9,6 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cluster/tables"
-	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/centrifugo/api"
@@ -52,10 +51,9 @@ func (c *Centrifugo) apply(list []terms.DialectApp) {
 }
 
 // channelSettings adds the history and presence options of Centrifugo namespaces to the settings of channels.
-func (c *Centrifugo) channelSettings(native func(app, name string) channel.Settings, cfg *config.Config) func(app, name string) channel.Settings {
-	general := channel.Settings{VacateDelay: cfg.StateEvents.VacatedDelay, MembersMax: cfg.Channels.PresenceMembers}
+func (c *Centrifugo) channelSettings(native func(app, name string) channel.Settings) func(app, name string) channel.Settings {
 	return func(app, name string) channel.Settings {
-		return c.server.ChannelSettings(app, name, native(app, name), general)
+		return c.server.ChannelSettings(app, name, native(app, name))
 	}
 }
 

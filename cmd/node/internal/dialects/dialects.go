@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"innkeeper/channel"
-	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -61,8 +60,8 @@ func (s *Set) Apply(list []terms.DialectApp) {
 }
 
 // ChannelSettings implements apps.Dialects.
-func (s *Set) ChannelSettings(native func(app, name string) channel.Settings, cfg *config.Config) func(app, name string) channel.Settings {
-	return s.Centrifugo.channelSettings(terms.WithPusher(native, &s.Pusher.apps), cfg)
+func (s *Set) ChannelSettings(native func(app, name string) channel.Settings) func(app, name string) channel.Settings {
+	return s.Centrifugo.channelSettings(terms.WithPusher(native, &s.Pusher.apps))
 }
 
 // Connects reports whether a request opens a client connection in some dialect.

@@ -1,0 +1,34 @@
+package terms
+
+import (
+	"testing"
+
+	"innkeeper/channel"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/auth/authority"
+)
+
+// A namespace's value counts as set even if it equals the node's default.
+func TestNamespaceRepeatsTheDefaults(t *testing.T) {
+	cfg := config.Default()
+	members, delay := cfg.Channels.PresenceMembers, cfg.StateEvents.VacatedDelay
+	cfg.Apps = []config.App{{ID: "demo", Namespaces: []config.Namespace{{ID: "set", PresenceMembers: &members, VacatedDelay: &delay}, {ID: "unset"}}}}
+	for _, c := range []struct {
+		channel              string
+		limit, members       int
+		membersSet, delaySet bool
+	}{
+		{"set:a", 0, members, true, true},
+		{"set:a", members + 1, members, true, true},
+		{"set:a", members - 1, members - 1, true, true},
+		{"unset:a", 0, members, false, false},
+		{"unset:a", members, members, true, false},
+		{"unset:a", members + 1, members + 1, true, false},
+	} {
+		s := Settings(cfg, func(string, string) (authority.Namespace, bool) { return authority.Namespace{}, false },
+			func(string, string) channel.Taps { return 0 }, func(string) (int, int) { return c.limit, 0 }, func(string) bool { return false })("demo", c.channel)
+		if s.MembersMax != c.members || s.MembersMaxSet != c.membersSet || s.VacateDelaySet != c.delaySet {
+			t.Errorf("%+v: got %+v", c, s)
+		}
+	}
+}
