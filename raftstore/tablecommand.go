@@ -15,6 +15,8 @@ type tableChange struct {
 	remove bool
 	was    *uint64 // of a swap: the version of the row that it is to meet, 0 for none
 	as     command // cmdPlanted, or 0 for what the rest says
+
+	uncertain bool // not encoded: an attempt ended without an answer, and may have been applied
 }
 
 const tableIfAbsent byte = 1

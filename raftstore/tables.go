@@ -97,7 +97,8 @@ func (t *tables) change(c *tableChange) tableVerdict {
 		old, there := tb.find(c.Key)
 		switch {
 		case !there && c.remove, there && !c.remove && slices.Equal(old.value, c.Value):
-			return tableVerdict{version: tb.version} // done before, or nothing to do
+			// Done before, or nothing to do. Store.Require must learn that its swap did not raise the level.
+			return tableVerdict{version: tb.version, exists: c.Table == tableVersions && c.Key == keyForce}
 		case there != (*c.was != 0), there && old.version != *c.was:
 			return tableVerdict{version: tb.version, exists: true}
 		}

@@ -163,6 +163,7 @@ func (s *Store) writeTable(ctx context.Context, c *tableChange) (tableVerdict, e
 		if err == nil {
 			return v, s.WaitTable(ctx, c.Table, v.version)
 		}
+		c.uncertain = c.uncertain || errors.Is(err, ErrUnknownOutcome)
 		if errors.Is(err, ErrClosed) && s.ctx.Err() != nil {
 			return tableVerdict{}, ErrClosed
 		}

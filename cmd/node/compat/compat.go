@@ -197,7 +197,6 @@ func (g *Gate) raise(ctx context.Context, log Log, f Feature, logger *slog.Logge
 	for warnAt := time.Now().Add(warnAfter); ; {
 		err := log.Require(ctx, f.Name, f.Level)
 		if err == nil {
-			logger.Info("feature level raised; nodes of older releases are refused from now on", "feature_level", int(f.Level), "feature", f.Name)
 			return
 		}
 		if _, older := errors.AsType[*raftstore.OlderError](err); older && time.Now().After(warnAt) {

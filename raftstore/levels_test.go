@@ -1,0 +1,47 @@
+package raftstore
+
+import (
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+)
+
+func TestEachRaiseIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log lockedBuffer
+		boots := map[string]string{"n0": "a", "n1": "b", "n2": "c"}
+		c := newTestCluster(t, 3, func(c *Config) {
+			id := c.Disk.NodeID()
+			c.Boot, c.Logger = boots[id], slog.New(slog.NewTextHandler(&log, nil)).With("by", id)
+		})
+		defer c.close()
+		c.join(boots)
+		for _, s := range c.stores {
+			until(t, "all nodes announce their level", func() bool { return s.View().ClusterID != "" && s.Understood("it", Level4) == nil })
+		}
+		require := func(s *Store, what string, level Level) {
+			if err := s.Require(t.Context(), what, level); err != nil {
+				t.Error(err)
+			}
+		}
+		follower := "n0"
+		if leader, _ := c.leader(); leader == follower {
+			follower = "n1"
+		}
+		require(c.stores[follower], "first", Level3)
+		var all sync.WaitGroup
+		for _, s := range c.stores {
+			all.Go(func() { require(s, "second", Level4) })
+		}
+		all.Wait()
+
+		log.mu.Lock()
+		text := log.b.String()
+		log.mu.Unlock()
+		if strings.Count(text, "feature level raised") != 2 || !log.has("by="+follower+" feature_level=3 feature=first") || !log.has("feature_level=4 feature=second") {
+			t.Errorf("want one line for each raise, got:\n%s", text)
+		}
+	})
+}
