@@ -376,7 +376,7 @@ cluster:
   survive: zone
   # Region that runs the leader and owns all partitions while it has a live node.
   # preferred_region: eu-west-1
-  # Raise the feature level once all nodes support it. This rules out a rollback (docs/operate/upgrades.md#finish-an-upgrade).
+  # Raise the feature level once all nodes support it. This rules out a rollback (docs/operate/upgrading.md#finish-an-upgrade).
   # feature_level: 4
   # Expected cluster ID. The node refuses a data directory from any other cluster.
   # id: …

@@ -81,7 +81,7 @@ func (s *Store) Require(ctx context.Context, what string, need Level) error {
 		value := inForce{need, s.config.Release}.append(nil)
 		change := &tableChange{Put: Put{Table: tableVersions, Key: keyForce, Value: value}, was: &was}
 		v, err := s.writeTable(ctx, change)
-		// Several nodes may try at once, and only one changes the row. If an answer was lost, this node may have been that one.
+		// Several nodes may try concurrently, and only one changes the row. If an answer was lost, this node may have been that one.
 		if v.version != 0 && !v.exists || change.uncertain && s.Level() >= need {
 			s.log.Info("feature level raised; nodes of older releases are refused from now on", "feature_level", int(need), "feature", what)
 		}
