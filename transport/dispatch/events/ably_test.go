@@ -53,7 +53,7 @@ func TestAblyRules(t *testing.T) {
 	for range 4 {
 		select {
 		case <-arrived:
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("not all arrived")
 		}
 	}

@@ -19,6 +19,8 @@ import (
 
 // fakeLog is an EventLog in memory.
 type fakeLog struct {
+	dated bool // new events carry the current time instead of their seq; set before use
+
 	mu      sync.Mutex
 	first   uint64
 	events  []dispatch.Event // events[i].Seq == first+i
@@ -41,8 +43,12 @@ func (l *fakeLog) occupy(channels ...string) uint64 {
 	defer l.mu.Unlock()
 	for _, c := range channels {
 		seq := l.first + uint64(len(l.events))
+		ms := int64(seq)
+		if l.dated {
+			ms = time.Now().UnixMilli()
+		}
 		l.events = append(l.events, dispatch.Event{
-			Seq: seq, ID: fmt.Sprintf("c1-%d", seq), App: "demo", Channel: c, Kind: dispatch.Occupied, TimeMs: int64(seq),
+			Seq: seq, ID: fmt.Sprintf("c1-%d", seq), App: "demo", Channel: c, Kind: dispatch.Occupied, TimeMs: ms,
 		})
 	}
 	close(l.more)

@@ -161,9 +161,11 @@ func TestPositionFollowsEachRequest(t *testing.T) {
 			}
 			return requests == 1 || well
 		}
-		for _, text := range []string{"a", "b", "c", "d", "e"} {
-			w.publish("room", text)
-		}
+		w.together(func() {
+			for _, text := range []string{"a", "b", "c", "d", "e"} {
+				w.publish("room", text)
+			}
+		})
 		rest(50 * time.Millisecond)
 		got := fmt.Sprint(w.texts("/all"))
 		w.mu.Lock()
@@ -190,8 +192,10 @@ func TestTenureEndsAmidATurn(t *testing.T) {
 			w.taps.Over(0, 1)
 			return true
 		}
-		w.publish("room", "a")
-		w.publish("room", "b")
+		w.together(func() {
+			w.publish("room", "a")
+			w.publish("room", "b")
+		})
 		rest(time.Hour)
 		if got := fmt.Sprint(w.texts("/all")); got != "[a]" {
 			t.Errorf("told %v", got)
@@ -211,9 +215,11 @@ func TestSlowTargetsTurnsAreShort(t *testing.T) {
 			time.Sleep(700 * time.Millisecond)
 			return true
 		}
-		for _, text := range []string{"a", "b", "c", "d", "e"} {
-			w.publish("room", text)
-		}
+		w.together(func() {
+			for _, text := range []string{"a", "b", "c", "d", "e"} {
+				w.publish("room", text)
+			}
+		})
 		rest(time.Minute)
 		if got := fmt.Sprint(w.texts("/all")); got != "[a b c d e]" || w.reads != 3 {
 			t.Errorf("told %v, read %d times", got, w.reads)

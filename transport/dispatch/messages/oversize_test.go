@@ -116,11 +116,13 @@ func TestTooLargeAndSoonForgotten(t *testing.T) {
 		defer w.taps.Close()
 		w.taps.cfg.Keeps = func(string, string) time.Duration { return keeps }
 		w.most = 10 << 10
-		w.publish("room", strings.Repeat(".", 20_000))
-		w.publish("room", "behind")
-		w.mu.Lock()
-		w.kept["room"][0].TimeMs = time.Now().UnixMilli()
-		w.mu.Unlock()
+		w.together(func() {
+			w.publish("room", strings.Repeat(".", 20_000))
+			w.publish("room", "behind")
+			w.mu.Lock()
+			w.kept["room"][0].TimeMs = time.Now().UnixMilli()
+			w.mu.Unlock()
+		})
 		rest(keeps * 2 / 3)
 		if got := w.texts("/all"); len(got) != 2 || got[1] != "behind" {
 			t.Errorf("told %q", got)

@@ -16,9 +16,11 @@ func TestTapBatchesThatAreTooLarge(t *testing.T) {
 		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
 		defer w.taps.Close()
 		w.most, w.page = 100<<10, 100
-		for i := range 50 {
-			w.publish("room", fmt.Sprint(i, strings.Repeat(".", 10_000)))
-		}
+		w.together(func() {
+			for i := range 50 {
+				w.publish("room", fmt.Sprint(i, strings.Repeat(".", 10_000)))
+			}
+		})
 		rest(time.Minute)
 		if got := w.texts("/all"); len(got) != 50 || !strings.HasPrefix(got[49], "49.") {
 			t.Errorf("told %d messages", len(got))
@@ -113,9 +115,11 @@ func TestTapBatchesGrowAgain(t *testing.T) {
 		defer w.taps.Close()
 		w.most, w.page = 50<<10, 100
 		publish := func() {
-			for i := range 60 {
-				w.publish("room", fmt.Sprint(i, strings.Repeat(".", 10_000)))
-			}
+			w.together(func() {
+				for i := range 60 {
+					w.publish("room", fmt.Sprint(i, strings.Repeat(".", 10_000)))
+				}
+			})
 			rest(time.Minute)
 		}
 		publish()

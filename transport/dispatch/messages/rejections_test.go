@@ -22,12 +22,14 @@ func TestRefusedMessageHoldsItsChannelAlone(t *testing.T) {
 			defer w.taps.Close()
 			w.bad, w.badAs = "poison", status
 			told := func(text string) bool { return slices.Contains(w.texts("/all"), text) }
-			for i := range 30 {
-				if i == 10 {
-					w.publish("bad", "poison")
+			w.together(func() {
+				for i := range 30 {
+					if i == 10 {
+						w.publish("bad", "poison")
+					}
+					w.publish(fmt.Sprint("room", i), fmt.Sprint("a", i))
 				}
-				w.publish(fmt.Sprint("room", i), fmt.Sprint("a", i))
-			}
+			})
 			rest(2 * time.Second)
 			for i := range 30 {
 				if !told(fmt.Sprint("a", i)) {

@@ -167,6 +167,24 @@ func (w *tapWorld) publish(name string, texts ...string) {
 	w.taps.News(channel.News{Epoch: w.epoch, App: "demo", Name: name, Told: w.told[name], What: channel.TapHistory, Owed: w.owed})
 }
 
+// together runs f while no rule starts a delivery, so the rules see all of its publishes at once. f must not change the rules.
+func (w *tapWorld) together(f func()) {
+	synctest.Wait()
+	lanes := map[*ruleWorker]int{}
+	w.taps.mu.Lock()
+	for _, k := range w.taps.ruleWorkers {
+		lanes[k], k.queue.lanes = k.queue.lanes, 0
+	}
+	w.taps.mu.Unlock()
+	f()
+	w.taps.mu.Lock()
+	defer w.taps.mu.Unlock()
+	for k, n := range lanes {
+		k.queue.lanes = n
+		k.nudge()
+	}
+}
+
 func (w *tapWorld) count(name string, n int32) {
 	w.mu.Lock()
 	w.counts[name] = frame.Counts{n}
