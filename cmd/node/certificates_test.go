@@ -45,9 +45,8 @@ func (r *running) secure(cfg *tls.Config, first string) (c *client, certificate 
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	c = newClient(r.t, raw, buffered, wire.JSON)
 	r.t.Cleanup(func() { below.Close() })
-	raw.SetDeadline(time.Now().Add(patience))
-	c = &client{t: r.t, raw: raw, r: buffered, format: wire.JSON}
 	c.expect(wire.ActionConnected)
 	return c, over.ConnectionState().PeerCertificates[0].Subject.CommonName
 }

@@ -32,10 +32,30 @@ func dial(t *testing.T, addr, query string) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { raw.Close() })
-	raw.SetDeadline(time.Now().Add(patience))
-	c := &client{t: t, raw: raw, r: r}
-	c.format, _ = wire.ParseFormat(values.Get("format"))
+	format, _ := wire.ParseFormat(values.Get("format"))
+	return newClient(t, raw, r, format)
+}
+
+// newClient owns an upgraded connection until the test ends. It sends unsolicited pongs, because the node closes a connection that
+// has been silent for 14 seconds, and a test does not read pings while it waits for something else.
+func newClient(t *testing.T, raw net.Conn, r *bufio.Reader, format wire.Format) *client {
+	c := &client{t: t, raw: raw, r: r, format: format}
+	done := make(chan struct{})
+	t.Cleanup(func() {
+		raw.Close()
+		<-done
+	})
+	go func() {
+		defer close(done)
+		for tick := time.Tick(2 * time.Second); ; {
+			select {
+			case <-tick:
+				c.write(socket.OpPong, nil)
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
 	return c
 }
 
@@ -52,6 +72,7 @@ func (r *running) connect(query string) *client {
 
 // write sends one WebSocket frame as it is given.
 func (c *client) write(op byte, payload []byte) {
+	c.raw.SetWriteDeadline(time.Now().Add(patience))
 	c.raw.Write(socket.AppendClientFrame(nil, op, payload)) // who is cut off reads why
 }
 
@@ -64,31 +85,31 @@ func (c *client) send(payload []byte) {
 	c.write(op, payload)
 }
 
-// read reads one WebSocket frame.
+// read reads the next WebSocket frame that is not a ping.
 func (c *client) read() (op byte, payload []byte, err error) {
-	return socket.Next(c.r)
+	c.raw.SetReadDeadline(time.Now().Add(patience))
+	for {
+		if op, payload, err = socket.Next(c.r); err != nil || op != socket.OpPing {
+			return op, payload, err
+		}
+	}
 }
 
 // next is the next frame of the protocol, whatever it is but a heartbeat.
 func (c *client) next() *wire.ProtocolMessage {
 	c.t.Helper()
-	for {
-		op, payload, err := c.read()
-		if err != nil {
-			c.t.Fatalf("reading: %v", err)
-		}
-		switch op {
-		case socket.OpPing:
-			continue
-		case socket.OpClose:
-			c.t.Fatalf("the server closed the connection: %q", payload)
-		}
-		pm, err := wire.Decode(c.format, payload)
-		if err != nil {
-			c.t.Fatalf("the server sent what cannot be read: %v: %q", err, payload)
-		}
-		return pm
+	op, payload, err := c.read()
+	if err != nil {
+		c.t.Fatalf("reading: %v", err)
 	}
+	if op == socket.OpClose {
+		c.t.Fatalf("the server closed the connection: %q", payload)
+	}
+	pm, err := wire.Decode(c.format, payload)
+	if err != nil {
+		c.t.Fatalf("the server sent what cannot be read: %v: %q", err, payload)
+	}
+	return pm
 }
 
 func (c *client) expect(action wire.Action) *wire.ProtocolMessage {
@@ -123,7 +144,7 @@ func (c *client) ends(status uint16) {
 	if err != nil || op != socket.OpClose || len(payload) < 2 || binary.BigEndian.Uint16(payload) != status {
 		c.t.Fatalf("got %d %q %v, want the connection closed with %d", op, payload, err, status)
 	}
-	c.raw.Write([]byte{0x88, 0x80, 0, 0, 0, 0}) // as clients answer it
+	c.write(socket.OpClose, nil) // as clients answer it
 	if _, _, err := c.read(); !isEnd(err) {
 		c.t.Fatalf("got %v behind the close, want the end", err)
 	}

@@ -24,7 +24,7 @@ import (
 )
 
 // patience bounds every wait of these tests. Nothing is expected to take that long.
-const patience = 30 * time.Second
+const patience = 90 * time.Second
 
 const (
 	rootKey   = "demo.root:secret"

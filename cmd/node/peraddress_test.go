@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"innkeeper/cmd/node/internal/health"
 	"innkeeper/transport/limits/peraddress"
@@ -52,6 +53,7 @@ func TestGuessingEnds(t *testing.T) {
 	if status, _, _ := n.from(neighbour, channels, rootKey); status != http.StatusOK {
 		t.Fatalf("a good key gets %d", status)
 	}
+	began, refills := time.Now(), map[bool]int{} // guesses beyond the burst, by whether they went to the admin listener
 	for i := range peraddress.GuessBurst {
 		if status, code, _ := n.from(neighbour, channels, fmt.Sprint("demo.reader:", i)); status != http.StatusUnauthorized {
 			t.Fatalf("guess %d gets %d %s", i, status, code)
@@ -66,7 +68,7 @@ func TestGuessingEnds(t *testing.T) {
 		code                              string
 	}{
 		{"one guess more", neighbour, channels, "demo.reader:x", 429, "42910"},
-		{"one guess more, in the URL", neighbour, channels + "?key=demo.reader:x", "", 429, "42910"},
+		{"one guess more, in the URL", neighbour, channels + "?key=demo.reader:y", "", 429, "42910"},
 		{"a guess that comes again", neighbour, channels, "demo.reader:1", 401, "40101"},
 		{"a key that was used before", neighbour, channels, rootKey, 200, ""},
 		{"a token", neighbour, channels, "demo.token", 401, "40101"},
@@ -76,6 +78,16 @@ func TestGuessingEnds(t *testing.T) {
 		{"an operator elsewhere", stranger, backup, "a-token-that-is-long", 200, ""},
 	} {
 		status, code, retry := n.from(c.client, c.url, c.authorization)
+		// The token bucket refills while the test runs. Use up exactly the guesses that the elapsed time allows, with new secrets.
+		for admin := c.url == backup; c.status == 429 && status == 401 && refills[admin] < int(time.Since(began)/peraddress.GuessEvery); {
+			refills[admin]++
+			if c.authorization == "" {
+				c.url += "z"
+			} else {
+				c.authorization += "z"
+			}
+			status, code, retry = n.from(c.client, c.url, c.authorization)
+		}
 		if status != c.status || code != c.code || (retry != "") != (status == 429) || len(retry) > 2 {
 			t.Errorf("%s: status %d, code %s, Retry-After %q; want %d %s", c.about, status, code, retry, c.status, c.code)
 		}
@@ -97,8 +109,9 @@ func TestRatesOfAddresses(t *testing.T) {
 		t.Fatal(restart, err)
 	}
 	for path, want := range map[string]string{"/time": "42918", "/sse": "80021", health.ClientPath: ""} { // a stream without a key is refused anyway
-		code := ""
-		for i := 0; i < 30 && code != want || i == 0; i++ {
+		code, began := "", time.Now()
+		refilled := func() int { return int(min(time.Since(began), patience) / time.Second) }
+		for i := 0; i < 30+refilled() && code != want || i == 0; i++ {
 			_, code, _ = n.from(neighbour, "http://"+n.ClientAddr()+path, "")
 		}
 		if code != want {

@@ -25,7 +25,6 @@ type talker struct {
 
 func (c *talker) talk() {
 	c.t.Helper()
-	c.raw.SetDeadline(time.Now().Add(patience))
 	c.send(wire.AppendPublish(nil, c.format, c.channel, c.serial, nil, message(fmt.Sprint(c.serial))))
 	for echo, ack := false, false; !echo || !ack; {
 		switch pm := c.next(); {
