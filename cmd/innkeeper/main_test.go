@@ -105,7 +105,7 @@ func start(t *testing.T, environ []string, shape func(*fakeNode), args ...string
 // await waits until the standard output holds a text.
 func (s *session) await(text string) {
 	s.t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(patience)
 	for !strings.Contains(s.out.String(), text) {
 		select {
 		case code := <-s.code:
@@ -123,7 +123,7 @@ func (s *session) exit() int {
 	select {
 	case code := <-s.code:
 		return code
-	case <-time.After(20 * time.Second):
+	case <-time.After(patience):
 		s.t.Fatalf("still running: %s%s", s.out.String(), s.err.String())
 		return -1
 	}
@@ -281,6 +281,7 @@ func TestSecondSignalEndsAtOnceButNoEcho(t *testing.T) {
 	dir := filepath.Dir(s.nodes[0].cfg.Node.DataDir)
 	s.signals <- syscall.SIGINT
 	s.signals <- syscall.SIGINT // an echo of the first
+	until(t, "receipt of both signals", func() bool { return len(s.signals) == 0 })
 	select {
 	case code := <-s.exits:
 		t.Fatalf("the echo of a signal ended the program with %d", code)

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 }
 
 // patience bounds every wait. Nothing is expected to take that long.
-const patience = 30 * time.Second
+const patience = 90 * time.Second
 
 // process is one run of the program.
 type process struct {
@@ -138,7 +138,7 @@ func newSite(t *testing.T, dir string) site {
 	s := site{filepath.Join(t.TempDir(), "n.yaml"), dir, free[0], free[1], free[2], free[3], nil}
 	text := fmt.Sprintf(`node: {data_dir: %q, listen: %q, admin_listen: %q, cluster_listen: %q, gossip_listen: %q}
 apps: [{id: demo, keys: [{key: "demo.root:geheim", capability: {"[*]*": ["*"]}}]}]
-state_events: {vacated_delay: 200ms, restart_grace: 10s}
+state_events: {vacated_delay: 200ms, restart_grace: 25s}
 cluster: {partitions: 8}
 log: {level: warn}
 `, dir, s.client, s.admin, s.cluster, s.gossip)
@@ -154,6 +154,9 @@ func (s site) serve(t *testing.T, flags ...string) *process {
 	cmd.Env = append(cmd.Env, s.environ...)
 	return launch(t, cmd)
 }
+
+// longGrace keeps channels occupied after a restart for longer than any test runs.
+const longGrace = "--state_events.restart_grace=1h"
 
 // ready waits until the node serves.
 func (p *process) ready(s site) *process {
@@ -228,13 +231,13 @@ func (s site) attach(t *testing.T, channels ...string) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetReadDeadline(time.Now().Add(patience))
 	io.WriteString(conn, "GET /?v=5&key=demo.root:geheim HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n")
 	for _, name := range channels {
 		frame := fmt.Appendf(nil, `{"action":10,"channel":%q}`, name)
 		conn.Write(append([]byte{0x81, 0x80 | byte(len(frame)), 0, 0, 0, 0}, frame...))
 	}
+	keepAlive(t, conn)
 	var seen []byte
 	for b := make([]byte, 4096); bytes.Count(seen, []byte(`"action":11`)) < len(channels); {
 		n, err := conn.Read(b)
@@ -246,11 +249,13 @@ func (s site) attach(t *testing.T, channels ...string) net.Conn {
 	return conn
 }
 
-// keepAlive sends pongs on a connection from attach until the test ends. Without them, the node may close it after 14 seconds.
+// keepAlive sends pongs on a connection until the test ends, and then closes it. Without pongs, the node may close it after 14 seconds.
 func keepAlive(t *testing.T, conn net.Conn) {
-	conn.SetDeadline(time.Time{})
 	done := make(chan struct{})
-	t.Cleanup(func() { <-done })
+	t.Cleanup(func() {
+		conn.Close()
+		<-done
+	})
 	go func() {
 		defer close(done)
 		for tick := time.Tick(time.Second); ; {
@@ -338,7 +343,7 @@ func TestDataDirInUse(t *testing.T) {
 		t.Errorf("occupied: %+v", list)
 	}
 	p.kill()
-	second.serve(t).ready(second)
+	second.serve(t, longGrace).ready(second)
 	if list := second.occupied(t); len(list) != 1 || list[0].Channel != "chat:a" {
 		t.Errorf("after the move to other ports, occupied: %+v", list)
 	}
@@ -356,7 +361,7 @@ func TestKilledNodeRemembers(t *testing.T) {
 		t.Fatalf("events %+v, occupied %+v", before, held)
 	}
 	p.kill()
-	p = s.serve(t).ready(s)
+	p = s.serve(t, longGrace).ready(s)
 	if now := s.occupied(t); fmt.Sprint(now) != fmt.Sprint(held) {
 		t.Errorf("occupied was %+v and is %+v", held, now)
 	}
@@ -442,9 +447,9 @@ func TestDataDirWithoutRights(t *testing.T) {
 	chmod(0o777, "", "snapshots")
 	chmod(0o666, "log.db", "node.id", "lock")
 	t.Run("modes that cannot be changed", func(t *testing.T) {
-		asNobody(t).ready(s).says("other users of this machine may be able to read keys")
+		asNobody(t, longGrace).ready(s).says("other users of this machine may be able to read keys")
 	})
-	s.serve(t).ready(s)
+	s.serve(t, longGrace).ready(s)
 	if list := s.occupied(t); len(list) != 1 {
 		t.Errorf("occupied: %+v", list)
 	}

@@ -28,7 +28,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	remount(syscall.MS_RDONLY)
 	s.serve(t).refused(exitRefused, s.dir, "read-only file system", "for writing")
 	remount(0)
-	s.serve(t).ready(s)
+	s.serve(t, longGrace).ready(s)
 	if list := s.occupied(t); len(list) != 1 {
 		t.Errorf("occupied: %+v", list)
 	}

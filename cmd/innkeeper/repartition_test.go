@@ -49,7 +49,7 @@ func TestRepartitionCommand(t *testing.T) {
 		t.Errorf("-1s: code %d, %s", code, errs)
 	}
 	stuck = true
-	if code, _, errs := command("cluster", "repartition", "16", "--wait", "300ms", "--admin", server.URL); code != exitRefused || !strings.Contains(errs, "only 12 of 16 partitions are open") {
+	if code, _, errs := command("cluster", "repartition", "16", "--wait", "2s", "--admin", server.URL); code != exitRefused || !strings.Contains(errs, "only 12 of 16 partitions are open") {
 		t.Errorf("stuck: code %d, %s", code, errs)
 	}
 }
@@ -59,7 +59,7 @@ func TestRepartitionOfANode(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
 	p := s.serve(t).ready(s)
-	keepAlive(t, s.attach(t, "chat:a", "chat:b"))
+	s.attach(t, "chat:a", "chat:b")
 	before := s.events(t)
 	for _, n := range []string{"64", "16"} {
 		if code, out, errs := command("cluster", "repartition", n, "--admin", s.admin); code != exitOK || !strings.Contains(out, n+" of "+n+" open") {
@@ -74,7 +74,7 @@ func TestRepartitionOfANode(t *testing.T) {
 	}
 	p.kill()
 	s.serve(t).ready(s)
-	keepAlive(t, s.attach(t, "chat:b"))
+	s.attach(t, "chat:b")
 	if _, out, _ := command("cluster", "status", "--admin", s.admin); !strings.Contains(out, "16, 0 without an owner") {
 		t.Errorf("after a restart: %s", out)
 	}

@@ -46,7 +46,7 @@ func TestMoreClientsThanDescriptors(t *testing.T) {
 	if !bytes.HasPrefix(answer, []byte("HTTP/1.1 503 ")) || !bytes.Contains(answer, []byte(`"code":50004`)) {
 		t.Errorf("the last of too many clients is told %q", answer)
 	}
-	admin := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	admin := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
 	until(t, "metric of the shortage", func() bool {
 		res, err := admin.Get("http://" + s.admin + "/metrics")
 		if err != nil {

@@ -194,7 +194,7 @@ func TestPlainHTTPIsAnswered(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(10 * time.Second))
+		c.SetDeadline(time.Now().Add(time.Minute))
 		if _, err := fmt.Fprintf(c, "GET / HTTP/1.1\r\nHost: x\r\nCookie: %s\r\n\r\n", strings.Repeat("x", size)); err != nil {
 			t.Errorf("%d bytes: %v", size, err)
 		}

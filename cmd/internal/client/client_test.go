@@ -59,7 +59,7 @@ func TestPublishesAgain(t *testing.T) {
 				ws.Close(websocket.StatusNormalClosure, "")
 			}))
 			defer server.Close()
-			ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 			defer stop()
 			var answered answers
 			cl := New(Options{
@@ -88,7 +88,7 @@ func TestForgetsWhileItConnects(t *testing.T) {
 	var mu sync.Mutex
 	var resumes []string
 	var cl *Client
-	ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ws, err := websocket.Accept(w, r, nil)

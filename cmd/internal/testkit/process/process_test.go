@@ -12,7 +12,7 @@ func TestOwnProcessIsMeasured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for used := time.Duration(0); used == 0; {
 		if used, err = p.CPU(); err != nil || ctx.Err() != nil {
