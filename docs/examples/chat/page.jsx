@@ -1,6 +1,6 @@
 // The chat in the browser: rooms with their unread messages, and the open one with its conversation and members.
 import * as Ably from 'ably';
-import { ChatClient, ChatMessageAction } from '@ably/chat';
+import { ChatClient, ChatMessageAction, RoomStatus } from '@ably/chat';
 import { ChatClientProvider, ChatRoomProvider, useChatConnection, useMessages, usePresence, usePresenceListener, useTyping } from '@ably/chat/react';
 import { useEffect, useState } from 'react';
 import { createRoot } from 'react-dom/client';
@@ -45,6 +45,18 @@ function useUnread(room, me, messages, visible) {
   return messages.filter((m) => m.serial > read && m.clientId !== me && m.action !== ChatMessageAction.MessageDelete).length;
 }
 
+// useMembers keeps the user present in the room while the component is mounted, and returns the names of the members.
+// The automatic mode of usePresence leaves at every change of the connection or room status, and does not always enter again.
+function useMembers() {
+  const { enter, leave, roomStatus } = usePresence({ autoEnterLeave: false });
+  const { presenceData } = usePresenceListener();
+  useEffect(() => {
+    if (roomStatus === RoomStatus.Attached) enter().catch(console.error);
+  }, [roomStatus, enter]);
+  useEffect(() => () => void leave().catch(console.error), [leave]);
+  return [...new Set(presenceData.map((m) => m.clientId))].sort();
+}
+
 function Room({ name, me, open, onOpen }) {
   const conversation = useConversation();
   const unread = useUnread(name, me, conversation.messages, open);
@@ -62,14 +74,13 @@ function Conversation({ me, messages, sendMessage, ...actions }) {
   const [problem, setProblem] = useState('');
   const { currentStatus } = useChatConnection();
   const { keystroke, stop, currentTypers } = useTyping();
-  usePresence();
-  const { presenceData } = usePresenceListener();
+  const members = useMembers();
   const attempt = (work) => work.then(() => setProblem(''), (error) => setProblem(error.message));
   const send = (text) => attempt(Promise.all([stop(), sendMessage({ text })]));
   const typing = currentTypers.map((t) => t.clientId).filter((id) => id !== me);
   return (
     <section>
-      <small className="members">Here: {[...new Set(presenceData.map((m) => m.clientId))].sort().join(', ')}</small>
+      <small className="members">Here: {members.join(', ')}</small>
       <ol>{messages.map((m) => <Message key={m.serial} me={me} message={m} attempt={attempt} {...actions} />)}</ol>
       <small>{typing.length > 0 && `${typing.join(', ')} typing …`}</small>
       <Field label="Send" onChange={() => keystroke().catch(() => {})} onDone={send} />
