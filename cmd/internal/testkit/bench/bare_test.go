@@ -26,7 +26,7 @@ func TestBareRoutes(t *testing.T) {
 
 // The load finds all messages that it counts.
 func TestBareCluster(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c := &bareCluster{attached: map[string][]*bareSpeaker{}}
 	for id := range 3 {

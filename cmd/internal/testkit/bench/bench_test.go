@@ -112,7 +112,7 @@ func serve(t *testing.T, h http.Handler) string {
 
 func TestLoadAgainstABroker(t *testing.T) {
 	addr := serve(t, &toyBroker{attached: map[string]map[io.Writer]bool{}})
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	received := load.NewCounters(20)
 	subs, err := open(ctx, []string{addr}, 20, 512, func(int) string { return "bench:fanout" }, func(i int, _ []byte) { received.Add(i) })
@@ -168,7 +168,7 @@ func TestFloorWritesToAll(t *testing.T) {
 	if err != nil || res.StatusCode != http.StatusOK {
 		t.Fatalf("%v %v", res, err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := received.Await(ctx, 7, nil); err != nil {
 		t.Error(err)

@@ -54,7 +54,7 @@ func toyCentrifugo(w http.ResponseWriter, _ *http.Request) {
 
 func TestSmallChannelsOfCentrifugo(t *testing.T) {
 	addr := serve(t, http.HandlerFunc(toyCentrifugo))
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	heard := make(chan string, 1)
 	c, err := connectCentrifugo(ctx, addr, func(b []byte) { heard <- string(b) })

@@ -78,15 +78,38 @@ func (c *stormClient) interrupt() {
 	c.onInterrupted()
 }
 
+// greeting limits the clients of this process that have begun to connect but have not sent their ClientHello. A real client has a CPU of
+// its own and sends it immediately. Thousands on one CPU would leave their sockets silent until the server's handshake timeout, and
+// crypto/tls discards the session ticket after a failed handshake. The limit does not wait for the server's response.
+var greeting = make(chan struct{}, 32)
+
+// greetingConn calls sent after each write.
+type greetingConn struct {
+	net.Conn
+	sent func()
+}
+
+func (c greetingConn) Write(b []byte) (int, error) {
+	defer c.sent()
+	return c.Conn.Write(b)
+}
+
 // session returns when the connection has failed.
 func (c *stormClient) session(ctx context.Context, addr string, config *tls.Config) {
+	select {
+	case greeting <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+	greeted := sync.OnceFunc(func() { <-greeting })
+	defer greeted()
 	tcp, err := (&net.Dialer{Timeout: 20 * time.Second, KeepAlive: -1}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return
 	}
 	defer tcp.Close()
 	defer context.AfterFunc(ctx, func() { tcp.Close() })()
-	conn := tls.Client(tcp, config)
+	conn := tls.Client(greetingConn{tcp, greeted}, config)
 	_, r, err := socket.Upgrade(conn, addr, "/connection/websocket", 1<<10)
 	if err != nil {
 		return
