@@ -32,6 +32,9 @@ const (
 	password = "p@ss/w:rd-5c1e"
 )
 
+// BrokerMaxBytes is the limit on messages that Kafka, NATS and RabbitMQ are configured with. It leaves room for 1 MiB of data.
+const BrokerMaxBytes = 3 << 19
+
 const startTimeout = 3 * time.Minute
 
 // Server is one backend.

@@ -113,13 +113,13 @@ func otherPath(c *target.Config) { c.URL = c.URL[:strings.LastIndexByte(c.URL, '
 var systems = map[string]targettest.System{
 	"http":      receiverSystem,
 	"grpc":      receiverSystem,
-	"lambda":    {},
+	"lambda":    {Large: true},
 	"sqs":       {Deduplicates: true, TooLarge: 1 << 20, Missing: otherPath, MissingClass: target.Setup},
 	"kinesis":   {TooLarge: 2 << 20, Missing: otherPath, MissingClass: target.Setup},
 	"kafka":     {TooLarge: 1 << 20, Missing: otherPath, MissingClass: target.Setup},
-	"jetstream": {Deduplicates: true, TooLarge: 1 << 20, WrongCredentials: wrongPassword, Missing: otherPath, MissingClass: target.Retry},
+	"jetstream": {Deduplicates: true, Large: true, TooLarge: BrokerMaxBytes, WrongCredentials: wrongPassword, Missing: otherPath, MissingClass: target.Retry},
 	"amqp": {
-		TooLarge: AMQPMaxBytes, WrongCredentials: wrongPassword,
+		Large: true, TooLarge: BrokerMaxBytes, WrongCredentials: wrongPassword,
 		Missing: func(c *target.Config) { c.Settings.AMQP.Exchange = "absent" }, MissingClass: target.Setup,
 	},
 	"postgres": {Deduplicates: true, Large: true, WrongCredentials: wrongPassword, Missing: otherPath, MissingClass: target.Setup},

@@ -26,8 +26,8 @@ func (j *jetStream) Start(ctx context.Context) error {
 	if j.clientCA != "" {
 		verify = fmt.Sprintf(", verify: true, ca_file: %q", j.clientCA)
 	}
-	settings := fmt.Sprintf("listen: %q\njetstream {store_dir: %q}\n%s\ntls {cert_file: %q, key_file: %q, timeout: 60%s}\n",
-		j.addr(0), j.path("data"), j.authorization, j.path("cert.pem"), j.path("key.pem"), verify)
+	settings := fmt.Sprintf("listen: %q\nmax_payload: %d\njetstream {store_dir: %q}\n%s\ntls {cert_file: %q, key_file: %q, timeout: 60%s}\n",
+		j.addr(0), BrokerMaxBytes, j.path("data"), j.authorization, j.path("cert.pem"), j.path("key.pem"), verify)
 	if err := os.WriteFile(j.path("nats.conf"), []byte(settings), 0o600); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package backends
 import (
 	"context"
 	"crypto/tls"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -57,6 +58,7 @@ func (k *kafka) Create(ctx context.Context, name string) (Destination, error) {
 	defer client.Close()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: kafkaPartitions, ReplicationFactor: 3}}
+	req.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "max.message.bytes", Value: new(strconv.Itoa(BrokerMaxBytes))}}
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
 		return d, err

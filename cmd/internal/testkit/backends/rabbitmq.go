@@ -11,9 +11,6 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 )
 
-// AMQPMaxBytes is the broker's limit on messages.
-const AMQPMaxBytes = 1 << 20
-
 // rabbitMQ uses three ports: for AMQP, for Erlang's port mapper, and for Erlang's distribution.
 type rabbitMQ struct {
 	*host
@@ -38,7 +35,7 @@ default_user = %s
 default_pass = %s
 max_message_size = %d
 log.console = true
-`, r.addr(0), r.path("cert.pem"), r.path("key.pem"), user, password, AMQPMaxBytes)
+`, r.addr(0), r.path("cert.pem"), r.path("key.pem"), user, password, BrokerMaxBytes)
 	if err := errors.Join(os.WriteFile(r.path("rabbitmq.conf"), []byte(settings), 0o600), os.WriteFile(r.path("env.conf"), nil, 0o600)); err != nil {
 		return err
 	}
