@@ -166,7 +166,7 @@ func checkLoopback(r *http.Request) error {
 // Guard asks for the role that a request needs, before anything is changed or read. Without tokens, and with reading open, all that
 // is not the control API is open to whoever gets here.
 func (a *Access) Guard(next http.Handler) http.Handler {
-	h := &handler{Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
+	h := &handler{Config: Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		role := needed(r)
 		open := public(r) || role == Viewer && a.Anonymous.open(r) ||

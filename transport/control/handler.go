@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"innkeeper/transport/jsonscan"
 )
 
 // Op does one operation. What it returns is the answer's body, with status 200 unless it is a Created or NoContent. Errors
@@ -33,6 +35,8 @@ const (
 	bodyMax = 256 << 10 // bytes of a body
 	// configurationMax is the same for the apps of a configuration file. The partition log bounds them compressed, and says what to do.
 	configurationMax = 8 << 20
+	// maxObjects and maxValues bound the memory that decoding a body takes.
+	maxObjects, maxValues = 50_000, 300_000
 )
 
 // Path is a part of the path, by the name it has in openapi.json.
@@ -156,14 +160,17 @@ type Config struct {
 	Logger *slog.Logger  // nil discards
 }
 
-type handler struct{ Config }
+type handler struct {
+	Config
+	large chan struct{} // capacity 1: held while a body that may exceed bodyMax is read and processed
+}
 
 // New makes the handler of /v1 and /openapi.json. It fails if operations and document do not agree.
 func New(c Config) (http.Handler, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	h := &handler{c}
+	h := &handler{c, make(chan struct{}, 1)}
 	list, err := routes(OpenAPI)
 	if err != nil {
 		return nil, err
@@ -213,6 +220,14 @@ func (h *handler) serve(route route, op Op) http.Handler {
 			request := &Request{Request: r, Token: who.Name, Role: who.Role}
 			if strings.HasPrefix(who.Name, unnamed) {
 				request.Token = "token"
+			}
+			if route.bodyMax() > bodyMax && (r.ContentLength < 0 || r.ContentLength > bodyMax) {
+				select {
+				case h.large <- struct{}{}:
+					defer func() { <-h.large }()
+				case <-r.Context().Done():
+					return
+				}
 			}
 			if request.body, err = readBody(r, route.bodyMax()); err == nil {
 				answer, err = op(request)
@@ -265,6 +280,11 @@ func readBody(r *http.Request, most int64) ([]byte, error) {
 		return nil, Invalid(Problem{Message: fmt.Sprintf("the body cannot be read: %v", err)})
 	case int64(len(b)) > most:
 		return nil, &Error{Status: http.StatusRequestEntityTooLarge, Code: 40009, Message: fmt.Sprintf("the body is longer than %d bytes", most)}
+	}
+	if objects, values := jsonscan.Count(b); objects > maxObjects || values > maxValues {
+		return nil, &Error{Status: http.StatusRequestEntityTooLarge, Code: 40009, Message: fmt.Sprintf(
+			"the body has %d objects and %d values, and the limits are %d and %d; if it lists apps, create some of them with innkeeper apps create instead",
+			objects, values, maxObjects, maxValues)}
 	}
 	return b, nil
 }

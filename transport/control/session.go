@@ -108,7 +108,7 @@ func (a *Access) session(r *http.Request, now time.Time) (Identity, bool) {
 // Session is the handler of SessionPath. POST with a token, in a form or as a Bearer token, signs in, DELETE signs out, and GET says
 // who is signed in and whether the dashboard may be read.
 func (a *Access) Session() http.Handler {
-	h := &handler{Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
+	h := &handler{Config: Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
 	guard := http.NewCrossOriginProtection()
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		h.fail(w, &Error{Status: http.StatusForbidden, Code: 40300,

@@ -40,6 +40,27 @@ func Elements(value []byte) iter.Seq[[]byte] {
 	}
 }
 
+// Count returns the number of objects in a JSON text, and the number of elements and members at all depths. An empty array or object counts
+// as having one. The text need not be valid.
+func Count(text []byte) (objects, values int) {
+	quoted := false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{':
+			objects++
+			values++
+		case c == '[' || c == ',':
+			values++
+		}
+	}
+	return objects, values
+}
+
 // Len returns the number of Elements.
 func Len(value []byte) (n int) {
 	for range Elements(value) {

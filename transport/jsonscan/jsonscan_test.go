@@ -25,3 +25,13 @@ func TestLenOfAnObject(t *testing.T) {
 		t.Errorf("got %d members, want 2", n)
 	}
 }
+
+func TestCount(t *testing.T) {
+	for text, want := range map[string][2]int{
+		``: {0, 0}, `"{[,\"{"`: {0, 0}, `[1,2]`: {0, 2}, `{"a":[{"b":1},2],"c":"\\"}`: {2, 5}, `[{},{`: {2, 4},
+	} {
+		if objects, values := Count([]byte(text)); [2]int{objects, values} != want {
+			t.Errorf("%s: got %d objects and %d values, want %v", text, objects, values, want)
+		}
+	}
+}

@@ -23,7 +23,7 @@ func (d decoder) section(path string, in map[string]any, out reflect.Value) {
 		fields[out.Type().Field(i).Tag.Get("koanf")] = i
 	}
 	for _, key := range slices.Sorted(maps.Keys(in)) {
-		if _, ok := fields[key]; !ok {
+		if _, ok := fields[key]; !ok && !d.full() {
 			d.unknown(path, key, slices.Sorted(maps.Keys(fields)))
 		}
 	}
@@ -53,6 +53,12 @@ func (d decoder) empty(path string, out reflect.Value) {
 	}
 }
 
+// maxKeyLength is the length of the longest unknown key that a problem repeats.
+const maxKeyLength = 200
+
+// maxSuggestions is the number of problems after which the search for a similar key, which takes milliseconds, is skipped.
+const maxSuggestions = 50
+
 // unknown notes a key that is not among those known at its place. Where no key is like it, it is not a slip of the pen but
 // of another product, or of a place that does not have it: all that could stand there help more than the nearest.
 func (d decoder) unknown(section, name string, here []string) {
@@ -63,6 +69,14 @@ func (d decoder) unknown(section, name string, here []string) {
 	}
 	if name, _, secret := strings.Cut(path, ":"); secret && isSecret(path) {
 		path = name + ":***" // the key of an app, with a colon behind it
+	}
+	if len(name) > maxKeyLength { // comparing it with all known keys would take too long
+		d.add(section, "has an unknown key of %d bytes; valid keys here: %s", len(name), strings.Join(here, ", "))
+		return
+	}
+	if len(d.list) >= maxSuggestions {
+		d.add(path, "unknown key; valid keys here: %s", strings.Join(here, ", "))
+		return
 	}
 	near := nearest(withoutIndexes(path), knownPaths())
 	parent, key := splitPath(path)
@@ -105,6 +119,9 @@ func withoutIndexes(path string) string {
 }
 
 func (d decoder) value(path string, v any, out reflect.Value) {
+	if d.full() {
+		return
+	}
 	switch text := v.(type) {
 	case unfilled:
 		d.add(path, "%s", string(text))
@@ -265,8 +282,12 @@ func (d decoder) items(path string, v any, out reflect.Value) {
 		d.wrongType(path, v, "a list, such as [a, b], or one line with a dash for each")
 		return
 	}
-	list := reflect.MakeSlice(out.Type(), len(in), len(in))
+	list := reflect.MakeSlice(out.Type(), 0, 0)
 	for i, item := range in {
+		if d.full() {
+			break
+		}
+		list = reflect.Append(list, reflect.Zero(out.Type().Elem()))
 		at := fmt.Sprintf("%s[%d]", path, i)
 		if item == nil {
 			d.add(at, "is empty; remove the entry or fill it")
@@ -285,7 +306,7 @@ func (d decoder) mapping(path string, v any, out reflect.Value) {
 	}
 	m := reflect.MakeMapWithSize(out.Type(), len(in))
 	for _, key := range slices.Sorted(maps.Keys(in)) {
-		at := fmt.Sprintf("%s[%s]", path, key)
+		at := fmt.Sprintf("%s[%.*s]", path, maxProblemLength, key)
 		if in[key] == nil {
 			d.add(at, "is empty; remove the entry or fill it")
 			continue

@@ -5,6 +5,7 @@ import "strings"
 // nearest picks the known key that a user most likely meant by an unknown one. A key beside the unknown one is
 // preferred to one of the same name elsewhere, and that to one that only looks alike.
 func nearest(unknown string, known []string) string {
+	unknown = unknown[:min(len(unknown), maxKeyLength)]
 	best, bestScore := "", int(^uint(0)>>1)
 	parent, leaf := splitPath(unknown)
 	for _, path := range known {

@@ -50,25 +50,46 @@ type problems struct {
 	meant map[string]bool   // keys that an unknown one beside them was most likely meant to be
 }
 
+// maxProblems is the number of problems after which checking stops. It bounds the time and memory that an invalid configuration takes.
+const maxProblems = 500
+
+// maxProblemLength is the number of characters after which the key and the text of a problem are cut off.
+const maxProblemLength = 4096
+
+func (ps *problems) problem(key, format string, args []any) Problem {
+	cut := func(s string) string { return fmt.Sprintf("%.*s", maxProblemLength, s) }
+	return Problem{Key: cut(key), From: ps.from[key], Text: cut(fmt.Sprintf(format, args...))}
+}
+
+func (ps *problems) full() bool { return len(ps.list) >= maxProblems }
+
 func (ps *problems) add(key, format string, args ...any) {
-	ps.list = append(ps.list, Problem{Key: key, From: ps.from[key], Text: fmt.Sprintf(format, args...)})
+	if ps.full() {
+		return
+	}
+	ps.list = append(ps.list, ps.problem(key, format, args))
+	if ps.full() {
+		ps.list[maxProblems-1].Text += " (checking stopped here; there may be further problems)"
+	}
 }
 
 // warn notes what is accepted and probably a mistake.
 func (ps *problems) warn(key, format string, args ...any) {
-	ps.odd = append(ps.odd, Problem{Key: key, From: ps.from[key], Text: fmt.Sprintf(format, args...)})
+	ps.odd = append(ps.odd, ps.problem(key, format, args))
 }
 
 // coded is add for what clients know by a code.
 func (ps *problems) coded(code int, key, format string, args ...any) {
-	ps.add(key, format, args...)
-	ps.list[len(ps.list)-1].Code = code
+	if !ps.full() {
+		ps.add(key, format, args...)
+		ps.list[len(ps.list)-1].Code = code
+	}
 }
 
 // has tells whether something was found at the key, below it or above it: then further checks would only repeat it. So
 // would telling that a key is missing which is there, but misspelt.
 func (ps *problems) has(key string) bool {
-	if ps.meant[key] {
+	if ps.meant[key] || ps.full() {
 		return true
 	}
 	for _, p := range ps.list {

@@ -102,7 +102,13 @@ type validator struct {
 	problems []Problem
 }
 
+// maxProblems bounds the list of problems, which add searches for duplicates.
+const maxProblems = 1000
+
 func (v *validator) add(key, format string, args ...any) {
+	if len(v.problems) >= maxProblems {
+		return
+	}
 	p := Problem{key, fmt.Sprintf(format, args...)}
 	if !slices.Contains(v.problems, p) {
 		v.problems = append(v.problems, p)
