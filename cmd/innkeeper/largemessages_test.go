@@ -37,6 +37,14 @@ type largeNode struct {
 	process  *process
 	internal string // the address of Centrifugo's HTTP API
 	grpc     *grpc.ClientConn
+	large    sync.Map // the keys are the beginnings of the large inputs that were sent
+}
+
+// record notes an input in n.large if it has at least 30 KB. It abbreviates the padding.
+func (n *largeNode) record(target, body string) {
+	if len(target)+len(body) >= 30*kb {
+		n.large.Store(fmt.Sprintf("%.200s %.100s", strings.ReplaceAll(target, repeated(kb, "x"), "x"), body), true)
+	}
 }
 
 // startLargeNode starts a node. app has further keys for its app, each followed by a comma.
@@ -75,11 +83,21 @@ func (n *largeNode) start() {
 	n.process.until("the app's streams", func() bool { return strings.Contains(n.request("/api/history", `{"channel":"full"}`), "epoch") })
 }
 
-// open sends a request. The path may begin with a method other than POST and a space, or with "internal:" or "msgpack:".
+// withMethod splits off the method and the space that a path may begin with. The default is POST.
+func withMethod(path string) (method, rest string) {
+	if method, rest, ok := strings.Cut(path, " "); ok {
+		return method, rest
+	}
+	return http.MethodPost, path
+}
+
+// open sends a request. After the optional method, the path may begin with "admin:", "internal:" or "msgpack:".
 func (n *largeNode) open(ctx context.Context, path, body string) (*http.Response, error) {
-	method, address, contentType := http.MethodPost, n.client, "application/json"
-	if before, after, ok := strings.Cut(path, " "); ok {
-		method, path = before, after
+	method, path := withMethod(path)
+	n.record(method+" "+path, body)
+	address, contentType := n.client, "application/json"
+	if after, ok := strings.CutPrefix(path, "admin:"); ok {
+		address, path = n.admin, after
 	} else if after, ok := strings.CutPrefix(path, "internal:"); ok {
 		address, path = n.internal, after
 	} else if after, ok := strings.CutPrefix(path, "msgpack:"); ok {
@@ -89,7 +107,9 @@ func (n *largeNode) open(ctx context.Context, path, body string) (*http.Response
 	if err != nil {
 		return nil, err
 	}
-	req.SetBasicAuth("demo.root", "geheim")
+	if address != n.admin {
+		req.SetBasicAuth("demo.root", "geheim")
+	}
 	req.Header.Set("Content-Type", contentType)
 	req.Header.Set("Accept", "application/json")
 	return http.DefaultClient.Do(req)
@@ -99,8 +119,14 @@ func (n *largeNode) open(ctx context.Context, path, body string) (*http.Response
 func (n *largeNode) request(path, body string) string {
 	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
 	defer cancel()
-	if path, ok := strings.CutPrefix(path, "pusher:"); ok {
-		status, answer, err := pusherclient.App{ID: "1", Key: "k", Secret: "s", URL: "http://" + n.client}.Call(ctx, http.MethodPost, path, nil, body)
+	if method, target := withMethod(path); strings.HasPrefix(target, "pusher:") {
+		n.record(method+" "+target, body)
+		path, query, _ := strings.Cut(strings.TrimPrefix(target, "pusher:"), "?")
+		params := map[string]string{}
+		if name, value, ok := strings.Cut(query, "="); ok {
+			params[name] = value
+		}
+		status, answer, err := pusherclient.App{ID: "1", Key: "k", Secret: "s", URL: "http://" + n.client}.Call(ctx, method, path, params, body)
 		return fmt.Sprint(status, " ", answer, err)
 	}
 	res, err := n.open(ctx, path, body)
@@ -145,6 +171,8 @@ func (n *largeNode) stream(path, body, want string) string {
 func (n *largeNode) send(path, hello, frame, want string) string {
 	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
 	defer cancel()
+	n.record(path, hello)
+	n.record(path, frame)
 	conn, _, err := websocket.Dial(ctx, "ws://"+n.client+path, nil)
 	if err != nil {
 		return err.Error()
@@ -190,6 +218,7 @@ func (n *largeNode) poll(session, want string) string {
 func (n *largeNode) call(method, request string, options ...grpc.CallOption) string {
 	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(n.t.Context(), "authorization", "apikey k"), patience)
 	defer cancel()
+	n.record("gRPC "+method, request)
 	var response pbstruct.Raw
 	err := n.grpc.Invoke(ctx, "/centrifugal.centrifugo.api.CentrifugoApi/"+method, new(pbstruct.Raw(request)), &response,
 		append(options, grpc.ForceCodec(pbstruct.Codec{}), grpc.MaxCallRecvMsgSize(32*mb), grpc.WaitForReady(true))...)

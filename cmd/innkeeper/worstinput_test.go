@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -49,28 +50,34 @@ const (
 	// The limits of a largeNode: a message, and a frame or body that carries one.
 	worstMessage, worstFrame = mb, 6*mb + 128*kb
 	worstNodeSize            = 256 * mb
+	worstSerial              = "01700000000000-000@abcdefghij:000"
 	// historyCommand reads 6 MB.
 	historyCommand = `{"history":{"channel":"full","limit":100}}`
 )
 
 // TestWorstInput sends a node with 256 MiB the input that takes the most memory on each route and in each type of frame, and input just
-// beyond each limit. The node must answer as expected, and stay within its size.
+// beyond each limit. The node must answer as expected, and stay within its size. A route or frame type without a row fails the test.
 func TestWorstInput(t *testing.T) {
 	if processes.Raced || testing.Short() {
-		t.Skip("the test takes half a minute, and the race detector multiplies the memory")
+		t.Skip("the test takes most of a minute, and the race detector multiplies the memory")
 	}
 	t.Parallel()
 	w := worstInput{startLargeNode(t, "", fmt.Sprint("GOMEMLIMIT=", worstNodeSize/10*9))}
 	for range 100 {
 		w.check("filling a stream", w.request("/api/publish", sized(60*kb, `{"channel":"full","data":"`, `"}`)), "offset")
 	}
-	w.bodies()
-	w.queries()
-	w.frames()
-	w.comet()
-	w.serverAPI()
-	w.together()
-	t.Logf("the node has used %d MiB", w.process.peak(t)>>20)
+	for _, step := range []struct {
+		name string
+		run  func()
+	}{
+		{"bodies", w.bodies}, {"adminBodies", w.adminBodies}, {"queries", w.queries}, {"parameters", w.parameters}, {"frames", w.frames},
+		{"actions", w.actions}, {"comet", w.comet}, {"serverAPI", w.serverAPI}, {"together", w.together},
+	} {
+		began := time.Now()
+		step.run()
+		t.Logf("%s took %.1f s; the node has used %d MiB", step.name, time.Since(began).Seconds(), w.process.peak(t)>>20)
+	}
+	w.complete()
 }
 
 func (w worstInput) check(name, got, want string) {
@@ -86,8 +93,8 @@ func (w worstInput) check(name, got, want string) {
 // bodies covers the HTTP routes that take a body.
 func (w worstInput) bodies() {
 	const message, frame, history = worstMessage, worstFrame, historyCommand
-	const edited, room = "/channels/stored:a/messages/01700000000000-000@abcdefghij:000", "/chat/v4/rooms/a/messages"
-	const chatMessage = room + "/01700000000000-000@abcdefghij:000"
+	const edited, room = "/channels/stored:a/messages/" + worstSerial, "/chat/v4/rooms/a/messages"
+	const chatMessage = room + "/" + worstSerial
 	list := func(size int, key string) string { return filled(size, `{"`+key+`":[`, `{}`, `]}`) }
 	keys := func(size int, key string) string { return `{"` + key + `":{` + numbered(size-50, `"%x":1`) + `}}` }
 	for _, c := range []struct{ path, body, want string }{
@@ -97,6 +104,8 @@ func (w worstInput) bodies() {
 		{"/channels/a/messages", filled(frame, `[`, `{}`, `]`), "40034"},
 		{"/channels/a/messages", filled(frame, `{"data":[`, `{}`, `]}`), "40009"},
 		{"/channels/a/messages", filled(frame, `{"extras":{"a":[`, `{}`, `]}}`), "400"},
+		{"/channels/a/publish", filled(frame, `[`, `{}`, `]`), "40034"},
+		{"/channels/a/publish", sized(frame+1, `{"data":"`, `"}`), "413"},
 		{"/messages", filled(frame, `[`, `{}`, `]`), "400"},
 		{"/messages", filled(frame, `{"messages":{},"channels":[`, `"a"`, `]}`), "400"},
 		{"/messages", filled(frame, `[`, filled(3*kb, `{"channels":"a","messages":[`, `{}`, `]}`), `]`), "400"},
@@ -158,12 +167,12 @@ func (w worstInput) queries() {
 		{"GET /stats?limit=1000000", "", "400"},
 		{"GET /presence?channels=" + many, "", "400"},
 		{"GET /channels/" + repeated(60*kb, "a"), "", "400"},
-		{"GET /channels/" + repeated(70*kb, "a"), "", "431"},
+		{"GET /channels/" + repeated(80*kb, "a"), "", "431"},
 		{"GET /sse?channels=full&rewind=100", "", repeated(59*kb, "x")},
 		{"GET /sse?channels=" + many, "", "at most 200 channels"},
 		{"GET /event-stream?channels=" + numbered(2*kb, "[?rewind=100%%26a=%x]full"), "", repeated(59*kb, "x")},
 		{"GET /sse?channels=a&lastEvent=" + many, "", "not a valid event ID"},
-		{"GET /sse?channels=" + repeated(70*kb, "a"), "", "431"},
+		{"GET /sse?channels=" + repeated(80*kb, "a"), "", "431"},
 		{"GET /connection/sse?cf_connect=" + histories, "", `"offset":100`},
 		{"/connection/http_stream", `{"id":1,"connect":{}}` + repeated(63*kb, "\n"+`{"id":2,`+historyCommand[1:]), `"offset":100`},
 		{"/connection/uni_sse", `{"subs":{` + numbered(63*kb, `"%x":{}`) + `}}`, "channel limit"},
@@ -199,6 +208,8 @@ func (w worstInput) frames() {
 		{pusher, "", sized(frame, `{"event":"pusher:signin","data":{"auth":"k:0","user_data":"`, `"}}`), "pusher:error"},
 		{pusher, "", sized(frame, `{"event":"pusher:subscribe","data":{"channel":"presence-b","auth":"k:0","channel_data":"`, `"}}`), "error"},
 		{pusher, sized(frame, `{"event":"pusher:unsubscribe","data":{"channel":"`, `"}}`), `{"event":"pusher:ping"}`, "pusher:pong"},
+		{pusher, "", filled(frame, `{"event":"pusher:ping","data":[`, `{}`, `]}`), "pusher:pong"},
+		{pusher, filled(frame, `{"event":"pusher:pong","data":[`, `{}`, `]}`), `{"event":"pusher:ping"}`, "pusher:pong"},
 		{centrifugo, connect, repeated(64*kb, `{"id":2,`+history[1:]+"\n"), `"offset":100`},
 		{centrifugo, "", `{"id":1,"connect":{"subs":{` + numbered(63*kb, `"%x":{}`) + `}}}`, "closed with 3505"},
 		{centrifugo, connect, strings.ReplaceAll(numbered(63*kb, `{"id":2,"subscribe":{"channel":"%x"}}`), "},{", "}\n{"), "limit exceeded"},
@@ -266,9 +277,11 @@ func (w worstInput) together() {
 	batch, histories := filled(16*mb, `{"commands":[`, `{}`, `]}`), filled(4500, `{"commands":[`, historyCommand, `]}`)
 	frame := filled(worstFrame, `{"action":15,"channel":"b","msgSerial":0,"messages":[`, `{}`, `]}`)
 	protobuf := field(3, repeated(16*mb-10, "x"))
+	configuration := sized(8*mb, `{"apps":[{"`, `":1}]}`)
 	for name, send := range map[string]func(){
 		"batches":               func() { w.request("/api/batch", batch) },
 		"batches on api_listen": func() { w.request("internal:/api/batch", batch) },
+		"configurations":        func() { w.request("admin:/v1/configuration/changes", configuration) },
 		"histories":             func() { w.request("/api/batch", histories) },
 		"frames":                func() { w.send(ablySocket, "", frame, "40034") },
 		"comet":                 func() { w.request(w.openComet()+"/send", "["+frame+"]") },
