@@ -48,16 +48,26 @@ func memoryMain(bin string, args []string) int {
 	small := flags.Bool("small-node", false, "give one node 96 MiB and the others 1 GiB; nothing may be refused then")
 	flags.IntVar(&r.clients, "clients", 60, "clients of the well-behaved app")
 	flags.IntVar(&r.rewinds, "rewinds", 500, "clients that rewind 250 KB at the same moment")
+	capacity := flags.Bool("capacity", false, "only compare how much a single app retains with this build and with the baseline")
+	baseline := flags.String("baseline", "", "the `program` that -capacity compares with; default: build "+baselineCommit)
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
 	flags.Parse(args)
 	if *size < 64 || r.clients < 1 || r.rewinds < 0 || flags.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "chaos: -size must be at least 64, -clients at least 1, -rewinds at least 0, and nothing may follow")
 		return 2
 	}
+	if *capacity && *small || !*capacity && *baseline != "" {
+		fmt.Fprintln(os.Stderr, "chaos: -baseline needs -capacity, and -capacity cannot be combined with -small-node")
+		return 2
+	}
 	if r.sizes = []int64{*size << 20, *size << 20, *size << 20}; *small {
 		r.sizes = []int64{1 << 30, 1 << 30, 96 << 20}
 	}
-	return judged("memory", "violations of G12", "violations of G12", *keep, r.run)
+	run := r.run
+	if *capacity {
+		run = func(ctx context.Context, dir string) ([]string, error) { return r.compareCapacity(ctx, dir, *baseline) }
+	}
+	return judged("memory", "violations of G12", "violations of G12", *keep, run)
 }
 
 func (r *memoryRun) fail(format string, args ...any) {
@@ -82,6 +92,7 @@ func (r *memoryRun) start(ctx context.Context, dir string) error {
 			return err
 		}
 	}
+	r.peaks = make([]atomic.Int64, len(r.sizes))
 	return r.ps.startAll(ctx)
 }
 
@@ -91,16 +102,11 @@ func (r *memoryRun) run(ctx context.Context, dir string) ([]string, error) {
 	defer func() {
 		cancel()
 		running.Wait()
-		if r.ps != nil {
-			for _, p := range r.ps.procs {
-				process.Kill(p.Node)
-			}
-		}
+		r.kill()
 	}()
 	if err := r.start(ctx, dir); err != nil {
 		return nil, err
 	}
-	r.peaks = make([]atomic.Int64, len(r.sizes))
 	running.Go(func() { r.watchMemory(ctx) })
 	for i := range r.clients {
 		running.Go(func() { r.stayAttached(ctx, i) })
