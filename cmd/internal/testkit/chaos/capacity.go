@@ -76,7 +76,7 @@ func (r *memoryRun) fill(ctx context.Context, dir string) error {
 			}
 		})
 	}
-	// One node can refuse publishes while others have room, or until it has collected garbage. The cluster is full when ten seconds
+	// One node can refuse publishes while others are not full, or until it has collected garbage. The cluster is full when ten seconds
 	// have added at most 1%.
 	for before := int64(0); ; {
 		if pass(ctx, 10*time.Second); ctx.Err() != nil {
