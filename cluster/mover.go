@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,8 +13,8 @@ const (
 	// prepareFor is how long a batch of moves waits for whole copies, and for all members to show that they follow. Then
 	// it goes on without: what is missing is fetched, or waited for, by the new owner.
 	prepareFor = 5 * time.Second
-	// rebalanceAttempts is how often a batch waits that long if its moves only improve the balance. Copies take longer on saturated
-	// links, and a partition that moves without its copy is unavailable until the new owner has fetched it.
+	// rebalanceAttempts is how often a batch waits that long if its moves only improve the balance. Such moves also wait for idle links,
+	// because a partition is unavailable while it moves, which takes seconds on saturated ones.
 	rebalanceAttempts = 12
 	// settleFor is how long the next batch waits for this one's partitions to be served.
 	settleFor = 2 * time.Second
@@ -109,6 +110,9 @@ func (m *mover) await(timeout time.Duration, questions map[string]*question, the
 	term := m.term
 	m.background(timeout, func(ctx context.Context) func() {
 		progress{m.env}.awaitAll(ctx, questions)
+		if then != nil && !then.urgent {
+			awaitIdleLinks(ctx, slices.Sorted(maps.Keys(questions)), m.links.Congestion.QueueDelay)
+		}
 		late := ctx.Err() != nil
 		return func() {
 			if m.busy = false; term != m.term || then == nil {
