@@ -78,6 +78,7 @@ func NewHost(cfg HostConfig) *Host {
 	}
 	h.replication.MinReplicas = cfg.MinReplicas
 	h.accounting.host = h
+	h.replication.Congested = cfg.Congested
 	if cfg.Budget != nil {
 		h.replication.Postponed = cfg.Budget.Postponed
 	}

@@ -70,6 +70,8 @@ type HostConfig struct {
 	Gateways Gateways
 	// Expedite is called when a subscriber waits for a Vacate, which the Log may be delaying. It must not block. Optional.
 	Expedite func()
+	// Congested reports whether frames for a node are queueing up, which slows the transfer of histories to it. Optional.
+	Congested func(node string) bool
 	// Multicaster sends deliveries in place of Gateways. Optional.
 	Multicaster Multicaster
 	// Members yields the channel members that the log has for a partition. It is called when Log.Occupied is. Optional.

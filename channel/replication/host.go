@@ -38,6 +38,7 @@ type Node struct {
 	Now       func() time.Duration      // monotonic clock
 	Size      func(*frame.Delivery) int // estimated size of a publish, in bytes
 	Postponed func(node string) bool    // reports that a node has no memory for backlogs now; optional
+	Congested func(node string) bool    // reports that frames for a node are queueing up; optional
 	Logger    *slog.Logger
 
 	// MinReplicas is how many in-sync replicas a publish needs in order to be acknowledged. It must not exceed Replicas.

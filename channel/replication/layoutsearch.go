@@ -137,7 +137,7 @@ func (s *layoutSearch) download(src *layoutSource) bool {
 	case !src.complete || now >= s.giveUpAt:
 		s.result.complete, src.done, s.inFlight = false, true, false
 		return true
-	case !s.permit.acquire(e):
+	case !s.permit.acquire(e, false):
 		s.extend(now, requestTimeout)
 		return false
 	case !s.inFlight:

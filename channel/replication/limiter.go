@@ -22,14 +22,19 @@ func (l *limiter) inUse() int {
 type permit struct{ from *limiter }
 
 // acquire reports whether the permit is held. If it is not, the partition is woken when one becomes free.
-func (p *permit) acquire(e *env) bool {
+// Only one transfer at a time begins on a congested link.
+func (p *permit) acquire(e *env, congested bool) bool {
 	if p.from != nil {
 		return true
+	}
+	limit := transfersMax
+	if congested {
+		limit = 1
 	}
 	l := &e.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.used >= transfersMax {
+	if l.used >= limit {
 		l.waiting = append(l.waiting, e.host)
 		return false
 	}

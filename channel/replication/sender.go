@@ -179,7 +179,7 @@ func (s *Sender) updateRoutes(added *Stream) {
 
 // open starts a new replica on a peer.
 func (s *Sender) open(peer Peer) {
-	st := &Stream{Peer: peer, ID: s.env.nextStream(), env: s.env, epoch: s.epoch}
+	st := &Stream{Peer: peer, ID: s.env.nextStream(), env: s.env, epoch: s.epoch, newReplica: true}
 	if len(s.isr.Copies()) == RoutesMax-1 || !st.Send(&frame.CopyBegin{Stream: st.ID, Since: s.term.Since(), Floor: s.env.host.Floor()}) {
 		s.isr.Lost(peer) // SetPeers will name a new session
 		return

@@ -17,6 +17,8 @@ type Stream struct {
 	env   *env
 	epoch uint64
 
+	newReplica bool // the stream fills a replica while the partition is served
+
 	backlog   []backlogItem
 	requested bool // a live channel is sending a batch
 	sent      int  // backlog frames
@@ -62,12 +64,17 @@ func (s *Stream) backlogConfirmed() {
 	s.env.host.Wake()
 }
 
+// yields reports whether the backlog must leave the link to other frames. One that a takeover waits for never does.
+func (s *Stream) yields() bool {
+	return s.newReplica && s.env.Congested != nil && s.env.Congested(s.Node)
+}
+
 // pump sends as much of the backlog as the window allows. It returns false if sending failed.
 func (s *Stream) pump() bool {
-	if s.finished || !s.permit.acquire(s.env) {
+	if s.finished || !s.permit.acquire(s.env, s.yields()) {
 		return true
 	}
-	for len(s.backlog) > 0 && !s.requested && s.window.open() {
+	for len(s.backlog) > 0 && !s.requested && s.window.open(s.yields()) {
 		item := s.backlog[0]
 		s.backlog = s.backlog[1:]
 		if item.live != nil {

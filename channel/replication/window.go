@@ -6,6 +6,8 @@ const (
 	// windowBytes is how much backlog of a stream may be unconfirmed. The window is measured in bytes because each channel needs its own
 	// frames: a window of a few frames would transfer only a few channels per round trip, which is too slow between regions.
 	windowBytes = 4 * BatchBytes
+	// congestedBytes admits one full frame, or several small ones.
+	congestedBytes = BatchBytes / 2
 	// windowFrames limits the number of small frames.
 	windowFrames = 512
 )
@@ -33,9 +35,13 @@ func (w *window) confirm() {
 	}
 }
 
-// open reports whether more may be sent.
-func (w *window) open() bool {
+// open reports whether more may be sent. On a congested link the window has one batch, so that live publishes do not queue behind it.
+func (w *window) open(congested bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.bytes < windowBytes && len(w.sizes) < windowFrames
+	limit := windowBytes
+	if congested {
+		limit = congestedBytes
+	}
+	return w.bytes < limit && len(w.sizes) < windowFrames
 }

@@ -12,7 +12,7 @@ func TestWindowLimitsBytesAndFrames(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var w window
 			fill := func() (frames int) {
-				for ; w.open(); frames++ {
+				for ; w.open(false); frames++ {
 					w.add(c.size)
 				}
 				return frames
@@ -26,5 +26,15 @@ func TestWindowLimitsBytesAndFrames(t *testing.T) {
 				t.Fatalf("%d frames fit after one confirmation, want 1", got)
 			}
 		})
+	}
+}
+
+func TestCongestedWindowHasOneFullFrame(t *testing.T) {
+	var w window
+	if !w.open(true) {
+		t.Fatal("an empty window is closed, so the transfer would never continue")
+	}
+	if w.add(BatchBytes); w.open(true) || !w.open(false) {
+		t.Errorf("after one frame: open on a congested link %v, on an idle one %v", w.open(true), w.open(false))
 	}
 }

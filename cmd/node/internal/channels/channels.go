@@ -98,7 +98,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 	view, c := cfg.View, env.Config
 	return channel.NewHost(channel.HostConfig{
 		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
-		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router,
+		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster),
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Expedite, Members: view.Store.ChannelMembers, Regions: view.Store.ChannelRegions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Tap: cfg.Taps, Settings: cfg.Settings.Of,

@@ -21,6 +21,17 @@ func newShedder(cfg Config) *backpressure.Shedder {
 	}})
 }
 
+// congestedDelay is twice the queueing delay at which flow control holds a link that publishers saturate.
+const congestedDelay = 50 * time.Millisecond
+
+// congested returns channel.HostConfig.Congested.
+func congested(c *cluster.Cluster) func(node string) bool {
+	return func(node string) bool {
+		backlog := c.Congestion().Backlog(node)
+		return backlog.Busy || backlog.Delay >= congestedDelay
+	}
+}
+
 // OverloadCollector exports how the plane slows down and sheds load.
 func (p *Plane) OverloadCollector(c *cluster.Cluster) admin.OverloadCollector {
 	return func() admin.OverloadStats {
