@@ -88,6 +88,7 @@ func TestFollowersHearOfCommitsSoon(t *testing.T) {
 			outcome := make(chan error)
 			began := time.Now()
 			s.Propose(0, epoch, Transition{[]Kind{Occupied, Vacated}[i%2], "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
+			s.Expedite() // or vacated would wait for a commit to share
 			if err := <-outcome; err != nil {
 				t.Fatal(err)
 			}
