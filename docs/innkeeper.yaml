@@ -377,7 +377,8 @@ cluster:
   # Region that runs the leader and owns all partitions while it has a live node.
   # preferred_region: eu-west-1
   # Raise the feature level once all nodes support it. This rules out a rollback (docs/operate/upgrading.md#finish-an-upgrade).
-  # feature_level: 4
+  # With 0, the level rises when a feature needs it.
+  feature_level: 0
   # Expected cluster ID. The node refuses a data directory from any other cluster.
   # id: …
   # Shared secrets that authenticate nodes and encrypt their traffic. Without one, anyone who can reach cluster_listen or gossip_listen can

@@ -440,12 +440,12 @@ func TestDataDirWithoutRights(t *testing.T) {
 		}
 	})
 	chmod(0o755, "", "snapshots")
-	chmod(0o644, "log.db", "node.id", "lock")
+	chmod(0o644, "log.db", "log.wal", "node.id", "lock")
 	t.Run("read-only", func(t *testing.T) { asNobody(t).refused(exitRefused, dir, "permission denied", "may write to") })
 	chmod(0o666, "lock")
 	t.Run("log read-only", func(t *testing.T) { asNobody(t).refused(exitRefused, dir, "permission denied", "may write to") })
 	chmod(0o777, "", "snapshots")
-	chmod(0o666, "log.db", "node.id", "lock")
+	chmod(0o666, "log.db", "log.wal", "node.id", "lock")
 	t.Run("modes that cannot be changed", func(t *testing.T) {
 		asNobody(t, longGrace).ready(s).says("other users of this machine may be able to read keys")
 	})
