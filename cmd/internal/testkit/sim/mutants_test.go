@@ -461,7 +461,7 @@ var mutants = []bug{
 	{
 		name: "persist does not raise the feature level",
 		file: "cmd/node/compat/compat.go",
-		old:  `if f.inUse(u) {`,
+		old:  `if f.Level >= u.Requested && f.inUse(u) {`,
 		new:  `if false {`,
 		run:  "TestContainment/downgrade", want: "G10",
 	},
