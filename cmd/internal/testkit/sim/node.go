@@ -229,6 +229,13 @@ func (n *Node) Kill(reset bool) {
 	if n.files != nil {
 		n.files.Crash(reset) // after the network, so that no later write is confirmed to a peer
 	}
+	if n.sim.Options.LogFiles {
+		// A node in this process still closes its log, which would empty the journal. Time passes only when no write is in progress.
+		time.Sleep(time.Nanosecond)
+		crashed := n.dataDir + ".crashed"
+		n.copyLogFiles(crashed, n.dataDir)
+		defer n.copyLogFiles(n.dataDir, crashed)
+	}
 	p.node.Kill()
 	p.stop()
 	<-p.done
