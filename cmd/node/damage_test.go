@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
+
 	"innkeeper/cmd/node/config"
 )
 
@@ -104,6 +106,21 @@ func (r *running) outcome() error {
 	return nil
 }
 
+// usedBytes returns the size of the log without the space that bbolt has allocated in advance, which can be half of the file.
+func usedBytes(t *testing.T, cfg config.Config) int64 {
+	t.Helper()
+	db, err := bbolt.Open(filepath.Join(cfg.Node.DataDir, logName), 0, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	var used int64
+	if err := db.View(func(tx *bbolt.Tx) error { used = tx.Size(); return nil }); err != nil {
+		t.Fatal(err)
+	}
+	return used
+}
+
 // TestTruncatedLog cuts the log at many lengths. No cut can go unnoticed, and what is left is not touched.
 func TestTruncatedLog(t *testing.T) {
 	t.Parallel()
@@ -112,8 +129,8 @@ func TestTruncatedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, size := int64(os.Getpagesize()), info.Size()
-	for _, keep := range []int64{0, 1, page - 1, page, page + 1, 2 * page, 3 * page, 4 * page, size / 4, size / 2, size/2 + 100} {
+	page, size, used := int64(os.Getpagesize()), info.Size(), usedBytes(t, l.cfg)
+	for _, keep := range []int64{0, 1, page - 1, page, page + 1, 2 * page, 3 * page, 4 * page, used / 4, used / 2, used/2 + 100, used - 1} {
 		t.Run(fmt.Sprint(keep), func(t *testing.T) {
 			cfg := l.copy(t)
 			file := filepath.Join(cfg.Node.DataDir, logName)
