@@ -32,9 +32,10 @@ type dirJournal struct {
 	update  func(func(*bbolt.Tx) error) error
 	allowed atomic.Bool
 
-	writer *journal.Writer // nil while the journal is not in use
-	key    journal.Key     // as in logFile
-	skip   int             // appends until the next attempt to create the journal
+	writer     *journal.Writer // nil while the journal is not in use
+	key        journal.Key     // as in logFile
+	skip       int             // appends until the next attempt to create the journal
+	unfinished bool            // the file is an earlier session's, and logFile had no room for its entries
 
 	mu      sync.Mutex
 	entries []journal.Entry // consecutive; changed with both locks held
@@ -69,7 +70,7 @@ func (j *dirJournal) entry(index uint64) []byte {
 // append stores entries that continue the log. It returns false if they have to go to logFile instead.
 func (j *dirJournal) append(first uint64, entries [][]byte) (stored bool, err error) {
 	if j.writer == nil {
-		if j.skip = max(j.skip-1, 0); j.skip > 0 || !j.allowed.Load() {
+		if j.skip = max(j.skip-1, 0); j.skip > 0 || j.unfinished || !j.allowed.Load() {
 			return false, nil
 		}
 		if err := j.create(); isNoSpace(err) || isShortage(err) {
@@ -118,6 +119,11 @@ func (j *dirJournal) create() error {
 
 // checkpoint moves the entries to logFile and calls change, in one transaction.
 func (j *dirJournal) checkpoint(change func(*bbolt.Tx) error) error {
+	if j.unfinished {
+		if err := j.finish(); err != nil {
+			return err
+		}
+	}
 	if len(j.entries) == 0 {
 		return j.update(change)
 	}
@@ -155,8 +161,26 @@ func (j *dirJournal) finish() error {
 		return err
 	}
 	j.moved()
+	j.unfinished = false
 	j.empty()
 	return nil
+}
+
+// close leaves the entries in the file for the next start if the session was killed or the disk is full.
+func (j *dirJournal) close(killed bool) (err error) {
+	if j.writer == nil && !j.unfinished {
+		return nil
+	}
+	if j.writer != nil {
+		err, j.writer = j.writer.Close(), nil
+	}
+	if err == nil && !killed {
+		err = j.finish()
+	}
+	if j.unfinished = false; isNoSpace(err) {
+		return nil
+	}
+	return err
 }
 
 // empty frees the space of a file whose records are obsolete. A failure does no harm.
@@ -166,7 +190,8 @@ func (j *dirJournal) empty() {
 	}
 }
 
-// recover finishes the journal of a session that was not closed. view reads logFile.
+// recover finishes the journal of a session that was not closed. On a full disk it leaves that to the next change of the log, so that
+// the node can start. view reads logFile.
 func (j *dirJournal) recover(view func(func(*bbolt.Tx) error) error) error {
 	j.allowed.Store(exists(j.path))
 	var inUse bool
@@ -191,7 +216,11 @@ func (j *dirJournal) recover(view func(func(*bbolt.Tx) error) error) error {
 		}
 		last = e.Index
 	}
-	return j.finish()
+	if err := j.finish(); !isNoSpace(err) {
+		return err
+	}
+	j.unfinished = true
+	return nil
 }
 
 // readJournal returns the entries that logFile lacks. With an error that reports damage, it returns those that are intact.

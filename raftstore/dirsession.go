@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -60,6 +61,9 @@ func newDirSession(d *dir) (*dirSession, error) {
 	if err := guard(s.file(), s.measure); err != nil {
 		return nil, err
 	}
+	if left := s.journal.entries; len(left) > 0 {
+		s.first, s.last = cmp.Or(s.first, left[0].Index), left[len(left)-1].Index
+	}
 	if err := s.verify(); err != nil {
 		return nil, err
 	}
@@ -92,17 +96,8 @@ func (s *dirSession) file() string   { return s.dir.logPath() }
 func (s *dirSession) fsyncs() uint64 { return s.syncs.Load() }
 func (s *dirSession) kill()          { s.killed.Store(true) }
 
-// close leaves the journal for the next start if the session was killed or the disk is full.
-func (s *dirSession) close() (err error) {
-	if w := s.journal.writer; w != nil {
-		if err = w.Close(); err == nil && !s.killed.Load() {
-			err = s.journal.finish()
-		}
-		if s.journal.writer = nil; isNoSpace(err) {
-			err = nil
-		}
-	}
-	return errors.Join(err, s.dir.release())
+func (s *dirSession) close() error {
+	return errors.Join(s.journal.close(s.killed.Load()), s.dir.release())
 }
 
 func (s *dirSession) FirstIndex() (uint64, error) {

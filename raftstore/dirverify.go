@@ -114,6 +114,9 @@ func (s *dirSession) verify() error {
 			return err
 		}
 	}
+	if entry := new(raft.Log); s.journal.unfinished && s.GetLog(s.last, entry) == nil {
+		lastTerm = max(lastTerm, entry.Term)
+	}
 	// The term has no checksum, but it cannot be lower than that of an entry.
 	term, err := s.GetUint64(keyCurrentTerm)
 	if least := max(lastTerm, snapshot.term); err == nil && term < least {
