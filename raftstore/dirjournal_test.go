@@ -329,3 +329,12 @@ func TestLogWorksWithoutRoomForJournal(t *testing.T) {
 	}
 	wantBounds(t, s, 1, 3)
 }
+
+func TestJournalThatCannotBeOpenedIsNotDamage(t *testing.T) {
+	path, _ := filledDir(t)
+	file := filepath.Join(path, journalFile)
+	must(t, errors.Join(os.Remove(file), os.Symlink(journalFile, file))) // unlike permissions, a loop also stops root
+	if _, err := readSalvage(path); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("got %v, want the error of opening the file", err)
+	}
+}

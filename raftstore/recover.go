@@ -102,6 +102,12 @@ func readSalvage(path string) (*salvage, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	// A journal that cannot be opened may be intact, so it must not be reported as damage that the operator can accept.
+	if f, err := os.Open(filepath.Join(path, journalFile)); err == nil {
+		f.Close()
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
 	stored := ""
 	if err := guard(file, func() (err error) { stored, err = s.replayLog(file); return err }); err != nil {
 		s.damage = cmp.Or(s.damage, errors.New(damageReason(err)))
