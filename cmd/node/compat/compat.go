@@ -79,6 +79,18 @@ func Required(u Usage) (Feature, bool) {
 	return Feature{}, false
 }
 
+// next returns the feature for which the level must be raised from current. The setting comes last, because an older node can prevent its
+// level while it permits the one that a feature needs.
+func next(u Usage, current raftstore.Level) (Feature, bool) {
+	withoutSetting := u
+	withoutSetting.Requested = 0
+	if f, ok := Required(withoutSetting); ok && f.Level > current {
+		return f, true
+	}
+	f, ok := Required(u)
+	return f, ok && f.Level > current
+}
+
 func usesDialects(u Usage) bool {
 	for _, app := range u.RuntimeApps {
 		if len(app.Dialects) > 0 {
@@ -175,7 +187,7 @@ func (g *Gate) Changed() {
 // Run raises the level whenever usage requires it, until ctx ends.
 func (g *Gate) Run(ctx context.Context, log Log, usage func() Usage, logger *slog.Logger) {
 	for log.Level() < features[0].Level {
-		if f, ok := Required(usage()); ok && f.Level > log.Level() {
+		if f, ok := next(usage(), log.Level()); ok {
 			g.raise(ctx, log, f, logger)
 			if ctx.Err() != nil {
 				return

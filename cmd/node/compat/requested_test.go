@@ -21,3 +21,15 @@ func TestTheHigherOfSettingAndFeatureIsRequired(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSettingDoesNotDelayAFeaturesLevel(t *testing.T) {
+	u := Usage{Requested: raftstore.Level4, MemberEvents: true}
+	for current, want := range map[raftstore.Level]raftstore.Level{raftstore.Level2: raftstore.Level3, raftstore.Level3: raftstore.Level4} {
+		if f, ok := next(u, current); !ok || f.Level != want {
+			t.Errorf("after level %d comes %d, %v; want %d", current, f.Level, ok, want)
+		}
+	}
+	if f, ok := next(u, raftstore.Level4); ok {
+		t.Errorf("after level 4 comes %+v", f)
+	}
+}
