@@ -31,6 +31,9 @@ var Kinds = []Kind{
 	{Name: "node-id", Pattern: "node.id"},
 	{Name: "snapshot", Pattern: "snapshots/*/state.bin", AfterStop: true},
 	{Name: "snapshot-meta", Pattern: "snapshots/*/meta.json", AfterStop: true},
+	{Name: "snapshot-checksum", Pattern: "snapshots/*/meta.crc", AfterStop: true},
+	{Name: "raft-manifest", Pattern: "manifest"},
+	{Name: "watermark", Pattern: "messages/WATERMARK", AfterStop: true}, // a busy node does not sync it
 }
 
 // InMessageStore reports whether files of this kind belong to the message store, as opposed to the partition log.
