@@ -103,6 +103,9 @@ func BenchmarkPropose(b *testing.B) {
 					t := Transition{kind, "app", name, 1_700_000_000_000, ""}
 					kind = Occupied + Vacated - kind
 					s.Propose(part, epoch, t, done)
+					if t.Kind == Vacated {
+						s.Expedite() // as a channel does when its next subscriber is already waiting
+					}
 				}
 				done(nil)
 			}

@@ -41,6 +41,7 @@ func newDirCluster(t *testing.T, n int) *dirCluster {
 		must(t, s.Snapshot(t.Context()))
 	}
 	c.put(leader, "after")
+	c.everyoneHas("after") // in a journal record of its own: damage to the last record counts as an interrupted write
 	c.put(leader, "last")
 	c.everyoneHas("last")
 	time.Sleep(2 * repairStateInterval)

@@ -248,6 +248,7 @@ func TestRulesAtRunTime(t *testing.T) {
 	}
 	c := n.occupy("chat:a", "other:b")
 	n.until("the event", func() bool { return slices.Equal(first.got(), []string{"occupied chat:a"}) }) // what was before is not sent
+	n.until("its acknowledgment", func() bool { return n.boot.Load().view.Store.Cursors()["demo/hook"] >= 3 })
 	n.steer("PATCH", "/apps/demo/rules/hook", fmt.Sprintf(`{"target":{"url":%q}}`, second.URL), 200, nil)
 	c.close()
 	n.until("the next at the other target", func() bool { return slices.Equal(second.got(), []string{"vacated chat:a"}) })
