@@ -123,7 +123,7 @@ func (st *stream) advance(r streamRecord) {
 		if len(st.log) == 0 {
 			st.largest = 0
 		}
-		st.log, st.largest = append(st.log, newLogRecord(r)), max(st.largest, largeSize(r.d))
+		st.log, st.largest = appendRecord(st.log, newLogRecord(r)), max(st.largest, largeSize(r.d))
 		st.bytes += deliverySize(r.d)
 	}
 }

@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"slices"
 	"sort"
 
 	"innkeeper/channel/frame"
@@ -17,6 +18,14 @@ type logRecord struct {
 
 func newLogRecord(r streamRecord) logRecord {
 	return logRecord{kept: r.d, stamp: r.stamp, top: r.d.Mark.Top, count: uint32(r.d.Mark.Top - r.d.Offset + 1), size: uint32(deliverySize(r.d))}
+}
+
+// appendRecord grows a full log by an eighth. The built-in append would leave up to half of a log's memory unused.
+func appendRecord(log []logRecord, r logRecord) []logRecord {
+	if n := len(log); n == cap(log) {
+		log = append(slices.Grow([]logRecord(nil), n+n/8+1), log...)
+	}
+	return append(log, r)
 }
 
 // offset returns the offset of the first message.
