@@ -72,7 +72,7 @@ func (n *Node) copyDisk() (restore func()) {
 }
 
 func (n *Node) copyLogFiles(to, from string) {
-	if !n.sim.Options.LogFiles {
+	if !n.sim.Options.LogFiles || n.isGateway() {
 		return
 	}
 	if err := damage.ReplaceContents(to, from); err != nil {
