@@ -25,9 +25,11 @@ const (
 	greeted = `msg="planted frame"`
 	refused = "refused a node whose version is below the cluster's feature level"
 
-	refusesItself = "the cluster uses what this version does not know" // logged by the second release
-	refusedRaft   = "refused a Raft connection from a node whose version is below the cluster's feature level"
+	refusedRaft = "refused a Raft connection from a node whose version is below the cluster's feature level"
 )
+
+// refusesItself is what the second and the third release print when their log has a higher feature level.
+var refusesItself = []string{"the cluster uses what this version does not know", "but this version supports only level"}
 
 // buildPlanted builds this version with the planted feature from the sources in dir.
 func buildPlanted(ctx context.Context, dir, into string) (string, error) {
@@ -130,7 +132,7 @@ func (u *upgrade) comeTooLate(ctx context.Context, s *stage, crowd talkers) erro
 	}
 	if u.modern {
 		// A release that knows feature levels finds the higher level in its own log, names the remedy and exits.
-		if err := awaitLogged(ctx, late, refusesItself); err != nil {
+		if err := awaitLogged(ctx, late, refusesItself...); err != nil {
 			return err
 		}
 		s.ps.kill9(late)
@@ -179,9 +181,12 @@ func logged(p *proc, text string) bool {
 	return strings.Contains(string(log), text)
 }
 
-func awaitLogged(ctx context.Context, p *proc, text string) error {
-	if !poll(ctx, 30*time.Second, func() bool { return logged(p, text) }) {
-		return fmt.Errorf("%s does not log %q in 30 s", p.Name, text)
+// awaitLogged waits until a node's log has one of the texts.
+func awaitLogged(ctx context.Context, p *proc, texts ...string) error {
+	if !poll(ctx, 30*time.Second, func() bool {
+		return slices.ContainsFunc(texts, func(text string) bool { return logged(p, text) })
+	}) {
+		return fmt.Errorf("%s does not log %q in 30 s", p.Name, texts)
 	}
 	return nil
 }
