@@ -56,7 +56,7 @@ type Conditions struct {
 	Unlinked     []string          `json:"unlinked,omitempty"`   // live members to which it has no link
 	Relays       map[string]string `json:"relays,omitempty"`     // by member, the node that relays the link to it
 	SlowLinks    []string          `json:"slow_links,omitempty"` // members for which frames wait too long
-	Overloaded   bool              `json:"overloaded,omitempty"` // it has just rejected publishes or skipped deliveries
+	Overloaded   bool              `json:"overloaded,omitempty"` // it has just rejected publishes or skipped deliveries, or keeps deferring reads
 	Repaired     bool              `json:"repaired,omitempty"`   // it has recently found damaged or outdated data
 	Unrepairable int               `json:"unrepairable,omitempty"`
 	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`

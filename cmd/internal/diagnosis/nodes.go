@@ -180,7 +180,7 @@ func (a *assessment) figures(id string, f *admin.Figures, links *linkFindings) {
 	}
 	if f.Overloaded {
 		a.add(nodeOverloaded, admin.Problem{
-			Node: id, Summary: node + " is overloaded", Detail: "it rejects publishes or delays deliveries", Remedy: "limit the busiest app, or add bandwidth or nodes",
+			Node: id, Summary: node + " is overloaded", Detail: "it rejects publishes, or delays deliveries or reads", Remedy: "limit the busiest app, or add bandwidth or nodes",
 		})
 	}
 	if f.Repaired {

@@ -26,6 +26,8 @@ const (
 	sampleEvery = 2 * time.Second
 	// These are how long a node reports that it has shed load, and that it has found damaged data.
 	overloadShown, repairShown = 10 * time.Second, time.Hour
+	// deferralSamples is the number of consecutive samples with deferred reads that counts as overload. A short burst is normal.
+	deferralSamples = 3
 )
 
 // Health asks all nodes, and returns the health of the cluster.
@@ -60,6 +62,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		overload, log := m.overload(), m.cfg.View.Store.Stats()
 		corruptions, _ := m.cfg.Storage.Messages.Damage()
 		m.shed.observe(overload.PublishesRejected + overload.DeliveriesSkipped)
+		m.deferred.observe(overload.ReadsDeferred)
 		m.repairs.observe(corruptions + log.StaleDetected + log.DamageDiscarded)
 	}
 }
@@ -70,7 +73,8 @@ func (m *Monitor) overload() admin.OverloadStats {
 
 func (m *Monitor) conditions() admin.Conditions {
 	links := m.cfg.View.Cluster
-	c := admin.Conditions{NoLease: !links.LeaseHeld(), Overloaded: m.shed.within(overloadShown), Repaired: m.repairs.within(repairShown)}
+	c := admin.Conditions{NoLease: !links.LeaseHeld(), Repaired: m.repairs.within(repairShown)}
+	c.Overloaded = m.shed.within(overloadShown) || m.deferred.lasted(deferralSamples)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
 	for node, backlog := range links.Congestion().Backlogs() {
@@ -93,18 +97,27 @@ func (m *Monitor) conditions() admin.Conditions {
 
 // increase remembers when a counter last changed.
 type increase struct {
-	mu    sync.Mutex
-	value uint64
-	at    time.Time
+	mu     sync.Mutex
+	value  uint64
+	at     time.Time
+	streak int // how many of the latest samples were all increases
 }
 
 func (i *increase) observe(value uint64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if value > i.value {
-		i.at = time.Now()
+		i.at, i.streak = time.Now(), i.streak+1
+	} else {
+		i.streak = 0
 	}
 	i.value = value
+}
+
+func (i *increase) lasted(samples int) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.streak >= samples
 }
 
 func (i *increase) within(d time.Duration) bool {
