@@ -237,7 +237,7 @@ var mutants = []bug{
 		file: "raftstore/members.go",
 		old:  `slot.Epoch++`,
 		new:  `if slot.Epoch < 1 { slot.Epoch++ }`, // it gets an owner, so that the cluster starts
-		run:  "TestAllKilled", want: "owner", // every partition goes to a new boot, without waiting for a rebalancing
+		run:  "TestAllKilled", want: "owner",       // every partition goes to a new boot, without waiting for a rebalancing
 	},
 	{
 		name: "what an owner says counts when it is none any more",
