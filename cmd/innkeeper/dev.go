@@ -175,7 +175,7 @@ func (c devCmd) place(dir string, general config.Config) (devCluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	serve, err := edges(c.Listen, len(where.Nodes))
+	serve, err := where.edges(c.Listen)
 	if err != nil {
 		return nil, err
 	}

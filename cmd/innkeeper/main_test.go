@@ -132,7 +132,7 @@ func (s *session) exit() int {
 // listenArg finds a --listen that will do for n nodes.
 func listenArg(t *testing.T, n int) string {
 	t.Helper()
-	list, err := edges("127.0.0.1:0", n)
+	list, err := (&place{Nodes: make([]placeNode, n)}).edges("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"innkeeper/cmd/internal/neterr"
@@ -74,6 +75,19 @@ func loadPlace(dir string, nodes int, avoid map[int]bool) (*place, error) {
 	return p, nil
 }
 
+// uses reports whether a port of an edge is one that the nodes use among themselves.
+func (p *place) uses(e edge) bool {
+	return slices.ContainsFunc(p.Nodes, func(n placeNode) bool {
+		return slices.ContainsFunc([]string{n.Cluster, n.Gossip}, func(addr string) bool { return samePort(addr, e.client) || samePort(addr, e.admin) })
+	})
+}
+
+func samePort(a, b string) bool {
+	_, portA, _ := net.SplitHostPort(a)
+	_, portB, _ := net.SplitHostPort(b)
+	return portA == portB
+}
+
 // save keeps a place that has grown.
 func (p *place) save(dir string) error {
 	if !p.grown {
@@ -88,17 +102,19 @@ func (p *place) save(dir string) error {
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
+func randomPort() int { return 10000 + rand.IntN(10000) }
+
 // findPort finds a port of 127.0.0.1 that is free for TCP and UDP and below those that the system hands out to outgoing
 // connections: it must be free again after a restart.
 func findPort(avoid map[int]bool) (int, error) {
 	for range 1000 {
-		port := 10000 + rand.IntN(22000)
+		port := randomPort()
 		if !avoid[port] && portFree(loopback(port)) == nil {
 			avoid[port] = true
 			return port, nil
 		}
 	}
-	return 0, errors.New("no free port on 127.0.0.1 between 10000 and 32000; stop other processes")
+	return 0, errors.New("no free port on 127.0.0.1 between 10000 and 20000; stop other processes")
 }
 
 // portFree tells whether an address can be listened on, TCP and UDP.
@@ -121,8 +137,9 @@ const adminOffset = 100
 // edge is where one node serves.
 type edge struct{ client, admin string }
 
-// edges are the addresses of n nodes from listen upwards. Port 0 picks a run of free ports.
-func edges(listen string, n int) ([]edge, error) {
+// edges are the addresses of the nodes from listen upwards. Port 0 picks a run of free ports.
+func (p *place) edges(listen string) ([]edge, error) {
+	n := len(p.Nodes)
 	host, text, err := net.SplitHostPort(listen)
 	if err != nil {
 		return nil, fmt.Errorf("--listen: %q is not an address; it must be host:port, such as 127.0.0.1:8080", listen)
@@ -135,7 +152,7 @@ func edges(listen string, n int) ([]edge, error) {
 		return edgesAt(host, port, n)
 	}
 	for range 100 {
-		if list, err := edgesAt(host, 10000+rand.IntN(22000), n); err == nil {
+		if list, err := edgesAt(host, randomPort(), n); err == nil && !slices.ContainsFunc(list, p.uses) {
 			return list, nil
 		}
 	}
