@@ -3,6 +3,7 @@ package raftstore
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -58,9 +59,14 @@ func (g *guardedDisk) writes(op string, n uint64, fn func() error) error {
 
 // watched runs an operation and stops the node if it hangs. The operation may take more than a write by extra.
 func (g *guardedDisk) watched(op string, extra time.Duration, fn func() error) error {
+	var returned atomic.Bool
+	defer returned.Store(true)
 	w := watch(g.timeout+extra, func(passed time.Duration) bool {
 		if g.abdicated() || !g.leading() && (passed < followerPatience*g.timeout+extra || !g.led()) {
 			return false
+		}
+		if returned.Load() { // checked last, because the end of the operation can be what made this node a leader or gave it one
+			return true
 		}
 		g.stop(&FatalError{FatalDisk, fmt.Errorf("%s: %s has been blocked for %v", g.file(), op, passed)})
 		return true
