@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestJournalIsReadOnAFullDisk starts a log whose journal has more entries than the log file has room for.
+// TestJournalIsReadOnAFullDisk starts a log on a disk that is too full to move the journal into the log file.
 func TestJournalIsReadOnAFullDisk(t *testing.T) {
 	const size = 4 << 20
 	mount := t.TempDir()

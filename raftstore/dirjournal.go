@@ -35,7 +35,7 @@ type dirJournal struct {
 	writer     *journal.Writer // nil while the journal is not in use
 	key        journal.Key     // as in logFile
 	skip       int             // appends until the next attempt to create the journal
-	unfinished bool            // the file is an earlier session's, and logFile had no room for its entries
+	unfinished bool            // a full disk prevented moving an earlier session's entries to logFile
 
 	mu      sync.Mutex
 	entries []journal.Entry // consecutive; changed with both locks held
