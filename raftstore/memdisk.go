@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -366,6 +367,9 @@ func (k *memSink) Close() error {
 	k.meta.Size = int64(k.buf.Len())
 	return k.session.write(Write{Op: "snapshot", Bytes: k.buf.Len()}, func(d *MemDisk) error {
 		d.snaps = slices.Insert(d.snaps, 0, &memSnapshot{meta: k.meta, data: k.buf.Bytes()})
+		slices.SortStableFunc(d.snaps, func(a, b *memSnapshot) int { // as in a directory: a slow snapshot may finish after a newer one
+			return cmp.Or(cmp.Compare(b.meta.Term, a.meta.Term), cmp.Compare(b.meta.Index, a.meta.Index))
+		})
 		d.snaps = d.snaps[:min(len(d.snaps), snapshotsKept)]
 		return nil
 	})
