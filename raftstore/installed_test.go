@@ -1,11 +1,8 @@
 package raftstore
 
 import (
-	"bytes"
 	"errors"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,74 +11,17 @@ import (
 // forgotten them meanwhile. It said that it has them, so they must stay. (Of a store that calls itself monotonic raft
 // 1.8.0 deletes them, and goes on saying that they are there.)
 func TestInstalledSnapshotKeepsWhatIsBehindIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, nil)
-		c.kill("n1")
-		c.kill("n2")
-		time.Sleep(5 * time.Second) // whoever led does no more
-		defer c.close()
-		n0 := c.stores["n0"]
-
-		// The test leads.
-		listener := c.net.listen("n1:1")
-		defer listener.Close()
-		c.net.set("n1", n0) // somebody is there
-		leader := testTransport(c, listener, "n1")
-		defer leader.Close()
-		const term = 100
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte("n1:1")}
-		first := n0.raft.LastIndex()
-		var before raft.Log
-		if err := n0.disk.GetLog(first, &before); err != nil {
-			t.Fatal(err)
-		}
-		appendTo := func(prev, prevTerm, last, committed uint64) raft.AppendEntriesResponse {
-			t.Helper()
-			req := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, LeaderCommitIndex: committed}
-			for i := prev + 1; i <= last; i++ {
-				req.Entries = append(req.Entries, &raft.Log{Index: i, Term: term, Type: raft.LogNoop})
-			}
-			var resp raft.AppendEntriesResponse
-			if err := leader.AppendEntries("n0", "n0:1", req, &resp); err != nil {
-				t.Fatal(err)
-			}
-			return resp
-		}
-		if r := appendTo(first, before.Term, first+20, first+5); !r.Success {
-			t.Fatalf("entries are refused: %+v", r)
-		}
-
-		var image bytes.Buffer
-		n0.fsm.mu.Lock()
-		snapshot := n0.fsm.state.snapshot()
-		n0.fsm.mu.Unlock()
-		if err := snapshot.write(&image); err != nil {
-			t.Fatal(err)
-		}
-		covered := first + 10
-		req := &raft.InstallSnapshotRequest{
-			RPCHeader: header, SnapshotVersion: 1, Term: term, LastLogIndex: covered, LastLogTerm: term, Size: int64(image.Len()),
-			Configuration: raft.EncodeConfiguration(n0.raft.GetConfiguration().Configuration()), ConfigurationIndex: 1,
-		}
-		var installed raft.InstallSnapshotResponse
-		if err := leader.InstallSnapshot("n0", "n0:1", req, &installed, &image); err != nil || !installed.Success {
-			t.Fatalf("the snapshot is refused: %+v, %v", installed, err)
-		}
-		for i := covered + 1; i <= first+20; i++ {
-			var l raft.Log
-			if err := n0.disk.GetLog(i, &l); err != nil || l.Term != term {
-				t.Errorf("entry %d, which it has confirmed: %v", i, err)
+	withScriptedLeader(t, func(l *scriptedLeader) {
+		l.send(0, 20, 5)
+		l.install(10)
+		for i := l.base + 11; i <= l.base+20; i++ {
+			var entry raft.Log
+			if err := l.follower.disk.GetLog(i, &entry); err != nil || entry.Term != l.term {
+				l.t.Fatalf("entry %d, which it has confirmed: %v", i, err)
 			}
 		}
-		if t.Failed() {
-			return // raft would panic
-		}
-		if r := appendTo(first+20, term, first+21, first+15); !r.Success || r.LastLog != first+20 && r.LastLog != first+21 {
-			t.Errorf("what comes behind is refused: %+v", r)
-		}
-		if got := n0.raft.AppliedIndex(); got != first+15 {
-			t.Errorf("applied %d, want %d", got, first+15)
-		}
+		l.send(20, 21, 15)
+		l.wantApplied(15)
 	})
 }
 

@@ -179,7 +179,12 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	s.gate.caller = newGuardedTransport(network, s.votes, s.witness)
+	s.gate.caller = newGuardedTransport(network, s.votes, s.witness, followerState{s.disk, func() (term, applied uint64, running bool) {
+		if !s.started.Load() {
+			return 0, 0, false
+		}
+		return s.raft.CurrentTerm(), s.raft.AppliedIndex(), true
+	}})
 	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
 	s.calls.caller = &s.gate
 	applied := func() uint64 { return s.witness.index(s.config.NodeID) }

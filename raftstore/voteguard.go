@@ -69,8 +69,9 @@ func (g *voteGuard) allowsVote(r *raft.RequestVoteRequest) (ok bool) {
 // guardedTransport enforces a voteGuard on Raft's network traffic, and tells a witness what other servers have stored.
 type guardedTransport struct {
 	caller
-	votes   *voteGuard
-	witness *witness
+	votes    *voteGuard
+	witness  *witness
+	follower followerState
 
 	requests chan raft.RPC // incoming requests that passed the guard
 	closed   chan struct{}
@@ -79,8 +80,8 @@ type guardedTransport struct {
 }
 
 // newGuardedTransport starts a goroutine that runs until Close.
-func newGuardedTransport(network caller, votes *voteGuard, w *witness) *guardedTransport {
-	t := &guardedTransport{caller: network, votes: votes, witness: w, requests: make(chan raft.RPC), closed: make(chan struct{})}
+func newGuardedTransport(network caller, votes *voteGuard, w *witness, f followerState) *guardedTransport {
+	t := &guardedTransport{caller: network, votes: votes, witness: w, follower: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
 	t.running.Go(func() {
 		for {
 			select {
@@ -118,8 +119,15 @@ func (t *guardedTransport) receive(rpc raft.RPC) {
 		}
 	case *raft.AppendEntriesRequest:
 		t.witness.saw(string(r.ID), r.LeaderCommitIndex)
-		if !t.votes.current.Load() && endsLeadersLog(r) {
+		catchesUp := !t.votes.current.Load() && endsLeadersLog(r)
+		t.follower.skipCompacted(r)
+		if catchesUp {
 			t.receiveLastBatch(rpc, r.Term)
+			return
+		}
+	case *raft.InstallSnapshotRequest:
+		t.awaitIdle()
+		if t.follower.answerOldSnapshot(rpc, r) {
 			return
 		}
 	}
@@ -144,6 +152,11 @@ func (t *guardedTransport) receiveLastBatch(rpc raft.RPC, term uint64) {
 		rpc.Respond(answer.Response, answer.Error)
 	case <-t.closed:
 	}
+}
+
+// awaitIdle returns when Raft has finished the previous request. It delivers an empty one, which Raft rejects without any effect.
+func (t *guardedTransport) awaitIdle() {
+	t.deliver(raft.RPC{RespChan: make(chan raft.RPCResponse, 1)})
 }
 
 func (t *guardedTransport) deliver(rpc raft.RPC) {
