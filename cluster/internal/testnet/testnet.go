@@ -293,7 +293,7 @@ func (c *testConn) SetWriteDeadline(t time.Time) error { return c.deadline(&c.wd
 
 func (c *testConn) deadline(d *time.Time, t time.Time) error {
 	c.net.Update(func() { *d = t })
-	if !t.IsZero() {
+	if t.After(time.Now()) { // a timer that is already due can crash the race detector on a simulated clock
 		time.AfterFunc(time.Until(t), func() { c.net.Update(func() {}) })
 	}
 	return nil
