@@ -24,6 +24,7 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/ws/wstest"
 )
 
 const (
@@ -260,7 +261,7 @@ func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.done) }); re
 func (l *pipeListener) Addr() net.Addr { return pipeAddr{} }
 
 func (l *pipeListener) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	here, there := net.Pipe()
+	here, there := wstest.Pipe()
 	select {
 	case l.conns <- there:
 		return here, nil

@@ -20,6 +20,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/ws/wstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -231,7 +232,7 @@ func (c *handshakeConn) Write(b []byte) (int, error) {
 
 // RoundTrip connects a WebSocket client to the gateway.
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
-	client, server := net.Pipe()
+	client, server := wstest.Pipe()
 	conn := &handshakeConn{Conn: server}
 	w := pipeResponse{httptest.NewRecorder(), conn}
 	f.WebSocketHandler(f.dialect)(w, r)
