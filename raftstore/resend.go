@@ -7,54 +7,94 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader repeats a request whose answer it did not get, and a request that it gave up on may still arrive after later ones. This file
-// handles the two such cases that hashicorp/raft 1.8.0 gets wrong on a follower.
-
-// followerState is what a follower has stored and applied.
-type followerState struct {
+// resendFilter handles requests that overlap a follower's snapshot, which hashicorp/raft 1.8.0 gets wrong. They occur because a leader
+// repeats a request whose answer it did not get, and because a request that it gave up on may still arrive after later ones.
+type resendFilter struct {
 	disk interface {
 		raft.LogStore
 		raft.SnapshotStore
 	}
-	progress func() (term, applied uint64, running bool)
+	progress func() (p raftProgress, running bool)
 }
 
-var errNotReadyForSnapshot = errors.New("this node is not ready for a snapshot of this term")
+// raftProgress is Raft's view of its own state.
+type raftProgress struct {
+	term, applied uint64
+	last          uint64 // the end of the log or of the snapshot, whichever is later
+}
+
+var errNotReadyForSnapshot = errors.New("this node cannot take the snapshot now")
 
 // answerOldSnapshot answers a request whose snapshot ends before the last applied entry, and reports whether it did. Raft would install
 // it, and then panic on the compacted entries that it has to apply again. Raft must be idle.
-func (f followerState) answerOldSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) bool {
-	term, applied, running := f.progress()
-	if running && (r.Term < term || r.LastLogIndex >= applied || !f.includes(logPosition{r.LastLogTerm, r.LastLogIndex})) {
+func (f resendFilter) answerOldSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) bool {
+	p, running := f.progress()
+	if running && (r.Term < p.term || r.LastLogIndex >= p.applied || r.LastLogIndex > p.last) {
 		return false
 	}
-	_, err := io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
-	if !running || r.Term > term {            // only Raft may accept a new term, which the next heartbeat brings
+	same, known := f.sameHistory(logPosition{r.LastLogTerm, r.LastLogIndex})
+	if running && known && !same {
+		return false // the leader was elected by nodes with stale state, and its snapshot has to replace this node's
+	}
+	_, err := io.Copy(io.Discard, rpc.Reader)  // the next request follows on the same connection
+	if !running || !known || r.Term > p.term { // only Raft may accept a new term, which the next heartbeat brings
 		err = errNotReadyForSnapshot
 	}
-	rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: err == nil}, err)
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: p.term, Success: err == nil}, err)
 	return true
 }
 
-// includes reports whether this node's history can contain an entry. If not, the leader was elected by nodes with stale state, and its
-// snapshot has to replace this node's.
-func (f followerState) includes(entry logPosition) bool {
-	if snapshots, err := f.disk.List(); err == nil && len(snapshots) > 0 && snapshots[0].Index >= entry.index {
-		return snapshots[0].Term >= entry.term
-	}
+// sameHistory compares a position of the leader's log with what this node has applied.
+func (f resendFilter) sameHistory(entry logPosition) (same, known bool) {
 	var stored raft.Log
-	return f.disk.GetLog(entry.index, &stored) == nil && stored.Term == entry.term
+	err := f.disk.GetLog(entry.index, &stored) // first, because a new snapshot may compact it
+	if snapshot := f.newestSnapshot(); snapshot.index >= entry.index {
+		return snapshot.term >= entry.term, true
+	}
+	return stored.Term == entry.term, err == nil
 }
 
-// skipCompacted makes a request begin at the first entry of the log, if it begins earlier and includes that entry. Raft rejects a
-// request whose previous entry is only in a snapshot, and the leader would then resend that snapshot until it has a newer one.
-func (f followerState) skipCompacted(r *raft.AppendEntriesRequest) {
+// newestSnapshot returns the zero position if there is none, or if the snapshots cannot be listed.
+func (f resendFilter) newestSnapshot() logPosition {
+	snapshots, err := f.disk.List()
+	if err != nil || len(snapshots) == 0 {
+		return logPosition{}
+	}
+	return logPosition{snapshots[0].Term, snapshots[0].Index}
+}
+
+// rejectOldEntries rejects entries that begin inside a snapshot which is ahead of the log, and reports whether it did. Raft would append
+// them to the outdated log, and take an old configuration among them for the current one.
+func (f resendFilter) rejectOldEntries(rpc raft.RPC, r *raft.AppendEntriesRequest) bool {
+	p, _ := f.progress()
+	if len(r.Entries) == 0 || r.PrevLogEntry >= p.last {
+		return false
+	}
+	if stored, err := f.disk.LastIndex(); err != nil || stored >= p.last {
+		return false
+	}
+	rpc.Respond(&raft.AppendEntriesResponse{Term: p.term, LastLog: p.last}, nil)
+	return true
+}
+
+// skipCompacted makes a request begin where the log does, if it begins earlier and includes the first entry. Raft rejects a request whose
+// previous entry is only in a snapshot, and the leader would then resend that snapshot until it has a newer one.
+func (f resendFilter) skipCompacted(r *raft.AppendEntriesRequest) {
 	first, err := f.disk.FirstIndex()
 	last := r.PrevLogEntry + uint64(len(r.Entries))
 	if err != nil || r.PrevLogEntry == 0 || first <= r.PrevLogEntry || first > last {
 		return
 	}
-	skipped := first - r.PrevLogEntry
-	r.PrevLogEntry, r.PrevLogTerm, r.Entries = first, r.Entries[skipped-1].Term, r.Entries[skipped:]
+	at := first - r.PrevLogEntry - 1
+	before := logPosition{r.PrevLogTerm, first - 1}
+	if at > 0 {
+		before.term = r.Entries[at-1].Term
+	}
+	if p, running := f.progress(); running && p.applied < first && before == f.newestSnapshot() {
+		// The first entry may be uncommitted, so Raft has to be able to replace it. The snapshot proves what comes before.
+		r.PrevLogEntry, r.PrevLogTerm, r.Entries = 0, 0, r.Entries[at:]
+	} else {
+		r.PrevLogEntry, r.PrevLogTerm, r.Entries = first, r.Entries[at].Term, r.Entries[at+1:]
+	}
 	r.LeaderCommitIndex = min(r.LeaderCommitIndex, last) // later entries of the log have not been compared
 }

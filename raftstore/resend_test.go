@@ -16,6 +16,7 @@ type scriptedLeader struct {
 	follower       *Store
 	term           uint64
 	base, baseTerm uint64
+	inherited      uint64 // the entries up to this one are from the previous term
 }
 
 var scriptedHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte("n1:1")}
@@ -39,15 +40,22 @@ func withScriptedLeader(t *testing.T, script func(*scriptedLeader)) {
 	})
 }
 
+func (l *scriptedLeader) termOf(entry uint64) uint64 {
+	switch {
+	case entry == 0:
+		return l.baseTerm
+	case entry <= l.inherited:
+		return l.term - 1
+	}
+	return l.term
+}
+
 // trySend sends the entries after prev up to last, and reports whether the follower accepted them.
 func (l *scriptedLeader) trySend(prev, last, committed uint64) bool {
 	l.t.Helper()
-	req := &raft.AppendEntriesRequest{RPCHeader: scriptedHeader, Term: l.term, PrevLogEntry: l.base + prev, PrevLogTerm: l.term, LeaderCommitIndex: l.base + committed}
-	if prev == 0 {
-		req.PrevLogTerm = l.baseTerm
-	}
+	req := &raft.AppendEntriesRequest{RPCHeader: scriptedHeader, Term: l.term, PrevLogEntry: l.base + prev, PrevLogTerm: l.termOf(prev), LeaderCommitIndex: l.base + committed}
 	for i := prev + 1; i <= last; i++ {
-		req.Entries = append(req.Entries, &raft.Log{Index: l.base + i, Term: l.term, Type: raft.LogNoop})
+		req.Entries = append(req.Entries, &raft.Log{Index: l.base + i, Term: l.termOf(i), Type: raft.LogNoop})
 	}
 	var resp raft.AppendEntriesResponse
 	must(l.t, l.transport.AppendEntries("n0", "n0:1", req, &resp))
@@ -120,9 +128,37 @@ func TestEntriesAreResentAfterASnapshot(t *testing.T) {
 		l.wantApplied(101) // the request says nothing about later entries
 		l.send(95, 112, 112)
 		l.wantApplied(112)
-		l.term++
+		l.term, l.inherited = l.term+1, 100
 		if l.trySend(100, 113, 113) {
-			l.t.Error("entries of another history were accepted")
+			l.t.Error("applied entries were replaced")
 		}
+	})
+}
+
+func TestUncommittedEntryAfterASnapshotIsReplaced(t *testing.T) {
+	for _, prev := range []uint64{95, 100} {
+		withScriptedLeader(t, func(l *scriptedLeader) {
+			l.install(100)
+			l.send(100, 110, 100)
+			l.term++
+			if l.trySend(prev, 105, 105) {
+				l.t.Fatal("entries that contradict the snapshot were accepted")
+			}
+			l.inherited = 100
+			l.send(prev, 105, 105)
+			l.wantApplied(105)
+			l.send(105, 106, 106)
+		})
+	}
+}
+
+func TestDelayedEntriesAreNotStoredBeforeASnapshot(t *testing.T) {
+	withScriptedLeader(t, func(l *scriptedLeader) {
+		l.install(100)
+		if l.trySend(0, 10, 10) {
+			l.t.Error("entries that the snapshot includes were stored")
+		}
+		l.send(100, 101, 101)
+		l.wantApplied(101)
 	})
 }

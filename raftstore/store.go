@@ -179,11 +179,11 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	s.gate.caller = newGuardedTransport(network, s.votes, s.witness, followerState{s.disk, func() (term, applied uint64, running bool) {
+	s.gate.caller = newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, func() (raftProgress, bool) {
 		if !s.started.Load() {
-			return 0, 0, false
+			return raftProgress{}, false
 		}
-		return s.raft.CurrentTerm(), s.raft.AppliedIndex(), true
+		return raftProgress{s.raft.CurrentTerm(), s.raft.AppliedIndex(), s.raft.LastIndex()}, true
 	}})
 	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
 	s.calls.caller = &s.gate

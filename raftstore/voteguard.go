@@ -66,12 +66,12 @@ func (g *voteGuard) allowsVote(r *raft.RequestVoteRequest) (ok bool) {
 	return ok && g.allowsPreVote(logPosition{r.LastLogTerm, r.LastLogIndex})
 }
 
-// guardedTransport enforces a voteGuard on Raft's network traffic, and tells a witness what other servers have stored.
+// guardedTransport applies a voteGuard and a resendFilter to Raft's network traffic, and tells a witness what other servers have stored.
 type guardedTransport struct {
 	caller
-	votes    *voteGuard
-	witness  *witness
-	follower followerState
+	votes   *voteGuard
+	witness *witness
+	resends resendFilter
 
 	requests chan raft.RPC // incoming requests that passed the guard
 	closed   chan struct{}
@@ -80,8 +80,8 @@ type guardedTransport struct {
 }
 
 // newGuardedTransport starts a goroutine that runs until Close.
-func newGuardedTransport(network caller, votes *voteGuard, w *witness, f followerState) *guardedTransport {
-	t := &guardedTransport{caller: network, votes: votes, witness: w, follower: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
+func newGuardedTransport(network caller, votes *voteGuard, w *witness, f resendFilter) *guardedTransport {
+	t := &guardedTransport{caller: network, votes: votes, witness: w, resends: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
 	t.running.Go(func() {
 		for {
 			select {
@@ -120,16 +120,21 @@ func (t *guardedTransport) receive(rpc raft.RPC) {
 	case *raft.AppendEntriesRequest:
 		t.witness.saw(string(r.ID), r.LeaderCommitIndex)
 		catchesUp := !t.votes.current.Load() && endsLeadersLog(r)
-		t.follower.skipCompacted(r)
+		if t.resends.rejectOldEntries(rpc, r) {
+			return
+		}
+		t.resends.skipCompacted(r)
 		if catchesUp {
 			t.receiveLastBatch(rpc, r.Term)
 			return
 		}
 	case *raft.InstallSnapshotRequest:
 		t.awaitIdle()
-		if t.follower.answerOldSnapshot(rpc, r) {
-			return
+		if !t.resends.answerOldSnapshot(rpc, r) {
+			t.deliver(rpc)
+			t.awaitIdle() // the next request is compared with this snapshot
 		}
+		return
 	}
 	t.deliver(rpc)
 }
