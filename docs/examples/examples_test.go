@@ -22,7 +22,10 @@ import (
 	"time"
 )
 
-const patience = 60 * time.Second
+const (
+	patience      = 60 * time.Second
+	startPatience = 5 * time.Minute // an example may have to download packages or compile first
+)
 
 // program builds innkeeper once for all tests.
 var program = sync.OnceValues(func() (string, error) {
@@ -112,19 +115,24 @@ func (e *example) start(cmd *exec.Cmd) {
 // firstPort and the 10,000 behind it are left alone by the tests of other packages, which run at the same time and take ports from 20000 up.
 const firstPort = 10000
 
-var given sync.Map // ports that free has chosen
+var given sync.Map // reserved addresses
+
+// reserve reports whether an address is unused, and keeps other examples from getting it.
+func reserve(address string) bool {
+	if _, taken := given.LoadOrStore(address, true); taken {
+		return false
+	}
+	l, err := net.Listen("tcp", address)
+	return err == nil && l.Close() == nil
+}
 
 // free is an address that nobody uses. It stays below the ports that systems give to outgoing connections: one of those could
 // be taken before the program listens.
 func free(t *testing.T) string {
 	t.Helper()
 	for range 100 {
-		address := fmt.Sprintf("127.0.0.1:%d", firstPort+rand.IntN(10000))
-		if l, err := net.Listen("tcp", address); err == nil {
-			l.Close()
-			if _, taken := given.LoadOrStore(address, true); !taken {
-				return address
-			}
+		if address := fmt.Sprintf("127.0.0.1:%d", firstPort+rand.IntN(10000)); reserve(address) {
+			return address
 		}
 	}
 	t.Fatal("no free port")
@@ -139,11 +147,9 @@ search:
 		first := firstPort + rand.IntN(9000)
 		for _, of := range []int{0, 100, 200, 300} {
 			for i := 1; i <= 3; i++ {
-				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+of+i))
-				if err != nil {
+				if !reserve(fmt.Sprintf("127.0.0.1:%d", first+of+i)) {
 					continue search
 				}
-				l.Close()
 			}
 		}
 		return first
@@ -162,6 +168,10 @@ func (e *example) until(want string) {
 func (e *example) untilMatch(want string) {
 	e.t.Helper()
 	pattern := regexp.MustCompile(want)
+	patience := patience
+	if want == "^ready$" {
+		patience = startPatience
+	}
 	late := time.After(patience)
 	for {
 		select {
