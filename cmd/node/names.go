@@ -25,9 +25,9 @@ func (n *Node) awaitsGossip(err error) error {
 // await waits until names can be used. Meanwhile the admin listener, if it can be had, says that the process is alive and what
 // it waits for. again is false when the node is to stop instead.
 func (n *Node) await(ctx context.Context, names *dnswait.Error) (again bool, err error) {
+	defer n.serveWaiting(names)() // first, so that the admin API answers whenever Ready reports the wait
 	n.waits.Store(names)
 	defer n.waits.Store(nil)
-	defer n.serveWaiting(names)()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	usable := make(chan bool, 1)
