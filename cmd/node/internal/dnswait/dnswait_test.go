@@ -36,6 +36,9 @@ func TestWhatIsWaitedFor(t *testing.T) {
 // TestWait: the name resolves, but stands for an address of another machine for a while.
 func TestWait(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
+	if _, err := net.LookupHost("localhost"); err != nil { // the first lookup creates global state, which must not belong to the bubble
+		t.Fatal(err)
+	}
 	synctest.Test(t, func(t *testing.T) {
 		tries := 0
 		var e Error
