@@ -379,6 +379,9 @@ func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
 		effects = s.answerLeave(now, in.Refusal, effects)
 	case InSettings:
 		s.regionsStale = true
+		if delay := in.Profile.VacateDelay; delay < s.profile.VacateDelay {
+			s.vacateAt = min(s.vacateAt, now.Since+delay) // follow extends it again after an outage
+		}
 		if s.profile = in.Profile; s.profile.Persist == (Persist{}) {
 			s.copies = s.copies.without(diskStream)
 		}
