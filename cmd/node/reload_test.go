@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/dispatch"
 )
 
 // seqTarget is a backend that passes on the seq of each event.
@@ -79,6 +80,11 @@ func TestReloadInACluster(t *testing.T) {
 		}
 		n.until("use of the settings", func() bool {
 			return n.boot.Load().settings.Of("demo", "chat:a").VacateDelay == 10*time.Millisecond
+		})
+		n.until("use of the new target", func() bool {
+			return slices.ContainsFunc(n.boot.Load().delivery.Dispatcher.Status().Rules, func(r dispatch.RuleStatus) bool {
+				return r.Target.Address == newURL
+			})
 		})
 	}
 	watcher := second.connect("format=json")
