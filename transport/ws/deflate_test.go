@@ -27,6 +27,17 @@ func inflated(payload []byte) ([]byte, error) {
 	return io.ReadAll(flate.NewReader(strings.NewReader(string(payload) + streamEnd)))
 }
 
+// inflatedStreams continues after a final block, where the library stops but a message may go on (RFC 7692, section 7.2.1).
+func inflatedStreams(payload []byte) (content []byte, err error) {
+	src := strings.NewReader(string(payload) + streamEnd)
+	for {
+		more, err := io.ReadAll(flate.NewReaderDict(src, content))
+		if content = append(content, more...); err != nil || src.Len() <= len(streamEnd)+1 { // one byte may be padding
+			return content, err
+		}
+	}
+}
+
 func compressedFrame(op Opcode, payload string) []byte {
 	b := clientFrame(op, payload)
 	b[0] |= compressedBit
@@ -170,12 +181,13 @@ func FuzzInflateMatchesLibrary(f *testing.F) {
 	f.Add([]byte(deflatedHello))
 	f.Add([]byte("\xf3\x48\xcd\xc9\xc9\x07\x00\x00"))
 	f.Add([]byte(deflated(sampleJSON(600))))
+	f.Add([]byte("c\x00Dc\x00D")) // two final blocks
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		got, err := inflate(bytes.Clone(payload), 0, 10_000)
 		if err != nil || len(payload) == 0 {
 			return
 		}
-		if want, err := inflated(payload); err != nil || !bytes.Equal(got, want) {
+		if want, err := inflatedStreams(payload); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("got %x; the library has %x, %v", got, want, err)
 		}
 	})
