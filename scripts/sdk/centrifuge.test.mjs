@@ -1,7 +1,6 @@
 // The npm package centrifuge, in Node and Chromium, and centrifuge-go, all unmodified, against three nodes.
 import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
@@ -13,6 +12,7 @@ import WebSocket from 'ws';
 import { secret, startCentrifugoCluster, token } from './centrifuge-cluster.mjs';
 import { session } from './centrifuge-session.mjs';
 import { launchChromium } from './chromium.mjs';
+import { runGoTests } from './go-tests.mjs';
 import { key, queue } from './server.mjs';
 
 const patience = 60_000;
@@ -168,14 +168,7 @@ test('centrifuge and ably-js share a channel', options, async (t) => {
   assert.deepEqual([m.data, m.clientId], [{ from: 'centrifuge' }, 'ann']);
 });
 
-test('centrifuge-go', async () => {
-  const env = { ...process.env, INNKEEPER_ADDRESSES: [0, 1].map(cluster.address).join(' '), INNKEEPER_TOKEN_SECRET: secret };
-  const child = spawn('go', ['test', '-count=1', '-vet=off', '.'], { cwd: join(import.meta.dirname, 'centrifuge-go'), env });
-  let output = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (d) => (output += d));
-  const [code] = await once(child, 'close');
-  assert.equal(code, 0, output);
-});
+test('centrifuge-go', () => runGoTests('centrifuge-go', { INNKEEPER_ADDRESSES: [0, 1].map(cluster.address).join(' '), INNKEEPER_TOKEN_SECRET: secret }));
 
 // This test is the last one, because it leaves two nodes.
 test('a client whose node is killed recovers every publication on another node', options, async (t) => {

@@ -1,9 +1,7 @@
 // ably-go, unmodified: the tests of the module in go/.
 import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { join } from 'node:path';
+import { runGoTests } from './go-tests.mjs';
 import { start } from './server.mjs';
 
 let cluster, key;
@@ -19,11 +17,4 @@ before(async () => {
 });
 after(async () => assert.equal(await cluster?.stop(), 0, 'innkeeper dev stops cleanly on SIGTERM'));
 
-test('ably-go', async () => {
-  const env = { ...process.env, INNKEEPER_PORT: cluster.port(0), INNKEEPER_KEY: key };
-  const child = spawn('go', ['test', '-count=1', '-vet=off', './...'], { cwd: join(import.meta.dirname, 'go'), env });
-  let output = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (d) => (output += d));
-  const [code] = await once(child, 'close');
-  assert.equal(code, 0, output);
-});
+test('ably-go', () => runGoTests('go', { INNKEEPER_PORT: cluster.port(0), INNKEEPER_KEY: key }));
