@@ -374,9 +374,11 @@ func testRestart(t *testing.T, s System, d Destination) {
 	defer cancel()
 	retry := time.NewTicker(50 * time.Millisecond)
 	defer retry.Stop()
+	failures := map[string]int{} // the last error alone may only say that the time is over
 	for err := d.send(ctx, to, events[6:]); err != nil; err = d.send(ctx, to, events[6:]) {
+		failures[err.Error()]++
 		if <-retry.C; ctx.Err() != nil {
-			t.Fatalf("the target did not recover: %v", err)
+			t.Fatalf("the target did not recover; errors and their counts: %v", failures)
 		}
 	}
 	d.expect(t, events, s.Deduplicates)
