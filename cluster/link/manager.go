@@ -213,16 +213,32 @@ func (l *Manager) Reconcile(want map[string][]string) {
 	l.mu.Lock()
 	peers := maps.Clone(*l.peers.Load())
 	for node, p := range peers {
-		p.mu.Lock()
-		idle := p.in == nil && p.admitting == 0 && !time.Now().Before(p.keepUntil)
-		p.mu.Unlock()
-		if _, wanted := want[node]; !wanted && idle {
+		if _, wanted := want[node]; !p.retain(wanted, time.Now()) {
 			p.stop()
 			delete(peers, node)
 		}
 	}
 	l.peers.Store(&peers)
 	l.mu.Unlock()
+}
+
+// relayRetention is how long a link that is no longer wanted stays if it uses a relay, or is about to. A partial partition can cost a
+// node its membership, and it then returns with a new boot ID. Without the retained path, this end would begin its search only after the
+// other end has finished its own, and each takes seconds between regions.
+const relayRetention = 30 * time.Second
+
+// retain reports whether Reconcile keeps the link. The caller holds links.mu.
+func (p *peerLink) retain(wanted bool, now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if wanted || p.in != nil || p.admitting > 0 {
+		p.unusedSince = time.Time{}
+		return true
+	}
+	if p.unusedSince.IsZero() {
+		p.unusedSince = now
+	}
+	return now.Before(p.keepUntil) || (len(p.path.via) > 0 || p.searching) && now.Sub(p.unusedSince) < relayRetention
 }
 
 // ConfirmCluster greets all over again, now that this node knows its cluster, whoever had not named that cluster: it may

@@ -19,6 +19,9 @@ type path struct {
 	conns    *sync.Map // of *pathConn: open connections that must be closed or moved when the path changes; may be nil
 	movable  bool      // the peer supports movable connections, as of the latest probe
 	movedTo  string    // the address to which the link's connections have moved, or ""
+
+	current context.Context // ends when the path changes; nil until the first dial
+	replace context.CancelFunc
 }
 
 // open lists the open connections on the path.
@@ -29,6 +32,21 @@ func (p *path) open() (conns []*pathConn) {
 		}
 	}
 	return conns
+}
+
+// lifetime returns a context that ends when the path changes.
+func (p *path) lifetime() context.Context {
+	if p.current == nil {
+		p.current, p.replace = context.WithCancel(context.Background())
+	}
+	return p.current
+}
+
+// cancelDials ends the dials on a path that is being replaced. Raft would otherwise wait for its timeout before it tries the new path.
+func (p *path) cancelDials() {
+	if p.replace != nil {
+		p.replace()
+	}
 }
 
 // dialTimeoutVia is the timeout for a connection through relays. Each hop has its own TCP and TLS handshakes, one after the other.
@@ -62,6 +80,7 @@ func (l *Manager) Relayed() (nodes []string) {
 func (p *peerLink) setPath(via []string, rejected bool) {
 	p.mu.Lock()
 	out, conns := p.out, p.path.open()
+	p.path.cancelDials()
 	p.path = path{via: via, rejected: rejected && len(via) > 0, movable: p.path.movable, changes: p.path.changes + 1}
 	p.rethink()
 	p.mu.Unlock()
@@ -72,6 +91,13 @@ func (p *peerLink) setPath(via []string, rejected bool) {
 		conn.Conn.Close()
 	}
 	p.nudge()
+}
+
+// setSearching records whether the relaySelector is looking for a path.
+func (p *peerLink) setSearching(searching bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.searching = searching
 }
 
 // noteRejected records whether the direct path is refused while a relay is in use.
@@ -91,6 +117,7 @@ func (p *peerLink) returnDirect() {
 	conns, addrs := p.path.open(), p.places()
 	seamless := p.path.movable && p.session != 0
 	if seamless {
+		p.path.cancelDials()
 		p.path = path{movable: true, changes: p.path.changes + 1}
 	}
 	p.mu.Unlock()
@@ -119,8 +146,11 @@ func (p *peerLink) returnDirect() {
 // connect opens a connection on the current path. addrs are used on the direct path, and at is the one that answered.
 func (p *peerLink) connect(ctx context.Context, addrs []string, preamble ...byte) (conn net.Conn, at string, err error) {
 	p.mu.Lock()
-	via, movable, changes := p.path.via, p.path.movable, p.path.changes
+	via, movable, changes, lifetime := p.path.via, p.path.movable, p.path.changes, p.path.lifetime()
 	p.mu.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(lifetime, cancel)()
 	// Raft and HTTP keep pools of connections and dial again by themselves. They would keep using a former path unless it is closed.
 	pooled := preamble[0] == serviceRaft || preamble[0] == serviceForward
 	switch {

@@ -77,7 +77,9 @@ type peerLink struct {
 	bulk    chan struct{} // static, cap 1: held by the one bulk frame that is next; see sendPaced
 	drained signal        // static: the backlog has shrunk
 
-	keepUntil time.Time // until then, the link stays although it is not wanted
+	keepUntil   time.Time // until then, the link stays although it is not wanted
+	unusedSince time.Time // since when neither end has wanted the link; zero while one does
+	searching   bool      // the relaySelector is looking for a path
 }
 
 // outbound is a connection this node dialed. queue to meter are guarded by the link's mutex.

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -101,6 +102,45 @@ func TestPeerRestartsWhileTheLinkIsRelayed(t *testing.T) {
 		link.mu.Unlock()
 		if <-out.done; out.err != errLinkRestart {
 			t.Errorf("the connection ended with %v", out.err)
+		}
+	})
+}
+
+// A peer that loses its membership behind a partial partition returns with a new boot ID. It must not wait for two searches in a row.
+func TestRelayedLinkOutlivesItsPeersMembership(t *testing.T) {
+	meshAt(t, levelControl, 3, func(p *pair, a, b *end) {
+		p.cut("n1", "n2")
+		time.Sleep(3 * time.Second)
+		link := a.peer("n2")
+		b.peer("n1").stop() // b no longer dials
+		synctest.Wait()
+		others := map[string][]string{"n3": {ipOf("n3") + ":7901"}}
+		for began := time.Now(); time.Since(began) < relayRetention; time.Sleep(time.Second) {
+			if a.Reconcile(others); a.peer("n2") != link {
+				t.Fatalf("the relayed link was dropped after %v", time.Since(began))
+			}
+		}
+		if a.Reconcile(others); a.peer("n2") != nil {
+			t.Errorf("the link stays after %v", relayRetention)
+		}
+	})
+}
+
+func TestChangeOfPathEndsPendingDials(t *testing.T) {
+	meshAt(t, levelControl, 3, func(p *pair, a, _ *end) {
+		p.cut("n1", "n2")
+		ctx, cancel := context.WithTimeout(a.ctx, dialTimeout)
+		defer cancel()
+		ended := make(chan error, 1)
+		go func() {
+			_, err := a.DialRaft(ctx, "n2", ipOf("n2")+":7901")
+			ended <- err
+		}()
+		synctest.Wait()
+		began := time.Now()
+		a.peer("n2").setPath([]string{"n3"}, false)
+		if err := <-ended; err == nil || time.Since(began) > 0 {
+			t.Errorf("the dial on the former path ended after %v with %v", time.Since(began), err)
 		}
 	})
 }

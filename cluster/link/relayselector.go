@@ -114,6 +114,8 @@ func (f *relaySelector) watch(p *peerLink, w *pathWatch, now time.Time) {
 
 // search looks for a working path to a peer whose link is down or unresponsive.
 func (f *relaySelector) search(p *peerLink, w *pathWatch) {
+	p.setSearching(true)
+	defer p.setSearching(false)
 	defer func() { w.next = time.Now().Add(w.backoff) }()
 	w.backoff = backoff.Next(w.backoff, pathTick, searchEveryMax)
 	current, paths := p.via(), f.findRelays(p.node)
