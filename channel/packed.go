@@ -46,7 +46,7 @@ func (e *entry) pack(header *frame.Delivery) {
 		return
 	}
 	prev := parseSerial(d.Prev)
-	if !isPosition(d.Prev, prev) {
+	if len(d.Prev) != positionBytes || prev == (Stamp{}) {
 		return
 	}
 	if header == nil || !fits(header, d) {

@@ -20,10 +20,10 @@ func newLogRecord(r streamRecord) logRecord {
 	return logRecord{kept: r.d, stamp: r.stamp, top: r.d.Mark.Top, count: uint32(r.d.Mark.Top - r.d.Offset + 1), size: uint32(deliverySize(r.d))}
 }
 
-// appendRecord grows a full log by an eighth. The built-in append would leave up to half of a log's memory unused.
+// appendRecord grows a full log by an eighth, or a short one by a few records. The built-in append would leave up to half of a log's memory unused.
 func appendRecord(log []logRecord, r logRecord) []logRecord {
 	if n := len(log); n == cap(log) {
-		log = append(slices.Grow([]logRecord(nil), n+n/8+1), log...)
+		log = append(slices.Grow([]logRecord(nil), n+max(n/8, min(n, 4))+1), log...)
 	}
 	return append(log, r)
 }
@@ -51,7 +51,11 @@ func (st *stream) share(d *frame.Delivery, e *entry) {
 	if st == nil {
 		return
 	}
-	if i := logAfter(st.log, e.stamp) - 1; i >= 0 && st.log[i].kept == d {
+	i := len(st.log) - 1
+	if i >= 0 && st.log[i].kept != d { // usually it is the last, which saves a search through cold memory
+		i = logAfter(st.log, e.stamp) - 1
+	}
+	if i >= 0 && st.log[i].kept == d {
 		st.log[i].kept, st.log[i].packed = e.kept, e.packed
 	}
 }

@@ -44,7 +44,11 @@ func (e *extras) encode() []byte {
 	return b
 }
 
-func decodeExtras(b []byte) (e extras) {
+func decodeExtras(b []byte) extras {
+	if len(b) == 0 {
+		return extras{}
+	}
+	var e extras
 	fields := frame.ObjectOf(b)
 	e.Headers = frame.ObjectOf(fields["headers"])
 	if stated := frame.ObjectOf(fields["privileged"])["centrifugo"]; stated != nil {
@@ -74,21 +78,22 @@ func classify(data []byte) (kind frame.DataKind, encoding string) {
 func Message(data []byte, tags map[string]string, info *protocol.ClientInfo, delta bool) frame.Message {
 	m := frame.Message{Data: data, Name: tags[NameTag]}
 	m.Kind, m.Encoding = classify(data)
+	var a attributes
+	if a.Delta = delta; info != nil {
+		m.ClientID, a.ConnInfo, a.ChanInfo = info.User, info.ConnInfo, info.ChanInfo
+	}
+	if len(tags)+len(a.ConnInfo)+len(a.ChanInfo) == 0 && !delta {
+		return m
+	}
 	var e extras
+	e.Privileged.Centrifugo = a
 	if len(tags) > 0 {
 		e.Headers = make(map[string]json.RawMessage, len(tags))
 		for key, value := range tags {
 			e.Headers[key] = cfjson.AppendString(nil, value)
 		}
 	}
-	a := &e.Privileged.Centrifugo
-	a.Delta = delta
-	if info != nil {
-		m.ClientID, a.ConnInfo, a.ChanInfo = info.User, info.ConnInfo, info.ChanInfo
-	}
-	if len(tags) > 0 || info != nil || delta {
-		m.Extras = e.encode()
-	}
+	m.Extras = e.encode()
 	return m
 }
 

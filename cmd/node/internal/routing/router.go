@@ -58,8 +58,10 @@ func (r *Router) ToOwner(part uint32, to gateway.Route, m frame.ToOwner) bool {
 		return r.resetUnless(r.local.Owner.FromGateway(r.self, part, to.Epoch, m), r.self.Node)
 	}
 	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
-	payload := frame.AppendToOwner(envelope{part, to.Epoch, r.selfHash}.append(make([]byte, 0, 128)), m)
-	return r.send(to.Node, to.Session, protocol.KindToOwner, payload)
+	b := newBuffer(envelope{part, to.Epoch, r.selfHash})
+	defer b.release()
+	b.bytes = frame.AppendToOwner(b.bytes, m)
+	return r.send(to.Node, to.Session, protocol.KindToOwner, b.bytes)
 }
 
 // ToGateway implements channel.Gateways.
@@ -69,15 +71,21 @@ func (r *Router) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fram
 	}
 	m = frame.WithKnownRefusal(m, func() int { return r.cluster.PeerLevel(to.Node) })
 	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
-	payload := frame.AppendToGateway(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
-	return r.send(to.Node, 0, protocol.KindToGateway, payload)
+	b := newBuffer(envelope{part, epoch, bootHash(to.Boot)})
+	defer b.release()
+	b.bytes = frame.AppendToGateway(b.bytes, m)
+	return r.send(to.Node, 0, protocol.KindToGateway, b.bytes)
 }
 
 // ToHost implements channel.Hosts. It does not log a frame that the peer does not support, because the host has a fallback.
 func (r *Router) ToHost(to frame.GatewayID, session uint64, part uint32, epoch uint64, m frame.ToHost) bool {
 	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
-	payload := frame.AppendToHost(envelope{part, epoch, bootHash(to.Boot)}.append(make([]byte, 0, 256)), m)
-	payload, ok := r.adapt(to.Node, payload)
+	b := newBuffer(envelope{part, epoch, bootHash(to.Boot)})
+	if to.Node != r.self.Node { // the link to this node keeps the bytes
+		defer b.release()
+	}
+	b.bytes = frame.AppendToHost(b.bytes, m)
+	payload, ok := r.adapt(to.Node, b.bytes)
 	return ok && r.cluster.Send(to.Node, session, protocol.KindToHost, payload)
 }
 
