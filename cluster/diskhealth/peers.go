@@ -71,7 +71,8 @@ func decodeMessage(b []byte) (message, error) {
 	if len(rest) == 0 || rest[0] == 0 || int(rest[0]) >= len(rest) {
 		return message{}, errMessage
 	}
-	m.impairment = Impairment{Problem: string(rest[1:][:rest[0]]), Handover: flags&flagHandover != 0, Required: flags&flagRequired != 0}
+	handover := flags&flagHandover != 0
+	m.impairment = Impairment{Problem: string(rest[1:][:rest[0]]), Handover: handover, Required: handover && flags&flagRequired != 0}
 	return m, nil
 }
 
