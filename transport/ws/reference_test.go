@@ -80,7 +80,8 @@ func libraryEvents(t *testing.T, input []byte) (events []string) {
 	}
 }
 
-func ownEvents(input []byte) (events []string, tooLarge bool) {
+// ownEvents is libraryEvents for our reader. stricter means that it stopped at a frame that the library may accept.
+func ownEvents(input []byte) (events []string, stricter bool) {
 	r := NewReader(bytes.NewReader(input))
 	for {
 		op, message, err := r.ReadMessage(nil, referenceLimit, func(payload []byte) { events = append(events, fmt.Sprintf("ping %x", payload)) })
@@ -88,13 +89,19 @@ func ownEvents(input []byte) (events []string, tooLarge bool) {
 		switch {
 		case isClose:
 			return append(events, fmt.Sprintf("close %d %s", closed.Status, closed.Reason)), false
-		case errors.Is(err, ErrTooLarge):
+		case errors.Is(err, ErrTooLarge), err != nil && isControlWithExtendedLength(r.in.buffered):
 			return events, true
 		case err != nil:
 			return append(events, "failed"), false
 		}
 		events = append(events, fmt.Sprintf("message %d %x", op, message))
 	}
+}
+
+// isControlWithExtendedLength reports whether b begins with a control frame that uses a 16-bit or 64-bit length. RFC 6455 requires the
+// shortest form, which rules those out, but the library checks only the value.
+func isControlWithExtendedLength(b []byte) bool {
+	return len(b) >= 2 && b[0]&0x08 != 0 && b[1]&0x7f > 125
 }
 
 func FuzzReaderMatchesLibrary(f *testing.F) {
@@ -122,9 +129,9 @@ func FuzzReaderMatchesLibrary(f *testing.F) {
 		f.Add(input[:len(input)-1])
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {
-		got, tooLarge := ownEvents(input)
+		got, stricter := ownEvents(input)
 		want := libraryEvents(t, input)
-		if tooLarge {
+		if stricter {
 			want = want[:min(len(got), len(want))]
 		}
 		if !slices.Equal(got, want) {
