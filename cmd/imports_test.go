@@ -37,6 +37,7 @@ var rooms = []struct {
 	{"cluster/backoff", nil, "every package may import it"},
 	{"cluster/protocol", nil, "every package may import it"},
 	{"cluster/tokenbucket", nil, "every package may import it"},
+	{"cluster/tick", nil, "every package may import it"},
 	{"cluster/wire", nil, "every package may import it"},
 	{"cluster/ring", nil, "placement is a pure function that every node must compute alike"},
 	{"cluster/rawsocket", nil, "it reads and writes bytes, for links and for clients alike"},
@@ -82,7 +83,7 @@ var rooms = []struct {
 }
 
 // leaves are packages that every package may import. They import nothing from this module.
-var leaves = []string{"cluster/backoff", "cluster/protocol", "cluster/tokenbucket", "cluster/wire"}
+var leaves = []string{"cluster/backoff", "cluster/protocol", "cluster/tick", "cluster/tokenbucket", "cluster/wire"}
 
 // homes are the rooms that alone use a module, outside of tests.
 var homes = []struct {

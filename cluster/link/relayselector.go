@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/backoff"
+	"innkeeper/cluster/tick"
 )
 
 const (
@@ -57,13 +58,11 @@ type pathWatch struct {
 
 func runRelaySelector(l *Manager) {
 	f := relaySelector{links: l, peers: map[*peerLink]*pathWatch{}}
-	tick := time.NewTicker(pathTick)
-	defer tick.Stop()
 	for {
 		select {
 		case <-l.ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick.After(pathTick):
 		}
 		current := *l.peers.Load()
 		maps.DeleteFunc(f.peers, func(p *peerLink, _ *pathWatch) bool { return current[p.node] != p })

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"innkeeper/cluster/tick"
 )
 
 const (
@@ -49,7 +51,8 @@ func New(log *slog.Logger) *Watch { return &Watch{log: log, began: time.Now()} }
 // Run measures until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
 	counters := newCounters()
-	timer := time.NewTimer(every)
+	asked := every
+	timer := time.NewTimer(asked)
 	defer timer.Stop()
 	before, clock, counted := time.Now(), boottime(), time.Now()
 	last := counters.read()
@@ -62,7 +65,7 @@ func (w *Watch) Run(ctx context.Context) {
 		case <-timer.C:
 		}
 		now, boot := time.Now(), boottime()
-		g := Gap{Asked: every, Awake: now.Sub(before), Real: boot - clock, CPUs: runtime.GOMAXPROCS(0)}
+		g := Gap{Asked: asked, Awake: now.Sub(before), Real: boot - clock, CPUs: runtime.GOMAXPROCS(0)}
 		if lost, _ := g.Judge(); lost > 0 || now.Sub(counted) >= countEach {
 			next := counters.read()
 			g.CPU, g.Throttled, g.Waited = next.cpu-last.cpu, next.throttled-last.throttled, next.waited-last.waited
@@ -73,7 +76,8 @@ func (w *Watch) Run(ctx context.Context) {
 			}
 		}
 		before, clock = now, boot
-		timer.Reset(every)
+		asked = tick.Until(time.Now(), every)
+		timer.Reset(asked)
 	}
 }
 

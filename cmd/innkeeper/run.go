@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/cluster/tick"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 )
@@ -78,8 +79,8 @@ func supervise(w world, nodes []runner, limit time.Duration, on events) error {
 	for i, n := range nodes {
 		go func() { ends <- ended{i, n.Run(ctx)} }()
 	}
-	tick := time.NewTicker(readyEvery)
-	defer tick.Stop()
+	check := time.NewTimer(readyEvery)
+	defer check.Stop()
 	states, lastReady := make([]string, len(nodes)), make([]time.Time, len(nodes))
 	for running := len(nodes); ; {
 		select {
@@ -112,7 +113,7 @@ func supervise(w world, nodes []runner, limit time.Duration, on events) error {
 				code = exitRefused
 			}
 			return drain(w, nodes, ends, running, limit, on.alive, &exitError{code, err})
-		case <-tick.C:
+		case <-check.C:
 			if on.alive != nil {
 				on.alive()
 			}
@@ -133,7 +134,7 @@ func supervise(w world, nodes []runner, limit time.Duration, on events) error {
 					on.unready(i, state)
 				}
 			}
-			tick.Reset(next)
+			check.Reset(tick.Until(time.Now(), next))
 		}
 	}
 }

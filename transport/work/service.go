@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/tick"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
@@ -110,11 +111,9 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func every(ctx context.Context, interval time.Duration, f func()) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-tick.After(interval):
 			f()
 		case <-ctx.Done():
 			return

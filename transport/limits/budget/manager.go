@@ -13,6 +13,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/resources"
 )
@@ -168,14 +169,12 @@ func (m *Manager) Run(ctx context.Context, host Host) {
 	if m.cfg.Guard != nil && host != nil {
 		interval = checkEvery
 	}
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	for {
 		if now := time.Now(); p.due(now) {
 			p.renew(now)
 		}
 		select {
-		case <-tick.C:
+		case <-tick.After(interval):
 		case <-ctx.Done():
 			return
 		}

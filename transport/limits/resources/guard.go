@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits/inflight"
 )
 
@@ -165,8 +166,6 @@ func (s Stats) Short() (list []string) {
 
 // Run samples until ctx ends.
 func (g *Guard) Run(ctx context.Context) {
-	tick := time.NewTicker(memoryEvery)
-	defer tick.Stop()
 	r := newReader()
 	var looked, collected time.Time
 	var idle idleRelease
@@ -176,7 +175,7 @@ func (g *Guard) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick.After(memoryEvery):
 		}
 		u, last := r.read(), g.memory.last
 		now := time.Now()

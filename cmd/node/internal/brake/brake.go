@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/stall"
+	"innkeeper/cluster/tick"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/transport/arrivals"
 )
@@ -87,7 +88,7 @@ func (c *Controller) Run(ctx context.Context) {
 		if on || lost > 0 {
 			timer.Reset(checkStarved)
 		} else {
-			timer.Reset(checkIdle)
+			timer.Reset(tick.Until(time.Now(), checkIdle))
 		}
 	}
 }
