@@ -210,10 +210,11 @@ func TestReadsIncludeUnmergedMembers(t *testing.T) {
 	if got := w.read("a", channel.StoredRange{Until: w.at(6), Backwards: true}, 3); got != "6 3 2" {
 		t.Errorf("backwards: %s", got)
 	}
-	a.outages.note("b", time.Now().Add(-outageGrace))
-	if got := w.read("a", channel.StoredRange{}, 0); got != "1 2 6 7" {
-		t.Errorf("without a member that does not answer: %s", got)
-	}
+	// b does answer the probe that precedes the merge, which can end the outage that is noted here.
+	w.eventually("a read without a member that does not answer", func() bool {
+		a.outages.note("b", time.Now().Add(-outageGrace))
+		return w.read("a", channel.StoredRange{}, 0) == "1 2 6 7"
+	})
 	for range fetchesMax {
 		<-a.slots
 	}
