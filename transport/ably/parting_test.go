@@ -185,7 +185,14 @@ func TestMembersLeaveWithTheMode(t *testing.T) {
 				if h := held(t, w, func(h frame.Hold) bool { return h.ConnID == c.id }); h.State != frame.HoldOver {
 					t.Errorf("%+v", h)
 				}
-				c.expect(wire.ActionAttached)
+				// AUTH updates the two attachments separately, so the members of the first can arrive before the second is confirmed.
+				pm := c.next()
+				if pm.Action == wire.ActionSync {
+					pm = c.next()
+				}
+				if pm.Action != wire.ActionAttached {
+					t.Errorf("got %v %+v, want ATTACHED", pm.Action, pm)
+				}
 			})
 		})
 	}
