@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -119,16 +120,22 @@ func TestFullMailboxRefusesButTakesWhatMustNotBeLost(t *testing.T) {
 	})
 }
 
+// bubbleGoroutines counts the goroutines in synctest bubbles. runtime.NumGoroutine also counts some that have just exited.
+func bubbleGoroutines() int {
+	stacks := make([]byte, 1<<20)
+	return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), ", synctest bubble ")
+}
+
 func TestIdleActorsHoldNoGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		before := runtime.NumGoroutine()
+		before := bubbleGoroutines()
 		sys := NewSystem[int](8, nil)
 		defer sys.Close()
 		for range 100 {
 			newScript(sys, func([]int, bool) Next { return Next{Wake: time.Duration(time.Hour)} }).Offer(1, NoLimit)
 		}
 		synctest.Wait()
-		if now := runtime.NumGoroutine(); now > before { // that of the test before may have ended since
+		if now := bubbleGoroutines(); before == 0 || now != before {
 			t.Fatalf("%d goroutines with 100 idle actors and their timers, %d before", now, before)
 		}
 	})
