@@ -139,8 +139,8 @@ func (c *Cluster) Stop(graceful bool) {
 
 // Send queues a message for a node. It never blocks. It returns false when the link is down, when session is neither 0 nor that of
 // the link, or when too much waits already, which resets the link; what was sent on an earlier session may be lost. The payload is
-// copied, unless node is this one: then it must not change any more. It may be as long as links.limitOf says; what is longer, or
-// exceeds largeRoom or chunkedRoom, is logged and not sent. Nor is a kind that the node does not know: see Understands.
+// copied. It may be as long as links.limitOf says; what is longer, or exceeds largeRoom or chunkedRoom, is logged and not sent.
+// Nor is a kind that the node does not know: see Understands.
 func (c *Cluster) Send(node string, session uint64, kind byte, payload []byte) bool {
 	return c.links.Send(node, session, kind, nil, payload)
 }

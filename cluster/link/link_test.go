@@ -860,3 +860,26 @@ type realNet struct{}
 func (realNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
+
+// Senders reuse their buffers, so the link to the node itself must copy a message like any other link.
+func TestSendToSelfCopiesTheMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		defer p.close()
+		a := p.open("n1", "b1", "c", nil)
+		overwritten, got := make(chan struct{}), make(chan string, 1)
+		a.handlers[7] = func(_ Peer, m []byte) {
+			<-overwritten
+			got <- string(m)
+		}
+		buffer := []byte("first")
+		if !a.Send("n1", 0, 7, nil, buffer) {
+			t.Fatal("the message was not accepted")
+		}
+		copy(buffer, "other")
+		close(overwritten)
+		if m := <-got; m != "first" {
+			t.Errorf("received %q", m)
+		}
+	})
+}

@@ -413,13 +413,13 @@ func (l *Manager) Session(node string) uint64 {
 }
 
 // Send queues a message that consists of prefix and payload, and reports whether it did. It never blocks. session is that of the link,
-// or 0 for any. The bytes are copied, unless node is this node: then payload must not be modified afterwards.
+// or 0 for any. The bytes are copied.
 func (l *Manager) Send(node string, session uint64, kind byte, prefix, payload []byte) bool {
-	if len(prefix) > 0 && (node == l.me.Node || len(prefix)+len(payload) > l.frameMax) { // a chunked message has no prefix
-		prefix, payload = nil, slices.Concat(prefix, payload)
-	}
 	if node == l.me.Node {
-		return l.local.send(session, kind, payload)
+		return l.local.send(session, kind, slices.Concat(prefix, payload))
+	}
+	if len(prefix) > 0 && len(prefix)+len(payload) > l.frameMax { // a chunked message has no prefix
+		prefix, payload = nil, slices.Concat(prefix, payload)
 	}
 	if err := l.checkKind(node, kind); err != nil {
 		l.log.Error("frame dropped", "reason", err)

@@ -5,7 +5,7 @@ import "sync"
 // pooledBytesMax is the capacity above which a buffer is left to the garbage collector.
 const pooledBytesMax = 64 << 10
 
-// buffer holds a frame while it is encoded. A link to another node copies the frame, so the buffer can be reused after the send.
+// buffer holds a frame while it is encoded. The link copies the frame, so the buffer can be reused after the send.
 type buffer struct{ bytes []byte }
 
 var buffers = sync.Pool{New: func() any { return new(buffer) }}

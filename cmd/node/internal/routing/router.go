@@ -81,9 +81,7 @@ func (r *Router) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fram
 func (r *Router) ToHost(to frame.GatewayID, session uint64, part uint32, epoch uint64, m frame.ToHost) bool {
 	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
 	b := newBuffer(envelope{part, epoch, bootHash(to.Boot)})
-	if to.Node != r.self.Node { // the link to this node keeps the bytes
-		defer b.release()
-	}
+	defer b.release()
 	b.bytes = frame.AppendToHost(b.bytes, m)
 	payload, ok := r.adapt(to.Node, b.bytes)
 	return ok && r.cluster.Send(to.Node, session, protocol.KindToHost, payload)
