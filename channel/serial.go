@@ -1,11 +1,6 @@
 package channel
 
-import (
-	"strconv"
-	"strings"
-
-	"innkeeper/channel/frame"
-)
+import "innkeeper/channel/frame"
 
 // Stamp is a place in a channel's messages: the instant it was taken and a count within that millisecond. A channel's
 // stamps only ever grow, whatever the clock does. The zero Stamp is below all.
@@ -95,20 +90,27 @@ func appendPadded(b []byte, v int64, width int) []byte {
 // parseSerial reads a serial's stamp; the series and what follows it are ignored. Text of another form gives the zero
 // Stamp.
 func parseSerial(s string) Stamp {
-	s, _, _ = strings.Cut(s, "@")
-	ms, n, ok := strings.Cut(s, "-")
-	if !ok || len(ms) != 14 || len(n) != 3 {
+	if len(s) < positionBytes || s[14] != '-' || len(s) > positionBytes && s[positionBytes] != '@' {
 		return Stamp{}
 	}
-	m, err := strconv.ParseUint(ms, 10, 63)
-	if err != nil || m > msMax {
+	ms, n := parseDigits(s[:14]), parseDigits(s[15:positionBytes])
+	if ms < 0 || ms > msMax || n < 0 {
 		return Stamp{}
 	}
-	c, err := strconv.ParseUint(n, 10, 16)
-	if err != nil {
-		return Stamp{}
+	return StampOf(ms, uint16(n))
+}
+
+// parseDigits returns the value of at most 18 decimal digits, or -1 for other text. Each publish parses several serials, and
+// strconv's overflow checks took 1% of its CPU time.
+func parseDigits(s string) (v int64) {
+	for i := range len(s) {
+		digit := s[i] - '0'
+		if digit > 9 {
+			return -1
+		}
+		v = v*10 + int64(digit)
 	}
-	return StampOf(int64(m), uint16(c))
+	return v
 }
 
 // positionBytes is how long the part of a serial is that says where it stands; the series follows.

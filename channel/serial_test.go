@@ -22,6 +22,10 @@ func TestSerialForm(t *testing.T) {
 		"01726585978590-0x1@abc":     {},
 		"-1726585978590-001@abc":     {},
 		"99999999999999-001@abc":     {},
+		"01726585978590-00":          {},
+		"01726585978590+001@abc":     {},
+		"01726585978590-001:002":     {},
+		"0172658597859/-00:@abc":     {},
 	} {
 		if got := parseSerial(text); got != want {
 			t.Errorf("%q reads as %v, want %v", text, got, want)
