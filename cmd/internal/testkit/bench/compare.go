@@ -123,7 +123,8 @@ func pairedRatio(baseline, measured []float64) (ratio, margin float64) {
 		squares += math.Pow(measured[i]-ratio*baseline[i], 2)
 	}
 	n := float64(len(baseline))
-	return ratio, 2 * math.Sqrt(squares/(n-1)/n) / mean(baseline)
+	student := 1.96 + 2.4/(n-1) + 3.5/(n-1)/(n-1) // within 2% of Student's t for four or more pairs
+	return ratio, student * math.Sqrt(squares/(n-1)/n) / mean(baseline)
 }
 
 func mean(values []float64) (sum float64) {

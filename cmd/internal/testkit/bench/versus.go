@@ -27,9 +27,10 @@ type versus struct {
 	History    []string      `default:"off,on" enum:"off,on" help:"Run with message history off, on, or both."`
 	Without    []string      `enum:"centrifugo,bun,bare,ably-dialect,centrifugo-dialect" help:"Leave out these columns: ${enum}."`
 	Rounds     int           `default:"3" help:"How often each figure is measured. The table shows the median."`
+	Starts     int           `default:"1" help:"How often each case is repeated on new servers. With --other and four or more starts, the table also has the ratios between the programs."`
 	Clients    int           `default:"10000" help:"Connections in the cases with idle connections."`
 	Quick      bool          `help:"One round at a tenth of the size, to check that every case works."`
-	Timeout    time.Duration `default:"20m" help:"Give up after this long."`
+	Timeout    time.Duration `default:"20m" help:"Give up after this long, times --starts."`
 }
 
 // peerBuffer is the read buffer of every client, in bytes.
@@ -85,6 +86,8 @@ func (v *versus) validate() error {
 	switch {
 	case v.Rounds < 1:
 		return fmt.Errorf("--rounds: %d is out of range; it must be 1 or more", v.Rounds)
+	case v.Starts < 1:
+		return fmt.Errorf("--starts: %d is out of range; it must be 1 or more", v.Starts)
 	case v.Clients < 1:
 		return fmt.Errorf("--clients: %d is out of range; it must be 1 or more", v.Clients)
 	case v.Other == "" && v.Centrifugo == "" && v.Bun == "":
@@ -105,19 +108,19 @@ func (v *versus) Run() error {
 	if v.Quick {
 		v.Rounds = 1
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), v.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), v.Timeout*time.Duration(v.Starts))
 	defer cancel()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	table := peerTable{columns: v.contenders()}
+	table := peerTable{columns: v.contenders(), ratios: v.Other != "" && v.Starts >= startsForRatios}
 	fmt.Printf("Machine: %s.\n\n%s", machine(v.Dir), table.header())
 	var failures error
 	for _, c := range v.selected() {
-		medians, err := v.measure(ctx, c)
+		results, err := v.repeat(ctx, c)
 		if err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", c.name, err))
 		} else {
-			fmt.Print(table.rows(c, medians))
+			fmt.Print(table.rows(c, results))
 		}
 		if ctx.Err() != nil {
 			break
@@ -134,9 +137,24 @@ func (v *versus) scaled(n int) int {
 	return n
 }
 
-// measure returns the median of each of a case's figures, for each contender that takes part.
-func (v *versus) measure(ctx context.Context, c peerCase) (map[contender][]float64, error) {
+// repeat measures a case once per start. Two processes of one program differ by several percent, which more rounds do not average out.
+func (v *versus) repeat(ctx context.Context, c peerCase) (results peerResults, err error) {
 	field := slices.DeleteFunc(v.contenders(), func(who contender) bool { return !c.includes(who) })
+	for range v.Starts {
+		medians, err := v.measure(ctx, c, field)
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, medians)
+		if len(field) > 1 {
+			field = append(field[1:], field[0]) // nobody is always started first
+		}
+	}
+	return results, nil
+}
+
+// measure returns the median of each of a case's figures, for each contender.
+func (v *versus) measure(ctx context.Context, c peerCase, field []contender) (map[contender][]float64, error) {
 	turns := make([]turnFunc, len(field))
 	for i, who := range field {
 		if c.prepare == nil {
