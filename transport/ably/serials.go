@@ -76,6 +76,10 @@ func fingerprint(pm *wire.ProtocolMessage) uint64 {
 		for i := range list {
 			m := &list[i]
 			for _, text := range [...]string{m.ID, m.Name, m.ClientID, m.Encoding, m.Serial, m.By, m.Description, m.MessageSerial, m.Type} {
+				if text == "" { // as most are
+					mix(0)
+					continue
+				}
 				mix(maphash.String(fingerprintSeed, text))
 			}
 			for _, data := range [...][]byte{m.Data, m.Extras, m.Metadata} {

@@ -66,7 +66,7 @@ func Parse(name string) (Name, *errcode.Error) {
 		return Name{}, badName("the name is longer than %d bytes", MaxBytes)
 	case !utf8.ValidString(name):
 		return Name{}, badName("the name is not valid UTF-8")
-	case strings.ContainsAny(name, "\n\v\f\r\u0085\u2028\u2029"):
+	case strings.ContainsFunc(name, isLineBreak):
 		return Name{}, badName("%q contains a line break", name)
 	}
 	if name[0] != '[' {
@@ -140,4 +140,8 @@ const badNamePrefix = "invalid channel name: "
 
 func badName(format string, args ...any) *errcode.Error {
 	return errcode.Errorf(errcode.BadChannelName, badNamePrefix+format, args...)
+}
+
+func isLineBreak(r rune) bool {
+	return r >= '\n' && r <= '\r' || r == '\u0085' || r == '\u2028' || r == '\u2029'
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,7 +87,8 @@ func (w *publishWindow) search(slot windowSlot) (i int, found bool) {
 	if n := len(w.entries); n == 0 || w.entries[n-1].compare(slot) < 0 {
 		return n, false
 	}
-	return slices.BinarySearchFunc(w.entries, slot, func(e windowEntry, slot windowSlot) int { return e.compare(slot) })
+	// slices.BinarySearchFunc would copy each entry that it compares.
+	return sort.Find(len(w.entries), func(i int) int { return slot.compare(w.entries[i].windowSlot) })
 }
 
 // resolve records a result, except for its Ref. If it returns true, the caller must call takeReady, now or at the end of its batch.

@@ -143,6 +143,7 @@ func (s *jsonSource) str() []byte {
 	}
 	s.i++
 	start := s.i
+	s.i += plainWords(s.b[start:])
 	for s.i < len(s.b) {
 		switch c := s.b[s.i]; {
 		case c == '"':

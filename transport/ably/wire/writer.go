@@ -191,7 +191,7 @@ var jsonPlain = func() (t [utf8.RuneSelf]bool) {
 func appendJSONString[S string | []byte](b []byte, s S) []byte {
 	b = append(b, '"')
 	start := 0
-	for i := 0; i < len(s); {
+	for i := plainWords(s); i < len(s); {
 		if c := s[i]; c < utf8.RuneSelf {
 			if jsonPlain[c] {
 				i++
