@@ -120,30 +120,31 @@ func (s *Sim) hush(n *Node, f Fault, begin, over func(ip string)) {
 	s.note("node %d: %v is over", n.Index, f.Kind)
 }
 
-// cutOff cuts a node from all other nodes for a while. That includes nodes that join meanwhile, which would otherwise relay for it.
+// isolation is a node that is cut off, and the nodes that it is cut from. Sim.mu guards others while it is in Sim.isolations.
+type isolation struct {
+	node   *Node
+	others []*Node
+}
+
+// cutOff cuts a node from all other nodes for a while. Join extends the cut to new nodes, which would otherwise relay for it.
 func (s *Sim) cutOff(n *Node, d time.Duration) {
-	others := s.Nodes()
 	s.note("node %d is cut off from the others", n.Index)
 	n.begin(CutOff)
+	s.mu.Lock()
+	others := slices.DeleteFunc(slices.Clone(s.nodes), func(o *Node) bool { return o == n })
+	cut := &isolation{n, others}
+	s.isolations = append(s.isolations, cut)
+	s.mu.Unlock()
 	for _, o := range others {
-		if o != n {
-			s.cut(n, o, false)
-		}
+		s.cut(n, o, false)
 	}
-	for end := time.Now().Add(d); time.Now().Before(end); {
-		time.Sleep(min(50*time.Millisecond, time.Until(end)))
-		for _, o := range s.Nodes() {
-			if !slices.Contains(others, o) {
-				s.cut(n, o, false)
-				others = append(others, o)
-			}
-		}
-	}
+	time.Sleep(d)
+	s.mu.Lock()
+	s.isolations = slices.DeleteFunc(s.isolations, func(i *isolation) bool { return i == cut })
+	s.mu.Unlock()
 	n.over(CutOff)
-	for _, o := range others {
-		if o != n {
-			s.heal(n, o, false)
-		}
+	for _, o := range cut.others {
+		s.heal(n, o, false)
 	}
 	s.note("node %d hears the others again", n.Index)
 }

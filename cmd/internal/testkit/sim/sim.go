@@ -159,6 +159,8 @@ type Sim struct {
 	rejects  map[route]int // how many let each pair reject each other; from is less than to
 	slow     map[route]int // how many slow each pair down
 
+	isolations []*isolation // the CutNode faults in progress; guarded by mu
+
 	unfollow func() // ends Follow; set by it
 
 	dialects  *dialects.Group // the multi-protocol workload; nil until startDialects
@@ -217,7 +219,14 @@ func (s *Sim) Join() *Node {
 		s.Net.DuplicatePackets(n.IP, o.IP, packetLoss)
 	}
 	s.nodes = append(s.nodes, n)
+	var isolated []*Node
+	for _, cut := range s.isolations {
+		cut.others, isolated = append(cut.others, n), append(isolated, cut.node)
+	}
 	s.mu.Unlock()
+	for _, o := range isolated {
+		s.cut(o, n, false)
+	}
 	n.Start()
 	return n
 }
