@@ -100,8 +100,8 @@ func parseSerial(s string) Stamp {
 	return StampOf(ms, uint16(n))
 }
 
-// parseDigits returns the value of at most 18 decimal digits, or -1 for other text. Each publish parses several serials, and
-// strconv's overflow checks took 1% of its CPU time.
+// parseDigits returns the value of at most 18 decimal digits, or -1 for other text. Each publish parses several serials, so this
+// omits the overflow checks of strconv.
 func parseDigits(s string) (v int64) {
 	for i := range len(s) {
 		digit := s[i] - '0'

@@ -76,7 +76,7 @@ func fingerprint(pm *wire.ProtocolMessage) uint64 {
 		for i := range list {
 			m := &list[i]
 			for _, text := range [...]string{m.ID, m.Name, m.ClientID, m.Encoding, m.Serial, m.By, m.Description, m.MessageSerial, m.Type} {
-				if text == "" { // as most are
+				if text == "" { // most fields are empty and need no hash
 					mix(0)
 					continue
 				}

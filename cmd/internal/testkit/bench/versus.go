@@ -147,7 +147,7 @@ func (v *versus) repeat(ctx context.Context, c peerCase) (results peerResults, e
 		}
 		results = append(results, medians)
 		if len(field) > 1 {
-			field = append(field[1:], field[0]) // nobody is always started first
+			field = append(field[1:], field[0]) // vary which server starts first
 		}
 	}
 	return results, nil
