@@ -27,8 +27,10 @@ const (
 	Level2 Level = protocol.Level2
 	// Level3 is the level of the third release, commit 9f16e503.
 	Level3 Level = protocol.Level3
-	// Level4 is everything added since the third release.
+	// Level4 is the level of the fourth release, commit b1188d1c.
 	Level4 Level = protocol.Level4
+	// Level5 is everything added since the fourth release.
+	Level5 Level = protocol.Level5
 	// LevelNewest is what this version understands. Gate a feature on a numbered level, because this one changes with each release.
 	LevelNewest Level = protocol.LevelNewest
 )

@@ -44,7 +44,7 @@ func TestReleasedLanguage(t *testing.T) {
 			switch known := err == nil; {
 			case old && version == 1 && (!known || cmd.String() != name || sinceLevel[cmd] != LevelReleased):
 				t.Errorf("command %d must stay %s of level %d", n, name, LevelReleased)
-			case known && (!old || version != 1) && (sinceLevel[cmd] <= Level3 && cmd != cmdMemberRecords || sinceLevel[cmd] > LevelNewest): // levels 2 and 3 added no other command
+			case known && (!old || version != 1) && (sinceLevel[cmd] <= Level4 && cmd != cmdMemberRecords && cmd != cmdWorkers || sinceLevel[cmd] > LevelNewest): // levels 2 to 4 added no other command
 				t.Errorf("command %d version %d has level %d: %s", n, version, sinceLevel[cmd], remedy)
 			case known && old && version != 1:
 				t.Errorf("%v has a new version %d; it needs a number of its own: %s", cmd, version, remedy)

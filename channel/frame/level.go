@@ -8,6 +8,7 @@ const (
 	levelNext     = protocol.Level2
 	Level3        = protocol.Level3
 	Level4        = protocol.Level4
+	Level5        = protocol.Level5
 )
 
 // newerFrames has the level that brought each type of frame which came later. A frame goes only to nodes that understand its

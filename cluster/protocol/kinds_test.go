@@ -11,6 +11,7 @@ func TestReleasedKinds(t *testing.T) {
 		Level1: {1, 2, 3, 5, 6, 10, 11, 12, 13, 20, 21},
 		Level2: {22},
 		Level3: {30, 34, 40, 44, 60, 62},
+		Level4: {69, 76},
 	}
 	byLevel, names := map[int][]byte{}, map[string]bool{}
 	for number, level := range KindLevels() {

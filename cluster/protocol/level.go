@@ -13,8 +13,10 @@ const (
 	Level2 = 2
 	// Level3 is the third release, commit 9f16e503.
 	Level3 = 3
-	// Level4 is everything added since the third release.
+	// Level4 is the fourth release, commit b1188d1c.
 	Level4 = 4
+	// Level5 is everything added since the fourth release.
+	Level5 = 5
 	// LevelNewest is the level of this version. It changes with each release, so gate a feature on a numbered level.
-	LevelNewest = Level4
+	LevelNewest = Level5
 )

@@ -12,7 +12,7 @@ import (
 
 const root = "../.."
 
-var releases = []string{"579bc3d", "5716b61", "9f16e503"}
+var releases = []string{"579bc3d", "5716b61", "9f16e503", "b1188d1c"}
 
 var public = Surface{
 	Module:   "innkeeper",
