@@ -87,7 +87,7 @@ func (s *System[M]) hire() {
 	s.left = false
 	s.workers++
 	s.running.Add(1)
-	go s.worker()
+	go s.work(false)
 }
 
 // Run implements [turn.Part].
@@ -134,25 +134,6 @@ func (s *System[M]) push(a *Actor[M]) {
 	s.tail = a
 }
 
-// worker is the body of a worker's goroutine. Most workers handle one message, so they would spend much of their time growing their
-// stack. Growing it once, while it is empty, avoids copying and adjusting deep frames several times.
-func (s *System[M]) worker() {
-	reserveStack(0)
-	s.work(false)
-}
-
-// reserveStack makes the runtime extend the stack to 16 KiB. The argument keeps the compiler from removing the frame, and is always 0.
-//
-//go:noinline
-func reserveStack(i int) byte {
-	if i == 0 {
-		return 0
-	}
-	var frame [12 << 10]byte
-	frame[i] = 1
-	return frame[i/2]
-}
-
 // work runs actors until none has anything to do. A turn leaves the rest to a new worker when it has handled enough, and before a slow actor. work
 // swaps buffers: the queue an actor gave up serves the next one.
 func (s *System[M]) work(inTurn bool) {
@@ -188,7 +169,7 @@ func (s *System[M]) take(spare, extra *buffer[M], inTurn, enough bool) (*Actor[M
 	if inTurn && (enough || a.slow) {
 		s.keep(spare)
 		s.running.Add(1)
-		go s.worker()
+		go s.work(false)
 		return nil, nil
 	}
 	s.head = a.next
