@@ -58,11 +58,12 @@ type pathWatch struct {
 
 func runRelaySelector(l *Manager) {
 	f := relaySelector{links: l, peers: map[*peerLink]*pathWatch{}}
+	ticker := tick.Every(pathTick)
 	for {
 		select {
 		case <-l.ctx.Done():
 			return
-		case <-tick.After(pathTick):
+		case <-ticker.Next():
 		}
 		current := *l.peers.Load()
 		maps.DeleteFunc(f.peers, func(p *peerLink, _ *pathWatch) bool { return current[p.node] != p })

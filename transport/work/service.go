@@ -111,9 +111,10 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func every(ctx context.Context, interval time.Duration, f func()) {
+	ticker := tick.Every(interval)
 	for {
 		select {
-		case <-tick.After(interval):
+		case <-ticker.Next():
 			f()
 		case <-ctx.Done():
 			return

@@ -169,12 +169,13 @@ func (m *Manager) Run(ctx context.Context, host Host) {
 	if m.cfg.Guard != nil && host != nil {
 		interval = checkEvery
 	}
+	ticker := tick.Every(interval)
 	for {
 		if now := time.Now(); p.due(now) {
 			p.renew(now)
 		}
 		select {
-		case <-tick.After(interval):
+		case <-ticker.Next():
 		case <-ctx.Done():
 			return
 		}

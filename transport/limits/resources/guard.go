@@ -171,11 +171,12 @@ func (g *Guard) Run(ctx context.Context) {
 	var idle idleRelease
 	var pause time.Duration
 	reports := [2]report{{what: "file descriptors"}, {what: "memory"}}
+	ticker := tick.Every(memoryEvery)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.After(memoryEvery):
+		case <-ticker.Next():
 		}
 		u, last := r.read(), g.memory.last
 		now := time.Now()
