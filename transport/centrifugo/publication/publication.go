@@ -8,6 +8,7 @@ package publication
 import (
 	"encoding/base64"
 	"encoding/json"
+	"reflect"
 	"strings"
 
 	"github.com/centrifugal/protocol"
@@ -36,9 +37,18 @@ type attributes struct {
 	Silent   bool   `json:"silent,omitempty"`   // the member causes no join or leave
 }
 
-func (e *extras) encode() []byte {
+// encode returns nil if nothing is set. That is the common case, and does not allocate.
+func (e extras) encode() []byte {
+	if reflect.ValueOf(&e).Elem().IsZero() {
+		return nil
+	}
 	b, _ := json.Marshal(e) // cannot fail: the raw values are strings that this package encoded
-	if len(b) == len("{}") {
+	return b
+}
+
+// nilIfEmpty makes an empty value count as not set.
+func nilIfEmpty(b []byte) []byte {
+	if len(b) == 0 {
 		return nil
 	}
 	return b
@@ -78,15 +88,11 @@ func classify(data []byte) (kind frame.DataKind, encoding string) {
 func Message(data []byte, tags map[string]string, info *protocol.ClientInfo, delta bool) frame.Message {
 	m := frame.Message{Data: data, Name: tags[NameTag]}
 	m.Kind, m.Encoding = classify(data)
-	var a attributes
-	if a.Delta = delta; info != nil {
-		m.ClientID, a.ConnInfo, a.ChanInfo = info.User, info.ConnInfo, info.ChanInfo
-	}
-	if len(tags)+len(a.ConnInfo)+len(a.ChanInfo) == 0 && !delta {
-		return m
-	}
 	var e extras
-	e.Privileged.Centrifugo = a
+	a := &e.Privileged.Centrifugo
+	if a.Delta = delta; info != nil {
+		m.ClientID, a.ConnInfo, a.ChanInfo = info.User, nilIfEmpty(info.ConnInfo), nilIfEmpty(info.ChanInfo)
+	}
 	if len(tags) > 0 {
 		e.Headers = make(map[string]json.RawMessage, len(tags))
 		for key, value := range tags {
