@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/actor"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
 )
@@ -304,7 +305,7 @@ func (a *activation) perform(effects []Effect, to *routes) {
 func (a *activation) propose(e *Effect) {
 	host := a.tenure.partition.host
 	host.counters.proposals.Add(1)
-	t := Transition{Kind: e.Propose, App: a.state.app, Name: a.state.name, TimeMs: e.TimeMs, User: e.User}
+	t := event.Transition{Kind: e.Propose, App: a.state.app, Name: a.state.name, TimeMs: e.TimeMs, User: e.User}
 	host.cfg.Log.Propose(a.tenure.partition.id, a.tenure.epoch, t, func(err error) {
 		in := Input{Kind: InCommitted, Done: t.Kind}
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
 	"innkeeper/cluster/ring"
@@ -38,9 +39,9 @@ func (g *countingGateways) ToGateway(_ frame.GatewayID, _ uint32, _ uint64, m fr
 // promptLog commits at once.
 type promptLog struct{}
 
-func (promptLog) Occupied(uint32, func(Held) bool)                        {}
-func (promptLog) Opened(uint32, func(Held) bool)                          {}
-func (promptLog) Propose(_ uint32, _ uint64, _ Transition, d func(error)) { d(nil) }
+func (promptLog) Occupied(uint32, func(Held) bool)                              {}
+func (promptLog) Opened(uint32, func(Held) bool)                                {}
+func (promptLog) Propose(_ uint32, _ uint64, _ event.Transition, d func(error)) { d(nil) }
 
 // Record and Commit implement Records.
 func (promptLog) Record(uint64, uint32) (r replication.Record, epoch uint64) { return r, 1 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/actor"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
 )
@@ -23,14 +24,14 @@ type key struct{ app, name string }
 type fakeLog struct {
 	t       testing.TB
 	latency time.Duration
-	onApply func(t Transition) // called with mu held when a transition is committed
-	onRead  func()             // called when the occupied set has been read
+	onApply func(t event.Transition) // called with mu held when a transition is committed
+	onRead  func()                   // called when the occupied set has been read
 
 	mu     sync.Mutex
 	epochs map[uint32]uint64
 	held   map[uint32]map[key]Held
 	opened map[uint32]map[key]Held
-	events []Transition
+	events []event.Transition
 	seq    uint64
 	inner  sync.WaitGroup
 
@@ -142,7 +143,7 @@ func (l *fakeLog) Opened(part uint32, yield func(Held) bool) {
 	}
 }
 
-func (l *fakeLog) Propose(part uint32, epoch uint64, t Transition, done func(error)) {
+func (l *fakeLog) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
 	l.inner.Go(func() {
 		if l.latency > 0 {
 			time.Sleep(l.latency)
@@ -151,22 +152,22 @@ func (l *fakeLog) Propose(part uint32, epoch uint64, t Transition, done func(err
 	})
 }
 
-func (l *fakeLog) apply(part uint32, epoch uint64, t Transition) error {
+func (l *fakeLog) apply(part uint32, epoch uint64, t event.Transition) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.epochs[part] != epoch {
 		return errEpochOver
 	}
 	sets := l.held
-	if t.Kind == Open || t.Kind == Close {
+	if t.Kind == event.Opened || t.Kind == event.Closed {
 		sets = l.opened
 	}
 	if sets[part] == nil {
 		sets[part] = map[key]Held{}
 	}
-	k, set, begins := key{t.App, t.Name}, sets[part], t.Kind == Occupy || t.Kind == Open
+	k, set, begins := key{t.App, t.Name}, sets[part], t.Kind == event.Occupied || t.Kind == event.Opened
 	if _, is := set[k]; is == begins {
-		l.t.Errorf("no alternation: %s of %s while it is so: %v", kindNames[t.Kind], t.Name, is)
+		l.t.Errorf("no alternation: %s of %s while it is so: %v", t.Kind.String(), t.Name, is)
 		return nil
 	}
 	if begins {
@@ -202,12 +203,10 @@ func (l *fakeLog) said() string {
 	defer l.mu.Unlock()
 	s := ""
 	for _, e := range l.events {
-		s += fmt.Sprintf("%s %s; ", kindNames[e.Kind], e.Name)
+		s += fmt.Sprintf("%s %s; ", e.Kind.String(), e.Name)
 	}
 	return s
 }
-
-var kindNames = map[Kind]string{Occupy: "occupied", Vacate: "vacated", Open: "opened", Close: "closed"}
 
 type fakeLease struct {
 	lost   atomic.Bool

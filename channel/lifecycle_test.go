@@ -6,12 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
 var (
-	openCommitted  = Input{Kind: InCommitted, Done: Open}
-	closeCommitted = Input{Kind: InCommitted, Done: Close}
+	openCommitted  = Input{Kind: InCommitted, Done: event.Opened}
+	closeCommitted = Input{Kind: InCommitted, Done: event.Closed}
 )
 
 func newLifecycleStand(t *testing.T) *stand {

@@ -5,33 +5,11 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 )
-
-// Kind is a direction of a transition.
-type Kind uint8
-
-// The kinds of transition.
-const (
-	Occupy Kind = iota + 1
-	Vacate
-	Open // the channel's time of being open began; only where Settings.Lifecycle asks for it
-	Close
-	AddMember // a user became present; only where Settings.MemberEvents asks for it
-	RemoveMember
-	ActivateRegion // a region got its first holder; only where Settings.RegionEvents asks for it
-	DeactivateRegion
-)
-
-// Transition is one step of a channel between vacant and occupied, or closed and open.
-type Transition struct {
-	Kind      Kind
-	App, Name string
-	TimeMs    int64  // Unix milliseconds when it was decided
-	User      string // the user of AddMember and RemoveMember, or the region of ActivateRegion and DeactivateRegion
-}
 
 // Held is an obligation in the log: a channel that is occupied until its vacated is committed, or open until its closed is.
 type Held struct {
@@ -51,7 +29,7 @@ type Log interface {
 	// Propose returns: with nil when the transition is committed (or was already so), with an error when this epoch
 	// is over. At most one proposal per channel and
 	// kind of state (occupied, open) is outstanding, and any number for members and regions; those of a partition are taken in order.
-	Propose(part uint32, epoch uint64, t Transition, done func(error))
+	Propose(part uint32, epoch uint64, t event.Transition, done func(error))
 }
 
 // Gateways carries frames to gateways.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -249,7 +250,7 @@ func (s *State) logUser(now Moment, u *trackedUser, conn string, effects []Effec
 	u.logged, u.outage = true, now.Outage.Number
 	s.tracker.unlogged--
 	s.tracker.proposed++
-	return append(effects, Effect{Propose: AddMember, User: u.name, TimeMs: now.UnixMs})
+	return append(effects, Effect{Propose: event.MemberAdded, User: u.name, TimeMs: now.UnixMs})
 }
 
 // claim notes that a gateway has reported a connection. A connection that resumes becomes live without any presence event.
@@ -331,7 +332,7 @@ func (s *State) reconcileMembers(now Moment, effects []Effect) []Effect {
 			t.scheduleRemoval(u, u.removeAt)
 		default:
 			delete(t.users, u.clientID())
-			effects = append(effects, Effect{Propose: RemoveMember, User: u.name, TimeMs: now.UnixMs})
+			effects = append(effects, Effect{Propose: event.MemberRemoved, User: u.name, TimeMs: now.UnixMs})
 		}
 	}
 	return effects

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -29,9 +30,9 @@ func (m *memberStand) do(in Input, want ...string) {
 	var got []string
 	for _, e := range effects {
 		switch answer, _ := e.Message.(*frame.Published); {
-		case e.Propose == AddMember:
+		case e.Propose == event.MemberAdded:
 			got = append(got, "+"+e.User)
-		case e.Propose == RemoveMember:
+		case e.Propose == event.MemberRemoved:
 			got = append(got, "-"+e.User)
 		case answer != nil && answer.Refusal == frame.Accepted:
 			got = append(got, fmt.Sprint("ack ", answer.Req))
@@ -72,7 +73,7 @@ func (m *memberStand) enable(on bool, want ...string) {
 	m.do(Input{Kind: InSettings, Profile: &profile}, want...)
 }
 
-var memberCommitted = Input{Kind: InCommitted, Done: AddMember}
+var memberCommitted = Input{Kind: InCommitted, Done: event.MemberAdded}
 
 func TestMemberEventsFollowTheFirstAndLastConnection(t *testing.T) {
 	m := newMemberStand(t, true)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -133,7 +134,7 @@ func (s *State) reconcileRegions(now Moment, effects []Effect) []Effect {
 			s.ownExtras().regions = &regionTracker{}
 		}
 		s.regions.regions = append(s.regions.regions, trackedRegion{name: region, outage: now.Outage.Number})
-		effects = append(effects, Effect{Propose: ActivateRegion, User: region, TimeMs: now.UnixMs})
+		effects = append(effects, Effect{Propose: event.RegionActive, User: region, TimeMs: now.UnixMs})
 	}
 	return effects
 }
@@ -155,7 +156,7 @@ func (s *State) deactivateRegions(now Moment, holding []string, effects []Effect
 		if now.Since >= r.removeAt || s.occupancyEnds(now) {
 			r.removing = true
 			s.regions.removals++
-			effects = append(effects, Effect{Propose: DeactivateRegion, User: r.name, TimeMs: now.UnixMs})
+			effects = append(effects, Effect{Propose: event.RegionInactive, User: r.name, TimeMs: now.UnixMs})
 		}
 	}
 	return effects

@@ -3,9 +3,11 @@ package channel
 import (
 	"testing"
 	"time"
+
+	"innkeeper/channel/event"
 )
 
-var regionRemoved = Input{Kind: InCommitted, Done: DeactivateRegion}
+var regionRemoved = Input{Kind: InCommitted, Done: event.RegionInactive}
 
 // newRegionStand has the gateways A and B in eu, and C in us.
 func newRegionStand(t *testing.T) *stand {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -87,8 +88,8 @@ type interpreter struct {
 	profile  *Profile
 	now      Moment
 
-	proposals []Effect                 // not yet committed
-	logged    map[Kind]map[string]bool // by the kind that adds the entry
+	proposals []Effect                       // not yet committed
+	logged    map[event.Kind]map[string]bool // by the kind that adds the entry
 	versions  map[Gateway]uint64
 	serials   []string // of accepted publishes
 	requests  uint64
@@ -104,7 +105,7 @@ func newInterpreter(detailed bool) *interpreter {
 		detailed: detailed,
 		profile:  &Profile{Settings: Settings{VacateDelay: 5 * time.Second, IdleClose: time.Minute, OccupancyInterval: time.Second}, Series: "s0"},
 		now:      Moment{Since: scriptStart, UnixMs: 1_700_000_000_000, Leased: true, Regions: &GatewayRegions{1: "eu", 2: "eu", 3: "us"}},
-		logged:   map[Kind]map[string]bool{Occupy: {}, Open: {}, AddMember: {}, ActivateRegion: {}},
+		logged:   map[event.Kind]map[string]bool{event.Occupied: {}, event.Opened: {}, event.MemberAdded: {}, event.RegionActive: {}},
 		versions: map[Gateway]uint64{},
 	}
 	in.now.Fences = scriptFences(1)
@@ -294,14 +295,14 @@ func (in *interpreter) takeOver(a arguments) {
 	in.profile = &Profile{Settings: in.profile.Settings, Series: fmt.Sprint("s", in.owners)}
 	in.state = NewState("app", "room", in.profile, StampOf(in.now.UnixMs, 0))
 	in.state.Remember(since, in.now.UnixMs)
-	in.state.Restore(in.now, in.logged[Occupy][""])
-	if in.logged[Open][""] {
+	in.state.Restore(in.now, in.logged[event.Occupied][""])
+	if in.logged[event.Opened][""] {
 		in.state.RestoreOpen(in.now)
 	}
-	if users := slices.Sorted(maps.Keys(in.logged[AddMember])); len(users) > 0 {
+	if users := slices.Sorted(maps.Keys(in.logged[event.MemberAdded])); len(users) > 0 {
 		in.state.RestoreMembers(users)
 	}
-	if regions := slices.Sorted(maps.Keys(in.logged[ActivateRegion])); len(regions) > 0 {
+	if regions := slices.Sorted(maps.Keys(in.logged[event.RegionActive])); len(regions) > 0 {
 		in.state.RestoreRegions(regions)
 	}
 	if inherited != nil {
@@ -314,7 +315,7 @@ func (in *interpreter) takeOver(a arguments) {
 }
 
 // commit applies the oldest proposal to the log.
-func (in *interpreter) commit() Kind {
+func (in *interpreter) commit() event.Kind {
 	e := in.proposals[0]
 	in.proposals = in.proposals[1:]
 	if set, adds := in.logged[e.Propose]; adds {
@@ -354,17 +355,12 @@ func (in *interpreter) step(input Input) {
 	}
 }
 
-var scriptKinds = map[Kind]string{
-	Occupy: "occupied", Vacate: "vacated", Open: "opened", Close: "closed",
-	AddMember: "member_added", RemoveMember: "member_removed", ActivateRegion: "region.active", DeactivateRegion: "region.inactive",
-}
-
 // perform carries out an effect and describes it.
 func (in *interpreter) perform(e Effect) string {
 	switch {
 	case e.Propose != 0:
 		in.proposals = append(in.proposals, e)
-		return strings.TrimSpace("propose " + scriptKinds[e.Propose] + " " + e.User)
+		return strings.TrimSpace("propose " + e.Propose.String() + " " + e.User)
 	case e.Ask:
 		return "request a permit"
 	case e.Copy != 0:

@@ -3,6 +3,7 @@ package channel
 import (
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -91,7 +92,7 @@ type Input struct {
 	Kind     InputKind
 	Fresh    bool
 	Heir     bool
-	Done     Kind
+	Done     event.Kind
 	From     Gateway
 	Register *frame.Register
 	Publish  *frame.Publish
@@ -142,13 +143,13 @@ func (in *Input) opens() (app, name string, ok bool) {
 // Effect is one thing the shell must now do: propose a transition of the channel, or send a message to a gateway or to
 // replicas.
 type Effect struct {
-	Propose Kind     // 0: send
-	User    string   // see Transition.User
-	Ask     bool     // for leave to open
-	Old     bool     // Message was published before its copy began
-	Gone    bool     // Message is to be removed from the disk
-	Copy    CopySet  // Message is a Delivery for these copies
-	Read    *reading // this has to be read from disk before To can be answered
+	Propose event.Kind // 0: send
+	User    string     // see Transition.User
+	Ask     bool       // for leave to open
+	Old     bool       // Message was published before its copy began
+	Gone    bool       // Message is to be removed from the disk
+	Copy    CopySet    // Message is a Delivery for these copies
+	Read    *reading   // this has to be read from disk before To can be answered
 	To      Gateway
 	TimeMs  int64 // of the transition: when it was decided
 	Message frame.ToGateway
@@ -473,10 +474,10 @@ func (s *State) propose(now Moment, effects []Effect) []Effect {
 	switch {
 	case s.phase == vacant && s.isHeld():
 		s.phase, s.outage = occupying, now.Outage.Number
-		return append(effects, Effect{Propose: Occupy, TimeMs: now.UnixMs})
+		return append(effects, Effect{Propose: event.Occupied, TimeMs: now.UnixMs})
 	case s.phase == delaying && now.Since >= s.vacateAt:
 		s.phase = vacating
-		return append(effects, Effect{Propose: Vacate, TimeMs: now.UnixMs})
+		return append(effects, Effect{Propose: event.Vacated, TimeMs: now.UnixMs})
 	}
 	return effects
 }
@@ -497,28 +498,28 @@ func (s *State) announce(now Moment, effects []Effect) []Effect {
 	case s.life == unsaid && (!s.open || !s.profile.Lifecycle), !now.Leased, s.waiting:
 	case s.life == unsaid:
 		s.life = opening
-		return append(effects, Effect{Propose: Open, TimeMs: now.UnixMs})
+		return append(effects, Effect{Propose: event.Opened, TimeMs: now.UnixMs})
 	case s.life == said && !s.open && s.phase == vacant && (!s.closedWaits() || now.Since >= s.usedAt+s.profile.IdleClose+countsOwed):
 		s.life = closing
-		return append(effects, Effect{Propose: Close, TimeMs: now.UnixMs})
+		return append(effects, Effect{Propose: event.Closed, TimeMs: now.UnixMs})
 	}
 	return effects
 }
 
-func (s *State) committed(done Kind) {
+func (s *State) committed(done event.Kind) {
 	switch done {
-	case AddMember:
+	case event.MemberAdded:
 		s.tracker.committed++
 		return
-	case RemoveMember, ActivateRegion:
+	case event.MemberRemoved, event.RegionActive:
 		return
-	case DeactivateRegion:
+	case event.RegionInactive:
 		s.regionDeactivated()
 		return
-	case Open:
+	case event.Opened:
 		s.life = said
 		return
-	case Close:
+	case event.Closed:
 		s.life = unsaid
 		return
 	}
@@ -587,7 +588,7 @@ func (s *State) tell(now Moment, effects []Effect) []Effect {
 		return effects
 	}
 	roll := s.profile.OccupancyInterval <= 0 || s.rollAt > 0 && now.Since >= s.rollAt
-	var event *frame.Occupancy
+	var update *frame.Occupancy
 	late := false
 	for i := range s.held.len() {
 		v := s.held.at(i)
@@ -599,10 +600,10 @@ func (s *State) tell(now Moment, effects []Effect) []Effect {
 			late = true
 			continue
 		}
-		if event == nil {
-			event = &frame.Occupancy{App: s.app, Name: s.name, Counts: s.sum}
+		if update == nil {
+			update = &frame.Occupancy{App: s.app, Name: s.name, Counts: s.sum}
 		}
-		effects = append(effects, Effect{To: v.gateway, Message: event})
+		effects = append(effects, Effect{To: v.gateway, Message: update})
 		w.known, w.told, w.split = true, s.sum, false
 	}
 	switch {

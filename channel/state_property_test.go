@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -25,14 +26,14 @@ type oracle struct {
 	split   [4]bool          // later attachments were told otherwise by their seeds
 	anew    [4]bool          // it watches since before its seed: a seed is for new attachments, the others must be told
 
-	committed bool // occupied is in the log
-	before    bool // and was so before the last outage
-	pending   Kind // proposed and neither committed nor refused
-	opened    bool // likewise
-	opening   Kind // likewise
+	committed bool       // occupied is in the log
+	before    bool       // and was so before the last outage
+	pending   event.Kind // proposed and neither committed nor refused
+	opened    bool       // likewise
+	opening   event.Kind // likewise
 	emptyAt   time.Duration
 	serial    string
-	transits  []Kind
+	transits  []event.Kind
 }
 
 func (o *oracle) sum() (c frame.Counts) {
@@ -115,13 +116,13 @@ func (o *oracle) judge(e Effect) {
 }
 
 func (o *oracle) judgeProposal(e Effect) {
-	if e.Propose == Open || e.Propose == Close {
+	if e.Propose == event.Opened || e.Propose == event.Closed {
 		switch {
 		case o.opening != 0:
 			o.Fatalf("two proposals at once")
-		case o.opened == (e.Propose == Open):
-			o.Fatalf("%s: in the log open=%v", kindNames[e.Propose], o.opened)
-		case e.Propose == Close && (o.committed || o.isHeld()):
+		case o.opened == (e.Propose == event.Opened):
+			o.Fatalf("%s: in the log open=%v", e.Propose.String(), o.opened)
+		case e.Propose == event.Closed && (o.committed || o.isHeld()):
 			o.Fatalf("closed: committed=%v held=%v", o.committed, o.isHeld())
 		}
 		o.opening = e.Propose
@@ -134,13 +135,13 @@ func (o *oracle) judgeProposal(e Effect) {
 		o.Fatalf("stamped %d at %d", e.TimeMs, o.now.UnixMs)
 	}
 	switch {
-	case e.Propose == Occupy && (o.committed || !o.isHeld()):
+	case e.Propose == event.Occupied && (o.committed || !o.isHeld()):
 		o.Fatalf("occupied: committed=%v held=%v", o.committed, o.isHeld())
-	case e.Propose == Vacate && (!o.committed || o.isHeld()):
+	case e.Propose == event.Vacated && (!o.committed || o.isHeld()):
 		o.Fatalf("false vacated: committed=%v held=%v", o.committed, o.isHeld())
-	case e.Propose == Vacate && o.before && o.now.Since < o.now.Outage.Grace:
+	case e.Propose == event.Vacated && o.before && o.now.Since < o.now.Outage.Grace:
 		o.Fatalf("vacated %v before the grace ends", o.now.Outage.Grace-o.now.Since)
-	case e.Propose == Vacate && o.now.Since-o.emptyAt < o.profile.VacateDelay:
+	case e.Propose == event.Vacated && o.now.Since-o.emptyAt < o.profile.VacateDelay:
 		o.Fatalf("vacated %v after it became empty", o.now.Since-o.emptyAt)
 	}
 	o.pending = e.Propose
@@ -185,15 +186,15 @@ func (o *oracle) kill(g Gateway) {
 // commit lets the log answer.
 func (o *oracle) commit() {
 	if done := o.opening; done != 0 {
-		o.opened, o.opening = done == Open, 0
+		o.opened, o.opening = done == event.Opened, 0
 		o.step(Input{Kind: InCommitted, Done: done})
 	}
 	switch o.pending {
 	case 0:
 		return
-	case Occupy:
+	case event.Occupied:
 		o.committed, o.before = true, false
-	case Vacate:
+	case event.Vacated:
 		o.committed = false
 	}
 	o.transits = append(o.transits, o.pending)
@@ -210,11 +211,11 @@ func (o *oracle) outage(grace time.Duration) {
 // move replaces the owner: what was proposed is committed or lost, the new one hears every gateway.
 func (o *oracle) move(won bool, grace time.Duration) {
 	if o.pending != 0 && won {
-		o.committed = o.pending == Occupy
+		o.committed = o.pending == event.Occupied
 		o.transits = append(o.transits, o.pending)
 	}
 	if o.opening != 0 && won {
-		o.opened = o.opening == Open
+		o.opened = o.opening == event.Opened
 	}
 	o.pending, o.opening = 0, 0
 	o.s = NewState("app", "room", o.profile, Stamp{})
@@ -297,7 +298,7 @@ func (o *oracle) settleAll() {
 		}
 	}
 	for i, k := range o.transits {
-		if want := []Kind{Occupy, Vacate}[i%2]; k != want {
+		if want := []event.Kind{event.Occupied, event.Vacated}[i%2]; k != want {
 			o.Fatalf("no alternation: %v", o.transits)
 		}
 	}

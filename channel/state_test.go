@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -88,7 +89,7 @@ func brief(e Effect) string {
 		if e.Ask {
 			return "ask"
 		}
-		return map[Kind]string{Occupy: "occupy", Vacate: "vacate", Open: "open", Close: "close", ActivateRegion: "+", DeactivateRegion: "-"}[e.Propose] + e.User
+		return map[event.Kind]string{event.Occupied: "occupy", event.Vacated: "vacate", event.Opened: "open", event.Closed: "close", event.RegionActive: "+", event.RegionInactive: "-"}[e.Propose] + e.User
 	case *frame.Registered:
 		return fmt.Sprintf("confirm %s v%d %s", gw, m.Version, pair(m.Counts))
 	case *frame.Refused:

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -193,8 +194,8 @@ func (g *simGateway) told(w *world, epoch uint64, m frame.ToGateway) {
 }
 
 // judge is called for each committed transition.
-func (w *world) judge(t Transition) {
-	if t.Kind != Vacate {
+func (w *world) judge(t event.Transition) {
+	if t.Kind != event.Vacated {
 		return
 	}
 	for _, n := range w.alive() {

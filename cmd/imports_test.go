@@ -28,6 +28,7 @@ var rooms = []struct {
 }{
 	{"actor", []string{"actor/turn"}, "mailboxes carry anything and know nothing: not what a channel is, not that there is a network"},
 	{"actor/turn", nil, "clients, links and actors take part in turns without knowing each other"},
+	{"channel/event", nil, "every package may import it"},
 	{"channel/frame", nil, "what nodes say to each other about channels can be read, written and tested without what a channel is"},
 	{"channel/annotations", []string{"channel/frame"}, "how annotations are counted is a pure function of them, which clients of REST and owners share"},
 	{"channel/replication", []string{"channel/frame", "cluster/ring"}, "replication and takeover see channels only through interfaces, so they can be read and tested on their own"},
@@ -83,7 +84,7 @@ var rooms = []struct {
 }
 
 // leaves are packages that every package may import. They import nothing from this module.
-var leaves = []string{"cluster/backoff", "cluster/protocol", "cluster/tick", "cluster/tokenbucket", "cluster/wire"}
+var leaves = []string{"channel/event", "cluster/backoff", "cluster/protocol", "cluster/tick", "cluster/tokenbucket", "cluster/wire"}
 
 // homes are the rooms that alone use a module, outside of tests.
 var homes = []struct {

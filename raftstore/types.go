@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -71,23 +72,23 @@ type Kind uint8
 
 // The kinds of transitions.
 const (
-	Occupied Kind = 1
-	Vacated  Kind = 2
-	Opened   Kind = 3
-	Closed   Kind = 4
+	Occupied = Kind(event.Occupied)
+	Vacated  = Kind(event.Vacated)
+	Opened   = Kind(event.Opened)
+	Closed   = Kind(event.Closed)
 
 	// LimitNear and LimitOver are no transitions of a channel: a limit of the app, which stands in the channel's place as the
 	// proposer wrote it, is nearly or entirely used up.
-	LimitNear Kind = 5
-	LimitOver Kind = 6
+	LimitNear = Kind(event.LimitNear)
+	LimitOver = Kind(event.LimitOver)
 
 	// MemberAdded and MemberRemoved alternate per channel and user. They require Level3.
-	MemberAdded   Kind = 7
-	MemberRemoved Kind = 8
+	MemberAdded   = Kind(event.MemberAdded)
+	MemberRemoved = Kind(event.MemberRemoved)
 
 	// RegionActive and RegionInactive alternate per channel and region. They require Level3.
-	RegionActive   Kind = 9
-	RegionInactive Kind = 10
+	RegionActive   = Kind(event.RegionActive)
+	RegionInactive = Kind(event.RegionInactive)
 )
 
 // known reports whether channels of this version have the kind.
@@ -101,31 +102,7 @@ func (k Kind) ends() bool {
 	return k == Vacated || k == Closed || k == MemberRemoved || k == RegionInactive
 }
 
-func (k Kind) String() string {
-	switch k {
-	case Occupied:
-		return "occupied"
-	case Vacated:
-		return "vacated"
-	case Opened:
-		return "opened"
-	case LimitNear:
-		return "limit.approaching"
-	case LimitOver:
-		return "limit.exceeded"
-	case Closed:
-		return "closed"
-	case MemberAdded:
-		return "member_added"
-	case MemberRemoved:
-		return "member_removed"
-	case RegionActive:
-		return "region.active"
-	case RegionInactive:
-		return "region.inactive"
-	}
-	return "unknown"
-}
+func (k Kind) String() string { return event.Kind(k).String() }
 
 // Transition is what an owner wants noted about a channel.
 type Transition struct {

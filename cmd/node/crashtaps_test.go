@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/raftstore"
@@ -96,7 +97,7 @@ type tappedLog struct {
 	t taps
 }
 
-func (l tappedLog) Propose(part uint32, epoch uint64, tr channel.Transition, done func(error)) {
+func (l tappedLog) Propose(part uint32, epoch uint64, tr event.Transition, done func(error)) {
 	if !l.t.w.about(tr.Name) {
 		l.Log.Propose(part, epoch, tr, done)
 		return

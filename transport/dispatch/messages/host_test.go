@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/dispatch"
 )
@@ -223,13 +224,13 @@ func (w *hostWorld) SentOnDisk(app, name string) string { return w.host.SentOnDi
 func (w *hostWorld) Held() bool { return true }
 
 // Occupied, Opened and Propose implement channel.Log: nobody attaches.
-func (w *hostWorld) Occupied(uint32, func(channel.Held) bool)                {}
-func (w *hostWorld) Opened(uint32, func(channel.Held) bool)                  {}
-func (w *hostWorld) Propose(uint32, uint64, channel.Transition, func(error)) {}
-func (w *hostWorld) Trimmed(frame.Position) channel.Stamp                    { return channel.Stamp{} }
-func (w *hostWorld) Refusal(string) frame.Refusal                            { return frame.Accepted }
-func (w *hostWorld) FullAt(string) bool                                      { return false }
-func (w *hostWorld) Flush(done func())                                       { go done() }
+func (w *hostWorld) Occupied(uint32, func(channel.Held) bool)              {}
+func (w *hostWorld) Opened(uint32, func(channel.Held) bool)                {}
+func (w *hostWorld) Propose(uint32, uint64, event.Transition, func(error)) {}
+func (w *hostWorld) Trimmed(frame.Position) channel.Stamp                  { return channel.Stamp{} }
+func (w *hostWorld) Refusal(string) frame.Refusal                          { return frame.Accepted }
+func (w *hostWorld) FullAt(string) bool                                    { return false }
+func (w *hostWorld) Flush(done func())                                     { go done() }
 func (w *hostWorld) Since(uint64, uint32) channel.Stamp {
 	w.mu.Lock()
 	defer w.mu.Unlock()

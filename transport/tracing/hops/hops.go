@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/tracing"
@@ -163,20 +164,20 @@ type log struct {
 
 // events are the kinds of state events as the dispatcher names them in its spans, which are of the same traces.
 var events = [...]dispatch.Kind{
-	channel.Occupy: dispatch.Occupied, channel.Vacate: dispatch.Vacated,
-	channel.Open: dispatch.Opened, channel.Close: dispatch.Closed,
-	channel.AddMember: dispatch.MemberAdded, channel.RemoveMember: dispatch.MemberRemoved,
-	channel.ActivateRegion: dispatch.RegionActive, channel.DeactivateRegion: dispatch.RegionInactive,
+	event.Occupied: dispatch.Occupied, event.Vacated: dispatch.Vacated,
+	event.Opened: dispatch.Opened, event.Closed: dispatch.Closed,
+	event.MemberAdded: dispatch.MemberAdded, event.MemberRemoved: dispatch.MemberRemoved,
+	event.RegionActive: dispatch.RegionActive, event.RegionInactive: dispatch.RegionInactive,
 }
 
-func (l log) Propose(part uint32, epoch uint64, e channel.Transition, done func(error)) {
+func (l log) Propose(part uint32, epoch uint64, e event.Transition, done func(error)) {
 	kind := events[e.Kind].String()
 	cause, commit := l.tracer.Event(e.App, e.Name, kind, e.TimeMs)
 	if commit == nil {
 		l.Log.Propose(part, epoch, e, done)
 		return
 	}
-	if e.Kind != channel.Occupy {
+	if e.Kind != event.Occupied {
 		cause = nil // it is time that has passed: the event's trace begins here
 	}
 	span := l.tracer.Named(commit, cause, "commit channel."+kind, tracing.Internal)

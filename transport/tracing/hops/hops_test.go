@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/tracing"
 )
@@ -72,9 +73,9 @@ func (n *node) ToGateway(_ frame.GatewayID, _ uint32, _ uint64, m frame.ToGatewa
 	return true
 }
 
-func (n *node) Propose(_ uint32, _ uint64, _ channel.Transition, done func(error)) { done(n.refuse) }
-func (*node) Occupied(uint32, func(channel.Held) bool)                             {}
-func (*node) Opened(uint32, func(channel.Held) bool)                               {}
+func (n *node) Propose(_ uint32, _ uint64, _ event.Transition, done func(error)) { done(n.refuse) }
+func (*node) Occupied(uint32, func(channel.Held) bool)                           {}
+func (*node) Opened(uint32, func(channel.Held) bool)                             {}
 
 // recorded are the spans that have ended, each behind the one that it is below, and what it failed with.
 func (n *node) recorded() string {
@@ -137,18 +138,18 @@ func TestPublish(t *testing.T) {
 // The first gateway that is told of a registration hears what its client has caused.
 func TestStateEvents(t *testing.T) {
 	n := newNode()
-	commit := func(kind channel.Kind) {
-		n.log.Propose(0, 1, channel.Transition{Kind: kind, App: "demo", Name: "chat:a", TimeMs: 5}, func(error) {})
+	commit := func(kind event.Kind) {
+		n.log.Propose(0, 1, event.Transition{Kind: kind, App: "demo", Name: "chat:a", TimeMs: 5}, func(error) {})
 	}
 	registered := &frame.Registered{App: "demo", Name: "chat:a"}
 	n.refuse = errors.New(" too late")
-	commit(channel.Occupy)
+	commit(event.Occupied)
 	n.out.ToGateway(gateway, 0, 1, registered)
 	n.refuse = nil
-	commit(channel.Occupy)
+	commit(event.Occupied)
 	n.out.ToGateway(gateway, 0, 1, registered)
 	n.out.ToGateway(gateway, 0, 1, registered)
-	commit(channel.Vacate)
+	commit(event.Vacated)
 	if got := n.recorded(); got != "commit channel.occupied too late, commit channel.occupied, commit channel.vacated" {
 		t.Errorf("recorded %s", got)
 	}

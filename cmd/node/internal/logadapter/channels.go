@@ -2,6 +2,7 @@ package logadapter
 
 import (
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/raftstore"
 )
 
@@ -23,13 +24,6 @@ func (l ChannelLog) Opened(part uint32, yield func(channel.Held) bool) {
 }
 
 // Propose implements channel.Log.
-func (l ChannelLog) Propose(part uint32, epoch uint64, t channel.Transition, done func(error)) {
-	l.Store.Propose(part, epoch, raftstore.Transition{Kind: transitionKinds[t.Kind], App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
-}
-
-var transitionKinds = [...]raftstore.Kind{
-	channel.Occupy: raftstore.Occupied, channel.Vacate: raftstore.Vacated,
-	channel.Open: raftstore.Opened, channel.Close: raftstore.Closed,
-	channel.AddMember: raftstore.MemberAdded, channel.RemoveMember: raftstore.MemberRemoved,
-	channel.ActivateRegion: raftstore.RegionActive, channel.DeactivateRegion: raftstore.RegionInactive,
+func (l ChannelLog) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
+	l.Store.Propose(part, epoch, raftstore.Transition{Kind: raftstore.Kind(t.Kind), App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
 }
