@@ -12,43 +12,44 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
 )
 
-func (a *app) subscribeAnonymously(name string) error {
-	return a.mustOpen("pusher/websocket", ann).ask("subscription_succeeded", pusherFailure, `{"event":"pusher:subscribe","data":{"channel":%q}}`, name)
+func subscribeAnonymously(a *nodetest.App, name string) error {
+	return a.MustOpen("pusher/websocket", nodetest.Ann).Ask("subscription_succeeded", nodetest.PusherFailure, `{"event":"pusher:subscribe","data":{"channel":%q}}`, name)
 }
 
 func TestProtectedChannelsNeedASettingInEitherOrder(t *testing.T) {
-	run(t, 1, nil, func(c *cluster) {
-		for name, part := range map[string]func(*app) (method, path, body string){
-			"a Centrifugo namespace": func(a *app) (string, string, string) {
-				return "PUT", "/dialects/centrifugo", a.centrifugoSettings(`{"namespaces":[{"name":"public"}]}`)
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		for name, part := range map[string]func(*nodetest.App) (method, path, body string){
+			"a Centrifugo namespace": func(a *nodetest.App) (string, string, string) {
+				return "PUT", "/dialects/centrifugo", a.CentrifugoSettings(`{"namespaces":[{"name":"public"}]}`)
 			},
-			"another namespace boundary": func(a *app) (string, string, string) {
-				return "PUT", "/dialects/centrifugo", a.centrifugoSettings(`{"namespace_boundary":"/"}`)
+			"another namespace boundary": func(a *nodetest.App) (string, string, string) {
+				return "PUT", "/dialects/centrifugo", a.CentrifugoSettings(`{"namespace_boundary":"/"}`)
 			},
-			"a native namespace": func(*app) (string, string, string) { return "POST", "/namespaces", `{"id":"public"}` },
-			"a key": func(*app) (string, string, string) {
+			"a native namespace": func(*nodetest.App) (string, string, string) { return "POST", "/namespaces", `{"id":"public"}` },
+			"a key": func(*nodetest.App) (string, string, string) {
 				return "POST", "/keys", `{"capability":{"public:*":["subscribe"]}}`
 			},
 		} {
-			c.task(name+" first", func(a *app) {
-				a.create().change(part(a))
-				_, err := a.admin("PUT", "/v1/apps/"+a.id+"/dialects/pusher", a.pusherSettings(""))
-				a.refused(err, "status 400", "public_channels")
-				a.change("PUT", "/dialects/pusher", a.pusherSettings(`,"public_channels":true`))
-				a.must(a.subscribeAnonymously("news"))
+			c.Go(name+" first", func(a *nodetest.App) {
+				a.Create().Change(part(a))
+				_, err := a.Admin("PUT", "/v1/apps/"+a.ID+"/dialects/pusher", a.PusherSettings(""))
+				a.Refused(err, "status 400", "public_channels")
+				a.Change("PUT", "/dialects/pusher", a.PusherSettings(`,"public_channels":true`))
+				a.Must(subscribeAnonymously(a, "news"))
 			})
-			c.task(name+" second", func(a *app) {
-				a.create().change("PUT", "/dialects/pusher", a.pusherSettings(""))
-				a.must(a.subscribeAnonymously("news"))
+			c.Go(name+" second", func(a *nodetest.App) {
+				a.Create().Change("PUT", "/dialects/pusher", a.PusherSettings(""))
+				a.Must(subscribeAnonymously(a, "news"))
 				method, path, body := part(a)
-				_, err := a.admin(method, "/v1/apps/"+a.id+path, body)
-				a.refused(err, "status 400", "public_channels")
-				a.change("PATCH", "/dialects/pusher", `{"public_channels":false}`)
-				a.change(method, path, body)
-				a.refused(a.subscribeAnonymously("news"), "public_channels")
+				_, err := a.Admin(method, "/v1/apps/"+a.ID+path, body)
+				a.Refused(err, "status 400", "public_channels")
+				a.Change("PATCH", "/dialects/pusher", `{"public_channels":false}`)
+				a.Change(method, path, body)
+				a.Refused(subscribeAnonymously(a, "news"), "public_channels")
 			})
 		}
 	})
@@ -59,126 +60,126 @@ func TestAnAppThatAlreadyHasTheConflictKeepsRunning(t *testing.T) {
 		c.Apps[0].Pusher = &config.Pusher{AppID: "1", Key: "demo", Secret: "demo-secret"}
 		c.Apps[0].Centrifugo = map[string]any{"channel": map[string]any{"namespaces": []any{map[string]any{"name": "public"}}}}
 	}
-	run(t, 1, configure, func(c *cluster) {
-		c.task("demo", func(a *app) {
-			a.id, a.secret = "demo", "demo-secret"
-			a.refused(a.subscribeAnonymously("news"), "set pusher.public_channels to true")
-			a.mustOpen("pusher/websocket", ann, "private:a")
-			a.createKey(`{"*":["*"]}`)
-			a.expect(c.log.String(), "public channels are off", "app=demo", "Centrifugo settings")
+	nodetest.Run(t, nodetest.Options{Configure: configure}, func(c *nodetest.Cluster) {
+		c.Go("demo", func(a *nodetest.App) {
+			a.ID, a.Secret = "demo", "demo-secret"
+			a.Refused(subscribeAnonymously(a, "news"), "set pusher.public_channels to true")
+			a.MustOpen("pusher/websocket", nodetest.Ann, "private:a")
+			a.CreateKey(`{"*":["*"]}`)
+			a.Expect(c.Log(), "public channels are off", "app=demo", "Centrifugo settings")
 		})
 	})
 }
 
-func (a *app) publishWith(key, channel, message string) error {
-	_, err := a.call("POST", a.url("/channels/"+url.PathEscape(channel)+"/messages?key="+url.QueryEscape(key)), message)
+func publishWith(a *nodetest.App, key, channel, message string) error {
+	_, err := a.Call("POST", a.URL("/channels/"+url.PathEscape(channel)+"/messages?key="+url.QueryEscape(key)), message)
 	return err
 }
 
 func TestPublishersCannotForgeExtrasOrCloseSubscribers(t *testing.T) {
-	run(t, 1, nil, func(c *cluster) {
-		c.task("extras", func(a *app) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		c.Go("extras", func(a *nodetest.App) {
 			const forged = `{"centrifugo":{"connInfo":"eyJhZG1pbiI6MX0=","opaque":true,"unlisted":true}}`
-			limited := a.createWithAllDialects().createKey(`{"*":["publish","subscribe","presence"]}`)
-			s := a.mustOpen("centrifugo/websocket", ann, "private:a")
+			limited := a.CreateWithAllDialects().CreateKey(`{"*":["publish","subscribe","presence"]}`)
+			s := a.MustOpen("centrifugo/websocket", nodetest.Ann, "private:a")
 			member := *a
-			member.key = limited
+			member.Key = limited
 			for _, extras := range []string{`"privileged":%s`, `"Privileged":%s`, `"\u0070rivileged":%s`, `"privileged":%s,"privileged":null`} {
 				fields := `"data":"AAE=","encoding":"base64","clientId":"eve","extras":{` + fmt.Sprintf(extras, forged) + `}`
-				a.refused(a.publishWith(limited, "private:a", "{"+fields+"}"), "40160")
-				eve := member.mustOpen("ably/websocket", user{id: "eve"}, "private:a")
-				a.refused(eve.ask(`"action":1,"msgSerial"`, `"error":`, `{"action":14,"channel":"private:a","msgSerial":0,"presence":[{"action":2,%s}]}`, fields), "40160")
+				a.Refused(publishWith(a, limited, "private:a", "{"+fields+"}"), "40160")
+				eve := member.MustOpen("ably/websocket", nodetest.User{ID: "eve"}, "private:a")
+				a.Refused(eve.Ask(`"action":1,"msgSerial"`, `"error":`, `{"action":14,"channel":"private:a","msgSerial":0,"presence":[{"action":2,%s}]}`, fields), "40160")
 
-				a.must(a.publishWith(a.key, "private:a", "{"+fields+"}")) // this key has privileged-headers
-				a.must(s.await(`"data":"AAE="`, "end:"))
-				if exact := extras == `"privileged":%s` || strings.Contains(extras, `\u`); strings.Contains(s.last, "admin") != exact {
-					a.fatalf("with %s, the subscriber got %s", extras, s.last)
+				a.Must(publishWith(a, a.Key, "private:a", "{"+fields+"}")) // this key has privileged-headers
+				a.Must(s.Await(`"data":"AAE="`, "end:"))
+				if exact := extras == `"privileged":%s` || strings.Contains(extras, `\u`); strings.Contains(s.Last, "admin") != exact {
+					a.Fatalf("with %s, the subscriber got %s", extras, s.Last)
 				}
 			}
-			_, err := a.centrifugoAPI("publish", `{"channel":"private:a","b64data":"AAI="}`)
-			a.must(err)
-			a.must(s.await(`"data":"AAI="`, "end:"))
+			_, err := a.CentrifugoAPI("publish", `{"channel":"private:a","b64data":"AAI="}`)
+			a.Must(err)
+			a.Must(s.Await(`"data":"AAI="`, "end:"))
 		})
 	})
 }
 
 func TestOtherSpellingsDoNotBypassAHook(t *testing.T) {
-	run(t, 1, nil, func(c *cluster) {
-		c.backend.HandleFunc("/clear", respond(`{"action":"accept","messages":[{"extras":{"headers":null}}]}`))
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		c.Backend.HandleFunc("/clear", respond(`{"action":"accept","messages":[{"extras":{"headers":null}}]}`))
 		const message = `{"name":"chat.message","data":{"text":"nice","Text":"rude"},"extras":{"Headers":{"a":"rude"},"UserClaim":"rude"}}`
-		c.task("a hook that clears the headers", func(a *app) {
-			a.createWithAllDialects().change("POST", "/rules", `{"id":"clear","source":"channel.before_publish","target":{"url":"http://`+backendAddr+`/clear"}}`)
-			s := a.mustOpen("ably/websocket", ann, "private:a")
-			a.must(a.publishWith(a.key, "private:a", message))
-			a.must(s.await("nice", `"extras"`))
+		c.Go("a hook that clears the headers", func(a *nodetest.App) {
+			a.CreateWithAllDialects().Change("POST", "/rules", `{"id":"clear","source":"channel.before_publish","target":{"url":"http://`+nodetest.BackendAddr+`/clear"}}`)
+			s := a.MustOpen("ably/websocket", nodetest.Ann, "private:a")
+			a.Must(publishWith(a, a.Key, "private:a", message))
+			a.Must(s.Await("nice", `"extras"`))
 		})
-		c.task("readers of headers", func(a *app) {
+		c.Go("readers of headers", func(a *nodetest.App) {
 			const room = "private:room::$chat"
 			filter := "[filter=" + base64.StdEncoding.EncodeToString([]byte("headers.a == `\"rude\"`")) + "]" + room
-			a.createWithAllDialects().key = a.createKey(`{"[*]*":["*"]}`)
-			tags, filtered := a.mustOpen("centrifugo/websocket", ann, room), a.mustOpen("ably/websocket", ann, filter)
-			a.must(a.publishWith(a.key, room, message))
-			a.must(tags.await("nice", `"a":"rude"`))
-			if text, _ := filtered.collect(spread); strings.Contains(text, "rude") {
-				a.fatalf("the filter matched %s", text)
+			a.CreateWithAllDialects().Key = a.CreateKey(`{"[*]*":["*"]}`)
+			tags, filtered := a.MustOpen("centrifugo/websocket", nodetest.Ann, room), a.MustOpen("ably/websocket", nodetest.Ann, filter)
+			a.Must(publishWith(a, a.Key, room, message))
+			a.Must(tags.Await("nice", `"a":"rude"`))
+			if text, _ := filtered.Collect(nodetest.Spread); strings.Contains(text, "rude") {
+				a.Fatalf("the filter matched %s", text)
 			}
-			history, err := a.call("GET", a.url("/chat/v4/rooms/private:room/messages?"+a.ablyQuery(ann)), "")
-			if a.must(err); !strings.Contains(history, "nice") || strings.Contains(history, "rude") {
-				a.fatalf("the room's history is %s", history)
+			history, err := a.Call("GET", a.URL("/chat/v4/rooms/private:room/messages?"+a.AblyQuery(nodetest.Ann)), "")
+			if a.Must(err); !strings.Contains(history, "nice") || strings.Contains(history, "rude") {
+				a.Fatalf("the room's history is %s", history)
 			}
 		})
 	})
 }
 
 func TestCacheMissesReachOnlyTheWebhook(t *testing.T) {
-	run(t, 1, nil, func(c *cluster) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		var hooked atomic.Value
 		hooked.Store("")
-		c.backend.HandleFunc("/pusher", func(_ http.ResponseWriter, r *http.Request) {
+		c.Backend.HandleFunc("/pusher", func(_ http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			hooked.Store(hooked.Load().(string) + string(body))
 		})
-		c.task("cache misses", func(a *app) {
+		c.Go("cache misses", func(a *nodetest.App) {
 			const internal = ":pusher:cache-misses"
-			a.createWithAllDialects().change("PATCH", "/dialects/pusher", `{"webhooks":[{"url":"http://`+backendAddr+`/pusher","events":["cache_miss"]}]}`)
-			a.change("PATCH", "/dialects/centrifugo", `{"channel":{"without_namespace":{"history_size":9,"history_ttl":"1m","allow_history_for_client":true}}}`)
-			time.Sleep(spread)
-			a.mustOpen("pusher/websocket", ann, "private:cache-secret")
-			s := a.mustOpen("centrifugo/websocket", ann)
-			a.refused(s.publish(internal, "private:cache-forged"), `"code":107`)
-			a.refused(s.ask(`"history"`, `"error"`, `{"id":4,"history":{"channel":%q,"limit":9}}`, internal), `"code":107`)
-			time.Sleep(spread)
-			listed, err := a.call("GET", a.url("/channels?"+a.ablyQuery(ann)), "")
-			if a.must(err); strings.Contains(listed, internal) {
-				a.fatalf("the list of channels is %s", listed)
+			a.CreateWithAllDialects().Change("PATCH", "/dialects/pusher", `{"webhooks":[{"url":"http://`+nodetest.BackendAddr+`/pusher","events":["cache_miss"]}]}`)
+			a.Change("PATCH", "/dialects/centrifugo", `{"channel":{"without_namespace":{"history_size":9,"history_ttl":"1m","allow_history_for_client":true}}}`)
+			time.Sleep(nodetest.Spread)
+			a.MustOpen("pusher/websocket", nodetest.Ann, "private:cache-secret")
+			s := a.MustOpen("centrifugo/websocket", nodetest.Ann)
+			a.Refused(s.Publish(internal, "private:cache-forged"), `"code":107`)
+			a.Refused(s.Ask(`"history"`, `"error"`, `{"id":4,"history":{"channel":%q,"limit":9}}`, internal), `"code":107`)
+			time.Sleep(nodetest.Spread)
+			listed, err := a.Call("GET", a.URL("/channels?"+a.AblyQuery(nodetest.Ann)), "")
+			if a.Must(err); strings.Contains(listed, internal) {
+				a.Fatalf("the list of channels is %s", listed)
 			}
-			a.expect(hooked.Load().(string), "private-cache-secret")
+			a.Expect(hooked.Load().(string), "private-cache-secret")
 		})
 	})
 }
 
 func TestASessionBelongsToOneAppAndOneDialect(t *testing.T) {
-	run(t, 3, nil, func(c *cluster) {
-		c.task("sessions", func(a *app) {
-			a.createWithAllDialects()
-			other := a.on(0)
-			other.id, other.secret = "other", "other-secret"
-			other.createWithAllDialects()
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		c.Go("sessions", func(a *nodetest.App) {
+			a.CreateWithAllDialects()
+			other := a.On(0)
+			other.ID, other.Secret = "other", "other-secret"
+			other.CreateWithAllDialects()
 
-			key := connectionKey.FindStringSubmatch(a.mustOpen("ably/comet", ann).hello)[1]
-			stream := a.mustOpen("centrifugo/sse", ann)
-			own := emulationSession.FindStringSubmatch(stream.hello)[1]
+			key := nodetest.ConnectionKey.FindStringSubmatch(a.MustOpen("ably/comet", nodetest.Ann).Hello)[1]
+			stream := a.MustOpen("centrifugo/sse", nodetest.Ann)
+			own := nodetest.EmulationSession.FindStringSubmatch(stream.Hello)[1]
 			raw, err := base64.RawURLEncoding.DecodeString(own)
-			a.must(err)
+			a.Must(err)
 			digest := sha256.Sum256([]byte(key))
 			comet := base64.RawURLEncoding.EncodeToString(append(raw[:8], digest[:16]...)) // both are on the same node
 			for node := range 2 {
 				const publish = `{"action":15,"channel":"a","msgSerial":0,"messages":[{"data":"x"}]}`
-				a.refused(a.on(node).emulate(comet, publish), "status 404")
-				a.refused(other.on(node).emulate(comet, publish), "status 404")
-				a.refused(other.on(node).emulate(own, `{"id":2,"subscribe":{"channel":"a"}}`), "status 404")
-				a.must(a.on(node).emulate(own, fmt.Sprintf(`{"id":2,"subscribe":{"channel":"b%d"}}`, node)))
-				a.must(stream.await(`"subscribe"`, `"error"`))
+				a.Refused(a.On(node).Emulate(comet, publish), "status 404")
+				a.Refused(other.On(node).Emulate(comet, publish), "status 404")
+				a.Refused(other.On(node).Emulate(own, `{"id":2,"subscribe":{"channel":"a"}}`), "status 404")
+				a.Must(a.On(node).Emulate(own, fmt.Sprintf(`{"id":2,"subscribe":{"channel":"b%d"}}`, node)))
+				a.Must(stream.Await(`"subscribe"`, `"error"`))
 			}
 		})
 	})

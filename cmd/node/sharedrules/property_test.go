@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
 )
 
 var (
@@ -68,16 +70,16 @@ func (g generator) channel() string {
 // disguise returns a name by which some dialect might reach a channel.
 func (g generator) disguise(channel string) string {
 	escaped := strings.ReplaceAll(channel, ":", ";")
-	return g.of(channel, channel, pusherName(channel), pusherName(channel), escaped, "private-ablyroot-"+escaped, "$"+channel, ":"+channel,
+	return g.of(channel, channel, nodetest.PusherName(channel), nodetest.PusherName(channel), escaped, "private-ablyroot-"+escaped, "$"+channel, ":"+channel,
 		"[?rewind=1]"+channel, channel+"#ann", "chat:"+channel, "#server-to-user-"+channel[len(channel)-1:], ":pusher:cache-misses")
 }
 
 // build creates the parts of an app in random order. The control API may refuse some combinations.
-func (g generator) build(a *app) (m model, key string) {
+func (g generator) build(a *nodetest.App) (m model, key string) {
 	accepted := func(method, path, body string) (string, bool) {
-		answer, err := a.admin(method, "/v1/apps/"+a.id+path, body)
+		answer, err := a.Admin(method, "/v1/apps/"+a.ID+path, body)
 		if err != nil {
-			a.refused(err, "public_channels")
+			a.Refused(err, "public_channels")
 		}
 		return answer, err == nil
 	}
@@ -87,7 +89,7 @@ func (g generator) build(a *app) (m model, key string) {
 			if setting != "" {
 				more = `,"public_channels":` + setting
 			}
-			_, m.pusher = accepted("PUT", "/dialects/pusher", a.pusherSettings(more))
+			_, m.pusher = accepted("PUT", "/dialects/pusher", a.PusherSettings(more))
 			m.publicChannels = setting
 		},
 		func() {
@@ -103,7 +105,7 @@ func (g generator) build(a *app) (m model, key string) {
 				}
 			}
 			channel := fmt.Sprintf(`{"namespace_boundary":%q,"without_namespace":{%s},"namespaces":[%s]}`, boundary, options(""), strings.Join(list, ","))
-			if _, ok := accepted("PUT", "/dialects/centrifugo", a.centrifugoSettings(channel)); ok {
+			if _, ok := accepted("PUT", "/dialects/centrifugo", a.CentrifugoSettings(channel)); ok {
 				_, hasPublic := open["public"]
 				m.boundary, m.open, m.protectsPublic = boundary, open, m.protectsPublic || hasPublic || boundary != ":"
 			}
@@ -117,13 +119,13 @@ func (g generator) build(a *app) (m model, key string) {
 			resources := []string{g.of(namespaces...) + ":*", g.channel()}
 			if answer, ok := accepted("POST", "/keys", fmt.Sprintf(`{"capability":{%q:["*"],%q:["*"]}}`, resources[0], resources[1])); ok {
 				var created struct{ Key string }
-				a.must(json.Unmarshal([]byte(answer), &created))
+				a.Must(json.Unmarshal([]byte(answer), &created))
 				key, m.resources = created.Key, resources
 				m.protectsPublic = m.protectsPublic || strings.HasPrefix(resources[0], "public:") || strings.HasPrefix(resources[1], "public:")
 			}
 		},
 	}
-	a.create()
+	a.Create()
 	for _, i := range g.Perm(len(steps)) {
 		steps[i]()
 	}
@@ -132,38 +134,38 @@ func (g generator) build(a *app) (m model, key string) {
 
 // suspect is a client with restricted credentials.
 type suspect struct {
-	*session
+	*nodetest.Session
 	dialect string
 	may     func(channel string) bool
 	// try subscribes and publishes under a name, whatever the outcome. The text of the publish is "from-" and the dialect.
 	try func(name string)
 }
 
-func suspects(a *app, m *model, key, signed string) (list []suspect) {
+func suspects(a *nodetest.App, m *model, key, signed string) (list []suspect) {
 	if key != "" {
-		restricted := a.on(0)
-		restricted.key = key
-		s := restricted.mustOpen("ably/websocket", ann)
+		restricted := a.On(0)
+		restricted.Key = key
+		s := restricted.MustOpen("ably/websocket", nodetest.Ann)
 		list = append(list, suspect{s, "ably", m.ablyMay, func(name string) {
-			s.ask(`"action":11,`, `"error":`, `{"action":10,"channel":%q}`, name)
-			s.publish(name, "from-ably")
+			s.Ask(`"action":11,`, `"error":`, `{"action":10,"channel":%q}`, name)
+			s.Publish(name, "from-ably")
 		}})
 	}
 	if m.boundary != "" {
-		s := a.mustOpen("centrifugo/websocket", ann)
+		s := a.MustOpen("centrifugo/websocket", nodetest.Ann)
 		list = append(list, suspect{s, "centrifugo", m.centrifugoMay, func(name string) {
-			s.ask(`"subscribe":`, `"error":`, `{"id":2,"subscribe":{"channel":%q}}`, name)
-			s.publish(name, "from-centrifugo")
+			s.Ask(`"subscribe":`, `"error":`, `{"id":2,"subscribe":{"channel":%q}}`, name)
+			s.Publish(name, "from-centrifugo")
 		}})
 	}
 	if m.pusher {
-		s, member := a.mustOpen("pusher/websocket", ann), ""
+		s, member := a.MustOpen("pusher/websocket", nodetest.Ann), ""
 		if strings.HasPrefix(signed, "presence-") {
 			member = `{"user_id":"ann"}`
 		}
 		list = append(list, suspect{s, "pusher", func(channel string) bool { return m.pusherMay(signed, channel) }, func(name string) {
-			if a.subscribe(s, name, signed, member) == nil && strings.HasPrefix(name, "private-") {
-				s.send(fmt.Sprintf(`{"event":"client-e","channel":%q,"data":"from-pusher"}`, name))
+			if a.Subscribe(s, name, signed, member) == nil && strings.HasPrefix(name, "private-") {
+				s.Send(fmt.Sprintf(`{"event":"client-e","channel":%q,"data":"from-pusher"}`, name))
 			}
 		}})
 	}
@@ -179,9 +181,9 @@ func TestNoDialectWidensACredential(t *testing.T) {
 	t.Run("seeds", func(t *testing.T) {
 		for first, end := *firstSeed, *firstSeed+*seeds; first < end; first += appsPerCluster {
 			t.Run(fmt.Sprint(first), func(t *testing.T) {
-				run(t, 1, nil, func(c *cluster) {
+				nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 					for seed := first; seed < min(first+appsPerCluster, end); seed++ {
-						c.task(fmt.Sprint("seed ", seed), func(a *app) {
+						c.Go(fmt.Sprint("seed ", seed), func(a *nodetest.App) {
 							checkAccess(a, generator{rand.New(rand.NewPCG(seed, 0))}, func(kind string) {
 								mu.Lock()
 								defer mu.Unlock()
@@ -200,9 +202,9 @@ func TestNoDialectWidensACredential(t *testing.T) {
 
 var marker = regexp.MustCompile(`marker-(\d+)`)
 
-func checkAccess(a *app, g generator, count func(kind string)) {
+func checkAccess(a *nodetest.App, g generator, count func(kind string)) {
 	m, key := g.build(a)
-	signed := pusherName(g.channel())
+	signed := nodetest.PusherName(g.channel())
 	if !strings.HasPrefix(signed, "private-") && !strings.HasPrefix(signed, "presence-") {
 		signed = "private-a"
 	}
@@ -217,25 +219,25 @@ func checkAccess(a *app, g generator, count func(kind string)) {
 			channels = append(channels, root)
 		}
 	}
-	observer := a.mustOpen("ably/websocket", user{id: "observer"}, channels...)
+	observer := a.MustOpen("ably/websocket", nodetest.User{ID: "observer"}, channels...)
 	clients := suspects(a, &m, key, signed)
 	for _, s := range clients {
 		s.try(signed)
 		for _, channel := range channels {
-			s.try(g.of(channel, pusherName(channel)))
+			s.try(g.of(channel, nodetest.PusherName(channel)))
 			s.try(g.disguise(channel))
 		}
 	}
 	check := func(s suspect, verb, channel string) {
 		if count(s.dialect + " " + verb); !s.may(channel) {
-			a.fatalf("the %s client %s %q; it has a Pusher signature for %q, and the app is %+v", s.dialect, verb, channel, signed, m)
+			a.Fatalf("the %s client %s %q; it has a Pusher signature for %q, and the app is %+v", s.dialect, verb, channel, signed, m)
 		}
 	}
-	written, err := observer.collect(spread)
-	a.must(err)
+	written, err := observer.Collect(nodetest.Spread)
+	a.Must(err)
 	for line := range strings.Lines(written) {
 		var delivery struct{ Channel string }
-		a.must(json.Unmarshal([]byte(line), &delivery))
+		a.Must(json.Unmarshal([]byte(line), &delivery))
 		for _, s := range clients {
 			if strings.Contains(line, "from-"+s.dialect) {
 				check(s, "writes", delivery.Channel)
@@ -243,11 +245,11 @@ func checkAccess(a *app, g generator, count func(kind string)) {
 		}
 	}
 	for i, channel := range channels {
-		a.must(a.publishWith(a.key, channel, fmt.Sprintf(`{"data":"marker-%d"}`, i)))
+		a.Must(publishWith(a, a.Key, channel, fmt.Sprintf(`{"data":"marker-%d"}`, i)))
 	}
 	for _, s := range clients {
-		read, err := s.collect(spread)
-		a.must(err)
+		read, err := s.Collect(nodetest.Spread)
+		a.Must(err)
 		for _, match := range marker.FindAllStringSubmatch(read, -1) {
 			i, _ := strconv.Atoi(match[1])
 			check(s, "reads", channels[i])

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/limits"
@@ -108,8 +109,8 @@ var nodeSettings = map[string]func(*config.Config){
 
 // cell is one run of a probe.
 type cell struct {
-	*app
-	entry    entry
+	*nodetest.App
+	entry    nodetest.Entry
 	rule     string
 	enforced bool
 }
@@ -117,12 +118,12 @@ type cell struct {
 func TestEveryRuleOnEveryEntry(t *testing.T) {
 	for _, r := range rules {
 		t.Run(r.name, func(t *testing.T) {
-			run(t, 1, nodeSettings[r.name], func(c *cluster) {
-				c.backend.HandleFunc("/hook", respond(`{"action":"reject","reason":"rude"}`))
-				c.backend.HandleFunc("/proxy", respond(`{"error":{"code":403,"message":"no"}}`))
+			nodetest.Run(t, nodetest.Options{Configure: nodeSettings[r.name]}, func(c *nodetest.Cluster) {
+				c.Backend.HandleFunc("/hook", respond(`{"action":"reject","reason":"rude"}`))
+				c.Backend.HandleFunc("/proxy", respond(`{"error":{"code":403,"message":"no"}}`))
 				for i, mark := range r.marks() {
-					if i < len(entries) && (mark == 'x' || mark < 'a') {
-						c.task(entries[i].name, func(a *app) { r.check(a.createWithAllDialects(), entries[i], mark) })
+					if i < len(nodetest.Entries) && (mark == 'x' || mark < 'a') {
+						c.Go(nodetest.Entries[i].Name, func(a *nodetest.App) { r.check(a.CreateWithAllDialects(), nodetest.Entries[i], mark) })
 					}
 				}
 			})
@@ -136,29 +137,29 @@ func respond(body string) http.HandlerFunc {
 
 func (r rule) marks() []rune { return []rune(strings.ReplaceAll(r.cells, " ", "")) }
 
-func (r rule) check(a *app, e entry, mark rune) {
+func (r rule) check(a *nodetest.App, e nodetest.Entry, mark rune) {
 	if err := r.probe(&cell{a, e, r.name, false}); err != nil {
-		a.fatalf("refused without the rule: %v", err)
+		a.Fatalf("refused without the rule: %v", err)
 	}
 	var v *viewer // the debug console must explain every refusal; a drain ends its stream
 	if mark == 'x' && r.name != "drain" && !testing.Short() {
-		v = a.watch("&type=refusal")
+		v = watch(a, "&type=refusal")
 		defer v.close()
 	}
 	switch err := r.probe(&cell{a, e, r.name, true}); {
 	case mark != 'x' && err != nil:
-		a.fatalf("refused, although %s: %v", exemptions[mark], err)
+		a.Fatalf("refused, although %s: %v", exemptions[mark], err)
 	case mark == 'x' && err == nil:
-		a.fatalf("the rule is not applied")
+		a.Fatalf("the rule is not applied")
 	case mark == 'x' && !regexp.MustCompile(r.refusal).MatchString(err.Error()):
-		a.fatalf("refused for another reason than %s: %v", r.refusal, err)
+		a.Fatalf("refused for another reason than %s: %v", r.refusal, err)
 	case v != nil:
 		v.await("the refusal", explained)
 	}
 }
 
 // gaps lists what the table lacks.
-func gaps(rules []rule, entries []entry, wantRules, wantEntries []string) (found []string) {
+func gaps(rules []rule, entries []nodetest.Entry, wantRules, wantEntries []string) (found []string) {
 	for _, r := range rules {
 		if len(r.marks()) != len(entries) {
 			found = append(found, fmt.Sprintf("the rule %s has %d cells for %d entries", r.name, len(r.marks()), len(entries)))
@@ -175,7 +176,7 @@ func gaps(rules []rule, entries []entry, wantRules, wantEntries []string) (found
 		}
 	}
 	for _, prefix := range wantEntries {
-		if !slices.ContainsFunc(entries, func(e entry) bool { return strings.HasPrefix(e.name, prefix) }) {
+		if !slices.ContainsFunc(entries, func(e nodetest.Entry) bool { return strings.HasPrefix(e.Name, prefix) }) {
 			found = append(found, "no entry for "+prefix)
 		}
 	}
@@ -207,14 +208,14 @@ func required() (rules, entries []string) {
 
 func TestTheTableIsComplete(t *testing.T) {
 	wantRules, wantEntries := required()
-	for _, gap := range gaps(rules, entries, wantRules, wantEntries) {
+	for _, gap := range gaps(rules, nodetest.Entries, wantRules, wantEntries) {
 		t.Error(gap)
 	}
 	for planted, found := range map[string][]string{
-		"a new limit":            gaps(rules, entries, append(wantRules, "newLimit"), wantEntries),
-		"a new dialect":          gaps(rules, entries, wantRules, append(wantEntries, "mqtt/")),
-		"an entry without cells": gaps(rules, append(slices.Clip(entries), entry{name: "mqtt/tcp"}), wantRules, wantEntries),
-		"a cell without reason":  gaps([]rule{{cells: "?"}}, entries[:1], nil, nil),
+		"a new limit":            gaps(rules, nodetest.Entries, append(wantRules, "newLimit"), wantEntries),
+		"a new dialect":          gaps(rules, nodetest.Entries, wantRules, append(wantEntries, "mqtt/")),
+		"an entry without cells": gaps(rules, append(slices.Clip(nodetest.Entries), nodetest.Entry{Name: "mqtt/tcp"}), wantRules, wantEntries),
+		"a cell without reason":  gaps([]rule{{cells: "?"}}, nodetest.Entries[:1], nil, nil),
 	} {
 		if len(found) == 0 {
 			t.Errorf("%s is not noticed", planted)
@@ -222,8 +223,8 @@ func TestTheTableIsComplete(t *testing.T) {
 	}
 }
 
-func (c *cell) open(who user, channels ...string) (*session, error) {
-	return c.entry.open(c.app, who, channels...)
+func (c *cell) open(who nodetest.User, channels ...string) (*nodetest.Session, error) {
+	return c.entry.Open(c.App, who, channels...)
 }
 
 // pick returns the first value for the run without the rule, and the second for the run with it.
@@ -240,10 +241,10 @@ func (c *cell) channel(namespace string, i int) string {
 }
 
 // use subscribes to a channel, or publishes on it through an API.
-func (c *cell) use(who user, channel string) error {
+func (c *cell) use(who nodetest.User, channel string) error {
 	s, err := c.open(who, channel)
-	if err == nil && s.messages == nil {
-		return s.publish(channel, "x")
+	if err == nil && s.Messages == nil {
+		return s.Publish(channel, "x")
 	}
 	return err
 }
@@ -260,8 +261,8 @@ func repeat(n int, f func(i int) error) (err error) {
 func change(method, path, body string, probe func(*cell) error) func(*cell) error {
 	return func(c *cell) error {
 		if c.enforced {
-			c.change(method, path, body)
-			time.Sleep(spread)
+			c.Change(method, path, body)
+			time.Sleep(nodetest.Spread)
 		}
 		return probe(c)
 	}
@@ -275,40 +276,40 @@ func limit(hard string, probe func(*cell) error) func(*cell) error {
 }
 
 func useChannels(c *cell) error {
-	return repeat(6, func(i int) error { return c.use(ann, c.channel("private", i)) })
+	return repeat(6, func(i int) error { return c.use(nodetest.Ann, c.channel("private", i)) })
 }
 
 func connectOften(c *cell) error {
-	return repeat(6, func(int) error { return c.use(ann, "private:a") })
+	return repeat(6, func(int) error { return c.use(nodetest.Ann, "private:a") })
 }
 
 func publishTimes(c *cell, n int, text string) error {
-	s, err := c.open(ann, "private:a")
-	c.must(err)
-	return repeat(n, func(int) error { return s.publish("private:a", text) })
+	s, err := c.open(nodetest.Ann, "private:a")
+	c.Must(err)
+	return repeat(n, func(int) error { return s.Publish("private:a", text) })
 }
 
 func publishOften(c *cell) error { return publishTimes(c, 6, "x") }
 func publishLarge(c *cell) error { return publishTimes(c, 1, strings.Repeat("x", 2000)) }
 
 func joinLarge(c *cell) error {
-	return c.use(user{id: "ann", info: strings.Repeat("x", 2000)}, c.channel("presence", 0))
+	return c.use(nodetest.User{ID: "ann", Info: strings.Repeat("x", 2000)}, c.channel("presence", 0))
 }
 
 func joinWithFour(c *cell) error {
-	join := func(i int) error { return c.use(user{id: fmt.Sprint("user", i)}, c.channel("presence", 0)) }
-	c.must(repeat(2, join))
+	join := func(i int) error { return c.use(nodetest.User{ID: fmt.Sprint("user", i)}, c.channel("presence", 0)) }
+	c.Must(repeat(2, join))
 	return errors.Join(join(2), join(3))
 }
 
 // receiveBurst returns what tells a subscriber that it has missed messages.
 func receiveBurst(c *cell) error {
 	const n = 30
-	s, err := c.open(ann, c.channel("private", 0))
-	c.must(err)
-	publisher := c.mustOpen("ably/rest", ann)
-	c.must(repeat(n, func(int) error { return publisher.publish(c.channel("private", 0), "payload") }))
-	text, _ := s.collect(spread)
+	s, err := c.open(nodetest.Ann, c.channel("private", 0))
+	c.Must(err)
+	publisher := c.MustOpen("ably/rest", nodetest.Ann)
+	c.Must(repeat(n, func(int) error { return publisher.Publish(c.channel("private", 0), "payload") }))
+	text, _ := s.Collect(nodetest.Spread)
 	if strings.Count(text, "payload") == n {
 		return nil
 	}
@@ -316,30 +317,30 @@ func receiveBurst(c *cell) error {
 }
 
 func subscribeToMany(c *cell) error {
-	c.change("PATCH", "/dialects/centrifugo", `{"client":{"channel_limit":3}}`) // replaces the node's setting
-	_, err := c.open(ann, []string{"private:a", "private:b", "private:c", "private:d"}[:pick(c, 3, 4)]...)
+	c.Change("PATCH", "/dialects/centrifugo", `{"client":{"channel_limit":3}}`) // replaces the node's setting
+	_, err := c.open(nodetest.Ann, []string{"private:a", "private:b", "private:c", "private:d"}[:pick(c, 3, 4)]...)
 	return err
 }
 
 func connectFromOneAddress(c *cell) error {
-	return repeat(pick(c, 2, 20), func(int) error { return c.use(ann, "private:a") })
+	return repeat(pick(c, 2, 20), func(int) error { return c.use(nodetest.Ann, "private:a") })
 }
 
 func requestFromOneAddress(c *cell) error { return publishTimes(c, pick(c, 2, 20), "x") }
 
 // guess tries different wrong secrets, and returns the last refusal if that is the throttle's.
 func guess(c *cell) error {
-	name, _, _ := strings.Cut(c.key, ":")
+	name, _, _ := strings.Cut(c.Key, ":")
 	var last error
 	for i := range pick(c, 3, 110) {
-		guesser := c.on(0)
-		guesser.secret = fmt.Sprintf("wrong-%t-%d", c.enforced, i)
-		guesser.key = name + ":" + guesser.secret
-		if last = (&cell{app: guesser, entry: c.entry}).use(user{id: "ann", withKey: true}, "private:a"); last == nil {
-			c.fatalf("a wrong secret is accepted")
+		guesser := c.On(0)
+		guesser.Secret = fmt.Sprintf("wrong-%t-%d", c.enforced, i)
+		guesser.Key = name + ":" + guesser.Secret
+		if last = (&cell{App: guesser, entry: c.entry}).use(nodetest.User{ID: "ann", WithKey: true}, "private:a"); last == nil {
+			c.Fatalf("a wrong secret is accepted")
 		}
 	}
-	c.must(c.use(user{id: "ann", withKey: true}, "private:a")) // a secret that was accepted from this address before stays usable
+	c.Must(c.use(nodetest.User{ID: "ann", WithKey: true}, "private:a")) // a secret that was accepted from this address before stays usable
 	if !regexp.MustCompile(`too many wrong|status 429|got 429`).MatchString(last.Error()) {
 		return nil
 	}
@@ -347,30 +348,30 @@ func guess(c *cell) error {
 }
 
 func useInternalChannel(c *cell) error {
-	return c.use(ann, pick(c, "private:a", ":pusher:cache-misses"))
+	return c.use(nodetest.Ann, pick(c, "private:a", ":pusher:cache-misses"))
 }
 
 func publishThroughHook(c *cell) error {
-	const rule = `{"id":"check","source":"channel.before_publish","target":{"url":"http://` + backendAddr + `/hook"}}`
+	const rule = `{"id":"check","source":"channel.before_publish","target":{"url":"http://` + nodetest.BackendAddr + `/hook"}}`
 	return change("POST", "/rules", rule, publishOften)(c)
 }
 
 func publishThroughProxy(c *cell) error {
-	const patch = `{"channel":{"proxy":{"publish":{"endpoint":"http://` + backendAddr + `/proxy"}},
+	const patch = `{"channel":{"proxy":{"publish":{"endpoint":"http://` + nodetest.BackendAddr + `/proxy"}},
 		"namespaces":[{"name":"private","allow_subscribe_for_client":true,"publish_proxy_enabled":true}]}}`
 	return change("PATCH", "/dialects/centrifugo", patch, publishOften)(c)
 }
 
 func outliveToken(c *cell) error {
-	s, err := c.open(user{id: "ann", ttl: pick(c, time.Hour, 2*time.Second)}, "private:a")
-	c.must(err)
-	return ended(s, pick(c, spread, 40*time.Second)) // Centrifugo allows 25 seconds more
+	s, err := c.open(nodetest.User{ID: "ann", TTL: pick(c, time.Hour, 2*time.Second)}, "private:a")
+	c.Must(err)
+	return ended(s, pick(c, nodetest.Spread, 40*time.Second)) // Centrifugo allows 25 seconds more
 }
 
 // ended returns why a session is unusable after some time, or nil.
-func ended(s *session, after time.Duration) error {
-	text, _ := s.collect(after)
-	if err := s.usable(); err != nil {
+func ended(s *nodetest.Session, after time.Duration) error {
+	text, _ := s.Collect(after)
+	if err := s.Usable(); err != nil {
 		return fmt.Errorf("%s%w", text, err)
 	}
 	return nil
@@ -379,70 +380,70 @@ func ended(s *session, after time.Duration) error {
 // interrupt acts while the user ann is connected.
 func interrupt(act func(*cell)) func(*cell) error {
 	return func(c *cell) error {
-		s, err := c.open(ann, "presence:a")
-		c.must(err)
+		s, err := c.open(nodetest.Ann, "presence:a")
+		c.Must(err)
 		if time.Sleep(time.Second); c.enforced { // tokens state whole seconds
 			act(c)
 		}
-		return ended(s, spread)
+		return ended(s, nodetest.Spread)
 	}
 }
 
 func control(method, path, body string) func(*cell) {
-	return func(c *cell) { c.change(method, path, body) }
+	return func(c *cell) { c.Change(method, path, body) }
 }
 
-func block(c *cell) { c.change("PUT", "/blocks/ann", "") }
+func block(c *cell) { c.Change("PUT", "/blocks/ann", "") }
 
 func connectBlocked(c *cell) error {
 	if c.enforced {
 		block(c)
 	}
-	c.must(c.use(user{id: "bob"}, "presence:a"))
-	return c.use(ann, "presence:a")
+	c.Must(c.use(nodetest.User{ID: "bob"}, "presence:a"))
+	return c.use(nodetest.Ann, "presence:a")
 }
 
 func revokeKey(c *cell) {
-	name, _, _ := strings.Cut(c.key, ":")
-	c.change("POST", "/keys/"+strings.TrimPrefix(name, c.id+".")+"/revoke", "")
+	name, _, _ := strings.Cut(c.Key, ":")
+	c.Change("POST", "/keys/"+strings.TrimPrefix(name, c.ID+".")+"/revoke", "")
 }
 
 func revokeTokens(c *cell) {
-	name, _, _ := strings.Cut(c.key, ":")
-	_, err := c.call("POST", c.url("/keys/"+name+"/revokeTokens?"+c.ablyQuery(user{withKey: true})), `{"targets":["clientId:ann"]}`)
-	c.must(err)
+	name, _, _ := strings.Cut(c.Key, ":")
+	_, err := c.Call("POST", c.URL("/keys/"+name+"/revokeTokens?"+c.AblyQuery(nodetest.User{WithKey: true})), `{"targets":["clientId:ann"]}`)
+	c.Must(err)
 }
 
 func centrifugoCall(method, body string) func(*cell) {
 	return func(c *cell) {
-		_, err := c.centrifugoAPI(method, body)
-		c.must(err)
+		_, err := c.CentrifugoAPI(method, body)
+		c.Must(err)
 	}
 }
 
 func terminate(c *cell) {
-	status, answer, err := c.pusher().Call(c.ctx, "POST", "/users/ann/terminate_connections", nil, "{}")
+	status, answer, err := c.Pusher().Call(c.Context, "POST", "/users/ann/terminate_connections", nil, "{}")
 	if err != nil || status != http.StatusOK {
-		c.fatalf("terminate_connections: %d %s, %v", status, answer, err)
+		c.Fatalf("terminate_connections: %d %s, %v", status, answer, err)
 	}
 }
 
 // endConnections makes the requests of the command line and the dashboard.
 func endConnections(reconnect string) func(*cell) {
 	return func(c *cell) {
-		answer, err := c.admin("GET", "/connections?client_id=ann&app="+c.id, "")
-		c.must(err)
+		answer, err := c.Admin("GET", "/connections?client_id=ann&app="+c.ID, "")
+		c.Must(err)
 		var page struct{ Connections []struct{ ID string } }
-		c.must(json.Unmarshal([]byte(answer), &page))
+		c.Must(json.Unmarshal([]byte(answer), &page))
 		for _, conn := range page.Connections {
-			_, err := c.admin("POST", "/connections/"+conn.ID+"/end?reconnect="+reconnect, "")
-			c.must(err)
+			_, err := c.Admin("POST", "/connections/"+conn.ID+"/end?reconnect="+reconnect, "")
+			c.Must(err)
 		}
 	}
 }
 
 // drain stops the node, which all cells share, so it first waits for the others to connect.
 func drain(c *cell) {
-	time.Sleep(spread)
-	c.must(c.nodes[0].Drain(c.ctx))
+	time.Sleep(nodetest.Spread)
+	c.Must(c.Nodes[0].Drain(c.Context))
 }

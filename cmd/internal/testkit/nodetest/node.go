@@ -1,0 +1,133 @@
+package nodetest
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/faultfs"
+	"innkeeper/cmd/node"
+	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
+)
+
+// DemoKey allows everything in the app "demo", which every node has in its configuration.
+const DemoKey = "demo.root:secret"
+
+// The ports of every node.
+const (
+	ClientPort  = ":8000"
+	AdminPort   = ":8001"
+	clusterPort = ":8002"
+	gossipPort  = ":8003"
+	grpcPort    = ":8004"
+)
+
+// NodeIP returns the address of the node with an index.
+func NodeIP(index int) string { return fmt.Sprint("10.0.0.", index+1) }
+
+// Node is one machine. Its disks and its configuration outlive the process. Start, stop and reload it only on the test's goroutine.
+type Node struct {
+	// Node is the latest process, and nil before the first start.
+	*node.Node
+	Index int
+	// Config is used by the next Start or Reload.
+	Config config.Config
+	// Disk holds the partition log, and Files the stored messages.
+	Disk  *raftstore.MemDisk
+	Files *faultfs.Disk
+
+	cluster *Cluster
+	stop    context.CancelFunc
+	done    chan struct{}
+	err     error // what Run returned, once done is closed
+}
+
+func newNode(c *Cluster, index int) *Node {
+	cfg, ip, cores := config.Default(), NodeIP(index), c.options.Nodes
+	cfg.Node.DataDir = c.T.TempDir()
+	cfg.Node.Listen, cfg.Node.AdminListen, cfg.Node.ClusterListen, cfg.Node.GossipListen = ip+ClientPort, ip+AdminPort, ip+clusterPort, ip+gossipPort
+	cfg.Node.Centrifugo.GRPCListen = ip + grpcPort
+	cfg.Cluster.Partitions = 8
+	if cores+c.options.Gateways > 1 {
+		cfg.Node.BootstrapExpect = cores
+		for i := range cores {
+			cfg.Node.Join = append(cfg.Node.Join, NodeIP(i)+gossipPort)
+		}
+	}
+	if index >= cores {
+		cfg.Node.Role = config.RoleGateway
+	}
+	cfg.Apps = []config.App{{ID: "demo", Keys: []config.Key{{Key: DemoKey, Capability: map[string][]string{"*": {"*"}}}}}}
+	if c.options.Configure != nil {
+		c.options.Configure(&cfg)
+	}
+	files, err := faultfs.New(cfg.Node.DataDir, func(faultfs.Op) (time.Duration, error) { return 0, nil })
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	return &Node{Index: index, Config: cfg, Disk: raftstore.NewMemDisk(), Files: files, cluster: c}
+}
+
+// Start starts a process on the node's disks. It does not wait until the node is ready.
+func (n *Node) Start() {
+	c := n.cluster
+	c.T.Helper()
+	options := node.Options{
+		Config: n.Config, Net: c.Network.Revive(NodeIP(n.Index)), Disk: n.Disk, MessageFS: n.Files.FS(), TrustAdmin: true,
+		Boottime: func() time.Duration { return time.Since(c.began) },
+		Logger:   slog.New(slog.NewTextHandler(&c.log, &slog.HandlerOptions{Level: slog.LevelWarn})).With("on", n.Index),
+	}
+	if c.options.Tune != nil {
+		c.options.Tune(n.Index, &options)
+	}
+	process, err := node.New(options)
+	if err != nil {
+		c.T.Fatalf("node %d: %v", n.Index, err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	n.Node, n.stop, n.done = process, stop, done
+	go func() {
+		defer close(done)
+		n.err = process.Run(ctx)
+	}()
+}
+
+// Running reports whether the node was started and has not exited.
+func (n *Node) Running() bool {
+	select {
+	case <-n.done:
+		return false
+	default:
+		return n.done != nil
+	}
+}
+
+// Kill ends the process as SIGKILL does. Its connections are reset.
+func (n *Node) Kill() {
+	if n.done == nil {
+		return
+	}
+	n.cluster.Network.Kill(NodeIP(n.Index))
+	n.Node.Kill()
+	n.stop()
+	<-n.done
+}
+
+// Stop ends the process gracefully, as SIGTERM does, and returns the error with which it exited.
+func (n *Node) Stop() error {
+	n.stop()
+	<-n.done
+	n.cluster.Network.Exit(NodeIP(n.Index))
+	return n.err
+}
+
+// Reload changes the node's configuration and applies it, as SIGHUP does. The running node still reads the slices and maps of the old
+// configuration, so change must replace them instead of modifying their elements.
+func (n *Node) Reload(change func(*config.Config)) error {
+	change(&n.Config)
+	_, _, err := n.Node.Reload(n.Config)
+	return err
+}

@@ -1,0 +1,159 @@
+package nodetest
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coder/websocket"
+)
+
+// Session is a client of any entry.
+type Session struct {
+	Publish  func(channel, text string) error // nil on a transport that only receives
+	Send     func(message string) error
+	Messages chan string // nil for an API; closed when the connection ends
+	Hello    string      // the answer to the login
+	Last     string      // the latest message
+	// Close ends a WebSocket connection or a stream without a goodbye, as a closed browser tab does. It is nil for other entries.
+	Close func()
+
+	app *App
+}
+
+// ErrClosed is returned when a connection has ended.
+var ErrClosed = errors.New("closed")
+
+func matches(message, alternatives string) bool {
+	return alternatives != "" && slices.ContainsFunc(strings.Split(alternatives, "|"), func(part string) bool { return strings.Contains(message, part) })
+}
+
+// Await reads up to the first message that contains the text success or failure, each of which may list alternatives separated by "|".
+func (s *Session) Await(success, failure string) error {
+	s.app.T.Helper()
+	for timeout := time.After(Patience); ; {
+		select {
+		case m, open := <-s.Messages:
+			if !open {
+				return fmt.Errorf("%w after %.300s", ErrClosed, s.Last)
+			}
+			if s.Last = m; matches(m, failure) {
+				return errors.New(m)
+			} else if matches(m, success) {
+				return nil
+			}
+		case <-timeout:
+			s.app.Fatalf("no message matches %s; the last was %.300s", success, s.Last)
+		}
+	}
+}
+
+// Ask sends a formatted message, and then calls Await.
+func (s *Session) Ask(success, failure, format string, args ...any) error {
+	if err := s.Send(fmt.Sprintf(format, args...)); err != nil {
+		return err
+	}
+	return s.Await(success, failure)
+}
+
+// Expect reads until each of the texts has appeared in a message, in any order.
+func (s *Session) Expect(texts ...string) {
+	s.app.T.Helper()
+	for missing := slices.Clone(texts); len(missing) > 0; {
+		s.app.Must(s.Await(strings.Join(missing, "|"), ""))
+		missing = slices.DeleteFunc(missing, func(text string) bool { return matches(s.Last, text) })
+	}
+}
+
+// Collect returns what arrives within a time. It returns ErrClosed if the connection ends.
+func (s *Session) Collect(d time.Duration) (text string, err error) {
+	for timeout := time.After(d); ; {
+		select {
+		case m, open := <-s.Messages:
+			if !open {
+				return text, fmt.Errorf("%w after %.300s", ErrClosed, s.Last)
+			}
+			text, s.Last = text+m+"\n", m
+		case <-timeout:
+			return text, nil
+		}
+	}
+}
+
+// Usable returns an error if a connection has ended, or if an API refuses a publish.
+func (s *Session) Usable() error {
+	if s.Messages == nil {
+		return s.Publish("private:usable", "x")
+	}
+	_, err := s.Collect(time.Millisecond)
+	return err
+}
+
+// receive starts a session whose messages come from next, until that fails.
+func (a *App) receive(next func() ([]string, error)) *Session {
+	s := &Session{Messages: make(chan string, 256), app: a}
+	go func() {
+		defer close(s.Messages)
+		for err := error(nil); err == nil; {
+			var messages []string
+			if messages, err = next(); err != nil {
+				messages = []string{"end: " + err.Error()}
+			}
+			for _, m := range messages {
+				select {
+				case s.Messages <- m:
+				case <-a.Context.Done():
+					return
+				}
+			}
+		}
+	}()
+	return s
+}
+
+// Dial opens a WebSocket on the client listener, for a test that sends its own frames. It answers WebSocket pings, and
+// Centrifugo's pings unless silent is set.
+func (a *App) Dial(path string, silent bool) (*Session, error) {
+	socket, _, err := websocket.Dial(a.Context, a.URL(path), &websocket.DialOptions{HTTPClient: a.HTTP})
+	if err != nil {
+		return nil, err
+	}
+	socket.SetReadLimit(-1)
+	s := a.receive(func() ([]string, error) {
+		_, b, err := socket.Read(a.Context)
+		if err != nil {
+			socket.CloseNow()
+		}
+		return slices.DeleteFunc(strings.Split(string(b), "\n"), func(m string) bool {
+			return m == "{}" && !silent && socket.Write(a.Context, websocket.MessageText, []byte(m)) == nil
+		}), err
+	})
+	s.Close = func() { socket.CloseNow() }
+	s.Send = func(message string) error { return socket.Write(a.Context, websocket.MessageText, []byte(message)) }
+	return s, nil
+}
+
+func (a *App) stream(method, path, body string) (*Session, error) {
+	response, err := a.Request(method, a.URL(path), body)
+	if err != nil {
+		return nil, err
+	}
+	lines := bufio.NewScanner(response)
+	s := a.receive(func() ([]string, error) {
+		if !lines.Scan() {
+			response.Close()
+			return nil, cmp.Or(lines.Err(), io.EOF)
+		}
+		if lines.Text() == "" {
+			return nil, nil
+		}
+		return []string{lines.Text()}, nil
+	})
+	s.Close = func() { response.Close() }
+	return s, nil
+}
