@@ -9,6 +9,7 @@ import (
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 // tenure is one time of owning a partition: from Acquire to Release. What its actors do counts only while it lasts.
@@ -80,7 +81,7 @@ func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 	}
 	lent := host.scratch.Get().(*scratch)
 	now.Gated = host.cfg.Admission != nil && host.cfg.Admission.Limited(a.state.app)
-	now.Age = time.Duration(now.UnixMs-a.tenure.since.ms()) * time.Millisecond
+	now.Age = time.Duration(now.UnixMs-a.tenure.since.UnixMs()) * time.Millisecond
 	effects, next, to, news, from, stuck := a.step(now, batch, woken, lent.effects)
 	if t := a.tenure; a.sendCopies(effects, to, lent) {
 		a.perform(effects, to)
@@ -92,8 +93,8 @@ func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 				a.backlogSent(s, lent.caughtUp)
 			}
 		}
-		if from != (Stamp{}) {
-			to.sendCursor(a.state.app, a.state.name, from.position())
+		if !from.IsZero() {
+			to.sendCursor(a.state.app, a.state.name, from.Position())
 		}
 		if news.What != 0 {
 			a.say(news)
@@ -145,7 +146,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 			now.Copies, now.Disk = to.Copies, nil // what follows does not wait for the disk
 		}
 		if begin, changed := a.retap(now); changed { // what is behind it in the batch is told
-			from = maxStamp(from, begin)
+			from = serial.Max(from, begin)
 			effects = a.state.Step(now, Input{Kind: InTick}, effects)
 		}
 	}
@@ -242,7 +243,7 @@ func (a *activation) sendTo(f *replication.Stream, place CopySet, effects []Effe
 				b.Since = offsetOf(a.state.since)
 			}
 			if b.Add(d, e.Old); e.Old && d.Serial != "" {
-				upTo = parseSerial(d.Serial)
+				upTo = serial.Parse(d.Serial)
 			}
 			some = true
 		}
@@ -349,7 +350,7 @@ func (a *activation) Stopped() {
 	}
 	p.mu.Unlock()
 	a.mu.Lock()
-	if a.disk != nil && !a.disk.over && a.tap != nil && a.tap.told != (Stamp{}) && p.host.keepsOnDisk(&a.state.profile.Settings) {
+	if a.disk != nil && !a.disk.over && a.tap != nil && !a.tap.told.IsZero() && p.host.keepsOnDisk(&a.state.profile.Settings) {
 		p.host.cfg.Archive.Write(a.position(), a.state.profile.Persist, withSent(nil, a.tap.told), nil)
 	}
 	a.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 	"innkeeper/cluster/ring"
 )
 
@@ -298,8 +299,8 @@ func (s *ship) told(from *ship, epoch uint64, m frame.ToGateway) {
 		s.stand(m.Serial)
 	case *frame.Delivery:
 		switch {
-		case SerialPosition(m.Serial) <= SerialPosition(s.serial):
-		case s.serial != "" && m.Prev != SerialPosition(s.serial):
+		case frame.SerialPosition(m.Serial) <= frame.SerialPosition(s.serial):
+		case s.serial != "" && m.Prev != frame.SerialPosition(s.serial):
 			s.mend()
 		default:
 			s.hear(m)
@@ -318,7 +319,7 @@ func (s *ship) told(from *ship, epoch uint64, m frame.ToGateway) {
 			s.sea.Errorf("%v: nothing is known behind %s", s.id, s.serial)
 		}
 		for _, d := range m.Deliveries {
-			if SerialPosition(d.Serial) > SerialPosition(s.serial) {
+			if frame.SerialPosition(d.Serial) > frame.SerialPosition(s.serial) {
 				s.hear(d)
 			}
 		}
@@ -364,7 +365,7 @@ func (s *ship) later(f func()) {
 
 func (s *ship) stand(serial string) {
 	switch {
-	case SerialPosition(serial) <= SerialPosition(s.serial):
+	case frame.SerialPosition(serial) <= frame.SerialPosition(s.serial):
 	case s.serial == "":
 		s.serial = serial
 	default:
@@ -435,22 +436,22 @@ func (w *sea) judgeChanges() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := w.owner.host.moment()
-	for serial, want := range w.changed {
-		if parseSerial(serial).ms() <= now.UnixMs-a.state.profile.Retention.Milliseconds() {
+	for given, want := range w.changed {
+		if serial.Parse(given).UnixMs() <= now.UnixMs-a.state.profile.Retention.Milliseconds() {
 			continue // kept no longer
 		}
 		ask := func(what frame.LookupWhat) *frame.HistoryResult {
-			return a.state.lookup(now, &Input{Lookup: &frame.Lookup{What: what, Serial: serial}}).Message.(*frame.HistoryResult)
+			return a.state.lookup(now, &Input{Lookup: &frame.Lookup{What: what, Serial: given}}).Message.(*frame.HistoryResult)
 		}
 		versions, notes := ask(frame.LookupVersions), ask(frame.LookupAnnotations)
 		if versions.Refusal != frame.Accepted {
-			w.Errorf("%s is not known to %v: %d", serial, w.owner.id, versions.Refusal)
+			w.Errorf("%s is not known to %v: %d", given, w.owner.id, versions.Refusal)
 			continue
 		}
 		appends := len(versions.Deliveries) - 1
 		latest := versions.Deliveries[appends].Messages[0]
 		if got := appends + len(notes.Deliveries); got < want || len(latest.Data) != appends {
-			w.Errorf("%s has %d changes of %d, and the text %q of %d appends", serial, got, want, latest.Data, appends)
+			w.Errorf("%s has %d changes of %d, and the text %q of %d appends", given, got, want, latest.Data, appends)
 		}
 	}
 }
@@ -769,7 +770,7 @@ func (w *sea) judgeDisk() {
 		}
 		if id := m.(*frame.Delivery).ID; id != "" {
 			if was, ok := at[id]; ok {
-				w.Errorf("%v has %s on disk at %s and at %s", w.owner.id, id, was.position(), p.position())
+				w.Errorf("%v has %s on disk at %s and at %s", w.owner.id, id, was.Position(), p.Position())
 			}
 			at[id] = p
 		}

@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 // Copies are the replicas that an owner sends a partition's publishes to. It is immutable. nil is none.
@@ -62,7 +63,7 @@ func (h *history) ack(stream uint64, upTo Stamp) {
 		h.acks = append(h.acks, ack{stream, upTo})
 		return
 	}
-	h.acks[i].upTo = maxStamp(h.acks[i].upTo, upTo)
+	h.acks[i].upTo = serial.Max(h.acks[i].upTo, upTo)
 }
 
 // copied takes in how far a copy goes, or that others are waited for now. Publishes may be shown up to where all copies are that
@@ -91,11 +92,11 @@ func (s *State) copied(now Moment, in Input) {
 				reached = a.upTo
 			}
 		}
-		if reached.less(upTo) {
+		if reached.Less(upTo) {
 			upTo = reached
 		}
 	}
-	h.safe = maxStamp(h.safe, upTo)
+	h.safe = serial.Max(h.safe, upTo)
 	if !several {
 		h.acks = nil
 	}
@@ -138,7 +139,7 @@ func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
 		return effects // over already
 	}
 	to := CopySet(1) << i
-	if in.Copied == (Stamp{}) {
+	if in.Copied.IsZero() {
 		effects = s.copyPresence(to, effects)
 	}
 	if s.past != nil {
@@ -152,7 +153,7 @@ func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
 		}
 		list := s.past.entries
 		i, _ := slices.BinarySearchFunc(list, in.Copied, func(e entry, after Stamp) int {
-			if after.less(e.stamp) {
+			if after.Less(e.stamp) {
 				return 1
 			}
 			return -1

@@ -11,6 +11,7 @@ import (
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 	"innkeeper/cluster/backoff"
 )
 
@@ -302,8 +303,8 @@ func (a *activation) withDisk(now *Moment, to *routes, effects []Effect) []Effec
 	if to.full(archive) {
 		now.Disk.Refusal = frame.DiskFull
 	}
-	if since := now.Disk.Since; since != (Stamp{}) {
-		now.Age = max(now.Age, time.Duration(now.UnixMs-since.ms())*time.Millisecond)
+	if since := now.Disk.Since; !since.IsZero() {
+		now.Age = max(now.Age, time.Duration(now.UnixMs-since.UnixMs())*time.Millisecond)
 	}
 	if d.loaded {
 		inherited := a.state.stream()
@@ -348,7 +349,7 @@ func (a *activation) write(effects []Effect, place CopySet) {
 	if a.disk.over {
 		return // saveRest did it, unless they came too late for that
 	}
-	a.disk.given = maxStamp(a.disk.given, upTo)
+	a.disk.given = serial.Max(a.disk.given, upTo)
 	if a.tap != nil {
 		list = withSent(list, a.tap.told)
 	}
@@ -365,7 +366,7 @@ func (a *activation) saveRest() {
 	a.disk.over = true
 	var list []Stored
 	for i := range a.state.past.entries {
-		if e := &a.state.past.entries[i]; a.disk.given.less(e.stamp) {
+		if e := &a.state.past.entries[i]; a.disk.given.Less(e.stamp) {
 			list = append(list, a.tenure.partition.host.stored(e.delivery()))
 		}
 	}
@@ -380,7 +381,7 @@ func (a *activation) saveRest() {
 // withSent has the disk keep up to where rules have sent the messages of a channel, with what is written anyway or when the memory lets go
 // of it: who owns the channel next sends nothing twice that is older.
 func withSent(list []Stored, told Stamp) []Stored {
-	if told != (Stamp{}) {
+	if !told.IsZero() {
 		list = append(list, Stored{At: told, Sent: true})
 	}
 	return list
@@ -391,8 +392,8 @@ func (h *Host) SentOnDisk(app, name string) string {
 	if h.cfg.Archive == nil {
 		return ""
 	}
-	if at := h.cfg.Archive.Sent(positionOf(app, name)); at != (Stamp{}) {
-		return at.position()
+	if at := h.cfg.Archive.Sent(positionOf(app, name)); !at.IsZero() {
+		return at.Position()
 	}
 	return ""
 }

@@ -128,7 +128,7 @@ func TestChangesAreRefused(t *testing.T) {
 	a, _ := st.publish(frame.Publish{ID: "c:0", Messages: []frame.Message{{ClientID: "alice", Kind: frame.StringData, Data: []byte("hello")}}})
 	serial := a.Serial + ":000"
 	_, _ = st.publish(frame.Publish{ID: "c:1", Ephemeral: true, Messages: []frame.Message{{Name: "gone"}}})
-	passing := st.s.shown.serial("x") + ":000"
+	passing := st.s.shown.Format("x") + ":000"
 	for name, c := range map[string]struct {
 		p    frame.Publish
 		want frame.Refusal
@@ -168,7 +168,7 @@ func TestEphemeralIsDeliveredAndNotKept(t *testing.T) {
 		t.Errorf("said again: %+v, delivered %v", again, d)
 	}
 	_, next := st.publish(frame.Publish{ID: "b", Messages: []frame.Message{{Kind: frame.StringData, Data: []byte("b")}}})
-	if next.Prev != SerialPosition(first.Serial) {
+	if next.Prev != frame.SerialPosition(first.Serial) {
 		t.Errorf("what follows comes after %s", next.Prev)
 	}
 	for _, q := range []frame.History{{}, {Raw: true}, {Backwards: true, Limit: 2}} {

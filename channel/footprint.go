@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"innkeeper/actor"
+	"innkeeper/channel/serial"
 )
 
 // Estimated bytes beside the messages and members themselves. TestFootprintMatchesTheHeap compares them with the heap.
@@ -106,7 +107,7 @@ func (h *history) idle() Idle {
 
 // awaitsRule reports whether a history has presence events after a rule's cursor.
 func (h *history) awaitsRule(taps Taps, cursor Stamp) bool {
-	return taps&TapHistory != 0 && slices.ContainsFunc(h.entries, func(e entry) bool { return len(e.presence()) > 0 && cursor.less(e.stamp) })
+	return taps&TapHistory != 0 && slices.ContainsFunc(h.entries, func(e entry) bool { return len(e.presence()) > 0 && cursor.Less(e.stamp) })
 }
 
 // DropIdle forgets the idle streams of some apps up to a class, in owned channels and in replicas. It returns their number.
@@ -121,7 +122,7 @@ func (h *Host) DropIdle(apps map[string]Idle) (dropped int) {
 			s := &a.state
 			drop := a.disk == nil && !a.retired && due(s.app, s.footprint()) && (a.tap == nil || !s.past.awaitsRule(a.tap.what, a.tap.told))
 			if drop {
-				s.expired, s.past = maxStamp(s.expired, s.past.last), nil
+				s.expired, s.past = serial.Max(s.expired, s.past.last), nil
 				a.charge(s.footprint())
 				dropped++
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // TestOneOfManyAnnotationsIsDeleted: the others of its publish stay and count, for who comes back, on disk and at the next owner. So they do
@@ -49,7 +50,7 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 		if same, err := Rewrite(data, f); err != nil || string(same) != string(data) {
 			t.Errorf("%v: deleted again, %q is %q %v", clients, data, same, err)
 		}
-		if s, err := Restore(data); err != nil || len(s.Of) != 1 || s.Of[0] != parseSerial(first.Serial) {
+		if s, err := Restore(data); err != nil || len(s.Of) != 1 || s.Of[0] != serial.Parse(first.Serial) {
 			t.Errorf("%v: read from disk it is %+v %v", clients, s, err)
 		}
 		copy := newReplica(Stamp{}, Stamp{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // awayArchive cannot be read while the nodes that have the messages are away.
@@ -123,7 +124,7 @@ func TestAcceptedPublishIsNeverCalledRefused(t *testing.T) {
 		p.mu.Lock()
 		a := p.channels.find(pos)
 		p.mu.Unlock()
-		d := &frame.Delivery{ID: "retried", Serial: StampOf(time.Now().UnixMilli(), 0).serial("x"), TimeMs: time.Now().UnixMilli(), Messages: make([]frame.Message, 1)}
+		d := &frame.Delivery{ID: "retried", Serial: serial.At(time.Now().UnixMilli(), 0).Format("x"), TimeMs: time.Now().UnixMilli(), Messages: make([]frame.Message, 1)}
 		a.mu.Lock()
 		a.state.adopt(&copied{history: *historyOf([]*frame.Delivery{d}, h.elapsed())})
 		a.mu.Unlock()
@@ -141,7 +142,7 @@ func TestAcceptedPublishIsNeverCalledRefused(t *testing.T) {
 // TestRetriedChangeNeedsNoMessage: it has an answer, also while the message that it is about cannot be read.
 func TestRetriedChangeNeedsNoMessage(t *testing.T) {
 	st := newStand(t, lasting)
-	at := StampOf(st.now.UnixMs, 0).serial("x")
+	at := serial.At(st.now.UnixMs, 0).Format("x")
 	d := &frame.Delivery{ID: "retried", Serial: at, TimeMs: st.now.UnixMs, Messages: []frame.Message{edit(frame.MessageAppend, "00001700000000-000@x", "a")}}
 	st.s.adopt(&copied{history: *historyOf([]*frame.Delivery{d}, st.now.Since)})
 	for id, want := range map[string]int{"retried": 0, "new": 1} {

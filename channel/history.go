@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 const (
@@ -181,7 +182,7 @@ func (h *history) add(stamp Stamp, at time.Duration, d *frame.Delivery) (lost St
 		ids := min(over, h.old.len())
 		h.forgetIDs(ids)
 		if over -= ids; over > 0 && over <= h.shown {
-			lost = maxStamp(lost, h.entries[over-1].stamp)
+			lost = serial.Max(lost, h.entries[over-1].stamp)
 			h.drop(over)
 		}
 	}
@@ -191,7 +192,7 @@ func (h *history) add(stamp Stamp, at time.Duration, d *frame.Delivery) (lost St
 // cut forgets all entries behind a stamp.
 func (h *history) cut(after Stamp) {
 	n := len(h.entries)
-	for ; n > 0 && after.less(h.entries[n-1].stamp); n-- {
+	for ; n > 0 && after.Less(h.entries[n-1].stamp); n-- {
 		h.bytes -= h.entries[n-1].size
 	}
 	clear(h.entries[n:])
@@ -258,9 +259,9 @@ func (h *history) has(p Stamp) bool {
 	}
 	_, found := slices.BinarySearchFunc(h.entries, p, func(e entry, p Stamp) int {
 		switch {
-		case e.stamp.less(p):
+		case e.stamp.Less(p):
 			return -1
-		case p.less(e.stamp):
+		case p.Less(e.stamp):
 			return 1
 		}
 		return 0
@@ -274,13 +275,6 @@ func (h *history) visible() []entry {
 		return nil
 	}
 	return h.entries[:h.shown]
-}
-
-func maxStamp(p, q Stamp) Stamp {
-	if p.less(q) {
-		return q
-	}
-	return p
 }
 
 // expireHistory forgets what is older than the retention.
@@ -300,7 +294,7 @@ func (s *State) expireHistory(now Moment) {
 	}
 	before, known := now.Since-s.profile.Retention, now.Since-s.profile.idRetention()
 	if !h.fresh(before, known) {
-		s.expired = maxStamp(s.expired, h.expire(before, known))
+		s.expired = serial.Max(s.expired, h.expire(before, known))
 	}
 	h.expireStream(now.UnixMs)
 	s.scheduleStream(now)
@@ -311,7 +305,7 @@ func (s *State) expireHistory(now Moment) {
 
 // covers reports that whoever has seen all up to p would miss nothing with what the history holds.
 func (s *State) covers(p Stamp) bool {
-	return p != (Stamp{}) && !p.less(s.since) && !p.less(s.expired)
+	return !p.IsZero() && !p.Less(s.since) && !p.Less(s.expired)
 }
 
 // recall answers a History. It neither opens the channel nor keeps it open, and what it names changes nothing: After may be
@@ -322,9 +316,9 @@ func (s *State) recall(now Moment, in *Input) Effect {
 		return Effect{To: in.From, Message: &frame.HistoryResult{Req: q.Req, Refusal: frame.NotOwner}}
 	}
 	s.expireHistory(now)
-	after, until := parseSerial(q.After), parseSerial(q.Until)
+	after, until := serial.Parse(q.After), serial.Parse(q.Until)
 	complete := q.After == "" || s.covers(after) && (q.Backwards || s.vouches(after))
-	r := &frame.HistoryResult{Req: q.Req, Serial: s.shown.serial(s.profile.Series), Complete: complete}
+	r := &frame.HistoryResult{Req: q.Req, Serial: s.shown.Format(s.profile.Series), Complete: complete}
 	if in.Page != nil {
 		return s.recallStored(now, in, after, until, r)
 	}
@@ -389,9 +383,9 @@ func (p *picker) take(e *entry) bool {
 	switch {
 	case q.Of == frame.OnlyMessages && !e.hasMessages(), q.Of == frame.OnlyPresence && len(e.presence()) == 0:
 		return true
-	case !p.after.less(e.stamp):
+	case !p.after.Less(e.stamp):
 		return !q.Backwards
-	case q.Until != "" && p.until.less(e.stamp):
+	case q.Until != "" && p.until.Less(e.stamp):
 		return q.Backwards
 	case q.StartMs > 0 && e.timeMs() < q.StartMs, q.EndMs > 0 && e.timeMs() > q.EndMs:
 		return true
@@ -427,7 +421,7 @@ func (p *picker) take(e *entry) bool {
 func (h *history) pending() bool { return h != nil && h.shown < len(h.entries) }
 
 // ripe reports publishes that waited and may be shown.
-func (h *history) ripe() bool { return h.pending() && !h.safe.less(h.entries[h.shown].stamp) }
+func (h *history) ripe() bool { return h.pending() && !h.safe.Less(h.entries[h.shown].stamp) }
 
 // release shows what has a copy now: it is delivered and its publishers are answered.
 func (s *State) release(effects []Effect) []Effect {
@@ -436,7 +430,7 @@ func (s *State) release(effects []Effect) []Effect {
 		e := &h.entries[h.shown]
 		number := h.first + uint64(h.shown)
 		h.shown++
-		s.shown = maxStamp(s.shown, e.stamp)
+		s.shown = serial.Max(s.shown, e.stamp)
 		effects = s.deliver(h.reveal(h.shown-1), effects)
 		left := h.waits[:0]
 		for _, w := range h.waits {

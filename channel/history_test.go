@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 var keeping = Settings{VacateDelay: 5 * time.Second, IdleClose: 60 * time.Second, OccupancyInterval: 2 * time.Second, Retention: 2 * time.Minute}
@@ -78,7 +79,7 @@ func TestDeliveriesAreChained(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, "c"), "occupy")
 	r := st.s.Step(st.now, committed, nil)[0].Message.(*frame.Registered)
-	at := SerialPosition(r.Serial)
+	at := frame.SerialPosition(r.Serial)
 	for i := range 5 {
 		st.after(time.Duration(i%2) * time.Second)
 		p := &frame.Publish{App: "app", Name: "room", ID: fmt.Sprint(i)}
@@ -86,7 +87,7 @@ func TestDeliveriesAreChained(t *testing.T) {
 		if d.Prev != at {
 			t.Fatalf("publish %d comes after %s, want %s", i, d.Prev, at)
 		}
-		at = SerialPosition(d.Serial)
+		at = frame.SerialPosition(d.Serial)
 	}
 }
 
@@ -175,7 +176,7 @@ func TestNewOwnerSaysWhatItDoesNotKnow(t *testing.T) {
 		"01700000000000-001@x": true,  // of a publish that would be kept, and is not
 	} {
 		st := newStand(t, keeping)
-		st.s.Remember(StampOf(st.now.UnixMs, 0), st.now.UnixMs)
+		st.s.Remember(serial.At(st.now.UnixMs, 0), st.now.UnixMs)
 		in := reg(gwA, 1, 1, 1, "cf")
 		in.Register.Serial = seen
 		st.step(in, "occupy")
@@ -196,8 +197,8 @@ func TestSeenWithoutACopy(t *testing.T) {
 	}
 	for _, seen := range [][]string{{before, beyond}, {beyond, before}, {before, before}} {
 		st := newStand(t, keeping)
-		st.s.Remember(StampOf(1, 0), st.now.UnixMs)
-		st.s.adopt(&copied{history: history{entries: []entry{{stamp: parseSerial(before), kept: &frame.Delivery{Serial: before}}}}})
+		st.s.Remember(serial.At(1, 0), st.now.UnixMs)
+		st.s.adopt(&copied{history: history{entries: []entry{{stamp: serial.Parse(before), kept: &frame.Delivery{Serial: before}}}}})
 		st.s.Step(st.now, fresh(gwA, seen[0]), nil)
 		st.s.Step(st.now, fresh(gwB, seen[1]), nil)
 		told := map[Gateway]bool{}
@@ -210,7 +211,7 @@ func TestSeenWithoutACopy(t *testing.T) {
 	}
 
 	st := newStand(t, keeping)
-	st.s.Remember(StampOf(1, 0), st.now.UnixMs)
+	st.s.Remember(serial.At(1, 0), st.now.UnixMs)
 	ask := func(after string) bool {
 		in := Input{Kind: InHistory, From: gwA, History: &frame.History{App: "app", Name: "room", Req: 1, After: after}}
 		return st.s.Step(st.now, in, nil)[0].Message.(*frame.HistoryResult).Complete
@@ -227,7 +228,7 @@ func TestSeenWithoutACopy(t *testing.T) {
 	}
 	// A publish that would still be kept is not, if the copy is empty.
 	st = newStand(t, keeping)
-	st.s.Remember(StampOf(1, 0), st.now.UnixMs)
+	st.s.Remember(serial.At(1, 0), st.now.UnixMs)
 	if ask(before) {
 		t.Error("the owner vouches for a publish that it has no copy of")
 	}
@@ -237,10 +238,10 @@ func TestSeenWithoutACopy(t *testing.T) {
 // asks, and tells its clients of the gap first.
 func TestSaidAgainWithoutACopy(t *testing.T) {
 	st := newStand(t, keeping)
-	seen := StampOf(st.now.UnixMs, 5)
-	st.s.Remember(StampOf(1, 0), st.now.UnixMs)
+	seen := serial.At(st.now.UnixMs, 5)
+	st.s.Remember(serial.At(1, 0), st.now.UnixMs)
 	in := reg(gwA, 1, 1, 1, "f")
-	in.Register.Serial = seen.serial("y")
+	in.Register.Serial = seen.Format("y")
 	st.s.Step(st.now, in, nil)
 	st.s.Step(st.now, committed, nil)
 	var d *frame.Delivery
@@ -249,10 +250,10 @@ func TestSaidAgainWithoutACopy(t *testing.T) {
 			d = m
 		}
 	}
-	if d == nil || d.Prev == SerialPosition(seen.serial("y")) || !seen.less(parseSerial(d.Serial)) {
-		t.Fatalf("delivered %+v to who has seen %s", d, seen.serial("y"))
+	if d == nil || d.Prev == frame.SerialPosition(seen.Format("y")) || !seen.Less(serial.Parse(d.Serial)) {
+		t.Fatalf("delivered %+v to who has seen %s", d, seen.Format("y"))
 	}
-	ask := Input{Kind: InHistory, From: gwA, History: &frame.History{App: "app", Name: "room", Req: 1, After: seen.serial("y"), Raw: true}}
+	ask := Input{Kind: InHistory, From: gwA, History: &frame.History{App: "app", Name: "room", Req: 1, After: seen.Format("y"), Raw: true}}
 	r := st.s.Step(st.now, ask, nil)[0].Message.(*frame.HistoryResult)
 	if r.Complete || len(r.Deliveries) != 1 {
 		t.Errorf("asked for what is missing: complete %v, %d deliveries", r.Complete, len(r.Deliveries))
@@ -330,7 +331,7 @@ func TestPublishWaitsForItsCopy(t *testing.T) {
 	st.wants(pubID(gwB, "3"), "copy").
 		wants(pubID(gwB, "4"), "copy").
 		wants(pubID(gwC, "3"), "") // said again while it waits
-	if r := st.recall(frame.History{}); len(r.Deliveries) != 3 || r.Serial != shown.serial("x") {
+	if r := st.recall(frame.History{}); len(r.Deliveries) != 3 || r.Serial != shown.Format("x") {
 		t.Errorf("%d publishes are shown, at %s", len(r.Deliveries), r.Serial)
 	}
 	third, fourth := st.s.past.entries[3].stamp, st.s.past.entries[4].stamp
@@ -443,7 +444,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 				d := e.Message.(*frame.Delivery)
 				copied.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Old, Deliveries: []*frame.Delivery{d}}, keeping, st.now.Since, st.now.UnixMs)
 				if e.Old {
-					after = parseSerial(d.Serial)
+					after = serial.Parse(d.Serial)
 					sent += deliverySize(d)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 	"innkeeper/cluster/ring"
 )
 
@@ -266,7 +267,7 @@ func (h *Host) lastOutage() Outage {
 func (h *Host) now() Stamp {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return maxStamp(h.floor, StampOf(h.cfg.Clock.Now().UnixMilli(), 0))
+	return serial.Max(h.floor, serial.At(h.cfg.Clock.Now().UnixMilli(), 0))
 }
 
 // newState makes a channel's state. Names are copied, so that the frame they came in can go.
@@ -289,7 +290,7 @@ func (h *Host) newState(app, name string, since Stamp) State {
 func (h *Host) raiseFloor(p Stamp) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.floor.less(p) {
+	if h.floor.Less(p) {
 		h.floor = p
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 	"innkeeper/cluster/ring"
 )
 
@@ -589,11 +590,11 @@ func TestSerialsGoOnAboveAChannelsFormerLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHouse(t, nil).serve(boot1)
 		r := h.reg(boot1, "room", 0, true)
-		ahead := StampOf(time.Now().UnixMilli(), 7)
+		ahead := serial.At(time.Now().UnixMilli(), 7)
 		for range 4 { // of owners whose clocks were, each a little more
-			ahead = StampOf(ahead.ms()+50_000, ahead.n())
+			ahead = serial.At(ahead.UnixMs()+50_000, counterOf(ahead))
 			r := r
-			r.Serial = ahead.serial("elsewhere")
+			r.Serial = ahead.Format("elsewhere")
 			h.FromGateway(boot1, 0, h.epoch, &r)
 			synctest.Wait()
 			one[*frame.Registered](h, boot1)
@@ -604,7 +605,7 @@ func TestSerialsGoOnAboveAChannelsFormerLife(t *testing.T) {
 		}
 		h.publish(boot1, "room", 1)
 		synctest.Wait()
-		if m := one[*frame.Published](h, boot1); !ahead.less(parseSerial(m.Serial)) {
+		if m := one[*frame.Published](h, boot1); !ahead.Less(serial.Parse(m.Serial)) {
 			t.Fatalf("%+v", m)
 		}
 	})

@@ -65,20 +65,20 @@ func (k *knownIDs) find(p *frame.Publish) (serial string, found bool) {
 	if i < 0 || k.list[i].proof != proofOf(p.ConnID, p.ID) {
 		return "", false
 	}
-	return k.list[i].stamp.serial(k.list[i].series), true
+	return k.list[i].stamp.Format(k.list[i].series), true
 }
 
 // remember adds the id of an entry that is about to go.
 func (h *history) remember(e *entry) {
 	publishID, conn := e.ids()
-	if publishID == "" || len(e.kept.Serial) <= positionBytes {
+	if publishID == "" || len(e.kept.Serial) <= frame.PositionBytes {
 		return
 	}
 	if h.old == nil {
 		h.old = &knownIDs{}
 	}
 	k := h.old
-	id := knownID{key: e.key, proof: proofOf(conn, publishID), stamp: e.stamp, series: e.kept.Serial[positionBytes+1:], at: e.at}
+	id := knownID{key: e.key, proof: proofOf(conn, publishID), stamp: e.stamp, series: e.kept.Serial[frame.PositionBytes+1:], at: e.at}
 	if n := len(k.list); n > 0 && k.list[n-1].series == id.series {
 		id.series = k.list[n-1].series // or it would keep a serial alive for each
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // resending keeps ids for longer than messages.
@@ -88,8 +89,8 @@ func TestPublishBehindKnownIDs(t *testing.T) {
 	st.after(150 * time.Second).tick()
 	p := &frame.Publish{App: "app", Name: "room", ID: "conn:1", ConnID: "conn"}
 	d := st.s.Step(st.now, Input{Kind: InPublish, From: gwB, Publish: p}, nil)[0].Message.(*frame.Delivery)
-	if d.Prev != SerialPosition(old) {
-		t.Errorf("it comes after %s, want %s", d.Prev, SerialPosition(old))
+	if d.Prev != frame.SerialPosition(old) {
+		t.Errorf("it comes after %s, want %s", d.Prev, frame.SerialPosition(old))
 	}
 	if r := st.recall(frame.History{After: old}); !r.Complete {
 		t.Error("incomplete from the last publish on, behind which all is kept")
@@ -137,13 +138,13 @@ func TestCopyKnowsIDs(t *testing.T) {
 func TestKnownIDIsProven(t *testing.T) {
 	h := &history{}
 	d := &frame.Delivery{Serial: "01700000000000-000@x", ID: "conn:7", ConnID: "conn"}
-	h.remember(&entry{kept: d, key: xxhash.Sum64String(d.ID), stamp: parseSerial(d.Serial)})
-	if serial, found := h.old.find(&frame.Publish{ID: "conn:7", ConnID: "conn"}); !found || serial != d.Serial {
-		t.Errorf("%q, %v; want %s", serial, found, d.Serial)
+	h.remember(&entry{kept: d, key: xxhash.Sum64String(d.ID), stamp: serial.Parse(d.Serial)})
+	if given, found := h.old.find(&frame.Publish{ID: "conn:7", ConnID: "conn"}); !found || given != d.Serial {
+		t.Errorf("%q, %v; want %s", given, found, d.Serial)
 	}
 	h.old.list[0].key = xxhash.Sum64String("forged")
-	if serial, found := h.old.find(&frame.Publish{ID: "forged", ConnID: "conn"}); found {
-		t.Errorf("an id with the same key is taken for the publish %s", serial)
+	if given, found := h.old.find(&frame.Publish{ID: "forged", ConnID: "conn"}); found {
+		t.Errorf("an id with the same key is taken for the publish %s", given)
 	}
 }
 
@@ -161,8 +162,8 @@ func TestKnownIDsAreSmall(t *testing.T) {
 	h := &history{}
 	for i := range n {
 		id := fmt.Sprint(strings.Repeat("c", 12), ":", i)
-		d := &frame.Delivery{Serial: StampOf(int64(i), 0).serial("abcdefgh"), ID: id, ConnID: id[:12], Messages: make([]frame.Message, 1)}
-		h.add(StampOf(int64(i), 0), time.Duration(i), d)
+		d := &frame.Delivery{Serial: serial.At(int64(i), 0).Format("abcdefgh"), ID: id, ConnID: id[:12], Messages: make([]frame.Message, 1)}
+		h.add(serial.At(int64(i), 0), time.Duration(i), d)
 		h.shown++
 	}
 	h.expire(n, -1)

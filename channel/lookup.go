@@ -17,7 +17,7 @@ func (s *State) lookup(now Moment, in *Input) Effect {
 	} else if e, _ := h.created(q.Serial); e == nil && now.Disk != nil {
 		return Effect{To: in.From, Read: &reading{lookup: in.Lookup, upTo: s.readable()}}
 	}
-	r.Serial, r.Complete = s.shown.serial(s.profile.Series), true
+	r.Serial, r.Complete = s.shown.Format(s.profile.Series), true
 	return Effect{To: in.From, Message: h.lookup(&q, r)}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // MemoryArchive is an Archive for simulations. What a power failure would leave of it is what was confirmed, and some of what
@@ -154,7 +155,7 @@ func (m *MemoryArchive) Write(c frame.Position, keep Persist, list []Stored, don
 		have := slices.Clone(rows.channels[c]) // others may read it
 		for _, s := range list {
 			if s.Sent {
-				rows.sent[c] = maxStamp(rows.sent[c], s.At)
+				rows.sent[c] = serial.Max(rows.sent[c], s.At)
 				continue
 			}
 			i, found := slices.BinarySearchFunc(have, s.At, compareStored)
@@ -175,7 +176,7 @@ func (m *MemoryArchive) Write(c frame.Position, keep Persist, list []Stored, don
 			bytes += int64(len(have[i].Data))
 		}
 		for old < len(have) && (keep.Count > 0 && int64(len(have)-old) > keep.Count || keep.Bytes > 0 && bytes > keep.Bytes ||
-			keep.Age > 0 && have[old].At.ms() < time.Now().Add(-keep.Age).UnixMilli()) {
+			keep.Age > 0 && have[old].At.UnixMs() < time.Now().Add(-keep.Age).UnixMilli()) {
 			bytes -= int64(len(have[old].Data))
 			old++
 		}
@@ -195,7 +196,7 @@ func (m *MemoryArchive) Read(c frame.Position, r StoredRange, yield func(Stamp, 
 		slices.Reverse(list)
 	}
 	for _, s := range list {
-		if r.After.less(s.At) && (r.Until == (Stamp{}) || !r.Until.less(s.At)) && !yield(s.At, s.Data) {
+		if r.After.Less(s.At) && (r.Until.IsZero() || !r.Until.Less(s.At)) && !yield(s.At, s.Data) {
 			return nil
 		}
 	}
@@ -222,7 +223,7 @@ func (m *MemoryArchive) Changes(c frame.Position, from, to Stamp, yield func(of,
 	list := slices.Clone(m.disk.channels[c])
 	m.mu.Unlock()
 	for _, target := range list {
-		if target.At.less(from) || to.less(target.At) {
+		if target.At.Less(from) || to.Less(target.At) {
 			continue
 		}
 		for _, s := range list {
@@ -270,14 +271,14 @@ func (m *MemoryArchive) SetSince(layout uint64, part uint32, since Stamp, from [
 			if theirs[i] != nil {
 				begun = theirs[i].since[[2]uint64{h.Layout, uint64(h.Part)}]
 			}
-			if begun == (Stamp{}) {
+			if begun.IsZero() {
 				whole = since
 				continue
 			}
-			whole = maxStamp(whole, begun)
+			whole = serial.Max(whole, begun)
 			rows.bringInLine(theirs[i], h, begun, since)
 		}
-		if whole == (Stamp{}) || since.less(whole) {
+		if whole.IsZero() || since.Less(whole) {
 			whole = since
 		}
 		rows.since[[2]uint64{layout, uint64(part)}] = whole
@@ -294,12 +295,12 @@ func (r *memoryRows) bringInLine(theirs *memoryRows, h Holders, begun, until Sta
 		}
 		var list []Stored
 		for _, s := range theirs.channels[c] {
-			if !until.less(s.At) {
+			if !until.Less(s.At) {
 				list = append(list, s)
 			}
 		}
 		for _, s := range r.channels[c] {
-			if i, found := slices.BinarySearchFunc(list, s.At, compareStored); !found && (!begun.less(s.At) || until.less(s.At)) {
+			if i, found := slices.BinarySearchFunc(list, s.At, compareStored); !found && (!begun.Less(s.At) || until.Less(s.At)) {
 				list = slices.Insert(list, i, s)
 			}
 		}
@@ -355,3 +356,5 @@ func (m *MemoryArchive) Forget(f *Forgotten) {
 		}
 	}})
 }
+
+func compareStored(s Stored, at Stamp) int { return s.At.Compare(at) }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // A channel that is kept on disk has the publishes of its last minutes in memory as any other has. What is older is read by the shell,
@@ -40,7 +41,7 @@ type reading struct {
 func (s *State) readHistory(now Moment, q *frame.History) *reading {
 	r := &reading{history: q, upTo: s.readable(), keep: s.profile.Persist}
 	if r.keep.Age > 0 {
-		r.oldest = pointAt(now.UnixMs - r.keep.Age.Milliseconds())
+		r.oldest = serial.Point(now.UnixMs - r.keep.Age.Milliseconds())
 	}
 	return r
 }
@@ -51,15 +52,15 @@ func (s *State) readable() Stamp {
 	if s.past.pending() {
 		return s.shown
 	}
-	return maxStamp(s.last, StampOf(1, 0))
+	return serial.Max(s.last, serial.At(1, 0))
 }
 
 // isBefore says that a question is about more than what is in memory. filled: what is there was more than it asked for.
 func (s *State) isBefore(q *frame.History, after Stamp, filled bool) bool {
 	if q.StartMs > 0 {
-		after = maxStamp(after, pointAt(q.StartMs-1))
+		after = serial.Max(after, serial.Point(q.StartMs-1))
 	}
-	return after.less(maxStamp(s.since, s.expired)) && !(q.Backwards && filled)
+	return after.Less(serial.Max(s.since, s.expired)) && !(q.Backwards && filled)
 }
 
 // historyOf makes a history of publishes, all of which may be seen. What they do to messages is not worked out.
@@ -73,7 +74,7 @@ func historyOf(list []*frame.Delivery, at time.Duration) *history {
 
 // show adds a publish to a history of publishes that may be seen, and returns its number.
 func (h *history) show(d *frame.Delivery, at time.Duration) uint64 {
-	h.entries = append(h.entries, entry{kept: d, stamp: parseSerial(d.Serial), at: at, size: deliverySize(d)})
+	h.entries = append(h.entries, entry{kept: d, stamp: serial.Parse(d.Serial), at: at, size: deliverySize(d)})
 	h.shown = len(h.entries)
 	return h.first + uint64(h.shown-1)
 }
@@ -106,7 +107,7 @@ func (s *State) newer(p *page) []entry {
 }
 
 func countBehind(list []entry, p Stamp) (n int) {
-	for i := len(list) - 1; i >= 0 && p.less(list[i].stamp); i-- {
+	for i := len(list) - 1; i >= 0 && p.Less(list[i].stamp); i-- {
 		n++
 	}
 	return n
@@ -115,11 +116,11 @@ func countBehind(list []entry, p Stamp) (n int) {
 // recallStored answers a History with a page from disk, and what was published since.
 func (s *State) recallStored(now Moment, in *Input, after, until Stamp, r *frame.HistoryResult) Effect {
 	q, p := in.History, in.Page
-	if p.upTo.less(s.shown) && p.upTo.less(maxStamp(s.since, s.expired)) {
+	if p.upTo.Less(s.shown) && p.upTo.Less(serial.Max(s.since, s.expired)) {
 		return Effect{To: in.From, Read: s.readHistory(now, q)} // some of that has left the memory already
 	}
 	h := s.unfold(now, p)
-	if q.After != "" && !p.gap && now.Disk != nil && now.Disk.Since != (Stamp{}) && !after.less(now.Disk.Since) {
+	if q.After != "" && !p.gap && now.Disk != nil && !now.Disk.Since.IsZero() && !after.Less(now.Disk.Since) {
 		r.Complete = true
 	}
 	order := p.window
@@ -217,7 +218,7 @@ func (s *State) remind(now Moment, p *page) {
 	}
 	for i := h.shown; i < len(h.entries); i++ { // is not in the page, since it may not be seen yet
 		if e := &h.entries[i]; e.edits() {
-			if slices.Contains(added, publishOf(e.delivery().Messages[0].Edit.Serial)) {
+			if slices.Contains(added, serial.PublishOf(e.delivery().Messages[0].Edit.Serial)) {
 				h.link(e, h.first+uint64(i))
 			}
 		}
@@ -234,7 +235,7 @@ func (h *history) numberVersions(e *entry) {
 			continue
 		}
 		for i := range r.versions {
-			if by := h.at(publishOf(r.versions[i].message.Edit.Version)); by != nil {
+			if by := h.at(serial.PublishOf(r.versions[i].message.Edit.Version)); by != nil {
 				r.versions[i].number = h.number(by)
 			}
 		}
@@ -252,7 +253,7 @@ func (h *history) leaveDisk() {
 			switch {
 			case r == nil:
 			case h.shorten(r, max(h.first, 1)): // 0 is the number of versions that nothing in memory made
-				h.survive(messageSerial(e.delivery().Serial, i), r, e.delivery())
+				h.survive(serial.OfMessage(e.delivery().Serial, i), r, e.delivery())
 			default:
 				all = false
 			}
@@ -320,8 +321,8 @@ func (s *State) toDisk(now Moment, effects []Effect) []Effect {
 
 // reach takes in since when the disk has everything: what has left the memory is not lost then.
 func (s *State) reach(now Moment) {
-	if whole := now.Disk.Since; whole != (Stamp{}) && whole.less(s.since) {
-		s.expired, s.since = maxStamp(s.expired, s.since), whole
+	if whole := now.Disk.Since; !whole.IsZero() && whole.Less(s.since) {
+		s.expired, s.since = serial.Max(s.expired, s.since), whole
 	}
 }
 
@@ -344,15 +345,15 @@ func (s *State) sameRetried(a, b *frame.Delivery) bool {
 	if a == nil || b == nil {
 		return false
 	}
-	first, second := parseSerial(a.Serial), parseSerial(b.Serial)
-	if second.less(first) {
+	first, second := serial.Parse(a.Serial), serial.Parse(b.Serial)
+	if second.Less(first) {
 		a, first, second = b, second, first
 	}
 	known := s.profile.Retention
 	if a.ConnID != "" {
 		known = s.profile.idRetention()
 	}
-	return second.ms()-first.ms() < known.Milliseconds()
+	return second.UnixMs()-first.UnixMs() < known.Milliseconds()
 }
 
 // align brings the disk in line with what was taken over. list is what it has from there on. Another node may have had a publish that never
@@ -368,10 +369,10 @@ func (s *State) align(now Moment, had []entry, list []*frame.Delivery, effects [
 	for i := 0; i < len(had) || len(list) > 0; {
 		var at Stamp
 		if len(list) > 0 {
-			at = parseSerial(list[0].Serial)
+			at = serial.Parse(list[0].Serial)
 		}
 		switch {
-		case len(list) == 0 || i < len(had) && had[i].stamp.less(at):
+		case len(list) == 0 || i < len(had) && had[i].stamp.Less(at):
 			effects = append(effects, Effect{Copy: disk, Old: true, Message: had[i].delivery()})
 			i++
 			continue
@@ -382,7 +383,7 @@ func (s *State) align(now Moment, had []entry, list []*frame.Delivery, effects [
 		case i == len(had):
 			newer = append(newer, list[0])
 		default:
-			now.Disk.Recovered = maxStamp(now.Disk.Recovered, at)
+			now.Disk.Recovered = serial.Max(now.Disk.Recovered, at)
 		}
 		list = list[1:]
 	}
@@ -412,13 +413,13 @@ func (s *State) once(now Moment, list []*frame.Delivery, effects []Effect) ([]*f
 // the memory of the owner before. Nothing was stepped before.
 func (s *State) recollect(now Moment, list []*frame.Delivery, effects []Effect) []Effect {
 	// Whatever is on disk was published before now.
-	s.last, s.shown = maxStamp(s.last, StampOf(now.UnixMs, 0)), maxStamp(s.shown, StampOf(now.UnixMs, 0))
+	s.last, s.shown = serial.Max(s.last, serial.At(now.UnixMs, 0)), serial.Max(s.shown, serial.At(now.UnixMs, 0))
 	if len(list) == 0 {
 		return effects
 	}
 	if had := s.past.visible(); len(had) > 0 {
 		i, _ := slices.BinarySearchFunc(list, had[0].stamp, func(d *frame.Delivery, p Stamp) int {
-			return compareStored(Stored{At: parseSerial(d.Serial)}, p)
+			return serial.Parse(d.Serial).Compare(p)
 		})
 		var newer []*frame.Delivery
 		newer, effects = s.align(now, had, list[i:], effects)
@@ -429,16 +430,16 @@ func (s *State) recollect(now Moment, list []*frame.Delivery, effects []Effect) 
 		list = append(list, newer...)
 	}
 	list, effects = s.once(now, list, effects)
-	last := parseSerial(list[len(list)-1].Serial)
-	s.last, s.shown = maxStamp(s.last, last), maxStamp(s.shown, last)
+	last := serial.Parse(list[len(list)-1].Serial)
+	s.last, s.shown = serial.Max(s.last, last), serial.Max(s.shown, last)
 	c := &copied{}
 	for _, d := range list {
-		stamp, age := parseSerial(d.Serial), max(time.Duration(now.UnixMs-d.TimeMs)*time.Millisecond, 0)
+		stamp, age := serial.Parse(d.Serial), max(time.Duration(now.UnixMs-d.TimeMs)*time.Millisecond, 0)
 		if e := s.past.at(stamp); e != nil {
 			age = now.Since - e.at // this node's clock may be ahead of the one that published it
 		}
 		if age < s.profile.idRetention() {
-			c.since = maxStamp(c.since, c.history.add(stamp, now.Since-age, d))
+			c.since = serial.Max(c.since, c.history.add(stamp, now.Since-age, d))
 			c.shown = len(c.entries)
 		}
 	}

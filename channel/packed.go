@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // The structs of a Delivery with one small message take more memory than its data, and the garbage collector has to scan them. So a
@@ -42,11 +43,11 @@ func (h *history) pack() {
 // pack packs the entry if it has only plain messages. It reuses header, which may be nil, if that fits.
 func (e *entry) pack(header *frame.Delivery) {
 	d := e.kept
-	if e.isPacked() || e.extra != nil || e.size > packMaxBytes || !isPlain(d) || !isPosition(d.Serial[:positionBytes], e.stamp) {
+	if e.isPacked() || e.extra != nil || e.size > packMaxBytes || !isPlain(d) || !isPosition(d.Serial[:frame.PositionBytes], e.stamp) {
 		return
 	}
-	prev := parseSerial(d.Prev)
-	if len(d.Prev) != positionBytes || prev == (Stamp{}) {
+	prev := serial.Parse(d.Prev)
+	if len(d.Prev) != frame.PositionBytes || prev.IsZero() {
 		return
 	}
 	if header == nil || !fits(header, d) {
@@ -62,11 +63,11 @@ func (e *entry) pack(header *frame.Delivery) {
 	} else {
 		b = appendText(append(b, 0), d.ConnID)
 	}
-	b = binary.AppendUvarint(b, uint64(e.stamp.ms()-d.TimeMs))
-	b = binary.AppendUvarint(b, e.stamp.at-prev.at)
+	b = binary.AppendUvarint(b, uint64(e.stamp.UnixMs()-d.TimeMs))
+	b = binary.AppendUvarint(b, e.stamp.Distance(prev))
 	if m := d.Mark; m != nil {
 		for _, n := range [...]uint64{
-			m.Top, m.Top - d.Offset, m.Top - m.Floor, uint64(m.ExpiresMs - e.stamp.ms()), uint64(m.ForgetMs - e.stamp.ms()), m.Version,
+			m.Top, m.Top - d.Offset, m.Top - m.Floor, uint64(m.ExpiresMs - e.stamp.UnixMs()), uint64(m.ForgetMs - e.stamp.UnixMs()), m.Version,
 		} {
 			b = binary.AppendUvarint(b, n)
 		}
@@ -83,7 +84,7 @@ func (e *entry) pack(header *frame.Delivery) {
 // fits reports whether a header has the constant fields of a delivery.
 func fits(header, d *frame.Delivery) bool {
 	a, b := header.Mark, d.Mark
-	return header.App == d.App && header.Name == d.Name && header.Serial[positionBytes:] == d.Serial[positionBytes:] && header.Epoch == d.Epoch &&
+	return header.App == d.App && header.Name == d.Name && header.Serial[frame.PositionBytes:] == d.Serial[frame.PositionBytes:] && header.Epoch == d.Epoch &&
 		(a == nil) == (b == nil) && (a == nil || a.VersionEpoch == b.VersionEpoch && a.Durable == b.Durable)
 }
 
@@ -95,12 +96,12 @@ func isPlain(d *frame.Delivery) bool {
 		}
 	}
 	return len(d.Messages) > 0 && d.Presence == nil && d.Trace == nil && (d.Mark != nil || d.Offset == 0) && !isRetained(d) && d.Exclude == "" &&
-		len(d.Serial) > positionBytes && d.Serial[positionBytes] == '@'
+		len(d.Serial) > frame.PositionBytes && d.Serial[frame.PositionBytes] == '@'
 }
 
 // isPosition reports whether text equals p.position().
 func isPosition(text string, p Stamp) bool {
-	return len(text) == positionBytes && p != (Stamp{}) && parseSerial(text) == p
+	return len(text) == frame.PositionBytes && !p.IsZero() && serial.Parse(text) == p
 }
 
 func appendText(b []byte, s string) []byte {
@@ -158,15 +159,15 @@ func (e *entry) delivery() *frame.Delivery {
 		return e.kept
 	}
 	_, series, _ := strings.Cut(e.kept.Serial, "@")
-	d, u := &frame.Delivery{App: e.kept.App, Name: e.kept.Name, Serial: e.stamp.serial(series), Epoch: e.kept.Epoch}, unpacker(e.packed)
+	d, u := &frame.Delivery{App: e.kept.App, Name: e.kept.Name, Serial: e.stamp.Format(series), Epoch: e.kept.Epoch}, unpacker(e.packed)
 	d.ID, d.ConnID = u.ids()
-	d.TimeMs = e.stamp.ms() - int64(u.number())
-	d.Prev = Stamp{e.stamp.at - u.number()}.position()
+	d.TimeMs = e.stamp.UnixMs() - int64(u.number())
+	d.Prev = e.stamp.Back(u.number()).Position()
 	if e.kept.Mark != nil {
 		m := *e.kept.Mark
 		m.Top = u.number()
 		d.Offset, m.Floor = m.Top-u.number(), m.Top-u.number()
-		m.ExpiresMs, m.ForgetMs = e.stamp.ms()+int64(u.number()), e.stamp.ms()+int64(u.number())
+		m.ExpiresMs, m.ForgetMs = e.stamp.UnixMs()+int64(u.number()), e.stamp.UnixMs()+int64(u.number())
 		m.Version, m.Key, d.Mark = u.number(), u.text(), &m
 	}
 	for u != "" {
@@ -197,7 +198,7 @@ func (e *entry) timeMs() int64 {
 	}
 	u := unpacker(e.packed)
 	u.ids()
-	return e.stamp.ms() - int64(u.number())
+	return e.stamp.UnixMs() - int64(u.number())
 }
 
 func (e *entry) hasMessages() bool        { return e.isPacked() || len(e.kept.Messages) > 0 }

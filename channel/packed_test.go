@@ -7,11 +7,12 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 func plainDelivery(stamp Stamp) *frame.Delivery {
 	return &frame.Delivery{
-		App: "app", Name: "room", Serial: stamp.serial("series"), Prev: stamp.before().position(), TimeMs: stamp.ms(), Messages: []frame.Message{{}},
+		App: "app", Name: "room", Serial: stamp.Format("series"), Prev: stamp.Prev().Position(), TimeMs: stamp.UnixMs(), Messages: []frame.Message{{}},
 	}
 }
 
@@ -19,12 +20,12 @@ func TestHistoryReturnsWhatItPacked(t *testing.T) {
 	text := rapid.SampledFrom([]string{"", "a", "conn", "conn:1", "\x00\xff", string(make([]byte, 130))})
 	data := rapid.SampledFrom([][]byte{nil, {}, {0}, make([]byte, 127), make([]byte, 600)})
 	rapid.Check(t, func(t *rapid.T) {
-		h, stamp := &history{first: 1}, StampOf(1_700_000_000_000, 0)
+		h, stamp := &history{first: 1}, serial.At(1_700_000_000_000, 0)
 		var want []*frame.Delivery
 		for range rapid.IntRange(1, 2*indexFrom).Draw(t, "publishes") {
-			stamp = stamp.after(stamp.ms() + rapid.Int64Range(0, 1000).Draw(t, "pause"))
+			stamp = stamp.Advance(stamp.UnixMs() + rapid.Int64Range(0, 1000).Draw(t, "pause"))
 			d := plainDelivery(stamp)
-			d.Serial = stamp.serial(rapid.SampledFrom([]string{"one", "two", ""}).Draw(t, "series"))
+			d.Serial = stamp.Format(rapid.SampledFrom([]string{"one", "two", ""}).Draw(t, "series"))
 			d.ID, d.ConnID, d.Messages = text.Draw(t, "id"), text.Draw(t, "conn"), nil
 			d.TimeMs += rapid.Int64Range(-5000, 5000).Draw(t, "skew")
 			for range rapid.IntRange(1, 2).Draw(t, "messages") {
@@ -58,7 +59,7 @@ func TestHistoryReturnsWhatItPacked(t *testing.T) {
 
 // This test fails if a new field of Delivery or Message is neither encoded nor checked by isPlain.
 func TestPackingLosesNoField(t *testing.T) {
-	stamp := StampOf(1_700_000_000_000, 1)
+	stamp := serial.At(1_700_000_000_000, 1)
 	for _, part := range []func(*frame.Delivery) any{
 		func(d *frame.Delivery) any { return d }, func(d *frame.Delivery) any { return &d.Messages[0] },
 	} {

@@ -382,7 +382,7 @@ func (p *partition) activate(pos frame.Position, prepare func(*State)) *activati
 	}
 	if p.host.keepsOnDisk(&a.state.profile.Settings) {
 		// Publishes may be retried that are not among what was taken over.
-		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.ms() < a.state.profile.idRetention().Milliseconds()}
+		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.UnixMs() < a.state.profile.idRetention().Milliseconds()}
 	}
 	a.Init(p.host.sys, a)
 	if prepare != nil {

@@ -115,7 +115,7 @@ func (s *State) presencePage(now Moment, q *frame.PresenceQuery) *frame.Presence
 // before that of its serial, and so of nothing that happened on the channel before it, whatever the owners' clocks said.
 func nameEvents(d *frame.Delivery, serialMs int64) {
 	if d.ID == "" {
-		d.ID = "~" + SerialPosition(d.Serial)
+		d.ID = "~" + frame.SerialPosition(d.Serial)
 	}
 	for i := range d.Presence {
 		if m := &d.Presence[i]; m.ID == "" {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 	"innkeeper/cluster/ring"
 )
 
@@ -38,12 +39,12 @@ func (h *Host) Recovered(app, name string, upTo Stamp) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.disk != nil {
-			a.disk.recovered = maxStamp(a.disk.recovered, upTo)
+			a.disk.recovered = serial.Max(a.disk.recovered, upTo)
 		}
 	}
 }
 
 // missesRecovered reports whether a query for publishes after a stamp covers some that only the disk has, in the period that memory covers.
 func (s *State) missesRecovered(disk *Disk, after Stamp) bool {
-	return after.less(disk.Recovered) && s.expired.less(disk.Recovered)
+	return after.Less(disk.Recovered) && s.expired.Less(disk.Recovered)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // A publish that the archive merges from another node appears in history at once, although memory covers its period and lacks it.
@@ -15,10 +16,10 @@ func TestRecoveredPublishAppearsInHistory(t *testing.T) {
 		h := shelf(t, disk)
 		first := h.say("a")
 		time.Sleep(time.Second)
-		at := StampOf(time.Now().UnixMilli(), 0)
+		at := serial.At(time.Now().UnixMilli(), 0)
 		time.Sleep(time.Second)
 		h.say("c")
-		merged := &frame.Delivery{Serial: at.serial("x"), TimeMs: at.ms(), Messages: []frame.Message{{Kind: frame.StringData, Data: []byte("b")}}}
+		merged := &frame.Delivery{Serial: at.Format("x"), TimeMs: at.UnixMs(), Messages: []frame.Message{{Kind: frame.StringData, Data: []byte("b")}}}
 		disk.Write(positionOf("app", "room"), lasting.Persist, []Stored{storedOf(merged)}, nil)
 		synctest.Wait()
 		if got := texts(h.past(frame.History{After: first})); got != "c" {

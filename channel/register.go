@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // register takes in what a gateway says it holds.
@@ -15,7 +16,7 @@ func (s *State) register(now Moment, in Input) {
 	} else if !in.Fresh && r.Version < v.version {
 		return // said again, late
 	}
-	s.sees(now, v, in.Fresh, parseSerial(r.Serial))
+	s.sees(now, v, in.Fresh, serial.Parse(r.Serial))
 	v.version = r.Version
 	s.setCounts(now, v, r.Counts)
 	s.setConfirm(v, r.Confirm || v.confirm && !in.Fresh)
@@ -39,21 +40,21 @@ const aheadMax = time.Minute
 // anybody. A serial that comes from a client may be anybody's invention, see vouches.
 func (s *State) sees(now Moment, v *vector, fresh bool, seen Stamp) {
 	switch {
-	case seen == (Stamp{}):
+	case seen.IsZero():
 		return
 	case s.tooFar(now, seen):
 		v.lost = true
 		return
 	}
 	s.knows(seen)
-	if fresh && seen.less(s.since) {
+	if fresh && seen.Less(s.since) {
 		v.lost = true
 	}
 }
 
 // tooFar says that no owner can have given a stamp.
 func (s *State) tooFar(now Moment, seen Stamp) bool {
-	return seen.ms() > max(now.UnixMs, s.last.ms())+aheadMax.Milliseconds()
+	return seen.UnixMs() > max(now.UnixMs, s.last.UnixMs())+aheadMax.Milliseconds()
 }
 
 // knows takes in that a gateway stands at a stamp. Where that does not agree with what is kept here, somebody may have
@@ -62,7 +63,7 @@ func (s *State) tooFar(now Moment, seen Stamp) bool {
 func (s *State) knows(seen Stamp) {
 	switch {
 	case s.guessed && s.needsNoCopy(seen):
-		s.guessed, s.shown, s.last = false, seen, maxStamp(s.last, seen)
+		s.guessed, s.shown, s.last = false, seen, serial.Max(s.last, seen)
 	case s.guessed || !s.vouches(seen):
 		s.unknown(seen)
 	}
@@ -71,13 +72,13 @@ func (s *State) knows(seen Stamp) {
 // needsNoCopy says of a stamp that nothing has to be kept for it to be one that was given: there is no message at a point,
 // and those up to the bounds of what is kept are gone.
 func (s *State) needsNoCopy(seen Stamp) bool {
-	return seen.isPoint() || !s.since.less(seen) || !s.expired.less(seen)
+	return seen.IsPoint() || !s.since.Less(seen) || !s.expired.Less(seen)
 }
 
 // vouches says whether whoever claims to stand at a stamp misses nothing with what is kept behind it: a publish that is
 // young enough to be kept is. It changes nothing.
 func (s *State) vouches(seen Stamp) bool {
-	return !s.shown.less(seen) && (s.needsNoCopy(seen) || s.past.has(seen))
+	return !s.shown.Less(seen) && (s.needsNoCopy(seen) || s.past.has(seen))
 }
 
 // unknown takes in that a gateway has seen what is not known here: an owner before showed it without a copy. Others may
@@ -87,21 +88,21 @@ func (s *State) vouches(seen Stamp) bool {
 func (s *State) unknown(seen Stamp) {
 	above := seen
 	switch {
-	case seen.isPoint(): // nothing was heard there
-	case seen.less(s.last):
-		above = seen.next()
+	case seen.IsPoint(): // nothing was heard there
+	case seen.Less(s.last):
+		above = seen.Next()
 	default:
-		above = pointAt(seen.ms())
+		above = serial.Point(seen.UnixMs())
 	}
-	if !seen.isPoint() {
+	if !seen.IsPoint() {
 		s.stream().distrustBefore(seen)
 	}
 	if s.guessed {
 		s.guessed, s.shown = false, above
 	}
-	s.last, s.since = maxStamp(s.last, above), maxStamp(s.since, above)
+	s.last, s.since = serial.Max(s.last, above), serial.Max(s.since, above)
 	if !s.past.pending() { // what is not shown yet is to follow on what is
-		s.shown = maxStamp(s.shown, above)
+		s.shown = serial.Max(s.shown, above)
 	}
 	for i := range s.held.len() {
 		s.held.at(i).lost = true

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // replica is the content of a copy of a partition's history. Package replication tracks which term it belongs to and whether it is complete.
@@ -39,7 +40,7 @@ func newReplica(since, floor Stamp) *replica {
 // age is how long ago an old publish was made. The clocks of nodes differ, and a message must not be dropped early: it is the shorter
 // of what this node's clock says and what the sender's does, which is in the serials it has given.
 func (r *replica) age(d *frame.Delivery, stamp Stamp, unixMs int64) time.Duration {
-	return time.Duration(max(min(unixMs-d.TimeMs, r.floor.ms()-stamp.ms()), 0)) * time.Millisecond
+	return time.Duration(max(min(unixMs-d.TimeMs, r.floor.UnixMs()-stamp.UnixMs()), 0)) * time.Millisecond
 }
 
 // add takes publishes in. Those that are there already stay as they are.
@@ -50,19 +51,19 @@ func (r *replica) add(m *frame.CopyPart, of Settings, now time.Duration, unixMs 
 		c = &copied{retention: of.Retention, known: of.idRetention()}
 		r.channels[key] = c
 	}
-	c.since = maxStamp(c.since, parseSerial(m.Since))
+	c.since = serial.Max(c.since, serial.Parse(m.Since))
 	for _, d := range m.Deliveries {
 		if d.Serial == "" {
 			c.present.fold(d.Presence) // the set, of which later ones tell the changes
 			continue
 		}
-		stamp := parseSerial(d.Serial)
+		stamp := serial.Parse(d.Serial)
 		if isRetained(d) {
 			c.restore(streamRecord{withRetained(d, 0), stamp}, d.Mark.Retained)
-			r.floor = maxStamp(r.floor, stamp)
+			r.floor = serial.Max(r.floor, stamp)
 			continue
 		}
-		if n := len(c.entries); n > 0 && !c.entries[n-1].stamp.less(stamp) {
+		if n := len(c.entries); n > 0 && !c.entries[n-1].stamp.Less(stamp) {
 			continue
 		}
 		c.present.fold(d.Presence)
@@ -70,9 +71,9 @@ func (r *replica) add(m *frame.CopyPart, of Settings, now time.Duration, unixMs 
 		if m.Old {
 			age = min(r.age(d, stamp, unixMs), of.idRetention())
 		}
-		c.since = maxStamp(c.since, c.history.add(stamp, now-age, complete(d)))
+		c.since = serial.Max(c.since, c.history.add(stamp, now-age, complete(d)))
 		c.shown = len(c.entries)
-		r.floor = maxStamp(r.floor, stamp)
+		r.floor = serial.Max(r.floor, stamp)
 	}
 	c.outlive(now, unixMs)
 	r.charge(m.App, c, c.footprint())
@@ -90,7 +91,7 @@ func (r *replica) sweep(now time.Duration, unixMs int64, forget func(replicaKey,
 	for key, c := range r.channels {
 		c.outlive(now, unixMs)
 		// A loss that is older than the retention says no more than the expiry does.
-		if c.history.empty() && c.since.ms() <= max(unixMs-2*c.known.Milliseconds(), 0) && c.present.len() == 0 {
+		if c.history.empty() && c.since.UnixMs() <= max(unixMs-2*c.known.Milliseconds(), 0) && c.present.len() == 0 {
 			forget(key, c)
 			r.remove(key, c)
 		} else {
@@ -106,7 +107,7 @@ func (r *replica) remove(key replicaKey, c *copied) {
 
 // adopt gives a channel the past that another owner has left.
 func (s *State) adopt(c *copied) {
-	s.since = maxStamp(s.since, c.since)
+	s.since = serial.Max(s.since, c.since)
 	switch {
 	case c.present.len() == 0:
 	case c.outdated:
@@ -120,8 +121,8 @@ func (s *State) adopt(c *copied) {
 		s.past = &c.history
 		s.past.relink()
 		s.guessed, s.shown = false, c.entries[n-1].stamp
-		s.last = maxStamp(s.last, s.shown)
-		s.expired = parseSerial(c.entries[0].delivery().Prev) // whoever has seen that one misses none before these
+		s.last = serial.Max(s.last, s.shown)
+		s.expired = serial.Parse(c.entries[0].delivery().Prev) // whoever has seen that one misses none before these
 	} else if c.old != nil || c.stream != nil {
 		s.past = &c.history
 	}

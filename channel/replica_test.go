@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // TestReplicaKeepsMessagesWhateverItsClock: the clocks of an owner and its replica differ, and no message is dropped before its retention is
@@ -14,9 +15,9 @@ func TestReplicaKeepsMessagesWhateverItsClock(t *testing.T) {
 	const retention, now = 2 * time.Minute, time.Hour
 	const sent = 1_700_000_000_000 // on the owner's clock
 	for _, ahead := range []time.Duration{-10 * time.Minute, -30 * time.Second, 0, 30 * time.Second, 10 * time.Minute} {
-		r := newReplica(Stamp{}, StampOf(sent, 0))
+		r := newReplica(Stamp{}, serial.At(sent, 0))
 		add := func(id string, old bool, ms int64) {
-			d := &frame.Delivery{ID: id, Serial: StampOf(ms, 0).serial("x"), TimeMs: ms, Messages: []frame.Message{{}}}
+			d := &frame.Delivery{ID: id, Serial: serial.At(ms, 0).Format("x"), TimeMs: ms, Messages: []frame.Message{{}}}
 			part := &frame.CopyPart{App: "app", Name: "room", Old: old, Deliveries: []*frame.Delivery{d}}
 			r.add(part, Settings{Retention: retention}, now, sent+ahead.Milliseconds())
 		}

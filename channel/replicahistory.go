@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 // replicaHistory implements replication.History. It connects a replica to the host's clock, settings and message store.
@@ -14,11 +15,11 @@ type replicaHistory struct {
 }
 
 func (h *replicaHistory) Bounds() (since, floor replication.Offset) {
-	return h.since.position(), h.floor.position()
+	return h.since.Position(), h.floor.Position()
 }
 
 func (h *replicaHistory) Raise(since, floor replication.Offset) {
-	h.since, h.floor = maxStamp(h.since, parseSerial(since)), maxStamp(h.floor, parseSerial(floor))
+	h.since, h.floor = serial.Max(h.since, serial.Parse(since)), serial.Max(h.floor, serial.Parse(floor))
 }
 
 func (h *replicaHistory) Append(m *frame.CopyPart) { h.append(m, h.host.cfg.Settings(m.App, m.Name)) }
@@ -63,7 +64,7 @@ func (h *replicaHistory) Sync(done func()) {
 }
 
 func (h *replicaHistory) Truncate(m *frame.CopyCut) {
-	c, after := h.channels[replicaKey{m.App, m.Name}], parseSerial(m.Serial)
+	c, after := h.channels[replicaKey{m.App, m.Name}], serial.Parse(m.Serial)
 	if c == nil {
 		return // it has expired
 	}
@@ -81,8 +82,8 @@ func (h *replicaHistory) Truncate(m *frame.CopyCut) {
 func (h *replicaHistory) truncateOnDisk(app, name string, c *copied, after Stamp) {
 	now, recent := h.host.moment(), c.retention/2
 	var list []Stored
-	for i := len(c.entries) - 1; i >= 0 && after.less(c.entries[i].stamp); i-- {
-		if e := &c.entries[i]; now.Since-e.at > recent || now.UnixMs-e.stamp.ms() > recent.Milliseconds() {
+	for i := len(c.entries) - 1; i >= 0 && after.Less(c.entries[i].stamp); i-- {
+		if e := &c.entries[i]; now.Since-e.at > recent || now.UnixMs-e.stamp.UnixMs() > recent.Milliseconds() {
 			break
 		}
 		removal := h.host.stored(c.entries[i].delivery())
@@ -96,7 +97,7 @@ func (h *replicaHistory) truncateOnDisk(app, name string, c *copied, after Stamp
 
 func (h *replicaHistory) SetCursor(app, name string, cursor replication.Offset) {
 	if c := h.channels[replicaKey{app, name}]; c != nil { // otherwise nothing is left that could be delivered again
-		c.told = maxStamp(c.told, parseSerial(cursor))
+		c.told = serial.Max(c.told, serial.Parse(cursor))
 	}
 }
 
@@ -127,7 +128,7 @@ func (h *replicaHistory) Clear() {
 // Expire saves the rule cursor of each persisted channel that leaves memory.
 func (h *replicaHistory) Expire() {
 	h.sweep(h.host.elapsed(), h.host.cfg.Clock.Now().UnixMilli(), func(key replicaKey, c *copied) {
-		if !c.stored || c.told == (Stamp{}) {
+		if !c.stored || c.told.IsZero() {
 			return
 		}
 		if settings := h.host.cfg.Settings(key.app, key.name); h.host.keepsOnDisk(&settings) {
@@ -149,10 +150,10 @@ func (c *copied) Members(yield func(*frame.Delivery)) { c.present.deliveries(yie
 
 // Publishes implements replication.Channel.
 func (c *copied) Publishes(after replication.Offset, yield func(*frame.Delivery)) {
-	for d := range c.retained(parseSerial(after)) {
+	for d := range c.retained(serial.Parse(after)) {
 		yield(d)
 	}
-	for _, e := range c.entries[len(c.entries)-countBehind(c.entries, parseSerial(after)):] {
+	for _, e := range c.entries[len(c.entries)-countBehind(c.entries, serial.Parse(after)):] {
 		yield(e.delivery())
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 // replicationHost adapts a partition to replication.Host.
@@ -31,10 +32,10 @@ func (r replicationHost) Peers() iter.Seq[frame.GatewayID] {
 	}
 }
 
-func (r replicationHost) Floor() replication.Offset { return r.p.host.now().position() }
+func (r replicationHost) Floor() replication.Offset { return r.p.host.now().Position() }
 
 func (r replicationHost) NewHistory(since, floor replication.Offset) replication.History {
-	return &replicaHistory{replica: r.p.host.accounting.track(r.p, newReplica(parseSerial(since), parseSerial(floor))), host: r.p.host}
+	return &replicaHistory{replica: r.p.host.accounting.track(r.p, newReplica(serial.Parse(since), serial.Parse(floor))), host: r.p.host}
 }
 
 // MarkInSync notes that the disk has everything since the replica began, and that the owner has what is older.
@@ -62,8 +63,8 @@ func (r replicationHost) Previous(part uint32, f func(*replication.Partition)) {
 
 // offsetOf is a stamp as package replication sees it.
 func offsetOf(p Stamp) replication.Offset {
-	if p == (Stamp{}) {
+	if p.IsZero() {
 		return ""
 	}
-	return p.position()
+	return p.Position()
 }

@@ -15,6 +15,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output of the scripts, and the digests")
@@ -284,7 +285,7 @@ func (in *interpreter) takeOver(a arguments) {
 	}
 	var timers *frame.Remains
 	var inherited *copied
-	since := StampOf(in.now.UnixMs, 0)
+	since := serial.At(in.now.UnixMs, 0)
 	if a.has("planned") {
 		timers, inherited, since = in.state.Remain(in.now), (&activation{state: in.state}).detach(), Stamp{}
 	} else if in.replica != nil {
@@ -293,7 +294,7 @@ func (in *interpreter) takeOver(a arguments) {
 	in.owners++
 	in.proposals, in.replica, in.now.Copies, in.now.Age = nil, nil, nil, 0
 	in.profile = &Profile{Settings: in.profile.Settings, Series: fmt.Sprint("s", in.owners)}
-	in.state = NewState("app", "room", in.profile, StampOf(in.now.UnixMs, 0))
+	in.state = NewState("app", "room", in.profile, serial.At(in.now.UnixMs, 0))
 	in.state.Remember(since, in.now.UnixMs)
 	in.state.Restore(in.now, in.logged[event.Occupied][""])
 	if in.logged[event.Opened][""] {
@@ -366,7 +367,7 @@ func (in *interpreter) perform(e Effect) string {
 	case e.Copy != 0:
 		d := e.Message.(*frame.Delivery)
 		if d.Serial != "" {
-			in.sent = parseSerial(d.Serial)
+			in.sent = serial.Parse(d.Serial)
 		}
 		in.replica.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Old, Deliveries: []*frame.Delivery{d}}, in.profile.Settings, in.now.Since, in.now.UnixMs)
 		return fmt.Sprintf("replicate %s backlog=%v", d.Serial, e.Old)

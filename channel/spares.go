@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 const (
@@ -20,12 +21,12 @@ func (r *replica) spares(record *replication.Record, owner string, now Stamp) []
 	if others := slices.DeleteFunc(record.Nodes(), func(node string) bool { return node == owner }); len(others) > 0 {
 		return others
 	}
-	left := parseSerial(record.FormerUntil)
-	if left.less(r.since) || now.ms()-left.ms() > spareWindow.Milliseconds() {
+	left := serial.Parse(record.FormerUntil)
+	if left.Less(r.since) || now.UnixMs()-left.UnixMs() > spareWindow.Milliseconds() {
 		return nil
 	}
 	for _, c := range r.channels {
-		if evicted := r.since.less(c.since); c.stored && evicted && c.since.ms() > left.ms()-pendingMax.Milliseconds() {
+		if evicted := r.since.Less(c.since); c.stored && evicted && c.since.UnixMs() > left.UnixMs()-pendingMax.Milliseconds() {
 			return nil
 		}
 	}

@@ -6,14 +6,15 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 func TestSparesMustReachIntoTheBacklog(t *testing.T) {
-	second := func(n int64) Stamp { return StampOf(n*1000, 0) }
+	second := func(n int64) Stamp { return serial.At(n*1000, 0) }
 	member := func(node string) replication.Replica {
 		return replication.Replica{GatewayID: frame.GatewayID{Node: node}}
 	}
-	alone := replication.Record{InSync: []replication.Replica{member("a")}, Former: []string{"b"}, FormerUntil: second(100).position()}
+	alone := replication.Record{InSync: []replication.Replica{member("a")}, Former: []string{"b"}, FormerUntil: second(100).Position()}
 	for name, c := range map[string]struct {
 		record              replication.Record
 		since, evicted, now int64

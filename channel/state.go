@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // Settings is what may differ from channel to channel.
@@ -222,7 +223,7 @@ func NewState(app, name string, profile *Profile, floor Stamp) State {
 // Remember says what is known of the channel's past although nothing of it is kept here: all publishes behind since
 // were kept by this owner or those before it, and those that were are gone when they are older than the retention.
 func (s *State) Remember(since Stamp, unixMs int64) {
-	s.since, s.expired = since, StampOf(max(unixMs-s.profile.Retention.Milliseconds(), 0), 0)
+	s.since, s.expired = since, serial.At(max(unixMs-s.profile.Retention.Milliseconds(), 0), 0)
 }
 
 // Restore is for the first moments of an owner: nothing is said before InOpened, since a sum over some of the gateways
@@ -536,7 +537,7 @@ func (s *State) confirm(now Moment, effects []Effect) []Effect {
 	if s.owed == 0 || s.isHeld() && s.phase != occupied {
 		return effects
 	}
-	serial, view := s.point(now).serial(s.profile.Series), s.viewStream(now)
+	serial, view := s.point(now).Format(s.profile.Series), s.viewStream(now)
 	for i := s.held.len() - 1; i >= 0; i-- {
 		v := s.held.at(i)
 		if !v.confirm {
@@ -569,13 +570,13 @@ func (s *State) confirm(now Moment, effects []Effect) []Effect {
 func (s *State) point(now Moment) Stamp {
 	if s.guessed {
 		// Above the points that owners before gave, which are in no copy.
-		s.shown = pointAt(max(s.last.ms(), now.UnixMs))
+		s.shown = serial.Point(max(s.last.UnixMs(), now.UnixMs))
 		s.last = s.shown
 	}
-	if s.last == (Stamp{}) {
-		s.last = StampOf(now.UnixMs, 0)
+	if s.last.IsZero() {
+		s.last = serial.At(now.UnixMs, 0)
 	}
-	if s.shown == (Stamp{}) {
+	if s.shown.IsZero() {
 		s.shown = s.last
 	}
 	s.guessed = false
@@ -680,10 +681,10 @@ func (s *State) published(p *frame.Publish) bool {
 // listens, and who asked for it is answered. from is 0 when nobody did.
 func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway, req uint64, effects []Effect) []Effect {
 	prev := s.prev(now)
-	s.last = s.last.after(now.UnixMs)
-	d.App, d.Name, d.Serial, d.Prev, d.TimeMs = s.app, s.name, s.last.serial(s.profile.Series), prev, now.UnixMs
+	s.last = s.last.Advance(now.UnixMs)
+	d.App, d.Name, d.Serial, d.Prev, d.TimeMs = s.app, s.name, s.last.Format(s.profile.Series), prev, now.UnixMs
 	if d.Presence != nil {
-		nameEvents(d, s.last.ms())
+		nameEvents(d, s.last.UnixMs())
 		effects = s.recordMembers(now, d.Presence, effects)
 		announceAbsent(d.Presence)
 	}
@@ -731,10 +732,10 @@ func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway
 func (s *State) prev(now Moment) string {
 	if s.past != nil && len(s.past.entries) > 0 {
 		if e := &s.past.entries[len(s.past.entries)-1]; e.stamp == s.last {
-			return SerialPosition(e.delivery().Serial)
+			return frame.SerialPosition(e.delivery().Serial)
 		}
 	}
-	return s.point(now).position()
+	return s.point(now).Position()
 }
 
 // keep adds a publish to the history, unless none is kept.
@@ -746,7 +747,7 @@ func (s *State) keep(now Moment, d *frame.Delivery) bool {
 	if s.past == nil {
 		s.past = &history{first: 1}
 	}
-	s.since = maxStamp(s.since, s.past.add(s.last, now.Since, d))
+	s.since = serial.Max(s.since, s.past.add(s.last, now.Since, d))
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 	"innkeeper/cluster/ring"
 )
 
@@ -50,8 +51,8 @@ func (c *storeClaim) holders(p *partition) (list []Holders, own bool, since Stam
 			nodes = append(nodes, r.Node)
 		}
 		has := cfg.Archive.Since(l.began, part)
-		own = own && has != (Stamp{}) && slices.Contains(nodes, cfg.Self.Node)
-		since = maxStamp(since, has)
+		own = own && !has.IsZero() && slices.Contains(nodes, cfg.Self.Node)
+		since = serial.Max(since, has)
 		h := l.holders(part, slices.DeleteFunc(nodes, func(node string) bool { return node == cfg.Self.Node }))
 		h.First, h.Last = max(h.First, ring.First(p.id, len(p.of.parts))), min(h.Last, ring.Last(p.id, len(p.of.parts)))
 		list = append(list, h)
@@ -63,7 +64,7 @@ func (c *storeClaim) holders(p *partition) (list []Holders, own bool, since Stam
 	former := p.of.former.Load()
 	if former == nil || cfg.Records == nil {
 		since = cfg.Archive.Since(p.of.began, p.id)
-		return nil, since != (Stamp{}), since
+		return nil, !since.IsZero(), since
 	}
 	for part, last := ring.Overlap(p.id, len(p.of.parts), len(former.parts)); part <= last; part++ {
 		if record, _ := cfg.Records.Record(former.began, part); len(record.InSync) > 0 {

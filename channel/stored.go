@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // Persist says what a channel keeps on disk: publishes up to an age, and no more than so many of them or so many bytes. A bound of 0
@@ -88,17 +89,6 @@ type Stored struct {
 	Sent bool    // no publish: rules have sent all messages up to At to their targets
 }
 
-// compareStored compares places in a channel.
-func compareStored(s Stored, at Stamp) int {
-	switch {
-	case s.At.less(at):
-		return -1
-	case at.less(s.At):
-		return 1
-	}
-	return 0
-}
-
 // StoredRange is a part of a channel's publishes. The zero StoredRange is all of them.
 type StoredRange struct {
 	After     Stamp // without this one and those before it
@@ -110,10 +100,10 @@ type StoredRange struct {
 
 // storedOf is a publish as it goes to an Archive. The channel is said by its place there.
 func storedOf(d *frame.Delivery) Stored {
-	out := Stored{At: parseSerial(d.Serial)}
+	out := Stored{At: serial.Parse(d.Serial)}
 	if frame.Edits(d.Messages) {
 		for i := range d.Messages {
-			if of := publishOf(d.Messages[i].Edit.Serial); of != (Stamp{}) && !slices.Contains(out.Of, of) {
+			if of := serial.PublishOf(d.Messages[i].Edit.Serial); !of.IsZero() && !slices.Contains(out.Of, of) {
 				out.Of = append(out.Of, of)
 			}
 		}
@@ -197,13 +187,13 @@ func (r *reader) page(window []Stamp, cut bool) (*page, error) {
 // arrange puts the publishes of the page in order.
 func (r *reader) arrange() {
 	r.past = historyOf(slices.SortedFunc(maps.Values(r.all), func(a, b *frame.Delivery) int {
-		return cmp.Compare(SerialPosition(a.Serial), SerialPosition(b.Serial))
+		return cmp.Compare(frame.SerialPosition(a.Serial), frame.SerialPosition(b.Serial))
 	}), 0)
 }
 
 // find reads one publish, unless it is there already. It is false when there is none.
 func (r *reader) find(at Stamp) bool {
-	if at == (Stamp{}) || r.upTo != (Stamp{}) && r.upTo.less(at) {
+	if at.IsZero() || !r.upTo.IsZero() && r.upTo.Less(at) {
 		return false
 	}
 	if r.all[at] == nil {
@@ -232,7 +222,7 @@ func (r *reader) messages(of []Stamp) {
 // changes applies what has changed the publishes from one stamp to another, those that are in the page.
 func (r *reader) changes(from, to Stamp) {
 	err := r.archive.Changes(r.channel, from, to, func(of, at Stamp, data []byte) bool {
-		if r.past.at(of) == nil || r.upTo != (Stamp{}) && r.upTo.less(at) {
+		if r.past.at(of) == nil || !r.upTo.IsZero() && r.upTo.Less(at) {
 			return true
 		}
 		d := r.decode(data)
@@ -274,7 +264,7 @@ func (r *reader) applyVersion(to *record, d *frame.Delivery) (more bool) {
 	before := &to.versions[last].message
 	switch q := r.lookup; {
 	case q == nil:
-		if r.keeps(parseSerial(before.Edit.Version)) {
+		if r.keeps(serial.Parse(before.Edit.Version)) {
 			return true
 		}
 	case q.What == frame.LookupVersions:
@@ -290,7 +280,7 @@ func (r *reader) applyVersion(to *record, d *frame.Delivery) (more bool) {
 
 // keeps says whether the version that a publish made stays when there are later ones.
 func (r *reader) keeps(at Stamp) bool {
-	return r.past.at(at) != nil || r.from != (Stamp{}) && !at.less(r.from)
+	return r.past.at(at) != nil || !r.from.IsZero() && !at.Less(r.from)
 }
 
 func (r *reader) applyNote(to *record, d *frame.Delivery, i int) (more bool) {
@@ -316,22 +306,22 @@ const clockSlack = time.Minute
 func readHistory(archive Archive, c frame.Position, asked *reading) (*page, error) {
 	q, upTo := asked.history, asked.upTo
 	r := newReader(archive, c, upTo)
-	span := StoredRange{After: parseSerial(q.After), Until: upTo, Backwards: q.Backwards}
+	span := StoredRange{After: serial.Parse(q.After), Until: upTo, Backwards: q.Backwards}
 	if q.StartMs > 0 { // a serial is no older than its publish
-		span.After = maxStamp(span.After, pointAt(q.StartMs-1))
+		span.After = serial.Max(span.After, serial.Point(q.StartMs-1))
 	}
 	until := func(p Stamp) {
-		if span.Until == (Stamp{}) || p.less(span.Until) {
+		if span.Until.IsZero() || p.Less(span.Until) {
 			span.Until = p
 		}
 	}
 	if q.Until != "" {
-		until(parseSerial(q.Until))
+		until(serial.Parse(q.Until))
 	}
 	if q.EndMs > 0 {
-		until(pointAt(q.EndMs + clockSlack.Milliseconds()))
+		until(serial.Point(q.EndMs + clockSlack.Milliseconds()))
 	}
-	if span.Until == (Stamp{}) && (q.Until != "" || q.EndMs > 0) {
+	if span.Until.IsZero() && (q.Until != "" || q.EndMs > 0) {
 		return r.page(nil, false) // until before everything
 	}
 	limit := limitOf(q.Limit)
@@ -363,7 +353,7 @@ func readHistory(archive Archive, c frame.Position, asked *reading) (*page, erro
 	r.err = cmp.Or(r.err, err)
 	if q.After != "" {
 		all := !cut && q.Until == "" && q.StartMs == 0 && q.EndMs == 0
-		r.gap = r.lacksBehind(parseSerial(q.After), asked, found, all)
+		r.gap = r.lacksBehind(serial.Parse(q.After), asked, found, all)
 	}
 	if r.err != nil || len(window) == 0 {
 		return r.page(window, cut)
@@ -392,12 +382,12 @@ func readHistory(archive Archive, c frame.Position, asked *reading) (*page, erro
 // lacksBehind says whether publishes that followed on a stamp may have been removed since they were too old or too many. found is how much
 // is on disk behind the stamp, if that was all.
 func (r *reader) lacksBehind(after Stamp, asked *reading, found Persist, all bool) bool {
-	if last := r.archive.Trimmed(r.channel); last != (Stamp{}) {
-		return after.less(last)
+	if last := r.archive.Trimmed(r.channel); !last.IsZero() {
+		return after.Less(last)
 	}
 	keep := &asked.keep
 	tooMany := keep.Count > 0 && (!all || found.Count >= keep.Count) || keep.Bytes > 0 && (!all || found.Bytes >= keep.Bytes/2)
-	if !tooMany && !after.less(asked.oldest) {
+	if !tooMany && !after.Less(asked.oldest) {
 		return false
 	}
 	// The oldest go first. So nothing is missing if one is left up to the stamp, or if the next one followed on it.
@@ -406,7 +396,7 @@ func (r *reader) lacksBehind(after Stamp, asked *reading, found Persist, all boo
 	if err == nil && !joins {
 		err = r.archive.Read(r.channel, StoredRange{After: after}, func(_ Stamp, data []byte) bool {
 			d := r.decode(data)
-			joins = d != nil && !after.less(parseSerial(d.Prev))
+			joins = d != nil && !after.Less(serial.Parse(d.Prev))
 			return false
 		})
 	}
@@ -430,7 +420,7 @@ func targets(messages []frame.Message) (list []Stamp) {
 		if e.Action == frame.MessageUpdate || e.Action == frame.MessageDelete {
 			continue
 		}
-		if of := publishOf(e.Serial); !slices.Contains(list, of) {
+		if of := serial.PublishOf(e.Serial); !slices.Contains(list, of) {
 			list = append(list, of)
 		}
 	}
@@ -443,8 +433,8 @@ func readMessages(archive Archive, c frame.Position, serials []string, from, upT
 	r := newReader(archive, c, upTo)
 	r.from = from
 	var of []Stamp
-	for _, serial := range serials {
-		if at := publishOf(serial); !slices.Contains(of, at) {
+	for _, message := range serials {
+		if at := serial.PublishOf(message); !slices.Contains(of, at) {
 			of = append(of, at)
 		}
 	}
@@ -456,14 +446,8 @@ func readMessages(archive Archive, c frame.Position, serials []string, from, upT
 func readLookup(archive Archive, c frame.Position, q *frame.Lookup, upTo Stamp) (*page, error) {
 	r := newReader(archive, c, upTo)
 	r.lookup = q
-	r.messages([]Stamp{publishOf(q.Serial)})
+	r.messages([]Stamp{serial.PublishOf(q.Serial)})
 	return r.page(nil, false)
-}
-
-// publishOf is the place of the publish that a message came with, by the message's serial.
-func publishOf(serial string) Stamp {
-	text, _, _ := cutLast(serial, ':')
-	return parseSerial(text)
 }
 
 // readRecent reads the publishes of a channel behind an instant, the oldest first.
@@ -471,7 +455,7 @@ func readRecent(archive Archive, c frame.Position, unixMs int64) ([]*frame.Deliv
 	r := newReader(archive, c, Stamp{})
 	var list []*frame.Delivery
 	bytes := 0
-	err := archive.Read(c, StoredRange{After: pointAt(unixMs), Backwards: true}, func(_ Stamp, data []byte) bool {
+	err := archive.Read(c, StoredRange{After: serial.Point(unixMs), Backwards: true}, func(_ Stamp, data []byte) bool {
 		if bytes += len(data); len(list) > 0 && (bytes > historyBytes || len(list) == historyIDs) {
 			return false
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // lasting are settings of a channel that is kept on disk for three days.
@@ -143,7 +144,7 @@ func TestHistoryOutlivesMemoryAndNode(t *testing.T) {
 	})
 }
 
-func newerSerial(a, b string) bool { return parseSerial(b).less(parseSerial(a)) }
+func newerSerial(a, b string) bool { return serial.Parse(b).Less(serial.Parse(a)) }
 
 func TestOldMessagesChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -210,15 +211,15 @@ func TestOldMessagesChange(t *testing.T) {
 // TestPagesHoldWhatMessagesHaveBecome: a page has no more of a message than is asked for, however often that was changed.
 func TestPagesHoldWhatMessagesHaveBecome(t *testing.T) {
 	const appends, notes = 10_000, 500
-	disk, at, upTo := NewMemoryArchive(0), positionOf("app", "room"), StampOf(1_800_000_000_000, 0)
+	disk, at, upTo := NewMemoryArchive(0), positionOf("app", "room"), serial.At(1_800_000_000_000, 0)
 	var list []Stored
-	add := func(id string, messages ...frame.Message) (serial string) {
-		serial = StampOf(1_700_000_000_000+int64(len(list)), 0).serial("x")
+	add := func(id string, messages ...frame.Message) (given string) {
+		given = serial.At(1_700_000_000_000+int64(len(list)), 0).Format("x")
 		if e := messages[0].Edit; e != nil {
-			e.Version = serial + ":000"
+			e.Version = given + ":000"
 		}
-		list = append(list, storedOf(&frame.Delivery{ID: id, Serial: serial, Messages: messages}))
-		return serial
+		list = append(list, storedOf(&frame.Delivery{ID: id, Serial: given, Messages: messages}))
+		return given
 	}
 	first := add("created", text("x", nil), text("another", nil))
 	created := first + ":000"
@@ -699,22 +700,22 @@ func TestDiskGetsWhatItLacks(t *testing.T) {
 	st.now.Copies = newRoutes(nil, false).stored
 	var all []*frame.Delivery
 	for n := range uint16(6) {
-		all = append(all, &frame.Delivery{Serial: StampOf(st.now.UnixMs-1000, n).serial("x"), TimeMs: st.now.UnixMs - 1000})
+		all = append(all, &frame.Delivery{Serial: serial.At(st.now.UnixMs-1000, n).Format("x"), TimeMs: st.now.UnixMs - 1000})
 	}
 	st.s.adopt(&copied{history: *historyOf(all[1:5], st.now.Since)})
 	// The first one's id was used again when it was known no more: both were acknowledged.
 	early := st.now.UnixMs - lasting.Retention.Milliseconds() - 1001
-	again := &frame.Delivery{ID: "again", Messages: make([]frame.Message, 1), Serial: StampOf(early, 0).serial("x"), TimeMs: early}
+	again := &frame.Delivery{ID: "again", Messages: make([]frame.Message, 1), Serial: serial.At(early, 0).Format("x"), TimeMs: early}
 	all[5].ID, all[5].Messages = again.ID, again.Messages
 	// The last one came to no replica before this node started again. Its client may retry it, as it did with another one.
 	all[4].ID, all[4].Messages = "retried", make([]frame.Message, 1)
 	once := *all[4]
-	once.Serial = StampOf(st.now.UnixMs-1000, 100).serial("x")
+	once.Serial = serial.At(st.now.UnixMs-1000, 100).Format("x")
 	first := once
-	first.Serial = StampOf(st.now.UnixMs-2000, 0).serial("x")
+	first.Serial = serial.At(st.now.UnixMs-2000, 0).Format("x")
 	all[0].ID, all[0].ConnID, all[0].Messages = "me:1", "me", make([]frame.Message, 1)
 	other := *all[0] // has an id that is no other connection's to use
-	other.Serial, other.ConnID = StampOf(st.now.UnixMs-2000, 1).serial("x"), "you"
+	other.Serial, other.ConnID = serial.At(st.now.UnixMs-2000, 1).Format("x"), "you"
 	effects := st.s.recollect(st.now, []*frame.Delivery{again, &first, &other, all[0], all[1], all[3], all[5], &once}, nil)
 	want := []Effect{{Copy: 1, Old: true, Message: all[2]}, {Copy: 1, Old: true, Message: all[4]}, {Copy: 1, Gone: true, Message: &once}, {Copy: 1, Gone: true, Message: &first}}
 	if !slices.Equal(effects, want) {
@@ -735,8 +736,8 @@ func TestOldMessagesStayWhenACopyIsCut(t *testing.T) {
 		now, c := h.moment(), &copied{retention: lasting.Retention, stored: true}
 		var list []Stored
 		for _, age := range []time.Duration{100 * time.Second, time.Second} {
-			at := StampOf(now.UnixMs-age.Milliseconds(), 0)
-			d := &frame.Delivery{Serial: at.serial("x")}
+			at := serial.At(now.UnixMs-age.Milliseconds(), 0)
+			d := &frame.Delivery{Serial: at.Format("x")}
 			c.history.add(at, now.Since-age, d)
 			list = append(list, storedOf(d))
 		}

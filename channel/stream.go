@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 const (
@@ -47,7 +48,7 @@ type streamRecord struct {
 
 // firstAfter returns the index of the first record after a stamp.
 func firstAfter(list []streamRecord, p Stamp) int {
-	return sort.Search(len(list), func(i int) bool { return p.less(list[i].stamp) })
+	return sort.Search(len(list), func(i int) bool { return p.Less(list[i].stamp) })
 }
 
 // unnumbered reports whether a delivery has messages that bypassed the stream, because it was disabled or the owner was of an earlier
@@ -76,7 +77,7 @@ func (h *history) observe(r streamRecord) {
 		h.stream = &stream{}
 	}
 	st := h.stream
-	if !st.observed.less(r.stamp) {
+	if !st.observed.Less(r.stamp) {
 		return
 	}
 	st.observed = r.stamp
@@ -94,10 +95,10 @@ func (h *history) restore(r streamRecord, parts frame.Retained) {
 		h.stream = &stream{}
 	}
 	st := h.stream
-	if !st.observed.less(r.stamp) {
+	if !st.observed.Less(r.stamp) {
 		return
 	}
-	st.observed, h.last = r.stamp, maxStamp(h.last, r.stamp)
+	st.observed, h.last = r.stamp, serial.Max(h.last, r.stamp)
 	if parts&frame.RetainedKey != 0 {
 		st.addKey(r)
 	}
@@ -155,7 +156,7 @@ func (st *stream) left(entries []entry) {
 	if st == nil || st.tip.d == nil {
 		return
 	}
-	for i := len(entries) - 1; i >= 0 && st.base.stamp.less(entries[i].stamp); i-- {
+	for i := len(entries) - 1; i >= 0 && st.base.stamp.Less(entries[i].stamp); i-- {
 		if e := &entries[i]; e.kept.Epoch == st.tip.d.Epoch {
 			st.base = streamRecord{e.delivery(), e.stamp}
 		}
@@ -165,15 +166,15 @@ func (st *stream) left(entries []entry) {
 // truncateStream undoes the deliveries after a stamp, which have been removed from the entries.
 func (h *history) truncateStream(after Stamp) {
 	st := h.stream
-	if st == nil || !after.less(st.observed) {
+	if st == nil || !after.Less(st.observed) {
 		return
 	}
-	if after.less(st.base.stamp) {
+	if after.Less(st.base.stamp) {
 		h.stream = nil // the state before base is not known any more
 		return
 	}
 	st.observed = after
-	for n := len(st.keys); n > 0 && after.less(st.keys[n-1].stamp); n-- {
+	for n := len(st.keys); n > 0 && after.Less(st.keys[n-1].stamp); n-- {
 		st.removeKey(&st.keys[n-1])
 		st.keys = st.keys[:n-1]
 	}
@@ -189,7 +190,7 @@ func (h *history) truncateStream(after Stamp) {
 // lastState returns the latest record of the tip's epoch among base and the first n entries, or the zero record.
 func (h *history) lastState(n int) streamRecord {
 	st := h.stream
-	for i := n - 1; i >= 0 && st.base.stamp.less(h.entries[i].stamp); i-- {
+	for i := n - 1; i >= 0 && st.base.stamp.Less(h.entries[i].stamp); i-- {
 		if e := &h.entries[i]; hasState(e.kept) && e.kept.Epoch == st.tip.d.Epoch {
 			return streamRecord{e.delivery(), e.stamp}
 		}
@@ -217,10 +218,10 @@ func (h *history) expireStream(unixMs int64) {
 	if len(st.keys) == 0 {
 		st.keys, st.byKey = nil, nil
 	}
-	if len(h.entries) == 0 || st.tip.stamp.less(h.entries[0].stamp) {
+	if len(h.entries) == 0 || st.tip.stamp.Less(h.entries[0].stamp) {
 		st.base = st.tip // also if the entries were rebuilt from disk without it
 	}
-	for len(st.log) > 0 && !st.base.stamp.less(st.log[0].stamp) {
+	for len(st.log) > 0 && !st.base.stamp.Less(st.log[0].stamp) {
 		if st.log[0].top > st.base.d.Mark.Floor && unixMs < st.tip.d.Mark.ExpiresMs && st.bytes <= max(streamBytes, streamLarge*st.largest) {
 			break
 		}
@@ -287,13 +288,13 @@ func (h *history) retained(after Stamp) iter.Seq[*frame.Delivery] {
 			for _, l := range lists {
 				switch i := firstAfter(l.records, after); {
 				case i == len(l.records):
-				case parts == 0 || l.records[i].stamp.less(next.stamp):
+				case parts == 0 || l.records[i].stamp.Less(next.stamp):
 					next, parts = l.records[i], l.part
 				case l.records[i].stamp == next.stamp:
 					parts |= l.part
 				}
 			}
-			if parts == 0 || len(h.entries) > 0 && !next.stamp.less(h.entries[0].stamp) {
+			if parts == 0 || len(h.entries) > 0 && !next.stamp.Less(h.entries[0].stamp) {
 				return
 			}
 			if parts&frame.RetainedMessages == 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // storedStream is the end of a channel's stream as read from disk.
@@ -33,7 +34,7 @@ var errCoverageChanged = errors.New("a node with stored messages came or went du
 func readStream(archive Archive, c frame.Position, completeSince func() Stamp, of *Settings, unixMs int64) (*storedStream, error) {
 	r, stored, bytes := newReader(archive, c, Stamp{}), &storedStream{}, 0
 	before := completeSince()
-	span := StoredRange{After: pointAt(unixMs - of.epochLifetime().Milliseconds()), Backwards: true, Complete: true}
+	span := StoredRange{After: serial.Point(unixMs - of.epochLifetime().Milliseconds()), Backwards: true, Complete: true}
 	retries := map[retry]bool{}
 	err := archive.Read(c, span, func(at Stamp, data []byte) bool {
 		if frame.IsPresence(data) || frame.IsChange(data) {
@@ -67,9 +68,9 @@ func readStream(archive Archive, c frame.Position, completeSince func() Stamp, o
 	switch since := completeSince(); {
 	case (before == Stamp{}) != (since == Stamp{}):
 		err = cmp.Or(err, errCoverageChanged)
-	case len(stored.records) > 0 && since != (Stamp{}):
+	case len(stored.records) > 0 && !since.IsZero():
 		tip := stored.records[0]
-		stored.complete = tip.d.Mark.Durable && !tip.stamp.less(since)
+		stored.complete = tip.d.Mark.Durable && !tip.stamp.Less(since)
 	}
 	slices.Reverse(stored.records)
 	return stored, cmp.Or(r.err, err)
@@ -92,7 +93,7 @@ func (s *State) mergeStream(inherited *stream, stored *storedStream) {
 	default:
 		h.stream = nil
 		for _, r := range stored.records {
-			if len(h.entries) == 0 || r.stamp.less(h.entries[0].stamp) {
+			if len(h.entries) == 0 || r.stamp.Less(h.entries[0].stamp) {
 				h.restore(r, frame.RetainedMessages|frame.RetainedKey)
 			}
 		}

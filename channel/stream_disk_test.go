@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // During a move, the old owner can store a publish that the new owner never receives. Both then have a record with the same offset.
@@ -32,7 +33,7 @@ func TestRetriedPublishIsNoOffsetConflict(t *testing.T) {
 				disk.Write(room, Persist{Age: time.Hour}, []Stored{storedOf(d)}, nil)
 			}
 			time.Sleep(time.Second)
-			stored, err := readStream(disk, room, func() Stamp { return pointAt(now - 1) }, &Settings{}, now)
+			stored, err := readStream(disk, room, func() Stamp { return serial.Point(now - 1) }, &Settings{}, now)
 			top := tc.offsets[len(tc.offsets)-1]
 			if err != nil || stored.conflict != tc.conflict || !tc.conflict && len(stored.records) != int(top) {
 				t.Errorf("%s at %v: %d records, conflict %v, error %v", tc.ids, tc.offsets, len(stored.records), stored.conflict, err)

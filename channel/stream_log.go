@@ -43,7 +43,7 @@ func (r *logRecord) delivery() *frame.Delivery {
 
 // logAfter returns the index of the first record after a stamp.
 func logAfter(log []logRecord, p Stamp) int {
-	return sort.Search(len(log), func(i int) bool { return p.less(log[i].stamp) })
+	return sort.Search(len(log), func(i int) bool { return p.Less(log[i].stamp) })
 }
 
 // share replaces a delivery in the log with the entry that has just packed it. st may be nil.

@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // The owner's side of a stream: it assigns offsets and epochs, and answers queries.
@@ -38,7 +39,7 @@ func (st *stream) trusted() bool { return st != nil && st.tip.d != nil && !st.su
 
 // distrustBefore ends the epoch if its tip precedes a stamp up to which deliveries may have been lost. st may be nil.
 func (st *stream) distrustBefore(lost Stamp) {
-	if st != nil && st.tip.d != nil && st.tip.stamp.less(lost) {
+	if st != nil && st.tip.d != nil && st.tip.stamp.Less(lost) {
 		st.suspect = true
 	}
 }
@@ -116,15 +117,15 @@ func published(req uint64, d *frame.Delivery) *frame.Published {
 }
 
 // publishedAt is the answer to a retry of a publish that has left the entries.
-func (s *State) publishedAt(req uint64, serial string) *frame.Published {
+func (s *State) publishedAt(req uint64, text string) *frame.Published {
 	if st := s.stream(); st != nil {
-		if i := logAfter(st.log, parseSerial(serial)); i > 0 {
-			if d := st.log[i-1].delivery(); d.Serial == serial {
+		if i := logAfter(st.log, serial.Parse(text)); i > 0 {
+			if d := st.log[i-1].delivery(); d.Serial == text {
 				return published(req, d)
 			}
 		}
 	}
-	return &frame.Published{Req: req, Serial: serial}
+	return &frame.Published{Req: req, Serial: text}
 }
 
 // superseded returns the answer to a publish that repeats an idempotency key or has a stale version, and nil for any other.
@@ -149,7 +150,7 @@ func (s *State) superseded(now Moment, p *frame.Publish) (reply *frame.Published
 // answerWhenShown holds an answer back until the replicas have the delivery that it names.
 func (s *State) answerWhenShown(to Gateway, reply *frame.Published, effects []Effect) []Effect {
 	h := s.past
-	if e := h.at(parseSerial(reply.Serial)); e != nil && h.number(e) >= h.first+uint64(h.shown) {
+	if e := h.at(serial.Parse(reply.Serial)); e != nil && h.number(e) >= h.first+uint64(h.shown) {
 		h.await(wait{number: h.number(e), from: to, reply: reply})
 		return effects
 	}
@@ -217,7 +218,7 @@ func (s *State) viewStream(now Moment) (v streamView) {
 	}
 	h, st := s.past, s.past.stream
 	shown := st.tip
-	if h.pending() && !shown.stamp.less(h.entries[h.shown].stamp) {
+	if h.pending() && !shown.stamp.Less(h.entries[h.shown].stamp) {
 		shown = h.lastState(h.shown)
 	}
 	if v.epoch = st.tip.d.Epoch; shown.d != nil {
@@ -258,7 +259,7 @@ func (s *State) queryStream(now Moment, from Gateway, q *frame.History, effects 
 	s.expireHistory(now)
 	effects = s.useStream(now, effects)
 	r := s.viewStream(now).query(q.ByOffset)
-	r.Req, r.Serial = q.Req, s.shown.serial(s.profile.Series)
+	r.Req, r.Serial = q.Req, s.shown.Format(s.profile.Series)
 	return append(effects, Effect{To: from, Message: r})
 }
 
@@ -305,7 +306,7 @@ func (v streamView) query(q *frame.OffsetQuery) *frame.HistoryResult {
 // beforeEntries returns the messages that only the stream still has, for queries by serial.
 func (s *State) beforeEntries(now Moment) (list []entry) {
 	for _, r := range s.viewStream(now).log {
-		if oldest := s.past.oldest(); oldest != (Stamp{}) && !r.stamp.less(oldest) {
+		if oldest := s.past.oldest(); !oldest.IsZero() && !r.stamp.Less(oldest) {
 			break
 		}
 		list = append(list, r.entry())

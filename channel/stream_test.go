@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 func newStreamStand(t *testing.T, stream Stream) *stand {
@@ -50,13 +51,13 @@ func (st *stand) pass(d time.Duration) {
 
 // handOver replaces the state with one that has received it as a new replica does.
 func (st *stand) handOver() {
-	now, r := st.now, newReplica(Stamp{}, StampOf(st.now.UnixMs, 0))
+	now, r := st.now, newReplica(Stamp{}, serial.At(st.now.UnixMs, 0))
 	now.Copies = &Copies{To: []CopyTo{{Stream: 9}}}
 	for upTo := (Stamp{}); !st.s.joined(9); {
 		part := &frame.CopyPart{App: "app", Name: "room", Old: true}
 		for _, e := range st.s.Step(now, Input{Kind: InCopyAll, Stream: 9, Copied: upTo}, nil) {
 			d := e.Message.(*frame.Delivery)
-			part.Deliveries, upTo = append(part.Deliveries, d), parseSerial(d.Serial)
+			part.Deliveries, upTo = append(part.Deliveries, d), serial.Parse(d.Serial)
 		}
 		m, err := frame.DecodeToHost(frame.AppendToHost(nil, part))
 		if err != nil {
@@ -64,7 +65,7 @@ func (st *stand) handOver() {
 		}
 		r.add(m.(*frame.CopyPart), st.s.profile.Settings, now.Since, now.UnixMs)
 	}
-	st.s = NewState("app", "room", st.s.profile, maxStamp(r.floor, st.s.last))
+	st.s = NewState("app", "room", st.s.profile, serial.Max(r.floor, st.s.last))
 	st.s.adopt(r.channels[replicaKey{"app", "room"}])
 }
 
@@ -205,7 +206,7 @@ func TestUnreplicatedOffsetsAreInvisibleAndCanBeTruncated(t *testing.T) {
 	if r := st.byOffset(frame.OffsetQuery{Limit: -1}); r.Offset != 1 || !slices.Equal(offsetsOf(r, false), []string{"1=a"}) {
 		t.Fatalf("the stream is %v up to %d", offsetsOf(r, false), r.Offset)
 	}
-	st.s.past.cut(parseSerial(first.Serial))
+	st.s.past.cut(serial.Parse(first.Serial))
 	st.now.Copies, st.s.past.waits = nil, nil
 	if got := st.put(frame.Publish{IdempotencyKey: "k", Version: 4}, "c"); got.Dropped || got.Offset != 2 || got.Epoch != first.Epoch {
 		t.Errorf("after the truncation, a publish is answered with %+v", got)

@@ -3,11 +3,11 @@ package channel
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"innkeeper/channel/annotations"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // A message may still grow when its publish has left the channel's memory, because of its age or for want of room. An update and a deletion
@@ -42,20 +42,20 @@ func (h *history) keepWhole(e *entry, is *frame.Message) {
 // infer makes a survivor of what the entry of a change says of its message, if it has all of it.
 func (h *history) infer(e *entry, number uint64) {
 	m := e.named(0)
-	if m.Edit.Action != frame.MessageAppend && publishOf(m.Edit.Serial).less(h.entries[0].stamp) { // else it was deleted for good
+	if m.Edit.Action != frame.MessageAppend && serial.PublishOf(m.Edit.Serial).Less(h.entries[0].stamp) { // else it was deleted for good
 		h.survive(m.Edit.Serial, &record{versions: []version{{number, m}}, whole: number}, e.delivery())
 	}
 }
 
 // survive adds a survivor. by is a publish of its channel.
-func (h *history) survive(serial string, r *record, by *frame.Delivery) {
+func (h *history) survive(message string, r *record, by *frame.Delivery) {
 	if h.survivors == nil {
 		h.survivors = make(map[string]*entry)
 	}
-	text, _, _ := cutLast(serial, ':')
-	h.survivors[plainSerial(serial)] = &entry{
+	text, _, _ := serial.SplitMessage(message)
+	h.survivors[plainSerial(message)] = &entry{
 		kept:  &frame.Delivery{App: by.App, Name: by.Name, Serial: text, TimeMs: r.versions[0].message.Edit.CreatedMs},
-		stamp: parseSerial(text),
+		stamp: serial.Parse(text),
 		extra: &extra{records: []*record{r}},
 	}
 }
@@ -69,27 +69,26 @@ func (h *history) survivor(serial string) *entry {
 }
 
 // plainSerial is the serial of a message as owners write it: clients may name it with fewer zeros.
-func plainSerial(serial string) string {
-	text, number, _ := cutLast(serial, ':')
-	i, err := strconv.ParseUint(number, 10, 16)
-	if err != nil {
-		return serial
+func plainSerial(message string) string {
+	publish, index, ok := serial.SplitMessage(message)
+	if !ok {
+		return message
 	}
-	return messageSerial(text, int(i))
+	return serial.OfMessage(publish, index)
 }
 
 // outlive lets the messages that an entry made or changed survive, if they can. It is about to go, with all below a number.
 func (h *history) outlive(e *entry, below uint64) {
 	switch {
 	case e.edits():
-		serial := e.delivery().Messages[0].Edit.Serial
-		if s := h.survivor(serial); s != nil && !h.shorten(s.extra.records[0], below) {
-			delete(h.survivors, plainSerial(serial))
+		message := e.delivery().Messages[0].Edit.Serial
+		if s := h.survivor(message); s != nil && !h.shorten(s.extra.records[0], below) {
+			delete(h.survivors, plainSerial(message))
 		}
 	case e.extra != nil:
 		for i, r := range e.extra.records {
 			if r != nil && h.shorten(r, below) {
-				h.survive(messageSerial(e.delivery().Serial, i), r, e.delivery())
+				h.survive(serial.OfMessage(e.delivery().Serial, i), r, e.delivery())
 			}
 		}
 	}
@@ -130,7 +129,7 @@ func (h *history) surviving() (list []entry) {
 		}
 		if n := len(list); n == 0 || list[n-1].stamp != e.stamp {
 			d := *e.delivery()
-			d.Prev = e.stamp.before().position()
+			d.Prev = e.stamp.Prev().Position()
 			list = append(list, entry{kept: &d, stamp: e.stamp, extra: &extra{}})
 		}
 		of := &list[len(list)-1]

@@ -3,6 +3,7 @@ package channel
 import (
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // Taps are what the settings of a channel want told to a Tap.
@@ -115,8 +116,8 @@ func (a *activation) news() (n News) {
 	}
 	inherited := t.inherited
 	t.inherited = false
-	if t.what&TapHistory != 0 && s.past != nil && s.past.shown > 0 && t.shown.less(s.shown) {
-		if t.shown = s.shown; t.told.less(s.shown) {
+	if t.what&TapHistory != 0 && s.past != nil && s.past.shown > 0 && t.shown.Less(s.shown) {
+		if t.shown = s.shown; t.told.Less(s.shown) {
 			n.What |= TapHistory
 			n.Owed = inherited
 		}
@@ -140,13 +141,13 @@ func (a *activation) say(n News) {
 	began := ""
 	if n.What&TapHistory != 0 && p.host.keepsOnDisk(&a.state.profile.Settings) { // only this goroutine writes the profile
 		p.mu.Lock()
-		began = StampOf(p.since.UnixMilli(), 0).position()
+		began = serial.At(p.since.UnixMilli(), 0).Position()
 		p.mu.Unlock()
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if told := a.tap.told; told != (Stamp{}) {
-		n.Told = told.position()
+	if told := a.tap.told; !told.IsZero() {
+		n.Told = told.Position()
 	} else if h := a.state.past; h != nil && len(h.entries) > 0 {
 		n.Prev, n.Began = h.entries[0].delivery().Prev, began
 	}
@@ -155,10 +156,10 @@ func (a *activation) say(n News) {
 
 // Told says that everything of a channel up to a serial has been told, for whoever owns the channel next. It never blocks;
 // under another epoch it does nothing.
-func (h *Host) Told(part uint32, epoch uint64, app, name, serial string) {
+func (h *Host) Told(part uint32, epoch uint64, app, name, text string) {
 	h.tapOf(part, epoch, app, name, func(p *partition, a *activation) (then func()) {
-		a.tap.told = maxStamp(a.tap.told, parseSerial(serial))
-		return func() { p.tenure.routes.Load().sendCursor(app, name, serial) }
+		a.tap.told = serial.Max(a.tap.told, serial.Parse(text))
+		return func() { p.tenure.routes.Load().sendCursor(app, name, text) }
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 // fakeTap keeps what it is told.
@@ -80,7 +81,7 @@ func TestTapHearsOfPublishesAndCounts(t *testing.T) {
 			t.Fatalf("a question is no news: %+v", n)
 		}
 		h.publish(boot1, "room", 3)
-		if n := tap.take(); len(n) != 1 || n[0].What != TapHistory || n[0].Told != SerialPosition(serial) {
+		if n := tap.take(); len(n) != 1 || n[0].What != TapHistory || n[0].Told != frame.SerialPosition(serial) {
 			t.Fatalf("got %+v", n)
 		}
 		before := h.epoch
@@ -126,8 +127,8 @@ func TestNewsAreBehindWhatWasTold(t *testing.T) {
 		serial := h.in.take(boot1)[0].(*frame.Published).Serial
 		gateways.tell = func() { h.Told(0, h.epoch, "app", "room", serial) }
 		h.publish(boot1, "room", 2)
-		if n := tap.take(); len(n) != 1 || n[0].Told != SerialPosition(serial) {
-			t.Errorf("got %+v, want news behind %s", n, SerialPosition(serial))
+		if n := tap.take(); len(n) != 1 || n[0].Told != frame.SerialPosition(serial) {
+			t.Errorf("got %+v, want news behind %s", n, frame.SerialPosition(serial))
 		}
 	})
 }
@@ -162,7 +163,7 @@ func TestNewOwnerTellsOn(t *testing.T) {
 		taps["n0"].take()
 		w.move(1)
 		n := taps["n1"].take()
-		if len(n) != 1 || n[0].Told != SerialPosition(serial) || n[0].What != TapHistory || n[0].Epoch != w.epoch {
+		if len(n) != 1 || n[0].Told != frame.SerialPosition(serial) || n[0].What != TapHistory || n[0].Epoch != w.epoch {
 			t.Fatalf("got %+v, want what is behind %s", n, serial)
 		}
 	})
@@ -277,7 +278,7 @@ func TestTapOfAChannelInUse(t *testing.T) {
 			if what == 0 && len(n) == 0 {
 				return
 			}
-			if len(n) != 1 || n[0].What != what || what&TapHistory != 0 && n[0].Told != SerialPosition(told) {
+			if len(n) != 1 || n[0].What != what || what&TapHistory != 0 && n[0].Told != frame.SerialPosition(told) {
 				t.Fatalf("got %+v, want news of %d behind %q", n, what, told)
 			}
 		}
@@ -302,7 +303,7 @@ func TestTapOfAChannelInUse(t *testing.T) {
 		w.publish(0, "room", "d")
 		expect(TapHistory, last)
 		w.move(1)
-		if n := taps["n1"].take(); len(n) != 1 || n[0].Told != SerialPosition(last) {
+		if n := taps["n1"].take(); len(n) != 1 || n[0].Told != frame.SerialPosition(last) {
 			t.Fatalf("the next owner says %+v, want what is behind %s", n, last)
 		}
 	})
@@ -314,7 +315,7 @@ func TestNewsOfAChannelThatWasForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, persists := range []bool{false, true} {
 			tap, disk := &fakeTap{}, NewMemoryArchive(0)
-			begun := StampOf(time.Now().UnixMilli(), 0).position()
+			begun := serial.At(time.Now().UnixMilli(), 0).Position()
 			h := newHouse(t, func(c *HostConfig) {
 				c.Tap, c.Archive = tap, disk
 				c.Settings = func(string, string) Settings {
@@ -338,10 +339,10 @@ func TestNewsOfAChannelThatWasForgotten(t *testing.T) {
 			if persists {
 				began = begun
 			}
-			if n := news[0]; n.Told != "" || n.Prev == "" || n.Prev >= SerialPosition(first) || n.Began != began {
+			if n := news[0]; n.Told != "" || n.Prev == "" || n.Prev >= frame.SerialPosition(first) || n.Began != began {
 				t.Errorf("persists %v: the news of %s are %+v", persists, first, n)
 			}
-			if n := news[1]; n.Told != "" || n.Prev <= SerialPosition(first) || n.Prev >= SerialPosition(second) || n.Began != began {
+			if n := news[1]; n.Told != "" || n.Prev <= frame.SerialPosition(first) || n.Prev >= frame.SerialPosition(second) || n.Began != began {
 				t.Errorf("persists %v: the news of %s are %+v", persists, second, n)
 			}
 			h.Close()

@@ -6,12 +6,13 @@ import (
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 // replicationTerm adapts a tenure to replication.Term. partition.mu is held in all methods.
 type replicationTerm struct{ *tenure }
 
-func (t replicationTerm) Since() replication.Offset { return t.since.position() }
+func (t replicationTerm) Since() replication.Offset { return t.since.Position() }
 
 // Adopt removes the messages that were deleted while the history was on its way to this node.
 func (t replicationTerm) Adopt(history replication.History, outdated bool) {
@@ -50,9 +51,9 @@ func (t replicationTerm) Quiesce(f func()) {
 	f()
 }
 
-func (t replicationTerm) Confirm(stream uint64, app, name, serial string) {
+func (t replicationTerm) Confirm(stream uint64, app, name, text string) {
 	if a := t.partition.channels.find(positionOf(app, name)); a != nil {
-		a.Offer(Input{Kind: InCopied, Stream: stream, Copied: parseSerial(serial)}, actor.NoLimit)
+		a.Offer(Input{Kind: InCopied, Stream: stream, Copied: serial.Parse(text)}, actor.NoLimit)
 	}
 }
 
@@ -87,7 +88,7 @@ func (t replicationTerm) Detach() replication.History {
 	host := t.partition.host
 	r := newReplica(t.since, host.now())
 	t.eachLocked(func(a *activation) {
-		r.floor = maxStamp(r.floor, a.state.last)
+		r.floor = serial.Max(r.floor, a.state.last)
 		if c := a.detach(); c != nil {
 			r.channels[replicaKey{a.state.app, a.state.name}] = c
 			r.stores = r.stores || c.stored
@@ -179,7 +180,7 @@ func (a *activation) pending() bool {
 
 // RequestBacklog implements replication.LiveChannel.
 func (a *activation) RequestBacklog(stream uint64, after replication.Offset) bool {
-	return a.Offer(Input{Kind: InCopyAll, Stream: stream, Copied: parseSerial(after)}, actor.NoLimit) == actor.Accepted
+	return a.Offer(Input{Kind: InCopyAll, Stream: stream, Copied: serial.Parse(after)}, actor.NoLimit) == actor.Accepted
 }
 
 // backlogSent reports to a stream what the channel has sent in answer to RequestBacklog.

@@ -3,11 +3,11 @@ package channel
 import (
 	"sort"
 	"strconv"
-	"strings"
 	"time"
 
 	"innkeeper/channel/annotations"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // A change of a message is a publish of its own in the channel's history, so it is kept, copied and told to clients that
@@ -45,7 +45,7 @@ func (h *history) at(p Stamp) *entry {
 	if h == nil {
 		return nil
 	}
-	i := sort.Search(len(h.entries), func(i int) bool { return !h.entries[i].stamp.less(p) })
+	i := sort.Search(len(h.entries), func(i int) bool { return !h.entries[i].stamp.Less(p) })
 	if i == len(h.entries) || h.entries[i].stamp != p {
 		return nil
 	}
@@ -53,37 +53,18 @@ func (h *history) at(p Stamp) *entry {
 }
 
 // created finds a message by its serial. It is nil when the serial is not that of a message that was created and is kept.
-func (h *history) created(serial string) (e *entry, index int) {
-	text, number, ok := cutLast(serial, ':')
+func (h *history) created(message string) (e *entry, index int) {
+	publish, index, ok := serial.SplitMessage(message)
 	if !ok {
 		return nil, 0
 	}
-	e = h.at(parseSerial(text))
-	i, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || e == nil {
+	if e = h.at(serial.Parse(publish)); e == nil {
 		return nil, 0
 	}
-	if d := e.delivery(); d.Serial != text || int(i) >= len(d.Messages) || d.Messages[i].Edit != nil {
+	if d := e.delivery(); d.Serial != publish || index >= len(d.Messages) || d.Messages[index].Edit != nil {
 		return nil, 0
 	}
-	return e, int(i)
-}
-
-func cutLast(s string, sep byte) (before, after string, found bool) {
-	if i := strings.LastIndexByte(s, sep); i >= 0 {
-		return s[:i], s[i+1:], true
-	}
-	return s, "", false
-}
-
-// messageSerial is the serial of a message of a publish: its index takes three digits at least.
-func messageSerial(serial string, i int) string {
-	var space [80]byte
-	b := append(append(space[:0], serial...), ':')
-	if i > countMax {
-		return string(strconv.AppendInt(b, int64(i), 10))
-	}
-	return string(appendPadded(b, int64(i), 3))
+	return e, index
 }
 
 // messageID is the id of a message of a publish that bears none itself.
@@ -100,8 +81,8 @@ func (e *entry) recordOf(index int, number uint64) *record {
 	r := e.extra.records[index]
 	if r == nil {
 		m, d := e.named(index), e.delivery()
-		serial := messageSerial(d.Serial, index)
-		m.Edit = &frame.Edit{Serial: serial, CreatedMs: d.TimeMs, Version: serial, VersionMs: d.TimeMs}
+		message := serial.OfMessage(d.Serial, index)
+		m.Edit = &frame.Edit{Serial: message, CreatedMs: d.TimeMs, Version: message, VersionMs: d.TimeMs}
 		r = &record{versions: []version{{number: number, message: m}}, whole: number}
 		e.extra.records[index] = r
 	}
@@ -127,8 +108,8 @@ func (r *record) last(below uint64) *version {
 
 // made is the message as the change with this version serial made it, nil when that is not known.
 func (r *record) made(version string) *frame.Message {
-	at := SerialPosition(version)
-	i := sort.Search(len(r.versions), func(i int) bool { return SerialPosition(r.versions[i].message.Edit.Version) >= at })
+	at := frame.SerialPosition(version)
+	i := sort.Search(len(r.versions), func(i int) bool { return frame.SerialPosition(r.versions[i].message.Edit.Version) >= at })
 	if i == len(r.versions) || r.versions[i].message.Edit.Version != version {
 		return nil
 	}
@@ -219,7 +200,7 @@ func (s *State) complete(d *frame.Delivery) {
 		m := &d.Messages[i]
 		e := *m.Edit
 		m.Edit = &e
-		e.Version, e.VersionMs = messageSerial(d.Serial, i), d.TimeMs
+		e.Version, e.VersionMs = serial.OfMessage(d.Serial, i), d.TimeMs
 		from, index := s.past.target(e.Serial)
 		e.CreatedMs = from.delivery().TimeMs
 		if e.Annotates() {
@@ -283,7 +264,7 @@ func (h *history) link(e *entry, number uint64) *record {
 
 // number is that of an entry, 0 for a message that is not among the entries.
 func (h *history) number(e *entry) uint64 {
-	i := sort.Search(len(h.entries), func(i int) bool { return !h.entries[i].stamp.less(e.stamp) })
+	i := sort.Search(len(h.entries), func(i int) bool { return !h.entries[i].stamp.Less(e.stamp) })
 	if i == len(h.entries) || h.entries[i].stamp != e.stamp {
 		return 0
 	}

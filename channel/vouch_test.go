@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // What a History names changes nothing, whatever it is: of two channels to which the same happens, of which one is asked
@@ -19,8 +20,8 @@ func TestSerialsOfClientsChangeNothing(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		asked, quiet := newStand(t, keeping), newStand(t, keeping)
 		both := []*stand{asked, quiet}
-		begin := StampOf(asked.now.UnixMs-rapid.Int64Range(0, 300_000).Draw(rt, "since"), 0)
-		floor := StampOf(asked.now.UnixMs-rapid.Int64Range(-5000, 300_000).Draw(rt, "floor"), 0)
+		begin := serial.At(asked.now.UnixMs-rapid.Int64Range(0, 300_000).Draw(rt, "since"), 0)
+		floor := serial.At(asked.now.UnixMs-rapid.Int64Range(-5000, 300_000).Draw(rt, "floor"), 0)
 		for _, st := range both {
 			st.s = NewState("app", "room", st.s.profile, floor)
 			st.s.Remember(begin, st.now.UnixMs)
@@ -94,42 +95,42 @@ func long(effects []Effect) string {
 
 // drawForged is a serial that a client may make up.
 func drawForged(rt *rapid.T, unixMs int64, told []string) string {
-	p := StampOf(unixMs, uint16(rapid.SampledFrom([]int{0, 1, 2, countMax - 1, countMax}).Draw(rt, "count")))
+	p := serial.At(unixMs, uint16(rapid.SampledFrom([]int{0, 1, 2, 999 - 1, 999}).Draw(rt, "count")))
 	switch rapid.IntRange(0, 4).Draw(rt, "kind") {
 	case 0:
-		p = StampOf(p.ms()+rapid.Int64Range(-200_000, 200_000).Draw(rt, "ms"), p.n())
+		p = serial.At(p.UnixMs()+rapid.Int64Range(-200_000, 200_000).Draw(rt, "ms"), counterOf(p))
 	case 1:
-		p = StampOf(rapid.SampledFrom([]int64{0, 1, msMax - 1, msMax, msMax + 1, 99_999_999_999_999, 98_000_000_000_000}).Draw(rt, "ms"), p.n())
+		p = serial.At(rapid.SampledFrom([]int64{0, 1, 99_000_000_000_000 - 1, 99_000_000_000_000, 99_000_000_000_000 + 1, 99_999_999_999_999, 98_000_000_000_000}).Draw(rt, "ms"), counterOf(p))
 	case 2: // right beside a true one
 		if len(told) > 0 {
-			p = parseSerial(rapid.SampledFrom(told).Draw(rt, "beside"))
-			if p = p.next(); p.n() > countMax {
-				p = StampOf(p.ms()+1, 0)
+			p = serial.Parse(rapid.SampledFrom(told).Draw(rt, "beside"))
+			if p = p.Next(); counterOf(p) > 999 {
+				p = serial.At(p.UnixMs()+1, 0)
 			}
 		}
 	case 3:
 		return rapid.SampledFrom([]string{"", "whatever", "-", "@", "01700000000000-0a0@x"}).Draw(rt, "text")
 	}
-	return p.serial("forged")
+	return p.Format("forged")
 }
 
 // checkAnswer asks, and judges whether the answer may call itself complete.
 func checkAnswer(rt *rapid.T, st *stand, q *frame.History, given []string) {
 	r := st.s.Step(st.now, Input{Kind: InHistory, From: gwC, History: q}, nil)[0].Message.(*frame.HistoryResult)
-	after := parseSerial(q.After)
+	after := serial.Parse(q.After)
 	if q.After == "" || q.Backwards || !r.Complete {
 		return
 	}
-	real := slices.ContainsFunc(given, func(s string) bool { return parseSerial(s) == after })
+	real := slices.ContainsFunc(given, func(s string) bool { return serial.Parse(s) == after })
 	switch {
-	case st.s.shown.less(after):
+	case st.s.shown.Less(after):
 		rt.Fatalf("complete behind %s, which is ahead of %s", q.After, r.Serial)
-	case !real && !after.isPoint() && after != st.s.since && after != st.s.expired:
+	case !real && !after.IsPoint() && after != st.s.since && after != st.s.expired:
 		rt.Fatalf("complete behind %s, which nobody was given", q.After)
 	}
 	want := 0
 	for _, s := range given {
-		want += map[bool]int{true: 1}[after.less(parseSerial(s))]
+		want += map[bool]int{true: 1}[after.Less(serial.Parse(s))]
 	}
 	if len(r.Deliveries) != want {
 		rt.Fatalf("complete behind %s with %d publishes, there were %d", q.After, len(r.Deliveries), want)
@@ -141,10 +142,10 @@ func checkAnswer(rt *rapid.T, st *stand, q *frame.History, given []string) {
 func TestPointsOfAnOwnerBeforeAreBelow(t *testing.T) {
 	st := newStand(t, keeping)
 	begun := st.now.UnixMs // of the copy, which knows of no serial that is greater
-	st.s = NewState("app", "room", st.s.profile, StampOf(begun, 0))
-	point := pointAt(begun + 20_000).serial("before")
+	st.s = NewState("app", "room", st.s.profile, serial.At(begun, 0))
+	point := serial.Point(begun + 20_000).Format("before")
 	st.after(30 * time.Second)
-	st.s.Remember(StampOf(begun-1000, 0), st.now.UnixMs)
+	st.s.Remember(serial.At(begun-1000, 0), st.now.UnixMs)
 	st.step(reg(gwA, 1, 1, 1, "c"), "occupy").step(committed, "confirm A v1 1/1")
 	if r := st.recall(frame.History{After: point}); !r.Complete {
 		t.Errorf("not complete behind %s, the channel is at %s", point, r.Serial)
@@ -157,18 +158,18 @@ func TestGatewaysSerialsAreBounded(t *testing.T) {
 		seen func(now int64) Stamp
 		lost bool
 	}{
-		"a clock a little ahead": {func(now int64) Stamp { return pointAt(now + 30_000) }, false},
-		"at the bound":           {func(now int64) Stamp { return pointAt(now + aheadMax.Milliseconds()) }, false},
-		"beyond it":              {func(now int64) Stamp { return pointAt(now + aheadMax.Milliseconds() + 1) }, true},
-		"a year ahead":           {func(now int64) Stamp { return pointAt(now + 365*86_400_000) }, true},
-		"all that can be read":   {func(int64) Stamp { return StampOf(msMax, countMax-1) }, true},
+		"a clock a little ahead": {func(now int64) Stamp { return serial.Point(now + 30_000) }, false},
+		"at the bound":           {func(now int64) Stamp { return serial.Point(now + aheadMax.Milliseconds()) }, false},
+		"beyond it":              {func(now int64) Stamp { return serial.Point(now + aheadMax.Milliseconds() + 1) }, true},
+		"a year ahead":           {func(now int64) Stamp { return serial.Point(now + 365*86_400_000) }, true},
+		"all that can be read":   {func(int64) Stamp { return serial.At(99_000_000_000_000, 999-1) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := newStand(t, keeping)
-			st.s.Remember(StampOf(1, 0), st.now.UnixMs)
+			st.s.Remember(serial.At(1, 0), st.now.UnixMs)
 			seen := c.seen(st.now.UnixMs)
 			in := reg(gwA, 1, 1, 1, "cf")
-			in.Register.Serial = seen.serial("y")
+			in.Register.Serial = seen.Format("y")
 			other := reg(gwB, 1, 1, 1, "cf")
 			st.step(in, "occupy").step(other)
 			for _, e := range st.s.Step(st.now, committed, nil) {
@@ -176,17 +177,17 @@ func TestGatewaysSerialsAreBounded(t *testing.T) {
 				if want := c.lost && e.To == gwA; r.Lost != want {
 					t.Errorf("gateway %d was told that it lost something: %v, want %v", e.To, r.Lost, want)
 				}
-				if at := parseSerial(r.Serial); c.lost == (at == seen) || at.ms() > st.now.UnixMs+aheadMax.Milliseconds() {
+				if at := serial.Parse(r.Serial); c.lost == (at == seen) || at.UnixMs() > st.now.UnixMs+aheadMax.Milliseconds() {
 					t.Errorf("it goes on from %s", r.Serial)
 				}
 			}
 			last := ""
 			for i := range 2000 {
-				serial := st.say(gwB, fmt.Sprint(i), "x")
-				if serial <= last || parseSerial(serial) == (Stamp{}) {
-					t.Fatalf("%s follows %s", serial, last)
+				given := st.say(gwB, fmt.Sprint(i), "x")
+				if given <= last || serial.Parse(given) == (Stamp{}) {
+					t.Fatalf("%s follows %s", given, last)
 				}
-				last = serial
+				last = given
 			}
 			if r := st.recall(frame.History{After: last}); !r.Complete {
 				t.Errorf("the channel does not know its own serial %s", last)
@@ -211,4 +212,9 @@ func TestMoreIsWhatWouldBeGiven(t *testing.T) {
 		}
 		st.after(70 * time.Second)
 	}
+}
+
+func counterOf(s Stamp) uint16 {
+	_, n := s.Parts()
+	return n
 }
