@@ -176,7 +176,7 @@ func (s *State) copyPresence(to CopySet, effects []Effect) []Effect {
 	if s.profile.Retention <= 0 {
 		return effects
 	}
-	s.present.deliveries(func(d *frame.Delivery) {
+	s.present.Deliveries(func(d *frame.Delivery) {
 		effects = append(effects, Effect{Copy: to, Old: true, Message: d})
 	})
 	return effects

@@ -48,15 +48,15 @@ func (s *State) footprint() footprint {
 	if !s.open && !s.waiting && s.asking == nil && s.present == nil {
 		idle = s.past.idle()
 	}
-	return newFootprint(channelCost+len(s.name)+s.past.size()+s.present.size(), idle)
+	return newFootprint(channelCost+len(s.name)+s.past.size()+s.present.Size(), idle)
 }
 
 func (c *copied) footprint() footprint {
 	idle := notIdle
-	if c.present.len() == 0 {
+	if c.present.Len() == 0 {
 		idle = c.history.idle()
 	}
-	return newFootprint(channelCost/2+c.history.size()+c.present.size(), idle)
+	return newFootprint(channelCost/2+c.history.size()+c.present.Size(), idle)
 }
 
 // size estimates the memory of a history. h may be nil.

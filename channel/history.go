@@ -448,3 +448,32 @@ func (s *State) release(effects []Effect) []Effect {
 	}
 	return effects
 }
+
+// hasChange reports whether a change is in the history. Gateways send unanswered changes again to a new owner.
+func (h *history) hasID(id string) bool {
+	if h == nil {
+		return false
+	}
+	e, _ := h.find(id)
+	return e != nil
+}
+
+// leftAfter says whether a member is known to have left at its client's own word, which it said after this. Others may have
+// taken it away for the client's being gone: that says nothing about what the client means.
+func (h *history) leftAfter(m *frame.Member) bool {
+	if h == nil {
+		return false
+	}
+	for i := len(h.entries) - 1; i >= 0; i-- {
+		for j := range h.entries[i].presence() {
+			e := &h.entries[i].presence()[j]
+			if e.Action != frame.Leave || e.ConnID != m.ConnID || e.ClientID != m.ClientID {
+				continue
+			}
+			if _, _, own := e.Said(); own && e.Newer(m) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -188,7 +188,7 @@ func (s *State) RestoreMembers(users []string) {
 // membersStale reports whether the tracker has to be rebuilt from the presence set.
 func (s *State) membersStale() bool {
 	if s.tracker == nil {
-		return s.profile.MemberEvents && s.present.len() > 0
+		return s.profile.MemberEvents && s.present.Len() > 0
 	}
 	return !s.tracker.synced || s.tracker.enabled != s.profile.MemberEvents
 }
@@ -214,7 +214,7 @@ func (s *State) syncMembers(now Moment, effects []Effect) []Effect {
 	for _, u := range t.users {
 		u.conns = 0
 	}
-	for _, m := range s.present.all() {
+	for _, m := range s.present.All() {
 		effects = s.countConnection(now, m, effects)
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.users)) {
@@ -244,7 +244,7 @@ func (s *State) countConnection(now Moment, m *frame.Member, effects []Effect) [
 
 // logUser proposes AddMember if the log does not have the user and the connection is live. u may be nil.
 func (s *State) logUser(now Moment, u *trackedUser, conn string, effects []Effect) []Effect {
-	if u == nil || u.logged || !s.present.live(conn) {
+	if u == nil || u.logged || !s.present.IsLive(conn) {
 		return effects
 	}
 	u.logged, u.outage = true, now.Outage.Number
@@ -271,7 +271,7 @@ func (s *State) logClaimed(now Moment, effects []Effect) []Effect {
 		return effects
 	}
 	for _, conn := range slices.Sorted(maps.Keys(t.claimed)) {
-		for _, m := range s.present.membersOf(conn) {
+		for _, m := range s.present.MembersOf(conn) {
 			effects = s.logUser(now, t.users[m.ClientID], conn, effects)
 		}
 	}

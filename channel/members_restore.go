@@ -34,24 +34,3 @@ func (p *partition) restoreLogged(now Moment, channels []loggedChannel, restore 
 		restore(&a.state, c.users)
 	}
 }
-
-// withoutEarlierLosses drops the reports of connections that were lost before the takeover. It keeps those of connections that the same
-// gateway has reported as alive during the takeover, because their members would otherwise never leave.
-func withoutEarlierLosses(reports []holdReport) []holdReport {
-	type connection struct {
-		gateway Gateway
-		id      string
-	}
-	alive := map[connection]bool{}
-	kept := reports[:0]
-	for _, r := range reports {
-		c := connection{r.from, r.hold.ConnID}
-		if r.hold.State == frame.HoldHere {
-			alive[c] = true
-		}
-		if r.hold.State != frame.HoldLost || alive[c] {
-			kept = append(kept, r)
-		}
-	}
-	return kept
-}

@@ -73,6 +73,9 @@ func (m *memberStand) enable(on bool, want ...string) {
 	m.do(Input{Kind: InSettings, Profile: &profile}, want...)
 }
 
+// connectionGrace is how long the members of a lost connection remain.
+const connectionGrace = 15 * time.Second
+
 var memberCommitted = Input{Kind: InCommitted, Done: event.MemberAdded}
 
 func TestMemberEventsFollowTheFirstAndLastConnection(t *testing.T) {
@@ -120,7 +123,7 @@ func TestNewOwnerReconcilesMembers(t *testing.T) {
 	m.do(memberCommitted)
 	m.wait(5*time.Second, "-gone")
 	m.do(drop(gwA))
-	m.wait(remainDefault)
+	m.wait(connectionGrace)
 	m.after(5 * time.Second)
 	m.s.Step(m.now, Input{Kind: InTick}, nil)
 	if !m.s.tracker.idle() {
@@ -166,11 +169,11 @@ func TestMemberLostDuringATakeoverIsRemoved(t *testing.T) {
 	m.s.Restore(m.now, false)
 	m.s.RestoreMembers([]string{"ada"})
 	ada := frame.Member{ClientID: "ada", ConnID: "c1", ID: "c1:0:0"}
-	m.s.adopt(&copied{present: presence{members: []*frame.Member{&ada}}})
+	m.inheritMembers(ada)
 	m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", Whole: true, Members: []frame.Member{ada}}))
 	m.do(holds(gwA, 2, "", frame.Hold{ConnID: "c1", State: frame.HoldLost}))
 	m.do(Input{Kind: InOpened, Heir: true})
-	m.wait(remainDefault)
+	m.wait(connectionGrace)
 	m.present()
 	m.wait(5*time.Second, "-ada")
 }
@@ -196,11 +199,11 @@ func TestAttachWithAMemberIsConfirmedAfterTheCommit(t *testing.T) {
 func (m *memberStand) inherit(users ...string) {
 	m.s.profile.Retention = time.Minute
 	m.s.Restore(m.now, false)
-	c := &copied{}
+	var members []frame.Member
 	for _, user := range users {
-		c.present.put(frame.Member{ClientID: user, ConnID: user, ID: user + ":0:0"})
+		members = append(members, frame.Member{ClientID: user, ConnID: user, ID: user + ":0:0"})
 	}
-	m.s.adopt(c)
+	m.inheritMembers(members...)
 }
 
 // A replica can be older than the log, and a gateway can remember a connection that was resumed elsewhere and has left since.
@@ -211,7 +214,7 @@ func TestRemovedUsersAreNotAddedWithoutALiveConnection(t *testing.T) {
 			m.inherit("inherited")
 			m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", State: frame.HoldLost, Members: []frame.Member{{ClientID: "lost"}}}))
 			m.do(Input{Kind: InOpened, Heir: heir})
-			m.wait(remainDefault)
+			m.wait(connectionGrace)
 			m.wait(time.Minute)
 			if m.s.tracker != nil {
 				t.Errorf("users remain: %v", m.s.tracker.users)
@@ -231,7 +234,7 @@ func TestInheritedUsersAreAddedWhenTheyReturn(t *testing.T) {
 	m.do(memberCommitted, "ack 1")
 	m.do(m.change("new", frame.Enter, "reconnects"), "+reconnects")
 	m.do(memberCommitted, "ack 2")
-	m.wait(remainDefault) // the inherited connection of "reconnects" leaves
+	m.wait(connectionGrace) // the inherited connection of "reconnects" leaves
 	m.wait(time.Minute)
 	m.do(m.change("new", frame.Leave, "reconnects"), "ack 3")
 	m.wait(5*time.Second, "-reconnects")

@@ -65,8 +65,7 @@ func TestNextOwnerAcceptsNothingUndone(t *testing.T) {
 		st := newStand(t, settings)
 		here := frame.Hold{ConnID: "c1", RemainMs: 15000, Taken: 3, Whole: true, Members: []frame.Member{{Action: frame.Present, ClientID: "alice", ConnID: "c1", ID: "c1:2:0"}}}
 		if copied {
-			st.s.here().fold(told)
-			st.s.present.inherited()
+			st.inheritMembers(told...)
 			here.Taken, here.Whole, here.Members = 0, false, nil // the gateway died as well
 		}
 		st.s.Restore(st.now, true)
@@ -130,7 +129,7 @@ func TestSaidAgainIsTrue(t *testing.T) {
 				from := rapid.IntRange(0, len(said)-1).Draw(t, "from")
 				for i := range said[from:] {
 					w := &said[from+i]
-					before := s.present.String()
+					before := listMembers(s.present)
 					told, why := step(w.in)
 					if serial := w.in.Presence.MsgSerial; serial > latest {
 						if w.taken = why == frame.Accepted; w.taken { // it was never taken, and is looked at anew
@@ -138,7 +137,7 @@ func TestSaidAgainIsTrue(t *testing.T) {
 						}
 						continue
 					}
-					if len(told) > 0 || s.present.String() != before {
+					if len(told) > 0 || listMembers(s.present) != before {
 						t.Fatalf("%s, said again, did %v", w.in.Presence.ID, told)
 					}
 					if w.taken && why != frame.Accepted {
@@ -148,7 +147,7 @@ func TestSaidAgainIsTrue(t *testing.T) {
 						continue
 					}
 					for _, m := range w.in.Presence.Members {
-						_, there := s.present.find("c1", m.ClientID)
+						there := slices.ContainsFunc(s.present.MembersOf("c1"), func(o *frame.Member) bool { return o.ClientID == m.ClientID })
 						if there == (m.Action != frame.Leave) {
 							continue
 						}

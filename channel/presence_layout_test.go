@@ -40,7 +40,7 @@ func TestPreviousLayoutDoesNotRestoreMembers(t *testing.T) {
 		h.own(h.table.Began)
 		h.registerAll(h.epoch)
 		expect("after repartitioning", 1)
-		time.Sleep(remainDefault)
+		time.Sleep(connectionGrace)
 		expect("after the grace period", 0)
 
 		part, lost := h.part(room), h.epoch+1

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/presence"
 )
 
 // changes is a change of members of connection c1, which have no data.
@@ -32,7 +33,7 @@ func holds(from Gateway, version uint64, flags string, list ...frame.Hold) Input
 func (st *stand) present(want ...string) *stand {
 	st.t.Helper()
 	var got []string
-	for _, m := range st.s.present.all() {
+	for _, m := range st.s.present.All() {
 		got = append(got, m.ClientID)
 	}
 	if !slices.Equal(got, want) {
@@ -56,7 +57,10 @@ func presenceOf(effects []Effect) (list []frame.Member) {
 func TestLeavesAreNotOlderThanMembers(t *testing.T) {
 	settings := standSettings
 	settings.Retention = 2 * time.Minute
-	enters := newStand(t, settings).step(reg(gwA, 1, 1, 1, "c"), "occupy").step(committed, "confirm A v1 1/1")
+	attached := func() *stand {
+		return newStand(t, settings).step(reg(gwA, 1, 1, 1, "c"), "occupy").step(committed, "confirm A v1 1/1")
+	}
+	enters := attached()
 	told := presenceOf(enters.s.Step(enters.now, changes(gwA, 0, frame.Enter, "alice"), nil))
 	if len(told) != 1 {
 		t.Fatalf("told of %v", told)
@@ -71,8 +75,7 @@ func TestLeavesAreNotOlderThanMembers(t *testing.T) {
 		st := newStand(t, settings)
 		st.now = behind
 		if copied {
-			st.s.here().fold(told)
-			st.s.present.inherited()
+			st.inheritMembers(told...)
 		}
 		st.s.Restore(st.now, true)
 		in := holds(gwA, 1, "f", here)
@@ -83,14 +86,15 @@ func TestLeavesAreNotOlderThanMembers(t *testing.T) {
 		st.s.Step(st.now, opened, nil)
 		return st.present("alice")
 	}
-	for name, st := range map[string]*stand{"the clock is set back": enters, "with the copy": next(true), "without a copy": next(false)} {
+	for name, begin := range map[string]func() *stand{
+		"the clock is set back": func() *stand {
+			return attached().step(changes(gwA, 0, frame.Enter, "alice"), "deliver A", "published A")
+		},
+		"with the copy":  func() *stand { return next(true) },
+		"without a copy": func() *stand { return next(false) },
+	} {
 		for _, how := range []string{"over", "gone", "dead"} {
-			s := st.s // no step writes to what another one's members are
-			s.present = &presence{members: slices.Clone(st.s.present.members), holds: map[string]*hold{}, bytes: st.s.present.bytes}
-			for conn, h := range st.s.present.holds {
-				was := *h
-				s.present.holds[conn] = &was
-			}
+			s := &begin().s
 			now := behind
 			now.Since += 200 * time.Millisecond
 			now.UnixMs += 200
@@ -151,7 +155,7 @@ func TestMembersAreBoundedInBytes(t *testing.T) {
 		return in
 	}
 	fine, tooLarge := []string{"deliver A", "published A"}, fmt.Sprintf("refused A %d", frame.MembersTooLarge)
-	const most = membersBytes / 16
+	const most = 1 << 20 // the set may have 16 MiB
 	for i := range int64(15) {
 		st.step(enter(i, fmt.Sprint("m", i), most), fine...)
 	}
@@ -200,8 +204,8 @@ func TestNobodyComesBackWhoHasLeft(t *testing.T) {
 				effects = st.s.Step(st.after(time.Second).now, Input{Kind: InTick}, effects)
 			}
 			st.present(tc.want...)
-			if len(tc.want) == 0 && st.s.present != nil && len(st.s.present.holds) > 0 {
-				t.Errorf("holds are left: %v", st.s.present.holds)
+			if len(tc.want) == 0 && !st.s.present.Idle() {
+				t.Errorf("holds are left: %v", st.s.present)
 			}
 			answers := 0
 			for _, e := range effects {
@@ -224,4 +228,18 @@ func holdsOrNone(r *frame.Register) []frame.Hold {
 		return nil
 	}
 	return r.Holds
+}
+
+// inheritMembers gives the state a presence set from a replica.
+func (st *stand) inheritMembers(events ...frame.Member) {
+	var replica presence.Set
+	replica.Apply(events)
+	st.s.present = presence.Inherit(&replica, false)
+}
+
+func listMembers(set *presence.Set) (list string) {
+	for _, m := range set.All() {
+		list += fmt.Sprintf("%s@%s=%s ", m.ClientID, m.ConnID, m.Data)
+	}
+	return list
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/presence"
 	"innkeeper/channel/serial"
 )
 
@@ -26,7 +27,7 @@ type copied struct {
 	since     Stamp
 	retention time.Duration // as of Settings
 	known     time.Duration // likewise: of ids
-	present   presence      // its members alone
+	present   presence.Set  // its members alone
 	told      Stamp         // what was told to a Tap
 	outdated  bool          // as in replica
 	stored    bool          // this node's disk has all of it
@@ -54,7 +55,7 @@ func (r *replica) add(m *frame.CopyPart, of Settings, now time.Duration, unixMs 
 	c.since = serial.Max(c.since, serial.Parse(m.Since))
 	for _, d := range m.Deliveries {
 		if d.Serial == "" {
-			c.present.fold(d.Presence) // the set, of which later ones tell the changes
+			c.present.Apply(d.Presence) // the set, of which later ones tell the changes
 			continue
 		}
 		stamp := serial.Parse(d.Serial)
@@ -66,7 +67,7 @@ func (r *replica) add(m *frame.CopyPart, of Settings, now time.Duration, unixMs 
 		if n := len(c.entries); n > 0 && !c.entries[n-1].stamp.Less(stamp) {
 			continue
 		}
-		c.present.fold(d.Presence)
+		c.present.Apply(d.Presence)
 		age := time.Duration(0)
 		if m.Old {
 			age = min(r.age(d, stamp, unixMs), of.idRetention())
@@ -91,7 +92,7 @@ func (r *replica) sweep(now time.Duration, unixMs int64, forget func(replicaKey,
 	for key, c := range r.channels {
 		c.outlive(now, unixMs)
 		// A loss that is older than the retention says no more than the expiry does.
-		if c.history.empty() && c.since.UnixMs() <= max(unixMs-2*c.known.Milliseconds(), 0) && c.present.len() == 0 {
+		if c.history.empty() && c.since.UnixMs() <= max(unixMs-2*c.known.Milliseconds(), 0) && c.present.Len() == 0 {
 			forget(key, c)
 			r.remove(key, c)
 		} else {
@@ -108,14 +109,9 @@ func (r *replica) remove(key replicaKey, c *copied) {
 // adopt gives a channel the past that another owner has left.
 func (s *State) adopt(c *copied) {
 	s.since = serial.Max(s.since, c.since)
-	switch {
-	case c.present.len() == 0:
-	case c.outdated:
-		s.here().outdated = c.present.members
-	default:
-		s.present = &c.present
-		s.present.inherited()
-		s.setMembers(s.present.len())
+	if c.present.Len() > 0 {
+		s.present = presence.Inherit(&c.present, c.outdated)
+		s.setMembers(s.present.Len())
 	}
 	if n := len(c.entries); n > 0 {
 		s.past = &c.history

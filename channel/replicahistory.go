@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/presence"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 )
@@ -72,9 +73,9 @@ func (h *replicaHistory) Truncate(m *frame.CopyCut) {
 		h.truncateOnDisk(m.App, m.Name, c, after)
 	}
 	c.cut(after)
-	c.present = presence{}
+	c.present = presence.Set{}
 	for _, d := range m.Members {
-		c.present.fold(d.Presence)
+		c.present.Apply(d.Presence)
 	}
 }
 
@@ -143,10 +144,10 @@ func (c *copied) Offsets() (since, last, cursor replication.Offset) {
 }
 
 // Empty implements replication.Channel.
-func (c *copied) Empty() bool { return len(c.entries) == 0 && c.stream == nil && c.present.len() == 0 }
+func (c *copied) Empty() bool { return len(c.entries) == 0 && c.stream == nil && c.present.Len() == 0 }
 
 // Members implements replication.Channel.
-func (c *copied) Members(yield func(*frame.Delivery)) { c.present.deliveries(yield) }
+func (c *copied) Members(yield func(*frame.Delivery)) { c.present.Deliveries(yield) }
 
 // Publishes implements replication.Channel.
 func (c *copied) Publishes(after replication.Offset, yield func(*frame.Delivery)) {

@@ -81,7 +81,7 @@ func (s *State) trim() {
 	if s.held.len() == 0 && s.rollAt == 0 && s.sum == (frame.Counts{}) {
 		s.occupants = noOccupants
 	}
-	if s.tracker != nil && s.tracker.idle() && (!s.profile.MemberEvents || s.present.len() == 0) {
+	if s.tracker != nil && s.tracker.idle() && (!s.profile.MemberEvents || s.present.Len() == 0) {
 		s.tracker = nil
 	}
 	if s.tracker == nil && s.regions == nil && s.retryAt == 0 && s.asking == nil && len(s.parked) == 0 && len(s.unchecked) == 0 && s.rate == nil && s.toldCounts == nil && s.traffic.end == 0 {

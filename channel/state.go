@@ -5,6 +5,8 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
+	"innkeeper/channel/presence"
 	"innkeeper/channel/serial"
 )
 
@@ -56,6 +58,8 @@ type Moment struct {
 	Regions *GatewayRegions
 	Fences  Fences
 }
+
+func (m *Moment) time() input.Time { return input.Time{Since: m.Since, UnixMs: m.UnixMs} }
 
 // Outage is a time in which clients had nowhere to go, since no node could serve them. What was occupied before is not vacated until
 // they had time to return. The zero value is none.
@@ -198,13 +202,13 @@ type State struct {
 	vacateAt time.Duration // when vacated is due, unless somebody holds the channel
 	usedAt   time.Duration // last publish, or when the last attachment went
 
-	last    Stamp     // greatest serial given or seen
-	shown   Stamp     // greatest serial that anybody may know
-	since   Stamp     // all that was published behind it was kept here
-	expired Stamp     // up to here publishes may be gone because of their age
-	past    *history  // nil when there is nothing to keep
-	present *presence // nil when there is nobody
-	copies  *Copies   // those that have all of past
+	last    Stamp         // greatest serial given or seen
+	shown   Stamp         // greatest serial that anybody may know
+	since   Stamp         // all that was published behind it was kept here
+	expired Stamp         // up to here publishes may be gone because of their age
+	past    *history      // nil when there is nothing to keep
+	present *presence.Set // nil when there is nobody
+	copies  *Copies       // those that have all of past
 	phase   phase
 	life    life
 	open    bool
@@ -255,7 +259,7 @@ func (s *State) Counts() frame.Counts { return s.sum }
 
 // Done reports that nothing would be lost if the state were forgotten.
 func (s *State) Done() bool {
-	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.idle() && s.asking == nil && len(s.parked) == 0 && len(s.unchecked) == 0 && s.tracker.idle() && s.regions == nil
+	return !s.open && s.phase == vacant && s.life == unsaid && s.held.len() == 0 && !s.waiting && s.past == nil && s.present.Idle() && s.asking == nil && len(s.parked) == 0 && len(s.unchecked) == 0 && s.tracker.idle() && s.regions == nil
 }
 
 // Wake is when a tick is needed at the latest; 0 is never.
@@ -284,8 +288,8 @@ func (s *State) Wake() time.Duration {
 		if s.rollAt > 0 {
 			sooner(s.rollAt)
 		}
-		if s.present != nil && s.present.soonest > 0 {
-			sooner(s.present.soonest)
+		if at := s.present.Deadline(); at > 0 {
+			sooner(at)
 		}
 	}
 	if len(s.unchecked) > 0 {
@@ -345,9 +349,9 @@ func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
 		s.drop(now, in.From)
 		s.overtaken(in.From, true, nil)
 		if in.Fresh {
-			s.present.only(now, in.From, nil)
+			s.present.Retain(now.time(), in.From, nil)
 		} else {
-			s.present.dead(now, in.From)
+			s.present.DropGateway(now.time(), in.From)
 		}
 	case InPublish:
 		if in.Page != nil {
@@ -391,7 +395,7 @@ func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
 		return effects // another owner follows and finds the obligation, or its absence, in the log
 	case InOpened:
 		s.waiting = false
-		s.present.opened(now, in.Heir && s.profile.Retention > 0)
+		s.present.FinishTakeover(now.time(), in.Heir && s.profile.Retention > 0)
 	}
 	return s.settle(now, effects)
 }
@@ -444,7 +448,7 @@ func (s *State) settle(now Moment, effects []Effect) []Effect {
 
 // due reports that something would be said or proposed now if there were a lease.
 func (s *State) due(now Moment) bool {
-	return s.owed > 0 || s.watched > 0 || s.past.ripe() || s.present.due(now) || s.membersDue(now) || s.regionsDue(now) ||
+	return s.owed > 0 || s.watched > 0 || s.past.ripe() || s.present.Due(now.time()) || s.membersDue(now) || s.regionsDue(now) ||
 		s.life == unsaid && s.open && s.profile.Lifecycle || s.life == said && !s.open ||
 		s.phase == vacant && s.isHeld() || s.phase == delaying && now.Since >= s.vacateAt
 }
@@ -684,9 +688,9 @@ func (s *State) emit(now Moment, d *frame.Delivery, ephemeral bool, from Gateway
 	s.last = s.last.Advance(now.UnixMs)
 	d.App, d.Name, d.Serial, d.Prev, d.TimeMs = s.app, s.name, s.last.Format(s.profile.Series), prev, now.UnixMs
 	if d.Presence != nil {
-		nameEvents(d, s.last.UnixMs())
+		presence.Label(d, s.last.UnixMs())
 		effects = s.recordMembers(now, d.Presence, effects)
-		announceAbsent(d.Presence)
+		presence.AnnounceAbsent(d.Presence)
 	}
 	live := d
 	switch {

@@ -152,10 +152,10 @@ func (a *activation) adopt(c *copied) {
 // detach removes the history and the presence set from a channel whose term is over. It returns nil if there are none. a.mu is held.
 func (a *activation) detach() *copied {
 	s := &a.state
-	if s.past == nil && s.present.len() == 0 {
+	if s.past == nil && s.present.Len() == 0 {
 		return nil
 	}
-	c := &copied{since: s.since, retention: s.profile.Retention, known: s.profile.idRetention(), present: presence{members: s.present.all(), bytes: s.present.size()}}
+	c := &copied{since: s.since, retention: s.profile.Retention, known: s.profile.idRetention(), present: s.present.Replica()}
 	if a.tap != nil {
 		c.told = a.tap.told
 	}

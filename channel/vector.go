@@ -1,9 +1,12 @@
 package channel
 
-import "innkeeper/channel/frame"
+import (
+	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
+)
 
 // Gateway is a short name for a GatewayID within one Host. 0 is none. It is never given to another boot.
-type Gateway uint32
+type Gateway = input.Gateway
 
 // vector is what one gateway holds on a channel.
 type vector struct {

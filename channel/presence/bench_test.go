@@ -1,4 +1,4 @@
-package channel
+package presence
 
 import (
 	"fmt"
@@ -7,14 +7,15 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
 )
 
 // crowd makes a channel with n members, each on a connection of its own.
-func crowd(n int) (*presence, Moment) {
-	p, now := &presence{}, Moment{Since: time.Second, UnixMs: 1_700_000_000_000}
+func crowd(n int) (*Set, input.Time) {
+	p, now := &Set{}, input.Time{Since: time.Second, UnixMs: 1_700_000_000_000}
 	for i := range n {
 		conn := fmt.Sprintf("conn%08d", (i*7919)%n)
-		p.change(now, 1, &frame.PresenceChange{ConnID: conn, ID: conn + ":0", Members: []frame.Member{{Action: frame.Enter, ClientID: fmt.Sprint("client", i)}}}, 0, nil)
+		p.Change(now, 1, &frame.PresenceChange{ConnID: conn, ID: conn + ":0", Members: []frame.Member{{Action: frame.Enter, ClientID: fmt.Sprint("client", i)}}}, 0, noPast)
 	}
 	return p, now
 }
@@ -30,7 +31,7 @@ func BenchmarkPresenceEnter(b *testing.B) {
 	serial := int64(0)
 	for b.Loop() {
 		for _, action := range []frame.PresenceAction{frame.Enter, frame.Leave} {
-			p.change(now, 1, &frame.PresenceChange{ConnID: "conn00005000x", MsgSerial: serial, ID: "x", Members: []frame.Member{{Action: action, ClientID: "one more"}}}, 0, nil)
+			p.Change(now, 1, &frame.PresenceChange{ConnID: "conn00005000x", MsgSerial: serial, ID: "x", Members: []frame.Member{{Action: action, ClientID: "one more"}}}, 0, noPast)
 			serial++
 		}
 	}
@@ -45,7 +46,7 @@ func BenchmarkPresencePages(b *testing.B) {
 		q := frame.PresenceQuery{Limit: 500}
 		for more := true; more; {
 			var r frame.PresencePage
-			p.page(&q, &r)
+			p.Page(&q, &r)
 			last := &r.Members[len(r.Members)-1]
 			q.AfterConn, q.After, more = last.ConnID, last.ClientID, r.More
 		}

@@ -1,4 +1,4 @@
-package channel
+package presence
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
 )
 
 // viewer is what a client makes of the presence events it is sent: the rules that SDKs follow.
@@ -71,9 +72,9 @@ func (v *viewer) String() string {
 	return strings.Join(list, " ")
 }
 
-func (p *presence) String() string {
+func (p *Set) String() string {
 	var list []string
-	for _, m := range p.all() {
+	for _, m := range p.All() {
 		list = append(list, viewKey(m)+"="+string(m.Data))
 	}
 	slices.Sort(list)
@@ -86,9 +87,9 @@ func (p *presence) String() string {
 // connection is held may be missing.
 func TestPresenceAgrees(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := &presence{}
-		now := Moment{Since: time.Second, UnixMs: 1_700_000_000_000}
-		copied := &presence{} // at the follower
+		s := &Set{}
+		now := input.Time{Since: time.Second, UnixMs: 1_700_000_000_000}
+		copied := &Set{} // at the follower
 		faithful := &viewer{members: map[string]frame.Member{}}
 		var late *viewer
 		var page frame.PresenceQuery
@@ -96,7 +97,7 @@ func TestPresenceAgrees(t *testing.T) {
 		type client struct {
 			id     string
 			era    uint64
-			at     Gateway // 0: lost
+			at     input.Gateway // 0: lost
 			serial int64
 			means  map[string]string       // what it wants to be there
 			said   []*frame.PresenceChange // may be said again
@@ -104,7 +105,7 @@ func TestPresenceAgrees(t *testing.T) {
 		}
 		clients := []*client{}
 		tell := func(events []frame.Member) {
-			copied.fold(events)
+			copied.Apply(events)
 			serialMs = max(serialMs, now.UnixMs)
 			for i, e := range events {
 				if e.ID == "" {
@@ -117,9 +118,9 @@ func TestPresenceAgrees(t *testing.T) {
 			}
 		}
 		flush := func() {
-			s.expire(now)
+			s.Expire(now)
 			tell(s.events)
-			s.events, s.owed = nil, nil
+			s.events, s.unanswered = nil, nil
 		}
 		hold := func(c *client, state frame.HoldState, whole bool) *frame.Hold {
 			h := &frame.Hold{ConnID: c.id, Era: c.era, State: state, RemainMs: 15000, Taken: c.serial, Whole: whole}
@@ -146,7 +147,7 @@ func TestPresenceAgrees(t *testing.T) {
 		here := func(c *client) bool { return c.at != 0 }
 		t.Repeat(map[string]func(*rapid.T){
 			"come": func(t *rapid.T) {
-				clients = append(clients, &client{id: fmt.Sprintf("c%02d", len(clients)), at: Gateway(rapid.IntRange(1, 3).Draw(t, "gateway")), means: map[string]string{}})
+				clients = append(clients, &client{id: fmt.Sprintf("c%02d", len(clients)), at: input.Gateway(rapid.IntRange(1, 3).Draw(t, "gateway")), means: map[string]string{}})
 			},
 			"change": func(t *rapid.T) {
 				c := pick(here)
@@ -167,8 +168,8 @@ func TestPresenceAgrees(t *testing.T) {
 				}
 				c.serial++
 				c.said = append(c.said, ch)
-				events, why := s.change(now, c.at, ch, 0, nil)
-				if why != frame.Accepted {
+				events, refusal := s.Change(now, c.at, ch, 0, noPast)
+				if refusal != frame.Accepted {
 					t.Fatal("refused")
 				}
 				tell(events)
@@ -182,7 +183,7 @@ func TestPresenceAgrees(t *testing.T) {
 				for _, ch := range c.said[from:] {
 					again := *ch
 					again.Era = c.era
-					events, _ := s.change(now, c.at, &again, 0, nil)
+					events, _ := s.Change(now, c.at, &again, 0, noPast)
 					if len(events) > 0 {
 						t.Fatalf("said again, %s did %v", ch.ID, events)
 					}
@@ -199,7 +200,7 @@ func TestPresenceAgrees(t *testing.T) {
 					ch.Members = append(ch.Members, frame.Member{Action: frame.Enter, ID: id, ClientID: who, Kind: frame.StringData, Data: []byte(data)})
 				}
 				c.serial++
-				events, _ := s.change(now, c.at, ch, 0, nil)
+				events, _ := s.Change(now, c.at, ch, 0, noPast)
 				if len(events) > 0 {
 					t.Fatalf("what was there already made %v", events)
 				}
@@ -231,7 +232,7 @@ func TestPresenceAgrees(t *testing.T) {
 				}
 				old := *c
 				old.means = map[string]string{"m9": c.id + ":0:0|stale"}
-				s.register(now, Gateway(rapid.IntRange(1, 3).Draw(t, "gateway")), hold(&old, frame.HoldLost, true))
+				s.register(now, input.Gateway(rapid.IntRange(1, 3).Draw(t, "gateway")), hold(&old, frame.HoldLost, true))
 			},
 			"resume": func(t *rapid.T) {
 				c := pick(func(c *client) bool { return c.at == 0 && now.Since-c.lostAt < 15*time.Second })
@@ -239,7 +240,7 @@ func TestPresenceAgrees(t *testing.T) {
 					return
 				}
 				c.era++
-				c.at = Gateway(rapid.IntRange(1, 3).Draw(t, "gateway"))
+				c.at = input.Gateway(rapid.IntRange(1, 3).Draw(t, "gateway"))
 				s.register(now, c.at, hold(c, frame.HoldHere, false))
 			},
 			"leave": func(t *rapid.T) {
@@ -254,50 +255,50 @@ func TestPresenceAgrees(t *testing.T) {
 				flush()
 			},
 			"death of a node": func(t *rapid.T) {
-				g := Gateway(rapid.IntRange(1, 3).Draw(t, "gateway"))
+				g := input.Gateway(rapid.IntRange(1, 3).Draw(t, "gateway"))
 				for _, c := range clients {
 					if c.at == g {
 						c.at, c.lostAt = 0, now.Since
 					}
 				}
-				s.dead(now, g)
+				s.DropGateway(now, g)
 			},
 			"new owner": func(t *rapid.T) {
 				flush()
 				now.UnixMs += rapid.Int64Range(-5000, 5000).Draw(t, "ahead") // of the clock of the one before
-				p := &presence{}
+				p := &Set{}
 				hasCopy := rapid.Bool().Draw(t, "has the copy")
 				if hasCopy {
-					p.fold(nil)
-					copied.deliveries(func(d *frame.Delivery) { p.fold(d.Presence) })
-					p.inherited()
+					p.Apply(nil)
+					copied.Deliveries(func(d *frame.Delivery) { p.Apply(d.Presence) })
+					p = Inherit(p, false)
 				}
 				all := slices.Clone(clients)
 				for _, i := range rapid.Permutation([]int{0, 1, 2}).Draw(t, "order") {
 					for _, c := range all {
 						switch {
-						case c.at != 0 && c.at != Gateway(i+1) && c.era > 0 && rapid.Bool().Draw(t, "was there"):
+						case c.at != 0 && c.at != input.Gateway(i+1) && c.era > 0 && rapid.Bool().Draw(t, "was there"):
 							old := *c
 							old.era--
 							old.means = map[string]string{"m9": c.id + ":0:0|stale"}
-							p.heard = append(p.heard, holdReport{Gateway(i + 1), *hold(&old, frame.HoldLost, true)})
-						case c.at == Gateway(i+1):
-							p.heard = append(p.heard, holdReport{c.at, *hold(c, frame.HoldHere, true)})
+							p.reports = append(p.reports, report{input.Gateway(i + 1), *hold(&old, frame.HoldLost, true)})
+						case c.at == input.Gateway(i+1):
+							p.reports = append(p.reports, report{c.at, *hold(c, frame.HoldHere, true)})
 						case c.at != 0 || int(c.era)%3 != i:
 						case now.Since-c.lostAt < 15*time.Second && rapid.Bool().Draw(t, "its gateway lives"):
-							p.heard = append(p.heard, holdReport{Gateway(i + 1), *hold(c, frame.HoldLost, true)})
+							p.reports = append(p.reports, report{input.Gateway(i + 1), *hold(c, frame.HoldLost, true)})
 						case !hasCopy:
 							c.means, c.lostAt = map[string]string{}, -time.Hour // nobody knows of its members
 						}
 					}
 				}
-				p.opened(now, hasCopy)
-				if s = p; len(p.holds) == 0 && p.len() > 0 {
+				p.FinishTakeover(now, hasCopy)
+				if s = p; len(p.connections) == 0 && p.Len() > 0 {
 					t.Fatal("members without a hold")
 				}
 				if copied.String() != p.String() { // without the copy some are gone: clients are told to look again
 					copied.members = nil
-					copied.fold(slices.Collect(func(yield func(frame.Member) bool) {
+					copied.Apply(slices.Collect(func(yield func(frame.Member) bool) {
 						for _, m := range p.members {
 							yield(*m)
 						}
@@ -317,7 +318,7 @@ func TestPresenceAgrees(t *testing.T) {
 					late.startSync()
 				}
 				var r frame.PresencePage
-				s.page(&page, &r)
+				s.Page(&page, &r)
 				for _, m := range r.Members {
 					late.take(m)
 					page.AfterConn, page.After = m.ConnID, m.ClientID
@@ -340,7 +341,7 @@ func TestPresenceAgrees(t *testing.T) {
 						}
 					}
 					if c.at != 0 {
-						if from, to := s.of(c.id); to-from != len(c.means) {
+						if from, to := s.span(c.id); to-from != len(c.means) {
 							t.Fatalf("%s has %d members, want %d", c.id, to-from, len(c.means))
 						}
 					}
@@ -369,3 +370,5 @@ func TestPresenceAgrees(t *testing.T) {
 		})
 	})
 }
+
+var noPast = Past{HasID: func(string) bool { return false }, LeftAfter: func(*frame.Member) bool { return false }}

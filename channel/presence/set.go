@@ -1,0 +1,202 @@
+// Package presence holds the presence set of one channel on its owner and on its replicas. It performs no I/O and reads no clock.
+//
+// Members belong to connections. A client changes its members through [Set.Change], and its gateway reports the connection's state
+// through [Set.Register]. The members of a lost connection remain for a grace period, in which it may resume on any gateway.
+//
+// The set only returns events. The channel publishes them like messages, so they have serials and are replicated with the history.
+// A replica follows them with [Set.Apply]. A new owner starts from a replica with [Inherit], and reconciles it with the gateways' full
+// syncs in [Set.FinishTakeover].
+package presence
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
+)
+
+const (
+	// maxGrace is the default and the maximum time for which the members of a lost connection remain.
+	maxGrace = 15 * time.Second
+	// maxBytes bounds the estimated size of one channel's members.
+	maxBytes = 16 << 20
+)
+
+// Set is the presence set of one channel. The zero value is empty. A nil Set is empty too, but cannot gain members.
+type Set struct {
+	members     []*frame.Member        // sorted by connection and client; the members are immutable
+	connections map[string]*connection // by ID
+	bytes       int                    // estimated size of the members
+	deadline    time.Duration          // no grace period ends earlier; 0 if none is running
+	events      []frame.Member         // changes that no client requested, until NextBatch returns them
+	unanswered  []string               // connections whose gateways wait for a frame.PresenceHeld
+	reports     []report               // collected during a takeover
+	outdated    []*frame.Member        // during a takeover, the members of an outdated replica; see dropOutdated
+}
+
+func compareMember(m *frame.Member, conn, client string) int {
+	if c := cmp.Compare(m.ConnID, conn); c != 0 {
+		return c
+	}
+	return cmp.Compare(m.ClientID, client)
+}
+
+func (p *Set) find(conn, client string) (int, bool) {
+	return slices.BinarySearchFunc(p.members, conn, func(m *frame.Member, conn string) int { return compareMember(m, conn, client) })
+}
+
+func (p *Set) has(conn, client string) bool {
+	if p == nil {
+		return false
+	}
+	_, found := p.find(conn, client)
+	return found
+}
+
+// span returns the range of a connection's members.
+func (p *Set) span(conn string) (from, to int) {
+	from, _ = p.find(conn, "")
+	to = from
+	for to < len(p.members) && p.members[to].ConnID == conn {
+		to++
+	}
+	return from, to
+}
+
+// MembersOf returns a connection's members, which must not be modified.
+func (p *Set) MembersOf(conn string) []*frame.Member {
+	if p == nil {
+		return nil
+	}
+	from, to := p.span(conn)
+	return p.members[from:to]
+}
+
+// Len returns the number of members.
+func (p *Set) Len() int {
+	if p == nil {
+		return 0
+	}
+	return len(p.members)
+}
+
+// Idle reports whether the set can be discarded.
+func (p *Set) Idle() bool {
+	return p == nil || len(p.members) == 0 && len(p.connections) == 0 && len(p.events) == 0 && len(p.reports) == 0
+}
+
+// put adds or replaces a member, even if it is older than the current one.
+func (p *Set) put(m frame.Member) {
+	m.Action = frame.Present
+	i, found := p.find(m.ConnID, m.ClientID)
+	if found {
+		p.bytes -= p.members[i].Size()
+		p.members[i] = &m
+	} else {
+		p.members = slices.Insert(p.members, i, &m)
+	}
+	p.bytes += m.Size()
+}
+
+func (p *Set) remove(i int) {
+	p.bytes -= p.members[i].Size()
+	p.members = slices.Delete(p.members, i, i+1)
+	if len(p.members) == 0 {
+		p.members = nil
+	}
+}
+
+// The bounds of one PresencePage.
+const (
+	pageMembers = 1000
+	pageBytes   = 128 << 10
+)
+
+// Page fills r with the members that a query selects.
+func (p *Set) Page(q *frame.PresenceQuery, r *frame.PresencePage) {
+	if p == nil {
+		return
+	}
+	limit := q.Limit
+	if limit < 1 || limit > pageMembers {
+		limit = pageMembers
+	}
+	i, found := p.find(q.AfterConn, q.After)
+	if found {
+		i++
+	}
+	if q.ConnID != "" && q.AfterConn < q.ConnID {
+		i, _ = p.span(q.ConnID)
+	}
+	if q.ClientID == "" && q.ConnID == "" {
+		r.Members = make([]frame.Member, 0, min(limit, len(p.members)-i))
+	}
+	bytes := 0
+	for ; i < len(p.members); i++ {
+		m := p.members[i]
+		switch {
+		case q.ConnID != "" && m.ConnID != q.ConnID:
+			return
+		case q.ClientID != "" && m.ClientID != q.ClientID:
+			continue
+		case len(r.Members) >= limit || bytes >= pageBytes:
+			r.More = true
+			return
+		}
+		r.Members = append(r.Members, *m)
+		bytes += m.Size()
+	}
+}
+
+// Due reports whether Expire, Answer or NextBatch has work to do.
+func (p *Set) Due(now input.Time) bool {
+	return p != nil && (len(p.events) > 0 || len(p.unanswered) > 0 || p.deadline > 0 && p.deadline <= now.Since)
+}
+
+// All returns the members, which must not be modified.
+func (p *Set) All() []*frame.Member {
+	if p == nil {
+		return nil
+	}
+	return p.members
+}
+
+// Size returns the estimated size of the members in bytes.
+func (p *Set) Size() int {
+	if p == nil {
+		return 0
+	}
+	return p.bytes
+}
+
+// The bounds of one result of NextBatch.
+const (
+	batchMembers = 256
+	batchBytes   = 64 << 10
+)
+
+// NextBatch removes and returns the oldest events that no client requested, such as the leaves of lost connections. It returns nil
+// if there are none.
+func (p *Set) NextBatch() []frame.Member {
+	if len(p.events) == 0 {
+		p.events = nil
+		return nil
+	}
+	n := 0
+	for bytes := 0; n < len(p.events) && n < batchMembers && bytes < batchBytes; n++ {
+		bytes += p.events[n].Size()
+	}
+	batch := p.events[:n:n]
+	p.events = p.events[n:]
+	return batch
+}
+
+// Deadline returns when Expire is needed next, or 0.
+func (p *Set) Deadline() time.Duration {
+	if p == nil {
+		return 0
+	}
+	return p.deadline
+}
