@@ -80,13 +80,13 @@ func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 		woken = true
 	}
 	lent := host.scratch.Get().(*scratch)
-	now.Gated = host.cfg.Admission != nil && host.cfg.Admission.Limited(a.state.app)
+	now.Gated = host.cfg.Admission != nil && host.cfg.Admission.Limited(a.state.App())
 	now.Age = time.Duration(now.UnixMs-a.tenure.since.UnixMs()) * time.Millisecond
 	effects, next, to, news, from, stuck := a.step(now, batch, woken, lent.effects)
 	if t := a.tenure; a.sendCopies(effects, to, lent) {
 		a.perform(effects, to)
 		for i := range batch {
-			if batch[i].Kind != InCopyAll {
+			if batch[i].Kind != InBacklog {
 				continue
 			}
 			if s := to.stream(batch[i].Stream); s != nil {
@@ -94,7 +94,7 @@ func (a *activation) Receive(batch []Input, woken bool) actor.Next {
 			}
 		}
 		if !from.IsZero() {
-			to.sendCursor(a.state.app, a.state.name, from.Position())
+			to.sendCursor(a.state.App(), a.state.Name(), from.Position())
 		}
 		if news.What != 0 {
 			a.say(news)
@@ -131,7 +131,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 		}
 		t.sending.RUnlock()
 	}
-	if now.Copies = to.Copies; a.disk != nil && a.state.profile.Persist != (Persist{}) {
+	if now.Replicas = to.Copies; a.disk != nil && a.state.Profile().Persist != (Persist{}) {
 		effects = a.withDisk(&now, to, effects)
 	}
 	for i := range batch {
@@ -142,8 +142,8 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 			a.disk.reads--
 		}
 		effects = a.state.Step(now, batch[i], effects)
-		if batch[i].Kind == InSettings && a.state.profile.Persist == (Persist{}) {
-			now.Copies, now.Disk = to.Copies, nil // what follows does not wait for the disk
+		if batch[i].Kind == InSettings && a.state.Profile().Persist == (Persist{}) {
+			now.Replicas, now.Disk = to.Copies, nil // what follows does not wait for the disk
 		}
 		if begin, changed := a.retap(now); changed { // what is behind it in the batch is told
 			from = serial.Max(from, begin)
@@ -153,9 +153,8 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	if woken {
 		effects = a.state.Step(now, Input{Kind: InTick}, effects)
 	}
-	effects = a.state.tracker.holdAcks(effects)
-	a.state.trim()
-	if expedite := t.partition.host.cfg.Expedite; expedite != nil && a.state.phase == vacating && a.state.isHeld() {
+	effects = a.state.EndBatch(effects)
+	if expedite := t.partition.host.cfg.Expedite; expedite != nil && a.state.Status().Blocked {
 		expedite()
 	}
 	if !a.retired {
@@ -164,7 +163,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	if !a.spend(batch) {
 		a.recount()
 	}
-	if a.disk == nil && a.tenure.partition.host.keepsOnDisk(&a.state.profile.Settings) {
+	if a.disk == nil && a.tenure.partition.host.keepsOnDisk(&a.state.Profile().Settings) {
 		a.disk = &stored{}
 	}
 	stuck = to.blocked && a.state.past.pending()
@@ -174,7 +173,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 // recount brings the host's gauges up to date; a.mu is held.
 func (a *activation) recount() {
 	if !a.retired {
-		a.count(gauge{a.state.Open(), a.state.Occupied()})
+		a.count(gauge{a.state.Open(), a.state.Status().Occupied})
 		if a.settled() {
 			a.tenure.partition.nudge() // Lists may wait for it
 		}
@@ -234,15 +233,15 @@ func (a *activation) sendCopies(effects []Effect, to *routes, lent *scratch) boo
 
 // sendTo sends those for one stream; some: there were any; ok: the session is not over.
 func (a *activation) sendTo(f *replication.Stream, place CopySet, effects []Effect, lent *scratch) (some, ok bool) {
-	b := f.Batch(a.state.app, a.state.name)
+	b := f.Batch(a.state.App(), a.state.Name())
 	var upTo Stamp
 	for i := range effects {
-		if e := &effects[i]; e.Copy&place != 0 {
+		if e := &effects[i]; e.Replicas&place != 0 {
 			d := e.Message.(*frame.Delivery)
-			if e.Old && b.Since == "" {
+			if e.Backlog && b.Since == "" {
 				b.Since = offsetOf(a.state.since)
 			}
-			if b.Add(d, e.Old); e.Old && d.Serial != "" {
+			if b.Add(d, e.Backlog); e.Backlog && d.Serial != "" {
 				upTo = serial.Parse(d.Serial)
 			}
 			some = true
@@ -262,19 +261,15 @@ func (a *activation) perform(effects []Effect, to *routes) {
 	var published, delivered, refused uint64
 	for i := 0; i < len(effects); i++ {
 		e := &effects[i]
-		if e.Copy != 0 {
-			continue
-		}
-		if e.Propose != 0 {
+		switch e.Kind {
+		case Propose:
 			a.propose(e)
-			continue
-		}
-		if e.Ask {
+		case RequestPermit:
 			a.ask()
-			continue
-		}
-		if e.Read != nil {
+		case ReadDisk:
 			a.read(e)
+		}
+		if e.Kind != Send {
 			continue
 		}
 		switch m := e.Message.(type) {
@@ -306,7 +301,7 @@ func (a *activation) perform(effects []Effect, to *routes) {
 func (a *activation) propose(e *Effect) {
 	host := a.tenure.partition.host
 	host.counters.proposals.Add(1)
-	t := event.Transition{Kind: e.Propose, App: a.state.app, Name: a.state.name, TimeMs: e.TimeMs, User: e.User}
+	t := event.Transition{Kind: e.Event, App: a.state.App(), Name: a.state.Name(), TimeMs: e.TimeMs, User: e.User}
 	host.cfg.Log.Propose(a.tenure.partition.id, a.tenure.epoch, t, func(err error) {
 		in := Input{Kind: InCommitted, Done: t.Kind}
 		if err != nil {
@@ -318,10 +313,10 @@ func (a *activation) propose(e *Effect) {
 
 // ask asks for leave to open. The answer comes through the mailbox, as a proposal's does.
 func (a *activation) ask() {
-	leave, app := a.tenure.partition.host.cfg.Admission, a.state.app
+	leave, app := a.tenure.partition.host.cfg.Admission, a.state.App()
 	leave.Ask(app, func(why frame.Refusal) {
-		in := Input{Kind: InLeave, Refusal: why}
-		if a.Offer(in, actor.NoLimit) != actor.Accepted && in.isLeave() {
+		in := Input{Kind: InPermit, Refusal: why}
+		if a.Offer(in, actor.NoLimit) != actor.Accepted && in.isPermit() {
 			leave.Settle(app, nil)
 		}
 	})
@@ -330,16 +325,16 @@ func (a *activation) ask() {
 // spend ends the leave that inputs brought, if any did: the channel counts from then on, or never will; a.mu is held.
 func (a *activation) spend(batch []Input) (any bool) {
 	for i := range batch {
-		if batch[i].isLeave() {
-			a.tenure.partition.host.cfg.Admission.Settle(a.state.app, a.recount)
+		if batch[i].isPermit() {
+			a.tenure.partition.host.cfg.Admission.Settle(a.state.App(), a.recount)
 			any = true
 		}
 	}
 	return any
 }
 
-// isLeave says whether an input brings leave to open.
-func (in *Input) isLeave() bool { return in.Kind == InLeave && in.Refusal == frame.Accepted }
+// isPermit says whether an input brings leave to open.
+func (in *Input) isPermit() bool { return in.Kind == InPermit && in.Refusal == frame.Accepted }
 
 // Stopped takes the passivated channel out of its partition.
 func (a *activation) Stopped() {
@@ -350,8 +345,8 @@ func (a *activation) Stopped() {
 	}
 	p.mu.Unlock()
 	a.mu.Lock()
-	if a.disk != nil && !a.disk.over && a.tap != nil && !a.tap.told.IsZero() && p.host.keepsOnDisk(&a.state.profile.Settings) {
-		p.host.cfg.Archive.Write(a.position(), a.state.profile.Persist, withSent(nil, a.tap.told), nil)
+	if a.disk != nil && !a.disk.over && a.tap != nil && !a.tap.told.IsZero() && p.host.keepsOnDisk(&a.state.Profile().Settings) {
+		p.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(nil, a.tap.told), nil)
 	}
 	a.mu.Unlock()
 	a.retire()
@@ -371,5 +366,5 @@ func (a *activation) retire() {
 func (a *activation) listed(now time.Duration) (frame.Listed, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return frame.Listed{App: a.state.app, Name: a.state.name, Counts: a.state.Counts(), Traffic: a.state.traffic.recent(now)}, a.state.Open()
+	return frame.Listed{App: a.state.App(), Name: a.state.Name(), Counts: a.state.Counts(), Traffic: a.state.Traffic(now)}, a.state.Open()
 }

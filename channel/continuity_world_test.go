@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 	"innkeeper/cluster/ring"
@@ -437,7 +438,7 @@ func (w *sea) judgeChanges() {
 	defer a.mu.Unlock()
 	now := w.owner.host.moment()
 	for given, want := range w.changed {
-		if serial.Parse(given).UnixMs() <= now.UnixMs-a.state.profile.Retention.Milliseconds() {
+		if serial.Parse(given).UnixMs() <= now.UnixMs-a.state.Profile().Retention.Milliseconds() {
 			continue // kept no longer
 		}
 		ask := func(what frame.LookupWhat) *frame.HistoryResult {
@@ -726,7 +727,7 @@ func (w *sea) dieUnopened(old *ship) {
 	}
 	for i := range parts {
 		if s == w.owner && !serves {
-			parts[i].barrier = Barrier{} // nor will it be in this moment
+			parts[i].barrier = occupancy.Barrier{} // nor will it be in this moment
 		}
 		parts[i].mu.Unlock()
 	}

@@ -73,19 +73,19 @@ func (s *State) copied(now Moment, in Input) {
 	if h == nil {
 		return
 	}
-	several := now.Copies.len() > 1
+	several := now.Replicas.len() > 1
 	if in.Stream != 0 && (several || h.acks != nil) {
-		h.ack(in.Stream, in.Copied)
+		h.ack(in.Stream, in.UpTo)
 	}
 	upTo := s.last
-	for i := range now.Copies.len() {
-		c := &now.Copies.To[i]
+	for i := range now.Replicas.len() {
+		c := &now.Replicas.To[i]
 		if !c.Waits {
 			continue
 		}
 		reached := h.safe // at least: it has what was shown
 		if h.acks == nil && c.Stream == in.Stream {
-			reached = in.Copied
+			reached = in.UpTo
 		}
 		for _, a := range h.acks {
 			if a.stream == c.Stream {
@@ -104,8 +104,8 @@ func (s *State) copied(now Moment, in Input) {
 
 // places says which copies have all that is kept, so that what comes is to be sent to them.
 func (s *State) places(now Moment) (to CopySet) {
-	for i := range now.Copies.len() {
-		if c := &now.Copies.To[i]; !c.Gone && (s.copies == now.Copies || s.joined(c.Stream)) {
+	for i := range now.Replicas.len() {
+		if c := &now.Replicas.To[i]; !c.Gone && (s.copies == now.Replicas || s.joined(c.Stream)) {
 			to |= 1 << i
 		}
 	}
@@ -134,25 +134,25 @@ func (s *State) joined(stream uint64) bool { return s.copies.find(stream) >= 0 }
 // copyAll sends what is kept to a copy that is catching up: the members and some of the publishes behind in.Copied, or all of
 // what is left of them. Then what is published from now on follows.
 func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
-	i := now.Copies.find(in.Stream)
-	if i < 0 || now.Copies.To[i].Gone {
+	i := now.Replicas.find(in.Stream)
+	if i < 0 || now.Replicas.To[i].Gone {
 		return effects // over already
 	}
 	to := CopySet(1) << i
-	if in.Copied.IsZero() {
+	if in.UpTo.IsZero() {
 		effects = s.copyPresence(to, effects)
 	}
 	if s.past != nil {
 		bytes := 0
-		for d := range s.past.retained(in.Copied) {
+		for d := range s.past.retained(in.UpTo) {
 			if bytes >= replication.BatchBytes {
 				return effects
 			}
 			bytes += deliverySize(d)
-			effects = append(effects, Effect{Copy: to, Old: true, Message: d})
+			effects = append(effects, Effect{Kind: Replicate, Replicas: to, Backlog: true, Message: d})
 		}
 		list := s.past.entries
-		i, _ := slices.BinarySearchFunc(list, in.Copied, func(e entry, after Stamp) int {
+		i, _ := slices.BinarySearchFunc(list, in.UpTo, func(e entry, after Stamp) int {
 			if after.Less(e.stamp) {
 				return 1
 			}
@@ -163,10 +163,10 @@ func (s *State) copyAll(now Moment, in Input, effects []Effect) []Effect {
 				return effects
 			}
 			bytes += list[i].size
-			effects = append(effects, Effect{Copy: to, Old: true, Message: list[i].delivery()})
+			effects = append(effects, Effect{Kind: Replicate, Replicas: to, Backlog: true, Message: list[i].delivery()})
 		}
 	}
-	s.join(now.Copies, in.Stream)
+	s.join(now.Replicas, in.Stream)
 	return effects
 }
 
@@ -176,8 +176,8 @@ func (s *State) copyPresence(to CopySet, effects []Effect) []Effect {
 	if s.profile.Retention <= 0 {
 		return effects
 	}
-	s.present.Deliveries(func(d *frame.Delivery) {
-		effects = append(effects, Effect{Copy: to, Old: true, Message: d})
+	s.presence.Deliveries(func(d *frame.Delivery) {
+		effects = append(effects, Effect{Kind: Replicate, Replicas: to, Backlog: true, Message: d})
 	})
 	return effects
 }

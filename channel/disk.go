@@ -120,7 +120,7 @@ func positionOf(app, name string) frame.Position {
 	return h.position()
 }
 
-func (a *activation) position() frame.Position { return positionOf(a.state.app, a.state.name) }
+func (a *activation) position() frame.Position { return positionOf(a.state.App(), a.state.Name()) }
 
 // admit gives the inputs that can be stepped now. ok is false when there is nothing to do before something was read: Receive is called
 // again then. Requests that wait for too long are refused.
@@ -151,8 +151,8 @@ func (a *activation) admit(now Moment, batch []Input) (ready []Input, ok bool) {
 		return nil, false
 	case d.cold:
 		d.busy = true
-		known := now.UnixMs - a.state.profile.idRetention().Milliseconds()
-		p, settings, needsStream := a.tenure.partition, &a.state.profile.Settings, a.state.streamNeedsDisk(now)
+		known := now.UnixMs - a.state.Profile().idRetention().Milliseconds()
+		p, settings, needsStream := a.tenure.partition, &a.state.Profile().Settings, a.state.streamNeedsDisk(now)
 		completeSince := func() Stamp { return host.cfg.Archive.CompleteSince(p.of.began, p.id) }
 		var read func()
 		read = func() {
@@ -167,7 +167,7 @@ func (a *activation) admit(now Moment, batch []Input) (ready []Input, ok bool) {
 		}
 		host.readers.run(read)
 		return nil, false
-	case d.loaded, a.state.profile.Persist != (Persist{}) && !a.state.joined(diskStream):
+	case d.loaded, a.state.Profile().Persist != (Persist{}) && !a.state.joined(diskStream):
 		a.Offer(Input{}, actor.NoLimit) // what is held comes when they were taken in, and the disk has been sent what is in memory
 		return nil, true
 	}
@@ -212,7 +212,7 @@ func (a *activation) putBack(now Moment, rest []Input) bool {
 		return false
 	}
 	for i := range rest {
-		rest[i].held = cmp.Or(rest[i].held, now.Since) // some have waited before
+		rest[i].QueuedAt = cmp.Or(rest[i].QueuedAt, now.Since) // some have waited before
 	}
 	d.held = append(slices.Clone(rest), d.held...)
 	clear(rest)
@@ -260,7 +260,7 @@ func (a *activation) found(err error, take func(), again func()) {
 
 func (a *activation) unreadable(err error) {
 	a.disk.damaged.Store(errors.Is(err, ErrDamaged))
-	a.tenure.partition.host.log.Debug("stored messages of a channel cannot be read yet", "app", a.state.app, "channel", a.state.name, "err", err)
+	a.tenure.partition.host.log.Debug("stored messages of a channel cannot be read yet", "app", a.state.App(), "channel", a.state.Name(), "err", err)
 }
 
 // abandon gives the inputs that are held to whoever ends the tenure; a.mu is not held.
@@ -277,8 +277,8 @@ func (a *activation) abandon() (held []Input) {
 func (a *activation) refuse(batch []Input) {
 	p := a.tenure.partition
 	for i := range batch {
-		if batch[i].isLeave() {
-			p.host.cfg.Admission.Settle(a.state.app, nil)
+		if batch[i].isPermit() {
+			p.host.cfg.Admission.Settle(a.state.App(), nil)
 		}
 	}
 	p.refuseAll(unserved{epoch: a.tenure.epoch, inputs: batch})
@@ -298,8 +298,8 @@ func (d *stored) waits() bool { return d.reads > 0 || d.busy || len(d.held) > 0 
 // withDisk is what a step of a channel that is kept on disk begins with; a.mu is held.
 func (a *activation) withDisk(now *Moment, to *routes, effects []Effect) []Effect {
 	d, t, archive := a.disk, a.tenure, a.tenure.partition.host.cfg.Archive
-	now.Copies = to.stored
-	now.Disk = &Disk{Recovered: d.recovered, Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.app)}
+	now.Replicas = to.stored
+	now.Disk = &Disk{Recovered: d.recovered, Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.App())}
 	if to.full(archive) {
 		now.Disk.Refusal = frame.DiskFull
 	}
@@ -311,7 +311,7 @@ func (a *activation) withDisk(now *Moment, to *routes, effects []Effect) []Effec
 		effects = a.state.recollect(*now, d.recent, effects)
 		a.state.mergeStream(inherited, d.stream)
 		d.loaded, d.recent, d.stream, d.recovered = false, nil, nil, now.Disk.Recovered
-		if d.given = (Stamp{}); a.state.joined(diskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Copy&(1<<len(to.streams)) != 0 }) {
+		if d.given = (Stamp{}); a.state.joined(diskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Replicas&(1<<len(to.streams)) != 0 }) {
 			d.given = a.state.last // else the disk lacks some, which are among the effects
 		}
 	}
@@ -329,12 +329,12 @@ func (a *activation) write(effects []Effect, place CopySet) {
 	var list []Stored
 	late := int32(0)
 	for i := range effects {
-		if e := &effects[i]; e.Copy&place != 0 {
+		if e := &effects[i]; e.Replicas&place != 0 {
 			one := a.tenure.partition.host.stored(e.Message.(*frame.Delivery))
-			if e.Old || e.Gone {
+			if e.Backlog || e.Kind == Erase {
 				late = 1
 			}
-			if e.Gone {
+			if e.Kind == Erase {
 				one.Data = nil
 			}
 			list = append(list, one)
@@ -354,9 +354,9 @@ func (a *activation) write(effects []Effect, place CopySet) {
 		list = withSent(list, a.tap.told)
 	}
 	a.disk.late.Add(late)
-	a.tenure.partition.host.cfg.Archive.Write(a.position(), a.state.profile.Persist, list, func() {
+	a.tenure.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, func() {
 		a.disk.late.Add(-late)
-		a.Offer(Input{Kind: InCopied, Stream: diskStream, Copied: upTo}, actor.NoLimit)
+		a.Offer(Input{Kind: InReplicated, Stream: diskStream, UpTo: upTo}, actor.NoLimit)
 	})
 }
 
@@ -374,7 +374,7 @@ func (a *activation) saveRest() {
 		list = withSent(list, a.tap.told)
 	}
 	if len(list) > 0 {
-		a.tenure.partition.host.cfg.Archive.Write(a.position(), a.state.profile.Persist, list, nil)
+		a.tenure.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, nil)
 	}
 }
 
@@ -407,7 +407,7 @@ func (a *activation) read(e *Effect) {
 	}
 	a.disk.reads++
 	refuse := func(why frame.Refusal) {
-		host.refuse(host.roster.Load().id(to), p.id, a.tenure.epoch, in.request(), why)
+		host.refuse(host.roster.Load().id(to), p.id, a.tenure.epoch, in.Request(), why)
 	}
 	if !host.readers.answer(a.onceWritten, func() {
 		var err error

@@ -25,7 +25,7 @@ func (st *stand) publish(p frame.Publish) (a *frame.Published, d *frame.Delivery
 		case *frame.Published:
 			a = m
 		case *frame.Delivery:
-			if e.Copy == 0 && e.To == gwA {
+			if e.Replicas == 0 && e.To == gwA {
 				d = m
 			}
 		}
@@ -181,15 +181,15 @@ func TestEphemeralIsDeliveredAndNotKept(t *testing.T) {
 	}
 	// While the copy of what came before it is waited for, it waits as well, and what is copied is its id.
 	st.copies(st.waits(), 3)
-	st.wants(Input{Kind: InCopyAll, Stream: 3}, "grow, grow, grow")
+	st.wants(Input{Kind: InBacklog, Stream: 3}, "grow, grow, grow")
 	st.copies(3, 0)
 	st.wants(pubID(gwB, "x"), "copy")
 	p.ID = "f"
 	effects := st.s.Step(st.now, Input{Kind: InPublish, From: gwB, Publish: &p}, nil)
-	if len(effects) != 1 || effects[0].Copy == 0 || len(effects[0].Message.(*frame.Delivery).Messages) != 0 {
+	if len(effects) != 1 || effects[0].Replicas == 0 || len(effects[0].Message.(*frame.Delivery).Messages) != 0 {
 		t.Fatalf("waiting: %+v", effects)
 	}
-	effects = st.s.Step(st.now, Input{Kind: InCopied, Stream: 3, Copied: st.s.last}, nil)
+	effects = st.s.Step(st.now, Input{Kind: InReplicated, Stream: 3, UpTo: st.s.last}, nil)
 	if d := effects[2].Message.(*frame.Delivery); d.ID != "f" || len(d.Messages) != 1 {
 		t.Errorf("copied: %+v", effects)
 	}
@@ -347,8 +347,8 @@ func TestSuccessorKnowsWhatBecameOfMessages(t *testing.T) {
 		var serials []string
 		take := func(effects []Effect) (a *frame.Published) {
 			for _, e := range effects {
-				if e.Copy != 0 {
-					part, err := frame.DecodeToHost(frame.AppendToHost(nil, &frame.CopyPart{Stream: 3, App: "app", Name: "room", Old: e.Old, Deliveries: []*frame.Delivery{e.Message.(*frame.Delivery)}}))
+				if e.Replicas != 0 {
+					part, err := frame.DecodeToHost(frame.AppendToHost(nil, &frame.CopyPart{Stream: 3, App: "app", Name: "room", Old: e.Backlog, Deliveries: []*frame.Delivery{e.Message.(*frame.Delivery)}}))
 					if err != nil {
 						rt.Fatal(err)
 					}
@@ -395,7 +395,7 @@ func TestSuccessorKnowsWhatBecameOfMessages(t *testing.T) {
 				rt.Fatalf("a change of nothing: %v", a.Refusal)
 			}
 		}
-		take(st.s.Step(st.now, Input{Kind: InCopyAll, Stream: 3}, nil))
+		take(st.s.Step(st.now, Input{Kind: InBacklog, Stream: 3}, nil))
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
 			act()
 			st.after(time.Duration(rapid.IntRange(0, 3000).Draw(rt, "wait")) * time.Millisecond)
@@ -575,13 +575,13 @@ func TestDeletionCountsNoAnnotationTwice(t *testing.T) {
 	st.publish(frame.Publish{ID: "ann", Messages: []frame.Message{{Name: "m", ClientID: "ann"}}})
 	kept, _ := st.publish(frame.Publish{ID: "bob", Messages: []frame.Message{{Name: "m", ClientID: "bob"}}})
 	st.copies(3, 0)
-	st.step(Input{Kind: InCopied, Stream: 0})
+	st.step(Input{Kind: InReplicated, Stream: 0})
 	waits, _ := st.publish(frame.Publish{ID: "note", Messages: []frame.Message{{ClientID: "eve", Edit: &frame.Edit{Action: frame.Annotate, Serial: kept.Serial + ":000", Type: "like:total.v1"}}}})
 	if waits != nil {
 		t.Fatalf("the annotation does not wait for its replica: %+v", waits)
 	}
 	st.s.Step(st.now, Input{Kind: InForget, Forget: &Forgotten{App: "app", Name: "room", ClientID: "ann", UntilMs: st.now.UnixMs}}, nil)
-	st.s.Step(st.now, Input{Kind: InCopied, Stream: 3, Copied: st.s.last}, nil)
+	st.s.Step(st.now, Input{Kind: InReplicated, Stream: 3, UpTo: st.s.last}, nil)
 	if r := st.lookup(frame.LookupAnnotations, kept.Serial+":000"); len(r.Deliveries) != 1 {
 		t.Errorf("%d annotations, want 1", len(r.Deliveries))
 	}

@@ -11,7 +11,7 @@ import (
 const (
 	fenceRetry    = 2 * time.Millisecond
 	fencePatience = 5 * time.Second
-	// fenceQueueBytes bounds the waiting publishes of a channel, as does heldMax. A single larger publish may still wait.
+	// fenceQueueBytes bounds the waiting publishes of a channel, as does MaxPending. A single larger publish may still wait.
 	fenceQueueBytes = 1 << 20
 )
 
@@ -29,54 +29,56 @@ func (t *tenure) CheckFence(app, name string, token uint64) frame.Refusal {
 	return frame.Fenced
 }
 
-func (s *State) checkFence(now Moment, p *frame.Publish) frame.Refusal {
+func (x *stepper) checkFence(p *frame.Publish) frame.Refusal {
 	if p.Fence == 0 {
 		return frame.Accepted
 	}
-	return now.Fences.CheckFence(s.app, s.name, p.Fence)
+	return x.now.Fences.CheckFence(x.s.App(), x.s.name, p.Fence)
 }
 
 // mustAwaitFence reports whether a publish has to wait for its token to become known, or behind others that do.
-func (s *State) mustAwaitFence(now Moment, p *frame.Publish) bool {
-	return p.Fence != 0 && !s.waiting && (len(s.unchecked) > 0 || s.checkFence(now, p) == frame.NotOwner)
+func (x *stepper) mustAwaitFence(p *frame.Publish) bool {
+	return p.Fence != 0 && (x.s.extras.awaitsFence() || x.checkFence(p) == frame.NotOwner)
 }
 
-func (s *State) awaitFence(now Moment, in Input, effects []Effect) []Effect {
-	size := frame.Size(in.Publish.Messages)
-	for i := range s.unchecked {
-		size += frame.Size(s.unchecked[i].Publish.Messages)
+func (x *stepper) awaitFence(in *Input) {
+	e, size := x.s.needExtras(), frame.Size(in.Publish.Messages)
+	for i := range e.unchecked {
+		size += frame.Size(e.unchecked[i].Publish.Messages)
 	}
-	if len(s.unchecked) >= heldMax || len(s.unchecked) > 0 && size > fenceQueueBytes {
-		return s.refuse(in, frame.Busy, effects)
+	if len(e.unchecked) > 0 && size > fenceQueueBytes {
+		x.refuse(in, frame.Busy)
+		return
 	}
-	in.held = now.Since
-	x := s.ownExtras()
-	if x.unchecked = append(x.unchecked, in); len(x.unchecked) == 1 {
-		x.recheckAt = now.Since + fenceRetry
+	in.QueuedAt = x.now.Since
+	if x.enqueue(&e.unchecked, in) && len(e.unchecked) == 1 {
+		e.recheckAt = x.now.Since + fenceRetry
 	}
-	return effects
 }
 
 // recheckFences continues with the waiting publishes whose tokens have become known.
-func (s *State) recheckFences(now Moment, effects []Effect) []Effect {
-	if !now.Leased {
-		s.recheckAt = now.Since + leaseRetry
-		return effects
+func (x *stepper) recheckFences() {
+	e, now := x.s.extras, x.now.Since
+	if !e.awaitsFence() {
+		return
 	}
-	queue := s.unchecked
-	s.unchecked = nil
+	if !x.now.Leased {
+		e.recheckAt = now + leaseRetry
+		return
+	}
+	queue := e.unchecked
+	e.unchecked = nil
 	for ; len(queue) > 0; queue = queue[1:] {
-		if in := queue[0]; s.checkFence(now, in.Publish) != frame.NotOwner {
-			effects = s.Step(now, in, effects)
-		} else if now.Since-in.held >= fencePatience {
-			effects = s.refuse(in, frame.Busy, effects)
+		if in := &queue[0]; x.checkFence(in.Publish) != frame.NotOwner {
+			x.apply(in)
+		} else if now-in.QueuedAt >= fencePatience {
+			x.refuse(in, frame.Busy)
 		} else {
 			break
 		}
 	}
-	if x := s.ownExtras(); len(x.unchecked)+len(queue) > 0 {
-		x.unchecked = append(x.unchecked, queue...)
-		x.recheckAt = now.Since + max(fenceRetry, (now.Since-x.unchecked[0].held)/4)
+	if len(e.unchecked)+len(queue) > 0 {
+		e.unchecked = append(e.unchecked, queue...)
+		e.recheckAt = now + max(fenceRetry, (now-e.unchecked[0].QueuedAt)/4)
 	}
-	return effects
 }

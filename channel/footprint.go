@@ -45,10 +45,10 @@ func newFootprint(bytes int, idle Idle) footprint {
 
 func (s *State) footprint() footprint {
 	idle := notIdle
-	if !s.open && !s.waiting && s.asking == nil && s.present == nil {
+	if !s.occupancy.IsOpen() && !s.occupancy.Restoring() && !s.extras.awaitsPermit() && s.presence == nil {
 		idle = s.past.idle()
 	}
-	return newFootprint(channelCost+len(s.name)+s.past.size()+s.present.Size(), idle)
+	return newFootprint(channelCost+len(s.name)+s.past.size()+s.presence.Size(), idle)
 }
 
 func (c *copied) footprint() footprint {
@@ -120,7 +120,7 @@ func (h *Host) DropIdle(apps map[string]Idle) (dropped int) {
 		p.channels.all(func(a *activation) bool {
 			a.mu.Lock()
 			s := &a.state
-			drop := a.disk == nil && !a.retired && due(s.app, s.footprint()) && (a.tap == nil || !s.past.awaitsRule(a.tap.what, a.tap.told))
+			drop := a.disk == nil && !a.retired && due(s.App(), s.footprint()) && (a.tap == nil || !s.past.awaitsRule(a.tap.what, a.tap.told))
 			if drop {
 				s.expired, s.past = serial.Max(s.expired, s.past.last), nil
 				a.charge(s.footprint())

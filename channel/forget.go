@@ -191,7 +191,7 @@ func (p *partition) forgetMessages(f *Forgotten) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.channels.all(func(a *activation) bool {
-		if f.In(a.state.app, a.state.name) {
+		if f.In(a.state.App(), a.state.Name()) {
 			a.Offer(Input{Kind: InForget, Forget: f}, actor.NoLimit)
 		}
 		return true

@@ -14,7 +14,7 @@ const heldFor = 5 * time.Second
 // refusable says whether an input that waits for the disk may be refused. What gateways hold must never be lost, and a question for which the
 // disk was read is answered.
 func (in *Input) refusable() bool {
-	return in.request() != nil && (in.Page == nil || in.Kind == InPublish)
+	return in.Request() != nil && (in.Page == nil || in.Kind == InPublish)
 }
 
 // connection is whose request it is, where the order of a client's requests counts; "" for others.
@@ -28,7 +28,7 @@ func (in *Input) connection() string {
 	return ""
 }
 
-// hold keeps inputs until something was read. While that fails, no more than heldMax requests wait: those beyond are returned.
+// hold keeps inputs until something was read. While that fails, no more than MaxPending requests wait: those beyond are returned.
 func (d *stored) hold(now time.Duration, batch []Input) (tooMany []Input) {
 	asked := 0
 	for i := range d.held {
@@ -37,8 +37,8 @@ func (d *stored) hold(now time.Duration, batch []Input) (tooMany []Input) {
 		}
 	}
 	for _, in := range batch {
-		if in.held = now; d.pause > 0 && in.refusable() {
-			if asked++; asked > heldMax {
+		if in.QueuedAt = now; d.pause > 0 && in.refusable() {
+			if asked++; asked > MaxPending {
 				tooMany = append(tooMany, in)
 				continue
 			}
@@ -63,7 +63,7 @@ func (d *stored) overdueAt() time.Duration {
 	if i < 0 {
 		return 0
 	}
-	return list[i].held + heldFor
+	return list[i].QueuedAt + heldFor
 }
 
 // overdue takes out the requests that have waited for heldFor, and what their connections asked for after that: a client that does not hear of
@@ -75,7 +75,7 @@ func (d *stored) overdue(now time.Duration) (late []Input) {
 	list, conns := d.waiting(), map[string]bool{}
 	left := slices.DeleteFunc(list, func(in Input) bool {
 		conn := in.connection()
-		if !in.refusable() || now < in.held+heldFor && !conns[conn] {
+		if !in.refusable() || now < in.QueuedAt+heldFor && !conns[conn] {
 			return false
 		}
 		conns[conn] = conn != ""
@@ -101,6 +101,6 @@ func (a *activation) turnDown(list []Input) {
 		if why == frame.Busy && list[i].Kind == InPublish {
 			why = frame.StoreUnavailable
 		}
-		p.host.refuse(p.host.roster.Load().id(list[i].From), p.id, a.tenure.epoch, list[i].request(), why)
+		p.host.refuse(p.host.roster.Load().id(list[i].From), p.id, a.tenure.epoch, list[i].Request(), why)
 	}
 }

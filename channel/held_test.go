@@ -103,11 +103,11 @@ func TestWhatWaitsForTheDiskStaysInOrder(t *testing.T) {
 // TestRequestsForAnAbsentDiskAreBounded: beyond a bound they are refused at once.
 func TestRequestsForAnAbsentDiskAreBounded(t *testing.T) {
 	whileAway(t, func(t *testing.T, h *house, _ *awayArchive) {
-		for req := range uint64(heldMax + 1) {
+		for req := range uint64(MaxPending + 1) {
 			h.publish(boot1, "room", req)
 			synctest.Wait()
 		}
-		if p := one[*frame.Published](h, boot1); p.Req != heldMax || p.Refusal != frame.StoreUnavailable {
+		if p := one[*frame.Published](h, boot1); p.Req != MaxPending || p.Refusal != frame.StoreUnavailable {
 			t.Errorf("%+v, want that the last one is refused", p)
 		}
 	})

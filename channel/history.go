@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
 	"innkeeper/channel/serial"
 )
 
@@ -312,9 +313,6 @@ func (s *State) covers(p Stamp) bool {
 // what a client claims to have seen.
 func (s *State) recall(now Moment, in *Input) Effect {
 	q := in.History
-	if !now.Leased || s.waiting {
-		return Effect{To: in.From, Message: &frame.HistoryResult{Req: q.Req, Refusal: frame.NotOwner}}
-	}
 	s.expireHistory(now)
 	after, until := serial.Parse(q.After), serial.Parse(q.Until)
 	complete := q.After == "" || s.covers(after) && (q.Backwards || s.vouches(after))
@@ -344,7 +342,7 @@ func (s *State) recall(now Moment, in *Input) Effect {
 		}
 	}
 	if now.Disk != nil && (pick.lacks || s.isBefore(q, after, r.More) || s.missesRecovered(now.Disk, after)) {
-		return Effect{To: in.From, Read: s.readHistory(now, q)}
+		return Effect{Kind: ReadDisk, To: in.From, Read: s.readHistory(now, q)}
 	}
 	return Effect{To: in.From, Message: r}
 }
@@ -476,4 +474,25 @@ func (h *history) leftAfter(m *frame.Member) bool {
 		}
 	}
 	return false
+}
+
+func (s *State) historyDeadline() (at time.Duration) {
+	h := s.past
+	if h == nil {
+		return 0
+	}
+	slack := s.profile.Retention / expirySlack
+	if h.shown > 0 {
+		at = h.entries[0].at + s.profile.Retention + slack
+	}
+	if h.old != nil {
+		at = input.Earliest(at, h.old.list[0].at+s.profile.idRetention()+slack)
+	}
+	if h.stream != nil {
+		at = input.Earliest(at, h.stream.wakeAt)
+	}
+	if h.older != nil && len(h.entries) == 0 {
+		at = input.Earliest(at, h.older.entries[0].at+olderKept)
+	}
+	return at
 }

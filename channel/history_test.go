@@ -191,7 +191,7 @@ func TestNewOwnerSaysWhatItDoesNotKnow(t *testing.T) {
 func TestSeenWithoutACopy(t *testing.T) {
 	before, beyond := "01700000000000-000@y", "01700000001000-000@y"
 	fresh := func(g Gateway, seen string) Input {
-		in := reg(g, 1, 1, 1, "f")
+		in := reg(g, 1, 1, 1, "cf")
 		in.Register.Serial = seen
 		return in
 	}
@@ -202,10 +202,10 @@ func TestSeenWithoutACopy(t *testing.T) {
 		st.s.Step(st.now, fresh(gwA, seen[0]), nil)
 		st.s.Step(st.now, fresh(gwB, seen[1]), nil)
 		told := map[Gateway]bool{}
-		for _, v := range []Gateway{gwA, gwB} {
-			told[v] = st.s.held.find(v).lost
+		for _, e := range st.s.Step(st.now, committed, nil) {
+			told[e.To] = e.Message.(*frame.Registered).Lost
 		}
-		if want := seen[0] != seen[1]; told[gwA] != want || told[gwB] != want {
+		if want := seen[0] != seen[1]; len(told) != 2 || told[gwA] != want || told[gwB] != want {
 			t.Errorf("seen %v: told %v, want %v", seen, told, want)
 		}
 	}
@@ -262,18 +262,18 @@ func TestSaidAgainWithoutACopy(t *testing.T) {
 
 // copies has the owner keep one copy that publishes wait for, and one that is catching up; 0: none.
 func (st *stand) copies(waits, catchingUp uint64) {
-	st.now.Copies = &Copies{Waits: waits != 0}
+	st.now.Replicas = &Copies{Waits: waits != 0}
 	if waits != 0 {
-		st.now.Copies.To = append(st.now.Copies.To, CopyTo{Stream: waits, Waits: true})
+		st.now.Replicas.To = append(st.now.Replicas.To, CopyTo{Stream: waits, Waits: true})
 	}
 	if catchingUp != 0 {
-		st.now.Copies.To = append(st.now.Copies.To, CopyTo{Stream: catchingUp})
+		st.now.Replicas.To = append(st.now.Replicas.To, CopyTo{Stream: catchingUp})
 	}
 }
 
 // waits is the copy that publishes wait for.
 func (st *stand) waits() uint64 {
-	if c := st.now.Copies; c != nil && c.Waits {
+	if c := st.now.Replicas; c != nil && c.Waits {
 		return c.To[0].Stream
 	}
 	return 0
@@ -284,7 +284,7 @@ func (st *stand) names(to CopySet) string {
 	if to == 3 {
 		return "copy both"
 	}
-	if st.now.Copies.To[to>>1].Waits {
+	if st.now.Replicas.To[to>>1].Waits {
 		return "copy"
 	}
 	return "grow"
@@ -294,8 +294,8 @@ func (st *stand) names(to CopySet) string {
 func (st *stand) short(in Input) string {
 	var list []string
 	for _, e := range st.s.Step(st.now, in, nil) {
-		if e.Copy != 0 {
-			list = append(list, st.names(e.Copy))
+		if e.Replicas != 0 {
+			list = append(list, st.names(e.Replicas))
 		} else {
 			list = append(list, brief(e))
 		}
@@ -323,8 +323,8 @@ func TestPublishWaitsForItsCopy(t *testing.T) {
 	st.copies(st.waits(), 3)
 	st.wants(pubID(gwB, "1"), "deliver A, published B") // one that has nothing of this channel yet
 	// One of another stream says nothing.
-	st.wants(Input{Kind: InCopyAll, Stream: 2}, "").
-		wants(Input{Kind: InCopyAll, Stream: 3}, "grow, grow")
+	st.wants(Input{Kind: InBacklog, Stream: 2}, "").
+		wants(Input{Kind: InBacklog, Stream: 3}, "grow, grow")
 	st.wants(pubID(gwB, "2"), "grow, deliver A, published B") // it is not waited for yet
 	st.copies(3, 0)
 	shown := st.s.shown
@@ -335,10 +335,10 @@ func TestPublishWaitsForItsCopy(t *testing.T) {
 		t.Errorf("%d publishes are shown, at %s", len(r.Deliveries), r.Serial)
 	}
 	third, fourth := st.s.past.entries[3].stamp, st.s.past.entries[4].stamp
-	st.wants(Input{Kind: InCopied, Stream: 2, Copied: fourth}, "").
-		wants(Input{Kind: InCopied, Stream: 3, Copied: third}, "deliver A, published B, published C")
+	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: fourth}, "").
+		wants(Input{Kind: InReplicated, Stream: 3, UpTo: third}, "deliver A, published B, published C")
 	st.now.Leased = false
-	st.wants(Input{Kind: InCopied, Stream: 3, Copied: fourth}, "").wakes(leaseRetry)
+	st.wants(Input{Kind: InReplicated, Stream: 3, UpTo: fourth}, "").wakes(leaseRetry)
 	st.now.Leased = true
 	st.tick("deliver A", "published B")
 
@@ -346,14 +346,14 @@ func TestPublishWaitsForItsCopy(t *testing.T) {
 	st.wants(pubID(gwB, "5"), "copy")
 	st.copies(0, 0)
 	st.wants(pubID(gwB, "6"), "deliver A, published B, deliver A, published B")
-	st.wants(Input{Kind: InCopied}, "")
+	st.wants(Input{Kind: InReplicated}, "")
 	st.wants(pubID(gwB, "7"), "deliver A, published B")
 	st.copies(st.waits(), 4)
-	st.wants(Input{Kind: InCopyAll, Stream: 4}, strings.Repeat("grow, ", 7)+"grow")
+	st.wants(Input{Kind: InBacklog, Stream: 4}, strings.Repeat("grow, ", 7)+"grow")
 	st.copies(4, 0)
 	st.wants(pubID(gwB, "8"), "copy")
 	st.copies(0, 0)
-	st.wants(Input{Kind: InCopied}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B")
 }
 
 // Until another copy is whole the one before is waited for; then the other is, for what both were sent as well.
@@ -361,32 +361,32 @@ func TestPublishWaitsForOneCopyAfterTheOther(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, ""), "occupy").step(committed)
 	st.copies(st.waits(), 1)
-	st.wants(Input{Kind: InCopyAll, Stream: 1}, "")
+	st.wants(Input{Kind: InBacklog, Stream: 1}, "")
 	st.copies(1, 2)
 	st.wants(pubID(gwB, "0"), "copy") // not with the second yet
-	st.wants(Input{Kind: InCopyAll, Stream: 2}, "grow")
+	st.wants(Input{Kind: InBacklog, Stream: 2}, "grow")
 	st.wants(pubID(gwB, "1"), "copy both").wants(pubID(gwB, "2"), "copy both").wants(pubID(gwB, "3"), "copy both")
 	at := func(i int) Stamp { return st.s.past.entries[i].stamp }
-	st.wants(Input{Kind: InCopied, Stream: 2, Copied: at(2)}, ""). // the first is the one that counts
-									wants(Input{Kind: InCopied, Stream: 1, Copied: at(0)}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(2)}, ""). // the first is the one that counts
+										wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(0)}, "deliver A, published B")
 	st.copies(2, 0)
-	st.wants(Input{Kind: InCopied}, "deliver A, published B, deliver A, published B").
-		wants(Input{Kind: InCopied, Stream: 1, Copied: at(3)}, ""). // and counts no more
-		wants(Input{Kind: InCopied, Stream: 2, Copied: at(3)}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B, deliver A, published B").
+		wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(3)}, ""). // and counts no more
+		wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(3)}, "deliver A, published B")
 
 	// A third: what the second has been sent and not confirmed goes along with what is old, and counts when it is whole.
 	st.wants(pubID(gwB, "4"), "copy")
 	st.copies(st.waits(), 3)
-	st.wants(Input{Kind: InCopyAll, Stream: 3}, "grow, grow, grow, grow, grow")
+	st.wants(Input{Kind: InBacklog, Stream: 3}, "grow, grow, grow, grow, grow")
 	st.copies(3, 0)
-	st.wants(Input{Kind: InCopied}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B")
 	// It is lost when the next one is whole already.
 	st.copies(3, 4)
-	st.wants(Input{Kind: InCopyAll, Stream: 4}, "grow, grow, grow, grow, grow")
+	st.wants(Input{Kind: InBacklog, Stream: 4}, "grow, grow, grow, grow, grow")
 	st.wants(pubID(gwB, "5"), "copy both")
 	st.copies(4, 0)
-	st.wants(Input{Kind: InCopied}, "").
-		wants(Input{Kind: InCopied, Stream: 4, Copied: at(5)}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "").
+		wants(Input{Kind: InReplicated, Stream: 4, UpTo: at(5)}, "deliver A, published B")
 }
 
 // With several replicas the slowest one counts; one that is lost holds publishes up until it is waited for no more.
@@ -394,19 +394,19 @@ func TestPublishWaitsForAllCopies(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, ""), "occupy").step(committed)
 	three := &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true}}}
-	st.now.Copies = three
+	st.now.Replicas = three
 	st.s.copies = three
 	for _, id := range []string{"0", "1", "2"} {
 		st.s.Step(st.now, pubID(gwB, id), nil)
 	}
 	at := func(i int) Stamp { return st.s.past.entries[i].stamp }
-	st.wants(Input{Kind: InCopied, Stream: 1, Copied: at(2)}, "").
-		wants(Input{Kind: InCopied, Stream: 2, Copied: at(1)}, "").
-		wants(Input{Kind: InCopied, Stream: 3, Copied: at(0)}, "deliver A, published B")
-	st.now.Copies = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
-	st.wants(Input{Kind: InCopied, Stream: 2, Copied: at(2)}, "")
-	st.now.Copies = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
-	st.wants(Input{Kind: InCopied}, "deliver A, published B, deliver A, published B")
+	st.wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(2)}, "").
+		wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(1)}, "").
+		wants(Input{Kind: InReplicated, Stream: 3, UpTo: at(0)}, "deliver A, published B")
+	st.now.Replicas = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
+	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(2)}, "")
+	st.now.Replicas = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B, deliver A, published B")
 }
 
 func TestIDsOfAConnectionAreItsOwn(t *testing.T) {
@@ -438,12 +438,12 @@ func TestCopyGrowsInParts(t *testing.T) {
 		step := func(in Input) {
 			sent := 0
 			for _, e := range st.s.Step(st.now, in, nil) {
-				if e.Copy == 0 {
+				if e.Replicas == 0 {
 					continue
 				}
 				d := e.Message.(*frame.Delivery)
-				copied.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Old, Deliveries: []*frame.Delivery{d}}, keeping, st.now.Since, st.now.UnixMs)
-				if e.Old {
+				copied.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Backlog, Deliveries: []*frame.Delivery{d}}, keeping, st.now.Since, st.now.UnixMs)
+				if e.Backlog {
 					after = serial.Parse(d.Serial)
 					sent += deliverySize(d)
 				}
@@ -463,7 +463,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 		}
 		say(40)
 		for joined := false; !joined; turns++ {
-			step(Input{Kind: InCopyAll, Stream: 3, Copied: after})
+			step(Input{Kind: InBacklog, Stream: 3, UpTo: after})
 			joined = st.s.joined(3)
 			say(4)
 			if turns > 100 {

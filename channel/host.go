@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 	"innkeeper/cluster/ring"
@@ -38,14 +39,13 @@ type Host struct {
 	counters counters
 	opened   openedHere
 	outage   atomic.Pointer[knownOutage]
-	regions  atomic.Pointer[GatewayRegions]
+	regions  atomic.Pointer[occupancy.GatewayRegions]
 	openNow  sync.Map // app → *atomic.Int64: open channels in all partitions of this node
 
 	roster atomic.Pointer[roster] // replaced, never written to, under mu
 
 	mu       sync.Mutex // the lock below partition.mu
 	profiles map[Settings]*Profile
-	apps     map[string]string
 	floor    Stamp       // greatest serial of any channel that was closed here
 	deleted  []Forgotten // in the last hours; see replicationTerm.Adopt
 
@@ -72,7 +72,6 @@ func NewHost(cfg HostConfig) *Host {
 		log:      log,
 		sys:      actor.NewSystem[Input](cfg.Workers, cfg.Turns),
 		profiles: make(map[Settings]*Profile),
-		apps:     make(map[string]string),
 	}
 	h.replication = replication.Node{
 		Self: cfg.Self, Replicas: cfg.Replicas, Transport: cfg.Hosts, Records: cfg.Records, Now: h.elapsed, Size: deliverySize, Logger: log,
@@ -194,23 +193,8 @@ func (h *Host) answer(to frame.GatewayID, part uint32, epoch uint64, m frame.ToG
 
 // refuse answers a request that is not done. Registrations have no answer.
 func (h *Host) refuse(to frame.GatewayID, part uint32, epoch uint64, m frame.ToOwner, why frame.Refusal) {
-	var answer frame.ToGateway
-	switch m := m.(type) {
-	case *frame.Publish:
-		answer = &frame.Published{Req: m.Req, Refusal: why}
-	case *frame.Query:
-		answer = &frame.QueryResult{Req: m.Req, Refusal: why}
-	case *frame.List:
-		answer = &frame.ListResult{Req: m.Req, Refusal: why}
-	case *frame.History:
-		answer = &frame.HistoryResult{Req: m.Req, Refusal: why}
-	case *frame.PresenceChange:
-		answer = &frame.Published{Req: m.Req, Refusal: why}
-	case *frame.PresenceQuery:
-		answer = &frame.PresencePage{Req: m.Req, Refusal: why}
-	case *frame.Lookup:
-		answer = &frame.HistoryResult{Req: m.Req, Refusal: why}
-	default:
+	answer := Refusal(m, why)
+	if answer == nil {
 		return
 	}
 	if why == frame.Busy {
@@ -232,7 +216,7 @@ func (h *Host) moment() Moment {
 
 // knownOutage is the last one, and when its grace ends.
 type knownOutage struct {
-	Outage
+	occupancy.Outage
 	until time.Time
 }
 
@@ -243,7 +227,7 @@ const sameOutage = 6 * time.Second
 
 // lasts is the outage after which clients have until a time to return, which is this one or the next. at is the same as Moment.Since.
 func (o *knownOutage) lasts(until time.Time, at time.Duration) *knownOutage {
-	next := &knownOutage{Outage{o.Number, at}, until}
+	next := &knownOutage{occupancy.Outage{o.Number, at}, until}
 	if until.Sub(o.until) > sameOutage {
 		next.Number++
 	}
@@ -251,7 +235,7 @@ func (o *knownOutage) lasts(until time.Time, at time.Duration) *knownOutage {
 }
 
 // lastOutage takes note of a new one.
-func (h *Host) lastOutage() Outage {
+func (h *Host) lastOutage() occupancy.Outage {
 	last := h.outage.Load()
 	if h.cfg.RestartGraceUntil == nil {
 		return last.Outage
@@ -277,12 +261,7 @@ func (h *Host) newState(app, name string, since Stamp) State {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	profile := h.profile(settings)
-	kept, ok := h.apps[app]
-	if !ok {
-		kept = strings.Clone(app)
-		h.apps[kept] = kept
-	}
-	s := NewState(kept, strings.Clone(name), profile, h.floor)
+	s := NewState(app, strings.Clone(name), profile, h.floor)
 	s.Remember(since, unixMs)
 	return s
 }
@@ -319,7 +298,7 @@ func (p *partition) reconfigure() {
 	defer p.mu.Unlock()
 	p.channels.all(func(a *activation) bool {
 		a.mu.Lock()
-		app, name, was := a.state.app, a.state.name, a.state.profile
+		app, name, was := a.state.App(), a.state.Name(), a.state.Profile()
 		a.mu.Unlock()
 		settings := p.host.cfg.Settings(app, name)
 		if settings == was.Settings {

@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 )
 
 var (
@@ -138,24 +139,24 @@ func TestClosedWaitsForItsCounts(t *testing.T) {
 		settings := standSettings
 		settings.Lifecycle, settings.ClosedWaits = true, waits
 		st := newStand(t, settings)
-		st.s.setToldCounts(counted)
+		st.s.SetReportedCounts(counted)
 		st.step(reg(gwA, 1, 1, 1, "c"), "open", "occupy").step(openCommitted).step(committed, "confirm A v1 1/1")
-		*counted = st.s.sum
+		st.s.SetReportedCounts(new(st.s.Counts()))
 		return st.step(reg(gwA, 2, 0, 0, "")).
 			after(5 * time.Second).tick("vacate").step(committed).
 			after(55*time.Second - 1).tick().after(1)
 	}
 	counted := &frame.Counts{}
-	st := left(counted).tick().wakes(countsOwed)
+	st := left(counted).tick().wakes(occupancy.ReportTimeout)
 	if st.s.Open() || st.s.Done() {
 		t.Error("it is closed, and to be told of")
 	}
-	*counted = st.s.sum
+	st.s.SetReportedCounts(new(st.s.Counts()))
 	st.tick("close").step(closeCommitted)
 	if !st.s.Done() {
 		t.Error("not done")
 	}
-	left(&frame.Counts{}).tick().after(countsOwed - 1).tick().after(1).tick("close")
+	left(&frame.Counts{}).tick().after(occupancy.ReportTimeout - 1).tick().after(1).tick("close")
 	waits = false // somebody wants to know of closing as well
 	left(&frame.Counts{}).tick("close")
 }

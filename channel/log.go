@@ -97,3 +97,14 @@ type HostConfig struct {
 func (h *Held) position() frame.Position {
 	return frame.Position{Hash: ring.Hash(h.App, h.Name), App: h.App, Name: h.Name}
 }
+
+// Admission gives leave to open channels, where an app may not have as many as it likes. Its methods do not block.
+type Admission interface {
+	// Limited says whether channels of an app need leave. It is asked once per batch of a channel that is closed.
+	Limited(app string) bool
+	// Ask asks for one channel. done is called exactly once, from any goroutine, perhaps before Ask returns. Who was
+	// Accepted calls Settle once, with what makes the channel count as open, or nil if it will not be opened. Settle runs
+	// it, in a way that whoever counts what is open and what has leave to be sees the channel once.
+	Ask(app string, done func(frame.Refusal))
+	Settle(app string, open func())
+}

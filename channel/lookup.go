@@ -5,17 +5,13 @@ import "innkeeper/channel/frame"
 // lookup answers a Lookup. It neither opens the channel nor keeps it open.
 func (s *State) lookup(now Moment, in *Input) Effect {
 	q, r := *in.Lookup, &frame.HistoryResult{Req: in.Lookup.Req}
-	if !now.Leased || s.waiting {
-		r.Refusal = frame.NotOwner
-		return Effect{To: in.From, Message: r}
-	}
 	s.expireHistory(now)
 	h := s.past
 	if in.Page != nil {
 		h = s.unfold(now, in.Page)
 		q.After -= in.Page.skipped
 	} else if e, _ := h.created(q.Serial); e == nil && now.Disk != nil {
-		return Effect{To: in.From, Read: &reading{lookup: in.Lookup, upTo: s.readable()}}
+		return Effect{Kind: ReadDisk, To: in.From, Read: &reading{lookup: in.Lookup, upTo: s.readable()}}
 	}
 	r.Serial, r.Complete = s.shown.Format(s.profile.Series), true
 	return Effect{To: in.From, Message: h.lookup(&q, r)}

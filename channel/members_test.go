@@ -25,14 +25,13 @@ func newMemberStand(t *testing.T, enabled bool) *memberStand {
 func (m *memberStand) do(in Input, want ...string) {
 	m.t.Helper()
 	effects := m.s.Step(m.now, in, nil)
-	effects = m.s.tracker.holdAcks(effects)
-	m.s.trim()
+	effects = m.s.EndBatch(effects)
 	var got []string
 	for _, e := range effects {
 		switch answer, _ := e.Message.(*frame.Published); {
-		case e.Propose == event.MemberAdded:
+		case e.Event == event.MemberAdded:
 			got = append(got, "+"+e.User)
-		case e.Propose == event.MemberRemoved:
+		case e.Event == event.MemberRemoved:
 			got = append(got, "-"+e.User)
 		case answer != nil && answer.Refusal == frame.Accepted:
 			got = append(got, fmt.Sprint("ack ", answer.Req))
@@ -105,7 +104,7 @@ func TestMemberReturningWithinTheDelayCausesNoEvent(t *testing.T) {
 	m.do(m.change("c2", frame.Leave, "ada"), "ack 4")
 	m.wait(4 * time.Second)
 	m.wait(time.Second, "-ada")
-	if m.s.tracker != nil {
+	if m.s.extras.members() != nil {
 		t.Error("the tracker outlives its last user")
 	}
 }
@@ -126,8 +125,8 @@ func TestNewOwnerReconcilesMembers(t *testing.T) {
 	m.wait(connectionGrace)
 	m.after(5 * time.Second)
 	m.s.Step(m.now, Input{Kind: InTick}, nil)
-	if !m.s.tracker.idle() {
-		t.Errorf("users of a dead node remain: %v", m.s.tracker.users)
+	if !m.s.extras.members().Idle() {
+		t.Errorf("users of a dead node remain: %v", m.s.extras.members())
 	}
 }
 
@@ -150,7 +149,7 @@ func TestMembersHaveTheRestartGrace(t *testing.T) {
 func TestMemberEventsSwitchedOnAndOff(t *testing.T) {
 	m := newMemberStand(t, false)
 	m.do(m.change("c1", frame.Enter, "ada"), "ack 1")
-	if m.s.extras != noExtras {
+	if m.s.extras != nil {
 		t.Error("a channel without member events allocates for them")
 	}
 	m.enable(true, "+ada")
@@ -172,7 +171,7 @@ func TestMemberLostDuringATakeoverIsRemoved(t *testing.T) {
 	m.inheritMembers(ada)
 	m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", Whole: true, Members: []frame.Member{ada}}))
 	m.do(holds(gwA, 2, "", frame.Hold{ConnID: "c1", State: frame.HoldLost}))
-	m.do(Input{Kind: InOpened, Heir: true})
+	m.do(Input{Kind: InBarrierPassed, HistoryRestored: true})
 	m.wait(connectionGrace)
 	m.present()
 	m.wait(5*time.Second, "-ada")
@@ -213,11 +212,11 @@ func TestRemovedUsersAreNotAddedWithoutALiveConnection(t *testing.T) {
 			m := newMemberStand(t, true)
 			m.inherit("inherited")
 			m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", State: frame.HoldLost, Members: []frame.Member{{ClientID: "lost"}}}))
-			m.do(Input{Kind: InOpened, Heir: heir})
+			m.do(Input{Kind: InBarrierPassed, HistoryRestored: heir})
 			m.wait(connectionGrace)
 			m.wait(time.Minute)
-			if m.s.tracker != nil {
-				t.Errorf("users remain: %v", m.s.tracker.users)
+			if m.s.extras.members() != nil {
+				t.Errorf("users remain: %v", m.s.extras.members())
 			}
 		})
 	}
@@ -227,7 +226,7 @@ func TestInheritedUsersAreAddedWhenTheyReturn(t *testing.T) {
 	m := newMemberStand(t, true)
 	m.s.profile.MembersMax = 0
 	m.inherit("reconnects", "resumes", "updates")
-	m.do(Input{Kind: InOpened, Heir: true})
+	m.do(Input{Kind: InBarrierPassed, HistoryRestored: true})
 	m.do(holds(gwA, 1, "", frame.Hold{ConnID: "resumes", Era: 1}), "+resumes")
 	m.do(m.change("updates", frame.Update, "updates"), "+updates")
 	m.do(memberCommitted)

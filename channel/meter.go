@@ -103,7 +103,7 @@ func (a *activation) tallied(was, is bool) {
 
 // settled notes that a channel has taken in what all gateways hold, and counts itself. last: all channels of the tenure do now. a.mu is held.
 func (a *activation) settled() (last bool) {
-	if !a.settling || a.state.waiting {
+	if !a.settling || a.state.Restoring() {
 		return false
 	}
 	a.settling = false

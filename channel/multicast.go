@@ -11,7 +11,7 @@ type Multicaster interface {
 
 // multicast sends d, the message of the first effect, to the gateways of all leading effects that have it. It returns their number.
 func (h *Host) multicast(effects []Effect, part uint32, epoch uint64, d *frame.Delivery) (n int) {
-	for n < len(effects) && effects[n].Copy == 0 && effects[n].Message == frame.ToGateway(d) {
+	for n < len(effects) && effects[n].Replicas == 0 && effects[n].Message == frame.ToGateway(d) {
 		n++
 	}
 	gateways, to := h.roster.Load(), make([]frame.GatewayID, n)

@@ -117,7 +117,7 @@ func countBehind(list []entry, p Stamp) (n int) {
 func (s *State) recallStored(now Moment, in *Input, after, until Stamp, r *frame.HistoryResult) Effect {
 	q, p := in.History, in.Page
 	if p.upTo.Less(s.shown) && p.upTo.Less(serial.Max(s.since, s.expired)) {
-		return Effect{To: in.From, Read: s.readHistory(now, q)} // some of that has left the memory already
+		return Effect{Kind: ReadDisk, To: in.From, Read: s.readHistory(now, q)} // some of that has left the memory already
 	}
 	h := s.unfold(now, p)
 	if q.After != "" && !p.gap && now.Disk != nil && !now.Disk.Since.IsZero() && !after.Less(now.Disk.Since) {
@@ -307,15 +307,15 @@ func (e *entry) trim(first uint64) {
 
 // toDisk begins to keep a channel on disk: what is in memory goes there first.
 func (s *State) toDisk(now Moment, effects []Effect) []Effect {
-	if s.copies == now.Copies || s.joined(diskStream) {
+	if s.copies == now.Replicas || s.joined(diskStream) {
 		return effects
 	}
 	if s.past != nil {
 		for i := range s.past.entries {
-			effects = append(effects, Effect{Copy: 1 << now.Copies.find(diskStream), Old: true, Message: s.past.entries[i].delivery()})
+			effects = append(effects, Effect{Kind: Replicate, Replicas: 1 << now.Replicas.find(diskStream), Backlog: true, Message: s.past.entries[i].delivery()})
 		}
 	}
-	s.join(now.Copies, diskStream)
+	s.join(now.Replicas, diskStream)
 	return effects
 }
 
@@ -360,7 +360,7 @@ func (s *State) sameRetried(a, b *frame.Delivery) bool {
 // came here, and that is acknowledged from now on. Or one came only here, and was retried when another node was the owner: it goes. Those
 // that came only here last are returned, since they may still be retried.
 func (s *State) align(now Moment, had []entry, list []*frame.Delivery, effects []Effect) ([]*frame.Delivery, []Effect) {
-	disk, known := CopySet(1)<<now.Copies.find(diskStream), map[retry]*frame.Delivery{}
+	disk, known := CopySet(1)<<now.Replicas.find(diskStream), map[retry]*frame.Delivery{}
 	for i := range had {
 		known[retryOf(had[i].delivery())] = had[i].delivery()
 	}
@@ -373,13 +373,13 @@ func (s *State) align(now Moment, had []entry, list []*frame.Delivery, effects [
 		}
 		switch {
 		case len(list) == 0 || i < len(had) && had[i].stamp.Less(at):
-			effects = append(effects, Effect{Copy: disk, Old: true, Message: had[i].delivery()})
+			effects = append(effects, Effect{Kind: Replicate, Replicas: disk, Backlog: true, Message: had[i].delivery()})
 			i++
 			continue
 		case i < len(had) && had[i].stamp == at:
 			i++
 		case s.sameRetried(known[retryOf(list[0])], list[0]):
-			effects = append(effects, Effect{Copy: disk, Gone: true, Message: list[0]})
+			effects = append(effects, Effect{Kind: Erase, Replicas: disk, Message: list[0]})
 		case i == len(had):
 			newer = append(newer, list[0])
 		default:
@@ -397,7 +397,7 @@ func (s *State) once(now Moment, list []*frame.Delivery, effects []Effect) ([]*f
 	for i := len(list) - 1; i >= 0; i-- {
 		id := retryOf(list[i])
 		if s.sameRetried(list[i], known[id]) {
-			effects = append(effects, Effect{Copy: 1 << now.Copies.find(diskStream), Gone: true, Message: list[i]})
+			effects = append(effects, Effect{Kind: Erase, Replicas: 1 << now.Replicas.find(diskStream), Message: list[i]})
 			continue
 		}
 		if id != (retry{}) {
@@ -447,10 +447,10 @@ func (s *State) recollect(now Moment, list []*frame.Delivery, effects []Effect) 
 		return effects
 	}
 	s.adopt(c)
-	s.join(now.Copies, diskStream) // it has them
-	if to := s.places(now) &^ (1 << now.Copies.find(diskStream)); to != 0 {
+	s.join(now.Replicas, diskStream) // it has them
+	if to := s.places(now) &^ (1 << now.Replicas.find(diskStream)); to != 0 {
 		for i := range c.entries {
-			effects = append(effects, Effect{Copy: to, Message: c.entries[i].delivery()})
+			effects = append(effects, Effect{Kind: Replicate, Replicas: to, Message: c.entries[i].delivery()})
 		}
 	}
 	return effects

@@ -14,7 +14,7 @@ func newGatedStand(t *testing.T) *stand {
 	return st
 }
 
-func leave(why frame.Refusal) Input { return Input{Kind: InLeave, Refusal: why} }
+func leave(why frame.Refusal) Input { return Input{Kind: InPermit, Refusal: why} }
 
 func TestOpensWithLeave(t *testing.T) {
 	st := newGatedStand(t).

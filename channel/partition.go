@@ -1,12 +1,14 @@
 package channel
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 	"innkeeper/channel/replication"
 	"innkeeper/cluster/ring"
 )
@@ -35,7 +37,7 @@ type partition struct {
 	tenure   *tenure // nil while away
 	since    time.Time
 	roster   *roster // the member set applied so far
-	barrier  Barrier
+	barrier  occupancy.Barrier
 	sessions map[Gateway]*session
 	channels registry
 	marks    uint32  // counts Snapshots applied
@@ -101,7 +103,7 @@ func (p *partition) Receive([]Input, bool) actor.Next {
 		p.host.cfg.Log.Opened(p.id, gather(&o.open))
 		o.members, o.regions = p.logged(p.host.cfg.Members), p.logged(p.host.cfg.Regions)
 		for _, in := range p.open(t, o) {
-			p.host.FromGateway(p.host.roster.Load().id(in.From), p.id, t.epoch, in.request())
+			p.host.FromGateway(p.host.roster.Load().id(in.From), p.id, t.epoch, in.Request())
 		}
 	}
 	for _, l := range p.listable() {
@@ -138,14 +140,14 @@ func (p *partition) applyRoster() {
 	if was.generation == is.generation {
 		return
 	}
-	p.barrier.Live(is.live)
+	p.barrier.SetLive(is.live)
 	for g := range p.sessions {
 		if is.isGone(g) {
 			delete(p.sessions, g)
 		}
 	}
 	for _, g := range was.live {
-		if !contains(is.live, g) {
+		if !slices.Contains(is.live, g) {
 			p.dropHolder(g, p.marks+1, false)
 		}
 	}
@@ -179,14 +181,14 @@ func (p *partition) acquire(epoch uint64) {
 		p.tenure.sender = p.replication.BeginTerm(epoch, record, replicationTerm{p.tenure})
 	}
 	p.applyRoster()
-	p.barrier = Barrier{}
-	p.barrier.Live(p.roster.live)
+	p.barrier = occupancy.Barrier{}
+	p.barrier.SetLive(p.roster.live)
 	for g, s := range p.sessions {
 		switch {
 		case s.epoch < epoch:
 			delete(p.sessions, g)
 		case s.epoch == epoch:
-			p.barrier.Heard(g)
+			p.barrier.Synced(g)
 		}
 	}
 	p.replication.AnswerDeferred()
@@ -259,8 +261,8 @@ func (p *partition) end() unserved {
 	p.channels.all(func(a *activation) bool {
 		dropped := append(a.Drop(), a.abandon()...)
 		for i := range dropped {
-			if dropped[i].isLeave() {
-				p.host.cfg.Admission.Settle(a.state.app, nil)
+			if dropped[i].isPermit() {
+				p.host.cfg.Admission.Settle(a.state.App(), nil)
 			}
 		}
 		left.inputs = append(left.inputs, dropped...)
@@ -277,8 +279,8 @@ func (p *partition) end() unserved {
 
 func (p *partition) refuseAll(left unserved) {
 	for i := range left.inputs {
-		if in := &left.inputs[i]; in.request() != nil {
-			p.host.refuse(p.host.roster.Load().id(in.From), p.id, left.epoch, in.request(), frame.NotOwner)
+		if in := &left.inputs[i]; in.Request() != nil {
+			p.host.refuse(p.host.roster.Load().id(in.From), p.id, left.epoch, in.Request(), frame.NotOwner)
 		}
 	}
 	for _, l := range left.listings {
@@ -321,9 +323,7 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 			a = p.activate(h.position(), func(s *State) { s.Restore(now, false) })
 		}
 		a.state.RestoreOpen(now) // nothing has run yet
-		if a.tap != nil {
-			a.tap.toldCounts = unknownCounts
-		}
+		a.setReported(unknownCounts)
 	}
 	p.restoreLogged(now, log.members, (*State).RestoreMembers)
 	p.restoreLogged(now, log.regions, (*State).RestoreRegions)
@@ -341,7 +341,7 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 		if a.tap != nil {
 			a.tap.inherited = true // nothing has run yet
 		}
-		a.Offer(Input{Kind: InOpened, Heir: history != nil && !history.outdated}, actor.NoLimit)
+		a.Offer(Input{Kind: InBarrierPassed, HistoryRestored: history != nil && !history.outdated}, actor.NoLimit)
 		return true
 	})
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,
@@ -357,7 +357,7 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 
 // deal gives a request that waited to its channel, where their order matters; p.mu is held. False: it is still to be seen to.
 func (p *partition) deal(in Input) bool {
-	app, name, ok := in.opens()
+	app, name, ok := opens(&in)
 	if !ok {
 		return false
 	}
@@ -372,17 +372,18 @@ func (p *partition) deal(in Input) bool {
 // activate makes a channel's actor. Nothing runs before its first message.
 func (p *partition) activate(pos frame.Position, prepare func(*State)) *activation {
 	a := &activation{tenure: p.tenure, state: p.host.newState(pos.App, pos.Name, p.tenure.since)}
-	a.tally = p.tenure.tallies.of(p.host, a.state.app)
+	a.tally = p.tenure.tallies.of(p.host, a.state.App())
 	if p.at == rebuilding {
 		a.settling = true
 		p.tenure.tallies.settling.Add(1)
 	}
-	if a.state.profile.Taps != 0 && p.host.cfg.Tap != nil {
-		a.tap = newTapped(&a.state)
+	if a.state.Profile().Taps != 0 && p.host.cfg.Tap != nil {
+		a.tap = &tapped{what: a.state.Profile().Taps}
+		a.setReported(frame.Counts{})
 	}
-	if p.host.keepsOnDisk(&a.state.profile.Settings) {
+	if p.host.keepsOnDisk(&a.state.Profile().Settings) {
 		// Publishes may be retried that are not among what was taken over.
-		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.UnixMs() < a.state.profile.idRetention().Milliseconds()}
+		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.UnixMs() < a.state.Profile().idRetention().Milliseconds()}
 	}
 	a.Init(p.host.sys, a)
 	if prepare != nil {
@@ -586,7 +587,7 @@ func (p *partition) list(from frame.GatewayID, epoch uint64, m *frame.List) *fra
 	}
 	now := p.host.elapsed()
 	p.channels.after(after, func(a *activation) bool {
-		if m.App != "" && a.state.app != m.App || !strings.HasPrefix(a.state.name, m.Prefix) {
+		if m.App != "" && a.state.App() != m.App || !strings.HasPrefix(a.state.Name(), m.Prefix) {
 			return true
 		}
 		l, open := a.listed(now)
@@ -615,4 +616,15 @@ func (p *partition) care() (wake time.Duration) {
 		wake = replication.Earliest(wake, max(p.tenure.listBy, p.host.elapsed()+time.Millisecond))
 	}
 	return wake
+}
+
+// opens names the channel of a request that makes it if need be; other requests are answered where there is none.
+func opens(in *Input) (app, name string, ok bool) {
+	switch in.Kind {
+	case InPublish:
+		return in.Publish.App, in.Publish.Name, true
+	case InPresence:
+		return in.Presence.App, in.Presence.Name, true
+	}
+	return "", "", false
 }

@@ -129,7 +129,7 @@ func TestSaidAgainIsTrue(t *testing.T) {
 				from := rapid.IntRange(0, len(said)-1).Draw(t, "from")
 				for i := range said[from:] {
 					w := &said[from+i]
-					before := listMembers(s.present)
+					before := listMembers(s.presence)
 					told, why := step(w.in)
 					if serial := w.in.Presence.MsgSerial; serial > latest {
 						if w.taken = why == frame.Accepted; w.taken { // it was never taken, and is looked at anew
@@ -137,7 +137,7 @@ func TestSaidAgainIsTrue(t *testing.T) {
 						}
 						continue
 					}
-					if len(told) > 0 || listMembers(s.present) != before {
+					if len(told) > 0 || listMembers(s.presence) != before {
 						t.Fatalf("%s, said again, did %v", w.in.Presence.ID, told)
 					}
 					if w.taken && why != frame.Accepted {
@@ -147,7 +147,7 @@ func TestSaidAgainIsTrue(t *testing.T) {
 						continue
 					}
 					for _, m := range w.in.Presence.Members {
-						there := slices.ContainsFunc(s.present.MembersOf("c1"), func(o *frame.Member) bool { return o.ClientID == m.ClientID })
+						there := slices.ContainsFunc(s.presence.MembersOf("c1"), func(o *frame.Member) bool { return o.ClientID == m.ClientID })
 						if there == (m.Action != frame.Leave) {
 							continue
 						}

@@ -33,7 +33,7 @@ func holds(from Gateway, version uint64, flags string, list ...frame.Hold) Input
 func (st *stand) present(want ...string) *stand {
 	st.t.Helper()
 	var got []string
-	for _, m := range st.s.present.All() {
+	for _, m := range st.s.presence.All() {
 		got = append(got, m.ClientID)
 	}
 	if !slices.Equal(got, want) {
@@ -106,7 +106,7 @@ func TestLeavesAreNotOlderThanMembers(t *testing.T) {
 				effects = s.Step(now, holds(gwA, 9, "", frame.Hold{ConnID: "c1", RemainMs: 15000, Whole: true}), nil)
 			case "dead":
 				s.Step(now, drop(gwA), nil)
-				if s.present == nil {
+				if s.presence == nil {
 					t.Fatalf("%s, %s: nobody is there", name, how)
 				}
 				s.Step(now, reg(gwB, 1, 1, 1, ""), nil)
@@ -179,7 +179,7 @@ func TestNobodyComesBackWhoHasLeft(t *testing.T) {
 	}{
 		"detached":          {[]Input{holds(gwA, 2, "", over)}, nil, false},
 		"a new session":     {[]Input{holds(gwA, 2, "f")}, nil, false},
-		"nothing is left":   {[]Input{{Kind: InDrop, From: gwA, Fresh: true}}, nil, false},
+		"nothing is left":   {[]Input{{Kind: InDrop, From: gwA, FullSync: true}}, nil, false},
 		"a dead gateway":    {[]Input{drop(gwA)}, nil, false},
 		"another's":         {[]Input{holds(gwA, 2, "", frame.Hold{ConnID: "c2", State: frame.HoldOver}), drop(gwB)}, []string{"alice"}, false},
 		"detached, unopen":  {[]Input{holds(gwA, 2, "", over)}, nil, true},
@@ -204,8 +204,8 @@ func TestNobodyComesBackWhoHasLeft(t *testing.T) {
 				effects = st.s.Step(st.after(time.Second).now, Input{Kind: InTick}, effects)
 			}
 			st.present(tc.want...)
-			if len(tc.want) == 0 && !st.s.present.Idle() {
-				t.Errorf("holds are left: %v", st.s.present)
+			if len(tc.want) == 0 && !st.s.presence.Idle() {
+				t.Errorf("holds are left: %v", st.s.presence)
 			}
 			answers := 0
 			for _, e := range effects {
@@ -234,7 +234,7 @@ func holdsOrNone(r *frame.Register) []frame.Hold {
 func (st *stand) inheritMembers(events ...frame.Member) {
 	var replica presence.Set
 	replica.Apply(events)
-	st.s.present = presence.Inherit(&replica, false)
+	st.s.presence = presence.Inherit(&replica, false)
 }
 
 func listMembers(set *presence.Set) (list string) {

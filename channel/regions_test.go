@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/event"
+	"innkeeper/channel/occupancy"
 )
 
 var regionRemoved = Input{Kind: InCommitted, Done: event.RegionInactive}
@@ -14,7 +15,7 @@ func newRegionStand(t *testing.T) *stand {
 	settings := standSettings
 	settings.Lifecycle, settings.RegionEvents = true, true
 	st := newStand(t, settings)
-	st.now.Regions = &GatewayRegions{gwA: "eu", gwB: "eu", gwC: "us"}
+	st.now.Regions = &occupancy.GatewayRegions{gwA: "eu", gwB: "eu", gwC: "us"}
 	return st
 }
 
@@ -94,7 +95,7 @@ func TestWhichAttachmentsActivateARegion(t *testing.T) {
 
 	st = newRegionStand(t)
 	st.now.Regions = nil
-	if st.step(reg(gwA, 1, 1, 1, ""), "open", "occupy"); st.s.extras != noExtras {
+	if st.step(reg(gwA, 1, 1, 1, ""), "open", "occupy"); st.s.extras != nil {
 		t.Error("a channel in a cluster without regions allocates for them")
 	}
 }

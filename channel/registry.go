@@ -48,15 +48,15 @@ func (l listed) compare(p frame.Position) int {
 	if c := cmp.Compare(l.hash, p.Hash); c != 0 {
 		return c
 	}
-	if c := cmp.Compare(l.a.state.app, p.App); c != 0 {
+	if c := cmp.Compare(l.a.state.App(), p.App); c != 0 {
 		return c
 	}
-	return cmp.Compare(l.a.state.name, p.Name)
+	return cmp.Compare(l.a.state.Name(), p.Name)
 }
 
 func (r *registry) find(p frame.Position) *activation {
 	for _, l := range r.buckets[r.bucket(p.Hash)] {
-		if l.hash == p.Hash && l.a.state.name == p.Name && l.a.state.app == p.App {
+		if l.hash == p.Hash && l.a.state.Name() == p.Name && l.a.state.App() == p.App {
 			return l.a
 		}
 	}
@@ -80,7 +80,7 @@ func (r *registry) put(p frame.Position, a *activation) {
 
 // remove takes an activation out unless another has taken its place.
 func (r *registry) remove(a *activation) {
-	p := frame.Position{Hash: ring.Hash(a.state.app, a.state.name), App: a.state.app, Name: a.state.name}
+	p := frame.Position{Hash: ring.Hash(a.state.App(), a.state.Name()), App: a.state.App(), Name: a.state.Name()}
 	b := &r.buckets[r.bucket(p.Hash)]
 	i := search(*b, p)
 	if i == len(*b) || (*b)[i].a != a {

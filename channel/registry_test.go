@@ -25,7 +25,7 @@ func inPartition(part uint32, partitions, n int) []frame.Position {
 
 func walk(r *registry, after frame.Position) (names []string) {
 	r.after(after, func(a *activation) bool {
-		names = append(names, a.state.name)
+		names = append(names, a.state.Name())
 		return true
 	})
 	return names
@@ -45,7 +45,7 @@ func TestRegistryFindsAndWalksInOrder(t *testing.T) {
 		for range 12000 {
 			pos := places[rnd.IntN(len(places))]
 			if model[pos] == nil || rnd.IntN(8) == 0 {
-				a := &activation{state: State{app: pos.App, name: pos.Name}}
+				a := &activation{state: NewState(pos.App, pos.Name, nil, Stamp{})}
 				r.put(pos, a)
 				model[pos] = a
 			} else if rnd.IntN(2) == 0 {
@@ -90,11 +90,11 @@ func TestRegistryOrdersNamesOfOneHash(t *testing.T) {
 	r := newRegistry(1)
 	for _, name := range []string{"c", "a", "b"} {
 		for _, app := range []string{"y", "x"} {
-			r.put(frame.Position{Hash: 42, App: app, Name: name}, &activation{state: State{app: app, name: name}})
+			r.put(frame.Position{Hash: 42, App: app, Name: name}, &activation{state: NewState(app, name, nil, Stamp{})})
 		}
 	}
 	var got []string
-	r.all(func(a *activation) bool { got = append(got, a.state.app+a.state.name); return true })
+	r.all(func(a *activation) bool { got = append(got, a.state.App()+a.state.Name()); return true })
 	if fmt.Sprint(got) != "[xa xb xc ya yb yc]" {
 		t.Fatal(got)
 	}
@@ -103,7 +103,7 @@ func TestRegistryOrdersNamesOfOneHash(t *testing.T) {
 func TestRegistryLeavesASuccessorAlone(t *testing.T) {
 	r := newRegistry(1)
 	pos := frame.Position{Hash: ring.Hash("a", "n"), App: "a", Name: "n"}
-	old, next := &activation{state: State{app: "a", name: "n"}}, &activation{state: State{app: "a", name: "n"}}
+	old, next := &activation{state: NewState("a", "n", nil, Stamp{})}, &activation{state: NewState("a", "n", nil, Stamp{})}
 	r.put(pos, old)
 	r.put(pos, next)
 	r.remove(old)

@@ -110,8 +110,8 @@ func (r *replica) remove(key replicaKey, c *copied) {
 func (s *State) adopt(c *copied) {
 	s.since = serial.Max(s.since, c.since)
 	if c.present.Len() > 0 {
-		s.present = presence.Inherit(&c.present, c.outdated)
-		s.setMembers(s.present.Len())
+		s.presence = presence.Inherit(&c.present, c.outdated)
+		s.occupancy.SetMembers(s.presence.Len())
 	}
 	if n := len(c.entries); n > 0 {
 		s.past = &c.history

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"iter"
+	"slices"
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/replication"
@@ -19,7 +20,7 @@ func (r replicationHost) LatestEpoch() uint64 { return r.p.known }
 
 func (r replicationHost) IsLive(id frame.GatewayID) bool {
 	g, known := r.p.roster.byID[id]
-	return known && contains(r.p.roster.live, g)
+	return known && slices.Contains(r.p.roster.live, g)
 }
 
 func (r replicationHost) Peers() iter.Seq[frame.GatewayID] {

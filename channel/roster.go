@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 )
 
 // forgetBootAfter is how long a host remembers a boot that is not a member. It far exceeds the time for which frames from that boot can be
@@ -81,4 +82,17 @@ func (r *roster) intern(id frame.GatewayID) Gateway {
 		r.boots[g], r.byID[id] = knownBoot{id: id}, g
 	}
 	return g
+}
+
+// SetRegions sets the regions of the live gateways. Call it before SetMembers, so that no registration is counted without its region.
+func (h *Host) SetRegions(byGateway map[frame.GatewayID]string) {
+	regions := make(occupancy.GatewayRegions, len(byGateway))
+	for id, region := range byGateway {
+		regions[h.gateway(id)] = region
+	}
+	if len(regions) == 0 {
+		h.regions.Store(nil)
+		return
+	}
+	h.regions.Store(&regions)
 }

@@ -15,6 +15,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 	"innkeeper/channel/serial"
 )
 
@@ -105,7 +106,7 @@ func newInterpreter(detailed bool) *interpreter {
 	in := &interpreter{
 		detailed: detailed,
 		profile:  &Profile{Settings: Settings{VacateDelay: 5 * time.Second, IdleClose: time.Minute, OccupancyInterval: time.Second}, Series: "s0"},
-		now:      Moment{Since: scriptStart, UnixMs: 1_700_000_000_000, Leased: true, Regions: &GatewayRegions{1: "eu", 2: "eu", 3: "us"}},
+		now:      Moment{Since: scriptStart, UnixMs: 1_700_000_000_000, Leased: true, Regions: &occupancy.GatewayRegions{1: "eu", 2: "eu", 3: "us"}},
 		logged:   map[event.Kind]map[string]bool{event.Occupied: {}, event.Opened: {}, event.MemberAdded: {}, event.RegionActive: {}},
 		versions: map[Gateway]uint64{},
 	}
@@ -144,7 +145,7 @@ func (in *interpreter) run(line string) {
 	case "register":
 		in.register(from, a)
 	case "drop":
-		in.step(Input{Kind: InDrop, From: from, Fresh: a.has("sync")})
+		in.step(Input{Kind: InDrop, From: from, FullSync: a.has("sync")})
 	case "commit": // the oldest proposal, or all of them
 		for more := true; more && len(in.proposals) > 0; more = a.has("all") {
 			in.step(Input{Kind: InCommitted, Done: in.commit()})
@@ -157,17 +158,17 @@ func (in *interpreter) run(line string) {
 		in.now.Leased = a.has("held")
 		in.step(Input{Kind: InTick})
 	case "outage":
-		in.now.Outage = Outage{Number: in.now.Outage.Number + 1, Grace: in.now.Since + a.duration("grace")}
+		in.now.Outage = occupancy.Outage{Number: in.now.Outage.Number + 1, Grace: in.now.Since + a.duration("grace")}
 	case "limit":
 		in.now.Gated = a.has("on")
 	case "permit":
-		in.step(Input{Kind: InLeave, Refusal: map[bool]frame.Refusal{true: frame.TooManyChannels}[a.has("refused")]})
+		in.step(Input{Kind: InPermit, Refusal: map[bool]frame.Refusal{true: frame.TooManyChannels}[a.has("refused")]})
 	case "fence":
 		in.now.Fences = scriptFences(a.number("token"))
 	case "takeover":
 		in.takeOver(a)
 	case "barrier":
-		in.step(Input{Kind: InOpened, Heir: a.has("history")})
+		in.step(Input{Kind: InBarrierPassed, HistoryRestored: a.has("history")})
 	case "publish":
 		in.publish(from, a)
 	case "presence":
@@ -243,7 +244,7 @@ func (in *interpreter) register(from Gateway, a arguments) {
 		}
 		r.Holds = []frame.Hold{h}
 	}
-	in.step(Input{Kind: InRegister, From: from, Register: r, Fresh: a.has("sync")})
+	in.step(Input{Kind: InRegister, From: from, Register: r, FullSync: a.has("sync")})
 }
 
 func (in *interpreter) publish(from Gateway, a arguments) {
@@ -264,16 +265,16 @@ func (in *interpreter) publish(from Gateway, a arguments) {
 func (in *interpreter) replicate(a arguments) {
 	switch {
 	case a.has("add") && in.replica == nil:
-		in.replica, in.sent, in.now.Copies = newReplica(Stamp{}, Stamp{}), Stamp{}, &Copies{To: []CopyTo{{Stream: in.requests}}}
+		in.replica, in.sent, in.now.Replicas = newReplica(Stamp{}, Stamp{}), Stamp{}, &Copies{To: []CopyTo{{Stream: in.requests}}}
 		for !in.state.joined(in.requests) {
-			in.step(Input{Kind: InCopyAll, Stream: in.requests, Copied: in.sent})
+			in.step(Input{Kind: InBacklog, Stream: in.requests, UpTo: in.sent})
 		}
-		in.now.Copies = &Copies{Waits: true, To: []CopyTo{{Stream: in.requests, Waits: true}}}
+		in.now.Replicas = &Copies{Waits: true, To: []CopyTo{{Stream: in.requests, Waits: true}}}
 	case a.has("confirm") && in.replica != nil:
-		in.step(Input{Kind: InCopied, Stream: in.now.Copies.To[0].Stream, Copied: in.sent})
+		in.step(Input{Kind: InReplicated, Stream: in.now.Replicas.To[0].Stream, UpTo: in.sent})
 	case a.has("remove"):
-		in.replica, in.now.Copies = nil, nil
-		in.step(Input{Kind: InCopied})
+		in.replica, in.now.Replicas = nil, nil
+		in.step(Input{Kind: InReplicated})
 	}
 }
 
@@ -287,12 +288,12 @@ func (in *interpreter) takeOver(a arguments) {
 	var inherited *copied
 	since := serial.At(in.now.UnixMs, 0)
 	if a.has("planned") {
-		timers, inherited, since = in.state.Remain(in.now), (&activation{state: in.state}).detach(), Stamp{}
+		timers, inherited, since = in.state.Timers(in.now), (&activation{state: in.state}).detach(), Stamp{}
 	} else if in.replica != nil {
 		inherited, since = in.replica.channels[replicaKey{"app", "room"}], Stamp{}
 	}
 	in.owners++
-	in.proposals, in.replica, in.now.Copies, in.now.Age = nil, nil, nil, 0
+	in.proposals, in.replica, in.now.Replicas, in.now.Age = nil, nil, nil, 0
 	in.profile = &Profile{Settings: in.profile.Settings, Series: fmt.Sprint("s", in.owners)}
 	in.state = NewState("app", "room", in.profile, serial.At(in.now.UnixMs, 0))
 	in.state.Remember(since, in.now.UnixMs)
@@ -311,7 +312,7 @@ func (in *interpreter) takeOver(a arguments) {
 		in.state.adopt(inherited)
 	}
 	if timers != nil {
-		in.state.Inherit(in.now, timers)
+		in.state.InheritTimers(in.now, timers)
 	}
 }
 
@@ -319,12 +320,12 @@ func (in *interpreter) takeOver(a arguments) {
 func (in *interpreter) commit() event.Kind {
 	e := in.proposals[0]
 	in.proposals = in.proposals[1:]
-	if set, adds := in.logged[e.Propose]; adds {
+	if set, adds := in.logged[e.Event]; adds {
 		set[e.User] = true
 	} else {
-		delete(in.logged[e.Propose-1], e.User)
+		delete(in.logged[e.Event-1], e.User)
 	}
-	return e.Propose
+	return e.Event
 }
 
 // wait advances the time, with the ticks that the state asks for.
@@ -342,8 +343,7 @@ func (in *interpreter) wait(d time.Duration) {
 
 func (in *interpreter) step(input Input) {
 	effects := in.state.Step(in.now, input, nil)
-	effects = in.state.tracker.holdAcks(effects)
-	in.state.trim()
+	effects = in.state.EndBatch(effects)
 	for _, e := range effects {
 		fmt.Fprintf(&in.out, "  %v: %s", in.now.Since-scriptStart, in.perform(e))
 		if in.detailed && e.Message != nil {
@@ -352,25 +352,25 @@ func (in *interpreter) step(input Input) {
 		in.out.WriteByte('\n')
 	}
 	if s := &in.state; in.detailed {
-		fmt.Fprintln(&in.out, " ", int64(s.Wake()), s.Open(), s.Occupied(), s.Done(), s.Counts(), s.footprint())
+		fmt.Fprintln(&in.out, " ", int64(s.Wake()), s.Open(), s.Status().Occupied, s.Done(), s.Counts(), s.footprint())
 	}
 }
 
 // perform carries out an effect and describes it.
 func (in *interpreter) perform(e Effect) string {
 	switch {
-	case e.Propose != 0:
+	case e.Kind == Propose:
 		in.proposals = append(in.proposals, e)
-		return strings.TrimSpace("propose " + e.Propose.String() + " " + e.User)
-	case e.Ask:
+		return strings.TrimSpace("propose " + e.Event.String() + " " + e.User)
+	case e.Kind == RequestPermit:
 		return "request a permit"
-	case e.Copy != 0:
+	case e.Replicas != 0:
 		d := e.Message.(*frame.Delivery)
 		if d.Serial != "" {
 			in.sent = serial.Parse(d.Serial)
 		}
-		in.replica.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Old, Deliveries: []*frame.Delivery{d}}, in.profile.Settings, in.now.Since, in.now.UnixMs)
-		return fmt.Sprintf("replicate %s backlog=%v", d.Serial, e.Old)
+		in.replica.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Backlog, Deliveries: []*frame.Delivery{d}}, in.profile.Settings, in.now.Since, in.now.UnixMs)
+		return fmt.Sprintf("replicate %s backlog=%v", d.Serial, e.Backlog)
 	}
 	to := fmt.Sprintf("gateway %d: ", e.To)
 	switch m := e.Message.(type) {

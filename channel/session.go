@@ -1,6 +1,8 @@
 package channel
 
 import (
+	"slices"
+
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
 )
@@ -27,12 +29,12 @@ func (p *partition) snapshot(g Gateway, epoch uint64, m *frame.Snapshot) (kept b
 		return true, nil // the table that makes this node the owner is still on its way here
 	}
 	if p.at == serving {
-		if contains(p.roster.live, g) {
+		if slices.Contains(p.roster.live, g) {
 			p.apply(g, s)
 		}
 		return true, nil
 	}
-	p.barrier.Heard(g)
+	p.barrier.Synced(g)
 	if p.barrier.Passed() {
 		p.nudge()
 	}
@@ -104,7 +106,7 @@ func (p *partition) dropHolder(g Gateway, mark uint32, fresh bool) {
 		if a.holders&bit == 0 || a.mark == mark {
 			return true
 		}
-		a.Offer(Input{Kind: InDrop, Fresh: fresh, From: g}, actor.NoLimit)
+		a.Offer(Input{Kind: InDrop, FullSync: fresh, From: g}, actor.NoLimit)
 		if !shared {
 			a.holders &^= bit
 		}
@@ -123,7 +125,7 @@ func (p *partition) applyRegister(g Gateway, r *frame.Register, fresh bool, limi
 	if r.IsNothing() && p.channels.find(pos) == nil {
 		return nil, true
 	}
-	a, outcome := p.offer(pos, Input{Kind: InRegister, Fresh: fresh, From: g, Register: r}, limit)
+	a, outcome := p.offer(pos, Input{Kind: InRegister, FullSync: fresh, From: g, Register: r}, limit)
 	if outcome == actor.Full {
 		p.host.counters.full.Add(1)
 		return nil, false

@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 )
 
 // oracle knows the truth about one channel: what each gateway holds, what is committed, how long nobody has held it.
@@ -50,7 +51,7 @@ func (o *oracle) isHeld() bool { return o.sum()[frame.Subscribers] > 0 }
 // step applies an input and judges what comes out.
 func (o *oracle) step(in Input) {
 	effects := o.s.Step(o.now, in, nil)
-	trimmed(o, &o.s)
+	effects = o.s.EndBatch(effects)
 	for _, e := range effects {
 		if !o.now.Leased {
 			switch m := e.Message.(type) {
@@ -73,7 +74,7 @@ func (o *oracle) step(in Input) {
 }
 
 func (o *oracle) judge(e Effect) {
-	if e.Propose != 0 {
+	if e.Kind == Propose {
 		o.judgeProposal(e)
 		return
 	}
@@ -116,16 +117,16 @@ func (o *oracle) judge(e Effect) {
 }
 
 func (o *oracle) judgeProposal(e Effect) {
-	if e.Propose == event.Opened || e.Propose == event.Closed {
+	if e.Event == event.Opened || e.Event == event.Closed {
 		switch {
 		case o.opening != 0:
 			o.Fatalf("two proposals at once")
-		case o.opened == (e.Propose == event.Opened):
-			o.Fatalf("%s: in the log open=%v", e.Propose.String(), o.opened)
-		case e.Propose == event.Closed && (o.committed || o.isHeld()):
+		case o.opened == (e.Event == event.Opened):
+			o.Fatalf("%s: in the log open=%v", e.Event.String(), o.opened)
+		case e.Event == event.Closed && (o.committed || o.isHeld()):
 			o.Fatalf("closed: committed=%v held=%v", o.committed, o.isHeld())
 		}
-		o.opening = e.Propose
+		o.opening = e.Event
 		return
 	}
 	if o.pending != 0 {
@@ -135,16 +136,16 @@ func (o *oracle) judgeProposal(e Effect) {
 		o.Fatalf("stamped %d at %d", e.TimeMs, o.now.UnixMs)
 	}
 	switch {
-	case e.Propose == event.Occupied && (o.committed || !o.isHeld()):
+	case e.Event == event.Occupied && (o.committed || !o.isHeld()):
 		o.Fatalf("occupied: committed=%v held=%v", o.committed, o.isHeld())
-	case e.Propose == event.Vacated && (!o.committed || o.isHeld()):
+	case e.Event == event.Vacated && (!o.committed || o.isHeld()):
 		o.Fatalf("false vacated: committed=%v held=%v", o.committed, o.isHeld())
-	case e.Propose == event.Vacated && o.before && o.now.Since < o.now.Outage.Grace:
+	case e.Event == event.Vacated && o.before && o.now.Since < o.now.Outage.Grace:
 		o.Fatalf("vacated %v before the grace ends", o.now.Outage.Grace-o.now.Since)
-	case e.Propose == event.Vacated && o.now.Since-o.emptyAt < o.profile.VacateDelay:
+	case e.Event == event.Vacated && o.now.Since-o.emptyAt < o.profile.VacateDelay:
 		o.Fatalf("vacated %v after it became empty", o.now.Since-o.emptyAt)
 	}
-	o.pending = e.Propose
+	o.pending = e.Event
 }
 
 func (o *oracle) grows(serial string, orEqual bool) {
@@ -171,7 +172,7 @@ func (o *oracle) set(g Gateway, c frame.Counts, watch, confirm, fresh bool) {
 	if watch {
 		r.Watchers = 1
 	}
-	o.step(Input{Kind: InRegister, From: g, Register: r, Fresh: fresh})
+	o.step(Input{Kind: InRegister, From: g, Register: r, FullSync: fresh})
 }
 
 func (o *oracle) kill(g Gateway) {
@@ -204,7 +205,7 @@ func (o *oracle) commit() {
 
 // outage ends now, with this grace.
 func (o *oracle) outage(grace time.Duration) {
-	o.now.Outage = Outage{o.now.Outage.Number + 1, o.now.Since + grace}
+	o.now.Outage = occupancy.Outage{o.now.Outage.Number + 1, o.now.Since + grace}
 	o.before = o.committed
 }
 
@@ -230,7 +231,7 @@ func (o *oracle) move(won bool, grace time.Duration) {
 	if !o.isHeld() {
 		o.emptyAt = o.now.Since // the delay begins anew
 	}
-	opened := Input{Kind: InOpened}
+	opened := Input{Kind: InBarrierPassed}
 	// Whoever holds something says so, and what it saw last; nothing may be said on the way.
 	known := false
 	for g := gwA; g <= gwC; g++ {
@@ -243,7 +244,7 @@ func (o *oracle) move(won bool, grace time.Duration) {
 		if o.watch[g] {
 			r.Watchers = 1
 		}
-		if effects := o.s.Step(o.now, Input{Kind: InRegister, From: g, Register: r, Fresh: true}, nil); len(effects) > 0 {
+		if effects := o.s.Step(o.now, Input{Kind: InRegister, From: g, Register: r, FullSync: true}, nil); len(effects) > 0 {
 			o.Fatalf("said before everybody was heard: %s", brief(effects[0]))
 		}
 	}

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 )
 
 // stand holds one state that only the test moves.
@@ -43,7 +45,7 @@ func (st *stand) after(d time.Duration) *stand {
 
 // outage ends now, with this grace.
 func (st *stand) outage(grace time.Duration) *stand {
-	st.now.Outage = Outage{st.now.Outage.Number + 1, st.now.Since + grace}
+	st.now.Outage = occupancy.Outage{st.now.Outage.Number + 1, st.now.Since + grace}
 	return st
 }
 
@@ -51,7 +53,7 @@ func (st *stand) outage(grace time.Duration) *stand {
 func (st *stand) step(in Input, want ...string) *stand {
 	st.t.Helper()
 	effects := st.s.Step(st.now, in, nil)
-	trimmed(st.t, &st.s)
+	effects = st.s.EndBatch(effects)
 	got := make([]string, len(effects))
 	for i, e := range effects {
 		got[i] = brief(e)
@@ -86,10 +88,10 @@ func brief(e Effect) string {
 	pair := func(c frame.Counts) string { return fmt.Sprintf("%d/%d", c[frame.Connections], c[frame.Subscribers]) }
 	switch m := e.Message.(type) {
 	case nil:
-		if e.Ask {
+		if e.Kind == RequestPermit {
 			return "ask"
 		}
-		return map[event.Kind]string{event.Occupied: "occupy", event.Vacated: "vacate", event.Opened: "open", event.Closed: "close", event.RegionActive: "+", event.RegionInactive: "-"}[e.Propose] + e.User
+		return map[event.Kind]string{event.Occupied: "occupy", event.Vacated: "vacate", event.Opened: "open", event.Closed: "close", event.RegionActive: "+", event.RegionInactive: "-"}[e.Event] + e.User
 	case *frame.Registered:
 		return fmt.Sprintf("confirm %s v%d %s", gw, m.Version, pair(m.Counts))
 	case *frame.Refused:
@@ -119,12 +121,12 @@ func reg(g Gateway, version uint64, connections, subscribers int32, flags string
 	if strings.Contains(flags, "w") {
 		r.Watchers = 1
 	}
-	return Input{Kind: InRegister, From: g, Register: r, Fresh: strings.Contains(flags, "f")}
+	return Input{Kind: InRegister, From: g, Register: r, FullSync: strings.Contains(flags, "f")}
 }
 
 var (
 	committed = Input{Kind: InCommitted}
-	opened    = Input{Kind: InOpened}
+	opened    = Input{Kind: InBarrierPassed}
 )
 
 func drop(g Gateway) Input { return Input{Kind: InDrop, From: g} }
@@ -371,7 +373,7 @@ func TestPublishesWaitForALease(t *testing.T) {
 		t.Errorf("done in the order %v", got)
 	}
 	st.now.Leased = false
-	for range heldMax {
+	for range MaxPending {
 		st.step(pub(gwA))
 	}
 	st.step(pub(gwA), fmt.Sprintf("refused A %d", frame.Busy))
@@ -543,7 +545,7 @@ func TestVectorsKeepTheirGateways(t *testing.T) {
 		step(drop(gwA)).step(ask(gwA), "state A open=true 6/6").
 		step(reg(gwC, 2, 1, 1, "")).step(ask(gwA), "state A open=true 3/3").
 		step(drop(gwC)).step(drop(gwB)).step(ask(gwA), "state A open=true 0/0")
-	if n := st.s.held.len(); n != 0 || st.s.held.first.gateway != 0 {
-		t.Fatalf("%d vectors left", n)
+	if !reflect.ValueOf(st.s.occupancy).FieldByName("gateways").IsNil() {
+		t.Fatal("registrations are left")
 	}
 }

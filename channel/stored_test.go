@@ -697,7 +697,7 @@ func TestQuestionWaitsUntilMessagesAreFound(t *testing.T) {
 // TestDiskGetsWhatItLacks: the memory of another node, from which a partition was taken over, may have a publish that this disk has not.
 func TestDiskGetsWhatItLacks(t *testing.T) {
 	st := newStand(t, lasting)
-	st.now.Copies = newRoutes(nil, false).stored
+	st.now.Replicas = newRoutes(nil, false).stored
 	var all []*frame.Delivery
 	for n := range uint16(6) {
 		all = append(all, &frame.Delivery{Serial: serial.At(st.now.UnixMs-1000, n).Format("x"), TimeMs: st.now.UnixMs - 1000})
@@ -717,7 +717,7 @@ func TestDiskGetsWhatItLacks(t *testing.T) {
 	other := *all[0] // has an id that is no other connection's to use
 	other.Serial, other.ConnID = serial.At(st.now.UnixMs-2000, 1).Format("x"), "you"
 	effects := st.s.recollect(st.now, []*frame.Delivery{again, &first, &other, all[0], all[1], all[3], all[5], &once}, nil)
-	want := []Effect{{Copy: 1, Old: true, Message: all[2]}, {Copy: 1, Old: true, Message: all[4]}, {Copy: 1, Gone: true, Message: &once}, {Copy: 1, Gone: true, Message: &first}}
+	want := []Effect{{Kind: Replicate, Replicas: 1, Backlog: true, Message: all[2]}, {Kind: Replicate, Replicas: 1, Backlog: true, Message: all[4]}, {Kind: Erase, Replicas: 1, Message: &once}, {Kind: Erase, Replicas: 1, Message: &first}}
 	if !slices.Equal(effects, want) {
 		t.Errorf("%+v is sent to the disk, want the third and the fifth publish, and that the fifth is gone where it was before it was retried", effects)
 	}

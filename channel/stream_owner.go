@@ -60,7 +60,7 @@ func (s *State) mark(now Moment, d *frame.Delivery) {
 		d.Epoch, m = tip.Epoch, *tip.Mark
 	} else {
 		// The series is unique per boot, and no two deliveries of a channel follow the same stamp.
-		d.Epoch = strconv.FormatUint(xxhash.Sum64String(fmt.Sprintln(s.profile.Series, s.last, now.UnixMs, s.app, s.name)), 36)
+		d.Epoch = strconv.FormatUint(xxhash.Sum64String(fmt.Sprintln(s.profile.Series, s.last, now.UnixMs, s.App(), s.name)), 36)
 	}
 	m.Key, m.Floor = "", s.floor(now, &m)
 	m.Durable, m.ForgetMs = now.Disk != nil, now.UnixMs+s.profile.epochLifetime().Milliseconds()
@@ -253,9 +253,6 @@ func (v streamView) hasAllAfter(offset uint64) bool {
 
 // queryStream answers a History by offset.
 func (s *State) queryStream(now Moment, from Gateway, q *frame.History, effects []Effect) []Effect {
-	if !now.Leased || s.waiting {
-		return append(effects, Effect{To: from, Message: &frame.HistoryResult{Req: q.Req, Refusal: frame.NotOwner}})
-	}
 	s.expireHistory(now)
 	effects = s.useStream(now, effects)
 	r := s.viewStream(now).query(q.ByOffset)

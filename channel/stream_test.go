@@ -52,10 +52,10 @@ func (st *stand) pass(d time.Duration) {
 // handOver replaces the state with one that has received it as a new replica does.
 func (st *stand) handOver() {
 	now, r := st.now, newReplica(Stamp{}, serial.At(st.now.UnixMs, 0))
-	now.Copies = &Copies{To: []CopyTo{{Stream: 9}}}
+	now.Replicas = &Copies{To: []CopyTo{{Stream: 9}}}
 	for upTo := (Stamp{}); !st.s.joined(9); {
 		part := &frame.CopyPart{App: "app", Name: "room", Old: true}
-		for _, e := range st.s.Step(now, Input{Kind: InCopyAll, Stream: 9, Copied: upTo}, nil) {
+		for _, e := range st.s.Step(now, Input{Kind: InBacklog, Stream: 9, UpTo: upTo}, nil) {
 			d := e.Message.(*frame.Delivery)
 			part.Deliveries, upTo = append(part.Deliveries, d), serial.Parse(d.Serial)
 		}
@@ -197,7 +197,7 @@ func TestEpochLastsWhileInUse(t *testing.T) {
 func TestUnreplicatedOffsetsAreInvisibleAndCanBeTruncated(t *testing.T) {
 	st := newStreamStand(t, Stream{Size: 1, TTL: time.Hour})
 	first := st.put(frame.Publish{}, "a")
-	st.now.Copies = &Copies{To: []CopyTo{{Stream: 1, Waits: true}}, Waits: true}
+	st.now.Replicas = &Copies{To: []CopyTo{{Stream: 1, Waits: true}}, Waits: true}
 	for _, p := range []frame.Publish{{IdempotencyKey: "k", Version: 5}, {IdempotencyKey: "k"}, {Version: 4}} {
 		if got := st.put(p, "b"); got != nil {
 			t.Fatalf("%+v is answered before the replica has confirmed: %+v", p, got)
@@ -207,7 +207,7 @@ func TestUnreplicatedOffsetsAreInvisibleAndCanBeTruncated(t *testing.T) {
 		t.Fatalf("the stream is %v up to %d", offsetsOf(r, false), r.Offset)
 	}
 	st.s.past.cut(serial.Parse(first.Serial))
-	st.now.Copies, st.s.past.waits = nil, nil
+	st.now.Replicas, st.s.past.waits = nil, nil
 	if got := st.put(frame.Publish{IdempotencyKey: "k", Version: 4}, "c"); got.Dropped || got.Offset != 2 || got.Epoch != first.Epoch {
 		t.Errorf("after the truncation, a publish is answered with %+v", got)
 	}

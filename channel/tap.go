@@ -47,31 +47,22 @@ type News struct {
 
 // tapped is what an activation knows about the tap of its channel. Guarded by activation.mu.
 type tapped struct {
-	what       Taps         // of which there is news
-	told       Stamp        // by this tenure or those before it; zero: nobody knows
-	shown      Stamp        // news up to here were said
-	sum        frame.Counts // likewise
-	toldCounts frame.Counts // that were told; unknownCounts: nobody knows
-	begun      bool
-	inherited  bool // there was an owner before, and nothing has been looked at since
+	what      Taps         // of which there is news
+	told      Stamp        // by this tenure or those before it; zero: nobody knows
+	shown     Stamp        // news up to here were said
+	sum       frame.Counts // likewise
+	begun     bool
+	inherited bool // there was an owner before, and nothing has been looked at since
 }
 
 // unknownCounts are counts that no channel has.
 var unknownCounts = frame.Counts{-1}
 
-func newTapped(s *State) *tapped {
-	t := &tapped{what: s.profile.Taps}
-	t.listen(s)
-	return t
-}
-
-// listen has the state know what was told of its counts.
-func (t *tapped) listen(s *State) {
-	var told *frame.Counts
-	if t.what&TapOccupancy != 0 {
-		told = &t.toldCounts
+// setReported notes the counts that the occupancy rules have accepted, if the channel has any.
+func (a *activation) setReported(counts frame.Counts) {
+	if a.tap != nil && a.tap.what&TapOccupancy != 0 {
+		a.state.SetReportedCounts(&counts)
 	}
-	s.setToldCounts(told)
 }
 
 // retap takes in what is wanted of a channel that is served already, and says whether that has changed. Whoever begins to want
@@ -86,24 +77,27 @@ func (a *activation) retap(now Moment) (from Stamp, changed bool) {
 		had = a.tap.what
 	}
 	switch {
-	case wanted == had || s.waiting:
+	case wanted == had || s.Restoring():
 		return Stamp{}, false
 	case wanted == 0:
 		a.tap = nil
-		s.setToldCounts(nil)
+		s.SetReportedCounts(nil)
 		return Stamp{}, true
 	case a.tap == nil:
 		a.tap = &tapped{begun: true}
 	}
 	a.tap.what = wanted
-	a.tap.listen(s)
+	if wanted&TapOccupancy == 0 {
+		s.SetReportedCounts(nil)
+	}
 	begins := wanted &^ had
 	if begins&TapHistory != 0 {
 		from = s.point(now)
 		a.tap.told, a.tap.shown = from, from
 	}
 	if begins&TapOccupancy != 0 {
-		a.tap.sum, a.tap.toldCounts = s.sum, s.sum
+		a.tap.sum = s.Counts()
+		a.setReported(a.tap.sum)
 	}
 	return from, true
 }
@@ -111,7 +105,7 @@ func (a *activation) retap(now Moment) (from Stamp, changed bool) {
 // news looks whether there are any since the last time.
 func (a *activation) news() (n News) {
 	t, s := a.tap, &a.state
-	if t == nil || s.waiting || a.retired {
+	if t == nil || s.Restoring() || a.retired {
 		return n
 	}
 	inherited := t.inherited
@@ -122,15 +116,15 @@ func (a *activation) news() (n News) {
 			n.Owed = inherited
 		}
 	}
-	if t.what&TapOccupancy != 0 && (s.life == said || !s.profile.Lifecycle) { // what the next owner would not tell again waits
-		if t.sum != s.sum || !t.begun && s.open {
-			t.sum = s.sum
+	if t.what&TapOccupancy != 0 && (s.Status().OpenLogged || !s.profile.Lifecycle) { // what the next owner would not tell again waits
+		if t.sum != s.Counts() || !t.begun && s.Status().Open {
+			t.sum = s.Counts()
 			n.What |= TapOccupancy
 			n.Owed = n.Owed || inherited
 		}
 		t.begun = true
 	}
-	n.Part, n.Epoch, n.App, n.Name = a.tenure.partition.id, a.tenure.epoch, s.app, s.name
+	n.Part, n.Epoch, n.App, n.Name = a.tenure.partition.id, a.tenure.epoch, s.App(), s.name
 	return n
 }
 
@@ -139,7 +133,7 @@ func (a *activation) news() (n News) {
 func (a *activation) say(n News) {
 	p := a.tenure.partition
 	began := ""
-	if n.What&TapHistory != 0 && p.host.keepsOnDisk(&a.state.profile.Settings) { // only this goroutine writes the profile
+	if n.What&TapHistory != 0 && p.host.keepsOnDisk(&a.state.Profile().Settings) { // only this goroutine writes the profile
 		p.mu.Lock()
 		began = serial.At(p.since.UnixMilli(), 0).Position()
 		p.mu.Unlock()
@@ -167,7 +161,8 @@ func (h *Host) Told(part uint32, epoch uint64, app, name, text string) {
 // channel that is closed until they are those that it has. It never blocks; under another epoch it does nothing.
 func (h *Host) Counted(part uint32, epoch uint64, app, name string, counts frame.Counts) {
 	h.tapOf(part, epoch, app, name, func(_ *partition, a *activation) (then func()) {
-		if a.tap.toldCounts = counts; a.state.life != said || a.state.open {
+		a.setReported(counts)
+		if status := a.state.Status(); !status.OpenLogged || status.Open {
 			return nil
 		}
 		return func() { a.Offer(Input{Kind: InTick}, actor.NoLimit) }

@@ -36,7 +36,7 @@ func (t replicationTerm) SetRoutes(list []replication.Route, catchingUp bool) {
 func (t replicationTerm) Attach(stream uint64) (backlog []replication.LiveChannel) {
 	copies := t.routes.Load().Copies
 	t.eachLocked(func(a *activation) {
-		if a.state.past == nil && a.state.present == nil {
+		if a.state.past == nil && a.state.presence == nil {
 			a.state.join(copies, stream)
 		} else if !a.state.joined(stream) {
 			backlog = append(backlog, a)
@@ -53,7 +53,7 @@ func (t replicationTerm) Quiesce(f func()) {
 
 func (t replicationTerm) Confirm(stream uint64, app, name, text string) {
 	if a := t.partition.channels.find(positionOf(app, name)); a != nil {
-		a.Offer(Input{Kind: InCopied, Stream: stream, Copied: serial.Parse(text)}, actor.NoLimit)
+		a.Offer(Input{Kind: InReplicated, Stream: stream, UpTo: serial.Parse(text)}, actor.NoLimit)
 	}
 }
 
@@ -68,7 +68,7 @@ func (t replicationTerm) Pending() (pending bool) {
 func (t replicationTerm) RecheckPending() {
 	t.partition.channels.all(func(a *activation) bool {
 		if a.pending() {
-			a.Offer(Input{Kind: InCopied}, actor.NoLimit)
+			a.Offer(Input{Kind: InReplicated}, actor.NoLimit)
 		}
 		return true
 	})
@@ -77,7 +77,7 @@ func (t replicationTerm) RecheckPending() {
 func (t replicationTerm) Timers() (timers []*frame.Remains) {
 	now := t.partition.host.moment()
 	t.eachLocked(func(a *activation) {
-		if r := a.state.Remain(now); r != nil {
+		if r := a.state.Timers(now); r != nil {
 			timers = append(timers, r)
 		}
 	})
@@ -90,7 +90,7 @@ func (t replicationTerm) Detach() replication.History {
 	t.eachLocked(func(a *activation) {
 		r.floor = serial.Max(r.floor, a.state.last)
 		if c := a.detach(); c != nil {
-			r.channels[replicaKey{a.state.app, a.state.name}] = c
+			r.channels[replicaKey{a.state.App(), a.state.Name()}] = c
 			r.stores = r.stores || c.stored
 		}
 	})
@@ -131,7 +131,7 @@ func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) 
 	}
 	for _, r := range timers {
 		if a := restore(r.App, r.Name); a != nil {
-			a.state.Inherit(now, r)
+			a.state.InheritTimers(now, r)
 		}
 	}
 }
@@ -152,10 +152,10 @@ func (a *activation) adopt(c *copied) {
 // detach removes the history and the presence set from a channel whose term is over. It returns nil if there are none. a.mu is held.
 func (a *activation) detach() *copied {
 	s := &a.state
-	if s.past == nil && s.present.Len() == 0 {
+	if s.past == nil && s.presence.Len() == 0 {
 		return nil
 	}
-	c := &copied{since: s.since, retention: s.profile.Retention, known: s.profile.idRetention(), present: s.present.Replica()}
+	c := &copied{since: s.since, retention: s.profile.Retention, known: s.profile.idRetention(), present: s.presence.Replica()}
 	if a.tap != nil {
 		c.told = a.tap.told
 	}
@@ -167,7 +167,7 @@ func (a *activation) detach() *copied {
 		h.unlink() // the next owner rebuilds the links
 		c.history = *h
 	}
-	s.past, s.present = nil, nil
+	s.past, s.presence = nil, nil
 	return c
 }
 
@@ -180,7 +180,7 @@ func (a *activation) pending() bool {
 
 // RequestBacklog implements replication.LiveChannel.
 func (a *activation) RequestBacklog(stream uint64, after replication.Offset) bool {
-	return a.Offer(Input{Kind: InCopyAll, Stream: stream, Copied: serial.Parse(after)}, actor.NoLimit) == actor.Accepted
+	return a.Offer(Input{Kind: InBacklog, Stream: stream, UpTo: serial.Parse(after)}, actor.NoLimit) == actor.Accepted
 }
 
 // backlogSent reports to a stream what the channel has sent in answer to RequestBacklog.
@@ -192,7 +192,7 @@ func (a *activation) backlogSent(s *replication.Stream, batches []oldParts) {
 	}
 	a.mu.Unlock()
 	if done {
-		s.SendCursor(a.state.app, a.state.name, offsetOf(cursor))
+		s.SendCursor(a.state.App(), a.state.Name(), offsetOf(cursor))
 	}
 	var sent oldParts
 	for _, b := range batches {

@@ -32,7 +32,7 @@ func (c *trafficCounter) add(now time.Duration, messages []frame.Message) {
 	c.current.Bytes += uint64(frame.Size(messages))
 }
 
-// recent returns the traffic of the sliding window that ends at now. It works on a copy, because idle channels share one counter.
+// recent returns the traffic of the sliding window that ends at now.
 func (c trafficCounter) recent(now time.Duration) frame.Traffic {
 	c.advance(now)
 	overlap := min(float64(c.end-now)/float64(frame.TrafficWindow), 1)
@@ -40,9 +40,17 @@ func (c trafficCounter) recent(now time.Duration) frame.Traffic {
 	return frame.Traffic{Messages: c.current.Messages + share(c.previous.Messages), Bytes: c.current.Bytes + share(c.previous.Bytes)}
 }
 
-// expireTraffic resets an expired counter, so that trim can release it.
-func (s *State) expireTraffic(now Moment) {
-	if s.traffic.end != 0 {
-		s.traffic.advance(now.Since)
+// expire resets an expired counter, so that EndBatch can free it.
+func (c *trafficCounter) expire(now time.Duration) {
+	if c.end != 0 {
+		c.advance(now)
 	}
+}
+
+// Traffic returns the channel's recent publishes.
+func (s *State) Traffic(now time.Duration) frame.Traffic {
+	if s.extras == nil {
+		return frame.Traffic{}
+	}
+	return s.extras.traffic.recent(now)
 }

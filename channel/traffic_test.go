@@ -43,7 +43,7 @@ func TestRefusedPublishesAreNoTraffic(t *testing.T) {
 			}
 		}
 	}
-	if got := st.s.traffic.recent(st.now.Since); accepted == 0 || accepted == 100 || got.Messages != accepted {
+	if got := st.s.Traffic(st.now.Since); accepted == 0 || accepted == 100 || got.Messages != accepted {
 		t.Errorf("traffic is %+v after %d of 100 publishes were accepted", got, accepted)
 	}
 }

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
 	"innkeeper/channel/serial"
 )
 
@@ -13,3 +14,6 @@ func StampOf(unixMs int64, counter uint16) Stamp { return serial.At(unixMs, coun
 
 // SerialPosition is frame.SerialPosition.
 func SerialPosition(text string) string { return frame.SerialPosition(text) }
+
+// Gateway is a host's short name for one boot of a gateway.
+type Gateway = input.Gateway

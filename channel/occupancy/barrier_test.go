@@ -1,9 +1,11 @@
-package channel
+package occupancy
 
 import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"innkeeper/channel/input"
 )
 
 func TestBarrierWaitsForEveryLiveMember(t *testing.T) {
@@ -15,24 +17,24 @@ func TestBarrierWaitsForEveryLiveMember(t *testing.T) {
 		}
 	}
 	passed(false, "nothing: the members are not known")
-	b.Heard(gwA)
+	b.Synced(gwA)
 	passed(false, "a gateway nobody knows")
-	b.Live([]Gateway{gwA, gwB})
+	b.SetLive([]input.Gateway{gwA, gwB})
 	passed(false, "the member set")
-	b.Heard(gwB)
+	b.Synced(gwB)
 	passed(true, "both")
-	b.Live([]Gateway{gwA, gwB, gwC})
+	b.SetLive([]input.Gateway{gwA, gwB, gwC})
 	passed(false, "a late member")
-	b.Heard(gwC)
+	b.Synced(gwC)
 	passed(true, "the late member's word")
-	b.Live([]Gateway{gwA, gwC})
-	b.Live([]Gateway{gwA, gwB, gwC})
+	b.SetLive([]input.Gateway{gwA, gwC})
+	b.SetLive([]input.Gateway{gwA, gwB, gwC})
 	passed(false, "a member that left and returned: it must speak again")
-	b.Live([]Gateway{gwA, gwC})
+	b.SetLive([]input.Gateway{gwA, gwC})
 	passed(true, "its death")
 	b.Forget(gwA)
 	passed(false, "a lost snapshot")
-	b.Live(nil)
+	b.SetLive(nil)
 	passed(false, "an empty member set")
 }
 
@@ -40,11 +42,11 @@ func TestBarrierWaitsForEveryLiveMember(t *testing.T) {
 func TestBarrierAgainstItsDefinition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var b Barrier
-		live, heard := map[Gateway]bool{}, map[Gateway]bool{}
+		live, heard := map[input.Gateway]bool{}, map[input.Gateway]bool{}
 		t.Repeat(map[string]func(*rapid.T){
 			"live": func(t *rapid.T) {
-				set := rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(1, 5), func(i int) Gateway { return Gateway(i) }), 0, 5, rapid.ID[Gateway]).Draw(t, "set")
-				next := map[Gateway]bool{}
+				set := rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(1, 5), func(i int) input.Gateway { return input.Gateway(i) }), 0, 5, rapid.ID[input.Gateway]).Draw(t, "set")
+				next := map[input.Gateway]bool{}
 				for _, g := range set {
 					next[g] = true
 				}
@@ -54,10 +56,10 @@ func TestBarrierAgainstItsDefinition(t *testing.T) {
 					}
 				}
 				live = next
-				b.Live(set)
+				b.SetLive(set)
 			},
-			"heard":  func(t *rapid.T) { g := Gateway(rapid.IntRange(1, 5).Draw(t, "g")); heard[g] = true; b.Heard(g) },
-			"forget": func(t *rapid.T) { g := Gateway(rapid.IntRange(1, 5).Draw(t, "g")); delete(heard, g); b.Forget(g) },
+			"heard":  func(t *rapid.T) { g := input.Gateway(rapid.IntRange(1, 5).Draw(t, "g")); heard[g] = true; b.Synced(g) },
+			"forget": func(t *rapid.T) { g := input.Gateway(rapid.IntRange(1, 5).Draw(t, "g")); delete(heard, g); b.Forget(g) },
 			"": func(t *rapid.T) {
 				want := len(live) > 0
 				for g := range live {
@@ -70,3 +72,9 @@ func TestBarrierAgainstItsDefinition(t *testing.T) {
 		})
 	})
 }
+
+const (
+	gwA input.Gateway = iota + 1
+	gwB
+	gwC
+)

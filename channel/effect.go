@@ -1,0 +1,32 @@
+package channel
+
+import (
+	"innkeeper/channel/event"
+	"innkeeper/channel/frame"
+)
+
+// EffectKind identifies an Effect, and which of its fields are set.
+type EffectKind uint8
+
+// The kinds of effects.
+const (
+	Send          EffectKind = iota // send Message to the gateway To
+	Propose                         // propose Event with User and TimeMs, and answer with InCommitted or InFailed
+	RequestPermit                   // ask whether the channel may open, and answer with InPermit
+	Replicate                       // send Message, a Delivery, to Replicas, and answer with InReplicated
+	Erase                           // remove Message, a Delivery, from the disk, which Replicas names
+	ReadDisk                        // perform Read, and repeat the request of To with the page
+)
+
+// Effect is one thing that the host must do after a step.
+type Effect struct {
+	Kind     EffectKind
+	Event    event.Kind
+	Backlog  bool    // Message was published before its replica began
+	Replicas CopySet // 0 except for Replicate and Erase
+	To       Gateway
+	User     string
+	TimeMs   int64
+	Read     *reading
+	Message  frame.ToGateway // shared between effects, and must not be modified
+}

@@ -1,0 +1,52 @@
+package channel
+
+import (
+	"reflect"
+	"testing"
+	"time"
+	"unsafe"
+
+	"innkeeper/actor"
+	"innkeeper/channel/frame"
+)
+
+func TestIdleChannelsAreSmall(t *testing.T) {
+	// Sizes that the allocator has: one byte more costs 32 or 16.
+	if size := unsafe.Sizeof(activation{}); size > 256 {
+		t.Errorf("a channel takes %d bytes, want 256 at most", size)
+	}
+	if size := unsafe.Sizeof(actor.Actor[Input]{}); size > 64 {
+		t.Errorf("an actor takes %d bytes, want 64 at most", size)
+	}
+}
+
+func TestChannelsLetGoOfWhatTheyDoNotNeed(t *testing.T) {
+	st := newStand(t, Settings{VacateDelay: time.Second, IdleClose: time.Minute, OccupancyInterval: time.Second, MessageRate: 5})
+	freed := func(when string, registrations, extras bool) {
+		t.Helper()
+		if (reflect.ValueOf(st.s.occupancy).FieldByName("gateways").IsNil()) != registrations || (st.s.extras == nil) != extras {
+			t.Fatalf("%s: has freed its registrations %v and extras %v", when, reflect.ValueOf(st.s.occupancy).FieldByName("gateways").IsNil(), st.s.extras == nil)
+		}
+	}
+	freed("new", true, true)
+	st.step(reg(gwA, 1, 1, 1, "c"), "occupy").step(committed, "confirm A v1 1/1")
+	freed("attached", false, true)
+	st.now.Leased = false
+	st.step(pub(gwA))
+	freed("a publish waits for a lease", false, false)
+	st.now.Leased = true
+	st.tick("deliver A", "published A")
+	freed("published, at a limited rate", false, false)
+	limited := *st.s.profile
+	limited.MessageRate = 0
+	st.step(Input{Kind: InSettings, Profile: &limited}).step(pub(gwA), "deliver A", "published A")
+	freed("with recent traffic", false, false)
+	st.now.Since += 2 * frame.TrafficWindow
+	st.tick()
+	freed("without a limit", false, true)
+	st.step(reg(gwA, 2, 0, 0, ""))
+	freed("left", true, true)
+	if st.s.Counts() != (frame.Counts{}) || st.s.occupancy.VacateDeadline() == 0 {
+		t.Errorf("left: %v, %+v", st.s.Counts(), st.s.Status())
+	}
+}

@@ -1,0 +1,50 @@
+package occupancy
+
+import (
+	"encoding/binary"
+	"time"
+)
+
+// Outage is a period in which no node could serve clients. The zero value means that there was none.
+type Outage struct {
+	Number uint16        // counts from 1 since this node started
+	Grace  time.Duration // until when clients may still return, on the clock of input.Time.Since
+}
+
+// Delay is the vacate delay of a channel, a user or a region: it postpones the event that ends their activity, so that a short
+// absence causes no events. The zero value is not running, and belongs to something that was active before any outage.
+type Delay struct {
+	deadline [8]byte // a time.Duration; bytes need no alignment, which saves 6 of padding in every channel and user
+	outage   uint16  // number of the latest outage when the activity began
+}
+
+// Activate notes that the activity begins now, so earlier outages do not extend its delay.
+func (d *Delay) Activate(env *Env) { d.outage = env.Outage.Number }
+
+// Start starts or restarts the delay.
+func (d *Delay) Start(env *Env) { d.set(env.Since + env.VacateDelay) }
+
+// Cancel stops the delay.
+func (d *Delay) Cancel() { d.set(0) }
+
+// Shorten applies a reduced VacateDelay to a running delay, counting from now. A deadline is never postponed by a change of settings.
+func (d *Delay) Shorten(env *Env) { d.set(min(d.Deadline(), env.Since+env.VacateDelay)) }
+
+// ExtendForOutage makes the delay last until clients have had time to return, if there was an outage since Activate.
+func (d *Delay) ExtendForOutage(env *Env) {
+	if d.outage != env.Outage.Number {
+		d.set(max(d.Deadline(), env.Outage.Grace))
+	}
+}
+
+// Deadline returns when the delay ends, or 0 if it is not running.
+func (d *Delay) Deadline() time.Duration {
+	return time.Duration(binary.NativeEndian.Uint64(d.deadline[:]))
+}
+
+// Pending reports whether the delay is running and has not ended.
+func (d *Delay) Pending(env *Env) bool { return env.Since < d.Deadline() }
+
+func (d *Delay) set(deadline time.Duration) {
+	binary.NativeEndian.PutUint64(d.deadline[:], uint64(deadline))
+}

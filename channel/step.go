@@ -1,0 +1,235 @@
+package channel
+
+import (
+	"time"
+
+	"innkeeper/channel/event"
+	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
+	"innkeeper/channel/serial"
+)
+
+// leaseRetry is how often a channel that has work checks whether the lease is back.
+const leaseRetry = 500 * time.Millisecond
+
+// Step applies one input, and appends what the host must now do to effects, in order.
+func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
+	x := stepper{s: s, now: now, effects: effects}
+	x.configure()
+	x.apply(&in)
+	return x.effects
+}
+
+// stepper is the context of one call of Step. It passes the input to the parts of the channel, and turns their results into effects.
+type stepper struct {
+	s         *State
+	now       Moment
+	occupancy occupancy.Env
+	effects   []Effect
+}
+
+// configure derives the parts' environments from the moment and the settings.
+func (x *stepper) configure() {
+	x.occupancy = x.s.profile.occupancyEnv(&x.now)
+}
+
+func (x *stepper) send(to Gateway, m frame.ToGateway) {
+	x.effects = append(x.effects, Effect{Kind: Send, To: to, Message: m})
+}
+
+func (x *stepper) refuse(in *Input, why frame.Refusal) { x.send(in.From, Refusal(in.Request(), why)) }
+
+func (x *stepper) propose(kind event.Kind, user string) {
+	x.effects = append(x.effects, Effect{Kind: Propose, Event: kind, User: user, TimeMs: x.now.UnixMs})
+}
+
+func (x *stepper) apply(in *Input) {
+	s := x.s
+	if x.now.Leased && s.extras.awaitsLease() {
+		waiting := s.extras.unleased
+		s.extras.unleased = nil
+		x.applyAll(waiting)
+	}
+	if in.Request() != nil {
+		x.serve(in)
+		return
+	}
+	switch in.Kind {
+	case InTick:
+		x.recheckFences()
+	case InRegister:
+		x.register(in)
+		x.registerPresence(in)
+	case InDrop:
+		s.occupancy.Drop(&x.occupancy, in.From)
+		x.dropPresence(in)
+	case InCommitted:
+		s.committed(in.Done)
+	case InFailed:
+		return // the next owner finds out from the log whether the proposal was committed
+	case InBarrierPassed:
+		s.occupancy.FinishTakeover()
+		s.presence.FinishTakeover(x.now.time(), in.HistoryRestored && s.profile.Retention > 0)
+	case InPermit:
+		x.applyPermit(in.Refusal)
+	case InSettings:
+		x.reconfigure(in.Profile)
+	case InBacklog:
+		x.effects = s.copyAll(x.now, *in, x.effects)
+		return
+	case InReplicated:
+		s.copied(x.now, *in)
+	case InForget:
+		if s.past != nil {
+			s.past.forget(in.Forget)
+		}
+	}
+	x.settle()
+}
+
+func (x *stepper) applyAll(inputs []Input) {
+	for i := range inputs {
+		x.apply(&inputs[i])
+	}
+}
+
+// serve answers a gateway's request. Queries neither open the channel nor keep it open.
+func (x *stepper) serve(in *Input) {
+	s := x.s
+	if (in.Kind == InPublish || in.Kind == InPresence) && x.postpone(in) {
+		return
+	}
+	if in.Kind == InPublish && in.Page != nil {
+		s.remind(x.now, in.Page)
+	}
+	if !x.now.Leased || s.occupancy.Restoring() {
+		x.refuse(in, frame.NotOwner)
+		return
+	}
+	switch in.Kind {
+	case InPublish:
+		x.publish(in)
+		x.proposeLifecycle()
+	case InPresence:
+		x.changePresence(in)
+	case InHistory, InLookup:
+		x.queryHistory(in)
+	case InMembers:
+		page := &frame.PresencePage{Req: in.Members.Req}
+		s.presence.Page(in.Members, page)
+		x.send(in.From, page)
+	case InQuery:
+		result := &frame.QueryResult{Req: in.Query.Req, Active: s.occupancy.IsOpen(), Counts: s.Counts()}
+		if in.Query.Region != "" {
+			result.Counts = s.occupancy.RegionCounts(&x.occupancy, in.Query.Region)
+		}
+		x.send(in.From, result)
+	}
+}
+
+// register applies a gateway's counts, and the latest serial that it has seen.
+func (x *stepper) register(in *Input) {
+	t := &x.s.occupancy
+	if !t.Register(&x.occupancy, in.From, in.Register, in.FullSync) {
+		return
+	}
+	x.s.sees(x.now, in.From, in.FullSync, serial.Parse(in.Register.Serial))
+	if t.Attached() && (in.FullSync || t.Restoring() || !x.gated()) {
+		t.Open() // attachments from before a takeover need no permit
+	}
+}
+
+func (x *stepper) reconfigure(p *Profile) {
+	s := x.s
+	shortened := p.VacateDelay < s.profile.VacateDelay
+	s.profile = p
+	x.configure()
+	s.occupancy.Reconfigure(&x.occupancy, shortened)
+	if p.Persist == (Persist{}) {
+		s.copies = s.copies.without(diskStream)
+	}
+}
+
+// settle does everything that the state and the time now require. The order of its proposals is the order of the events.
+func (x *stepper) settle() {
+	s, t, env := x.s, &x.s.occupancy, &x.occupancy
+	if t.Restoring() {
+		return // the counts are incomplete
+	}
+	s.expireHistory(x.now)
+	if s.extras != nil {
+		s.extras.traffic.expire(x.now.Since)
+	}
+	if !t.IsOpen() && (s.extras.awaitsPermit() || t.Attached()) {
+		if x.setLeaseRetry(!x.now.Leased); !x.now.Leased || x.requestPermit() {
+			return
+		}
+	}
+	t.Advance(env)
+	if x.setLeaseRetry(!x.now.Leased && x.due()); !x.now.Leased {
+		return
+	}
+	x.release()
+	x.proposeLifecycle()
+	if t.Attached() || t.Watched() { // passive subscribers need the epoch too
+		x.renewStream()
+	}
+	x.flushPresence()
+	x.reconcileMembers()
+	if regions := s.extras.regions().Reconcile(env, t, x.propose); regions != nil {
+		s.needExtras().active = regions
+	}
+	if kind, ok := t.Next(env); ok {
+		x.propose(kind, "")
+	}
+	x.confirm()
+	x.notify()
+}
+
+// due reports whether settle would have effects if there were a lease.
+func (x *stepper) due() bool {
+	s, env := x.s, &x.occupancy
+	return s.occupancy.Due(env) || s.past.ripe() || s.presence.Due(x.now.time()) || s.extras.awaitsLease() ||
+		s.extras.members().Due(env, s.presence) || s.extras.regions().Due(env, &s.occupancy)
+}
+
+// setLeaseRetry schedules or cancels the tick that checks for the lease.
+func (x *stepper) setLeaseRetry(needed bool) {
+	if needed {
+		x.s.needExtras().retryAt = x.now.Since + leaseRetry
+	} else if x.s.extras != nil {
+		x.s.extras.retryAt = 0
+	}
+}
+
+func (x *stepper) proposeLifecycle() {
+	if kind, ok := x.s.occupancy.NextLifecycle(&x.occupancy, x.s.unreported()); ok {
+		x.propose(kind, "")
+	}
+}
+
+// confirm answers the registrations that the log now covers.
+func (x *stepper) confirm() {
+	s := x.s
+	if !s.occupancy.CanConfirm(&x.occupancy.Config) {
+		return
+	}
+	position, view := s.point(x.now).Format(s.profile.Series), s.viewStream(x.now)
+	epoch, offset := view.epoch, view.top
+	s.occupancy.Confirm(s.extras.members(), func(to Gateway, version uint64, gap bool) {
+		x.send(to, &frame.Registered{
+			App: s.App(), Name: s.name, Version: version, Serial: position, Counts: s.Counts(), Lost: gap, Offset: offset, Epoch: epoch,
+		})
+	})
+}
+
+// notify sends changed counts to the gateways with watchers.
+func (x *stepper) notify() {
+	var update *frame.Occupancy
+	x.s.occupancy.Notify(&x.occupancy, func(to Gateway) {
+		if update == nil {
+			update = &frame.Occupancy{App: x.s.App(), Name: x.s.name, Counts: x.s.Counts()}
+		}
+		x.send(to, update)
+	})
+}
