@@ -144,7 +144,11 @@ func (x *stepper) reconfigure(p *Profile) {
 	shortened := p.VacateDelay < s.profile.VacateDelay
 	s.profile = p
 	x.configure()
-	s.occupancy.Reconfigure(&x.occupancy, shortened)
+	if s.occupancy.Reconfigure(); shortened {
+		s.occupancy.Shorten(&x.occupancy)
+		s.extras.members().Shorten(&x.occupancy)
+		s.extras.regions().Shorten(&x.occupancy)
+	}
 	if p.Persist == (Persist{}) {
 		s.copies = s.copies.without(diskStream)
 	}

@@ -209,6 +209,19 @@ func (t *Members) enqueue(u *trackedUser) {
 	}
 }
 
+// Shorten applies a reduced VacateDelay to the users that are waiting for it.
+func (t *Members) Shorten(env *Env) {
+	if t == nil {
+		return
+	}
+	for i := range t.removals {
+		r := &t.removals[i]
+		r.user.delay.Shorten(env) // Reconcile extends it again after an outage
+		r.at = min(r.at, r.user.delay.Deadline())
+	}
+	heap.Init(&t.removals)
+}
+
 // Reconcile proposes MemberAdded for users whose connections have become live, and MemberRemoved for those whose delay has ended.
 func (t *Members) Reconcile(env *Env, set *presence.Set, propose Propose) {
 	if t == nil {

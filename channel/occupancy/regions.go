@@ -63,6 +63,16 @@ func (rs *Regions) Deadline() (at time.Duration) {
 	return at
 }
 
+// Shorten applies a reduced VacateDelay to the regions that are waiting for it.
+func (rs *Regions) Shorten(env *Env) {
+	if rs == nil {
+		return
+	}
+	for i := range rs.regions {
+		rs.regions[i].delay.Shorten(env) // Reconcile extends it again after an outage
+	}
+}
+
 // RegionCounts returns the attachments on the gateways of a region. Presence members are not attributed to regions.
 func (t *Tracker) RegionCounts(env *Env, region string) (sum frame.Counts) {
 	for i := range t.gateways.len() {

@@ -84,13 +84,11 @@ func (t *Tracker) Open() { t.isOpen = true }
 // Touch opens the channel and restarts its idle time.
 func (t *Tracker) Touch(env *Env) { t.isOpen, t.usedAt = true, env.Since }
 
-// Reconfigure applies changed settings. shortened is set if VacateDelay was reduced.
-func (t *Tracker) Reconfigure(env *Env, shortened bool) {
-	t.regionsStale = true
-	if shortened {
-		t.delay.Shorten(env) // Advance extends it again after an outage
-	}
-}
+// Reconfigure notes that the settings have changed.
+func (t *Tracker) Reconfigure() { t.regionsStale = true }
+
+// Shorten applies a reduced VacateDelay to the channel. Advance extends it again after an outage.
+func (t *Tracker) Shorten(env *Env) { t.delay.Shorten(env) }
 
 // Advance makes the transitions that need no proposal, and therefore no lease: it closes an idle channel, and moves between the phases
 // occupied and delaying.
