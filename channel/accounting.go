@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
 )
 
@@ -30,7 +31,7 @@ type AppMemory struct {
 type account struct {
 	owned, replica atomic.Int64
 	added          atomic.Int64
-	idle           [IdleExpired + 1]atomic.Int64
+	idle           [history.IdleExpired + 1]atomic.Int64
 }
 
 func (m *Accounting) account(app string) *account {
@@ -42,18 +43,18 @@ func (m *Accounting) account(app string) *account {
 }
 
 // move replaces one footprint by another, and returns the difference in bytes.
-func (a *account) move(was, is footprint) int64 {
-	if was.idle() != notIdle {
-		a.idle[was.idle()].Add(-was.bytes())
+func (a *account) move(was, is Footprint) int64 {
+	if was.Idle() != history.NotIdle {
+		a.idle[was.Idle()].Add(-was.Bytes())
 	}
-	if is.idle() != notIdle {
-		a.idle[is.idle()].Add(is.bytes())
+	if is.Idle() != history.NotIdle {
+		a.idle[is.Idle()].Add(is.Bytes())
 	}
-	return is.bytes() - was.bytes()
+	return is.Bytes() - was.Bytes()
 }
 
 // charge updates the footprint of an owned channel. a.mu is held.
-func (a *activation) charge(is footprint) {
+func (a *activation) charge(is Footprint) {
 	if grown := a.recharge(is); grown != 0 {
 		a.tally.memory.added.Add(grown)
 		a.tenure.partition.host.accounting.added.Add(grown)
@@ -61,7 +62,7 @@ func (a *activation) charge(is footprint) {
 }
 
 // recharge is charge for a change that does not count as added. It returns the difference in bytes.
-func (a *activation) recharge(is footprint) (grown int64) {
+func (a *activation) recharge(is Footprint) (grown int64) {
 	if is == a.charged || a.tally == nil {
 		return 0
 	}
@@ -73,7 +74,7 @@ func (a *activation) recharge(is footprint) (grown int64) {
 }
 
 // charge updates the footprint of a channel of the replica.
-func (r *replica) charge(app string, c *copied, is footprint) {
+func (r *replica) charge(app string, c *copied, is Footprint) {
 	if r.accounting == nil || is == c.charged {
 		return
 	}
@@ -95,7 +96,7 @@ func (r *replica) discharge() {
 func (m *Accounting) track(p *partition, r *replica) *replica {
 	r.accounting = m
 	for key, c := range r.channels {
-		r.charge(key.app, c, c.footprint())
+		r.charge(key.app, c, c.Footprint())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -157,7 +158,7 @@ func (m *Accounting) Apps() map[string]AppMemory {
 	apps := map[string]AppMemory{}
 	m.accounts.Range(func(app, value any) bool {
 		a := value.(*account)
-		if held := (AppMemory{a.owned.Load(), a.replica.Load(), a.idle[IdleUnused].Load(), a.idle[IdleExpired].Load()}); held != (AppMemory{}) {
+		if held := (AppMemory{a.owned.Load(), a.replica.Load(), a.idle[history.IdleUnused].Load(), a.idle[history.IdleExpired].Load()}); held != (AppMemory{}) {
 			apps[app.(string)] = held
 		}
 		return true
@@ -174,8 +175,8 @@ func (m *Accounting) releaseDropped() {
 		return
 	}
 	m.host.eachPartition(func(p *partition) {
-		for history := range p.replication.Histories() {
-			delete(dropped, replicaOf(history))
+		for content := range p.replication.Histories() {
+			delete(dropped, replicaOf(content))
 		}
 	})
 	for r, p := range dropped {
@@ -183,7 +184,7 @@ func (m *Accounting) releaseDropped() {
 	}
 }
 
-func replicaOf(history replication.History) *replica { return history.(*replicaHistory).replica }
+func replicaOf(content replication.History) *replica { return content.(*replicaHistory).replica }
 
 // eachPartition calls f for the partitions of the current and the previous layout, with the partition's lock held.
 func (h *Host) eachPartition(f func(*partition)) {

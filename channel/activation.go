@@ -8,6 +8,7 @@ import (
 	"innkeeper/actor"
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 )
@@ -38,7 +39,7 @@ type activation struct {
 	mark    uint32 // the last Snapshot that named this channel
 
 	mu       sync.Mutex // below partition.mu; nothing is called with it held but Admission.Settle and Tap.News
-	charged  footprint  // what this channel adds to the host's accounting
+	charged  Footprint  // what this channel adds to the host's accounting
 	counted  gauge      // what this channel adds to the host's gauges
 	retired  bool
 	settling bool // it was made before the tenure served, and does not count itself yet
@@ -131,7 +132,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 		}
 		t.sending.RUnlock()
 	}
-	if now.Replicas = to.Copies; a.disk != nil && a.state.Profile().Persist != (Persist{}) {
+	if now.Replicas = to.Replicas; a.disk != nil && a.state.Profile().Persist != (Persist{}) {
 		effects = a.withDisk(&now, to, effects)
 	}
 	for i := range batch {
@@ -143,7 +144,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 		}
 		effects = a.state.Step(now, batch[i], effects)
 		if batch[i].Kind == InSettings && a.state.Profile().Persist == (Persist{}) {
-			now.Replicas, now.Disk = to.Copies, nil // what follows does not wait for the disk
+			now.Replicas, now.Disk = to.Replicas, nil // what follows does not wait for the disk
 		}
 		if begin, changed := a.retap(now); changed { // what is behind it in the batch is told
 			from = serial.Max(from, begin)
@@ -158,7 +159,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 		expedite()
 	}
 	if !a.retired {
-		a.charge(a.state.footprint())
+		a.charge(a.state.Footprint())
 	}
 	if !a.spend(batch) {
 		a.recount()
@@ -166,7 +167,7 @@ func (a *activation) step(now Moment, batch []Input, woken bool, effects []Effec
 	if a.disk == nil && a.tenure.partition.host.keepsOnDisk(&a.state.Profile().Settings) {
 		a.disk = &stored{}
 	}
-	stuck = to.blocked && a.state.past.pending()
+	stuck = to.blocked && a.state.History().Pending()
 	return effects, actor.Next{Wake: a.state.Wake(), Stop: a.state.Done()}, to, a.news(), from, stuck
 }
 
@@ -232,14 +233,14 @@ func (a *activation) sendCopies(effects []Effect, to *routes, lent *scratch) boo
 }
 
 // sendTo sends those for one stream; some: there were any; ok: the session is not over.
-func (a *activation) sendTo(f *replication.Stream, place CopySet, effects []Effect, lent *scratch) (some, ok bool) {
+func (a *activation) sendTo(f *replication.Stream, place history.ReplicaSet, effects []Effect, lent *scratch) (some, ok bool) {
 	b := f.Batch(a.state.App(), a.state.Name())
 	var upTo Stamp
 	for i := range effects {
 		if e := &effects[i]; e.Replicas&place != 0 {
 			d := e.Message.(*frame.Delivery)
 			if e.Backlog && b.Since == "" {
-				b.Since = offsetOf(a.state.since)
+				b.Since = offsetOf(a.state.History().Bounds().CompleteAfter)
 			}
 			if b.Add(d, e.Backlog); e.Backlog && d.Serial != "" {
 				upTo = serial.Parse(d.Serial)
@@ -359,7 +360,7 @@ func (a *activation) retire() {
 	a.retired = true
 	a.count(gauge{})
 	a.charge(0)
-	a.tenure.partition.host.raiseFloor(a.state.last)
+	a.tenure.partition.host.raiseFloor(a.state.History().Bounds().Last)
 }
 
 // listed is the channel as a List shows it; false when it is not open.

@@ -442,7 +442,7 @@ func (w *sea) judgeChanges() {
 			continue // kept no longer
 		}
 		ask := func(what frame.LookupWhat) *frame.HistoryResult {
-			return a.state.lookup(now, &Input{Lookup: &frame.Lookup{What: what, Serial: given}}).Message.(*frame.HistoryResult)
+			return a.state.Step(now, Input{Kind: InLookup, Lookup: &frame.Lookup{What: what, Serial: given}}, nil)[0].Message.(*frame.HistoryResult)
 		}
 		versions, notes := ask(frame.LookupVersions), ask(frame.LookupAnnotations)
 		if versions.Refusal != frame.Accepted {
@@ -907,14 +907,18 @@ func TestLargeHistoriesAreHandedOver(t *testing.T) {
 			if p.tenure == nil {
 				history, _ := p.replication.Replica()
 				for _, c := range history.(*replicaHistory).channels {
-					n += len(c.visible())
+					n += len(slices.Collect(c.History().Entries(Stamp{})))
 				}
 				return n
 			}
 			p.channels.all(func(a *activation) bool {
 				a.mu.Lock()
 				defer a.mu.Unlock()
-				n += len(a.state.past.visible())
+				for e := range a.state.History().Entries(Stamp{}) {
+					if !a.state.History().Bounds().HighWatermark.Less(e.Stamp) {
+						n++
+					}
+				}
 				return true
 			})
 			return n

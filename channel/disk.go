@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 	"innkeeper/cluster/backoff"
@@ -19,11 +20,11 @@ import (
 // need something from there are held until it was read, and all that came behind them. reads is owned by Receive, the rest is guarded
 // by activation.mu.
 type stored struct {
-	cold   bool              // the last publishes have to be read before anything else
-	loaded bool              // they were, and are not taken in yet
-	recent []*frame.Delivery // these are they
-	stream *storedStream     // read along with them; nil if it was not needed
-	fresh  bool              // the channel has just been activated, and may have to read its stream
+	cold   bool                  // the last publishes have to be read before anything else
+	loaded bool                  // they were, and are not taken in yet
+	recent []*frame.Delivery     // these are they
+	stream *history.StoredStream // read along with them; nil if it was not needed
+	fresh  bool                  // the channel has just been activated, and may have to read its stream
 	held   []Input
 	busy   bool          // something is read for the first of held
 	pause  time.Duration // before it is read again; 0 unless that has failed
@@ -135,39 +136,39 @@ func (a *activation) admit(now Moment, batch []Input) (ready []Input, ok bool) {
 		return nil, false
 	}
 	defer a.mu.Unlock()
-	a.state.expireHistory(now) // the step to come finds what is here now
+	a.state.ExpireHistory(now) // the step to come finds what is here now
 	if d.fresh {
-		d.fresh, d.cold = false, d.cold || a.state.streamNeedsDisk(now)
+		d.fresh, d.cold = false, d.cold || a.state.StreamNeedsDisk(now)
 	}
-	absent := func(in *Input) bool { return in.Page == nil && len(a.state.absent(in.Publish)) > 0 }
+	absent := func(in *Input) bool { return in.Page == nil && a.state.ReadForEdit(in.Publish) != nil }
 	if !d.cold && !d.loaded && len(d.held) == 0 && !slices.ContainsFunc(batch, func(in Input) bool { return absent(&in) }) {
 		return batch, true
 	}
 	late = slices.DeleteFunc(append(d.hold(now.Since, batch), d.overdue(now.Since)...), func(in Input) bool {
-		return in.Kind == InPublish && a.state.published(in.Publish) // its gateway will say that the outcome is unknown
+		return in.Kind == InPublish && a.state.History().IsRetry(in.Publish) // its gateway will say that the outcome is unknown
 	})
 	switch {
 	case d.busy:
 		return nil, false
 	case d.cold:
 		d.busy = true
-		known := now.UnixMs - a.state.Profile().idRetention().Milliseconds()
-		p, settings, needsStream := a.tenure.partition, &a.state.Profile().Settings, a.state.streamNeedsDisk(now)
+		known := now.UnixMs - a.state.Profile().IDRetention().Milliseconds()
+		p, settings, needsStream := a.tenure.partition, a.state.Profile().HistoryConfig(), a.state.StreamNeedsDisk(now)
 		completeSince := func() Stamp { return host.cfg.Archive.CompleteSince(p.of.began, p.id) }
 		var read func()
 		read = func() {
-			list, err := inTurn(&host.readers, func() ([]*frame.Delivery, error) { return readRecent(host.cfg.Archive, a.position(), known) })
-			var stream *storedStream
+			list, err := inTurn(&host.readers, func() ([]*frame.Delivery, error) { return history.ReadRecent(host.cfg.Archive, a.position(), known) })
+			var stream *history.StoredStream
 			if err == nil && needsStream {
-				stream, err = inTurn(&host.readers, func() (*storedStream, error) {
-					return readStream(host.cfg.Archive, a.position(), completeSince, settings, now.UnixMs)
+				stream, err = inTurn(&host.readers, func() (*history.StoredStream, error) {
+					return history.ReadStream(host.cfg.Archive, a.position(), completeSince, &settings, now.UnixMs)
 				})
 			}
 			a.found(err, func() { d.cold, d.loaded, d.recent, d.stream = false, true, list, stream }, read)
 		}
 		host.readers.run(read)
 		return nil, false
-	case d.loaded, a.state.Profile().Persist != (Persist{}) && !a.state.joined(diskStream):
+	case d.loaded, a.state.Profile().Persist != (Persist{}) && !a.state.History().Joined(history.DiskStream):
 		a.Offer(Input{}, actor.NoLimit) // what is held comes when they were taken in, and the disk has been sent what is in memory
 		return nil, true
 	}
@@ -180,10 +181,10 @@ func (a *activation) admit(now Moment, batch []Input) (ready []Input, ok bool) {
 		a.Offer(Input{}, actor.NoLimit) // the next one's message is read when these are done: they may change it
 	} else if len(d.held) > 0 {
 		d.busy = true
-		serials, from, upTo := a.state.absent(d.held[0].Publish), a.state.past.oldest(), a.state.readable()
+		read := a.state.ReadForEdit(d.held[0].Publish)
 		a.onceWritten(func() {
 			host.readers.run(func() {
-				p, err := inTurn(&host.readers, func() (*page, error) { return readMessages(host.cfg.Archive, a.position(), serials, from, upTo) })
+				p, err := inTurn(&host.readers, func() (*history.Page, error) { return read.Run(host.cfg.Archive, a.position()) })
 				var refused []Input
 				a.found(nil, func() {
 					switch {
@@ -208,7 +209,7 @@ func (a *activation) admit(now Moment, batch []Input) (ready []Input, ok bool) {
 // read for other inputs meanwhile, see admit. a.mu is held.
 func (a *activation) putBack(now Moment, rest []Input) bool {
 	d := a.disk
-	if d == nil || d.over || rest[0].Page != nil || len(a.state.absent(rest[0].Publish)) == 0 {
+	if d == nil || d.over || rest[0].Page != nil || a.state.ReadForEdit(rest[0].Publish) == nil {
 		return false
 	}
 	for i := range rest {
@@ -299,7 +300,7 @@ func (d *stored) waits() bool { return d.reads > 0 || d.busy || len(d.held) > 0 
 func (a *activation) withDisk(now *Moment, to *routes, effects []Effect) []Effect {
 	d, t, archive := a.disk, a.tenure, a.tenure.partition.host.cfg.Archive
 	now.Replicas = to.stored
-	now.Disk = &Disk{Recovered: d.recovered, Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.App())}
+	now.Disk = &history.Disk{Recovered: d.recovered, Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.App())}
 	if to.full(archive) {
 		now.Disk.Refusal = frame.DiskFull
 	}
@@ -307,16 +308,13 @@ func (a *activation) withDisk(now *Moment, to *routes, effects []Effect) []Effec
 		now.Age = max(now.Age, time.Duration(now.UnixMs-since.UnixMs())*time.Millisecond)
 	}
 	if d.loaded {
-		inherited := a.state.stream()
-		effects = a.state.recollect(*now, d.recent, effects)
-		a.state.mergeStream(inherited, d.stream)
+		effects = a.state.Recover(*now, d.recent, d.stream, effects)
 		d.loaded, d.recent, d.stream, d.recovered = false, nil, nil, now.Disk.Recovered
-		if d.given = (Stamp{}); a.state.joined(diskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Replicas&(1<<len(to.streams)) != 0 }) {
-			d.given = a.state.last // else the disk lacks some, which are among the effects
+		if d.given = (Stamp{}); a.state.History().Joined(history.DiskStream) && !slices.ContainsFunc(effects, func(e Effect) bool { return e.Replicas&(1<<len(to.streams)) != 0 }) {
+			d.given = a.state.History().Bounds().Last // else the disk lacks some, which are among the effects
 		}
 	}
-	a.state.reach(*now)
-	return a.state.toDisk(*now, effects)
+	return a.state.UseDisk(*now, effects)
 }
 
 // full says that a replica's disk takes no more.
@@ -325,7 +323,7 @@ func (f *routes) full(archive Archive) bool {
 }
 
 // write keeps on disk what is among effects for it. The answer comes like that of a replica.
-func (a *activation) write(effects []Effect, place CopySet) {
+func (a *activation) write(effects []Effect, place history.ReplicaSet) {
 	var list []Stored
 	late := int32(0)
 	for i := range effects {
@@ -356,7 +354,7 @@ func (a *activation) write(effects []Effect, place CopySet) {
 	a.disk.late.Add(late)
 	a.tenure.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, func() {
 		a.disk.late.Add(-late)
-		a.Offer(Input{Kind: InReplicated, Stream: diskStream, UpTo: upTo}, actor.NoLimit)
+		a.Offer(Input{Kind: InReplicated, Stream: history.DiskStream, UpTo: upTo}, actor.NoLimit)
 	})
 }
 
@@ -365,10 +363,8 @@ func (a *activation) write(effects []Effect, place CopySet) {
 func (a *activation) saveRest() {
 	a.disk.over = true
 	var list []Stored
-	for i := range a.state.past.entries {
-		if e := &a.state.past.entries[i]; a.disk.given.Less(e.stamp) {
-			list = append(list, a.tenure.partition.host.stored(e.delivery()))
-		}
+	for e := range a.state.History().Entries(a.disk.given) {
+		list = append(list, a.tenure.partition.host.stored(e.Delivery))
 	}
 	if a.tap != nil {
 		list = withSent(list, a.tap.told)
@@ -401,8 +397,8 @@ func (h *Host) SentOnDisk(app, name string) string {
 // read reads what a question needs and asks it again.
 func (a *activation) read(e *Effect) {
 	host, p, to, r := a.tenure.partition.host, a.tenure.partition, e.To, e.Read
-	in := Input{Kind: InHistory, From: to, History: r.history, Lookup: r.lookup}
-	if r.lookup != nil {
+	in := Input{Kind: InHistory, From: to}
+	if in.History, in.Lookup = r.Request(); in.Lookup != nil {
 		in.Kind = InLookup
 	}
 	a.disk.reads++
@@ -411,16 +407,11 @@ func (a *activation) read(e *Effect) {
 	}
 	if !host.readers.answer(a.onceWritten, func() {
 		var err error
-		in.Page, err = inTurn(&host.readers, func() (*page, error) {
-			if r.lookup != nil {
-				return readLookup(host.cfg.Archive, a.position(), r.lookup, r.upTo)
-			}
-			return readHistory(host.cfg.Archive, a.position(), r)
-		})
+		in.Page, err = inTurn(&host.readers, func() (*history.Page, error) { return r.Run(host.cfg.Archive, a.position()) })
 		if err != nil {
 			a.unreadable(err)
 			refuse(a.disk.refusal())
-			in = Input{Page: &page{}} // nothing waits for it any more
+			in = Input{Page: &history.Page{}} // nothing waits for it any more
 		}
 		if a.Offer(in, actor.NoLimit) != actor.Accepted {
 			p.refuseAll(unserved{epoch: a.tenure.epoch, inputs: []Input{in}})
@@ -429,4 +420,12 @@ func (a *activation) read(e *Effect) {
 		a.disk.reads--
 		refuse(frame.Busy)
 	}
+}
+
+// stored is storedOf in a format that every node which may still join the cluster can read.
+func (h *Host) stored(d *frame.Delivery) Stored {
+	if h.cfg.Level != nil {
+		d = frame.Downgrade(d, h.cfg.Level)
+	}
+	return history.Encode(d)
 }

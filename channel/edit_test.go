@@ -128,7 +128,7 @@ func TestChangesAreRefused(t *testing.T) {
 	a, _ := st.publish(frame.Publish{ID: "c:0", Messages: []frame.Message{{ClientID: "alice", Kind: frame.StringData, Data: []byte("hello")}}})
 	serial := a.Serial + ":000"
 	_, _ = st.publish(frame.Publish{ID: "c:1", Ephemeral: true, Messages: []frame.Message{{Name: "gone"}}})
-	passing := st.s.shown.Format("x") + ":000"
+	passing := st.s.History().Bounds().HighWatermark.Format("x") + ":000"
 	for name, c := range map[string]struct {
 		p    frame.Publish
 		want frame.Refusal
@@ -189,7 +189,7 @@ func TestEphemeralIsDeliveredAndNotKept(t *testing.T) {
 	if len(effects) != 1 || effects[0].Replicas == 0 || len(effects[0].Message.(*frame.Delivery).Messages) != 0 {
 		t.Fatalf("waiting: %+v", effects)
 	}
-	effects = st.s.Step(st.now, Input{Kind: InReplicated, Stream: 3, UpTo: st.s.last}, nil)
+	effects = st.s.Step(st.now, Input{Kind: InReplicated, Stream: 3, UpTo: st.s.History().Bounds().Last}, nil)
 	if d := effects[2].Message.(*frame.Delivery); d.ID != "f" || len(d.Messages) != 1 {
 		t.Errorf("copied: %+v", effects)
 	}
@@ -343,7 +343,7 @@ func TestSuccessorKnowsWhatBecameOfMessages(t *testing.T) {
 		settings.Retention = time.Duration(rapid.IntRange(1, 60).Draw(rt, "retention")) * time.Second
 		st := watched(t, settings)
 		st.copies(st.waits(), 3)
-		copy := newReplica(Stamp{}, Stamp{})
+		copy := newFollower(settings, Stamp{})
 		var serials []string
 		take := func(effects []Effect) (a *frame.Published) {
 			for _, e := range effects {
@@ -401,12 +401,8 @@ func TestSuccessorKnowsWhatBecameOfMessages(t *testing.T) {
 			st.after(time.Duration(rapid.IntRange(0, 3000).Draw(rt, "wait")) * time.Millisecond)
 		}
 		next := NewState("app", "room", st.s.profile, Stamp{})
-		copied := copy.channels[replicaKey{"app", "room"}]
-		if copied == nil {
-			return
-		}
-		copied.outlive(st.now.Since, st.now.UnixMs)
-		next.adopt(copied)
+		copy.Expire(st.now.time())
+		next.Adopt(&copy.Replica, false)
 		none := func(effects []Effect) (a *frame.Published) {
 			a, _ = effects[len(effects)-1].Message.(*frame.Published)
 			return a
@@ -480,16 +476,15 @@ func TestGrowingMessageOutlivesItsPublish(t *testing.T) {
 				t.Fatalf("append %d, one every %v: %+v, delivered %+v", i, c.every, a, d)
 			}
 		}
-		if e, _ := st.s.past.created(more.Edit.Serial); e != nil {
+		if st.entries()[0].Delivery.Serial == created.Serial {
 			t.Fatal("the publish of the message is still in memory")
 		}
-		replica := &copied{}
-		for _, e := range st.s.past.entries {
-			replica.history.add(e.stamp, e.at, e.delivery())
-			replica.shown = len(replica.entries)
+		replica := NewReplica(&mutable)
+		for _, e := range st.entries() {
+			replica.History().Add(e.Stamp, e.At, e.Delivery)
 		}
 		next := NewState("app", "room", st.s.profile, Stamp{})
-		next.adopt(replica)
+		next.Adopt(&replica, false)
 		for name, s := range map[string]*State{"owner": &st.s, "next owner": &next} {
 			r := s.Step(st.now, Input{Kind: InHistory, From: gwA, History: &frame.History{}}, nil)[0].Message.(*frame.HistoryResult)
 			if got := texts(r); got != strings.Repeat("x", c.appends+1) {
@@ -562,9 +557,10 @@ func TestWhatIsWorkedOutAgainTakesNoMoreRoom(t *testing.T) {
 	st := watched(t, mutable)
 	first := st.say(gwB, "first", "x")
 	st.edit("more", text("y", &frame.Edit{Action: frame.MessageAppend, Serial: first + ":000"}))
-	was := st.s.past.bytes
-	st.s.past.relink()
-	if is := st.s.past.bytes; is != was {
+	was := field(&st.s, "history", "buf", "bytes").Int()
+	replica, _ := st.s.Detach()
+	st.s.Adopt(&replica, false)
+	if is := field(&st.s, "history", "buf", "bytes").Int(); is != was {
 		t.Errorf("the history takes %d bytes, and took %d before", is, was)
 	}
 }
@@ -581,7 +577,7 @@ func TestDeletionCountsNoAnnotationTwice(t *testing.T) {
 		t.Fatalf("the annotation does not wait for its replica: %+v", waits)
 	}
 	st.s.Step(st.now, Input{Kind: InForget, Forget: &Forgotten{App: "app", Name: "room", ClientID: "ann", UntilMs: st.now.UnixMs}}, nil)
-	st.s.Step(st.now, Input{Kind: InReplicated, Stream: 3, UpTo: st.s.last}, nil)
+	st.s.Step(st.now, Input{Kind: InReplicated, Stream: 3, UpTo: st.s.History().Bounds().Last}, nil)
 	if r := st.lookup(frame.LookupAnnotations, kept.Serial+":000"); len(r.Deliveries) != 1 {
 		t.Errorf("%d annotations, want 1", len(r.Deliveries))
 	}

@@ -3,6 +3,7 @@ package channel
 import (
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 )
 
 // EffectKind identifies an Effect, and which of its fields are set.
@@ -22,11 +23,19 @@ const (
 type Effect struct {
 	Kind     EffectKind
 	Event    event.Kind
-	Backlog  bool    // Message was published before its replica began
-	Replicas CopySet // 0 except for Replicate and Erase
+	Backlog  bool               // Message was published before its replica began
+	Replicas history.ReplicaSet // 0 except for Replicate and Erase
 	To       Gateway
 	User     string
 	TimeMs   int64
-	Read     *reading
+	Read     *history.Read
 	Message  frame.ToGateway // shared between effects, and must not be modified
+}
+
+func appendWrite(effects []Effect, w history.Write) []Effect {
+	kind := Replicate
+	if w.Erase {
+		kind = Erase
+	}
+	return append(effects, Effect{Kind: kind, Replicas: w.To, Backlog: w.Backlog, Message: w.Delivery})
 }

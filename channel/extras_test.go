@@ -24,8 +24,8 @@ func TestChannelsLetGoOfWhatTheyDoNotNeed(t *testing.T) {
 	st := newStand(t, Settings{VacateDelay: time.Second, IdleClose: time.Minute, OccupancyInterval: time.Second, MessageRate: 5})
 	freed := func(when string, registrations, extras bool) {
 		t.Helper()
-		if (reflect.ValueOf(st.s.occupancy).FieldByName("gateways").IsNil()) != registrations || (st.s.extras == nil) != extras {
-			t.Fatalf("%s: has freed its registrations %v and extras %v", when, reflect.ValueOf(st.s.occupancy).FieldByName("gateways").IsNil(), st.s.extras == nil)
+		if (field(&st.s, "occupancy", "gateways").IsNil()) != registrations || (st.s.extras == nil) != extras {
+			t.Fatalf("%s: has freed its registrations %v and extras %v", when, field(&st.s, "occupancy", "gateways").IsNil(), st.s.extras == nil)
 		}
 	}
 	freed("new", true, true)
@@ -49,4 +49,20 @@ func TestChannelsLetGoOfWhatTheyDoNotNeed(t *testing.T) {
 	if st.s.Counts() != (frame.Counts{}) || st.s.occupancy.VacateDeadline() == 0 {
 		t.Errorf("left: %v, %+v", st.s.Counts(), st.s.Status())
 	}
+}
+
+// field follows a path of unexported fields and indexes, so that a test can check what a part has freed.
+func field(root any, path ...any) reflect.Value {
+	v := reflect.ValueOf(root)
+	for _, step := range path {
+		if v = reflect.Indirect(v); !v.IsValid() {
+			return reflect.ValueOf([]int(nil))
+		}
+		if i, ok := step.(int); ok {
+			v = v.Index(i)
+		} else {
+			v = v.FieldByName(step.(string))
+		}
+	}
+	return v
 }

@@ -59,8 +59,8 @@ func TestDeletionDuringATakeover(t *testing.T) {
 					p.channels.all(func(a *activation) bool {
 						a.mu.Lock()
 						defer a.mu.Unlock()
-						for _, e := range a.state.past.visible() {
-							messages += len(e.delivery().Messages)
+						for e := range a.state.History().Entries(Stamp{}) {
+							messages += len(e.Delivery.Messages)
 						}
 						return true
 					})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/serial"
 )
 
@@ -39,7 +40,7 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 		st.s.Step(st.now, Input{Kind: InForget, Forget: &f}, nil)
 		check("in memory", st)
 
-		left := *st.s.past.entries[1].delivery()
+		left := *st.entries()[1].Delivery
 		left.Messages = append([]frame.Message(nil), left.Messages...)
 		for i := range left.Messages {
 			if left.Messages[i].ClientID == "" {
@@ -47,17 +48,17 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 			}
 		}
 		data := frame.AppendToGateway(nil, &left)
-		if same, err := Rewrite(data, f); err != nil || string(same) != string(data) {
+		if same, err := history.Rewrite(data, f); err != nil || string(same) != string(data) {
 			t.Errorf("%v: deleted again, %q is %q %v", clients, data, same, err)
 		}
-		if s, err := Restore(data); err != nil || len(s.Of) != 1 || s.Of[0] != serial.Parse(first.Serial) {
+		if s, err := history.Reencode(data); err != nil || len(s.Of) != 1 || s.Of[0] != serial.Parse(first.Serial) {
 			t.Errorf("%v: read from disk it is %+v %v", clients, s, err)
 		}
-		copy := newReplica(Stamp{}, Stamp{})
-		copy.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{st.s.past.entries[0].delivery(), &left}}, mutable, st.now.Since, st.now.UnixMs)
+		copy := newFollower(mutable, Stamp{})
+		copy.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{st.entries()[0].Delivery, &left}}, mutable, st.now.Since, st.now.UnixMs)
 		next := newStand(t, mutable)
 		next.now = st.now
-		next.s.adopt(copy.channels[replicaKey{"app", "room"}])
+		next.s.Adopt(&copy.Replica, false)
 		check("at the next owner", next)
 	}
 }

@@ -126,7 +126,7 @@ func TestAcceptedPublishIsNeverCalledRefused(t *testing.T) {
 		p.mu.Unlock()
 		d := &frame.Delivery{ID: "retried", Serial: serial.At(time.Now().UnixMilli(), 0).Format("x"), TimeMs: time.Now().UnixMilli(), Messages: make([]frame.Message, 1)}
 		a.mu.Lock()
-		a.state.adopt(&copied{history: *historyOf([]*frame.Delivery{d}, h.elapsed())})
+		a.state.Adopt(replicaWith(lasting, h.moment(), d), false)
 		a.mu.Unlock()
 		time.Sleep(heldFor)
 		synctest.Wait()
@@ -144,10 +144,10 @@ func TestRetriedChangeNeedsNoMessage(t *testing.T) {
 	st := newStand(t, lasting)
 	at := serial.At(st.now.UnixMs, 0).Format("x")
 	d := &frame.Delivery{ID: "retried", Serial: at, TimeMs: st.now.UnixMs, Messages: []frame.Message{edit(frame.MessageAppend, "00001700000000-000@x", "a")}}
-	st.s.adopt(&copied{history: *historyOf([]*frame.Delivery{d}, st.now.Since)})
-	for id, want := range map[string]int{"retried": 0, "new": 1} {
-		if got := st.s.absent(&frame.Publish{ID: id, Messages: d.Messages}); len(got) != want {
-			t.Errorf("%s: %q must be read, want %d messages", id, got, want)
+	st.s.Adopt(replicaWith(lasting, st.now, d), false)
+	for id, want := range map[string]bool{"retried": false, "new": true} {
+		if got := st.s.ReadForEdit(&frame.Publish{ID: id, Messages: d.Messages}); (got != nil) != want {
+			t.Errorf("%s: the read is %+v, want one: %v", id, got, want)
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
+	"innkeeper/channel/input"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 )
@@ -132,8 +134,8 @@ func TestHistoryExpires(t *testing.T) {
 		t.Error("complete from before what has expired")
 	}
 	st.after(2 * time.Minute).tick().wakes(0)
-	if !st.s.Done() || st.s.past != nil {
-		t.Errorf("an empty history is still something: %+v", st.s.past)
+	if !st.s.Done() || !st.s.History().Empty() {
+		t.Errorf("an empty history is still something: %+v", st.s.History())
 	}
 }
 
@@ -153,9 +155,9 @@ func TestHistoryIsBounded(t *testing.T) {
 	for i := range 100 {
 		serials = append(serials, st.say(gwB, fmt.Sprint(i), big))
 	}
-	h := st.s.past
-	if h.bytes > historyBytes || len(h.visible()) < 50 || h.bytes != (64<<10+entryCost+messageCost)*len(h.visible()) {
-		t.Errorf("%d bytes in %d publishes", h.bytes, len(h.visible()))
+	bytes, n := int(field(&st.s, "history", "buf", "bytes").Int()), len(st.entries())
+	if bytes > historyBytes || n < 50 || bytes != (64<<10+entryCost+messageCost)*n {
+		t.Errorf("%d bytes in %d publishes", bytes, n)
 	}
 	if r := st.recall(frame.History{After: serials[0]}); r.Complete {
 		t.Error("complete although the oldest went")
@@ -198,7 +200,7 @@ func TestSeenWithoutACopy(t *testing.T) {
 	for _, seen := range [][]string{{before, beyond}, {beyond, before}, {before, before}} {
 		st := newStand(t, keeping)
 		st.s.Remember(serial.At(1, 0), st.now.UnixMs)
-		st.s.adopt(&copied{history: history{entries: []entry{{stamp: serial.Parse(before), kept: &frame.Delivery{Serial: before}}}}})
+		st.s.Adopt(replicaWith(keeping, st.now, &frame.Delivery{Serial: before}), false)
 		st.s.Step(st.now, fresh(gwA, seen[0]), nil)
 		st.s.Step(st.now, fresh(gwB, seen[1]), nil)
 		told := map[Gateway]bool{}
@@ -262,12 +264,12 @@ func TestSaidAgainWithoutACopy(t *testing.T) {
 
 // copies has the owner keep one copy that publishes wait for, and one that is catching up; 0: none.
 func (st *stand) copies(waits, catchingUp uint64) {
-	st.now.Replicas = &Copies{Waits: waits != 0}
+	st.now.Replicas = &history.Replicas{Waits: waits != 0}
 	if waits != 0 {
-		st.now.Replicas.To = append(st.now.Replicas.To, CopyTo{Stream: waits, Waits: true})
+		st.now.Replicas.To = append(st.now.Replicas.To, history.Route{Stream: waits, Waits: true})
 	}
 	if catchingUp != 0 {
-		st.now.Replicas.To = append(st.now.Replicas.To, CopyTo{Stream: catchingUp})
+		st.now.Replicas.To = append(st.now.Replicas.To, history.Route{Stream: catchingUp})
 	}
 }
 
@@ -280,7 +282,7 @@ func (st *stand) waits() uint64 {
 }
 
 // names says which copies are meant: "copy" the one that publishes wait for, "grow" the one that is catching up.
-func (st *stand) names(to CopySet) string {
+func (st *stand) names(to history.ReplicaSet) string {
 	if to == 3 {
 		return "copy both"
 	}
@@ -327,14 +329,14 @@ func TestPublishWaitsForItsCopy(t *testing.T) {
 		wants(Input{Kind: InBacklog, Stream: 3}, "grow, grow")
 	st.wants(pubID(gwB, "2"), "grow, deliver A, published B") // it is not waited for yet
 	st.copies(3, 0)
-	shown := st.s.shown
+	shown := st.s.History().Bounds().HighWatermark
 	st.wants(pubID(gwB, "3"), "copy").
 		wants(pubID(gwB, "4"), "copy").
 		wants(pubID(gwC, "3"), "") // said again while it waits
 	if r := st.recall(frame.History{}); len(r.Deliveries) != 3 || r.Serial != shown.Format("x") {
 		t.Errorf("%d publishes are shown, at %s", len(r.Deliveries), r.Serial)
 	}
-	third, fourth := st.s.past.entries[3].stamp, st.s.past.entries[4].stamp
+	third, fourth := st.entries()[3].Stamp, st.entries()[4].Stamp
 	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: fourth}, "").
 		wants(Input{Kind: InReplicated, Stream: 3, UpTo: third}, "deliver A, published B, published C")
 	st.now.Leased = false
@@ -366,7 +368,7 @@ func TestPublishWaitsForOneCopyAfterTheOther(t *testing.T) {
 	st.wants(pubID(gwB, "0"), "copy") // not with the second yet
 	st.wants(Input{Kind: InBacklog, Stream: 2}, "grow")
 	st.wants(pubID(gwB, "1"), "copy both").wants(pubID(gwB, "2"), "copy both").wants(pubID(gwB, "3"), "copy both")
-	at := func(i int) Stamp { return st.s.past.entries[i].stamp }
+	at := func(i int) Stamp { return st.entries()[i].Stamp }
 	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(2)}, ""). // the first is the one that counts
 										wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(0)}, "deliver A, published B")
 	st.copies(2, 0)
@@ -393,19 +395,19 @@ func TestPublishWaitsForOneCopyAfterTheOther(t *testing.T) {
 func TestPublishWaitsForAllCopies(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, ""), "occupy").step(committed)
-	three := &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true}}}
+	three := &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true}}}
 	st.now.Replicas = three
-	st.s.copies = three
+	st.s.History().JoinAll(three)
 	for _, id := range []string{"0", "1", "2"} {
 		st.s.Step(st.now, pubID(gwB, id), nil)
 	}
-	at := func(i int) Stamp { return st.s.past.entries[i].stamp }
+	at := func(i int) Stamp { return st.entries()[i].Stamp }
 	st.wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(2)}, "").
 		wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(1)}, "").
 		wants(Input{Kind: InReplicated, Stream: 3, UpTo: at(0)}, "deliver A, published B")
-	st.now.Replicas = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
+	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
 	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(2)}, "")
-	st.now.Replicas = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
+	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
 	st.wants(Input{Kind: InReplicated}, "deliver A, published B, deliver A, published B")
 }
 
@@ -433,7 +435,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		st := newStand(t, keeping)
 		st.copies(st.waits(), 3)
-		copied := newReplica(Stamp{}, Stamp{})
+		copied := newFollower(keeping, Stamp{})
 		after, turns, said := Stamp{}, 0, 0
 		step := func(in Input) {
 			sent := 0
@@ -445,7 +447,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 				copied.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Backlog, Deliveries: []*frame.Delivery{d}}, keeping, st.now.Since, st.now.UnixMs)
 				if e.Backlog {
 					after = serial.Parse(d.Serial)
-					sent += deliverySize(d)
+					sent += history.DeliverySize(d)
 				}
 			}
 			if most := replication.BatchBytes + 40<<10; sent > most {
@@ -464,7 +466,7 @@ func TestCopyGrowsInParts(t *testing.T) {
 		say(40)
 		for joined := false; !joined; turns++ {
 			step(Input{Kind: InBacklog, Stream: 3, UpTo: after})
-			joined = st.s.joined(3)
+			joined = st.s.History().Joined(3)
 			say(4)
 			if turns > 100 {
 				rt.Fatal("it never ends")
@@ -472,10 +474,8 @@ func TestCopyGrowsInParts(t *testing.T) {
 		}
 		say(3)
 		var got, want []string
-		if c := copied.channels[replicaKey{"app", "room"}]; c != nil {
-			for _, e := range c.entries {
-				got = append(got, e.delivery().ID)
-			}
+		for e := range copied.History().Entries(Stamp{}) {
+			got = append(got, e.Delivery.ID)
 		}
 		for i := range said {
 			want = append(want, fmt.Sprint(i))
@@ -484,4 +484,43 @@ func TestCopyGrowsInParts(t *testing.T) {
 			rt.Fatalf("the copy has %q of %d publishes", got, said)
 		}
 	})
+}
+
+// The limits of package history that the tests rely on.
+const (
+	historyBytes = 4 << 20
+	historyLarge = 16
+	indexFrom    = 16
+	entryCost    = 256
+	messageCost  = 128
+	expirySlack  = 8
+	resultBytes  = 256 << 10
+	streamBytes  = 16 << 20
+	keyLifetime  = 5 * time.Minute
+	aheadMax     = time.Minute
+)
+
+// entries returns the retained publishes.
+func (st *stand) entries() []history.Entry { return slices.Collect(st.s.History().Entries(Stamp{})) }
+
+// replicaWith returns a replica that has just received some publishes.
+func replicaWith(settings Settings, now Moment, list ...*frame.Delivery) *Replica {
+	r := NewReplica(&settings)
+	r.Apply(&frame.CopyPart{Deliveries: list}, &settings, Stamp{}, input.Time{Since: now.Since, UnixMs: now.UnixMs})
+	return &r
+}
+
+// follower is a replica that a test sends frames to.
+type follower struct {
+	Replica
+	floor   Stamp
+	started bool
+}
+
+func newFollower(settings Settings, floor Stamp) *follower {
+	return &follower{Replica: NewReplica(&settings), floor: floor}
+}
+
+func (f *follower) add(m *frame.CopyPart, settings Settings, now time.Duration, unixMs int64) {
+	f.floor = f.Apply(m, &settings, f.floor, input.Time{Since: now, UnixMs: unixMs})
 }

@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/occupancy"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
@@ -74,7 +75,7 @@ func NewHost(cfg HostConfig) *Host {
 		profiles: make(map[Settings]*Profile),
 	}
 	h.replication = replication.Node{
-		Self: cfg.Self, Replicas: cfg.Replicas, Transport: cfg.Hosts, Records: cfg.Records, Now: h.elapsed, Size: deliverySize, Logger: log,
+		Self: cfg.Self, Replicas: cfg.Replicas, Transport: cfg.Hosts, Records: cfg.Records, Now: h.elapsed, Size: history.DeliverySize, Logger: log,
 	}
 	h.replication.MinReplicas = cfg.MinReplicas
 	h.accounting.host = h

@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/input"
 	"innkeeper/channel/occupancy"
 )
@@ -16,8 +17,8 @@ type Moment struct {
 	Leased   bool          // this node may act as an owner
 	Gated    bool          // a closed channel needs a permit to open
 	Age      time.Duration // for how long all publishes went to this owner, or to owners whose history it has
-	Replicas *Copies
-	Disk     *Disk // nil unless the channel is persisted
+	Replicas *history.Replicas
+	Disk     *history.Disk // nil unless the channel is persisted
 	Outage   occupancy.Outage
 	Regions  *occupancy.GatewayRegions
 	Fences   Fences
@@ -67,7 +68,7 @@ type Input struct {
 	UpTo            Stamp
 	Refusal         frame.Refusal
 	Profile         *Profile
-	Page            *page // what the host has read from disk for this input
+	Page            *history.Page // what the host has read from disk for this input
 	Forget          *Forgotten
 	QueuedAt        time.Duration // when it began to wait for the disk or for a fencing token
 }

@@ -2,15 +2,10 @@ package channel
 
 import (
 	"fmt"
-	"runtime"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"innkeeper/channel/frame"
-	"innkeeper/channel/serial"
 )
 
 // resending keeps ids for longer than messages.
@@ -39,7 +34,7 @@ func TestSaidAgainBehindTheRetention(t *testing.T) {
 		named := st.sayFrom("conn", "chosen", "x")
 		rest := st.sayFrom("", "rest", "x")
 		st.after(resending.Known - time.Second).tick()
-		if r := st.recall(frame.History{}); len(r.Deliveries) > 0 || st.s.past == nil || len(st.s.past.entries) > 0 {
+		if r := st.recall(frame.History{}); len(r.Deliveries) > 0 || st.s.History().Empty() || len(st.entries()) > 0 {
 			t.Fatalf("%d messages are kept for longer than the retention", len(r.Deliveries))
 		}
 		for i, serial := range first {
@@ -76,8 +71,8 @@ func TestKnownIDsExpire(t *testing.T) {
 		t.Errorf("%d messages, done=%v; want an id alone", len(r.Deliveries), st.s.Done())
 	}
 	st.after(resending.Known - 2*time.Minute).tick().wakes(0)
-	if st.s.past != nil || !st.s.Done() {
-		t.Errorf("something is left: %+v", st.s.past)
+	if !st.s.History().Empty() || !st.s.Done() {
+		t.Errorf("something is left: %+v", st.s.History())
 	}
 }
 
@@ -102,78 +97,26 @@ func TestPublishBehindKnownIDs(t *testing.T) {
 
 // A copy knows ids for as long as its owner, and so does who takes it over.
 func TestCopyKnowsIDs(t *testing.T) {
-	st := newStand(t, resending)
-	r := newReplica(Stamp{}, Stamp{})
-	var first []string
-	for i := range 2 {
-		id := fmt.Sprint("conn:", i)
-		first = append(first, st.sayFrom("conn", id, "x"))
-		d := &frame.Delivery{Serial: first[i], ID: id, ConnID: "conn", TimeMs: st.now.UnixMs, Messages: []frame.Message{{}}}
-		r.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{d}}, resending, st.now.Since, st.now.UnixMs)
-		st.after(40 * time.Second)
-	}
-	for _, step := range []struct {
-		at   time.Duration
-		want []bool
-	}{{30 * time.Second, []bool{true, true}}, {100 * time.Second, []bool{true, true}}, {140 * time.Second, []bool{false, true}}} {
-		at, want := step.at, step.want // one after the other: the copy is swept on the way
+	for at, want := range map[time.Duration][]bool{30 * time.Second: {true, true}, 100 * time.Second: {true, true}, 140 * time.Second: {false, true}} {
+		st, r := newStand(t, resending), newFollower(resending, Stamp{})
+		var first []string
+		for i := range 2 {
+			id := fmt.Sprint("conn:", i)
+			first = append(first, st.sayFrom("conn", id, "x"))
+			d := &frame.Delivery{Serial: first[i], ID: id, ConnID: "conn", TimeMs: st.now.UnixMs, Messages: []frame.Message{{}}}
+			r.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{d}}, resending, st.now.Since, st.now.UnixMs)
+			st.after(40 * time.Second)
+		}
 		next := newStand(t, resending)
 		next.now = st.now
-		next.after(at - 10*time.Second)
-		if r.sweep(next.now.Since, next.now.UnixMs, func(replicaKey, *copied) {}); len(r.channels) != 1 {
+		if r.Expire(next.after(at - 10*time.Second).now.time()) {
 			t.Fatalf("after %v: the copy is let go", at)
 		}
-		c := *r.channels[replicaKey{"app", "room"}]
-		c.entries = append([]entry(nil), c.entries...)
-		next.s.adopt(&c)
+		next.s.Adopt(&r.Replica, false)
 		for i, serial := range first {
 			if got := next.sayFrom("conn", fmt.Sprint("conn:", i), "x"); (got == serial) != want[i] {
 				t.Errorf("%v after the second: publish %d was %s, said again it is %s", at, i, serial, got)
 			}
 		}
-	}
-}
-
-// Nobody makes an id that is taken for another's by the half of the hash that is no secret.
-func TestKnownIDIsProven(t *testing.T) {
-	h := &history{}
-	d := &frame.Delivery{Serial: "01700000000000-000@x", ID: "conn:7", ConnID: "conn"}
-	h.remember(&entry{kept: d, key: xxhash.Sum64String(d.ID), stamp: serial.Parse(d.Serial)})
-	if given, found := h.old.find(&frame.Publish{ID: "conn:7", ConnID: "conn"}); !found || given != d.Serial {
-		t.Errorf("%q, %v; want %s", given, found, d.Serial)
-	}
-	h.old.list[0].key = xxhash.Sum64String("forged")
-	if given, found := h.old.find(&frame.Publish{ID: "forged", ConnID: "conn"}); found {
-		t.Errorf("an id with the same key is taken for the publish %s", given)
-	}
-}
-
-// Ids are many: each takes little.
-func TestKnownIDsAreSmall(t *testing.T) {
-	const n = 20_000
-	heap := func() uint64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // what tests before left in pools is gone only now
-		runtime.ReadMemStats(&m)
-		return m.HeapAlloc
-	}
-	before := heap()
-	h := &history{}
-	for i := range n {
-		id := fmt.Sprint(strings.Repeat("c", 12), ":", i)
-		d := &frame.Delivery{Serial: serial.At(int64(i), 0).Format("abcdefgh"), ID: id, ConnID: id[:12], Messages: make([]frame.Message, 1)}
-		h.add(serial.At(int64(i), 0), time.Duration(i), d)
-		h.shown++
-	}
-	h.expire(n, -1)
-	each := (heap() - before) / n
-	t.Logf("%d bytes for each of %d ids", each, h.old.len())
-	if h.old.len() != n || each > 170 { // a list that has just grown has room for as many again
-		t.Errorf("%d ids of %d bytes", h.old.len(), each)
-	}
-	h.expireIDs(n)
-	if !h.empty() {
-		t.Errorf("%d ids are left", h.old.len())
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/serial"
 )
 
@@ -348,7 +349,7 @@ func (m *MemoryArchive) Forget(f *Forgotten) {
 			}
 			var left []Stored
 			for _, s := range list {
-				if data, err := Rewrite(s.Data, *f); err == nil && data != nil {
+				if data, err := history.Rewrite(s.Data, *f); err == nil && data != nil {
 					left = append(left, Stored{At: s.At, Of: s.Of, Data: data})
 				}
 			}

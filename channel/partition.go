@@ -304,14 +304,14 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 		return nil // the world went on while the log was read; the next nudge comes with what changed it
 	}
 	now := p.host.moment()
-	var history *replica
+	var content *replica
 	var timers []*frame.Remains
 	if t.sender != nil {
 		var inherited replication.History
 		if inherited, timers = p.replication.Inherited(); inherited != nil {
-			history = inherited.(*replicaHistory).replica
-			t.since = history.since
-			p.host.raiseFloor(history.floor)
+			content = inherited.(*replicaHistory).replica
+			t.since = content.since
+			p.host.raiseFloor(content.floor)
 		}
 	}
 	for _, h := range log.occupied {
@@ -327,7 +327,7 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 	}
 	p.restoreLogged(now, log.members, (*State).RestoreMembers)
 	p.restoreLogged(now, log.regions, (*State).RestoreRegions)
-	t.inherit(now, history, timers)
+	t.inherit(now, content, timers)
 	for _, g := range p.roster.live {
 		if s := p.sessions[g]; s != nil && s.epoch == t.epoch {
 			p.apply(g, s)
@@ -341,7 +341,7 @@ func (p *partition) open(t *tenure, log obligations) (left []Input) {
 		if a.tap != nil {
 			a.tap.inherited = true // nothing has run yet
 		}
-		a.Offer(Input{Kind: InBarrierPassed, HistoryRestored: history != nil && !history.outdated}, actor.NoLimit)
+		a.Offer(Input{Kind: InBarrierPassed, HistoryRestored: content != nil && !content.outdated}, actor.NoLimit)
 		return true
 	})
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,
@@ -383,13 +383,13 @@ func (p *partition) activate(pos frame.Position, prepare func(*State)) *activati
 	}
 	if p.host.keepsOnDisk(&a.state.Profile().Settings) {
 		// Publishes may be retried that are not among what was taken over.
-		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.UnixMs() < a.state.Profile().idRetention().Milliseconds()}
+		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.tenure.since.UnixMs() < a.state.Profile().IDRetention().Milliseconds()}
 	}
 	a.Init(p.host.sys, a)
 	if prepare != nil {
 		prepare(&a.state)
 	}
-	a.state.copies = p.tenure.routes.Load().Copies
+	a.state.History().JoinAll(p.tenure.routes.Load().Replicas)
 	p.channels.put(pos, a)
 	return a
 }
@@ -529,7 +529,8 @@ func (p *partition) isStreamQuery(in *Input, app, name string) bool {
 		return false
 	}
 	settings := p.host.cfg.Settings(app, name)
-	return settings.streams()
+	config := settings.HistoryConfig()
+	return config.HasStream()
 }
 
 // listing is a List that waits for an answer.

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/occupancy"
 	"innkeeper/channel/presence"
 )
@@ -11,7 +12,7 @@ import (
 // changePresence applies a client's enters, updates and leaves.
 func (x *stepper) changePresence(in *Input) {
 	s, c := x.s, in.Presence
-	s.expireHistory(x.now)
+	s.history.Expire(&x.history)
 	if n := s.presence.RateCost(c); n > 0 && !x.withinRate(n) {
 		x.refuse(in, frame.TooFast)
 		return
@@ -25,14 +26,14 @@ func (x *stepper) changePresence(in *Input) {
 	if s.presence == nil {
 		s.presence = &presence.Set{}
 	}
-	past := presence.Past{HasID: s.past.hasID, LeftAfter: s.past.leftAfter}
+	past := presence.Past{HasID: s.history.HasID, LeftAfter: s.history.LeftAfter}
 	events, refusal := s.presence.Change(x.now.time(), in.From, c, s.profile.MembersMax, past)
 	s.extras.members().ExpectAck(in.From, c.Req)
 	s.extras.members().Claim(c.ConnID)
 	if len(events) == 0 {
 		x.send(in.From, &frame.Published{Req: c.Req, Refusal: refusal})
 	} else {
-		x.emit(&frame.Delivery{ID: c.ID, ConnID: c.ConnID, Presence: events}, false, in.From, c.Req)
+		x.emit(&frame.Delivery{ID: c.ID, ConnID: c.ConnID, Presence: events}, false, history.Publisher{Gateway: in.From, Req: c.Req})
 	}
 	x.settle()
 }
@@ -81,7 +82,7 @@ func (x *stepper) flushPresence() {
 		x.send(to, m)
 	})
 	for events := p.NextBatch(); events != nil; events = p.NextBatch() {
-		x.emit(&frame.Delivery{Presence: events}, false, 0, 0)
+		x.emit(&frame.Delivery{Presence: events}, false, history.Publisher{})
 	}
 	if s.occupancy.SetMembers(p.Len()); p.Idle() {
 		s.presence = nil

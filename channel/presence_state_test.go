@@ -65,7 +65,7 @@ func TestLeavesAreNotOlderThanMembers(t *testing.T) {
 	if len(told) != 1 {
 		t.Fatalf("told of %v", told)
 	}
-	alice, serial := told[0], enters.s.last.Format("x")
+	alice, serial := told[0], enters.s.History().Bounds().Last.Format("x")
 	behind := enters.now
 	behind.UnixMs -= 400
 	here := frame.Hold{ConnID: "c1", RemainMs: 15000, Taken: 1, Whole: true, Members: []frame.Member{{Action: frame.Present, ClientID: "alice", ConnID: "c1", ID: alice.ID}}}

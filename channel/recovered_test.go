@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/serial"
 )
 
@@ -20,7 +21,7 @@ func TestRecoveredPublishAppearsInHistory(t *testing.T) {
 		time.Sleep(time.Second)
 		h.say("c")
 		merged := &frame.Delivery{Serial: at.Format("x"), TimeMs: at.UnixMs(), Messages: []frame.Message{{Kind: frame.StringData, Data: []byte("b")}}}
-		disk.Write(positionOf("app", "room"), lasting.Persist, []Stored{storedOf(merged)}, nil)
+		disk.Write(positionOf("app", "room"), lasting.Persist, []Stored{history.Encode(merged)}, nil)
 		synctest.Wait()
 		if got := texts(h.past(frame.History{After: first})); got != "c" {
 			t.Fatalf("before the channel is notified, memory should answer with c, got %q", got)

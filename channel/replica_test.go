@@ -30,8 +30,8 @@ func TestReplicaKeepsMessagesWhateverItsClock(t *testing.T) {
 			r.sweep(now+c.after, 0, func(replicaKey, *copied) {})
 			var got []string
 			if c := r.channels[replicaKey{"app", "room"}]; c != nil {
-				for _, e := range c.entries {
-					got = append(got, e.delivery().ID)
+				for e := range c.History().Entries(Stamp{}) {
+					got = append(got, e.Delivery.ID)
 				}
 			}
 			if ahead < 0 && len(c.want) == 1 && len(got) == 2 {

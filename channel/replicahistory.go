@@ -2,9 +2,10 @@ package channel
 
 import (
 	"iter"
+	"slices"
 
 	"innkeeper/channel/frame"
-	"innkeeper/channel/presence"
+	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 )
@@ -38,12 +39,12 @@ func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
 	}
 	var list []Stored
 	if !c.stored && !m.Old { // the channel has just become persisted, so its earlier publishes are written too
-		for i := range c.entries {
-			list = append(list, h.host.stored(c.entries[i].delivery()))
+		for e := range c.History().Entries(Stamp{}) {
+			list = append(list, h.host.stored(e.Delivery))
 		}
 	} else {
 		for _, d := range m.Deliveries {
-			if d.Serial != "" && !isRetained(d) {
+			if d.Serial != "" && !history.IsRetained(d) {
 				list = append(list, h.host.stored(d))
 			}
 		}
@@ -72,22 +73,18 @@ func (h *replicaHistory) Truncate(m *frame.CopyCut) {
 	if c.stored {
 		h.truncateOnDisk(m.App, m.Name, c, after)
 	}
-	c.cut(after)
-	c.present = presence.Set{}
-	for _, d := range m.Members {
-		c.present.Apply(d.Presence)
-	}
+	c.Truncate(after, m.Members)
 }
 
 // truncateOnDisk removes only recent publishes. An older one that the owner lacks may have been acknowledged and have expired from its memory.
 func (h *replicaHistory) truncateOnDisk(app, name string, c *copied, after Stamp) {
-	now, recent := h.host.moment(), c.retention/2
+	now, recent := h.host.moment(), c.History().Retention()/2
 	var list []Stored
-	for i := len(c.entries) - 1; i >= 0 && after.Less(c.entries[i].stamp); i-- {
-		if e := &c.entries[i]; now.Since-e.at > recent || now.UnixMs-e.stamp.UnixMs() > recent.Milliseconds() {
+	for _, e := range slices.Backward(slices.Collect(c.History().Entries(after))) {
+		if now.Since-e.At > recent || now.UnixMs-e.Stamp.UnixMs() > recent.Milliseconds() {
 			break
 		}
-		removal := h.host.stored(c.entries[i].delivery())
+		removal := h.host.stored(e.Delivery)
 		removal.Data = nil
 		list = append(list, removal)
 	}
@@ -140,21 +137,11 @@ func (h *replicaHistory) Expire() {
 
 // Offsets implements replication.Channel.
 func (c *copied) Offsets() (since, last, cursor replication.Offset) {
-	return offsetOf(c.since), offsetOf(c.last), offsetOf(c.told)
+	completeAfter, latest := c.History().Bounds()
+	return offsetOf(completeAfter), offsetOf(latest), offsetOf(c.told)
 }
-
-// Empty implements replication.Channel.
-func (c *copied) Empty() bool { return len(c.entries) == 0 && c.stream == nil && c.present.Len() == 0 }
-
-// Members implements replication.Channel.
-func (c *copied) Members(yield func(*frame.Delivery)) { c.present.Deliveries(yield) }
 
 // Publishes implements replication.Channel.
 func (c *copied) Publishes(after replication.Offset, yield func(*frame.Delivery)) {
-	for d := range c.retained(serial.Parse(after)) {
-		yield(d)
-	}
-	for _, e := range c.entries[len(c.entries)-countBehind(c.entries, serial.Parse(after)):] {
-		yield(e.delivery())
-	}
+	c.History().Backlog(serial.Parse(after), yield)
 }

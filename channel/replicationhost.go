@@ -41,13 +41,13 @@ func (r replicationHost) NewHistory(since, floor replication.Offset) replication
 
 // MarkInSync notes that the disk has everything since the replica began, and that the owner has what is older.
 func (r replicationHost) MarkInSync(h replication.History, owner string) {
-	p, history := r.p, h.(*replicaHistory)
+	p, content := r.p, h.(*replicaHistory)
 	if archive := p.host.cfg.Archive; archive != nil {
 		record, _ := p.host.cfg.Records.Record(p.of.began, p.id)
 		holders := p.of.holders(p.id, []string{owner})
-		holders.Spares = history.spares(&record, owner, p.host.now())
-		archive.SetSince(p.of.began, p.id, history.begun, []Holders{holders}, nil)
-		history.stores = true
+		holders.Spares = content.spares(&record, owner, p.host.now())
+		archive.SetSince(p.of.began, p.id, content.begun, []Holders{holders}, nil)
+		content.stores = true
 	}
 }
 

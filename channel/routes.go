@@ -3,34 +3,35 @@ package channel
 import (
 	"slices"
 
+	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
 )
 
 // routes is an immutable snapshot of the replicas that a term sends its publishes to. Channels read it without the partition's lock.
 type routes struct {
-	*Copies                          // To[i] describes streams[i]
-	stored     *Copies               // the same followed by the disk, for persisted channels
-	streams    []*replication.Stream // nil where the session is over
-	catchingUp bool                  // a replica is receiving its backlog; see tenure.sending
-	blocked    bool                  // publishes wait for a replica whose session is over
-	refuses    bool                  // too few replicas can be reached; see HostConfig.MinReplicas
+	*history.Replicas                       // To[i] describes streams[i]
+	stored            *history.Replicas     // the same followed by the disk, for persisted channels
+	streams           []*replication.Stream // nil where the session is over
+	catchingUp        bool                  // a replica is receiving its backlog; see tenure.sending
+	blocked           bool                  // publishes wait for a replica whose session is over
+	refuses           bool                  // too few replicas can be reached; see HostConfig.MinReplicas
 }
 
 func newRoutes(list []replication.Route, catchingUp bool) *routes {
-	r := &routes{Copies: &Copies{}, catchingUp: catchingUp}
+	r := &routes{Replicas: &history.Replicas{}, catchingUp: catchingUp}
 	for _, route := range list {
 		r.streams = append(r.streams, route.Stream)
-		r.To = append(r.To, CopyTo{Stream: route.ID, Waits: route.Waits, Gone: route.Stream == nil})
+		r.To = append(r.To, history.Route{Stream: route.ID, Waits: route.Waits, Gone: route.Stream == nil})
 		r.Waits, r.refuses = r.Waits || route.Waits, r.refuses || route.Refuses
 		r.blocked = r.blocked || route.Waits && route.Stream == nil
 	}
-	r.stored = &Copies{Waits: true, To: append(slices.Clone(r.To), CopyTo{Stream: diskStream, Waits: true})}
+	r.stored = &history.Replicas{Waits: true, To: append(slices.Clone(r.To), history.Route{Stream: history.DiskStream, Waits: true})}
 	return r
 }
 
 // stream returns the open stream with an id, or nil.
 func (r *routes) stream(id uint64) *replication.Stream {
-	if i := r.find(id); i >= 0 {
+	if i := r.Index(id); i >= 0 {
 		return r.streams[i]
 	}
 	return nil

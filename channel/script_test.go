@@ -15,6 +15,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/occupancy"
 	"innkeeper/channel/serial"
 )
@@ -96,7 +97,7 @@ type interpreter struct {
 	serials   []string // of accepted publishes
 	requests  uint64
 	owners    int
-	replica   *replica
+	replica   *follower
 	sent      Stamp // the latest publish that the replica has received
 }
 
@@ -265,11 +266,11 @@ func (in *interpreter) publish(from Gateway, a arguments) {
 func (in *interpreter) replicate(a arguments) {
 	switch {
 	case a.has("add") && in.replica == nil:
-		in.replica, in.sent, in.now.Replicas = newReplica(Stamp{}, Stamp{}), Stamp{}, &Copies{To: []CopyTo{{Stream: in.requests}}}
-		for !in.state.joined(in.requests) {
+		in.replica, in.sent, in.now.Replicas = newFollower(in.profile.Settings, Stamp{}), Stamp{}, &history.Replicas{To: []history.Route{{Stream: in.requests}}}
+		for !in.state.History().Joined(in.requests) {
 			in.step(Input{Kind: InBacklog, Stream: in.requests, UpTo: in.sent})
 		}
-		in.now.Replicas = &Copies{Waits: true, To: []CopyTo{{Stream: in.requests, Waits: true}}}
+		in.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: in.requests, Waits: true}}}
 	case a.has("confirm") && in.replica != nil:
 		in.step(Input{Kind: InReplicated, Stream: in.now.Replicas.To[0].Stream, UpTo: in.sent})
 	case a.has("remove"):
@@ -285,12 +286,13 @@ func (in *interpreter) takeOver(a arguments) {
 		in.commit()
 	}
 	var timers *frame.Remains
-	var inherited *copied
+	var inherited Replica
 	since := serial.At(in.now.UnixMs, 0)
 	if a.has("planned") {
-		timers, inherited, since = in.state.Timers(in.now), (&activation{state: in.state}).detach(), Stamp{}
+		timers, since = in.state.Timers(in.now), Stamp{}
+		inherited, _ = in.state.Detach()
 	} else if in.replica != nil {
-		inherited, since = in.replica.channels[replicaKey{"app", "room"}], Stamp{}
+		inherited, since = in.replica.Replica, Stamp{}
 	}
 	in.owners++
 	in.proposals, in.replica, in.now.Replicas, in.now.Age = nil, nil, nil, 0
@@ -307,10 +309,7 @@ func (in *interpreter) takeOver(a arguments) {
 	if regions := slices.Sorted(maps.Keys(in.logged[event.RegionActive])); len(regions) > 0 {
 		in.state.RestoreRegions(regions)
 	}
-	if inherited != nil {
-		inherited.outdated = a.has("outdated")
-		in.state.adopt(inherited)
-	}
+	in.state.Adopt(&inherited, a.has("outdated"))
 	if timers != nil {
 		in.state.InheritTimers(in.now, timers)
 	}
@@ -352,7 +351,7 @@ func (in *interpreter) step(input Input) {
 		in.out.WriteByte('\n')
 	}
 	if s := &in.state; in.detailed {
-		fmt.Fprintln(&in.out, " ", int64(s.Wake()), s.Open(), s.Status().Occupied, s.Done(), s.Counts(), s.footprint())
+		fmt.Fprintln(&in.out, " ", int64(s.Wake()), s.Open(), s.Status().Occupied, s.Done(), s.Counts(), s.Footprint())
 	}
 }
 
@@ -368,6 +367,9 @@ func (in *interpreter) perform(e Effect) string {
 		d := e.Message.(*frame.Delivery)
 		if d.Serial != "" {
 			in.sent = serial.Parse(d.Serial)
+		}
+		if !in.replica.started { // a replica keeps the settings that it had at its first frame
+			in.replica.Replica, in.replica.started = NewReplica(&in.profile.Settings), true
 		}
 		in.replica.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Backlog, Deliveries: []*frame.Delivery{d}}, in.profile.Settings, in.now.Since, in.now.UnixMs)
 		return fmt.Sprintf("replicate %s backlog=%v", d.Serial, e.Backlog)

@@ -3,6 +3,7 @@ package channel
 import (
 	"time"
 
+	"innkeeper/channel/history"
 	"innkeeper/channel/occupancy"
 )
 
@@ -30,15 +31,8 @@ type Settings struct {
 	VacateDelaySet, MembersMaxSet bool
 }
 
-// Stream configures a channel's stream: its messages, numbered by offset within an epoch. The channel has one if Size and TTL are above 0.
-type Stream struct {
-	Size    int           // how many of the latest messages are kept
-	TTL     time.Duration // they are removed together when nothing has been published for this long
-	MetaTTL time.Duration // how long an unused stream keeps its epoch and top offset; at least TTL and five minutes
-}
-
-// idRetention is for how long a connection's publish is known again.
-func (s *Settings) idRetention() time.Duration { return max(s.Retention, s.Known) }
+// IDRetention is for how long a connection's publish is known again.
+func (s *Settings) IDRetention() time.Duration { return max(s.Retention, s.Known) }
 
 // Profile is what many channels share: their settings and the host's series of serials.
 type Profile struct {
@@ -56,3 +50,17 @@ func (s *Settings) occupancyConfig() occupancy.Config {
 func (s *Settings) occupancyEnv(now *Moment) occupancy.Env {
 	return occupancy.Env{Config: s.occupancyConfig(), Time: now.time(), Outage: now.Outage, Regions: now.Regions}
 }
+
+// HistoryConfig returns the settings that concern the history, without the channel's name and the series.
+func (s *Settings) HistoryConfig() history.Config {
+	return history.Config{Retention: s.Retention, IDRetention: s.IDRetention(), Mutable: s.Mutable, Persist: s.Persist, Stream: s.Stream}
+}
+
+// Taps are what the settings of a channel want told to a Tap.
+type Taps uint8
+
+// The things a Tap is told of.
+const (
+	TapHistory   Taps = 1 << iota // what is published, presence included
+	TapOccupancy                  // counts
+)

@@ -26,7 +26,7 @@ func (r *replica) spares(record *replication.Record, owner string, now Stamp) []
 		return nil
 	}
 	for _, c := range r.channels {
-		if evicted := r.since.Less(c.since); c.stored && evicted && c.since.UnixMs() > left.UnixMs()-pendingMax.Milliseconds() {
+		if evicted, _ := c.History().Bounds(); c.stored && r.since.Less(evicted) && evicted.UnixMs() > left.UnixMs()-pendingMax.Milliseconds() {
 			return nil
 		}
 	}

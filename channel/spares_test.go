@@ -29,7 +29,8 @@ func TestSparesMustReachIntoTheBacklog(t *testing.T) {
 	} {
 		record, _ := replication.DecodeRecord(c.record.Append(nil))
 		r := newReplica(second(c.since), Stamp{})
-		r.channels[replicaKey{}] = &copied{stored: true, since: second(c.evicted)}
+		r.channels[replicaKey{}] = &copied{stored: true}
+		r.channels[replicaKey{}].History().MarkLost(second(c.evicted))
 		if got := r.spares(&record, "a", second(c.now)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: spares are %v, want %v", name, got, c.want)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/input"
 	"innkeeper/channel/occupancy"
 	"innkeeper/channel/presence"
@@ -20,21 +21,14 @@ type State struct {
 	name    string
 
 	occupancy occupancy.Tracker
+	history   history.Log
 	presence  *presence.Set // nil while it is empty
 	extras    *extras       // likewise
-
-	last    Stamp    // greatest serial given or seen
-	shown   Stamp    // greatest serial that anybody may know
-	since   Stamp    // all that was published behind it was kept here
-	expired Stamp    // up to here publishes may be gone because of their age
-	past    *history // nil when there is nothing to keep
-	copies  *Copies  // those that have all of past
-	guessed bool     // shown is only a bound: nobody was told of it yet
 }
 
 // NewState returns a closed and vacant channel whose serials continue after floor.
 func NewState(app, name string, profile *Profile, floor Stamp) State {
-	return State{profile: profile, app: unique.Make(app), name: name, last: floor, shown: floor, guessed: true}
+	return State{profile: profile, app: unique.Make(app), name: name, history: history.NewLog(floor)}
 }
 
 // App returns the ID of the channel's app. Like Name, it may be called concurrently with other methods.
@@ -45,6 +39,15 @@ func (s *State) Name() string { return s.name }
 
 // Profile returns the channel's settings, which must not be modified.
 func (s *State) Profile() *Profile { return s.profile }
+
+// History returns the channel's history, for the host's work on replicas, the disk and rules. Only Step may add publishes to it.
+func (s *State) History() *history.Log { return &s.history }
+
+func (s *State) historyEnv(now *Moment) history.Env {
+	env := history.Env{Config: s.profile.HistoryConfig(), Time: now.time(), Age: now.Age, Replicas: now.Replicas, Disk: now.Disk}
+	env.App, env.Name, env.Series = s.App(), s.name, s.profile.Series
+	return env
+}
 
 // Open reports whether the channel counts as open for metering and listing: it is attached or was used within IdleClose, and is not
 // a metachannel.
@@ -83,7 +86,7 @@ func (s *State) unreported() bool {
 
 // Done reports whether the state can be discarded.
 func (s *State) Done() bool {
-	return s.occupancy.Idle() && s.past == nil && s.presence.Idle() && s.extras.idle()
+	return s.occupancy.Idle() && s.history.Empty() && s.presence.Idle() && s.extras.idle()
 }
 
 // Wake returns when the next InTick is needed, or 0 if none is.
@@ -93,7 +96,7 @@ func (s *State) Wake() time.Duration {
 		return 0
 	}
 	config := s.profile.occupancyConfig()
-	at := input.Earliest(t.CloseDeadline(&config, s.unreported()), s.historyDeadline())
+	at := input.Earliest(t.CloseDeadline(&config, s.unreported()), s.history.Deadline(s.profile.Retention, s.profile.IDRetention()))
 	if e.awaitsFence() {
 		at = input.Earliest(at, e.recheckAt)
 	}

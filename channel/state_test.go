@@ -2,7 +2,6 @@ package channel
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -545,7 +544,7 @@ func TestVectorsKeepTheirGateways(t *testing.T) {
 		step(drop(gwA)).step(ask(gwA), "state A open=true 6/6").
 		step(reg(gwC, 2, 1, 1, "")).step(ask(gwA), "state A open=true 3/3").
 		step(drop(gwC)).step(drop(gwB)).step(ask(gwA), "state A open=true 0/0")
-	if !reflect.ValueOf(st.s.occupancy).FieldByName("gateways").IsNil() {
+	if !field(&st.s, "occupancy", "gateways").IsNil() {
 		t.Fatal("registrations are left")
 	}
 }

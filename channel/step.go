@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/occupancy"
 	"innkeeper/channel/serial"
 )
@@ -25,12 +26,13 @@ type stepper struct {
 	s         *State
 	now       Moment
 	occupancy occupancy.Env
+	history   history.Env
 	effects   []Effect
 }
 
 // configure derives the parts' environments from the moment and the settings.
 func (x *stepper) configure() {
-	x.occupancy = x.s.profile.occupancyEnv(&x.now)
+	x.occupancy, x.history = x.s.profile.occupancyEnv(&x.now), x.s.historyEnv(&x.now)
 }
 
 func (x *stepper) send(to Gateway, m frame.ToGateway) {
@@ -75,14 +77,12 @@ func (x *stepper) apply(in *Input) {
 	case InSettings:
 		x.reconfigure(in.Profile)
 	case InBacklog:
-		x.effects = s.copyAll(x.now, *in, x.effects)
+		x.sendBacklog(in.Stream, in.UpTo)
 		return
 	case InReplicated:
-		s.copied(x.now, *in)
+		s.history.Confirm(x.now.Replicas, in.Stream, in.UpTo)
 	case InForget:
-		if s.past != nil {
-			s.past.forget(in.Forget)
-		}
+		s.history.Forget(in.Forget)
 	}
 	x.settle()
 }
@@ -100,7 +100,7 @@ func (x *stepper) serve(in *Input) {
 		return
 	}
 	if in.Kind == InPublish && in.Page != nil {
-		s.remind(x.now, in.Page)
+		s.history.Load(&x.history, in.Page)
 	}
 	if !x.now.Leased || s.occupancy.Restoring() {
 		x.refuse(in, frame.NotOwner)
@@ -133,7 +133,12 @@ func (x *stepper) register(in *Input) {
 	if !t.Register(&x.occupancy, in.From, in.Register, in.FullSync) {
 		return
 	}
-	x.s.sees(x.now, in.From, in.FullSync, serial.Parse(in.Register.Serial))
+	switch x.s.history.Observe(&x.history, serial.Parse(in.Register.Serial), in.FullSync) {
+	case history.GatewayGap:
+		t.MarkGap(in.From)
+	case history.ChannelGap:
+		t.MarkGap(0)
+	}
 	if t.Attached() && (in.FullSync || t.Restoring() || !x.gated()) {
 		t.Open() // attachments from before a takeover need no permit
 	}
@@ -150,7 +155,7 @@ func (x *stepper) reconfigure(p *Profile) {
 		s.extras.regions().Shorten(&x.occupancy)
 	}
 	if p.Persist == (Persist{}) {
-		s.copies = s.copies.without(diskStream)
+		s.history.Leave(history.DiskStream)
 	}
 }
 
@@ -160,7 +165,7 @@ func (x *stepper) settle() {
 	if t.Restoring() {
 		return // the counts are incomplete
 	}
-	s.expireHistory(x.now)
+	s.history.Expire(&x.history)
 	if s.extras != nil {
 		s.extras.traffic.expire(x.now.Since)
 	}
@@ -173,7 +178,7 @@ func (x *stepper) settle() {
 	if x.setLeaseRetry(!x.now.Leased && x.due()); !x.now.Leased {
 		return
 	}
-	x.release()
+	s.history.Release(x.deliver, x.send)
 	x.proposeLifecycle()
 	if t.Attached() || t.Watched() { // passive subscribers need the epoch too
 		x.renewStream()
@@ -193,7 +198,7 @@ func (x *stepper) settle() {
 // due reports whether settle would have effects if there were a lease.
 func (x *stepper) due() bool {
 	s, env := x.s, &x.occupancy
-	return s.occupancy.Due(env) || s.past.ripe() || s.presence.Due(x.now.time()) || s.extras.awaitsLease() ||
+	return s.occupancy.Due(env) || s.history.HasDeliverable() || s.presence.Due(x.now.time()) || s.extras.awaitsLease() ||
 		s.extras.members().Due(env, s.presence) || s.extras.regions().Due(env, &s.occupancy)
 }
 
@@ -218,8 +223,8 @@ func (x *stepper) confirm() {
 	if !s.occupancy.CanConfirm(&x.occupancy.Config) {
 		return
 	}
-	position, view := s.point(x.now).Format(s.profile.Series), s.viewStream(x.now)
-	epoch, offset := view.epoch, view.top
+	position := s.history.Point(x.now.UnixMs).Format(s.profile.Series)
+	epoch, offset := s.history.StreamPosition(&x.history)
 	s.occupancy.Confirm(s.extras.members(), func(to Gateway, version uint64, gap bool) {
 		x.send(to, &frame.Registered{
 			App: s.App(), Name: s.name, Version: version, Serial: position, Counts: s.Counts(), Lost: gap, Offset: offset, Epoch: epoch,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/serial"
 )
 
@@ -208,82 +209,6 @@ func TestOldMessagesChange(t *testing.T) {
 	})
 }
 
-// TestPagesHoldWhatMessagesHaveBecome: a page has no more of a message than is asked for, however often that was changed.
-func TestPagesHoldWhatMessagesHaveBecome(t *testing.T) {
-	const appends, notes = 10_000, 500
-	disk, at, upTo := NewMemoryArchive(0), positionOf("app", "room"), serial.At(1_800_000_000_000, 0)
-	var list []Stored
-	add := func(id string, messages ...frame.Message) (given string) {
-		given = serial.At(1_700_000_000_000+int64(len(list)), 0).Format("x")
-		if e := messages[0].Edit; e != nil {
-			e.Version = given + ":000"
-		}
-		list = append(list, storedOf(&frame.Delivery{ID: id, Serial: given, Messages: messages}))
-		return given
-	}
-	first := add("created", text("x", nil), text("another", nil))
-	created := first + ":000"
-	for i := range 5 {
-		add(fmt.Sprint("other", i), text("!", &frame.Edit{Action: frame.MessageAppend, Serial: first + ":001"}))
-	}
-	for i := range appends {
-		add(fmt.Sprint("append", i), text("x", &frame.Edit{Action: frame.MessageAppend, Serial: created}))
-	}
-	for i := range notes {
-		add(fmt.Sprint("note", i), text("", &frame.Edit{Action: frame.Annotate, Serial: created, Type: "a:total.v1"}))
-	}
-	written := make(chan struct{})
-	disk.Write(at, Persist{}, list, func() { close(written) })
-	<-written
-
-	whole := frame.Lookup{What: frame.LookupMessage, Serial: created}
-	some := func(what frame.LookupWhat, after int) frame.Lookup {
-		return frame.Lookup{What: what, Serial: created, After: after, Limit: 10}
-	}
-	for name, c := range map[string]struct {
-		ask  frame.Lookup
-		read func(q *frame.Lookup) (*page, error)
-		want string // the length of the first text, or an id; how many; more
-	}{
-		"history": {whole, func(*frame.Lookup) (*page, error) {
-			return readHistory(disk, at, &reading{history: &frame.History{}, upTo: upTo})
-		}, "10001 1 false"},
-		"a change": {whole, func(*frame.Lookup) (*page, error) {
-			return readMessages(disk, at, []string{created}, Stamp{}, upTo)
-		}, "10001 1 false"},
-		"the message": {whole, func(q *frame.Lookup) (*page, error) { return readLookup(disk, at, q, upTo) }, "10001 1 false"},
-		"versions": {some(frame.LookupVersions, 9000), func(q *frame.Lookup) (*page, error) {
-			return readLookup(disk, at, q, upTo)
-		}, "9001 10 true"},
-		"the last versions": {some(frame.LookupVersions, 9995), func(q *frame.Lookup) (*page, error) {
-			return readLookup(disk, at, q, upTo)
-		}, "9996 6 false"},
-		"annotations": {some(frame.LookupAnnotations, 400), func(q *frame.Lookup) (*page, error) {
-			return readLookup(disk, at, q, upTo)
-		}, "note400 10 true"},
-	} {
-		p, err := c.read(&c.ask)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := len(p.past.entries) + len(p.past.entries[0].known(0).versions); n > 13 {
-			t.Errorf("%s: the page holds %d publishes and versions", name, n)
-		}
-		c.ask.After -= p.skipped
-		r := p.past.lookup(&c.ask, &frame.HistoryResult{})
-		first := any(len(r.Deliveries[0].Messages[0].Data))
-		if c.ask.What == frame.LookupAnnotations {
-			first = r.Deliveries[0].ID
-		}
-		if got := fmt.Sprint(first, " ", len(r.Deliveries), " ", r.More); got != c.want {
-			t.Errorf("%s: %s, want %s", name, got, c.want)
-		}
-		if s := r.Deliveries[0].Messages[0].Edit.Summary; c.ask.What == frame.LookupMessage && string(s) != `{"a:total.v1":{"total":500}}` {
-			t.Errorf("%s: the summary is %s", name, s)
-		}
-	}
-}
-
 // TestStreamToAStoredMessageTakesLittleMemory: versions go when the appends that made them leave the memory.
 func TestStreamToAStoredMessageTakesLittleMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -303,7 +228,8 @@ func TestStreamToAStoredMessageTakesLittleMemory(t *testing.T) {
 		a := p.channels.find(pos)
 		p.mu.Unlock()
 		a.mu.Lock()
-		kept, versions := len(a.state.past.entries), len(a.state.past.older.entries[0].known(0).versions)
+		kept := len(slices.Collect(a.state.History().Entries(Stamp{})))
+		versions := field(a.state.History(), "buf", "loaded", "entries", 0, "extra", "records", 0, "versions").Len()
 		a.mu.Unlock()
 		if versions > 2*kept {
 			t.Errorf("%d versions are in memory, and %d publishes", versions, kept)
@@ -418,8 +344,8 @@ func TestMessagesAreForgotten(t *testing.T) {
 			messages []frame.Message
 			left     int
 		}{{[]frame.Message{by("ann", "x")}, 0}, {[]frame.Message{by("bob", "x")}, 1}, {[]frame.Message{by("bob", "x"), by("ann", "y")}, 2}} {
-			data := storedOf(&frame.Delivery{Serial: first, Messages: c.messages}).Data
-			left, err := Rewrite(data, f)
+			data := history.Encode(&frame.Delivery{Serial: first, Messages: c.messages}).Data
+			left, err := history.Rewrite(data, f)
 			n := 0
 			if left != nil {
 				m, _ := frame.DecodeToGateway(left)
@@ -697,12 +623,12 @@ func TestQuestionWaitsUntilMessagesAreFound(t *testing.T) {
 // TestDiskGetsWhatItLacks: the memory of another node, from which a partition was taken over, may have a publish that this disk has not.
 func TestDiskGetsWhatItLacks(t *testing.T) {
 	st := newStand(t, lasting)
-	st.now.Replicas = newRoutes(nil, false).stored
+	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: history.DiskStream, Waits: true}}}
 	var all []*frame.Delivery
 	for n := range uint16(6) {
 		all = append(all, &frame.Delivery{Serial: serial.At(st.now.UnixMs-1000, n).Format("x"), TimeMs: st.now.UnixMs - 1000})
 	}
-	st.s.adopt(&copied{history: *historyOf(all[1:5], st.now.Since)})
+	st.s.Adopt(replicaWith(lasting, st.now, all[1:5]...), false)
 	// The first one's id was used again when it was known no more: both were acknowledged.
 	early := st.now.UnixMs - lasting.Retention.Milliseconds() - 1001
 	again := &frame.Delivery{ID: "again", Messages: make([]frame.Message, 1), Serial: serial.At(early, 0).Format("x"), TimeMs: early}
@@ -716,12 +642,12 @@ func TestDiskGetsWhatItLacks(t *testing.T) {
 	all[0].ID, all[0].ConnID, all[0].Messages = "me:1", "me", make([]frame.Message, 1)
 	other := *all[0] // has an id that is no other connection's to use
 	other.Serial, other.ConnID = serial.At(st.now.UnixMs-2000, 1).Format("x"), "you"
-	effects := st.s.recollect(st.now, []*frame.Delivery{again, &first, &other, all[0], all[1], all[3], all[5], &once}, nil)
+	effects := st.s.Recover(st.now, []*frame.Delivery{again, &first, &other, all[0], all[1], all[3], all[5], &once}, nil, nil)
 	want := []Effect{{Kind: Replicate, Replicas: 1, Backlog: true, Message: all[2]}, {Kind: Replicate, Replicas: 1, Backlog: true, Message: all[4]}, {Kind: Erase, Replicas: 1, Message: &once}, {Kind: Erase, Replicas: 1, Message: &first}}
 	if !slices.Equal(effects, want) {
 		t.Errorf("%+v is sent to the disk, want the third and the fifth publish, and that the fifth is gone where it was before it was retried", effects)
 	}
-	if got := len(st.s.past.visible()); got != len(all)+2 || !st.s.joined(diskStream) {
+	if got := len(st.entries()); got != len(all)+2 || !st.s.History().Joined(history.DiskStream) {
 		t.Errorf("%d publishes are known, want %d", got, len(all)+2)
 	}
 }
@@ -733,13 +659,13 @@ func TestOldMessagesStayWhenACopyIsCut(t *testing.T) {
 		disk := NewMemoryArchive(0)
 		h := shelf(t, disk)
 		time.Sleep(time.Hour)
-		now, c := h.moment(), &copied{retention: lasting.Retention, stored: true}
+		now, c := h.moment(), &copied{Replica: NewReplica(&lasting), stored: true}
 		var list []Stored
 		for _, age := range []time.Duration{100 * time.Second, time.Second} {
 			at := serial.At(now.UnixMs-age.Milliseconds(), 0)
 			d := &frame.Delivery{Serial: at.Format("x")}
-			c.history.add(at, now.Since-age, d)
-			list = append(list, storedOf(d))
+			c.History().Add(at, now.Since-age, d)
+			list = append(list, history.Encode(d))
 		}
 		disk.Write(positionOf("app", "room"), lasting.Persist, list, nil)
 		(&replicaHistory{host: h.Host}).truncateOnDisk("app", "room", c, Stamp{})

@@ -3,12 +3,14 @@ package channel
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/serial"
 )
 
@@ -51,9 +53,9 @@ func (st *stand) pass(d time.Duration) {
 
 // handOver replaces the state with one that has received it as a new replica does.
 func (st *stand) handOver() {
-	now, r := st.now, newReplica(Stamp{}, serial.At(st.now.UnixMs, 0))
-	now.Replicas = &Copies{To: []CopyTo{{Stream: 9}}}
-	for upTo := (Stamp{}); !st.s.joined(9); {
+	now, r := st.now, newFollower(st.s.profile.Settings, serial.At(st.now.UnixMs, 0))
+	now.Replicas = &history.Replicas{To: []history.Route{{Stream: 9}}}
+	for upTo := (Stamp{}); !st.s.History().Joined(9); {
 		part := &frame.CopyPart{App: "app", Name: "room", Old: true}
 		for _, e := range st.s.Step(now, Input{Kind: InBacklog, Stream: 9, UpTo: upTo}, nil) {
 			d := e.Message.(*frame.Delivery)
@@ -65,8 +67,8 @@ func (st *stand) handOver() {
 		}
 		r.add(m.(*frame.CopyPart), st.s.profile.Settings, now.Since, now.UnixMs)
 	}
-	st.s = NewState("app", "room", st.s.profile, serial.Max(r.floor, st.s.last))
-	st.s.adopt(r.channels[replicaKey{"app", "room"}])
+	st.s = NewState("app", "room", st.s.profile, serial.Max(r.floor, st.s.History().Bounds().Last))
+	st.s.Adopt(&r.Replica, false)
 }
 
 // offsetsOf lists the messages of an answer as offset=text, in the order of the query.
@@ -197,7 +199,7 @@ func TestEpochLastsWhileInUse(t *testing.T) {
 func TestUnreplicatedOffsetsAreInvisibleAndCanBeTruncated(t *testing.T) {
 	st := newStreamStand(t, Stream{Size: 1, TTL: time.Hour})
 	first := st.put(frame.Publish{}, "a")
-	st.now.Replicas = &Copies{To: []CopyTo{{Stream: 1, Waits: true}}, Waits: true}
+	st.now.Replicas = &history.Replicas{To: []history.Route{{Stream: 1, Waits: true}}, Waits: true}
 	for _, p := range []frame.Publish{{IdempotencyKey: "k", Version: 5}, {IdempotencyKey: "k"}, {Version: 4}} {
 		if got := st.put(p, "b"); got != nil {
 			t.Fatalf("%+v is answered before the replica has confirmed: %+v", p, got)
@@ -206,8 +208,10 @@ func TestUnreplicatedOffsetsAreInvisibleAndCanBeTruncated(t *testing.T) {
 	if r := st.byOffset(frame.OffsetQuery{Limit: -1}); r.Offset != 1 || !slices.Equal(offsetsOf(r, false), []string{"1=a"}) {
 		t.Fatalf("the stream is %v up to %d", offsetsOf(r, false), r.Offset)
 	}
-	st.s.past.cut(serial.Parse(first.Serial))
-	st.now.Replicas, st.s.past.waits = nil, nil
+	replica, _ := st.s.Detach()
+	replica.Truncate(serial.Parse(first.Serial), nil)
+	st.s.Adopt(&replica, false)
+	st.now.Replicas = nil
 	if got := st.put(frame.Publish{IdempotencyKey: "k", Version: 4}, "c"); got.Dropped || got.Offset != 2 || got.Epoch != first.Epoch {
 		t.Errorf("after the truncation, a publish is answered with %+v", got)
 	}
@@ -249,7 +253,7 @@ func TestDeletedMessagesLeaveTheStreamButKeepTheirOffsets(t *testing.T) {
 	st.put(frame.Publish{}, "bob")
 	st.put(frame.Publish{}, "ann")
 	deletion := Forgotten{App: "app", ClientID: "ann", UntilMs: st.now.UnixMs}
-	if data, err := Rewrite(storedOf(st.s.past.entries[1].delivery()).Data, deletion); err != nil || !frame.IsMarker(data) {
+	if data, err := history.Rewrite(history.Encode(st.entries()[1].Delivery).Data, deletion); err != nil || !frame.IsMarker(data) {
 		t.Errorf("on disk, the deleted message becomes %q, %v", data, err)
 	}
 	st.pass(10 * time.Minute)
@@ -266,10 +270,11 @@ func TestLargeStreamIsBoundedAndReplicatedInPages(t *testing.T) {
 	for range 300 {
 		st.put(frame.Publish{}, text) // counts twice, as data and as client id
 	}
-	kept := len(st.s.past.stream.log)
+	stream := func(name string) reflect.Value { return field(&st.s, "history", "buf", "stream", name) }
+	kept := stream("log").Len()
 	st.handOver()
-	if got := st.s.past.stream; kept < 250 || got.bytes > streamBytes+2*len(text) || len(got.log) < kept-1 {
-		t.Errorf("the owner kept %d messages, and the replica has %d with %d bytes", kept, len(got.log), got.bytes)
+	if n, bytes := stream("log").Len(), int(stream("bytes").Int()); kept < 250 || bytes > streamBytes+2*len(text) || n < kept-1 {
+		t.Errorf("the owner kept %d messages, and the replica has %d with %d bytes", kept, n, bytes)
 	}
 	if r := st.byOffset(frame.OffsetQuery{Since: true, Limit: -1}); r.Complete || !r.More || r.Offset != 300 {
 		t.Errorf("complete %v, more %v, top %d", r.Complete, r.More, r.Offset)

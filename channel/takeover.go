@@ -3,12 +3,14 @@ package channel
 import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/occupancy"
+	"innkeeper/channel/presence"
+	"innkeeper/channel/serial"
 )
 
 // Restore starts a takeover. The channel accepts registrations but has no effects until InBarrierPassed, because a sum over some of the
 // gateways could cause a false vacated. occupied is set if the log lists the channel as occupied.
 //
-// The other methods in this file that restore or inherit something must be called after Restore and before the first Step.
+// The other methods in this file that restore, adopt or inherit something must be called after Restore and before the first Step.
 func (s *State) Restore(now Moment, occupied bool) {
 	env := s.profile.occupancyEnv(&now)
 	s.occupancy.Restore(&env, occupied)
@@ -44,4 +46,32 @@ func (s *State) Timers(now Moment) *frame.Remains {
 func (s *State) InheritTimers(now Moment, r *frame.Remains) {
 	env := s.profile.occupancyEnv(&now)
 	s.occupancy.InheritTimers(&env, r)
+}
+
+// Remember notes that this owner or its predecessors have retained all publishes after a stamp, until their retention was over.
+func (s *State) Remember(since Stamp, unixMs int64) {
+	s.history.SetBounds(since, serial.At(unixMs-s.profile.Retention.Milliseconds(), 0))
+}
+
+// Adopt takes over the history and the presence set of a replica, which must not be used afterwards. It is outdated if a later owner
+// has served the channel.
+func (s *State) Adopt(r *Replica, outdated bool) {
+	if r.members.Len() > 0 {
+		s.presence = presence.Inherit(&r.members, outdated)
+		s.occupancy.SetMembers(s.presence.Len())
+	}
+	s.history.Adopt(&r.history)
+}
+
+// NeedsBacklog reports whether the channel may have something to send to a new replica.
+func (s *State) NeedsBacklog() bool { return !s.history.Empty() || s.presence != nil }
+
+// Detach moves the history and the presence set of a channel whose term is over into a replica. It returns false if there are none.
+func (s *State) Detach() (Replica, bool) {
+	if s.history.Empty() && s.presence.Len() == 0 {
+		return Replica{}, false
+	}
+	r := Replica{history: s.history.Detach(s.profile.Retention, s.profile.IDRetention()), members: s.presence.Replica()}
+	s.presence = nil
+	return r, true
 }

@@ -6,15 +6,6 @@ import (
 	"innkeeper/channel/serial"
 )
 
-// Taps are what the settings of a channel want told to a Tap.
-type Taps uint8
-
-// The things a Tap is told of.
-const (
-	TapHistory   Taps = 1 << iota // what is published, presence included
-	TapOccupancy                  // counts
-)
-
 // Tap is told on the owner of a channel that there is news; it reads the news itself, as a History or a Query, and says
 // with Host.Told how far it has got. So nothing is queued here: what waits is the channel's history, which the follower has
 // as well, with the position that was told. Its methods never block and are called from many goroutines.
@@ -92,7 +83,7 @@ func (a *activation) retap(now Moment) (from Stamp, changed bool) {
 	}
 	begins := wanted &^ had
 	if begins&TapHistory != 0 {
-		from = s.point(now)
+		from = s.History().Point(now.UnixMs)
 		a.tap.told, a.tap.shown = from, from
 	}
 	if begins&TapOccupancy != 0 {
@@ -110,8 +101,8 @@ func (a *activation) news() (n News) {
 	}
 	inherited := t.inherited
 	t.inherited = false
-	if t.what&TapHistory != 0 && s.past != nil && s.past.shown > 0 && t.shown.Less(s.shown) {
-		if t.shown = s.shown; t.told.Less(s.shown) {
+	if log := s.History().Bounds(); t.what&TapHistory != 0 && log.HasVisible && t.shown.Less(log.HighWatermark) {
+		if t.shown = log.HighWatermark; t.told.Less(log.HighWatermark) {
 			n.What |= TapHistory
 			n.Owed = inherited
 		}
@@ -142,8 +133,11 @@ func (a *activation) say(n News) {
 	defer a.mu.Unlock()
 	if told := a.tap.told; !told.IsZero() {
 		n.Told = told.Position()
-	} else if h := a.state.past; h != nil && len(h.entries) > 0 {
-		n.Prev, n.Began = h.entries[0].delivery().Prev, began
+	} else {
+		for first := range a.state.History().Entries(Stamp{}) {
+			n.Prev, n.Began = first.Delivery.Prev, began
+			break
+		}
 	}
 	p.host.cfg.Tap.News(n)
 }

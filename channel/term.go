@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/actor"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
 )
@@ -15,8 +16,8 @@ type replicationTerm struct{ *tenure }
 func (t replicationTerm) Since() replication.Offset { return t.since.Position() }
 
 // Adopt removes the messages that were deleted while the history was on its way to this node.
-func (t replicationTerm) Adopt(history replication.History, outdated bool) {
-	r := history.(*replicaHistory)
+func (t replicationTerm) Adopt(content replication.History, outdated bool) {
+	r := content.(*replicaHistory)
 	r.outdated = r.outdated || outdated
 	h := t.partition.host
 	h.mu.Lock()
@@ -34,11 +35,11 @@ func (t replicationTerm) SetRoutes(list []replication.Route, catchingUp bool) {
 }
 
 func (t replicationTerm) Attach(stream uint64) (backlog []replication.LiveChannel) {
-	copies := t.routes.Load().Copies
+	copies := t.routes.Load().Replicas
 	t.eachLocked(func(a *activation) {
-		if a.state.past == nil && a.state.presence == nil {
-			a.state.join(copies, stream)
-		} else if !a.state.joined(stream) {
+		if !a.state.NeedsBacklog() {
+			a.state.History().Join(copies, stream)
+		} else if !a.state.History().Joined(stream) {
 			backlog = append(backlog, a)
 		}
 	})
@@ -88,7 +89,7 @@ func (t replicationTerm) Detach() replication.History {
 	host := t.partition.host
 	r := newReplica(t.since, host.now())
 	t.eachLocked(func(a *activation) {
-		r.floor = serial.Max(r.floor, a.state.last)
+		r.floor = serial.Max(r.floor, a.state.History().Bounds().Last)
 		if c := a.detach(); c != nil {
 			r.channels[replicaKey{a.state.App(), a.state.Name()}] = c
 			r.stores = r.stores || c.stored
@@ -108,7 +109,7 @@ func (t replicationTerm) eachLocked(f func(*activation)) {
 }
 
 // inherit gives the channels the history and the timers of the previous term, before anything from the gateways is applied. history may be nil.
-func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) {
+func (t *tenure) inherit(now Moment, content *replica, timers []*frame.Remains) {
 	p := t.partition
 	restore := func(app, name string) *activation {
 		pos, ok := p.place(app, name)
@@ -120,12 +121,11 @@ func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) 
 		}
 		return p.activate(pos, func(s *State) { s.Restore(Moment{}, false) })
 	}
-	if history != nil {
-		p.host.accounting.untrack(history)
-		for key, c := range history.channels {
+	if content != nil {
+		p.host.accounting.untrack(content)
+		for key, c := range content.channels {
 			if a := restore(key.app, key.name); a != nil {
-				c.outdated = history.outdated
-				a.adopt(c)
+				a.adopt(c, content.outdated)
 			}
 		}
 	}
@@ -137,12 +137,13 @@ func (t *tenure) inherit(now Moment, history *replica, timers []*frame.Remains) 
 }
 
 // adopt gives a channel that has not run yet its history from the previous term.
-func (a *activation) adopt(c *copied) {
-	a.state.adopt(c)
-	a.recharge(a.state.footprint())
-	a.state.stream().distrustBefore(a.tenure.since)
+func (a *activation) adopt(c *copied, outdated bool) {
+	a.state.Adopt(&c.Replica, outdated)
+	a.recharge(a.state.Footprint())
+	a.state.History().DistrustStream(a.tenure.since)
 	if c.stored && a.disk != nil {
-		a.state.copies, a.disk.given = a.tenure.routes.Load().stored, a.state.last
+		a.state.History().JoinAll(a.tenure.routes.Load().stored)
+		a.disk.given = a.state.History().Bounds().Last
 	}
 	if a.tap != nil {
 		a.tap.told = c.told
@@ -151,23 +152,19 @@ func (a *activation) adopt(c *copied) {
 
 // detach removes the history and the presence set from a channel whose term is over. It returns nil if there are none. a.mu is held.
 func (a *activation) detach() *copied {
-	s := &a.state
-	if s.past == nil && s.presence.Len() == 0 {
+	log := a.state.History()
+	stored := a.disk != nil && !log.Empty() && log.Joined(history.DiskStream)
+	if stored {
+		a.saveRest()
+	}
+	r, ok := a.state.Detach()
+	if !ok {
 		return nil
 	}
-	c := &copied{since: s.since, retention: s.profile.Retention, known: s.profile.idRetention(), present: s.presence.Replica()}
+	c := &copied{Replica: r, stored: stored}
 	if a.tap != nil {
 		c.told = a.tap.told
 	}
-	if h := s.past; h != nil {
-		if c.stored = a.disk != nil && s.joined(diskStream); c.stored {
-			a.saveRest()
-		}
-		h.shown, h.waits, h.acks, h.older = len(h.entries), nil, nil, nil
-		h.unlink() // the next owner rebuilds the links
-		c.history = *h
-	}
-	s.past, s.presence = nil, nil
 	return c
 }
 
@@ -175,7 +172,7 @@ func (a *activation) detach() *copied {
 func (a *activation) pending() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.state.past.pending()
+	return a.state.History().Pending()
 }
 
 // RequestBacklog implements replication.LiveChannel.
@@ -186,7 +183,7 @@ func (a *activation) RequestBacklog(stream uint64, after replication.Offset) boo
 // backlogSent reports to a stream what the channel has sent in answer to RequestBacklog.
 func (a *activation) backlogSent(s *replication.Stream, batches []oldParts) {
 	a.mu.Lock()
-	done, cursor := a.state.joined(s.ID), Stamp{}
+	done, cursor := a.state.History().Joined(s.ID), Stamp{}
 	if a.tap != nil {
 		cursor = a.tap.told
 	}

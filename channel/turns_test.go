@@ -52,13 +52,13 @@ func TestPublishComesInItsTurnOrNotAtAll(t *testing.T) {
 		t.Error("refused though there is no owner before of whom nothing is known")
 	}
 	st.after(resending.Known + time.Hour).tick()
-	if st.s.past != nil {
-		t.Errorf("%v are kept for ever", st.s.past.turns)
+	if !st.s.History().Empty() {
+		t.Errorf("%v are kept for ever", st.s.History())
 	}
 
 	st = newStand(t, Settings{IdleClose: time.Minute, Known: 185 * time.Second})
 	st.turn("conn", 12)
-	if st.turn("conn", 6) == refused || st.s.past != nil {
+	if st.turn("conn", 6) == refused || !st.s.History().Empty() {
 		t.Error("turns are kept where nothing is known again")
 	}
 }
@@ -71,7 +71,7 @@ func TestTurnsEndOnABusyChannel(t *testing.T) {
 		st.after(time.Minute)
 		st.now.Age += time.Minute
 	}
-	if n := len(st.s.past.turns); n > 0 {
+	if n := field(&st.s, "history", "buf", "turns").Len(); n > 0 {
 		t.Errorf("turns of %d connections are kept after %v", n, st.now.Age)
 	}
 }

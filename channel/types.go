@@ -2,6 +2,7 @@ package channel
 
 import (
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/channel/input"
 	"innkeeper/channel/serial"
 )
@@ -17,3 +18,12 @@ func SerialPosition(text string) string { return frame.SerialPosition(text) }
 
 // Gateway is a host's short name for one boot of a gateway.
 type Gateway = input.Gateway
+
+// Types of package history that appear in Settings, Input and Archive.
+type (
+	Persist     = history.Persist
+	Stream      = history.StreamConfig
+	Forgotten   = history.Forgotten
+	Stored      = history.Stored
+	StoredRange = history.StoredRange
+)

@@ -123,9 +123,9 @@ func checkAnswer(rt *rapid.T, st *stand, q *frame.History, given []string) {
 	}
 	real := slices.ContainsFunc(given, func(s string) bool { return serial.Parse(s) == after })
 	switch {
-	case st.s.shown.Less(after):
+	case st.s.History().Bounds().HighWatermark.Less(after):
 		rt.Fatalf("complete behind %s, which is ahead of %s", q.After, r.Serial)
-	case !real && !after.IsPoint() && after != st.s.since && after != st.s.expired:
+	case !real && !after.IsPoint() && after != st.s.History().Bounds().CompleteAfter && field(after, "bits").Uint() != field(&st.s, "history", "expired", "bits").Uint():
 		rt.Fatalf("complete behind %s, which nobody was given", q.After)
 	}
 	want := 0

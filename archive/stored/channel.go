@@ -6,6 +6,7 @@ import (
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 )
 
 var _ channel.Archive = (*Messages)(nil)
@@ -43,7 +44,7 @@ func kindOf(data []byte) archive.Kind {
 
 // entryAt is a publish that was read from an archive, for another one.
 func entryAt(at archive.Serial, data []byte) (archive.Entry, error) {
-	one, err := channel.Restore(data)
+	one, err := history.Reencode(data)
 	e := entryOf(one)
 	e.At, e.Data = at, data
 	return e, err

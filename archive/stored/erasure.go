@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
+	"innkeeper/channel/history"
 	"innkeeper/cluster/tables"
 )
 
@@ -69,7 +70,7 @@ func (e *erasure) redactor(c archive.Channel, remote bool) func(data []byte) []b
 	}
 	return func(data []byte) []byte {
 		if len(matching) > 0 {
-			if left, err := channel.Rewrite(data, matching...); err == nil { // the reader reports a publish that cannot be decoded
+			if left, err := history.Rewrite(data, matching...); err == nil { // the reader reports a publish that cannot be decoded
 				return left
 			}
 		}
@@ -100,7 +101,7 @@ func (e *erasure) filter(c archive.Channel, entries []archive.Entry) {
 		if entries[i].Data == nil {
 			continue
 		}
-		if left, err := channel.Rewrite(entries[i].Data, matching...); err == nil {
+		if left, err := history.Rewrite(entries[i].Data, matching...); err == nil {
 			entries[i].Data = left
 		}
 	}
@@ -236,7 +237,7 @@ func (er *eraser) deleteIn(s *archive.Store, c archive.Channel, keep archive.Kee
 		var changed []archive.Entry
 		read = 0
 		err := s.Read(c, rest, func(at archive.Serial, data []byte) bool {
-			if left, err := channel.Rewrite(data, deletions...); err != nil {
+			if left, err := history.Rewrite(data, deletions...); err != nil {
 				unreadable = err
 			} else if !bytes.Equal(left, data) {
 				e, _ := entryAt(at, data) // Rewrite could read it
@@ -311,7 +312,7 @@ func (er *eraser) withoutDeleted() func(archive.Channel, archive.Serial, []byte)
 		}
 		e, err := entryAt(at, data)
 		if err == nil && len(deletions) > 0 {
-			e.Data, err = channel.Rewrite(data, deletions...)
+			e.Data, err = history.Rewrite(data, deletions...)
 		}
 		return e, err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/archive/remote"
-	"innkeeper/channel"
+	"innkeeper/channel/history"
 )
 
 // When a node loses power or is cut off during a publish, the message may have reached only its disk. If that node is slow to return, the
@@ -29,7 +29,7 @@ type deduplicator struct {
 func (dd *deduplicator) retryWindow() time.Duration { return max(dd.Retention, dd.IDRetention) }
 
 // isRetry reports whether a publish at second repeats one with the same id at first.
-func (dd *deduplicator) isRetry(id channel.PublishID, first, second archive.Serial) bool {
+func (dd *deduplicator) isRetry(id history.PublishID, first, second archive.Serial) bool {
 	window := dd.Retention
 	if id.FromConnection() {
 		window = dd.retryWindow()
@@ -54,7 +54,7 @@ func (dd *deduplicator) removeRetried(s *archive.Store, c archive.Channel, keep 
 	// A retry that is written after this point is caught by the watch list, and one that was written before it by the scan.
 	newest := disputed[max(len(disputed)-watchedPerChannel, 0):]
 	err := s.Read(c, around(newest[0], newest[len(newest)-1], 0), func(at archive.Serial, data []byte) bool {
-		if id, ok := channel.PublishIDOf(data); ok && isDisputed[at] {
+		if id, ok := history.PublishIDOf(data); ok && isDisputed[at] {
 			dd.watched.add(c, id, at, dd.retryWindow())
 		}
 		return true
@@ -63,9 +63,9 @@ func (dd *deduplicator) removeRetried(s *archive.Store, c archive.Channel, keep 
 		return err
 	}
 	var removals []archive.Entry
-	seen, pruneAt := map[channel.PublishID]archive.Serial{}, watchedPerChannel
+	seen, pruneAt := map[history.PublishID]archive.Serial{}, watchedPerChannel
 	err = s.Read(c, around(disputed[0], disputed[len(disputed)-1], dd.retryWindow()), func(at archive.Serial, data []byte) bool {
-		id, ok := channel.PublishIDOf(data)
+		id, ok := history.PublishIDOf(data)
 		if !ok {
 			return true
 		}
@@ -73,7 +73,7 @@ func (dd *deduplicator) removeRetried(s *archive.Store, c archive.Channel, keep 
 			removals = append(removals, archive.Entry{At: first})
 		}
 		if seen[id] = at; len(seen) > pruneAt {
-			maps.DeleteFunc(seen, func(_ channel.PublishID, old archive.Serial) bool {
+			maps.DeleteFunc(seen, func(_ history.PublishID, old archive.Serial) bool {
 				return at.Ms-old.Ms > dd.retryWindow().Milliseconds()
 			})
 			pruneAt = 2*len(seen) + watchedPerChannel
@@ -106,22 +106,22 @@ type watchList struct {
 	active atomic.Bool // keeps the lock out of the write path while the list is empty
 
 	mu       sync.Mutex
-	channels map[archive.Channel]map[channel.PublishID]archive.Serial
+	channels map[archive.Channel]map[history.PublishID]archive.Serial
 	size     int
 	expires  time.Time
 }
 
-func (w *watchList) add(c archive.Channel, id channel.PublishID, at archive.Serial, window time.Duration) {
+func (w *watchList) add(c archive.Channel, id history.PublishID, at archive.Serial, window time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.size >= watchedMax {
 		return
 	}
 	if w.channels == nil {
-		w.channels = map[archive.Channel]map[channel.PublishID]archive.Serial{}
+		w.channels = map[archive.Channel]map[history.PublishID]archive.Serial{}
 	}
 	if w.channels[c] == nil {
-		w.channels[c] = map[channel.PublishID]archive.Serial{}
+		w.channels[c] = map[history.PublishID]archive.Serial{}
 	}
 	w.channels[c][id] = at
 	w.size++
@@ -146,7 +146,7 @@ func (dd *deduplicator) replaceRetried(c archive.Channel, entries []archive.Entr
 		return entries
 	}
 	for _, e := range entries {
-		id, _ := channel.PublishIDOf(e.Data)
+		id, _ := history.PublishIDOf(e.Data)
 		if first, ok := watched[id]; ok && dd.isRetry(id, first, e.At) {
 			entries = append(entries, archive.Entry{At: first})
 			delete(watched, id)
@@ -163,7 +163,7 @@ type importer struct {
 
 	channel archive.Channel
 	trimmed archive.Serial                       // of channel
-	ids     map[channel.PublishID]archive.Serial // the latest local publish with each id, for at least one window after covers
+	ids     map[history.PublishID]archive.Serial // the latest local publish with each id, for at least one window after covers
 	covers  archive.Range
 }
 
@@ -183,7 +183,7 @@ func (i *importer) entry(c archive.Channel, at archive.Serial, data []byte) (arc
 	if !i.trimmed.Less(at) {
 		return archive.Entry{At: at}, nil
 	}
-	if id, ok := channel.PublishIDOf(data); ok {
+	if id, ok := history.PublishIDOf(data); ok {
 		if err := i.loadIDs(at); err != nil || i.dd.isRetry(id, at, i.ids[id]) {
 			return archive.Entry{At: at}, err
 		}
@@ -197,9 +197,9 @@ func (i *importer) loadIDs(at archive.Serial) error {
 		return nil
 	}
 	window := i.dd.retryWindow()
-	i.ids, i.covers = map[channel.PublishID]archive.Serial{}, around(at, at, window)
+	i.ids, i.covers = map[history.PublishID]archive.Serial{}, around(at, at, window)
 	return i.store.Read(i.channel, around(i.covers.After, i.covers.Until, window), func(at archive.Serial, data []byte) bool {
-		if id, ok := channel.PublishIDOf(data); ok {
+		if id, ok := history.PublishIDOf(data); ok {
 			i.ids[id] = at
 		}
 		return true

@@ -13,6 +13,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
 	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/resources"
@@ -46,7 +47,7 @@ type Member struct {
 // Host is the part of *channel.Host that a Manager uses.
 type Host interface {
 	Memory() *channel.Accounting
-	DropIdle(apps map[string]channel.Idle) (dropped int)
+	DropIdle(apps map[string]history.Idle) (dropped int)
 	ResumeReplication()
 }
 

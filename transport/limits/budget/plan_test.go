@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/history"
 )
 
 const mb = 1 << 20
@@ -109,7 +110,7 @@ func TestAdmittedLoadFitsAfterAFailure(t *testing.T) {
 func TestIdleStreamsGoFirstAndOnlyThoseOfTheLargeApp(t *testing.T) {
 	m := &model{nodes: 3, peak: 3, capacity: 64 * mb, retained: map[string]int64{"large": 20 * mb, "small": mb}}
 	local := map[string]channel.AppMemory{"large": {Unused: mb, Expired: mb}, "small": {Unused: 1000, Expired: 1000}}
-	expect := func(want channel.Idle) {
+	expect := func(want history.Idle) {
 		t.Helper()
 		if got := m.plan().shedding(local); got["large"] != want || got["small"] != 0 {
 			t.Errorf("with %+v, %v are dropped, want class %d of the large app", local, got, want)
@@ -117,13 +118,13 @@ func TestIdleStreamsGoFirstAndOnlyThoseOfTheLargeApp(t *testing.T) {
 	}
 	expect(0)
 	local["large"] = channel.AppMemory{Unused: 5 * mb, Expired: mb}
-	expect(channel.IdleUnused)
+	expect(history.IdleUnused)
 	local["large"] = channel.AppMemory{Expired: 10 * mb}
 	expect(0)
 	m.retained["large"] = 50 * mb
-	expect(channel.IdleExpired)
+	expect(history.IdleExpired)
 	local["large"] = channel.AppMemory{Unused: 1000, Expired: 10 * mb}
-	expect(channel.IdleExpired)
+	expect(history.IdleExpired)
 }
 
 // holding returns a plan in which an equal share is all of the bytes.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/history"
 )
 
 const (
@@ -17,21 +18,21 @@ const (
 )
 
 // shedding returns which idle streams each app must drop on this node. A small app keeps its streams when a large one causes the pressure.
-func (p *plan) shedding(apps map[string]channel.AppMemory) map[string]channel.Idle {
+func (p *plan) shedding(apps map[string]channel.AppMemory) map[string]history.Idle {
 	var unused int64
 	for _, m := range apps {
 		unused += m.Unused
 	}
 	free := min(unusedShare*p.pool, unusedMax) - float64(unused)
-	drop := map[string]channel.Idle{}
+	drop := map[string]history.Idle{}
 	for app, m := range apps {
 		size := float64(p.retained[app]) * p.factor
 		pressed := p.free < pressureShare*p.pool && (!p.isSmall(size) || p.atShare(app))
 		switch {
 		case m.Expired > m.Unused && pressed:
-			drop[app] = channel.IdleExpired
+			drop[app] = history.IdleExpired
 		case m.Unused > 0 && (pressed || float64(m.Unused) > alpha*max(free, 0) && m.Unused > unused/alpha):
-			drop[app] = channel.IdleUnused
+			drop[app] = history.IdleUnused
 		}
 	}
 	return drop

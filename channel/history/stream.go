@@ -1,4 +1,4 @@
-package channel
+package history
 
 import (
 	"iter"
@@ -20,13 +20,13 @@ const (
 	keysMax     = 1 << 16
 )
 
-// stream holds the numbered messages of a channel, its latest frame.Mark and its idempotency keys. All of these outlive history.entries.
+// stream holds the numbered messages of a channel, its latest frame.Mark and its idempotency keys. All of these outlive buffer.entries.
 //
 // It is derived from the deliveries alone, so owners and replicas build the same stream without consulting settings. Whatever is still in
-// history.entries may be unacknowledged and can be truncated, so only records up to base are evicted.
+// buffer.entries may be unacknowledged and can be truncated, so only records up to base are evicted.
 type stream struct {
 	tip  streamRecord // the latest delivery of the current epoch; zero if there is no epoch
-	base streamRecord // the latest one that has left history.entries
+	base streamRecord // the latest one that has left buffer.entries
 
 	log     []logRecord // the deliveries of the current epoch that have offsets
 	bytes   int         // of log
@@ -35,7 +35,7 @@ type stream struct {
 	keys  []streamRecord // without messages
 	byKey map[string]streamRecord
 
-	observed Stamp // deliveries up to here have been applied
+	observed serial.Stamp // deliveries up to here have been applied
 	// suspect means that offsets above the tip's may have been shown, so the epoch must not continue.
 	suspect bool
 	wakeAt  time.Duration // on an owner: when something expires or the epoch must be renewed; 0 is never
@@ -43,11 +43,11 @@ type stream struct {
 
 type streamRecord struct {
 	d     *frame.Delivery
-	stamp Stamp
+	stamp serial.Stamp
 }
 
 // firstAfter returns the index of the first record after a stamp.
-func firstAfter(list []streamRecord, p Stamp) int {
+func firstAfter(list []streamRecord, p serial.Stamp) int {
 	return sort.Search(len(list), func(i int) bool { return p.Less(list[i].stamp) })
 }
 
@@ -69,14 +69,14 @@ func topBefore(d *frame.Delivery) uint64 {
 }
 
 // observe applies a delivery that has been added to the entries.
-func (h *history) observe(r streamRecord) {
-	if h.stream == nil {
+func (b *buffer) observe(r streamRecord) {
+	if b.stream == nil {
 		if r.d.Mark == nil {
 			return
 		}
-		h.stream = &stream{}
+		b.stream = &stream{}
 	}
-	st := h.stream
+	st := b.stream
 	if !st.observed.Less(r.stamp) {
 		return
 	}
@@ -90,15 +90,15 @@ func (h *history) observe(r streamRecord) {
 }
 
 // restore applies a delivery that is older than the entries.
-func (h *history) restore(r streamRecord, parts frame.Retained) {
-	if h.stream == nil {
-		h.stream = &stream{}
+func (b *buffer) restore(r streamRecord, parts frame.Retained) {
+	if b.stream == nil {
+		b.stream = &stream{}
 	}
-	st := h.stream
+	st := b.stream
 	if !st.observed.Less(r.stamp) {
 		return
 	}
-	st.observed, h.last = r.stamp, serial.Max(h.last, r.stamp)
+	st.observed, b.last = r.stamp, serial.Max(b.last, r.stamp)
 	if parts&frame.RetainedKey != 0 {
 		st.addKey(r)
 	}
@@ -125,7 +125,7 @@ func (st *stream) advance(r streamRecord) {
 			st.largest = 0
 		}
 		st.log, st.largest = appendRecord(st.log, newLogRecord(r)), max(st.largest, largeSize(r.d))
-		st.bytes += deliverySize(r.d)
+		st.bytes += DeliverySize(r.d)
 	}
 }
 
@@ -164,13 +164,13 @@ func (st *stream) left(entries []entry) {
 }
 
 // truncateStream undoes the deliveries after a stamp, which have been removed from the entries.
-func (h *history) truncateStream(after Stamp) {
-	st := h.stream
+func (b *buffer) truncateStream(after serial.Stamp) {
+	st := b.stream
 	if st == nil || !after.Less(st.observed) {
 		return
 	}
 	if after.Less(st.base.stamp) {
-		h.stream = nil // the state before base is not known any more
+		b.stream = nil // the state before base is not known any more
 		return
 	}
 	st.observed = after
@@ -181,17 +181,17 @@ func (h *history) truncateStream(after Stamp) {
 	if st.tip.d == nil {
 		return
 	}
-	if st.tip = h.lastState(len(h.entries)); st.tip.d == nil {
+	if st.tip = b.lastState(len(b.entries)); st.tip.d == nil {
 		st.endEpoch()
 	}
 	st.setLog(slices.Delete(st.log, logAfter(st.log, after), len(st.log)))
 }
 
 // lastState returns the latest record of the tip's epoch among base and the first n entries, or the zero record.
-func (h *history) lastState(n int) streamRecord {
-	st := h.stream
-	for i := n - 1; i >= 0 && st.base.stamp.Less(h.entries[i].stamp); i-- {
-		if e := &h.entries[i]; hasState(e.kept) && e.kept.Epoch == st.tip.d.Epoch {
+func (b *buffer) lastState(n int) streamRecord {
+	st := b.stream
+	for i := n - 1; i >= 0 && st.base.stamp.Less(b.entries[i].stamp); i-- {
+		if e := &b.entries[i]; hasState(e.kept) && e.kept.Epoch == st.tip.d.Epoch {
 			return streamRecord{e.delivery(), e.stamp}
 		}
 	}
@@ -206,8 +206,8 @@ func (st *stream) setLog(log []logRecord) {
 }
 
 // expireStream removes what is no longer needed at a Unix time.
-func (h *history) expireStream(unixMs int64) {
-	st := h.stream
+func (b *buffer) expireStream(unixMs int64) {
+	st := b.stream
 	if st == nil {
 		return
 	}
@@ -218,7 +218,7 @@ func (h *history) expireStream(unixMs int64) {
 	if len(st.keys) == 0 {
 		st.keys, st.byKey = nil, nil
 	}
-	if len(h.entries) == 0 || st.tip.stamp.Less(h.entries[0].stamp) {
+	if len(b.entries) == 0 || st.tip.stamp.Less(b.entries[0].stamp) {
 		st.base = st.tip // also if the entries were rebuilt from disk without it
 	}
 	for len(st.log) > 0 && !st.base.stamp.Less(st.log[0].stamp) {
@@ -236,7 +236,7 @@ func (h *history) expireStream(unixMs int64) {
 		st.endEpoch()
 	}
 	if st.tip.d == nil && st.keys == nil {
-		h.stream = nil
+		b.stream = nil
 	}
 }
 
@@ -261,7 +261,7 @@ func (st *stream) forget(f *Forgotten) {
 		r := &st.log[i]
 		d := r.delivery()
 		if left := f.from(d); left != d {
-			r.kept, r.packed, r.size = left, "", uint32(deliverySize(left))
+			r.kept, r.packed, r.size = left, "", uint32(DeliverySize(left))
 		}
 	}
 	st.setLog(slices.DeleteFunc(st.log, func(r logRecord) bool { return r.packed == "" && r.kept.IsEmpty() }))
@@ -269,9 +269,9 @@ func (st *stream) forget(f *Forgotten) {
 }
 
 // retained yields, in order, the records after a stamp that a replica needs in addition to the entries.
-func (h *history) retained(after Stamp) iter.Seq[*frame.Delivery] {
+func (b *buffer) retained(after serial.Stamp) iter.Seq[*frame.Delivery] {
 	return func(yield func(*frame.Delivery) bool) {
-		st := h.stream
+		st := b.stream
 		if st == nil {
 			return
 		}
@@ -294,7 +294,7 @@ func (h *history) retained(after Stamp) iter.Seq[*frame.Delivery] {
 					parts |= l.part
 				}
 			}
-			if parts == 0 || len(h.entries) > 0 && !next.stamp.Less(h.entries[0].stamp) {
+			if parts == 0 || len(b.entries) > 0 && !next.stamp.Less(b.entries[0].stamp) {
 				return
 			}
 			if parts&frame.RetainedMessages == 0 {
@@ -314,4 +314,5 @@ func withRetained(d *frame.Delivery, parts frame.Retained) *frame.Delivery {
 	return &c
 }
 
-func isRetained(d *frame.Delivery) bool { return d.Mark != nil && d.Mark.Retained != 0 }
+// IsRetained reports whether a delivery in a replica's backlog carries only stream state that is older than the retention.
+func IsRetained(d *frame.Delivery) bool { return d.Mark != nil && d.Mark.Retained != 0 }

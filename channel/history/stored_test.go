@@ -1,4 +1,4 @@
-package channel
+package history
 
 import (
 	"bytes"
@@ -10,9 +10,9 @@ import (
 // TestTracesAreNotStored: a trace is over long before a stored message is read again.
 func TestTracesAreNotStored(t *testing.T) {
 	d := frame.Delivery{Serial: "01726585978590-001@abc", Messages: []frame.Message{{Name: "m"}}}
-	plain := storedOf(&d).Data
+	plain := Encode(&d).Data
 	d.Trace = &frame.Trace{ID: [16]byte{1}, Span: [8]byte{2}}
-	if got := storedOf(&d).Data; !bytes.Equal(got, plain) {
+	if got := Encode(&d).Data; !bytes.Equal(got, plain) {
 		t.Errorf("stored %x, want %x", got, plain)
 	}
 }

@@ -1,4 +1,4 @@
-package channel
+package history
 
 import (
 	"cmp"
@@ -9,34 +9,34 @@ import (
 	"innkeeper/channel/serial"
 )
 
-// storedStream is the end of a channel's stream as read from disk.
-type storedStream struct {
+// StoredStream is the end of a channel's stream as read from disk.
+type StoredStream struct {
 	records  []streamRecord // of one epoch, oldest first
 	conflict bool           // two records have the same offset, so one of them was never acknowledged
 	complete bool           // the disk is known to have every acknowledged delivery after the last record
 }
 
-// streamNeedsDisk reports whether a persisted channel that has just been activated must read its stream from disk.
-func (s *State) streamNeedsDisk(now Moment) bool {
-	if st := s.stream(); st.trusted() {
+// StreamNeedsDisk reports whether a persisted channel that has just been activated must read its stream from disk.
+func (l *Log) StreamNeedsDisk(env *Env) bool {
+	if st := l.stream(); st.trusted() {
 		m := st.tip.d.Mark
-		v := streamView{floor: s.floor(now, m), top: m.Top, log: st.log}
-		return s.profile.streams() && !v.hasAllAfter(v.floor)
+		v := streamView{floor: env.floor(m), top: m.Top, log: st.log}
+		return env.HasStream() && !v.hasAllAfter(v.floor)
 	}
-	return s.profile.streams()
+	return env.HasStream()
 }
 
-// errCoverageChanged makes the caller of readStream read again.
+// errCoverageChanged makes the caller of ReadStream read again.
 var errCoverageChanged = errors.New("a node with stored messages came or went during the read")
 
-// readStream reads the latest epoch backwards, as far as its messages and idempotency keys are still needed. completeSince is
+// ReadStream reads the latest epoch backwards, as far as its messages and idempotency keys are still needed. completeSince is
 // Archive.CompleteSince of the channel's partition.
-func readStream(archive Archive, c frame.Position, completeSince func() Stamp, of *Settings, unixMs int64) (*storedStream, error) {
-	r, stored, bytes := newReader(archive, c, Stamp{}), &storedStream{}, 0
+func ReadStream(archive Source, c frame.Position, completeSince func() serial.Stamp, of *Config, unixMs int64) (*StoredStream, error) {
+	r, stored, bytes := newReader(archive, c, serial.Stamp{}), &StoredStream{}, 0
 	before := completeSince()
 	span := StoredRange{After: serial.Point(unixMs - of.epochLifetime().Milliseconds()), Backwards: true, Complete: true}
-	retries := map[retry]bool{}
-	err := archive.Read(c, span, func(at Stamp, data []byte) bool {
+	retries := map[retryKey]bool{}
+	err := archive.Read(c, span, func(at serial.Stamp, data []byte) bool {
 		if frame.IsPresence(data) || frame.IsChange(data) {
 			return true
 		}
@@ -49,7 +49,7 @@ func readStream(archive Archive, c frame.Position, completeSince func() Stamp, o
 			if d.Epoch != tip.Epoch {
 				return false
 			}
-			if d.Mark.Top > topBefore(next) && retries[retryOf(d)] {
+			if d.Mark.Top > topBefore(next) && retries[retryKeyOf(d)] {
 				return true // only a former owner stored this publish, and its successor numbered the retry
 			}
 			stored.conflict = d.Mark.Top > topBefore(next)
@@ -59,14 +59,14 @@ func readStream(archive Archive, c frame.Position, completeSince func() Stamp, o
 			}
 		}
 		stored.records = append(stored.records, streamRecord{d, at})
-		if id := retryOf(d); id.id != "" {
+		if id := retryKeyOf(d); id.id != "" {
 			retries[id] = true
 		}
-		bytes += deliverySize(d)
+		bytes += DeliverySize(d)
 		return bytes < streamBytes
 	})
 	switch since := completeSince(); {
-	case (before == Stamp{}) != (since == Stamp{}):
+	case (before == serial.Stamp{}) != (since == serial.Stamp{}):
 		err = cmp.Or(err, errCoverageChanged)
 	case len(stored.records) > 0 && !since.IsZero():
 		tip := stored.records[0]
@@ -78,34 +78,34 @@ func readStream(archive Archive, c frame.Position, completeSince func() Stamp, o
 
 // mergeStream rebuilds the stream after the entries have been loaded from disk. inherited is the stream that the channel had before, and
 // stored is nil if the disk was not needed.
-func (s *State) mergeStream(inherited *stream, stored *storedStream) {
-	if s.past == nil {
+func (l *Log) mergeStream(inherited *stream, stored *StoredStream) {
+	if l.buf == nil {
 		if stored == nil || len(stored.records) == 0 {
 			return
 		}
-		s.past = &history{first: 1}
+		l.buf = &buffer{first: 1}
 	}
-	h, trusted := s.past, inherited.trusted()
-	switch h.stream = inherited; {
+	b, trusted := l.buf, inherited.trusted()
+	switch b.stream = inherited; {
 	case stored == nil:
 	case trusted:
 		inherited.prepend(stored)
 	default:
-		h.stream = nil
+		b.stream = nil
 		for _, r := range stored.records {
-			if len(h.entries) == 0 || r.stamp.Less(h.entries[0].stamp) {
-				h.restore(r, frame.RetainedMessages|frame.RetainedKey)
+			if len(b.entries) == 0 || r.stamp.Less(b.entries[0].stamp) {
+				b.restore(r, frame.RetainedMessages|frame.RetainedKey)
 			}
 		}
 	}
-	var tip Stamp
+	var tip serial.Stamp
 	if trusted {
 		tip = inherited.tip.stamp
 	}
-	for i := range h.entries {
-		h.observe(streamRecord{h.entries[i].delivery(), h.entries[i].stamp})
+	for i := range b.entries {
+		b.observe(streamRecord{b.entries[i].delivery(), b.entries[i].stamp})
 	}
-	switch st := h.stream; {
+	switch st := b.stream; {
 	case st == nil:
 	case trusted && st.tip.stamp != tip: // only this disk has the later offsets, so the next owner could assign them again
 		st.suspect = true
@@ -115,7 +115,7 @@ func (s *State) mergeStream(inherited *stream, stored *storedStream) {
 }
 
 // prepend adds the older messages that the disk has and memory lacks.
-func (st *stream) prepend(stored *storedStream) {
+func (st *stream) prepend(stored *StoredStream) {
 	first := st.tip.d.Mark.Top + 1
 	if len(st.log) > 0 {
 		first = st.log[0].offset()

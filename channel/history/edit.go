@@ -1,10 +1,10 @@
-package channel
+package history
 
 import "innkeeper/channel/frame"
 
-// mix puts what a change gives in place of what a message has. What it does not give stays. The text of an Append is left
-// to be put behind the text there is; fits is false where that cannot be done.
-func mix(was, change *frame.Message, action frame.Action) (is frame.Message, fits bool) {
+// applyEdit returns a message with the fields that a change sets. The caller appends the data of an append; fits is false if that is not
+// possible.
+func applyEdit(was, change *frame.Message, action frame.Action) (is frame.Message, fits bool) {
 	is = *was
 	is.ID, is.Edit = change.ID, nil
 	if change.Name != "" {
@@ -23,12 +23,12 @@ func mix(was, change *frame.Message, action frame.Action) (is frame.Message, fit
 	return is, true
 }
 
-// extends says whether the data of a change goes behind that of the message.
+// extends reports whether a change's data is appended to that of the message.
 func extends(was, change *frame.Message, action frame.Action) bool {
 	return action == frame.MessageAppend && change.Kind != frame.NoData && was.Kind != frame.NoData
 }
 
-// messageBytes is what counts towards the size limit of a message.
+// messageBytes returns what counts towards the size limit of a message.
 func messageBytes(m *frame.Message) int {
 	return len(m.Name) + len(m.ClientID) + len(m.Data) + len(m.Extras)
 }

@@ -1,23 +1,24 @@
-package channel
+package history
 
 import (
 	"slices"
 	"sort"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // logRecord is a delivery with offsets. Like an entry, it is packed once it has been delivered; see packed.go.
 type logRecord struct {
 	kept        *frame.Delivery // read it through delivery
 	packed      string
-	stamp       Stamp
+	stamp       serial.Stamp
 	top         uint64 // the offset of its last message
-	count, size uint32 // of its offsets, and its deliverySize
+	count, size uint32 // of its offsets, and its DeliverySize
 }
 
 func newLogRecord(r streamRecord) logRecord {
-	return logRecord{kept: r.d, stamp: r.stamp, top: r.d.Mark.Top, count: uint32(r.d.Mark.Top - r.d.Offset + 1), size: uint32(deliverySize(r.d))}
+	return logRecord{kept: r.d, stamp: r.stamp, top: r.d.Mark.Top, count: uint32(r.d.Mark.Top - r.d.Offset + 1), size: uint32(DeliverySize(r.d))}
 }
 
 // appendRecord grows a full log by an eighth, or a short one by a few records. The built-in append would leave up to half of a log's memory unused.
@@ -42,7 +43,7 @@ func (r *logRecord) delivery() *frame.Delivery {
 }
 
 // logAfter returns the index of the first record after a stamp.
-func logAfter(log []logRecord, p Stamp) int {
+func logAfter(log []logRecord, p serial.Stamp) int {
 	return sort.Search(len(log), func(i int) bool { return p.Less(log[i].stamp) })
 }
 

@@ -1,4 +1,4 @@
-package channel
+package history
 
 import (
 	"reflect"
@@ -10,7 +10,7 @@ import (
 	"innkeeper/channel/serial"
 )
 
-func plainDelivery(stamp Stamp) *frame.Delivery {
+func plainDelivery(stamp serial.Stamp) *frame.Delivery {
 	return &frame.Delivery{
 		App: "app", Name: "room", Serial: stamp.Format("series"), Prev: stamp.Prev().Position(), TimeMs: stamp.UnixMs(), Messages: []frame.Message{{}},
 	}
@@ -20,7 +20,7 @@ func TestHistoryReturnsWhatItPacked(t *testing.T) {
 	text := rapid.SampledFrom([]string{"", "a", "conn", "conn:1", "\x00\xff", string(make([]byte, 130))})
 	data := rapid.SampledFrom([][]byte{nil, {}, {0}, make([]byte, 127), make([]byte, 600)})
 	rapid.Check(t, func(t *rapid.T) {
-		h, stamp := &history{first: 1}, serial.At(1_700_000_000_000, 0)
+		b, stamp := &buffer{first: 1}, serial.At(1_700_000_000_000, 0)
 		var want []*frame.Delivery
 		for range rapid.IntRange(1, 2*indexFrom).Draw(t, "publishes") {
 			stamp = stamp.Advance(stamp.UnixMs() + rapid.Int64Range(0, 1000).Draw(t, "pause"))
@@ -39,18 +39,18 @@ func TestHistoryReturnsWhatItPacked(t *testing.T) {
 				d.Mark.Retained = 0
 			}
 			want = append(want, d)
-			h.add(stamp, 1, d)
-			h.shown++
+			b.add(stamp, 1, d)
+			b.released++
 		}
 		for i, d := range want {
-			e := &h.entries[i]
+			e := &b.entries[i]
 			if packed := i < len(want)-1 && e.size <= packMaxBytes; e.isPacked() != packed {
 				t.Fatalf("entry %d of %d: packed is %v", i, len(want), e.isPacked())
 			}
 			if id, conn := e.ids(); !reflect.DeepEqual(e.delivery(), d) || id != d.ID || conn != d.ConnID || e.timeMs() != d.TimeMs {
 				t.Fatalf("entry %d is %+v, want %+v", i, e.delivery(), d)
 			}
-			if found, _ := h.find(d.ID); d.ID != "" && (found == nil || found.delivery().ID != d.ID) {
+			if found, _ := b.find(d.ID); d.ID != "" && (found == nil || found.delivery().ID != d.ID) {
 				t.Fatalf("the ID of entry %d is not found", i)
 			}
 		}

@@ -1,4 +1,4 @@
-package channel
+package history
 
 import (
 	"encoding/binary"
@@ -23,24 +23,24 @@ import (
 const packMaxBytes = 4 << 10
 
 // pack packs the entries that have been shown since the last call.
-func (h *history) pack() {
-	end := h.first + uint64(h.shown)
-	for number := max(h.packTo, h.first); number < end; number++ {
-		i := int(number - h.first)
+func (b *buffer) pack() {
+	end := b.first + uint64(b.released)
+	for number := max(b.packTo, b.first); number < end; number++ {
+		i := int(number - b.first)
 		var header *frame.Delivery
-		if i > 0 && h.entries[i-1].isPacked() {
-			header = h.entries[i-1].kept
+		if i > 0 && b.entries[i-1].isPacked() {
+			header = b.entries[i-1].kept
 		}
-		e := &h.entries[i]
+		e := &b.entries[i]
 		d := e.kept
 		if e.pack(header); d.Offset > 0 && e.isPacked() {
-			h.stream.share(d, e)
+			b.stream.share(d, e)
 		}
 	}
-	h.packTo = end
+	b.packTo = end
 }
 
-// pack packs the entry if it has only plain messages. It reuses header, which may be nil, if that fits.
+// pack packs the entry if it has only plain messages. It reuses header, whicb may be nil, if that fits.
 func (e *entry) pack(header *frame.Delivery) {
 	d := e.kept
 	if e.isPacked() || e.extra != nil || e.size > packMaxBytes || !isPlain(d) || !isPosition(d.Serial[:frame.PositionBytes], e.stamp) {
@@ -95,12 +95,12 @@ func isPlain(d *frame.Delivery) bool {
 			return false
 		}
 	}
-	return len(d.Messages) > 0 && d.Presence == nil && d.Trace == nil && (d.Mark != nil || d.Offset == 0) && !isRetained(d) && d.Exclude == "" &&
+	return len(d.Messages) > 0 && d.Presence == nil && d.Trace == nil && (d.Mark != nil || d.Offset == 0) && !IsRetained(d) && d.Exclude == "" &&
 		len(d.Serial) > frame.PositionBytes && d.Serial[frame.PositionBytes] == '@'
 }
 
 // isPosition reports whether text equals p.position().
-func isPosition(text string, p Stamp) bool {
+func isPosition(text string, p serial.Stamp) bool {
 	return len(text) == frame.PositionBytes && !p.IsZero() && serial.Parse(text) == p
 }
 

@@ -1,4 +1,4 @@
-package channel
+package history
 
 import (
 	"hash/maphash"
@@ -8,11 +8,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
-// knownIDs are the ids of publishes whose messages are not kept any more, with the serials that answer a publish that is
-// said again. It takes about 70 bytes for each, so ids are hashed: one half of the hash leads to the place in the list,
-// the other is under a secret, so that nobody can make an id that is taken for another's. nil is none.
+// knownIDs holds the IDs of publishes that are no longer retained, with the serials that answer their retries. To take only about 70 bytes
+// each, an ID is stored as two hashes: one for the index, and a keyed one, so that a client cannot forge a collision. nil is empty.
 type knownIDs struct {
 	list  []knownID         // by age
 	first uint64            // number of list[0], counted over the life of the list
@@ -21,15 +21,15 @@ type knownIDs struct {
 
 type knownID struct {
 	key    uint64 // as in an entry
-	proof  uint64 // of the id and of whose it is; see entry.same
-	stamp  Stamp
+	proof  uint64 // keyed hash of the ID and its owner; see entry.matches
+	stamp  serial.Stamp
 	series string // with stamp, the serial; shared with its neighbours
 	at     time.Duration
 }
 
 var proofSeed = maphash.MakeSeed()
 
-// proofOf is what tells ids with one key apart.
+// proofOf distinguishes IDs that have the same key.
 func proofOf(conn, id string) uint64 {
 	var h maphash.Hash
 	h.SetSeed(proofSeed)
@@ -48,7 +48,7 @@ func (k *knownIDs) len() int {
 	return len(k.list)
 }
 
-// find gives the serial of a publish that is said again.
+// find returns the serial of the publish that p retries.
 func (k *knownIDs) find(p *frame.Publish) (serial string, found bool) {
 	if k == nil || p.ID == "" {
 		return "", false
@@ -68,19 +68,19 @@ func (k *knownIDs) find(p *frame.Publish) (serial string, found bool) {
 	return k.list[i].stamp.Format(k.list[i].series), true
 }
 
-// remember adds the id of an entry that is about to go.
-func (h *history) remember(e *entry) {
+// retainID keeps the ID of an entry that is about to be removed.
+func (b *buffer) retainID(e *entry) {
 	publishID, conn := e.ids()
 	if publishID == "" || len(e.kept.Serial) <= frame.PositionBytes {
 		return
 	}
-	if h.old == nil {
-		h.old = &knownIDs{}
+	if b.oldIDs == nil {
+		b.oldIDs = &knownIDs{}
 	}
-	k := h.old
+	k := b.oldIDs
 	id := knownID{key: e.key, proof: proofOf(conn, publishID), stamp: e.stamp, series: e.kept.Serial[frame.PositionBytes+1:], at: e.at}
 	if n := len(k.list); n > 0 && k.list[n-1].series == id.series {
-		id.series = k.list[n-1].series // or it would keep a serial alive for each
+		id.series = k.list[n-1].series // otherwise each ID would keep its own serial alive
 	}
 	k.list = append(k.list, id)
 	if k.index != nil {
@@ -93,14 +93,14 @@ func (h *history) remember(e *entry) {
 	}
 }
 
-// forgetIDs forgets the first n ids.
-func (h *history) forgetIDs(n int) {
-	k := h.old
+// forgetIDs removes the first n IDs.
+func (b *buffer) forgetIDs(n int) {
+	k := b.oldIDs
 	switch {
 	case n == 0:
 		return
 	case n == len(k.list):
-		h.old = nil
+		b.oldIDs = nil
 		return
 	}
 	for i := range n {
@@ -109,18 +109,18 @@ func (h *history) forgetIDs(n int) {
 		}
 		k.list[i] = knownID{}
 	}
-	k.list = k.list[n:] // append moves what is left when the room behind it is used up
+	k.list = k.list[n:] // the next reallocation frees the prefix
 	k.first += uint64(n)
 }
 
-// expireIDs forgets the ids of what was published at or before a time.
-func (h *history) expireIDs(before time.Duration) {
-	if h.old == nil {
+// expireIDs removes the IDs that were published at or before a time.
+func (b *buffer) expireIDs(before time.Duration) {
+	if b.oldIDs == nil {
 		return
 	}
-	n := slices.IndexFunc(h.old.list, func(id knownID) bool { return id.at > before })
+	n := slices.IndexFunc(b.oldIDs.list, func(id knownID) bool { return id.at > before })
 	if n < 0 {
-		n = len(h.old.list)
+		n = len(b.oldIDs.list)
 	}
-	h.forgetIDs(n)
+	b.forgetIDs(n)
 }

@@ -1,0 +1,31 @@
+// Package history keeps the recent publishes of one channel, on its owner ([Log]) and on its replicas ([Replica]). It reads no clock and
+// has no locks. Its only I/O is in [Read.Run], [ReadRecent] and [ReadStream], which the host calls outside the channel's actor.
+//
+// # A publish
+//
+// [Log.Duplicate] recognizes a retry. Otherwise [Log.NewDelivery] and [Log.Assign] give the publish its offsets and its serial, and
+// [Log.Append] retains it and names the replicas that need it. It stays pending until [Log.Confirm] has heard from all in-sync replicas.
+// [Log.Release] then delivers and acknowledges it, which advances the high watermark. No client therefore sees a publish that the next
+// owner would not have.
+//
+// # Retention
+//
+// Publishes are retained for Config.Retention, up to 4 MiB. The IDs of a connection's publishes outlive them, until Config.IDRetention.
+// A replica that begins later does not receive the IDs of publishes that are already gone.
+//
+// # Gaps
+//
+// Each delivery names the position before it, so a gateway detects what it has missed and asks [Log.Query] for it. The answer says
+// whether it is complete. An owner without the previous owner's history cannot know whether a channel was silent before its term, and
+// answers that it is not. Serials from clients are untrusted and never change the log; only [Log.Observe] does.
+//
+// # Files
+//
+//   - log.go, publish.go, query.go, lookup.go and replicas.go have the owner's operations, and replica.go has a replica's.
+//   - buffer.go has the retained publishes, and packed.go their compact form.
+//   - knownids.go and turns.go deduplicate and order retries.
+//   - versions.go, edit.go and survivors.go derive the current version of mutable messages.
+//   - stream*.go number messages by offset, and keep the latest ones beyond the retention.
+//   - disk.go and recover.go combine memory with the disk of a persisted channel, and reader.go reads it.
+//   - forget.go erases messages, and size.go estimates memory.
+package history

@@ -1,0 +1,42 @@
+package history
+
+import (
+	"time"
+
+	"innkeeper/channel/input"
+)
+
+// Config has the name of a channel and the settings that concern its history.
+type Config struct {
+	App, Name   string
+	Series      string        // ends every serial that this owner assigns
+	Retention   time.Duration // of publishes; 0 retains none
+	IDRetention time.Duration // of the IDs of connections' publishes; at least Retention
+	Mutable     bool          // messages may be changed and annotated
+	Persist     Persist
+	Stream      StreamConfig
+}
+
+// Env is what an operation needs to know about the world outside the channel.
+type Env struct {
+	Config
+	input.Time
+	Age      time.Duration // for how long all publishes went to this owner, or to owners whose history it has
+	Replicas *Replicas
+	Disk     *Disk // nil unless the channel is persisted
+}
+
+// Persist limits what a channel keeps on disk. A limit of 0 does not apply, and the zero Persist keeps nothing.
+type Persist struct {
+	Age   time.Duration
+	Count int64
+	Bytes int64
+	Last  time.Duration // the latest message and its edits are kept up to this age, regardless of the other limits
+}
+
+// StreamConfig configures a channel's stream: its messages, numbered by offset within an epoch. The channel has one if Size and TTL are above 0.
+type StreamConfig struct {
+	Size    int           // how many of the latest messages are kept
+	TTL     time.Duration // they are removed together when nothing has been published for this long
+	MetaTTL time.Duration // how long an unused stream keeps its epoch and top offset; at least TTL and five minutes
+}

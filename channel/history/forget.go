@@ -1,0 +1,133 @@
+package history
+
+import (
+	"slices"
+
+	"innkeeper/channel/frame"
+)
+
+// Forgotten selects messages to erase: those of a channel or an app, from one client or all, published up to a time. An erased publish keeps
+// its position and ID in memory, so that a retry does not restore it.
+type Forgotten struct {
+	App      string `json:"app"`
+	Name     string `json:"channel,omitempty"`   // "": all channels
+	ClientID string `json:"client_id,omitempty"` // "": all clients
+	UntilMs  int64  `json:"until_ms"`            // Unix time
+}
+
+// In reports whether a channel may have selected messages.
+func (f *Forgotten) In(app, name string) bool {
+	return f.App == app && (f.Name == "" || f.Name == name)
+}
+
+// from returns what remains of a publish, which is d itself if nothing is erased.
+func (f *Forgotten) from(d *frame.Delivery) *frame.Delivery {
+	late := d.TimeMs > f.UntilMs
+	switch {
+	case late && !f.restored(d) || len(d.Messages)+len(d.Presence) == 0:
+		return d
+	case late || f.ClientID == "":
+		return d.Light()
+	}
+	mine := func(m *frame.Message) bool {
+		return m.ClientID == f.ClientID || m.Edit != nil && m.Edit.By == f.ClientID
+	}
+	member := func(m frame.Member) bool { return m.ClientID == f.ClientID }
+	if !slices.ContainsFunc(d.Messages, func(m frame.Message) bool { return mine(&m) }) && !slices.ContainsFunc(d.Presence, member) {
+		return d
+	}
+	left := *d
+	left.Presence = slices.DeleteFunc(slices.Clone(d.Presence), member)
+	left.Messages = slices.Clone(d.Messages)
+	messages := 0
+	for i := range left.Messages {
+		m := &left.Messages[i]
+		switch {
+		case !mine(m):
+			messages++
+		case m.Edit != nil && m.Edit.Action == frame.MessageDelete && m.ClientID != f.ClientID:
+			*m = blanked(m) // otherwise the deleted message would reappear
+			messages++
+		default:
+			*m = emptied(m) // the other messages keep their indexes
+		}
+	}
+	if messages+len(left.Presence) == 0 {
+		return d.Light()
+	}
+	return &left
+}
+
+// restored reports whether a publish edits an erased message, which it may contain. It can be later than the erasure, because owners accept
+// edits until they learn of that.
+func (f *Forgotten) restored(d *frame.Delivery) bool {
+	if !frame.Edits(d.Messages) {
+		return false
+	}
+	m := &d.Messages[0]
+	return !m.Edit.Annotates() && m.Edit.CreatedMs <= f.UntilMs && (f.ClientID == "" || m.ClientID == f.ClientID)
+}
+
+// emptied returns the placeholder for an erased message. That of an edit keeps its target, because either all messages of a publish have an
+// Edit or none has.
+func emptied(m *frame.Message) frame.Message {
+	if m.Edit == nil {
+		return frame.Message{}
+	}
+	e := m.Edit
+	return frame.Message{Edit: &frame.Edit{Action: e.Action, Serial: e.Serial, CreatedMs: e.CreatedMs, Version: e.Version, VersionMs: e.VersionMs}}
+}
+
+// blanked returns a deletion of another client's message without anything that the deleting client may have written, which includes the data
+// and extras. The name remains, because subscribers filter by it.
+func blanked(m *frame.Message) frame.Message {
+	left := emptied(m)
+	left.Name, left.ClientID, left.Kind, left.Extras = m.Name, m.ClientID, frame.StringData, []byte(`{}`)
+	if m.Encoding == "json" { // chat clients read an object
+		left.Encoding, left.Data = m.Encoding, []byte(`{}`)
+	}
+	return left
+}
+
+// repairEdits adds the missing Edit to placeholders among edits. Earlier releases left such publishes on disk and in replicas.
+func repairEdits(d *frame.Delivery) *frame.Delivery {
+	i := slices.IndexFunc(d.Messages, func(m frame.Message) bool { return m.Edit != nil })
+	if i < 0 {
+		return d
+	}
+	like := frame.Message{Edit: d.Messages[i].Edit}
+	for i := range d.Messages {
+		if m := &d.Messages[i]; m.Edit == nil {
+			*m = emptied(&like)
+		}
+	}
+	return d
+}
+
+// forget erases messages and everything that was derived from them.
+func (b *buffer) forget(f *Forgotten) {
+	b.stream.forget(f)
+	changed, live := false, map[int]*frame.Delivery{}
+	for i := range b.entries {
+		e := &b.entries[i]
+		if i >= b.released && e.extra != nil {
+			live[i] = e.extra.live
+		}
+		d := e.delivery()
+		if left := f.from(d); left != d {
+			size := DeliverySize(left)
+			b.bytes += size - e.size
+			e.kept, e.packed, e.size, changed = left, "", size, true
+			delete(live, i)
+		}
+	}
+	if b.loaded = nil; !changed {
+		return
+	}
+	b.relink()
+	for i, d := range live {
+		if d != nil {
+			b.entries[i].extra = &extra{live: d}
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package history
+
+import (
+	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
+	"innkeeper/channel/serial"
+)
+
+// Publisher identifies the request that waits for an acknowledgment. The zero value means that none does.
+type Publisher struct {
+	Gateway input.Gateway
+	Req     uint64
+}
+
+// Duplicate reports whether a publish is a retry, repeats an idempotency key or has a stale version. If so, reply is its answer, or nil
+// if the original is still pending; Release then answers it.
+func (l *Log) Duplicate(env *Env, from input.Gateway, p *frame.Publish) (reply *frame.Published, duplicate bool) {
+	b := l.buf
+	if b == nil {
+		return nil, false
+	}
+	original, number := b.find(p.ID)
+	if original == nil || !original.matches(p) {
+		if text, known := b.oldIDs.find(p); known {
+			return b.stream.ackOf(p.Req, text), true
+		}
+		if reply = b.stream.superseded(env, p); reply == nil {
+			return nil, false
+		}
+		if original = b.at(serial.Parse(reply.Serial)); original == nil {
+			return reply, true
+		}
+		number = b.number(original)
+	}
+	if number >= b.first+uint64(b.released) {
+		b.await(waiter{number: number, Publisher: Publisher{from, p.Req}, reply: reply})
+		return nil, true
+	}
+	if reply == nil {
+		reply = Ack(p.Req, original.delivery())
+	}
+	return reply, true
+}
+
+// IsRetry reports whether a publish with the same ID was accepted before.
+func (l *Log) IsRetry(p *frame.Publish) bool {
+	if l.buf == nil {
+		return false
+	}
+	e, _ := l.buf.find(p.ID)
+	_, known := l.buf.oldIDs.find(p)
+	return known || e != nil && e.matches(p)
+}
+
+// NewDelivery returns the delivery for an accepted publish, with its offsets.
+func (l *Log) NewDelivery(env *Env, p *frame.Publish) *frame.Delivery {
+	d := &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace}
+	if frame.Edits(p.Messages) {
+		return d
+	}
+	d.Exclude = p.Exclude
+	if env.HasStream() && (!p.Ephemeral || p.IdempotencyKey != "") {
+		l.mark(env, d)
+	}
+	if p.IdempotencyKey != "" {
+		if d.Mark == nil {
+			d.Mark = &frame.Mark{}
+		}
+		d.Mark.Key = frame.Bounded(p.IdempotencyKey)
+	}
+	if !env.joinsStream(p) {
+		return d
+	}
+	m := d.Mark
+	d.Offset = m.Top + 1
+	m.Top += uint64(len(p.Messages))
+	m.ExpiresMs = env.UnixMs + env.Stream.TTL.Milliseconds()
+	m.Floor = env.floor(m)
+	if p.Version > 0 {
+		m.Version, m.VersionEpoch = p.Version, frame.Bounded(p.VersionEpoch)
+	}
+	return d
+}
+
+// Assign gives a delivery the next serial, and returns its stamp. Append must follow.
+func (l *Log) Assign(env *Env, d *frame.Delivery) serial.Stamp {
+	if b := l.buf; b != nil && len(b.entries) > 0 && b.entries[len(b.entries)-1].stamp == l.last {
+		d.Prev = frame.SerialPosition(b.entries[len(b.entries)-1].delivery().Serial)
+	} else {
+		d.Prev = l.Point(env.UnixMs).Position()
+	}
+	l.last = l.last.Advance(env.UnixMs)
+	d.App, d.Name, d.Serial, d.TimeMs = env.App, env.Name, l.last.Format(env.Series), env.UnixMs
+	return l.last
+}
+
+// Appended says what the caller of Append must do, in this order.
+type Appended struct {
+	Retained *frame.Delivery // the form in which the publish is retained; send it to Replicas
+	Replicas ReplicaSet
+	Release  bool            // call Release, because earlier publishes have stopped waiting for a replica
+	Live     *frame.Delivery // deliver this, then acknowledge Retained; nil if that is left to Release
+}
+
+// Append retains the delivery that Assign has just seen. Of an ephemeral one, only the ID and the position are retained.
+func (l *Log) Append(env *Env, d *frame.Delivery, ephemeral bool, from Publisher) Appended {
+	live, edits := d, frame.Edits(d.Messages)
+	switch {
+	case edits:
+		l.buf.completeEdits(d)
+	case ephemeral:
+		d = d.Light()
+	}
+	if env.Retention <= 0 {
+		l.completeAfter, l.highWatermark = l.last, l.last
+		return Appended{Retained: d, Live: live}
+	}
+	if l.buf == nil {
+		l.buf = &buffer{first: 1}
+	}
+	b := l.buf
+	l.completeAfter = serial.Max(l.completeAfter, b.add(l.last, env.Since, d))
+	last := len(b.entries) - 1
+	switch {
+	case edits:
+		d = b.keepEdit(env)
+	case ephemeral:
+		b.entries[last].extra = &extra{live: live}
+	}
+	result := Appended{Retained: d, Replicas: l.syncedSet(env)}
+	waits := env.Replicas != nil && env.Replicas.Waits
+	if !waits {
+		b.replicated = l.last
+	}
+	if waits || b.released < last {
+		b.await(waiter{number: b.first + uint64(last), Publisher: from})
+		result.Release = !waits
+		return result
+	}
+	b.released++
+	l.highWatermark, result.Live = l.last, b.forDelivery(last)
+	return result
+}
+
+// Pending reports whether a publish is waiting for replicas.
+func (l *Log) Pending() bool { return l.buf.pending() }
+
+// HasDeliverable reports whether Release has work to do.
+func (l *Log) HasDeliverable() bool { return l.buf.hasDeliverable() }
+
+// Release advances the high watermark over the publishes that all in-sync replicas have. It calls deliver for each, and then reply for
+// its publishers.
+func (l *Log) Release(deliver func(*frame.Delivery), reply func(input.Gateway, frame.ToGateway)) {
+	for b := l.buf; b.hasDeliverable(); {
+		e, number := &b.entries[b.released], b.first+uint64(b.released)
+		b.released++
+		l.highWatermark = serial.Max(l.highWatermark, e.stamp)
+		deliver(b.forDelivery(b.released - 1))
+		remaining := b.waiters[:0]
+		for _, w := range b.waiters {
+			switch {
+			case w.number != number:
+				remaining = append(remaining, w)
+			case w.reply != nil:
+				reply(w.Gateway, w.reply)
+			default:
+				reply(w.Gateway, Ack(w.Req, e.delivery()))
+			}
+		}
+		clear(b.waiters[len(remaining):])
+		b.waiters = remaining
+	}
+}

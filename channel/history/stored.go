@@ -1,0 +1,109 @@
+package history
+
+import (
+	"slices"
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
+)
+
+// Source reads the publishes on disk. An error means that they cannot be reached at the moment.
+type Source interface {
+	// Read yields publishes in order until yield returns false. data is valid only during the call.
+	Read(c frame.Position, r StoredRange, yield func(at serial.Stamp, data []byte) bool) error
+	// Changes yields the publishes that change those in an inclusive range, ordered by what they change and then by stamp.
+	Changes(c frame.Position, from, to serial.Stamp, yield func(of, at serial.Stamp, data []byte) bool) error
+	// Trimmed returns the latest publish that was removed for its age or to meet a limit, or zero if none is known.
+	Trimmed(c frame.Position) serial.Stamp
+}
+
+// Stored is a publish as it is written to disk.
+type Stored struct {
+	At   serial.Stamp
+	Of   []serial.Stamp // the publishes that it changes
+	Data []byte         // nil removes it
+	Sent bool           // this is not a publish, but records that rules have delivered all messages up to At
+}
+
+// StoredRange selects publishes of a channel. The zero value selects all.
+type StoredRange struct {
+	After     serial.Stamp // exclusive
+	Until     serial.Stamp // inclusive; zero is unbounded
+	Backwards bool         // the newest first
+	// Complete makes the read fail, for a limited time, while a node that may have acknowledged publishes is expected to return.
+	Complete bool
+}
+
+// Encode returns the stored form of a publish. It omits the channel, which is part of the key.
+func Encode(d *frame.Delivery) Stored {
+	out := Stored{At: serial.Parse(d.Serial)}
+	if frame.Edits(d.Messages) {
+		for i := range d.Messages {
+			if of := serial.PublishOf(d.Messages[i].Edit.Serial); !of.IsZero() && !slices.Contains(out.Of, of) {
+				out.Of = append(out.Of, of)
+			}
+		}
+	}
+	bare := *d
+	bare.App, bare.Name, bare.Trace = "", "", nil
+	out.Data = frame.AppendToGateway(nil, &bare)
+	return out
+}
+
+// Reencode returns the stored form of a publish that was read from another disk.
+func Reencode(data []byte) (Stored, error) {
+	m, err := frame.DecodeToGateway(data)
+	if err != nil {
+		return Stored{}, err
+	}
+	d, ok := m.(*frame.Delivery)
+	if !ok {
+		return Stored{}, frame.ErrFrame
+	}
+	return Encode(repairEdits(d)), nil
+}
+
+// PublishID is the idempotency key of a publish: a retry has the same one.
+type PublishID struct {
+	retryKey
+	connection bool
+}
+
+// FromConnection reports whether a realtime connection made the publish. Such ids are recognized for Settings.Known.
+func (id PublishID) FromConnection() bool { return id.connection }
+
+// PublishIDOf returns the key of a publish in an Archive. It reports false for presence changes and for publishes without an id.
+func PublishIDOf(data []byte) (PublishID, bool) {
+	m, err := frame.DecodeToGateway(data)
+	d, ok := m.(*frame.Delivery)
+	if err != nil || !ok || retryKeyOf(d) == (retryKey{}) {
+		return PublishID{}, false
+	}
+	r := retryKeyOf(d) // its strings may point into data
+	return PublishID{retryKey{strings.Clone(r.conn), strings.Clone(r.id)}, d.ConnID != ""}, true
+}
+
+// Rewrite applies erasures to a stored publish. It returns nil if the publish must be removed, and data itself if it is unchanged.
+func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
+	m, err := frame.DecodeToGateway(data)
+	if err != nil {
+		return nil, err
+	}
+	d, ok := m.(*frame.Delivery)
+	if !ok {
+		return nil, frame.ErrFrame
+	}
+	left := repairEdits(d)
+	for i := range deletions {
+		left = deletions[i].from(left)
+	}
+	switch {
+	case left == d:
+		return data, nil
+	case left.IsEmpty() && !hasState(left): // a mark stays, or its offsets could be used again after a restart
+		return nil, nil
+	default:
+		return frame.AppendToGateway(nil, left), nil
+	}
+}
