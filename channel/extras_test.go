@@ -4,21 +4,9 @@ import (
 	"reflect"
 	"testing"
 	"time"
-	"unsafe"
 
-	"innkeeper/actor"
 	"innkeeper/channel/frame"
 )
-
-func TestIdleChannelsAreSmall(t *testing.T) {
-	// Sizes that the allocator has: one byte more costs 32 or 16.
-	if size := unsafe.Sizeof(activation{}); size > 256 {
-		t.Errorf("a channel takes %d bytes, want 256 at most", size)
-	}
-	if size := unsafe.Sizeof(actor.Actor[Input]{}); size > 64 {
-		t.Errorf("an actor takes %d bytes, want 64 at most", size)
-	}
-}
 
 func TestChannelsLetGoOfWhatTheyDoNotNeed(t *testing.T) {
 	st := newStand(t, Settings{VacateDelay: time.Second, IdleClose: time.Minute, OccupancyInterval: time.Second, MessageRate: 5})

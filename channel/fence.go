@@ -21,14 +21,6 @@ type Fences interface {
 	CheckFence(app, name string, token uint64) frame.Refusal
 }
 
-// CheckFence implements Fences. The answer counts only under this tenure's epoch.
-func (t *tenure) CheckFence(app, name string, token uint64) frame.Refusal {
-	if check := t.partition.host.cfg.CheckFence; check != nil {
-		return check(app, name, t.epoch, token)
-	}
-	return frame.Fenced
-}
-
 func (x *stepper) checkFence(p *frame.Publish) frame.Refusal {
 	if p.Fence == 0 {
 		return frame.Accepted

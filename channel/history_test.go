@@ -496,7 +496,6 @@ const (
 	expirySlack  = 8
 	resultBytes  = 256 << 10
 	streamBytes  = 16 << 20
-	keyLifetime  = 5 * time.Minute
 	aheadMax     = time.Minute
 )
 

@@ -7,20 +7,20 @@ import (
 	"innkeeper/channel/occupancy"
 )
 
-// Settings is what may differ from channel to channel.
+// Settings is the configuration of one channel.
 type Settings struct {
-	VacateDelay           time.Duration // empty for this long before vacated is proposed
-	IdleClose             time.Duration // unattached and unused for this long before the channel closes
-	OccupancyInterval     time.Duration // occupancy events that cross no zero wait at most this long
-	Meta                  bool          // a metachannel: nobody is told that it is open or occupied, and it is not counted
-	Taps                  Taps          // what a Tap is told of
-	Lifecycle             bool          // the log learns when the channel opens and closes
-	MemberEvents          bool          // the log records which users are present; see memberTracker
+	VacateDelay           time.Duration // how long the channel must be empty before vacated is proposed
+	IdleClose             time.Duration // how long it stays open without attachments or publishes
+	OccupancyInterval     time.Duration // how long changed counts may wait, unless they cross zero
+	Meta                  bool          // a metachannel causes no events and is not metered
+	Taps                  Taps          // what rules watch
+	Lifecycle             bool          // the log records when the channel opens and closes
+	MemberEvents          bool          // the log records which users are present; see occupancy.Members
 	RegionEvents          bool          // the log records in which regions the channel is active; it needs Lifecycle
-	ClosedWaits           bool          // it learns of closing only when the last counts have been told
+	ClosedWaits           bool          // closed waits until the occupancy rules have accepted the final counts
 	OccupiedByConnections bool          // any attachment occupies; otherwise only subscribers do
-	Retention             time.Duration // publishes are kept and known again for this long; 0 keeps none
-	Known                 time.Duration // those of connections are known again for this long, if that is longer
+	Retention             time.Duration // how long publishes and their IDs are retained; 0 retains none
+	Known                 time.Duration // how long the IDs of connections' publishes are retained, if that is longer
 	MembersMax            int           // of the presence set; 0 is no limit
 	MessageRate           int           // messages published per second; 0 is no limit
 	Mutable               bool          // messages may be changed and annotated
@@ -31,10 +31,10 @@ type Settings struct {
 	VacateDelaySet, MembersMaxSet bool
 }
 
-// IDRetention is for how long a connection's publish is known again.
+// IDRetention returns how long the IDs of connections' publishes are retained.
 func (s *Settings) IDRetention() time.Duration { return max(s.Retention, s.Known) }
 
-// Profile is what many channels share: their settings and the host's series of serials.
+// Profile is shared by all channels with the same settings. Series ends every serial that their host assigns.
 type Profile struct {
 	Settings
 	Series string
@@ -56,11 +56,11 @@ func (s *Settings) HistoryConfig() history.Config {
 	return history.Config{Retention: s.Retention, IDRetention: s.IDRetention(), Mutable: s.Mutable, Persist: s.Persist, Stream: s.Stream}
 }
 
-// Taps are what the settings of a channel want told to a Tap.
+// Taps is the set of things that rules watch in a channel.
 type Taps uint8
 
-// The things a Tap is told of.
+// The things that rules can watch.
 const (
-	TapHistory   Taps = 1 << iota // what is published, presence included
+	TapHistory   Taps = 1 << iota // publishes and presence events
 	TapOccupancy                  // counts
 )

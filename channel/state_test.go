@@ -129,9 +129,11 @@ var (
 )
 
 func drop(g Gateway) Input { return Input{Kind: InDrop, From: g} }
+
 func pub(g Gateway) Input {
 	return Input{Kind: InPublish, From: g, Publish: &frame.Publish{App: "app", Name: "room", Req: 7}}
 }
+
 func ask(g Gateway) Input {
 	return Input{Kind: InQuery, From: g, Query: &frame.Query{App: "app", Name: "room", Req: 8}}
 }
@@ -320,20 +322,6 @@ func TestOutage(t *testing.T) {
 			step(reg(gwA, 2, 0, 0, "")).wakes(standSettings.VacateDelay)
 		st.outage(grace).tick().wakes(grace) // until there is another one
 	})
-}
-
-// TestOneOutageCountsOnce: what became occupied after it is not kept for its grace, though the log tells of it again.
-func TestOneOutageCountsOnce(t *testing.T) {
-	o, end := &knownOutage{}, time.Now()
-	for i, step := range []struct {
-		after time.Duration
-		want  uint16
-	}{{0, 1}, {5 * time.Second, 1}, {7 * time.Second, 2}, {time.Hour, 3}} {
-		end = end.Add(step.after)
-		if o = o.lasts(end, time.Duration(i)); o.Number != step.want || o.until != end || o.Grace != time.Duration(i) {
-			t.Errorf("after %v it is %+v, want number %d", step.after, o, step.want)
-		}
-	}
 }
 
 func TestRestoredChannelThatIsNotInTheLog(t *testing.T) {

@@ -111,7 +111,7 @@ func TestGatewayKnowsOnlyFramesOfChannels(t *testing.T) {
 	seen := map[string]bool{}
 	for queue := []string{"transport/gateway"}; len(queue) > 0; queue = queue[1:] {
 		for _, next := range graph[queue[0]] {
-			if next == "channel" {
+			if next == "channel" || next == "channel/host" {
 				t.Errorf("transport/gateway depends on channel through %s; move what it needs to channel/frame", queue[0])
 			} else if !seen[next] {
 				seen[next], queue = true, append(queue, next)

@@ -11,14 +11,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 )
 
 // Config configures a Shedder.
 type Config struct {
-	Gateways    channel.Gateways
-	Multicaster channel.Multicaster // optional
+	Gateways    host.Gateways
+	Multicaster host.Multicaster // optional
 	// Backlog describes the link to a node. It returns the zero value for a node below level 4.
 	Backlog func(node string) Backlog
 }
@@ -37,7 +37,7 @@ type Stats struct {
 	DeferredReads     uint64
 }
 
-// Shedder implements channel.Gateways and channel.Multicaster on top of another implementation.
+// Shedder implements host.Gateways and host.Multicaster on top of another implementation.
 type Shedder struct {
 	cfg               Config
 	wake              chan struct{}
@@ -55,7 +55,7 @@ func New(cfg Config) *Shedder {
 // Stats reads the counters.
 func (s *Shedder) Stats() Stats { return Stats{s.skipped.Load(), s.deferred.Load()} }
 
-// ToGateway implements channel.Gateways.
+// ToGateway implements host.Gateways.
 func (s *Shedder) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m frame.ToGateway) bool {
 	if d, ok := m.(*frame.Delivery); ok {
 		if s.skips(to, part, epoch, d) {
@@ -68,14 +68,14 @@ func (s *Shedder) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fra
 }
 
 // Multicaster returns the Shedder, or nil if Config.Multicaster is.
-func (s *Shedder) Multicaster() channel.Multicaster {
+func (s *Shedder) Multicaster() host.Multicaster {
 	if s.cfg.Multicaster == nil {
 		return nil
 	}
 	return s
 }
 
-// Multicast implements channel.Multicaster. It overwrites to.
+// Multicast implements host.Multicaster. It overwrites to.
 func (s *Shedder) Multicast(to []frame.GatewayID, part uint32, epoch uint64, d *frame.Delivery) int {
 	kept := to[:0]
 	for _, id := range to {

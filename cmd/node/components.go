@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"innkeeper/archive/stored"
-	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
 	"innkeeper/cluster/protocol"
@@ -52,7 +52,7 @@ var testFeature func(*component.Env, *clusterview.View, *component.Group)
 // testHooks let the tests of this package wrap what one component passes to another. A nil function wraps nothing.
 type testHooks struct {
 	owner  func(routing.Owner) routing.Owner
-	log    func(channel.Log) channel.Log
+	log    func(host.Log) host.Log
 	events func(dispatch.EventLog) dispatch.EventLog
 }
 
@@ -138,7 +138,7 @@ func (b *boot) addChannels() error {
 	b.plane = channels.New(b.env, channels.Config{
 		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits, Budget: b.accounting.Budget,
 		Brake: b.brake, Taps: b.delivery.Taps, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle, Console: b.console,
-		Log: wrapped[channel.Log](hooks.log, logadapter.ChannelLog{Store: store}), WrapOwner: hooks.owner,
+		Log: wrapped[host.Log](hooks.log, logadapter.ChannelLog{Store: store}), WrapOwner: hooks.owner,
 	})
 	b.group.Go(b.plane.Shedder.Run)
 	b.group.Defer(b.plane.Close)

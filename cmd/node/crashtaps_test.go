@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
@@ -60,7 +60,7 @@ type taps struct {
 func (t taps) hooks() testHooks {
 	return testHooks{
 		owner:  func(r routing.Owner) routing.Owner { return tappedRegistrar{t, r} },
-		log:    func(l channel.Log) channel.Log { return tappedLog{l, t} },
+		log:    func(l host.Log) host.Log { return tappedLog{l, t} },
 		events: func(l dispatch.EventLog) dispatch.EventLog { return tappedEvents{l, t} },
 	}
 }
@@ -93,7 +93,7 @@ func (r tappedRegistrar) FromGateway(gw frame.GatewayID, part uint32, epoch uint
 
 // tappedLog sees transitions on their way to the log.
 type tappedLog struct {
-	channel.Log
+	host.Log
 	t taps
 }
 

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/internal/testkit/checker"
 	"innkeeper/cmd/internal/testkit/memnet"
@@ -446,7 +446,7 @@ func (w *world) judgeLog(log []event, want map[string][]string) {
 }
 
 var (
-	_ channel.Log       = tappedLog{}
+	_ host.Log          = tappedLog{}
 	_ dispatch.EventLog = tappedEvents{}
 	_ net.Conn          = (*hookConn)(nil)
 )

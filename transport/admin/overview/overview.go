@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/topology"
 	"innkeeper/transport/admin"
@@ -78,7 +78,7 @@ type Limits interface {
 type Config struct {
 	Cluster Cluster
 	Gateway Gateway
-	Host    interface{ Stats() channel.HostStats }
+	Host    interface{ Stats() host.Stats }
 	Rules   interface{ Status() dispatch.Status }
 	Taps    interface{ Status() []dispatch.RuleStatus } // rules that each node serves for the channels it owns
 	Limits  Limits

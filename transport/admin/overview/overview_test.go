@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
@@ -135,9 +135,9 @@ func (fakeGateway) Query(context.Context, string, string) (frame.QueryResult, er
 	return frame.QueryResult{Active: true}, nil
 }
 
-type host struct{}
+type fakeHost struct{}
 
-func (host) Stats() channel.HostStats { return channel.HostStats{Open: 3} }
+func (fakeHost) Stats() host.Stats { return host.Stats{Open: 3} }
 
 type sender struct{ *node }
 
@@ -218,7 +218,7 @@ func start(names ...string) *nodes {
 
 func (n *node) serve(called string) {
 	n.Service = overview.New(overview.Config{
-		Cluster: n, Gateway: fakeGateway{n.name}, Host: host{}, Rules: sender{n}, Taps: owner{n}, Limits: n.of.limits, Name: called, Meter: noMeter{time.Now()}, Log: n.of,
+		Cluster: n, Gateway: fakeGateway{n.name}, Host: fakeHost{}, Rules: sender{n}, Taps: owner{n}, Limits: n.of.limits, Name: called, Meter: noMeter{time.Now()}, Log: n.of,
 		Reasons: func() []string { return nil }, Stale: func() string { return "" }, Stopping: func() bool { return n.stopped },
 		Security: func() admin.Security { return admin.Security{Secret: "closed", TLS: true} },
 		Fetching: func() int { return n.lacks },

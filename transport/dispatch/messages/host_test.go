@@ -13,13 +13,14 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch"
 )
 
 // hostWorld is a node's channels, kept on disk, with the rules that are served beside them.
 type hostWorld struct {
 	*tapWorld // the backend
-	host      *channel.Host
+	host      *host.Host
 	served    *Taps
 	epoch     uint64
 
@@ -39,7 +40,7 @@ func newHostWorld(t *testing.T, persist channel.Persist, rules ...dispatch.Rule)
 	if err := w.served.Set(rules); err != nil {
 		t.Fatal(err)
 	}
-	w.host = channel.NewHost(channel.HostConfig{
+	w.host = host.New(host.Config{
 		Log: w, Gateways: w, Lease: w, Archive: w, Tap: w.served, Partitions: 1, Series: "s", Workers: 2, Mailbox: 100,
 		Settings: func(string, string) channel.Settings {
 			return channel.Settings{IdleClose: time.Minute, Retention: 2 * time.Minute, Known: 3 * time.Minute, Taps: channel.TapHistory, Persist: persist}
@@ -182,7 +183,7 @@ func TestFirstMessageExpires(t *testing.T) {
 	})
 }
 
-// ToGateway implements channel.Gateways.
+// ToGateway implements host.Gateways.
 func (w *hostWorld) ToGateway(_ frame.GatewayID, _ uint32, _ uint64, m frame.ToGateway) bool {
 	req := uint64(0)
 	switch m := m.(type) {
@@ -220,12 +221,12 @@ func (w *hostWorld) Told(part uint32, epoch uint64, app, name, serial string) {
 // SentOnDisk implements ChannelSource.
 func (w *hostWorld) SentOnDisk(app, name string) string { return w.host.SentOnDisk(app, name) }
 
-// Held implements channel.Lease.
+// Held implements host.Lease.
 func (w *hostWorld) Held() bool { return true }
 
-// Occupied, Opened and Propose implement channel.Log: nobody attaches.
-func (w *hostWorld) Occupied(uint32, func(channel.Held) bool)              {}
-func (w *hostWorld) Opened(uint32, func(channel.Held) bool)                {}
+// Occupied, Opened and Propose implement host.Log: nobody attaches.
+func (w *hostWorld) Occupied(uint32, func(host.Held) bool)                 {}
+func (w *hostWorld) Opened(uint32, func(host.Held) bool)                   {}
 func (w *hostWorld) Propose(uint32, uint64, event.Transition, func(error)) {}
 func (w *hostWorld) Trimmed(frame.Position) channel.Stamp                  { return channel.Stamp{} }
 func (w *hostWorld) Refusal(string) frame.Refusal                          { return frame.Accepted }

@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch"
 )
 
-// origin is where a channel's untold messages begin when its owner does not know how far it was told: channel.News explains the fields.
+// origin is where a channel's untold messages begin when its owner does not know how far it was told: host.News explains the fields.
 // The zero origin is the first message that is kept.
 type origin struct{ prev, began string }
 
 // newTapEntry begins at the position that was told. Without one it begins with what is in memory. A channel on disk may have older messages
 // that are untold: its first turn finds out.
-func newTapEntry(n *channel.News) *tapEntry {
+func newTapEntry(n *host.News) *tapEntry {
 	switch {
 	case n.Told != "":
 		return &tapEntry{cursor: n.Told}

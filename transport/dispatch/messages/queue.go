@@ -7,6 +7,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch/internal/policy"
 )
 
@@ -96,7 +97,7 @@ func newTapQueue(lanes, turns int, rest time.Duration) *tapQueue {
 }
 
 // news takes in that a channel has some.
-func (q *tapQueue) news(n *channel.News, what channel.Taps) {
+func (q *tapQueue) news(n *host.News, what channel.Taps) {
 	key := tapKey{n.App, n.Name}
 	e := q.entries[key]
 	switch {

@@ -15,6 +15,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
 	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
@@ -60,7 +61,7 @@ const (
 	readAgain = 250 * time.Millisecond
 )
 
-// Taps serves the rules of channels that this node owns. It implements channel.Tap; its methods may be called from any
+// Taps serves the rules of channels that this node owns. It implements host.Tap; its methods may be called from any
 // goroutine, and only Set and Close block.
 type Taps struct {
 	cfg   Config
@@ -204,8 +205,8 @@ func (k *ruleWorker) matches(app, name string) bool {
 	return k.rule.App == app && (k.rule.Channels == nil || k.rule.Channels.MatchString(name))
 }
 
-// News implements channel.Tap.
-func (t *Taps) News(n channel.News) {
+// News implements host.Tap.
+func (t *Taps) News(n host.News) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, k := range t.ruleWorkers {
@@ -222,7 +223,7 @@ func (t *Taps) News(n channel.News) {
 	}
 }
 
-// Over implements channel.Tap.
+// Over implements host.Tap.
 func (t *Taps) Over(part uint32, epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/history"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/resources"
@@ -44,9 +44,9 @@ type Member struct {
 	Gateway, Leaving bool
 }
 
-// Host is the part of *channel.Host that a Manager uses.
+// Host is the part of *host.Host that a Manager uses.
 type Host interface {
-	Memory() *channel.Accounting
+	Memory() *host.Accounting
 	DropIdle(apps map[string]history.Idle) (dropped int)
 	ResumeReplication()
 }
@@ -78,8 +78,8 @@ type Manager struct {
 // view is a plan together with this node's state at the time. It is immutable.
 type view struct {
 	*plan
-	accounting *channel.Accounting // nil on a gateway node
-	local      map[string]channel.AppMemory
+	accounting *host.Accounting // nil on a gateway node
+	local      map[string]host.AppMemory
 	added      map[string]int64 // Accounting.Added by app
 	addedTotal int64
 	scopes     map[limits.Scope]int64 // retained bytes of the scopes with a retainedBytes limit
@@ -105,7 +105,7 @@ func (m *Manager) OnReport(boot string, encoded []byte) {
 	m.stale.Store(true)
 }
 
-// Admit implements channel.Budget.
+// Admit implements host.Budget.
 func (m *Manager) Admit(app string, essential bool) frame.Refusal {
 	if refusal := m.checkShare(app, essential); refusal != frame.Accepted {
 		m.stale.Store(true)
@@ -141,7 +141,7 @@ func (m *Manager) checkShare(app string, essential bool) frame.Refusal {
 	return frame.Accepted
 }
 
-// Postponed implements channel.Budget.
+// Postponed implements host.Budget.
 func (m *Manager) Postponed(node string) bool {
 	v := m.view.Load()
 	return v != nil && (slices.Contains(v.full, node) || v.sized != nil && !slices.Contains(v.sized, node))
@@ -187,7 +187,7 @@ func (m *Manager) Run(ctx context.Context, host Host) {
 type planner struct {
 	*Manager
 	host       Host
-	accounting *channel.Accounting
+	accounting *host.Accounting
 
 	planned, shed time.Time
 	self          Report // as of planned

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/history"
+	"innkeeper/channel/host"
 )
 
 const mb = 1 << 20
@@ -109,7 +109,7 @@ func TestAdmittedLoadFitsAfterAFailure(t *testing.T) {
 
 func TestIdleStreamsGoFirstAndOnlyThoseOfTheLargeApp(t *testing.T) {
 	m := &model{nodes: 3, peak: 3, capacity: 64 * mb, retained: map[string]int64{"large": 20 * mb, "small": mb}}
-	local := map[string]channel.AppMemory{"large": {Unused: mb, Expired: mb}, "small": {Unused: 1000, Expired: 1000}}
+	local := map[string]host.AppMemory{"large": {Unused: mb, Expired: mb}, "small": {Unused: 1000, Expired: 1000}}
 	expect := func(want history.Idle) {
 		t.Helper()
 		if got := m.plan().shedding(local); got["large"] != want || got["small"] != 0 {
@@ -117,13 +117,13 @@ func TestIdleStreamsGoFirstAndOnlyThoseOfTheLargeApp(t *testing.T) {
 		}
 	}
 	expect(0)
-	local["large"] = channel.AppMemory{Unused: 5 * mb, Expired: mb}
+	local["large"] = host.AppMemory{Unused: 5 * mb, Expired: mb}
 	expect(history.IdleUnused)
-	local["large"] = channel.AppMemory{Expired: 10 * mb}
+	local["large"] = host.AppMemory{Expired: 10 * mb}
 	expect(0)
 	m.retained["large"] = 50 * mb
 	expect(history.IdleExpired)
-	local["large"] = channel.AppMemory{Unused: 1000, Expired: 10 * mb}
+	local["large"] = host.AppMemory{Unused: 1000, Expired: 10 * mb}
 	expect(history.IdleExpired)
 }
 

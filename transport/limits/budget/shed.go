@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/history"
+	"innkeeper/channel/host"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 )
 
 // shedding returns which idle streams each app must drop on this node. A small app keeps its streams when a large one causes the pressure.
-func (p *plan) shedding(apps map[string]channel.AppMemory) map[string]history.Idle {
+func (p *plan) shedding(apps map[string]host.AppMemory) map[string]history.Idle {
 	var unused int64
 	for _, m := range apps {
 		unused += m.Unused

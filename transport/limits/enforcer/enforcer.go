@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
@@ -87,7 +87,7 @@ type Config struct {
 }
 
 // Enforcer applies limits on this node, and allocates quota for the cluster while the node leads. It implements
-// channel.Admission. Run has to be called once.
+// host.Admission. Run has to be called once.
 type Enforcer struct {
 	Config
 	Gates   *limits.Gates
@@ -136,12 +136,12 @@ func (e *Enforcer) used(n limits.Name, of limits.Scope, has func(app string) boo
 	return e.Connections(has)
 }
 
-// Limited implements channel.Admission.
+// Limited implements host.Admission.
 func (e *Enforcer) Limited(app string) bool {
 	return e.Gates.MustAsk(limits.Channels, limits.ChannelRate, app)
 }
 
-// Ask implements channel.Admission.
+// Ask implements host.Admission.
 func (e *Enforcer) Ask(app string, done func(frame.Refusal)) {
 	if r := e.Gates.Of(app).Spend(limits.ChannelRate, 1); r != nil {
 		e.refuse(app)
@@ -167,7 +167,7 @@ func (e *Enforcer) Ask(app string, done func(frame.Refusal)) {
 	})
 }
 
-// Settle implements channel.Admission.
+// Settle implements host.Admission.
 func (e *Enforcer) Settle(app string, open func()) { e.Purse.Settle(limits.Channels, app, open) }
 
 // refuse counts a channel that was not opened.
@@ -229,4 +229,4 @@ func (e *Enforcer) Run(ctx context.Context) {
 	}
 }
 
-var _ channel.Admission = (*Enforcer)(nil)
+var _ host.Admission = (*Enforcer)(nil)

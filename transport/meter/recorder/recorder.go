@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
@@ -43,7 +43,7 @@ type Cluster interface {
 
 // Host are the channels that this node owns.
 type Host interface {
-	Meter() channel.Metered
+	Meter() host.Metered
 	Settled(began uint64)
 }
 

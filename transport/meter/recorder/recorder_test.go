@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -71,9 +71,9 @@ func (n *node) SendReport(to string, report []byte) {
 }
 
 // Meter has two channels of the app shop open, and one connection.
-func (n *node) Meter() channel.Metered {
-	return channel.Metered{
-		Partitions: []channel.OpenChannels{{Part: uint32(n.index), Epoch: 1, Apps: map[string]int64{"shop": 2}}},
+func (n *node) Meter() host.Metered {
+	return host.Metered{
+		Partitions: []host.OpenChannels{{Part: uint32(n.index), Epoch: 1, Apps: map[string]int64{"shop": 2}}},
 		Opened:     map[string]uint64{"shop": 2},
 	}
 }

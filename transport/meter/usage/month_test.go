@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -135,10 +135,10 @@ func (n *node) Ask(_ context.Context, to string, request []byte) ([]byte, error)
 	return other.keeper.Files().Answer(request)
 }
 
-func (n *node) Meter() channel.Metered {
+func (n *node) Meter() host.Metered {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return channel.Metered{Partitions: []channel.OpenChannels{{Part: uint32(n.index), Epoch: n.boot, Apps: maps.Clone(n.channels)}}}
+	return host.Metered{Partitions: []host.OpenChannels{{Part: uint32(n.index), Epoch: n.boot, Apps: maps.Clone(n.channels)}}}
 }
 
 func (n *node) Metered() map[string]gateway.AppStats {

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/tracing"
 )
@@ -104,7 +104,7 @@ func (r *Recorder) begin(from frame.GatewayID, p *frame.Publish) *frame.Publish 
 func (r *Recorder) count() { r.open.Store(int64(len(r.orders) + len(r.causes))) }
 
 // Gateways ends the span of a publish when it is answered, and lets a gateway know what its client has caused.
-func (r *Recorder) Gateways(next channel.Gateways) channel.Gateways {
+func (r *Recorder) Gateways(next host.Gateways) host.Gateways {
 	if r == nil {
 		return next
 	}
@@ -112,7 +112,7 @@ func (r *Recorder) Gateways(next channel.Gateways) channel.Gateways {
 }
 
 type gateways struct {
-	channel.Gateways
+	host.Gateways
 	*Recorder
 }
 
@@ -150,7 +150,7 @@ func take[K comparable, V any](r *Recorder, of map[K]V, key K) V {
 }
 
 // Log has a span for the commit of each state event.
-func (r *Recorder) Log(next channel.Log) channel.Log {
+func (r *Recorder) Log(next host.Log) host.Log {
 	if r == nil {
 		return next
 	}
@@ -158,7 +158,7 @@ func (r *Recorder) Log(next channel.Log) channel.Log {
 }
 
 type log struct {
-	channel.Log
+	host.Log
 	*Recorder
 }
 

@@ -15,9 +15,9 @@ import (
 	trace "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"innkeeper/channel"
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/transport/tracing"
 )
 
@@ -47,8 +47,8 @@ type node struct {
 	tracer *tracing.Tracer
 	spans  collector
 	owner  Owner
-	out    channel.Gateways
-	log    channel.Log
+	out    host.Gateways
+	log    host.Log
 
 	publishes []*frame.Publish
 	told      []frame.ToGateway
@@ -74,8 +74,8 @@ func (n *node) ToGateway(_ frame.GatewayID, _ uint32, _ uint64, m frame.ToGatewa
 }
 
 func (n *node) Propose(_ uint32, _ uint64, _ event.Transition, done func(error)) { done(n.refuse) }
-func (*node) Occupied(uint32, func(channel.Held) bool)                           {}
-func (*node) Opened(uint32, func(channel.Held) bool)                             {}
+func (*node) Occupied(uint32, func(host.Held) bool)                              {}
+func (*node) Opened(uint32, func(host.Held) bool)                                {}
 
 // recorded are the spans that have ended, each behind the one that it is below, and what it failed with.
 func (n *node) recorded() string {
@@ -171,7 +171,7 @@ func TestUnansweredPublishesAreBounded(t *testing.T) {
 
 func TestOff(t *testing.T) {
 	n, r := newNode(), New(nil)
-	if r.Owner(n) != Owner(n) || r.Gateways(n) != channel.Gateways(n) || r.Log(n) != channel.Log(n) {
+	if r.Owner(n) != Owner(n) || r.Gateways(n) != host.Gateways(n) || r.Log(n) != host.Log(n) {
 		t.Error("something stands between the packages")
 	}
 	r.Replicate(&frame.CopyPart{Deliveries: []*frame.Delivery{{Trace: &frame.Trace{}}}})()

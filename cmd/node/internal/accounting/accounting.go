@@ -6,7 +6,7 @@ import (
 	"context"
 	"path/filepath"
 
-	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -28,7 +28,7 @@ import (
 
 // Sources are what is measured and limited.
 type Sources struct {
-	Host    *channel.Host
+	Host    *host.Host
 	Gateway *gateway.Gateway
 	// Requests returns the counters of the HTTP APIs, by app.
 	Requests func() map[string]meter.RequestCounts

@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/compat"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -50,7 +51,7 @@ type ReconcilerConfig struct {
 	Settings *liveconfig.ChannelSettings
 	Messages *stored.Messages
 	Limits   *enforcer.Enforcer
-	Host     *channel.Host
+	Host     *host.Host
 	Gateway  *gateway.Gateway
 	Rules    Rules
 	Dialects Dialects

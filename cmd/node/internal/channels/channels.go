@@ -5,9 +5,9 @@ package channels
 import (
 	"context"
 
-	"innkeeper/channel"
 	"innkeeper/channel/backpressure"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/brake"
@@ -50,14 +50,14 @@ type Config struct {
 	Console   *console.Hub
 
 	// Log is the partition log as the host sees it.
-	Log channel.Log
+	Log host.Log
 	// WrapOwner lets tests observe the frames that the host receives from gateways. It may be nil.
 	WrapOwner func(routing.Owner) routing.Owner
 }
 
 // Plane is the host and the gateway of one boot.
 type Plane struct {
-	Host    *channel.Host
+	Host    *host.Host
 	Gateway *gateway.Gateway
 	Shedder *backpressure.Shedder
 	Peers   *peers.Directory
@@ -94,9 +94,9 @@ func New(env *component.Env, cfg Config) *Plane {
 	return p
 }
 
-func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *backpressure.Shedder, traces *hops.Recorder) *channel.Host {
+func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *backpressure.Shedder, traces *hops.Recorder) *host.Host {
 	view, c := cfg.View, env.Config
-	return channel.NewHost(channel.HostConfig{
+	return host.New(host.Config{
 		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster),
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Expedite, Members: view.Store.ChannelMembers, Regions: view.Store.ChannelRegions,
@@ -140,12 +140,12 @@ type Client struct {
 // Client returns the Client of the gateway.
 func (p *Plane) Client() Client { return Client{p.Gateway, p.Gateway.InternalChannels()} }
 
-// lease implements channel.Lease.
+// lease implements host.Lease.
 type lease struct{ *cluster.Cluster }
 
 func (l lease) Held() bool { return l.LeaseHeld() }
 
-// admission implements channel.Admission. It checks this node's memory first, and then the limits of the app and its account.
+// admission implements host.Admission. It checks this node's memory first, and then the limits of the app and its account.
 type admission struct {
 	*enforcer.Enforcer
 	budget *budget.Manager

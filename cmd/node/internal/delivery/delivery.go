@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/channels"
@@ -123,7 +124,7 @@ func (d *Delivery) retention(app, name string) time.Duration {
 // localChannels is the data plane as rules read it.
 type localChannels struct {
 	channels.Client
-	host *channel.Host
+	host *host.Host
 }
 
 func (c *localChannels) counts(ctx context.Context, app, name string) (frame.Counts, error) {

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/secure"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
@@ -30,7 +30,7 @@ type Checker struct {
 	env     *component.Env
 	view    *clusterview.View
 	storage *storage.Storage
-	host    *channel.Host
+	host    *host.Host
 	secrets *secure.Keys
 
 	stopping atomic.Bool
@@ -39,7 +39,7 @@ type Checker struct {
 }
 
 // New returns a Checker.
-func New(env *component.Env, view *clusterview.View, store *storage.Storage, host *channel.Host, secrets *secure.Keys) *Checker {
+func New(env *component.Env, view *clusterview.View, store *storage.Storage, host *host.Host, secrets *secure.Keys) *Checker {
 	return &Checker{env: env, view: view, storage: store, host: host, secrets: secrets}
 }
 

@@ -1,29 +1,29 @@
 package logadapter
 
 import (
-	"innkeeper/channel"
 	"innkeeper/channel/event"
+	"innkeeper/channel/host"
 	"innkeeper/raftstore"
 )
 
 // ChannelLog is the partition log for the channel host.
 type ChannelLog struct{ Store *raftstore.Store }
 
-// Occupied implements channel.Log.
-func (l ChannelLog) Occupied(part uint32, yield func(channel.Held) bool) {
+// Occupied implements host.Log.
+func (l ChannelLog) Occupied(part uint32, yield func(host.Held) bool) {
 	l.Store.Occupied(part, func(app, name string, seq uint64, sinceMs int64) bool {
-		return yield(channel.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
+		return yield(host.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
 	})
 }
 
-// Opened implements channel.Log.
-func (l ChannelLog) Opened(part uint32, yield func(channel.Held) bool) {
+// Opened implements host.Log.
+func (l ChannelLog) Opened(part uint32, yield func(host.Held) bool) {
 	l.Store.Open(part, func(app, name string, seq uint64, sinceMs int64) bool {
-		return yield(channel.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
+		return yield(host.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
 	})
 }
 
-// Propose implements channel.Log.
+// Propose implements host.Log.
 func (l ChannelLog) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
 	l.Store.Propose(part, epoch, raftstore.Transition{Kind: raftstore.Kind(t.Kind), App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
 }

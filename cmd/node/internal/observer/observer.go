@@ -4,8 +4,8 @@ package observer
 import (
 	"context"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/channel/replication"
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
@@ -20,7 +20,7 @@ import (
 // Targets are the components that the cluster's callbacks reach.
 type Targets struct {
 	View     *clusterview.View
-	Host     *channel.Host
+	Host     *host.Host
 	Gateway  *gateway.Gateway
 	Storage  *storage.Storage
 	Overview *overview.Service

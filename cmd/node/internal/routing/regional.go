@@ -1,8 +1,8 @@
 package routing
 
 import (
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster/multicast"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/admin"
@@ -30,21 +30,21 @@ func NewRegional(env *component.Env, region string) *Regional {
 func (g *Regional) Bind(router *Router) { g.router = router }
 
 // ForHost returns what the host sends through. Without a region, that is the router itself.
-func (g *Regional) ForHost() (channel.Gateways, channel.Multicaster) {
+func (g *Regional) ForHost() (host.Gateways, host.Multicaster) {
 	if !g.sends {
 		return g.router, nil
 	}
 	return g, g
 }
 
-// ToGateway implements channel.Gateways.
+// ToGateway implements host.Gateways.
 func (g *Regional) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m frame.ToGateway) bool {
 	return g.Node.Send(multicast.Peer(to),
 		func() []byte { return streamPayload(part, epoch, m) },
 		func(multicast.Peer) bool { return g.router.ToGateway(to, part, epoch, m) })
 }
 
-// Multicast implements channel.Multicaster.
+// Multicast implements host.Multicaster.
 func (g *Regional) Multicast(to []frame.GatewayID, part uint32, epoch uint64, d *frame.Delivery) int {
 	peers := make([]multicast.Peer, 0, 32)
 	for _, id := range to {

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"log/slog"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/cluster"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -24,12 +24,12 @@ type Owner interface {
 // Receivers are the local destinations of frames.
 type Receivers struct {
 	Owner   Owner
-	Host    *channel.Host
+	Host    *host.Host
 	Gateway *gateway.Gateway
 	Hops    *hops.Recorder // nil if tracing is off
 }
 
-// Router implements gateway.Owners, channel.Gateways and channel.Hosts. The host and the gateway send through it and receive from it,
+// Router implements gateway.Owners, host.Gateways and host.Hosts. The host and the gateway send through it and receive from it,
 // so Bind must be called before the cluster starts.
 type Router struct {
 	self     frame.GatewayID
@@ -64,7 +64,7 @@ func (r *Router) ToOwner(part uint32, to gateway.Route, m frame.ToOwner) bool {
 	return r.send(to.Node, to.Session, protocol.KindToOwner, b.bytes)
 }
 
-// ToGateway implements channel.Gateways.
+// ToGateway implements host.Gateways.
 func (r *Router) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m frame.ToGateway) bool {
 	if to.Node == r.self.Node {
 		return to.Boot == r.self.Boot && r.resetUnless(r.local.Gateway.FromOwner(r.self.Node, part, epoch, m), r.self.Node)
@@ -77,7 +77,7 @@ func (r *Router) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fram
 	return r.send(to.Node, 0, protocol.KindToGateway, b.bytes)
 }
 
-// ToHost implements channel.Hosts. It does not log a frame that the peer does not support, because the host has a fallback.
+// ToHost implements host.Hosts. It does not log a frame that the peer does not support, because the host has a fallback.
 func (r *Router) ToHost(to frame.GatewayID, session uint64, part uint32, epoch uint64, m frame.ToHost) bool {
 	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
 	b := newBuffer(envelope{part, epoch, bootHash(to.Boot)})

@@ -12,6 +12,7 @@ import (
 	"innkeeper/archive"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
+	"innkeeper/channel/host"
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
@@ -53,7 +54,7 @@ type Storage struct {
 
 	env  *component.Env
 	view *clusterview.View
-	host *channel.Host
+	host *host.Host
 }
 
 // Open opens the messages on this node's disk. A node without a data directory stores none.
@@ -91,7 +92,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 }
 
 // Bind completes the Storage.
-func (s *Storage) Bind(host *channel.Host) { s.host = host }
+func (s *Storage) Bind(host *host.Host) { s.host = host }
 
 // Close closes the stored messages.
 func (s *Storage) Close() error {

@@ -1,0 +1,46 @@
+package host
+
+import (
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+)
+
+// Budget decides what a host has memory for. Its methods must not block.
+type Budget interface {
+	// Admit decides whether an app may retain more. Presence is essential: refusing it would look as if users had left.
+	Admit(app string, essential bool) frame.Refusal
+	// Postponed reports whether a node has no memory for new replicas. Host.ResumeReplication must be called when that ends.
+	Postponed(node string) bool
+}
+
+// room asks the budget about a request that would retain something. Ephemeral messages and members that leave need no memory.
+func (h *Host) room(app string, in *channel.Input) frame.Refusal {
+	if h.cfg.Budget == nil {
+		return frame.Accepted
+	}
+	switch in.Kind {
+	case channel.InPublish:
+		if !in.Publish.Ephemeral && !in.Publish.RemoveHistory {
+			return h.cfg.Budget.Admit(app, false)
+		}
+	case channel.InHistory:
+		if in.History.ByOffset != nil { // it may begin an epoch
+			return h.cfg.Budget.Admit(app, true)
+		}
+	case channel.InPresence:
+		for i := range in.Presence.Members {
+			if in.Presence.Members[i].Action != frame.Leave {
+				return h.cfg.Budget.Admit(app, true)
+			}
+		}
+	}
+	return frame.Accepted
+}
+
+// ResumeReplication continues the transfers of replicas that the budget has postponed.
+func (h *Host) ResumeReplication() {
+	parts := h.layout.Load().parts
+	for i := range parts {
+		parts[i].nudge()
+	}
+}

@@ -1,0 +1,110 @@
+package host
+
+import (
+	"log/slog"
+	"time"
+
+	"innkeeper/actor/turn"
+	"innkeeper/channel"
+	"innkeeper/channel/event"
+	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
+	"innkeeper/cluster/ring"
+)
+
+// Held is an obligation in the log: a channel that is occupied until its vacated is committed, or open until its closed is.
+type Held struct {
+	App, Name string
+	Seq       uint64 // of the occupied or opened event
+	SinceMs   int64
+}
+
+// Log is the partition log as an owner uses it.
+type Log interface {
+	// Occupied yields the channels of a partition that are occupied, until yield returns false. It is called after
+	// Acquire and before the first Propose under the new epoch; nothing else changes the set in that time.
+	Occupied(part uint32, yield func(Held) bool)
+	// Opened does the same for the channels that are open.
+	Opened(part uint32, yield func(Held) bool)
+	// Propose requests a transition, and must not block. done is called exactly once, from any goroutine, but not before Propose returns: with
+	// nil if the transition is committed, or with an error if the epoch is over. A channel has at most one outstanding proposal for its
+	// occupancy and one for its lifecycle, and any number for members and regions. The log applies a partition's proposals in order.
+	Propose(part uint32, epoch uint64, t event.Transition, done func(error))
+}
+
+// Gateways carries frames to gateways.
+type Gateways interface {
+	// ToGateway sends a frame, in order per gateway, and never blocks. It returns false if the link is down or full; the gateway then sends a
+	// new Snapshot. Frames are shared and must not be modified.
+	ToGateway(to frame.GatewayID, part uint32, epoch uint64, m frame.ToGateway) bool
+}
+
+// Lease reports whether this node may act as an owner. Held is called once per batch of a channel, from many goroutines.
+type Lease interface{ Held() bool }
+
+// Config has the dependencies and settings of a Host.
+type Config struct {
+	Log      Log
+	Gateways Gateways
+	// Expedite is called when a subscriber waits for a Vacate, which the Log may be delaying. It must not block. Optional.
+	Expedite func()
+	// Congested reports whether frames for a node are queueing up, which slows the transfer of histories to it. Optional.
+	Congested func(node string) bool
+	// Multicaster sends deliveries in place of Gateways. Optional.
+	Multicaster Multicaster
+	// Members yields the channel members that the log has for a partition. It is called when Log.Occupied is. Optional.
+	Members func(part uint32, yield func(app, name, user string) bool)
+	// Regions does the same for the regions in which channels are active. Optional.
+	Regions func(part uint32, yield func(app, name, region string) bool)
+	// Hosts, Records, Self and Replicas configure replication. Without Hosts, a history ends with its owner's term. Hosts and Records are
+	// called with the host's locks held and must not call back.
+	Hosts    Hosts
+	Records  Records
+	Self     frame.GatewayID
+	Replicas int // number of in-sync replicas of each partition, besides the owner
+	// MinReplicas is how many of them a publish needs. With fewer, it waits for a new replica, or is refused if there can be none.
+	MinReplicas int
+	// Archive stores the messages of persisted channels. Optional.
+	Archive channel.Archive
+	// Level returns the cluster's feature level. Below level 3, offsets and epochs are not written to disk. nil: the newest level.
+	Level func() int
+	Lease Lease
+	Clock *clock.Clock // source of serials and timestamps; nil: the local clock
+	// CheckFence is Fences.CheckFence for the owner of an epoch. If it is nil, all publishes with a fencing token are refused.
+	CheckFence func(app, name string, epoch, token uint64) frame.Refusal
+	// Tap is notified of changes in the channels that rules watch. Optional.
+	Tap Tap
+	// Settings returns a channel's settings. It is called when the channel's actor is created, and must not block.
+	Settings   func(app, name string) channel.Settings
+	Partitions int
+	// Admission limits the number of open channels. Optional.
+	Admission Admission
+	// Budget decides what there is memory for; nil admits everything.
+	Budget Budget
+	// RestartGraceUntil returns until when clients may still return after an outage of the whole cluster, or the zero time. Channels that were
+	// occupied before are not vacated earlier. It must know of an outage before the lease is held again. It is called once per batch of a
+	// channel, from many goroutines. Optional.
+	RestartGraceUntil func() time.Time
+	Series            string // ends every serial; unique per boot
+	Mailbox           int    // publishes and queries that may wait per channel; 0 is 512
+	Workers           int    // goroutines for all channels together; 0 is GOMAXPROCS
+	// Turns in which FromGateway and FromHost are called. Optional.
+	Turns  *turn.Turns
+	Logger *slog.Logger
+}
+
+// position returns the channel's place in the order of listings.
+func (h *Held) position() frame.Position {
+	return frame.Position{Hash: ring.Hash(h.App, h.Name), App: h.App, Name: h.Name}
+}
+
+// Admission grants permits to open channels, for apps with a limit on them. Its methods must not block.
+type Admission interface {
+	// Limited reports whether an app's channels need a permit. It is called once per batch of a channel.
+	Limited(app string) bool
+	// Ask requests a permit for one channel. done is called exactly once, from any goroutine, possibly before Ask returns. The receiver of a
+	// permit calls Settle once, with a function that counts the channel as open, or with nil if it will not open. Settle runs that function so
+	// that the channel is counted exactly once, as either permitted or open.
+	Ask(app string, done func(frame.Refusal))
+	Settle(app string, open func())
+}

@@ -1,0 +1,50 @@
+package host
+
+import (
+	"slices"
+	"time"
+
+	"innkeeper/actor"
+	"innkeeper/channel"
+)
+
+// forget erases messages from a replica.
+func (r *replica) forget(f *channel.Forgotten) {
+	for key, c := range r.channels {
+		if f.In(key.app, key.name) {
+			c.History().Forget(f)
+		}
+	}
+}
+
+// deletedKept is how long an erasure is applied to arriving histories. No node retains messages in memory for that long.
+const deletedKept = 3 * time.Hour
+
+// Forget erases messages from this node's memory, in owned channels and in replicas. It also applies to histories that are in transit to this
+// node.
+func (h *Host) Forget(f channel.Forgotten) {
+	h.mu.Lock()
+	h.deleted = append(slices.DeleteFunc(h.deleted, func(old channel.Forgotten) bool {
+		return old == f || h.cfg.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletedKept
+	}), f)
+	h.mu.Unlock()
+	for l := h.layout.Load(); l != nil; l = l.former.Load() {
+		for i := range l.parts {
+			l.parts[i].forgetMessages(&f)
+		}
+	}
+}
+
+func (p *partition) forgetMessages(f *channel.Forgotten) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.channels.all(func(a *activation) bool {
+		if f.In(a.state.App(), a.state.Name()) {
+			a.Offer(channel.Input{Kind: channel.InForget, Forget: f}, actor.NoLimit)
+		}
+		return true
+	})
+	for content := range p.replication.Histories() {
+		content.(*replicaHistory).forget(f)
+	}
+}

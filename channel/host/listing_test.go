@@ -1,0 +1,100 @@
+package host
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+)
+
+// TestListAfterAnOwnerChange: a List is answered when all channels know what the gateways hold.
+func TestListAfterAnOwnerChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHouse(t, func(c *Config) { c.Workers = 1 })
+		release := make(chan struct{})
+		h.log.onRead = func() { // the partition is about to open; its channels come after this
+			h.log.onRead = nil
+			b := &blocker{release: release}
+			b.Init(h.sys, b)
+			b.Offer(channel.Input{}, 1)
+		}
+		h.SetMembers([]frame.GatewayID{boot1, boot2})
+		h.acquire()
+		publisher := h.reg(boot2, "only published to", 0, false)
+		publisher.Counts[frame.Connections], publisher.Counts[frame.Publishers] = 1, 1
+		h.snapshot(boot1, h.reg(boot1, "room", 2, false))
+		h.snapshot(boot2, h.reg(boot2, "room", 1, false), publisher)
+		synctest.Wait()
+		if s := h.Stats(); s.Serving != 1 {
+			t.Fatalf("not served: %+v", s)
+		}
+		h.FromGateway(boot1, 0, h.epoch, &frame.List{Req: 5})
+		early := h.in.take(boot1)
+		close(release)
+		synctest.Wait()
+		if len(early) > 0 {
+			t.Fatalf("answered before the channels know: %+v", early[0])
+		}
+		subscribers := map[string]int32{}
+		m := one[*frame.ListResult](h, boot1)
+		for _, c := range m.Channels {
+			subscribers[c.Name] = c.Counts[frame.Subscribers]
+		}
+		if m.Req != 5 || m.Refusal != frame.Accepted || len(subscribers) != 2 || subscribers["room"] != 3 {
+			t.Errorf("%+v, want both channels, and three subscribers of room", m)
+		}
+	})
+}
+
+// stuckArchive cannot be read until it is released.
+type stuckArchive struct {
+	*MemoryArchive
+	release chan struct{}
+}
+
+func (a stuckArchive) Read(c frame.Position, r channel.StoredRange, yield func(channel.Stamp, []byte) bool) error {
+	<-a.release
+	return a.MemoryArchive.Read(c, r, yield)
+}
+
+// TestListWaitsForNoDisk: a channel whose stored messages cannot be read does not keep the others from being listed, nor the next owner from
+// being asked.
+func TestListWaitsForNoDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := stuckArchive{NewMemoryArchive(0), make(chan struct{})}
+		h := newHouse(t, func(c *Config) {
+			c.Archive = disk
+			c.Settings = func(_, name string) channel.Settings {
+				if name == "stored" {
+					return lasting
+				}
+				return standSettings
+			}
+		})
+		defer close(disk.release)
+		take := func() {
+			h.SetMembers([]frame.GatewayID{boot1})
+			h.acquire()
+			h.snapshot(boot1, h.reg(boot1, "stored", 1, false), h.reg(boot1, "room", 1, false))
+			synctest.Wait()
+			h.FromGateway(boot1, 0, h.epoch, &frame.List{Req: 5})
+			synctest.Wait()
+			h.silent(boot1)
+		}
+		take()
+		h.Release(0, h.log.next(0))
+		if m := one[*frame.ListResult](h, boot1); m.Refusal != frame.NotOwner {
+			t.Errorf("when the term ends: %+v", m)
+		}
+		take()
+		time.Sleep(listPatience)
+		synctest.Wait()
+		m := one[*frame.ListResult](h, boot1)
+		if !slices.ContainsFunc(m.Channels, func(l frame.Listed) bool { return l.Name == "room" && l.Counts[frame.Subscribers] == 1 }) {
+			t.Errorf("after %v: %+v, want at least the channel that is not stored", listPatience, m)
+		}
+	})
+}

@@ -1,0 +1,148 @@
+package host
+
+import (
+	"iter"
+	"slices"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
+	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
+)
+
+// replicaHistory implements replication.History. It connects a replica to the host's clock, settings and message store.
+type replicaHistory struct {
+	*replica
+	host *Host
+}
+
+func (h *replicaHistory) Bounds() (since, floor replication.Offset) {
+	return h.since.Position(), h.floor.Position()
+}
+
+func (h *replicaHistory) Raise(since, floor replication.Offset) {
+	h.since, h.floor = serial.Max(h.since, serial.Parse(since)), serial.Max(h.floor, serial.Parse(floor))
+}
+
+func (h *replicaHistory) Append(m *frame.CopyPart) { h.append(m, h.host.cfg.Settings(m.App, m.Name)) }
+
+func (h *replicaHistory) append(m *frame.CopyPart, settings channel.Settings) *replicaChannel {
+	return h.add(m, settings, h.host.elapsed(), h.host.cfg.Clock.Now().UnixMilli())
+}
+
+func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
+	settings := h.host.cfg.Settings(m.App, m.Name)
+	c := h.append(m, settings)
+	if !h.host.keepsOnDisk(&settings) {
+		c.stored = false
+		return false
+	}
+	var list []channel.Stored
+	if !c.stored && !m.Old { // the channel has just become persisted, so its earlier publishes are written too
+		for e := range c.History().Entries(channel.Stamp{}) {
+			list = append(list, h.host.stored(e.Delivery))
+		}
+	} else {
+		for _, d := range m.Deliveries {
+			if d.Serial != "" && !history.IsRetained(d) {
+				list = append(list, h.host.stored(d))
+			}
+		}
+	}
+	c.stored, h.stores = true, true
+	if len(list) == 0 {
+		return false
+	}
+	h.host.cfg.Archive.Write(positionOf(m.App, m.Name), settings.Persist, withSent(list, c.told), done)
+	return true
+}
+
+func (h *replicaHistory) Sync(done func()) {
+	if h.stores {
+		h.host.cfg.Archive.Flush(done)
+	} else {
+		done()
+	}
+}
+
+func (h *replicaHistory) Truncate(m *frame.CopyCut) {
+	c, after := h.channels[replicaKey{m.App, m.Name}], serial.Parse(m.Serial)
+	if c == nil {
+		return // it has expired
+	}
+	if c.stored {
+		h.truncateOnDisk(m.App, m.Name, c, after)
+	}
+	c.Truncate(after, m.Members)
+}
+
+// truncateOnDisk removes only recent publishes. An older one that the owner lacks may have been acknowledged and have expired from its memory.
+func (h *replicaHistory) truncateOnDisk(app, name string, c *replicaChannel, after channel.Stamp) {
+	now, recent := h.host.moment(), c.History().Retention()/2
+	var list []channel.Stored
+	for _, e := range slices.Backward(slices.Collect(c.History().Entries(after))) {
+		if now.Since-e.At > recent || now.UnixMs-e.Stamp.UnixMs() > recent.Milliseconds() {
+			break
+		}
+		removal := h.host.stored(e.Delivery)
+		removal.Data = nil
+		list = append(list, removal)
+	}
+	if len(list) > 0 {
+		h.host.cfg.Archive.Write(positionOf(app, name), h.host.cfg.Settings(app, name).Persist, list, nil)
+	}
+}
+
+func (h *replicaHistory) SetCursor(app, name string, cursor replication.Offset) {
+	if c := h.channels[replicaKey{app, name}]; c != nil { // otherwise nothing is left that could be delivered again
+		c.told = serial.Max(c.told, serial.Parse(cursor))
+	}
+}
+
+func (h *replicaHistory) Channel(key replication.Key) replication.Channel {
+	if c := h.channels[replicaKey{key.App, key.Name}]; c != nil {
+		return c
+	}
+	return nil
+}
+
+func (h *replicaHistory) Channels() iter.Seq2[replication.Key, replication.Channel] {
+	return func(yield func(replication.Key, replication.Channel) bool) {
+		for key, c := range h.channels {
+			if !yield(replication.Key{App: key.app, Name: key.name}, c) {
+				return
+			}
+		}
+	}
+}
+
+func (h *replicaHistory) Len() int { return len(h.channels) }
+
+func (h *replicaHistory) Clear() {
+	h.discharge()
+	h.channels = make(map[replicaKey]*replicaChannel)
+}
+
+// Expire saves the rule cursor of each persisted channel that leaves memory.
+func (h *replicaHistory) Expire() {
+	h.sweep(h.host.elapsed(), h.host.cfg.Clock.Now().UnixMilli(), func(key replicaKey, c *replicaChannel) {
+		if !c.stored || c.told.IsZero() {
+			return
+		}
+		if settings := h.host.cfg.Settings(key.app, key.name); h.host.keepsOnDisk(&settings) {
+			h.host.cfg.Archive.Write(positionOf(key.app, key.name), settings.Persist, withSent(nil, c.told), nil)
+		}
+	})
+}
+
+// Offsets implements replication.Channel.
+func (c *replicaChannel) Offsets() (since, last, cursor replication.Offset) {
+	completeAfter, latest := c.History().Bounds()
+	return offsetOf(completeAfter), offsetOf(latest), offsetOf(c.told)
+}
+
+// Publishes implements replication.Channel.
+func (c *replicaChannel) Publishes(after replication.Offset, yield func(*frame.Delivery)) {
+	c.History().Backlog(serial.Parse(after), yield)
+}
