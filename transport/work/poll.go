@@ -36,6 +36,7 @@ type Poll struct {
 	Capacity int               `json:"capacity,omitempty"`
 	LeaseMs  int64             `json:"lease_ms,omitempty"` // applies to a new session
 	Draining bool              `json:"draining,omitempty"`
+	FinalRun bool              `json:"final_run,omitempty"` // the worker takes final runs; applies to a new session
 	Release  []workers.Release `json:"release,omitempty"`
 	Wait     bool              `json:"wait,omitempty"`
 }
@@ -55,6 +56,7 @@ type Assignment struct {
 	FencingToken uint64 `json:"fencing_token"`
 	SinceMs      int64  `json:"since_ms,omitempty"` // when the channel became occupied
 	Token        string `json:"token,omitempty"`
+	FinalRun     bool   `json:"final_run,omitempty"` // the channel is vacant, so the job must save its work and end
 }
 
 func (p *Poll) validate() error {
@@ -178,7 +180,9 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}}
 	now := c.cfg.Keys.Clock.Now()
 	for _, ch := range changes.Start {
-		u.Start = append(u.Start, Assignment{ch.Name, ch.Token, ch.SinceMs, auth.AssignmentToken(&key, ch.Name, ch.Token, now)})
+		u.Start = append(u.Start, Assignment{
+			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, ch.Name, ch.Token, now),
+		})
 	}
 	for _, ch := range changes.Stop {
 		u.Stop = append(u.Stop, Assignment{Channel: ch.Name, FencingToken: ch.Token})
