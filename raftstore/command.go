@@ -33,6 +33,8 @@ const (
 	cmdMemberRecords command = 18
 	// cmdWorkers carries a workers.Command.
 	cmdWorkers command = 32
+	// cmdWorkers5 has the layout of cmdWorkers, and switches its group to the rules of feature level 5.
+	cmdWorkers5 command = 33
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -76,6 +78,8 @@ func (c command) String() string {
 		return "member-records"
 	case cmdWorkers:
 		return "workers"
+	case cmdWorkers5:
+		return "workers-5"
 	case cmdPlanted:
 		return "planted"
 	}
@@ -265,7 +269,7 @@ func checkCommand(b []byte) error {
 		_, err = decodeNotice(body)
 	case cmdRepartition:
 		_, err = decodeRepartition(body)
-	case cmdWorkers:
+	case cmdWorkers, cmdWorkers5:
 		_, err = workers.DecodeCommand(body)
 	}
 	return err

@@ -123,11 +123,12 @@ func (s *state) apply(b []byte) (result any, placed bool, err error) {
 		}
 		refused := s.repartition(c)
 		return refused, refused == nil, nil
-	case cmdWorkers:
+	case cmdWorkers, cmdWorkers5:
 		c, err := workers.DecodeCommand(body)
 		if err != nil {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
 		}
+		c.Level5 = cmd == cmdWorkers5
 		return s.workers.Apply(c, s.occupiedOf), false, nil
 	}
 	return nil, false, fmt.Errorf("%v is not handled", cmd)
@@ -253,7 +254,7 @@ func (s *state) transition(part uint32, t *rawTransition) {
 		*n--
 		s.events.append(t, seq, sinceMs)
 		if t.kind == Vacated {
-			s.workers.Vacate(t.app, t.name)
+			s.workers.Vacate(t.app, t.name, t.timeMs)
 		}
 		return
 	}

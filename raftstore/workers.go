@@ -40,8 +40,35 @@ func (l WorkerLog) Changed(session uint64) <-chan struct{} { return l.assigned.o
 // Apply commits a command with the current time, and returns when it is applied. Only the leader can.
 func (l WorkerLog) Apply(ctx context.Context, c workers.Command) error {
 	c.TimeMs = l.config.Clock.Now().UnixMilli()
-	_, err := l.apply(ctx, c.Append(cmdWorkers.head(nil)))
+	cmd, err := l.commandFor(&c)
+	if err == nil {
+		_, err = l.apply(ctx, c.Append(cmd.head(nil)))
+	}
 	return err
+}
+
+// commandFor raises the feature level only for a command that gains from it, so a cluster with healthy workers can still be rolled back.
+func (l WorkerLog) commandFor(c *workers.Command) (command, error) {
+	if l.Level() < sinceLevel[cmdWorkers5] && !c.WantsLevel5() {
+		return cmdWorkers, nil
+	}
+	err := l.Understood("final runs", sinceLevel[cmdWorkers5])
+	if err != nil && !c.FinalRun {
+		return cmdWorkers, nil
+	}
+	return cmdWorkers5, err
+}
+
+// Jobs describes a channel in each of its groups, as far as this node has applied the log.
+func (l WorkerLog) Jobs(app, channel string) (jobs []workers.Job) {
+	l.Read(func(s *workers.State) { jobs = s.Jobs(app, channel) })
+	return jobs
+}
+
+// Health describes all groups for the cluster's status.
+func (l WorkerLog) Health() (list []workers.Health) {
+	l.Read(func(s *workers.State) { list = s.Health(l.config.Clock.Now().UnixMilli()) })
+	return list
 }
 
 // Supported returns an error that names the nodes that must be upgraded before worker groups can be used.

@@ -43,3 +43,32 @@ func TestGoldenWorkers(t *testing.T) {
 		t.Errorf("a restored cluster has %+v, or does not refuse the tokens from after the backup", g)
 	}
 }
+
+// TestGoldenFinalRuns pins the layouts of feature level 5, and shows that the number of the command selects the rules.
+func TestGoldenFinalRuns(t *testing.T) {
+	s := newState()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	encode := func(cmd command, c workers.Command) []byte {
+		c.App, c.Group, c.TimeMs = "app", "g", 1_700_000_001_000
+		return c.Append(cmd.head(nil))
+	}
+	mustApply(t, s, encode(cmdWorkers, workers.Command{Op: workers.OpCreate, Prefix: "feed:"}))
+	join := workers.Command{Op: workers.OpJoin, Worker: "w", Capacity: 9, LeaseMs: 8000, FinalRun: true}
+	mustApply(t, s, golden(t, filepath.Join("commands", "workers5-join"), encode(cmdWorkers5, join)))
+	update := workers.Command{Op: workers.OpUpdate, Worker: "w", Session: s.workers.Workers("app", "g")[0].Session, Capacity: 9}
+	for _, name := range []string{"feed:a", "feed:b", "feed:c"} {
+		mustApply(t, s, memberEntry(s, Transition{Kind: Occupied, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
+		update.Releases = append(update.Releases, workers.Release{Token: s.workers.Jobs("app", name)[0].Token, Outcome: workers.OutcomeFailed, Error: "exit status 3"})
+	}
+	mustApply(t, s, encode(cmdWorkers5, update))
+	mustApply(t, s, memberEntry(s, Transition{Kind: Vacated, App: "app", Name: "feed:b", TimeMs: 1_700_000_002_000}))
+	b := golden(t, "snapshot-workers5", snapshotBytes(t, s))
+	_, r, err := parseBackup(bytes.NewReader(backupOf(t, s)), readState)
+	if err != nil || !bytes.Equal(snapshotBytes(t, r), b) {
+		t.Fatalf("the backup does not read back: %v", err)
+	}
+	r.reincarnate("node")
+	if g, _ := r.workers.Group("app", "g"); g.FinalRuns != 1 || g.Waiting != 3 {
+		t.Errorf("a restored cluster has %+v", g)
+	}
+}

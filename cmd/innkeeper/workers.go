@@ -99,7 +99,13 @@ func printDetails(table io.Writer, d *workers.Details) {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	fmt.Fprintln(table, "\nWORKER\tSTATE\tASSIGNED\tCAPACITY\tJOINED")
 	for _, one := range d.WorkerList {
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\n", one.ID, map[bool]string{false: "active", true: "draining"}[one.Draining], one.Assigned, one.Capacity, at(one.JoinedMs))
+		state := "active"
+		if one.Draining {
+			state = "draining"
+		} else if one.Failing {
+			state = "failing"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\n", one.ID, state, one.Assigned, one.Capacity, at(one.JoinedMs))
 	}
 	fmt.Fprintln(table, "\nCHANNEL\tSTATE\tWORKER\tFENCING TOKEN\tOCCUPIED SINCE")
 	for _, ch := range d.Channels {
@@ -116,7 +122,8 @@ func printDetails(table io.Writer, d *workers.Details) {
 		fmt.Fprintln(table, "\nFAILED AT\tWORKER\tCHANNEL\tERROR")
 	}
 	for _, f := range d.Failures {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", at(f.TimeMs), f.Worker, printable(cmp.Or(f.Channel, "-")), escaped(f.Error))
+		f.Error += map[string]string{workers.DuringStop: " (while stopping)", workers.DuringFinalRun: " (final run)"}[f.During]
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", at(f.TimeMs), cmp.Or(f.Worker, "-"), printable(cmp.Or(f.Channel, "-")), escaped(f.Error))
 	}
 }
 

@@ -204,6 +204,7 @@ func (b *boot) addServer() error {
 func (b *boot) addWorkerGroups() error {
 	b.workers = workergroups.New(b.env, workergroups.Config{
 		View: b.view, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, REST: b.dialects.Ably.REST, Server: b.server, Stale: b.health.Stale,
+		ServesPusher: b.dialects.Pusher.Serves,
 	})
 	b.group.Go(b.workers.Run)
 	return nil

@@ -252,7 +252,7 @@ paths:
   /channel:
     get:
       operationId: getChannel
-      summary: Show a channel's counts, attachments, presence members and events
+      summary: Show a channel's counts, attachments, presence members, events and the jobs of worker groups
       parameters:
       - name: app
         in: query

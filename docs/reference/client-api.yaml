@@ -1324,7 +1324,7 @@ paths:
     put:
       operationId: createWorkerGroup
       summary: Create a worker group, unless it exists with the same prefix
-      description: Requires an API key with work on the prefix. Returns 409 if the group has another prefix.
+      description: Requires an API key with work on the prefix. Returns 409 if the group has another prefix, and 400 for a prefix in Pusher's spelling.
       requestBody:
         content:
           application/json:
@@ -1357,7 +1357,7 @@ paths:
     delete:
       operationId: deleteWorkerGroup
       summary: Delete a worker group
-      description: Returns 409 while the group has workers.
+      description: Returns 409 while the group has workers. Final runs that are waiting are discarded.
       responses:
         '200':
           description: Success.
@@ -1399,23 +1399,31 @@ paths:
                         draining: {type: boolean}
                         lease_ms: {type: integer}
                         joined_ms: {type: integer}
+                        final_run: {type: boolean}
+                        failing: {type: boolean, description: 'New jobs keep failing on it, so it gets only trials while the group has a healthy worker.'}
                   channels:
                     type: array
                     items:
                       type: object
                       properties:
                         channel: {type: string}
-                        state: {type: string, enum: [waiting, running, stopping, reoccupied, backoff, finished]}
+                        state: {type: string, enum: [waiting, running, stopping, reoccupied, backoff, finished, final_waiting, final_running, final_backoff]}
                         worker: {type: string}
                         fencing_token: {type: integer}
                         since_ms: {type: integer}
                         failures: {type: integer}
                         retry_ms: {type: integer}
+                        error: {type: string, description: Of the channel's last failure.}
                   recent_failures:
                     type: array
                     items:
                       type: object
-                      properties: {time_ms: {type: integer}, worker: {type: string}, channel: {type: string}, error: {type: string}}
+                      properties:
+                        time_ms: {type: integer}
+                        worker: {type: string}
+                        channel: {type: string}
+                        error: {type: string}
+                        during: {type: string, enum: [stop, final_run], description: Present if the job failed while it was saving.}
         '404':
           description: The group does not exist.
         default:
@@ -1427,7 +1435,9 @@ paths:
     post:
       operationId: pollAssignments
       summary: Join a group, renew the lease, release assignments and receive changes
-      description: Requires an API key with work on the group's prefix. After status 410, stop all jobs and send cursor 0.
+      description: >-
+        Requires an API key with work on the group's prefix. After status 410, stop all jobs and send cursor 0. Requests can be repeated
+        and can overlap. They count toward apiRequestRate, but a worker that has joined can always make four in each eighth of its lease.
       requestBody:
         content:
           application/json:
@@ -1439,6 +1449,11 @@ paths:
                 capacity: {type: integer, default: 100, minimum: 1, maximum: 100000}
                 lease_ms: {type: integer, default: 8000, minimum: 2000, maximum: 240000, description: Applies when the worker joins.}
                 draining: {type: boolean, description: Take no new assignments from now on.}
+                final_run:
+                  type: boolean
+                  description: >-
+                    Take final runs. A vacated channel then gets one unless its job is released as finished. Applies when the worker joins.
+                    Returns 503 until all nodes support feature level 5.
                 wait: {type: boolean, description: 'Wait for a change, for up to an eighth of the lease.'}
                 release:
                   type: array
@@ -1448,7 +1463,11 @@ paths:
                     required: [fencing_token]
                     properties:
                       fencing_token: {type: integer}
-                      outcome: {type: string, enum: [released, finished, failed], default: released}
+                      outcome:
+                        type: string
+                        enum: [released, finished, failed]
+                        default: released
+                        description: After a stop or a final run, finished means that the job has saved its work, and failed is logged and counted.
                       error: {type: string, description: The first 256 bytes are kept.}
             example: {prefix: 'feed:', capacity: 50, cursor: 0, wait: true}
       responses:
@@ -1463,7 +1482,8 @@ paths:
                   cursor: {type: integer}
                   lease_ms: {type: integer, description: Counts from when the request was sent.}
                   start: {type: array, items: {$ref: '#/components/schemas/Assignment'}}
-                  stop: {type: array, items: {$ref: '#/components/schemas/Assignment'}}
+                  stop: {type: array, items: {$ref: '#/components/schemas/Assignment'}, description: Their tokens stay valid until they are released.}
+                  notice: {type: string, description: 'A warning to show to the operator, in the response to cursor 0.'}
                   nodes: {type: array, items: {type: string}, description: 'The client addresses of all nodes, if the request was sent directly to one of them.'}
         '404':
           description: The group does not exist.
@@ -1587,13 +1607,17 @@ components:
         finished: {type: integer, description: Occupied channels whose job has finished.}
         failed: {type: integer, description: Failed jobs and expired leases so far.}
         limited_by: {type: string, description: The app or account whose limit on assignments makes channels wait., examples: [app/demo]}
+        final_runs: {type: integer, description: The part of total that consists of final runs. Absent if 0.}
+        failing_workers: {type: integer, description: Workers on which new jobs keep failing. Absent if 0.}
+        failed_saves: {type: integer, description: The part of failed that happened during a stop or a final run. Absent if 0.}
     Assignment:
       type: object
       required: [channel, fencing_token]
       properties:
         channel: {type: string}
+        final_run: {type: boolean, description: 'The channel is vacant. The job must save its work and end by itself, because no stop follows unless the channel is occupied again.'}
         fencing_token: {type: integer}
-        since_ms: {type: integer, description: When the channel became occupied. Only in start.}
+        since_ms: {type: integer, description: 'When the channel became occupied. For a worker with final_run, the start of the oldest occupancy that was not saved. Only in start.'}
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
     Message:
       type: object

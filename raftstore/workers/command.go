@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,9 @@ const (
 	MaxGroups  = 100  // per app
 	MaxOverlap = 4    // groups that one channel can belong to
 	MaxWorkers = 1000 // per group
+
+	MaxFinalRuns     = 100_000 // that wait in one group
+	MaxFinalAttempts = 60      // of one final run, which take about an hour
 )
 
 // Op is the kind of a Command.
@@ -23,12 +27,12 @@ type Op string
 const (
 	OpCreate Op = "create" // Prefix, Quotas
 	OpDelete Op = "delete"
-	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining; it does nothing if the worker exists
+	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining, FinalRun; it does nothing if the worker exists
 	OpUpdate Op = "update" // Worker, Session, Capacity, Draining, Releases
 	OpLeave  Op = "leave"  // Worker
 	OpExpire Op = "expire" // Sessions
 	OpLimit  Op = "limit"  // Quotas
-	OpRetry  Op = "retry"  // ends the backoffs that are due
+	OpRetry  Op = "retry"  // ends the backoffs and pauses that are due
 )
 
 // Outcome is why a worker releases an assignment.
@@ -64,6 +68,15 @@ type Command struct {
 	Releases []Release `json:"releases,omitempty"`
 	Sessions []uint64  `json:"sessions,omitempty"`
 	Quotas   []Quota   `json:"quotas,omitempty"`
+	FinalRun bool      `json:"final_run,omitempty"` // needs Level5
+
+	// Level5 is stored as the number of the log command. It switches the group to the rules of feature level 5 permanently.
+	Level5 bool `json:"-"`
+}
+
+// WantsLevel5 reports whether the rules of feature level 5 would treat the command differently.
+func (c *Command) WantsLevel5() bool {
+	return c.FinalRun || slices.ContainsFunc(c.Releases, func(r Release) bool { return r.Outcome == OutcomeFailed })
 }
 
 // Append appends the command's stored form to dst.
@@ -119,6 +132,7 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 	case g == nil:
 		return NoGroup(c.Group)
 	}
+	g.Level5 = g.Level5 || c.Level5
 	var err error
 	peers := g.peers()
 	switch c.Op {
@@ -137,11 +151,7 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 	case OpLimit:
 		s.setQuotas(g, c.Quotas)
 	case OpRetry:
-		for len(g.backoff) > 0 && g.backoff[0].RetryMs <= c.TimeMs {
-			t := g.backoff[0]
-			g.leavePhase(t)
-			g.enterPhase(t, Waiting)
-		}
+		g.retry(c.TimeMs)
 	}
 	s.assignAmong(peers, c.TimeMs)
 	return err
@@ -161,20 +171,27 @@ func CheckPrefix(id, has, wanted string) error {
 }
 
 func (s *State) create(c *Command, occupied Occupied) error {
-	others := s.groups[c.App]
-	if len(others) >= MaxGroups {
-		return refuse(ErrLimit, "an app can have at most %d worker groups; delete one that is no longer used", MaxGroups)
+	if err := s.checkCreate(c); err != nil {
+		return err
 	}
-	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix, Quotas: c.Quotas}, tasks: map[string]*task{}}
-	if overlap(append(slices.Clip(others), g)) > MaxOverlap {
-		return refuse(ErrLimit, "with the prefix %q, a channel would belong to more than %d worker groups; choose another prefix, or delete a group", c.Prefix, MaxOverlap)
-	}
+	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix, Quotas: c.Quotas, Level5: c.Level5}, tasks: map[string]*task{}}
 	s.advance(c.TimeMs)
 	s.insert(g)
 	for name, timeMs := range occupied(c.App) {
 		if hasPrefix(name, g.Prefix) {
 			g.add(string(name), timeMs)
 		}
+	}
+	return nil
+}
+
+func (s *State) checkCreate(c *Command) error {
+	others := s.groups[c.App]
+	if len(others) >= MaxGroups {
+		return refuse(ErrLimit, "an app can have at most %d worker groups; delete one that is no longer used", MaxGroups)
+	}
+	if overlap(append(slices.Clip(others), &group{groupRecord: groupRecord{Prefix: c.Prefix}})) > MaxOverlap {
+		return refuse(ErrLimit, "with the prefix %q, a channel would belong to more than %d worker groups; choose another prefix, or delete a group", c.Prefix, MaxOverlap)
 	}
 	return nil
 }
@@ -202,13 +219,27 @@ func overlap(groups []*group) (most int) {
 	return most
 }
 
-func (s *State) delete(g *group) error {
+func (g *group) checkDelete() error {
 	if len(g.workers) > 0 {
 		return refuse(ErrConflict, "worker group %q still has workers, such as %q; stop them first", g.ID, g.workers[0].ID)
+	}
+	return nil
+}
+
+func (s *State) delete(g *group) error {
+	if err := g.checkDelete(); err != nil {
+		return err
 	}
 	s.setQuotas(g, nil)
 	if s.groups[g.App] = slices.DeleteFunc(s.groups[g.App], func(other *group) bool { return other == g }); len(s.groups[g.App]) == 0 {
 		delete(s.groups, g.App)
+	}
+	return nil
+}
+
+func (g *group) checkJoin() error {
+	if len(g.workers) >= MaxWorkers {
+		return refuse(ErrLimit, "worker group %q has the maximum of %d workers; run fewer workers with a higher capacity", g.ID, MaxWorkers)
 	}
 	return nil
 }
@@ -218,12 +249,18 @@ func (s *State) join(g *group, c *Command) error {
 	if exists {
 		return nil
 	}
-	if len(g.workers) >= MaxWorkers {
-		return refuse(ErrLimit, "worker group %q has the maximum of %d workers; run fewer workers with a higher capacity", g.ID, MaxWorkers)
+	if err := g.checkJoin(); err != nil {
+		return err
 	}
 	s.advance(c.TimeMs)
-	record := workerRecord{ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining}
+	record := workerRecord{
+		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun && c.Level5,
+	}
 	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record})
+	g.followWorkers()
+	if !c.Draining {
+		g.retryFailed()
+	}
 	return nil
 }
 
@@ -234,14 +271,9 @@ func (s *State) update(g *group, c *Command) error {
 	}
 	w.Capacity, w.Draining = c.Capacity, w.Draining || c.Draining // a delayed request must not undo a drain
 	for _, r := range c.Releases {
-		t := s.held[r.Token]
-		if t == nil || t.worker != w {
-			continue
+		if t := s.held[r.Token]; t != nil && t.worker == w {
+			s.release(g, t, cmp.Or(r.Outcome, OutcomeReleased), r.Error, c.TimeMs)
 		}
-		if r.Outcome == OutcomeFailed && t.Phase == Running {
-			g.recordFailure(Failure{TimeMs: c.TimeMs, Worker: w.ID, Channel: strings.ToValidUTF8(t.channel, "?"), Error: r.Error})
-		}
-		s.release(g, t, r.Outcome, c.TimeMs)
 	}
 	return nil
 }

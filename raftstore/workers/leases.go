@@ -21,6 +21,9 @@ type lease struct {
 	renewed time.Time
 	listed  time.Time // when Expired was last given the session
 	expired bool      // final, because the command that ends the session may already be in the log
+
+	window   time.Time // see Exempt
+	exempted int
 }
 
 func (l *Leases) of(session uint64, now time.Time) *lease {
@@ -38,6 +41,20 @@ func (l *Leases) Renew(session uint64, now time.Time) bool {
 	one := l.of(session, now)
 	one.renewed = now
 	return !one.expired
+}
+
+// exemptRequests is the number of requests that Exempt allows in each window.
+const exemptRequests = 4
+
+// Exempt reports whether a session may make a request although its app is over its rate limit. A few in each window keep the lease and
+// the releases going, so that the app's other traffic cannot restart its jobs.
+func (l *Leases) Exempt(session uint64, now time.Time, window time.Duration) bool {
+	one := l.of(session, now)
+	if now.Sub(one.window) >= window {
+		one.window, one.exempted = now, 0
+	}
+	one.exempted++
+	return one.exempted <= exemptRequests
 }
 
 // Check begins a round of calls to Expired, and forgets the sessions that have ended.

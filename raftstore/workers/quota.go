@@ -19,9 +19,9 @@ type pool struct {
 	groups []*group
 }
 
-func (p Phase) held() bool { return p == Running || p == Stopping || p == Reoccupied }
-
-func (g *group) held() int { return g.counts[Running] + g.counts[Stopping] + g.counts[Reoccupied] }
+func (g *group) held() int {
+	return g.counts[Running] + g.counts[Stopping] + g.counts[Reoccupied] + g.counts[FinalRunning]
+}
 
 func (g *group) count(p Phase, change int) {
 	if g.counts[p] += change; p.held() {
@@ -65,7 +65,7 @@ func (g *group) peers() []*group {
 	peers := []*group{g}
 	for _, p := range g.pools {
 		for _, other := range p.groups {
-			if other != g && len(other.waiting) > 0 {
+			if other != g && len(other.waiting)+len(other.finals) > 0 {
 				peers = append(peers, other)
 			}
 		}
@@ -76,10 +76,17 @@ func (g *group) peers() []*group {
 // assignAmong is assign for groups that compete for a quota. The channel that has waited longest goes first, so no group starves.
 func (s *State) assignAmong(groups []*group, nowMs int64) {
 	for len(groups) > 1 {
-		if groups = slices.DeleteFunc(groups, func(g *group) bool { return g.nextWorker() == nil }); len(groups) > 0 {
-			s.assignNext(slices.MinFunc(groups, func(a, b *group) int {
-				return cmp.Or(cmp.Compare(a.waiting[0].OccupiedMs, b.waiting[0].OccupiedMs), strings.Compare(a.App, b.App), strings.Compare(a.ID, b.ID))
-			}), nowMs)
+		var first *group
+		var firstMs int64
+		groups = slices.DeleteFunc(groups, func(g *group) bool {
+			t, _ := g.next(nowMs)
+			if t != nil && (first == nil || cmp.Or(cmp.Compare(t.OccupiedMs, firstMs), strings.Compare(g.App, first.App), strings.Compare(g.ID, first.ID)) < 0) {
+				first, firstMs = g, t.OccupiedMs
+			}
+			return t == nil
+		})
+		if first != nil {
+			s.assignNext(first, nowMs)
 		}
 	}
 	for _, g := range groups {

@@ -17,12 +17,12 @@ const (
 	Ended
 )
 
-// Check returns the validity of a fencing token.
+// Check returns the validity of a fencing token. It stays valid while its job stops, because no successor can start before the release.
 func (s *State) Check(token uint64) Validity {
 	if token > s.last {
 		return Unknown
 	}
-	if t := s.held[token]; t != nil && t.Phase == Running {
+	if s.held[token] != nil {
 		return Valid
 	}
 	return Ended
@@ -43,9 +43,13 @@ type Group struct {
 	// LimitedBy is the scope, such as app/demo, whose limit on assignments makes channels wait.
 	LimitedBy string `json:"limited_by,omitempty"`
 
+	FinalRuns      int    `json:"final_runs,omitempty"`      // the part of Total that is vacant
+	FailingWorkers int    `json:"failing_workers,omitempty"` // the part of Workers that gets only trials
+	FailedSaves    uint64 `json:"failed_saves,omitempty"`    // the part of Failed that happened while stopping or in a final run
+
 	Held    int     `json:"-"` // assignments that have not been released
 	Quotas  []Quota `json:"-"`
-	RetryMs int64   `json:"-"` // when the next backoff ends; 0 if there is none
+	RetryMs int64   `json:"-"` // when OpRetry is next due; 0 is never
 }
 
 func (g *group) summary() Group {
@@ -53,17 +57,24 @@ func (g *group) summary() Group {
 		App: g.App, ID: g.ID, Prefix: g.Prefix, Workers: len(g.workers), Failed: g.Failed, Held: g.held(), Quotas: g.Quotas,
 		Assigned: g.counts[Running], Waiting: g.counts[Waiting] + g.counts[Backoff] + g.counts[Reoccupied], Finished: g.counts[Finished],
 	}
+	finalsWaiting := g.counts[FinalWaiting] + g.counts[FinalBackoff]
+	sum.Assigned, sum.Waiting = sum.Assigned+g.counts[FinalRunning], sum.Waiting+finalsWaiting
+	sum.FinalRuns, sum.FailedSaves = g.counts[FinalRunning]+finalsWaiting, g.FailedSaves
 	sum.Total = sum.Assigned + sum.Waiting
 	for _, w := range g.workers {
 		if !w.Draining {
 			sum.Capacity += w.Capacity
 		}
+		if w.failing() {
+			sum.FailingWorkers++
+		}
+		sum.RetryMs = earliest(sum.RetryMs, w.dueMs())
 	}
-	if len(g.waiting) > 0 {
+	if len(g.waiting)+len(g.finals) > 0 {
 		sum.LimitedBy = g.exhausted()
 	}
 	if len(g.backoff) > 0 {
-		sum.RetryMs = g.backoff[0].RetryMs
+		sum.RetryMs = earliest(sum.RetryMs, g.backoff[0].RetryMs)
 	}
 	return sum
 }
@@ -104,12 +115,17 @@ type Worker struct {
 	Draining bool   `json:"draining"`
 	LeaseMs  int64  `json:"lease_ms"`
 	JoinedMs int64  `json:"joined_ms"`
+	FinalRun bool   `json:"final_run,omitempty"`
+	Failing  bool   `json:"failing,omitempty"`
 
 	Session uint64 `json:"-"`
 }
 
 func (w *worker) describe() Worker {
-	return Worker{ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session}
+	return Worker{
+		ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session,
+		FinalRun: w.FinalRun, Failing: w.failing(),
+	}
 }
 
 // Workers describes the workers of a group, ordered by ID.
@@ -144,10 +160,16 @@ type Channel struct {
 	SinceMs  int64  `json:"since_ms"` // when it became occupied
 	Failures int    `json:"failures,omitempty"`
 	RetryMs  int64  `json:"retry_ms,omitempty"`
+	Error    string `json:"error,omitempty"` // of its last failure
+
+	FinalRun bool `json:"-"`
 }
 
 func (t *task) describe() Channel {
-	c := Channel{Name: t.channel, State: t.Phase.String(), Token: t.Token, SinceMs: t.OccupiedMs, Failures: t.Failures, RetryMs: t.RetryMs}
+	c := Channel{
+		Name: t.channel, State: t.Phase.String(), Token: t.Token, SinceMs: t.OccupiedMs, Failures: t.Failures, RetryMs: t.RetryMs, Error: t.Error,
+		FinalRun: t.Phase.final(),
+	}
 	if t.worker != nil {
 		c.Worker = t.worker.ID
 	}
@@ -176,7 +198,7 @@ func (s *State) Details(app, id, channel string, limit int) (Details, error) {
 		}
 		return d, nil
 	}
-	for _, q := range []taskQueue{g.backoff, g.waiting} {
+	for _, q := range []taskQueue{g.backoff, g.finals, g.waiting} {
 		for _, t := range q[:min(len(q), limit-len(d.Channels))] {
 			d.Channels = append(d.Channels, t.describe())
 		}
@@ -191,6 +213,31 @@ func (s *State) Details(app, id, channel string, limit int) (Details, error) {
 		return cmp.Or(strings.Compare(a.Worker, b.Worker), strings.Compare(a.Name, b.Name))
 	})
 	return d, nil
+}
+
+// Job is the state of one channel in one group. Its JSON is that of the admin API.
+type Job struct {
+	Group string `json:"group"`
+	Channel
+}
+
+// Jobs describes a channel in each group that has it. The last error is also shown after the group has forgotten the channel, as long
+// as it is among the recent failures.
+func (s *State) Jobs(app, channel string) (jobs []Job) {
+	for _, g := range s.groups[app] {
+		if !strings.HasPrefix(channel, g.Prefix) {
+			continue
+		}
+		job := Job{g.ID, Channel{Name: channel, State: "none"}}
+		if t := g.tasks[channel]; t != nil {
+			job.Channel = t.describe()
+		}
+		if i := slices.IndexFunc(g.Failures, func(f Failure) bool { return f.Channel == channel }); i >= 0 {
+			job.Error = cmp.Or(job.Error, g.Failures[i].Error)
+		}
+		jobs = append(jobs, job)
+	}
+	return jobs
 }
 
 // Changes is what has happened to a worker's assignments after a cursor.
@@ -220,10 +267,14 @@ func (s *State) Changes(app, group, id string, cursor uint64, limit int) (Change
 	}
 	for ; e != nil && limit > 0; e, limit = e.Next(), limit-1 {
 		t := e.Value.(*task)
-		if c.Cursor = t.Changed; t.Phase == Running {
-			c.Start = append(c.Start, t.describe())
+		one := t.describe()
+		if t.Unsaved && w.FinalRun {
+			one.SinceMs = t.UnsavedMs
+		}
+		if c.Cursor = t.Changed; t.Phase.stopping() {
+			c.Stop = append(c.Stop, one)
 		} else {
-			c.Stop = append(c.Stop, t.describe())
+			c.Start = append(c.Start, one)
 		}
 	}
 	return c, nil

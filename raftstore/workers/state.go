@@ -6,6 +6,9 @@
 //
 // One counter numbers sessions, assignments and their ends. The number of an assignment is its fencing token, and a worker's cursor is
 // the last number that it has seen.
+//
+// A group follows the rules of feature level 4 until it receives a command of level 5, so older logs replay unchanged. Level 5 adds
+// final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop.
 package workers
 
 import (
@@ -14,27 +17,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"innkeeper/cluster/backoff"
 )
-
-// Phase is the state of a channel within a group.
-type Phase uint8
-
-// The phases. Their numbers are stored in snapshots.
-const (
-	Waiting    Phase = iota // for a worker with spare capacity
-	Running                 // assigned; the only phase in which the fencing token is valid
-	Stopping                // vacated, and not yet released by its worker
-	Reoccupied              // like Stopping, but it will be assigned again after the release
-	Backoff                 // its work has failed, and is retried later
-	Finished                // its work has succeeded, and is not repeated until the channel is next occupied
-	phases
-)
-
-func (p Phase) String() string {
-	return [phases]string{"waiting", "running", "stopping", "reoccupied", "backoff", "finished"}[p]
-}
 
 // The backoff of a failing channel doubles from firstBackoff to maxBackoff. It starts again after an assignment has lasted stableAfter.
 const (
@@ -62,6 +45,8 @@ type group struct {
 	workers          []*worker        // ordered by ID
 	tasks            map[string]*task // by channel
 	waiting, backoff taskQueue
+	finals           taskQueue          // in FinalWaiting
+	crashing         map[*task]struct{} // see task.crashes
 	counts           [phases]int
 	pools            []*pool // one for each of its Quotas
 }
@@ -74,6 +59,10 @@ type groupRecord struct {
 	Quotas   []Quota   `json:"quotas,omitempty"`   // replaced, never modified
 	Failed   uint64    `json:"failed,omitempty"`   // number of failures so far
 	Failures []Failure `json:"failures,omitempty"` // newest first; replaced, never modified
+
+	Level5      bool   `json:"level5,omitempty"`
+	FinalRuns   bool   `json:"final_runs,omitempty"`   // vacated channels owe a final run
+	FailedSaves uint64 `json:"failed_saves,omitempty"` // the part of Failed that has a During
 }
 
 type worker struct {
@@ -88,13 +77,15 @@ type workerRecord struct {
 	LeaseMs  int64  `json:"lease_ms"`
 	JoinedMs int64  `json:"joined_ms"`
 	Draining bool   `json:"draining,omitempty"`
+	FinalRun bool   `json:"final_run,omitempty"`
+	breaker
 }
 
-// task is an occupied channel of a group, or a vacated one that its worker has not released yet.
+// task is an occupied channel of a group, or a vacated one that its worker has not released yet or that owes a final run.
 type task struct {
 	taskRecord
 	channel string
-	worker  *worker       // while Running, Stopping or Reoccupied
+	worker  *worker       // while its phase is held
 	element *list.Element // in worker.tasks
 	index   int           // in the queue of its phase
 }
@@ -103,11 +94,15 @@ type taskRecord struct {
 	Phase      Phase  `json:"p,omitempty"`
 	OccupiedMs int64  `json:"o,omitempty"`
 	AssignedMs int64  `json:"a,omitempty"`
-	RetryMs    int64  `json:"r,omitempty"` // only in Backoff
+	RetryMs    int64  `json:"r,omitempty"` // only in Backoff and FinalBackoff
 	Token      uint64 `json:"t,omitempty"`
 	Changed    uint64 `json:"n,omitempty"` // the number of its start or its end
 	Session    uint64 `json:"s,omitempty"` // of its worker, or of the worker on which it failed last
 	Failures   int    `json:"f,omitempty"` // in a row
+
+	Tried []uint64 `json:"w,omitempty"` // the sessions on which it has failed, newest last; replaced, never modified
+	Error string   `json:"e,omitempty"` // of its last failure
+	obligation
 }
 
 // Failure is a failed assignment, or the loss of a worker with its assignments.
@@ -116,6 +111,7 @@ type Failure struct {
 	Worker  string `json:"worker"`
 	Channel string `json:"channel,omitempty"` // empty for the loss of a worker
 	Error   string `json:"error"`
+	During  string `json:"during,omitempty"` // set if work may have been lost
 }
 
 func (s *State) next() uint64 {
@@ -154,36 +150,56 @@ func (s *State) Occupy(app, name []byte, timeMs int64) {
 		if !hasPrefix(name, g.Prefix) {
 			continue
 		}
-		if t := g.tasks[string(name)]; t != nil {
-			g.leavePhase(t)
-			t.OccupiedMs = timeMs
-			g.enterPhase(t, Reoccupied)
+		t := g.tasks[string(name)]
+		if t == nil {
+			g.add(string(name), timeMs)
+			s.assign(g, timeMs)
 			continue
 		}
-		g.add(string(name), timeMs)
-		s.assign(g, timeMs)
+		g.leavePhase(t)
+		t.OccupiedMs = timeMs
+		if t.worker == nil { // an ordinary job takes over the obligation of the final run
+			t.Failures = 0
+			g.enterPhase(t, Waiting)
+			s.assign(g, timeMs)
+			continue
+		}
+		if t.Phase == FinalRunning {
+			t.Missed = true
+			s.requestStop(t)
+		}
+		g.enterPhase(t, Reoccupied)
 	}
 }
 
-// Vacate applies a vacated event. It ends the channel's assignments.
-func (s *State) Vacate(app, name []byte) {
+// Vacate applies a vacated event. It asks the channel's jobs to stop.
+func (s *State) Vacate(app, name []byte, timeMs int64) {
 	for _, g := range s.groups[string(app)] {
 		t := g.tasks[string(name)]
 		if t == nil {
 			continue
 		}
 		g.leavePhase(t)
-		if t.worker == nil {
+		switch g.owe(t); {
+		case t.worker != nil:
+			if t.Phase == Running {
+				s.requestStop(t)
+			}
+			g.enterPhase(t, Stopping)
+		case t.Unsaved:
+			g.queueFinalRun(t, timeMs)
+			s.assign(g, timeMs)
+		default:
 			delete(g.tasks, t.channel)
-			continue
 		}
-		if t.Phase == Running {
-			t.Changed = s.next()
-			t.worker.tasks.MoveToBack(t.element)
-			s.touch(t.worker)
-		}
-		g.enterPhase(t, Stopping)
 	}
+}
+
+// requestStop makes the end of an assignment the newest change of its worker.
+func (s *State) requestStop(t *task) {
+	t.Changed = s.next()
+	t.worker.tasks.MoveToBack(t.element)
+	s.touch(t.worker)
 }
 
 func (g *group) add(channel string, occupiedMs int64) {
@@ -196,7 +212,9 @@ func (g *group) queueOf(p Phase) *taskQueue {
 	switch p {
 	case Waiting:
 		return &g.waiting
-	case Backoff:
+	case FinalWaiting:
+		return &g.finals
+	case Backoff, FinalBackoff:
 		return &g.backoff
 	}
 	return nil
@@ -208,6 +226,12 @@ func (g *group) enterPhase(t *task, p Phase) {
 	if q := g.queueOf(p); q != nil {
 		heap.Push(q, t)
 	}
+	if t.crashes() {
+		if g.crashing == nil {
+			g.crashing = map[*task]struct{}{}
+		}
+		g.crashing[t] = struct{}{}
+	}
 }
 
 func (g *group) leavePhase(t *task) {
@@ -215,111 +239,8 @@ func (g *group) leavePhase(t *task) {
 	if q := g.queueOf(t.Phase); q != nil {
 		heap.Remove(q, t.index)
 	}
+	delete(g.crashing, t)
 	t.RetryMs = 0
-}
-
-// assign gives waiting channels to workers, oldest first, until no channel, no capacity or no quota is left.
-func (s *State) assign(g *group, nowMs int64) {
-	for s.assignNext(g, nowMs) {
-	}
-}
-
-// assignNext assigns the channel that has waited longest, if that is possible.
-func (s *State) assignNext(g *group, nowMs int64) bool {
-	w := g.nextWorker()
-	if w == nil {
-		return false
-	}
-	t := g.waiting[0]
-	g.leavePhase(t)
-	t.Token = s.next()
-	t.Changed, t.Session, t.AssignedMs = s.last, w.Session, nowMs
-	s.hold(w, t)
-	g.enterPhase(t, Running)
-	s.touch(w)
-	return true
-}
-
-// nextWorker returns the worker for the channel that has waited longest, or nil if nothing can be assigned.
-func (g *group) nextWorker() *worker {
-	if len(g.waiting) == 0 || g.exhausted() != "" {
-		return nil
-	}
-	return g.leastLoaded(g.waiting[0].Session)
-}
-
-func (s *State) hold(w *worker, t *task) {
-	if s.held == nil {
-		s.held = map[uint64]*task{}
-	}
-	s.held[t.Token], t.worker, t.element = t, w, w.tasks.PushBack(t)
-}
-
-// leastLoaded returns the worker that uses the smallest share of its capacity, or nil if all are full. It returns the session to avoid
-// only as a last resort, because a broken worker is always the least loaded one.
-func (g *group) leastLoaded(avoid uint64) *worker {
-	var best, avoided *worker
-	for _, w := range g.workers {
-		switch {
-		case w.Draining || w.tasks.Len() >= w.Capacity:
-		case w.Session == avoid:
-			avoided = w
-		case best == nil || int64(w.tasks.Len())*int64(best.Capacity) < int64(best.tasks.Len())*int64(w.Capacity):
-			best = w
-		}
-	}
-	if best == nil {
-		return avoided
-	}
-	return best
-}
-
-// release takes a channel from its worker, and decides what happens to it next. The caller calls assign afterwards.
-func (s *State) release(g *group, t *task, outcome Outcome, nowMs int64) {
-	t.worker.tasks.Remove(t.element)
-	delete(s.held, t.Token)
-	g.leavePhase(t)
-	if nowMs-t.AssignedMs >= stableAfter.Milliseconds() {
-		t.Failures = 0
-	}
-	t.worker, t.element, t.Token, t.Changed, t.AssignedMs = nil, nil, 0, 0, 0
-	switch {
-	case t.Phase == Stopping:
-		delete(g.tasks, t.channel)
-	case t.Phase == Reoccupied: // the outcome belongs to the previous occupancy
-		t.Failures, t.Session = 0, 0
-		g.enterPhase(t, Waiting)
-	case outcome == OutcomeFinished:
-		g.enterPhase(t, Finished)
-	case outcome == OutcomeFailed || outcome == outcomeLost:
-		t.Failures++
-		counted := t.Failures
-		if outcome == outcomeLost {
-			counted -= freeLosses
-		}
-		if counted <= 0 {
-			g.enterPhase(t, Waiting)
-			return
-		}
-		t.RetryMs = nowMs + backoff.After(counted, firstBackoff, maxBackoff).Milliseconds()
-		g.enterPhase(t, Backoff)
-	default:
-		g.enterPhase(t, Waiting)
-	}
-}
-
-// remove ends a worker's session and all its assignments. The caller calls assign afterwards.
-func (s *State) remove(g *group, w *worker, outcome Outcome, nowMs int64) {
-	for w.tasks.Len() > 0 {
-		s.release(g, w.tasks.Front().Value.(*task), outcome, nowMs)
-	}
-	g.workers = slices.DeleteFunc(g.workers, func(other *worker) bool { return other == w })
-	s.touch(w)
-}
-
-func (g *group) recordFailure(f Failure) {
-	g.Failed++
-	g.Failures = append([]Failure{f}, g.Failures[:min(len(g.Failures), keptFailures-1)]...)
 }
 
 func (s *State) touch(w *worker) {

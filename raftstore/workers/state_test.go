@@ -17,6 +17,7 @@ type world struct {
 	*State
 	nowMs    int64
 	occupied map[string]int64
+	level5   bool
 }
 
 func newWorld(t testing.TB) *world {
@@ -33,6 +34,7 @@ func (w *world) try(c Command) error {
 	if err != nil {
 		w.Fatal(err)
 	}
+	decoded.Level5 = w.level5
 	return w.Apply(decoded, func(string) iter.Seq2[[]byte, int64] {
 		return func(yield func([]byte, int64) bool) {
 			for name, ms := range w.occupied {
@@ -58,7 +60,7 @@ func (w *world) occupy(names ...string) {
 
 func (w *world) vacate(name string) {
 	delete(w.occupied, name)
-	w.Vacate([]byte("app"), []byte(name))
+	w.Vacate([]byte("app"), []byte(name), w.nowMs)
 }
 
 func (w *world) join(id string, capacity int) {
@@ -115,15 +117,15 @@ func TestReoccupiedChannelWaitsForTheRelease(t *testing.T) {
 	w.join("two", 5)
 	old := w.expect("feed:a", "running one").Token
 	w.vacate("feed:a")
-	if w.Check(old) != Ended || w.Check(old+100) != Unknown {
-		t.Error("the token is still valid after vacated, or a future one is not unknown")
+	if w.Check(old) != Valid || w.Check(old+100) != Unknown {
+		t.Error("the token is not valid while its job stops, or a future one is not unknown")
 	}
 	w.occupy("feed:a")
 	w.expect("feed:a", "reoccupied one")
 	w.update("two", false, Release{Token: old}) // not its own
 	w.expect("feed:a", "reoccupied one")
 	w.update("one", false, Release{Token: old, Outcome: OutcomeFinished})
-	if next := w.expect("feed:a", "running one").Token; next <= old || w.Check(next) != Valid {
+	if next := w.expect("feed:a", "running one").Token; next <= old || w.Check(next) != Valid || w.Check(old) != Ended {
 		t.Errorf("token %d follows %d", next, old)
 	}
 }

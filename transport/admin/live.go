@@ -13,6 +13,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/topology"
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/standing"
 )
 
@@ -56,6 +57,8 @@ type LiveConfig struct {
 	// Ended says that the node is on its way out: streams end.
 	Ended  func() bool
 	Logger *slog.Logger // nil discards
+	// Jobs describes a channel in each of its worker groups. It may be nil.
+	Jobs func(app, channel string) []workers.Job
 }
 
 // Summary is the cluster at one moment, as one node could find out.
@@ -316,6 +319,8 @@ type oneChannel struct {
 	Events    []LiveEvent `json:"events"` // newest first
 	Since     uint64      `json:"since"`  // events from this seq on were looked through
 	Holders   *Holders    `json:"holders,omitempty"`
+
+	Jobs []workers.Job `json:"jobs,omitempty"`
 }
 
 // channel answers GET /channel?app=…&channel=…. Names go into parameters, since they may look like paths.
@@ -346,6 +351,9 @@ func (h *live) channel(w http.ResponseWriter, r *http.Request) {
 	if h.Holders != nil {
 		holders := h.Holders(r.Context(), answer.App, answer.Channel, ask)
 		answer.Holders = &holders
+	}
+	if h.Jobs != nil {
+		answer.Jobs = h.Jobs(answer.App, answer.Channel)
 	}
 	respond(w, http.StatusOK, answer)
 }

@@ -44,14 +44,17 @@ func (h Workers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 var (
 	groupWorkers  = desc("worker_group_workers", "Workers in the group, including draining ones.", "app", "group")
 	groupCapacity = desc("worker_group_capacity", "Total capacity of the group's workers that are not draining.", "app", "group")
-	groupChannels = desc("worker_group_channels", "Occupied channels of the group that are assigned or waiting. Scale workers on this value.", "app", "group")
-	groupWaiting  = desc("worker_group_waiting_channels", "Occupied channels that wait for capacity, for the end of a backoff, or for their previous holder to stop.", "app", "group")
+	groupChannels = desc("worker_group_channels", "Channels of the group that are assigned or waiting, including final runs. Scale workers on this value.", "app", "group")
+	groupWaiting  = desc("worker_group_waiting_channels", "Channels that wait for capacity, for the end of a backoff, or for their previous holder to stop.", "app", "group")
 	groupFailures = desc("worker_group_failures_total", "Failed jobs and expired worker leases since the group was created.", "app", "group")
+	groupSaves    = desc("worker_group_failed_saves_total", "Jobs that failed while they stopped, and final runs that failed or were dropped.", "app", "group")
+	groupFinals   = desc("worker_group_final_runs", "Vacant channels whose final run is waiting or running.", "app", "group")
+	groupFailing  = desc("worker_group_failing_workers", "Workers whose new jobs keep failing.", "app", "group")
 )
 
 // Describe implements prometheus.Collector.
 func (h Workers) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{groupWorkers, groupCapacity, groupChannels, groupWaiting, groupFailures} {
+	for _, d := range []*prometheus.Desc{groupWorkers, groupCapacity, groupChannels, groupWaiting, groupFailures, groupSaves, groupFinals, groupFailing} {
 		out <- d
 	}
 }
@@ -62,9 +65,12 @@ func (h Workers) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	for _, g := range h.Groups() {
-		for d, value := range map[*prometheus.Desc]int{groupWorkers: g.Workers, groupCapacity: g.Capacity, groupChannels: g.Total, groupWaiting: g.Waiting} {
+		for d, value := range map[*prometheus.Desc]int{
+			groupWorkers: g.Workers, groupCapacity: g.Capacity, groupChannels: g.Total, groupWaiting: g.Waiting, groupFinals: g.FinalRuns, groupFailing: g.FailingWorkers,
+		} {
 			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), g.App, g.ID)
 		}
 		out <- prometheus.MustNewConstMetric(groupFailures, prometheus.CounterValue, float64(g.Failed), g.App, g.ID)
+		out <- prometheus.MustNewConstMetric(groupSaves, prometheus.CounterValue, float64(g.FailedSaves), g.App, g.ID)
 	}
 }

@@ -2,9 +2,11 @@ package work
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -41,6 +43,7 @@ type call struct {
 	id            auth.Identity
 	term          uint64
 	group, worker string
+	overLimit     *limits.Refusal // the app's request rate; see admit
 }
 
 // routes are keyed by method and pattern.
@@ -99,8 +102,14 @@ func (c *call) answer(w http.ResponseWriter) (any, error) {
 	case len(parts) > 3 && !idForm.MatchString(c.worker):
 		return nil, errBadID("worker", c.worker)
 	}
+	if c.overLimit = c.cfg.Gates.Of(c.id.App).Spend(limits.APIRequestRate, 1); c.overLimit != nil && c.worker == "" {
+		return nil, c.overLimit.Info()
+	}
 	var err error
 	if c.term, err = c.lead(c.ctx); err != nil {
+		return nil, err
+	}
+	if err := c.admit(); err != nil {
 		return nil, err
 	}
 	return route(c)
@@ -127,9 +136,31 @@ func (c *call) mayRead(prefix string) error {
 	return c.mayWork(prefix)
 }
 
-func (c *call) apply(command workers.Command) error {
+// apply commits a command, unless it would change nothing or be refused.
+func (c *call) apply(command workers.Command) (err error) {
 	command.App, command.Group, command.Worker = c.id.App, c.group, c.worker
-	return c.cfg.Log.Apply(c.ctx, command)
+	var preview workers.Preview
+	c.cfg.Log.Read(func(s *workers.State) { preview, err = s.Prepare(&command) })
+	if err != nil || !preview.Changes {
+		return cmp.Or(c.confirm(c.ctx, c.term), err) // a deposed leader's state proves nothing
+	}
+	if err := c.cfg.Log.Apply(c.ctx, command); err != nil {
+		return err
+	}
+	c.logFailedSaves(preview.FailedSaves)
+	return nil
+}
+
+// loggedFailures limits the log lines that one request causes.
+const loggedFailures = 20
+
+func (c *call) logFailedSaves(failures []workers.Failure) {
+	for _, f := range failures[:min(len(failures), loggedFailures)] {
+		c.cfg.Logger.Warn("job failed while saving", "app", c.id.App, "group", c.group, "worker", f.Worker, "channel", f.Channel, "during", f.During, "err", f.Error)
+	}
+	if more := len(failures) - loggedFailures; more > 0 {
+		c.cfg.Logger.Warn("more jobs failed while saving", "app", c.id.App, "group", c.group, "worker", c.worker, "jobs", more)
+	}
 }
 
 // find returns the group if the caller passes a check of its prefix.
@@ -196,6 +227,9 @@ func (c *call) ensureGroup(prefix string) error {
 	if strings.HasSuffix(prefix, "*") {
 		return errcode.Errorf(errcode.BadParamValue, "the prefix %.100q is not a pattern; use %.100q", prefix, strings.TrimRight(prefix, "*"))
 	}
+	if err := c.checkSpelling(prefix); err != nil {
+		return err
+	}
 	if err := c.mayWork(prefix); err != nil {
 		return err
 	}
@@ -211,6 +245,28 @@ func (c *call) ensureGroup(prefix string) error {
 	default:
 		return workers.CheckPrefix(g.ID, g.Prefix, prefix)
 	}
+}
+
+// checkSpelling refuses a prefix that is evidently written in Pusher's spelling. Workers that serve such a group already can continue.
+func (c *call) checkSpelling(prefix string) error {
+	spelling, evident := c.cfg.PusherSpelling(c.id.App, prefix)
+	if !evident {
+		return nil
+	}
+	if g, err := c.find(c.mayWork); err == nil && g.Prefix == prefix {
+		return nil
+	}
+	return errcode.Errorf(errcode.BadParamValue, "the prefix %.100q matches no Pusher channel, because worker groups use Innkeeper's channel names; use %.120q", prefix, spelling)
+}
+
+// spellingNotice explains to a joining worker why it may get no channels. It returns "" if there is no doubt about the prefix.
+func (c *call) spellingNotice() string {
+	g, err := c.find(c.mayWork)
+	spelling, _ := c.cfg.PusherSpelling(c.id.App, g.Prefix)
+	if err != nil || spelling == "" {
+		return ""
+	}
+	return fmt.Sprintf("the prefix %.100q matches no Pusher channel; to serve the Pusher channels that start with it, use a group with the prefix %.120q", g.Prefix, spelling)
 }
 
 func (c *call) deleteGroup() (any, error) { return c.change(workers.OpDelete) }

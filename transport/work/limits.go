@@ -1,6 +1,8 @@
 package work
 
 import (
+	"time"
+
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/limits"
 )
@@ -34,6 +36,26 @@ func (s *Service) quotas(app string, n limits.Name) (quotas []workers.Quota) {
 		}
 	}
 	return quotas
+}
+
+// admit refuses a worker's request if the app is over its request rate, except for the few that a session needs to survive.
+func (c *call) admit() error {
+	if c.overLimit == nil {
+		return nil
+	}
+	var w workers.Worker
+	var prefix string
+	var err error
+	c.cfg.Log.Read(func(s *workers.State) { w, prefix, err = s.Worker(c.id.App, c.group, c.worker) })
+	if err != nil || c.mayWork(prefix) != nil {
+		return c.overLimit.Info()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.leases.Exempt(w.Session, time.Now(), time.Duration(w.LeaseMs)*time.Millisecond/RenewalsPerLease) {
+		return c.overLimit.Info()
+	}
+	return nil
 }
 
 // add applies a command that creates a group or a worker, unless a limit is reached. exists reports whether a concurrent request has

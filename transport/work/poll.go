@@ -47,14 +47,15 @@ type Update struct {
 	LeaseMs int64        `json:"lease_ms"` // counts from when the request was sent
 	Start   []Assignment `json:"start"`
 	Stop    []Assignment `json:"stop"`
-	Nodes   []string     `json:"nodes,omitempty"` // client addresses, if the request was sent directly to one of them
+	Nodes   []string     `json:"nodes,omitempty"`  // client addresses, if the request was sent directly to one of them
+	Notice  string       `json:"notice,omitempty"` // a warning to show to the operator; only in answers to cursor 0
 }
 
 // Assignment is a channel that a worker has to start or stop working on.
 type Assignment struct {
 	Channel      string `json:"channel"`
 	FencingToken uint64 `json:"fencing_token"`
-	SinceMs      int64  `json:"since_ms,omitempty"` // when the channel became occupied
+	SinceMs      int64  `json:"since_ms,omitempty"` // when the channel became occupied, or the oldest occupancy that was not saved began
 	Token        string `json:"token,omitempty"`
 	FinalRun     bool   `json:"final_run,omitempty"` // the channel is vacant, so the job must save its work and end
 }
@@ -108,7 +109,11 @@ func (c *call) poll() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.update(changes, w)
+	u, err := c.update(changes, w)
+	if err == nil && p.Cursor == 0 {
+		u.Notice = c.spellingNotice()
+	}
+	return u, err
 }
 
 // session returns the worker of a poll. With cursor 0, it creates the group and the session as needed.
@@ -133,11 +138,16 @@ func (c *call) session(p *Poll) (w workers.Worker, err error) {
 	switch {
 	case p.Cursor != 0 && p.Cursor < w.Session:
 		return w, workers.ErrNoSession
-	case p.Cursor != 0 || err == nil:
+	case p.Cursor != 0 || err == nil && w.FinalRun == p.FinalRun:
 		return w, err
+	case err == nil: // a process with other settings has taken over the ID
+		if err := c.apply(workers.Command{Op: workers.OpLeave}); err != nil {
+			return w, err
+		}
 	}
 	join := workers.Command{
 		Op: workers.OpJoin, Capacity: cmp.Or(p.Capacity, DefaultCapacity), LeaseMs: cmp.Or(p.LeaseMs, DefaultLease.Milliseconds()), Draining: p.Draining,
+		FinalRun: p.FinalRun,
 	}
 	if err := c.add(limits.Workers, join, func(s *workers.State) bool { read(s); return err == nil }); err != nil {
 		return w, err
@@ -181,7 +191,7 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 	now := c.cfg.Keys.Clock.Now()
 	for _, ch := range changes.Start {
 		u.Start = append(u.Start, Assignment{
-			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, ch.Name, ch.Token, now),
+			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, ch.Name, ch.Token, now), FinalRun: ch.FinalRun,
 		})
 	}
 	for _, ch := range changes.Stop {

@@ -61,6 +61,9 @@ type Config struct {
 	Dial func(ctx context.Context, node string) (net.Conn, error)
 	// ClientAddresses returns the host:port at which each live node serves clients.
 	ClientAddresses func() []string
+	// PusherSpelling returns the prefix of the channels whose Pusher names start with prefix, or "" if the app does not serve Pusher or
+	// prefix needs no translation. evident is false if prefix is also a plausible start of the names of other protocols.
+	PusherSpelling func(app, prefix string) (spelling string, evident bool)
 	// CloseEnded is gateway.Gateway.CloseEndedAssignments.
 	CloseEnded func(ended func(tokens []uint64) []uint64)
 	Logger     *slog.Logger

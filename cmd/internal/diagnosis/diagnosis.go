@@ -23,7 +23,7 @@ type Facts struct {
 	Summary admin.Summary
 	Rules   []dispatch.RuleStatus // that are being delivered
 
-	WorkerGroups []workers.Group
+	WorkerGroups []workers.Health
 }
 
 // kind is a type of problem.
@@ -66,6 +66,7 @@ var (
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
+	workersFailing      = kind{"workers_failing", admin.Warning, "worker groups have failing jobs"}
 
 	nodeStopped      = kind{"node_stopped", admin.Info, "nodes are stopping or have stopped"}
 	cpuStarved       = kind{"cpu_starved", admin.Info, "nodes were starved of CPU"}
@@ -264,18 +265,6 @@ func (a *assessment) outboxes() {
 					Detail: strings.Join(strings.Fields(o.Error), " "), Remedy: "check its database, DSN and table",
 				})
 			}
-		}
-	}
-}
-
-// workerGroups reports groups whose workers are all full. Channels also wait during a backoff or because of a limit, which is normal.
-func (a *assessment) workerGroups() {
-	for _, g := range a.WorkerGroups {
-		if g.Waiting > 0 && g.Assigned >= g.Capacity && g.LimitedBy == "" {
-			a.add(workersLacking, admin.Problem{
-				App: g.App, Summary: fmt.Sprintf("worker group %s of app %s lacks capacity", g.ID, g.App),
-				Detail: fmt.Sprintf("no worker can take %d of its %d channels", g.Waiting, g.Total), Remedy: "start more workers, or raise their capacity",
-			})
 		}
 	}
 }

@@ -90,10 +90,17 @@ func TestAssess(t *testing.T) {
 			f.Summary.Members[1].Figures.Outboxes, f.Summary.Members[2].Figures.Outboxes = failing, failing
 		}, "degraded outbox_failing", "outbox orders of app shop is failing on node fra-b: connection refused;"},
 		{"full workers", func(f *Facts) {
-			f.WorkerGroups = []workers.Group{{App: "shop", ID: "bots", Capacity: 2, Assigned: 2, Waiting: 3, Total: 5}}
+			f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "shop", ID: "bots", Capacity: 2, Assigned: 2, Waiting: 3, Total: 5}}}
 		}, "degraded workers_lacking", "worker group bots of app shop lacks capacity: no worker can take 3 of its 5 channels"},
+		{"crashing jobs", func(f *Facts) {
+			last := workers.Failure{Worker: "w", Channel: "bot:1", Error: "exit\nstatus 3"}
+			f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "shop", ID: "bots", Total: 5}, Crashing: 4, Last: last}}
+		}, "degraded workers_failing", `bots of app shop has failing jobs: the jobs of 4 of its 5 channels keep failing; last error on worker w: "exit\nstatus 3"`},
+		{"final runs that no worker takes", func(f *Facts) {
+			f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "shop", ID: "bots", Capacity: 2, Waiting: 1}, Unclaimed: 1}}
+		}, "degraded workers_lacking", "has no worker for final runs"},
 		{"groups that are idle, in a backoff or at a limit", func(f *Facts) {
-			f.WorkerGroups = []workers.Group{{}, {Capacity: 2, Assigned: 1, Waiting: 1}, {Waiting: 1, LimitedBy: "app/shop"}}
+			f.WorkerGroups = []workers.Health{{}, {Group: workers.Group{Capacity: 2, Assigned: 1, Waiting: 1}}, {Group: workers.Group{Waiting: 1, LimitedBy: "app/shop"}}}
 		}, "healthy", ""},
 		{"a customer over a quota", func(f *Facts) {
 			f.Summary.LimitsOver, f.Summary.Limits = 1, []admin.LimitState{{Scope: "app", ID: "shop", Limit: "channels", Level: "exceeded"}}

@@ -260,6 +260,12 @@ func (w *apiWorker) checkAssignment() {
 	if stop := w.next("").Stop; len(stop) != 1 || stop[0].FencingToken != a.FencingToken {
 		t.Errorf("got %+v, want the end of %+v", stop, a)
 	}
+	time.Sleep(6 * time.Second) // longer than the interval at which the connections of ended assignments are closed
+	if err := publish(); err != nil {
+		t.Errorf("violation of G13: the final publish of a job that stops returns %v", err)
+	}
+	release := fmt.Sprintf(`{"cursor":%d,"release":[{"fencing_token":%d}]}`, w.cursor, a.FencingToken)
+	w.expect("POST", "/worker-groups/g/workers/w", Key, release, http.StatusOK, `"start":[],"stop":[]`)
 	time.Sleep(200 * time.Millisecond)
 	w.expect("GET", messages+a.Token, "", "", http.StatusConflict, "40901")
 	// Connections are closed at intervals. Until then, only the owner stands in the way.
@@ -271,6 +277,5 @@ func (w *apiWorker) checkAssignment() {
 			t.Errorf("the connection of an ended assignment receives %+v, %v", pm, err)
 		}
 	}
-	release := fmt.Sprintf(`{"cursor":%d,"release":[{"fencing_token":%d}]}`, w.cursor, a.FencingToken)
 	w.expect("POST", "/worker-groups/g/workers/w", Key, release, http.StatusOK, `"start":[],"stop":[]`)
 }

@@ -405,20 +405,20 @@ var mutants = []bug{
 	{
 		name: "every fencing token that was ever issued stays valid",
 		file: "raftstore/workers/read.go",
-		old:  `if t := s.held[token]; t != nil && t.Phase == Running {`,
+		old:  `if s.held[token] != nil {`,
 		new:  `if true {`,
 		run:  "TestWorkerHandover", want: "G13", says: "was accepted after one with token",
 	},
 	{
 		name: "fencing tokens decrease",
-		file: "raftstore/workers/state.go",
+		file: "raftstore/workers/assign.go",
 		old:  `t.Token = s.next()`,
 		new:  `t.Token = 1<<52 - s.next()`,
 		run:  "TestWorkerHandover", want: "G13", says: "the fencing token does not increase",
 	},
 	{
 		name: "a full worker gets another channel",
-		file: "raftstore/workers/state.go",
+		file: "raftstore/workers/assign.go",
 		old:  `w.tasks.Len() >= w.Capacity`,
 		new:  `w.tasks.Len() > w.Capacity`,
 		run:  "TestWorkerHandover", want: "G13", says: "exceeds its capacity",
@@ -440,7 +440,7 @@ var mutants = []bug{
 	{
 		name: "an assignment outlives its vacated event",
 		file: "raftstore/state.go",
-		old:  `s.workers.Vacate(t.app, t.name)`,
+		old:  `s.workers.Vacate(t.app, t.name, t.timeMs)`,
 		new:  ``,
 		run:  "TestWorkerHandover", want: "G13", says: "have not ended",
 	},

@@ -10,7 +10,6 @@ import (
 
 	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/raftstore"
-	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 )
@@ -38,9 +37,7 @@ func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.
 }
 
 func (m *Monitor) facts(s admin.Summary, rules []dispatch.RuleStatus) diagnosis.Facts {
-	f := diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules}
-	raftstore.WorkerLog{Store: m.cfg.View.Store}.Read(func(state *workers.State) { f.WorkerGroups = state.Groups("") })
-	return f
+	return diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules, WorkerGroups: raftstore.WorkerLog{Store: m.cfg.View.Store}.Health()}
 }
 
 // localHealth asks no other node, so that a scrape never waits for one. Together, the scrapes of all nodes cover the cluster.

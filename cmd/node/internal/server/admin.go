@@ -11,6 +11,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
+	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/admin/signon"
@@ -93,7 +94,7 @@ func (s *Server) addDashboard(mux *http.ServeMux, access *control.Access, settin
 	data := s.cfg.Monitor.Overview
 	live := admin.NewLive(admin.LiveConfig{
 		Summary: data.Summary, Events: data.Events, Holders: data.Holders, Meter: data.MeterRows, Recent: data.Recent, Query: data.Query,
-		Standing: s.cfg.View.Standing, Logger: s.env.Logger,
+		Standing: s.cfg.View.Standing, Logger: s.env.Logger, Jobs: raftstore.WorkerLog{Store: s.cfg.View.Store}.Jobs,
 		// A stream ends when the admin settings change, because its reader may have lost access.
 		Ended: func() bool { return s.cfg.Health.Stopping() || !reflect.DeepEqual(s.env.Live.Load().Admin, settings) },
 	})

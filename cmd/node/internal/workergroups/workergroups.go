@@ -14,6 +14,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/handshake"
+	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/work"
 )
 
@@ -25,6 +26,8 @@ type Config struct {
 	REST    *rest.Handler
 	Server  *server.Server
 	Stale   func() string
+	// ServesPusher reports whether an app has Pusher settings.
+	ServesPusher func(app string) bool
 }
 
 // New builds the service, and adds its routes and metrics to the server.
@@ -34,6 +37,12 @@ func New(env *component.Env, cfg Config) *work.Service {
 		Log: raftstore.WorkerLog{Store: view.Store}, Keys: cfg.Keys, Gates: cfg.Gateway.Admission().Gates, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Logger: env.Logger,
+		PusherSpelling: func(app, prefix string) (string, bool) {
+			if !cfg.ServesPusher(app) {
+				return "", false
+			}
+			return names.TranslatePrefix(prefix)
+		},
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, env.Resources.Bodies(s, cfg.REST.Fail))
 	operators := admin.Workers{Groups: s.Groups, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}

@@ -7,6 +7,7 @@ import { nodeLink } from '../nodes.js';
 import { link } from '../router.js';
 import { span } from '../series.js';
 import { messages } from './messages.js';
+import { jobState } from './workers.js';
 
 const pause = 2000; // ms between two readings, at least
 const counts = {
@@ -60,6 +61,8 @@ export function channel({ app, channel }) {
   const attachedNote = note(), presentNote = note(), since = note();
   const members = table('Members present on the channel', ['Client', ['Connection', 'minor'], 'Last change', 'Data']);
   const events = table('Recent events of the channel', ['Time', 'Type', ['Seq', 'number'], ['Ends', 'number minor']], { tall: true });
+  const jobs = table('Jobs of worker groups for the channel', ['Group', 'State', 'Worker', 'Last error']);
+  const jobsPart = section('Workers', { hidden: true }, jobs.node);
 
   function show(c) {
     const last = c.events.find((e) => e.type === 'occupied' || e.type === 'vacated'); // may be too long ago to be among them
@@ -72,6 +75,9 @@ export function channel({ app, channel }) {
     while (samples[0].t < now - span) samples.shift();
     picture.draw(samples, now, began && !last ? [[began, now]] : occupiedSpans(c.events, now));
     if (c.holders) holders(c.holders);
+    jobsPart.hidden = !c.jobs;
+    rows(jobs.body, c.jobs ?? [], 'No worker group serves this channel.', JSON.stringify, (j) => el('tr', {},
+      el('td', {}, el('a', { href: link('workers', { app: c.app, group: j.group }) }, name(j.group))), jobState(j.state), el('td', {}, name(j.worker ?? '–')), el('td', {}, visible(j.error ?? '–'))));
     rows(events.body, c.events, 'No events of this channel.', (e) => e.seq,
       (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', { class: 'number' }, e.seq), el('td', { class: 'number minor' }, e.ends ?? '')));
     say(since, `All events from seq ${count(c.since)} on were searched.`);
@@ -108,7 +114,7 @@ export function channel({ app, channel }) {
     title: visible(channel ?? ''), of: 'channels',
     heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('channels') }, 'Channels'), ' /'), el('h1', {}, name(channel ?? ''))),
     parts: [
-      lead, figures,
+      lead, figures, jobsPart,
       el('section', { 'aria-label': 'Occupancy' }, picture.figure),
       said.node,
       el('div', { class: 'columns' }, section('Presence', {}, presentNote, members.node, present.node), section('Events', {}, since, events.node)),

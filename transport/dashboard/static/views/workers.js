@@ -12,7 +12,11 @@ const cell = (content) => el('td', {}, content);
 const state = (text, level) => cell(el('span', { class: `state ${level}` }, text));
 
 /** @type {Record<string, string>} */
-const levels = { running: 'good', finished: 'good', backoff: 'bad' };
+const levels = { running: 'good', finished: 'good', backoff: 'bad', final_running: 'good', final_backoff: 'bad' };
+/** @param {string} phase */
+export const jobState = (phase) => state(phase.replace('_', ' '), levels[phase] ?? 'warn');
+/** @type {Record<string, string>} */
+const during = { stop: ' (while stopping)', final_run: ' (final run)' };
 
 /**
  * Rows are rebuilt only when their data changes.
@@ -41,13 +45,13 @@ export function workers({ app = '', group = '' }) {
       ]);
       if (!details) return true;
       show(members, details.worker_list, 'No workers are connected.', (w) => [
-        cell(name(w.id)), w.draining ? state('draining', 'warn') : state('active', 'good'), number(w.assigned), number(w.capacity), moment(w.joined_ms),
+        cell(name(w.id)), w.draining ? state('draining', 'warn') : w.failing ? state('failing', 'bad') : state('active', 'good'), number(w.assigned), number(w.capacity), moment(w.joined_ms),
       ]);
       show(channels, details.channels, 'No channels.', (c) => [
-        cell(channelLink(c.channel)), state(c.state, levels[c.state] ?? 'warn'), cell(name(c.worker ?? '–')), cell(String(c.fencing_token ?? '–')), moment(c.since_ms),
+        cell(channelLink(c.channel)), jobState(c.state), cell(name(c.worker ?? '–')), cell(String(c.fencing_token ?? '–')), moment(c.since_ms),
       ]);
       show(failures, details.recent_failures, 'No failures.', (f) => [
-        moment(f.time_ms), cell(name(f.worker)), cell(f.channel ? channelLink(f.channel) : '–'), cell(visible(f.error)),
+        moment(f.time_ms), cell(name(f.worker || '–')), cell(f.channel ? channelLink(f.channel) : '–'), cell(visible(f.error) + (during[f.during] ?? '')),
       ]);
       return true;
     } catch (e) {

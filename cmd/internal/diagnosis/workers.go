@@ -1,0 +1,49 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+
+	"innkeeper/raftstore/workers"
+	"innkeeper/transport/admin"
+)
+
+// workerGroups reports groups whose jobs keep failing, and groups whose channels no worker can take. Channels also wait after a single
+// failure or because of a limit, which is normal.
+func (a *assessment) workerGroups() {
+	for _, g := range a.WorkerGroups {
+		name := fmt.Sprintf("worker group %s of app %s", g.ID, g.App)
+		if g.Crashing > 0 || g.Broken > 0 {
+			a.add(workersFailing, admin.Problem{
+				App: g.App, Summary: name + " has failing jobs", Detail: describeFailures(g), Remedy: "see the workers' output, and run: innkeeper workers " + g.ID,
+			})
+		}
+		switch {
+		case g.Waiting > 0 && g.Assigned >= g.Capacity && g.LimitedBy == "":
+			a.add(workersLacking, admin.Problem{
+				App: g.App, Summary: name + " lacks capacity",
+				Detail: fmt.Sprintf("no worker can take %d of its %d channels", g.Waiting, g.Total), Remedy: "start more workers, or raise their capacity",
+			})
+		case g.Unclaimed > 0:
+			a.add(workersLacking, admin.Problem{
+				App: g.App, Summary: name + " has no worker for final runs",
+				Detail: fmt.Sprintf("final runs waiting: %d", g.Unclaimed), Remedy: "start a worker with --final-run, or delete the group to discard them",
+			})
+		}
+	}
+}
+
+func describeFailures(g workers.Health) string {
+	var parts []string
+	if g.Crashing > 0 {
+		parts = append(parts, fmt.Sprintf("the jobs of %d of its %d channels keep failing", g.Crashing, g.Total))
+	}
+	if g.Broken > 0 {
+		parts = append(parts, fmt.Sprintf("new jobs keep failing on %d of its %d workers", g.Broken, g.Workers))
+	}
+	last := fmt.Sprintf("last error on worker %s: %q", g.Last.Worker, g.Last.Error) // quoted, because tenants write it
+	if g.Last.Channel != "" {
+		last += fmt.Sprintf(" for channel %.100q", g.Last.Channel)
+	}
+	return strings.Join(append(parts, last), "; ")
+}

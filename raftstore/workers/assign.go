@@ -1,0 +1,116 @@
+package workers
+
+import (
+	"cmp"
+	"slices"
+)
+
+// assign gives waiting channels to workers, oldest first, until no channel, no capacity or no quota is left.
+func (s *State) assign(g *group, nowMs int64) {
+	for s.assignNext(g, nowMs) {
+	}
+}
+
+// assignNext assigns the channel that has waited longest, if that is possible.
+func (s *State) assignNext(g *group, nowMs int64) bool {
+	t, w := g.next(nowMs)
+	if w == nil {
+		return false
+	}
+	g.leavePhase(t)
+	t.Token = s.next()
+	t.Changed, t.Session, t.AssignedMs = s.last, w.Session, nowMs
+	s.hold(w, t)
+	g.enterPhase(t, runningPhase(t.Phase.final()))
+	w.chooseProbe()
+	s.touch(w)
+	return true
+}
+
+// next returns the channel that has waited longest among those that a worker can take, and that worker. Both are nil if there is none.
+func (g *group) next(nowMs int64) (t *task, w *worker) {
+	for _, q := range [...]taskQueue{g.finals, g.waiting} {
+		if len(q) == 0 || t != nil && t.OccupiedMs <= q[0].OccupiedMs || g.exhausted() != "" {
+			continue
+		}
+		if chosen := g.choose(q[0], nowMs); chosen != nil {
+			t, w = q[0], chosen
+		}
+	}
+	return t, w
+}
+
+// choose returns the best worker for a channel, or nil if none can take it. Failing workers get only trials, unless all workers are
+// failing. In that case, the channels are as likely to be the cause, and a few bad ones must not stop the others.
+func (g *group) choose(t *task, nowMs int64) (best *worker) {
+	final := t.Phase.final()
+	trialsOnly := g.hasHealthyWorker(final)
+	for _, w := range g.workers {
+		switch {
+		case !w.accepts(final) || w.tasks.Len() >= w.Capacity:
+		case trialsOnly && w.failing() && !w.awaitsTrial():
+		case best == nil || t.compareWorkers(w, best, nowMs) < 0:
+			best = w
+		}
+	}
+	return best
+}
+
+func (w *worker) accepts(final bool) bool { return !w.Draining && (w.FinalRun || !final) }
+
+// compareWorkers is negative if a suits the channel better than b. Ordinarily, that is the one that uses the smaller share of its
+// capacity, and the channel's previous worker is the last resort. After a failure, evidence that a worker works counts more than load.
+func (t *task) compareWorkers(a, b *worker, nowMs int64) int {
+	load := cmp.Compare(int64(a.tasks.Len())*int64(b.Capacity), int64(b.tasks.Len())*int64(a.Capacity))
+	if len(t.Tried) == 0 {
+		return cmp.Or(falseFirst(a.Session == t.Session, b.Session == t.Session), load)
+	}
+	return cmp.Or(
+		falseFirst(a.failing(), b.failing()),
+		cmp.Compare(slices.Index(t.Tried, a.Session), slices.Index(t.Tried, b.Session)),
+		cmp.Compare(len(a.Strikes), len(b.Strikes)),
+		falseFirst(!a.established(nowMs), !b.established(nowMs)),
+		load,
+	)
+}
+
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+func (s *State) hold(w *worker, t *task) {
+	if s.held == nil {
+		s.held = map[uint64]*task{}
+	}
+	s.held[t.Token], t.worker, t.element = t, w, w.tasks.PushBack(t)
+}
+
+// retry ends the backoffs and pauses that are due.
+func (g *group) retry(nowMs int64) {
+	for len(g.backoff) > 0 && g.backoff[0].RetryMs <= nowMs {
+		g.endBackoff(g.backoff[0])
+	}
+	for _, w := range g.workers {
+		w.advance(nowMs)
+	}
+}
+
+// retryFailed ends the backoffs of the channels whose jobs have failed, because a new worker may have the fix.
+func (g *group) retryFailed() {
+	for _, t := range slices.Clone(g.backoff) {
+		if len(t.Tried) > 0 {
+			g.endBackoff(t)
+		}
+	}
+}
+
+func (g *group) endBackoff(t *task) {
+	g.leavePhase(t)
+	g.enterPhase(t, waitingPhase(t.Phase.final()))
+}

@@ -1,0 +1,58 @@
+package workers
+
+import (
+	"fmt"
+	"slices"
+)
+
+// obligation records that a channel may have work that no job has saved. It begins when the channel is vacated, and ends when a job
+// finishes. A vacant channel that has one and no job gets a final run. It is stored in snapshots; never rename its JSON fields.
+type obligation struct {
+	Unsaved   bool  `json:"u,omitempty"`
+	UnsavedMs int64 `json:"v,omitempty"` // the start of the oldest occupancy that was not saved
+	Missed    bool  `json:"m,omitempty"` // the current job may not have seen all of that work, so its success does not count
+}
+
+// followWorkers decides whether the group has final runs. A group that loses its last worker keeps the setting, because that is when
+// final runs are needed most.
+func (g *group) followWorkers() {
+	if len(g.workers) > 0 {
+		g.FinalRuns = slices.ContainsFunc(g.workers, func(w *worker) bool { return w.FinalRun })
+	}
+}
+
+// owe applies a vacated event to the obligation of a channel that is between two phases.
+func (g *group) owe(t *task) {
+	if g.FinalRuns && t.Phase != Finished && !t.Unsaved {
+		t.Unsaved, t.UnsavedMs = true, t.OccupiedMs
+	}
+	if t.Unsaved && t.Phase == Reoccupied { // a user came and went after the job was told to stop
+		t.Missed = true
+	}
+}
+
+// settle applies the outcome of the current job to the obligation. A worker without final runs reports no outcome for a stopped job.
+func (t *task) settle(outcome Outcome) {
+	saved := outcome == OutcomeFinished || outcome == OutcomeReleased && t.Phase.stopping() && !t.worker.FinalRun
+	if saved && !t.Missed {
+		t.obligation = obligation{}
+	}
+	t.Missed = false
+}
+
+// queueFinalRun schedules the final run of a vacant channel that has no job.
+func (g *group) queueFinalRun(t *task, nowMs int64) {
+	if g.counts[FinalWaiting]+g.counts[FinalBackoff] >= MaxFinalRuns {
+		g.dropFinalRun(t, fmt.Sprintf("the final run was dropped, because %d others are waiting", MaxFinalRuns), nowMs)
+		return
+	}
+	t.Failures = 0
+	g.enterPhase(t, FinalWaiting)
+}
+
+func (g *group) dropFinalRun(t *task, why string, nowMs int64) {
+	f := t.failure(why, nowMs)
+	f.During = DuringFinalRun
+	g.recordFailure(f)
+	delete(g.tasks, t.channel)
+}

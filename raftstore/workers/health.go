@@ -1,0 +1,158 @@
+package workers
+
+import (
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"innkeeper/cluster/backoff"
+)
+
+const (
+	// failingAfter is the number of different channels that must fail on a worker, without a success in between, to open its breaker.
+	failingAfter = 3
+	// provenAfter is how long a job must run to count as a success of its worker. provenStopAfter applies if it is stopped earlier.
+	provenAfter     = 10 * time.Second
+	provenStopAfter = time.Second
+	// The pause before a failing worker's next trial doubles from firstPause to maxPause.
+	firstPause = 5 * time.Second
+	maxPause   = time.Minute
+	// probeSearch bounds the search for a probe among a worker's newest assignments.
+	probeSearch = 16
+)
+
+// breaker is a worker's circuit breaker. A worker that fails every job holds none, so it would otherwise be the least loaded one forever.
+// It is stored in snapshots; never rename its JSON fields. The zero value is a healthy worker.
+type breaker struct {
+	Strikes   []uint32 `json:"strikes,omitempty"`    // checksums of the channels that have failed; replaced, never modified
+	StartedMs int64    `json:"started_ms,omitempty"` // of the newest job that has failed
+	FailedMs  int64    `json:"failed_ms,omitempty"`
+	Pauses    int      `json:"pauses,omitempty"`
+	PausedMs  int64    `json:"paused_ms,omitempty"` // the end of the pause before the next trial; 0 after it
+	Probe     uint64   `json:"probe,omitempty"`     // the assignment whose survival closes the breaker
+	ProvenMs  int64    `json:"proven_ms,omitempty"` // when the probe will have run for provenAfter
+}
+
+func (b *breaker) failing() bool { return len(b.Strikes) >= failingAfter }
+
+// awaitsTrial reports whether a failing worker may be given one job.
+func (b *breaker) awaitsTrial() bool { return b.PausedMs == 0 && b.Probe == 0 }
+
+// isEvidence reports whether a job is new enough to say something about the failures. A bad deploy leaves older jobs running.
+func (b *breaker) isEvidence(t *task) bool {
+	return len(b.Strikes) > 0 && t.AssignedMs > b.StartedMs-provenAfter.Milliseconds()
+}
+
+func (b *breaker) strike(t *task, nowMs int64) {
+	if sum := crc32.ChecksumIEEE([]byte(t.channel)); !b.failing() && !slices.Contains(b.Strikes, sum) {
+		b.Strikes = append(slices.Clip(b.Strikes), sum)
+	}
+	b.StartedMs, b.FailedMs = max(b.StartedMs, t.AssignedMs), nowMs
+	if b.failing() && b.PausedMs == 0 {
+		b.Pauses++
+		b.PausedMs = nowMs + backoff.After(b.Pauses, firstPause, maxPause).Milliseconds()
+	}
+}
+
+// advance applies the passage of time.
+func (b *breaker) advance(nowMs int64) {
+	if b.Probe != 0 && b.ProvenMs <= nowMs {
+		*b = breaker{}
+	} else if b.PausedMs <= nowMs {
+		b.PausedMs = 0
+	}
+}
+
+// dueMs returns when advance will next change something, or 0.
+func (b *breaker) dueMs() int64 { return earliest(b.PausedMs, b.ProvenMs) }
+
+// earliest returns the earlier of two times, of which 0 is none.
+func earliest(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// judge updates the breaker with the outcome of an assignment that the worker no longer holds.
+func (w *worker) judge(t *task, outcome Outcome, nowMs int64) {
+	ranMs := nowMs - t.AssignedMs
+	switch {
+	case outcome == OutcomeFailed:
+		if !t.Phase.stopping() && ranMs < stableAfter.Milliseconds() {
+			w.strike(t, nowMs)
+		}
+	case !w.isEvidence(t):
+	case t.Phase.stopping() && ranMs >= provenStopAfter.Milliseconds(), !t.Phase.stopping() && outcome == OutcomeFinished:
+		w.breaker = breaker{}
+	}
+	if w.Probe == t.Token {
+		w.Probe, w.ProvenMs = 0, 0
+	}
+	w.chooseProbe()
+}
+
+// chooseProbe makes one of the newest jobs the probe, if the worker has strikes and no probe.
+func (w *worker) chooseProbe() {
+	if len(w.Strikes) == 0 {
+		return
+	}
+	for e, i := w.tasks.Back(), 0; e != nil && i < probeSearch && w.Probe == 0; e, i = e.Prev(), i+1 {
+		if t := e.Value.(*task); !t.Phase.stopping() && w.isEvidence(t) {
+			w.Probe, w.ProvenMs = t.Token, t.AssignedMs+provenAfter.Milliseconds()
+		}
+	}
+}
+
+// established reports whether the worker has a job that has run for provenAfter.
+func (w *worker) established(nowMs int64) bool {
+	oldest := w.tasks.Front()
+	return oldest != nil && nowMs-oldest.Value.(*task).AssignedMs >= provenAfter.Milliseconds()
+}
+
+// hasHealthyWorker reports whether a worker that is not failing accepts such a run, regardless of its load.
+func (g *group) hasHealthyWorker(final bool) bool {
+	return slices.ContainsFunc(g.workers, func(w *worker) bool { return w.accepts(final) && !w.failing() })
+}
+
+// crashes reports whether a channel's jobs keep failing. A channel may lose freeLosses workers through no fault of its own.
+func (t *task) crashes() bool {
+	return t.Phase != Finished && !t.Phase.stopping() && (t.Failures >= 2 && t.Error != "" || t.Failures > freeLosses)
+}
+
+// reportedFor is how long a failing worker is a problem after its last failure. In an idle group, it has no way to recover.
+const reportedFor = 5 * time.Minute
+
+// Health is a group with what the cluster's status needs to judge it.
+type Health struct {
+	Group
+	Crashing  int     // channels whose jobs keep failing
+	Broken    int     // failing workers that have failed recently
+	Unclaimed int     // final runs that none of the workers would take
+	Last      Failure // of a job if one is listed, or else of a worker
+}
+
+// Health describes all groups. Its cost grows with the numbers of workers and of channels that have failed repeatedly.
+func (s *State) Health(nowMs int64) (list []Health) {
+	for _, g := range s.allGroups() {
+		h := Health{Group: g.summary()}
+		for t := range g.crashing {
+			if t.worker == nil || nowMs-t.AssignedMs < provenAfter.Milliseconds() {
+				h.Crashing++
+			}
+		}
+		for _, w := range g.workers {
+			if w.failing() && nowMs-w.FailedMs < reportedFor.Milliseconds() {
+				h.Broken++
+			}
+		}
+		if !g.FinalRuns {
+			h.Unclaimed = len(g.finals)
+		}
+		if len(g.Failures) > 0 {
+			h.Last = g.Failures[max(0, slices.IndexFunc(g.Failures, func(f Failure) bool { return f.Channel != "" }))]
+		}
+		list = append(list, h)
+	}
+	return list
+}

@@ -1,0 +1,40 @@
+package workers
+
+// Phase is the state of a channel within a group.
+type Phase uint8
+
+// The phases. Their numbers are stored in snapshots.
+const (
+	Waiting    Phase = iota // for a worker with spare capacity
+	Running                 // assigned
+	Stopping                // vacated, and not yet released by its worker
+	Reoccupied              // like Stopping, but it will be assigned again after the release
+	Backoff                 // its work has failed, and is retried later
+	Finished                // its work has succeeded, and is not repeated until the channel is next occupied
+
+	// These correspond to Waiting, Running and Backoff for the final run of a vacant channel. They need feature level 5.
+	FinalWaiting
+	FinalRunning
+	FinalBackoff
+	phases
+)
+
+func (p Phase) String() string {
+	return [phases]string{"waiting", "running", "stopping", "reoccupied", "backoff", "finished", "final_waiting", "final_running", "final_backoff"}[p]
+}
+
+// held reports whether a worker holds the channel. Its fencing token is valid in exactly these phases.
+func (p Phase) held() bool     { return p == Running || p == FinalRunning || p.stopping() }
+func (p Phase) stopping() bool { return p == Stopping || p == Reoccupied }
+func (p Phase) final() bool    { return p >= FinalWaiting }
+
+func waitingPhase(final bool) Phase { return either(final, FinalWaiting, Waiting) }
+func runningPhase(final bool) Phase { return either(final, FinalRunning, Running) }
+func backoffPhase(final bool) Phase { return either(final, FinalBackoff, Backoff) }
+
+func either(final bool, ifFinal, otherwise Phase) Phase {
+	if final {
+		return ifFinal
+	}
+	return otherwise
+}

@@ -1,0 +1,118 @@
+package workers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"innkeeper/cluster/backoff"
+)
+
+// keptTried is the number of workers on which a channel remembers having failed.
+const keptTried = 8
+
+// release takes a channel from its worker, and decides what happens to it next. The caller calls assign afterwards.
+func (s *State) release(g *group, t *task, outcome Outcome, cause string, nowMs int64) {
+	w, final := t.worker, t.Phase.final()
+	w.tasks.Remove(t.element)
+	delete(s.held, t.Token)
+	g.leavePhase(t)
+	if outcome == OutcomeFailed && (g.Level5 || t.Phase == Running) {
+		g.recordFailure(t.failure(cause, nowMs))
+	}
+	if g.Level5 {
+		w.judge(t, outcome, nowMs)
+	}
+	t.settle(outcome)
+	if t.Phase.stopping() || !final && nowMs-t.AssignedMs >= stableAfter.Milliseconds() {
+		t.forgetFailures()
+	}
+	if outcome == OutcomeFailed && g.Level5 {
+		t.rememberFailure(w.Session, cause)
+	}
+	t.worker, t.element, t.Token, t.Changed, t.AssignedMs = nil, nil, 0, 0, 0
+	switch {
+	case t.Phase == Reoccupied: // the outcome belongs to the previous occupancy
+		t.Session = 0
+		g.enterPhase(t, Waiting)
+	case (t.Phase == Stopping || final) && !t.Unsaved:
+		delete(g.tasks, t.channel)
+	case t.Phase == Stopping:
+		g.queueFinalRun(t, nowMs)
+	case outcome == OutcomeFinished:
+		g.enterPhase(t, Finished)
+	case outcome == OutcomeFailed || outcome == outcomeLost:
+		g.fail(t, w, outcome, nowMs)
+	default:
+		g.enterPhase(t, waitingPhase(final))
+	}
+}
+
+// fail schedules the next attempt of a channel whose job has failed on w, or was lost with it.
+func (g *group) fail(t *task, w *worker, outcome Outcome, nowMs int64) {
+	t.Failures++
+	counted, final := t.Failures, t.Phase.final()
+	if outcome == outcomeLost {
+		counted, t.Tried = counted-freeLosses, nil
+	}
+	switch {
+	case final && t.Failures >= MaxFinalAttempts:
+		g.dropFinalRun(t, fmt.Sprintf("the final run was abandoned after %d failures", t.Failures), nowMs)
+	case counted <= 0, outcome == OutcomeFailed && w.failing() && g.hasHealthyWorker(final):
+		g.enterPhase(t, waitingPhase(final))
+	default:
+		t.RetryMs = nowMs + backoff.After(counted, firstBackoff, maxBackoff).Milliseconds()
+		g.enterPhase(t, backoffPhase(final))
+	}
+}
+
+func (t *task) forgetFailures() { t.Failures, t.Tried, t.Error = 0, nil, "" }
+
+func (t *task) rememberFailure(session uint64, cause string) {
+	others := slices.DeleteFunc(slices.Clone(t.Tried), func(tried uint64) bool { return tried == session })
+	if t.Tried, t.Error = append(others[max(0, len(others)-keptTried+1):], session), cause; cause == "" {
+		t.Error = "the worker gave no reason"
+	}
+}
+
+// remove ends a worker's session and all its assignments. The caller calls assign afterwards.
+func (s *State) remove(g *group, w *worker, outcome Outcome, nowMs int64) {
+	for w.tasks.Len() > 0 {
+		s.release(g, w.tasks.Front().Value.(*task), outcome, "", nowMs)
+	}
+	g.workers = slices.DeleteFunc(g.workers, func(other *worker) bool { return other == w })
+	g.followWorkers()
+	s.touch(w)
+}
+
+// The values of Failure.During.
+const (
+	DuringStop     = "stop"
+	DuringFinalRun = "final_run"
+)
+
+// during returns the Failure.During of a job that fails in this phase.
+func (p Phase) during() string {
+	switch {
+	case p.stopping():
+		return DuringStop
+	case p.final():
+		return DuringFinalRun
+	}
+	return ""
+}
+
+func (t *task) failure(cause string, nowMs int64) Failure {
+	f := Failure{TimeMs: nowMs, Channel: strings.ToValidUTF8(t.channel, "?"), Error: cause, During: t.Phase.during()}
+	if t.worker != nil {
+		f.Worker = t.worker.ID
+	}
+	return f
+}
+
+func (g *group) recordFailure(f Failure) {
+	if g.Failed++; f.During != "" {
+		g.FailedSaves++
+	}
+	g.Failures = append([]Failure{f}, g.Failures[:min(len(g.Failures), keptFailures-1)]...)
+}
