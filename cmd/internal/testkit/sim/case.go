@@ -23,6 +23,23 @@ type Case struct {
 	Log        bool        `json:"log,omitempty"`         // the nodes say what they do, on stderr
 }
 
+// Command returns the command that repeats the case until it fails. A seed fixes the faults, but not the order of goroutines.
+func (c Case) Command() string {
+	line := fmt.Sprintf("scripts/simulate --seed %d --nodes %d --minutes %v", c.Seed, c.Nodes, c.Minutes)
+	add := func(flag string, value any) {
+		if text := strings.Trim(fmt.Sprint(value), "[]"); text != "" && value != 0 {
+			line += " " + flag + strings.ReplaceAll(text, " ", ",")
+		}
+	}
+	add("--regions ", c.Regions)
+	add("--zones ", c.Zones)
+	add("--gateways ", c.Gateways)
+	add("--node-faults ", c.NodeFaults)
+	add("--without=", c.Without)
+	add("--idle=", c.Idle)
+	return line + " --repeat 100"
+}
+
 // Outcome is what became of a Case.
 type Outcome struct {
 	Case       Case          `json:"case"`
@@ -113,6 +130,9 @@ func (c Case) Conclude(h *History, found []Violation, timeline bool) Outcome {
 		o := c.Options()
 		fmt.Fprintf(&b, "%d nodes, vacate delay %v, restart grace %v, events kept: %d (0: all)\n", o.Nodes, o.VacateDelay, o.RestartGrace, o.EventsMax)
 		Report(&b, c.Seed, schedule, h, found)
+		if len(found) > 0 {
+			fmt.Fprintln(&b, "to repeat it until it fails again:", c.Command())
+		}
 		out.Report = b.String()
 	}
 	return out

@@ -16,14 +16,6 @@ const (
 	historyWait = 15 * time.Second
 )
 
-// logRecorder keeps the nodes' logs for the report, because a seed may not fail again when it is replayed with logging.
-type logRecorder struct{ rec *Recorder }
-
-func (l logRecorder) Write(line []byte) (int, error) {
-	l.rec.record(func(h *History) { h.NodeLog = append(h.NodeLog, line...) })
-	return len(line), nil
-}
-
 // startWriters starts the G10 workload if the nodes store messages.
 func (s *Sim) startWriters() {
 	if !s.Options.Persist {

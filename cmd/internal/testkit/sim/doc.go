@@ -15,15 +15,14 @@
 //
 //	scripts/simulate --seeds 150 --nodes 5 --minutes 10     a campaign; failing schedules are made smaller
 //	scripts/simulate --seed 17 --nodes 5 --minutes 10       one of them, with its timeline
-//	go test ./cmd/internal/testkit/sim -run TestSeeds -seeds 1000            schedules 0 to 999, each on a cluster of its own
-//	go test ./cmd/internal/testkit/sim -run TestSeeds -first 1000 -seeds 500 the 500 that follow
-//	go test ./cmd/internal/testkit/sim -run TestSeeds -seed 17 -v            one of them, with its timeline
-//	go test ./cmd/internal/testkit/sim -run TestSeeds -seed 17 -v -simlog    and with what the nodes say
-//	go test ./cmd/internal/testkit/sim -short                                a small part of everything
+//	scripts/simulate --seed 17 --nodes 5 --minutes 10 --repeat 100    the same until it fails
+//	go test ./cmd/internal/testkit/sim -run TestSeeds -seed 17 -nodes 5 -minutes 10 -v    the same in one process, for a debugger
+//	go test ./cmd/internal/testkit/sim                      eight seeds, and the tests of the checkers
+//	go test -tags integration ./cmd/internal/testkit/sim    all scenarios and the planted bugs
 //
-// A violation prints the seed, the schedule and the timeline of the channels concerned. The seed fixes the schedule, the
-// network's delays and what clients intend, but not how goroutines interleave: a rare failure may need its seed more
-// than once.
+// A violation prints the schedule, the timeline of the channels concerned, the nodes' logs around it, and a command that repeats the
+// case. The seed fixes the schedule, the network's delays and what clients intend, but not how goroutines interleave. Each run of a seed
+// is therefore a new experiment, and a rare failure may need many.
 //
 // # What is trusted
 //

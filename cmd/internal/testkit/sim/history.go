@@ -150,7 +150,7 @@ type History struct {
 	Claims      []Claim
 	Burials     []Burial
 	Notes       []Note
-	NodeLog     []byte               // what the nodes logged at level INFO and above; only with Options.Persist
+	NodeLog     []byte               // what the nodes logged at level INFO and above; empty with Options.Log
 	Containment *checker.Containment // nil unless Options.Persist is set
 	Dialects    *dialects.Observed   // nil unless Options.Dialects is set
 	Crew        *crew.Observed       // nil unless Options.Workers is set

@@ -218,7 +218,7 @@ var mutants = []bug{
 		file: "cluster/liveness.go",
 		old:  `case now >= max(t.renewedAt[p], t.since)+expiry:`,
 		new:  `case now >= max(t.renewedAt[p], t.since)+t.cfg.LeaseTTL/2:`,
-		run:  "TestSeeds", want: "G",
+		run:  "TestAttachBehindCut", want: "G9",
 	},
 	{
 		name: "what gossip does not see is dead",

@@ -305,7 +305,7 @@ func (s *Sim) fail(format string, args ...any) { s.violate("run", format, args..
 // violate records a violation that is observed during the run instead of being derived from the history.
 func (s *Sim) violate(promise, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	s.note("FAILURE: %s", text)
+	s.note(failureNote+"%s", text)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failures = append(s.failures, Violation{Promise: promise, What: text})
@@ -320,11 +320,8 @@ func (s *Sim) Failures() []Violation {
 
 // logger is where a node's own words go.
 func (s *Sim) logger(node int) *slog.Logger {
-	if s.Options.Log == nil && s.Options.Persist {
-		return slog.New(slog.NewTextHandler(logRecorder{&s.rec}, nil)).With("on", node)
-	}
 	if s.Options.Log == nil {
-		return slog.New(slog.DiscardHandler)
+		return slog.New(slog.NewTextHandler(logRecorder{&s.rec}, nil)).With("on", node)
 	}
 	h := slog.NewTextHandler(s.Options.Log, &slog.HandlerOptions{Level: slog.LevelDebug})
 	return slog.New(h).With("on", node)

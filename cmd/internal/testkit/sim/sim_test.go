@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -17,11 +17,12 @@ import (
 )
 
 var (
-	seeds   = flag.Int("seeds", 24, "how many schedules TestSeeds plays")
-	first   = flag.Int("first", 0, "the first of them")
-	oneSeed = flag.Int64("seed", -1, "play this schedule alone and print its timeline")
-	simLog  = flag.Bool("simlog", false, "with -seed: print what the nodes say")
-	span    = flag.Duration("span", 40*time.Second, "simulated time in which faults happen")
+	seeds       = flag.Int("seeds", 24, "how many schedules TestSeeds plays")
+	first       = flag.Int("first", 0, "the first of them")
+	oneSeed     = flag.Int64("seed", -1, "play this schedule alone and print its timeline")
+	simLog      = flag.Bool("simlog", false, "with -seed: print what the nodes say")
+	seedNodes   = flag.Int("nodes", 0, "the nodes of each case of TestSeeds; 0 selects three, or five for every eighth seed")
+	seedMinutes = flag.Float64("minutes", 2, "the simulated minutes of each case of TestSeeds")
 )
 
 // brief says to do less of what takes long. Races show in a few runs; what shows only in many is played without the race
@@ -31,14 +32,12 @@ func brief() bool { return testing.Short() || processes.Raced }
 // racedTests are the simulations that also run under the race detector, which makes them about eight times slower. There is one
 // for each part of the product.
 var racedTests = []string{
-	"TestSeeds", "TestContainment", "TestContinuity", "TestDialectFailovers", "TestRepartition", "TestRegions", "TestPartialPartitions",
+	"TestSmallClustersAreKilled", "TestContainment", "TestContinuity", "TestDialectFailovers", "TestRepartition", "TestRegions", "TestPartialPartitions",
 	"TestForwarderFaults", "TestGatewaysUnderRandomFaults",
 }
 
-// TestSeeds plays one schedule of faults after another, each on a cluster of its own, and has every promise judged.
-//
-//	go test ./cmd/internal/testkit/sim -run TestSeeds -seeds 1000        more of them
-//	go test ./cmd/internal/testkit/sim -run TestSeeds -seed 17 -v        one again, with its timeline
+// TestSeeds plays random schedules of faults, each on a cluster of its own. Its cases are those of scripts/simulate, whose flags --seed,
+// --nodes and --minutes have the same meaning here, but other defaults.
 func TestSeeds(t *testing.T) {
 	if *oneSeed >= 0 {
 		play(t, uint64(*oneSeed))
@@ -46,7 +45,7 @@ func TestSeeds(t *testing.T) {
 	}
 	n := *seeds
 	if brief() {
-		n = min(n, 8) // one of each kind
+		n = min(n, 8)
 	}
 	p := &progress{all: n, began: time.Now(), running: make(map[int]time.Time)}
 	stop := p.print(10 * time.Second)
@@ -70,31 +69,29 @@ func TestSeeds(t *testing.T) {
 	wg.Wait()
 }
 
-// play runs what a seed stands for.
+// play runs the case of a seed.
 func play(t *testing.T, seed uint64) {
-	var schedule Schedule
-	var title string
-	h, found := inBubble(t, seed, optionsOf(seed), func(s *Sim) (*History, []Violation) {
-		switch seed % 8 {
-		case 0:
-			role := Role(seed / 8 % 3)
-			title = fmt.Sprintf("a node (%v) is killed with its clients\n", role)
-			return s.KilledWithItsClients(role)
-		case 4:
-			title = "all nodes are killed\n"
-			return s.AllKilled()
-		}
-		schedule = Random(s.random(1), *span, s.Options)
-		return s.Run(schedule)
-	})
-	var out bytes.Buffer
-	if len(found) > 0 || *oneSeed >= 0 {
-		Report(&out, seed, schedule, h, found)
+	c := Case{Seed: seed, Nodes: cmp.Or(*seedNodes, 3), Minutes: *seedMinutes, Log: *simLog}
+	if *seedNodes == 0 && seed%8 == 2 {
+		c.Nodes = 5
 	}
-	if len(found) > 0 {
-		t.Errorf("%s%sreplay: go test ./cmd/internal/testkit/sim -run TestSeeds -seed %d -v", title, out.String(), seed)
-	} else if *oneSeed >= 0 {
-		t.Log(title + out.String())
+	if out := playCase(t, c, *oneSeed >= 0); len(out.Violations) > 0 {
+		t.Error(out.Report)
+	} else if out.Report != "" {
+		t.Log(out.Report)
+	}
+}
+
+// TestSmallClustersAreKilled runs short versions of TestKilledWithItsClients and TestAllKilled with several seeds.
+func TestSmallClustersAreKilled(t *testing.T) {
+	t.Parallel()
+	for _, role := range []Role{Leads, Owns, Neither} {
+		if brief() && role != Leads {
+			continue
+		}
+		seed := 8 * uint64(role)
+		scenario(t, seed, Options{Channels: 40, Hasty: true}, func(s *Sim) (*History, []Violation) { return s.KilledWithItsClients(role) })
+		scenario(t, seed+4, Options{Channels: 40}, (*Sim).AllKilled)
 	}
 }
 
@@ -126,25 +123,6 @@ func inBubble(t *testing.T, seed uint64, o Options, f func(*Sim) (*History, []Vi
 		t.Logf("seed %d: the order of %d channels could not be judged in time", seed, unknown)
 	}
 	return h, append(found, more...)
-}
-
-// optionsOf is the kind of cluster that a seed plays on.
-func optionsOf(seed uint64) Options {
-	o := Options{Nodes: 3}
-	switch seed % 8 {
-	case 0:
-		o.Clients, o.Channels, o.Hasty = -1, 40, true // the time until all is vacated is judged
-	case 4:
-		o.Clients, o.Channels = -1, 40
-	case 2:
-		o.Nodes = 5
-	case 6:
-		o.RestartGrace = 20 * time.Second
-	}
-	if o.Clients == 0 {
-		o.Dialects = 2
-	}
-	return o
 }
 
 // progress says how far TestSeeds is, and which seeds run: a panic or a hang can be told to one of them.

@@ -84,16 +84,18 @@ func ends(e Event) string {
 // reportMax bounds how many violations of one promise a report spells out.
 const reportMax = 6
 
-// Report prints violations, the schedule and the timeline of the channels concerned.
+// Report prints violations, the schedule, the timeline of the channels concerned and the nodes' logs.
 func Report(w io.Writer, seed uint64, schedule Schedule, h *History, found []Violation) {
 	fmt.Fprintf(w, "seed %d: %d violations\n", seed, len(found))
 	channels := make(map[string]bool)
 	of := make(map[string]int)
+	var shown []Violation
 	for _, v := range found {
 		if of[v.Promise]++; of[v.Promise] > reportMax {
 			continue
 		}
 		fmt.Fprintf(w, "  %v\n", v)
+		shown = append(shown, v)
 		if len(channels) < 3 && v.Channel != "" {
 			channels[v.Channel] = true
 		}
@@ -106,7 +108,7 @@ func Report(w io.Writer, seed uint64, schedule Schedule, h *History, found []Vio
 	fmt.Fprintf(w, "schedule:\n%v", schedule)
 	fmt.Fprintf(w, "timeline of %s:\n", strings.Join(sorted(channels), ", "))
 	Timeline(w, h, channels)
-	if len(h.NodeLog) > 0 {
-		fmt.Fprintf(w, "logs of the nodes:\n%s", h.NodeLog)
+	if len(found) > 0 && len(h.NodeLog) > 0 {
+		reportNodeLog(w, h, shown)
 	}
 }

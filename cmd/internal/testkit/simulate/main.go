@@ -28,7 +28,7 @@ import (
 type flags struct {
 	Seeds      int           `help:"How many seeds to play." default:"150"`
 	First      uint64        `help:"The first of them."`
-	Repeat     int           `help:"How often to play each seed. A seed fixes the faults, but not the order in which goroutines run." default:"1"`
+	Repeat     int           `help:"How often to play each seed; with --seed, until it fails. A seed fixes the faults, but not the order in which goroutines run." default:"1"`
 	Seed       *uint64       `help:"Play this seed alone and print its timeline."`
 	Nodes      int           `help:"How many nodes found the cluster; more may join. 0: three to seven, by the seed." default:"5"`
 	Zones      int           `help:"Assign the nodes to this many zones in turn."`
@@ -78,9 +78,6 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 	if f.Repeat < 1 {
 		return false, fmt.Errorf("--repeat %d: want at least 1", f.Repeat)
 	}
-	if f.Repeat > 1 && f.Seed != nil {
-		return false, fmt.Errorf("--seed plays one run; to repeat it, use --first %d --seeds 1 --repeat %d", *f.Seed, f.Repeat)
-	}
 	if f.Jobs <= 0 {
 		f.Jobs = runtime.NumCPU()
 	}
@@ -128,11 +125,25 @@ func joined(faults []sim.NodeFault) string {
 	return strings.Join(names, ",")
 }
 
-// replay plays one seed.
+// replay plays one seed, up to f.Repeat times, until it fails.
 func (f *flags) replay(p *pool) (bool, error) {
 	c := f.of(*f.Seed)
 	c.Without, c.Idle, c.Log = f.Without, f.Idle, f.Log
-	out := p.play(order{c, true})
+	var out sim.Outcome
+	for runs := 0; runs < f.Repeat && len(out.Violations) == 0; {
+		width := min(f.Jobs, f.Repeat-runs)
+		p.all(width, func(int) order { return order{c, true} }, func(next sim.Outcome) {
+			if len(out.Violations) == 0 {
+				out = next
+			}
+		})
+		if p.ctx.Err() != nil {
+			return false, errors.New("interrupted")
+		}
+		if runs += width; f.Repeat > 1 {
+			fmt.Fprintf(os.Stderr, "seed %d: %d of %d runs, %d violations\n", c.Seed, runs, f.Repeat, len(out.Violations))
+		}
+	}
 	fmt.Print(out.Report)
 	if len(out.Violations) > 0 {
 		f.shrink(p, out)
@@ -156,7 +167,7 @@ func (f *flags) campaign(p *pool) (bool, error) {
 		}
 		failed = append(failed, out)
 		path := filepath.Join(f.Reports, fmt.Sprintf("%d-%d.txt", out.Case.Seed, len(failed)))
-		summaries = append(summaries, fmt.Sprintf("FAIL seed %d: %s (%s)", out.Case.Seed, out.Violations[0], path))
+		summaries = append(summaries, fmt.Sprintf("FAIL seed %d: %s (%s)\nagain: %s", out.Case.Seed, out.Violations[0], path, out.Case.Command()))
 		fmt.Fprintln(os.Stderr, summaries[len(summaries)-1])
 		if err := os.WriteFile(path, []byte(out.Report), 0o644); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -185,35 +196,5 @@ func (f *flags) shrink(p *pool, out sim.Outcome) {
 		fmt.Printf("seed %d does not fail again at once; its report stands as it is:\n%s", out.Case.Seed, out.Report)
 		return
 	}
-	fmt.Printf("smallest schedule found:\n%s%s\n", small.Report, replayLine(small.Case))
-}
-
-// replayLine is how to play a case again.
-func replayLine(c sim.Case) string {
-	line := fmt.Sprintf("again: scripts/simulate --seed %d --nodes %d --minutes %v", c.Seed, c.Nodes, c.Minutes)
-	if c.Regions > 0 {
-		line += fmt.Sprint(" --regions ", c.Regions)
-	}
-	if c.Zones > 0 {
-		line += fmt.Sprint(" --zones ", c.Zones)
-	}
-	if c.Gateways > 0 {
-		line += fmt.Sprint(" --gateways ", c.Gateways)
-	}
-	if len(c.NodeFaults) > 0 {
-		line += " --node-faults " + joined(c.NodeFaults)
-	}
-	for _, list := range []struct {
-		flag  string
-		items []int
-	}{{"without", c.Without}, {"idle", c.Idle}} {
-		for i, x := range list.items {
-			sep := ","
-			if i == 0 {
-				sep = " --" + list.flag + "="
-			}
-			line += fmt.Sprint(sep, x)
-		}
-	}
-	return line
+	fmt.Printf("smallest schedule found:\n%s", small.Report)
 }

@@ -172,6 +172,6 @@ func crashed(c sim.Case, what, said string) sim.Outcome {
 	schedule, places := c.Schedule()
 	return sim.Outcome{
 		Case: c, Faults: places, Clients: c.Options().Clients, Violations: []string{"run: " + what},
-		Report: fmt.Sprintf("seed %d: %s\nschedule:\n%v%s", c.Seed, what, schedule, said),
+		Report: fmt.Sprintf("seed %d: %s\nschedule:\n%v%s\nto repeat it until it fails again: %s\n", c.Seed, what, schedule, said, c.Command()),
 	}
 }
