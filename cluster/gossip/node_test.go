@@ -52,6 +52,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzMeta(f *testing.F) {
 	f.Add(goldenMeta.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {

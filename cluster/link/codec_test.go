@@ -115,6 +115,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
+//fuzz:preauth
 func FuzzHello(f *testing.F) {
 	f.Add(appendHello(nil, goldenHello))
 	f.Add(appendHello(nil, hello{version: 2, from: Peer{"n1", "b1"}}))

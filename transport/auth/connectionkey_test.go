@@ -61,6 +61,7 @@ func TestConnectionKeyIsProvenAsAWhole(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzConnectionKey(f *testing.F) {
 	k := connectionKeys()
 	c := ConnectionKey{ID: NewConnectionID(), Boot: 7, ClientID: "alice"}

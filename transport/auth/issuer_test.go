@@ -145,6 +145,8 @@ func TestIssuers(t *testing.T) {
 }
 
 // What comes before the signature is verified must not break anything.
+//
+//fuzz:preauth
 func FuzzIssuedToken(f *testing.F) {
 	k := tokenKeys(f)
 	k.ReplaceIssuers([]Issuer{{Name: "i", Audience: "a", App: "demo", Key: "root", Keys: trusting{}}})

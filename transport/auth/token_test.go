@@ -453,6 +453,7 @@ func TestRevocationWithinASecond(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzToken(f *testing.F) {
 	k := tokenKeys(f)
 	good := issue(f, k, "demo.two", "capability", `{"b":["*"]}`).Token
@@ -466,6 +467,7 @@ func FuzzToken(f *testing.F) {
 	})
 }
 
+//fuzz:preauth
 func FuzzSealedToken(f *testing.F) {
 	f.Add([]byte("\x02\x02\x00\x00\x00"))
 	f.Add([]byte("\x02\x02\x01a\x01b\x02\x01x\x03"))

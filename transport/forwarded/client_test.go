@@ -74,6 +74,7 @@ func TestParseTrustedRefuses(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzClient(f *testing.F) {
 	f.Add("203.0.113.5, 10.1.1.1", `for="[2001:db8::5]:4711";by=x`)
 	f.Fuzz(func(t *testing.T, plain, standard string) {

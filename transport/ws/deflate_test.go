@@ -152,6 +152,8 @@ func TestDecompressedSizeIsLimited(t *testing.T) {
 }
 
 // FuzzCompressedFrames checks that the limit holds, and that the result does not depend on how the input is split.
+//
+//fuzz:preauth
 func FuzzCompressedFrames(f *testing.F) {
 	f.Add(append(compressedFrame(OpText, deflatedHello), clientFrame(OpBinary, "x")...), 3)
 	f.Add([]byte("\x41\x83\x00\x00\x00\x00\xf2\x48\xcd\x89\x80\x00\x00\x00\x00\x80\x84\x00\x00\x00\x00\xc9\xc9\x07\x00"), 1)

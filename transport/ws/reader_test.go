@@ -32,6 +32,8 @@ func TestFramesSplitAcrossReads(t *testing.T) {
 }
 
 // FuzzFrames checks that the result does not depend on how the input is split.
+//
+//fuzz:preauth
 func FuzzFrames(f *testing.F) {
 	f.Add(clientFrame(OpText, "hello"), 3)
 	f.Add(append(clientFrame(OpText, "a"), clientFrame(OpPing, "p")...), 1)

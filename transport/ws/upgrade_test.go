@@ -44,6 +44,8 @@ func TestNegotiateDeflate(t *testing.T) {
 }
 
 // FuzzNegotiateDeflate checks that a response is one of the fixed ones, and only answers what was offered.
+//
+//fuzz:preauth
 func FuzzNegotiateDeflate(f *testing.F) {
 	for offer := range deflateOffers {
 		f.Add(offer)

@@ -24,6 +24,7 @@ func seedFrames(f *testing.F, format Format) {
 	}
 }
 
+//fuzz:preauth
 func FuzzDecodeJSON(f *testing.F) {
 	seedFrames(f, JSON)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -47,6 +48,7 @@ func FuzzDecodeJSON(f *testing.F) {
 	})
 }
 
+//fuzz:preauth
 func FuzzDecodeMsgpack(f *testing.F) {
 	seedFrames(f, MsgPack)
 	for _, data := range []string{"\x81\xcb\x7f\xf8\x00\x00\x00\x00\x00\x01\xc4\x01\xff", "\x92\xd6\xff\x00\x00\x00\x00\xc0", "\x81\x90\x01"} {

@@ -143,6 +143,7 @@ func TestJWKSEndpointPerTenant(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzCentrifugoToken(f *testing.F) {
 	f.Add(`{"sub":"a","exp":2e6,"subs":{"a":{"override":{"presence":null}}},"caps":[{"channels":["a"],"match":"regex"}]}`)
 	f.Add(`{"channel":"a","allow":["pub"],"aud":["x"]}`)

@@ -66,6 +66,7 @@ func TestCloseReasonFitsTheFrame(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzCentrifugoCommands(f *testing.F) {
 	f.Add([]byte("{\"id\":1,\"connect\":{}}\n{\"id\":2,\"publish\":{\"channel\":\"a\",\"data\":[1]}}\n"))
 	f.Add([]byte("\x07\x08\x01\x3a\x03\x12\x01x\x00"))

@@ -49,6 +49,7 @@ func FuzzTrigger(f *testing.F) {
 	})
 }
 
+//fuzz:preauth
 func FuzzRoute(f *testing.F) {
 	f.Add("/apps/1/channels/a%2Fb/users")
 	f.Add("/x/apps/1/users/a%7Cb/terminate_connections?auth_signature=")

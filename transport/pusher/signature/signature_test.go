@@ -40,6 +40,7 @@ func TestDocumentedSubscription(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzParseQuery(f *testing.F) {
 	f.Add(query)
 	f.Add("A=%zz&b=a;b&=&c")

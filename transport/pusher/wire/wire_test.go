@@ -22,6 +22,7 @@ func TestSocketIDsConvertBack(t *testing.T) {
 	}
 }
 
+//fuzz:preauth
 func FuzzDecode(f *testing.F) {
 	f.Add(`{"event":"pusher:subscribe","data":{"channel":"a","auth":"","channel_data":null}}`)
 	f.Add(`{"event":"pusher:signin","data":"{\"user_data\":\"{}\"}"}`)
