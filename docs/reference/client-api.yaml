@@ -1615,7 +1615,7 @@ components:
       required: [channel, fencing_token]
       properties:
         channel: {type: string}
-        final_run: {type: boolean, description: 'The channel is vacant. The job must save its work and end by itself, because no stop follows unless the channel is occupied again.'}
+        final_run: {type: boolean, description: 'The channel is vacant. The job must save its work and then exit, because no stop follows unless the channel is occupied again.'}
         fencing_token: {type: integer}
         since_ms: {type: integer, description: 'When the channel became occupied. For a worker with final_run, the start of the oldest occupancy that was not saved. Only in start.'}
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}

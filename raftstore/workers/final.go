@@ -26,7 +26,7 @@ func (g *group) owe(t *task) {
 	if g.FinalRuns && t.Phase != Finished && !t.Unsaved {
 		t.Unsaved, t.UnsavedMs = true, t.OccupiedMs
 	}
-	if t.Unsaved && t.Phase == Reoccupied { // a user came and went after the job was told to stop
+	if t.Unsaved && t.Phase == Reoccupied { // a user came and went after the request to stop the job
 		t.Missed = true
 	}
 }
