@@ -95,7 +95,7 @@ var homes = []struct {
 	{"github.com/hashicorp/raft", []string{"raftstore"}, "futures, timeouts and leadership have traps that one room knows"},
 	{"github.com/cockroachdb/pebble", []string{"archive", "cmd/internal/testkit/faultfs"}, "what is stored of messages is the archive's"},
 	{"go.etcd.io/bbolt", []string{"raftstore"}, "what is on disk is the log's"},
-	{"github.com/coder/websocket", []string{"transport", "cmd/internal/client", "cmd/internal/testkit/pusherclient"}, "sockets of a node are written to by one guarded writer; the tools are its clients"},
+	{"github.com/coder/websocket", []string{"transport", "cmd/internal/client", "cmd/internal/testkit/nodetest", "cmd/internal/testkit/pusherclient"}, "sockets of a node are written to by one guarded writer; the tools are its clients"},
 	{"github.com/jmespath-community/go-jmespath", []string{"transport/filter"}, "expressions come from clients, so nothing may evaluate them without a bound on its cost"},
 	{"github.com/vmihailenco/msgpack", []string{"transport", "channel", "cluster", "raftstore", "archive"}, "codecs only"},
 	{"github.com/aws", []string{"transport/dispatch/target/aws"}, "the dispatcher knows targets only through their interface"},
