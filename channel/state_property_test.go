@@ -205,7 +205,7 @@ func (o *oracle) commit() {
 
 // outage ends now, with this grace.
 func (o *oracle) outage(grace time.Duration) {
-	o.now.Outage = occupancy.Outage{o.now.Outage.Number + 1, o.now.Since + grace}
+	o.now.Outage = occupancy.Outage{Number: o.now.Outage.Number + 1, Grace: o.now.Since + grace}
 	o.before = o.committed
 }
 

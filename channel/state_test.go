@@ -44,7 +44,7 @@ func (st *stand) after(d time.Duration) *stand {
 
 // outage ends now, with this grace.
 func (st *stand) outage(grace time.Duration) *stand {
-	st.now.Outage = occupancy.Outage{st.now.Outage.Number + 1, st.now.Since + grace}
+	st.now.Outage = occupancy.Outage{Number: st.now.Outage.Number + 1, Grace: st.now.Since + grace}
 	return st
 }
 

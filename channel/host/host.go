@@ -227,7 +227,7 @@ const sameOutage = 6 * time.Second
 
 // lasts returns the outage whose grace period ends at a time, which is o or the next one. at is that time on the monotonic clock.
 func (o *knownOutage) lasts(until time.Time, at time.Duration) *knownOutage {
-	next := &knownOutage{occupancy.Outage{o.Number, at}, until}
+	next := &knownOutage{occupancy.Outage{Number: o.Number, Grace: at}, until}
 	if until.Sub(o.until) > sameOutage {
 		next.Number++
 	}

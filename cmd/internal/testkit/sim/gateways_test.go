@@ -39,15 +39,15 @@ func init() {
 		},
 		{
 			name: "a new owner does not wait for gateway nodes",
-			file: "channel/partition.go",
-			old:  "p.barrier.Live(p.roster.live)",
-			new: `var core []Gateway
+			file: "channel/host/partition.go",
+			old:  "p.barrier.SetLive(p.roster.live)",
+			new: `var core []channel.Gateway
 	for id, g := range p.roster.byID {
-		if id.Node[:3] != "gw-" && contains(p.roster.live, g) {
+		if id.Node[:3] != "gw-" && slices.Contains(p.roster.live, g) {
 			core = append(core, g)
 		}
 	}
-	p.barrier.Live(core)`,
+	p.barrier.SetLive(core)`,
 			run: "TestGatewayBehindCut", want: "G3",
 		},
 	}...)

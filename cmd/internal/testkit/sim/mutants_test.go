@@ -19,14 +19,14 @@ type edit = mutant.Edit
 var mutants = []bug{
 	{
 		name: "power failure: an attach is confirmed before the commit",
-		file: "channel/state.go",
-		old:  `if s.owed == 0 || s.isHeld() && s.phase != occupied {`,
-		new:  `if s.owed == 0 {`,
+		file: "channel/occupancy/gateways.go",
+		old:  `(t.phase == occupied || !t.inUse(c))`,
+		new:  `true`,
 		run:  "TestPowerFailsAtEveryStep/single.*", in: "./cmd/node", says: "no majority has on disk",
 	},
 	{
 		name: "power failure: only a timer remembers to vacate",
-		file: "channel/partition.go",
+		file: "channel/host/partition.go",
 		old:  `p.host.cfg.Log.Occupied(p.id, gather(&o.occupied))`,
 		new:  `_ = o.occupied`,
 		run:  "TestPowerFailsAtEveryStep/single.*/vacated.*", in: "./cmd/node", says: "FAIL: TestPowerFailsAtEveryStep/single_node/vacated",
@@ -103,7 +103,7 @@ var mutants = []bug{
 	},
 	{
 		name: "owners retain messages without asking the memory budget",
-		file: "channel/room.go",
+		file: "channel/host/budget.go",
 		old:  `return h.cfg.Budget.Admit(app, false)`,
 		new:  `return frame.Accepted`,
 		run:  "TestAFloodStaysWithinTheLimit", says: "and its limit is",
@@ -117,22 +117,22 @@ var mutants = []bug{
 	},
 	{
 		name: "a new owner ignores the logged regions, so region.inactive is lost",
-		file: "channel/partition.go",
-		old:  `p.restoreLogged(now, log.regions, (*State).RestoreRegions)`,
+		file: "channel/host/partition.go",
+		old:  `p.restoreLogged(now, log.regions, (*channel.State).RestoreRegions)`,
 		new:  ``,
 		run:  "TestUsageByRegion", says: "violation of region events: timed out",
 	},
 	{
 		name: "a region with a subscriber is deactivated",
-		file: "channel/regions.go",
-		old:  `if r.removing || slices.Contains(holding, r.name) {`,
+		file: "channel/occupancy/regions.go",
+		old:  `if r.removing || slices.Contains(active, r.name) {`,
 		new:  `if r.removing {`,
 		run:  "TestRegionStaysActiveDuringTheDelay", in: "./channel",
 	},
 	{
 		name: "a region is activated before the channel has reopened",
-		file: "channel/regions.go",
-		old:  `s.life != opening && s.life != said && len(holding) > 0`,
+		file: "channel/occupancy/regions.go",
+		old:  `t.lifecycle != opening && t.lifecycle != open && len(active) > 0`,
 		new:  `false`,
 		run:  "TestRegionIsNotActivatedWhileTheChannelCloses", in: "./channel",
 	},
@@ -159,21 +159,21 @@ var mutants = []bug{
 	},
 	{
 		name: "a new owner waits for nobody",
-		file: "channel/barrier.go",
+		file: "channel/occupancy/barrier.go",
 		old:  `return len(b.live) > 0 && len(b.Missing()) == 0`,
 		new:  `return len(b.live) > 0`,
 		run:  "TestMoveBehindCut", want: "G3",
 	},
 	{
 		name: "an attach is confirmed before the commit",
-		file: "channel/state.go",
-		old:  `if s.owed == 0 || s.isHeld() && s.phase != occupied {`,
-		new:  `if s.owed == 0 {`,
+		file: "channel/occupancy/gateways.go",
+		old:  `(t.phase == occupied || !t.inUse(c))`,
+		new:  `true`,
 		run:  "TestAttachBehindCut", want: "G2",
 	},
 	{
 		name: "the duty to vacate lives in a timer alone",
-		file: "channel/partition.go",
+		file: "channel/host/partition.go",
 		old:  `p.host.cfg.Log.Occupied(p.id, gather(&o.occupied))`,
 		new:  `_ = o.occupied`,
 		run:  "TestKilledWithItsClients/owner|TestAllKilled", want: "G2",
@@ -194,7 +194,7 @@ var mutants = []bug{
 	},
 	{
 		name: "what a dead node held stays counted",
-		file: "channel/partition.go",
+		file: "channel/host/partition.go",
 		old:  `p.dropHolder(g, p.marks+1, false)`,
 		new:  `_ = g`,
 		run:  "TestKilledWithItsClients", want: "G2",
@@ -208,7 +208,7 @@ var mutants = []bug{
 	},
 	{
 		name: "what was published under the layout before is forgotten",
-		file: "channel/layout.go",
+		file: "channel/host/layout.go",
 		old:  `next.former.Store(was)`,
 		new:  `_ = was`,
 		run:  "TestRepartition", want: "G7",
@@ -269,9 +269,9 @@ var mutants = []bug{
 	},
 	{
 		name: "counts are added to what they were",
-		file: "channel/register.go",
-		old:  `s.sum[c] += n - v.counts[c]`,
-		new:  `s.sum[c] += n`,
+		file: "channel/occupancy/registrations.go",
+		old:  `g.sum[c] += n - r.counts[c]`,
+		new:  `g.sum[c] += n`,
 		run:  "TestCalm", want: "G6",
 	},
 	{
@@ -297,7 +297,7 @@ var mutants = []bug{
 	},
 	{
 		name: "a member of the set lacks messages",
-		file: "channel/replicahistory.go",
+		file: "channel/host/replicahistory.go",
 		old:  `c := h.append(m, `,
 		new: `few := *m
 	if !m.Old && len(m.Deliveries[0].Serial)%2 != 0 {
@@ -308,30 +308,30 @@ var mutants = []bug{
 	},
 	{
 		name: "a publish that is said again is another one",
-		file: "channel/history.go",
-		old: `	if id == "" {
+		file: "channel/history/buffer.go",
+		old: `	if b == nil || id == "" {
 		return nil, 0
 	}
-	if h.index`,
+	if b.index`,
 		new: `	if true {
 		return nil, 0
 	}
-	if h.index`,
+	if b.index`,
 		run: "TestContinuity", want: "G7",
 	},
 	{
 		name: "a new owner assigns the last offset again",
-		file: "channel/term.go",
-		old:  `	a.state.stream().distrustBefore(a.tenure.since)`,
-		new: `	if st := a.state.stream(); st.trusted() && st.tip.d.Offset > 0 {
+		file: "channel/history/stream_owner.go",
+		old:  `st != nil && st.tip.d != nil && st.tip.stamp.Less(lost) {
+		st.suspect = true`,
+		new: `st.trusted() && st.tip.d.Offset > 0 {
 		st.tip.d = withRetained(st.tip.d, 0)
-		st.tip.d.Mark.Top--
-	}`,
-		run: "TestOffsetsSurviveFailoversAndMoves", in: "./channel", want: `stream_world_test\.go:\d+`,
+		st.tip.d.Mark.Top--`,
+		run: "TestOffsetsSurviveFailoversAndMoves", in: "./channel/host", want: `stream_world_test\.go:\d+`,
 	},
 	{
 		name: "a connection takes no turns with an owner that knows nothing",
-		file: "channel/turns.go",
+		file: "channel/history/turns.go",
 		old:  `return last != nil && p.MsgSerial < *last`,
 		new:  `return last == nil && p == nil`,
 		run:  "TestOutOfTurn", want: "G7",
@@ -345,19 +345,19 @@ var mutants = []bug{
 	},
 	{
 		name: "a new owner ignores the logged members, so member_removed is lost",
-		file: "channel/members_restore.go",
+		file: "channel/host/restore.go",
 		old:  `restore(&a.state, c.users)`,
 		new:  `_ = a`,
 		run:  "TestDialectFailovers", want: "G11",
 	},
 	{
 		name: "a new owner ignores connected users, so member_removed is false",
-		file: "channel/members.go",
-		old: `effects = s.countConnection(now, m, effects)
+		file: "channel/occupancy/members.go",
+		old: `t.countConnection(env, set, m, propose)
 	}
 	for _, name :=`,
 		new: `if t.users[m.ClientID] == nil {
-			effects = s.countConnection(now, m, effects)
+			t.countConnection(env, set, m, propose)
 		}
 	}
 	for _, name :=`,
