@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel/event"
+	channelevent "innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cmd/node/internal/routing"
@@ -97,7 +97,7 @@ type tappedLog struct {
 	t taps
 }
 
-func (l tappedLog) Propose(part uint32, epoch uint64, tr event.Transition, done func(error)) {
+func (l tappedLog) Propose(part uint32, epoch uint64, tr channelevent.Transition, done func(error)) {
 	if !l.t.w.about(tr.Name) {
 		l.Log.Propose(part, epoch, tr, done)
 		return
