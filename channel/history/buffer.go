@@ -14,7 +14,7 @@ import (
 const (
 	// historyBytes bounds the estimated size of one channel's publishes. The oldest are evicted first.
 	historyBytes = 4 << 20
-	// largeBytes is the payload size above which a delivery is large. A history has room for historyLarge of its largest one.
+	// largeBytes is the payload size above which a delivery is large. A history can hold historyLarge of its largest one.
 	largeBytes   = 64 << 10
 	historyLarge = 16
 	// historyIDs bounds the IDs that a channel recognizes, including those of evicted publishes.
@@ -258,7 +258,7 @@ func (b *buffer) hasDeliverable() bool {
 // Entry is a retained publish.
 type Entry struct {
 	Stamp    serial.Stamp
-	At       time.Duration   // when it was published, on the clock of input.Time.Since
+	At       time.Duration   // when it was published, as in input.Time.Since
 	Delivery *frame.Delivery // must not be modified
 }
 

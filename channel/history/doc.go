@@ -4,7 +4,7 @@
 // # A publish
 //
 // [Log.Duplicate] recognizes a retry. Otherwise [Log.NewDelivery] and [Log.Assign] give the publish its offsets and its serial, and
-// [Log.Append] retains it and names the replicas that need it. It stays pending until [Log.Confirm] has heard from all in-sync replicas.
+// [Log.Append] retains it and names the replicas that need it. It stays pending until [Log.Confirm] has the confirmations of all in-sync replicas.
 // [Log.Release] then delivers and acknowledges it, which advances the high watermark. No client therefore sees a publish that the next
 // owner would not have.
 //
@@ -15,7 +15,7 @@
 //
 // # Gaps
 //
-// Each delivery names the position before it, so a gateway detects what it has missed and asks [Log.Query] for it. The answer says
+// Each delivery names the position before it, so a gateway detects what it has missed and asks [Log.Query] for it. The answer reports
 // whether it is complete. An owner without the previous owner's history cannot know whether a channel was silent before its term, and
 // answers that it is not. Serials from clients are untrusted and never change the log; only [Log.Observe] does.
 //

@@ -8,7 +8,7 @@ import (
 // Outage is a period in which no node could serve clients. The zero value means that there was none.
 type Outage struct {
 	Number uint16        // counts from 1 since this node started
-	Grace  time.Duration // until when clients may still return, on the clock of input.Time.Since
+	Grace  time.Duration // until when clients may still return, as in input.Time.Since
 }
 
 // Delay is the vacate delay of a channel, a user or a region: it postpones the event that ends their activity, so that a short
