@@ -9,13 +9,15 @@ import (
 
 // ExpireHistory removes expired publishes, so that ReadForEdit sees what the next step at the same moment will see.
 func (s *State) ExpireHistory(now Moment) {
-	env := s.historyEnv(&now)
+	var env history.Env
+	s.fillHistoryEnv(&env, &now)
 	s.history.Expire(&env)
 }
 
 // StreamNeedsDisk reports whether a channel that has just been activated must read its stream from disk.
 func (s *State) StreamNeedsDisk(now Moment) bool {
-	env := s.historyEnv(&now)
+	var env history.Env
+	s.fillHistoryEnv(&env, &now)
 	return s.history.StreamNeedsDisk(&env)
 }
 
@@ -30,14 +32,16 @@ func (s *State) ReadForEdit(p *frame.Publish) *history.Read {
 
 // Recover applies what was read from disk when the channel was activated; see history.Log.Recover.
 func (s *State) Recover(now Moment, recent []*frame.Delivery, stream *history.StoredStream, effects []Effect) []Effect {
-	env := s.historyEnv(&now)
+	var env history.Env
+	s.fillHistoryEnv(&env, &now)
 	s.history.Recover(&env, recent, stream, func(w history.Write) { effects = appendWrite(effects, w) })
 	return effects
 }
 
 // UseDisk must precede each batch of steps; see history.Log.UseDisk.
 func (s *State) UseDisk(now Moment, effects []Effect) []Effect {
-	env := s.historyEnv(&now)
+	var env history.Env
+	s.fillHistoryEnv(&env, &now)
 	s.history.UseDisk(&env, func(w history.Write) { effects = appendWrite(effects, w) })
 	return effects
 }

@@ -40,22 +40,6 @@ type Profile struct {
 	Series string
 }
 
-func (s *Settings) occupancyConfig() occupancy.Config {
-	return occupancy.Config{
-		VacateDelay: s.VacateDelay, IdleClose: s.IdleClose, NotifyInterval: s.OccupancyInterval, Meta: s.Meta,
-		ByConnections: s.OccupiedByConnections, Lifecycle: s.Lifecycle, MemberEvents: s.MemberEvents, RegionEvents: s.RegionEvents,
-	}
-}
-
-func (s *Settings) occupancyEnv(now *Moment) occupancy.Env {
-	return occupancy.Env{Config: s.occupancyConfig(), Time: now.time(), Outage: now.Outage, Regions: now.Regions}
-}
-
-// HistoryConfig returns the settings that concern the history, without the channel's name and the series.
-func (s *Settings) HistoryConfig() history.Config {
-	return history.Config{Retention: s.Retention, IDRetention: s.IDRetention(), Mutable: s.Mutable, Persist: s.Persist, Stream: s.Stream}
-}
-
 // Taps is the set of things that rules watch in a channel.
 type Taps uint8
 
@@ -64,3 +48,34 @@ const (
 	TapHistory   Taps = 1 << iota // publishes and presence events
 	TapOccupancy                  // counts
 )
+
+// HistoryConfig returns the settings that concern the history, without the channel's name and the series.
+func (s *Settings) HistoryConfig() (c history.Config) {
+	s.fillHistoryConfig(&c)
+	return c
+}
+
+// The fill methods run for every step. They assign in place, because copying the structs costs 3% of a publish.
+
+func (s *Settings) fillHistoryConfig(c *history.Config) {
+	c.Retention, c.IDRetention, c.Mutable = s.Retention, s.IDRetention(), s.Mutable
+	c.Persist = s.Persist
+	c.Stream = s.Stream
+}
+
+func (s *Settings) fillOccupancyConfig(c *occupancy.Config) {
+	c.VacateDelay, c.IdleClose, c.NotifyInterval = s.VacateDelay, s.IdleClose, s.OccupancyInterval
+	c.Meta, c.ByConnections = s.Meta, s.OccupiedByConnections
+	c.Lifecycle, c.MemberEvents, c.RegionEvents = s.Lifecycle, s.MemberEvents, s.RegionEvents
+}
+
+func (s *State) fillHistoryEnv(env *history.Env, now *Moment) {
+	s.profile.fillHistoryConfig(&env.Config)
+	env.App, env.Name, env.Series = s.App(), s.name, s.profile.Series
+	env.Since, env.UnixMs, env.Age, env.Replicas, env.Disk = now.Since, now.UnixMs, now.Age, now.Replicas, now.Disk
+}
+
+func (s *State) fillOccupancyEnv(env *occupancy.Env, now *Moment) {
+	s.profile.fillOccupancyConfig(&env.Config)
+	env.Since, env.UnixMs, env.Outage, env.Regions = now.Since, now.UnixMs, now.Outage, now.Regions
+}

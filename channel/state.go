@@ -43,19 +43,14 @@ func (s *State) Profile() *Profile { return s.profile }
 // History returns the channel's history, for the host's work on replicas, the disk and rules. Only Step may add publishes to it.
 func (s *State) History() *history.Log { return &s.history }
 
-func (s *State) historyEnv(now *Moment) history.Env {
-	env := history.Env{Config: s.profile.HistoryConfig(), Time: now.time(), Age: now.Age, Replicas: now.Replicas, Disk: now.Disk}
-	env.App, env.Name, env.Series = s.App(), s.name, s.profile.Series
-	return env
-}
-
 // Open reports whether the channel counts as open for metering and listing: it is attached or was used within IdleClose, and is not
 // a metachannel.
 func (s *State) Open() bool { return s.occupancy.IsOpen() && !s.profile.Meta }
 
 // Status returns the state of the channel's occupancy.
 func (s *State) Status() occupancy.Status {
-	config := s.profile.occupancyConfig()
+	var config occupancy.Config
+	s.profile.fillOccupancyConfig(&config)
 	return s.occupancy.Status(&config)
 }
 
@@ -95,8 +90,7 @@ func (s *State) Wake() time.Duration {
 	if t.Restoring() {
 		return 0
 	}
-	config := s.profile.occupancyConfig()
-	at := input.Earliest(t.CloseDeadline(&config, s.unreported()), s.history.Deadline(s.profile.Retention, s.profile.IDRetention()))
+	at := input.Earliest(t.CloseDeadline(s.profile.IdleClose, s.unreported()), s.history.Deadline(s.profile.Retention, s.profile.IDRetention()))
 	if e.awaitsFence() {
 		at = input.Earliest(at, e.recheckAt)
 	}

@@ -15,7 +15,9 @@ const leaseRetry = 500 * time.Millisecond
 
 // Step applies one input, and appends what the host must now do to effects, in order.
 func (s *State) Step(now Moment, in Input, effects []Effect) []Effect {
-	x := stepper{s: s, now: now, effects: effects}
+	var x stepper
+	x.s, x.effects = s, effects
+	x.now = now
 	x.configure()
 	x.apply(&in)
 	return x.effects
@@ -32,7 +34,8 @@ type stepper struct {
 
 // configure derives the parts' environments from the moment and the settings.
 func (x *stepper) configure() {
-	x.occupancy, x.history = x.s.profile.occupancyEnv(&x.now), x.s.historyEnv(&x.now)
+	x.s.fillOccupancyEnv(&x.occupancy, &x.now)
+	x.s.fillHistoryEnv(&x.history, &x.now)
 }
 
 func (x *stepper) send(to Gateway, m frame.ToGateway) {

@@ -12,13 +12,15 @@ import (
 //
 // The other methods in this file that restore, adopt or inherit something must be called after Restore and before the first Step.
 func (s *State) Restore(now Moment, occupied bool) {
-	env := s.profile.occupancyEnv(&now)
+	var env occupancy.Env
+	s.fillOccupancyEnv(&env, &now)
 	s.occupancy.Restore(&env, occupied)
 }
 
 // RestoreOpen notes that the log lists the channel as open.
 func (s *State) RestoreOpen(now Moment) {
-	env := s.profile.occupancyEnv(&now)
+	var env occupancy.Env
+	s.fillOccupancyEnv(&env, &now)
 	s.occupancy.RestoreOpen(&env)
 }
 
@@ -34,7 +36,8 @@ func (s *State) RestoreRegions(regions []string) {
 
 // Timers returns the running timers for the next owner, or nil if there are none.
 func (s *State) Timers(now Moment) *frame.Remains {
-	env := s.profile.occupancyEnv(&now)
+	var env occupancy.Env
+	s.fillOccupancyEnv(&env, &now)
 	r := s.occupancy.Timers(&env)
 	if r != nil {
 		r.App, r.Name = s.App(), s.name
@@ -44,7 +47,8 @@ func (s *State) Timers(now Moment) *frame.Remains {
 
 // InheritTimers continues the previous owner's timers after a planned move.
 func (s *State) InheritTimers(now Moment, r *frame.Remains) {
-	env := s.profile.occupancyEnv(&now)
+	var env occupancy.Env
+	s.fillOccupancyEnv(&env, &now)
 	s.occupancy.InheritTimers(&env, r)
 }
 

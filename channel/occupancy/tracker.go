@@ -171,12 +171,12 @@ func (t *Tracker) VacateDeadline() time.Duration {
 }
 
 // CloseDeadline returns when the channel becomes idle or stops waiting for a rule, or 0. See NextLifecycle for unreported.
-func (t *Tracker) CloseDeadline(c *Config, unreported bool) time.Duration {
+func (t *Tracker) CloseDeadline(idleClose time.Duration, unreported bool) time.Duration {
 	switch {
 	case t.isOpen && !t.Attached():
-		return t.usedAt + c.IdleClose
+		return t.usedAt + idleClose
 	case !t.isOpen && t.lifecycle == open && unreported:
-		return t.usedAt + c.IdleClose + ReportTimeout
+		return t.usedAt + idleClose + ReportTimeout
 	}
 	return 0
 }
