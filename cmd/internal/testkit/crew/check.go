@@ -2,6 +2,7 @@ package crew
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,9 @@ type Run struct {
 	Worker, Channel string
 	Token           uint64
 	Began, Ended    time.Time // Ended is zero while it runs
+	Final           bool      // it was assigned as a final run
+	Saved           bool      // it stopped for a vacated channel, or completed a final run, without a failure
+	Refused         bool      // its final publish was fenced within its worker's lease
 }
 
 // Publish is an accepted publish of a job.
@@ -25,6 +29,8 @@ type Publish struct {
 // Observed is what the workers did.
 type Observed struct {
 	Capacity       int
+	FinalRuns      bool      // the workers take final runs
+	Settled        bool      // the record ends after everything has come to rest
 	Runs           []Run     // ordered by Began
 	Publishes      []Publish // ordered by Acked
 	Fenced, Faults int       // refused publishes, and faults of workers
@@ -32,7 +38,18 @@ type Observed struct {
 }
 
 func (o *Observed) String() string {
-	return fmt.Sprintf("%d worker faults, %d jobs, %d publishes of jobs accepted and %d fenced", o.Faults, len(o.Runs), len(o.Publishes), o.Fenced)
+	return fmt.Sprintf("%d worker faults, %d jobs with %d final runs, %d publishes of jobs accepted and %d fenced",
+		o.Faults, len(o.Runs), o.CountFinal(), len(o.Publishes), o.Fenced)
+}
+
+// CountFinal returns the number of final runs.
+func (o *Observed) CountFinal() (n int) {
+	for _, r := range o.Runs {
+		if r.Final {
+			n++
+		}
+	}
+	return n
 }
 
 // Running returns the jobs that have not ended, by channel.
@@ -66,9 +83,20 @@ func (o *Observed) Check() (found []checker.Violation) {
 				violate(r.Channel, "two holders: %+v began before the end of %+v", r, before)
 			}
 		}
+		if r.Refused {
+			violate(r.Channel, "the final publish of %+v was refused before its assignment ended", r)
+		}
+		if r.Final && !o.FinalRuns {
+			violate(r.Channel, "%+v is a final run that its worker did not ask for", r)
+		}
 		last[r.Channel] = r
 		if active[r.Worker] = append(slices.DeleteFunc(active[r.Worker], over), r); len(active[r.Worker]) > o.Capacity {
 			violate(r.Channel, "worker %s exceeds its capacity of %d", r.Worker, o.Capacity)
+		}
+	}
+	for _, channel := range slices.Sorted(maps.Keys(last)) {
+		if r := last[channel]; o.FinalRuns && o.Settled && !r.Ended.IsZero() && !r.Saved {
+			violate(channel, "no final run follows %+v, which has not saved its work", r)
 		}
 	}
 	highest := map[string][]Publish{} // per channel, the first accepted publish of each new highest token

@@ -2,6 +2,7 @@
 // crash, pause and lose their connection, and records what they do. Observed.Check judges the record.
 //
 // Every job publishes with its token while it runs, and goes on for a while afterwards, as a paused process that wakes up late would.
+// With Config.FinalRuns, a job also saves when it is stopped: it publishes once more, and reports whether it has succeeded.
 package crew
 
 import (
@@ -46,6 +47,7 @@ type Config struct {
 	Workers, Capacity int
 	Every             time.Duration // between the publishes of a job
 	FaultEvery        time.Duration // mean time between the faults of each worker; 0 is none
+	FinalRuns         bool          // needs feature level 5
 }
 
 // Crew is a running workload.
@@ -88,7 +90,7 @@ type member struct {
 func Start(ctx context.Context, cfg Config) *Crew {
 	c := &Crew{cfg: cfg, calm: make(chan struct{}), rng: rand.New(rand.NewPCG(cfg.Seed, 13)), members: make([]*member, cfg.Workers), tokens: map[uint64]string{}}
 	c.ctx, c.stop = context.WithCancel(ctx)
-	c.observed.Capacity = cfg.Capacity
+	c.observed.Capacity, c.observed.FinalRuns = cfg.Capacity, cfg.FinalRuns
 	for place := range cfg.Workers {
 		c.Restart(place)
 		if cfg.FaultEvery > 0 {
@@ -177,7 +179,8 @@ func (c *Crew) Restart(place int) {
 	c.wg.Go(func() {
 		err := worker.Run(ctx, worker.Config{
 			HTTP: &http.Client{Transport: m}, URLs: urls, Key: c.cfg.Key, Group: Group, ID: m.id, Prefix: &c.cfg.Prefix, Capacity: c.cfg.Capacity, Do: m.do,
-			Renewed: func(until time.Time) { c.locked(func() { m.leaseEnds = until.Add(-time.Second) }) },
+			FinalRun: c.cfg.FinalRuns,
+			Renewed:  func(until time.Time) { c.locked(func() { m.leaseEnds = until.Add(-time.Second) }) },
 		})
 		if err != nil {
 			c.locked(func() {
@@ -210,7 +213,7 @@ func (m *member) do(ctx context.Context, job worker.Job) (err error) {
 	c, index := m.crew, 0
 	c.locked(func() {
 		index, c.tokens[job.FencingToken] = len(c.observed.Runs), job.Token
-		c.observed.Runs = append(c.observed.Runs, Run{Worker: m.id, Channel: job.Channel, Token: job.FencingToken, Began: time.Now()})
+		c.observed.Runs = append(c.observed.Runs, Run{Worker: m.id, Channel: job.Channel, Token: job.FencingToken, Began: time.Now(), Final: job.FinalRun})
 	})
 	ended := make(chan struct{})
 	defer close(ended)
@@ -222,13 +225,40 @@ func (m *member) do(ctx context.Context, job worker.Job) (err error) {
 			c.publish(job.Channel, job.FencingToken)
 		}
 	})
-	if c.cfg.FaultEvery > 0 && c.random(8) == 0 && c.sleep(c.upTo(5*time.Second), ctx.Done()) && !c.isCalm() {
+	saves, refused := false, false
+	switch {
+	case c.plansFailure() && c.sleep(c.upTo(5*time.Second), ctx.Done()) && !c.isCalm():
 		err = errors.New("a planned failure")
-	} else if <-ctx.Done(); context.Cause(ctx) == worker.ErrVacated {
-		m.stopSlowly()
+	case job.FinalRun:
+		saves = c.sleep(c.upTo(time.Second), ctx.Done())
+	default:
+		<-ctx.Done()
 	}
-	c.locked(func() { c.observed.Runs[index].Ended = time.Now() })
+	if err == nil && context.Cause(ctx) == worker.ErrVacated {
+		m.stopSlowly()
+		saves = true
+	}
+	if saves && c.cfg.FinalRuns {
+		if refused = m.publishFinalState(job); c.plansFailure() && !c.isCalm() {
+			err = errors.New("a planned failure to save")
+		}
+	}
+	c.locked(func() {
+		r := &c.observed.Runs[index]
+		r.Ended, r.Saved, r.Refused = time.Now(), saves && err == nil && m.fault != crashed, refused
+	})
 	return err
+}
+
+func (c *Crew) plansFailure() bool { return c.cfg.FaultEvery > 0 && c.random(8) == 0 }
+
+// publishFinalState reports whether the publish was fenced, although it ended within the lease.
+func (m *member) publishFinalState(job worker.Job) (refused bool) {
+	var leaseEnds time.Time
+	m.crew.locked(func() { leaseEnds = m.leaseEnds })
+	ctx, cancel := context.WithDeadline(m.crew.ctx, leaseEnds)
+	defer cancel()
+	return m.crew.send(ctx, job.Channel, job.FencingToken) == http.StatusConflict && time.Now().Before(leaseEnds)
 }
 
 // stopSlowly takes a while, so that channels are occupied again before they are released. It never outlasts the lease, which a real
@@ -250,9 +280,14 @@ func (c *Crew) isCalm() bool {
 
 // publish publishes through a random node, and reports whether that was accepted.
 func (c *Crew) publish(channel string, fence uint64) bool {
+	return c.send(c.ctx, channel, fence) == http.StatusCreated
+}
+
+// send returns the status of a publish, or 0 if there is no response.
+func (c *Crew) send(ctx context.Context, channel string, fence uint64) (status int) {
 	var token string
 	c.locked(func() { token = c.tokens[fence] })
-	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	nodes := c.cfg.Nodes()
 	address := "http://" + nodes[c.random(int64(len(nodes)))] + "/channels/" + url.PathEscape(channel) + "/messages"
@@ -262,7 +297,7 @@ func (c *Crew) publish(channel string, fence uint64) bool {
 	p := Publish{Channel: channel, Token: fence, Sent: time.Now()}
 	response, err := c.cfg.HTTP.Do(r)
 	if err != nil {
-		return false
+		return 0
 	}
 	io.Copy(io.Discard, response.Body)
 	response.Body.Close()
@@ -275,7 +310,7 @@ func (c *Crew) publish(channel string, fence uint64) bool {
 			c.observed.Fenced++
 		}
 	})
-	return response.StatusCode == http.StatusCreated
+	return response.StatusCode
 }
 
 // Observed returns a copy of the record.
@@ -353,7 +388,7 @@ func (c *Crew) Finish() *Observed {
 		}
 	}
 	o = c.Observed()
-	o.Problems = append(o.Problems, problems...)
+	o.Problems, o.Settled = append(o.Problems, problems...), why == ""
 	return o
 }
 

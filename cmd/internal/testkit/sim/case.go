@@ -56,7 +56,7 @@ type Tally struct {
 	Faults, Attaches, Events, Requests, Gaps, Snapshots, Messages, Heard, Resumes, Lost int
 
 	Sessions, MemberEvents, Recoveries int // of the multi-protocol workload
-	Jobs, Fenced                       int // of the worker group
+	Jobs, FinalRuns, Fenced            int // of the worker group
 
 	NodeFaults, Stored int           // Stored counts acknowledged messages that were looked up in history
 	LongestOutage      time.Duration // of a channel during a fault with a time limit
@@ -144,7 +144,7 @@ func tallyOf(h *History, schedule Schedule) Tally {
 		t.Sessions, t.Recoveries, t.MemberEvents = len(h.Dialects.Sessions), h.Dialects.Recoveries(), len(checker.OfMembers(h.Log(), true))
 	}
 	if h.Crew != nil {
-		t.Jobs, t.Fenced = len(h.Crew.Runs), h.Crew.Fenced
+		t.Jobs, t.FinalRuns, t.Fenced = len(h.Crew.Runs), h.Crew.CountFinal(), h.Crew.Fenced
 	}
 	t.countContainment(h.Containment, schedule)
 	for _, r := range h.Receipts {
@@ -175,6 +175,7 @@ func (t *Tally) Add(o Tally) {
 	t.NodeFaults += o.NodeFaults
 	t.Stored += o.Stored
 	t.Jobs += o.Jobs
+	t.FinalRuns += o.FinalRuns
 	t.Fenced += o.Fenced
 	t.Sessions += o.Sessions
 	t.MemberEvents += o.MemberEvents
@@ -195,7 +196,7 @@ func (t Tally) String() string {
 	text := fmt.Sprintf("%d faults, %d attaches, %d events, %d webhook requests, %d gaps told, %d snapshots, %d messages, heard %d times, %d resumptions, %d told of a gap",
 		t.Faults, t.Attaches, t.Events, t.Requests, t.Gaps, t.Snapshots, t.Messages, t.Heard, t.Resumes, t.Lost)
 	text += fmt.Sprintf("; %d presence sessions in three dialects, %d member events, %d Centrifugo recoveries", t.Sessions, t.MemberEvents, t.Recoveries)
-	text += fmt.Sprintf("; %d jobs of workers, %d fenced publishes", t.Jobs, t.Fenced)
+	text += fmt.Sprintf("; %d jobs of workers, %d final runs, %d fenced publishes", t.Jobs, t.FinalRuns, t.Fenced)
 	if t.NodeFaults > 0 {
 		text += fmt.Sprintf("; %d node faults, %d stored messages checked, longest publish outage %v", t.NodeFaults, t.Stored, t.LongestOutage.Round(time.Millisecond))
 	}

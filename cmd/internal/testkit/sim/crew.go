@@ -18,6 +18,7 @@ func (s *Sim) startCrew(faultEvery time.Duration) {
 		s.crew = crew.Start(s.ctx, crew.Config{
 			HTTP: httpClient(s.Net.Host(crewIP), true), Key: Key, Prefix: crewPrefix, Nodes: s.Addresses, Seed: s.Seed,
 			Workers: s.Options.Workers, Capacity: s.Options.Channels/8 + 1, Every: 3 * time.Second, FaultEvery: faultEvery,
+			FinalRuns: s.Seed%7 != 0, // the other seeds have workers as they were before final runs
 		})
 	}
 }

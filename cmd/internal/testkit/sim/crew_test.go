@@ -62,6 +62,36 @@ func TestWorkerHandover(t *testing.T) {
 	})
 }
 
+// TestWorkerFinalRun is the scenario for the planted bugs of final publishes and final runs. One job stops in order. The other one's
+// worker crashes, and its user leaves before the lease ends.
+func TestWorkerFinalRun(t *testing.T) {
+	t.Parallel()
+	scenario(t, 3, Options{Hasty: true, NoHooks: true}, func(s *Sim) (*History, []Violation) {
+		s.Ready()
+		s.begin()
+		s.crew = crew.Start(s.ctx, crew.Config{
+			HTTP: httpClient(s.Net.Host(crewIP), true), Key: Key, Prefix: crewPrefix, Nodes: s.Addresses, Workers: 2, Capacity: 2, Every: 3 * time.Second, FinalRuns: true,
+		})
+		const saved, unsaved = crewPrefix + "saved", crewPrefix + "unsaved"
+		user := s.holders([]string{saved}, 0)[0]
+		user.Attach(unsaved, 0)
+		await(settleWait, time.Second, func() bool { return len(s.crew.Observed().Running()) == 2 })
+		user.Detach(saved)
+		await(settleWait, time.Second, func() bool { return len(s.crew.Observed().Running()) == 1 })
+		time.Sleep(time.Second) // for the release
+		place := int(s.crew.Observed().Running()[unsaved].Worker[1] - '0')
+		s.crew.Crash(place)
+		user.Detach(unsaved)
+		time.Sleep(work.DefaultLease)
+		s.crew.Restart(place)
+		h, found := s.Finish()
+		if len(found) == 0 && h.Crew.CountFinal() != 1 {
+			t.Errorf("want one final run, got %+v", h.Crew.Runs)
+		}
+		return h, found
+	})
+}
+
 func TestWorkerLimits(t *testing.T) {
 	t.Parallel()
 	scenario(t, 3, Options{Hasty: true, NoHooks: true}, func(s *Sim) (*History, []Violation) {
