@@ -33,6 +33,7 @@ type remote struct {
 	http  *http.Client
 	token string // for an admin API; "" for none
 	found bool   // a node has named it, not the user
+	inJob bool   // the command runs below innkeeper work
 }
 
 // at is a path below the URL.
@@ -78,7 +79,7 @@ func (f trustFlags) open(w world, flag, text string) (remote, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = c
-	return remote{URL: u, http: &http.Client{Transport: transport, CheckRedirect: toLeader}}, nil
+	return remote{URL: u, http: &http.Client{Transport: transport, CheckRedirect: toLeader}, inJob: w.variable(fencingTokenEnv) != ""}, nil
 }
 
 // config is how to speak TLS.

@@ -41,7 +41,7 @@ func restPage(ctx context.Context, base remote, key, method string, body []byte,
 	}
 	r.Header.Set("X-Ably-Version", "6")
 	authorize(r, key)
-	resp, err := base.http.Do(r)
+	resp, err := base.rest().Do(r)
 	if err == nil && resp.StatusCode/100 == 2 {
 		resp.StatusCode = http.StatusOK
 	}

@@ -160,7 +160,7 @@ func (r resolver) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (any, 
 		return v, nil
 	}
 	if token := r.world.variable(assignmentTokenEnv); flag.Name == "key" && isToken(token) && r.world.variable(env+config.FileSuffix) == "" &&
-		r.world.variable(config.EnvPrefix+"FENCING_TOKEN") != "" {
+		r.world.variable(fencingTokenEnv) != "" {
 		return token, nil // the command runs below innkeeper work
 	}
 	addressed := slices.ContainsFunc([]string{"url", "admin", "context"}, func(name string) bool {

@@ -4,10 +4,13 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
+
+	testprocess "innkeeper/cmd/internal/testkit/process"
 )
 
 // runClient runs a client command against the site's node.
@@ -85,12 +88,58 @@ func TestWork(t *testing.T) {
 		awaitExit(t, child)
 	})
 
+	t.Run("a failure while stopping is logged", func(t *testing.T) {
+		w := work(t, "save", `case $INNKEEPER_CHANNEL in *fails) trap 'exit 3' TERM;; *) trap '' TERM;; esac; echo ready; sleep 1000 & wait`, "--stop-timeout", "2s")
+		user := s.runClient(t, "subscribe", "save:fails", "save:hangs")
+		w.awaitOutput(`\] ready\n(?s:.*)\] ready\n`)
+		user.kill()
+		w.awaitOutput(`save:fails: stopped, because the channel was vacated, and failed while stopping: exit status 3\n`)
+		w.awaitOutput(`save:hangs: .* failed while stopping: killed 2s after SIGTERM \(signal: killed\).*--stop-timeout`)
+	})
+
+	t.Run("SIGTERM to all processes moves the channel", func(t *testing.T) {
+		const script = `trap 'sleep 1.2; exit 0' TERM; sleep 1000 & echo ready; wait` // longer than signalWindow
+		first := work(t, "unit", script)
+		s.runClient(t, "subscribe", "unit:a")
+		first.awaitOutput("ready")
+		second := work(t, "unit", script)
+		second.awaitOutput("connected")
+		for _, pid := range testprocess.Tree(first.cmd.Process.Pid) {
+			syscall.Kill(pid, syscall.SIGTERM)
+		}
+		first.refused(exitOK, "the worker and its processes received SIGTERM")
+		second.awaitOutput("ready")
+	})
+
+	t.Run("a process that completes during a drain is finished", func(t *testing.T) {
+		done := filepath.Join(t.TempDir(), "done")
+		w := work(t, "complete", `echo ready; until test -e '`+done+`'; do sleep 0.05; done; sleep 1.2`)
+		s.runClient(t, "subscribe", "complete:a")
+		w.awaitOutput("ready")
+		w.cmd.Process.Signal(syscall.SIGTERM)
+		w.awaitOutput("draining")
+		os.WriteFile(done, nil, 0o600)
+		w.refused(exitOK, "complete:a: finished")
+	})
+
+	t.Run("--lease-grace lets a process save while its worker is suspended", func(t *testing.T) {
+		saved := filepath.Join(t.TempDir(), "saved")
+		w := work(t, "grace", `trap "sleep 0.5; touch '`+saved+`'; exit" TERM; sleep 1000 & echo ready; wait`, "--lease", "2s", "--lease-grace", "1m")
+		s.runClient(t, "subscribe", "grace:a")
+		w.awaitOutput("ready")
+		w.cmd.Process.Signal(syscall.SIGSTOP)
+		until(t, "the save", func() bool { _, err := os.Stat(saved); return err == nil })
+		w.cmd.Process.Signal(syscall.SIGCONT)
+		w.awaitOutput(`stopped, because the worker's lease was not renewed(?s:.*)ready`)
+	})
+
 	t.Run("bad input", func(t *testing.T) {
 		s.runClient(t, "workers", "create", "made", "--prefix", "made:").refused(exitOK, "made:")
 		s.runClient(t, "work", "--group", "made", "--prefix", "other:", "--", "true").refused(exitRefused, `has the prefix "made:", not "other:"`)
 		s.runClient(t, "work", "--group", "unknown", "--", "true").refused(exitRefused, `no worker group "unknown"`, "--prefix")
 		s.runClient(t, "work", "--group", "made", "--", "./no-such-command").refused(exitUsage, `cannot run "./no-such-command"`)
 		s.runClient(t, "work", "--group", "made", "--capacity", "0", "--", "true").refused(exitUsage, "--capacity is 0")
+		s.runClient(t, "work", "--group", "made", "--lease-grace=-1s", "--", "true").refused(exitUsage, "--lease-grace is -1s")
 		s.runClient(t, "workers", "delete", "made").refused(exitOK)
 		s.runClient(t, "workers", "made").refused(exitRefused, `no worker group "made"`)
 	})

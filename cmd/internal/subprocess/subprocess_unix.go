@@ -4,158 +4,194 @@ package subprocess
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/signal"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
 const (
-	// watchdogName is the argv[0] that makes the program a watchdog.
-	watchdogName = "innkeeper-watchdog"
-	// groupPoll is how often a group is checked while its remaining processes stop.
-	groupPoll = 10 * time.Millisecond
+	// The remaining processes of a command are checked at intervals that double from firstPoll to lastPoll.
+	firstPoll = 10 * time.Millisecond
+	lastPoll  = 160 * time.Millisecond
 	// killWait bounds the wait for killed processes.
 	killWait = time.Second
 )
 
-func init() {
-	if os.Args[0] == watchdogName {
-		signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
-		watch(os.Stdin)
-		os.Exit(0)
-	}
-}
-
-// watch reads lines of a verb and a number: add or remove with a process group, or deadline with nanoseconds from now.
-func watch(r io.Reader) {
-	type order struct {
-		verb   string
-		number int64
-	}
-	orders := make(chan order)
-	go func() {
-		defer close(orders)
-		for {
-			var o order
-			if _, err := fmt.Fscanln(r, &o.verb, &o.number); err != nil {
-				return
-			}
-			orders <- o
-		}
-	}()
-	groups := map[int64]bool{}
-	killAll := func() {
-		for group := range groups {
-			syscall.Kill(-int(group), syscall.SIGKILL)
-		}
-		clear(groups)
-	}
-	defer killAll()
-	var deadline <-chan time.Time
-	for {
-		select {
-		case <-deadline:
-			killAll()
-		case o, open := <-orders:
-			switch {
-			case !open:
-				return
-			case o.verb == "add":
-				groups[o.number] = true
-			case o.verb == "remove":
-				delete(groups, o.number)
-			default:
-				deadline = time.After(time.Duration(o.number))
-			}
-		}
-	}
-}
-
-// Supervisor runs commands. It is safe for concurrent use.
+// Supervisor runs commands. It is safe for concurrent use. A program can have only one at a time.
 type Supervisor struct {
-	watchdog *exec.Cmd
-	orders   io.WriteCloser
+	orders     *os.File
+	broadcasts atomic.Uint64
+	scanner    scanner
+	closed     chan struct{}
+
+	reader, reaper sync.WaitGroup
+
+	mu    sync.Mutex            // held while a child is started or reaped
+	exits map[int]chan<- Result // by process ID
 }
 
 // Start starts the watchdog.
 func Start() (*Supervisor, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, fmt.Errorf("cannot start the watchdog process: %w", err)
-	}
 	adoptOrphans()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // children inherit an ignored signal, but not a handled one
-	s := &Supervisor{watchdog: &exec.Cmd{Path: self, Args: []string{watchdogName}, Env: []string{}, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}}
-	if s.orders, err = s.watchdog.StdinPipe(); err == nil {
-		err = s.watchdog.Start()
-	}
+	orders, reports, err := startWatchdog()
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the watchdog process: %w", err)
 	}
+	s := &Supervisor{orders: orders, closed: make(chan struct{}), exits: map[int]chan<- Result{}}
+	children := make(chan os.Signal, 1)
+	signal.Notify(children, syscall.SIGCHLD)
+	s.reader.Go(func() {
+		defer reports.Close()
+		for readReport(reports) == nil {
+			s.broadcasts.Add(1)
+		}
+	})
+	s.reaper.Go(func() {
+		defer signal.Stop(children)
+		for open := true; open; s.reap() {
+			select {
+			case <-children:
+			case <-s.closed:
+				open = false
+			}
+		}
+	})
 	return s, nil
 }
 
-// Close kills the groups that are still running, and ends the watchdog.
-func (s *Supervisor) Close() {
-	s.orders.Close()
-	s.watchdog.Wait()
+func startWatchdog() (orders, reports *os.File, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, nil, err
+	}
+	stdin, orders, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer stdin.Close()
+	reports, stdout, err := os.Pipe()
+	if err != nil {
+		orders.Close()
+		return nil, nil, err
+	}
+	cmd := &exec.Cmd{Path: self, Args: []string{watchdogName}, Env: []string{}, Stdin: stdin, Stdout: stdout, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}
+	err = cmd.Start()
+	stdout.Close()
+	if err == nil {
+		cmd.Process.Release()
+		err = readReport(reports)
+	}
+	if err != nil {
+		orders.Close()
+		reports.Close()
+		return nil, nil, err
+	}
+	return orders, reports, nil
 }
 
-// KillAt replaces the deadline at which all groups are killed, even if this process is suspended.
-func (s *Supervisor) KillAt(t time.Time) { fmt.Fprintln(s.orders, "deadline", int64(time.Until(t))) }
-
-// Run runs a command in a process group of its own, and returns its result when the whole group has ended. When ctx ends or the command
-// exits, the group receives SIGTERM, and SIGKILL after the grace period. The command's outputs must be files or nil.
-func (s *Supervisor) Run(ctx context.Context, cmd *exec.Cmd, grace time.Duration) error {
-	cmd.SysProcAttr = groupAttributes()
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	group := cmd.Process.Pid
-	fmt.Fprintln(s.orders, "add", group)
-	defer fmt.Fprintln(s.orders, "remove", group)
-	var err error
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		err = cmd.Wait()
-	}()
-	select {
-	case <-exited:
-	case <-ctx.Done():
-	}
-	syscall.Kill(-group, syscall.SIGTERM)
-	if !awaitGroup(group, exited, grace) {
-		syscall.Kill(-group, syscall.SIGKILL)
-		<-exited
-		awaitGroup(group, exited, killWait)
-	}
+func readReport(r io.Reader) error {
+	_, err := io.ReadFull(r, make([]byte, 1))
 	return err
 }
 
-// awaitGroup reports whether the leader and then all other processes of a group have ended within the timeout.
-func awaitGroup(group int, leaderExited <-chan struct{}, timeout time.Duration) bool {
-	expired := time.After(timeout)
-	select {
-	case <-leaderExited:
-	case <-expired:
-		return false
-	}
+// reap collects all children that have exited, including adopted orphans.
+func (s *Supervisor) reap() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for {
-		if reaped, _ := syscall.Wait4(-group, nil, syscall.WNOHANG, nil); reaped > 0 {
-			continue
+		var status syscall.WaitStatus
+		pid, _ := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
+		if pid <= 0 {
+			return
 		}
-		if syscall.Kill(-group, 0) != nil {
-			return true
+		if exit, ok := s.exits[pid]; ok && status.Signaled() {
+			exit <- Result{Signal: status.Signal()}
+		} else if ok {
+			exit <- Result{Code: status.ExitStatus()}
+		}
+		delete(s.exits, pid)
+	}
+}
+
+// Close kills the commands that are still running, and ends the watchdog.
+func (s *Supervisor) Close() {
+	s.orders.Close()
+	s.reader.Wait()
+	close(s.closed)
+	s.reaper.Wait()
+}
+
+// Broadcasts counts the SIGTERMs that the watchdog has received. The watchdog has its own process group, so each one shows that the signal
+// was sent to all processes of the service, as systemd does by default.
+func (s *Supervisor) Broadcasts() uint64 { return s.broadcasts.Load() }
+
+// SetDeadline replaces the time at which all commands receive SIGTERM, followed by SIGKILL after the grace period. It applies even if this
+// process is suspended. A command that is already stopping receives no second SIGTERM.
+func (s *Supervisor) SetDeadline(t time.Time, grace time.Duration) {
+	left := time.Until(t)
+	s.send(order{Verb: deadline, Term: left, Kill: left + grace})
+}
+
+func (s *Supervisor) send(o order) { json.NewEncoder(s.orders).Encode(o) }
+
+// Run runs a command in a process group of its own, and returns when it and all its descendants have ended. When ctx ends or the command
+// exits, they receive SIGTERM, and SIGKILL after the period that grace then returns. The command's outputs must be files or nil. An error
+// means that the command could not be started.
+func (s *Supervisor) Run(ctx context.Context, cmd *exec.Cmd, grace func() time.Duration) (result Result, err error) {
+	t, exit, err := s.start(cmd)
+	if err != nil {
+		return result, err
+	}
+	s.send(order{Verb: add, Tag: t.tag, Group: t.group})
+	defer s.send(order{Verb: remove, Tag: t.tag})
+	select {
+	case result = <-exit:
+		exit = nil
+	case <-ctx.Done():
+	}
+	s.send(order{Verb: stopping, Tag: t.tag})
+	t.signal(s.scanner.scan(), syscall.SIGTERM)
+	killed, expired := false, time.After(grace())
+	for pause := firstPoll; exit != nil || !t.ended(&s.scanner); pause = min(2*pause, lastPoll) {
+		if killed {
+			t.signal(s.scanner.scan(), syscall.SIGKILL)
 		}
 		select {
-		case <-time.After(groupPoll):
+		case result = <-exit:
+			exit = nil
+		case <-time.After(pause):
 		case <-expired:
-			return false
+			if killed && exit == nil { // the rest cannot be killed, for example because it belongs to another user
+				result.Killed = true
+				return result, nil
+			}
+			killed, expired, pause = true, time.After(killWait), firstPoll
 		}
 	}
+	result.Killed = killed
+	return result, nil
+}
+
+func (s *Supervisor) start(cmd *exec.Cmd) (*tree, <-chan Result, error) {
+	tag := 1<<61 | rand.Uint64N(1<<61) // unique on the machine, and neither 0 nor "unlimited"
+	cmd.SysProcAttr = groupAttributes()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer setTag(tag)()
+	if err := cmd.Start(); err != nil {
+		return nil, nil, err
+	}
+	defer cmd.Process.Release()
+	exit := make(chan Result, 1)
+	s.exits[cmd.Process.Pid] = exit
+	return &tree{group: cmd.Process.Pid, tag: tag}, exit, nil
 }

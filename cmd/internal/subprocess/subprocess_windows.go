@@ -18,8 +18,13 @@ func Start() (*Supervisor, error) { return nil, errUnsupported }
 // Close does nothing.
 func (*Supervisor) Close() {}
 
-// KillAt does nothing.
-func (*Supervisor) KillAt(time.Time) {}
+// Broadcasts returns 0.
+func (*Supervisor) Broadcasts() uint64 { return 0 }
+
+// SetDeadline does nothing.
+func (*Supervisor) SetDeadline(time.Time, time.Duration) {}
 
 // Run returns an error.
-func (*Supervisor) Run(context.Context, *exec.Cmd, time.Duration) error { return errUnsupported }
+func (*Supervisor) Run(context.Context, *exec.Cmd, func() time.Duration) (Result, error) {
+	return Result{}, errUnsupported
+}

@@ -13,8 +13,10 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"innkeeper/cmd/internal/failover"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/work"
@@ -23,6 +25,13 @@ import (
 const (
 	retryPause     = 200 * time.Millisecond
 	maxAnswerBytes = 16 << 20
+
+	// hedgesPerLease determines when a request is late, and another one is sent.
+	hedgesPerLease = 16
+	// A late request stays open within these bounds. Its answer still counts, and a load balancer that prefers the node with the fewest
+	// connections stops choosing a frozen node.
+	maxOpenRequests = 32
+	maxOpenTime     = time.Minute
 )
 
 // The causes with which the context of a job ends.
@@ -31,6 +40,9 @@ var (
 	ErrLeaseLost = errors.New("the worker's lease was not renewed")
 	ErrShutdown  = errors.New("the worker is stopping")
 )
+
+// ErrInterrupted is the result of a job that neither finished nor failed. Its channel is assigned again without a backoff.
+var ErrInterrupted = errors.New("the job was interrupted")
 
 // Job is an assignment.
 type Job struct {
@@ -47,8 +59,10 @@ type Config struct {
 	Prefix    *string // nil if the group must exist
 	Capacity  int
 	Lease     time.Duration // 0 is the default
+	FinalRun  bool          // take final runs
 
-	// Do works on one channel, and must return promptly when ctx ends. If it returns before that, the work is finished or has failed.
+	// Do works on one channel, and must return promptly when ctx ends. It returns nil if its work is finished or saved. Any error other
+	// than ErrInterrupted and context.Canceled is reported as a failure.
 	Do func(ctx context.Context, job Job) error
 	// Drain, when closed, makes the worker take nothing new. Run returns when the remaining jobs have ended.
 	Drain <-chan struct{}
@@ -56,6 +70,7 @@ type Config struct {
 	// The following are optional. They are called from Run's goroutine, and must not block.
 	Renewed func(until time.Time) // all jobs must have ended by that time, unless it is renewed again
 	Failed  func(error)           // a request has failed and is retried, or the lease is lost
+	Learned func(urls []string)   // all known base URLs, after one was added
 }
 
 // state belongs to Run's goroutine.
@@ -64,71 +79,85 @@ type state struct {
 	node      int // index in URLs
 	cursor    uint64
 	epoch     int // counts the resets of the cursor; answers from earlier ones are ignored
-	jobs      map[uint64]context.CancelCauseFunc
+	jobs      map[uint64]running
 	releases  []workers.Release
 	draining  bool
+	announce  bool        // the cluster has yet to learn of the drain
 	stopTimer *time.Timer // fires shortly before the lease ends
 	stopAt    time.Time   // zero without a lease
-	healthy   bool        // the last request succeeded
+	healthy   bool        // the last request succeeded in time
+	answered  time.Time   // when a request last succeeded or failed
 
 	// One request waits for changes, and another carries releases meanwhile.
-	polling, releasing bool
-	answers            chan answer
+	polling, releasing lane
+	open               []*request // oldest first, including late ones
+	requests           sync.WaitGroup
+	answers            chan *request
 	ends               chan end
 }
 
-type answer struct {
+type running struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+}
+
+// lane holds a request until it is answered or late.
+type lane struct {
+	request *request
+	late    <-chan time.Time
+}
+
+type request struct {
 	poll   work.Poll
 	epoch  int
 	node   int
 	sent   time.Time
+	cancel context.CancelFunc
+
 	update work.Update
 	err    error
 }
 
 type end struct {
-	release workers.Release
-	cause   error // of the job's context when it returned
+	token uint64
+	err   error
 }
 
 // Run works until ctx ends or a drain is complete, then stops all jobs and leaves the group. It also returns, with an error, if the
 // cluster refuses a worker that has no lease. An unreachable cluster is retried indefinitely.
 func Run(ctx context.Context, cfg Config) (err error) {
 	cfg.Lease, cfg.URLs = cmp.Or(cfg.Lease, work.DefaultLease), slices.Clone(cfg.URLs)
-	s := &state{Config: cfg, jobs: map[uint64]context.CancelCauseFunc{}, stopTimer: time.NewTimer(0), answers: make(chan answer, 2), ends: make(chan end)}
+	s := &state{Config: cfg, jobs: map[uint64]running{}, stopTimer: time.NewTimer(0), answered: time.Now(), answers: make(chan *request), ends: make(chan end)}
 	s.stopTimer.Stop()
 	defer s.stopTimer.Stop()
 	requests, cancelRequests := context.WithCancel(context.WithoutCancel(ctx))
+	defer s.requests.Wait()
+	defer cancelRequests()
 	stop, drain := ctx.Done(), cfg.Drain
-	for err == nil && (!s.draining || len(s.jobs) > 0) {
+	for !s.draining || len(s.jobs) > 0 {
 		s.send(requests)
 		select {
-		case a := <-s.answers:
-			err = s.receive(a)
-		case e := <-s.ends:
-			if delete(s.jobs, e.release.Token); e.cause != ErrLeaseLost { // if the session has survived, that job starts again
-				s.releases = append(s.releases, e.release)
+		case r := <-s.answers:
+			if err := s.receive(r); err != nil {
+				return err
 			}
+		case <-s.polling.late:
+			s.hedge(&s.polling)
+		case <-s.releasing.late:
+			s.hedge(&s.releasing)
+		case e := <-s.ends:
+			s.ended(e)
 		case <-s.stopTimer.C:
 			s.reset(ErrLeaseLost)
 		case <-drain:
-			s.draining, drain = true, nil
-			s.announceDrain(requests)
+			s.draining, s.announce, drain = true, true, nil
 		case <-stop:
-			s.draining, stop = true, nil
+			s.draining, s.announce, stop = true, true, nil
 			s.stopJobs(ErrShutdown)
 		}
 	}
-	cancelRequests()
-	for _, open := range []bool{s.polling, s.releasing} {
-		if open {
-			<-s.answers
-		}
-	}
-	if err == nil {
-		s.leave(context.WithoutCancel(ctx))
-	}
-	return err
+	s.leave(requests)
+	return nil
 }
 
 // send starts the requests that are due. After a reset, the worker is silent until its jobs have ended.
@@ -136,81 +165,122 @@ func (s *state) send(ctx context.Context) {
 	if s.cursor == 0 && len(s.jobs) > 0 {
 		return
 	}
-	if !s.polling {
-		s.polling = true
-		s.start(ctx, work.Poll{Wait: true})
+	if s.polling.request == nil {
+		s.polling = s.start(ctx, work.Poll{Wait: s.healthy}) // after a failure, an immediate answer renews the lease sooner
 	}
-	if !s.releasing && s.cursor != 0 && len(s.releases) > 0 {
-		s.releasing = true
-		s.start(ctx, work.Poll{Release: slices.Clone(s.releases[:min(len(s.releases), work.MaxChanges/4)])}) // errors take room in the body
+	if s.releasing.request == nil && s.cursor != 0 && (len(s.releases) > 0 || s.announce) {
+		s.releasing = s.start(ctx, work.Poll{Release: slices.Clone(s.releases[:min(len(s.releases), work.MaxChanges/4)])}) // errors take room in the body
 	}
 }
 
-func (s *state) announceDrain(ctx context.Context) {
-	if !s.releasing && s.cursor != 0 {
-		s.releasing = true
-		s.start(ctx, work.Poll{})
-	}
-}
-
-// start sends a poll in the background. After a failure, it pauses first, and asks for an immediate answer to renew the lease sooner.
-func (s *state) start(ctx context.Context, p work.Poll) {
-	a := answer{epoch: s.epoch, node: s.node}
-	a.poll = work.Poll{
-		Cursor: s.cursor, Capacity: s.Capacity, LeaseMs: s.Lease.Milliseconds(), Draining: s.draining, Release: p.Release, Wait: p.Wait,
-	}
+// start sends a poll in the background.
+func (s *state) start(ctx context.Context, p work.Poll) lane {
+	p.Cursor, p.Capacity, p.LeaseMs, p.Draining, p.FinalRun = s.cursor, s.Capacity, s.Lease.Milliseconds(), s.draining, s.FinalRun
 	if s.cursor == 0 {
-		a.poll.Prefix = s.Prefix
+		p.Prefix = s.Prefix
 	}
-	sent, base, cfg := a.poll, s.URLs[s.node], s.Config
-	sent.Wait = sent.Wait && s.healthy
-	go func() {
-		a.sent = time.Now()
-		if a.err = cfg.call(ctx, http.MethodPost, base, &sent, &a.update); a.err != nil {
+	if len(s.open) == maxOpenRequests {
+		s.open[0].cancel()
+		s.open = slices.Delete(s.open, 0, 1)
+	}
+	due := s.Lease / hedgesPerLease
+	if p.Wait {
+		due += s.Lease / work.RenewalsPerLease
+	}
+	limited, cancel := context.WithTimeout(ctx, due+maxOpenTime)
+	r := &request{poll: p, epoch: s.epoch, node: s.node, sent: time.Now(), cancel: cancel}
+	s.open = append(s.open, r)
+	base, cfg := s.URLs[s.node], s.Config
+	s.requests.Go(func() {
+		defer cancel()
+		if r.err = cfg.call(limited, http.MethodPost, base, &p, &r.update); r.err != nil {
 			select {
 			case <-time.After(retryPause):
 			case <-ctx.Done():
 			}
 		}
-		s.answers <- a
-	}()
+		select {
+		case s.answers <- r:
+		case <-ctx.Done():
+		}
+	})
+	return lane{r, time.After(due)}
 }
 
-func (s *state) receive(a answer) error {
-	if a.poll.Wait {
-		s.polling = false
-	} else {
-		s.releasing = false
+// hedge frees the lane of a late request, so that another one is sent, to the next node if there are several.
+func (s *state) hedge(l *lane) {
+	if time.Since(s.answered) >= s.Lease/2 {
+		s.report(&url.Error{Op: http.MethodPost, URL: s.URLs[l.request.node], Err: context.DeadlineExceeded})
 	}
-	if !s.stopAt.IsZero() && !time.Now().Before(s.stopAt) {
-		s.reset(ErrLeaseLost)
+	s.avoid(l.request.node)
+	*l = lane{}
+}
+
+func (s *state) avoid(node int) {
+	if s.healthy = false; node == s.node {
+		s.node = (s.node + 1) % len(s.URLs)
 	}
-	refusal, _ := errors.AsType[*errcode.Error](a.err)
-	switch s.healthy = a.err == nil; {
-	case a.epoch != s.epoch:
+}
+
+func (s *state) receive(r *request) error {
+	s.open = slices.DeleteFunc(s.open, func(other *request) bool { return other == r })
+	late := false
+	switch r {
+	case s.polling.request:
+		s.polling = lane{}
+	case s.releasing.request:
+		s.releasing = lane{}
+	default:
+		late = true
+	}
+	s.checkLease()
+	refusal, _ := errors.AsType[*errcode.Error](r.err)
+	switch {
+	case r.epoch != s.epoch:
+	case r.poll.Cursor == 0 && s.cursor != 0: // a repeated join, which may belong to another session
 	case refusal != nil && refusal.Code == errcode.WorkerGone:
 		s.reset(ErrLeaseLost)
 	case refusal != nil && s.cursor == 0 && refusal.StatusCode < 500 && refusal.StatusCode != http.StatusTooManyRequests:
 		return refusal
-	case a.err != nil:
-		if a.node == s.node {
-			s.node = (s.node + 1) % len(s.URLs)
+	case r.err == nil:
+		s.healthy, s.answered, s.announce = true, time.Now(), s.announce && !r.poll.Draining
+		if len(r.poll.Release) > 0 {
+			done := tokensOf(r.poll.Release)
+			s.releases = slices.DeleteFunc(s.releases, func(r workers.Release) bool { return done[r.Token] })
 		}
-		s.report(a.err)
-	default:
-		s.releases = s.releases[len(a.poll.Release):]
-		s.apply(a)
+		s.apply(r)
+	case !late || refusal != nil:
+		s.answered = time.Now()
+		s.report(r.err)
+		if !late {
+			s.avoid(r.node)
+		}
 	}
 	return nil
 }
 
+// checkLease does not rely on the timer, because other events can be ready at the same time after the process was suspended.
+func (s *state) checkLease() {
+	if !s.stopAt.IsZero() && !time.Now().Before(s.stopAt) {
+		s.reset(ErrLeaseLost)
+	}
+}
+
+func tokensOf(releases []workers.Release) map[uint64]bool {
+	tokens := make(map[uint64]bool, len(releases))
+	for _, r := range releases {
+		tokens[r.Token] = true
+	}
+	return tokens
+}
+
 // apply acts on an update. Those of concurrent requests can overlap, and arrive in any order.
-func (s *state) apply(a answer) {
-	s.Lease = time.Duration(a.update.LeaseMs) * time.Millisecond
-	until := a.sent.Add(s.Lease)
+func (s *state) apply(r *request) {
+	s.Lease = time.Duration(r.update.LeaseMs) * time.Millisecond
+	until := r.sent.Add(s.Lease)
 	if stopAt := until.Add(-s.Lease / work.RenewalsPerLease); stopAt.After(s.stopAt) {
 		if !time.Now().Before(stopAt) {
-			return // the process was paused, so the assignments may have moved
+			return // the answer took too long, so the assignments may have moved
 		}
 		s.stopAt = stopAt
 		s.stopTimer.Reset(time.Until(stopAt))
@@ -218,32 +288,30 @@ func (s *state) apply(a answer) {
 			s.Renewed(until)
 		}
 	}
-	s.learn(s.URLs[a.node], a.update.Nodes)
-	released := make(map[uint64]bool, len(s.releases))
-	for _, r := range s.releases {
-		released[r.Token] = true
-	}
-	for _, one := range a.update.Start {
+	s.learn(s.URLs[r.node], r.update.Nodes)
+	released := tokensOf(s.releases)
+	for _, one := range r.update.Start {
 		switch token := one.FencingToken; {
 		case token <= s.cursor || released[token]:
 		case s.draining:
 			s.releases = append(s.releases, workers.Release{Token: token})
 		default:
-			s.run(Job{one, s.URLs[a.node]})
+			s.run(Job{one, s.URLs[r.node]})
 		}
 	}
-	for _, one := range a.update.Stop {
-		if cancel := s.jobs[one.FencingToken]; cancel != nil {
-			cancel(ErrVacated)
+	for _, one := range r.update.Stop {
+		if job, ok := s.jobs[one.FencingToken]; ok {
+			job.cancel(ErrVacated)
 		} else if !released[one.FencingToken] {
 			s.releases = append(s.releases, workers.Release{Token: one.FencingToken})
 		}
 	}
-	s.cursor = max(s.cursor, a.update.Cursor)
+	s.cursor = max(s.cursor, r.update.Cursor)
 }
 
 // learn adds nodes to try when the current one fails.
 func (s *state) learn(base string, nodes []string) {
+	known := len(s.URLs)
 	for _, node := range nodes {
 		if u, err := url.Parse(base); err == nil {
 			if u.Host = node; !slices.Contains(s.URLs, u.String()) {
@@ -251,30 +319,39 @@ func (s *state) learn(base string, nodes []string) {
 			}
 		}
 	}
+	if len(s.URLs) > known && s.Learned != nil {
+		s.Learned(slices.Clone(s.URLs))
+	}
 }
 
 func (s *state) run(job Job) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	s.jobs[job.FencingToken] = cancel
+	s.jobs[job.FencingToken] = running{ctx, cancel}
 	do := s.Do
-	go func() {
-		defer cancel(nil)
-		err := do(ctx, job)
-		e := end{workers.Release{Token: job.FencingToken}, context.Cause(ctx)}
-		switch {
-		case e.cause != nil:
-		case err != nil:
-			e.release.Outcome, e.release.Error = workers.OutcomeFailed, work.ClipError(err.Error())
-		default:
-			e.release.Outcome = workers.OutcomeFinished
-		}
-		s.ends <- e
-	}()
+	go func() { s.ends <- end{job.FencingToken, do(ctx, job)} }()
+}
+
+// ended queues the release of a job. A job that the worker itself has stopped is never finished, because its channel has to move.
+func (s *state) ended(e end) {
+	s.checkLease()
+	job := s.jobs[e.token]
+	cause, release := context.Cause(job.ctx), workers.Release{Token: e.token}
+	job.cancel(nil)
+	delete(s.jobs, e.token)
+	switch {
+	case e.err != nil && !errors.Is(e.err, ErrInterrupted) && !errors.Is(e.err, context.Canceled):
+		release.Outcome, release.Error = workers.OutcomeFailed, work.ClipError(e.err.Error())
+	case cause == ErrLeaseLost:
+		return // if the session has survived, the job starts again
+	case e.err == nil && cause != ErrShutdown:
+		release.Outcome = workers.OutcomeFinished
+	}
+	s.releases = append(s.releases, release)
 }
 
 func (s *state) stopJobs(cause error) {
-	for _, cancel := range s.jobs {
-		cancel(cause)
+	for _, job := range s.jobs {
+		job.cancel(cause)
 	}
 }
 
@@ -285,7 +362,7 @@ func (s *state) reset(cause error) {
 	}
 	s.stopJobs(cause)
 	s.stopTimer.Stop()
-	s.cursor, s.stopAt = 0, time.Time{}
+	s.cursor, s.stopAt, s.healthy = 0, time.Time{}, false
 	s.epoch++
 }
 
@@ -300,29 +377,26 @@ func (s *state) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.Lease/2)
 	defer cancel()
 	s.releases = slices.DeleteFunc(s.releases, func(r workers.Release) bool { return r.Outcome == "" })
-	for i := range s.URLs {
-		base := s.URLs[(s.node+i)%len(s.URLs)]
-		for releases := range slices.Chunk(s.releases, work.MaxChanges/4) {
-			if s.cursor == 0 || s.call(ctx, http.MethodPost, base, &work.Poll{Cursor: s.cursor, Draining: true, Release: releases}, new(work.Update)) != nil {
-				break
-			}
-		}
-		if s.call(ctx, http.MethodDelete, base, nil, new(struct{})) == nil {
-			return
+	call := func(method string, p *work.Poll) error {
+		_, err := failover.Hedge(ctx, s.Lease/hedgesPerLease, func(ctx context.Context, attempt int) (struct{}, error) {
+			return struct{}{}, s.call(ctx, method, s.URLs[(s.node+attempt)%len(s.URLs)], p, new(struct{}))
+		})
+		return err
+	}
+	for releases := range slices.Chunk(s.releases, work.MaxChanges/4) {
+		if s.cursor == 0 || call(http.MethodPost, &work.Poll{Cursor: s.cursor, Draining: true, Release: releases}) != nil {
+			break
 		}
 	}
+	call(http.MethodDelete, nil)
 }
 
 // call makes one request. An error that the cluster has sent is a *errcode.Error.
 func (c *Config) call(ctx context.Context, method, base string, p *work.Poll, answer any) error {
-	timeout, body := c.Lease/4, []byte(nil)
+	var body []byte
 	if p != nil {
-		if body, _ = json.Marshal(p); p.Wait {
-			timeout += c.Lease / work.RenewalsPerLease
-		}
+		body, _ = json.Marshal(p)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	address := fmt.Sprintf("%s%s/%s/workers/%s", strings.TrimSuffix(base, "/"), work.Path, url.PathEscape(c.Group), url.PathEscape(c.ID))
 	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
 	if err != nil {
