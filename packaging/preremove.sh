@@ -4,6 +4,7 @@ set -e
 case "$1" in
 remove | 0)
 	if [ -d /run/systemd/system ]; then
+		systemctl stop 'innkeeper-worker@*.service'
 		systemctl disable --now innkeeper.service
 	fi
 	;;

@@ -20,7 +20,7 @@
 //	chaos soak               an hour of churn in all protocols; heap, goroutines, descriptors and disk use must level off
 //	chaos pods               what Kubernetes does to the pods of a StatefulSet: new addresses, rolling updates, scaling, lost machines
 //	chaos repartition        the number of partitions changes while channels come and go and messages flow: nothing is noticed but a pause
-//	chaos workers            copies of innkeeper work run while every node is killed; then one is killed and one is suspended (G13)
+//	chaos workers            copies of innkeeper work run, directly and behind nginx, while nodes and workers fail (G13)
 //	chaos -cleanup           remove what a campaign left that was itself killed with -9
 //
 // The scenarios use loopback addresses. A campaign that may make network namespaces gives each node one; their names begin
