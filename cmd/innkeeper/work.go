@@ -121,6 +121,7 @@ func (c workCmd) Run(w world) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.awaitSignals(ctx, drain, stop) })
 	cfg.Do, cfg.Drain, cfg.Renewed, cfg.Failed, cfg.Learned = r.runJob, drain, r.renewed, r.failed, r.learned
+	cfg.Noticed = func(text string) { r.log("%s", text) }
 	err = worker.Run(ctx, cfg)
 	stop()
 	wg.Wait()

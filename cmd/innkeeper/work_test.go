@@ -133,6 +133,17 @@ func TestWork(t *testing.T) {
 		w.awaitOutput(`stopped, because the worker's lease was not renewed(?s:.*)ready`)
 	})
 
+	t.Run("a final run follows a failed save, and is repeated if it times out", func(t *testing.T) {
+		w := work(t, "final", `cd '`+t.TempDir()+`'; trap 'exit 3' TERM; echo "final=$INNKEEPER_FINAL_RUN."
+			test -e once && exit; test -n "$INNKEEPER_FINAL_RUN" && touch once; sleep 1000 & wait`, "--final-run", "--final-run-timeout", "2s")
+		user := s.runClient(t, "subscribe", "final:a")
+		w.awaitOutput(`final=\.`)
+		user.kill()
+		w.awaitOutput(`the final run timed out(?s:.*)finished its final run`)
+		w.awaitOutput(`final=1\.`)
+		s.runClient(t, "workers", "final").refused(exitOK, "final:a", "exit status 3")
+	})
+
 	t.Run("bad input", func(t *testing.T) {
 		s.runClient(t, "workers", "create", "made", "--prefix", "made:").refused(exitOK, "made:")
 		s.runClient(t, "work", "--group", "made", "--prefix", "other:", "--", "true").refused(exitRefused, `has the prefix "made:", not "other:"`)

@@ -71,6 +71,7 @@ type Config struct {
 	Renewed func(until time.Time) // all jobs must have ended by that time, unless it is renewed again
 	Failed  func(error)           // a request has failed and is retried, or the lease is lost
 	Learned func(urls []string)   // all known base URLs, after one was added
+	Noticed func(text string)     // the cluster has a warning for the operator
 }
 
 // state belongs to Run's goroutine.
@@ -289,6 +290,9 @@ func (s *state) apply(r *request) {
 		}
 	}
 	s.learn(s.URLs[r.node], r.update.Nodes)
+	if r.update.Notice != "" && s.Noticed != nil {
+		s.Noticed(r.update.Notice)
+	}
 	released := tokensOf(s.releases)
 	for _, one := range r.update.Start {
 		switch token := one.FencingToken; {

@@ -253,7 +253,10 @@ func (r *workerRun) failWorkers(ctx context.Context, fault workerFault) error {
 		return err
 	}
 	defer user.close()
-	if !poll(ctx, readyMax, func() bool { return r.holder(document) != nil && r.editor.edit(ctx, document) }) {
+	if !poll(ctx, readyMax, func() bool {
+		w := r.holder(document)
+		return w != nil && strings.Contains(w.output(), "["+document+"] loaded") && r.editor.edit(ctx, document)
+	}) {
 		return fmt.Errorf("%s has no process", document)
 	}
 	victims := []*workerProcess{r.holder(clockChannel), r.holder(document), r.holder("job:0")}
