@@ -39,10 +39,16 @@ async function save() {
 const messages = `${INNKEEPER_URL}/channels/${encodeURIComponent(INNKEEPER_CHANNEL)}/messages`
 const headers = { authorization: `Bearer ${INNKEEPER_TOKEN}`, 'content-type': 'application/json' }
 
-async function request(url, body) {
-  const response = await fetch(url, { method: body ? 'POST' : 'GET', headers, body: JSON.stringify(body), signal: AbortSignal.timeout(2000) })
-  if (!response.ok) throw new Error(await response.text())
-  return { result: await response.json(), next: response.headers.get('link')?.match(/<([^>]*)>; *rel="next"/)?.[1] }
+// request retries with a longer timeout, because a load balancer can choose a frozen node. All requests here are safe to repeat.
+async function request(url, body, timeout = 2000) {
+  try {
+    const response = await fetch(url, { method: body ? 'POST' : 'GET', headers, body: JSON.stringify(body), signal: AbortSignal.timeout(timeout) })
+    if (!response.ok) throw new Error(await response.text())
+    return { result: await response.json(), next: response.headers.get('link')?.match(/<([^>]*)>; *rel="next"/)?.[1] }
+  } catch (error) {
+    if (error.name !== 'TimeoutError' || timeout > 10_000) throw error
+    return request(url, body, 2 * timeout)
+  }
 }
 
 const publish = (name) => request(messages, { name, data: doc.text, extras: { headers: { serial: doc.serial } } })
@@ -101,10 +107,9 @@ while (!stopping) {
   if (!stopping) await pause(250)
 }
 
-// Status 0 means that every edit is saved. If the last edits cannot be read, the process saves what it has and fails, and another follows.
-try {
-  await catchUp()
-} finally {
-  await save()
-}
+// Save first, because the cluster may be down. Status 0 means that every edit is saved, so a failure to read the last ones must be fatal.
+await save()
+const { serial } = doc
+await catchUp()
+if (doc.serial !== serial) await save()
 await publish('saved').catch((error) => console.error(`could not announce the save: ${error.message}`))

@@ -38,7 +38,7 @@ func (e *editor) run(ctx context.Context) {
 			pass(ctx, 100*time.Millisecond)
 			continue
 		}
-		for range 1 + rand.IntN(12) {
+		for range 1 + rand.IntN(32) {
 			e.edit(ctx, channel)
 			pass(ctx, 250*time.Millisecond)
 		}
