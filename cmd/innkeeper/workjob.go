@@ -127,7 +127,7 @@ type jobEnd struct {
 	finalRun bool
 	startErr error
 	result   subprocess.Result
-	cause    error // why it was stopped; nil if it exited by itself
+	cause    error // why it was stopped; nil if the worker did not stop it
 	grace    time.Duration
 }
 
@@ -157,7 +157,7 @@ func (e jobEnd) outcome() (message string, err error) {
 		return message, nil
 	case e.cause == errFinalRunTimeout:
 		err = fmt.Errorf("the final run timed out (%v)", e.result)
-		remedy = "; it must exit by itself when " + finalRunEnv + " is set"
+		remedy = "; it must save and exit when " + finalRunEnv + " is set"
 	case e.result.Success() || e.result.Terminated():
 		return message, worker.ErrInterrupted
 	default:

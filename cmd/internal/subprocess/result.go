@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// Result describes how a command ended.
+// Result describes how a command exited.
 type Result struct {
 	Code   int            // the exit status, if Signal is 0
 	Signal syscall.Signal // the signal that ended the command's first process
