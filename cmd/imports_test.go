@@ -55,10 +55,11 @@ var rooms = []struct {
 	{"archive/dump", []string{"archive"}, "a file of messages is read without a node"},
 	{"archive/remote", []string{"archive"}, "it asks through what it is given, so that two archives in one test are two nodes"},
 	{"archive/stored", []string{"cluster/clock", "archive", "archive/dump", "archive/remote", "channel", "channel/frame", "cluster/ring", "cluster/tables"}, "which node has which messages is worked out with what the cluster and the log say; the node passes both in"},
-	{"transport", []string{"raftstore/workers", "transport/httpclient", "cluster/clock", "actor/turn", "channel", "channel/annotations", "channel/frame", "cluster/rawsocket", "cluster/ring", "cluster/tables", "cluster/topology", "transport/tracing"}, "the edge speaks to owners through an interface; it never sees gossip or Raft"},
+	{"transport", []string{"raftstore/workers", "transport/egress", "transport/httpclient", "cluster/clock", "actor/turn", "channel", "channel/annotations", "channel/frame", "cluster/rawsocket", "cluster/ring", "cluster/tables", "cluster/topology", "transport/tracing"}, "the edge speaks to owners through an interface; it never sees gossip or Raft"},
 	{"transport/certs", nil, "certificates are read, judged and replaced without a node"},
 	{"transport/centrifugo/listeners", []string{"transport", "transport/certs"}, "it adds TLS to the server API; the node opens the sockets"},
-	{"transport/httpclient", nil, "every HTTP client of the node can use it"},
+	{"transport/egress", nil, "every outgoing connection uses it, whatever its protocol"},
+	{"transport/httpclient", []string{"transport/egress"}, "every HTTP client of the node can use it"},
 	{"transport/certs/issuance", []string{"cluster/clock", "transport/httpclient", "transport/certs", "cluster/tables"}, "certificates are rows of the log, and are ordered through what the node passes in"},
 	{"transport/tracing", []string{"channel/frame"}, "spans are recorded and sent without knowing who does what they are about"},
 	{"transport/tracing/hops", []string{"channel", "channel/frame", "transport", "transport/tracing"}, "it stands between packages that know nothing of traces, and passes on what they say"},
@@ -78,7 +79,7 @@ var rooms = []struct {
 	{"cmd", []string{
 		"raftstore/workers", "archive", "archive/dump", "archive/remote", "archive/stored", "docs", "actor", "actor/turn", "channel", "channel/annotations", "channel/frame", "channel/replication", "channel/replication/replicas", "cluster", "cluster/clock", "cluster/gossip", "cluster/link", "cluster/multicast", "cluster/rawsocket", "cluster/ring", "cluster/secure", "cluster/topology", "raftstore", "transport", "cluster/tables", "transport/limits/enforcer", "transport/auth/authority",
 		"transport/control/applied", "transport/control/provision", "transport/meter/usage", "transport/meter/recorder", "transport/dispatch/rules", "transport/admin/overview", "transport/admin/audit", "transport/peers",
-		"transport/certs", "transport/certs/issuance", "transport/httpclient", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
+		"transport/certs", "transport/certs/issuance", "transport/egress", "transport/httpclient", "transport/tracing", "transport/tracing/hops", "transport/centrifugo/listeners",
 	}, "it builds everything from its parts"},
 }
 

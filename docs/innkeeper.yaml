@@ -359,6 +359,14 @@ tracing:
     # ca_file: /etc/innkeeper/collector-ca.pem        # cert_file, key_file and server_name are also supported
     insecure_skip_verify: false
 
+# Connections to everything outside the cluster, such as targets, hooks and databases (docs/deploy/outbound.md).
+outbound:
+  # proxy: http://proxy.internal:3128   # an HTTP proxy that allows CONNECT
+  # no_proxy: [svc.cluster.local, 10.0.0.0/8]
+  proxy_resolves: false          # send host names to the proxy instead of checked addresses
+  deny_private: false            # refuse the connections of apps to private addresses, also without a proxy
+  # allow_private: [hooks.internal, 10.1.0.0/16]
+
 auth:
   # Allow anyone to create apps with POST /apps, as SDK test suites do. "innkeeper dev" enables this. Do not enable it in production.
   apps_api: false

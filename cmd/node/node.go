@@ -1,6 +1,7 @@
 package node
 
 import (
+	"net"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/transport/egress"
 	"innkeeper/archive"
 	"innkeeper/cluster"
 	"innkeeper/cluster/secure"
@@ -32,6 +34,9 @@ type Options struct {
 	Config config.Config
 	// Net is the network under the node; nil is the machine's.
 	Net cluster.Net
+	// Resolver looks up the host names of everything outside the cluster. nil is the machine's resolver, or leaves the names to Net if
+	// that is set.
+	Resolver egress.Resolver
 	// Disk is where the log lives; nil is Config.Node.DataDir.
 	Disk raftstore.Disk
 	// MessageFS holds the stored messages below Config.Node.DataDir; nil is the machine's file system. For simulations.
@@ -72,6 +77,7 @@ type Node struct {
 	disk raftstore.Disk
 	log  *slog.Logger
 
+	dialer   *egress.Dialer // to everything outside the cluster
 	keys     *secure.Keys    // of the cluster
 	issuers  *issuers.Keeper // outlives boots, so that keys are there while their address is not
 	ownsDisk bool
@@ -117,7 +123,10 @@ func New(o Options) (*Node, error) {
 	if n.certs, err = tlscerts.Load(&n.cfg.Node, n.log); err != nil {
 		return nil, err
 	}
-	n.issuers = issuers.New(issuers.Config{Dial: n.net.Dial, Logger: n.log})
+	if n.dialer, err = n.newDialer(); err != nil {
+		return nil, err
+	}
+	n.issuers = issuers.New(issuers.Config{Dial: n.dialer.Dial, Logger: n.log})
 	n.live = liveconfig.New(&n.cfg, n.issuers, n.log)
 	if n.role = roleOf(&n.cfg); n.role.newDisk != nil {
 		n.disk = n.role.newDisk()
@@ -147,6 +156,18 @@ func New(o Options) (*Node, error) {
 	return n, nil
 }
 
+func (n *Node) newDialer() (*egress.Dialer, error) {
+	policy, err := n.cfg.Outbound.Policy()
+	if err != nil {
+		return nil, err
+	}
+	resolver := n.opts.Resolver
+	if resolver == nil && n.opts.Net == nil {
+		resolver = net.DefaultResolver
+	}
+	return egress.New(egress.Config{Policy: policy, Dial: n.net.Dial, Resolver: resolver, Logger: n.log}), nil
+}
+
 // StartError says that a node could not start, as an error of New does: it has served nobody.
 type StartError struct{ error }
 
@@ -156,6 +177,7 @@ func (e *StartError) Unwrap() error { return e.error }
 // the node cannot go on; a *StartError says that it could not begin.
 func (n *Node) Run(ctx context.Context) error {
 	defer close(n.done)
+	defer n.dialer.Close()
 	defer n.issuers.Close()
 	defer func() {
 		if n.ownsDisk {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"time"
 
+	"innkeeper/transport/egress"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/rotation"
 	"innkeeper/transport/httpclient"
@@ -29,7 +29,8 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 		n.log.Info("tracing is turned off by an environment variable", "variable", to.Disabled)
 		return nil, nil
 	}
-	dialTLS, err := rotation.DialTLS(to.TLS, n.net.Dial)
+	dial := egress.Trusted(n.dialer.Dial)
+	dialTLS, err := rotation.DialTLS(to.TLS, dial)
 	if err != nil && to.TLS != config.TLS(c.TLS) {
 		return nil, fmt.Errorf("tracing.tls, or the OTEL_EXPORTER_OTLP_ variables for certificates: %w", err)
 	} else if err != nil {
@@ -50,7 +51,7 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 		IgnoreCaller: to.IgnoreCaller, Gzip: to.Gzip, QueueSize: to.QueueSize, BatchSize: to.BatchSize,
 		BatchDelay: to.BatchDelay, BatchTimeout: to.BatchTimeout, RequestTimeout: to.RequestTimeout,
 		Client: &http.Client{
-			Transport:     httpclient.NewTransport(httpclient.Options{Dial: httpclient.TCP(n.net.Dial), DialTLS: dialTLS, IdleConns: 1, IdleTimeout: time.Minute}),
+			Transport:     httpclient.NewTransport(httpclient.Options{Dial: httpclient.TCP(dial), DialTLS: dialTLS, IdleConns: 1}),
 			CheckRedirect: httpclient.NoRedirects,
 		},
 	}), nil

@@ -16,6 +16,7 @@ type Config struct {
 	Limits      Limits      `koanf:"limits"`
 	Meter       Meter       `koanf:"meter"`
 	Tracing     Tracing     `koanf:"tracing"`
+	Outbound    Outbound    `koanf:"outbound"`
 	Cluster     Cluster     `koanf:"cluster"`
 	Log         Log         `koanf:"log"`
 }

@@ -354,7 +354,7 @@ func hasSecrets(path string) bool {
 }
 
 func isSecret(path string) bool {
-	return isTargetSecretPath(path) || strings.Contains(path, "secret") || strings.Contains(path, ".keys") || strings.Contains(path, ".headers") ||
+	return isTargetSecretPath(path) || path == "outbound.proxy" || strings.Contains(path, "secret") || strings.Contains(path, ".keys") || strings.Contains(path, ".headers") ||
 		strings.HasPrefix(path, "admin.tokens") || strings.HasPrefix(path, "admin.access[") || strings.Contains(path, ".outboxes")
 }
 

@@ -54,6 +54,7 @@ func (c checker) all() {
 	c.websocket()
 	c.admin()
 	c.tracing()
+	c.outbound()
 	c.oneOf("log.level", c.cfg.Log.Level, "debug", "info", "warn", "error")
 	c.oneOf("log.format", c.cfg.Log.Format, "text", "json")
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/transport/egress"
 	"innkeeper/cmd/node/config"
 )
 
@@ -68,8 +69,6 @@ func readRegular(path string) ([]byte, bool) {
 // DialFunc is the type of http.Transport.DialTLSContext.
 type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-const handshakeTimeout = 5 * time.Second
-
 // DialTLS returns a dialer that reads the CA file again for each connection. While that file is unusable, the last good one applies.
 func DialTLS(settings config.TLS, dial func(ctx context.Context, addr string) (net.Conn, error)) (DialFunc, error) {
 	first, err := settings.Config()
@@ -94,7 +93,7 @@ func DialTLS(settings config.TLS, dial func(ctx context.Context, addr string) (n
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, egress.ConnectTimeout)
 		defer cancel()
 		conn := tls.Client(raw, c)
 		if err := conn.HandshakeContext(ctx); err != nil {

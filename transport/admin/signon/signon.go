@@ -21,6 +21,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"innkeeper/transport/httpclient"
 	"innkeeper/transport/control"
 )
 
@@ -44,6 +45,7 @@ type Config struct {
 	Scopes []string
 	// Session signs a person in; secure: its cookies are for HTTPS only.
 	Session func(w http.ResponseWriter, name string, secure bool)
+	Dial    httpclient.DialFunc // nil uses the machine's network
 	Logger  *slog.Logger // nil discards
 }
 
@@ -65,7 +67,8 @@ func New(c Config) *Provider {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Provider{Config: c, client: &http.Client{Timeout: patience}}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: c.Dial, HTTP2: true, EnvironmentProxy: true})
+	return &Provider{Config: c, client: &http.Client{Transport: transport, Timeout: patience}}
 }
 
 // discover returns the provider with its addresses and keys.

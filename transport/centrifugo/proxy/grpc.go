@@ -5,16 +5,17 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/metadata"
 
+	"innkeeper/transport/egress"
 	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/centrifugo/settings"
 )
@@ -22,12 +23,8 @@ import (
 const grpcService = "/centrifugal.centrifugo.proxy.CentrifugoProxy/"
 
 type grpcBackend struct {
-	proxy   *settings.Proxy
-	target  string
-	options []grpc.DialOption
-
-	mu   sync.Mutex
-	conn *grpc.ClientConn // nil until the first call
+	proxy *settings.Proxy
+	conns *egress.Renewer[*grpc.ClientConn]
 }
 
 func newGRPCBackend(p *settings.Proxy, o Options) (backend, error) {
@@ -44,42 +41,42 @@ func newGRPCBackend(p *settings.Proxy, o Options) (backend, error) {
 		call = append(call, grpc.UseCompressor(gzip.Name))
 	}
 	// The default backoff grows to two minutes, during which no client could connect although the backend is up again.
-	reconnect := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}, MinConnectTimeout: 5 * time.Second}
-	b := &grpcBackend{proxy: p, target: p.Endpoint, options: []grpc.DialOption{
-		grpc.WithTransportCredentials(security), grpc.WithDefaultCallOptions(call...), grpc.WithConnectParams(reconnect),
-	}}
-	if address := strings.TrimPrefix(p.Endpoint, "grpc://"); !strings.Contains(address, ":/") {
+	reconnect := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}, MinConnectTimeout: egress.ConnectTimeout}
+	target := grpcTarget(p.Endpoint)
+	open := func(watch *egress.Watch) (*grpc.ClientConn, error) {
+		options := []grpc.DialOption{
+			grpc.WithTransportCredentials(security), grpc.WithDefaultCallOptions(call...), grpc.WithConnectParams(reconnect),
+			grpc.WithIdleTimeout(egress.IdleTimeout),
+		}
+		if o.Dial != nil && !strings.HasPrefix(target, "unix:") {
+			options = append(options, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+				return o.Dial(watch.Context(ctx), "tcp", address)
+			}))
+		}
+		return grpc.NewClient(target, options...)
+	}
+	return &grpcBackend{p, egress.NewRenewer(open, func(conn *grpc.ClientConn) { conn.Close() })}, nil
+}
+
+// grpcTarget leaves the lookup of a host name to the node. The resolver of gRPC repeats a lookup only after a connection has failed.
+func grpcTarget(endpoint string) string {
+	if address, ok := strings.CutPrefix(endpoint, "dns:///"); ok {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address += ":443" // the default of that scheme
+		}
+		return "passthrough:///" + address
+	}
+	if address := strings.TrimPrefix(endpoint, "grpc://"); !strings.Contains(address, ":/") {
 		address, _, _ = strings.Cut(address, "/")
-		b.target = "passthrough:///" + address
+		return "passthrough:///" + address
 	}
-	if o.Dial != nil && !strings.HasPrefix(b.target, "unix:") {
-		b.options = append(b.options, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			return o.Dial(ctx, "tcp", address)
-		}))
-	}
-	return b, nil
+	return endpoint
 }
 
-func (b *grpcBackend) connection() (_ *grpc.ClientConn, err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.conn == nil {
-		b.conn, err = grpc.NewClient(b.target, b.options...)
-	}
-	return b.conn, err
-}
-
-func (b *grpcBackend) release() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.conn != nil {
-		b.conn.Close()
-		b.conn = nil
-	}
-}
+func (b *grpcBackend) release() { b.conns.Discard() }
 
 func (b *grpcBackend) call(ctx context.Context, method string, h Headers, request, response any) error {
-	conn, err := b.connection()
+	call, err := b.conns.Begin()
 	if err != nil {
 		return err
 	}
@@ -87,5 +84,14 @@ func (b *grpcBackend) call(ctx context.Context, method string, h Headers, reques
 	if key := b.proxy.GRPC.CredentialsKey; key != "" {
 		md.Set(key, b.proxy.GRPC.CredentialsValue)
 	}
-	return conn.Invoke(metadata.NewOutgoingContext(ctx, md), grpcService+method, request, response)
+	err = call.Client.Invoke(metadata.NewOutgoingContext(ctx, md), grpcService+method, request, response)
+	switch {
+	case err == nil:
+		b.conns.End(call, egress.Answered)
+	case egress.Expired(ctx) && call.Client.GetState() == connectivity.Ready: // a slow handshake is left to finish
+		b.conns.End(call, egress.Silent)
+	default:
+		b.conns.End(call, egress.Inconclusive)
+	}
+	return err
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"time"
 
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/httpclient"
@@ -37,7 +36,7 @@ func newHTTPBackend(p *settings.Proxy, o Options) (backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("http.tls.%w", err)
 	}
-	transport := httpclient.NewTransport(httpclient.Options{Dial: o.Dial, TLS: tlsConfig, IdleConns: idleConnections, IdleTimeout: 90 * time.Second})
+	transport := httpclient.NewTransport(httpclient.Options{Dial: o.Dial, TLS: tlsConfig, IdleConns: idleConnections})
 	return &httpBackend{p, &http.Client{Transport: transport}}, nil
 }
 

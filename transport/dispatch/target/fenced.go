@@ -4,13 +4,10 @@ import (
 	"context"
 	"net"
 	"sync/atomic"
-	"time"
 )
 
 // Settings that the HTTP and gRPC targets share.
 const (
-	DialTimeout   = 3 * time.Second  // for one connection; a request may give up sooner
-	IdleTimeout   = 90 * time.Second // for an unused connection
 	MaxReplyBytes = 64 << 10
 	UserAgent     = "innkeeper"
 )
@@ -23,8 +20,6 @@ func FencedDialer(dial DialFunc, unanswered *atomic.Int64) func(ctx context.Cont
 		dial = HostDial
 	}
 	return func(ctx context.Context, _, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, DialTimeout)
-		defer cancel()
 		conn, err := dial(ctx, addr)
 		if err != nil {
 			return nil, &DialError{err}

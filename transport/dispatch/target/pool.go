@@ -34,6 +34,19 @@ type pooledSession struct {
 	sockets *Sockets
 }
 
+// discard ends a session without a closing handshake.
+func (s *pooledSession) discard() {
+	s.sockets.Reset()
+	s.Close()
+}
+
+// disconnect ends an idle session.
+func (s *pooledSession) disconnect() {
+	defer time.AfterFunc(closeTimeout, s.sockets.Reset).Stop()
+	s.Close()
+	s.sockets.Reset()
+}
+
 // NewPool returns a Pool without sessions. split is Rounds or Whole. connect must dial through the given Sockets.
 func NewPool(c *Config, split func([]Record) [][]*Record, connect func(context.Context, *Sockets) (Session, error)) *Pool {
 	return &Pool{config: c, split: split, connect: connect}
@@ -42,7 +55,7 @@ func NewPool(c *Config, split func([]Record) [][]*Record, connect func(context.C
 // Send implements Target.
 func (p *Pool) Send(ctx context.Context, batch []Record) error {
 	for _, records := range p.split(batch) {
-		s := p.take()
+		s := p.takeCurrent()
 		err := p.write(ctx, s, records)
 		if e, ok := errors.AsType[*Error](err); ok && s != nil && e.Stage == Broken {
 			err = p.write(ctx, nil, records) // the server may have closed the session while it was idle
@@ -77,8 +90,12 @@ func (p *Pool) write(ctx context.Context, s *pooledSession, records []*Record) e
 		p.mu.Unlock()
 		return err
 	}
-	s.sockets.Reset()
-	s.Close()
+	s.discard()
+	if StageOf(err) == Timeout { // the idle sessions are probably dead too, and each would cost another timeout
+		for idle := p.take(); idle != nil; idle = p.take() {
+			idle.discard()
+		}
+	}
 	return err
 }
 
@@ -90,6 +107,19 @@ func (p *Pool) request(ctx context.Context, s *pooledSession, do func(context.Co
 		defer context.AfterFunc(ctx, s.sockets.Reset)()
 		return do(ctx)
 	})
+}
+
+// takeCurrent is take, but ends the sessions whose address has changed.
+func (p *Pool) takeCurrent() *pooledSession {
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	for {
+		s := p.take()
+		if s == nil || !s.sockets.Moved() {
+			return s
+		}
+		closing.Go(s.disconnect)
+	}
 }
 
 func (p *Pool) take() *pooledSession {
@@ -107,11 +137,7 @@ func (p *Pool) take() *pooledSession {
 func (p *Pool) Close() error {
 	var closing sync.WaitGroup
 	for s := p.take(); s != nil; s = p.take() {
-		closing.Go(func() {
-			defer time.AfterFunc(closeTimeout, s.sockets.Reset).Stop()
-			s.Close()
-			s.sockets.Reset()
-		})
+		closing.Go(s.disconnect)
 	}
 	closing.Wait()
 	return nil

@@ -4,12 +4,15 @@ import (
 	"context"
 	"net"
 	"sync"
+
+	"innkeeper/transport/egress"
 )
 
 // Sockets dials and tracks the connections of one client, so that they can be reset when a request is abandoned. After an
 // ordinary close the kernel keeps sending buffered data, which could arrive after later events from the next leader.
 type Sockets struct {
 	dial DialFunc
+	watch egress.Watch
 
 	mu    sync.Mutex
 	open  map[*socket]struct{}
@@ -23,7 +26,7 @@ func NewSockets(dial DialFunc) *Sockets {
 
 // Dial opens a TCP connection. It has the signature that client libraries expect.
 func (s *Sockets) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
-	conn, err := s.dial(ctx, addr)
+	conn, err := s.dial(s.watch.Context(ctx), addr)
 	if err != nil {
 		return nil, &Error{Stage: Connect, Err: err}
 	}
@@ -37,6 +40,9 @@ func (s *Sockets) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	s.open[c] = struct{}{}
 	return c, nil
 }
+
+// Moved reports whether a connection leads to an address that its host name no longer has.
+func (s *Sockets) Moved() bool { return s.watch.Moved() }
 
 // Reset closes all connections, discards their unsent data, and makes later dials fail.
 func (s *Sockets) Reset() {

@@ -26,7 +26,7 @@ type Env struct {
 	Config *config.Config    // as of the start of the process
 	Live   *liveconfig.Store // the configuration in effect
 
-	Dial      func(ctx context.Context, addr string) (net.Conn, error)
+	Dial      func(ctx context.Context, addr string) (net.Conn, error) // to anything outside the cluster; see package egress
 	Logger    *slog.Logger
 	Tracer    *tracing.Tracer  // nil if tracing is off
 	Resources *resources.Guard // nil admits everything

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/transport/httpclient"
+	"innkeeper/transport/egress"
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
@@ -173,6 +175,6 @@ func (s *Server) signOn(c config.AdminOIDC, access *control.Access) *signon.Prov
 	access.People, access.SignOn = c.ClientSecret, at+control.SignOnPath
 	return signon.New(signon.Config{
 		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: c.ClientSecret, URL: at + "/", Claim: c.Claim, Values: c.Values, Scopes: c.Scopes, Logger: s.env.Logger,
-		Session: access.SignInPerson,
+		Session: access.SignInPerson, Dial: httpclient.TCP(egress.Trusted(s.env.Dial)),
 	})
 }

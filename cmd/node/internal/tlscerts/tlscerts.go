@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"innkeeper/transport/egress"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -240,7 +241,7 @@ func (c Set) StartACME(env *component.Env, view *clusterview.View, group *compon
 	}
 	orderer := issuance.New(issuance.Config{
 		Settings: c.issuance, Log: view.Log, Node: env.NodeID, Members: view.LiveCore, Spread: view.Tables.Spread,
-		Dial: env.Dial, Clock: view.Clock, Logger: env.Logger,
+		Dial: egress.Trusted(env.Dial), Clock: view.Clock, Logger: env.Logger,
 	})
 	view.Follow(tables.Handler{Table: issuance.Table, Apply: func(rows []tables.Row) {
 		c.issued.Apply(rows)

@@ -48,7 +48,7 @@ func newClient(c *target.Config, service string, classes map[string]target.Class
 	settings := &c.Settings.AWS
 	h := &http.Client{
 		Transport: httpclient.NewTransport(httpclient.Options{
-			Dial: target.NewSockets(c.Dial).Dial, TLS: c.TLS, HandshakeTimeout: c.Timeout, IdleConns: max(c.Lanes, 8),
+			Dial: target.NewSockets(c.Dial).Dial, TLS: c.TLS, IdleConns: max(c.Lanes, 8),
 			IdleTimeout: 5 * time.Second, // Kinesis closes idle connections after 6 s
 		}),
 		CheckRedirect: httpclient.NoRedirects,
@@ -56,7 +56,7 @@ func newClient(c *target.Config, service string, classes map[string]target.Class
 	return &client{
 		config: c, service: service, http: h, signer: v4.NewSigner(), classes: classes,
 		endpoint:    cmp.Or(strings.TrimRight(settings.Endpoint, "/"), publicEndpoint(service, settings.Region)),
-		credentials: &credentialSource{settings: settings, http: &http.Client{Transport: h.Transport, Timeout: c.Timeout}},
+		credentials: &credentialSource{settings: settings, dial: c.Dial, http: &http.Client{Transport: h.Transport, Timeout: c.Timeout}},
 	}
 }
 
@@ -93,7 +93,6 @@ func (c *client) post(ctx context.Context, path string, header http.Header, body
 		}
 		resp, err := c.http.Do(req)
 		if err != nil {
-			c.http.CloseIdleConnections() // they are likely to be dead as well
 			return transportError(err)
 		}
 		defer resp.Body.Close()

@@ -8,20 +8,27 @@ import (
 	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	sdkconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
+	"innkeeper/transport/httpclient"
+	"innkeeper/transport/egress"
 	"innkeeper/transport/dispatch/target"
 )
 
 // refreshMargin is how long before their expiry temporary credentials are renewed.
 const refreshMargin = time.Minute
 
+// chainTimeout limits one request of the default chain. The SDK runs those without the deadline of the request that needs them.
+const chainTimeout = 10 * time.Second
+
 // credentialSource creates its provider on first use, because the default chain reads files.
 type credentialSource struct {
 	settings *target.AWS
+	dial     target.DialFunc
 	http     *http.Client // for STS
 
 	mu       sync.Mutex
@@ -46,7 +53,8 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 	refreshEarly := func(o *sdk.CredentialsCacheOptions) { o.ExpiryWindow = refreshMargin }
 	var provider sdk.CredentialsProvider = credentials.NewStaticCredentialsProvider(a.AccessKeyID, a.SecretAccessKey, a.SessionToken)
 	if a.DefaultCredentials {
-		loaded, err := sdkconfig.LoadDefaultConfig(ctx, sdkconfig.WithRegion(a.Region), sdkconfig.WithCredentialsCacheOptions(refreshEarly))
+		loaded, err := sdkconfig.LoadDefaultConfig(ctx,
+			sdkconfig.WithRegion(a.Region), sdkconfig.WithCredentialsCacheOptions(refreshEarly), sdkconfig.WithHTTPClient(s.chainClient()))
 		if err != nil {
 			return nil, err
 		}
@@ -66,6 +74,14 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 	}
 	s.provider = provider
 	return provider, nil
+}
+
+// chainClient returns the client of the default chain, whose endpoints come from the node's environment. It must be the SDK's own type,
+// which the SDK extends with AWS_CA_BUNDLE.
+func (s *credentialSource) chainClient() *awshttp.BuildableClient {
+	return awshttp.NewBuildableClient().WithTimeout(chainTimeout).WithTransportOptions(func(t *http.Transport) {
+		t.DialContext, t.DisableKeepAlives = httpclient.TCP(egress.Trusted(s.dial)), true // the next request comes in an hour
+	})
 }
 
 func checkCredentials(s *target.AWS, p *target.Problems) {

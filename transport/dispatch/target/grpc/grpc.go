@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"innkeeper/transport/egress"
 	"innkeeper/transport/dispatch/target"
 )
 
@@ -53,8 +54,14 @@ type Config struct {
 // Target implements target.Target. All lanes share one connection.
 type Target struct {
 	cfg      Config
-	conns    *grpcConns
+	conns    *egress.Renewer[*grpcConn]
 	metadata metadata.MD
+}
+
+// grpcConn sends no pings, because many servers close the connection of a client that pings more often than every five minutes.
+type grpcConn struct {
+	*grpc.ClientConn
+	unanswered atomic.Int64 // calls, including abandoned ones
 }
 
 // New returns a Target, which does not connect before the first call.
@@ -67,22 +74,22 @@ func New(c Config) (*Target, error) {
 	if u.Scheme == "grpcs" {
 		creds = credentials.NewTLS(c.TLS.Clone()) // nil is the system's roots
 	}
-	conns, err := newGRPCConns(func(unanswered *atomic.Int64) (*grpc.ClientConn, error) {
-		dial := target.FencedDialer(c.Dial, unanswered)
-		return grpc.NewClient("passthrough:///"+u.Host,
-			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, "tcp", addr) }),
+	open := func(watch *egress.Watch) (conn *grpcConn, err error) {
+		conn = &grpcConn{}
+		dial := target.FencedDialer(c.Dial, &conn.unanswered)
+		conn.ClientConn, err = grpc.NewClient("passthrough:///"+u.Host,
+			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return dial(watch.Context(ctx), "tcp", addr) }),
 			grpc.WithTransportCredentials(creds),
-			grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: target.DialTimeout}),
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: egress.ConnectTimeout}),
 			grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wireCodec{}), grpc.MaxCallRecvMsgSize(target.MaxReplyBytes)),
 			grpc.WithUserAgent(target.UserAgent),
 			grpc.WithNoProxy(),
 			grpc.WithDisableServiceConfig(),
-			grpc.WithIdleTimeout(target.IdleTimeout),
+			grpc.WithIdleTimeout(egress.IdleTimeout),
 		)
-	})
-	if err != nil {
-		return nil, err
+		return conn, err
 	}
+	conns := egress.NewRenewer(open, func(conn *grpcConn) { conn.Close() })
 	return &Target{cfg: c, conns: conns, metadata: metadata.New(c.Headers)}, nil
 }
 
@@ -131,8 +138,12 @@ func (s *Target) call(ctx context.Context, method string, request []byte, header
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.Timeout, s.late())
 	defer cancel()
 	var header, trailer metadata.MD
-	conn, unusable := s.conns.take(), false
-	defer func() { s.conns.release(conn, unusable) }()
+	call, err := s.conns.Begin()
+	if err != nil {
+		return nil, target.Failed(target.Connect, err)
+	}
+	conn, outcome := call.Client, egress.Inconclusive
+	defer func() { s.conns.End(call, outcome) }()
 	conn.unanswered.Add(1)
 	err = conn.Invoke(metadata.NewOutgoingContext(ctx, md), method, request, &answer, grpc.Header(&header), grpc.Trailer(&trailer))
 	if ctx.Err() == nil {
@@ -145,7 +156,9 @@ func (s *Target) call(ctx context.Context, method string, request []byte, header
 	if err != nil {
 		err = s.failure(ctx, conn, err, answered)
 		silent := !answered && ctx.Err() != nil && conn.GetState() == connectivity.Ready // a slow handshake is left to finish
-		unusable = silent || target.StageOf(err) == target.Connect
+		if silent || target.StageOf(err) == target.Connect {
+			outcome = egress.Unusable
+		}
 	}
 	return answer, err
 }
@@ -190,6 +203,6 @@ func (s *Target) late() error { return fmt.Errorf("no answer within %v", s.cfg.T
 
 // Close implements target.Target.
 func (s *Target) Close() error {
-	s.conns.close()
+	s.conns.Discard()
 	return nil
 }

@@ -83,22 +83,10 @@ func (k *keeper) report(err error) {
 // connectAndKeep keeps the table exact until the connection fails. It returns nil if an idle connection was closed, which is not a
 // failure unless the next one fails too.
 func (k *keeper) connectAndKeep(ctx context.Context) error {
-	k.sockets = target.NewSockets(k.config.Dial)
-	defer k.sockets.Reset()
-	err := k.request(ctx, k.config.Timeout, func(ctx context.Context) (err error) {
-		k.conn, err = k.connect(ctx, k.sockets)
-		if _, classified := errors.AsType[*target.Error](err); err != nil && !classified {
-			return target.Failed(target.Connect, err)
-		}
-		return err
-	})
-	if err != nil {
+	if err := k.open(ctx); err != nil {
 		return err
 	}
-	defer func() {
-		defer time.AfterFunc(time.Second, k.sockets.Reset).Stop()
-		disconnect(k.conn)
-	}()
+	defer k.close()
 	for ctx.Err() == nil {
 		written, err := k.writeSnapshot(ctx)
 		if err != nil {
@@ -115,6 +103,31 @@ func (k *keeper) connectAndKeep(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (k *keeper) open(ctx context.Context) error {
+	k.sockets = target.NewSockets(k.config.Dial)
+	err := k.request(ctx, k.config.Timeout, func(ctx context.Context) (err error) {
+		k.conn, err = k.connect(ctx, k.sockets)
+		if _, classified := errors.AsType[*target.Error](err); err != nil && !classified {
+			return target.Failed(target.Connect, err)
+		}
+		return err
+	})
+	if err != nil {
+		k.sockets.Reset()
+	}
+	return err
+}
+
+func (k *keeper) close() {
+	if k.conn == nil {
+		return
+	}
+	defer time.AfterFunc(time.Second, k.sockets.Reset).Stop()
+	disconnect(k.conn)
+	k.sockets.Reset()
+	k.conn = nil
 }
 
 // request runs one request on the keeper's connection.
@@ -142,6 +155,12 @@ func (k *keeper) awaitStale(ctx context.Context, written snapshotResult) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+		}
+		if k.sockets.Moved() { // the new address may lead to the same server, which needs no snapshot
+			k.close()
+			if err := k.open(ctx); err != nil {
+				return err
+			}
 		}
 		var server string
 		err := k.request(ctx, k.config.Timeout, func(ctx context.Context) (err error) {

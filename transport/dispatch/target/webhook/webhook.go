@@ -55,7 +55,7 @@ func New(c Config) (*Target, error) {
 		*w.client = *c.Client
 	} else {
 		w.client.Transport = httpclient.NewTransport(httpclient.Options{
-			Dial: target.FencedDialer(c.Dial, &w.unanswered), TLS: c.TLS, HandshakeTimeout: target.DialTimeout, IdleConns: c.Lanes, IdleTimeout: target.IdleTimeout,
+			Dial: target.FencedDialer(c.Dial, &w.unanswered), TLS: c.TLS, IdleConns: c.Lanes,
 		})
 	}
 	w.client.Timeout, w.client.CheckRedirect = 0, httpclient.NoRedirects
@@ -82,11 +82,6 @@ func (w *Target) Call(ctx context.Context, record *target.Record) (target.Reply,
 
 // post makes one request. It ends within the rule's timeout, or soon after ctx.
 func (w *Target) post(ctx context.Context, record *target.Record, needBody bool) (response target.Reply, err error) {
-	defer func() {
-		if err != nil && target.StageOf(err) == target.Timeout {
-			w.client.CloseIdleConnections() // a load balancer that forgot one connection has forgotten the others too
-		}
-	}()
 	r := &w.cfg
 	ctx, cancel := context.WithTimeoutCause(ctx, r.Timeout, fmt.Errorf("no answer within %v", r.Timeout))
 	defer cancel()

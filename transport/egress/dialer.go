@@ -1,0 +1,195 @@
+// Package egress opens a node's connections to everything outside the cluster, with one policy for all protocols.
+//
+//   - Lookups are shared and outlive the request that started them, and the last known addresses stay in use while the name servers
+//     are slow or down (lookup.go).
+//   - A name is looked up again while it has connections. A connection whose address has left the answer is replaced (conn.go).
+//   - A client whose request gets no response stops using all of its connections (renewer.go).
+//   - Connections can go through an HTTP proxy (proxy.go), and private addresses can be refused (policy.go).
+//
+// Clients receive only a [DialFunc]. What else the [Dialer] needs to know about a connection travels in the context, so that it passes
+// through the wrappers of client libraries; see [Trusted] and [Watch].
+package egress
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// ConnectTimeout limits connecting once the addresses are known, and separately each handshake that follows.
+	ConnectTimeout = 10 * time.Second
+	// IdleTimeout is how long HTTP and gRPC clients keep an unused connection.
+	IdleTimeout = 90 * time.Second
+	// attemptDelay is how long one address has before the next is tried in parallel, as in Happy Eyeballs (RFC 8305).
+	attemptDelay = 250 * time.Millisecond
+)
+
+// keepAlive closes an idle connection 25 seconds after its peer has disappeared, and keeps NAT entries alive.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
+
+// DialFunc opens a TCP connection to host:port.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
+// Resolver looks up host names. *net.Resolver implements it.
+type Resolver interface {
+	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+}
+
+// Config configures a Dialer.
+type Config struct {
+	Policy
+	// Dial is the underlying network.
+	Dial DialFunc
+	// Resolver may be nil. Names are then passed to Dial, so changed addresses are not noticed, and names that the policy needs to
+	// check are refused.
+	Resolver Resolver
+	Logger   *slog.Logger
+}
+
+// Dialer is safe for concurrent use.
+type Dialer struct {
+	cfg     Config
+	life    context.Context
+	stop    context.CancelFunc
+	lookups sync.WaitGroup
+
+	mu    sync.Mutex
+	names map[string]*name
+}
+
+// New returns a Dialer. It starts no goroutine before the first connection.
+func New(c Config) *Dialer {
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	d := &Dialer{cfg: c, names: map[string]*name{}}
+	d.life, d.stop = context.WithCancel(context.Background())
+	return d
+}
+
+// Close ends all lookups and waits for them. Open connections stay open.
+func (d *Dialer) Close() {
+	d.mu.Lock()
+	d.stop()
+	for _, n := range d.names {
+		n.stopTimer()
+	}
+	d.mu.Unlock()
+	d.lookups.Wait()
+}
+
+type trustedKey struct{}
+
+// Trusted returns a dial function that may connect to private addresses. It is for destinations that belong to the node, not to an app.
+func Trusted(dial DialFunc) DialFunc {
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		return dial(context.WithValue(ctx, trustedKey{}, true), addr)
+	}
+}
+
+// Dial implements DialFunc.
+func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	to := destination{host: host, port: port, trusted: ctx.Value(trustedKey{}) != nil}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return d.dialFirst(ctx, to, []netip.Addr{ip.Unmap()}, nil)
+	}
+	switch {
+	case d.cfg.proxyResolves(to):
+		return d.dialNameAtProxy(ctx, to)
+	case d.cfg.Resolver == nil || host == "":
+		if d.cfg.needsAddress(to) {
+			return nil, fmt.Errorf("cannot check the address of %q against the outbound settings; use an IP address", host)
+		}
+		ctx, cancel := context.WithTimeout(ctx, lookupTimeout+ConnectTimeout)
+		defer cancel()
+		return d.cfg.Dial(ctx, addr)
+	}
+	n, addrs, err := d.resolve(ctx, host)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: d.cfg.explainLookup(to, err)}
+	}
+	return d.dialFirst(ctx, to, addrs, n)
+}
+
+// attempt is the result of connecting to one address.
+type attempt struct {
+	conn net.Conn
+	ip   netip.Addr
+	err  error
+}
+
+// dialFirst returns the first connection that any address accepts. If the host is a name, addresses that a lookup finds meanwhile
+// are tried too.
+func (d *Dialer) dialFirst(ctx context.Context, to destination, addrs []netip.Addr, n *name) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+	results, running := make(chan attempt), 0
+	defer func() {
+		for cancel(); running > 0; running-- {
+			if late := <-results; late.err == nil {
+				late.conn.Close()
+			}
+		}
+	}()
+	var (
+		next    int
+		failure error
+		lookup  = d.pendingLookup(n)
+		delay   <-chan time.Time
+	)
+	for {
+		if delay == nil && next < len(addrs) {
+			go func(ip netip.Addr) {
+				conn, err := d.dialAddress(ctx, to, ip)
+				results <- attempt{conn, ip, err}
+			}(addrs[next])
+			next, running, delay = next+1, running+1, time.After(attemptDelay)
+		}
+		if running == 0 {
+			return nil, failure
+		}
+		select {
+		case <-delay:
+			delay = nil
+		case <-lookup:
+			lookup = nil
+			for _, ip := range d.addresses(n) {
+				if !slices.Contains(addrs, ip) {
+					addrs = append(addrs, ip)
+				}
+			}
+		case a := <-results:
+			if running--; a.err == nil {
+				return d.track(ctx, a, n), nil
+			}
+			if failure, delay = cmp.Or(failure, a.err), nil; ctx.Err() != nil {
+				return nil, failure
+			}
+		}
+	}
+}
+
+// dialAddress connects to the address that the policy has checked, so that a second lookup cannot yield another one (DNS rebinding).
+func (d *Dialer) dialAddress(ctx context.Context, to destination, ip netip.Addr) (net.Conn, error) {
+	proxied, err := d.cfg.route(to, ip)
+	if err != nil {
+		return nil, err
+	}
+	addr := net.JoinHostPort(ip.String(), to.port)
+	if proxied {
+		return d.tunnel(ctx, addr)
+	}
+	conn, err := d.cfg.Dial(ctx, addr)
+	if tcp, ok := conn.(*net.TCPConn); ok && err == nil {
+		tcp.SetKeepAliveConfig(keepAlive) // older systems lack some of the options
+	}
+	return conn, err
+}
