@@ -192,7 +192,13 @@ func (j *dirJournal) empty() {
 
 // recover finishes the journal of a session that was not closed. On a full disk it leaves that to the next change of the log, so that
 // the node can start. view reads logFile.
-func (j *dirJournal) recover(view func(func(*bbolt.Tx) error) error) error {
+//
+// A process that is killed between a write and its sync leaves entries that are only in the page cache. Raft acknowledges entries that
+// it already has without storing them again, so recover makes both files durable with syncFile.
+func (j *dirJournal) recover(view func(func(*bbolt.Tx) error) error, syncFile func(path string) error) error {
+	if err := syncFile(filepath.Join(filepath.Dir(j.path), logFile)); err != nil {
+		return err
+	}
 	j.allowed.Store(exists(j.path))
 	var inUse bool
 	var last uint64
@@ -219,8 +225,20 @@ func (j *dirJournal) recover(view func(func(*bbolt.Tx) error) error) error {
 	if err := j.finish(); !isNoSpace(err) {
 		return err
 	}
+	if err := syncFile(j.path); err != nil {
+		return err
+	}
 	j.unfinished = true
 	return nil
+}
+
+// syncFile writes the cached pages of a file to the disk.
+func syncFile(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0) // Windows cannot sync a file that is open only for reading
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // readJournal returns the entries that logFile lacks. With an error that reports damage, it returns those that are intact.

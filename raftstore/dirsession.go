@@ -55,7 +55,7 @@ func newDirSession(d *dir) (*dirSession, error) {
 	if d.openJournal == nil {
 		s.journal.open = journal.Open
 	}
-	if err := s.journal.recover(s.view); err != nil {
+	if err := s.journal.recover(s.view, syncFile); err != nil {
 		return nil, err
 	}
 	if err := guard(s.file(), s.measure); err != nil {

@@ -1,18 +1,17 @@
 package node
 
 import (
-	"net"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"innkeeper/transport/egress"
 	"innkeeper/archive"
 	"innkeeper/cluster"
 	"innkeeper/cluster/secure"
@@ -25,6 +24,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/issuers"
+	"innkeeper/transport/egress"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/tracing"
 )
@@ -77,7 +77,7 @@ type Node struct {
 	disk raftstore.Disk
 	log  *slog.Logger
 
-	dialer   *egress.Dialer // to everything outside the cluster
+	dialer   *egress.Dialer  // to everything outside the cluster
 	keys     *secure.Keys    // of the cluster
 	issuers  *issuers.Keeper // outlives boots, so that keys are there while their address is not
 	ownsDisk bool

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"net/http"
 
-	"innkeeper/transport/egress"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/rotation"
+	"innkeeper/transport/egress"
 	"innkeeper/transport/httpclient"
 	"innkeeper/transport/tracing"
 )

@@ -145,4 +145,6 @@ var (
 )
 
 // isHostName rejects forms such as 2130706433 and 0x7f.1, which a proxy may read as an IP address.
-func isHostName(host string) bool { return hostName.MatchString(host) && !numericLabel.MatchString(host) }
+func isHostName(host string) bool {
+	return hostName.MatchString(host) && !numericLabel.MatchString(host)
+}

@@ -2,13 +2,13 @@
 package httpclient
 
 import (
-	"sync/atomic"
-	"net/http/httptrace"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/transport/egress"

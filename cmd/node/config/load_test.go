@@ -130,8 +130,8 @@ log: {level: debug, format: json}
 			TLS: TracingTLS{ServerName: "c"},
 		},
 		Outbound: Outbound{Proxy: "http://me:pw@proxy:3128", ProxyResolves: true, NoProxy: []string{".internal"}, DenyPrivate: true, AllowPrivate: []string{"10.1.0.0/16"}},
-		Cluster: Cluster{Partitions: 64, TrustRefused: new(false), Relay: new(false), Survive: "region", PreferredRegion: "eu-west-1", FeatureLevel: 4, ID: "abc", Secrets: []string{"a-cluster-secret-that-is-long-enough", "plaintext"}},
-		Log:     Log{Level: "debug", Format: "json"},
+		Cluster:  Cluster{Partitions: 64, TrustRefused: new(false), Relay: new(false), Survive: "region", PreferredRegion: "eu-west-1", FeatureLevel: 4, ID: "abc", Secrets: []string{"a-cluster-secret-that-is-long-enough", "plaintext"}},
+		Log:      Log{Level: "debug", Format: "json"},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/transport/egress"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/egress"
 )
 
 // Interval is how often a node checks the files.

@@ -21,8 +21,8 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"innkeeper/transport/httpclient"
 	"innkeeper/transport/control"
+	"innkeeper/transport/httpclient"
 )
 
 const (
@@ -46,7 +46,7 @@ type Config struct {
 	// Session signs a person in; secure: its cookies are for HTTPS only.
 	Session func(w http.ResponseWriter, name string, secure bool)
 	Dial    httpclient.DialFunc // nil uses the machine's network
-	Logger  *slog.Logger // nil discards
+	Logger  *slog.Logger        // nil discards
 }
 
 // Provider is an identity provider. It is safe for concurrent use.

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/metadata"
 
-	"innkeeper/transport/egress"
 	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/egress"
 )
 
 const grpcService = "/centrifugal.centrifugo.proxy.CentrifugoProxy/"

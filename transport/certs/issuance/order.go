@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
 
@@ -32,7 +33,14 @@ const (
 func (o *Orderer) order(ctx context.Context, domain string, limits *rateLimits) error {
 	ctx, cancel := context.WithTimeout(ctx, orderFor)
 	defer cancel()
-	transport := httpclient.NewTransport(httpclient.Options{Dial: httpclient.TCP(o.Dial), TLS: &tls.Config{RootCAs: o.Roots}, HTTP2: true, MaxHeaderBytes: 64 << 10})
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+		conn, err := o.Dial(ctx, addr)
+		if err == nil {
+			limits.connected.Store(true)
+		}
+		return conn, err
+	}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: dial, TLS: &tls.Config{RootCAs: o.Roots}, HTTP2: true, MaxHeaderBytes: 64 << 10})
 	defer transport.CloseIdleConnections()
 	limits.next = transport
 	client := acmez.Client{

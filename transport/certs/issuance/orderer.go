@@ -22,6 +22,8 @@ const (
 	pauseFirst  = 10 * time.Second
 	pauseFactor = 6
 	pauseMax    = time.Hour
+	// pauseUnreachable is the pause after an order that could not connect to the CA.
+	pauseUnreachable = 20 * time.Second
 	// restFor is how long no node has joined or left before a certificate is ordered. The CA may ask any node for the proof, also one
 	// that is still about to join and cannot answer.
 	restFor = 5 * time.Second
@@ -133,10 +135,13 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	case ctx.Err() != nil: // this node stops; its lease runs out, or its next boot takes it over
 		return now
 	}
-	pause := max(pauseAfter(was.Failures+1), limits.remaining())
+	failures, pause := was.Failures+1, max(pauseAfter(was.Failures+1), limits.remaining())
+	if !limits.connected.Load() { // the CA has seen nothing that counts toward its limits
+		failures, pause = was.Failures, pauseUnreachable
+	}
 	next := o.Clock.Now().Add(pause)
-	o.Logger.Error("certificate order failed; retrying later", "domain", domain, "ca", o.CA, "err", err, "remedy", remedy(err, domain), "failures", was.Failures+1, "next", next.UTC().Format(time.RFC3339))
-	if _, err := o.take(ctx, domain, lease{UntilMs: next.UnixMilli(), Failures: was.Failures + 1}, version); err != nil && !errors.Is(err, tables.ErrExists) {
+	o.Logger.Error("certificate order failed; retrying later", "domain", domain, "ca", o.CA, "err", err, "remedy", remedy(err, domain), "failures", failures, "next", next.UTC().Format(time.RFC3339))
+	if _, err := o.take(ctx, domain, lease{UntilMs: next.UnixMilli(), Failures: failures}, version); err != nil && !errors.Is(err, tables.ErrExists) {
 		o.Logger.Warn("could not record a failed certificate order; other nodes may retry it early", "domain", domain, "err", err)
 	}
 	return next

@@ -16,8 +16,9 @@ import (
 
 // unreachable is a CA that nobody reaches, and when nodes tried to.
 type unreachable struct {
-	mu    sync.Mutex
-	tries []time.Time
+	mu      sync.Mutex
+	tries   []time.Time
+	hangsUp bool // it accepts connections, and closes them
 }
 
 func (u *unreachable) dial(context.Context, string) (net.Conn, error) {
@@ -25,6 +26,10 @@ func (u *unreachable) dial(context.Context, string) (net.Conn, error) {
 	defer u.mu.Unlock()
 	if n := len(u.tries); n == 0 || time.Since(u.tries[n-1]) > 2*time.Second { // an order tries a few times
 		u.tries = append(u.tries, time.Now())
+	}
+	if u.hangsUp {
+		client, server := net.Pipe()
+		return client, server.Close()
 	}
 	return nil, errors.New("connection refused")
 }
@@ -47,7 +52,7 @@ func (u *unreachable) during(t *testing.T, log *tablestest.Log, d time.Duration)
 // TestFailuresArePaced: all nodes together stay below the five failures per hour that Let's Encrypt allows, also when they start again.
 func TestFailuresArePaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var ca unreachable
+		ca := unreachable{hangsUp: true}
 		log := tablestest.New()
 		for range 12 {
 			ca.during(t, log, 2*time.Hour)
@@ -59,6 +64,16 @@ func TestFailuresArePaced(t *testing.T) {
 			if d := ca.tries[i].Sub(ca.tries[i-5]); d < time.Hour {
 				t.Errorf("orders %d to %d within %v", i-5, i, d)
 			}
+		}
+	})
+}
+
+func TestUnreachableCAIsRetriedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ca unreachable
+		ca.during(t, tablestest.New(), 10*time.Minute)
+		if n := len(ca.tries); n < 25 || n > 30 {
+			t.Errorf("%d orders in ten minutes, want one every %v", n, pauseUnreachable)
 		}
 	})
 }

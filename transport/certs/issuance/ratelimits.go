@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/transport/httpclient"
@@ -15,7 +16,8 @@ const retryAfterMax = 7 * 24 * time.Hour
 // rateLimits is the HTTP transport of one order. It records the Retry-After header of failed requests, which the ACME library
 // does not report, and sends no further request before that time.
 type rateLimits struct {
-	next http.RoundTripper
+	next      http.RoundTripper
+	connected atomic.Bool // set once a connection to the CA was opened
 
 	mu    sync.Mutex
 	until time.Time

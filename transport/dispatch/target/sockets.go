@@ -11,7 +11,7 @@ import (
 // Sockets dials and tracks the connections of one client, so that they can be reset when a request is abandoned. After an
 // ordinary close the kernel keeps sending buffered data, which could arrive after later events from the next leader.
 type Sockets struct {
-	dial DialFunc
+	dial  DialFunc
 	watch egress.Watch
 
 	mu    sync.Mutex

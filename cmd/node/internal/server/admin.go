@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/httpclient"
-	"innkeeper/transport/egress"
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
@@ -18,6 +16,8 @@ import (
 	"innkeeper/transport/admin/signon"
 	"innkeeper/transport/control"
 	"innkeeper/transport/dashboard"
+	"innkeeper/transport/egress"
+	"innkeeper/transport/httpclient"
 )
 
 const (

@@ -13,7 +13,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"innkeeper/transport/egress"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -21,6 +20,7 @@ import (
 	"innkeeper/transport/admin"
 	"innkeeper/transport/certs"
 	"innkeeper/transport/certs/issuance"
+	"innkeeper/transport/egress"
 )
 
 // Set outlives boots. A field is nil if the listener has no such certificate.

@@ -14,9 +14,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
-	"innkeeper/transport/httpclient"
-	"innkeeper/transport/egress"
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/egress"
+	"innkeeper/transport/httpclient"
 )
 
 // refreshMargin is how long before their expiry temporary credentials are renewed.

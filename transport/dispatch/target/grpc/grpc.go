@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"innkeeper/transport/egress"
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/egress"
 )
 
 const (
