@@ -9,10 +9,12 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +23,7 @@ import (
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/certs/certstest"
+	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/kinds"
 )
 
@@ -91,7 +94,7 @@ var connectionKinds = []connectionKind{
 }
 
 const (
-	postgresURL = "postgres://user@ADDR/db?sslmode=disable"
+	postgresURL = "postgres://user@ADDR/db?sslmode=disable&target_session_attrs=any"
 	// expiredRole makes the node ask again for each request.
 	expiredRole = `<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey>` +
 		`<SessionToken>c</SessionToken><Expiration>1999-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`
@@ -369,11 +372,30 @@ func TestAppsCannotReachPrivateAddresses(t *testing.T) {
 	}
 }
 
+func TestPostgresServerWithoutRowsCausesAnError(t *testing.T) {
+	const url = "postgres://user@db.example.com/db?sslmode=disable"
+	to, err := kinds.Of(url).Open(target.Config{URL: url, Timeout: time.Minute, Dial: func(context.Context, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go func() {
+			defer server.Close()
+			servePostgres(server, new(atomic.Int64))
+		}()
+		return client, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer to.Close()
+	if err := to.Send(t.Context(), []target.Record{{Body: []byte("{}")}}); err == nil || !strings.Contains(err.Error(), "target_session_attrs") {
+		t.Errorf("got %v, want an error that names target_session_attrs", err)
+	}
+}
+
 func TestEveryTargetIsAConnectionKind(t *testing.T) {
 	for _, scheme := range kinds.Schemes() {
-		target := kinds.Of(scheme + "://")
-		if !slices.ContainsFunc(connectionKinds, func(k connectionKind) bool { return slices.Contains(target.Schemes, k.name) }) {
-			t.Errorf("connectionKinds has no row for %s", target.Name)
+		kind := kinds.Of(scheme + "://")
+		if !slices.ContainsFunc(connectionKinds, func(k connectionKind) bool { return slices.Contains(kind.Schemes, k.name) }) {
+			t.Errorf("connectionKinds has no row for %s", kind.Name)
 		}
 	}
 }

@@ -169,6 +169,16 @@ func (d *database) connect(ctx context.Context, sockets *target.Sockets) (*pgcon
 		return nil, err
 	}
 	config.DialFunc = sockets.Dial
+	if validate := config.ValidateConnect; validate != nil {
+		config.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) (err error) {
+			defer func() { // pgconn indexes the answer without checking that it has a row, and a rule can name any server
+				if recover() != nil {
+					err = errors.New("the server did not say whether it is read-only; set target_session_attrs=any in the URL to skip that check")
+				}
+			}()
+			return validate(ctx, conn)
+		}
+	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		return nil, classify(err, nil)
