@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/redact"
 )
 
 // controlFlags are what commands take that use the control API.
@@ -301,6 +302,14 @@ type keyArgs struct {
 	controlFlags
 	App string `arg:"" help:"App ID."`
 	Key string `arg:"" help:"Key ID, the part between the dot and the colon."`
+}
+
+// AfterApply refuses a whole key, so that its secret reaches no prompt, URL or proxy log.
+func (c keyArgs) AfterApply() error {
+	if strings.Contains(c.Key, ":") {
+		return fmt.Errorf("%q is a whole key; give only its ID, the part between the dot and the colon", redact.KeyName(c.Key))
+	}
+	return nil
 }
 
 func (c keyArgs) path(more ...string) []string {

@@ -128,6 +128,7 @@ func (b *boot) addApps() (err error) {
 func (b *boot) addChannels() error {
 	hooks, store := b.node.opts.hooks, b.view.Store
 	b.console = console.NewHub(cmp.Or(b.env.Name, b.env.NodeID), b.view.Clock.Now)
+	b.console.IsKeyName = b.catalog.Keys.HasKey
 	b.group.Defer(b.console.Close)
 	b.delivery = delivery.New(b.env, delivery.Config{
 		Console: b.console,

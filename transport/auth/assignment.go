@@ -48,17 +48,11 @@ func (i *Identity) Fence() uint64 {
 	return i.Token.fence
 }
 
-// restrictToAssignment limits the identity of an assignment's token to its channel, or refuses it if the assignment has ended.
-func (k *Keys) restrictToAssignment(id *Identity) *errcode.Error {
-	t := id.Token
-	if t.fence == 0 {
-		return nil
-	}
-	if ended := k.AssignmentEnded.Load(); ended != nil && (*ended)(t.fence) {
+// checkAssignment refuses the token of an assignment that has ended.
+func (k *Keys) checkAssignment(t *Token) *errcode.Error {
+	if ended := k.AssignmentEnded.Load(); t.fence != 0 && ended != nil && (*ended)(t.fence) {
 		return errcode.New(errcode.AssignmentEnded)
 	}
-	// Clients choose channel names, so the name must not be read as a pattern.
-	id.Capability = Capability{rules: []rule{{resource: t.channel, literal: true, ops: id.Capability.Ops(t.channel) &^ (Work | Stats)}}}
 	return nil
 }
 

@@ -23,6 +23,8 @@ type Identity struct {
 	Capability Capability
 	Token      *Token // nil for an API key
 	Passive    bool   // receives messages without occupying channels; see ClaimPassive
+
+	permissions uint64 // the fingerprint of the key from which Capability and Passive were derived; 0 without a key
 }
 
 // Credentials is what a client offered, as text.
@@ -163,7 +165,9 @@ func (k *Keys) authenticate(c Credentials) (Identity, *errcode.Error) {
 	if client == "" {
 		client = Wildcard
 	}
-	return Identity{App: key.App, KeyName: key.Name(), ClientID: client, Capability: key.Capability, Passive: key.Passive}, nil
+	identity := Identity{App: key.App, KeyName: key.Name(), ClientID: client}
+	identity.permit(&key)
+	return identity, nil
 }
 
 // authenticateToken says who holds a token. What it may do is what both the token and its key, as it is now, allow.
@@ -178,11 +182,9 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	if now.UnixMilli() >= t.ExpiresMs {
 		return Identity{}, errcode.New(errcode.TokenExpired)
 	}
-	id := Identity{App: key.App, KeyName: t.KeyName, ClientID: t.ClientID, Capability: key.Capability, Token: t, Passive: key.Passive || t.Passive}
-	if !t.Whole {
-		id.Capability = t.Capability.Intersect(key.Capability)
-	}
-	if err := k.restrictToAssignment(&id); err != nil {
+	id := Identity{App: key.App, KeyName: t.KeyName, ClientID: t.ClientID, Token: t}
+	id.permit(&key)
+	if err := k.checkAssignment(t); err != nil {
 		return Identity{}, err
 	}
 	if r, found := k.Revoked(&id); found && r.AppliesAtMs <= now.UnixMilli() {

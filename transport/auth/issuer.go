@@ -10,6 +10,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/redact"
 )
 
 // Issuer signs JWTs with a private key of its own: an identity provider, or a backend of the app. Its tokens count as tokens of
@@ -55,7 +56,7 @@ func (k *Keys) readIssued(parts []string, header, claims map[string]any, now tim
 	case errors.Is(err, ErrNoKeys):
 		return nil, Key{}, errcode.Errorf(errcode.Timeout, "the public keys of the token issuer %.200q could not be fetched yet; try again", issuer.Name).WithStatus(503)
 	case err != nil:
-		return nil, Key{}, badJWT(fmt.Sprintf("%v (issuer %.200q, kid %.100q, %s)", err, issuer.Name, kid, alg))
+		return nil, Key{}, badJWT(fmt.Sprintf("%v (issuer %.200q, kid %.100q, %s)", err, issuer.Name, redact.KeyName(kid), alg))
 	}
 	key, known := k.find(issuer.App, issuer.Key)
 	if !known { // it was removed from the configuration together with its tokens

@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/transport/auth/jwks"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/redact"
 )
 
 const (
@@ -25,6 +26,9 @@ const (
 	// token, and round it to seconds.
 	carrierLeeway = 10 * time.Second
 )
+
+// exposedKeyRemedy is for a whole key in a place that clients can read.
+const exposedKeyRemedy = "use only the key's name, which ends before the colon, and replace the key if clients have seen it"
 
 // badJWT is one error for everything that is wrong with a JWT, its signature included: clients expect one code and these
 // words.
@@ -138,6 +142,9 @@ func (k *Keys) signer(parts []string, header map[string]any) (Key, *errcode.Erro
 		return Key{}, badJWT("the header kid must be the name of a key, appId.keyId")
 	}
 	key, known := k.find(app, id)
+	if !known && strings.Contains(kid, ":") {
+		return Key{}, errcode.Errorf(errcode.NotFound, "the kid %.100q of the JWT is a whole key; %s", redact.KeyName(kid), exposedKeyRemedy)
+	}
 	if !known {
 		return Key{}, errcode.Errorf(errcode.NotFound, "no application or key found for the kid %.100q of the JWT", kid)
 	}

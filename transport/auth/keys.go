@@ -24,6 +24,8 @@ type Key struct {
 	Passive bool
 	// Shut is why the key opens nothing any more: it stays known so that who has it is told.
 	Shut Shut
+
+	permissions uint64 // its fingerprint; set by Keys.Replace
 }
 
 // Shut is why a key that is known opens nothing.
@@ -105,7 +107,7 @@ func NewKeys(keys []Key) *Keys {
 	return k
 }
 
-// Replace exchanges all keys. Identities handed out before stay as they are.
+// Replace exchanges all keys. Identities handed out before stay as they are; see Refreshed.
 func (k *Keys) Replace(keys []Key) {
 	s := &keySet{keys: make(map[string]Key, len(keys)), apps: make(map[string]bool)}
 	for _, key := range keys {
@@ -113,6 +115,7 @@ func (k *Keys) Replace(keys []Key) {
 		if old, there := s.keys[key.Name()]; there && old.Shut == Open && key.Shut != Open {
 			continue
 		}
+		key.permissions = key.fingerprint()
 		s.keys[key.Name()] = key
 	}
 	k.set.Store(s)

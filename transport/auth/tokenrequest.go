@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/redact"
 )
 
 const (
@@ -82,6 +83,9 @@ type TokenDetails struct {
 // asked for is allowed.
 func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Time) (*TokenDetails, *errcode.Error) {
 	key, known := k.set.Load().keys[keyName]
+	if !known && strings.Contains(keyName, ":") {
+		return nil, errcode.Errorf(errcode.NotFound, "the keyName %.200q is a whole key; %s", redact.KeyName(keyName), exposedKeyRemedy)
+	}
 	if !known {
 		return nil, errcode.Errorf(errcode.NotFound, "no key %.200q", keyName)
 	}

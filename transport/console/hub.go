@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"innkeeper/transport/redact"
 )
 
 const (
@@ -24,6 +26,10 @@ var errTooManyWatches = fmt.Errorf("%d consoles are already open; close one of t
 type Hub struct {
 	// active is nil while there are no watches. It has those of each app, and all of them under "". It is replaced, never modified.
 	active atomic.Pointer[map[string][]*watch]
+
+	// IsKeyName reports whether an API key exists, whose secret is then hidden wherever a client has put it. It may be nil, and must be
+	// set before the first entry.
+	IsKeyName func(name string) bool
 
 	node    string
 	now     func() time.Time
@@ -64,7 +70,13 @@ func (h *Hub) watchesOf(app string) []*watch {
 
 // Record offers an entry to the viewers of an app, or to all viewers if the app is unknown (""). It never waits for them.
 func (h *Hub) Record(app string, e Entry) {
-	for _, w := range h.watchesOf(app) {
+	watches := h.watchesOf(app)
+	if len(watches) > 0 && h.IsKeyName != nil {
+		for _, text := range e.texts() {
+			*text = redact.Keys(*text, h.IsKeyName)
+		}
+	}
+	for _, w := range watches {
 		if !w.filter.matches(&e) {
 			continue
 		}

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"innkeeper/transport/jsonscan"
+	"innkeeper/transport/redact"
 )
 
 // Op does one operation. What it returns is the answer's body, with status 200 unless it is a Created or NoContent. Errors
@@ -195,7 +196,7 @@ func New(c Config) (http.Handler, error) {
 		mux.HandleFunc(Prefix+path, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Allow", strings.Join(allowed, ", "))
 			h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
-				Message: fmt.Sprintf("method %s is not allowed on %s; use %s", r.Method, r.URL.Path, strings.Join(allowed, ", "))})
+				Message: fmt.Sprintf("method %s is not allowed on %s; use %s", r.Method, redact.KeyPath(r.URL.Path), strings.Join(allowed, ", "))})
 		})
 	}
 	mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
@@ -203,7 +204,7 @@ func New(c Config) (http.Handler, error) {
 		w.Write(OpenAPI)
 	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		h.fail(w, &Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf("%s was not found; /openapi.json describes the routes", r.URL.Path)})
+		h.fail(w, &Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf("%s was not found; /openapi.json describes the routes", redact.KeyPath(r.URL.Path))})
 	})
 	guard := http.NewCrossOriginProtection()
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -174,7 +174,7 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 	case isNew && !wanted.hidden() && !c.attachments.makeRoom(maxChannels):
 		return granted, errTooManyChannels(maxChannels)
 	}
-	return granted, admitEntrant(c, granted.member())
+	return granted, admitEntrant(c, wanted.member(), granted.member() != nil)
 }
 
 func (c *Conn) newAttachment(name string, key channelKey) *attachment {
@@ -283,7 +283,7 @@ func (c *Conn) reauthorizeAttachments() {
 				c.attachments.remove(a.name)
 			}
 		case granted.modes == 0:
-			err := errcode.Errorf(errcode.NoCapability, "the new token allows none of the channel's modes on %q", resource)
+			err := errcode.Errorf(errcode.NoCapability, "the key or token no longer allows any of the channel's modes on %q", resource)
 			c.endAttachment(Detached{Name: a.name, Err: err, Permanent: true})
 		default:
 			update := attachUpdate{subscription: granted, number: a.requested}

@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/redact"
 )
 
 // ClientEvent is the data of a metachannel event about a client's connection or HTTP request.
@@ -152,7 +153,7 @@ func (g *Gateway) AnnounceRequest(r *http.Request, app string, err *errcode.Erro
 		return
 	}
 	e, name := NewClientEvent(r, g.cfg.NodeID), "request.succeeded"
-	e.Method, e.Path = eventText(r.Method), eventText(r.URL.Path)
+	e.Method, e.Path = eventText(r.Method), eventText(redact.KeyPath(r.URL.Path))
 	e.PathPattern, e.Channels = pathPattern(e.Path)
 	if err != nil {
 		e.setError(err)

@@ -11,6 +11,7 @@ import (
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/redact"
 )
 
 // This file reports to the debug console. Nothing here runs per delivery, and each function returns after one atomic load unless
@@ -283,7 +284,7 @@ func (g *Gateway) ReportRequest(r *http.Request, app string, p Protocol, kind co
 	if !g.cfg.Console.Watched(app) {
 		return
 	}
-	e := console.Entry{Type: kind, Protocol: p.Name, Summary: r.Method + " " + r.URL.Path, Remote: r.RemoteAddr}
+	e := console.Entry{Type: kind, Protocol: p.Name, Summary: r.Method + " " + redact.KeyPath(r.URL.Path), Remote: r.RemoteAddr}
 	if app == "" { // the path may contain a secret in place of a key
 		e.Summary = r.Method
 	} else if _, channels := pathPattern(r.URL.Path); len(channels) > 0 {

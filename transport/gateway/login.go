@@ -188,7 +188,7 @@ func checkSameClient(before, after *auth.Identity) *errcode.Error {
 }
 
 // CredentialsChanged checks all connections again after keys or revocations have changed. Connections whose key is no longer valid
-// are closed; those whose token was revoked are closed or asked to renew it.
+// are closed; those whose token was revoked are closed or asked to renew it. The others get their key's current permissions.
 func (g *Gateway) CredentialsChanged() {
 	g.conns.each(func(c *Conn) {
 		c.checkCredentials()
@@ -214,5 +214,15 @@ func (c *Conn) checkCredentials() {
 		c.fail(CloseOperator, err)
 		return
 	}
+	if g.cfg.Auth.Outdated(id) {
+		c.DoLater(c.refreshPermissions)
+	}
 	g.expiry.watch(c)
+}
+
+// refreshPermissions applies a change of the key's capability to the connection and its attachments.
+func (c *Conn) refreshPermissions() {
+	if keys, id := c.g.cfg.Auth, c.Identity(); keys.Outdated(id) {
+		c.SetIdentity(keys.Refreshed(*id))
+	}
 }

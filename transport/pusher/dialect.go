@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/wire"
+	"innkeeper/transport/redact"
 )
 
 // The protocol versions differ in nothing that a server has to implement. The Java client sends 5.
@@ -87,7 +88,7 @@ func checkProtocol(text string) *errcode.Error {
 func checkApp(app *App, key string) *errcode.Error {
 	switch {
 	case app == nil:
-		return closeError(wire.CodeUnknownKey, http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", key)
+		return closeError(wire.CodeUnknownKey, http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", redact.KeyName(key))
 	case app.Disabled:
 		return closeError(wire.CodeAppDisabled, http.StatusForbidden, "the app is disabled")
 	}

@@ -47,7 +47,7 @@ func (c checker) issuers(at string, app *App) {
 		case i.Key == "":
 			c.bad(at+".key", "is missing; it must be the id of the key whose capability limits the tokens: %s", or(ids))
 		case !ok:
-			c.bad(at+".key", "%q is not the id of a key of app %q; it must be %s", i.Key, app.ID, or(ids))
+			c.bad(at+".key", "%q is not the id of a key of app %q; it must be %s", redact.KeyName(i.Key), app.ID, or(ids))
 		}
 		c.issuerKeys(at, i)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/redact"
 )
 
 // sources are what a rule can listen to.
@@ -71,7 +72,7 @@ func (c ruleChecker) form(at string, app *App, rule *Rule) {
 			c.bad(at+".encoding", "%q belongs to the format ably; other formats have a fixed encoding, so remove it", t.Encoding)
 		}
 		if t.SigningKey != "" {
-			c.bad(at+".signing_key", "%q belongs to the format ably; for others set secrets", t.SigningKey)
+			c.bad(at+".signing_key", "%q belongs to the format ably; for others set secrets", redact.KeyName(t.SigningKey))
 		}
 		return
 	}
@@ -85,7 +86,7 @@ func (c ruleChecker) form(at string, app *App, rule *Rule) {
 		c.bad(at+".encoding", "msgpack cannot be used with the mode plain, which sends the payload unchanged; remove it, or write mode: single")
 	}
 	if _, _, ok := app.signingKey(t.SigningKey); t.SigningKey != "" && !ok {
-		c.bad(at+".signing_key", "%q is not the id of a key of app %q; name one of its keys, the part between dot and colon", t.SigningKey, app.ID)
+		c.bad(at+".signing_key", "%q is not the id of a key of app %q; name one of its keys, the part between dot and colon", redact.KeyName(t.SigningKey), app.ID)
 	}
 }
 

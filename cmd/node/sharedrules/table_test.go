@@ -43,6 +43,7 @@ var exemptions = map[rune]string{
 	'K': "the credential names no user and does not expire",
 	'G': "gRPC has a listener of its own, to which the limits of the client listener do not apply",
 	'O': "the action belongs to another dialect; see docs/deploy/security.md",
+	'T': "the client's token grants the channel",
 	'B': "the action concerns clients, and this is the backend's API",
 	'N': "the action ends connections, and an API has none",
 }
@@ -82,6 +83,10 @@ var rules = []rule{
 
 	{"token expiry", "xxxx xxx xxx KK sss", outliveToken, `4014\d|3005`},
 	{"key revocation", "xxxx OOO OOO OO OOO", interrupt(revokeKey), `40131`},
+	{"keys update, with a token", "xxxx OOO OOO OO OOO", loseAccess(nodetest.Ann, narrowKey), `40160`},
+	{"keys update, with a token's own capability", "xxxx OOO OOO OO OOO", loseAccess(annWithCapability, narrowKey), `40160`},
+	{"keys update, with the key", "xxxx OOO OOO OO OOO", loseAccess(nodetest.User{WithKey: true}, narrowKey), `40160`},
+	{"a Centrifugo namespace is closed", "OOOO xxx TTT BB OOO", loseAccess(nodetest.Ann, closeNamespace), `"code":(2500|103)`},
 	{"revokeTokens", "xxxx OOO OOO OO OOO", interrupt(revokeTokens), `40141`},
 	{"block_user", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("block_user", `{"user":"ann"}`)), `3503`},
 	{"revoke_token", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("revoke_token", `{"uid":"token-of-ann"}`)), `3005`},
@@ -94,6 +99,8 @@ var rules = []rule{
 	{"drain", "xxxa xxx xxx aa xxa", interrupt(drain), `shutting down|3001|4200`},
 	{"blocks create, when connected", "xxxx xxx xxx KK xxK", interrupt(block), `40300|3503|4009`},
 	{"blocks create, before connecting", "xxxx xxx xxx KK xxK", connectBlocked, `40300|3503|4009`},
+	{"blocks create, when passive", "xxxx xxx xxx KK xxK", blockPassive(true), `40300|3503|4009`},
+	{"blocks create, before connecting as passive", "xxxx xxx xxx KK xxK", blockPassive(false), `40300|3503|4009`},
 	{"apps update --status disabled", "xxxx xxx xxx xx xxx", interrupt(control("PATCH", "", `{"status":"disabled"}`)), `40120|3001|4003|403|Unauthenticated`},
 	{"apps delete", "xxxx xxx xxx xx xxx", interrupt(control("DELETE", "", "")), `4013\d|40400|3001|4001|status 40[14]|Unauthenticated`},
 	{"dialects delete centrifugo", "OOOO xxx xxx xx OOO", interrupt(control("DELETE", "/dialects/centrifugo", "")), `3001|status 40[14]|Unauthenticated`},

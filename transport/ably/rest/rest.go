@@ -22,6 +22,7 @@ import (
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/meter"
+	"innkeeper/transport/redact"
 	"innkeeper/transport/standing"
 	"innkeeper/transport/tracing"
 )
@@ -305,7 +306,7 @@ func hasSubresource(rest string) bool {
 }
 
 func (c *call) notFound() *errcode.Error {
-	return errcode.Errorf(errcode.NotFound, "no route for %s %.200s", c.r.Method, c.r.URL.EscapedPath())
+	return errcode.Errorf(errcode.NotFound, "no route for %s %.200s", c.r.Method, redact.KeyPath(c.r.URL.EscapedPath()))
 }
 
 // onChannel runs do for the channel that an escaped name means.

@@ -18,6 +18,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/control"
+	"innkeeper/transport/redact"
 )
 
 // What is kept.
@@ -213,7 +214,7 @@ func (t *Trail) Serve(w http.ResponseWriter, r *http.Request) {
 
 // change is the method and path of a request with the parameters that say what is done. Others could hold anything.
 func change(r *http.Request) string {
-	text := r.Method + " " + cut(r.URL.EscapedPath())
+	text := r.Method + " " + cut(redact.KeyPath(r.URL.EscapedPath()))
 	given, known := r.URL.Query(), url.Values{}
 	for _, name := range []string{"app", "channel", "client_id", "connection", "consistency", "force", "from", "partitions", "type", "user"} {
 		if given.Has(name) {

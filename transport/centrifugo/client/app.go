@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -46,6 +47,8 @@ type App struct {
 
 // policy is everything that a reload replaces.
 type policy struct {
+	permissions uint32 // counts the changes of the settings that decide who may subscribe
+
 	settings           *settings.Settings
 	proxies            *proxy.Set
 	origins            origins.List
@@ -69,13 +72,19 @@ func New(c Config, s *settings.Settings, proxies *proxy.Set) (*App, error) {
 	return a, nil
 }
 
-// Update replaces the settings. Connections and subscriptions stay, and their next command uses the new settings.
+// Update replaces the settings. Connections stay, and their next command uses the new settings. The next Gateway.CredentialsChanged
+// ends the subscriptions that their namespace no longer allows.
 func (a *App) Update(s *settings.Settings, proxies *proxy.Set) error {
 	p, err := newPolicy(s, a.keys)
 	if err != nil {
 		return err
 	}
 	p.proxies, p.routes = proxies, routes(a, p)
+	if old := a.policy.Load(); old != nil {
+		if p.permissions = old.permissions; old.settings.Client.Insecure != s.Client.Insecure || !reflect.DeepEqual(old.settings.Channel, s.Channel) {
+			p.permissions++
+		}
+	}
 	a.policy.Store(p)
 	return nil
 }

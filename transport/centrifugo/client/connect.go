@@ -203,7 +203,7 @@ func planServerSubscriptions(x exchange, r *protocol.ConnectRequest, l *login) e
 			return codes.Because(codes.DisconnectBadRequest, fmt.Sprintf("the namespace of %.200q is not configured; add it to channel.namespaces", name))
 		}
 		if err == nil && ch.Subscribe(permission.Client{User: l.User, Granted: l.Caps.Ops(name)}) == permission.Allow {
-			sources[name] = fromServer
+			sources[name] = fromConnectRequest
 		}
 	}
 	delete(sources, "")
@@ -262,6 +262,7 @@ func accept(x exchange, l *login) error {
 	}
 	x.counted = limited
 	scheduleExpiry(x)
+	x.checked.Store(x.permissions)
 	x.Revalidate(x.conn) // a revocation since the authentication is seen here or by Gateway.CredentialsChanged
 	return nil
 }

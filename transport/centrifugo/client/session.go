@@ -26,7 +26,8 @@ type session struct {
 	timer       *time.Timer // for the next expiry; nil if there is none
 	tasks       *tasks      // nil before the first concurrent command
 	publishes   int64
-	counted     bool // towards user_connection_limit
+	checked     atomic.Uint32 // the policy.permissions that its subscriptions were last checked against
+	counted     bool          // towards user_connection_limit
 }
 
 // software is the name and version that a client reports.
@@ -132,6 +133,9 @@ func (s *session) Revalidate(c *gateway.Conn) {
 	if d := s.app.revoked(user, current.token, ""); d != nil {
 		x.disconnect(d)
 		return
+	}
+	if s.checked.Swap(x.permissions) != x.permissions {
+		c.DoLater(func() { endForbiddenSubscriptions(s.exchange(c)) })
 	}
 	for channel, t := range current.extra.tokens {
 		if s.app.revoked(user, t, channel) != nil {

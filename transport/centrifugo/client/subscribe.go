@@ -9,6 +9,8 @@ import (
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/permission"
 	"innkeeper/transport/centrifugo/token"
+	"innkeeper/transport/console"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 )
 
@@ -128,5 +130,27 @@ func endRevokedSubscriptions(x exchange) {
 		if sub := x.subscription(channel); sub != nil && sub.source == fromToken {
 			endSubscription(x, channel, codes.UnsubscribeExpired)
 		}
+	}
+}
+
+// endForbiddenSubscriptions ends the subscriptions that only the settings allowed, and that they no longer allow. SDKs then subscribe
+// again, so they use the namespace's proxy if it has one now, and otherwise receive the refusal.
+func endForbiddenSubscriptions(x exchange) {
+	for name := range x.conn.Attachments() {
+		sub := x.subscription(name)
+		if sub == nil || sub.source != fromNamespace && sub.source != fromConnectRequest {
+			continue
+		}
+		if ch, err := permission.ResolveForClient(x.settings, name); err == nil && ch.Subscribe(x.client(name, nil)) == permission.Allow {
+			continue
+		}
+		if sub.ServerSide { // only a reconnect asks for it again
+			x.fail(codes.Because(codes.DisconnectForceReconnect, "the namespace no longer allows one of the connection's channels"))
+			return
+		}
+		gateway.ReportRefusal(x.conn, console.Subscribe, name, func() *errcode.Error {
+			return errcode.Errorf(errcode.Forbidden, "the namespace no longer allows this subscription; allow it again, or issue a subscription token")
+		})
+		x.conn.EndAttachment(gateway.Detached{Name: name, Data: codes.UnsubscribeInsufficientState})
 	}
 }

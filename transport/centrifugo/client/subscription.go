@@ -28,6 +28,7 @@ const (
 	// The following ones are server-side subscriptions.
 	fromConnectionGrant // the connection token or the connect proxy
 	fromServer
+	fromConnectRequest // the namespace or the caps allowed a channel that the connect command named
 )
 
 // subscription is the AttachOptions.Data of an attachment.

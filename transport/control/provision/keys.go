@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
+	"innkeeper/transport/redact"
 )
 
 // keysMax, namespacesMax and rulesMax are the most that an app has of each.
@@ -117,7 +118,7 @@ func (s *Service) createKey(r *control.Request) (any, error) {
 	k := auth.AppKey{ID: randomText(6), Secret: randomText(24), Capability: `{"*":["*"]}`, CreatedMs: s.c.Clock.Now().UnixMilli()}
 	if in.ID != nil {
 		if text := s.c.Schema.CheckID(*in.ID); text != "" {
-			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", *in.ID, text)})
+			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", redact.KeyName(*in.ID), text)})
 		}
 		k.ID = *in.ID
 	}
@@ -157,7 +158,7 @@ func (s *Service) getKey(r *control.Request) (any, error) {
 	if k := findKey(&app, r.Path("key")); k != nil {
 		return showKey(app.ID, k, true), nil
 	}
-	return nil, control.NotFound("key", r.Path("key"))
+	return nil, control.NotFound("key", redact.KeyName(r.Path("key")))
 }
 
 // changeKey changes a key that was made at run time.
@@ -169,7 +170,7 @@ func (s *Service) changeKey(r *control.Request, do func(app *auth.App, k *auth.A
 		}
 		k := findKey(app, id)
 		if k == nil {
-			return control.NotFound("key", id)
+			return control.NotFound("key", redact.KeyName(id))
 		}
 		k.ModifiedMs = s.c.Clock.Now().UnixMilli()
 		return do(app, k)

@@ -76,6 +76,11 @@ func (v version) read(dir string) (g group, ok bool) {
 	if v.throttle != "" { // above memory.high the kernel stalls the process, which would then lose its lease
 		g.limit = min(g.limit, number(v.throttle))
 	}
+	stat := readStat(filepath.Join(dir, "memory.stat"))
+	// A container cannot see the groups above its own, but version 1 reports the lowest of their limits.
+	if inherited := stat["hierarchical_memory_limit"]; inherited > 0 {
+		g.limit = min(g.limit, inherited)
+	}
 	// Version 1 says "no limit" by the largest number of whole pages.
 	if g.limit >= 1<<60 {
 		return group{}, false
@@ -83,19 +88,18 @@ func (v version) read(dir string) (g group, ok bool) {
 	if g.used = number(v.used); g.used == math.MaxInt64 {
 		g.used = 0
 	}
-	stat, _ := os.ReadFile(filepath.Join(dir, "memory.stat"))
-	for line := range strings.Lines(string(stat)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		n, _ := strconv.ParseInt(value, 10, 64)
-		switch name {
-		case v.cache:
-			g.used -= n
-		case v.shared:
-			g.used += n
-		}
-	}
-	g.used = max(g.used, 0)
+	g.used = max(g.used-stat[v.cache]+stat[v.shared], 0)
 	return g, true
+}
+
+func readStat(path string) map[string]int64 {
+	stat := map[string]int64{}
+	text, _ := os.ReadFile(path)
+	for line := range strings.Lines(string(text)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		stat[name], _ = strconv.ParseInt(value, 10, 64)
+	}
+	return stat
 }
 
 // machineOf is the machine as a group; its limit is 0 if that is not known.

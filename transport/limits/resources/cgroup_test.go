@@ -46,6 +46,22 @@ func TestGroups(t *testing.T) {
 			"sys/fs/cgroup/memory/docker/memory.limit_in_bytes":   unlimited,
 			"sys/fs/cgroup/memory/memory.limit_in_bytes":          unlimited,
 		}, []group{{2000, 800}}},
+		"version 1, with the limit on a parent that the container cannot see": {map[string]string{
+			"proc/self/cgroup":                           "4:memory:/ecs/task/container\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": unlimited,
+			"sys/fs/cgroup/memory/memory.usage_in_bytes": "900\n",
+			"sys/fs/cgroup/memory/memory.stat":           "hierarchical_memory_limit 536870912\nhierarchical_memsw_limit 5\ntotal_cache 100\n",
+		}, []group{{512 << 20, 800}}},
+		"version 1, with a lower limit on that parent": {map[string]string{
+			"proc/self/cgroup":                           "4:memory:/ecs/task/container\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": "2000\n",
+			"sys/fs/cgroup/memory/memory.stat":           "hierarchical_memory_limit 1000\n",
+		}, []group{{1000, 0}}},
+		"version 1, without any limit": {map[string]string{
+			"proc/self/cgroup":                           "4:memory:/\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": unlimited,
+			"sys/fs/cgroup/memory/memory.stat":           "hierarchical_memory_limit " + unlimited,
+		}, nil},
 		"version 1, in a container that sees its path from outside": {map[string]string{
 			"proc/self/cgroup":                           "4:memory:/docker/x\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "2000\n",

@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/limits"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/signature"
+	"innkeeper/transport/redact"
 	"innkeeper/transport/standing"
 )
 
@@ -118,7 +119,7 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route rou
 		if err := h.Standing().Known(); err != nil {
 			return nil, err
 		}
-		return nil, failure(http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", q["auth_key"])
+		return nil, failure(http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", redact.KeyName(q["auth_key"]))
 	}
 	keys := h.Gateway.Config().Auth
 	err := q.Verify(app.Secret, r.Method, route.signedPaths, keys.Clock.Now())

@@ -70,7 +70,7 @@ func ablyRealtime(comet bool) func(*App, User, ...string) (*Session, error) {
 			if err == nil {
 				err = s.Ask(`"action":11,`, failure, `{"action":10,"channel":%q}`, channel)
 			}
-			if err == nil && isPresence(channel) {
+			if err == nil && isPresence(channel) && !who.Passive {
 				serial++
 				err = s.Ask(acknowledged, failure, `{"action":14,"channel":%q,"msgSerial":%d,"presence":[{"action":2,"data":%q}]}`, channel, serial, who.Info)
 			}

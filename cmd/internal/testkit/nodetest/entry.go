@@ -61,6 +61,7 @@ type User struct {
 	TTL      time.Duration  // of its token; 0 selects half an hour
 	Claims   map[string]any // further ones
 	Silent   bool           // the client does not answer pings
+	Passive  bool           // its token or signature marks it as passive
 	WithKey  bool           // an Ably client uses the API key instead of a token
 }
 
@@ -69,7 +70,9 @@ var Ann = User{ID: "ann"}
 
 func (u User) token(keyID, secret string, claims jwt.MapClaims) string {
 	claims["iat"], claims["exp"] = time.Now().Unix(), time.Now().Add(cmp.Or(u.TTL, 30*time.Minute)).Unix()
-	maps.Copy(claims, u.Claims)
+	if maps.Copy(claims, u.Claims); u.Passive {
+		claims["x-innkeeper-passive"] = true
+	}
 	t := jwt.NewWithClaims(jwt.SigningMethodHS256, claims)
 	if keyID != "" {
 		t.Header["kid"] = keyID

@@ -46,16 +46,20 @@ func pusherClient(signIn bool) func(*App, User, ...string) (*Session, error) {
 		if err != nil {
 			return nil, err
 		}
+		passive := ""
+		if who.Passive {
+			passive = `,"x-innkeeper-passive":true`
+		}
 		err = s.Await("connection_established", PusherFailure)
 		if s.Hello = s.Last; err == nil && signIn {
-			data := fmt.Sprintf(`{"id":%q,"user_info":{"about":%q}}`, who.ID, who.Info)
+			data := fmt.Sprintf(`{"id":%q,"user_info":{"about":%q}%s}`, who.ID, who.Info, passive)
 			signature := a.ID + ":" + a.Pusher().Sign(socketID.FindString(s.Hello)+"::user::"+data)
 			err = s.Ask("signin_success", PusherFailure, `{"event":"pusher:signin","data":{"auth":%q,"user_data":%q}}`, signature, data)
 		}
 		for _, channel := range channels {
 			member := ""
 			if isPresence(channel) && !signIn {
-				member = fmt.Sprintf(`{"user_id":%q,"user_info":{"about":%q}}`, who.ID, who.Info)
+				member = fmt.Sprintf(`{"user_id":%q,"user_info":{"about":%q}%s}`, who.ID, who.Info, passive)
 			}
 			if err == nil {
 				err = a.Subscribe(s, PusherName(channel), PusherName(channel), member)

@@ -64,7 +64,7 @@ func (a *Ably) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // AuthorizeReader authorizes a consumer of an app's events, which needs the capability that lists the app's channels. lapsed reports
-// whether its key or token has expired or been revoked since.
+// whether its key or token has expired, been revoked or lost that capability since, or its user was blocked.
 func (a *Ably) AuthorizeReader(r *http.Request) (app string, lapsed func() bool, err error) {
 	id, refusal := a.REST.Authorize(r, func(id auth.Identity) *errcode.Error {
 		if !id.Capability.AllowsEverywhere(auth.ChannelMetadata) {
@@ -76,6 +76,9 @@ func (a *Ably) AuthorizeReader(r *http.Request) (app string, lapsed func() bool,
 		return "", nil, refusal
 	}
 	return id.App, func() bool {
+		if id = a.keys.Refreshed(id); !id.Capability.AllowsEverywhere(auth.ChannelMetadata) || a.keys.Blocked(id.App, id.ClientID) != nil {
+			return true
+		}
 		ends, _ := a.keys.Ends(&id)
 		return a.keys.Refusal(id.KeyName) != nil || !ends.IsZero() && !a.keys.Clock.Now().Before(ends)
 	}, nil

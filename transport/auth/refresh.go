@@ -1,0 +1,57 @@
+package auth
+
+import (
+	"encoding/binary"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// fingerprint identifies what a key allows, so that an outdated identity is found without comparing capabilities. It is never 0.
+func (k *Key) fingerprint() uint64 {
+	b := []byte{0}
+	if k.Passive {
+		b[0] = 1
+	}
+	for _, r := range k.Capability.rules {
+		b = binary.AppendUvarint(appendText(b, r.resource), uint64(r.ops))
+	}
+	return xxhash.Sum64(b) | 1
+}
+
+// permit sets what an identity may do: what both its key and its token, if it has one, allow.
+func (id *Identity) permit(key *Key) {
+	id.Capability, id.Passive, id.permissions = key.Capability, key.Passive, key.permissions
+	t := id.Token
+	if t == nil {
+		return
+	}
+	if id.Passive = key.Passive || t.Passive; !t.Whole {
+		id.Capability = t.Capability.Intersect(key.Capability)
+	}
+	if t.fence != 0 { // clients choose channel names, so the name must not be read as a pattern
+		id.Capability = Capability{rules: []rule{{resource: t.channel, literal: true, ops: id.Capability.Ops(t.channel) &^ (Work | Stats)}}}
+	}
+}
+
+// Outdated reports whether the permissions of an identity's key have changed since the authentication. It does not allocate.
+func (k *Keys) Outdated(id *Identity) bool {
+	if id.permissions == 0 {
+		return false
+	}
+	key, ok := k.LookupName(id.KeyName)
+	return ok && key.permissions != id.permissions
+}
+
+// Refreshed returns an identity with the permissions that its credentials would get now.
+func (k *Keys) Refreshed(id Identity) Identity {
+	if key, ok := k.LookupName(id.KeyName); ok && k.Outdated(&id) {
+		id.permit(&key)
+	}
+	return id
+}
+
+// HasKey reports whether a key of that name exists, even if it is revoked.
+func (k *Keys) HasKey(name string) bool {
+	_, ok := k.set.Load().keys[name]
+	return ok
+}
