@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	appMemory        = desc("app_memory_bytes", "Estimated memory of an app's channels on this node, by role: owner or replica.", "app", "role")
+	appMemory        = desc("app_memory_bytes", "Estimated memory of an app on this node, by role: owner or replica for its channels, and clients for its connections and subscriptions.", "app", "role")
 	appMemoryFull    = desc("app_memory_full", "1 while an app has used up its share of the cluster's memory, else 0.", "app")
 	appMemoryRefused = desc("app_memory_refused_total", "Requests that this node rejected because an app had used up its share of memory or its retainedBytes limit.", "app")
 )
@@ -23,6 +23,7 @@ func (read MemoryCollector) Collect(out chan<- prometheus.Metric) {
 	for app, s := range read() {
 		gauge(out, appMemory, s.Owned, app, "owner")
 		gauge(out, appMemory, s.Replica, app, "replica")
+		gauge(out, appMemory, s.Clients, app, "clients")
 		gauge(out, appMemoryFull, one(s.AtShare), app)
 		counter(out, appMemoryRefused, s.Refused, app)
 	}

@@ -167,3 +167,6 @@ func secretEqual(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
+
+// HasSeveralApps reports whether more than one app has keys.
+func (k *Keys) HasSeveralApps() bool { return len(k.set.Load().apps) > 1 }

@@ -93,9 +93,15 @@ func (c *Conn) Attach(req AttachRequest) {
 	}
 	wanted := req.wanted()
 	a := c.attachments.find(req.Name)
+	before := len(c.attachments.list)
 	granted, err := c.authorizeAttach(&req, wanted, a == nil)
+	chargeAttachments(c, before) // it may have dropped failed attachments
 	if err != nil {
 		c.endAttachment(Detached{Ref: req.Ref, Name: req.Name, Err: err, Permanent: true, Options: req.Options})
+		return
+	}
+	if a == nil && !c.g.cfg.hasMemory(c.Identity().App, c.meter, attachmentBytes) {
+		refuseForMemory(c, &req)
 		return
 	}
 	if wanted.modes.Has(frame.ModeSubscribe) && !granted.modes.Has(frame.ModeSubscribe) {
@@ -186,6 +192,7 @@ func (c *Conn) newAttachment(name string, key channelKey) *attachment {
 		a.use = new(channelUse)
 	}
 	c.attachments.add(a)
+	c.meter.attachments.Add(1)
 	sizeOutbox(c)
 	return a
 }
@@ -253,6 +260,7 @@ func (c *Conn) endAttachment(d Detached) {
 		return
 	}
 	d.Options = cmp.Or(d.Options, a.wanted.options)
+	c.meter.attachments.Add(-1)
 	sizeOutbox(c)
 	c.g.hub.push(a.hash, func(s *shard) { s.attacher.detach(a, d) })
 }
@@ -281,6 +289,7 @@ func (c *Conn) reauthorizeAttachments() {
 		case a.hasFailed(): // the client already knows that it is not attached
 			if granted.modes == 0 {
 				c.attachments.remove(a.name)
+				c.meter.attachments.Add(-1)
 			}
 		case granted.modes == 0:
 			err := errcode.Errorf(errcode.NoCapability, "the key or token no longer allows any of the channel's modes on %q", resource)

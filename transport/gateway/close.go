@@ -129,7 +129,9 @@ func (c *Conn) release() {
 	reason := c.closeReason()
 	c.input.Lock() // wait for Do
 	g.announcer.connectionClosed(c)
-	g.hub.connectionClosed(c.attachments.takeAll())
+	attachments := c.attachments.takeAll()
+	chargeAttachments(c, len(attachments))
+	g.hub.connectionClosed(attachments)
 	g.users.index.remove(c)
 	if f, ok := c.handler.(Finalizer); ok {
 		f.Closed(c)

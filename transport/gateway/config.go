@@ -51,6 +51,8 @@ type Config struct {
 
 	// QueueDelay returns the longest queueing delay on the links to an owner and from there to its replicas. Optional.
 	QueueDelay func(ctx context.Context, node string) time.Duration
+	// AdmitClient reports whether an app whose clients hold some bytes may add a connection, for which more is 0, or an attachment. Optional.
+	AdmitClient func(app string, held, more int64) bool
 	// MaxMembers returns the member limit of a channel, or 0. It must not block. If it is nil, only the limit in Gates applies.
 	MaxMembers func(app, channel string) int
 

@@ -79,7 +79,7 @@ func (m *appMeters) all(yield func(string, *appMeter) bool) {
 }
 
 type appMeter struct {
-	connections                               atomic.Int64
+	connections, attachments                  atomic.Int64
 	connects, connectsRefused, connectsFailed atomic.Uint64
 	realtime, rest, out                       traffic
 }

@@ -25,7 +25,9 @@ func admitConnection(c *Conn) *errcode.Error {
 	}
 	c.limiter.gate = cfg.Gates.Of(app)
 	var refusal Closure
-	if r := c.limiter.gate.Spend(limits.ConnectionRate, 1); r != nil {
+	if !cfg.hasMemory(app, meter, 0) {
+		refusal = Closure{Reason: CloseLimited, Err: errClientMemory, Reconnect: true}
+	} else if r := c.limiter.gate.Spend(limits.ConnectionRate, 1); r != nil {
 		refusal = Closure{Reason: CloseLimited, Err: r.Info(), Reconnect: true}
 	} else if cfg.Purse == nil || !cfg.Purse.Limited(limits.Connections, app) {
 		count()

@@ -6,5 +6,5 @@
 // of an app's remaining room until the next plan.
 //
 // [Manager] is the shell that exchanges reports and applies the plan. shed.go has the decisions that concern one node: when it drops
-// idle streams, and when a small node hands over its partitions.
+// idle streams, and when a small node hands over its partitions. clients.go divides the memory for connections and subscriptions.
 package budget

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -58,6 +59,10 @@ type Config struct {
 	Gates    *limits.Gates
 	Members  func() []Member
 	Clients  func() int64
+	// ClientMemory returns the estimated bytes of each app's connections and subscriptions on this node.
+	ClientMemory func() map[string]int64
+	// Shared reports whether the cluster has more than one app.
+	Shared func() bool
 	// Send sends a report to another node's OnReport, and returns false if it should be sent again soon. It must not block.
 	Send   func(node string, report []byte) bool
 	Logger *slog.Logger
@@ -65,10 +70,11 @@ type Config struct {
 
 // Manager applies the budget on one node. It is safe for concurrent use.
 type Manager struct {
-	cfg     Config
-	view    atomic.Pointer[view] // nil before the first plan
-	stale   atomic.Bool          // a report or a refusal calls for a new plan
-	refused sync.Map             // app → *atomic.Uint64
+	cfg            Config
+	view           atomic.Pointer[view] // nil before the first plan
+	stale          atomic.Bool          // a report or a refusal calls for a new plan
+	clientsRefused sync.Map             // app → time.Time of its last refused connection or subscription
+	refused        sync.Map             // app → *atomic.Uint64
 
 	mu      sync.Mutex
 	reports map[string]*Report // by boot
@@ -82,8 +88,9 @@ type view struct {
 	added      map[string]int64 // Accounting.Added by app
 	addedTotal int64
 	scopes     map[limits.Scope]int64 // retained bytes of the scopes with a retainedBytes limit
-	full       []string               // nodes without memory for new replicas
-	sized      []string               // nodes whose memory is known; nil if that does not matter
+	clients    clientMemory
+	full       []string // nodes without memory for new replicas
+	sized      []string // nodes whose memory is known; nil if that does not matter
 	load       resources.Load
 	handover   bool
 }
@@ -108,17 +115,21 @@ func (m *Manager) OnReport(boot string, encoded []byte) {
 func (m *Manager) Admit(app string, essential bool) frame.Refusal {
 	if refusal := m.checkShare(app, essential); refusal != frame.Accepted {
 		m.stale.Store(true)
-		count, ok := m.refused.Load(app)
-		if !ok {
-			count, _ = m.refused.LoadOrStore(strings.Clone(app), new(atomic.Uint64))
-		}
-		count.(*atomic.Uint64).Add(1)
+		m.countRefusal(app)
 		return refusal
 	}
 	if m.cfg.Guard.Admit(resources.Message, 0) != nil {
 		return frame.Busy
 	}
 	return frame.Accepted
+}
+
+func (m *Manager) countRefusal(app string) {
+	count, ok := m.refused.Load(app)
+	if !ok {
+		count, _ = m.refused.LoadOrStore(strings.Clone(app), new(atomic.Uint64))
+	}
+	count.(*atomic.Uint64).Add(1)
 }
 
 // Exhausted reports whether Admit would refuse an app even what is essential. It counts no refusal.
@@ -199,6 +210,7 @@ type planner struct {
 	heldAt, changedAt time.Time
 	handover          handover
 	atShare           []string // as logged
+	clientsWarned     time.Time
 }
 
 // recentMax is the highest value within reserveReturnsAfter.
@@ -254,6 +266,10 @@ func (p *planner) renew(now time.Time) {
 		}
 	}
 	v.plan = newPlan(nodes, p.peak.update(now, staying)-small, p.cfg.Replicas, p.beforeChange) // a handover does not use up the reserve
+	if !math.IsInf(v.pool, 1) {
+		v.groupByAccount(p.cfg.Gates.AccountID)
+	}
+	v.clients = p.measureClients(now)
 	for _, n := range nodes {
 		if n.Report != nil && (n.Full || v.tooSmall(n.Report, nodes)) {
 			v.full = append(v.full, n.name)

@@ -11,6 +11,8 @@ const (
 	// smallShare is the part of the pool that large apps cannot take from small ones, even if the pool shrinks after they have filled it.
 	// An app is small while it holds no more than this.
 	smallShare = 1.0 / 8
+	// starterShare is the part of smallShare that only apps with very little memory can use; see starter.
+	starterShare = 1.0 / 32
 	// essentialShare is the part of the pool that an app may use beyond its share for presence and new channels.
 	essentialShare = 1.0 / 32
 	// clientBytes is reserved for each client that a failover would bring to a node.
@@ -42,6 +44,11 @@ type plan struct {
 	used      float64
 	free      float64
 	smallFree float64 // free, for small apps
+	starters  float64 // what the apps hold that are small enough for starterShare
+
+	accountOf func(app string) string // nil if every app is an account of its own
+	accounts  map[string]int64        // retained, by account
+	ofAccount map[string]int64        // the same, by app
 }
 
 // newPlan derives the plan from the reports. peak is the highest recent number of active nodes. atLeast has lower bounds for
@@ -93,6 +100,8 @@ func (p *plan) divide(nodes []node) {
 		// An app that has just outgrown the protected part still counts against it, or each new app would get that part again.
 		if p.used += size; !p.isSmall(size / 1.25) {
 			large += size
+		} else if size/1.25 <= starterMax*p.starterBand() {
+			p.starters += size
 		}
 	}
 	p.free = p.pool - p.used
@@ -113,21 +122,73 @@ func (p *plan) isSmall(size float64) bool { return size <= smallShare*p.pool }
 // allowance is how much an app may still add, and how much all apps may add together. Both can be negative.
 type allowance struct{ own, shared float64 }
 
-// allowances returns an app's allowance by its dynamic threshold, and the one that it has while it is small. The first leaves some of
-// the free memory even if many apps grow at once, so that the second is not used up before the next plan.
-func (p *plan) allowances(app string) (ordinary, small allowance) {
-	size := float64(p.retained[app]) * p.factor
-	ordinary = allowance{(alpha*p.free - size) / (alpha + 1), alpha * p.free / (alpha + 1)}
-	if !p.isSmall(size) || math.IsInf(p.pool, 1) {
-		return ordinary, ordinary
+// groupByAccount makes accounts share the memory first, and then their apps.
+func (p *plan) groupByAccount(accountOf func(app string) string) {
+	p.accountOf, p.accounts, p.ofAccount = accountOf, map[string]int64{}, make(map[string]int64, len(p.retained))
+	for app, bytes := range p.retained {
+		p.accounts[accountOf(app)] += bytes
 	}
-	return ordinary, allowance{min((alpha*p.smallFree-size)/(alpha+1), smallShare*p.pool-size), p.smallFree}
+	for app := range p.retained {
+		p.ofAccount[app] = p.accounts[accountOf(app)]
+	}
+}
+
+// sizes returns what an app holds, and what its account holds.
+func (p *plan) sizes(app string) (own, account float64) {
+	bytes, known := p.ofAccount[app]
+	if p.accountOf == nil {
+		bytes = p.retained[app]
+	} else if !known {
+		bytes = p.accounts[p.accountOf(app)]
+	}
+	return float64(p.retained[app]) * p.factor, float64(bytes) * p.factor
+}
+
+// allowances returns the ways in which an app may grow, of which one is enough. Each leaves memory for those that follow it in this
+// order: any account, a small app of a large account, a small account, and the starters.
+func (p *plan) allowances(app string) (shares [3]allowance, starters [2]allowance) {
+	if math.IsInf(p.pool, 1) {
+		shares[0] = allowance{p.pool, p.pool}
+		return shares, starters
+	}
+	own, account := p.sizes(app)
+	reserved := starterShare * p.pool
+	// This leaves some of the free memory even if many apps grow at once, so that the others are not used up before the next plan.
+	unreserved := p.smallFree - reserved
+	shares[0] = allowance{min((alpha*p.free-account)/(alpha+1), unreserved), min(alpha*p.free/(alpha+1), unreserved)}
+	shares[1], shares[2] = p.small(own, unreserved-reserved), p.small(account, unreserved)
+	// The second term applies if the pool has shrunk under apps that are neither large nor starters.
+	left := max(p.smallFree, reserved-p.starters)
+	starters[0], starters[1] = p.starter(own, left-p.starterBand()), p.starter(account, left)
+	return shares, starters
+}
+
+// small returns the allowance of an app or account while it is small.
+func (p *plan) small(size, free float64) allowance {
+	if !p.isSmall(size) {
+		return allowance{math.Inf(-1), math.Inf(-1)}
+	}
+	return allowance{min((alpha*free-size)/(alpha+1), smallShare*p.pool-size), free}
+}
+
+// starterBand is one half of starterShare. The apps of large accounts can use only one of them.
+func (p *plan) starterBand() float64 { return starterShare / 2 * p.pool }
+
+// starterMax is the part of a band that one app or account can use.
+const starterMax = 1.0 / 8
+
+// starter returns the allowance in a band. A dynamic threshold would leave only alpha^-n of the band after n greedy apps have come one
+// after another. This threshold falls with the square of what is free, which leaves about 1/(1 + n*starterMax).
+func (p *plan) starter(size, free float64) allowance {
+	band := p.starterBand()
+	free = min(max(free, 0), band)
+	return allowance{starterMax*free*free/band - size, free / 4}
 }
 
 // room returns how much an app may still add.
 func (p *plan) room(app string) float64 {
-	ordinary, small := p.allowances(app)
-	return max(ordinary.own, small.own)
+	shares, starters := p.allowances(app)
+	return max(shares[0].own, shares[1].own, shares[2].own, starters[0].own, starters[1].own)
 }
 
 // admits reports whether an owner may retain more for an app. grown and grownTotal are what it has added since the plan was made, for
@@ -140,8 +201,13 @@ func (p *plan) admits(app string, grown, grownTotal int64, essential bool) bool 
 	within := func(a allowance) bool {
 		return float64(grown)*scale < a.own+extra && float64(grownTotal)*scale < a.shared+extra
 	}
-	ordinary, small := p.allowances(app)
-	return within(ordinary) || within(small)
+	shares, starters := p.allowances(app)
+	if slices.ContainsFunc(shares[:], within) {
+		return true
+	}
+	// What larger apps have added under their own allowances must not count against a starter.
+	extra, grownTotal = 0, max(grownTotal-int64(max(p.smallFree-starterShare*p.pool, 0)/scale), grown)
+	return slices.ContainsFunc(starters[:], within)
 }
 
 // atShare reports whether an app has used up its share, or very nearly.

@@ -1,11 +1,13 @@
 package budget
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +21,8 @@ type model struct {
 	nodes, peak int
 	capacity    int64
 	retained    map[string]int64
+	message     int64                   // the default is 10 KB
+	accountOf   func(app string) string // may be nil
 }
 
 func (m *model) plan() *plan {
@@ -27,12 +31,16 @@ func (m *model) plan() *plan {
 		part := m.retained[app] / int64(m.nodes)
 		r.Apps = append(r.Apps, Usage{app, part, part * int64(min(m.nodes-1, 1))})
 	}
-	return newPlan(slices.Repeat([]node{{Report: r}}, m.nodes), m.peak, 1, nil)
+	p := newPlan(slices.Repeat([]node{{Report: r}}, m.nodes), m.peak, 1, nil)
+	if m.accountOf != nil {
+		p.groupByAccount(m.accountOf)
+	}
+	return p
 }
 
-// fill lets every owner add messages of 10 KB for the apps in turn, until a plan admits nothing or limit bytes have been added to each.
+// fill lets every owner add messages for the apps in turn, until a plan admits nothing or limit bytes have been added to each.
 func (m *model) fill(limit int64, apps ...string) {
-	start := maps.Clone(m.retained)
+	start, size := maps.Clone(m.retained), cmp.Or(m.message, 10_000)
 	for progress := true; progress; {
 		p, grown, total := m.plan(), map[string]int64{}, int64(0)
 		progress = false
@@ -40,8 +48,8 @@ func (m *model) fill(limit int64, apps ...string) {
 			admitted = false
 			for _, app := range apps {
 				if m.retained[app]-start[app] < limit && p.admits(app, grown[app], total, false) {
-					grown[app], total, admitted, progress = grown[app]+10_000, total+10_000, true, true
-					m.retained[app] += 10_000 * int64(m.nodes)
+					grown[app], total, admitted, progress = grown[app]+size, total+size, true, true
+					m.retained[app] += size * int64(m.nodes)
 				}
 			}
 		}
@@ -68,6 +76,70 @@ func TestAGreedyAppLeavesRoomAndAReserve(t *testing.T) {
 		m.fill(mb, "small", "greedy")
 		if p := m.plan(); m.retained["small"] < before+mb || !slices.Equal(p.appsAtShare(), []string{"greedy"}) {
 			t.Errorf("%s: the small app added %d bytes, and %v are at their share", step.name, m.retained["small"]-before, p.appsAtShare())
+		}
+	}
+}
+
+func TestSmallAppsFindRoomHoweverManyAreLarge(t *testing.T) {
+	byPrefix := func(app string) string { return strings.Split(app, "/")[0] }
+	for _, c := range []struct {
+		name         string
+		large, small string // formats of app names
+		larges       int
+		want         int64 // bytes for each of 20 small apps
+	}{
+		{"four apps of one account", "big/%d", "customer%d/app", 4, 90_000},
+		{"200 apps of one account", "big/%d", "customer%d/app", 200, 30_000},
+		{"four accounts", "big%d/app", "customer%d/app", 4, 30_000},
+		{"200 accounts", "big%d/app", "customer%d/app", 200, 1},
+		{"all in one account", "default/big%d", "default/small%d", 10, 30_000},
+	} {
+		m := &model{nodes: 1, peak: 1, capacity: 76 * mb, retained: map[string]int64{}, accountOf: byPrefix, message: 1000}
+		for i := range c.larges {
+			m.fill(1<<40, fmt.Sprintf(c.large, i))
+		}
+		var small []string
+		for i := range 20 {
+			small = append(small, fmt.Sprintf(c.small, i))
+		}
+		m.fill(c.want, small...)
+		for _, app := range small {
+			if m.retained[app] < c.want {
+				t.Errorf("%s: %s got %d bytes, want %d", c.name, app, m.retained[app], c.want)
+				break
+			}
+		}
+		if p := m.plan(); p.used > (1+smallShare)*p.pool {
+			t.Errorf("%s: %.0f of %.0f bytes are used", c.name, p.used, p.pool)
+		}
+	}
+}
+
+func TestMoreAppsGiveAnAccountNoLargerShare(t *testing.T) {
+	left := func(apps int) int64 {
+		m := &model{nodes: 3, peak: 3, capacity: 70 * mb, retained: map[string]int64{}, accountOf: func(app string) string { return app[:1] }}
+		for i := range apps {
+			m.fill(1<<40, fmt.Sprint("a", i))
+		}
+		m.fill(1<<40, "b")
+		return m.retained["b"]
+	}
+	if few, many := left(2), left(8); few < 2*mb || many < few*2/3 {
+		t.Errorf("another account gets %d bytes beside 2 apps, and %d beside 8", few, many)
+	}
+}
+
+func TestTheLargestClientsAreRefusedFirst(t *testing.T) {
+	const limit = 128 * mb
+	order := []int64{
+		roomNeeded(80*mb, 81*mb, limit), // the largest app
+		roomNeeded(mb, 81*mb, limit),    // another app of its account
+		roomNeeded(mb, mb, limit),       // another account
+		roomNeeded(8<<10, 8<<10, limit),
+	}
+	for i := 1; i < len(order); i++ {
+		if order[i] >= order[i-1] || order[0] > limit/20 {
+			t.Fatalf("the room at which each is refused is %v, want it to fall from at most 5%% of the limit", order)
 		}
 	}
 }

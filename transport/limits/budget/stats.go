@@ -1,10 +1,14 @@
 package budget
 
-import "sync/atomic"
+import (
+	"slices"
+	"sync/atomic"
+)
 
 // AppStats describes one app's memory on this node.
 type AppStats struct {
 	Owned, Replica int64
+	Clients        int64  // connections and subscriptions
 	AtShare        bool   // the app has used up its share of the cluster's memory
 	Refused        uint64 // by this node, for lack of memory or by the retainedBytes limit
 }
@@ -15,6 +19,11 @@ func (m *Manager) Stats() map[string]AppStats {
 	if v := m.view.Load(); v != nil {
 		for app, local := range v.local {
 			stats[app] = AppStats{Owned: local.Owned, Replica: local.Replica, AtShare: v.atShare(app)}
+		}
+		for app, bytes := range v.clients.apps {
+			s := stats[app]
+			s.Clients, s.AtShare = bytes, s.AtShare || slices.Contains(v.clients.full, app)
+			stats[app] = s
 		}
 	}
 	m.refused.Range(func(app, count any) bool {

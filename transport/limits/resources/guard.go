@@ -109,6 +109,21 @@ func (g *Guard) Short(k Kind) bool {
 	return g != nil && g.memory.spent.Load() >= g.memory.most[k].Load()
 }
 
+// ClientRoom returns how many bytes can still be spent before new clients are refused.
+func (g *Guard) ClientRoom() int64 {
+	if g == nil {
+		return math.MaxInt64
+	}
+	return max(max(g.memory.most[Client].Load(), 0)-max(g.memory.spent.Load(), 0), 0)
+}
+
+// Spend counts memory that was taken without Admit, until the next collection measures it.
+func (g *Guard) Spend(bytes int64) {
+	if g != nil {
+		g.memory.spent.Add(bytes)
+	}
+}
+
 // Sockets admits those of clients, and counts them. above is what lies over the listener; nil: nothing.
 func (g *Guard) Sockets(l net.Listener, above func(net.Listener) net.Listener) net.Listener {
 	if g == nil {

@@ -66,13 +66,23 @@ func New(env *component.Env, cfg Config) *Monitor {
 		Stale: cfg.Health.Stale, Stopping: cfg.Health.Stopping, Stalled: env.Stalled, Security: cfg.Security,
 		Reasons:         func() []string { return cfg.Health.Readiness().Reasons() },
 		AppsOutOfMemory: cfg.Accounting.Budget.AppsAtShare,
-		Short:           func() []string { return env.Resources.Stats().Short() },
+		Short:           m.shortages,
 		Conditions:      m.conditions, Diagnose: m.diagnose,
 	})
 	view.Serve(protocol.KindFigures, func(context.Context, []byte) ([]byte, error) { return m.Overview.Figures() })
 	view.Serve(protocol.KindAttachments, func(_ context.Context, request []byte) ([]byte, error) { return m.Overview.Attachments(request) })
 	view.Serve(protocol.KindAdminRelay, m.Relay.Answer)
 	return m
+}
+
+// shortages names what this node lacks for new clients.
+func (m *Monitor) shortages() []string {
+	const named = 3
+	list, apps := m.env.Resources.Stats().Short(), m.cfg.Accounting.Budget.AppsRefusingClients()
+	for _, app := range apps[:min(len(apps), named)] {
+		list = append(list, "memory for the clients of the app "+app)
+	}
+	return list
 }
 
 // Status combines what links, gossip and the partition log know about the cluster.

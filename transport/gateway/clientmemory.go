@@ -1,0 +1,47 @@
+package gateway
+
+import "innkeeper/transport/errcode"
+
+// The estimated memory of a connection and of each of its attachments. The channels themselves are charged on their owners.
+const (
+	connectionBytes = 4 << 10
+	attachmentBytes = 600
+)
+
+var errClientMemory = errcode.Overloaded(
+	"the app's connections and subscriptions have used up its share of this node's memory; try again later, or have the operator add memory or nodes")
+
+func (m *appMeter) clientBytes() int64 {
+	return m.connections.Load()*connectionBytes + m.attachments.Load()*attachmentBytes
+}
+
+// ClientMemory returns the estimated bytes of the connections and attachments of each app that has any.
+func (g *Gateway) ClientMemory() map[string]int64 {
+	apps := map[string]int64{}
+	for app, m := range g.meters.all {
+		if bytes := m.clientBytes(); bytes > 0 {
+			apps[app] = bytes
+		}
+	}
+	return apps
+}
+
+func (cfg *Config) hasMemory(app string, m *appMeter, more int64) bool {
+	return cfg.AdmitClient == nil || cfg.AdmitClient(app, m.clientBytes(), more)
+}
+
+// chargeAttachments updates the app's count after the connection's attachments have changed. before is their earlier number.
+func chargeAttachments(c *Conn, before int) {
+	if change := len(c.attachments.list) - before; change != 0 {
+		c.meter.attachments.Add(int64(change))
+	}
+}
+
+// refuseForMemory answers an attach for which the app has no memory. The failure is temporary.
+func refuseForMemory(c *Conn, req *AttachRequest) {
+	if req.wanted().onLoss() == LossClose {
+		c.disconnect(CloseContinuity, errClientMemory)
+	} else {
+		c.endAttachment(Detached{Ref: req.Ref, Name: req.Name, Err: errClientMemory, Options: req.Options})
+	}
+}
