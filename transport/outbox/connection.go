@@ -109,6 +109,8 @@ func (s socket) Close() error {
 func disconnect(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopGrace)
 	defer cancel()
+	// After a timeout, pgconn waits 15 seconds for a goodbye that a dead connection never brings.
+	defer context.AfterFunc(ctx, func() { conn.Conn().Close() })()
 	conn.Close(ctx)
 	<-conn.CleanupDone()
 }

@@ -18,7 +18,7 @@ func TestTheAppWithTheMostSubscriptionsIsRefusedFirst(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Tune: func(_ int, o *node.Options) { o.Resources = guard }, Manual: true}, func(c *nodetest.Cluster) {
 		go sample(c.T.Context())
 		c.Start()
-		time.Sleep(5 * time.Second)
+		time.Sleep(70 * time.Second) // a node has higher thresholds for a minute after the members have changed
 		large := c.App().CreateWithAllDialects()
 		charged := func(bytes int) {
 			large.Eventually("the app is charged", func() error {

@@ -85,7 +85,7 @@ var rules = []rule{
 	{"key revocation", "xxxx OOO OOO OO OOO", interrupt(revokeKey), `40131`},
 	{"keys update, with a token", "xxxx OOO OOO OO OOO", loseAccess(nodetest.Ann, narrowKey), `40160`},
 	{"keys update, with a token's own capability", "xxxx OOO OOO OO OOO", loseAccess(annWithCapability, narrowKey), `40160`},
-	{"keys update, with the key", "xxxx OOO OOO OO OOO", loseAccess(nodetest.User{WithKey: true}, narrowKey), `40160`},
+	{"keys update, with the key", "xxxx OOO OOO OO OOO", loseAccess(nodetest.User{ID: "ann", WithKey: true}, narrowKey), `40160`},
 	{"a Centrifugo namespace is closed", "OOOO xxx TTT BB OOO", loseAccess(nodetest.Ann, closeNamespace), `"code":(2500|103)`},
 	{"revokeTokens", "xxxx OOO OOO OO OOO", interrupt(revokeTokens), `40141`},
 	{"block_user", "OOOO xxx xxx BB OOO", interrupt(centrifugoCall("block_user", `{"user":"ann"}`)), `3503`},

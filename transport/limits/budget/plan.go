@@ -11,7 +11,7 @@ const (
 	// smallShare is the part of the pool that large apps cannot take from small ones, even if the pool shrinks after they have filled it.
 	// An app is small while it holds no more than this.
 	smallShare = 1.0 / 8
-	// starterShare is the part of smallShare that only apps with very little memory can use; see starter.
+	// starterShare is the part of smallShare that only starters can use: apps or accounts that hold very little.
 	starterShare = 1.0 / 32
 	// essentialShare is the part of the pool that an app may use beyond its share for presence and new channels.
 	essentialShare = 1.0 / 32
@@ -47,9 +47,12 @@ type plan struct {
 	starters  float64 // what the apps hold that are small enough for starterShare
 
 	accountOf func(app string) string // nil if every app is an account of its own
-	accounts  map[string]int64        // retained, by account
-	ofAccount map[string]int64        // the same, by app
+	accounts  map[string]*account     // by ID
+	ofApp     map[string]*account
 }
+
+// account is what the apps of one account hold.
+type account struct{ size, starters float64 }
 
 // newPlan derives the plan from the reports. peak is the highest recent number of active nodes. atLeast has lower bounds for
 // plan.retained, and may be nil.
@@ -100,7 +103,7 @@ func (p *plan) divide(nodes []node) {
 		// An app that has just outgrown the protected part still counts against it, or each new app would get that part again.
 		if p.used += size; !p.isSmall(size / 1.25) {
 			large += size
-		} else if size/1.25 <= starterMax*p.starterBand() {
+		} else if p.isStarter(size) {
 			p.starters += size
 		}
 	}
@@ -124,42 +127,56 @@ type allowance struct{ own, shared float64 }
 
 // groupByAccount makes accounts share the memory first, and then their apps.
 func (p *plan) groupByAccount(accountOf func(app string) string) {
-	p.accountOf, p.accounts, p.ofAccount = accountOf, map[string]int64{}, make(map[string]int64, len(p.retained))
+	p.accountOf, p.accounts, p.ofApp = accountOf, map[string]*account{}, make(map[string]*account, len(p.retained))
 	for app, bytes := range p.retained {
-		p.accounts[accountOf(app)] += bytes
-	}
-	for app := range p.retained {
-		p.ofAccount[app] = p.accounts[accountOf(app)]
+		id, size := accountOf(app), float64(bytes)*p.factor
+		a := p.accounts[id]
+		if a == nil {
+			a = &account{}
+			p.accounts[id] = a
+		}
+		if a.size += size; p.isStarter(size) {
+			a.starters += size
+		}
+		p.ofApp[app] = a
 	}
 }
 
 // sizes returns what an app holds, and what its account holds.
-func (p *plan) sizes(app string) (own, account float64) {
-	bytes, known := p.ofAccount[app]
-	if p.accountOf == nil {
-		bytes = p.retained[app]
-	} else if !known {
-		bytes = p.accounts[p.accountOf(app)]
+func (p *plan) sizes(app string) (own float64, all account) {
+	own = float64(p.retained[app]) * p.factor
+	a := p.ofApp[app]
+	if a == nil && p.accountOf != nil {
+		a = p.accounts[p.accountOf(app)]
 	}
-	return float64(p.retained[app]) * p.factor, float64(bytes) * p.factor
+	if a == nil {
+		return own, account{size: own}
+	}
+	return own, *a
 }
 
-// allowances returns the ways in which an app may grow, of which one is enough. Each leaves memory for those that follow it in this
-// order: any account, a small app of a large account, a small account, and the starters.
-func (p *plan) allowances(app string) (shares [3]allowance, starters [2]allowance) {
+// allowances returns the ways in which an app may grow, of which one is enough. As smallFree falls, they end in this order:
+//
+//	left of the pool  allowance
+//	5/64              a small app of a large account
+//	4/64              a starter of a large account
+//	2/64              any account, and a small account
+//	1/64              a starter of a large account that has few starters
+//	0                 an account that is a starter
+func (p *plan) allowances(app string) (shares, starters [3]allowance) {
 	if math.IsInf(p.pool, 1) {
 		shares[0] = allowance{p.pool, p.pool}
 		return shares, starters
 	}
-	own, account := p.sizes(app)
-	reserved := starterShare * p.pool
+	own, all := p.sizes(app)
+	band := p.starterBand()
+	above := func(bands float64) float64 { return p.smallFree - bands*band }
 	// This leaves some of the free memory even if many apps grow at once, so that the others are not used up before the next plan.
-	unreserved := p.smallFree - reserved
-	shares[0] = allowance{min((alpha*p.free-account)/(alpha+1), unreserved), min(alpha*p.free/(alpha+1), unreserved)}
-	shares[1], shares[2] = p.small(own, unreserved-reserved), p.small(account, unreserved)
+	shares[0] = allowance{min((alpha*p.free-all.size)/(alpha+1), above(2)), min(alpha*p.free/(alpha+1), above(2))}
+	shares[1], shares[2] = p.small(all.size, above(2)), p.small(own, above(5))
 	// The second term applies if the pool has shrunk under apps that are neither large nor starters.
-	left := max(p.smallFree, reserved-p.starters)
-	starters[0], starters[1] = p.starter(own, left-p.starterBand()), p.starter(account, left)
+	left := max(p.smallFree, 2*band-p.starters)
+	starters = [3]allowance{p.starter(own, above(4)), p.starter(own, min(left-band, band-all.starters)), p.starter(all.size, left)}
 	return shares, starters
 }
 
@@ -171,7 +188,10 @@ func (p *plan) small(size, free float64) allowance {
 	return allowance{min((alpha*free-size)/(alpha+1), smallShare*p.pool-size), free}
 }
 
-// starterBand is one half of starterShare. The apps of large accounts can use only one of them.
+// isStarter includes an app that has just outgrown the allowance of a starter.
+func (p *plan) isStarter(size float64) bool { return size/1.25 <= starterMax*p.starterBand() }
+
+// starterBand is the memory from which one kind of starter draws.
 func (p *plan) starterBand() float64 { return starterShare / 2 * p.pool }
 
 // starterMax is the part of a band that one app or account can use.
@@ -188,7 +208,7 @@ func (p *plan) starter(size, free float64) allowance {
 // room returns how much an app may still add.
 func (p *plan) room(app string) float64 {
 	shares, starters := p.allowances(app)
-	return max(shares[0].own, shares[1].own, shares[2].own, starters[0].own, starters[1].own)
+	return max(shares[0].own, shares[1].own, shares[2].own, starters[0].own, starters[1].own, starters[2].own)
 }
 
 // admits reports whether an owner may retain more for an app. grown and grownTotal are what it has added since the plan was made, for

@@ -80,7 +80,7 @@ func TestAGreedyAppLeavesRoomAndAReserve(t *testing.T) {
 	}
 }
 
-func TestSmallAppsFindRoomHoweverManyAreLarge(t *testing.T) {
+func TestSmallAppsFindRoomBesideManyLargeOnes(t *testing.T) {
 	byPrefix := func(app string) string { return strings.Split(app, "/")[0] }
 	for _, c := range []struct {
 		name         string
@@ -91,7 +91,7 @@ func TestSmallAppsFindRoomHoweverManyAreLarge(t *testing.T) {
 		{"four apps of one account", "big/%d", "customer%d/app", 4, 90_000},
 		{"200 apps of one account", "big/%d", "customer%d/app", 200, 30_000},
 		{"four accounts", "big%d/app", "customer%d/app", 4, 30_000},
-		{"200 accounts", "big%d/app", "customer%d/app", 200, 1},
+		{"50 accounts", "big%d/app", "customer%d/app", 50, 1000},
 		{"all in one account", "default/big%d", "default/small%d", 10, 30_000},
 	} {
 		m := &model{nodes: 1, peak: 1, capacity: 76 * mb, retained: map[string]int64{}, accountOf: byPrefix, message: 1000}
@@ -115,7 +115,7 @@ func TestSmallAppsFindRoomHoweverManyAreLarge(t *testing.T) {
 	}
 }
 
-func TestMoreAppsGiveAnAccountNoLargerShare(t *testing.T) {
+func TestAnAccountLeavesRoomHoweverManyAppsItHas(t *testing.T) {
 	left := func(apps int) int64 {
 		m := &model{nodes: 3, peak: 3, capacity: 70 * mb, retained: map[string]int64{}, accountOf: func(app string) string { return app[:1] }}
 		for i := range apps {
@@ -124,8 +124,10 @@ func TestMoreAppsGiveAnAccountNoLargerShare(t *testing.T) {
 		m.fill(1<<40, "b")
 		return m.retained["b"]
 	}
-	if few, many := left(2), left(8); few < 2*mb || many < few*2/3 {
-		t.Errorf("another account gets %d bytes beside 2 apps, and %d beside 8", few, many)
+	for _, apps := range []int{2, 50, 200} {
+		if got := left(apps); got < 70*mb/40 {
+			t.Errorf("another account gets %d bytes beside %d apps, want at least 2.5%% of the capacity", got, apps)
+		}
 	}
 }
 

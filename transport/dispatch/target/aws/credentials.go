@@ -65,12 +65,14 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 		if a.STSEndpoint != "" {
 			options.BaseEndpoint = &a.STSEndpoint
 		}
-		provider = sdk.NewCredentialsCache(stscreds.NewAssumeRoleProvider(sts.New(options), a.RoleARN, func(o *stscreds.AssumeRoleOptions) {
+		role := stscreds.NewAssumeRoleProvider(sts.New(options), a.RoleARN, func(o *stscreds.AssumeRoleOptions) {
 			o.RoleSessionName = "innkeeper"
 			if a.ExternalID != "" {
 				o.ExternalID = &a.ExternalID
 			}
-		}), refreshEarly)
+		})
+		// With the provider's own type, the cache would keep returning expired credentials for a minute or more after a failed refresh.
+		provider = sdk.NewCredentialsCache(sdk.CredentialsProviderFunc(role.Retrieve), refreshEarly)
 	}
 	s.provider = provider
 	return provider, nil
