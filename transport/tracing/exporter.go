@@ -22,7 +22,7 @@ const (
 	defaultRequestTimeout = 10 * time.Second
 	// A batch is retried until it is accepted or refused, with exponential backoff between these limits or as Retry-After says.
 	firstRetry = time.Second
-	maxRetry   = 15 * time.Second
+	maxRetry   = 10 * time.Second
 )
 
 // exporter wraps the SDK's OTLP exporter to count spans and to log outages. The SDK calls it from one goroutine.
