@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"io/fs"
 	"errors"
 	"os"
 	"path/filepath"
@@ -27,7 +28,7 @@ func TestRecoveredEntriesSurviveAPowerCut(t *testing.T) {
 	s.kill()
 	defer s.close()
 
-	view, full := s.(*dirSession).view, func(func(*bbolt.Tx) error) error { return syscall.ENOSPC }
+	view, full := s.(*dirSession).view, func(func(*bbolt.Tx) error) error { return &fs.PathError{Op: "write", Err: syscall.ENOSPC} }
 	restarted := &dirJournal{path: path, update: full}
 	must(t, restarted.recover(view, persist))
 	if restarted.entry(2) == nil {

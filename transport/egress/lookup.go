@@ -68,7 +68,7 @@ func (d *Dialer) resolve(ctx context.Context, host string) (*name, []netip.Addr,
 	case pending == nil:
 	case len(n.addrs) > 0 && n.degraded:
 		pending = nil
-	case len(n.addrs) > 0, n.err != nil && time.Since(n.checked) < lookupTimeout: // a recent error says more than a timeout
+	case len(n.addrs) > 0, n.err != nil && time.Since(n.checked) < lookupTimeout: // a recent error is more useful than a timeout
 		impatient = time.After(staleWait)
 	}
 	d.mu.Unlock()
@@ -92,7 +92,7 @@ func (d *Dialer) resolve(ctx context.Context, host string) (*name, []netip.Addr,
 	return nil, nil, net.ErrClosed
 }
 
-// evict makes room for a name by removing the unused one with the oldest lookup.
+// evict removes the unused name with the oldest lookup if there are too many.
 func (d *Dialer) evict() {
 	if len(d.names) < maxNames {
 		return

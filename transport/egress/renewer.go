@@ -42,7 +42,7 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	// Inconclusive is a call that was cancelled, or that failed in a way from which the client recovers by itself.
+	// Inconclusive is a call that was cancelled, or that failed in a way from which the client recovers automatically.
 	Inconclusive Outcome = iota
 	// Answered is a call that got any response.
 	Answered

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Connections and subscriptions stay on the node that has accepted them, so each node divides their memory by itself.
+// Connections and subscriptions stay on the node that has accepted them, so each node divides their memory locally.
 
 const (
 	// An app whose clients hold more than smallClientShare of the node's limit leaves clientReserve of it to smaller ones.

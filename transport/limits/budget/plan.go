@@ -171,7 +171,7 @@ func (p *plan) allowances(app string) (shares, starters [3]allowance) {
 	own, all := p.sizes(app)
 	band := p.starterBand()
 	above := func(bands float64) float64 { return p.smallFree - bands*band }
-	// This leaves some of the free memory even if many apps grow at once, so that the others are not used up before the next plan.
+	// This leaves some of the free memory even if many apps grow simultaneously, so that the others are not used up before the next plan.
 	shares[0] = allowance{min((alpha*p.free-all.size)/(alpha+1), above(2)), min(alpha*p.free/(alpha+1), above(2))}
 	shares[1], shares[2] = p.small(all.size, above(2)), p.small(own, above(5))
 	// The second term applies if the pool has shrunk under apps that are neither large nor starters.
