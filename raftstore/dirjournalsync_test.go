@@ -1,8 +1,8 @@
 package raftstore
 
 import (
-	"io/fs"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
