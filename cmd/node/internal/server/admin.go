@@ -17,6 +17,8 @@ import (
 	"innkeeper/transport/admin/signon"
 	"innkeeper/transport/control"
 	"innkeeper/transport/dashboard"
+	"innkeeper/transport/egress"
+	"innkeeper/transport/httpclient"
 )
 
 const (
@@ -174,6 +176,6 @@ func (s *Server) signOn(c config.AdminOIDC, access *control.Access) *signon.Prov
 	access.People, access.SignOn = c.ClientSecret, at+control.SignOnPath
 	return signon.New(signon.Config{
 		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: c.ClientSecret, URL: at + "/", Claim: c.Claim, Values: c.Values, Scopes: c.Scopes, Logger: s.env.Logger,
-		Session: access.SignInPerson,
+		Session: access.SignInPerson, Dial: httpclient.TCP(egress.Trusted(s.env.Dial)),
 	})
 }
