@@ -16,6 +16,10 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lint, go, sim, chaos, release, sdk, centrifugo, targets] # together, they are .ci/run
     steps:
     - uses: actions/checkout@v4
       with:
@@ -30,4 +34,4 @@ jobs:
     - name: Test
       run: |
         sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
-        sudo env "PATH=$PATH" CI=true .ci/run
+        sudo env "PATH=$PATH" CI=true scripts/test ${{ matrix.part }}

@@ -15,6 +15,7 @@ import (
 // TestFullDisk fills the file system under a node that confirms attaches. The node stops and says why, and so does every
 // start until there is room again; then all that was confirmed is there.
 func TestFullDisk(t *testing.T) {
+	needsProcesses(t)
 	t.Parallel()
 	mount := t.TempDir()
 	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=1m"); err != nil {

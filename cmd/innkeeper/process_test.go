@@ -45,6 +45,14 @@ type process struct {
 	done chan struct{} // closed when it has ended
 }
 
+// needsProcesses skips a test in the default tier. The helpers that start or configure a process call it.
+func needsProcesses(t *testing.T) {
+	t.Helper()
+	if !processes.Integration {
+		t.Skip("starts real processes; run it with -tags integration")
+	}
+}
+
 // program runs a command line.
 func program(t *testing.T, args ...string) *process {
 	t.Helper()
@@ -69,6 +77,7 @@ func itself(t *testing.T, before string, args ...string) *exec.Cmd {
 // launch starts a process that ends with the test. Its output is kept, unless that goes elsewhere.
 func launch(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
+	needsProcesses(t)
 	p := &process{t: t, cmd: cmd, done: make(chan struct{})}
 	if cmd.Stdout == nil {
 		cmd.Stdout, cmd.Stderr = &p.err, &p.err
@@ -127,6 +136,7 @@ type site struct {
 
 func newSite(t *testing.T, dir string) site {
 	t.Helper()
+	needsProcesses(t)
 	ports, err := processes.FreePorts(4)
 	if err != nil {
 		t.Fatal(err)

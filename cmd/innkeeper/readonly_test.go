@@ -9,6 +9,7 @@ import (
 
 // TestReadOnlyFileSystem starts on a data dir whose file system turned read-only, as many do after a fault.
 func TestReadOnlyFileSystem(t *testing.T) {
+	needsProcesses(t)
 	t.Parallel()
 	mount := t.TempDir()
 	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=4m"); err != nil {

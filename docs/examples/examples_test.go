@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package examples tries the programs below this directory as its pages say: with one command each.
 package examples
 

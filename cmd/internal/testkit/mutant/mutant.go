@@ -85,7 +85,7 @@ func (b *Build) program(ctx context.Context, pkg string) (string, error) {
 	}
 	program := filepath.Join(b.dir, fmt.Sprintf("package%d.test", len(b.programs)))
 	// Linking without symbols takes half the time, and stack traces still have their names.
-	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", program, "-vet=off", "-ldflags=-s -w", "-overlay", b.overlay, pkg)
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", program, "-vet=off", "-tags=integration", "-ldflags=-s -w", "-overlay", b.overlay, pkg)
 	cmd.Dir = b.root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building the tests of %s with planted bugs: %w\n%s", pkg, err, out)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -5,16 +7,6 @@ import (
 	"testing"
 	"time"
 )
-
-// scenario runs f on a cluster without clients.
-func scenario(t *testing.T, seed uint64, o Options, f func(s *Sim) (*History, []Violation)) {
-	t.Helper()
-	o.Clients = -1
-	if h, found := inBubble(t, seed, o, f); len(found) > 0 {
-		Report(t.Output(), seed, nil, h, found)
-		t.Fail()
-	}
-}
 
 func TestKilledWithItsClients(t *testing.T) {
 	t.Parallel()

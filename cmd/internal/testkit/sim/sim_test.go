@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	seeds       = flag.Int("seeds", 24, "how many schedules TestSeeds plays")
+	seeds       = flag.Int("seeds", 0, "how many schedules TestSeeds plays; 0 selects 8, or 24 with the tag integration")
 	first       = flag.Int("first", 0, "the first of them")
 	oneSeed     = flag.Int64("seed", -1, "play this schedule alone and print its timeline")
 	simLog      = flag.Bool("simlog", false, "with -seed: print what the nodes say")
@@ -25,9 +25,9 @@ var (
 	seedMinutes = flag.Float64("minutes", 2, "the simulated minutes of each case of TestSeeds")
 )
 
-// brief says to do less of what takes long. Races show in a few runs; what shows only in many is played without the race
-// detector, which makes everything several times slower.
-func brief() bool { return testing.Short() || processes.Raced }
+// brief says to do less of what takes long. Races show in a few runs; what shows only in many is played with the tag integration and
+// without the race detector, which makes everything several times slower.
+func brief() bool { return testing.Short() || processes.Raced || !processes.Integration }
 
 // racedTests are the simulations that also run under the race detector, which makes them about eight times slower. There is one
 // for each part of the product.
@@ -44,8 +44,10 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	n := *seeds
-	if brief() {
-		n = min(n, 8)
+	if n == 0 && brief() {
+		n = 8
+	} else if n == 0 {
+		n = 24
 	}
 	p := &progress{all: n, began: time.Now(), running: make(map[int]time.Time)}
 	stop := p.print(10 * time.Second)
@@ -92,6 +94,16 @@ func TestSmallClustersAreKilled(t *testing.T) {
 		seed := 8 * uint64(role)
 		scenario(t, seed, Options{Channels: 40, Hasty: true}, func(s *Sim) (*History, []Violation) { return s.KilledWithItsClients(role) })
 		scenario(t, seed+4, Options{Channels: 40}, (*Sim).AllKilled)
+	}
+}
+
+// scenario runs f on a cluster without clients.
+func scenario(t *testing.T, seed uint64, o Options, f func(s *Sim) (*History, []Violation)) {
+	t.Helper()
+	o.Clients = -1
+	if h, found := inBubble(t, seed, o, f); len(found) > 0 {
+		Report(t.Output(), seed, nil, h, found)
+		t.Fail()
 	}
 }
 

@@ -1,0 +1,6 @@
+//go:build !integration
+
+package process
+
+// Integration reports whether the build has the tag integration.
+const Integration = false

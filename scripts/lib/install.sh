@@ -1,0 +1,36 @@
+# Installs what the SDK tests need. scripts/test sources this file.
+
+# browser installs Chromium through apt where there is none. CHROMIUM names another one.
+browser() {
+	[ -n "${CHROMIUM:-}" ] && return
+	for c in chromium chromium-browser google-chrome; do type -P $c >/dev/null && return; done
+	local sudo=
+	[ "$(id -u)" = 0 ] || sudo=sudo
+	$sudo apt-get update -qq
+	DEBIAN_FRONTEND=noninteractive $sudo apt-get install -y -qq --no-install-recommends chromium >/dev/null
+}
+
+# proxies installs nginx, HAProxy and Caddy through apt where they are missing. No service starts: policy-rc.d forbids it during the
+# installation, and all are disabled for the next boot. The body is a subshell, so that its trap runs at its end.
+proxies() (
+	PATH=$PATH:/usr/sbin
+	missing=() sudo= policy=/usr/sbin/policy-rc.d
+	command -v nginx >/dev/null || missing+=(nginx-light)
+	command -v haproxy >/dev/null || missing+=(haproxy)
+	command -v caddy >/dev/null || missing+=(caddy)
+	[ ${#missing[@]} -gt 0 ] || exit 0
+	[ "$(id -u)" = 0 ] || sudo=sudo
+	$sudo apt-get update -qq
+	[ ! -e $policy ] || $sudo mv $policy $policy.kept
+	trap '$sudo rm -f $policy; [ ! -e $policy.kept ] || $sudo mv $policy.kept $policy' EXIT
+	printf '#!/bin/sh\nexit 101\n' | $sudo tee $policy >/dev/null
+	$sudo chmod 755 $policy
+	DEBIAN_FRONTEND=noninteractive $sudo apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+	for service in "${missing[@]%-light}"; do
+		if [ -e "/etc/init.d/$service" ]; then
+			$sudo update-rc.d "$service" disable
+		else # Caddy has only a systemd unit
+			$sudo rm -f "/etc/systemd/system/multi-user.target.wants/$service.service"
+		fi
+	done
+)

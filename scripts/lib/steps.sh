@@ -1,0 +1,94 @@
+# Runs the steps of scripts/test, which sources this file. A step NAME is the function step_NAME, with underscores for hyphens.
+# A failed step does not stop the others. summary prints the duration of each step, and the commands that repeat each failure.
+
+results=$(mktemp -d) # NAME.log for each step, and the file "steps" with a line "NAME EXIT-CODE SECONDS" for each that has ended
+lanes=()             # the process groups of background steps
+planned=()           # all steps that were asked for
+touch "$results/steps"
+trap 'for lane in ${lanes[@]+"${lanes[@]}"}; do kill -- "-$lane" 2>/dev/null || true; done; rm -rf "$results"' EXIT
+
+is_step() { declare -F "step_${1//-/_}" >/dev/null; }
+
+# Bash ignores "set -e" in everything that is called from a condition, so no caller of run_step may test its status.
+run_step() {
+	local name=$1 began=$SECONDS code
+	printf '\n== %s (at %d s)\n' "$name" "$SECONDS"
+	set +e
+	(
+		set -e
+		"step_${name//-/_}"
+	) 2>&1 </dev/null | tee "$results/$name.log"
+	code=${PIPESTATUS[0]}
+	set -e
+	echo "$name $code $((SECONDS - began))" >>"$results/steps"
+}
+
+# steps runs steps one after the other.
+steps() {
+	local name
+	planned+=("$@")
+	for name; do run_step "$name"; done
+}
+
+# in_background starts steps at the lowest priority, so that they use the CPU time that other steps leave. summary waits for them.
+in_background() {
+	planned+=("$@")
+	set -m # a process group of its own, so that an interrupt can end all of it
+	(
+		trap - EXIT
+		set +m
+		renice -n 19 $BASHPID >/dev/null
+		steps "$@"
+	) >"$results/lane${#lanes[@]}.out" 2>&1 &
+	lanes+=($!)
+	set +m
+}
+
+# commands prints a command for each failed Go test and simulated seed in the log of a step.
+commands() {
+	local flags='-tags integration'
+	[[ $1 != race* ]] || flags+=' -race'
+	awk -v flags="$flags" '
+		/^--- FAIL: / { tests = tests (tests == "" ? "" : "|") $3 }
+		/^FAIL\tinnkeeper\// {
+			sub(/^innkeeper/, ".", $2)
+			print "go test -count=1 " flags " " $2 (tests == "" ? "" : " -run '\''^(" tests ")$'\''")
+			tests = ""
+		}
+		/again: scripts\// { sub(/.*again: /, ""); print }' "$results/$1.log" | awk '!seen[$0]++' | head -20 || true
+}
+
+# excerpt prints the first lines that name a failure, because a test that hangs prints all its goroutines after them.
+excerpt() {
+	local log=$results/$1.log
+	# A goroutine that waits for a mutex stops the clock of a simulation.
+	grep -a -A12 '^goroutine .*Mutex.*synctest bubble' "$log" | grep -a '^innkeeper/' | cut -c1-200 | head -10 || true
+	{ grep -a -E -A3 '^ *--- FAIL|^FAIL|^not ok|^ *✖ |^chaos: |running tests:|^panic:|DATA RACE' "$log" || tail -n 20 "$log"; } | cut -c1-300 | head -40 || true
+}
+
+# summary waits for the background steps, reports on all steps, and fails if any did.
+summary() {
+	local i name code seconds failed=()
+	for i in ${lanes[@]+"${!lanes[@]}"}; do
+		wait "${lanes[i]}" || true
+		cat "$results/lane$i.out"
+	done
+	lanes=()
+	for name in "${planned[@]}"; do # a step whose lane was killed has no line
+		grep -q "^$name " "$results/steps" || { echo "$name 1 0" >>"$results/steps" && echo "the step did not end" >>"$results/$name.log"; }
+	done
+	while read -r name code seconds; do
+		[ "$code" = 0 ] || { failed+=("$name") && printf '\n== %s failed with exit code %d:\n' "$name" "$code" && excerpt "$name"; }
+	done <"$results/steps"
+	printf '\n== summary\n'
+	while read -r name code seconds; do
+		printf '%-6s %-18s %5d s\n' "$([ "$code" = 0 ] && echo ok || echo FAILED)" "$name" "$seconds"
+	done <"$results/steps"
+	printf '%-25s %5d s\n' "total" "$SECONDS"
+	for name in ${failed[@]+"${failed[@]}"}; do
+		printf '\nTo repeat the failure of %s:\n' "$name"
+		{ commands "$name" && echo "scripts/test $name"; } | sed 's/^/  /'
+	done
+	echo "steps: $((${#planned[@]} - ${#failed[@]})) passed, ${#failed[@]} failed"
+	[ ${#failed[@]} = 0 ]
+}
