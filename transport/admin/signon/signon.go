@@ -22,6 +22,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"innkeeper/transport/control"
+	"innkeeper/transport/httpclient"
 )
 
 const (
@@ -44,7 +45,8 @@ type Config struct {
 	Scopes []string
 	// Session signs a person in; secure: its cookies are for HTTPS only.
 	Session func(w http.ResponseWriter, name string, secure bool)
-	Logger  *slog.Logger // nil discards
+	Dial    httpclient.DialFunc // nil uses the machine's network
+	Logger  *slog.Logger        // nil discards
 }
 
 // Provider is an identity provider. It is safe for concurrent use.
@@ -65,7 +67,8 @@ func New(c Config) *Provider {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Provider{Config: c, client: &http.Client{Timeout: patience}}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: c.Dial, HTTP2: true, EnvironmentProxy: true})
+	return &Provider{Config: c, client: &http.Client{Transport: transport, Timeout: patience}}
 }
 
 // discover returns the provider with its addresses and keys.
