@@ -90,6 +90,7 @@ type wait struct {
 	from   Gateway
 	req    uint64
 	reply  *frame.Published // nil: the answer is that of the publish itself
+	repeat bool             // the request repeats that publish
 }
 
 // deliverySize is what a Delivery takes in memory, by estimate.
@@ -445,6 +446,8 @@ func (s *State) release(effects []Effect) []Effect {
 				left = append(left, w)
 			case w.reply != nil:
 				effects = append(effects, Effect{To: w.from, Message: w.reply})
+			case w.repeat:
+				effects = append(effects, Effect{To: w.from, Message: dropped(published(w.req, e.delivery()))})
 			default:
 				effects = append(effects, Effect{To: w.from, Message: published(w.req, e.delivery())})
 			}

@@ -615,7 +615,7 @@ func (s *State) tell(now Moment, effects []Effect) []Effect {
 }
 
 // publish gives the messages their serial and sends them to every gateway with subscribers, the publisher's included. A
-// publish that is known is answered as it was the first time.
+// publish that is known is answered with the position that it got the first time.
 func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Effect) []Effect {
 	if !now.Leased || s.waiting {
 		return append(effects, Effect{To: from, Message: &frame.Published{Req: p.Req, Refusal: frame.NotOwner}})
@@ -624,13 +624,13 @@ func (s *State) publish(now Moment, from Gateway, p *frame.Publish, effects []Ef
 	if s.past != nil {
 		if e, number := s.past.find(p.ID); e != nil && e.same(p) {
 			if number >= s.past.first+uint64(s.past.shown) {
-				s.past.waits = append(s.past.waits, wait{number: number, from: from, req: p.Req})
+				s.past.waits = append(s.past.waits, wait{number: number, from: from, req: p.Req, repeat: true})
 				return effects
 			}
-			return append(effects, Effect{To: from, Message: published(p.Req, e.delivery())})
+			return append(effects, Effect{To: from, Message: dropped(published(p.Req, e.delivery()))})
 		}
 		if serial, known := s.past.old.find(p); known {
-			return append(effects, Effect{To: from, Message: s.publishedAt(p.Req, serial)})
+			return append(effects, Effect{To: from, Message: dropped(s.publishedAt(p.Req, serial))})
 		}
 		if reply := s.superseded(now, p); reply != nil {
 			return s.answerWhenShown(from, reply, effects)

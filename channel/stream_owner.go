@@ -115,6 +115,12 @@ func published(req uint64, d *frame.Delivery) *frame.Published {
 	return reply
 }
 
+// dropped marks the answer to a publish that repeats an earlier one.
+func dropped(reply *frame.Published) *frame.Published {
+	reply.Dropped = true
+	return reply
+}
+
 // publishedAt is the answer to a retry of a publish that has left the entries.
 func (s *State) publishedAt(req uint64, serial string) *frame.Published {
 	if st := s.stream(); st != nil {
@@ -134,9 +140,7 @@ func (s *State) superseded(now Moment, p *frame.Publish) (reply *frame.Published
 		return nil
 	}
 	if first, repeated := st.byKey[frame.Bounded(p.IdempotencyKey)]; repeated {
-		reply = published(p.Req, first.d)
-		reply.Dropped = true
-		return reply
+		return dropped(published(p.Req, first.d))
 	}
 	tip := s.tip(now)
 	if tip == nil || p.Version == 0 || p.Version > tip.Mark.Version || !s.joinsStream(p) ||

@@ -171,7 +171,7 @@ type Published struct {
 	Refusal Refusal
 	Offset  uint64 // of the last message; the top offset for RemoveHistory and a stale Version; 0 for SkipHistory
 	Epoch   string // empty for SkipHistory, and if the channel has no stream
-	Dropped bool   // accepted but not published, because of its IdempotencyKey or Version
+	Dropped bool   // accepted but not published, because of its IdempotencyKey or Version, or (since level 5) because it repeats an ID
 }
 
 // QueryResult answers a Query.

@@ -60,6 +60,7 @@ type Conditions struct {
 	Repaired     bool              `json:"repaired,omitempty"`   // it has recently found damaged or outdated data
 	Unrepairable int               `json:"unrepairable,omitempty"`
 	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`
+	Stalls       []OutboxStall     `json:"stalled_outboxes,omitempty"`
 }
 
 // OutboxFailure is an outbox whose database keeps returning errors to a node.
@@ -67,6 +68,15 @@ type OutboxFailure struct {
 	App   string `json:"app"`
 	ID    string `json:"id"`
 	Error string `json:"error"`
+}
+
+// OutboxStall is an outbox whose oldest row has waited for too long.
+type OutboxStall struct {
+	App   string `json:"app"`
+	ID    string `json:"id"`
+	Row   string `json:"row"`
+	AgeMs int64  `json:"age_ms"`
+	Cause string `json:"cause,omitempty"` // empty if the node knows none
 }
 
 var (

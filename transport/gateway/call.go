@@ -71,11 +71,23 @@ func (c *Channels) StartPublish(ctx context.Context, app, name string, p frame.P
 			meter.countFailure(errcode.From(r.err), len(p.Messages))
 			return frame.Published{}, r.err
 		}
+		answer := *r.message.(*frame.Published)
+		if answer.Dropped && ctx.Value(freeRepeats{}) != nil {
+			return answer, nil
+		}
 		c.hub.counters.messagesIn.Add(uint64(len(p.Messages)))
 		meter.add(len(p.Messages), size)
 		reportPublished(c, &p)
-		return *r.message.(*frame.Published), nil
+		return answer, nil
 	}, nil
+}
+
+type freeRepeats struct{}
+
+// WithFreeRepeats returns a context whose publishes do not count as usage if the owner drops them as repetitions. It is for publishes
+// that the node itself repeats, which the app must not pay for.
+func WithFreeRepeats(ctx context.Context) context.Context {
+	return context.WithValue(ctx, freeRepeats{}, true)
 }
 
 // NewMessageIDBase returns a random value for frame.Publish.ID.

@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	applicationName = "innkeeper"
 	defaultPoolSize = 8
 	queryTimeout    = 30 * time.Second
 	// stopGrace is how long a consumer that is stopping has to delete the rows that it has executed.
@@ -48,7 +49,7 @@ func (c connector) connect(ctx context.Context, dsn string, notified pgconn.Noti
 		return nil, err
 	}
 	maps.DeleteFunc(config.RuntimeParams, isDriverOption)
-	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], "innkeeper")
+	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], applicationName)
 	config.RuntimeParams["client_encoding"] = "UTF8"
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 10*time.Second) // per server
 	config.OnNotification, config.DialFunc = notified, c.dialSocket

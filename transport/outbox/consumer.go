@@ -2,70 +2,70 @@ package outbox
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"log/slog"
 	"strconv"
 	"sync"
 	"time"
-
-	"innkeeper/cluster/backoff"
 )
 
 const (
-	// A round starts no command after roundTime, so that its transaction stays short. commandTime bounds the last command.
-	roundTime   = 2 * time.Second
-	commandTime = 10 * time.Second
-	// idleTimeout is when PostgreSQL releases the lock of a frozen node.
-	idleTimeout = roundTime + commandTime + 3*time.Second
-
-	minBackoff, maxBackoff = 20 * time.Millisecond, 5 * time.Second
-	minBatchSize           = 16
-	warnInterval           = time.Minute
+	warnInterval = time.Minute
+	// watchInterval is how often the age of the oldest row is measured.
+	watchInterval = 5 * time.Second
 )
-
-// row is one command in the table.
-type row struct {
-	id, key, method string // see Host.Prepare for key
-	payload         []byte
-	oversized       bool // the payload is missing for that reason
-
-	command Command // nil until the row is first started
-	done    bool    // executed or discarded
-}
 
 // store is an outbox table.
 type store interface {
-	// lock returns the first rows of a partition, or nil if there are none or another consumer has the lock.
-	lock(ctx context.Context, partition, limit int) (*batch, error)
+	// lock begins a transaction that holds the lock of a partition. It returns nil if another session has the lock.
+	lock(ctx context.Context, partition int) (transaction, error)
+	// evict ends the session that holds a partition's lock if it belongs to a frozen node. It describes any other session that has held
+	// the lock for too long, and otherwise returns "".
+	evict(ctx context.Context, partition int) (holder string, err error)
+	// bounds returns the range of IDs in the table.
+	bounds(ctx context.Context) (bounds, error)
 	// listen passes on the payloads of notifications until it fails. It starts with an empty one.
 	listen(ctx context.Context, notified func(payload string)) error
-	// strayPartition returns the partition of a row that no loop reads, or "".
-	strayPartition(ctx context.Context) (string, error)
 }
 
-// batch is a transaction that holds the lock of a partition.
-type batch struct {
-	rows []row
-	more bool // further rows may follow
-	// commit deletes rows and releases the lock. It must be called once.
-	commit func(rows []row) error
+// transaction holds the lock of one partition. Either commit or abort must be called once.
+type transaction interface {
+	// read returns the first rows whose IDs are not in skip. It stops after the row that exceeds the bytes, and leaves that one unread.
+	read(ctx context.Context, skip []string, rows, bytes int) ([]row, error)
+	// load reads the payload of an unread row, in parts that follow the window.
+	load(ctx context.Context, r *row, w *window) error
+	// identify returns the fingerprints of the rows that exist, by ID, without reading their payloads.
+	identify(ctx context.Context, ids []string) (map[string]string, error)
+	// confirm returns a recent time at which the lock was held.
+	confirm(ctx context.Context) (time.Time, error)
+	// delete removes rows. If the database refuses some, it spends up to patience on removing the others.
+	delete(ids []string, patience time.Duration) (deletion, error)
+	commit() error
+	abort()
+}
+
+// deletion lists the rows that are still in the table, and the reason.
+type deletion struct {
+	kept   []string
+	reason error
 }
 
 // consumer consumes one table.
 type consumer struct {
-	cfg      Config
-	host     Host
-	store    store
-	counters *counters
-	log      *slog.Logger
-	wake     []chan struct{} // by partition
+	cfg     Config
+	host    Host
+	store   store
+	monitor *monitor
+	memory  *memory
+	log     *slog.Logger
+	wake    []chan struct{} // by partition
 
 	mu     sync.Mutex
 	warned map[string]time.Time // by message
 }
 
-func newConsumer(cfg Config, host Host, s store, counters *counters) *consumer {
-	c := &consumer{cfg: cfg, host: host, store: s, counters: counters, log: host.Logger.With("app", cfg.App, "outbox", cfg.ID), warned: map[string]time.Time{}}
+func newConsumer(cfg Config, host Host, s store, m *monitor, memory *memory) *consumer {
+	c := &consumer{cfg: cfg, host: host, store: s, monitor: m, memory: memory, log: host.Logger.With("app", cfg.App, "outbox", cfg.ID), warned: map[string]time.Time{}}
 	for range cfg.Partitions {
 		c.wake = append(c.wake, make(chan struct{}, 1))
 	}
@@ -76,18 +76,40 @@ func (c *consumer) run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	for number := range c.cfg.Partitions {
-		p := &partition{consumer: c, number: number, limit: min(c.cfg.BatchSize, 100)}
-		loops.Go(func() { p.run(ctx) })
+		loops.Go(func() { newPartition(c, number).run(ctx) })
 	}
 	if c.cfg.NotificationChannel != "" {
 		loops.Go(func() { c.listen(ctx) })
 	}
-	for delay := time.Second; pause(ctx, delay, nil); delay = warnInterval {
-		// The partitions report database errors.
-		if stray, _ := c.store.strayPartition(ctx); stray != "" {
-			c.warn(ctx, "outbox rows are never read, because their partition is out of range; correct them, or raise the number of partitions",
-				"partition", stray, "partitions", c.cfg.Partitions)
+	c.watch(ctx)
+}
+
+// watch measures the age of the oldest row. It does not depend on the locks, so every node notices a stall.
+func (c *consumer) watch(ctx context.Context) {
+	var history ageEstimator
+	c.monitor.observe(bounds{}, 0)
+	for delay := time.Second; pause(ctx, delay, nil); delay = watchInterval {
+		b, err := c.store.bounds(ctx)
+		if err != nil { // The partitions log database errors, and the monitor notices the missing measurement.
+			c.monitor.observeFailure(err)
+			continue
 		}
+		age := history.add(b, time.Now())
+		c.monitor.observe(b, age)
+		if n, err := strconv.Atoi(b.partition); b.first != "" && (err != nil || n < 0 || n >= c.cfg.Partitions) {
+			c.monitor.explain(obstacle{kind: strayRow}, fmt.Sprintf("row %s is never read, because its partition %s is not from 0 to %d", b.first, b.partition, c.cfg.Partitions-1))
+			c.warn(ctx, "outbox rows are never read, because their partition is out of range; correct them, or raise the number of partitions",
+				"partition", b.partition, "partitions", c.cfg.Partitions)
+		}
+		if age > 0 { // A notification may have been lost.
+			c.wakeAll()
+		}
+	}
+}
+
+func (c *consumer) wakeAll() {
+	for _, wake := range c.wake {
+		signal(wake)
 	}
 }
 
@@ -98,9 +120,7 @@ func (c *consumer) listen(ctx context.Context) {
 				signal(c.wake[n])
 				return
 			}
-			for _, wake := range c.wake {
-				signal(wake)
-			}
+			c.wakeAll()
 		})
 		c.warn(ctx, "cannot listen for outbox notifications; polling continues", "err", err)
 		if !pause(ctx, time.Second, nil) {
@@ -114,7 +134,7 @@ func (c *consumer) warn(ctx context.Context, message string, attributes ...any) 
 	if ctx.Err() == context.Canceled { // the consumer is stopping
 		return
 	}
-	c.counters.errors.Add(1)
+	c.monitor.errors.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if last, ok := c.warned[message]; !ok || time.Since(last) >= warnInterval {
@@ -133,67 +153,4 @@ func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
-}
-
-// partition is the loop of one partition.
-type partition struct {
-	*consumer
-	number int
-	limit  int // follows how many rows a round can execute
-
-	// stalled is the first row that has to be retried. Its command continues where it stopped, because a broadcast may exceed the burst of
-	// a rate limit.
-	stalled row
-}
-
-func (p *partition) run(ctx context.Context) {
-	defer p.counters.failures.Delete(p)
-	var failingSince time.Time
-	for delay := time.Duration(0); ctx.Err() == nil; {
-		more, err := p.round(ctx)
-		if err == nil || errors.Is(err, errNoProgress) { // a row that waits for a limit is normal
-			p.counters.failures.Delete(p)
-			failingSince = time.Time{}
-		} else if failingSince.IsZero() {
-			failingSince = time.Now()
-		} else if time.Since(failingSince) >= failingAfter {
-			p.counters.failures.Store(p, err.Error())
-		}
-		if err != nil {
-			delay = backoff.Next(delay, minBackoff, maxBackoff)
-			pause(ctx, delay, nil)
-		} else if delay = 0; !more {
-			pause(ctx, p.cfg.PollInterval, p.wake[p.number])
-		}
-	}
-}
-
-var errNoProgress = errors.New("no row was executed")
-
-// round executes rows in one transaction, and reports whether more are waiting.
-func (p *partition) round(ctx context.Context) (more bool, err error) {
-	if !p.host.Ready() {
-		return false, nil
-	}
-	b, err := p.store.lock(ctx, p.number, p.limit)
-	if err != nil {
-		p.warn(ctx, "cannot read the outbox; retrying", "table", p.cfg.Table, "err", err)
-	}
-	if b == nil {
-		return false, err
-	}
-	done, discarded := p.execute(ctx, b.rows)
-	if err := b.commit(done); err != nil {
-		p.warn(ctx, "cannot delete executed outbox rows; they will be executed again", "table", p.cfg.Table, "err", err)
-		return false, err
-	}
-	p.counters.executed.Add(uint64(len(done) - discarded))
-	p.counters.discarded.Add(uint64(discarded))
-	if more = b.more || len(done) < len(b.rows); more {
-		p.limit = min(max(2*len(done), minBatchSize), p.cfg.BatchSize)
-	}
-	if len(done) == 0 {
-		return false, errNoProgress
-	}
-	return more, nil
 }

@@ -14,9 +14,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/cluster/tables/tablestest"
 )
 
-// table is a store in memory, together with the broker that executes its rows.
+// table is a store in memory, together with the broker that executes its rows and the cluster's log.
 type table struct {
 	mu       sync.Mutex
 	rows     map[int][]row // by partition
@@ -24,45 +26,153 @@ type table struct {
 	notify   chan string
 	fails    func() bool // decides on each database call and command
 	executed map[string]bool
-	order    []string // the keys of rows, without repeats
+	order    []string // the payloads of rows, without repeats
+	starts   int      // with repeats
 	// ownersFail moves the failures of commands from their start, like a rate limit, to their acknowledgement.
 	ownersFail bool
+
+	protected func(id string) bool // rows that cannot be deleted
+	sent      int                  // bytes of payloads
+	bandwidth int                  // bytes per second, or 0
+
+	log    *tablestest.Log
+	memory *memory
+	legacy bool // an older node is a member
 }
 
 func newTable() *table {
-	return &table{rows: map[int][]row{}, locked: map[int]bool{}, notify: make(chan string), executed: map[string]bool{}, fails: func() bool { return false }}
+	return &table{
+		rows: map[int][]row{}, locked: map[int]bool{}, notify: make(chan string), executed: map[string]bool{}, fails: func() bool { return false },
+		protected: func(string) bool { return false }, log: tablestest.New(), memory: newMemory(nil),
+	}
 }
 
 var errPlanned = errors.New("planned failure")
 
-func (t *table) insert(partition int, key, method string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.rows[partition] = append(t.rows[partition], row{id: key, key: key, method: method})
+// insert adds a row whose payload is its ID.
+func (t *table) insert(partition int, id, method string) {
+	t.insertSized(partition, id, method, len(id))
 }
 
-func (t *table) lock(_ context.Context, partition, limit int) (*batch, error) {
+func (t *table) insertSized(partition int, id, method string, size int) {
+	r := row{id: id, origin: id, method: method, size: size}
+	r.setPayload([]byte(id), false)
+	t.change(func() { t.rows[partition] = append(t.rows[partition], r) })
+}
+
+func (t *table) change(f func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	rows := t.rows[partition]
+	f()
+}
+
+func (t *table) lock(_ context.Context, partition int) (transaction, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.fails() {
 		return nil, errPlanned
-	} else if t.locked[partition] || len(rows) == 0 {
+	} else if t.locked[partition] {
 		return nil, nil
 	}
 	t.locked[partition] = true
-	return &batch{rows: slices.Clone(rows[:min(limit, len(rows))]), more: len(rows) >= limit, commit: func(done []row) error {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if t.locked[partition] = false; t.fails() {
-			return errPlanned
-		}
-		t.rows[partition] = slices.DeleteFunc(t.rows[partition], func(r row) bool {
-			return slices.ContainsFunc(done, func(d row) bool { return d.id == r.id })
-		})
-		return nil
-	}}, nil
+	return &tableTransaction{table: t, partition: partition}, nil
 }
+
+func (t *table) evict(context.Context, int) (string, error) { return "", nil }
+
+func (t *table) bounds(context.Context) (b bounds, _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for partition, rows := range t.rows {
+		if len(rows) > 0 {
+			b = bounds{rows[0].id, rows[len(rows)-1].id, strconv.Itoa(partition)}
+		}
+	}
+	return b, nil
+}
+
+type tableTransaction struct {
+	*table
+	partition int
+	deleted   []string
+}
+
+func (t *tableTransaction) transfer(bytes int) (took time.Duration) {
+	t.change(func() {
+		if t.sent += bytes; t.bandwidth > 0 {
+			took = time.Duration(bytes) * time.Second / time.Duration(t.bandwidth)
+		}
+	})
+	time.Sleep(took)
+	return took
+}
+
+func (t *tableTransaction) read(_ context.Context, skip []string, maxRows, maxBytes int) (rows []row, _ error) {
+	total := 0
+	t.change(func() {
+		for _, r := range t.rows[t.partition] {
+			if slices.Contains(skip, r.id) {
+				continue
+			}
+			r.unread = total+r.size > maxBytes
+			if rows = append(rows, r); r.unread {
+				break
+			}
+			if total += r.size; len(rows) == maxRows {
+				break
+			}
+		}
+	})
+	t.transfer(total)
+	return rows, nil
+}
+
+func (t *tableTransaction) load(_ context.Context, r *row, w *window) error {
+	for rest := r.size; rest > 0; {
+		part := min(rest, w.bytes)
+		w.transferred(part, t.transfer(part), part == w.bytes)
+		rest -= part
+	}
+	r.unread = false
+	return nil
+}
+
+func (t *tableTransaction) identify(context.Context, []string) (map[string]string, error) {
+	fingerprints := map[string]string{}
+	t.change(func() {
+		for _, r := range t.rows[t.partition] {
+			fingerprints[r.id] = r.fingerprint()
+		}
+	})
+	return fingerprints, nil
+}
+
+func (t *tableTransaction) confirm(context.Context) (time.Time, error) { return time.Now(), nil }
+
+func (t *tableTransaction) delete(ids []string, _ time.Duration) (d deletion, _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range ids {
+		if t.protected(id) {
+			d.kept, d.reason = append(d.kept, id), errPlanned
+		} else {
+			t.deleted = append(t.deleted, id)
+		}
+	}
+	return d, nil
+}
+
+func (t *tableTransaction) commit() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.locked[t.partition] = false; t.fails() {
+		return errPlanned
+	}
+	t.rows[t.partition] = slices.DeleteFunc(t.rows[t.partition], func(r row) bool { return slices.Contains(t.deleted, r.id) })
+	return nil
+}
+
+func (t *tableTransaction) abort() { t.change(func() { t.locked[t.partition] = false }) }
 
 func (t *table) listen(ctx context.Context, notified func(string)) error {
 	for {
@@ -74,8 +184,6 @@ func (t *table) listen(ctx context.Context, notified func(string)) error {
 		}
 	}
 }
-
-func (t *table) strayPartition(context.Context) (string, error) { return "", nil }
 
 // command is a Command made of functions.
 type command struct {
@@ -90,7 +198,7 @@ func (c command) Wait() (bool, error)                 { return c.wait() }
 const roundTrip = time.Millisecond // of fake time
 
 // prepare uses the method as the channel.
-func (t *table) prepare(_, key, method string, _ []byte) Command {
+func (t *table) prepare(_, key, method string, payload []byte) Command {
 	var answered time.Time
 	var refusal error
 	return command{method, func() (bool, error) {
@@ -104,8 +212,9 @@ func (t *table) prepare(_, key, method string, _ []byte) Command {
 				return true, refusal
 			}
 		case !t.executed[key]:
-			t.executed[key], t.order = true, append(t.order, key)
+			t.executed[key], t.order = true, append(t.order, string(payload))
 		}
+		t.starts++
 		return false, nil
 	}, func() (bool, error) {
 		time.Sleep(time.Until(answered))
@@ -120,12 +229,14 @@ func (t *table) delivered() []string {
 }
 
 // start runs a consumer, and returns a function that stops it.
-func (t *table) start(cfg Config, c *counters, prepare func(_, _, _ string, _ []byte) Command) (stop func()) {
+func (t *table) start(cfg Config, m *monitor, prepare func(_, _, _ string, _ []byte) Command) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() {
-		newConsumer(cfg.withDefaults(), Host{Prepare: prepare, Ready: func() bool { return true }, Logger: slog.New(slog.DiscardHandler)}, t, c).run(ctx)
-	})
+	host := Host{
+		Prepare: prepare, Ready: func() bool { return true }, Upgraded: func() bool { return !t.legacy }, Log: t.log, Now: time.Now,
+		Logger: slog.New(slog.DiscardHandler),
+	}
+	running.Go(func() { newConsumer(cfg.withDefaults(), host, t, m, t.memory).run(ctx) })
 	return func() { cancel(); running.Wait() }
 }
 
@@ -136,7 +247,7 @@ func TestRowsKeepTheirOrderThroughFailures(t *testing.T) {
 	channels := []string{"a", "b", "c", "d", "e", ""}
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
-			table, random, counted := newTable(), rand.New(rand.NewPCG(seed, 0)), new(counters)
+			table, random, counted := newTable(), rand.New(rand.NewPCG(seed, 0)), new(monitor)
 			table.fails, table.ownersFail = func() bool { return random.IntN(4) == 0 }, seed%2 == 1
 			var want []string
 			for i := range partitions * each {
@@ -176,7 +287,7 @@ func TestRowsKeepTheirOrderThroughFailures(t *testing.T) {
 
 func TestChannelsShareARoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		table, counted := newTable(), new(counters)
+		table, counted := newTable(), new(monitor)
 		for i := range 90 {
 			table.insert(0, strconv.Itoa(i), strconv.Itoa(i%30))
 		}
@@ -190,7 +301,7 @@ func TestChannelsShareARoundTrip(t *testing.T) {
 func TestNotificationsEndTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable()
-		defer table.start(Config{Partitions: 2, PollInterval: time.Hour, NotificationChannel: "outbox"}, new(counters), table.prepare)()
+		defer table.start(Config{Partitions: 2, PollInterval: time.Hour, NotificationChannel: "outbox"}, new(monitor), table.prepare)()
 		for i, payload := range []string{"1", "", "7"} {
 			synctest.Wait()
 			table.insert(1, strconv.Itoa(i), "publish")
@@ -202,28 +313,9 @@ func TestNotificationsEndTheWait(t *testing.T) {
 	})
 }
 
-func TestUnfinishedCommandContinuesInTheNextRound(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		table, counted := newTable(), new(counters)
-		table.insert(0, "a", "broadcast")
-		defer table.start(Config{}, counted, func(_, _, _ string, _ []byte) Command {
-			remaining := 50
-			return command{start: func() (bool, error) {
-				if remaining--; remaining > 0 {
-					return true, errPlanned
-				}
-				return false, nil
-			}, wait: func() (bool, error) { return false, nil }}
-		})()
-		if time.Sleep(time.Minute); counted.executed.Load() != 1 {
-			t.Error("the command did not finish")
-		}
-	})
-}
-
 func TestLastingDatabaseErrorsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		table, counted, down := newTable(), new(counters), new(atomic.Bool)
+		table, counted, down := newTable(), new(monitor), new(atomic.Bool)
 		table.fails = down.Load
 		table.insert(0, "over a limit", "a")
 		limited := func(_, _, _ string, _ []byte) Command {
@@ -236,8 +328,8 @@ func TestLastingDatabaseErrorsAreReported(t *testing.T) {
 			want  string
 		}{{false, time.Minute, ""}, {true, 4 * time.Second, ""}, {true, 10 * time.Second, errPlanned.Error()}, {false, 2 * maxBackoff, ""}} {
 			down.Store(step.down)
-			if time.Sleep(step.lasts); counted.failure() != step.want {
-				t.Errorf("step %d: the failure is %q, want %q", i, counted.failure(), step.want)
+			if time.Sleep(step.lasts); counted.stats().Failure != step.want {
+				t.Errorf("step %d: the failure is %q, want %q", i, counted.stats().Failure, step.want)
 			}
 		}
 	})

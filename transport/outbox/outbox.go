@@ -1,8 +1,11 @@
 // Package outbox consumes transactional outboxes: PostgreSQL tables into which a backend inserts commands in its own transactions.
 //
 // Every node runs a loop for each partition of a table. In one database transaction, the loop takes the partition's advisory lock, reads
-// the rows with the lowest IDs, starts them in order and deletes those that are done. The table is the only state. There is no cursor,
-// because a row with a lower ID can be committed later.
+// the rows with the lowest IDs, starts them in order and deletes those that are done. There is no cursor, because a row with a lower ID
+// can be committed later. The table is the only state, except for a checkpoint of the work that it cannot record: executed rows that
+// could not be deleted, and unfinished broadcasts.
+//
+// A separate loop measures the age of the oldest row, so that a stall is reported whatever its cause is.
 package outbox
 
 import (
@@ -13,8 +16,9 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"innkeeper/transport/limits/inflight"
 )
 
 // Command executes a row. After an error with retry, it is started again later. An error without retry discards the row.
@@ -26,37 +30,28 @@ type Command interface {
 	Wait() (retry bool, err error)
 }
 
+// Resumable is a Command that another node can continue.
+type Resumable interface {
+	// Progress describes what has been done, in a few kilobytes at most. It is empty if there is nothing to continue from.
+	Progress() string
+	// Resume is called before the first Start, with the Progress of an earlier command for the same row.
+	Resume(progress string)
+}
+
 // Host is what consumers need from their node.
 type Host struct {
 	// Prepare decodes a row. key is the same whenever the row is read, and differs from that of every other row. It may be empty.
 	Prepare func(app, key, method string, payload []byte) Command
 	// Ready reports whether the node should take on rows.
-	Ready  func() bool
-	Dial   func(ctx context.Context, address string) (net.Conn, error)
-	Logger *slog.Logger
-}
-
-// Stats count what one outbox has done on this node.
-type Stats struct {
-	App, ID             string
-	Executed, Discarded uint64 // deleted rows
-	Errors              uint64 // database errors, and commands that have to be repeated
-	Failure             string // the latest database error of a partition that has been failing for failingAfter, or ""
-}
-
-// failingAfter is how long database errors must last to be reported in Stats. A broken connection is replaced sooner.
-const failingAfter = 5 * time.Second
-
-type counters struct {
-	executed, discarded, errors atomic.Uint64
-	failures                    sync.Map // error texts by *partition
-}
-
-func (c *counters) failure() (text string) {
-	for _, v := range c.failures.Range {
-		text = max(text, v.(string)) // the same one in any order
-	}
-	return text
+	Ready func() bool
+	// Upgraded reports whether all nodes support feature level 5. Until then, rows keep the keys that older nodes give them, and
+	// checkpoints stay in this node's memory.
+	Upgraded func() bool
+	Log      Log
+	Now      func() time.Time // cluster time
+	Memory   *inflight.Pool   // may be nil
+	Dial     func(ctx context.Context, address string) (net.Conn, error)
+	Logger   *slog.Logger
 }
 
 type name struct{ app, id string }
@@ -68,7 +63,7 @@ type Set struct {
 
 	mu       sync.Mutex
 	wanted   []Config
-	counters map[name]*counters
+	monitors map[name]*monitor
 }
 
 // NewSet returns a Set that does nothing until Run is called.
@@ -78,11 +73,11 @@ func NewSet(h Host) *Set { return &Set{host: h, changed: make(chan struct{}, 1)}
 func (s *Set) Apply(configs []Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kept := map[name]*counters{}
+	kept := map[name]*monitor{}
 	for _, c := range configs {
-		kept[name{c.App, c.ID}] = cmp.Or(s.counters[name{c.App, c.ID}], new(counters))
+		kept[name{c.App, c.ID}] = cmp.Or(s.monitors[name{c.App, c.ID}], new(monitor))
 	}
-	s.wanted, s.counters = configs, kept
+	s.wanted, s.monitors = configs, kept
 	signal(s.changed)
 }
 
@@ -90,8 +85,10 @@ func (s *Set) Apply(configs []Config) {
 func (s *Set) Stats() (list []Stats) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for n, c := range s.counters {
-		list = append(list, Stats{n.app, n.id, c.executed.Load(), c.discarded.Load(), c.errors.Load(), c.failure()})
+	for n, m := range s.monitors {
+		stats := m.stats()
+		stats.App, stats.ID = n.app, n.id
+		list = append(list, stats)
 	}
 	return list
 }
@@ -99,19 +96,19 @@ func (s *Set) Stats() (list []Stats) {
 // Run consumes the outboxes until ctx ends.
 func (s *Set) Run(ctx context.Context) {
 	type instance struct {
-		stop     context.CancelFunc
-		counters *counters
+		stop    context.CancelFunc
+		monitor *monitor
 	}
 	var consumers sync.WaitGroup
 	defer consumers.Wait()
-	running := map[Config]instance{}
+	running, memory := map[Config]instance{}, newMemory(s.host.Memory)
 	for {
 		s.mu.Lock()
-		wanted, counters := s.wanted, s.counters
+		wanted, monitors := s.wanted, s.monitors
 		s.mu.Unlock()
 		// The advisory lock keeps a consumer that is stopping from overlapping with its successor.
 		maps.DeleteFunc(running, func(c Config, i instance) bool {
-			outdated := !slices.Contains(wanted, c) || i.counters != counters[name{c.App, c.ID}]
+			outdated := !slices.Contains(wanted, c) || i.monitor != monitors[name{c.App, c.ID}]
 			if outdated {
 				i.stop()
 			}
@@ -120,9 +117,9 @@ func (s *Set) Run(ctx context.Context) {
 		for _, c := range wanted {
 			if _, ok := running[c]; !ok {
 				life, stop := context.WithCancel(ctx)
-				i := instance{stop, counters[name{c.App, c.ID}]}
+				i := instance{stop, monitors[name{c.App, c.ID}]}
 				running[c] = i
-				consumers.Go(func() { consumeTable(life, c.withDefaults(), s.host, i.counters) })
+				consumers.Go(func() { consumeTable(life, c.withDefaults(), s.host, i.monitor, memory) })
 			}
 		}
 		select {
@@ -133,10 +130,10 @@ func (s *Set) Run(ctx context.Context) {
 	}
 }
 
-func consumeTable(ctx context.Context, cfg Config, host Host, counters *counters) {
+func consumeTable(ctx context.Context, cfg Config, host Host, m *monitor, memory *memory) {
 	db := openDatabase(ctx, cfg, host.Dial)
 	defer db.close()
-	c := newConsumer(cfg, host, db, counters)
+	c := newConsumer(cfg, host, db, m, memory)
 	c.log.Info("consuming an outbox", "table", cfg.Table, "database", Describe(cfg.DSN), "partitions", cfg.Partitions)
 	c.run(ctx)
 }

@@ -1,7 +1,6 @@
 package outbox
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -10,25 +9,31 @@ import (
 	"innkeeper/cluster/backoff"
 )
 
-// maxInFlight bounds the unacknowledged rows of a partition. Their bytes are bounded by batchBytes.
-const maxInFlight = 256
+const (
+	// maxInFlight bounds the unacknowledged rows of a partition. Their bytes are bounded by the window.
+	maxInFlight = 256
+	// maxRetryPause is shorter than the burst of a rate limit, so that a partition can use the whole rate.
+	maxRetryPause = 500 * time.Millisecond
+)
 
 // pipeline executes the rows of one round. It starts them in order, without waiting for the acknowledgements of other channels. A channel
 // has at most one row in flight, because its owner might refuse that row and accept the next one.
 type pipeline struct {
 	*partition
-	inFlight  []*row          // oldest first
-	busy      map[string]bool // their channels
-	failed    bool            // a row has to be retried, so no later one may start
-	discarded int
+	checkpoint checkpoint
+	legacyKeys bool            // see Host.Upgraded
+	inFlight   []*row          // oldest first
+	busy       map[string]bool // their channels
+	failed     bool            // a row has to be retried, so no later one may start
 }
 
-// execute runs the commands of rows until all are done or the round's time is over. It returns the rows that are done.
-func (p *partition) execute(life context.Context, rows []row) (done []row, discarded int) {
+// execute runs the commands of rows until all are done or the round's time is over. It returns the rows that are done, and records the
+// progress of the others in c. locked is the latest time at which the partition's lock is known to have been held.
+func (p *partition) execute(life context.Context, rows []row, c checkpoint, locked time.Time) (done []row) {
 	end := time.Now().Add(roundTime)
-	ctx, cancel := context.WithDeadline(life, end.Add(commandTime))
+	ctx, cancel := context.WithDeadline(life, locked.Add(roundTime+commandTime))
 	defer cancel()
-	l := &pipeline{partition: p, busy: map[string]bool{}}
+	l := &pipeline{partition: p, checkpoint: c, legacyKeys: !p.host.Upgraded(), busy: map[string]bool{}}
 	inTime := func() bool { return ctx.Err() == nil && time.Now().Before(end) }
 	for rest, delay := rows, time.Duration(0); len(rest) > 0 && inTime(); {
 		l.pass(ctx, rest, inTime)
@@ -36,11 +41,14 @@ func (p *partition) execute(life context.Context, rows []row) (done []row, disca
 			rest, delay = rest[1:], 0
 		}
 		if l.failed {
-			p.stalled, delay = rest[0], backoff.Next(delay, minBackoff, maxBackoff)
+			p.stalled, delay = rest[0].id, backoff.Next(delay, minBackoff, maxRetryPause)
 			pause(ctx, min(delay, time.Until(end)), nil)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !r.done }), l.discarded
+	for i := range rows {
+		c.recordProgress(&rows[i])
+	}
+	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !r.done })
 }
 
 // pass starts the rows that are not done, until one has to be retried. Nothing is in flight when it returns.
@@ -51,9 +59,9 @@ func (l *pipeline) pass(ctx context.Context, rows []row, inTime func() bool) {
 		if r.done {
 			continue
 		}
-		retried := l.prepare(r)
+		l.prepare(r)
 		channel := r.command.Channel()
-		alone := retried || channel == ""
+		alone := r.id == l.stalled || channel == ""
 		for len(l.inFlight) >= maxInFlight || l.busy[channel] || alone && len(l.inFlight) > 0 {
 			l.awaitOldest(ctx)
 		}
@@ -74,18 +82,16 @@ func (l *pipeline) pass(ctx context.Context, rows []row, inTime func() bool) {
 	}
 }
 
-// prepare decodes a row, and reports whether it is the one that has stalled the partition.
-func (l *pipeline) prepare(r *row) (stalled bool) {
-	switch s := &l.stalled; {
-	case s.command != nil && s.id == r.id && s.key == r.key && s.method == r.method && bytes.Equal(s.payload, r.payload):
-		r.command = s.command
-		return true
-	case r.oversized:
+// prepare decodes a row, unless that has been done.
+func (l *pipeline) prepare(r *row) {
+	switch {
+	case r.command != nil:
+	case r.oversized():
 		r.command = oversized{}
-	case r.command == nil:
-		r.command = l.host.Prepare(l.cfg.App, r.key, r.method, r.payload)
+	default:
+		r.command = l.host.Prepare(l.cfg.App, r.key(l.legacyKeys), r.method, r.payload)
+		l.checkpoint.resume(r)
 	}
-	return false
 }
 
 func (l *pipeline) awaitOldest(ctx context.Context) {
@@ -98,18 +104,20 @@ func (l *pipeline) awaitOldest(ctx context.Context) {
 
 func (l *pipeline) settle(ctx context.Context, r *row, retry bool, err error) {
 	if retry {
+		if !l.failed {
+			l.monitor.explain(obstacle{blockedRow, l.number}, fmt.Sprintf("row %s cannot be executed: %v", r.id, err))
+		}
 		l.failed = true
 		l.warn(ctx, "an outbox row cannot be executed yet; retrying", "partition", l.number, "id", r.id, "err", err)
 		return
 	}
 	if err != nil {
 		l.log.Error("discarding an outbox row that cannot be executed", "partition", l.number, "id", r.id, "method", fmt.Sprintf("%.40s", r.method), "err", err)
-		l.discarded++
 	}
-	if r.id == l.stalled.id {
-		l.stalled = row{}
+	if r.id == l.stalled {
+		l.stalled = ""
 	}
-	r.done, r.command = true, nil
+	r.done, r.discarded, r.command, r.payload = true, err != nil, nil, nil
 }
 
 // oversized is the command of a row whose payload was not read.

@@ -1,28 +1,33 @@
 package outbox
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
 const (
-	// lockPrefix is Centrifugo's, so that both servers can share a table during a migration.
-	lockPrefix = "centrifugo_partition_lock_"
-	// maxPayloadSize is that of a request to the server API. A round keeps no further rows once it has batchBytes.
-	maxPayloadSize = 16 << 20
-	batchBytes     = 4 << 20
+	// A partition has two advisory locks. The first is exclusive and belongs to the table. The second is the one that Centrifugo and
+	// releases before feature level 5 take exclusively. It is shared here, because its key does not include the table.
+	tableLockPrefix      = "innkeeper_outbox_"
+	centrifugoLockPrefix = "centrifugo_partition_lock_"
+
+	// evictAfter is how long PostgreSQL may wait for the holder of a lock before another node ends that session. idleTimeout is not
+	// enough, because it does not apply while PostgreSQL is blocked in sending a result.
+	evictAfter = roundTime + commandTime + time.Second
+	// idleTimeout is when PostgreSQL itself ends the session of a frozen node.
+	idleTimeout = evictAfter + 2*time.Second
+	// tableLockTimeout turns a lock on the whole table into an error that can be reported.
+	tableLockTimeout = 5 * time.Second
+	// inspectInterval is how long a session may take to notice that the table was altered.
+	inspectInterval = 30 * time.Second
 )
 
 // database is a store in PostgreSQL. It uses no session state for rounds, so it works through PgBouncer's transaction pooling.
@@ -34,8 +39,9 @@ type database struct {
 
 type session struct {
 	*pgconn.PgConn
-	selectRows string
-	server     string // identifies the database cluster, also after a failover
+	layout
+	inspected time.Time
+	server    string // identifies the database cluster, also after a failover
 }
 
 // openDatabase returns a database that stays usable for stopGrace after ctx has ended.
@@ -64,15 +70,22 @@ func (d *database) acquire(ctx context.Context) (s *session, err error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if s != nil {
+	if s != nil && time.Since(s.inspected) < inspectInterval {
 		return s, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	if s, err = d.open(ctx); err != nil {
-		d.idle <- nil
+	if s == nil {
+		s, err = d.open(ctx)
 	}
-	return s, err
+	if err == nil {
+		if err = s.inspect(ctx, d.cfg.Table); err == nil {
+			return s, nil
+		}
+		disconnect(s.PgConn)
+	}
+	d.idle <- nil
+	return nil, err
 }
 
 // release returns a session to the pool, unless it is broken or still in a transaction.
@@ -94,23 +107,63 @@ func (d *database) open(ctx context.Context) (*session, error) {
 	}
 	s := &session{PgConn: conn}
 	s.server, _ = s.value(ctx, "SELECT system_identifier FROM pg_control_system()") // Some services restrict the function.
-	// The ID alone does not identify a row, because its sequence can be reset. xmin is the transaction that wrote the row.
-	version := "tableoid, xmin"
-	_, err = s.value(ctx, fmt.Sprintf("SELECT %s FROM %s LIMIT 0", version, d.cfg.Table))
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42703" { // A view has no system columns.
-		version, err = "NULL AS tableoid, NULL AS xmin", nil
-	}
-	if err == nil { // Rows that cannot be deleted, as on a standby, must not be executed.
-		_, err = s.value(ctx, "DELETE FROM "+d.cfg.Table+" WHERE false")
-	}
-	if err != nil {
+	// Rows that cannot be deleted, as on a standby, must not be executed.
+	if _, err = s.value(ctx, "DELETE FROM "+d.cfg.Table+" WHERE false"); err != nil {
 		disconnect(conn)
 		return nil, err
 	}
-	// The subquery keeps a plan with a sort from converting the payloads of all rows. left is slow, and small values cannot be oversized.
-	s.selectRows = fmt.Sprintf("SELECT id, tableoid, xmin, method, CASE WHEN pg_column_size(payload) < 500 THEN payload::text ELSE left(payload::text, %d) END "+
-		"FROM (SELECT id, %s, method, payload FROM %s WHERE partition = $1 ORDER BY id LIMIT $2) r ORDER BY id", maxPayloadSize+1, version, d.cfg.Table)
 	return s, nil
+}
+
+const hiddenByRowSecurity = `SELECT row_security_active($1::regclass::oid) AND NOT EXISTS (
+	SELECT FROM pg_policy, unnest(polroles) AS grantee WHERE polrelid = $1::regclass AND polpermissive AND polcmd IN ('r', '*')
+	AND CASE WHEN grantee = 0 THEN true ELSE pg_has_role(grantee, 'USAGE') END)`
+
+// inspect adapts the session's statements to the columns of the table.
+func (s *session) inspect(ctx context.Context, table string) error {
+	isView := false
+	columns, err := s.columns(ctx, "SELECT *, tableoid, xmin FROM "+table)
+	switch sqlState(err) {
+	case undefinedColumn: // A view has no system columns.
+		isView = true
+		if columns, err = s.columns(ctx, "SELECT * FROM "+table); err != nil {
+			return err
+		}
+	case insufficientPrivilege: // The role may have privileges on single columns.
+		columns, err = s.columns(ctx, "SELECT id, method, payload, tableoid, xmin FROM "+table)
+	}
+	if err != nil {
+		return err
+	}
+	hidden, err := s.value(ctx, hiddenByRowSecurity, table)
+	if hidden == "t" {
+		return errors.New("row security hides all rows of the table; create a policy that lets the role select and delete them")
+	}
+	s.layout, s.inspected = newLayout(table, columns, isView), time.Now()
+	return err
+}
+
+func (s *session) columns(ctx context.Context, query string) ([]pgconn.FieldDescription, error) {
+	result := s.ExecParams(ctx, query+" LIMIT 0", nil, nil, nil, nil)
+	columns := slices.Clone(result.FieldDescriptions())
+	_, err := result.Close()
+	return columns, err
+}
+
+// SQLSTATE codes, and classes of them.
+const (
+	undefinedColumn       = "42703"
+	insufficientPrivilege = "42501"
+	accessRuleClass       = "42"
+	transactionStateClass = "25"
+)
+
+// sqlState returns the code of an error from PostgreSQL, and "" for all others.
+func sqlState(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
 }
 
 func params(values ...any) (texts [][]byte) {
@@ -129,108 +182,96 @@ func (s *session) value(ctx context.Context, sql string, values ...any) (string,
 	return string(r.Rows[0][0]), nil
 }
 
-func (d *database) lock(ctx context.Context, partition, limit int) (*batch, error) {
+// firstRow runs a statement in its own transaction. It returns nil if there is no row.
+func (d *database) firstRow(ctx context.Context, sql string, values ...any) ([][]byte, error) {
 	s, err := d.acquire(ctx)
 	if err != nil {
 		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	b := &batch{commit: func(rows []row) error {
-		defer d.release(s)
-		return d.commit(s, rows)
-	}}
-	// The rows are read by a later statement, whose snapshot includes what the previous holder of the lock has deleted.
-	locked, err := s.tryLock(ctx, lockPrefix+d.cfg.ID+strconv.Itoa(partition))
-	if locked {
-		err = s.read(ctx, b, partition, limit)
-	}
-	switch {
-	case err != nil:
-		d.release(s)
-		return nil, err
-	case len(b.rows) == 0:
-		return nil, b.commit(nil)
-	}
-	return b, nil
-}
-
-// tryLock begins a transaction. It never waits for the lock: the holder also sees the rows that this node was notified of.
-func (s *session) tryLock(ctx context.Context, key string) (bool, error) {
-	var statements pgconn.Batch
-	statements.ExecParams("BEGIN ISOLATION LEVEL READ COMMITTED", nil, nil, nil, nil)
-	statements.ExecParams("SELECT pg_try_advisory_xact_lock(hashtext($1)), set_config('idle_in_transaction_session_timeout', $2, true), "+
-		"set_config('bytea_output', 'hex', true)", params(key, idleTimeout.Milliseconds()), nil, nil, nil)
-	results, err := s.ExecBatch(ctx, &statements).ReadAll()
-	return err == nil && len(results) == 2 && len(results[1].Rows) == 1 && string(results[1].Rows[0][0]) == "t", err
-}
-
-func (s *session) read(ctx context.Context, b *batch, partition, limit int) error {
-	result, size := s.ExecParams(ctx, s.selectRows, params(partition, limit), nil, nil, nil), 0
-	for size < batchBytes && result.NextRow() {
-		if b.rows == nil {
-			b.rows = make([]row, 0, limit)
-		}
-		columns := result.Values()
-		r := decodeRow(s.server, columns[0], columns[1], columns[2], columns[3], columns[4])
-		b.rows, size = append(b.rows, r), size+len(r.method)+len(r.payload)
-	}
-	b.more = size >= batchBytes || len(b.rows) == limit
-	_, err := result.Close()
-	return err
-}
-
-// decodeRow copies the text of a row. Its payload is of type jsonb, json, text or bytea.
-func decodeRow(server string, id, table, version, method, payload []byte) row {
-	r := row{id: string(id), method: string(method), oversized: len(payload) > maxPayloadSize}
-	if len(version) > 0 {
-		text := append(make([]byte, 0, 128), server...)
-		for _, part := range [][]byte{table, version, id} {
-			text = append(append(text, ' '), part...)
-		}
-		digest := sha256.Sum256(text)
-		r.key = base64.RawURLEncoding.EncodeToString(digest[:12])
-	}
-	switch digits, isBytea := bytes.CutPrefix(payload, []byte(`\x`)); {
-	case r.oversized:
-	case isBytea:
-		r.payload, _ = hex.AppendDecode(nil, digits) // Text that merely starts like this is no JSON either.
-	default:
-		r.payload = bytes.Clone(payload)
-	}
-	return r
-}
-
-var escapeElement = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
-
-func (d *database) commit(s *session, rows []row) error {
-	ctx, cancel := context.WithTimeout(d.life, queryTimeout)
-	defer cancel()
-	var statements pgconn.Batch
-	if len(rows) > 0 {
-		ids := make([]string, len(rows))
-		for i := range rows {
-			ids[i] = escapeElement.Replace(rows[i].id)
-		}
-		statements.ExecParams("DELETE FROM "+d.cfg.Table+" WHERE id = ANY($1)", params(`{"`+strings.Join(ids, `","`)+`"}`), nil, nil, nil)
-	}
-	statements.ExecParams("COMMIT", nil, nil, nil, nil)
-	results, err := s.ExecBatch(ctx, &statements).ReadAll()
-	if err == nil && len(rows) > 0 && results[0].CommandTag.RowsAffected() == 0 {
-		return errors.New("DELETE removed no rows; check the table's row security policies, rules and triggers")
-	}
-	return err
-}
-
-func (d *database) strayPartition(ctx context.Context) (string, error) {
-	s, err := d.acquire(ctx)
-	if err != nil {
-		return "", err
 	}
 	defer d.release(s)
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	return s.value(ctx, "SELECT coalesce(partition::text, 'NULL') FROM "+d.cfg.Table+" WHERE partition < 0 OR partition >= $1 OR partition IS NULL LIMIT 1", d.cfg.Partitions)
+	var statements pgconn.Batch
+	statements.ExecParams("SELECT set_config('lock_timeout', $1, true)", params(tableLockTimeout.Milliseconds()), nil, nil, nil)
+	statements.ExecParams(sql, params(values...), nil, nil, nil)
+	results, err := s.ExecBatch(ctx, &statements).ReadAll()
+	if err != nil || len(results) != 2 || len(results[1].Rows) == 0 {
+		return nil, err
+	}
+	return results[1].Rows[0], nil
+}
+
+// The keys of a partition's locks. Their parameters are lockParams.
+const (
+	tableLockKey      = "hashtext($1::text || $2::regclass::oid)"
+	centrifugoLockKey = "hashtext($4)"
+)
+
+func (d *database) lockParams(partition int, more ...any) []any {
+	return append([]any{tableLockPrefix + d.cfg.ID + " ", d.cfg.Table, partition, centrifugoLockPrefix + d.cfg.ID + strconv.Itoa(partition)}, more...)
+}
+
+const tryLock = `SELECT CASE WHEN pg_try_advisory_xact_lock(` + tableLockKey + `, $3) THEN pg_try_advisory_xact_lock_shared(` + centrifugoLockKey + `) END,
+	set_config('idle_in_transaction_session_timeout', $5, true), set_config('statement_timeout', $6, true), set_config('lock_timeout', $7, true)`
+
+// lock never waits, because a waiting node would hold a connection. The rows are read by a later statement, whose snapshot includes what
+// the previous holder has deleted.
+func (d *database) lock(ctx context.Context, partition int) (transaction, error) {
+	s, err := d.acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t := &lockedPartition{db: d, session: s, number: partition}
+	ctx, cancel := t.beginStatement(ctx)
+	defer cancel()
+	var statements pgconn.Batch
+	statements.ExecParams("BEGIN ISOLATION LEVEL READ COMMITTED", nil, nil, nil, nil)
+	values := d.lockParams(partition, idleTimeout.Milliseconds(), queryTimeout.Milliseconds(), tableLockTimeout.Milliseconds())
+	statements.ExecParams(tryLock, params(values...), nil, nil, nil)
+	switch results, err := s.ExecBatch(ctx, &statements).ReadAll(); {
+	case err != nil:
+		t.abort()
+		return nil, err
+	case len(results) == 2 && len(results[1].Rows) == 1 && string(results[1].Rows[0][0]) == "t":
+		return t, nil
+	}
+	return nil, t.commit()
+}
+
+var (
+	waitsForClient = fmt.Sprintf("wait_event_type = 'Client' AND state_change < clock_timestamp() - interval '%d ms'", evictAfter.Milliseconds())
+
+	// The times of another role's session are NULL. objsubid is 2 for the table's lock, which only Innkeeper takes.
+	findHolder = fmt.Sprintf(`SELECT pid, application_name, (objsubid = 2 OR application_name = '%s') AND %s,
+		coalesce(xact_start, state_change, '-infinity') < clock_timestamp() - interval '%d ms'
+		FROM pg_locks JOIN pg_stat_activity USING (pid)
+		WHERE locktype = 'advisory' AND granted AND mode = 'ExclusiveLock' AND database = datid AND datname = current_database()
+		AND (objsubid = 2 AND classid = %s::oid AND objid = $3 OR objsubid = 1 AND objid = %s::oid)`,
+		applicationName, waitsForClient, idleTimeout.Milliseconds(), tableLockKey, centrifugoLockKey)
+)
+
+func (d *database) evict(ctx context.Context, partition int) (holder string, err error) {
+	found, err := d.firstRow(ctx, findHolder, d.lockParams(partition)...)
+	if found == nil {
+		return "", err
+	}
+	pid, application, frozen, overdue := string(found[0]), found[1], string(found[2]) == "t", string(found[3]) == "t"
+	if frozen {
+		_, err = d.firstRow(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = $1 AND "+waitsForClient, pid)
+	}
+	if overdue {
+		holder = fmt.Sprintf("the PostgreSQL session with pid %s and application_name %q", pid, application)
+	}
+	return holder, err
+}
+
+func (d *database) bounds(ctx context.Context) (bounds, error) {
+	found, err := d.firstRow(ctx, fmt.Sprintf(
+		"SELECT id, (SELECT id FROM %s ORDER BY id DESC LIMIT 1), partition FROM (SELECT id, partition FROM %[1]s ORDER BY id LIMIT 1) oldest", d.cfg.Table))
+	if found == nil {
+		return bounds{}, err
+	}
+	return bounds{first: string(found[0]), last: string(found[1]), partition: cmp.Or(string(found[2]), "NULL")}, nil
 }
 
 func (d *database) listen(ctx context.Context, notified func(payload string)) error {
@@ -239,7 +280,7 @@ func (d *database) listen(ctx context.Context, notified func(payload string)) er
 		return err
 	}
 	defer disconnect(conn)
-	err = conn.Exec(ctx, `LISTEN "`+strings.ReplaceAll(d.cfg.NotificationChannel, `"`, `""`)+`"`).Close()
+	err = conn.Exec(ctx, "LISTEN "+quoteIdentifier(d.cfg.NotificationChannel)).Close()
 	if err == nil {
 		notified("")
 	}

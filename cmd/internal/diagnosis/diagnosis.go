@@ -47,6 +47,7 @@ var (
 	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}
 	rulePaused         = kind{"rule_paused", admin.Error, "rules are paused"}
 	outboxFailing      = kind{"outbox_failing", admin.Error, "outboxes are failing"}
+	outboxStalled      = kind{"outbox_stalled", admin.Error, "outboxes are stalled"}
 
 	nodeUnreachable     = kind{"node_unreachable", admin.Warning, "nodes are unreachable"}
 	nodeUnresponsive    = kind{"node_unresponsive", admin.Warning, "nodes are not responding"}
@@ -93,6 +94,7 @@ func Assess(f Facts, perKind int) admin.Health {
 	a.configuration()
 	a.rules()
 	a.outboxes()
+	a.stalledOutboxes()
 	a.workerGroups()
 	if reasons := f.Summary.Reasons; len(reasons) > 0 && !a.serious() {
 		a.add(nodeNotReady, admin.Problem{

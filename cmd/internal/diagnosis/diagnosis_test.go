@@ -89,6 +89,10 @@ func TestAssess(t *testing.T) {
 			failing := []admin.OutboxFailure{{App: "shop", ID: "orders", Error: "connection\n\trefused"}}
 			f.Summary.Members[1].Figures.Outboxes, f.Summary.Members[2].Figures.Outboxes = failing, failing
 		}, "degraded outbox_failing", "outbox orders of app shop is failing on node fra-b: connection refused;"},
+		{"a stalled outbox whose cause one node knows", func(f *Facts) {
+			f.Summary.Members[1].Figures.Stalls = []admin.OutboxStall{{App: "shop", ID: "orders", Row: "7", AgeMs: 45_100}}
+			f.Summary.Members[2].Figures.Stalls = []admin.OutboxStall{{App: "shop", ID: "orders", Row: "7", AgeMs: 30_000, Cause: "a\nlock"}}
+		}, "degraded outbox_stalled", "outbox orders of app shop is stalled: row 7 has waited for 45s; a lock;"},
 		{"full workers", func(f *Facts) {
 			f.WorkerGroups = []workers.Group{{App: "shop", ID: "bots", Capacity: 2, Assigned: 2, Waiting: 3, Total: 5}}
 		}, "degraded workers_lacking", "worker group bots of app shop lacks capacity: no worker can take 3 of its 5 channels"},

@@ -104,6 +104,8 @@ var ungated = map[string]string{
 	"table:pusher-public":          "matters only for Pusher apps, which are gated",
 	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
 
+	"table:outbox-checkpoints": "written only while all nodes have level 5; an older node repeats rows, as it always did",
+
 	"table:usage":        "the meter calls Require before it writes a row that an older leader would miss",
 	"table:usage-blocks": "the leader calls Require before it writes a row",
 	"table:replicas":     "owners detect a row that an older owner has not maintained by its epoch",

@@ -2,12 +2,10 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/centrifugal/protocol/cfjson"
 
@@ -23,6 +21,8 @@ type Command struct {
 	channel string
 	start   attempt
 	wait    func() (frame.Published, error) // of the publish in flight
+
+	broadcast *rowBroadcast // nil for other methods
 }
 
 type attempt func(context.Context, *App) (retry bool, err error)
@@ -42,7 +42,9 @@ func ParseCommand(key, method string, payload []byte) *Command {
 func (c *Command) Channel() string { return c.channel }
 
 // Start begins an attempt. It sends a publish without waiting for the acknowledgement, and executes any other command completely.
-func (c *Command) Start(ctx context.Context, a *App) (retry bool, err error) { return c.start(ctx, a) }
+func (c *Command) Start(ctx context.Context, a *App) (retry bool, err error) {
+	return c.start(gateway.WithFreeRepeats(ctx), a)
+}
 
 // Wait completes an attempt whose Start has succeeded.
 func (c *Command) Wait() (retry bool, err error) {
@@ -73,7 +75,7 @@ func (c *Command) parse(key, method string, payload []byte) (attempt, error) {
 	case "publish":
 		return c.parsePublish(key, payload)
 	case "broadcast":
-		return broadcastCommand(key, payload)
+		return c.parseBroadcast(key, payload)
 	case "history_remove":
 		return commandOf(payload, func(ctx context.Context, s scope, r *channelRequest) (*empty, error) {
 			r.messageID = key
@@ -183,49 +185,4 @@ func isTemporary(err error) bool {
 		return true
 	}
 	return err != nil && codes.FromGateway(err).Temporary
-}
-
-// broadcastCommand remembers the channels that are done. Otherwise a broadcast above the burst of a rate limit would never complete.
-func broadcastCommand(key string, payload []byte) (attempt, error) {
-	var r broadcastRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, fmt.Errorf("invalid payload: %w", err)
-	}
-	data, err := decodeBytes(r.Data, r.B64Data)
-	if err != nil || len(r.Channels) == 0 {
-		return nil, errors.New("a broadcast needs channels, and data or valid b64data")
-	}
-	const stride = 8 * concurrency // bounds the attempts that follow a temporary error
-	var next int                   // the channels before it have been attempted
-	var waiting []int
-	var permanent error
-	return func(ctx context.Context, a *App) (bool, error) {
-		for {
-			for ; len(waiting) < stride && next < len(r.Channels); next++ {
-				waiting = append(waiting, next)
-			}
-			if len(waiting) == 0 {
-				return false, permanent
-			}
-			attempted := waiting
-			errs := collect(len(attempted), broadcastWorkers(data), func(i int) error {
-				options, channel := r.publishOptions, r.Channels[attempted[i]]
-				options.messageID = key + "." + strconv.Itoa(attempted[i])
-				_, err := publishData(ctx, scope{App: a, forJSON: true}, channel, data, &options)
-				return onChannel(channel, err)
-			})
-			var temporary error
-			waiting = nil
-			for i, err := range errs {
-				if isTemporary(err) {
-					waiting, temporary = append(waiting, attempted[i]), err
-				} else {
-					permanent = cmp.Or(permanent, err)
-				}
-			}
-			if temporary != nil {
-				return true, temporary
-			}
-		}
-	}, nil
 }

@@ -100,6 +100,25 @@ func TestBroadcastAboveTheBurstCompletesWithStableIDs(t *testing.T) {
 	}
 }
 
+func TestBroadcastResumesInAnotherCommand(t *testing.T) {
+	const channels, burst = 1500, 100
+	payload, _ := json.Marshal(map[string]any{"data": 1, "channels": append([]string{"no:a"}, slices.Repeat([]string{"a"}, channels)...)})
+	app, _ := newApp(withKey)
+	owners, progress := new(rationed), `{"next":9999}` // does not fit, and is ignored
+	app.Channels = owners
+	var err error
+	for range channels / burst {
+		command := ParseCommand("key", "broadcast", payload)
+		command.Resume(progress)
+		owners.tokens = burst
+		_, err = command.run(t.Context(), app)
+		progress = command.Progress()
+	}
+	if distinct := slices.Compact(slices.Sorted(slices.Values(owners.ids))); len(distinct) != channels || !strings.Contains(fmt.Sprint(err), "no:a") {
+		t.Errorf("%d of %d publishes were distinct, and the error is %v; want that of the unknown namespace", len(distinct), len(owners.ids), err)
+	}
+}
+
 func FuzzOutboxCommand(f *testing.F) {
 	f.Add("", `{"method":"broadcast","payload":"{\"channels\":[\"a\"],\"b64data\":\"AA==\"}"}`)
 	f.Add("subscribe", `{"user":"u","channel":"chat:a","override":{"presence":{"value":true}}}`)

@@ -13,7 +13,7 @@ var withoutNamespaces = settings.MustParse(`{"channel": {"namespace_boundary": "
 
 var errNotServed = errors.New("the app is disabled, or this node cannot use its Centrifugo settings")
 
-// Command is an outbox.Command. Its app may use any protocol. Each attempt uses the app's current settings.
+// Command is an outbox.Command and an outbox.Resumable. Its app may use any protocol. Each attempt uses the app's current settings.
 type Command struct {
 	*api.Command
 	server *Server

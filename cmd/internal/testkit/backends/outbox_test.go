@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
@@ -204,6 +206,7 @@ func awaitEmpty(t *testing.T, table string) {
 type recorder struct {
 	t   *testing.T
 	log string
+	set *outbox.Set
 
 	mu             sync.Mutex
 	payloads, keys []string
@@ -216,13 +219,14 @@ func (c command) Channel() string                     { return "" }
 func (c command) Start(context.Context) (bool, error) { c(); return false, nil }
 func (c command) Wait() (bool, error)                 { return false, nil }
 
-func record(t *testing.T, cfg outbox.Config) *recorder {
+func record(t *testing.T, cfg outbox.Config, options ...func(*outbox.Host)) *recorder {
 	r := &recorder{t: t, log: filepath.Join(t.TempDir(), "log")}
 	log, err := os.Create(r.log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	set := outbox.NewSet(outbox.Host{
+	host := outbox.Host{
+		Upgraded: func() bool { return true }, Log: tablestest.New(), Now: time.Now,
 		Ready: func() bool { return true }, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -234,13 +238,17 @@ func record(t *testing.T, cfg outbox.Config) *recorder {
 				r.payloads, r.keys = append(r.payloads, fmt.Sprintf("%s%.20s", method, payload)), append(r.keys, key)
 			})
 		},
-	})
-	if cfg.ID = "test"; cfg.DSN == "" {
+	}
+	for _, option := range options {
+		option(&host)
+	}
+	r.set = outbox.NewSet(host)
+	if cfg.ID = cmp.Or(cfg.ID, "test"); cfg.DSN == "" {
 		cfg.DSN = postgres(t).DSN()
 	}
-	set.Apply([]outbox.Config{cfg})
+	r.set.Apply([]outbox.Config{cfg})
 	var running sync.WaitGroup
-	running.Go(func() { set.Run(t.Context()) })
+	running.Go(func() { r.set.Run(t.Context()) })
 	t.Cleanup(func() { running.Wait(); log.Close() })
 	return r
 }
@@ -270,26 +278,30 @@ func (r *recorder) awaitLog(text string) {
 	})
 }
 
-func TestOutboxTables(t *testing.T) {
-	insert := func(t *testing.T, table string, partition int, payload string) {
-		execute(t, fmt.Sprintf("INSERT INTO %s (method, partition, payload) VALUES ('m', %d, %s)", table, partition, payload))
+func insert(t *testing.T, table string, partition int, payload string) {
+	execute(t, fmt.Sprintf("INSERT INTO %s (method, partition, payload) VALUES ('m', %d, %s)", table, partition, payload))
+}
+
+// transaction begins a transaction, and returns a function that commits it.
+func transaction(t *testing.T, sql string) func() { return transactionIn(t, postgres(t), sql) }
+
+func transactionIn(t *testing.T, db *Postgres, sql string) func() {
+	conn, err := db.Connect(t.Context())
+	if err == nil {
+		err = conn.Exec(t.Context(), "BEGIN; "+sql).Close()
 	}
-	// transaction begins a transaction, and returns a function that commits it.
-	transaction := func(t *testing.T, sql string) func() {
-		conn, err := postgres(t).Connect(t.Context())
-		if err == nil {
-			err = conn.Exec(t.Context(), "BEGIN; "+sql).Close()
-		}
-		if err != nil {
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		defer conn.Close(t.Context())
+		if err := conn.Exec(t.Context(), "COMMIT").Close(); err != nil {
 			t.Fatal(err)
 		}
-		return func() {
-			defer conn.Close(t.Context())
-			if err := conn.Exec(t.Context(), "COMMIT").Close(); err != nil {
-				t.Fatal(err)
-			}
-		}
 	}
+}
+
+func TestOutboxTables(t *testing.T) {
 	postgres(t)
 	for name, test := range map[string]func(t *testing.T, table string){
 		"a lower ID that is committed later": func(t *testing.T, table string) {

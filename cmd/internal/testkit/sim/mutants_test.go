@@ -40,9 +40,9 @@ var mutants = []bug{
 	},
 	{
 		name: "an outbox deletes rows that it has not executed",
-		file: "transport/outbox/consumer.go",
-		old:  `b.commit(done)`,
-		new:  `b.commit(b.rows)`,
+		file: "transport/outbox/pipeline.go",
+		old:  `return !r.done })`,
+		new:  `return false })`,
 		run:  "TestRowsKeepTheirOrderThroughFailures", in: "./transport/outbox", says: "want [",
 	},
 	{

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,12 +14,13 @@ import (
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/outbox"
 )
 
 const (
 	// problemsPerKind limits the lists that people read.
 	problemsPerKind = 10
-	// outboxesReported limits the failing outboxes in the figures of a node.
+	// outboxesReported limits the failing and stalled outboxes in the figures of a node.
 	outboxesReported = 100
 	// slowLink is the queueing delay from which a link is reported.
 	slowLink = time.Second
@@ -84,15 +86,25 @@ func (m *Monitor) conditions() admin.Conditions {
 	}
 	slices.Sort(c.SlowLinks)
 	if set := m.Outboxes.Load(); set != nil {
-		for _, o := range set.Stats() {
-			if o.Failure != "" {
-				c.Outboxes = append(c.Outboxes, admin.OutboxFailure{App: o.App, ID: o.ID, Error: fmt.Sprintf("%.300s", o.Failure)})
-			}
+		c.Outboxes, c.Stalls = outboxProblems(set.Stats())
+	}
+	return c
+}
+
+func outboxProblems(list []outbox.Stats) (failures []admin.OutboxFailure, stalls []admin.OutboxStall) {
+	slices.SortFunc(list, func(a, b outbox.Stats) int { return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.ID, b.ID)) })
+	for _, o := range list {
+		switch {
+		case len(failures)+len(stalls) == outboxesReported:
+		case o.Failure != "":
+			failures = append(failures, admin.OutboxFailure{App: o.App, ID: o.ID, Error: fmt.Sprintf("%.300s", o.Failure)})
+		case o.Stalled:
+			stalls = append(stalls, admin.OutboxStall{
+				App: o.App, ID: o.ID, Row: fmt.Sprintf("%.64s", o.OldestID), AgeMs: o.OldestAge.Milliseconds(), Cause: fmt.Sprintf("%.600s", strings.Join(o.Causes, "; ")),
+			})
 		}
 	}
-	slices.SortFunc(c.Outboxes, func(a, b admin.OutboxFailure) int { return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.ID, b.ID)) })
-	c.Outboxes = c.Outboxes[:min(len(c.Outboxes), outboxesReported)]
-	return c
+	return failures, stalls
 }
 
 // increase remembers when a counter last changed.

@@ -1,0 +1,73 @@
+package outbox
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// batch is the rows of one round, and the memory that is reserved for them.
+type batch struct {
+	*partition
+	rows []row
+	more bool // further rows may be waiting
+
+	reserved int
+	free     func() // nil without a reservation
+}
+
+// read fills the batch with the first rows that fit into the window, or else with one large row. It reads none while too many executed
+// rows are waiting for their deletion, or if there is no memory for the first row.
+func (b *batch) read(ctx context.Context, tx transaction, skip []string) (err error) {
+	maxRows := min(b.window.rows, checkpointCapacity(b.cfg.Partitions)-len(skip))
+	if maxRows <= 0 {
+		b.more = true
+		b.monitor.explain(obstacle{blockedRow, b.number}, fmt.Sprintf("partition %d has stopped, because %d executed rows cannot be deleted", b.number, len(skip)))
+		return nil
+	}
+	// The smallest batches need no reservation, because the number of connections bounds them.
+	if b.window.bytes > minWindowBytes && !b.reserve(b.window.bytes) {
+		b.window.bytes = minWindowBytes
+	}
+	began := time.Now()
+	if b.rows, err = tx.read(ctx, skip, maxRows, b.window.bytes); err != nil || len(b.rows) == 0 {
+		return err
+	}
+	last, bytes := &b.rows[len(b.rows)-1], 0
+	for i := range b.rows {
+		if !b.rows[i].unread {
+			bytes += b.rows[i].size
+		}
+	}
+	b.window.transferred(bytes, time.Since(began), last.unread && bytes > 0)
+	b.more = last.unread || len(b.rows) == maxRows
+	switch {
+	case !last.unread || last.oversized():
+	case len(b.rows) > 1:
+		b.rows = b.rows[:len(b.rows)-1]
+	case b.reserve(last.size):
+		return tx.load(ctx, last, &b.window)
+	default:
+		b.rows = nil
+		b.monitor.explain(obstacle{noMemory, b.number}, fmt.Sprintf("the node has no memory for the %d bytes of row %s", last.size, last.id))
+	}
+	return nil
+}
+
+// reserve replaces the reservation.
+func (b *batch) reserve(bytes int) bool {
+	b.release()
+	if b.free = b.memory.reserve(b.cfg.App, bytes); b.free != nil {
+		b.reserved = bytes
+		b.monitor.bytes.Add(int64(bytes))
+	}
+	return b.free != nil
+}
+
+func (b *batch) release() {
+	if b.free != nil {
+		b.free()
+		b.monitor.bytes.Add(-int64(b.reserved))
+		b.free = nil
+	}
+}
