@@ -37,13 +37,13 @@ type layout struct {
 
 // readRows takes the partition, the IDs to skip, and the limits of rows and bytes. PostgreSQL evaluates a WITH query only as far as it is
 // read, so it converts and sends no payloads beyond the limit. The subquery with LIMIT keeps a plan with a sort from converting those of
-// all rows, and OFFSET 0 keeps the conversion from being repeated for each use.
+// all rows. OFFSET 0 keeps the conversion from being repeated for each use, and the second ORDER BY saves the window a sort.
 const readRows = `WITH batch AS (
 	SELECT *, sum(size) OVER running AS total, row_number() OVER running AS number FROM (
 		SELECT id, relation, writer, times, method, coalesce(octet_length(body), 0) AS size, CASE WHEN octet_length(body) <= $4 THEN body END AS body FROM (
 			SELECT id, relation, writer, times, method, %[3]s AS body FROM (
 				SELECT %[2]s, payload FROM %[1]s WHERE partition = $1 AND id <> ALL($2) ORDER BY id LIMIT $3
-			) selected OFFSET 0
+			) selected ORDER BY id OFFSET 0
 		) converted
 	) measured WINDOW running AS (ORDER BY id ROWS UNBOUNDED PRECEDING)
 )

@@ -18,6 +18,7 @@ import (
 	"innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin"
 	"innkeeper/transport/outbox"
 )
 
@@ -146,7 +147,7 @@ func TestOutboxFaults(t *testing.T) {
 				"FROM generate_series(1, %d) n", table, size, 3000+rows))
 			link := newDatabaseLink(t, postgres(t))
 			link.bandwidth.Store(12_500_000)
-			record(t, outbox.Config{Table: table, DSN: link.dsn})
+			record(t, outbox.Config{Table: table, DSN: link.dsn + "?temp_file_limit=10MB"}) // A plan that sorts all payloads exceeds it.
 			awaitEmpty(t, table)
 			if t.Logf("%d bytes crossed the link for %d", link.received.Load(), rows*size); link.received.Load() > rows*size*11/10 {
 				t.Error("rows were read several times")
@@ -243,17 +244,14 @@ func billed(t *testing.T, n *process.Node, atLeast int) (count int) {
 func awaitOutboxProblem(t *testing.T, n *process.Node, text string) (found string) {
 	t.Helper()
 	eventually(t, func() error {
-		var health struct {
-			Status   string
-			Problems []struct{ Kind, Summary, Detail string }
-		}
-		if _, err := (client.Endpoint{HTTP: process.Web}).Call(t.Context(), "GET", n.Admin, "/health", &health); err != nil {
+		var cluster struct{ Health admin.Health }
+		if _, err := (client.Endpoint{HTTP: process.Web}).Call(t.Context(), "GET", n.Admin, "/cluster?health=true", &cluster); err != nil {
 			return err
 		}
 		var lines []string
-		for _, p := range health.Problems {
+		for _, p := range cluster.Health.Problems {
 			if strings.HasPrefix(p.Kind, "outbox_") {
-				lines = append(lines, fmt.Sprintf("%s, %s: %s", health.Status, p.Summary, p.Detail))
+				lines = append(lines, fmt.Sprintf("%s, %s: %s", cluster.Health.Status, p.Summary, p.Detail))
 			}
 		}
 		if i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, text) }); text != "" && i >= 0 {
