@@ -16,6 +16,12 @@ type batch struct {
 	free     func() // nil without a reservation
 }
 
+// largeRow is a first row that is waiting for memory.
+type largeRow struct {
+	size  int
+	until time.Time // then the table is read again, because the row may be gone
+}
+
 // read fills the batch with the first rows that fit into the window, or else with one large row. It reads none while too many executed
 // rows are waiting for their deletion, or if there is no memory for the first row.
 func (b *batch) read(ctx context.Context, tx transaction, skip []string) (err error) {
@@ -25,6 +31,12 @@ func (b *batch) read(ctx context.Context, tx transaction, skip []string) (err er
 		b.monitor.explain(obstacle{blockedRow, b.number}, fmt.Sprintf("partition %d has stopped, because %d executed rows cannot be deleted", b.number, len(skip)))
 		return nil
 	}
+	// PostgreSQL has to convert a large row to measure it, so it is not asked again for each attempt to get the memory.
+	if time.Now().Before(b.large.until) && !b.reserve(b.large.size) {
+		b.more = true
+		return nil
+	}
+	b.large = largeRow{}
 	// The smallest batches need no reservation, because the number of connections bounds them.
 	if b.window.bytes > minWindowBytes && !b.reserve(b.window.bytes) {
 		b.window.bytes = minWindowBytes
@@ -48,14 +60,17 @@ func (b *batch) read(ctx context.Context, tx transaction, skip []string) (err er
 	case b.reserve(last.size):
 		return tx.load(ctx, last, &b.window)
 	default:
-		b.rows = nil
+		b.rows, b.large = nil, largeRow{last.size, time.Now().Add(stallAfter / 2)}
 		b.monitor.explain(obstacle{noMemory, b.number}, fmt.Sprintf("the node has no memory for the %d bytes of row %s", last.size, last.id))
 	}
 	return nil
 }
 
-// reserve replaces the reservation.
+// reserve raises the reservation to bytes. If it fails, nothing is reserved.
 func (b *batch) reserve(bytes int) bool {
+	if b.free != nil && b.reserved >= bytes {
+		return true
+	}
 	b.release()
 	if b.free = b.memory.reserve(b.cfg.App, bytes); b.free != nil {
 		b.reserved = bytes

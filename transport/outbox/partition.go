@@ -39,6 +39,7 @@ type partition struct {
 	*consumer
 	number      int
 	window      window
+	large       largeRow
 	checkpoints checkpointStore
 
 	stalled   string    // the ID of the row that was last retried; it runs alone, so that later rows do not keep overtaking it

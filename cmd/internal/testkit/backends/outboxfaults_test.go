@@ -125,7 +125,7 @@ func TestOutboxFaults(t *testing.T) {
 		"a node that freezes while it receives a batch": func(t *testing.T, table string) {
 			execute(t, "INSERT INTO "+table+" (method, payload) SELECT 'm', to_jsonb(repeat('x', 100000)) FROM generate_series(1, 300)")
 			link := newDatabaseLink(t, postgres(t))
-			link.limit.Store(8 << 20)
+			link.limit.Store(400_000) // in the first large batch, while the socket buffers are still small
 			record(t, outbox.Config{Table: table, DSN: link.dsn + "?application_name=frozen"})
 			eventually(t, func() error {
 				if link.received.Load() < link.limit.Load() {
