@@ -19,7 +19,7 @@ type memory struct {
 
 func newMemory(pool *inflight.Pool) *memory { return &memory{pool: pool, used: map[string]int{}} }
 
-// reserve returns a function that releases the bytes, or nil if there is no room. The last reservation may exceed the app's share, so
+// reserve returns a function that releases the bytes, or nil if the memory is not available. The last reservation may exceed the app's share, so
 // that small batches cannot starve a large row.
 func (m *memory) reserve(app string, bytes int) (release func()) {
 	m.mu.Lock()

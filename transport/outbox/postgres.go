@@ -16,10 +16,10 @@ import (
 const (
 	// A partition has two advisory locks. The first is exclusive and belongs to the table. The second is the one that Centrifugo and
 	// releases before feature level 5 take exclusively. It is shared here, because its key does not include the table.
-	tableLockPrefix      = "innkeeper_outbox_"
+	lockPrefix           = "innkeeper_outbox_"
 	centrifugoLockPrefix = "centrifugo_partition_lock_"
 
-	// evictAfter is how long PostgreSQL may wait for the holder of a lock before another node ends that session. idleTimeout is not
+	// evictAfter is how long PostgreSQL may wait for the holder of a lock before another node terminates its session. idleTimeout is not
 	// enough, because it does not apply while PostgreSQL is blocked in sending a result.
 	evictAfter = roundTime + commandTime + time.Second
 	// idleTimeout is when PostgreSQL itself ends the session of a frozen node.
@@ -208,7 +208,7 @@ const (
 )
 
 func (d *database) lockParams(partition int, more ...any) []any {
-	return append([]any{tableLockPrefix + d.cfg.ID + " ", d.cfg.Table, partition, centrifugoLockPrefix + d.cfg.ID + strconv.Itoa(partition)}, more...)
+	return append([]any{lockPrefix + d.cfg.ID + " ", d.cfg.Table, partition, centrifugoLockPrefix + d.cfg.ID + strconv.Itoa(partition)}, more...)
 }
 
 const tryLock = `SELECT CASE WHEN pg_try_advisory_xact_lock(` + tableLockKey + `, $3) THEN pg_try_advisory_xact_lock_shared(` + centrifugoLockKey + `) END,
