@@ -123,9 +123,9 @@ func TestOutboxFaults(t *testing.T) {
 			sameTable.expect()
 		},
 		"a node that freezes while it receives a batch": func(t *testing.T, table string) {
-			execute(t, "INSERT INTO "+table+" (method, payload) SELECT 'm', to_jsonb(repeat('x', 100000)) FROM generate_series(1, 300)")
+			execute(t, "INSERT INTO "+table+" (method, payload) SELECT 'm', to_jsonb(repeat('x', 100000)) FROM generate_series(1, 30)")
 			link := newDatabaseLink(t, postgres(t))
-			link.limit.Store(400_000) // in the first large batch, while the socket buffers are still small
+			link.limit.Store(400_000)
 			record(t, outbox.Config{Table: table, DSN: link.dsn + "?application_name=frozen"})
 			eventually(t, func() error {
 				if link.received.Load() < link.limit.Load() {
@@ -134,12 +134,26 @@ func TestOutboxFaults(t *testing.T) {
 				return nil
 			})
 			frozen := time.Now()
-			t.Log("PostgreSQL waits in", execute(t, "SELECT wait_event FROM pg_stat_activity WHERE application_name = 'frozen'"))
-			payloads := make(chan string, 300)
+			payloads := make(chan string, 30)
 			record(t, outbox.Config{Table: table, PollInterval: time.Hour}, capture(payloads))
 			awaitQuery(t, postgres(t), "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'frozen'", "0")
 			t.Logf("its session ended after %v", time.Since(frozen).Round(100*time.Millisecond))
 			awaitEmpty(t, table)
+		},
+		// A batch usually fits into the socket buffers. If it does not, none of PostgreSQL's timeouts ends the session.
+		"an older node to which PostgreSQL cannot send": func(t *testing.T, table string) {
+			conn, err := postgres(t).Connect(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Conn().Close()
+			conn.Exec(t.Context(), `SET application_name = innkeeper; SELECT pg_advisory_xact_lock(hashtext('centrifugo_partition_lock_older0'));
+				SELECT repeat('x', 100000) FROM generate_series(1, 10000)`)
+			awaitQuery(t, postgres(t), fmt.Sprint("SELECT wait_event FROM pg_stat_activity WHERE pid = ", conn.PID()), "ClientWrite")
+			frozen := time.Now()
+			insert(t, table, 0, "'1'")
+			record(t, outbox.Config{Table: table, ID: "older"}).expect("m1")
+			t.Logf("the row was executed after %v", time.Since(frozen).Round(100*time.Millisecond))
 		},
 		"large rows after small ones": func(t *testing.T, table string) {
 			const rows, size = 100, 500_000

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -45,15 +44,10 @@ func newDatabaseLink(t *testing.T, server *Postgres) *databaseLink {
 
 func (l *databaseLink) forward(t *testing.T, near net.Conn) {
 	defer near.Close()
-	// Loopback's large segments would give PostgreSQL a send buffer for a whole batch, so that it would never block.
-	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
-		return c.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 1400) })
-	}}
-	far, err := dialer.Dial("tcp", l.server.Load().addr(0))
+	far, err := net.Dial("tcp", l.server.Load().addr(0))
 	if err != nil {
 		return
 	}
-	far.(*net.TCPConn).SetReadBuffer(32 << 10)
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	defer near.Close()
