@@ -18,8 +18,8 @@
 // A frame.Registered follows the commits that it depends on, and later deliveries have greater serials. Its counts initialize the
 // watchers that wait for it. The first frame.Occupancy of a session may repeat what an earlier owner or session has sent.
 //
-// A frame.Published follows the deliveries of its publish. A retry is answered like the original, and is not delivered again. Every request
-// is answered at most once; it gets no answer if the link fails, the host closes, or the outcome is unknown.
+// A frame.Published follows the deliveries of its publish. A retry gets the position of the original, and is not delivered again. Every
+// request is answered at most once; it gets no answer if the link fails, the host closes, or the outcome is unknown.
 //
 // # Tests
 //

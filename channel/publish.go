@@ -7,7 +7,7 @@ import (
 	"innkeeper/channel/replication"
 )
 
-// publish checks a publish, and adds it to the channel. A retry is answered like the original.
+// publish checks a publish, and adds it to the channel. A retry is answered with the position of the original.
 func (x *stepper) publish(in *Input) {
 	log, env, p := &x.s.history, &x.history, in.Publish
 	log.Expire(env)

@@ -83,7 +83,8 @@ func (b *buffer) await(w waiter) {
 type waiter struct {
 	number uint64
 	Publisher
-	reply *frame.Published // nil for the publish's own acknowledgment
+	reply  *frame.Published // nil for the publish's own acknowledgment
+	repeat bool             // the request repeats that publish
 }
 
 // DeliverySize estimates the memory of a delivery.

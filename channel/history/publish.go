@@ -22,7 +22,7 @@ func (l *Log) Duplicate(env *Env, from input.Gateway, p *frame.Publish) (reply *
 	original, number := b.find(p.ID)
 	if original == nil || !original.matches(p) {
 		if text, known := b.oldIDs.find(p); known {
-			return b.stream.ackOf(p.Req, text), true
+			return dropped(b.stream.ackOf(p.Req, text)), true
 		}
 		if reply = b.stream.superseded(env, p); reply == nil {
 			return nil, false
@@ -33,13 +33,19 @@ func (l *Log) Duplicate(env *Env, from input.Gateway, p *frame.Publish) (reply *
 		number = b.number(original)
 	}
 	if number >= b.first+uint64(b.released) {
-		b.await(waiter{number: number, Publisher: Publisher{from, p.Req}, reply: reply})
+		b.await(waiter{number: number, Publisher: Publisher{from, p.Req}, reply: reply, repeat: true})
 		return nil, true
 	}
 	if reply == nil {
-		reply = Ack(p.Req, original.delivery())
+		reply = dropped(Ack(p.Req, original.delivery()))
 	}
 	return reply, true
+}
+
+// dropped marks the answer to a publish that repeats an earlier one.
+func dropped(reply *frame.Published) *frame.Published {
+	reply.Dropped = true
+	return reply
 }
 
 // IsRetry reports whether a publish with the same ID was accepted before.
@@ -163,6 +169,8 @@ func (l *Log) Release(deliver func(*frame.Delivery), reply func(input.Gateway, f
 				remaining = append(remaining, w)
 			case w.reply != nil:
 				reply(w.Gateway, w.reply)
+			case w.repeat:
+				reply(w.Gateway, dropped(Ack(w.Req, e.delivery())))
 			default:
 				reply(w.Gateway, Ack(w.Req, e.delivery()))
 			}

@@ -78,9 +78,7 @@ func (st *stream) superseded(env *Env, p *frame.Publish) (reply *frame.Published
 		return nil
 	}
 	if first, repeated := st.byKey[frame.Bounded(p.IdempotencyKey)]; repeated {
-		reply = Ack(p.Req, first.d)
-		reply.Dropped = true
-		return reply
+		return dropped(Ack(p.Req, first.d))
 	}
 	tip := st.current(env)
 	if tip == nil || p.Version == 0 || p.Version > tip.Mark.Version || !env.joinsStream(p) ||
