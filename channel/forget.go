@@ -15,6 +15,8 @@ type Forgotten struct {
 	Name     string `json:"channel,omitempty"`   // "": all channels
 	ClientID string `json:"client_id,omitempty"` // "": all clients
 	UntilMs  int64  `json:"until_ms"`            // Unix time
+	// Purge marks the deletion of the app itself, which also removes streams and the IDs of publishes.
+	Purge bool `json:"purge,omitempty"`
 }
 
 // In says whether a channel may have such messages.
@@ -119,6 +121,9 @@ func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 	}
 	left := complete(d)
 	for i := range deletions {
+		if deletions[i].Purge && d.TimeMs <= deletions[i].UntilMs {
+			return nil, nil
+		}
 		left = deletions[i].from(left)
 	}
 	switch {
@@ -133,6 +138,9 @@ func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 
 // forget deletes messages, and all that was worked out from them.
 func (h *history) forget(f *Forgotten) {
+	if f.Purge {
+		h.purge(f.UntilMs)
+	}
 	h.stream.forget(f)
 	changed, live := false, map[int]*frame.Delivery{}
 	for i := range h.entries {

@@ -29,6 +29,11 @@ type Status struct {
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 
+	AppsWithheld []string `json:"apps_withheld,omitempty"` // in the configuration, but not served: their IDs have another account's data
+	RemovalsLate []string `json:"removals_late,omitempty"` // deleted apps whose data should have been removed by now
+
+	PlansMissing map[string]string `json:"plans_missing,omitempty"` // by app/ID or account/ID: its plan, which does not exist on this node
+
 	AppsOutOfMemory []string `json:"apps_out_of_memory,omitempty"` // they have used up their share, so their publishes are rejected
 
 	Zones            []topology.Outlook `json:"zones,omitempty"` // what the loss of each zone would mean

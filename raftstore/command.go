@@ -31,6 +31,8 @@ const (
 	cmdTableSwap    command = 17
 	// cmdMemberRecords has the layout of cmdRecords. It is used for entries that contain a member transition.
 	cmdMemberRecords command = 18
+	// cmdEraseEvents removes the events of a deleted app.
+	cmdEraseEvents command = 24
 	// cmdWorkers carries a workers.Command.
 	cmdWorkers command = 32
 
@@ -74,6 +76,8 @@ func (c command) String() string {
 		return "table-swap"
 	case cmdMemberRecords:
 		return "member-records"
+	case cmdEraseEvents:
+		return "erase-events"
 	case cmdWorkers:
 		return "workers"
 	case cmdPlanted:
@@ -261,6 +265,8 @@ func checkCommand(b []byte) error {
 		_, err = decodeTrim(body)
 	case cmdTablePut, cmdTableDelete, cmdTableSwap, cmdPlanted:
 		_, err = decodeTableChange(cmd, body)
+	case cmdEraseEvents:
+		_, err = decodeErase(body)
 	case cmdNotice:
 		_, err = decodeNotice(body)
 	case cmdRepartition:

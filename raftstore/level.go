@@ -56,6 +56,7 @@ var sinceLevel = [256]Level{
 
 	cmdMemberRecords: Level3,
 	cmdWorkers:       Level4,
+	cmdEraseEvents:   Level5,
 }
 
 // The table of versions has a row for each node, which that node writes, and one for the level in force. Released nodes keep it

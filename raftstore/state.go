@@ -116,6 +116,13 @@ func (s *state) apply(b []byte) (result any, placed bool, err error) {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
 		}
 		return s.tables.change(c), false, nil
+	case cmdEraseEvents:
+		c, err := decodeErase(body)
+		if err != nil {
+			return nil, false, fmt.Errorf("%v: %w", cmd, err)
+		}
+		s.eraseEvents(c)
+		return nil, false, nil
 	case cmdRepartition:
 		c, err := decodeRepartition(body)
 		if err != nil {

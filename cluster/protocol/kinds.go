@@ -22,6 +22,7 @@ const (
 	KindAdminRelay  = 62 // request: a call of the admin API (admin.Relay)
 	KindMemory      = 69 // message: a budget.Report
 	KindConsole     = 76 // request: entries for a viewer of the debug console (console.Hub)
+	KindAppActivity = 80 // request: what a node still holds of a deleted app (appdata)
 )
 
 // Kind describes one kind of frame.
@@ -52,6 +53,7 @@ var kinds = [0xe0]Kind{
 	KindAdminRelay:  {"admin-relay", Level3},
 	KindMemory:      {"memory", Level4},
 	KindConsole:     {"console", Level4},
+	KindAppActivity: {"app-activity", Level5},
 }
 
 // KindOf describes the kind with a number. It returns the zero Kind if the number is unassigned.

@@ -193,7 +193,10 @@ type appsCmd struct {
 	Get    appsGetCmd    `cmd:"" help:"Show an app."`
 	Create appsCreateCmd `cmd:"" help:"Create an app."`
 	Update appsUpdateCmd `cmd:"" help:"Rename, enable or disable an app, or move it to another account."`
-	Delete appsDeleteCmd `cmd:"" help:"Delete an app, with its keys, namespaces, rules and limits."`
+	Delete appsDeleteCmd `cmd:"" help:"Delete an app and all its data."`
+
+	Purge    appsPurgeCmd    `cmd:"" help:"Remove the data of an app that is no longer in the configuration."`
+	Removals appsRemovalsCmd `cmd:"" help:"List the former apps that still have data."`
 }
 
 var appColumns = []column{{"APP", "id"}, {"NAME", "name"}, {"ACCOUNT", "accountId"}, {"STATUS", "status"}, {definedIn, "keptIn"}}
@@ -265,22 +268,26 @@ func (c appsUpdateCmd) Run(w world) error {
 type appsDeleteCmd struct {
 	controlFlags
 	confirmFlags
+	removalFlags
 	App string `arg:"" help:"App ID."`
 }
 
 func (appsDeleteCmd) Help() string {
-	return `The app's clients are disconnected and its channels are vacated. Its rules get up to 10 seconds to deliver the vacated events.`
+	return `The app's clients are disconnected and its channels are vacated. Its rules get up to 10 seconds to deliver the vacated events. Then its messages, events and all other data are removed, except its billed usage.`
 }
 
 // Run deletes an app.
 func (c appsDeleteCmd) Run(w world) error {
 	if err := c.confirm(w, func(ctx context.Context) string {
-		return fmt.Sprintf("This deletes app %s with its keys, namespaces, rules and limits, and closes %s.",
+		return fmt.Sprintf("This deletes app %s with all its data, and closes %s.",
 			printable(c.App), c.countConnections(ctx, w, url.Values{"app": {c.App}}))
 	}); err != nil {
 		return err
 	}
 	_, err := c.steer(w, "DELETE", nil, "apps", c.App)
+	if err == nil && c.Wait {
+		err = c.awaitRemoval(w, c.App)
+	}
 	return deleted(w, "app "+c.App, err)
 }
 

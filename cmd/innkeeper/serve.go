@@ -20,6 +20,8 @@ type serveCmd struct {
 	Config string `short:"c" placeholder:"FILE" help:"Configuration file; also as $INNKEEPER_CONFIG."`
 	centrifugoFlag
 	Settings kong.Plugins `embed:""`
+
+	strayVariables bool // decided at the start, so that a reload does not change it
 }
 
 func (serveCmd) Help() string {
@@ -36,6 +38,7 @@ Examples:
 
 // Run runs one node until a signal or a failure.
 func (c serveCmd) Run(w world) error {
+	c.strayVariables = c.hasStrayVariables(w)
 	cfg, warnings, storage, err := c.load(w)
 	unused := c.unusedFile(w)
 	if err != nil && unused != "" {
@@ -96,10 +99,24 @@ func (c serveCmd) unusedFile(w world) string {
 	return ""
 }
 
+// hasOnlyVariables reports whether CENTRIFUGO_ variables are set, and no file of either kind is specified.
+func (c serveCmd) hasOnlyVariables(w world) bool {
+	return cmp.Or(c.Config, w.variable(config.FileEnv), c.CentrifugoConfig, w.variable(config.CentrifugoFileEnv)) == "" && configfile.HasVariables(w.environ)
+}
+
+// hasStrayVariables reports whether such variables would reconfigure a node that has run without them. Backends use the same names.
+func (c serveCmd) hasStrayVariables(w world) bool {
+	if !c.hasOnlyVariables(w) {
+		return false
+	}
+	cfg, _, _, err := config.StartOver(nil, "", w.environ, given(c.Settings))
+	return err == nil && node.HasOtherApps(cfg.Node.DataDir, centrifugoApp)
+}
+
 // load reads all sources. storage names the settings of a Centrifugo configuration that configure an external store.
 func (c serveCmd) load(w world) (cfg config.Config, warnings []config.Problem, storage []string, err error) {
 	path := cmp.Or(c.Config, w.variable(config.FileEnv))
-	if cmp.Or(path, c.CentrifugoConfig, w.variable(config.CentrifugoFileEnv)) == "" && configfile.HasVariables(w.environ) {
+	if c.hasOnlyVariables(w) && !c.strayVariables {
 		c.CentrifugoConfig = onlyVariables
 	}
 	imported, ignored, err := c.imported(w)
@@ -109,6 +126,10 @@ func (c serveCmd) load(w world) (cfg config.Config, warnings []config.Problem, s
 	cfg, made, warnings, err := config.StartOver(imported.Config, path, w.environ, given(c.Settings))
 	if err == nil {
 		announce(w.stdout, made, cfg)
+	}
+	if c.strayVariables {
+		warnings = append(warnings, config.Problem{Key: "CENTRIFUGO_*", Text: "these variables are ignored, because the cluster already has other apps; " +
+			"to replace the apps of its configuration with the app that they define, add --centrifugo-config " + onlyVariables})
 	}
 	return cfg, slices.Concat(warnings, ignored, joinWarning(imported, cfg)), imported.Storage, err
 }

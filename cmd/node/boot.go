@@ -28,6 +28,7 @@ import (
 	"innkeeper/cmd/node/internal/shutdown"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/transport/console"
+	"innkeeper/transport/control/tenancy"
 	"innkeeper/transport/work"
 )
 
@@ -65,6 +66,7 @@ type boot struct {
 	shutdown   *shutdown.Sequence
 	dialects   *dialects.Set
 	reconciler *apps.Reconciler
+	tenancy    *tenancy.Service
 	server     *server.Server
 	workers    *work.Service
 }
@@ -83,6 +85,7 @@ func (n *Node) start(ctx context.Context, l *listeners) (*boot, error) {
 		b.addOperations,   // health, status and the operator's commands
 		b.addDialects,     // Ably, Centrifugo and Pusher
 		b.addReconciler,   // applies changes of apps to all of the above
+		b.addTenancy,      // removes the data of deleted apps
 		b.addServer,       // HTTP routes
 		b.addPullAPI,      // /events, /occupied and /members
 		b.addWorkerGroups, // /worker-groups, and the supervision of workers

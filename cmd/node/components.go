@@ -14,6 +14,7 @@ import (
 	"innkeeper/cmd/node/attributes"
 	"innkeeper/cmd/node/gatewaynode"
 	"innkeeper/cmd/node/internal/accounting"
+	"innkeeper/cmd/node/internal/appdata"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/brake"
 	"innkeeper/cmd/node/internal/channels"
@@ -36,6 +37,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/console"
+	"innkeeper/transport/control/tenancy"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/pull"
 )
@@ -120,7 +122,7 @@ func (b *boot) addApps() (err error) {
 	if err != nil {
 		return err
 	}
-	b.accounting = accounting.New(b.env, b.view, b.catalog.Authority)
+	b.accounting = accounting.New(b.env, b.view, b.catalog.Authority, func(app string) int { return b.catalog.Incarnations.Of(app).Incarnation() })
 	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)
 	return nil
 }
@@ -182,8 +184,21 @@ func (b *boot) addReconciler() error {
 	b.accounting.Bind(accounting.Sources{
 		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
 	})
-	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: b.storage.Messages.ApplyDeletions})
+	messages, rules := b.storage.Messages, b.delivery
+	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: func(rows []tables.Row) {
+		messages.ApplyDeletions(rows)
+		rules.ApplyDeletions(rows)
+	}})
 	b.observer.OnLease(b.reconciler.TrimMessages)
+	return nil
+}
+
+func (b *boot) addTenancy() error {
+	b.tenancy = appdata.New(b.env, appdata.Config{
+		View: b.view, Catalog: b.catalog, Messages: b.storage.Messages, Host: b.plane.Host, Gateway: b.plane.Gateway, Forget: b.dialects.Pusher.Forget,
+	})
+	b.group.Go(b.tenancy.Run)
+	b.catalog.BindTenancy(b.tenancy)
 	return nil
 }
 
@@ -194,7 +209,7 @@ func (b *boot) addServer() error {
 		View: b.view, Health: b.health, Storage: b.storage, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, Brake: &b.brake.Brake,
 		Dialects: b.dialects, Monitor: b.monitor, Operator: b.operator, Certs: n.certs, Security: n.security, TrustAdmin: n.opts.TrustAdmin,
 	})
-	controlAPI := controlapi.New(b.env, controlapi.Config{View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor})
+	controlAPI := controlapi.New(b.env, controlapi.Config{View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats), b.plane.OverloadCollector(b.view.Cluster))
 	b.reconciler.OnConfig(b.server.RebuildAdmin)
@@ -204,6 +219,7 @@ func (b *boot) addServer() error {
 func (b *boot) addWorkerGroups() error {
 	b.workers = workergroups.New(b.env, workergroups.Config{
 		View: b.view, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, REST: b.dialects.Ably.REST, Server: b.server, Stale: b.health.Stale,
+		Reserved: func(app string) bool { return b.catalog.Incarnations.Of(app).State != tenancy.Idle },
 	})
 	b.group.Go(b.workers.Run)
 	return nil

@@ -27,6 +27,9 @@ func (n *Node) Reload(next config.Config) (changed, restart []string, err error)
 		return nil, nil, err
 	}
 	next = next.Completed()
+	if err := n.checkPlans(next); err != nil {
+		return nil, nil, err
+	}
 	var was, now *config.Config
 	n.live.Update(func(current *config.Config) *config.Config {
 		was = current
@@ -45,6 +48,18 @@ func (n *Node) Reload(next config.Config) (changed, restart []string, err error)
 	}
 	next.Apps = now.Apps // a file whose apps are not in effect is reported in the log and the cluster status
 	return config.Changes(*was, *now), config.Changes(*now, next), nil
+}
+
+// checkPlans refuses a configuration that would take the limits of a plan from an app or an account.
+func (n *Node) checkPlans(next config.Config) error {
+	b := n.boot.Load()
+	if b == nil || !b.view.Lease.CaughtUp() { // the stored plans are not known yet
+		return nil
+	}
+	if len(next.Apps) == 0 || reflect.DeepEqual(next.Apps, n.live.FileApps()) {
+		next.Apps = n.live.Apps() // the apps in effect stay
+	}
+	return b.accounting.Limits.CheckPlans(terms.Limits(&next))
 }
 
 // takeOver returns was with the reloadable settings of next, and puts the certificates and cluster secrets of next into use.

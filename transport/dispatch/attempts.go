@@ -89,6 +89,7 @@ func (a *Attempt) Report(hub *console.Hub, r *Rule) {
 type AttemptLog struct {
 	mu               sync.Mutex
 	accepted, failed []Attempt
+	erasedUntil      time.Time
 }
 
 // Add records an attempt.
@@ -98,11 +99,32 @@ func (l *AttemptLog) Add(a Attempt) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	a.eraseUntil(l.erasedUntil)
 	list := &l.failed
 	if a.Accepted {
 		list = &l.accepted
 	}
 	*list = append((*list)[max(len(*list)+1-AttemptsKept, 0):], a)
+}
+
+// Erase removes whatever may quote a message from the attempts that start before a time, including those that are still in flight.
+func (l *AttemptLog) Erase(until time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.erasedUntil = until
+	for _, list := range [][]Attempt{l.accepted, l.failed} {
+		for i := range list {
+			list[i].eraseUntil(until)
+		}
+	}
+}
+
+func (a *Attempt) eraseUntil(until time.Time) {
+	for _, text := range []*string{&a.Request, &a.Response, &a.Error} {
+		if *text != "" && !a.Test && a.Time.Before(until) {
+			*text = "erased because messages were deleted"
+		}
+	}
 }
 
 // List returns the attempts, newest first.

@@ -21,6 +21,8 @@ type Archive struct {
 	log Log
 	// ReadFile returns the content of a block's file. It may be nil if no block is ever moved to a file.
 	ReadFile func(BlockFile) ([]byte, error)
+	// Incarnations makes Find read the current incarnation of an app.
+	Incarnations Incarnations
 
 	mu       sync.Mutex
 	versions map[string]uint64 // by table: what the rest is made of
@@ -87,7 +89,10 @@ type blockCache map[string][]byte
 const blockCacheMax = 256
 
 // Find gives the intervals in which something was open or done. more says that there are others behind them.
-func (a *Archive) Find(q Query) (list []Entry, more bool, err error) { return a.find(q, nil) }
+func (a *Archive) Find(q Query) (list []Entry, more bool, err error) {
+	q.Series = a.Incarnations.Current(q.Series)
+	return a.find(q, nil)
+}
 
 func (a *Archive) find(q Query, cache blockCache) (list []Entry, more bool, err error) {
 	candidates, blocks, err := a.candidates(q)

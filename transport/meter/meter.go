@@ -61,6 +61,9 @@ func AccountSeries(account string) string { return "t/" + account }
 // is never looked at: of two rows for one interval that of the later term counts. So it does not matter which of its writes
 // a leader saw through, and each counter's increase is in the rows exactly once.
 type Meter struct {
+	// Incarnations may be set before the first sample.
+	Incarnations Incarnations
+
 	term      uint64
 	retention Retention
 	account   func(app string) string
@@ -220,10 +223,7 @@ type Batch struct {
 
 // App is whose series the entry is of, "" for an account's.
 func (e *Entry) App() string {
-	app, ok := strings.CutPrefix(e.Series, AppSeries(""))
-	if !ok {
-		return ""
-	}
+	app, _ := AppOfSeries(e.Series)
 	return app
 }
 

@@ -24,6 +24,7 @@ type appLink struct {
 	now          Now
 	counters     []*Counters // by position in sampler.boots; nil for a boot without the app
 	accountID    string
+	incarnation  int
 	own, account *series
 	sibling      *appLink // the next app of the account in this round
 }
@@ -94,19 +95,22 @@ func (m *Meter) link(nowMs int64, app string, l *appLink, moves *[]func()) *appL
 	if l != nil && l.round == k.round {
 		return l
 	}
-	account := m.account(app)
+	account, incarnation := m.account(app), m.Incarnations.of(app)
 	switch {
 	case l == nil || l.round+1 != k.round || l.own.chunk == nil || l.account.chunk == nil:
 		if l != nil {
 			l.round = 0
 		}
 		name := strings.Clone(app) // app is part of a whole report
-		l = &appLink{name: name, own: m.series(nowMs, AppSeries(name)), account: m.series(nowMs, AccountSeries(account))}
+		l = &appLink{name: name, incarnation: incarnation, own: m.appSeries(nowMs, name, incarnation), account: m.series(nowMs, AccountSeries(account))}
 		k.apps[name] = l
 	case l.accountID != account:
 		from := l.account
 		l.account = m.series(nowMs, AccountSeries(account))
 		*moves = append(*moves, func() { moveBaselines(l.own, from, l.account) })
+	}
+	if l.incarnation != incarnation {
+		l.incarnation, l.own = incarnation, m.appSeries(nowMs, app, incarnation)
 	}
 	l.accountID, l.round, l.now = account, k.round, Now{}
 	l.counters = append(l.counters[:0], make([]*Counters, len(k.boots))...)

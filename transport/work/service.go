@@ -52,6 +52,8 @@ type Config struct {
 	Log   Log
 	Keys  *auth.Keys
 	Gates *limits.Gates
+	// Reserved reports whether the groups of an app without keys must be kept. It may be nil.
+	Reserved func(app string) bool
 	// Mirror is set on gateway nodes, whose log has no worker groups.
 	Mirror bool
 	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
@@ -210,7 +212,7 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 			commands = append(commands, workers.Command{Op: workers.OpRetry, App: g.App, Group: g.ID})
 		}
 		switch since, known := missing[g.App]; {
-		case s.cfg.Keys.HasApp(g.App):
+		case s.cfg.Keys.HasApp(g.App), s.cfg.Reserved != nil && s.cfg.Reserved(g.App):
 			delete(missing, g.App)
 		case !known:
 			missing[g.App] = now

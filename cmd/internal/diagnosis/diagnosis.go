@@ -5,6 +5,7 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +47,7 @@ var (
 	unowned            = kind{"partitions_unowned", admin.Error, ""}
 	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}
 	rulePaused         = kind{"rule_paused", admin.Error, "rules are paused"}
+	appWithheld        = kind{"app_withheld", admin.Error, "apps are not served"}
 	outboxFailing      = kind{"outbox_failing", admin.Error, "outboxes are failing"}
 
 	nodeUnreachable     = kind{"node_unreachable", admin.Warning, "nodes are unreachable"}
@@ -64,6 +66,8 @@ var (
 	certificateExpiring = kind{"certificate_expiring", admin.Warning, "certificates expire soon"}
 	noSecret            = kind{"no_secret", admin.Warning, ""}
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
+	removalLate         = kind{"removal_late", admin.Warning, "deleted apps still have data"}
+	planMissing         = kind{"plan_missing", admin.Warning, "apps or accounts have a plan that does not exist"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
 
@@ -214,6 +218,21 @@ func partitionsHave(n int) string {
 
 // configuration reports files that differ. After config apply they are ignored, but before it they make nodes accept different keys.
 func (a *assessment) configuration() {
+	for _, app := range a.Cluster.AppsWithheld {
+		a.add(appWithheld, admin.Problem{
+			App: app, Summary: "app " + app + " is not served, because its ID has the data of another account",
+			Remedy: "set the account that innkeeper apps removals shows, or run: innkeeper apps purge " + app,
+		})
+	}
+	for _, scope := range slices.Sorted(maps.Keys(a.Cluster.PlansMissing)) {
+		a.add(planMissing, admin.Problem{
+			Scope: scope, Summary: fmt.Sprintf("%s has the plan %q, which does not exist, so its limits do not apply", scope, a.Cluster.PlansMissing[scope]),
+			Remedy: "correct the name in the configuration file, or create the plan with: innkeeper plans create",
+		})
+	}
+	for _, app := range a.Cluster.RemovalsLate {
+		a.add(removalLate, admin.Problem{App: app, Summary: "the data of the deleted app " + app + " has not been removed yet", Remedy: "run: innkeeper apps removals"})
+	}
 	for _, id := range a.Cluster.Differ {
 		if len(a.Cluster.StaleFiles) == 0 {
 			a.add(configDiffers, admin.Problem{Node: id, Summary: "other apps are in effect on " + a.node(id), Remedy: "run: innkeeper config apply FILE"})

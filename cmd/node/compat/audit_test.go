@@ -101,6 +101,7 @@ var ungated = map[string]string{
 	"table:versions":               "holds the levels; a node without a row counts as the first release",
 	"table:parked":                 "the dispatcher calls Require before it writes a row",
 	"table:blocked-users":          "the control API calls Require before it writes a row",
+	"table:incarnations":           "written only while all members support it, and a removal calls Require first",
 	"table:pusher-public":          "matters only for Pusher apps, which are gated",
 	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
 

@@ -20,8 +20,8 @@ import (
 	"innkeeper/raftstore"
 )
 
-// table has one row per app. The value is unused, or a sentence that says why the namespace may be in use.
-const table = "pusher-public"
+// Table has one row per app. The value is unused, or a sentence that says why the namespace may be in use.
+const Table = "pusher-public"
 
 const (
 	unused = "unused"
@@ -59,7 +59,7 @@ type Guard struct {
 	cfg      Config
 	wake     chan struct{}
 	deciding chan struct{} // a semaphore: one scan of the log at a time
-	results  sync.Map      // app ID to the value of its row, which never changes
+	results  sync.Map      // app ID to the value of its row, which stays until the app is deleted
 
 	mu        sync.Mutex
 	enabled   map[string]enabling
@@ -146,11 +146,14 @@ func (g *Guard) InUse(ctx context.Context, app string) (reason string, err error
 	return result, nil
 }
 
+// Forget drops the cached result for a deleted app.
+func (g *Guard) Forget(app string) { g.results.Delete(app) }
+
 func (g *Guard) stored(app string) (result string, ok bool) {
 	if cached, ok := g.results.Load(app); ok {
 		return cached.(string), true
 	}
-	row, ok := g.cfg.Log.Row(table, app)
+	row, ok := g.cfg.Log.Row(Table, app)
 	if !ok {
 		return "", false
 	}
@@ -182,7 +185,7 @@ func (g *Guard) decide(ctx context.Context, app string) (string, error) {
 	}
 	result, err := g.inspect(ctx, app)
 	if err == nil {
-		_, err = g.cfg.Log.Put(ctx, raftstore.Put{Table: table, Key: app, Value: []byte(result), IfAbsent: true})
+		_, err = g.cfg.Log.Put(ctx, raftstore.Put{Table: Table, Key: app, Value: []byte(result), IfAbsent: true})
 	}
 	if errors.Is(err, raftstore.ErrExists) {
 		err = g.cfg.Log.ReadIndex(ctx)

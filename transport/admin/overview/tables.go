@@ -22,6 +22,7 @@ func (s *Service) Events(after uint64, limit int) (first, last uint64, events []
 	if err != nil { // compacted once more in between: the next call sees
 		return first, last, nil
 	}
+	evs = slices.DeleteFunc(evs, func(e dispatch.Event) bool { return e.App == "" }) // erased with their app
 	events = make([]admin.LiveEvent, len(evs))
 	for i, e := range evs {
 		events[i] = admin.LiveEvent{Seq: e.Seq, ID: e.ID, App: e.App, Channel: e.Channel, Type: e.Kind.String(), TimeMs: e.TimeMs, Ends: e.Ends}

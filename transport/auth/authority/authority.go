@@ -57,6 +57,10 @@ type Config struct {
 	LimitNewApp func(ctx context.Context, app string) error
 	// UnlimitApp removes the limits of an app that was just deleted.
 	UnlimitApp func(ctx context.Context, app string) error
+	// BeginRemoval commits the removal of an app's data before the app is deleted. It may be nil.
+	BeginRemoval func(ctx context.Context, app string) error
+	// FormerAccount returns the account of an app that no longer exists, or "". It may be nil.
+	FormerAccount func(app string) string
 	// Gateway is called when an app is created or deleted.
 	Gateway func() Gateway
 	// Changed is called with all apps of the log, before and after a change, when keys and namespaces are in force.
@@ -162,6 +166,11 @@ func (a *Authority) CreateApp(ctx context.Context, app *auth.App, fixtures []aut
 func (a *Authority) DeleteApp(ctx context.Context, id string) error {
 	if _, ok := a.c.Log.Row(TableApps, id); !ok {
 		return auth.ErrNotProvisioned
+	}
+	if a.c.BeginRemoval != nil {
+		if err := a.c.BeginRemoval(ctx, id); err != nil {
+			return err
+		}
 	}
 	version, err := a.c.Log.Delete(ctx, TableApps, id)
 	if err != nil {

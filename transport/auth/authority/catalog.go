@@ -63,7 +63,13 @@ func (a *Authority) Accounts() func(app string) string {
 			byApp[id] = app.Account()
 		}
 	}
-	return func(app string) string { return cmp.Or(byApp[app], DefaultAccount) }
+	return func(app string) string {
+		account, exists := byApp[app]
+		if !exists && a.c.FormerAccount != nil {
+			account = a.c.FormerAccount(app) // which is billed for the app's last usage
+		}
+		return cmp.Or(account, DefaultAccount)
+	}
 }
 
 // ApplyApps applies the rows of TableApps. A row that cannot be read is logged and left out.
@@ -86,12 +92,20 @@ func (a *Authority) ApplyApps(rows []tables.Row) {
 		}
 		if app.Extends != configured {
 			a.c.Logger.Warn("ignoring an app's entries in the partition log: the app was not created at run time, or is also defined in the configuration", "app", app.ID)
+			if configured && app.Disabled {
+				next.apps[app.ID] = auth.App{ID: app.ID, Extends: true, Disabled: true}
+			}
 			continue
 		}
 		own := slices.DeleteFunc(a.keysOf(app), func(k auth.Key) bool { return file.adopts && named[k.Name()] }) // the configuration wins
 		keys = append(keys, own...)
 		next.apps[app.ID] = app
 		a.addNamespaces(next, &app)
+	}
+	for i, k := range keys[:len(file.keys)] {
+		if next.apps[k.App].Disabled {
+			keys[i] = auth.Key{App: k.App, ID: k.ID, Secret: k.Secret, Shut: auth.AppDisabled}
+		}
 	}
 	before := a.catalog.Swap(next)
 	a.c.Keys.Replace(keys)

@@ -46,11 +46,13 @@ func (f File) entries() entries {
 
 // Config is what a Keeper is made of.
 type Config struct {
-	Log     Log
-	Node    string // id of this node
-	Name    string // of this node, for people
-	File    func() File
-	Members func() []string // node ids of all members that are not dead
+	Log  Log
+	Node string // id of this node
+	Name string // of this node, for people
+	File func() File
+	// LastFile returns the latest file of this process that had apps. The default is File.
+	LastFile func() File
+	Members  func() []string // node ids of all members that are not dead
 	// AllNodes lists the ids of all members, including dead ones. The default is Members.
 	AllNodes func() []string
 	// Older names a node that reads the log and not Table; "" if there is none.
@@ -73,6 +75,9 @@ type Keeper struct {
 
 // New makes a Keeper.
 func New(c Config) *Keeper {
+	if c.LastFile == nil {
+		c.LastFile = c.File
+	}
 	return &Keeper{Config: c, look: make(chan struct{}, 1), first: cmp.Or(c.File().Digest, noApps)}
 }
 
@@ -113,7 +118,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		file := k.File()
 		note := cmp.Or(file.Digest, noApps)
 		local, _ := k.State() // warn logs the error
-		if note != written || reloads != handled || k.nowDeployed(local, file) {
+		if note != written || reloads != handled || k.nowDeployed(local, file) || k.rescues(local) {
 			err := k.takeUp(ctx, file, reloads != handled)
 			if errors.Is(err, tables.ErrInvalid) {
 				k.Logger.Error("the apps in this node's file are too large for the partition log; only this node has them", "err", err)
@@ -144,6 +149,11 @@ func (k *Keeper) nowDeployed(s State, file File) bool {
 	return s.Files[k.Node] == file.Digest && s.rejected[k.Node] == s.rejection(file.Digest) && s.deployed(k.Node, file.Digest, k.allNodes())
 }
 
+// rescues reports whether another node's file, or this one's, has lost the apps that this node serves.
+func (k *Keeper) rescues(s State) bool {
+	return len(s.lost) > 0 && s.Apps == nil && s.rescues(k.LastFile().Digest, k.Members()) && k.Older() == ""
+}
+
 func (k *Keeper) allNodes() []string {
 	if k.AllNodes == nil {
 		return k.Members()
@@ -165,6 +175,14 @@ func (k *Keeper) takeUp(ctx context.Context, file File, reloaded bool) error {
 			err = k.note(ctx, keyRejected, s.rejection(file.Digest))
 		case s.decide(k.Node, file.Digest, k.Members(), k.Older()), k.nowDeployed(s, file):
 			err = k.applyFile(ctx, s, file)
+		case s.loses(k.Node, file.Digest) && !slices.Contains(s.lost, s.Files[k.Node]):
+			if err = k.note(ctx, keyLost, s.Files[k.Node]); err == nil {
+				continue
+			}
+		case k.rescues(s):
+			k.Logger.Warn("a node's configuration file has lost its apps, so they are applied to the whole cluster; " +
+				"to remove them, run: innkeeper config apply --remove-all FILE")
+			err = k.applyFile(ctx, s, k.LastFile())
 		case reloaded && s.repairs(file.Digest, file.entries()):
 			k.Logger.Warn("applying this node's configuration file again, because an older file had replaced it", "replaced_by", s.Apps.By)
 			err = k.applyFile(ctx, s, file)

@@ -20,6 +20,7 @@ const (
 	keyFile     = "file/" // and the node id
 	keyHistory  = "history"
 	keyRejected = "rejected/" // and the node id
+	keyLost     = "lost/"     // and the node id: the digest that its file had before it lost its apps
 )
 
 // noApps is the digest that is written for a file without apps: it says nothing about them.
@@ -86,6 +87,7 @@ type State struct {
 	history        history           // ends with Apps; empty if that is nil
 	historyVersion uint64            // of the row of history
 	rejected       map[string]string // by node: see rejection
+	lost           []string          // the values of keyLost
 }
 
 // read reads the rows of Table. Apps that have not changed since before are taken from there.
@@ -97,6 +99,8 @@ func read(rows []tables.Row, before *State) (s State, err error) {
 			s.Files[node] = string(r.Value)
 		} else if node, ok := strings.CutPrefix(r.Key, keyRejected); ok {
 			s.rejected[node] = string(r.Value)
+		} else if strings.HasPrefix(r.Key, keyLost) {
+			s.lost = append(s.lost, string(r.Value))
 		} else if r.Key == keyHistory {
 			stored = r
 		} else if r.Key == keyApps {
@@ -193,4 +197,32 @@ func (s State) Replaced(node, digest string, members []string) (list []string) {
 		}
 	}
 	return list
+}
+
+// Agreed reports whether the applied apps rest on more than one node's file: an operator applied them, or no member's file differs.
+func (s State) Agreed(members []string) bool {
+	return s.Apps != nil && (!s.Apps.fromFile() || len(s.Differ(members)) == 0)
+}
+
+// loses reports whether a node's file has just lost its apps while each node uses its own file.
+func (s State) loses(node, digest string) bool {
+	return s.Apps == nil && digest == "" && !slices.Contains([]string{"", noApps, restored}, s.Files[node])
+}
+
+// rescues reports whether the apps with a digest must be applied, so that a node whose file has lost them keeps serving them.
+func (s State) rescues(digest string, members []string) bool {
+	same := []string{"", noApps, digest}
+	return s.Apps == nil && slices.Contains(s.lost, digest) && !slices.ContainsFunc(members, func(m string) bool { return !slices.Contains(same, s.Files[m]) })
+}
+
+// Read decodes the rows of Table.
+func Read(rows []tables.Row) (State, error) { return read(rows, nil) }
+
+// HadApps reports whether the file that a node last recorded had any apps.
+func (s State) HadApps(node string) bool { return s.Files[node] != "" && s.Files[node] != noApps }
+
+// Has reports whether the apps include one with an ID.
+func (a *Apps) Has(id string) bool {
+	var list []struct{ ID string }
+	return json.Unmarshal(a.Apps, &list) == nil && slices.Contains(list, struct{ ID string }{id})
 }

@@ -51,7 +51,8 @@ func showIn(account string, file *App, app *auth.App) shownApp {
 	}
 	if file != nil {
 		out.Source = inFile
-	} else if app.Disabled {
+	}
+	if app.Disabled {
 		out.Status = "disabled"
 	}
 	return out
@@ -136,12 +137,18 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 	if s.file(app.ID) != nil {
 		return nil, control.Conflict("there is an app %q in the configuration; choose another id", app.ID)
 	}
+	if err := s.c.Tenancy.Admit(r.Context(), app.ID, account); err != nil {
+		return nil, err
+	}
 	version, err := s.swap(r.Context(), authority.TableApps, app.ID, &app, 0)
 	if errors.Is(err, tables.ErrExists) {
 		if _, _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
 			return nil, control.Conflict("%v", err)
 		}
 		return nil, control.Conflict("app %q already exists; update it, or choose another id", app.ID)
+	}
+	if err == nil {
+		err = s.confirmCreated(r.Context(), &app)
 	}
 	if err == nil {
 		err = s.c.Limits.LimitNewApp(r.Context(), app.ID)
@@ -185,15 +192,20 @@ func (s *Service) updateApp(r *control.Request) (any, error) {
 		return nil, err
 	}
 	app, err := s.change(r.Context(), r.Path("app"), func(file *App, app *auth.App) error {
-		if file != nil {
+		if file != nil && (in.Name != nil || in.Account != nil || in.Status == nil) {
 			return readOnly("app", app.ID)
+		}
+		if file != nil && *in.Status == "disabled" {
+			if err := s.c.DisablesConfigured(r.Context()); err != nil {
+				return err
+			}
 		}
 		return cmp.Or(s.moveApp(app, in.Account), setApp(app, in.Name, in.Status))
 	})
 	if err != nil {
 		return nil, err
 	}
-	return s.show(nil, &app), nil
+	return s.show(s.file(app.ID), &app), nil
 }
 
 // moveApp changes the account of an app. The meter leaves past usage with the previous account.
@@ -235,6 +247,10 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 		return nil, err
 	case file != nil:
 		return nil, readOnly("app", id)
+	default:
+		if err := s.beginRemoval(r.Context(), id, was); err != nil {
+			return nil, err
+		}
 	}
 	version, err := s.c.Log.Swap(r.Context(), tables.Put{Table: authority.TableApps, Key: id}, was, true)
 	if errors.Is(err, tables.ErrExists) {

@@ -106,7 +106,10 @@ type Config struct {
 	}
 	Schema     Schema
 	Blocks     Blocks
+	Tenancy    Tenancy
 	Configured []App
+	// DisablesConfigured fails while the cluster has a node that would serve a disabled app of the configuration.
+	DisablesConfigured func(context.Context) error
 	// Adopts says that apps which operators made stay in force when the configuration drops them: see authority.Reload.
 	Adopts bool
 	// Spread returns when all nodes have applied a version of a table.
@@ -137,6 +140,8 @@ func (s *Service) Ops() map[string]control.Op {
 		"getApp":              s.getApp,
 		"updateApp":           s.updateApp,
 		"deleteApp":           s.deleteApp,
+		"purgeApp":            s.purgeApp,
+		"listRemovals":        s.listRemovals,
 		"appStats":            s.appStats,
 		"listKeys":            s.listKeys,
 		"createKey":           s.createKey,

@@ -138,11 +138,18 @@ type world struct {
 	asked *int // see apps
 }
 
+// noData is a cluster on which apps own nothing but their rows.
+type noData struct{ provision.Tenancy }
+
+func (noData) Admit(context.Context, string, string) error                 { return nil }
+func (noData) Begin(context.Context, string, func() (string, error)) error { return nil }
+
 func newWorld(t *testing.T) *world {
 	log, asked := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}, new(int)
 	s := provision.New(provision.Config{
-		Log: log, Apps: apps{log, asked}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{},
-		Blocks: provision.Blocks{List: auth.NewKeys(nil).Blocks, Supported: func(context.Context) error { return nil }},
+		Log: log, Apps: apps{log, asked}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{},
+		DisablesConfigured: func(context.Context) error { return nil },
+		Blocks:             provision.Blocks{List: auth.NewKeys(nil).Blocks, Supported: func(context.Context) error { return nil }},
 		Configured: []provision.App{{
 			ID: "demo", Keys: []provision.Key{{ID: "root"}},
 			Rules: []provision.Part{{ID: "file", Shown: map[string]any{"source": "channel.state"}}},

@@ -95,7 +95,8 @@ type Enforcer struct {
 	monthly monthly
 	short   chan struct{} // capacity 1: a request for quota waits
 
-	declared atomic.Pointer[Declared] // as of the last Apply
+	declared     atomic.Pointer[Declared] // as of the last Apply
+	missingPlans atomic.Pointer[map[limits.Scope]string]
 
 	refusedChannels sync.Map // app → *atomic.Uint64: channels that were not opened
 

@@ -52,6 +52,7 @@ func (e *Enforcer) setGates(rows []tables.Row) {
 		}
 		entries[limits.Scope(r.Key)] = declared.over(limits.Scope(r.Key), entry)
 	}
+	e.missingPlans.Store(new(missingAmong(entries)))
 	sets := map[limits.Scope]limits.Set{}
 	for scope, entry := range entries {
 		if !scope.IsPlan() {

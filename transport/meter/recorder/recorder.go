@@ -67,6 +67,8 @@ type Config struct {
 	// Account is the account of an app. CatchUp applies what the log has about apps.
 	Account func(app string) string
 	CatchUp func()
+	// Incarnations may be nil.
+	Incarnations meter.Incarnations
 	// Regions returns the region of each member that has one, by boot. It may be nil.
 	Regions func() map[string]string
 	// Spread returns when all nodes have a version of a table.
@@ -102,6 +104,7 @@ type Recorder struct {
 // New makes a Recorder that has heard of nothing.
 func New(c Config) *Recorder {
 	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
+	r.Incarnations = c.Incarnations
 	if c.History != nil {
 		r.ReadFile = c.History.Files().Read
 	}
@@ -236,6 +239,7 @@ func (r *Recorder) Open() (apps map[string]meter.Now, whole bool) {
 // Month returns the counters of a series in the current month, which began at startMs. On the leader they include the last second;
 // on other nodes they are up to five seconds old.
 func (r *Recorder) Month(series string, startMs int64) meter.Counters {
+	series = r.Incarnations.Current(series)
 	var e meter.Entry
 	r.mu.Lock()
 	leading := r.meter != nil && r.c.Cluster.Term() == r.term

@@ -124,6 +124,7 @@ func (r *Recorder) takeOver(ctx context.Context, term uint64) error {
 	if err != nil {
 		return err
 	}
+	next.Incarnations = r.Incarnations
 	next.Pack(r.packs())
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -136,6 +137,9 @@ func (r *Recorder) takeOver(ctx context.Context, term uint64) error {
 // announce publishes the minutes that were committed on the apps' metachannels.
 func (r *Recorder) announce(batch *meter.Batch) {
 	for _, e := range batch.Minutes {
+		if r.Incarnations.Current(e.Series) != e.Series {
+			continue // the last minute of a deleted app
+		}
 		app := e.App()
 		r.c.Gateway().AnnounceKept(app, gateway.MetaStatsMinute, "update", "stats-"+app+"-"+e.Unit.ID(e.StartMs), e.Flat(app))
 	}

@@ -130,8 +130,8 @@ func (s *Service) Report(ctx context.Context, period meter.Period, account, app 
 	if s.Retained != nil {
 		retained = s.Retained()
 	}
-	for _, row := range rows {
-		if row.Scope == "app" {
+	for series, row := range rows {
+		if row.Scope == "app" && series == s.Archive.Incarnations.Current(series) {
 			row.StoredBytes, row.RetainedBytes = stored[row.App], retained[row.App]
 			if owner := rows[meter.AccountSeries(row.Account)]; owner != nil {
 				owner.StoredBytes += row.StoredBytes
@@ -160,7 +160,9 @@ func (s *Service) Report(ctx context.Context, period meter.Period, account, app 
 	for series, row := range rows {
 		if sum := sums[series]; sum.Active() || !row.Deleted || len(rows) == 1 {
 			row.fill(sum)
-			row.Plan = s.Plan(row.Scope, cmp.Or(row.App, row.Account))
+			if series == s.Archive.Incarnations.Current(series) {
+				row.Plan = s.Plan(row.Scope, cmp.Or(row.App, row.Account))
+			}
 			report.Rows = append(report.Rows, *row)
 		}
 	}
@@ -175,7 +177,7 @@ func (s *Service) Report(ctx context.Context, period meter.Period, account, app 
 func (s *Service) scopes(active []string) (map[string]*Row, error) {
 	rows := map[string]*Row{}
 	for _, series := range active {
-		if app, ok := strings.CutPrefix(series, meter.AppSeries("")); ok {
+		if app, ok := meter.AppOfSeries(series); ok {
 			rows[series] = &Row{Scope: "app", App: app, Deleted: true}
 		} else if account, ok := strings.CutPrefix(series, meter.AccountSeries("")); ok && account != "" {
 			rows[series] = &Row{Scope: "account", Account: account, Deleted: true}
@@ -183,7 +185,7 @@ func (s *Service) scopes(active []string) (map[string]*Row, error) {
 	}
 	apps, err := s.Apps()
 	for _, app := range apps {
-		rows[meter.AppSeries(app.ID)] = &Row{Scope: "app", Account: app.Account, App: app.ID, Name: app.Name}
+		rows[s.Archive.Incarnations.Current(meter.AppSeries(app.ID))] = &Row{Scope: "app", Account: app.Account, App: app.ID, Name: app.Name}
 		rows[meter.AccountSeries(app.Account)] = &Row{Scope: "account", Account: app.Account}
 	}
 	return rows, err

@@ -48,14 +48,14 @@ type Accounting struct {
 }
 
 // New returns an Accounting that does nothing until Limits and Meter are run.
-func New(env *component.Env, view *clusterview.View, apps *authority.Authority) *Accounting {
+func New(env *component.Env, view *clusterview.View, apps *authority.Authority, incarnations meter.Incarnations) *Accounting {
 	kept, most := env.Config.Meter, meter.DefaultRetention
 	a := &Accounting{view: view, Retention: meter.Retention{
 		cmp.Or(kept.Minutes, most[meter.Minute]), cmp.Or(kept.Hours, most[meter.Hour]),
 		cmp.Or(kept.Days, most[meter.Day]), cmp.Or(kept.Months, most[meter.Month]),
 	}}
 	a.newEnforcer(env, apps)
-	a.newMeter(env)
+	a.newMeter(env, incarnations)
 	a.newBudget(env)
 	return a
 }
@@ -103,7 +103,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 	})
 }
 
-func (a *Accounting) newMeter(env *component.Env) {
+func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnations) {
 	view := a.view
 	c := history.Config{
 		Log: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
@@ -116,6 +116,8 @@ func (a *Accounting) newMeter(env *component.Env) {
 	a.Meter = recorder.New(recorder.Config{
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
 		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Gates.AccountID,
+		Incarnations: incarnations,
+
 		Host:       func() recorder.Host { return a.sources.Host },
 		Gateway:    func() recorder.Gateway { return a.sources.Gateway },
 		Requests:   func() map[string]meter.RequestCounts { return a.sources.Requests() },

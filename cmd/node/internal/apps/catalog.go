@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/applied"
+	"innkeeper/transport/control/tenancy"
 )
 
 // CatalogConfig holds the dependencies of a Catalog.
@@ -34,12 +35,16 @@ type Catalog struct {
 	Keys      *auth.Keys
 	Authority *authority.Authority
 	Applied   *applied.Keeper
+	// Incarnations has the record of each app ID.
+	Incarnations *tenancy.Records
 
 	env        *component.Env
 	cfg        CatalogConfig
 	initial    *config.Config // when the Catalog was created; the Reconciler applies every later one
 	adopts     atomic.Bool
+	withheld   atomic.Pointer[[]string]
 	reconciler *Reconciler
+	tenancy    *tenancy.Service
 }
 
 // NewCatalog returns a Catalog with the apps of the configuration in effect.
@@ -50,16 +55,18 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Catalog{Keys: auth.NewKeys(static), env: env, cfg: cfg, initial: initial}
+	c := &Catalog{Keys: auth.NewKeys(static), Incarnations: &tenancy.Records{}, env: env, cfg: cfg, initial: initial}
 	c.Keys.Clock = view.Clock
 	c.loadIssuers(configured)
 	c.Authority = authority.New(authority.Config{
 		Log: view.Log, Keys: c.Keys, Static: static, Accounts: terms.Accounts(configured), Spread: view.Tables.Spread, Logger: env.Logger,
 		Namespace: c.readNamespace, LimitNewApp: c.limitNewApp, UnlimitApp: c.unlimitApp, Gateway: c.gateway, Changed: c.storedAppsChanged,
+		BeginRemoval: c.beginRemoval, FormerAccount: func(app string) string { return c.Incarnations.Of(app).Account },
 	})
 	c.Applied = applied.New(applied.Config{
 		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes, Older: view.FirstReleaseNode,
 		File: func() applied.File { return fileOf(env.Live.FileApps()) }, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
+		LastFile: func() applied.File { return fileOf(env.Live.LastFileApps()) },
 	})
 	return c, nil
 }
@@ -115,7 +122,7 @@ func (c *Catalog) Resolve(file []config.App) []config.App {
 		c.adopts.Store(s.Apps != nil || s.Changed(self, own.Digest))
 	}
 	if err == nil && s.Own(self, own.Digest) && !c.Applied.Rejects(s, own) && (c.cfg.AppliesFile || s.Apps == nil) {
-		return file
+		return c.withoutWithheld(c.env.Live.LastFileApps()) // a file that has lost its apps removes none
 	}
 	var apps []config.App
 	if err == nil {
@@ -126,7 +133,7 @@ func (c *Catalog) Resolve(file []config.App) []config.App {
 		return c.env.Live.Apps()
 	}
 	c.disableUnreadableKeys(apps)
-	return apps
+	return c.withoutWithheld(apps)
 }
 
 // disableUnreadableKeys empties each capability that cannot be parsed, such as one from a later version. Otherwise a single key would

@@ -20,6 +20,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/applied"
+	"innkeeper/transport/control/tenancy"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/enforcer"
@@ -80,6 +81,7 @@ func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 	r.applyDialects()
 	r.MemberEvents.Refresh()
 	cfg.View.Follow(
+		tables.Handler{Table: tenancy.Table, Apply: r.applyIncarnations},
 		tables.Handler{Table: applied.Table, Apply: r.applyClusterApps},
 		tables.Handler{Table: authority.TableApps, After: []string{applied.Table}, Apply: cfg.Catalog.Authority.ApplyApps},
 		tables.Handler{Table: authority.TableRevocations, Apply: cfg.Catalog.Authority.ApplyRevocations},

@@ -6,6 +6,7 @@ import (
 	"innkeeper/cmd/node/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/control/tenancy"
 )
 
 // setChannelSettings combines the settings of namespaces, rules, limits and dialects.
@@ -21,6 +22,9 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 		s := withDialects(app, name)
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
 		s.RegionEvents = s.Lifecycle && !s.ClosedWaits && store.Level() >= raftstore.Level3 // with ClosedWaits, the app has not asked for Lifecycle
+		if r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
+			s.VacateDelay, s.IdleClose = 0, 0
+		}
 		return s
 	})
 }

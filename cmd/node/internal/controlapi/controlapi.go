@@ -14,6 +14,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/control"
 	"innkeeper/transport/control/provision"
+	"innkeeper/transport/control/tenancy"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/meter/usage"
 )
@@ -24,6 +25,7 @@ type Config struct {
 	Catalog    *apps.Catalog
 	Accounting *accounting.Accounting
 	Monitor    *monitor.Monitor
+	Tenancy    *tenancy.Service
 }
 
 // API provides the operations on apps, limits, usage and configuration files.
@@ -57,7 +59,10 @@ func (a *API) newProvisioning() *provision.Service {
 	return provision.New(provision.Config{
 		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured(),
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
-		Node: a.env.NodeID, Logger: a.env.Logger,
+		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy,
+		DisablesConfigured: func(ctx context.Context) error {
+			return view.Log.RequireForRequest(ctx, "disabling an app of the configuration", raftstore.Level5)
+		},
 		Blocks: provision.Blocks{
 			List: a.cfg.Catalog.Keys.Blocks,
 			Supported: func(ctx context.Context) error {

@@ -15,6 +15,7 @@ import (
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control"
 	"innkeeper/transport/control/applied"
+	"innkeeper/transport/control/tenancy"
 )
 
 // shownFile shows whether the configuration file of a node agrees with the apps in effect.
@@ -77,6 +78,9 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 			}
 		}
 	}
+	if err := a.checkApps(apps); err != nil {
+		return nil, err
+	}
 	now, digest := a.env.Live.Apps(), config.AppsDigest(apps)
 	state, _ := a.cfg.Catalog.Applied.State() // if it cannot be read, nothing is applied either
 	others := state.Replaced(a.env.NodeID, digest, a.cfg.View.LiveCoreNodes())
@@ -115,6 +119,21 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		err = control.Invalid(control.Problem{Field: "apps", Message: "are too large for the partition log, even compressed; create some of the apps with innkeeper apps create instead"})
 	}
 	return out, err
+}
+
+// checkApps refuses apps that would find another account's data, or that name a plan which does not exist.
+func (a *API) checkApps(apps []config.App) error {
+	for _, app := range apps {
+		if r := a.cfg.Catalog.Incarnations.Of(app.ID); r.State == tenancy.Retained && a.cfg.Catalog.Withholds(app) {
+			return control.Conflict("%s", r.Refusal(app.ID))
+		}
+	}
+	next := *a.env.Live.Load()
+	next.Apps = apps
+	if err := a.cfg.Accounting.Limits.CheckPlans(terms.Limits(&next)); err != nil {
+		return control.Invalid(control.Problem{Field: "apps", Message: err.Error()})
+	}
+	return nil
 }
 
 // changesToStoredApps describes how applying a file affects what the control API has created.

@@ -50,6 +50,8 @@ type Delivery struct {
 	cfg    Config
 	source *ruleSource
 	local  localChannels
+
+	deletionsSeen uint64 // the version up to which ApplyDeletions has acted
 }
 
 // New returns a Delivery that serves no rules yet.

@@ -33,6 +33,9 @@ func newPusher(env *component.Env, cfg Config, count requestCounter) *Pusher {
 // Serves reports whether an app has Pusher settings.
 func (p *Pusher) Serves(app string) bool { return p.apps.ByID(app) != nil }
 
+// Forget drops what is cached about a deleted app.
+func (p *Pusher) Forget(app string) { p.guard.Forget(app) }
+
 // apply passes the apps in effect to the dialect and its open connections.
 func (p *Pusher) apply(list []terms.DialectApp) {
 	for _, app := range p.apps.Replace(terms.PusherApps(list)) {

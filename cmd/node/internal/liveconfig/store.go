@@ -20,6 +20,7 @@ type Store struct {
 	updating sync.Mutex
 	current  atomic.Pointer[config.Config]
 	fileApps atomic.Pointer[[]config.App]
+	lastApps atomic.Pointer[[]config.App]
 
 	issuerFiles fileCache[issuerKey, issuers.Issuer]
 	targetFiles fileCache[config.TLS, *tls.Config]
@@ -30,6 +31,7 @@ func New(cfg *config.Config, keeper *issuers.Keeper, log *slog.Logger) *Store {
 	s := &Store{log: log, issuers: keeper}
 	s.current.Store(cfg)
 	s.fileApps.Store(&cfg.Apps)
+	s.lastApps.Store(&cfg.Apps)
 	return s
 }
 
@@ -44,7 +46,14 @@ func (s *Store) Apps() []config.App { return s.Load().Apps }
 func (s *Store) FileApps() []config.App { return *s.fileApps.Load() }
 
 // SetFileApps records the apps of a reloaded file. Call it from within Update.
-func (s *Store) SetFileApps(apps []config.App) { s.fileApps.Store(&apps) }
+func (s *Store) SetFileApps(apps []config.App) {
+	if s.fileApps.Store(&apps); len(apps) > 0 {
+		s.lastApps.Store(&apps)
+	}
+}
+
+// LastFileApps returns the apps of the latest file that had any.
+func (s *Store) LastFileApps() []config.App { return *s.lastApps.Load() }
 
 // Update replaces the configuration with the result of change, unless that is nil. Updates run one at a time.
 func (s *Store) Update(change func(current *config.Config) *config.Config) {

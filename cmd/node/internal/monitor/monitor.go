@@ -80,6 +80,13 @@ func (m *Monitor) Status() cluster.Status {
 	s := m.cfg.View.Cluster.Status()
 	m.addClocks(&s)
 	s.StaleFiles = m.cfg.Catalog.StaleFiles()
+	s.AppsWithheld, s.RemovalsLate = m.cfg.Catalog.Problems()
+	if missing := m.cfg.Accounting.Limits.MissingPlans(); len(missing) > 0 && m.cfg.View.Lease.CaughtUp() {
+		s.PlansMissing = map[string]string{}
+		for scope, plan := range missing {
+			s.PlansMissing[string(scope)] = plan
+		}
+	}
 	m.addDisks(&s)
 	s.AppsOutOfMemory = m.cfg.Accounting.Budget.AppsAtShare()
 	s.Level, s.Differ = int(m.cfg.View.Store.Level()), m.cfg.Catalog.DifferingFiles()

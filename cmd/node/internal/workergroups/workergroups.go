@@ -25,6 +25,8 @@ type Config struct {
 	REST    *rest.Handler
 	Server  *server.Server
 	Stale   func() string
+	// Reserved is work.Config.Reserved.
+	Reserved func(app string) bool
 }
 
 // New builds the service, and adds its routes and metrics to the server.
@@ -33,7 +35,7 @@ func New(env *component.Env, cfg Config) *work.Service {
 	s := work.New(work.Config{
 		Log: raftstore.WorkerLog{Store: view.Store}, Keys: cfg.Keys, Gates: cfg.Gateway.Admission().Gates, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
-		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Logger: env.Logger,
+		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, env.Resources.Bodies(s, cfg.REST.Fail))
 	operators := admin.Workers{Groups: s.Groups, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}

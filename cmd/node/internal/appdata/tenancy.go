@@ -1,0 +1,63 @@
+package appdata
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"innkeeper/archive/stored"
+	"innkeeper/channel"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/cmd/node/internal/component"
+	"innkeeper/raftstore"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/control/applied"
+	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/gateway"
+)
+
+// feature names removals in errors about older nodes.
+const feature = "removing the data of deleted apps"
+
+// Config holds the components that hold the data of apps.
+type Config struct {
+	View     *clusterview.View
+	Catalog  *apps.Catalog
+	Messages *stored.Messages
+	Host     *channel.Host
+	Gateway  *gateway.Gateway
+	// Forget drops what this node has cached about an app.
+	Forget func(app string)
+}
+
+// New returns the service that removes apps from the Registry, and answers the leader's questions about this node.
+func New(env *component.Env, cfg Config) *tenancy.Service {
+	view, store := cfg.View, cfg.View.Store
+	s := &surveyor{env: env, cfg: cfg}
+	view.Serve(protocol.KindAppActivity, s.answer)
+	return tenancy.New(tenancy.Config{
+		Log: view.Log, Records: cfg.Catalog.Incarnations, Stores: (&remover{view.Log, store, cfg.Messages}).stores(),
+		Survey: s.survey, Served: s.served, Files: cfg.Catalog.Files,
+		FilesVersion: func() uint64 {
+			return store.TableVersion(applied.Table) + store.TableVersion(authority.TableApps) + store.TableVersion(tenancy.Table)
+		},
+		AtRunTime: func(id string) bool {
+			row, ok := store.Row(authority.TableApps, id)
+			var app auth.App
+			return ok && (json.Unmarshal(row.Value, &app) != nil || app.Managed || !app.Extends)
+		},
+		Supported: func() bool { return store.Understood(feature, raftstore.Level5) == nil },
+		Require: func(ctx context.Context) error {
+			err := store.Require(ctx, feature, raftstore.Level5)
+			if _, older := errors.AsType[*raftstore.OlderError](err); older {
+				return fmt.Errorf("%w: %w", tenancy.ErrUnsupported, err)
+			}
+			return err
+		},
+		Leads: view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
+	})
+}

@@ -1,0 +1,21 @@
+package raftstore
+
+// ReadTables returns the node ID and some tables from the data directory of a stopped node. The rows include the node's last entries, which
+// may not be committed, and rows that have expired. A new directory has none.
+func ReadTables(path string, names ...string) (node string, rows map[string][]Row, err error) {
+	if IsNew(path) {
+		return "", nil, nil
+	}
+	source, unlock, err := openStopped(path)
+	if err != nil {
+		return "", nil, err
+	}
+	rows = map[string][]Row{}
+	for _, name := range names {
+		if tb := source.state.tables.byName[name]; tb != nil {
+			frozen := tb.freeze(name)
+			rows[name] = frozen.list()
+		}
+	}
+	return source.manifest.node, rows, unlock()
+}

@@ -1,0 +1,209 @@
+package tenancy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"innkeeper/cluster/tick"
+)
+
+const (
+	passInterval = 500 * time.Millisecond
+	// passTimeout bounds one pass over a removal. The next pass continues with what is left.
+	passTimeout = 10 * time.Second
+	// settlePeriod is how long an app must be inactive before its data is removed. Its last usage is metered meanwhile.
+	settlePeriod = 2 * time.Second
+	// reviewInterval is how often the records are compared with a configuration that has not changed.
+	reviewInterval = 10 * time.Minute
+	// concurrentApps is how many apps the leader works on at a time.
+	concurrentApps = 16
+)
+
+// leader is the state of one period of leadership. Nothing in it is needed to resume a removal.
+type leader struct {
+	*Service
+	endMs        sync.Map             // app ID to its Removal.EndMs, while the app is inactive
+	missingSince map[string]time.Time // by app ID in the state Retained
+	filesVersion uint64
+	reviewed     time.Time
+}
+
+// Run follows the configuration and carries out removals whenever this node leads, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var l *leader
+	for {
+		select {
+		case <-tick.After(passInterval):
+		case <-ctx.Done():
+			return
+		}
+		if !s.cfg.Leads() {
+			l = nil
+			continue
+		}
+		if l == nil {
+			l = &leader{Service: s, missingSince: map[string]time.Time{}}
+		}
+		if err := l.review(ctx); err != nil {
+			s.cfg.Logger.Debug("the apps of the configuration have not been recorded yet", "err", err)
+		}
+		forEach(s.cfg.Records.Reserved(), func(app string) { l.advance(ctx, app) })
+	}
+}
+
+func forEach(apps []string, do func(app string)) {
+	for batch := range slices.Chunk(apps, concurrentApps) {
+		var all sync.WaitGroup
+		for _, app := range batch {
+			all.Go(func() { do(app) })
+		}
+		all.Wait()
+	}
+}
+
+// review updates the records of the apps that have entered or left the configuration.
+func (l *leader) review(ctx context.Context) error {
+	version := l.cfg.FilesVersion()
+	if version == l.filesVersion && time.Since(l.reviewed) < reviewInterval || !l.cfg.Supported() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
+	defer cancel()
+	if err := l.cfg.Log.ReadIndex(ctx); err != nil {
+		return err
+	}
+	changes, err := l.plan()
+	if err != nil {
+		return err
+	}
+	failures := make(chan error, len(changes))
+	forEach(slices.Sorted(maps.Keys(changes)), func(app string) {
+		if err := l.commit(ctx, app, changes[app]); err != nil {
+			failures <- err
+		}
+	})
+	if len(failures) > 0 {
+		return <-failures
+	}
+	l.filesVersion, l.reviewed = version, time.Now()
+	return nil
+}
+
+// plan returns the records that have to change.
+func (l *leader) plan() (map[string]Record, error) {
+	rows, _ := l.cfg.Log.Rows(Table)
+	files, err := l.cfg.Files()
+	if err != nil {
+		return nil, err
+	}
+	records := make(map[string]Record, len(rows))
+	for app := range files.Accounts {
+		records[app] = Record{}
+	}
+	for _, row := range rows {
+		if records[row.Key], err = decode(row); err != nil {
+			delete(records, row.Key)
+		}
+	}
+	changes := map[string]Record{}
+	for app, r := range records {
+		s := sighting{files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), now: l.cfg.Clock.Earliest()}
+		if since, seen := l.missingSince[app]; r.State != Retained {
+			delete(l.missingSince, app)
+		} else if seen {
+			s.missing = time.Since(since)
+		} else {
+			l.missingSince[app] = time.Now()
+		}
+		if next := r.follow(app, s); next != r {
+			changes[app] = next
+		}
+	}
+	return changes, nil
+}
+
+func (l *leader) commit(ctx context.Context, app string, r Record) error {
+	if r.State == Removing {
+		if err := l.cfg.Require(ctx); err != nil {
+			return err
+		}
+	}
+	if _, err := l.write(ctx, app, r); err != nil {
+		return err
+	}
+	switch r.State {
+	case Retained:
+		l.cfg.Logger.Warn("an app is no longer in the configuration; add it again to get its data back, or remove the data with: innkeeper apps purge APP",
+			"app", app, "account", r.Account, "kept_until", r.KeptUntil())
+	case Removing:
+		l.cfg.Logger.Warn("removing the data of an app that has not returned to the configuration", "app", app, "account", r.Account)
+	}
+	return nil
+}
+
+// advance makes one pass over the removal of an app, and records the result.
+func (l *leader) advance(ctx context.Context, app string) {
+	r, err := l.read(app)
+	if err != nil || r.State != Removing {
+		return
+	}
+	next := r
+	if next.Progress = l.pass(ctx, app, r); next.Progress == (Progress{}) {
+		next = r.next(Idle, r.Account, 0)
+		next.Removals++
+	}
+	if next == r {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
+	defer cancel()
+	if _, err := l.write(ctx, app, next); err == nil && next.State == Idle { // after an error, the next pass writes again
+		l.endMs.Delete(app)
+		l.cfg.Logger.Info("the data of a deleted app was removed", "app", app, "account", r.Account, "incarnation", r.Incarnation())
+	}
+}
+
+// pass runs the steps of a removal in order. It returns where it stopped, or the zero Progress if all of them succeeded.
+func (l *leader) pass(ctx context.Context, app string, r Record) Progress {
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
+	defer cancel()
+	removal := Removal{App: app, Fence: func() error {
+		if now, err := l.read(app); err != nil || now.State != Removing || now.Removals != r.Removals {
+			return errEnded
+		}
+		return nil
+	}}
+	steps := slices.Insert(slices.Clone(l.cfg.Stores), 1, Store{Name: "connections and channels", Remove: func(ctx context.Context, _ Removal) (err error) {
+		removal.EndMs, err = l.settle(ctx, app)
+		return err
+	}})
+	for i, step := range steps {
+		if err := step.Remove(ctx, removal); err != nil {
+			return Progress{Done: i, Total: len(steps), Step: step.Name, Detail: fmt.Sprintf("%.300s", err)}
+		}
+	}
+	return Progress{}
+}
+
+// settle returns Removal.EndMs once the app has been inactive for settlePeriod on every member's clock.
+func (l *leader) settle(ctx context.Context, app string) (int64, error) {
+	activity, err := l.cfg.Survey(ctx, app)
+	if err == nil && activity.Busy != "" {
+		err = errors.New(activity.Busy)
+	}
+	if err != nil {
+		l.endMs.Delete(app)
+		return 0, err
+	}
+	stored, _ := l.endMs.LoadOrStore(app, activity.LatestMs)
+	endMs := stored.(int64)
+	if activity.EarliestMs < endMs+settlePeriod.Milliseconds() {
+		return 0, errors.New("waiting for the last usage reports")
+	}
+	return endMs, nil
+}

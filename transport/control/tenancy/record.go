@@ -1,0 +1,129 @@
+// Package tenancy makes an app's data begin and end with the app.
+//
+// All state is keyed by the app's ID, and the successive apps that use one ID are its incarnations. Only one of them has data at a time: a
+// deletion reserves the ID in the partition log, the leader removes the app from every [Store] of the registry, and only then can the next
+// incarnation begin. An app that disappears from the configuration keeps its ID and its data for [RetentionPeriod].
+//
+//   - record.go: the row of an app ID, and each node's copy of all rows.
+//   - registry.go: the stores that hold an app's data.
+//   - service.go: the requests that begin a removal or wait for it.
+//   - files.go: the decisions about apps from configuration files.
+//   - leader.go: the leader's loop, which carries out removals.
+package tenancy
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/cluster/tables"
+)
+
+// Table has a Record as JSON for each app ID that is in the configuration or has ever been deleted.
+const Table = "incarnations"
+
+// RetentionPeriod is how long the data of an app is kept after the app has disappeared from the configuration.
+const RetentionPeriod = 7 * 24 * time.Hour
+
+// State is the state of an app ID.
+type State string
+
+// The states. They are stored, so never rename them.
+const (
+	Idle       State = ""           // the ID is unused, or belongs to an app that was created at run time
+	Configured State = "configured" // the app is in the configuration
+	Retained   State = "retained"   // it has disappeared from the configuration, and its data is kept
+	Removing   State = "removing"   // its data is being removed
+)
+
+// Record describes an app ID. The zero value is an ID that has never been deleted.
+type Record struct {
+	State    State    `json:"state,omitempty"`
+	Removals int      `json:"removals,omitempty"` // that have completed
+	Account  string   `json:"account,omitempty"`  // of the app, or of the previous incarnation while the state is Idle
+	SinceMs  int64    `json:"since_ms,omitempty"` // when the state became Retained or Removing
+	Progress Progress `json:"progress,omitzero"`
+
+	version uint64 // of the row
+}
+
+// Progress says where a removal is waiting.
+type Progress struct {
+	Done   int    `json:"done"` // steps
+	Total  int    `json:"total"`
+	Step   string `json:"step"`
+	Detail string `json:"detail,omitempty"`
+}
+
+func (p Progress) String() string {
+	if p.Total == 0 {
+		return "in progress"
+	}
+	return fmt.Sprintf("step %d of %d, %s: %s", p.Done+1, p.Total, p.Step, p.Detail)
+}
+
+// Incarnation numbers the apps that have used the ID, starting at 1.
+func (r Record) Incarnation() int { return r.Removals + 1 }
+
+// Reserved reports whether the ID has data but no app.
+func (r Record) Reserved() bool { return r.State == Retained || r.State == Removing }
+
+// Withholds reports whether an app of an account must not be served under the ID, because it would find another app's data.
+func (r Record) Withholds(account string) bool {
+	return r.State == Removing || r.State == Retained && r.Account != account
+}
+
+// next returns the record in another state.
+func (r Record) next(state State, account string, sinceMs int64) Record {
+	return Record{State: state, Removals: r.Removals, Account: account, SinceMs: sinceMs, version: r.version}
+}
+
+func decode(row tables.Row) (Record, error) {
+	r := Record{version: row.Version}
+	if err := json.Unmarshal(row.Value, &r); err != nil {
+		return Record{}, fmt.Errorf("cannot decode the incarnation of app %q: %w", row.Key, err)
+	}
+	return r, nil
+}
+
+// Records is a node's copy of Table. The zero value is empty. It is safe for concurrent use, but calls of Apply must not overlap.
+type Records struct{ current atomic.Pointer[recordSet] }
+
+type recordSet struct {
+	all      map[string]Record
+	reserved map[string]Record
+}
+
+func (rs *Records) load() *recordSet {
+	if set := rs.current.Load(); set != nil {
+		return set
+	}
+	return &recordSet{}
+}
+
+// Apply replaces the records, and reports whether the reservations have changed. It skips rows that cannot be decoded; every request that
+// would change such a row fails.
+func (rs *Records) Apply(rows []tables.Row) (changed bool) {
+	before := rs.load()
+	next := &recordSet{all: make(map[string]Record, len(rows)), reserved: map[string]Record{}}
+	for _, row := range rows {
+		r := before.all[row.Key]
+		if r.version != row.Version {
+			r, _ = decode(row)
+		}
+		if next.all[row.Key] = r; r.Reserved() {
+			next.reserved[row.Key] = r
+		}
+	}
+	rs.current.Store(next)
+	return !maps.EqualFunc(before.reserved, next.reserved, func(a, b Record) bool { return a.State == b.State && a.Account == b.Account })
+}
+
+// Of returns the record of an app ID. It never blocks.
+func (rs *Records) Of(app string) Record { return rs.load().all[app] }
+
+// Reserved returns the reserved app IDs in order.
+func (rs *Records) Reserved() []string { return slices.Sorted(maps.Keys(rs.load().reserved)) }

@@ -1,0 +1,65 @@
+package tenancy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"innkeeper/cluster/tables"
+)
+
+// Store is one kind of state that apps own.
+type Store struct {
+	// Name is shown in the progress of a removal.
+	Name string
+	// Remove deletes the app's part. It runs on the leader, and again after any error or change of leader, so it must be idempotent.
+	Remove func(context.Context, Removal) error
+}
+
+// Removal is the removal of one incarnation.
+type Removal struct {
+	App string
+	// EndMs separates the incarnations in cluster time: no message of this one is later, and every message of the next one is.
+	EndMs int64
+	// Fence fails if the removal has ended. A former leader may continue after the next incarnation has begun, so a store first reads what
+	// it will delete, then calls Fence, and then deletes only what it has read.
+	Fence func() error
+}
+
+// Log is the part of the partition log that this package uses.
+type Log interface {
+	ReadIndex(context.Context) error
+	Row(table, key string) (tables.Row, bool)
+	Rows(table string) ([]tables.Row, uint64)
+	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
+}
+
+// concurrentDeletes is how many rows are deleted at a time, so that they share commits.
+const concurrentDeletes = 64
+
+// DeleteRows deletes the rows of a table that owned selects. A row that changes meanwhile stays, and causes an error.
+func (r Removal) DeleteRows(ctx context.Context, log Log, table string, owned func(tables.Row) bool) error {
+	rows, _ := log.Rows(table)
+	rows = slices.DeleteFunc(rows, func(row tables.Row) bool { return !owned(row) })
+	if err := r.Fence(); err != nil {
+		return err
+	}
+	left := len(rows)
+	for batch := range slices.Chunk(rows, concurrentDeletes) {
+		errs := make([]error, len(batch))
+		var deleting sync.WaitGroup
+		for i, row := range batch {
+			deleting.Go(func() { _, errs[i] = log.Swap(ctx, tables.Put{Table: table, Key: row.Key}, row.Version, true) })
+		}
+		deleting.Wait()
+		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
+			return fmt.Errorf("%d rows remain: %w", left, errs[i])
+		}
+		left -= len(batch)
+	}
+	return nil
+}
+
+var errEnded = errors.New("the removal has already ended")
