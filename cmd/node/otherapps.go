@@ -1,29 +1,40 @@
 package node
 
 import (
+	"slices"
+
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/applied"
+	"innkeeper/transport/control/tenancy"
 )
 
 // HasOtherApps reports whether the data directory of a stopped node belongs to a cluster that has apps, but did not get an app from this
 // node's own configuration. It returns false if the directory is new or cannot be read.
 func HasOtherApps(dataDir, app string) bool {
-	id, stored, err := raftstore.ReadTables(dataDir, applied.Table, authority.TableApps)
+	id, stored, err := raftstore.ReadTables(dataDir, applied.Table, authority.TableApps, tenancy.Table)
 	if err != nil {
 		return false
 	}
-	var rows []tables.Row
-	for _, r := range stored[applied.Table] {
-		rows = append(rows, tables.Row{Key: r.Key, Value: r.Value, Version: r.Version})
-	}
-	s, err := applied.Read(rows)
+	s, err := applied.Read(tableRows(stored[applied.Table]))
 	if err != nil {
 		return false
 	}
 	if s.Apps != nil {
 		return !s.HadApps(id) || !s.Apps.Has(app)
 	}
+	var records tenancy.Records
+	records.Apply(tableRows(stored[tenancy.Table]))
+	if configured := records.Configured(); len(configured) > 0 {
+		return !slices.Contains(configured, app)
+	}
 	return !s.HadApps(id) && len(stored[authority.TableApps]) > 0
+}
+
+func tableRows(rows []raftstore.Row) (list []tables.Row) {
+	for _, r := range rows {
+		list = append(list, tables.Row{Key: r.Key, Value: r.Value, Version: r.Version})
+	}
+	return list
 }

@@ -127,3 +127,13 @@ func (rs *Records) Of(app string) Record { return rs.load().all[app] }
 
 // Reserved returns the reserved app IDs in order.
 func (rs *Records) Reserved() []string { return slices.Sorted(maps.Keys(rs.load().reserved)) }
+
+// Configured returns the IDs in the state Configured, in any order.
+func (rs *Records) Configured() (apps []string) {
+	for app, r := range rs.load().all {
+		if r.State == Configured {
+			apps = append(apps, app)
+		}
+	}
+	return apps
+}

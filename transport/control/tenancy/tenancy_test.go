@@ -1,0 +1,158 @@
+package tenancy
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
+)
+
+func TestFollow(t *testing.T) {
+	now := time.UnixMilli(1_700_000_000_000)
+	configured := Record{State: Configured, Account: "a"}
+	retained := Record{State: Retained, Account: "a", SinceMs: now.Add(-RetentionPeriod).UnixMilli()}
+	recent := Record{State: Retained, Account: "a", SinceMs: now.Add(-RetentionPeriod + time.Second).UnixMilli()}
+	gone := Files{Applied: true, Agreed: true}
+	of := func(account string) Files { return Files{Accounts: map[string]string{"shop": account}, Applied: true} }
+	for name, c := range map[string]struct {
+		record  Record
+		seen    sighting
+		want    State
+		account string
+	}{
+		"a new app":                       {Record{}, sighting{files: of("a")}, Configured, "a"},
+		"a move to another account":       {configured, sighting{files: of("b")}, Configured, "b"},
+		"missing from the leader's file":  {configured, sighting{}, Configured, "a"},
+		"missing from the applied file":   {configured, sighting{files: gone}, Retained, "a"},
+		"also created at run time":        {configured, sighting{files: gone, atRunTime: true}, Idle, "a"},
+		"back for the same account":       {retained, sighting{files: of("a"), missing: witnessPeriod}, Configured, "a"},
+		"back for another account":        {recent, sighting{files: of("b")}, Retained, "a"},
+		"back at run time":                {retained, sighting{files: gone, atRunTime: true, missing: witnessPeriod}, Idle, "a"},
+		"within the period":               {recent, sighting{files: gone, missing: witnessPeriod}, Retained, "a"},
+		"after the period":                {retained, sighting{files: gone, missing: witnessPeriod}, Removing, "a"},
+		"after a restore or a clock jump": {retained, sighting{files: gone, missing: time.Hour}, Retained, "a"},
+		"on the word of one node's file":  {retained, sighting{files: Files{Applied: true}, missing: witnessPeriod}, Retained, "a"},
+		"back during its removal":         {Record{State: Removing, Account: "a"}, sighting{files: of("a")}, Removing, "a"},
+	} {
+		c.seen.now = now
+		if got := c.record.follow("shop", c.seen); got.State != c.want || got.Account != c.account {
+			t.Errorf("%s: got %+v, want %q of account %s", name, got, c.want, c.account)
+		}
+	}
+}
+
+// world is one log, whose table "data" has a row for each app.
+type world struct {
+	*Service
+	log *tablestest.Log
+
+	mu      sync.Mutex
+	files   Files
+	failure error   // of the store
+	removal Removal // the last one that the store has seen
+}
+
+func (w *world) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *world) deleteData(ctx context.Context, r Removal) error {
+	return r.DeleteRows(ctx, w.log, "data", func(row tables.Row) bool { return row.Key == r.App })
+}
+
+func (w *world) hasData() bool {
+	_, ok := w.log.Row("data", "shop")
+	return ok
+}
+
+func newWorld(t *testing.T) *world {
+	w, records := &world{log: tablestest.New()}, &Records{}
+	w.log.Put(t.Context(), tables.Put{Table: "data", Key: "shop", Value: []byte("first")})
+	w.Service = New(Config{
+		Log: w.log, Records: records, Logger: slog.New(slog.DiscardHandler),
+		Stores: []Store{{"definition", func(context.Context, Removal) error { return nil }}, {"data", func(ctx context.Context, r Removal) (err error) {
+			if w.locked(func() { w.removal, err = r, w.failure }); err != nil {
+				return err
+			}
+			return w.deleteData(ctx, r)
+		}}},
+		Survey: func(context.Context, string) (Activity, error) {
+			return Activity{EarliestMs: time.Now().UnixMilli(), LatestMs: time.Now().UnixMilli()}, nil
+		},
+		Files: func() (files Files, _ error) {
+			w.locked(func() { files = w.files })
+			return files, nil
+		},
+		FilesVersion: func() uint64 { return w.log.TableVersion(Table) },
+		Served:       func(context.Context, string) error { return nil },
+		AtRunTime:    func(string) bool { return false },
+		Supported:    func() bool { return true },
+		Require:      func(context.Context) error { return nil },
+		Spread:       func(context.Context, string, uint64) error { return nil },
+		Leads: func() bool {
+			rows, _ := w.log.Rows(Table)
+			records.Apply(rows)
+			return true
+		},
+	})
+	return w
+}
+
+// lead runs a new leader for some time.
+func (w *world) lead(t *testing.T, d time.Duration) {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	w.Run(ctx)
+}
+
+func TestRemovalReportsResumesAndIsFenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := newWorld(t), t.Context()
+		w.failure = errors.New("the disk is full")
+		if err := w.Begin(ctx, "shop", func() (string, error) { return "a", nil }); err != nil {
+			t.Fatal(err)
+		}
+		w.lead(t, 10*time.Second)
+		if err := w.Admit(ctx, "shop", "a"); err == nil || !strings.Contains(err.Error(), "step 3 of 3, data: the disk is full") {
+			t.Fatalf("during the removal, Admit returned %v", err)
+		}
+		ofFormerLeader := w.removal
+
+		w.failure = nil
+		w.lead(t, 10*time.Second)
+		if r, _ := w.read("shop"); w.hasData() || r.Incarnation() != 2 || w.Admit(ctx, "shop", "b") != nil {
+			t.Fatalf("after the removal, the record is %+v", r)
+		}
+
+		w.log.Put(ctx, tables.Put{Table: "data", Key: "shop", Value: []byte("second")})
+		if err := w.deleteData(ctx, ofFormerLeader); err == nil || !w.hasData() {
+			t.Errorf("a former leader has deleted data of the next incarnation, or has not noticed: %v", err)
+		}
+	})
+}
+
+func TestRetainedDataOutlivesAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.files = Files{Accounts: map[string]string{"shop": "a"}}
+		w.lead(t, time.Minute)
+		w.files = Files{Applied: true, Agreed: true}
+		w.lead(t, time.Minute)
+		time.Sleep(2 * RetentionPeriod)
+		if w.lead(t, time.Hour); !w.hasData() {
+			t.Fatal("the data was removed an hour after the outage")
+		}
+		if w.lead(t, witnessPeriod+time.Hour); w.hasData() {
+			t.Error("the data is never removed")
+		}
+	})
+}
