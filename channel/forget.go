@@ -173,6 +173,9 @@ func (r *replica) forget(f *Forgotten) {
 		if f.In(key.app, key.name) {
 			c.history.forget(f)
 			c.unlink() // only owners work out what messages have become
+			if f.Purge && c.history.empty() && c.present.len() == 0 {
+				r.remove(key, c)
+			}
 		}
 	}
 }

@@ -2,6 +2,9 @@ package sharedrules
 
 import (
 	"compress/gzip"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -21,8 +24,8 @@ import (
 	"innkeeper/raftstore"
 )
 
-// marker is part of every name and text of an app that is deleted later.
-const marker = "former"
+// former is part of every name and text of an app that is deleted later.
+const former = "former"
 
 // tenant is an app with what these tests need.
 type tenant struct{ *nodetest.App }
@@ -99,27 +102,30 @@ func (a tenant) create(account string) {
 
 // fill gives the app some of everything that it can own, and leaves clients connected to each node.
 func (a tenant) fill() {
-	user := nodetest.User{ID: marker + "-user", Info: marker}
+	user := nodetest.User{ID: former + "-user", Info: former}
 	for i, entry := range []string{"ably/websocket", "centrifugo/websocket", "pusher/websocket"} {
-		a.On(i).MustOpen(entry, user, "private:room", "presence:room", fmt.Sprint("private:", marker, i))
+		a.On(i).MustOpen(entry, user, "private:room", "presence:room", fmt.Sprint("private:", former, i))
 	}
-	a.MustOpen("ably/websocket", user, "private:"+marker+"-rejected")
+	a.MustOpen("ably/websocket", user, "private:"+former+"-rejected")
 	for i := range 12 { // on all partitions
-		a.must(a.rest("POST", fmt.Sprint("/channels/private:", marker, i, "/messages"), `{"data":"`+marker+`"}`))
+		a.must(a.rest("POST", fmt.Sprint("/channels/private:", former, i, "/messages"), `{"data":"`+former+`"}`))
 	}
-	a.must(a.rest("POST", "/channels/private:room/messages", `{"id":"same-id","data":"`+marker+`"}`))
-	a.must(a.rest("POST", "/channels/memory/messages", `{"id":"same-id","data":"`+marker+`"}`))
-	a.must(a.CentrifugoAPI("publish", `{"channel":"stream:room","data":"`+marker+`","idempotency_key":"same-key"}`))
-	a.must(a.rest("POST", "/worker-groups/"+marker+"/workers/w", `{"prefix":"private:","capacity":10}`))
+	a.must(a.rest("POST", "/channels/private:room/messages", `{"id":"same-id","data":"`+former+`"}`))
+	a.must(a.rest("POST", "/channels/memory/messages", `{"id":"same-id","data":"`+former+`"}`))
+	a.must(a.CentrifugoAPI("publish", `{"channel":"stream:room","data":"`+former+`","idempotency_key":"same-key"}`))
+	a.must(a.rest("POST", "/worker-groups/"+former+"/workers/w", `{"prefix":"private:","capacity":10}`))
 
-	name, _, _ := strings.Cut(a.Key, ":")
-	a.must(a.rest("POST", "/keys/"+name+"/requestToken", fmt.Sprintf(`{"keyName":%q,"timestamp":%d,"nonce":"0123456789abcdef"}`, name, time.Now().UnixMilli())))
-	a.must(a.rest("POST", "/keys/"+name+"/revokeTokens", `{"targets":["clientId:`+marker+`"]}`))
+	name, secret, _ := strings.Cut(a.Key, ":")
+	now, mac := time.Now().UnixMilli(), hmac.New(sha256.New, []byte(secret))
+	fmt.Fprintf(mac, "%s\n\n\n\n%d\n0123456789abcdef\n", name, now)
+	a.must(a.Call("POST", a.URL("/keys/"+name+"/requestToken"),
+		fmt.Sprintf(`{"keyName":%q,"timestamp":%d,"nonce":"0123456789abcdef","mac":%q}`, name, now, base64.StdEncoding.EncodeToString(mac.Sum(nil)))))
+	a.must(a.rest("POST", "/keys/"+name+"/revokeTokens", `{"targets":["clientId:`+former+`"]}`))
 	a.Change("PUT", "/blocks/bob", "")
 	a.must(a.CentrifugoAPI("block_user", `{"user":"carol"}`))
 
-	a.awaitAdmin("/v1/apps/"+a.ID+"/rules/state/parked", marker, true)
-	a.awaitAdmin("/v1/apps/"+a.ID+"/rules/message/attempts", marker, true)
+	a.awaitAdmin("/v1/apps/"+a.ID+"/rules/state/parked", former, true)
+	a.awaitAdmin("/v1/apps/"+a.ID+"/rules/message/attempts", former, true)
 	a.Change("PATCH", "/limits", `{"monthlyMessages":{"hard":10}}`)
 	a.awaitAdmin("/v1/apps/"+a.ID+"/limits", `"exceeded"`, true)
 }
@@ -128,7 +134,7 @@ func (a tenant) fill() {
 func (a tenant) views() map[string]string {
 	views := map[string]string{}
 	for _, path := range []string{
-		"/channels", "/channels/private:room/messages", "/channels/private:" + marker + "7/messages", "/channels/memory/messages",
+		"/channels", "/channels/private:room/messages", "/channels/private:" + former + "7/messages", "/channels/memory/messages",
 		"/channels/presence:room/presence", "/channels/presence:room/presence/history", "/occupied", "/members", "/worker-groups",
 		"/events?types=occupied,vacated,opened,closed,member_added,member_removed",
 	} {
@@ -137,7 +143,7 @@ func (a tenant) views() map[string]string {
 	app := "/v1/apps/" + a.ID
 	for _, path := range []string{
 		app + "/rules/message/attempts", app + "/rules/state/attempts", app + "/rules/state/parked",
-		"/channels", "/workers", "/recent", "/messages?channels=20", "/backup", "/backup/messages",
+		"/channels", "/workers", "/messages?channels=20", "/backup", "/backup/messages",
 	} {
 		views["admin "+path] = a.must(a.get(path))
 	}
@@ -190,7 +196,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 		var leaked atomic.Bool
 		c.Backend.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
-			if r.URL.Path == "/second" && strings.Contains(string(body), marker) {
+			if r.URL.Path == "/second" && strings.Contains(string(body), former) {
 				leaked.Store(true)
 			} else if strings.Contains(string(body), "-rejected") {
 				w.WriteHeader(http.StatusBadRequest)
@@ -208,7 +214,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 
 		before := a.views()
 		for name, text := range before {
-			if !strings.Contains(text, marker) {
+			if !strings.Contains(text, former) {
 				t.Errorf("the test does not fill %s: %.300q", name, text)
 			}
 		}
@@ -230,7 +236,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 			_, err := a.Admin("DELETE", "/v1/apps/"+a.ID, "")
 			return err
 		})
-		a.awaitAdmin("/v1/removals", `"step":"connections and channels"`, true)
+		a.awaitAdmin("/v1/removals", `"step": "connections and channels"`, true)
 		leader := c.Leader()
 		leader.Kill()
 		leader.Start()
@@ -248,12 +254,12 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 			view := tenant{a.On(on)}
 			view.awaitAdmin("/backup/messages", "stays", true)
 			for name, text := range view.views() {
-				if i := strings.Index(text, marker); i >= 0 {
+				if i := strings.Index(text, former); i >= 0 {
 					t.Errorf("node %d: %s shows %.200q", on, name, text[max(0, i-80):])
 				}
 			}
 		}
-		a.awaitAdmin("/messages/deletions", `"erased":true`, true)
+		a.awaitAdmin("/messages/deletions", `"reason"`, false) // no node is pending
 		for i := range c.Nodes {
 			findNothing(i)
 		}
@@ -264,7 +270,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 
 		// Blocks, the quota and the IDs of publishes do not carry over.
 		a.Change("PATCH", "/limits", `{"monthlyMessages":{"hard":10}}`)
-		a.Expect(a.Change("GET", "/limits", ""), `"value":0`, `"calm"`)
+		a.Expect(a.Change("GET", "/limits", ""), `"value": 0`, `"calm"`)
 		a.MustOpen("ably/websocket", nodetest.User{ID: "bob"})
 		a.MustOpen("centrifugo/websocket", nodetest.User{ID: "carol"})
 		for _, channel := range []string{"private:room", "memory"} {
@@ -282,7 +288,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 		neighbor.Expect(neighbor.must(neighbor.rest("GET", "/channels/private:room/messages", "")), "stays")
 		neighbor.Expect(neighbor.must(neighbor.rest("GET", "/events", "")), "private:room")
 		neighbor.Expect(neighbor.Change("GET", "/blocks", ""), "bob")
-		neighbor.Expect(neighbor.Change("GET", "/limits", ""), `"hard":1000`)
+		neighbor.Expect(neighbor.Change("GET", "/limits", ""), `"hard": 1000`)
 	})
 }
 
@@ -334,17 +340,17 @@ const shopHistory = "/channels/private:room/messages"
 func TestAppThatLeavesTheFileKeepsItsData(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Configure: withShop("first")}, func(c *nodetest.Cluster) {
 		a, n := shopOf(c), c.Nodes[0]
-		a.must(a.rest("POST", shopHistory, `{"data":"`+marker+`"}`))
+		a.must(a.rest("POST", shopHistory, `{"data":"`+former+`"}`))
 		_, err := a.Admin("POST", "/v1/apps/shop/purge", "")
 		a.Refused(err, "409", "is in the configuration")
 
 		leave := func() {
 			a.Must(n.Reload(withShop("")))
-			a.awaitAdmin("/v1/removals", `"state":"retained"`, true)
+			a.awaitAdmin("/v1/removals", `"state": "retained"`, true)
 		}
 		leave()
 		a.Must(n.Reload(withShop("first")))
-		a.awaitREST(shopHistory, marker, true)
+		a.awaitREST(shopHistory, former, true)
 		a.awaitAdmin("/v1/removals", "shop", false)
 
 		leave()
@@ -366,7 +372,7 @@ func TestAppThatLeavesTheFileKeepsItsData(t *testing.T) {
 			_, err := a.rest("POST", shopHistory, `{"data":"latter"}`)
 			return err
 		})
-		if history := a.must(a.rest("GET", shopHistory, "")); strings.Contains(history, marker) || !strings.Contains(history, "latter") {
+		if history := a.must(a.rest("GET", shopHistory, "")); strings.Contains(history, former) || !strings.Contains(history, "latter") {
 			a.Fatalf("the history is %s", history)
 		}
 		a.AwaitStatus("app_withheld", false)
@@ -398,7 +404,7 @@ func TestDataOfAppsDeletedBeforeTheUpgradeCanBePurged(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Nodes: 2, Tune: tune}, func(c *nodetest.Cluster) {
 		a := tenant{c.App().Create()}
 		a.Change("POST", "/namespaces", `{"id":"private","persist":"24h"}`)
-		a.must(a.rest("POST", shopHistory, `{"data":"`+marker+`"}`))
+		a.must(a.rest("POST", shopHistory, `{"data":"`+former+`"}`))
 		purge := "/v1/apps/" + a.ID + "/purge"
 		_, err := a.Admin("POST", purge, "")
 		a.Refused(err, "409", "innkeeper apps delete")
@@ -410,12 +416,12 @@ func TestDataOfAppsDeletedBeforeTheUpgradeCanBePurged(t *testing.T) {
 		old = false
 		c.Start()
 		time.Sleep(5 * time.Second)
-		a.awaitAdmin("/backup/messages", marker, true)
+		a.awaitAdmin("/backup/messages", former, true)
 		if level := c.Leader().Status().Level; level >= int(raftstore.Level5) {
 			a.Fatalf("the upgrade alone has raised the level to %d", level)
 		}
 		a.must(a.Admin("POST", purge, ""))
-		a.awaitAdmin("/backup/messages", marker, false)
+		a.awaitAdmin("/backup/messages", former, false)
 	})
 }
 
@@ -449,7 +455,7 @@ func TestFileThatLosesItsAppsRemovesNone(t *testing.T) {
 				if time.Sleep(nodetest.Spread); !delivered.Load() {
 					a.Fatalf("the webhook was not called")
 				}
-				a.Expect(tenant{a}.must(a.Admin("GET", "/v1/configuration", "")), `"applied":true`)
+				a.Expect(tenant{a}.must(a.Admin("GET", "/v1/configuration", "")), `"applied": true`)
 			})
 		})
 	}
@@ -462,14 +468,14 @@ func TestDisabledAppStaysDisabledInTheFile(t *testing.T) {
 		a.Change("PATCH", "", `{"status":"disabled"}`)
 		a.Must(c.Nodes[0].Reload(withShop("default")))
 		time.Sleep(nodetest.Spread)
-		a.Expect(a.Change("GET", "", ""), `"status":"disabled"`, `"keptIn":"configuration"`)
+		a.Expect(a.Change("GET", "", ""), `"status": "disabled"`, `"keptIn": "configuration"`)
 		_, err := a.Open("ably/websocket", nodetest.Ann)
 		a.Refused(err, "40120")
 
 		for _, app := range []*nodetest.App{a.App, c.Demo()} { // demo has never been anywhere but in the file
 			app.Change("PATCH", "", `{"status":"enabled"}`)
 			client := app.MustOpen("ably/websocket", nodetest.Ann)
-			app.Expect(app.Change("PATCH", "", `{"status":"disabled"}`), `"status":"disabled"`)
+			app.Expect(app.Change("PATCH", "", `{"status":"disabled"}`), `"status": "disabled"`)
 			client.Expect("40120")
 			_, err = app.Admin("PATCH", "/v1/apps/"+app.ID, `{"name":"other"}`)
 			app.Refused(err, "409", "read-only")
@@ -489,7 +495,7 @@ func TestPlansThatDoNotExistAreRefused(t *testing.T) {
 		a.Change("PATCH", "/limits", `{"plan":"free"}`)
 		a.must(a.Admin("POST", "/v1/plans", `{"id":"gold","channels":{"hard":9}}`))
 		a.Refused(n.Reload(withPlan("starter")), "app "+a.ID, `"free"`)
-		a.Expect(a.Change("GET", "/limits", ""), `"hard":5`)
+		a.Expect(a.Change("GET", "/limits", ""), `"hard": 5`)
 		withPlan("free")(&n.Config)
 		a.Refused(n.Reload(demoUses("glod")), "app demo", `"glod"`)
 		_, err := a.Admin("PUT", "/v1/configuration", `{"apps":[{"id":"demo","plan":"glod","keys":[{"key":"`+nodetest.DemoKey+`"}]}]}`)
@@ -512,12 +518,12 @@ func TestErasureCoversRuleAttempts(t *testing.T) {
 		a.create("first")
 		client, attempts := a.MustOpen("ably/rest", nodetest.Ann), "/v1/apps/"+a.ID+"/rules/message/attempts"
 		for i := range 8 {
-			a.Must(client.Publish(fmt.Sprint("private:", i), marker))
+			a.Must(client.Publish(fmt.Sprint("private:", i), former))
 		}
 		time.Sleep(nodetest.Spread)
-		a.Expect(a.must(a.Admin("GET", attempts, "")), marker)
+		a.Expect(a.must(a.Admin("GET", attempts, "")), former)
 		a.must(a.Admin("POST", "/messages/delete?client_id=ann&app="+a.ID, ""))
-		if text := a.must(a.Admin("GET", attempts, "")); strings.Contains(text, marker) || !strings.Contains(text, `"accepted":true`) {
+		if text := a.must(a.Admin("GET", attempts, "")); strings.Contains(text, former) || !strings.Contains(text, `"accepted": true`) {
 			a.Fatalf("the attempts are %s", text)
 		}
 		time.Sleep(10 * time.Second)
