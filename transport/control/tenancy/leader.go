@@ -47,13 +47,20 @@ func (s *Service) Run(ctx context.Context) {
 			continue
 		}
 		if l == nil {
-			l = &leader{Service: s, missingSince: map[string]time.Time{}}
+			l = newLeader(s)
 		}
-		if err := l.review(ctx); err != nil {
-			s.cfg.Logger.Debug("the apps of the configuration have not been recorded yet", "err", err)
-		}
-		forEach(s.cfg.Records.Reserved(), func(app string) { l.advance(ctx, app) })
+		l.work(ctx)
 	}
+}
+
+func newLeader(s *Service) *leader { return &leader{Service: s, missingSince: map[string]time.Time{}} }
+
+func (l *leader) work(ctx context.Context) {
+	if err := l.review(ctx); err != nil {
+		l.cfg.Logger.Debug("the apps of the configuration have not been recorded yet", "err", err)
+	}
+	removing := slices.DeleteFunc(l.cfg.Records.Reserved(), func(app string) bool { return l.cfg.Records.Of(app).State != Removing })
+	forEach(removing, func(app string) { l.advance(ctx, app) })
 }
 
 func forEach(apps []string, do func(app string)) {

@@ -109,9 +109,13 @@ func newWorld(t *testing.T) *world {
 
 // lead runs a new leader for some time.
 func (w *world) lead(t *testing.T, d time.Duration) {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	defer cancel()
-	w.Run(ctx)
+	const passes = 200
+	l := newLeader(w.Service)
+	for range passes {
+		time.Sleep(d / passes)
+		w.cfg.Leads()
+		l.work(t.Context())
+	}
 }
 
 func TestRemovalReportsResumesAndIsFenced(t *testing.T) {
