@@ -35,6 +35,8 @@ const (
 	cmdEraseEvents command = 24
 	// cmdWorkers carries a workers.Command.
 	cmdWorkers command = 32
+	// cmdWorkers5 has the layout of cmdWorkers, and switches its group to the rules of feature level 5.
+	cmdWorkers5 command = 33
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -80,6 +82,8 @@ func (c command) String() string {
 		return "erase-events"
 	case cmdWorkers:
 		return "workers"
+	case cmdWorkers5:
+		return "workers-5"
 	case cmdPlanted:
 		return "planted"
 	}
@@ -271,7 +275,7 @@ func checkCommand(b []byte) error {
 		_, err = decodeNotice(body)
 	case cmdRepartition:
 		_, err = decodeRepartition(body)
-	case cmdWorkers:
+	case cmdWorkers, cmdWorkers5:
 		_, err = workers.DecodeCommand(body)
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/handshake"
+	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/work"
 )
 
@@ -27,6 +28,8 @@ type Config struct {
 	Stale   func() string
 	// Reserved is work.Config.Reserved.
 	Reserved func(app string) bool
+	// ServesPusher reports whether an app has Pusher settings.
+	ServesPusher func(app string) bool
 }
 
 // New builds the service, and adds its routes and metrics to the server.
@@ -36,6 +39,12 @@ func New(env *component.Env, cfg Config) *work.Service {
 		Log: raftstore.WorkerLog{Store: view.Store}, Keys: cfg.Keys, Gates: cfg.Gateway.Admission().Gates, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
+		PusherSpelling: func(app, prefix string) (string, bool) {
+			if !cfg.ServesPusher(app) {
+				return "", false
+			}
+			return names.TranslatePrefix(prefix)
+		},
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, env.Resources.Bodies(s, cfg.REST.Fail))
 	operators := admin.Workers{Groups: s.Groups, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}
