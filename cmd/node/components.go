@@ -219,7 +219,7 @@ func (b *boot) addServer() error {
 func (b *boot) addWorkerGroups() error {
 	b.workers = workergroups.New(b.env, workergroups.Config{
 		View: b.view, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, REST: b.dialects.Ably.REST, Server: b.server, Stale: b.health.Stale,
-		Reserved: func(app string) bool { return b.catalog.Incarnations.Of(app).State != tenancy.Idle },
+		Reserved:     func(app string) bool { return b.catalog.Incarnations.Of(app).State != tenancy.Idle },
 		ServesPusher: b.dialects.Pusher.Serves,
 	})
 	b.group.Go(b.workers.Run)
