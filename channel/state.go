@@ -60,6 +60,9 @@ func (s *State) Restoring() bool { return s.occupancy.Restoring() }
 // Counts returns the attachments on all gateways, and the number of presence members.
 func (s *State) Counts() frame.Counts { return s.occupancy.Counts() }
 
+// HasPresence reports whether the channel has presence members, or connections that had some.
+func (s *State) HasPresence() bool { return !s.presence.Idle() }
+
 // SetReportedCounts notes the latest counts that all occupancy rules have accepted. nil means that there are no such rules.
 // See Settings.ClosedWaits.
 func (s *State) SetReportedCounts(counts *frame.Counts) {

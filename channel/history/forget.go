@@ -13,6 +13,8 @@ type Forgotten struct {
 	Name     string `json:"channel,omitempty"`   // "": all channels
 	ClientID string `json:"client_id,omitempty"` // "": all clients
 	UntilMs  int64  `json:"until_ms"`            // Unix time
+	// Purge marks the deletion of the app itself, which also removes streams and the IDs of publishes.
+	Purge bool `json:"purge,omitempty"`
 }
 
 // In reports whether a channel may have selected messages.
@@ -106,6 +108,9 @@ func repairEdits(d *frame.Delivery) *frame.Delivery {
 
 // forget erases messages and everything that was derived from them.
 func (b *buffer) forget(f *Forgotten) {
+	if f.Purge {
+		b.purge(f.UntilMs)
+	}
 	b.stream.forget(f)
 	changed, live := false, map[int]*frame.Delivery{}
 	for i := range b.entries {

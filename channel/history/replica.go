@@ -81,10 +81,11 @@ func (r *Replica) Entries(after serial.Stamp) iter.Seq[Entry] { return r.buf.aft
 // Truncate removes the publishes after a stamp, which the owner does not have.
 func (r *Replica) Truncate(after serial.Stamp) { r.buf.truncate(after) }
 
-// Forget erases messages.
-func (r *Replica) Forget(f *Forgotten) {
+// Forget erases messages, and reports whether nothing is retained any more.
+func (r *Replica) Forget(f *Forgotten) (empty bool) {
 	r.buf.forget(f)
 	r.buf.unlink()
+	return r.buf.empty()
 }
 
 // Adopt makes a replica the history of a new owner. The replica must not be used afterwards.

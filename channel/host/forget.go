@@ -11,8 +11,8 @@ import (
 // forget erases messages from a replica.
 func (r *replica) forget(f *channel.Forgotten) {
 	for key, c := range r.channels {
-		if f.In(key.app, key.name) {
-			c.History().Forget(f)
+		if f.In(key.app, key.name) && c.Forget(f) {
+			r.remove(key, c)
 		}
 	}
 }

@@ -127,3 +127,27 @@ func (h *Host) OpenNow(has func(app string) bool) (n int64) {
 	})
 	return n
 }
+
+// ChannelsInUse counts the channels of an app that are open, occupied or have presence members on this node. settled is false while this
+// node is taking over a partition, whose channels it may not know yet.
+func (h *Host) ChannelsInUse(app string) (n int, settled bool) {
+	settled = true
+	l := h.layout.Load()
+	for i := range l.parts {
+		p := &l.parts[i]
+		p.mu.Lock()
+		settled = settled && p.at != rebuilding
+		p.channels.all(func(a *activation) bool {
+			if a.state.App() == app {
+				a.mu.Lock()
+				if a.state.Open() || a.state.Status().Occupied || a.state.HasPresence() {
+					n++
+				}
+				a.mu.Unlock()
+			}
+			return true
+		})
+		p.mu.Unlock()
+	}
+	return n, settled
+}

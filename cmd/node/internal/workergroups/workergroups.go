@@ -26,6 +26,8 @@ type Config struct {
 	REST    *rest.Handler
 	Server  *server.Server
 	Stale   func() string
+	// Reserved is work.Config.Reserved.
+	Reserved func(app string) bool
 	// ServesPusher reports whether an app has Pusher settings.
 	ServesPusher func(app string) bool
 }
@@ -36,7 +38,7 @@ func New(env *component.Env, cfg Config) *work.Service {
 	s := work.New(work.Config{
 		Log: raftstore.WorkerLog{Store: view.Store}, Keys: cfg.Keys, Gates: cfg.Gateway.Admission().Gates, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
-		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Logger: env.Logger,
+		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
 		PusherSpelling: func(app, prefix string) (string, bool) {
 			if !cfg.ServesPusher(app) {
 				return "", false
