@@ -108,6 +108,7 @@ type bootstrapper struct {
 	self      *localMember
 	directory directory
 	promise   promise
+	warnAt    time.Time // see warnIfStuck
 }
 
 // try bootstraps the cluster if this node is the proposer and all others agree. It blocks for proposeFor at most.

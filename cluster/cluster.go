@@ -179,5 +179,5 @@ func (c *Cluster) LeaseOverdue() bool {
 // Upstream is the core node from which a gateway node receives changes. It is "" if there is none, and on a core node.
 func (c *Cluster) Upstream() string { return c.role.upstream() }
 
-// JoinObstacle says what keeps a gateway node from joining. It is "" if nothing does, and on a core node.
+// JoinObstacle says what keeps a gateway node from joining, or a core node from bootstrapping a cluster. It is "" if nothing does.
 func (c *Cluster) JoinObstacle() string { return c.role.joinObstacle() }

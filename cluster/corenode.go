@@ -62,6 +62,7 @@ func (n *coreNode) stop(graceful bool) { n.agent.Close(graceful) }
 func (n *coreNode) reconcile(_ *View, nodes []gossip.Node) {
 	n.agent.Announce(n.meta())
 	n.bootstrap.try(nodes)
+	n.bootstrap.warnIfStuck()
 }
 
 func (n *coreNode) meta() gossip.Meta {
@@ -96,7 +97,7 @@ func (n *coreNode) request(ctx context.Context, node string, kind byte, payload 
 
 func (n *coreNode) linksWith(string) bool                           { return true }
 func (n *coreNode) upstream() string                                { return "" }
-func (n *coreNode) joinObstacle() string                            { return "" }
+func (n *coreNode) joinObstacle() string                            { return n.bootstrap.obstacle() }
 func (n *coreNode) leaseAges() map[Peer]time.Duration               { return n.coordinator.liveness.ages() }
 func (n *coreNode) gossipAddr() string                              { return n.agent.Addr().String() }
 func (n *coreNode) mayRenew(*View) bool                             { return true }

@@ -31,6 +31,7 @@ type nodeRole interface {
 type directory interface {
 	Nodes() []gossip.Node
 	Unanswered() []string
+	ForeignSeeds() []string
 	Stats() gossip.Stats
 }
 

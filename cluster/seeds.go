@@ -20,9 +20,10 @@ type seedResult struct {
 	unanswered []string
 }
 
-func (d *seedDirectory) Nodes() []gossip.Node { return d.latest.Load().nodes }
-func (d *seedDirectory) Unanswered() []string { return d.latest.Load().unanswered }
-func (d *seedDirectory) Stats() gossip.Stats  { return gossip.Stats{} }
+func (d *seedDirectory) Nodes() []gossip.Node   { return d.latest.Load().nodes }
+func (d *seedDirectory) Unanswered() []string   { return d.latest.Load().unanswered }
+func (d *seedDirectory) ForeignSeeds() []string { return nil }
+func (d *seedDirectory) Stats() gossip.Stats    { return gossip.Stats{} }
 
 // run polls until the node stops. obstacle explains why the node has not joined although the seeds answer.
 func (d *seedDirectory) run(self *localMember, obstacle func() string) {

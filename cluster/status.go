@@ -26,6 +26,10 @@ type Status struct {
 
 	Replication *ReplicationStatus `json:"replication,omitempty"` // nil from gateway nodes and older versions
 
+	Bootstrap    string   `json:"bootstrap_obstacle,omitempty"` // why no cluster has been created yet
+	ForeignSeeds []string `json:"foreign_seeds,omitempty"`      // addresses in node.join that belong to another cluster
+	RefusedBy    string   `json:"refused_by,omitempty"`         // the nodes that reject the cluster secret of this single-node cluster
+
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 
@@ -133,6 +137,13 @@ func (c *Cluster) Status() Status {
 	}
 	for _, srv := range log.Servers() {
 		s.Servers = append(s.Servers, ServerStatus{srv.ID, srv.Addr, srv.Voter})
+	}
+	s.ForeignSeeds = c.role.ForeignSeeds()
+	if !IsGateway(c.me.Node) {
+		s.Bootstrap = c.role.joinObstacle()
+	}
+	if len(s.Servers) == 1 && s.Leader == s.Node && len(c.role.Unanswered()) > 0 {
+		s.RefusedBy = c.cfg.Keys.Refused()
 	}
 	assessDomains(view, c.cfg.InSync, &s)
 	s.Replication = replicationStatus(view, &c.cfg)

@@ -63,6 +63,7 @@ type salvage struct {
 	last      logPosition  // of the last entry in state
 	term      uint64       // the current term
 	servers   []ServerInfo // nil if unknown
+	shared    bool         // an entry after the snapshot has a configuration with several servers
 	discarded bool         // the node has not caught up since its state was discarded
 	damage    error
 }
@@ -204,6 +205,7 @@ func (s *salvage) applyEntries(entries iter.Seq2[[]byte, []byte]) error {
 			}
 		case raft.LogConfiguration:
 			s.servers = serverInfos(raft.DecodeConfiguration(entry.Data))
+			s.shared = s.shared || len(s.servers) > 1
 		}
 		s.last = logPosition{entry.Term, index}
 	}

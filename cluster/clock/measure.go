@@ -86,7 +86,9 @@ func (c *Clock) measure(ctx context.Context) {
 			offsets[s.node] = s.wall.nearest(e.now) - e.now // the smallest offset that the reading proves
 		}
 		c.offsets.Store(&offsets)
-		c.reporter.report(offsets, e.synchronized, start.monotonic)
+		if len(electors) > 0 { // before a cluster exists, no clocks could form a majority
+			c.reporter.report(offsets, e.synchronized, start.monotonic)
+		}
 	}
 }
 

@@ -56,6 +56,7 @@ type counters struct{ foreign, packets, sendErrors atomic.Uint64 }
 type Agent struct {
 	cfg       Config
 	count     counters
+	strangers strangers
 	transport *transport // nil until Start
 
 	ctx    context.Context

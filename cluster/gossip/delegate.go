@@ -34,6 +34,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 		err = fmt.Errorf("%w: protocol version %d, here %d", errForeign, node.Version, link.Version)
 	case differ(node.ClusterID, id):
 		err = fmt.Errorf("%w: cluster id %s, here %s", errForeign, node.ClusterID, id)
+		a.strangers.met(node.Gossip)
 	default:
 		return nil
 	}

@@ -126,6 +126,9 @@ func (a *Agent) joinTarget(target string) error {
 	if err != nil {
 		return err
 	}
+	if slices.Contains(a.cfg.Seeds, target) {
+		a.strangers.resolved(target, addrs)
+	}
 	known := a.knownAddrs()
 	addrs = slices.DeleteFunc(addrs, func(addr netip.AddrPort) bool { return known[addr] })
 	errs := make(chan error, len(addrs))

@@ -91,7 +91,7 @@ type clusterStatusCmd struct {
 }
 
 func (clusterStatusCmd) Help() string {
-	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum.`
+	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum, or if the nodes in node.join run as separate clusters.`
 }
 
 // Run shows the cluster as one node sees it.
@@ -158,8 +158,11 @@ func (c clusterStatusCmd) Run(w world) error {
 		}
 		return nil
 	}, func(s guardedStatus) error {
-		if h := s.health(); h.Status == admin.Unavailable && len(h.Problems) > 0 {
-			return errors.New(escaped(h.Problems[0].String()))
+		h := s.health()
+		for _, p := range h.Problems {
+			if h.Status == admin.Unavailable || p.Kind == diagnosis.SplitCluster {
+				return errors.New(escaped(p.String()))
+			}
 		}
 		return nil
 	})

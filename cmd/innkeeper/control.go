@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/redact"
 )
 
 // controlFlags are what commands take that use the control API.
@@ -101,6 +102,9 @@ func (f controlFlags) table(w world, body []byte, columns []column) error {
 			text := cell(item, c.path)
 			if c.head == definedIn && text == "log" {
 				text = "api"
+			}
+			if c.path == "target.url" { // older nodes send the password
+				text = redact.URL(text)
 			}
 			fmt.Fprint(out, map[bool]string{true: "\t"}[i > 0], text)
 		}
@@ -424,7 +428,7 @@ type namespacesCmd struct {
 }
 
 type rulesCmd struct {
-	List   partsListCmd   `cmd:"" help:"List the rules of an app, with their health."`
+	List   partsListCmd   `cmd:"" help:"List the rules of an app, including Pusher webhooks, with their health."`
 	Get    partGetCmd     `cmd:"" help:"Show a rule."`
 	Create partsCreateCmd `cmd:"" help:"Create a rule, such as: innkeeper rules create demo state source=channel.state target.url=http://127.0.0.1:9000/events"`
 	Update partUpdateCmd  `cmd:"" help:"Change a rule, such as: innkeeper rules update demo state enabled=false"`
@@ -467,7 +471,14 @@ type partsListCmd struct {
 
 // Run lists them.
 func (c partsListCmd) Run(w world, k kind) error {
-	return c.show(w, k.columns(), "GET", nil, "apps", c.App, string(k))
+	if k != "rules" {
+		return c.show(w, k.columns(), "GET", nil, "apps", c.App, string(k))
+	}
+	answer, err := c.request(w, "GET", url.Values{"dialects": {"true"}}, nil, "apps", c.App, "rules")
+	if err != nil {
+		return err
+	}
+	return c.table(w, answer, k.columns())
 }
 
 type partArgs struct {

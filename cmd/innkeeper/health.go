@@ -47,7 +47,8 @@ func (c healthCmd) Run(w world) error {
 	}
 	if c.Admin == "" || onThisMachine(base.URL) {
 		// The certificate is for others, and may be about to be replaced. Nothing is told to the node.
-		base.http.Transport.(*http.Transport).TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
+		transport := base.http.Transport.(*http.Transport)
+		transport.TLSClientConfig, transport.Proxy = &tls.Config{InsecureSkipVerify: true}, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
 	defer cancel()

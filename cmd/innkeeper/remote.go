@@ -77,7 +77,10 @@ func (f trustFlags) open(w world, flag, text string) (remote, error) {
 		return remote{}, err
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig = c
+	transport.TLSClientConfig, transport.Proxy = c, w.proxy("")
+	if flag == "admin" {
+		transport.Proxy = w.proxy(u.Host)
+	}
 	return remote{URL: u, http: &http.Client{Transport: transport, CheckRedirect: toLeader}}, nil
 }
 

@@ -1,15 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/alecthomas/kong"
+
+	"innkeeper/cmd/internal/version"
 )
 
-// release is the version of a release. scripts/release sets it: -ldflags "-X main.release=1.2.3".
+// release replaces version.Current. scripts/release sets it: -ldflags "-X main.release=1.2.3".
 var release string
 
 type versionCmd struct{}
@@ -33,18 +36,12 @@ func (versionFlag) BeforeReset(app *kong.Kong) error {
 	return nil
 }
 
-// printVersion prints one fact a line, so that scripts can pick them. info may be nil. Go records the version and the revision
-// of what it builds in a clone or installs as a module, unless -buildvcs=false forbids it.
+// printVersion prints one fact a line, so that scripts can pick them. info may be nil. Go records the revision of what it builds
+// in a clone, unless -buildvcs=false forbids it.
 func printVersion(to io.Writer, release string, info *debug.BuildInfo) error {
-	version, revision, modified := release, "unknown", ""
+	revision, modified := "unknown", ""
 	if info == nil {
 		info = &debug.BuildInfo{}
-	}
-	if version == "" {
-		version = info.Main.Version
-	}
-	if version == "" || version == "(devel)" {
-		version = "development"
 	}
 	for _, s := range info.Settings {
 		switch {
@@ -55,6 +52,6 @@ func printVersion(to io.Writer, release string, info *debug.BuildInfo) error {
 		}
 	}
 	_, err := fmt.Fprintf(to, "innkeeper %s\ngo        %s %s/%s\nrevision  %s%s\n",
-		version, runtime.Version(), runtime.GOOS, runtime.GOARCH, revision, modified)
+		cmp.Or(release, version.Current), runtime.Version(), runtime.GOOS, runtime.GOARCH, revision, modified)
 	return err
 }

@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/internal/version"
 )
 
 // TestVersion covers every way to build the program.
@@ -24,12 +26,12 @@ func TestVersion(t *testing.T) {
 	}{
 		{"release", "1.2.3", info(pseudo, "vcs.revision", "0123", "vcs.modified", "false"), "1.2.3", "0123"},
 		{"release without a clone", "1.2.3", info("(devel)"), "1.2.3", "unknown"},
-		{"clone", "", info(pseudo, "vcs.revision", "0123", "vcs.modified", "false"), pseudo, "0123"},
-		{"modified clone", "", info(pseudo+"+dirty", "vcs.revision", "0123", "vcs.modified", "true"), pseudo + "+dirty", "0123 (modified)"},
-		{"module", "", info("v1.2.3"), "v1.2.3", "unknown"},
-		{"-buildvcs=false", "", info("(devel)"), "development", "unknown"},
-		{"no module", "", info(""), "development", "unknown"},
-		{"no build info", "", nil, "development", "unknown"},
+		{"clone", "", info(pseudo, "vcs.revision", "0123", "vcs.modified", "false"), version.Current, "0123"},
+		{"modified clone", "", info(pseudo+"+dirty", "vcs.revision", "0123", "vcs.modified", "true"), version.Current, "0123 (modified)"},
+		{"module", "", info("v1.2.3"), version.Current, "unknown"},
+		{"-buildvcs=false", "", info("(devel)"), version.Current, "unknown"},
+		{"no module", "", info(""), version.Current, "unknown"},
+		{"no build info", "", nil, version.Current, "unknown"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out strings.Builder

@@ -3,7 +3,8 @@ package node
 import (
 	"cmp"
 	"os"
-	"runtime/debug"
+
+	"innkeeper/cmd/internal/version"
 )
 
 // releaseMax bounds the version that a node announces: it is stored like an ID.
@@ -11,10 +12,7 @@ const releaseMax = 64
 
 // release is the version that this node announces.
 func (n *Node) release() string {
-	v := cmp.Or(n.opts.Release, version())
-	if v == "" || v == "(devel)" {
-		return "development"
-	}
+	v := cmp.Or(n.opts.Release, version.Current)
 	return v[:min(len(v), releaseMax)]
 }
 
@@ -22,12 +20,4 @@ func (n *Node) release() string {
 func (n *Node) name() string {
 	host, _ := os.Hostname()
 	return cmp.Or(n.cfg.Node.Name, host)
-}
-
-// version returns the module's version, as the Go toolchain recorded it.
-func version() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		return info.Main.Version
-	}
-	return "unknown"
 }

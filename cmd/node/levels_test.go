@@ -3,6 +3,7 @@ package node
 import (
 	"testing"
 
+	"innkeeper/cmd/internal/version"
 	"innkeeper/raftstore"
 )
 
@@ -17,7 +18,7 @@ func TestVersionsAreShown(t *testing.T) {
 			if len(s.Members) != 2 || s.Level != int(raftstore.LevelReleased) || len(s.Older) != 0 {
 				return false
 			}
-			return s.Members[0].Version == "development" && s.Members[1].Version == s.Members[0].Version &&
+			return s.Members[0].Version == version.Current && s.Members[1].Version == s.Members[0].Version &&
 				s.Members[0].Level == int(raftstore.LevelNewest) && s.Members[1].Level == int(raftstore.LevelNewest)
 		})
 	}

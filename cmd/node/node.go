@@ -42,7 +42,7 @@ type Options struct {
 	ClockSkew func() time.Duration
 	// Logger takes what the node says about itself; nil drops it.
 	Logger *slog.Logger
-	// Release is the version of this program, for people; "" is the module's, as the Go toolchain recorded it.
+	// Release is the version of this program, for people; "" is the version of the source.
 	Release string
 	// LostLogLines counts lines that Logger could not deliver, for the metrics; nil is none.
 	LostLogLines func() uint64
@@ -122,6 +122,9 @@ func New(o Options) (*Node, error) {
 	if n.role = roleOf(&n.cfg); n.role.newDisk != nil {
 		n.disk = n.role.newDisk()
 	} else if n.disk == nil {
+		if err := n.leaveUnusedCluster(); err != nil {
+			return nil, err
+		}
 		d, err := openDir(&n.cfg, n.log)
 		if err != nil {
 			return nil, err

@@ -23,6 +23,8 @@ type Readiness struct {
 	Unreachable []string
 	// Gateway says what keeps a gateway node from joining.
 	Gateway string
+	// Bootstrap says why the nodes have not created a cluster yet.
+	Bootstrap string
 	// Awaited are nodes that have a vote and do not answer while no leader is known, as "id (address)". Sole says that it is the
 	// only node with a vote.
 	Awaited []string
@@ -55,6 +57,9 @@ func (r Readiness) Reasons() []string {
 	}
 	if r.Suspended {
 		return reasons // the node gave up its lease, so the reasons below would mislead
+	}
+	if r.Bootstrap != "" {
+		return append(reasons, "no cluster has been created yet: "+r.Bootstrap)
 	}
 	if !r.LeaseHeld {
 		reasons = append(reasons, "cannot reach a quorum")

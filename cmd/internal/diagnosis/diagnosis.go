@@ -37,6 +37,8 @@ type kind struct {
 var (
 	noQuorum           = kind{"no_quorum", admin.Error, ""}
 	noLeader           = kind{"no_leader", admin.Error, ""}
+	noCluster          = kind{"no_cluster", admin.Error, ""}
+	splitCluster       = kind{SplitCluster, admin.Error, ""}
 	nodeDown           = kind{"node_down", admin.Error, "nodes are down"}
 	noLease            = kind{"no_lease", admin.Error, "nodes have no lease"}
 	diskFailing        = kind{"disk_failing", admin.Error, "nodes have a disk problem"}
@@ -88,6 +90,7 @@ func Assess(f Facts, perKind int) admin.Health {
 	if len(a.problems) > 0 {
 		status = admin.Unavailable
 	}
+	a.split()
 	a.nodes()
 	a.partitions()
 	a.configuration()
@@ -161,6 +164,9 @@ func Votes(s cluster.Status) (voters, unreachable int) {
 func (a *assessment) availability() {
 	voters, unreachable := Votes(a.Cluster)
 	switch missing := voters/2 + 1 - (voters - unreachable); {
+	case a.Cluster.Bootstrap != "":
+		detail, remedy, _ := strings.Cut(a.Cluster.Bootstrap, "; ")
+		a.add(noCluster, admin.Problem{Summary: "no cluster has been created yet", Detail: detail, Remedy: remedy})
 	case voters > 0 && missing > 0:
 		a.add(noQuorum, admin.Problem{
 			Summary: "the cluster has no quorum", Detail: fmt.Sprintf("%d of its %d voters are unreachable", unreachable, voters),
@@ -169,6 +175,23 @@ func (a *assessment) availability() {
 	case a.Cluster.Leader == "":
 		a.add(noLeader, admin.Problem{
 			Summary: "the cluster has no leader", Detail: "it is starting, electing one, or this node is cut off from the others", Remedy: "if that lasts, ask another node",
+		})
+	}
+}
+
+// SplitCluster is the kind of problem in which nodes that are configured as one cluster run as several.
+const SplitCluster = "split_cluster"
+
+func (a *assessment) split() {
+	if seeds := a.Cluster.ForeignSeeds; len(seeds) > 0 {
+		a.add(splitCluster, admin.Problem{
+			Summary: "node.join lists nodes of another cluster", Detail: "messages do not reach the clients of " + strings.Join(seeds, ", "),
+			Remedy: "choose the cluster whose data you keep; stop each other node, move the contents of its node.data_dir away, and start it again",
+		})
+	}
+	if by := a.Cluster.RefusedBy; by != "" {
+		a.add(splitCluster, admin.Problem{
+			Summary: "this node runs alone, because the nodes in node.join reject it", Detail: by, Remedy: "set the same cluster.secrets on all nodes, and restart them",
 		})
 	}
 }

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/control/provision"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
@@ -112,6 +115,27 @@ func webhookRules(app string, p *config.Pusher, index int, read func(config.TLS)
 		rules = append(rules, list[0])
 	}
 	return rules, unread
+}
+
+// DialectRules describes the rules of an app's Pusher webhooks for the control API.
+func (s Schema) DialectRules(app *auth.App) (parts []provision.Part) {
+	file := slices.DeleteFunc(slices.Clone(s.Apps), func(a config.App) bool { return a.ID != app.ID })
+	merged, _ := DialectApps(file, map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
+	p := merged[0].Pusher
+	if p == nil {
+		return nil
+	}
+	for i := range p.Webhooks {
+		target := withoutCredentials(p.Webhooks[i].Target())
+		target.Format = "pusher"
+		for _, source := range pusherSources {
+			if pusherEvents(p, &p.Webhooks[i])&source.events != 0 {
+				id := p.WebhookRulePrefix(i) + source.suffix
+				parts = append(parts, partOf(id, config.Rule{ID: id, Source: source.source, Channels: source.channels, Target: target}))
+			}
+		}
+	}
+	return parts
 }
 
 // WithPusher adds what Pusher's special channels need to the settings of the apps that serve its protocol.

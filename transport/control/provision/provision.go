@@ -107,6 +107,8 @@ type Config struct {
 	Schema     Schema
 	Blocks     Blocks
 	Configured []App
+	// DialectRules returns the rules that an app's dialect settings generate, without credentials. It may be nil.
+	DialectRules func(*auth.App) []Part
 	// Adopts says that apps which operators made stay in force when the configuration drops them: see authority.Reload.
 	Adopts bool
 	// Spread returns when all nodes have applied a version of a table.

@@ -33,6 +33,7 @@ func (s *Service) showRule(app *auth.App, r *auth.Rule) map[string]any {
 		deleteSecrets(about["target"])
 		about["problem"] = problems[0].Field + ": " + problems[0].Message
 	}
+	redactURL(about)
 	about["enabled"] = !r.Disabled
 	return shownPart(r.ID, about, inLog, r.CreatedMs, r.ModifiedMs)
 }
@@ -100,6 +101,9 @@ func (s *Service) listRules(r *control.Request) (any, error) {
 	for i := range app.Rules {
 		list = append(list, s.showRule(&app, &app.Rules[i]))
 	}
+	if r.Query().Get("dialects") == "true" {
+		list = append(list, s.dialectRules(&app)...)
+	}
 	return list, nil
 }
 
@@ -114,6 +118,9 @@ func (s *Service) getRule(r *control.Request) (any, error) {
 	}
 	if one := findRule(&app, id); one != nil {
 		return s.showRule(&app, one), nil
+	}
+	if one := s.dialectRule(&app, id); one != nil {
+		return one, nil
 	}
 	return nil, control.NotFound("rule", id)
 }
@@ -141,6 +148,9 @@ func (s *Service) createRule(r *control.Request) (any, error) {
 		return nil, err
 	}
 	if in, err = nativeRule(in); err != nil {
+		return nil, err
+	}
+	if err := restoreURL(in, ""); err != nil {
 		return nil, err
 	}
 	if _, ok := in["id"]; !ok {
@@ -186,10 +196,14 @@ func (s *Service) updateRule(r *control.Request) (any, error) {
 		}
 		one := findRule(app, id)
 		if one == nil {
-			return control.NotFound("rule", id)
+			return s.missingRule(app, id)
 		}
 		doc, err := decodeMap(one.Config) // need not be a rule that can be served: the change may be what mends it
 		if err != nil {
+			return err
+		}
+		_, storedURL := targetURL(doc)
+		if err := restoreURL(change, storedURL); err != nil {
 			return err
 		}
 		doc["enabled"] = !one.Disabled
@@ -249,7 +263,7 @@ func (s *Service) deleteRule(r *control.Request) (any, error) {
 			return readOnly("rule", id)
 		}
 		if findRule(app, id) == nil {
-			return control.NotFound("rule", id)
+			return s.missingRule(app, id)
 		}
 		app.Rules = slices.DeleteFunc(app.Rules, func(one auth.Rule) bool { return one.ID == id })
 		return nil

@@ -6,7 +6,8 @@ import { count, failed } from './format.js';
 
 const most = 100; // rows; a search finds the others
 
-const inFile = (item) => (item.keptIn ?? item.kept_in) === 'configuration';
+// definedElsewhere says where an item is defined that cannot be changed here.
+const definedElsewhere = (item) => ({ configuration: 'in the configuration file', dialect: 'in the Pusher settings' })[item.keptIn ?? item.kept_in];
 
 // confirmed asks before something is deleted that cannot be had back.
 export function confirmed(question, verb) {
@@ -19,7 +20,7 @@ export function confirmed(question, verb) {
 
 // collection shows what is at a path; new ones are made at makes. one is what an item is called, columns are [title, cell(item), class], fields those of its form,
 // made(item) is shown after it was made, and actions are [label, does(item, reload), question] besides Edit and Delete.
-export function collection({ where, makes = where, one, about, columns, fields, made, actions = [] }) {
+export function collection({ where, makes = where, query = '', one, about, columns, fields, made, actions = [] }) {
   const editor = el('div'), answer = el('div', { role: 'status' }), shown = el('div', {}, note('Loading…'));
   const list = table(`List of ${one}s`, [...columns.map(([title, , cls]) => [title, cls]), ['', 'actions']]);
   const add = el('button', { type: 'button', class: 'first', onclick: () => edit(null) }, `New ${one}`);
@@ -53,14 +54,14 @@ export function collection({ where, makes = where, one, about, columns, fields, 
     }
   }
 
-  const buttons = (item) => (inFile(item) ? el('small', {}, 'in the configuration file') : el('span', { class: 'controls' },
+  const buttons = (item) => (definedElsewhere(item) ? el('small', {}, definedElsewhere(item)) : el('span', { class: 'controls' },
     ...actions.filter(([, , , fits]) => !fits || fits(item)).map(([label, does, question]) => el('button', { type: 'button', class: 'link', onclick: () => act(question?.(item), () => does(item)) }, label)),
     el('button', { type: 'button', class: 'link', 'aria-label': `Edit ${item.id}`, onclick: () => edit(item) }, 'Edit'),
     el('button', { type: 'button', class: 'link', 'aria-label': `Delete ${item.id}`, onclick: () => act(`Delete ${one} ${visible(item.id)}?`, async () => { await change('DELETE', `${where}/${path(item.id)}`); return el('p', { class: 'notice good' }, `Deleted ${one} ${visible(item.id)}.`); }) }, 'Delete')));
 
   async function load() {
     try {
-      items = await look(where);
+      items = await look(where + query);
     } catch (e) {
       return shown.replaceChildren(locked(e, load)); // the answer stays: it may hold a key that is shown only once
     }

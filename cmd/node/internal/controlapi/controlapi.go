@@ -57,7 +57,7 @@ func (a *API) newProvisioning() *provision.Service {
 	return provision.New(provision.Config{
 		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured(),
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
-		Node: a.env.NodeID, Logger: a.env.Logger,
+		Node: a.env.NodeID, Logger: a.env.Logger, DialectRules: schema.DialectRules,
 		Blocks: provision.Blocks{
 			List: a.cfg.Catalog.Keys.Blocks,
 			Supported: func(ctx context.Context) error {

@@ -90,9 +90,14 @@ func (c *Checker) Readiness() admin.Readiness {
 	r := admin.Readiness{
 		LeaseHeld: c.view.Standing() == standing.InTouch, Leader: c.view.Leader(), Stopping: c.Stopping(),
 		Partitions: partitions.Rebuilding + partitions.Serving, Open: partitions.Serving,
-		Unanswered: links.Unanswered(), Unlinked: links.Unlinked(), Unreachable: links.UnreachableOwners(), Gateway: links.JoinObstacle(),
+		Unanswered: links.Unanswered(), Unlinked: links.Unlinked(), Unreachable: links.UnreachableOwners(),
 		Ordered: c.firstInOrder(), Refused: c.secrets.Refused(), Disk: disk.Reason, Suspended: disk.Suspended,
 		Impaired: disk.Impaired,
+	}
+	if c.env.Config.Node.IsGateway() {
+		r.Gateway = links.JoinObstacle()
+	} else {
+		r.Bootstrap = links.JoinObstacle()
 	}
 	if reason := c.joining.Load(); reason != nil {
 		r.Unsettled = *reason

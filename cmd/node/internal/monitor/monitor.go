@@ -10,6 +10,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
 	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/internal/version"
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/channels"
@@ -96,7 +97,7 @@ func (m *Monitor) Status() cluster.Status {
 	for i := range s.Members {
 		s.Members[i].Name = m.Overview.NameOf(s.Members[i].Node)
 		if r, ok := readers[s.Members[i].Node]; ok && s.Members[i].State != "joining" {
-			s.Members[i].Version, s.Members[i].Level = r.Release, int(r.Level)
+			s.Members[i].Version, s.Members[i].Level = version.Of(r.Release, int(r.Level)), int(r.Level)
 		}
 	}
 	return s
@@ -104,7 +105,7 @@ func (m *Monitor) Status() cluster.Status {
 
 // addClocks adds the measured clock offsets to a status.
 func (m *Monitor) addClocks(s *cluster.Status) {
-	s.ClocksDisagree = m.cfg.View.Clock.Settled() && !m.cfg.View.Clock.Synchronized()
+	s.ClocksDisagree = s.ClusterID != "" && m.cfg.View.Clock.Settled() && !m.cfg.View.Clock.Synchronized()
 	for i := range s.Members {
 		if offset, ok := m.cfg.View.Clock.Offset(s.Members[i].Node); ok {
 			s.Members[i].ClockOffsetMs = new(offset.Milliseconds())

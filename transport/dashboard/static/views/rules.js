@@ -16,7 +16,7 @@ async function generateSecret(app, rule) {
 }
 
 export const rules = (app) => collection({
-  where: path('apps', app, 'rules'), one: 'rule',
+  where: path('apps', app, 'rules'), query: '?dialects=true', one: 'rule',
   about: 'A rule delivers the events of selected channels to a target, such as your backend.',
   columns: [
     ['Rule', (r) => (r.enabled === false || r.problem ? name(r.id) : el('a', { href: link('targets', { app, rule: r.id }) }, name(r.id)))],
@@ -30,7 +30,7 @@ export const rules = (app) => collection({
     { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', once: true },
     { name: 'source', label: 'Events', kind: 'choice', options: Object.entries(sources).map(([id, text]) => [id, `${id}: ${text}`]) },
     { name: 'channels', label: 'Channels', kind: 'text', hint: 'all', about: 'A regular expression (RE2) on the name, such as ^chat:.' },
-    { name: 'target.url', label: 'Target', kind: 'text', hint: 'URL of your backend', needed: true, about: 'http, https, grpc or grpcs.' },
+    { name: 'target.url', label: 'Target', kind: 'text', hint: 'URL of your backend', needed: true, about: 'http, https, grpc or grpcs. A password and query values are shown as xxxxx, and are kept unless you change the URL.' },
     { name: 'target.format', label: 'Format', kind: 'choice', options: [['', 'default'], ['innkeeper'], ['cloudevents'], ['centrifugo'], ['ably']], about: 'By default innkeeper, and centrifugo for state events over gRPC.' },
     { name: 'target.secrets', label: 'Signing secrets', kind: 'lines', hint: 'whsec_…, one per line', about: 'Secrets are never displayed. Leave this empty to keep the current ones.' },
     { name: 'target.headers', label: 'Headers', kind: 'json', merged: true, hint: '{"Authorization": "Bearer …"}' },

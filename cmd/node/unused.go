@@ -1,0 +1,64 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"innkeeper/cluster"
+	"innkeeper/cmd/node/attributes"
+	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/raftstore"
+	"innkeeper/transport/admin/audit"
+	"innkeeper/transport/control/applied"
+	"innkeeper/transport/meter"
+)
+
+// leaveUnusedCluster lets a node that once ran alone join the cluster that its configuration now describes, provided that it holds no
+// user data. It runs before the node listens, so two nodes never give up their clusters for each other.
+func (n *Node) leaveUnusedCluster() error {
+	c := &n.cfg.Node
+	if c.BootstrapExpect == 1 || len(c.Join) == 0 || n.cfg.Cluster.ID != "" || !isEmptyDir(storage.MessagesDir(c.DataDir)) {
+		return nil
+	}
+	var former string
+	done, err := raftstore.ResetUnused(c.DataDir, func(u raftstore.Unused) bool {
+		if former = u.ClusterID; hasUserData(u.Rows) {
+			return false
+		}
+		if c.BootstrapExpect > 1 {
+			return true
+		}
+		// This node cannot bootstrap again. Unless another cluster is running, it may be the one that the others are about to join.
+		found := cluster.FindCluster(context.Background(), n.net, n.keys, c.Join)
+		return found != "" && found != former
+	})
+	if done {
+		n.log.Info("left an unused single-node cluster to join the nodes in node.join", "former_cluster", former)
+	}
+	return err
+}
+
+// hasUserData reports whether there are rows other than those that an idle node writes. An unknown table counts as user data.
+func hasUserData(tables map[string][]raftstore.Row) bool {
+	for name, rows := range tables {
+		for _, row := range rows {
+			switch name {
+			case attributes.Table, audit.Table, meter.TableState:
+			case applied.Table:
+				if !applied.FromFiles(row.Key, row.Value) {
+					return true
+				}
+			default:
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isEmptyDir also reports true for a directory that does not exist.
+func isEmptyDir(path string) bool {
+	entries, err := os.ReadDir(path)
+	return errors.Is(err, os.ErrNotExist) || err == nil && len(entries) == 0
+}

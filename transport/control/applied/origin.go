@@ -1,0 +1,10 @@
+package applied
+
+// FromFiles reports whether a row of Table only records the nodes' configuration files, and not apps that an operator has applied.
+func FromFiles(key string, value []byte) bool {
+	if key != keyApps {
+		return true
+	}
+	apps, err := decode(value)
+	return err == nil && apps.fromFile()
+}
