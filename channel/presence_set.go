@@ -165,7 +165,7 @@ func (p *presence) change(now Moment, from Gateway, c *frame.PresenceChange, mos
 		switch e, news := p.apply(c.Member(now.UnixMs, i)); {
 		case news:
 			events = append(events, e)
-		case e.Action == frame.Leave && e.Kind != frame.NoData && !past.hasChange(c):
+		case e.Action == frame.Leave && !past.hasChange(c):
 			e.Action = frame.Absent // see announceAbsent
 			events = append(events, e)
 		}
@@ -182,7 +182,7 @@ func (h *history) hasChange(c *frame.PresenceChange) bool {
 	return e != nil
 }
 
-// announceAbsent turns events with the action Absent into leaves. They stand for leaves with data of clients that were not present,
+// announceAbsent turns events with the action Absent into leaves. They stand for leaves of clients that were not present,
 // which subscribers receive but which must not reduce a user's connection count.
 func announceAbsent(events []frame.Member) {
 	for i := range events {
@@ -241,8 +241,8 @@ func (p *presence) entering(c *frame.PresenceChange) (n int) {
 	for i := range c.Members {
 		m := c.Members[i]
 		if m.Action == frame.Leave {
-			if m.Kind != frame.NoData && !p.has(c.ConnID, m.ClientID) {
-				n++ // it only carries data, like a message
+			if !p.has(c.ConnID, m.ClientID) {
+				n++ // it is delivered like a message
 			}
 			continue
 		}

@@ -1,10 +1,12 @@
 package raftstore
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,10 +45,28 @@ func ofFileSystem(e os.DirEntry) bool {
 // must be empty, but for lost+found of a new volume, or not there. Events keep their ids. The new cluster has an id of its own, so that what is left of the old
 // one can have nothing to do with it; the first start counts as one after a stop of the whole cluster.
 func Restore(backup, dir string, add Additions) (Restored, error) {
+	return restore(func() (BackupInfo, *state, error) { return readBackup(backup, readState) }, dir, add)
+}
+
+// RestoreStream is Restore for a backup that is not a file. It buffers the backup in memory. name identifies it in errors.
+func RestoreStream(name string, backup io.Reader, dir string, add Additions) (Restored, error) {
+	return restore(func() (info BackupInfo, s *state, err error) {
+		content, err := io.ReadAll(backup)
+		if err != nil {
+			return info, nil, fmt.Errorf("backup %s: %w", name, err)
+		}
+		if info, s, err = parseBackup(bytes.NewReader(content), readState); err != nil {
+			return info, nil, &BackupError{name, err}
+		}
+		return info, s, nil
+	}, dir, add)
+}
+
+func restore(read func() (BackupInfo, *state, error), dir string, add Additions) (Restored, error) {
 	if err := vacant(dir); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
-	info, s, err := readBackup(backup, readState)
+	info, s, err := read()
 	if err != nil {
 		return Restored{}, err
 	}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"innkeeper/archive/dump"
 	"innkeeper/cluster"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
@@ -174,7 +175,7 @@ func contents(i raftstore.BackupInfo) string {
 }
 
 type restoreCmd struct {
-	File    string `arg:"" help:"Backup to restore."`
+	File    string `arg:"" help:"Backup to restore, or - for standard input."`
 	DataDir string `required:"" placeholder:"DIR" help:"Data directory to create; it must be empty or not exist."`
 	// Messages is what backup --messages wrote.
 	Messages string `filled:"" placeholder:"FILE" help:"Also restore stored messages from this file."`
@@ -184,6 +185,24 @@ func (restoreCmd) Help() string {
 	return `Creates the first node of a new cluster with the backup's state and a new cluster ID. Start a node on this data directory, and join the others with empty directories. When run as root, the command gives the files to the directory's owner. Event consumers must rebuild their state afterward; see docs/operate/operations.md.`
 }
 
+func (c restoreCmd) restore(ctx context.Context, w world) (raftstore.Restored, dump.Counts, error) {
+	if c.File != "-" {
+		return node.Restore(ctx, c.File, c.Messages, c.DataDir)
+	}
+	if w.stdin == nil || tty(w.stdin) {
+		return raftstore.Restored{}, dump.Counts{}, &exitError{exitUsage, errors.New("standard input is a terminal; redirect a backup to it")}
+	}
+	// A read from standard input cannot be interrupted, so a signal closes a pipe instead.
+	from, to := io.Pipe()
+	defer from.Close()
+	defer context.AfterFunc(ctx, func() { to.CloseWithError(ctx.Err()) })()
+	go func() {
+		_, err := io.Copy(to, w.stdin)
+		to.CloseWithError(err)
+	}()
+	return node.RestoreStream(ctx, "on standard input", from, c.Messages, c.DataDir)
+}
+
 // Run restores the backup.
 func (c restoreCmd) Run(w world) (err error) {
 	for _, path := range []*string{&c.File, &c.DataDir, &c.Messages} {
@@ -191,9 +210,12 @@ func (c restoreCmd) Run(w world) (err error) {
 			return err
 		}
 	}
+	if c.Messages == "-" {
+		return &exitError{exitUsage, errors.New("--messages must name a file; only the first backup can come from standard input")}
+	}
 	ctx, cancel := w.untilSignal()
 	defer cancel()
-	r, n, err := node.Restore(ctx, c.File, c.Messages, c.DataDir)
+	r, n, err := c.restore(ctx, w)
 	if errors.Is(err, context.Canceled) {
 		return errors.New("stopped by a signal; nothing was restored")
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 type channelsCmd struct {
-	List channelsListCmd `cmd:"" help:"List open channels, largest first."`
+	List channelsListCmd `cmd:"" default:"withargs" help:"List open channels, largest first."`
 	Get  channelsGetCmd  `cmd:"" help:"Show a channel's occupancy."`
 }
 
@@ -254,7 +254,7 @@ func (c channelsListCmd) listAsOperator(ctx context.Context, base remote) (list 
 		}
 		query.Set("cursor", page.Next)
 	}
-	if len(list) == 0 && c.App != "" { // which is also the answer for an app that does not exist
+	if len(list) == 0 && c.App != "" { // older nodes answer the same for an app that does not exist
 		_, err := call(ctx, http.MethodGet, base.at("v1", "apps", segment(c.App)), "")
 		if said, ok := errors.AsType[*refusal](err); ok && said.status == http.StatusNotFound {
 			return nil, 0, err

@@ -25,7 +25,7 @@ func (configApplyCmd) Help() string {
 
 A node also applies its own file on SIGHUP or at startup if the file has changed. Objects defined in a file can be changed only in the file. Manage all others with innkeeper apps, keys, namespaces and rules.
 
-Environment variables and file references are resolved on this machine. TLS files and issuer key files must exist both here and on every node.
+Environment variables and file references are resolved on this machine. If a file is missing here, the node reads it, provided that the apps in the node's own configuration file refer to it. TLS files and issuer key files must exist both here and on every node.
 
 Examples:
   innkeeper config apply --dry-run innkeeper.yaml
@@ -40,12 +40,32 @@ type appliedApps struct {
 
 // Run applies the apps of the file.
 func (c configApplyCmd) Run(w world) error {
+	apply, err := c.load(w)
+	if err != nil {
+		return err
+	}
+	apply["removeAll"] = c.RemoveAll
+	return c.send(w, apply)
+}
+
+// load returns the request body with the file's apps.
+func (c configApplyCmd) load(w world) (map[string]any, error) {
 	var made []config.Generated // secrets that are applied must be kept
 	var cfg config.Config
 	var warnings []config.Problem
 	imported, ignored, err := c.imported(w)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	switch partial, err := config.LoadPartialApps(imported.Config, c.File, w.environ); {
+	case err != nil:
+		return nil, err
+	case partial != nil && len(partial.NodeFiles) == 0:
+		return map[string]any{"apps": config.AppRecords(partial.Apps)}, nil
+	case partial != nil:
+		fmt.Fprintf(w.stderr, "note: the node reads the files that cannot be read here, which needs version 0.5 or later: %s\n", printable(strings.Join(partial.NodeFiles, ", ")))
+		// An older node does not know this field. In the field apps, it would take the placeholders for secrets.
+		return map[string]any{"appsWithNodeFiles": config.AppRecords(partial.Apps)}, nil
 	}
 	if c.DryRun {
 		cfg, warnings, err = config.LoadOver(imported.Config, c.File, w.environ)
@@ -53,7 +73,7 @@ func (c configApplyCmd) Run(w world) error {
 		cfg, made, warnings, err = config.StartOver(imported.Config, c.File, w.environ, nil)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	to := w.stdout
 	if c.JSON {
@@ -63,7 +83,11 @@ func (c configApplyCmd) Run(w world) error {
 	for _, one := range append(warnings, ignored...) {
 		fmt.Fprintf(w.stderr, "warning: %s\n", one)
 	}
-	apply := map[string]any{"apps": config.AppRecords(cfg.Apps), "removeAll": c.RemoveAll}
+	return map[string]any{"apps": config.AppRecords(cfg.Apps)}, nil
+}
+
+// send applies or compares the apps, and prints the changes.
+func (c configApplyCmd) send(w world, apply map[string]any) error {
 	method, path := http.MethodPut, []string{"configuration"}
 	if c.DryRun {
 		method, path = http.MethodPost, []string{"configuration", "changes"}

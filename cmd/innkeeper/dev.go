@@ -29,6 +29,7 @@ type devCmd struct {
 	DataDir       string       `name:"data-dir" placeholder:"DIR" help:"Data directory. Default: a temporary directory that is removed on exit."`
 	Webhook       string       `placeholder:"URL" help:"Send the occupied and vacated events of all channels to this URL."`
 	WebhookFormat string       `name:"webhook-format" default:"" enum:",innkeeper,centrifugo,pusher" placeholder:"FORMAT" help:"Webhook format: innkeeper, centrifugo, or pusher for all Pusher webhooks. Default: centrifugo for gRPC URLs, otherwise innkeeper."`
+	Snippets      bool         `help:"Also print client code for Ably, Centrifugo, Pusher, Laravel and curl."`
 	Settings      kong.Plugins `embed:""`
 }
 

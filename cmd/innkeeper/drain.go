@@ -12,7 +12,7 @@ import (
 
 type drainCmd struct {
 	adminFlags
-	Node string `arg:"" optional:"" filled:"" help:"Node ID, as shown by innkeeper cluster members. Default: the node at the admin address."`
+	Node string `arg:"" optional:"" filled:"" help:"Node ID or name, as shown by innkeeper cluster members. Default: the node at the admin address."`
 }
 
 func (drainCmd) Help() string {
@@ -38,7 +38,11 @@ const (
 func (c drainCmd) Run(w world) error {
 	path := []string{"cluster", "drain"}
 	if c.Node != "" {
-		path = []string{"cluster", "members", segment(c.Node), "drain"}
+		id, err := c.nodeID(w, c.Node)
+		if err != nil {
+			return err
+		}
+		path = []string{"cluster", "members", segment(id), "drain"}
 	}
 	began, out := time.Now(), w.stdout
 	if c.JSON {

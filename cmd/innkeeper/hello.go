@@ -56,8 +56,7 @@ func (s *screen) changed(node int, state error) {
 }
 
 func (s *screen) greet() {
-	first, last := reachable(s.nodes[0].ClientAddr()), reachable(s.nodes[len(s.nodes)-1].ClientAddr())
-	host, port, _ := net.SplitHostPort(first)
+	first := reachable(s.nodes[0].ClientAddr())
 	kept := "removed at the end; keep it with --data-dir DIR"
 	if s.cmd.DataDir != "" {
 		kept = "kept"
@@ -88,7 +87,20 @@ In other terminals:
   %s subscribe%s
   %s publish chat:hello hello%s
 
-JavaScript (npm install ably; save as hello.mjs; node hello.mjs):
+%s
+Stop with Ctrl-C.
+
+`, len(s.nodes), devKey, urls, reachable(s.nodes[0].AdminAddr()), events, s.dir, kept, programName(), elsewhere, programName(), elsewhere, s.snippets())
+}
+
+// snippets returns client code for the cluster's addresses, or how to get it.
+func (s *screen) snippets() string {
+	if !s.cmd.Snippets {
+		return "For Ably, Centrifugo, Pusher, Laravel and curl examples, start with --snippets.\n"
+	}
+	first, last := reachable(s.nodes[0].ClientAddr()), reachable(s.nodes[len(s.nodes)-1].ClientAddr())
+	host, port, _ := net.SplitHostPort(first)
+	return fmt.Sprintf(`JavaScript (npm install ably; save as hello.mjs; node hello.mjs):
 
   import * as Ably from 'ably';
   const client = new Ably.Realtime({
@@ -110,11 +122,7 @@ curl:
   # what became occupied and vacated, waiting for more; and what is occupied now
   curl -u %s 'http://%s/events?after=0&limit=100&wait=20s'
   curl -u %s 'http://%s/occupied'
-
-Stop with Ctrl-C.
-
-`, len(s.nodes), devKey, urls, reachable(s.nodes[0].AdminAddr()), events, s.dir, kept, programName(), elsewhere, programName(), elsewhere,
-		devKey, host, port, centrifugoGreeting(first)+"\n"+pusherGreeting(host, port), devKey, last, devKey, first, devKey, first, devKey, first, devKey, first)
+`, devKey, host, port, centrifugoGreeting(first)+"\n"+pusherGreeting(host, port), devKey, last, devKey, first, devKey, first, devKey, first, devKey, first)
 }
 
 // programName is how to call the program again.

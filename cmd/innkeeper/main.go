@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -37,7 +38,7 @@ type commands struct {
 	Subscribe subscribeCmd     `cmd:"" group:"start" help:"Subscribe to channels and print messages, presence and occupancy."`
 	Debug     debugCmd         `cmd:"" group:"start" help:"Watch an app live, and see why clients are refused."`
 	Publish   publishCmd       `cmd:"" group:"start" help:"Publish a message on a channel."`
-	Channels  channelsCmd      `cmd:"" group:"start" help:"List open channels and show their occupancy."`
+	Channels  channelsCmd      `cmd:"" group:"start" help:"List the open channels of an app (--app ID), and show their occupancy."`
 	Serve     serveCmd         `cmd:"" group:"start" help:"Run one node of a cluster."`
 	Status    clusterStatusCmd `cmd:"" group:"start" help:"Show whether a cluster is healthy, and list its problems."`
 
@@ -178,7 +179,10 @@ func run(args []string, w world) (code int) {
 	}
 	if len(args) == 0 {
 		args = []string{"--help"}
+	} else if args[0] == "help" {
+		args = append(slices.Clone(args[1:]), "--help")
 	}
+	args, w = withCentrifugoFlags(parser.Model, args, w)
 	ctx, err := parser.Parse(args)
 	if errors.Is(err, errReaderGone) { // of --help
 		return exitOK

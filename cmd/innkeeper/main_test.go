@@ -142,7 +142,7 @@ func listenArg(t *testing.T, n int) string {
 func TestDevTellsWhereItIsAndStops(t *testing.T) {
 	listen := listenArg(t, 3)
 	_, port, _ := net.SplitHostPort(listen)
-	s := start(t, nil, nil, "dev", "--nodes", "3", "--listen", listen, "--webhook", "http://127.0.0.1:9/e", "--state_events.vacated_delay", "250ms")
+	s := start(t, nil, nil, "dev", "--snippets", "--nodes", "3", "--listen", listen, "--webhook", "http://127.0.0.1:9/e", "--state_events.vacated_delay", "250ms")
 	s.await("Stop with Ctrl-C")
 	var first int
 	fmt.Sscan(port, &first)

@@ -58,7 +58,7 @@ func (c leaderTransferCmd) Run(w world) error {
 type clusterRemoveCmd struct {
 	adminFlags
 	confirmFlags
-	Node  string `arg:"" help:"Node ID, as shown by innkeeper cluster members."`
+	Node  string `arg:"" help:"Node ID or name, as shown by innkeeper cluster members."`
 	Force bool   `help:"Remove a node that was declared dead even if it still responds."`
 }
 
@@ -88,7 +88,10 @@ func (c clusterRemoveCmd) impact(ctx context.Context, w world) string {
 }
 
 // Run removes the node.
-func (c clusterRemoveCmd) Run(w world) error {
+func (c clusterRemoveCmd) Run(w world) (err error) {
+	if c.Node, err = c.nodeID(w, c.Node); err != nil {
+		return err
+	}
 	if err := c.confirm(w, func(ctx context.Context) string { return c.impact(ctx, w) }); err != nil {
 		return err
 	}

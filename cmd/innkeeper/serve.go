@@ -25,7 +25,7 @@ type serveCmd struct {
 func (serveCmd) Help() string {
 	return `Runs a node until SIGINT or SIGTERM. The node then hands over its partitions, disconnects its clients and exits (see node.drain_timeout and node.drain_spread). A second signal stops it immediately, without losing acknowledged data. SIGHUP reloads the configuration and logs what changed and what requires a restart.
 
-Flags override environment variables, which override the file. Apps can be set only in the file. docs/innkeeper.yaml describes every setting.
+Flags override environment variables, which override the file. Apps can be set only in the file. docs/innkeeper.yaml describes every setting. Centrifugo's flags, such as --client.insecure, are accepted too, and act like its variables.
 
 Examples:
   innkeeper serve --config n1.yaml
@@ -62,7 +62,9 @@ func (c serveCmd) Run(w world) error {
 	defer stopGuard()
 	cpu, stopWatch := watchCPU(log)
 	defer stopWatch()
-	n, err := newNode(node.Options{Config: cfg, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu, Release: release})
+	n, err := newNode(node.Options{Config: cfg, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu, Release: release,
+		AppFiles: func() []string { return config.AppFiles(cmp.Or(c.Config, w.variable(config.FileEnv)), w.environ) },
+	})
 	if err != nil {
 		return explain(err, cfg)
 	}

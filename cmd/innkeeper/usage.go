@@ -79,7 +79,7 @@ func drawUsage(w world, report *usage.Report) error {
 	}
 	fmt.Fprintf(w.stdout, "Usage from %s to %s UTC%s\n\n", report.Start.Format(minutes), report.End.Format(minutes), state)
 	out := tabwriter.NewWriter(w.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, "ACCOUNT\tAPP\tPEAK CHANNELS\tAT\tPEAK CONNECTIONS\tAT\tCHANNEL-MIN\tCONNECTION-MIN\tMESSAGES\tBYTES\tSTORED\tMEMORY")
+	fmt.Fprintln(out, "ACCOUNT\tAPP\tPEAK CHANNELS\tAT\tPEAK CONNECTIONS\tAT\tCHANNEL-MIN\tCONNECTION-MIN\tMESSAGES\tBYTES\tSTORED\tMEMORY NOW")
 	peak := func(g usage.Gauge) string {
 		if g.PeakAt.IsZero() {
 			return fmt.Sprint(g.Peak, "\t-")
@@ -87,8 +87,12 @@ func drawUsage(w world, report *usage.Report) error {
 		return fmt.Sprint(g.Peak, "\t", g.PeakAt.Format(time.DateTime))
 	}
 	for _, row := range report.Rows {
-		fmt.Fprintf(out, "%s\t%s\t%s\t%.1f\t%.1f\t%d\t%d\t%d\t%d\n", usageScope(&row), peak(row.Channels), peak(row.Connections),
-			row.Channels.Minutes, row.Connections.Minutes, row.Messages.Total, row.Bytes.Total, row.StoredBytes, row.RetainedBytes)
+		memory := "-" // the memory in use now says nothing about a past period
+		if report.InProgress {
+			memory = formatSize(row.RetainedBytes)
+		}
+		fmt.Fprintf(out, "%s\t%s\t%s\t%.1f\t%.1f\t%d\t%d\t%s\t%s\n", usageScope(&row), peak(row.Channels), peak(row.Connections),
+			row.Channels.Minutes, row.Connections.Minutes, row.Messages.Total, row.Bytes.Total, formatSize(row.StoredBytes), memory)
 	}
 	if slices.ContainsFunc(report.Rows, func(row usage.Row) bool { return len(row.Regions) > 0 }) {
 		fmt.Fprintln(out, "\nACCOUNT\tAPP\tREGION\tPEAK CONNECTIONS\tAT\tCONNECTION-MIN")
@@ -110,4 +114,16 @@ func usageScope(row *usage.Row) string {
 		app += " (deleted)"
 	}
 	return orDash(printable(row.Account)) + "\t" + app
+}
+
+// formatSize writes a number of bytes with the units of the configuration, in which 1KB is 1024 bytes.
+func formatSize(bytes int64) string {
+	if bytes < 1024 {
+		return fmt.Sprint(bytes, "B")
+	}
+	size, units := float64(bytes)/1024, "KMGT"
+	for ; size >= 1024 && len(units) > 1; units = units[1:] {
+		size /= 1024
+	}
+	return fmt.Sprintf("%.1f%cB", size, units[0])
 }

@@ -44,6 +44,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Release is the version of this program, for people; "" is the version of the source.
 	Release string
+	// AppFiles lists the files that the node may read for apps that are applied from another machine; see config.AppFiles. nil is none.
+	AppFiles func() []string
 	// LostLogLines counts lines that Logger could not deliver, for the metrics; nil is none.
 	LostLogLines func() uint64
 	// Resources admits clients, channels and messages by what this process has descriptors and memory for. The caller runs it.

@@ -20,6 +20,19 @@ import (
 // The apps of the node's configuration file are in force from the first start. Until all is written, no node starts on the directory. When
 // ctx ends before, it stays empty.
 func Restore(ctx context.Context, backup, messages, dataDir string) (r raftstore.Restored, n dump.Counts, err error) {
+	return restore(ctx, messages, func(add raftstore.Additions) (raftstore.Restored, error) {
+		return raftstore.Restore(backup, dataDir, add)
+	})
+}
+
+// RestoreStream is Restore for a backup that is read from a stream. name identifies the stream in errors.
+func RestoreStream(ctx context.Context, name string, backup io.Reader, messages, dataDir string) (raftstore.Restored, dump.Counts, error) {
+	return restore(ctx, messages, func(add raftstore.Additions) (raftstore.Restored, error) {
+		return raftstore.RestoreStream(name, cancelled{ctx, backup}, dataDir, add)
+	})
+}
+
+func restore(ctx context.Context, messages string, restoreState func(raftstore.Additions) (raftstore.Restored, error)) (r raftstore.Restored, n dump.Counts, err error) {
 	var from *os.File
 	if messages != "" {
 		if from, err = os.Open(messages); err != nil {
@@ -27,7 +40,7 @@ func Restore(ctx context.Context, backup, messages, dataDir string) (r raftstore
 		}
 		defer from.Close()
 	}
-	r, err = raftstore.Restore(backup, dataDir, raftstore.Additions{Rows: restoredRows, Term: restoredTerm, Files: func(dir string) (err error) {
+	r, err = restoreState(raftstore.Additions{Rows: restoredRows, Term: restoredTerm, Files: func(dir string) (err error) {
 		if from != nil {
 			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir))
 		}

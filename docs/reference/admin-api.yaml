@@ -186,7 +186,7 @@ paths:
       parameters:
       - name: app
         in: query
-        description: App ID.
+        description: App ID. An unknown app is answered with 404.
         schema:
           type: string
       - name: prefix
@@ -199,6 +199,11 @@ paths:
         description: Include only names that contain this text.
         schema:
           type: string
+      - name: occupied
+        in: query
+        description: Include only the channels that are occupied, or only those that are open but not occupied.
+        schema:
+          type: boolean
       - name: sort
         in: query
         description: name, an occupancy count such as subscribers, or the rate messages or bytes. The highest comes first.
@@ -233,6 +238,9 @@ paths:
                           type: string
                         channel:
                           type: string
+                        occupied:
+                          type: boolean
+                          description: True from the channel's occupied event until its vacated event.
                         occupancy:
                           type: object
                         rates:
@@ -247,6 +255,14 @@ paths:
                     type: string
                   total:
                     type: integer
+              example:
+                channels:
+                - app: demo
+                  channel: chat:hello
+                  occupied: true
+                  occupancy: {connections: 2, publishers: 2, subscribers: 2, presenceMembers: 0}
+                  rates: {messages: 0.4, bytes: 12}
+                total: 1
         default:
           $ref: '#/components/responses/Error'
   /channel:

@@ -170,7 +170,7 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
     ['POST', '/v1/plans', { id: 'starter', connections: { hard: 100 } }],
     ['POST', '/v1/accounts/acme/apps', { id: 'storefront' }],
     ['PATCH', '/v1/accounts/acme/limits', { plan: 'starter' }],
-    ['PATCH', '/v1/apps/demo/limits', { monthlyBytes: { hard: 50_000_000_000 }, channelMessageRate: { hard: 1000 } }],
+    ['PATCH', '/v1/apps/demo/limits', { monthlyBytes: { hard: 50 * 2 ** 30 }, channelMessageRate: { hard: 1000 } }],
   ]) {
     const response = await call(path, adminToken, { method, body: JSON.stringify(body) });
     assert.ok(response.ok, `${path}: ${await response.text()}`);

@@ -80,9 +80,18 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   assert.deepEqual([minimum, peak], ['0', '4']);
   assert.ok(Math.abs(Date.parse(peakAt) - Date.now()) < 300_000, peakAt);
   await page.locator('#status[data-level=info]').getByText('Limit connections of app demo is nearly reached').waitFor();
+  assert.match(await page.locator('.peaks > div', { hasText: 'Peak connections' }).innerText(), /4 limit 5\s+[-\d]+ [:\d]+ UTC/);
   await checkLayouts('usage');
   await page.getByRole('img', { name: /^Connections: Highest: 4/ }).press('ArrowLeft');
   await page.getByText(/^\d\d:\d\d: min \d · mean [\d.]+ · peak \d$/).waitFor();
+
+  const memory = page.getByRole('heading', { name: 'Memory' });
+  await page.getByRole('combobox', { name: 'Period' }).selectOption('previous');
+  await memory.waitFor({ state: 'detached' });
+  await page.getByRole('combobox', { name: 'Period' }).selectOption('month');
+  await memory.waitFor();
+  const [, mean] = await row('Minimum, mean and peak', 'Connections').getByRole('cell').allTextContents();
+  assert.ok(Number(mean) > 0, `the mean is ${mean}`);
 
   await page.getByLabel('Account or app').selectOption('account/default');
   await page.getByText('No limit applies').waitFor();

@@ -24,12 +24,13 @@ const (
 type page struct {
 	Channels []item `json:"channels"`
 	Next     string `json:"next,omitempty"`  // cursor of the next page; absent on the last
-	Total    *int   `json:"total,omitempty"` // channels on all pages; only with sort or contains
+	Total    *int   `json:"total,omitempty"` // channels on all pages; only with sort, contains or occupied
 }
 
 type item struct {
 	App       string    `json:"app"`
 	Channel   string    `json:"channel"`
+	Occupied  bool      `json:"occupied"` // its last state event is occupied
 	Occupancy occupancy `json:"occupancy"`
 	Rates     rates     `json:"rates"`
 }
@@ -85,7 +86,16 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, "parameter sort is %.100q; it must be one of %s", by, sortNames())
 		return
 	}
-	rank, version := by != "" || contains != "", byte(cursorVersion)
+	var only func(*frame.Listed) bool
+	if text := q.Get("occupied"); text != "" {
+		want, err := strconv.ParseBool(text)
+		if err != nil {
+			refuse(w, http.StatusBadRequest, "parameter occupied is %.100q; it must be true or false", text)
+			return
+		}
+		only = func(l *frame.Listed) bool { return h.occupied(l) == want }
+	}
+	rank, version := by != "" || contains != "" || only != nil, byte(cursorVersion)
 	if rank {
 		by, version = cmp.Or(by, "name"), cursorRanked
 	}
@@ -102,7 +112,7 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	var total *int
 	var err error
 	if rank {
-		ask := ranking{app: q.Get("app"), prefix: q.Get("prefix"), contains: contains, native: names.SearchText(contains), value: sorts[by], limit: limit}
+		ask := ranking{app: q.Get("app"), prefix: q.Get("prefix"), contains: contains, native: names.SearchText(contains), only: only, value: sorts[by], limit: limit}
 		if q.Get("cursor") != "" {
 			ask.after = &after
 		}
@@ -120,14 +130,22 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusServiceUnavailable, "a complete list of channels is temporarily unavailable: %v", err)
 		return
 	}
+	if app := q.Get("app"); app != "" && len(listed) == 0 && h.HasApp != nil && !h.HasApp(app) {
+		refuse(w, http.StatusNotFound, "there is no app %.100q; to list the apps, run: innkeeper apps list", app)
+		return
+	}
 	answer := page{Channels: make([]item, 0, len(listed)), Total: total}
 	for _, l := range listed {
-		answer.Channels = append(answer.Channels, item{l.App, l.Name, occupancyOf(l.Counts), ratesOf(l.Traffic)})
+		answer.Channels = append(answer.Channels, item{l.App, l.Name, h.occupied(&l), occupancyOf(l.Counts), ratesOf(l.Traffic)})
 	}
 	if next != nil {
 		answer.Next = cursorText(version, *next)
 	}
 	respondText(w, http.StatusOK, answer.appendJSON(make([]byte, 0, 64+512*len(listed))))
+}
+
+func (h *handler) occupied(l *frame.Listed) bool {
+	return h.Occupied != nil && h.Occupied(l.App, l.Name)
 }
 
 // A cursor is a version, the hash (with sort: the value), the length of the app id, the app id and the name, in base64url.

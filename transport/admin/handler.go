@@ -28,6 +28,9 @@ type Config struct {
 	// List returns up to limit open channels behind after, in order, of one app or (app "") of all, and where to go on
 	// (nil: that was all). It fails rather than leave out a partition.
 	List func(ctx context.Context, app string, after frame.Position, prefix string, limit int) ([]frame.Listed, *frame.Position, error)
+	// Occupied reports whether a channel is occupied, and HasApp whether an app exists. Both may be nil.
+	Occupied func(app, channel string) bool
+	HasApp   func(app string) bool
 	// Replay has a rule send again all events from seq from on. An *Elsewhere sends the client to the leader.
 	Replay func(ctx context.Context, app, rule string, from uint64) error
 	Operations
@@ -52,7 +55,7 @@ var endpoints = []Endpoint{
 	{Path: "/readyz", Is: "readiness: 200 if this node can serve clients, otherwise 503 with the reasons"},
 	{Path: "/metrics", Is: "metrics for Prometheus"},
 	{Path: "/cluster", Is: "members, partitions, leader and epochs as this node knows them; parameter health: true adds the status and the problems of the whole cluster"},
-	{Path: "/channels", Is: "open channels of the cluster; parameters app, prefix, contains, sort (subscribers, messages, bytes, name, …), limit, cursor"},
+	{Path: "/channels", Is: "open channels of the cluster; parameters app, prefix, contains, occupied (true or false), sort (subscribers, messages, bytes, name, …), limit, cursor"},
 	{Path: "/rules", Is: "rules with their lag and their last error"},
 	{Path: "/backup", Is: "a backup of the cluster; parameter consistency: leader (default) or stale"},
 	{Path: "/cluster/repartition", Is: "the total and open partition counts"},

@@ -18,6 +18,7 @@ func (p *page) appendJSON(b []byte) []byte {
 		}
 		b = appendQuoted(append(b, "\n    {\n      \"app\": "...), ch.App)
 		b = appendQuoted(append(b, ",\n      \"channel\": "...), ch.Channel)
+		b = strconv.AppendBool(append(b, ",\n      \"occupied\": "...), ch.Occupied)
 		b = append(b, ",\n      \"occupancy\": {"...)
 		o := &ch.Occupancy
 		for i, n := range [...]int32{

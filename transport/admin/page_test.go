@@ -7,7 +7,7 @@ import (
 
 func TestPagesAreWrittenAsAnyReply(t *testing.T) {
 	total := 7
-	one := item{"demo", "room:1", occupancy{1, 2, 3, 4, 5, 6, 7, 8}, rates{0.1, 123456789.5}}
+	one := item{"demo", "room:1", true, occupancy{1, 2, 3, 4, 5, 6, 7, 8}, rates{0.1, 123456789.5}}
 	for name, p := range map[string]page{
 		"empty":    {Channels: []item{}},
 		"one":      {Channels: []item{one}},

@@ -34,6 +34,7 @@ type ranking struct {
 	app, prefix, contains string                     // contains: in lower case
 	native                string                     // contains, if it is read as a part of a Pusher name
 	value                 func(*frame.Listed) uint64 // from sorts
+	only                  func(*frame.Listed) bool   // a further filter, or nil
 	after                 *frame.Position
 	limit                 int
 }
@@ -50,6 +51,9 @@ func before(a, b frame.Position) int {
 
 // wants reports whether a channel belongs to the answer, on whatever page.
 func (q *ranking) wants(l *frame.Listed) bool {
+	if q.only != nil && !q.only(l) {
+		return false
+	}
 	if q.contains == "" {
 		return true
 	}

@@ -107,8 +107,10 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 		}
 		app.Keys = append(app.Keys, AppKey{ID: draw(6), Secret: draw(24), Capability: text, Revocable: k.Revocable})
 	}
-	if _, err := app.PresenceMembers(); err != nil {
+	if most, err := app.PresenceMembers(); err != nil {
 		return nil, err
+	} else if most == nil {
+		app.Limits = json.RawMessage(sandboxLimits)
 	}
 	for i, n := range in.Namespaces {
 		switch {

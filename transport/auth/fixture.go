@@ -13,6 +13,9 @@ type ChannelFixture struct {
 	Members []frame.Member // their ids and connection are to be given
 }
 
+// sandboxLimits apply to an app that is created without limits, as in Ably's sandbox.
+const sandboxLimits = `{"presence":{"maxMembers":250}}`
+
 // PresenceMembers is how many members a channel of the app has at most, nil where it was not made with its own limit:
 // limits.presence.maxMembers.
 func (a *App) PresenceMembers() (*int, *errcode.Error) {

@@ -284,7 +284,7 @@ func (i Identity) Claim(messages []frame.Message) *errcode.Error {
 }
 
 // ClaimMembers fills in and checks the client ids of members that this identity lets enter, update or leave, in place. A
-// concrete identity gives its id to those without one; any other has to name one (91000).
+// concrete identity gives its id to those without one; any other has to name one (91000, or 40012 with a wildcard token).
 func (i Identity) ClaimMembers(members []frame.Member) *errcode.Error {
 	for n := range members {
 		m := &members[n]
@@ -293,6 +293,8 @@ func (i Identity) ClaimMembers(members []frame.Member) *errcode.Error {
 			return errcode.Errorf(errcode.BadClientID, "member %d: clientId %q is the wildcard client ID and cannot be present", n, m.ClientID)
 		case m.ClientID == "" && i.Concrete():
 			m.ClientID = i.ClientID
+		case m.ClientID == "" && i.Token != nil && i.ClientID == Wildcard:
+			return errcode.Errorf(errcode.BadClientID, "member %d has no clientId, which a token with the wildcard client ID must specify", n)
 		case m.ClientID == "":
 			return errcode.Errorf(errcode.Presence, "member %d has no clientId, and the connection is not identified", n)
 		case i.ClientID == "":

@@ -108,7 +108,10 @@ func (a *Access) Check(r *http.Request) (Identity, error) {
 // require is Check for what needs a role.
 func (a *Access) require(r *http.Request, role Role) (Identity, error) {
 	who, err := a.Check(r)
-	if err == nil && who.Role < role {
+	if err == nil && who.Role < role && who.session != "" {
+		err = &Error{Status: http.StatusForbidden, Code: 40300, Message: fmt.Sprintf(
+			"a dashboard session is read-only, and this needs the role %v; enter a token with that role", role)}
+	} else if err == nil && who.Role < role {
 		err = &Error{Status: http.StatusForbidden, Code: 40300, Message: fmt.Sprintf(
 			"%s has the role %v, and this needs the role %v; use another token, or change the role in admin.access of the node's configuration", who.Name, who.Role, role)}
 	}

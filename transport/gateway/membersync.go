@@ -9,7 +9,7 @@ import (
 
 const (
 	// MembersPerPage is the most members in one MemberPage.
-	MembersPerPage = 500
+	MembersPerPage = 100
 	// maxPagesPerTick bounds the pages that one tick requests for a connection with postponed syncs.
 	maxPagesPerTick = 8
 )

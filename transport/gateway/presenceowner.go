@@ -164,11 +164,11 @@ func (o *presenceOwner) mayHave(clientID string) bool {
 	return isMember || !o.complete || o.entering[clientID] > 0
 }
 
-// absentLeaves counts the leaves with data of clients that are not members. They are delivered like messages, and so count toward the
+// absentLeaves counts the leaves of clients that are not members. They are delivered like messages, and so count toward the
 // app's message rate and quota, from which other leaves are exempt.
 func (o *presenceOwner) absentLeaves(change *frame.PresenceChange) (n int) {
 	for i := range change.Members {
-		if m := &change.Members[i]; m.Action == frame.Leave && m.Kind != frame.NoData && !o.mayHave(m.ClientID) {
+		if m := &change.Members[i]; m.Action == frame.Leave && !o.mayHave(m.ClientID) {
 			n++
 		}
 	}

@@ -44,6 +44,11 @@ type gauge struct {
 
 // ParseFixtures reads a JSON array of intervals of a minute, in the nested shape.
 func ParseFixtures(text []byte) ([]Entry, error) {
+	// Some SDKs write whole numbers as 7.0, which encoding/json refuses for an integer. It writes them as 7.
+	var document any
+	if json.Unmarshal(text, &document) == nil {
+		text, _ = json.Marshal(document) // was just decoded
+	}
 	var list []fixture
 	if err := json.Unmarshal(text, &list); err != nil {
 		return nil, fmt.Errorf("stats must be an array of intervals: %w", err)

@@ -62,7 +62,7 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	if name.Kind != names.Public {
 		h.stopDeadline()
 	}
-	attach := h.dialect.attachRequest(app, name, member)
+	attach := h.attachRequest(app, name, member)
 	if (name.Kind == names.Private || name.Kind == names.Presence) && isPassive(req.ChannelData) { // only these sign their channel_data
 		attach.Options = new(*attach.Options)
 		attach.Options.Passive = true
@@ -117,10 +117,17 @@ func (h *handler) authorize(socketID string, app *App, name names.Name, req wire
 	return h.user, nil
 }
 
-func (d *Dialect) attachRequest(app *App, name names.Name, member *wire.User) gateway.AttachRequest {
+// receivesCounts reports whether the client can read subscription counts on a channel. On an encrypted one, Pusher's Java client would try
+// to decrypt them. Other SDKs are built on it, so only pusher-js is known to be safe.
+func (h *handler) receivesCounts(name names.Name) bool {
+	client, _, _ := strings.Cut(h.sdk.Value(), "/")
+	return !name.Encrypted || client == "js"
+}
+
+func (h *handler) attachRequest(app *App, name names.Name, member *wire.User) gateway.AttachRequest {
 	// NoEcho covers client events, and triggers that name this connection in socket_id.
 	req := gateway.AttachRequest{Ref: requested, Name: name.Pusher, Channel: name.Channel, Modes: frame.ModeSubscribe, NoEcho: true, Options: plainOptions}
-	if app.SubscriptionCount {
+	if app.SubscriptionCount && h.receivesCounts(name) {
 		req.Options = countedOptions
 	}
 	switch name.Kind {

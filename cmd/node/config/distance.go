@@ -17,7 +17,7 @@ func nearest(unknown string, known []string) string {
 		if strings.Contains(path, "[]") && !strings.Contains(unknown, "[]") {
 			score++
 		}
-		if score = min(score, 2*distance(unknown, path)); score < bestScore {
+		if score = min(score, 2*distance(unknown, path)); score < bestScore || score == bestScore && p == parent && !strings.HasPrefix(best, parent+".") {
 			best, bestScore = path, score
 		}
 	}

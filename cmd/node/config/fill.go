@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -41,6 +42,7 @@ type filling struct {
 	oneDocument
 	environ []string
 	missing func(path string) (string, error) // the text of a file that ${generated:PATH} names and that does not exist
+	read    func(path string) (string, error) // replaces the reading and generating of files; may be nil
 	text    []byte
 	root    *yaml.Node // the file with its lines, parsed when the first of them is needed
 }
@@ -73,6 +75,13 @@ func (f *filling) value(at []any, v any) any {
 			return doubtful{filled(text)}
 		}
 		return filled(text)
+	case int, int64, uint64, float64, time.Time:
+		// Centrifugo's settings convert numbers to strings, which must not turn the key 0123456 into 42798.
+		if len(at) > 2 && at[0] == "apps" && at[2] == "centrifugo" {
+			if n := f.node(at); n != nil && n.Value != fmt.Sprint(v) {
+				return n.Value
+			}
+		}
 	case map[string]any:
 		return f.mapping(at, v)
 	case map[any]any: // one key at least is no text
@@ -128,6 +137,8 @@ func (f *filling) fill(text string) (string, error) {
 		value := ""
 		switch {
 		case err != nil:
+		case f.read != nil:
+			value, err = f.read(path)
 		case m[1] == "generated" && !exists(path):
 			value, err = f.missing(path)
 		default:
@@ -143,43 +154,51 @@ func (f *filling) fill(text string) (string, error) {
 
 // line is where the value at a path begins in the file.
 func (f *filling) line(at []any) int {
+	if n := f.node(at); n != nil {
+		return n.Line
+	}
+	return 0
+}
+
+// node returns the value at a path as it is written in the file, or nil.
+func (f *filling) node(at []any) *yaml.Node {
 	if f.root == nil {
 		f.root = &yaml.Node{}
 		_ = yaml.Unmarshal(f.text, f.root) // was parsed before
 	}
-	return lineOf(f.root, at)
+	return nodeAt(f.root, at)
 }
 
-func lineOf(n *yaml.Node, at []any) int {
+func nodeAt(n *yaml.Node, at []any) *yaml.Node {
 	switch {
 	case n.Kind == yaml.AliasNode:
-		return lineOf(n.Alias, at)
+		return nodeAt(n.Alias, at)
 	case n.Kind == yaml.DocumentNode:
-		return lineOf(n.Content[0], at)
+		return nodeAt(n.Content[0], at)
 	case len(at) == 0:
-		return n.Line
+		return n
 	case n.Kind == yaml.SequenceNode:
 		if i, ok := at[0].(int); ok && i < len(n.Content) {
-			return lineOf(n.Content[i], at[1:])
+			return nodeAt(n.Content[i], at[1:])
 		}
 		for _, merged := range n.Content { // <<: [*a, *b]
-			if line := lineOf(merged, at); line > 0 {
-				return line
+			if found := nodeAt(merged, at); found != nil {
+				return found
 			}
 		}
 	case n.Kind == yaml.MappingNode:
-		merged := 0
+		var merged *yaml.Node
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			switch key := n.Content[i]; {
 			case key.Value == at[0]:
-				return lineOf(n.Content[i+1], at[1:])
+				return nodeAt(n.Content[i+1], at[1:])
 			case key.Tag == "!!merge":
-				merged = lineOf(n.Content[i+1], at)
+				merged = nodeAt(n.Content[i+1], at)
 			}
 		}
 		return merged
 	}
-	return 0
+	return nil
 }
 
 // ReadSecret reads a text from a file, such as a secret that Docker or Kubernetes mounts, without the line breaks at its end.

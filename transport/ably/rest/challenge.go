@@ -23,7 +23,7 @@ func (c *call) challenge(code int) {
 		head.Add("WWW-Authenticate", token)
 	case errcode.OtherKey, errcode.BasicOnly: // only a key helps
 	default:
-		if errcode.IsTokenError(code) {
+		if errcode.IsTokenError(code) && code != errcode.BadJWT { // ably-java would renew an invalid JWT and hide the error
 			head.Add("WWW-Authenticate", token+`, stale="true"`)
 		} else {
 			head.Add("WWW-Authenticate", token)

@@ -23,7 +23,7 @@ func TestChallenges(t *testing.T) {
 	}{
 		{"expired token", errcode.New(errcode.TokenError), nil, []string{stale}},
 		{"revoked token", errcode.New(errcode.TokenRevoked), nil, []string{stale}},
-		{"unreadable JWT", errcode.New(errcode.BadJWT), nil, []string{stale}},
+		{"unreadable JWT", errcode.New(errcode.BadJWT), nil, []string{token}},
 		{"expired token of a page", errcode.New(errcode.TokenError), []string{"Origin: https://example.com"}, []string{stale}},
 		{"no credentials", errcode.New(errcode.Unauthorized), nil, []string{token, basic}},
 		{"no credentials, in the address bar", errcode.New(errcode.Unauthorized), []string{"User-Agent: Mozilla/5.0", "Accept: text/html,*/*;q=0.8"}, []string{token, basic}},

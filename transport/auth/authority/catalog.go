@@ -45,6 +45,13 @@ func (a *Authority) Namespace(app, id string) (Namespace, bool) {
 	return n, ok
 }
 
+// HasApp reports whether an app is in the configuration or in the log.
+func (a *Authority) HasApp(id string) bool {
+	_, configured := a.configured.Load().accounts[id]
+	_, stored := a.Apps()[id]
+	return configured || stored
+}
+
 // IDs are the ids of all apps, in order.
 func (a *Authority) IDs() []string {
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(a.configured.Load().accounts)), maps.Keys(a.Apps()))

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
@@ -43,7 +44,7 @@ func parseFile(name string, text []byte) (doc map[string]any, err error) {
 			err = fmt.Errorf("invalid TOML in line %d, column %d", line, column)
 		}
 	default:
-		if err = yaml.Unmarshal(text, &doc); err != nil {
+		if err = parseYAML(text, &doc); err != nil {
 			err = errors.New(yamlValue.ReplaceAllString(err.Error(), "a value"))
 		}
 	}
@@ -72,6 +73,28 @@ func formatOf(name string, text []byte) string {
 		return "toml"
 	}
 	return "yaml"
+}
+
+func parseYAML(text []byte, doc *map[string]any) error {
+	var root yaml.Node
+	if err := yaml.Unmarshal(text, &root); err != nil || root.IsZero() {
+		return err
+	}
+	keepLiterals(&root)
+	return root.Decode(doc)
+}
+
+// keepLiterals turns the numbers and dates below a YAML node into strings if decoding would change how they are written. A key such as
+// 0123456 then stays as it is, and numeric settings still convert such a string.
+func keepLiterals(n *yaml.Node) {
+	if n.Kind == yaml.ScalarNode && slices.Contains([]string{"!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
+		if number, err := strconv.ParseInt(n.Value, 10, 64); err != nil || strconv.FormatInt(number, 10) != n.Value {
+			n.Tag = "!!str"
+		}
+	}
+	for _, child := range n.Content {
+		keepLiterals(child)
+	}
 }
 
 func parseJSON(text []byte, doc *map[string]any) error {

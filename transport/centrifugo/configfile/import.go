@@ -82,6 +82,7 @@ func Import(src Source, appID string) (Result, error) {
 	}
 	c := &conversion{stores: map[string]storeOption{}}
 	env := readVariables(append(environ, src.Environ...))
+	skip := takeSkipOption(doc, env)
 	if isV5(doc, env) {
 		for _, name := range []string{"engine", "broker"} {
 			if value, ok := env.values[name]; ok {
@@ -92,6 +93,9 @@ func Import(src Source, appID string) (Result, error) {
 		c.refuseV6Variables(env)
 	} else {
 		c.applyVariables(doc, env)
+	}
+	if skip {
+		c.skipUnsupportedNamespaces(doc)
 	}
 	c.expandVariables("", doc, env)
 	env.unused(c.classify)

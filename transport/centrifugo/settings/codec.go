@@ -176,13 +176,25 @@ func (d *decoder) convert(path string, in any, out reflect.Value, secret bool) (
 		}
 		out.SetBool(v)
 	default:
-		v, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+		v, err := parseWhole(strings.TrimSpace(text))
 		if err != nil || v < 0 || out.CanUint() && out.OverflowUint(uint64(v)) {
 			return "a whole number of at least 0"
 		}
 		out.Set(reflect.ValueOf(v).Convert(out.Type()))
 	}
 	return ""
+}
+
+// parseWhole also accepts the other ways in which YAML writes a whole number, such as 1_000, 0x10 and 1e3.
+func parseWhole(text string) (int64, error) {
+	v, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		v, err = strconv.ParseInt(text, 0, 64)
+	}
+	if f, bad := strconv.ParseFloat(text, 64); err != nil && bad == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
+		return int64(f), nil
+	}
+	return v, err
 }
 
 // scalar returns a string, number or boolean as text.

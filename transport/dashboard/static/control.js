@@ -76,7 +76,8 @@ export function unlock(refusal) {
   const input = el('input', { type: 'password', autocomplete: 'off', required: true, autofocus: true });
   const dialog = el('dialog', { 'aria-labelledby': 'unlock' },
     el('form', { method: 'dialog', class: 'stack' },
-      el('h2', { id: 'unlock' }, 'Admin token required'), el('p', {}, refusal.anonymous ? 'Enter a token from admin.tokens or admin.access.' : `Refused: ${refusal.message}.`),
+      el('h2', { id: 'unlock' }, 'Admin token required'), el('p', {}, refusal.anonymous ? 'Enter a token from admin.tokens or admin.access.'
+        : /session is read-only/.test(refusal.message) ? 'Signing in only lets you read. Enter a token to continue; it can be the one that you signed in with.' : `Refused: ${refusal.message}.`),
       el('label', {}, 'Token with the role admin ', input), note('It is kept until this page is reloaded.'),
       el('div', { class: 'controls' }, el('button', { class: 'first', value: 'use' }, 'Continue'), el('button', { value: 'cancel', formnovalidate: true }, 'Cancel'))));
   document.body.append(dialog);
@@ -102,7 +103,7 @@ function signInOffer(refusal, again) {
 
 // locked is what a list shows instead of itself when it cannot be read: why, a way to try again, and one to a token where that may help.
 export function locked(e, again) {
-  if (e.anonymous || e.status === 403 && / has the role /.test(e.message)) return signInOffer(e, again);
+  if (e.anonymous || e.status === 403 && / needs the role /.test(e.message)) return signInOffer(e, again);
   const text = el('p', { class: 'note bad', role: 'alert' });
   say(text, `This cannot be shown: ${e.message}.`);
   return el('div', {}, text, el('div', { class: 'controls' }, el('button', { type: 'button', onclick: again }, 'Try again'), e.unlocks && el('button', { type: 'button', onclick: async () => { if (await unlock(e)) again(); } }, 'Sign in')));

@@ -15,11 +15,12 @@ export const limitValue = (limit, n) => (/Bytes$|Size$/.test(limit) ? bytes(n) :
 export const rate = (n) => (known(n) ? (n < 100 ? fine : whole).format(n) : none);
 export const axis = (n) => (Math.abs(n) >= 10000 ? short.format(n) : fine.format(n));
 
+// bytes uses the units of the configuration, in which 1 KB is 1024 bytes.
 export function bytes(n) {
   if (!known(n)) return none;
   const units = ['bytes', 'KB', 'MB', 'GB', 'TB'];
   let i = 0;
-  for (; n >= 1000 && i < units.length - 1; i++) n /= 1000;
+  for (; n >= 1024 && i < units.length - 1; i++) n /= 1024;
   return `${(i ? fine : whole).format(n)} ${units[i]}`;
 }
 

@@ -18,6 +18,16 @@ function viewOf(p) {
 
 const sentence = (text) => visible(text[0].toUpperCase() + text.slice(1));
 
+const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
+
+// headline does not blame the nodes for a failing target.
+function headline(status, problems, nodes) {
+  const serious = problems.filter((p) => p.severity !== 'info');
+  if (!serious.length) return `Cluster ${status ?? 'status unknown'}: ${plural(nodes, 'node')}`;
+  if (serious.every((p) => p.kind.startsWith('rule_'))) return `Deliveries degraded, ${plural(nodes, 'node')} healthy`;
+  return `Cluster ${status}: ${plural(serious.length, 'problem')}`;
+}
+
 // showStatus fills the banner. lost is the text to show while no updates arrive, else "".
 export function showStatus(line, summary, lost) {
   const list = summary?.health?.problems ?? [];
@@ -26,8 +36,7 @@ export function showStatus(line, summary, lost) {
   const parts = [];
   if (lost || !summary) parts.push({ text: lost || 'Loading…' });
   else {
-    const n = current(summary.members).length;
-    parts.push({ text: `Cluster ${summary.health?.status ?? 'status unknown'}: ${count(n)} ${n === 1 ? 'node' : 'nodes'}` });
+    parts.push({ text: headline(summary.health?.status, list, current(summary.members).length) });
     parts.push(...list.slice(0, shown).map((p) => ({ text: sentence(p.summary), href: viewOf(p), title: sentence(p.detail ? `${p.detail}; ${p.remedy}` : p.remedy) })));
     if (list.length > shown) parts.push({ text: `and ${count(list.length - shown)} more: run innkeeper status` });
   }

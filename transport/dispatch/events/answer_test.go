@@ -36,12 +36,12 @@ func TestRefusalsTellWhatToDo(t *testing.T) {
 		"moved":              {answerWith(301, "", "Location", "https://sink.test/v2/events"), `answered 301, a redirect to "https://sink.test/v2/events"; redirects are not followed: set the rule's target.url`},
 		"relative":           {answerWith(308, "", "Location", "/events/"), `answered 308, a redirect to "http://sink.test/events/"`},
 		"secrets are hidden": {answerWith(302, "", "Location", "https://me:secret@sink.test/login?token=secret#a"), `a redirect to "https://sink.test/login?…"`},
-		"nowhere":            {answerWith(304, ""), `answered 304: ""`},
+		"nowhere":            {answerWith(304, ""), `answered 304 Not Modified, without a message`},
 		"page":               {answerWith(502, nginx, "Content-Type", "text/html"), `answered 502: "502 Bad Gateway nginx/1.26.2"`},
 		"page without type":  {answerWith(502, nginx), `answered 502: "502 Bad Gateway nginx/1.26.2"`},
 		"title alone":        {answerWith(503, "<html><head><title>Closed &amp; gone</title><style>p {}</style></head><body></body></html>"), `answered 503: "Closed & gone"`},
 		"too slow for it":    {answerWith(408, "<not html>", "Content-Type", "text/plain"), `answered 408: "<not html>"`},
-		"too early":          {answerWith(425, ""), `answered 425: ""`},
+		"too early":          {answerWith(425, ""), `answered 425 Too Early, without a message`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

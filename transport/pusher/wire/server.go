@@ -3,6 +3,7 @@ package wire
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
@@ -139,8 +140,12 @@ func AppendError(dst []byte, code int, message string) []byte {
 }
 
 // AppendSubscriptionError refuses a subscription with two messages: pusher:error, which Pusher sends, and pusher:subscription_error,
-// which is the only one that reaches a channel's error callback in pusher-js and Laravel Echo.
+// which is the only one that reaches a channel's error callback in pusher-js and Laravel Echo. An encrypted channel gets only the
+// first, because Pusher's Java client tries to decrypt every event that names such a channel, and its event thread throws.
 func AppendSubscriptionError(dst []byte, channel string, status int, message string) []byte {
+	if strings.HasPrefix(channel, "private-encrypted-") {
+		return AppendError(dst, NoCode, message)
+	}
 	kind := "InvalidSubscription"
 	if status == 401 || status == 403 {
 		kind = "AuthError"

@@ -145,6 +145,7 @@ func presence() []check {
 				arg, as string
 				code    int64
 			}{{"clientId=alice", "alice", 0}, {"clientId=alice", "bob", 40012}, {"clientId", "bob", 0}, {"clientId", "*", 40012},
+				{"access_token=" + e.jwt(keyAll, m{"x-ably-clientId": "*"}), "", 40012},
 				{"access_token=" + e.jwt(keyAll, m{"x-ably-clientId": "*"}), "bob", 0}, {"access_token=" + e.jwt(keyAll, nil), "bob", 40012}} {
 				c := e.connect(0, row.arg)
 				name := e.name("whom")
@@ -169,10 +170,10 @@ func presence() []check {
 			a.enters(name, member(leave, ""))
 			e.is("data", w.sees(name)["data"], "kept")
 		}},
-		{section: "5.1", name: "a leave of an absent client is delivered only if it has data", run: func(e *env) {
+		{section: "5.1", name: "a leave of an absent client is delivered", run: func(e *env) {
 			name, a, w := watched(e)
 			a.enters(name, member(leave, ""))
-			w.silent(presenceFrame)
+			e.is("action", w.sees(name)["action"], leave)
 			a.enters(name, member(leave, "", "data", "bye"))
 			got := w.sees(name)
 			e.is("leave", []any{got["action"], got["clientId"], got["data"]}, []any{leave, "alice", "bye"})
@@ -218,7 +219,7 @@ func presence() []check {
 			c := e.connect(0)
 			c.attach(name)
 			var list []m
-			for i := range 200 {
+			for i := range 250 {
 				list = append(list, member(enter, "c"+number(i)))
 			}
 			c.enters(name, list...)

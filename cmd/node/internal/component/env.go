@@ -23,8 +23,9 @@ type Env struct {
 	Name           string // of the node, for people
 	Release        string // the version that the node announces
 
-	Config *config.Config    // as of the start of the process
-	Live   *liveconfig.Store // the configuration in effect
+	Config   *config.Config    // as of the start of the process
+	Live     *liveconfig.Store // the configuration in effect
+	AppFiles func() []string   // see node.Options; may be nil
 
 	Dial      func(ctx context.Context, addr string) (net.Conn, error)
 	Logger    *slog.Logger

@@ -52,6 +52,15 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if partial, ok := in["appsWithNodeFiles"]; ok {
+		var allowed []string
+		if a.env.AppFiles != nil {
+			allowed = a.env.AppFiles()
+		}
+		if in["apps"], err = config.ResolveNodeFiles(partial, allowed); err != nil {
+			return nil, control.Invalid(control.Problem{Field: "apps", Message: err.Error()})
+		}
+	}
 	given, ok := in["apps"].([]any)
 	if !ok {
 		return nil, control.Invalid(control.Problem{Field: "apps", Message: "is missing; it must be the list of apps as the configuration file has it"})

@@ -127,7 +127,12 @@ func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 	return admin.New(admin.Config{
 		Version: s.env.Release, Ready: cfg.Health.Probe, Stale: stale, Beside: index, Gatherer: s.Metrics, Logger: s.env.Logger,
 		Replay: cfg.Operator.Replay, Operations: cfg.Operator.Operations(), Stored: cfg.Storage.Admin(), Relay: cfg.Monitor.Relay,
-		List:        cfg.Gateway.InternalChannels().List,
+		List:   cfg.Gateway.InternalChannels().List,
+		HasApp: cfg.HasApp,
+		Occupied: func(app, channel string) bool {
+			_, occupied := cfg.View.Store.OccupiedSince(app, channel)
+			return occupied
+		},
 		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.Connections, AddChannels: cfg.Gateway.AddChannels, End: cfg.Gateway.EndConnection},
 		Cluster:     func() any { return s.status(nil) },
 		Health:      func(ctx context.Context) any { return s.status(new(cfg.Monitor.Health(ctx))) },

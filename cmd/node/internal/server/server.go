@@ -49,6 +49,7 @@ type Config struct {
 	Operator *operator.Operator
 	Certs    tlscerts.Set
 	Security func() admin.Security
+	HasApp   func(app string) bool
 	// TrustAdmin opens the control API to every address while no tokens are configured.
 	TrustAdmin bool
 }

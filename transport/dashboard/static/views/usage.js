@@ -57,24 +57,41 @@ function intervals({ start, end, unit }, stats) {
 /** @param {string} [time] */
 const utc = (time) => (time ? `${time.slice(0, 19).replace('T', ' ')} UTC` : '');
 
+/** @param {Period} period */
+const isCurrent = (period) => +period.end > Date.now();
+
 /**
- * Returns a bar for each limit that has a total.
- * @param {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string}} set
+ * Returns tiles with the peaks of a period, when they were first reached, and their current limits.
+ * @param {{limits: Record<string, {soft?: number, hard?: number}>}} set
  * @param {any} row the scope's usage in the period
  */
-function limitBars(set, row) {
+function peakTiles(set, row) {
+  return el('dl', { class: 'tiles main peaks' }, ['channels', 'connections'].map((key) => {
+    const { soft, hard } = set.limits[key] ?? {}, { peak, peakAt } = row[key];
+    const limit = hard ? `limit ${count(hard)}` : soft ? `soft limit ${count(soft)}` : 'no limit';
+    return el('div', {}, el('dt', {}, `Peak ${key}`), el('dd', {}, count(peak), ' ', el('small', {}, limit), el('small', { class: 'at' }, utc(peakAt) || 'No activity')));
+  }));
+}
+
+/**
+ * Returns a bar for each limit that has a total. A past period has none for the totals that describe the present.
+ * @param {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string}} set
+ * @param {any} row the scope's usage in the period
+ * @param {boolean} current
+ */
+function limitBars(set, row, current) {
   /** @type {[string, string, number | undefined, (n: number) => string][]} */
   const totals = [
     ['channels', 'Peak channels in the period', row.channels.peak, count], ['connections', 'Peak connections in the period', row.connections.peak, count],
     ['monthlyMessages', 'Messages this month', set.now.monthlyMessages?.value, count], ['monthlyBytes', 'Data this month', set.now.monthlyBytes?.value, bytes],
     ['retainedBytes', 'Memory now', row.retainedBytes, bytes],
   ];
-  const bars = totals.filter(([limit]) => set.limits[limit]).map(([limit, label, value = 0, format]) => {
+  const bars = totals.filter(([limit]) => set.limits[limit] && (current || limit === 'channels' || limit === 'connections')).map(([limit, label, value = 0, format]) => {
     const { soft, hard } = set.limits[limit], max = hard ?? soft ?? 1, near = soft ?? 0.8 * max;
     const level = hard && value >= hard ? 'bad' : value >= near ? 'warn' : 'good';
     return el('label', { class: `quota ${level}` }, el('span', {}, label), el('span', {}, `${format(value)} of ${format(max)}${hard ? '' : ' (soft)'}`), el('progress', { value, max }));
   });
-  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', {}, bars.length ? el('div', { class: 'charts' }, bars) : note('No limit applies to channels, connections, monthly messages or monthly data.'));
+  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', {}, bars.length ? el('div', { class: 'charts' }, bars) : note(`No limit applies to ${current ? 'channels, connections, monthly messages or monthly data' : 'channels or connections'}.`));
 }
 
 /**
@@ -141,8 +158,14 @@ const gauge = (all, key) => all.map(({ label, entries }) => {
   return { ...range, label, text: `${label}: ${rangeText(range)}` };
 });
 
-/** @param {Period} period */
-const elapsedMinutes = (period) => Math.max(1, (Math.min(+period.end, Date.now()) - +period.start) / minute);
+/**
+ * Returns the mean of the intervals that a chart shows. Idle ones are left out, or a day's use would round to 0 in a month.
+ * @param {Range[]} ranges
+ */
+function activeMean(ranges) {
+  const active = ranges.filter((r) => r.peak > 0);
+  return active.reduce((sum, r) => sum + r.mean, 0) / Math.max(active.length, 1);
+}
 
 /**
  * Returns a table and charts of the connections in each region.
@@ -152,9 +175,10 @@ const elapsedMinutes = (period) => Math.max(1, (Math.min(+period.end, Date.now()
  */
 function byRegion(period, regions, stats) {
   const list = table('Connections by region', ['Region', ['Connection-minutes', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak at', 'minor']]);
-  list.body.append(...regions.map(({ region, connections: c }) => el('tr', {}, el('th', { scope: 'row' }, visible(region)),
-    [count(c.minutes), rate(c.minutes / elapsedMinutes(period)), count(c.peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, utc(c.peakAt)))));
-  const charts = regions.map(({ region }, i) => chartOf(`Connections in ${visible(region)}`, gauge(intervals(period, stats[i]), 'connections.all')));
+  const ranges = stats.map((one) => gauge(intervals(period, one), 'connections.all'));
+  list.body.append(...regions.map(({ region, connections: c }, i) => el('tr', {}, el('th', { scope: 'row' }, visible(region)),
+    [count(c.minutes), rate(activeMean(ranges[i])), count(c.peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, utc(c.peakAt)))));
+  const charts = regions.map(({ region }, i) => chartOf(`Connections in ${visible(region)}`, ranges[i]));
   const node = section('By region', { hidden: !regions.length }, list.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)),
     note('Regions can peak at different times, so their peaks can add up to more than the total. A channel counts once for the whole cluster.'));
   return { charts, node };
@@ -167,8 +191,7 @@ function byRegion(period, regions, stats) {
  * @param {any[]} stats
  */
 function figures(period, row, stats) {
-  const all = intervals(period, stats), begun = Math.max(all.length, 1);
-  const minutes = elapsedMinutes(period);
+  const all = intervals(period, stats);
   const channels = gauge(all, 'channels'), connections = gauge(all, 'connections.all');
   const messages = all.map(({ label, entries }) => {
     const n = entries['messages.all.all.count'] ?? 0;
@@ -183,14 +206,14 @@ function figures(period, row, stats) {
   const summary = table('Minimum, mean and peak', ['', ['Minimum', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak at', 'minor']]);
   /** @type {[string, number, number, number, string][]} */
   const lines = [
-    ['Channels', least(channels.map((r) => r.min)), row.channels.minutes / minutes, row.channels.peak, utc(row.channels.peakAt)],
-    ['Connections', least(connections.map((r) => r.min)), row.connections.minutes / minutes, row.connections.peak, utc(row.connections.peakAt)],
-    [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), row.messages.total / begun, busiest.peak, busiest.label],
+    ['Channels', least(channels.map((r) => r.min)), activeMean(channels), row.channels.peak, utc(row.channels.peakAt)],
+    ['Connections', least(connections.map((r) => r.min)), activeMean(connections), row.connections.peak, utc(row.connections.peakAt)],
+    [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), activeMean(messages), busiest.peak, busiest.label],
   ];
   summary.body.append(...lines.map(([title, min, mean, peak, at]) => el('tr', {}, el('th', { scope: 'row' }, title),
     [count(min), rate(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));
   const charts = [chartOf('Channels', channels), chartOf('Connections', connections), chartOf('Messages', messages)];
-  const legend = note(rangeLegend(), '. Times are in UTC.');
+  const legend = note(rangeLegend(), `. The table’s mean covers the ${period.unit}s with activity. A channel is open while clients are attached, and for channels.idle_close after its last use. Times are in UTC.`);
   return { charts, totals, detail: section(`By ${period.unit}`, {}, summary.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)), legend) };
 }
 
@@ -251,7 +274,8 @@ export function usage(params) {
       const made = figures(period, report.rows[0], stats), regional = byRegion(period, regions, regionStats);
       for (const chart of charts) chart.end();
       charts = [...made.charts, ...regional.charts];
-      shown.replaceChildren(made.totals, limitBars(limits, report.rows[0]), made.detail, regional.node, customers(everyone.rows, when, scope.value), memoryByApp(report.rows));
+      shown.replaceChildren(peakTiles(limits, report.rows[0]), made.totals, limitBars(limits, report.rows[0], isCurrent(period)), made.detail, regional.node,
+        customers(everyone.rows, when, scope.value), ...(isCurrent(period) ? [memoryByApp(report.rows)] : []));
     } catch (e) {
       if (mine === latest) shown.replaceChildren(locked(e, load));
     }

@@ -15,10 +15,14 @@ const state = (text, level) => cell(el('span', { class: `state ${level}` }, text
 const levels = { running: 'good', finished: 'good', backoff: 'bad' };
 
 /**
- * Rows are rebuilt only when their data changes.
- * @type {(list: {body: HTMLElement}, items: any[], empty: string, columns: (item: any) => Node[]) => void}
+ * Rows are rebuilt only when their data changes. On a phone, each cell shows the title of its column.
+ * @type {(list: {body: HTMLElement, head: HTMLElement[]}, items: any[], empty: string, columns: (item: any) => HTMLElement[]) => void}
  */
-const show = (list, items, empty, columns) => rows(list.body, items, empty, JSON.stringify, (/** @type {any} */ item) => el('tr', {}, columns(item)));
+const show = (list, items, empty, columns) => rows(list.body, items, empty, JSON.stringify, (/** @type {any} */ item) => {
+  const cells = columns(item);
+  cells.forEach((td, i) => i > 0 && td.setAttribute('data-label', list.head[i].textContent ?? ''));
+  return el('tr', {}, cells);
+});
 
 /** @param {{app?: string, group?: string}} params */
 export function workers({ app = '', group = '' }) {

@@ -86,7 +86,11 @@ func refusal(r *Config, resp *http.Response, answer []byte) error {
 		} else if rejects(status) {
 			f.Class = target.Refused
 		}
-		f.Err = fmt.Errorf("answered %d%s: %s", status, asked, target.Excerpt(readable(resp, answer)))
+		if body := readable(resp, answer); len(body) > 0 {
+			f.Err = fmt.Errorf("answered %d%s: %s", status, asked, target.Excerpt(body))
+		} else {
+			f.Err = fmt.Errorf("answered %s%s, without a message", strings.TrimSpace(fmt.Sprint(status, " ", http.StatusText(status))), asked)
+		}
 	}
 	return f
 }
