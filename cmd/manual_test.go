@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -18,7 +19,7 @@ import (
 const index = "docs/README.md"
 
 // printed lists the pages and sections that released versions name in errors, help, alerts and the output of "config example".
-// When such a page moves, a pointer page stays at the old path.
+// When such a page moves, the table of former paths in the index leads to it.
 var printed = []string{
 	"docs/access.md", "docs/compression.md", "docs/gateway-nodes.md", "docs/innkeeper.yaml", "docs/limits.md",
 	"docs/migrate/centrifugo.md", "docs/migrate/pusher.md", "docs/monitoring.md#traces", "docs/operations.md#quorum-loss",
@@ -27,8 +28,8 @@ var printed = []string{
 	"docs/targets.md", "docs/tls.md", "docs/tokens.md", "docs/webhooks.md", "docs/zones.md",
 }
 
-// isPointer reports whether a page only links to its new location.
-func isPointer(page string) bool { return strings.HasPrefix(page, "Moved to [") }
+// formerPath matches a row of the table of former paths.
+var formerPath = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| \\[[^]]+\\]\\(([^)]+)\\)")
 
 // texts reads the files of the repository that people write, by path from its root.
 func texts(t *testing.T) map[string]string {
@@ -148,20 +149,17 @@ func TestNamedPagesExist(t *testing.T) {
 	}
 }
 
-// TestReleasedPathsStillWork requires every printed page and section, and allows pointer pages only for those.
+// TestReleasedPathsStillWork requires every printed page and section, at its path or through the table of former paths.
 func TestReleasedPathsStillWork(t *testing.T) {
 	files := texts(t)
-	needed := map[string]bool{}
-	for _, place := range printed {
-		name, anchor, _ := strings.Cut(place, "#")
-		needed[name] = true
-		if page, ok := files[name]; !ok || anchor != "" && !anchors(page)[anchor] {
-			t.Errorf("%s is missing, and released versions name it", place)
-		}
+	moved := map[string]string{}
+	for _, row := range formerPath.FindAllStringSubmatch(files[index], -1) {
+		moved["docs/"+row[1]] = "docs/" + row[2]
 	}
-	for name, page := range files {
-		if isPointer(page) && !needed[name] {
-			t.Errorf("%s is a pointer page that no released version names; delete it", name)
+	for _, place := range printed {
+		name, anchor, _ := strings.Cut(cmp.Or(moved[place], place), "#")
+		if page, ok := files[cmp.Or(moved[name], name)]; !ok || anchor != "" && !anchors(page)[anchor] {
+			t.Errorf("%s is missing, and released versions name it; list it under \"Former paths\" in %s", place, index)
 		}
 	}
 }
@@ -192,10 +190,7 @@ func TestIndexLeadsToEveryPage(t *testing.T) {
 		}
 	}
 	visit(index)
-	for name, text := range files {
-		if isPointer(text) {
-			continue
-		}
+	for name := range files {
 		if strings.HasPrefix(name, "docs/") && !strings.HasPrefix(name, "docs/examples/") && !strings.HasSuffix(name, ".go") && !reached[name] {
 			t.Errorf("no link leads from %s to %s", index, name)
 		}
