@@ -5,13 +5,14 @@ import (
 	"errors"
 	"os"
 
+	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/attributes"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/control/applied"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/meter/recorder"
 )
 
 // leaveUnusedCluster lets a node that once ran alone join the cluster that its configuration now describes, provided that it holds no
@@ -44,7 +45,7 @@ func hasUserData(tables map[string][]raftstore.Row) bool {
 	for name, rows := range tables {
 		for _, row := range rows {
 			switch name {
-			case attributes.Table, audit.Table, meter.TableState:
+			case attributes.Table, audit.Table, replicas.Name, recorder.TableTaken:
 			case applied.Table:
 				if !applied.FromFiles(row.Key, row.Value) {
 					return true

@@ -27,7 +27,7 @@ func run(t *testing.T, dir string, line ...string) {
 
 func build(t *testing.T, source string) string {
 	program := filepath.Join(t.TempDir(), "innkeeper")
-	run(t, source, "go", "build", "-trimpath", "-buildvcs=false", "-o", program, "./cmd/innkeeper")
+	run(t, source, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-w", "-o", program, "./cmd/innkeeper")
 	return program
 }
 

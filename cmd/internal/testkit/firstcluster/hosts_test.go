@@ -20,7 +20,7 @@ import (
 
 const (
 	repository = "../../../.."
-	patience   = 2 * time.Minute
+	patience   = time.Minute
 )
 
 // host is a machine with the package installed. Its /etc/innkeeper and /var/lib/innkeeper are below dir, and it has two loopback
