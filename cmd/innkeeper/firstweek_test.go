@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -54,11 +55,11 @@ func TestDevIsBrief(t *testing.T) {
 }
 
 func TestServeAcceptsCentrifugoFlags(t *testing.T) {
-	s := start(t, []string{"CENTRIFUGO_HTTP_SERVER_PORT=1"}, nil,
+	s := start(t, []string{"CENTRIFUGO_HTTP_SERVER_PORT=1"}, func(n *fakeNode) { n.fail <- errors.New("enough seen") },
 		"serve", "--client.insecure", "-p", "9123", "--health.enabled=true", "--engine.type", "redis", "--node.data_dir", t.TempDir(), "--log.level", "info")
-	s.await("ready")
-	s.signals <- syscall.SIGTERM
-	s.exit()
+	if code := s.exit(); code != exitFailed {
+		t.Fatalf("exit code %d: %s", code, s.err.String())
+	}
 	cfg := s.nodes[0].cfg
 	settings, _ := json.Marshal(cfg.Apps[0].Centrifugo)
 	if cfg.Node.Listen != ":9123" || !bytes.Contains(settings, []byte(`"insecure":true`)) || !bytes.Contains(settings, []byte(`"health"`)) {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -79,6 +78,7 @@ type commands struct {
 
 	Secret secretCmd `cmd:"" group:"run" help:"Generate a secret for cluster.secrets or admin.tokens."`
 
+	Help        helpCmd       `cmd:"" group:"run" help:"Show the help of a command."`
 	Completion  completionCmd `cmd:"" group:"run" help:"Print a shell completion script."`
 	Version     versionCmd    `cmd:"" group:"run" help:"Show the version, Go version and revision."`
 	ShowVersion versionFlag   `name:"version" help:"Show the version."`
@@ -179,8 +179,6 @@ func run(args []string, w world) (code int) {
 	}
 	if len(args) == 0 {
 		args = []string{"--help"}
-	} else if args[0] == "help" {
-		args = append(slices.Clone(args[1:]), "--help")
 	}
 	args, w = withCentrifugoFlags(parser.Model, args, w)
 	ctx, err := parser.Parse(args)
