@@ -36,7 +36,7 @@ func (p *Set) Change(now input.Time, from input.Gateway, c *frame.PresenceChange
 		switch e, changed := p.applyChange(c.Member(now.UnixMs, i)); {
 		case changed:
 			events = append(events, e)
-		case e.Action == frame.Leave && e.Kind != frame.NoData && !past.HasID(c.ID):
+		case e.Action == frame.Leave && !past.HasID(c.ID):
 			e.Action = frame.Absent // see AnnounceAbsent
 			events = append(events, e)
 		}
@@ -84,7 +84,7 @@ func (p *Set) checkLimits(c *frame.PresenceChange, limit int) frame.Refusal {
 	return frame.Accepted
 }
 
-// RateCost returns how many messages a change counts as for the channel's rate limit. Leaves and repeated changes are free.
+// RateCost returns how many messages a change counts as for the channel's rate limit. Repeated changes and leaves of members are free.
 func (p *Set) RateCost(c *frame.PresenceChange) (n int) {
 	if p != nil && p.connections[c.ConnID] != nil && c.MsgSerial < p.connections[c.ConnID].nextSerial {
 		return 0
@@ -92,8 +92,8 @@ func (p *Set) RateCost(c *frame.PresenceChange) (n int) {
 	for i := range c.Members {
 		m := c.Members[i]
 		if m.Action == frame.Leave {
-			if m.Kind != frame.NoData && !p.has(c.ConnID, m.ClientID) {
-				n++ // it only carries data, like a message
+			if !p.has(c.ConnID, m.ClientID) {
+				n++ // it is delivered like a message
 			}
 			continue
 		}
@@ -146,7 +146,7 @@ func Label(d *frame.Delivery, serialMs int64) {
 	}
 }
 
-// AnnounceAbsent turns events with the action Absent into leaves. They stand for leaves with data of clients that were not present, which
+// AnnounceAbsent turns events with the action Absent into leaves. They stand for leaves of clients that were not present, which
 // subscribers receive but which must not reduce a user's connection count.
 func AnnounceAbsent(events []frame.Member) {
 	for i := range events {

@@ -110,6 +110,8 @@ type Config struct {
 	Configured []App
 	// DisablesConfigured fails while the cluster has a node that would serve a disabled app of the configuration.
 	DisablesConfigured func(context.Context) error
+	// DialectRules returns the rules that an app's dialect settings generate, without credentials. It may be nil.
+	DialectRules func(*auth.App) []Part
 	// Adopts says that apps which operators made stay in force when the configuration drops them: see authority.Reload.
 	Adopts bool
 	// Spread returns when all nodes have applied a version of a table.

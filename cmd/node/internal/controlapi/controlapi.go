@@ -59,7 +59,7 @@ func (a *API) newProvisioning() *provision.Service {
 	return provision.New(provision.Config{
 		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured(),
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
-		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy,
+		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, DialectRules: schema.DialectRules,
 		DisablesConfigured: func(ctx context.Context) error {
 			return view.Log.RequireForRequest(ctx, "disabling an app of the configuration", raftstore.Level5)
 		},
