@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
+	"iter"
+	"maps"
 	"strings"
 	"sync/atomic"
 
@@ -168,5 +170,5 @@ func secretEqual(a, b string) bool {
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 
-// HasSeveralApps reports whether more than one app has keys.
-func (k *Keys) HasSeveralApps() bool { return len(k.set.Load().apps) > 1 }
+// Apps iterates over the apps that have keys.
+func (k *Keys) Apps() iter.Seq[string] { return maps.Keys(k.set.Load().apps) }

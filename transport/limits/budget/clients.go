@@ -19,16 +19,20 @@ const (
 
 // clientMemory is what the clients of each app hold on this node, as of the last plan.
 type clientMemory struct {
-	apps     map[string]int64
-	siblings map[string]int64 // by app: what the other apps of its account hold
-	accounts map[string]int64
-	limit    int64    // of the node; 0 if it has none, or if no other app could use the memory
-	full     []string // apps that were refused recently, sorted
+	apps      map[string]int64
+	siblings  map[string]int64 // by app: what the other apps of its account hold
+	accounts  map[string]int64
+	accountOf func(app string) string
+	limit     int64    // of the node; 0 if it has none, or if no other app could use the memory
+	full      []string // apps that were refused recently, sorted
 }
 
 // roomNeeded returns how much memory must be left for new clients, so that an app may add one. These are dynamic thresholds, as for
 // channels. That of an account is higher, so that its small apps find room after its largest one is refused.
 func roomNeeded(app, account, limit int64) int64 {
+	if float64(account) <= smallClientShare*float64(limit) {
+		return 0 // only the Guard refuses it
+	}
 	needed := max(app/alpha, account/(2*alpha))
 	if float64(app) > smallClientShare*float64(limit) {
 		needed = max(needed, int64(clientReserve*float64(limit)))
@@ -45,7 +49,7 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 	}
 	siblings, known := v.clients.siblings[app]
 	if !known {
-		siblings = v.clients.accounts[m.cfg.Gates.AccountID(app)]
+		siblings = v.clients.accounts[v.clients.accountOf(app)]
 	}
 	if m.cfg.Guard.ClientRoom() < roomNeeded(held, held+siblings, v.clients.limit) {
 		m.countRefusal(app)
@@ -56,17 +60,17 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 	return true
 }
 
-func (p *planner) measureClients(now time.Time) clientMemory {
-	c := clientMemory{apps: p.cfg.ClientMemory()}
-	if p.self.Limit == 0 || !p.cfg.Shared() {
+func (p *planner) measureClients(now time.Time, accountOf func(app string) string) clientMemory {
+	c := clientMemory{apps: p.cfg.ClientMemory(), accountOf: accountOf}
+	if p.self.Limit == 0 || accountOf == nil {
 		return c
 	}
 	c.limit, c.accounts, c.siblings = p.self.Limit, map[string]int64{}, make(map[string]int64, len(c.apps))
 	for app, bytes := range c.apps {
-		c.accounts[p.cfg.Gates.AccountID(app)] += bytes
+		c.accounts[accountOf(app)] += bytes
 	}
 	for app, bytes := range c.apps {
-		c.siblings[app] = c.accounts[p.cfg.Gates.AccountID(app)] - bytes
+		c.siblings[app] = c.accounts[accountOf(app)] - bytes
 	}
 	for app, at := range p.clientsRefused.Range {
 		if now.Sub(at.(time.Time)) < refusedFor {

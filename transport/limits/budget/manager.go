@@ -3,6 +3,7 @@ package budget
 import (
 	"cmp"
 	"context"
+	"iter"
 	"log/slog"
 	"maps"
 	"math"
@@ -61,8 +62,8 @@ type Config struct {
 	Clients  func() int64
 	// ClientMemory returns the estimated bytes of each app's connections and subscriptions on this node.
 	ClientMemory func() map[string]int64
-	// Shared reports whether the cluster has more than one app.
-	Shared func() bool
+	// Apps iterates over the apps of the cluster.
+	Apps iter.Seq[string]
 	// Send sends a report to another node's OnReport, and returns false if it should be sent again soon. It must not block.
 	Send   func(node string, report []byte) bool
 	Logger *slog.Logger
@@ -266,10 +267,11 @@ func (p *planner) renew(now time.Time) {
 		}
 	}
 	v.plan = newPlan(nodes, p.peak.update(now, staying)-small, p.cfg.Replicas, p.beforeChange) // a handover does not use up the reserve
-	if !math.IsInf(v.pool, 1) {
-		v.groupByAccount(p.cfg.Gates.AccountID)
+	accountOf := tenants(p.cfg.Apps, p.cfg.Gates.AccountID)
+	if accountOf != nil && !math.IsInf(v.pool, 1) {
+		v.groupByAccount(accountOf)
 	}
-	v.clients = p.measureClients(now)
+	v.clients = p.measureClients(now, accountOf)
 	for _, n := range nodes {
 		if n.Report != nil && (n.Full || v.tooSmall(n.Report, nodes)) {
 			v.full = append(v.full, n.name)
@@ -290,6 +292,23 @@ func (p *planner) renew(now time.Time) {
 		p.report(now, changed)
 		p.apply(now, v, previous)
 	}
+}
+
+// tenants returns what groups the apps that compete for memory: their account, or the app itself if all are in one account. It returns nil
+// if there is only one app.
+func tenants(apps iter.Seq[string], accountOf func(app string) string) (tenantOf func(app string) string) {
+	first := ""
+	for app := range apps {
+		switch account := accountOf(app); {
+		case first == "":
+			first = account
+		case account != first:
+			return accountOf
+		default:
+			tenantOf = func(app string) string { return app }
+		}
+	}
+	return tenantOf
 }
 
 // measure makes this node's report.

@@ -264,3 +264,15 @@ func FuzzMemoryReport(f *testing.F) {
 		newPlan([]node{{Report: &r}, {}}, 2, 1, nil).appsAtShare()
 	})
 }
+
+func TestTenantsAreAccountsOrTheAppsOfTheOnlyAccount(t *testing.T) {
+	for apps, want := range map[string]string{"a1": "none", "a1 a2": "a1", "a1 a2 b1": "a"} {
+		got := "none"
+		if accountOf := tenants(strings.FieldsSeq(apps), func(app string) string { return app[:1] }); accountOf != nil {
+			got = accountOf("a1")
+		}
+		if got != want {
+			t.Errorf("among %s, the tenant of a1 is %s, want %s", apps, got, want)
+		}
+	}
+}

@@ -17,7 +17,7 @@ func (a *Accounting) newBudget(env *component.Env) {
 		Boot: env.BootID, Replicas: *env.Config.Channels.Replicas, Guard: env.Resources, Gates: a.Limits.Gates, Logger: env.Logger,
 		Clients:      func() int64 { return a.sources.Gateway.ConnectionsOf(func(string) bool { return true }) },
 		ClientMemory: func() map[string]int64 { return a.sources.Gateway.ClientMemory() },
-		Shared:       func() bool { return a.sources.Gateway.Config().Auth.HasSeveralApps() },
+		Apps:         func(yield func(string) bool) { a.sources.Gateway.Config().Auth.Apps()(yield) },
 		Members: func() (members []budget.Member) {
 			for _, m := range view.Store.View().Members {
 				if m.State != raftstore.Dead {
