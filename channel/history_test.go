@@ -10,7 +10,10 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
+	"innkeeper/channel/input"
 	"innkeeper/channel/replication"
+	"innkeeper/channel/serial"
 )
 
 var keeping = Settings{VacateDelay: 5 * time.Second, IdleClose: 60 * time.Second, OccupancyInterval: 2 * time.Second, Retention: 2 * time.Minute}
@@ -78,7 +81,7 @@ func TestDeliveriesAreChained(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, "c"), "occupy")
 	r := st.s.Step(st.now, committed, nil)[0].Message.(*frame.Registered)
-	at := SerialPosition(r.Serial)
+	at := frame.SerialPosition(r.Serial)
 	for i := range 5 {
 		st.after(time.Duration(i%2) * time.Second)
 		p := &frame.Publish{App: "app", Name: "room", ID: fmt.Sprint(i)}
@@ -86,7 +89,7 @@ func TestDeliveriesAreChained(t *testing.T) {
 		if d.Prev != at {
 			t.Fatalf("publish %d comes after %s, want %s", i, d.Prev, at)
 		}
-		at = SerialPosition(d.Serial)
+		at = frame.SerialPosition(d.Serial)
 	}
 }
 
@@ -131,8 +134,8 @@ func TestHistoryExpires(t *testing.T) {
 		t.Error("complete from before what has expired")
 	}
 	st.after(2 * time.Minute).tick().wakes(0)
-	if !st.s.Done() || st.s.past != nil {
-		t.Errorf("an empty history is still something: %+v", st.s.past)
+	if !st.s.Done() || !st.s.History().Empty() {
+		t.Errorf("an empty history is still something: %+v", st.s.History())
 	}
 }
 
@@ -152,9 +155,9 @@ func TestHistoryIsBounded(t *testing.T) {
 	for i := range 100 {
 		serials = append(serials, st.say(gwB, fmt.Sprint(i), big))
 	}
-	h := st.s.past
-	if h.bytes > historyBytes || len(h.visible()) < 50 || h.bytes != (64<<10+entryCost+messageCost)*len(h.visible()) {
-		t.Errorf("%d bytes in %d publishes", h.bytes, len(h.visible()))
+	bytes, n := int(field(&st.s, "history", "buf", "bytes").Int()), len(st.entries())
+	if bytes > historyBytes || n < 50 || bytes != (64<<10+entryCost+messageCost)*n {
+		t.Errorf("%d bytes in %d publishes", bytes, n)
 	}
 	if r := st.recall(frame.History{After: serials[0]}); r.Complete {
 		t.Error("complete although the oldest went")
@@ -175,7 +178,7 @@ func TestNewOwnerSaysWhatItDoesNotKnow(t *testing.T) {
 		"01700000000000-001@x": true,  // of a publish that would be kept, and is not
 	} {
 		st := newStand(t, keeping)
-		st.s.Remember(StampOf(st.now.UnixMs, 0), st.now.UnixMs)
+		st.s.Remember(serial.At(st.now.UnixMs, 0), st.now.UnixMs)
 		in := reg(gwA, 1, 1, 1, "cf")
 		in.Register.Serial = seen
 		st.step(in, "occupy")
@@ -190,27 +193,27 @@ func TestNewOwnerSaysWhatItDoesNotKnow(t *testing.T) {
 func TestSeenWithoutACopy(t *testing.T) {
 	before, beyond := "01700000000000-000@y", "01700000001000-000@y"
 	fresh := func(g Gateway, seen string) Input {
-		in := reg(g, 1, 1, 1, "f")
+		in := reg(g, 1, 1, 1, "cf")
 		in.Register.Serial = seen
 		return in
 	}
 	for _, seen := range [][]string{{before, beyond}, {beyond, before}, {before, before}} {
 		st := newStand(t, keeping)
-		st.s.Remember(StampOf(1, 0), st.now.UnixMs)
-		st.s.adopt(&copied{history: history{entries: []entry{{stamp: parseSerial(before), kept: &frame.Delivery{Serial: before}}}}})
+		st.s.Remember(serial.At(1, 0), st.now.UnixMs)
+		st.s.Adopt(replicaWith(keeping, st.now, &frame.Delivery{Serial: before}), false)
 		st.s.Step(st.now, fresh(gwA, seen[0]), nil)
 		st.s.Step(st.now, fresh(gwB, seen[1]), nil)
 		told := map[Gateway]bool{}
-		for _, v := range []Gateway{gwA, gwB} {
-			told[v] = st.s.held.find(v).lost
+		for _, e := range st.s.Step(st.now, committed, nil) {
+			told[e.To] = e.Message.(*frame.Registered).Lost
 		}
-		if want := seen[0] != seen[1]; told[gwA] != want || told[gwB] != want {
+		if want := seen[0] != seen[1]; len(told) != 2 || told[gwA] != want || told[gwB] != want {
 			t.Errorf("seen %v: told %v, want %v", seen, told, want)
 		}
 	}
 
 	st := newStand(t, keeping)
-	st.s.Remember(StampOf(1, 0), st.now.UnixMs)
+	st.s.Remember(serial.At(1, 0), st.now.UnixMs)
 	ask := func(after string) bool {
 		in := Input{Kind: InHistory, From: gwA, History: &frame.History{App: "app", Name: "room", Req: 1, After: after}}
 		return st.s.Step(st.now, in, nil)[0].Message.(*frame.HistoryResult).Complete
@@ -227,7 +230,7 @@ func TestSeenWithoutACopy(t *testing.T) {
 	}
 	// A publish that would still be kept is not, if the copy is empty.
 	st = newStand(t, keeping)
-	st.s.Remember(StampOf(1, 0), st.now.UnixMs)
+	st.s.Remember(serial.At(1, 0), st.now.UnixMs)
 	if ask(before) {
 		t.Error("the owner vouches for a publish that it has no copy of")
 	}
@@ -237,10 +240,10 @@ func TestSeenWithoutACopy(t *testing.T) {
 // asks, and tells its clients of the gap first.
 func TestSaidAgainWithoutACopy(t *testing.T) {
 	st := newStand(t, keeping)
-	seen := StampOf(st.now.UnixMs, 5)
-	st.s.Remember(StampOf(1, 0), st.now.UnixMs)
+	seen := serial.At(st.now.UnixMs, 5)
+	st.s.Remember(serial.At(1, 0), st.now.UnixMs)
 	in := reg(gwA, 1, 1, 1, "f")
-	in.Register.Serial = seen.serial("y")
+	in.Register.Serial = seen.Format("y")
 	st.s.Step(st.now, in, nil)
 	st.s.Step(st.now, committed, nil)
 	var d *frame.Delivery
@@ -249,10 +252,10 @@ func TestSaidAgainWithoutACopy(t *testing.T) {
 			d = m
 		}
 	}
-	if d == nil || d.Prev == SerialPosition(seen.serial("y")) || !seen.less(parseSerial(d.Serial)) {
-		t.Fatalf("delivered %+v to who has seen %s", d, seen.serial("y"))
+	if d == nil || d.Prev == frame.SerialPosition(seen.Format("y")) || !seen.Less(serial.Parse(d.Serial)) {
+		t.Fatalf("delivered %+v to who has seen %s", d, seen.Format("y"))
 	}
-	ask := Input{Kind: InHistory, From: gwA, History: &frame.History{App: "app", Name: "room", Req: 1, After: seen.serial("y"), Raw: true}}
+	ask := Input{Kind: InHistory, From: gwA, History: &frame.History{App: "app", Name: "room", Req: 1, After: seen.Format("y"), Raw: true}}
 	r := st.s.Step(st.now, ask, nil)[0].Message.(*frame.HistoryResult)
 	if r.Complete || len(r.Deliveries) != 1 {
 		t.Errorf("asked for what is missing: complete %v, %d deliveries", r.Complete, len(r.Deliveries))
@@ -261,29 +264,29 @@ func TestSaidAgainWithoutACopy(t *testing.T) {
 
 // copies has the owner keep one copy that publishes wait for, and one that is catching up; 0: none.
 func (st *stand) copies(waits, catchingUp uint64) {
-	st.now.Copies = &Copies{Waits: waits != 0}
+	st.now.Replicas = &history.Replicas{Waits: waits != 0}
 	if waits != 0 {
-		st.now.Copies.To = append(st.now.Copies.To, CopyTo{Stream: waits, Waits: true})
+		st.now.Replicas.To = append(st.now.Replicas.To, history.Route{Stream: waits, Waits: true})
 	}
 	if catchingUp != 0 {
-		st.now.Copies.To = append(st.now.Copies.To, CopyTo{Stream: catchingUp})
+		st.now.Replicas.To = append(st.now.Replicas.To, history.Route{Stream: catchingUp})
 	}
 }
 
 // waits is the copy that publishes wait for.
 func (st *stand) waits() uint64 {
-	if c := st.now.Copies; c != nil && c.Waits {
+	if c := st.now.Replicas; c != nil && c.Waits {
 		return c.To[0].Stream
 	}
 	return 0
 }
 
 // names says which copies are meant: "copy" the one that publishes wait for, "grow" the one that is catching up.
-func (st *stand) names(to CopySet) string {
+func (st *stand) names(to history.ReplicaSet) string {
 	if to == 3 {
 		return "copy both"
 	}
-	if st.now.Copies.To[to>>1].Waits {
+	if st.now.Replicas.To[to>>1].Waits {
 		return "copy"
 	}
 	return "grow"
@@ -293,8 +296,8 @@ func (st *stand) names(to CopySet) string {
 func (st *stand) short(in Input) string {
 	var list []string
 	for _, e := range st.s.Step(st.now, in, nil) {
-		if e.Copy != 0 {
-			list = append(list, st.names(e.Copy))
+		if e.Replicas != 0 {
+			list = append(list, st.names(e.Replicas))
 		} else {
 			list = append(list, brief(e))
 		}
@@ -322,22 +325,22 @@ func TestPublishWaitsForItsCopy(t *testing.T) {
 	st.copies(st.waits(), 3)
 	st.wants(pubID(gwB, "1"), "deliver A, published B") // one that has nothing of this channel yet
 	// One of another stream says nothing.
-	st.wants(Input{Kind: InCopyAll, Stream: 2}, "").
-		wants(Input{Kind: InCopyAll, Stream: 3}, "grow, grow")
+	st.wants(Input{Kind: InBacklog, Stream: 2}, "").
+		wants(Input{Kind: InBacklog, Stream: 3}, "grow, grow")
 	st.wants(pubID(gwB, "2"), "grow, deliver A, published B") // it is not waited for yet
 	st.copies(3, 0)
-	shown := st.s.shown
+	shown := st.s.History().Bounds().HighWatermark
 	st.wants(pubID(gwB, "3"), "copy").
 		wants(pubID(gwB, "4"), "copy").
 		wants(pubID(gwC, "3"), "") // said again while it waits
-	if r := st.recall(frame.History{}); len(r.Deliveries) != 3 || r.Serial != shown.serial("x") {
+	if r := st.recall(frame.History{}); len(r.Deliveries) != 3 || r.Serial != shown.Format("x") {
 		t.Errorf("%d publishes are shown, at %s", len(r.Deliveries), r.Serial)
 	}
-	third, fourth := st.s.past.entries[3].stamp, st.s.past.entries[4].stamp
-	st.wants(Input{Kind: InCopied, Stream: 2, Copied: fourth}, "").
-		wants(Input{Kind: InCopied, Stream: 3, Copied: third}, "deliver A, published B, published C")
+	third, fourth := st.entries()[3].Stamp, st.entries()[4].Stamp
+	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: fourth}, "").
+		wants(Input{Kind: InReplicated, Stream: 3, UpTo: third}, "deliver A, published B, published C")
 	st.now.Leased = false
-	st.wants(Input{Kind: InCopied, Stream: 3, Copied: fourth}, "").wakes(leaseRetry)
+	st.wants(Input{Kind: InReplicated, Stream: 3, UpTo: fourth}, "").wakes(leaseRetry)
 	st.now.Leased = true
 	st.tick("deliver A", "published B")
 
@@ -345,14 +348,14 @@ func TestPublishWaitsForItsCopy(t *testing.T) {
 	st.wants(pubID(gwB, "5"), "copy")
 	st.copies(0, 0)
 	st.wants(pubID(gwB, "6"), "deliver A, published B, deliver A, published B")
-	st.wants(Input{Kind: InCopied}, "")
+	st.wants(Input{Kind: InReplicated}, "")
 	st.wants(pubID(gwB, "7"), "deliver A, published B")
 	st.copies(st.waits(), 4)
-	st.wants(Input{Kind: InCopyAll, Stream: 4}, strings.Repeat("grow, ", 7)+"grow")
+	st.wants(Input{Kind: InBacklog, Stream: 4}, strings.Repeat("grow, ", 7)+"grow")
 	st.copies(4, 0)
 	st.wants(pubID(gwB, "8"), "copy")
 	st.copies(0, 0)
-	st.wants(Input{Kind: InCopied}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B")
 }
 
 // Until another copy is whole the one before is waited for; then the other is, for what both were sent as well.
@@ -360,52 +363,52 @@ func TestPublishWaitsForOneCopyAfterTheOther(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, ""), "occupy").step(committed)
 	st.copies(st.waits(), 1)
-	st.wants(Input{Kind: InCopyAll, Stream: 1}, "")
+	st.wants(Input{Kind: InBacklog, Stream: 1}, "")
 	st.copies(1, 2)
 	st.wants(pubID(gwB, "0"), "copy") // not with the second yet
-	st.wants(Input{Kind: InCopyAll, Stream: 2}, "grow")
+	st.wants(Input{Kind: InBacklog, Stream: 2}, "grow")
 	st.wants(pubID(gwB, "1"), "copy both").wants(pubID(gwB, "2"), "copy both").wants(pubID(gwB, "3"), "copy both")
-	at := func(i int) Stamp { return st.s.past.entries[i].stamp }
-	st.wants(Input{Kind: InCopied, Stream: 2, Copied: at(2)}, ""). // the first is the one that counts
-									wants(Input{Kind: InCopied, Stream: 1, Copied: at(0)}, "deliver A, published B")
+	at := func(i int) Stamp { return st.entries()[i].Stamp }
+	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(2)}, ""). // the first is the one that counts
+										wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(0)}, "deliver A, published B")
 	st.copies(2, 0)
-	st.wants(Input{Kind: InCopied}, "deliver A, published B, deliver A, published B").
-		wants(Input{Kind: InCopied, Stream: 1, Copied: at(3)}, ""). // and counts no more
-		wants(Input{Kind: InCopied, Stream: 2, Copied: at(3)}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B, deliver A, published B").
+		wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(3)}, ""). // and counts no more
+		wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(3)}, "deliver A, published B")
 
 	// A third: what the second has been sent and not confirmed goes along with what is old, and counts when it is whole.
 	st.wants(pubID(gwB, "4"), "copy")
 	st.copies(st.waits(), 3)
-	st.wants(Input{Kind: InCopyAll, Stream: 3}, "grow, grow, grow, grow, grow")
+	st.wants(Input{Kind: InBacklog, Stream: 3}, "grow, grow, grow, grow, grow")
 	st.copies(3, 0)
-	st.wants(Input{Kind: InCopied}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B")
 	// It is lost when the next one is whole already.
 	st.copies(3, 4)
-	st.wants(Input{Kind: InCopyAll, Stream: 4}, "grow, grow, grow, grow, grow")
+	st.wants(Input{Kind: InBacklog, Stream: 4}, "grow, grow, grow, grow, grow")
 	st.wants(pubID(gwB, "5"), "copy both")
 	st.copies(4, 0)
-	st.wants(Input{Kind: InCopied}, "").
-		wants(Input{Kind: InCopied, Stream: 4, Copied: at(5)}, "deliver A, published B")
+	st.wants(Input{Kind: InReplicated}, "").
+		wants(Input{Kind: InReplicated, Stream: 4, UpTo: at(5)}, "deliver A, published B")
 }
 
 // With several replicas the slowest one counts; one that is lost holds publishes up until it is waited for no more.
 func TestPublishWaitsForAllCopies(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, ""), "occupy").step(committed)
-	three := &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true}}}
-	st.now.Copies = three
-	st.s.copies = three
+	three := &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true}}}
+	st.now.Replicas = three
+	st.s.History().JoinAll(three)
 	for _, id := range []string{"0", "1", "2"} {
 		st.s.Step(st.now, pubID(gwB, id), nil)
 	}
-	at := func(i int) Stamp { return st.s.past.entries[i].stamp }
-	st.wants(Input{Kind: InCopied, Stream: 1, Copied: at(2)}, "").
-		wants(Input{Kind: InCopied, Stream: 2, Copied: at(1)}, "").
-		wants(Input{Kind: InCopied, Stream: 3, Copied: at(0)}, "deliver A, published B")
-	st.now.Copies = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
-	st.wants(Input{Kind: InCopied, Stream: 2, Copied: at(2)}, "")
-	st.now.Copies = &Copies{Waits: true, To: []CopyTo{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
-	st.wants(Input{Kind: InCopied}, "deliver A, published B, deliver A, published B")
+	at := func(i int) Stamp { return st.entries()[i].Stamp }
+	st.wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(2)}, "").
+		wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(1)}, "").
+		wants(Input{Kind: InReplicated, Stream: 3, UpTo: at(0)}, "deliver A, published B")
+	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
+	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(2)}, "")
+	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
+	st.wants(Input{Kind: InReplicated}, "deliver A, published B, deliver A, published B")
 }
 
 func TestIDsOfAConnectionAreItsOwn(t *testing.T) {
@@ -432,19 +435,19 @@ func TestCopyGrowsInParts(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		st := newStand(t, keeping)
 		st.copies(st.waits(), 3)
-		copied := newReplica(Stamp{}, Stamp{})
+		copied := newFollower(keeping, Stamp{})
 		after, turns, said := Stamp{}, 0, 0
 		step := func(in Input) {
 			sent := 0
 			for _, e := range st.s.Step(st.now, in, nil) {
-				if e.Copy == 0 {
+				if e.Replicas == 0 {
 					continue
 				}
 				d := e.Message.(*frame.Delivery)
-				copied.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Old, Deliveries: []*frame.Delivery{d}}, keeping, st.now.Since, st.now.UnixMs)
-				if e.Old {
-					after = parseSerial(d.Serial)
-					sent += deliverySize(d)
+				copied.add(&frame.CopyPart{App: "app", Name: "room", Old: e.Backlog, Deliveries: []*frame.Delivery{d}}, keeping, st.now.Since, st.now.UnixMs)
+				if e.Backlog {
+					after = serial.Parse(d.Serial)
+					sent += history.DeliverySize(d)
 				}
 			}
 			if most := replication.BatchBytes + 40<<10; sent > most {
@@ -462,8 +465,8 @@ func TestCopyGrowsInParts(t *testing.T) {
 		}
 		say(40)
 		for joined := false; !joined; turns++ {
-			step(Input{Kind: InCopyAll, Stream: 3, Copied: after})
-			joined = st.s.joined(3)
+			step(Input{Kind: InBacklog, Stream: 3, UpTo: after})
+			joined = st.s.History().Joined(3)
 			say(4)
 			if turns > 100 {
 				rt.Fatal("it never ends")
@@ -471,10 +474,8 @@ func TestCopyGrowsInParts(t *testing.T) {
 		}
 		say(3)
 		var got, want []string
-		if c := copied.channels[replicaKey{"app", "room"}]; c != nil {
-			for _, e := range c.entries {
-				got = append(got, e.delivery().ID)
-			}
+		for e := range copied.History().Entries(Stamp{}) {
+			got = append(got, e.Delivery.ID)
 		}
 		for i := range said {
 			want = append(want, fmt.Sprint(i))
@@ -483,4 +484,42 @@ func TestCopyGrowsInParts(t *testing.T) {
 			rt.Fatalf("the copy has %q of %d publishes", got, said)
 		}
 	})
+}
+
+// The limits of package history that the tests rely on.
+const (
+	historyBytes = 4 << 20
+	historyLarge = 16
+	indexFrom    = 16
+	entryCost    = 256
+	messageCost  = 128
+	expirySlack  = 8
+	resultBytes  = 256 << 10
+	streamBytes  = 16 << 20
+	aheadMax     = time.Minute
+)
+
+// entries returns the retained publishes.
+func (st *stand) entries() []history.Entry { return slices.Collect(st.s.History().Entries(Stamp{})) }
+
+// replicaWith returns a replica that has just received some publishes.
+func replicaWith(settings Settings, now Moment, list ...*frame.Delivery) *Replica {
+	r := NewReplica(&settings)
+	r.Apply(&frame.CopyPart{Deliveries: list}, &settings, Stamp{}, input.Time{Since: now.Since, UnixMs: now.UnixMs})
+	return &r
+}
+
+// follower is a replica that a test sends frames to.
+type follower struct {
+	Replica
+	floor   Stamp
+	started bool
+}
+
+func newFollower(settings Settings, floor Stamp) *follower {
+	return &follower{Replica: NewReplica(&settings), floor: floor}
+}
+
+func (f *follower) add(m *frame.CopyPart, settings Settings, now time.Duration, unixMs int64) {
+	f.floor = f.Apply(m, &settings, f.floor, input.Time{Since: now, UnixMs: unixMs})
 }

@@ -3,16 +3,19 @@ package channel
 import (
 	"testing"
 	"time"
+
+	"innkeeper/channel/event"
+	"innkeeper/channel/occupancy"
 )
 
-var regionRemoved = Input{Kind: InCommitted, Done: DeactivateRegion}
+var regionRemoved = Input{Kind: InCommitted, Done: event.RegionInactive}
 
 // newRegionStand has the gateways A and B in eu, and C in us.
 func newRegionStand(t *testing.T) *stand {
 	settings := standSettings
 	settings.Lifecycle, settings.RegionEvents = true, true
 	st := newStand(t, settings)
-	st.now.Regions = &GatewayRegions{gwA: "eu", gwB: "eu", gwC: "us"}
+	st.now.Regions = &occupancy.GatewayRegions{gwA: "eu", gwB: "eu", gwC: "us"}
 	return st
 }
 
@@ -92,7 +95,7 @@ func TestWhichAttachmentsActivateARegion(t *testing.T) {
 
 	st = newRegionStand(t)
 	st.now.Regions = nil
-	if st.step(reg(gwA, 1, 1, 1, ""), "open", "occupy"); st.s.extras != noExtras {
+	if st.step(reg(gwA, 1, 1, 1, ""), "open", "occupy"); st.s.extras != nil {
 		t.Error("a channel in a cluster without regions allocates for them")
 	}
 }

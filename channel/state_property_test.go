@@ -6,7 +6,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 )
 
 // oracle knows the truth about one channel: what each gateway holds, what is committed, how long nobody has held it.
@@ -25,14 +27,14 @@ type oracle struct {
 	split   [4]bool          // later attachments were told otherwise by their seeds
 	anew    [4]bool          // it watches since before its seed: a seed is for new attachments, the others must be told
 
-	committed bool // occupied is in the log
-	before    bool // and was so before the last outage
-	pending   Kind // proposed and neither committed nor refused
-	opened    bool // likewise
-	opening   Kind // likewise
+	committed bool       // occupied is in the log
+	before    bool       // and was so before the last outage
+	pending   event.Kind // proposed and neither committed nor refused
+	opened    bool       // likewise
+	opening   event.Kind // likewise
 	emptyAt   time.Duration
 	serial    string
-	transits  []Kind
+	transits  []event.Kind
 }
 
 func (o *oracle) sum() (c frame.Counts) {
@@ -49,7 +51,7 @@ func (o *oracle) isHeld() bool { return o.sum()[frame.Subscribers] > 0 }
 // step applies an input and judges what comes out.
 func (o *oracle) step(in Input) {
 	effects := o.s.Step(o.now, in, nil)
-	trimmed(o, &o.s)
+	effects = o.s.EndBatch(effects)
 	for _, e := range effects {
 		if !o.now.Leased {
 			switch m := e.Message.(type) {
@@ -72,7 +74,7 @@ func (o *oracle) step(in Input) {
 }
 
 func (o *oracle) judge(e Effect) {
-	if e.Propose != 0 {
+	if e.Kind == Propose {
 		o.judgeProposal(e)
 		return
 	}
@@ -115,16 +117,16 @@ func (o *oracle) judge(e Effect) {
 }
 
 func (o *oracle) judgeProposal(e Effect) {
-	if e.Propose == Open || e.Propose == Close {
+	if e.Event == event.Opened || e.Event == event.Closed {
 		switch {
 		case o.opening != 0:
 			o.Fatalf("two proposals at once")
-		case o.opened == (e.Propose == Open):
-			o.Fatalf("%s: in the log open=%v", kindNames[e.Propose], o.opened)
-		case e.Propose == Close && (o.committed || o.isHeld()):
+		case o.opened == (e.Event == event.Opened):
+			o.Fatalf("%s: in the log open=%v", e.Event.String(), o.opened)
+		case e.Event == event.Closed && (o.committed || o.isHeld()):
 			o.Fatalf("closed: committed=%v held=%v", o.committed, o.isHeld())
 		}
-		o.opening = e.Propose
+		o.opening = e.Event
 		return
 	}
 	if o.pending != 0 {
@@ -134,16 +136,16 @@ func (o *oracle) judgeProposal(e Effect) {
 		o.Fatalf("stamped %d at %d", e.TimeMs, o.now.UnixMs)
 	}
 	switch {
-	case e.Propose == Occupy && (o.committed || !o.isHeld()):
+	case e.Event == event.Occupied && (o.committed || !o.isHeld()):
 		o.Fatalf("occupied: committed=%v held=%v", o.committed, o.isHeld())
-	case e.Propose == Vacate && (!o.committed || o.isHeld()):
+	case e.Event == event.Vacated && (!o.committed || o.isHeld()):
 		o.Fatalf("false vacated: committed=%v held=%v", o.committed, o.isHeld())
-	case e.Propose == Vacate && o.before && o.now.Since < o.now.Outage.Grace:
+	case e.Event == event.Vacated && o.before && o.now.Since < o.now.Outage.Grace:
 		o.Fatalf("vacated %v before the grace ends", o.now.Outage.Grace-o.now.Since)
-	case e.Propose == Vacate && o.now.Since-o.emptyAt < o.profile.VacateDelay:
+	case e.Event == event.Vacated && o.now.Since-o.emptyAt < o.profile.VacateDelay:
 		o.Fatalf("vacated %v after it became empty", o.now.Since-o.emptyAt)
 	}
-	o.pending = e.Propose
+	o.pending = e.Event
 }
 
 func (o *oracle) grows(serial string, orEqual bool) {
@@ -170,7 +172,7 @@ func (o *oracle) set(g Gateway, c frame.Counts, watch, confirm, fresh bool) {
 	if watch {
 		r.Watchers = 1
 	}
-	o.step(Input{Kind: InRegister, From: g, Register: r, Fresh: fresh})
+	o.step(Input{Kind: InRegister, From: g, Register: r, FullSync: fresh})
 }
 
 func (o *oracle) kill(g Gateway) {
@@ -185,15 +187,15 @@ func (o *oracle) kill(g Gateway) {
 // commit lets the log answer.
 func (o *oracle) commit() {
 	if done := o.opening; done != 0 {
-		o.opened, o.opening = done == Open, 0
+		o.opened, o.opening = done == event.Opened, 0
 		o.step(Input{Kind: InCommitted, Done: done})
 	}
 	switch o.pending {
 	case 0:
 		return
-	case Occupy:
+	case event.Occupied:
 		o.committed, o.before = true, false
-	case Vacate:
+	case event.Vacated:
 		o.committed = false
 	}
 	o.transits = append(o.transits, o.pending)
@@ -203,18 +205,18 @@ func (o *oracle) commit() {
 
 // outage ends now, with this grace.
 func (o *oracle) outage(grace time.Duration) {
-	o.now.Outage = Outage{o.now.Outage.Number + 1, o.now.Since + grace}
+	o.now.Outage = occupancy.Outage{Number: o.now.Outage.Number + 1, Grace: o.now.Since + grace}
 	o.before = o.committed
 }
 
 // move replaces the owner: what was proposed is committed or lost, the new one hears every gateway.
 func (o *oracle) move(won bool, grace time.Duration) {
 	if o.pending != 0 && won {
-		o.committed = o.pending == Occupy
+		o.committed = o.pending == event.Occupied
 		o.transits = append(o.transits, o.pending)
 	}
 	if o.opening != 0 && won {
-		o.opened = o.opening == Open
+		o.opened = o.opening == event.Opened
 	}
 	o.pending, o.opening = 0, 0
 	o.s = NewState("app", "room", o.profile, Stamp{})
@@ -229,7 +231,7 @@ func (o *oracle) move(won bool, grace time.Duration) {
 	if !o.isHeld() {
 		o.emptyAt = o.now.Since // the delay begins anew
 	}
-	opened := Input{Kind: InOpened}
+	opened := Input{Kind: InBarrierPassed}
 	// Whoever holds something says so, and what it saw last; nothing may be said on the way.
 	known := false
 	for g := gwA; g <= gwC; g++ {
@@ -242,7 +244,7 @@ func (o *oracle) move(won bool, grace time.Duration) {
 		if o.watch[g] {
 			r.Watchers = 1
 		}
-		if effects := o.s.Step(o.now, Input{Kind: InRegister, From: g, Register: r, Fresh: true}, nil); len(effects) > 0 {
+		if effects := o.s.Step(o.now, Input{Kind: InRegister, From: g, Register: r, FullSync: true}, nil); len(effects) > 0 {
 			o.Fatalf("said before everybody was heard: %s", brief(effects[0]))
 		}
 	}
@@ -297,7 +299,7 @@ func (o *oracle) settleAll() {
 		}
 	}
 	for i, k := range o.transits {
-		if want := []Kind{Occupy, Vacate}[i%2]; k != want {
+		if want := []event.Kind{event.Occupied, event.Vacated}[i%2]; k != want {
 			o.Fatalf("no alternation: %v", o.transits)
 		}
 	}

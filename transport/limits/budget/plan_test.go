@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/channel"
+	"innkeeper/channel/history"
+	"innkeeper/channel/host"
 )
 
 const mb = 1 << 20
@@ -182,22 +183,22 @@ func TestAdmittedLoadFitsAfterAFailure(t *testing.T) {
 
 func TestIdleStreamsGoFirstAndOnlyThoseOfTheLargeApp(t *testing.T) {
 	m := &model{nodes: 3, peak: 3, capacity: 64 * mb, retained: map[string]int64{"large": 20 * mb, "small": mb}}
-	local := map[string]channel.AppMemory{"large": {Unused: mb, Expired: mb}, "small": {Unused: 1000, Expired: 1000}}
-	expect := func(want channel.Idle) {
+	local := map[string]host.AppMemory{"large": {Unused: mb, Expired: mb}, "small": {Unused: 1000, Expired: 1000}}
+	expect := func(want history.Idle) {
 		t.Helper()
 		if got := m.plan().shedding(local); got["large"] != want || got["small"] != 0 {
 			t.Errorf("with %+v, %v are dropped, want class %d of the large app", local, got, want)
 		}
 	}
 	expect(0)
-	local["large"] = channel.AppMemory{Unused: 5 * mb, Expired: mb}
-	expect(channel.IdleUnused)
-	local["large"] = channel.AppMemory{Expired: 10 * mb}
+	local["large"] = host.AppMemory{Unused: 5 * mb, Expired: mb}
+	expect(history.IdleUnused)
+	local["large"] = host.AppMemory{Expired: 10 * mb}
 	expect(0)
 	m.retained["large"] = 50 * mb
-	expect(channel.IdleExpired)
-	local["large"] = channel.AppMemory{Unused: 1000, Expired: 10 * mb}
-	expect(channel.IdleExpired)
+	expect(history.IdleExpired)
+	local["large"] = host.AppMemory{Unused: 1000, Expired: 10 * mb}
+	expect(history.IdleExpired)
 }
 
 // holding returns a plan in which an equal share is all of the bytes.

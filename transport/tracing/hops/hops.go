@@ -7,8 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/tracing"
 )
@@ -103,7 +104,7 @@ func (r *Recorder) begin(from frame.GatewayID, p *frame.Publish) *frame.Publish 
 func (r *Recorder) count() { r.open.Store(int64(len(r.orders) + len(r.causes))) }
 
 // Gateways ends the span of a publish when it is answered, and lets a gateway know what its client has caused.
-func (r *Recorder) Gateways(next channel.Gateways) channel.Gateways {
+func (r *Recorder) Gateways(next host.Gateways) host.Gateways {
 	if r == nil {
 		return next
 	}
@@ -111,7 +112,7 @@ func (r *Recorder) Gateways(next channel.Gateways) channel.Gateways {
 }
 
 type gateways struct {
-	channel.Gateways
+	host.Gateways
 	*Recorder
 }
 
@@ -149,7 +150,7 @@ func take[K comparable, V any](r *Recorder, of map[K]V, key K) V {
 }
 
 // Log has a span for the commit of each state event.
-func (r *Recorder) Log(next channel.Log) channel.Log {
+func (r *Recorder) Log(next host.Log) host.Log {
 	if r == nil {
 		return next
 	}
@@ -157,26 +158,26 @@ func (r *Recorder) Log(next channel.Log) channel.Log {
 }
 
 type log struct {
-	channel.Log
+	host.Log
 	*Recorder
 }
 
 // events are the kinds of state events as the dispatcher names them in its spans, which are of the same traces.
 var events = [...]dispatch.Kind{
-	channel.Occupy: dispatch.Occupied, channel.Vacate: dispatch.Vacated,
-	channel.Open: dispatch.Opened, channel.Close: dispatch.Closed,
-	channel.AddMember: dispatch.MemberAdded, channel.RemoveMember: dispatch.MemberRemoved,
-	channel.ActivateRegion: dispatch.RegionActive, channel.DeactivateRegion: dispatch.RegionInactive,
+	event.Occupied: dispatch.Occupied, event.Vacated: dispatch.Vacated,
+	event.Opened: dispatch.Opened, event.Closed: dispatch.Closed,
+	event.MemberAdded: dispatch.MemberAdded, event.MemberRemoved: dispatch.MemberRemoved,
+	event.RegionActive: dispatch.RegionActive, event.RegionInactive: dispatch.RegionInactive,
 }
 
-func (l log) Propose(part uint32, epoch uint64, e channel.Transition, done func(error)) {
+func (l log) Propose(part uint32, epoch uint64, e event.Transition, done func(error)) {
 	kind := events[e.Kind].String()
 	cause, commit := l.tracer.Event(e.App, e.Name, kind, e.TimeMs)
 	if commit == nil {
 		l.Log.Propose(part, epoch, e, done)
 		return
 	}
-	if e.Kind != channel.Occupy {
+	if e.Kind != event.Occupied {
 		cause = nil // it is time that has passed: the event's trace begins here
 	}
 	span := l.tracer.Named(commit, cause, "commit channel."+kind, tracing.Internal)
