@@ -19,6 +19,10 @@ func TestRefusedChangesAreNotAcceptedUndone(t *testing.T) {
 	for _, retention := range []time.Duration{0, 2 * time.Minute} {
 		settings := standSettings
 		settings.MembersMax, settings.Retention = 2, retention
+		afterHerLeave := overtaken
+		if retention > 0 {
+			afterHerLeave = "published A" // her later leave was delivered and is retained, so it supersedes the enter
+		}
 		begin := func() *stand {
 			return newStand(t, settings).step(reg(gwA, 1, 1, 1, "c"), "occupy").step(committed, "confirm A v1 1/1").
 				step(changes(gwA, 1, frame.Enter, "alice", "bob"), fine...)
@@ -31,7 +35,7 @@ func TestRefusedChangesAreNotAcceptedUndone(t *testing.T) {
 			step(changes(gwA, 1, frame.Enter, "alice", "bob"), "published A").
 			step(changes(gwA, 4, frame.Update, "alice"), "published A").
 			step(changes(gwA, 5, frame.Leave, "bob", "carol"), fine...).
-			step(changes(gwA, 2, frame.Enter, "carol"), overtaken). // there is room by now; but she has said that she leaves
+			step(changes(gwA, 2, frame.Enter, "carol"), afterHerLeave). // the set is no longer full, but she must not enter
 			step(changes(gwA, 5, frame.Leave, "bob", "carol"), "published A").
 			present("alice").
 			step(changes(gwA, 6, frame.Enter, "carol"), fine...).

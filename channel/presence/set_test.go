@@ -105,6 +105,7 @@ func TestPresenceAgrees(t *testing.T) {
 		}
 		clients := []*client{}
 		tell := func(events []frame.Member) {
+			AnnounceAbsent(events)
 			copied.Apply(events)
 			serialMs = max(serialMs, now.UnixMs)
 			for i, e := range events {
