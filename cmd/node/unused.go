@@ -12,6 +12,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/control/applied"
+	"innkeeper/transport/control/tenancy"
 	"innkeeper/transport/meter/recorder"
 )
 
@@ -46,6 +47,7 @@ func hasUserData(tables map[string][]raftstore.Row) bool {
 		for _, row := range rows {
 			switch name {
 			case attributes.Table, audit.Table, replicas.Name, recorder.TableTaken:
+			case tenancy.Table: // it only lists app IDs; whatever those apps own is in other tables
 			case applied.Table:
 				if !applied.FromFiles(row.Key, row.Value) {
 					return true

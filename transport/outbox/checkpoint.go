@@ -3,14 +3,20 @@ package outbox
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"time"
 
 	"innkeeper/cluster/tables"
 )
 
-// checkpointTable has a row for each partition with a checkpoint that is not empty. Its key is "APP OUTBOX PARTITION".
-const checkpointTable = "outbox-checkpoints"
+// CheckpointTable has a row for each partition with a checkpoint that is not empty.
+const CheckpointTable = "outbox-checkpoints"
+
+// CheckpointKey returns the key of a partition's row in CheckpointTable.
+func CheckpointKey(app, outbox string, partition int) string {
+	return fmt.Sprintf("%s %s %d", app, outbox, partition)
+}
 
 const (
 	// checkpointLife removes the checkpoints of outboxes that no longer exist. The others are renewed.
@@ -88,7 +94,7 @@ type storedCheckpoint struct {
 
 // refresh reads the stored checkpoint, and reports whether it has changed.
 func (s *checkpointStore) refresh() bool {
-	row, _ := s.host.Log.Row(checkpointTable, s.key)
+	row, _ := s.host.Log.Row(CheckpointTable, s.key)
 	if row.Version == s.version {
 		return false
 	}
@@ -120,10 +126,10 @@ func (s *checkpointStore) save(ctx context.Context, c checkpoint) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkpointTimeout) // A consumer that is stopping still saves its work.
 	defer cancel()
 	if len(c) == 0 {
-		_, err = s.host.Log.Delete(ctx, checkpointTable, s.key)
+		_, err = s.host.Log.Delete(ctx, CheckpointTable, s.key)
 	} else {
 		value, _ := json.Marshal(storedCheckpoint{now.UnixMilli(), c}) // cannot fail
-		_, err = s.host.Log.Put(ctx, tables.Put{Table: checkpointTable, Key: s.key, Value: value, ExpireMs: now.Add(checkpointLife).UnixMilli()})
+		_, err = s.host.Log.Put(ctx, tables.Put{Table: CheckpointTable, Key: s.key, Value: value, ExpireMs: now.Add(checkpointLife).UnixMilli()})
 	}
 	if err == nil {
 		s.unsaved = nil

@@ -50,7 +50,7 @@ type partition struct {
 func newPartition(c *consumer, number int) *partition {
 	return &partition{
 		consumer: c, number: number, window: newWindow(c.cfg.BatchSize),
-		checkpoints: checkpointStore{host: &c.host, key: fmt.Sprintf("%s %s %d", c.cfg.App, c.cfg.ID, number)},
+		checkpoints: checkpointStore{host: &c.host, key: CheckpointKey(c.cfg.App, c.cfg.ID, number)},
 	}
 }
 

@@ -46,7 +46,7 @@ func TestUndeletableRowIsExecutedOnce(t *testing.T) {
 		}
 		table.change(func() { table.protected = func(string) bool { return false } })
 		time.Sleep(3 * sweepInterval)
-		if stored, _ := table.log.Rows(checkpointTable); table.starts != 101 || m.stats().Executed != 101 || m.stats().Stalled || len(stored) > 0 {
+		if stored, _ := table.log.Rows(CheckpointTable); table.starts != 101 || m.stats().Executed != 101 || m.stats().Stalled || len(stored) > 0 {
 			t.Errorf("%d starts, want 101; %+v; checkpoints %v", table.starts, m.stats(), stored)
 		}
 	})
@@ -91,7 +91,7 @@ func TestOlderNodesShareKeysAndSeeNoCheckpoints(t *testing.T) {
 		stop := table.start(Config{}, new(monitor), table.prepare)
 		time.Sleep(time.Minute)
 		stop()
-		if stored, _ := table.log.Rows(checkpointTable); table.starts != 1 || !table.executed[shortHash([]byte("1"))] || len(stored) > 0 {
+		if stored, _ := table.log.Rows(CheckpointTable); table.starts != 1 || !table.executed[shortHash([]byte("1"))] || len(stored) > 0 {
 			t.Errorf("%d starts with the keys %v; checkpoints %v", table.starts, table.executed, stored)
 		}
 	})
@@ -136,7 +136,7 @@ func TestUnfinishedCommandContinuesOnAnyNode(t *testing.T) {
 		table, m, steps := newTable(), new(monitor), new(atomic.Int64)
 		table.insert(0, "1", "broadcast")
 		table.replaceNodes(12, m, func(_, _, _ string, _ []byte) Command { return &counting{steps: steps} })
-		if stored, _ := table.log.Rows(checkpointTable); m.executed.Load() != 1 || steps.Load() != 200 || len(stored) > 0 {
+		if stored, _ := table.log.Rows(CheckpointTable); m.executed.Load() != 1 || steps.Load() != 200 || len(stored) > 0 {
 			t.Errorf("%d rows were executed in %d steps, want 1 in 200; checkpoints %v", m.executed.Load(), steps.Load(), stored)
 		}
 	})

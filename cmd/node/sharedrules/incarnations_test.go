@@ -22,6 +22,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/appdata"
 	"innkeeper/raftstore"
+	"innkeeper/transport/outbox"
 )
 
 // former is part of every name and text of an app that is deleted later.
@@ -113,7 +114,10 @@ func (a tenant) fill() {
 	a.must(a.rest("POST", "/channels/private:room/messages", `{"id":"same-id","data":"`+former+`"}`))
 	a.must(a.rest("POST", "/channels/memory/messages", `{"id":"same-id","data":"`+former+`"}`))
 	a.must(a.CentrifugoAPI("publish", `{"channel":"stream:room","data":"`+former+`","idempotency_key":"same-key"}`))
-	a.must(a.rest("POST", "/worker-groups/"+former+"/workers/w", `{"prefix":"private:","capacity":10}`))
+	a.must(a.rest("POST", "/worker-groups/"+former+"/workers/w", `{"prefix":"private:","capacity":1,"final_run":true}`))
+	leaving := a.MustOpen("ably/websocket", user, "private:"+former+"-unsaved")
+	a.Must(leaving.Send(`{"action":7}`))
+	a.awaitREST("/worker-groups", `"final_runs"`, true)
 
 	name, secret, _ := strings.Cut(a.Key, ":")
 	now, mac := time.Now().UnixMilli(), hmac.New(sha256.New, []byte(secret))
@@ -221,7 +225,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 		ownKey := regexp.MustCompile(a.ID + "($|[^-])")
 		for _, entry := range appdata.Registry {
 			for _, place := range entry.Covers {
-				if name, ok := strings.CutPrefix(place, "table:"); ok && name != "forgotten" && !slices.Contains(tablesOf(before["admin /backup"], ownKey), name) {
+				if name, ok := strings.CutPrefix(place, "table:"); ok && name != "forgotten" && name != outbox.CheckpointTable && !slices.Contains(tablesOf(before["admin /backup"], ownKey), name) {
 					t.Errorf("the test does not fill the table %s", name)
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/node/internal/appdata"
+	"innkeeper/transport/outbox"
 )
 
 // The declarations of the places that can hold data.
@@ -82,6 +83,15 @@ func TestTheRegistryCheckFindsPlantedStores(t *testing.T) {
 	} {
 		if got := without(placesIn(c.path, c.source), registeredPlaces()); !slices.Equal(got, []string{c.want}) {
 			t.Errorf("found %q, want %s", got, c.want)
+		}
+	}
+}
+
+// Only an outbox with a database writes checkpoints, so TestRecreatedAppStartsEmpty cannot fill their table.
+func TestOutboxCheckpointsBelongToTheirApp(t *testing.T) {
+	for app, want := range map[string]bool{"shop": true, "shop-2": false, "sho": false} {
+		if got := appdata.Owns("shop", outbox.CheckpointTable, outbox.CheckpointKey(app, "orders", 3)); got != want {
+			t.Errorf("removing shop deletes a checkpoint of %s: %v", app, got)
 		}
 	}
 }

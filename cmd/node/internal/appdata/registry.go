@@ -6,6 +6,7 @@ package appdata
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"innkeeper/archive/stored"
@@ -19,6 +20,7 @@ import (
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
+	"innkeeper/transport/outbox"
 )
 
 // Entry is one kind of state that apps own.
@@ -28,7 +30,10 @@ type Entry struct {
 	// node's boot.
 	Covers []string
 
+	// An entry has either remove, or a table whose keys name their app.
 	remove func(*remover, context.Context, tenancy.Removal) error
+	table  string
+	owns   func(app, key string) bool
 }
 
 // Registry lists what an app owns, in the order of removal.
@@ -38,13 +43,14 @@ var Registry = []Entry{
 	table("definition", authority.TableApps, isApp,
 		"component:catalog", "component:reconciler", "component:settings", "component:dialects", "component:delivery", "component:plane",
 		"frame:frameOccupied", "frame:frameOpen", "frame:frameUsers", "frame:frameRegions"),
-	{"messages and presence history", []string{"table:" + stored.TableDeletions, "component:storage"}, (*remover).messages},
-	{"worker groups", []string{"frame:frameWorkers", "component:workers"}, (*remover).workerGroups},
+	{Name: "messages and presence history", Covers: []string{"table:" + stored.TableDeletions, "component:storage"}, remove: (*remover).messages},
+	{Name: "worker groups and final runs", Covers: []string{"frame:frameWorkers", "component:workers"}, remove: (*remover).workerGroups},
 	table("limits", enforcer.Table, func(app, key string) bool { return key == string(limits.AppScope(app)) }, "component:accounting"),
 	table("used quotas", enforcer.TableLevels, func(app, key string) bool { return strings.HasPrefix(key, string(limits.AppScope(app))+"/") }),
-	{"rule cursors", []string{"frame:frameHead", "frame:frameRewound"}, (*remover).cursors},
+	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
-	{"state events", []string{"frame:frameEvents", "frame:frameFold"}, (*remover).events},
+	{Name: "state events", Covers: []string{"frame:frameEvents", "frame:frameFold"}, remove: (*remover).events},
+	table("outbox checkpoints", outbox.CheckpointTable, prefixed(" ")),
 	table("token revocations", authority.TableRevocations, prefixed(".")),
 	table("token nonces", authority.TableNonces, prefixed(".")),
 	table("blocked users", authority.TableBlocks, prefixed(" ")),
@@ -80,9 +86,7 @@ var Shared = map[string]string{
 
 // table returns the entry for a table whose keys name their app.
 func table(name, table string, owns func(app, key string) bool, covers ...string) Entry {
-	return Entry{name, append(covers, "table:"+table), func(rm *remover, ctx context.Context, r tenancy.Removal) error {
-		return r.DeleteRows(ctx, rm.log, table, func(row tables.Row) bool { return owns(r.App, row.Key) })
-	}}
+	return Entry{Name: name, Covers: append(covers, "table:"+table), table: table, owns: owns}
 }
 
 func isApp(app, key string) bool { return key == app }
@@ -101,7 +105,12 @@ type remover struct {
 
 func (rm *remover) stores() (list []tenancy.Store) {
 	for _, e := range Registry {
-		list = append(list, tenancy.Store{Name: e.Name, Remove: func(ctx context.Context, r tenancy.Removal) error { return e.remove(rm, ctx, r) }})
+		list = append(list, tenancy.Store{Name: e.Name, Remove: func(ctx context.Context, r tenancy.Removal) error {
+			if e.remove != nil {
+				return e.remove(rm, ctx, r)
+			}
+			return r.DeleteRows(ctx, rm.log, e.table, func(row tables.Row) bool { return e.owns(r.App, row.Key) })
+		}})
 	}
 	return list
 }
@@ -156,4 +165,9 @@ func (rm *remover) events(ctx context.Context, r tenancy.Removal) error {
 		return err
 	}
 	return rm.store.EraseEvents(ctx, r.App, last)
+}
+
+// Owns reports whether the removal of an app deletes a row, for the tables whose keys name their app.
+func Owns(app, table, key string) bool {
+	return slices.ContainsFunc(Registry, func(e Entry) bool { return e.table == table && e.owns(app, key) })
 }
