@@ -34,21 +34,22 @@ const (
 	drainPatience = 5 * time.Second
 )
 
+type drainAnswer struct{ Draining string }
+
+func (c drainCmd) request(w world) (drainAnswer, error) {
+	if c.Node == "" {
+		return post[drainAnswer](w, c.operatorFlags, nil, "cluster", "drain")
+	}
+	return postToMember[drainAnswer](w, c.operatorFlags, nil, c.Node, "drain")
+}
+
 // Run has the node drained and tells how far it is, until it has stopped.
 func (c drainCmd) Run(w world) error {
-	path := []string{"cluster", "drain"}
-	if c.Node != "" {
-		id, err := c.nodeID(w, c.Node)
-		if err != nil {
-			return err
-		}
-		path = []string{"cluster", "members", segment(id), "drain"}
-	}
 	began, out := time.Now(), w.stdout
 	if c.JSON {
 		w.stdout = io.Discard // how far it is
 	}
-	got, err := post[struct{ Draining string }](w, c.operatorFlags, nil, path...)
+	got, err := c.request(w)
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,21 @@ func TestNodesAreFoundByName(t *testing.T) {
 	}
 }
 
+func TestRemoveAcceptsAName(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /cluster", func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"members":[{"node":"a","name":"fra"}]}`)
+	})
+	mux.HandleFunc("POST /cluster/members/a/remove", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"removed":"a"}`) })
+	server := httptest.NewServer(mux)
+	defer server.Close()
+	for name, want := range map[string]string{"fra": "a is removed", "ams": "404"} {
+		if _, said := asOperator("INNKEEPER_ADMIN="+server.URL, "cluster", "remove", name); !strings.Contains(said, want) {
+			t.Errorf("%s: got %q, want %q", name, said, want)
+		}
+	}
+}
+
 func TestDevIsBrief(t *testing.T) {
 	s := start(t, nil, nil, "dev", "--listen", "127.0.0.1:0")
 	s.await("Stop with Ctrl-C")

@@ -74,6 +74,9 @@ func (c clusterRemoveCmd) impact(ctx context.Context, w world) string {
 	if base, err := c.open(w, "admin", c.Admin); err == nil {
 		status, _ = get[cluster.Status](ctx, base, "/cluster") // the removal reports the error
 	}
+	if id, err := findNode(status.Members, c.Node); err == nil {
+		c.Node = id
+	}
 	others := map[string]bool{}
 	for _, m := range status.Members {
 		if m.Node != c.Node && m.State != "dead" {
@@ -88,10 +91,7 @@ func (c clusterRemoveCmd) impact(ctx context.Context, w world) string {
 }
 
 // Run removes the node.
-func (c clusterRemoveCmd) Run(w world) (err error) {
-	if c.Node, err = c.nodeID(w, c.Node); err != nil {
-		return err
-	}
+func (c clusterRemoveCmd) Run(w world) error {
 	if err := c.confirm(w, func(ctx context.Context) string { return c.impact(ctx, w) }); err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (c clusterRemoveCmd) Run(w world) (err error) {
 	if c.Force {
 		query.Set("force", "true")
 	}
-	got, err := post[struct{ Removed string }](w, c.operatorFlags, query, "cluster", "members", segment(c.Node), "remove")
+	got, err := postToMember[struct{ Removed string }](w, c.operatorFlags, query, c.Node, "remove")
 	if err != nil {
 		return err
 	}
