@@ -31,6 +31,9 @@ const (
 	cmdTableSwap    command = 17
 	// cmdMemberRecords has the layout of cmdRecords. It is used for entries that contain a member transition.
 	cmdMemberRecords command = 18
+	// cmdSpill moves old events from the shared log to the backlogs of their apps, and cmdEvict folds backlogs.
+	cmdSpill command = 19
+	cmdEvict command = 20
 	// cmdWorkers carries a workers.Command.
 	cmdWorkers command = 32
 
@@ -74,6 +77,10 @@ func (c command) String() string {
 		return "table-swap"
 	case cmdMemberRecords:
 		return "member-records"
+	case cmdSpill:
+		return "spill"
+	case cmdEvict:
+		return "evict"
 	case cmdWorkers:
 		return "workers"
 	case cmdPlanted:
@@ -257,8 +264,10 @@ func checkCommand(b []byte) error {
 		_, err = checkRecords(body)
 	case cmdCursorEnsure, cmdCursorSet, cmdCursorDrop, cmdCursorRewind:
 		_, err = decodeCursor(body)
-	case cmdTrim, cmdFold:
+	case cmdTrim, cmdFold, cmdSpill:
 		_, err = decodeTrim(body)
+	case cmdEvict:
+		_, err = decodeAppSeqs(body)
 	case cmdTablePut, cmdTableDelete, cmdTableSwap, cmdPlanted:
 		_, err = decodeTableChange(cmd, body)
 	case cmdNotice:

@@ -56,3 +56,18 @@ func (c cursors) slowest(otherwise uint64) uint64 {
 
 // names lists the sinks in order.
 func (c cursors) names() []string { return slices.Sorted(maps.Keys(c)) }
+
+// hasCursorBelow reports whether a cursor is below seq. It checks the previous answer first, so a rule that stays behind does not
+// cause a scan of all cursors for each command.
+func (s *state) hasCursorBelow(seq uint64) bool {
+	if cursor, ok := s.cursors[s.laggard]; ok && cursor < seq {
+		return true
+	}
+	for name, cursor := range s.cursors {
+		if cursor < seq {
+			s.laggard = name
+			return true
+		}
+	}
+	return false
+}

@@ -27,6 +27,7 @@ type eventLog struct {
 	first, last uint64 // first > last: none retained
 	chunks      []*eventChunk
 	sealed      int // bytes of all chunks but the last
+	index       eventIndex
 }
 
 // eventView is the log at one moment.
@@ -47,6 +48,7 @@ func (l *eventLog) view() eventView {
 // append adds the next event. For one that ends another, ends and sinceMs tell which.
 func (l *eventLog) append(t *rawTransition, ends uint64, sinceMs int64) {
 	l.last++
+	l.index.add(t.app, l.last)
 	if len(l.chunks) == 0 || l.last%chunkEvents == 0 {
 		c := &eventChunk{}
 		if n := len(l.chunks); n > 0 {
@@ -74,6 +76,7 @@ func (l *eventLog) trim(seq uint64) {
 	if seq < l.first {
 		return
 	}
+	l.index.trim(seq)
 	chunk := l.first / chunkEvents
 	l.first = seq + 1
 	// Copied, not resliced: the forgotten chunks must become free, and views share the old array.
@@ -132,23 +135,30 @@ func (v eventView) walk(seq uint64, yield func(*rawEvent) bool) {
 
 // walkRaw is walk with the events as they are laid out.
 func (v eventView) walkRaw(seq uint64, yield func(e *rawEvent, raw []byte) bool) {
+	var e rawEvent
 	for ; seq <= v.last; seq++ {
-		i := int(seq/chunkEvents - v.first/chunkEvents)
-		c := v.chunks[i]
-		data := v.tail
-		if i < len(v.chunks)-1 {
-			data = c.data // sealed: later chunks exist
-		}
-		raw := data[c.off[seq%chunkEvents]:]
-		d := wire.Reader{Rest: raw}
-		e := readEvent(&d, seq)
-		if d.Err != nil {
-			panic(fmt.Sprintf("raftstore: event %d: %v", seq, d.Err))
-		}
-		if !yield(&e, raw[:len(raw)-len(d.Rest)]) {
+		var raw []byte
+		if e, raw = v.at(seq); !yield(&e, raw) {
 			return
 		}
 	}
+}
+
+// at returns a retained event, decoded and as it is laid out.
+func (v eventView) at(seq uint64) (e rawEvent, raw []byte) {
+	i := int(seq/chunkEvents - v.first/chunkEvents)
+	c := v.chunks[i]
+	data := v.tail
+	if i < len(v.chunks)-1 {
+		data = c.data // sealed: later chunks exist
+	}
+	raw = data[c.off[seq%chunkEvents]:]
+	d := wire.Reader{Rest: raw}
+	e = readEvent(&d, seq)
+	if d.Err != nil {
+		panic(fmt.Sprintf("raftstore: event %d: %v", seq, d.Err))
+	}
+	return e, raw[:len(raw)-len(d.Rest)]
 }
 
 // event makes the public form of e.

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
+	"math"
 	"slices"
 
 	"innkeeper/cluster/wire"
@@ -27,6 +29,7 @@ const CursorReach = 1 << 14
 type fold struct {
 	chunks []*foldChunk
 	count  int
+	size   int // bytes of the chunks' data
 }
 
 // foldChunk is a run of events: each is a uvarint, how far its seq is above that of the one before (0 for the first),
@@ -64,10 +67,11 @@ func (f fold) walk(after uint64, yield func(e *rawEvent, raw []byte) bool) {
 // walk decodes a chunk. errStopped when yield said so.
 func (c *foldChunk) walk(yield func(e *rawEvent, raw []byte) bool) error {
 	seq := c.first
+	var e rawEvent
 	for d := (wire.Reader{Rest: c.data}); len(d.Rest) > 0; {
 		seq += d.Uvarint()
 		start := d.Rest
-		e := readEvent(&d, seq)
+		e = readEvent(&d, seq)
 		if d.Err != nil {
 			return d.Err
 		}
@@ -91,20 +95,71 @@ func (w *foldWriter) add(seq uint64, raw []byte) {
 		w.last, n = seq, n+1
 	}
 	c := w.chunks[n-1]
+	w.size -= len(c.data)
 	c.data = append(binary.AppendUvarint(c.data, seq-w.last), raw...)
+	w.size += len(c.data)
 	c.last, w.last = seq, seq
 	c.count++
 	w.count++
 }
 
+// finish returns the fold. It releases the spare capacity of the last chunk, which matters when many apps have a small backlog.
+func (w *foldWriter) finish() fold {
+	if n := len(w.chunks); n > 0 {
+		w.chunks[n-1].data = slices.Clone(w.chunks[n-1].data)
+	}
+	return w.fold
+}
+
+// extend returns a writer that appends to a copy of f.
+func (f fold) extend() foldWriter {
+	w := foldWriter{fold: f}
+	if n := len(f.chunks); n > 0 {
+		tail := *f.chunks[n-1]
+		tail.data = slices.Clip(tail.data)
+		w.chunks, w.last = append(slices.Clone(f.chunks[:n-1]), &tail), tail.last
+	}
+	return w
+}
+
+// cut returns the events after seq, and the seq of the last event that it has removed, or 0.
+func (f fold) cut(seq uint64) (rest fold, last uint64) {
+	rest = f.behind(seq)
+	if gone := len(f.chunks) - len(rest.chunks); gone > 0 {
+		last = f.chunks[gone-1].last
+	}
+	if len(rest.chunks) == 0 || rest.chunks[0].first > seq {
+		return rest, last
+	}
+	head := rest.chunks[0]
+	var w foldWriter
+	fold{chunks: rest.chunks[:1]}.walk(0, func(e *rawEvent, raw []byte) bool {
+		if e.seq <= seq {
+			last = e.seq
+		} else {
+			w.add(e.seq, raw)
+		}
+		return true
+	})
+	kept := w.finish()
+	return fold{append(kept.chunks, rest.chunks[1:]...), rest.count - head.count + kept.count, rest.size - len(head.data) + kept.size}, last
+}
+
+// countAfter returns the number of events after a seq.
+func (f fold) countAfter(seq uint64) int {
+	rest, _ := f.cut(seq)
+	return rest.count
+}
+
 // behind drops chunks that lie up to seq as a whole.
 func (f fold) behind(seq uint64) fold {
-	for len(f.chunks) > 0 && f.chunks[0].last <= seq {
-		f.count -= f.chunks[0].count
-		f.chunks = f.chunks[1:]
+	gone := 0
+	for ; gone < len(f.chunks) && f.chunks[gone].last <= seq; gone++ {
+		f.count -= f.chunks[gone].count
+		f.size -= len(f.chunks[gone].data)
 	}
-	if len(f.chunks) == 0 {
-		return fold{}
+	if gone > 0 {
+		f.chunks = append([]*foldChunk(nil), f.chunks[gone:]...) // a copy, so that the dropped chunks become free
 	}
 	return f
 }
@@ -122,9 +177,9 @@ func (f fold) bytes() int {
 type standing struct{ seq, told uint64 }
 
 // standings are those of the sinks that have not got to seq.
-func (s *state) standings(seq uint64) []standing {
+func (s *state) standings(sinks []string, seq uint64) []standing {
 	var behind []standing
-	for _, sink := range s.cursors.names() {
+	for _, sink := range sinks {
 		if c := s.cursors[sink]; c < seq {
 			behind = append(behind, standing{c, max(c, s.rewound[sink]) + s.reach})
 		}
@@ -138,16 +193,19 @@ func (s *state) forget(seq uint64) {
 	if seq < s.events.first {
 		return
 	}
-	sinks := s.standings(seq)
-	if len(sinks) > 0 {
-		s.fold = s.folded(seq, sinks)
+	if sinks := s.standings(s.cursors.names(), seq); len(sinks) > 0 {
+		s.fold = cancelPairs(sinks, func(yield func(e *rawEvent, raw []byte) bool) {
+			s.fold.walk(0, yield)
+			v := s.events.view()
+			v.walkRaw(v.first, func(e *rawEvent, raw []byte) bool { return e.seq <= seq && yield(e, raw) })
+		})
 	}
 	s.events.trim(seq)
 	s.tidyFold()
 }
 
-// folded is the fold of what is folded already and the events up to seq.
-func (s *state) folded(seq uint64, sinks []standing) fold {
+// cancelPairs returns the fold of all events for the sinks that have not passed them.
+func cancelPairs(sinks []standing, all iter.Seq2[*rawEvent, []byte]) fold {
 	// Nobody needs the pair if each sink has its end, or cannot have its beginning.
 	idle := func(e *rawEvent) bool {
 		for _, k := range sinks {
@@ -158,18 +216,16 @@ func (s *state) folded(seq uint64, sinks []standing) fold {
 		return true
 	}
 	ended := map[uint64]struct{}{} // beginnings of pairs that nobody needs
-	all := func(yield func(e *rawEvent, raw []byte) bool) {
-		s.fold.walk(0, yield)
-		v := s.events.view()
-		v.walkRaw(v.first, func(e *rawEvent, raw []byte) bool { return e.seq <= seq && yield(e, raw) })
-	}
 	all(func(e *rawEvent, _ []byte) bool {
 		if e.kind.ends() && idle(e) {
 			ended[e.ends] = struct{}{}
 		}
 		return true
 	})
-	slowest := s.cursors.slowest(seq)
+	slowest := uint64(math.MaxUint64)
+	for _, k := range sinks {
+		slowest = min(slowest, k.seq)
+	}
 	var w foldWriter
 	all(func(e *rawEvent, raw []byte) bool {
 		pair := e.seq
@@ -181,15 +237,12 @@ func (s *state) folded(seq uint64, sinks []standing) fold {
 		}
 		return true
 	})
-	for _, c := range w.chunks {
-		c.data = slices.Clip(c.data)
-	}
-	return w.fold
+	return w.finish()
 }
 
 // tidyFold drops what all sinks have passed, and the rest when none is behind the retained events.
 func (s *state) tidyFold() {
-	if s.fold.count == 0 {
+	if s.fold.count == 0 || s.hasCursorBelow(min(s.fold.chunks[0].last, s.events.first-1)) {
 		return
 	}
 	slowest := s.cursors.slowest(s.events.last)
@@ -201,10 +254,10 @@ func (s *state) tidyFold() {
 }
 
 // The fold in a snapshot: uvarint seq of the first, number of events, and the chunk's data.
-func (f fold) write(fw *frameWriter) {
+func (f fold) write(fw *frameWriter, kind byte, prefix []byte) {
 	for _, c := range f.chunks {
-		head := binary.AppendUvarint(nil, c.first)
-		fw.frame(frameFold, binary.AppendUvarint(head, uint64(c.count)), c.data)
+		head := binary.AppendUvarint(slices.Clip(prefix), c.first)
+		fw.frame(kind, binary.AppendUvarint(head, uint64(c.count)), c.data)
 	}
 }
 
@@ -232,6 +285,7 @@ func (f *fold) load(b []byte) error {
 	}
 	f.chunks = append(f.chunks, c)
 	f.count += n
+	f.size += len(c.data)
 	return nil
 }
 
@@ -251,28 +305,4 @@ func (s *Store) Gap(from, to uint64) Gap {
 	id := s.fsm.state.eventIDs()
 	s.fsm.mu.Unlock()
 	return Gap{ID: id.ofGap(from, to), From: from, To: to}
-}
-
-// Folded returns what is left of the events behind after that are not retained any more: the gap, and up to limit events
-// of it (1000 if limit is not positive), fewer only when that is all. Pairs of occupied and vacated that no sink can know
-// of are left out, and everything of which no cursor was short when it went.
-func (s *Store) Folded(after uint64, limit int) (Gap, []Event) {
-	s.fsm.mu.Lock()
-	f, first, state := s.fsm.state.fold, s.fsm.state.events.first, s.fsm.state
-	id := state.eventIDs()
-	s.fsm.mu.Unlock()
-	if limit <= 0 {
-		limit = 1000
-	}
-	g := Gap{From: after + 1, To: first - 1}
-	if g.From > g.To {
-		return g, nil
-	}
-	g.ID = id.ofGap(g.From, g.To)
-	var events []Event
-	f.walk(after, func(e *rawEvent, _ []byte) bool {
-		events = append(events, e.event(id))
-		return len(events) < limit
-	})
-	return g, events
 }

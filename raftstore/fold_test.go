@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -57,6 +58,12 @@ func (w *foldWorld) command(b []byte) error {
 	return err
 }
 
+// foldedEvents returns the gap after a seq, and up to limit of the events that remain of it.
+func foldedEvents(s *Store, after uint64, limit int) (Gap, []Event) {
+	floor, _, events := AppLog{s}.Read(AllApps, after, limit)
+	return s.Gap(after+1, floor), slices.DeleteFunc(events, func(e Event) bool { return e.Seq > floor })
+}
+
 // read lets a sink read on.
 func (w *foldWorld) read(k *foldSink) {
 	bound := w.state.cursors[k.name] + w.reach
@@ -65,7 +72,7 @@ func (w *foldWorld) read(k *foldSink) {
 	end := last
 	if errors.Is(err, ErrCompacted) {
 		limit := 1 + w.rand.IntN(4)
-		_, events = store.Folded(k.position, limit)
+		_, events = foldedEvents(store, k.position, limit)
 		if end = first - 1; len(events) == limit {
 			end = events[limit-1].Seq
 		}
@@ -327,7 +334,7 @@ func TestGoldenFold(t *testing.T) {
 	if err != nil || !bytes.Equal(snapshotBytes(t, r), b) {
 		t.Fatalf("snapshot reads back as another: %v", err)
 	}
-	gap, events := (&Store{fsm: &fsm{state: r}}).Folded(3, 0)
+	gap, events := foldedEvents(&Store{fsm: &fsm{state: r}}, 3, 1000)
 	if gap != (Gap{"01234567-gap-4-4", 4, 4}) || len(events) != 1 || events[0].ID != "01234567-4" || r.eventIDs().of(3) != "former-c-3" {
 		t.Errorf("got %+v, %+v", gap, events)
 	}
@@ -367,7 +374,7 @@ func TestRetentionMax(t *testing.T) {
 				t.Errorf("%s: events %d to %d, %d folded", id, st.FirstEvent, st.LastEvent, st.Folded)
 			}
 		}
-		gap, events := s.Folded(0, 10)
+		gap, events := foldedEvents(s, 0, 10)
 		if gap.From != 1 || gap.To != s.Stats().FirstEvent-1 || len(events) != 10 || events[9].Seq != 10 {
 			t.Errorf("gap %+v, %d events", gap, len(events))
 		}

@@ -25,11 +25,13 @@ type fsm struct {
 
 // notes say what a batch touched, so that those who wait for it can be told.
 type notes struct {
-	index     uint64 // of the last entry
-	placement bool   // members, table or cluster id
-	servers   bool   // the Raft configuration
-	tables    bool   // a row of a table
-	events    uint64 // came
+	index     uint64   // of the last entry
+	placement bool     // members, table or cluster id
+	servers   bool     // the Raft configuration
+	tables    bool     // a row of a table
+	events    uint64   // came
+	apps      []string // that have new events
+	restored  bool     // the whole state was replaced
 	entries   uint64
 	bytes     uint64
 	sessions  []uint64 // workers whose assignments changed
@@ -82,6 +84,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		f.state.index, n.index = l.Index, l.Index
 	}
 	n.events, n.sessions = f.state.events.last-before, f.state.workers.TakeTouched()
+	n.apps = f.state.events.index.takeTouched()
 	f.publish()
 	f.mu.Unlock()
 	if fatal != nil {
@@ -130,6 +133,6 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.state = s
 	f.publish()
 	f.mu.Unlock()
-	f.onApplied(notes{placement: true, tables: true, events: 1})
+	f.onApplied(notes{placement: true, tables: true, events: 1, restored: true})
 	return nil
 }

@@ -54,6 +54,9 @@ var sinceLevel = [256]Level{
 	cmdNotice:       LevelReleased,
 	cmdTableSwap:    LevelReleased,
 
+	cmdSpill: Level5,
+	cmdEvict: Level5,
+
 	cmdMemberRecords: Level3,
 	cmdWorkers:       Level4,
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"innkeeper/cluster/ring"
 )
 
 // page is one page of the occupied set or of the member set, as of a past seq. It is the current set with later events undone.
@@ -20,26 +18,25 @@ type page struct {
 	ended   []entry             // those of them that were in the set, in order
 	entries []entry
 	more    bool
+	visited int // events and entries that were decoded
 }
 
 // fillPage fills p with the entries as of a seq.
 func (s *Store) fillPage(p *page, asOf uint64) error {
 	s.fsm.mu.Lock()
-	events := s.fsm.state.events.view()
-	set, _ := s.fsm.state.setOf(p.begin)
-	parts := freezeAll(set)
+	events, set := s.fsm.state.appView(p.app), s.fsm.state.setView(p.begin, p.app)
 	s.fsm.mu.Unlock()
 	switch {
-	case asOf > events.last:
-		return fmt.Errorf("%w: at %d", ErrAhead, events.last)
-	case asOf+1 < events.first:
-		return fmt.Errorf("%w: first is %d", ErrCompacted, events.first)
+	case asOf > events.shared.last:
+		return fmt.Errorf("%w: at %d", ErrAhead, events.shared.last)
+	case asOf < events.floor:
+		return fmt.Errorf("%w: first is %d", ErrCompacted, events.floor+1)
 	}
 	if p.limit <= 0 {
 		p.limit = 1000
 	}
 	p.undo(events, asOf)
-	p.fill(parts)
+	p.fill(set)
 	return nil
 }
 
@@ -60,10 +57,11 @@ func (p *page) selects(app, name []byte) bool {
 func (p *page) follows(k key) bool { return !p.start || k.compare(p.after) > 0 }
 
 // undo finds the state at asOf of the entries that have later events. The first such event determines it.
-func (p *page) undo(events eventView, asOf uint64) {
+func (p *page) undo(events appView, asOf uint64) {
 	p.changed = map[string]struct{}{}
 	var buf []byte
-	events.walk(asOf+1, func(e *rawEvent) bool {
+	events.walk(asOf, func(e *rawEvent) bool {
+		p.visited++
 		if e.kind != p.begin && e.kind != p.end || !p.selects(e.app, e.name) {
 			return true
 		}
@@ -81,37 +79,32 @@ func (p *page) undo(events eventView, asOf uint64) {
 }
 
 // fill merges the entries that have no later events with those that have been removed since.
-func (p *page) fill(parts []frozen) {
+func (p *page) fill(set setView) {
 	var buf []byte
 	var from key
-	first := 0
-	if p.start && len(parts) > 0 {
-		from, first = p.after, int(ring.Partition(p.after.hash, len(parts)))
+	if p.start {
+		from = p.after
 	}
-	for _, part := range parts[first:] {
-		whole := part.after(from, func(e entry) bool {
-			if p.channel != "" && e.hash > p.after.hash {
-				return false // past the channel's entries
-			}
-			if !p.selects(e.app, e.name) {
-				return true
-			}
-			buf = append(append(append(buf[:0], e.app...), 0), e.name...)
-			if _, ok := p.changed[string(buf)]; ok {
-				return true
-			}
-			for len(p.ended) > 0 && p.ended[0].compare(e.key) < 0 {
-				if !p.add(p.ended[0]) {
-					return false
-				}
-				p.ended = p.ended[1:]
-			}
-			return p.add(e)
-		})
-		if !whole {
-			break
+	set.after(from, func(e entry) bool {
+		p.visited++
+		if p.channel != "" && e.hash > p.after.hash {
+			return false // past the channel's entries
 		}
-	}
+		if !p.selects(e.app, e.name) {
+			return true
+		}
+		buf = append(append(append(buf[:0], e.app...), 0), e.name...)
+		if _, ok := p.changed[string(buf)]; ok {
+			return true
+		}
+		for len(p.ended) > 0 && p.ended[0].compare(e.key) < 0 {
+			if !p.add(p.ended[0]) {
+				return false
+			}
+			p.ended = p.ended[1:]
+		}
+		return p.add(e)
+	})
 	for _, e := range p.ended {
 		if !p.add(e) {
 			return

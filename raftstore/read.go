@@ -71,11 +71,6 @@ func (s *Store) Events(after uint64, limit int) (first, last uint64, events []Ev
 	return v.first, v.last, events, nil
 }
 
-// WaitEvents returns when there is an event after that seq here.
-func (s *Store) WaitEvents(ctx context.Context, after uint64) error {
-	return s.WaitApplied(ctx, after+1)
-}
-
 // WaitApplied returns when the event of that seq is applied here.
 func (s *Store) WaitApplied(ctx context.Context, seq uint64) error {
 	for {
@@ -154,6 +149,11 @@ func (s *Store) SetCursor(ctx context.Context, sink string, seq uint64) error {
 // retained, else ErrCompacted; ErrNoCursor if the sink is unknown. A cursor that has not got to seq stays where it is.
 // Leader only; every node must know the command.
 func (s *Store) RewindCursor(ctx context.Context, sink string, seq uint64) error {
+	s.fsm.mu.Lock()
+	if state := s.fsm.state; !state.backlogs.active && seq >= state.floor(appOfCursor(sink)) {
+		seq = max(seq, state.events.first-1) // the app has no events in between, which the replicated state does not record yet
+	}
+	s.fsm.mu.Unlock()
 	_, err := s.apply(ctx, cursorChange{sink, seq}.append(nil, cmdCursorRewind))
 	return s.op("rewind cursor", err)
 }
@@ -181,6 +181,11 @@ func (s *Store) Stats() Stats {
 	st.EventBytes, st.Misplaced, st.Repetitive = state.events.bytes(), state.misplaced, state.repetitive
 	st.ChannelMembers = state.userCount
 	st.Folded, st.FoldedBytes = state.fold.count, state.fold.bytes()
+	for _, b := range state.backlogs.byApp {
+		st.Folded += b.folded.count + b.waiting.count
+		st.FoldedBytes += b.folded.bytes() + b.waiting.bytes()
+	}
+	st.OccupiedBytes = state.occupiedIndex.bytes + state.userIndex.bytes
 	for i := range state.parts {
 		st.OccupiedBytes += state.parts[i].bytes() + state.open[i].bytes() + state.users[i].bytes() + state.regions[i].bytes()
 	}

@@ -1,26 +1,86 @@
 package raftstore
 
-import "time"
+import (
+	"iter"
+	"time"
+)
 
-// surplus is the command by which events should go now, nil for none. Events beyond the retention go when no cursor needs
-// them; those beyond what is kept at most go in any case. Some slack keeps either rare.
-func (s *Store) surplus() []byte {
+// perAppRetention names the feature in messages about the feature level.
+const perAppRetention = "event retention per app"
+
+// surplus returns a function that builds the command by which events should go now, or nil if none should. It runs after each batch
+// of events, so all expensive work is in that function, which may still return nil. Some slack keeps the commands rare.
+func (s *Store) surplus() func() []byte {
 	s.fsm.mu.Lock()
-	events, bytes := s.fsm.state.events.view(), s.fsm.state.events.bytes()
-	needed := s.fsm.state.cursors.slowest(events.last)
-	s.fsm.mu.Unlock()
-	if upTo := s.excess(events, bytes); upTo >= events.first {
-		return appendFold(nil, upTo)
+	defer s.fsm.mu.Unlock()
+	state := s.fsm.state
+	u := state.logUsage()
+	if state.backlogs.active || s.Level() >= Level5 {
+		return s.perAppSurplus(u)
+	}
+	events := u.shared
+	if upTo := s.excess(events, u.sharedBytes); upTo >= events.first {
+		return func() []byte { return s.foldOrSpill(u, upTo) }
 	}
 	retention := uint64(s.config.Retention)
-	if events.last <= retention {
+	least := events.first + retention/16
+	if events.last < least+retention || state.hasCursorBelow(least) {
 		return nil
 	}
-	upTo := min(events.last-retention, needed)
-	if upTo < events.first+retention/16 {
+	upTo := state.cursors.slowest(events.last - retention)
+	return func() []byte { return appendTrim(nil, upTo) }
+}
+
+// foldOrSpill handles a log that exceeds a limit while events are not retained per app yet. A spill raises the feature level, which rules
+// out a rollback, so it is chosen only if a fold would make one app lose events because of another.
+func (s *Store) foldOrSpill(u logUsage, upTo uint64) []byte {
+	full := u.shared.last+1-u.shared.first > uint64(s.config.RetentionMax) || u.sharedBytes > s.config.RetentionMaxBytes
+	s.fsm.mu.Lock()
+	unfair := full && s.fsm.state.foldHurtsSmallerApp(upTo)
+	s.fsm.mu.Unlock()
+	if !unfair {
+		return appendFold(nil, upTo)
+	}
+	if err := s.Understood(perAppRetention, Level5); err != nil {
+		s.log.Warn("the event log is full, so all apps lose their oldest undelivered events until every node is upgraded", "up_to_seq", upTo, "err", err)
+		return appendFold(nil, upTo)
+	}
+	return appendSpill(nil, min(upTo, u.shared.first+spillMax))
+}
+
+// perAppSurplus is surplus for a log with backlogs. The shared log is trimmed first, because that loses nothing that a cursor needs.
+func (s *Store) perAppSurplus(u logUsage) func() []byte {
+	limits, age := retentionLimits{s.config.Retention, s.config.RetentionMax, s.config.RetentionMaxBytes}, s.config.RetentionAge
+	upTo := limits.spillTo(u)
+	if age > 0 {
+		upTo = max(upTo, olderThan(u.shared, s.config.Clock.Earliest(), age))
+	}
+	if upTo >= u.shared.first {
+		return func() []byte {
+			s.aging.Store(age > 0)
+			return appendSpill(nil, min(upTo, u.shared.first+spillMax))
+		}
+	}
+	budget, m := limits.backlogBudget(u)
+	if m == nil && (u.waitingEvents == 0 || !s.aging.Load()) {
 		return nil
 	}
-	return appendTrim(nil, upTo)
+	return func() []byte {
+		s.fsm.mu.Lock()
+		waiting := s.fsm.state.backlogs.allWaiting()
+		s.fsm.mu.Unlock()
+		var evictions []appSeq
+		if m != nil {
+			evictions = evictLargest(waiting, budget, m)
+		} else {
+			evictions = evictExpired(waiting, s.config.Clock.Earliest(), age)
+			s.aging.Store(len(evictions) > 0)
+		}
+		if len(evictions) == 0 {
+			return nil
+		}
+		return appendEvict(nil, evictions)
+	}
 }
 
 // excess is the seq of the last event that is not to be kept whatever cursors say, 0 for none.
@@ -49,8 +109,13 @@ const ageSlack = 16
 // olderThan is the seq of the last of those events at the beginning that are older than age, 0 while the first is not by
 // some more.
 func olderThan(v eventView, now time.Time, age time.Duration) (upTo uint64) {
+	return lastExpired(func(yield func(*rawEvent) bool) { v.walk(v.first, yield) }, now, age)
+}
+
+// lastExpired is olderThan for any events in order.
+func lastExpired(events iter.Seq[*rawEvent], now time.Time, age time.Duration) (upTo uint64) {
 	limit := now.Add(-age - age/ageSlack).UnixMilli()
-	v.walk(v.first, func(e *rawEvent) bool {
+	events(func(e *rawEvent) bool {
 		if e.timeMs >= limit {
 			return false
 		}
@@ -75,7 +140,11 @@ func (s *Store) considerTrim() {
 func (s *Store) trim() {
 	defer s.trimming.Store(false)
 	for {
-		cmd := s.surplus()
+		build := s.surplus()
+		if build == nil {
+			return
+		}
+		cmd := build()
 		if cmd == nil {
 			return
 		}

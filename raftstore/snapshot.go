@@ -28,6 +28,10 @@ import (
 //	tables    the clock of the tables, see writeTables
 //	table     rows of one table
 //	fold      uvarint seq of the first event, number of events, events each with its distance in seq
+//	backlogs  uvarint floor of the apps that have none of their own; present once backlogs are active; level 5
+//	floors    app, uvarint seq, for each app with a floor of its own; level 5
+//	app fold  app, then as fold: what remains of an app's events up to its floor; level 5
+//	waiting   app, then as fold: an app's events between its floor and the shared log; level 5
 //	rewound   sink, uvarint seq, for each cursor that was moved back and has not got to where it was
 //	former    cluster id, uvarint last seq, for each cluster whose log this was
 //	open      uvarint partition, entries of open channels in their laid-out form and order
@@ -53,6 +57,11 @@ const (
 	frameRegions  byte = 15
 	frameWorkers  byte = 29
 
+	frameBacklogs byte = 32
+	frameFloors   byte = 33
+	frameAppFold  byte = 34
+	frameWaiting  byte = 35
+
 	frameBytesMax    = 64 << 20
 	occupiedPerFrame = 32 << 10 // bytes
 )
@@ -76,6 +85,7 @@ type snapshot struct {
 	tables    []frozenTable
 	nowMs     int64 // of the tables
 	fold      fold
+	backlogs  backlogs
 	workers   workers.Snapshot
 	rewound   []byte // payload of the frame; empty: no frame
 	former    []byte // likewise
@@ -94,6 +104,7 @@ func (s *state) snapshot() *snapshot {
 	for _, c := range s.former {
 		f.former = binary.AppendUvarint(wire.AppendBytes(f.former, c.id), c.last)
 	}
+	f.backlogs = s.backlogs.freeze()
 	f.parts, f.open, f.users = freezeAll(s.parts), freezeAll(s.open), freezeAll(s.users)
 	f.regions, f.regional = freezeAll(s.regions), s.regional
 	return f
@@ -180,7 +191,8 @@ func (s *snapshot) write(w io.Writer) error {
 	fw := frameWriter{w: w}
 	fw.frame(frameHead, nil, s.head)
 	s.writeEvents(&fw)
-	s.fold.write(&fw)
+	s.fold.write(&fw, frameFold, nil)
+	s.backlogs.write(&fw)
 	if len(s.rewound) > 0 {
 		fw.frame(frameRewound, nil, s.rewound)
 	}
@@ -360,6 +372,7 @@ func (l *loader) load(kind byte, b []byte) error {
 		}
 		l.last = l.events.last
 		l.events.last = l.events.first - 1
+		l.events.index.loadedAfter = l.events.last
 		return nil
 	case frameEvents:
 		return l.loadEvents(b)
@@ -382,6 +395,8 @@ func (l *loader) load(kind byte, b []byte) error {
 		return l.loadLayout(b)
 	case frameFold:
 		return l.fold.load(b)
+	case frameBacklogs, frameFloors, frameAppFold, frameWaiting:
+		return l.backlogs.load(kind, b, l.cursors)
 	case frameRewound:
 		d := wire.Reader{Rest: b}
 		for len(d.Rest) > 0 {
@@ -468,5 +483,6 @@ func (l *loader) end(b []byte) error {
 	if l.events.last != l.last {
 		return fmt.Errorf("events end at %d, want %d", l.events.last, l.last)
 	}
+	l.occupiedIndex, l.userIndex = indexSet(l.parts), indexSet(l.users)
 	return nil
 }

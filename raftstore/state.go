@@ -32,6 +32,11 @@ type state struct {
 	workers    workers.State
 	misplaced  uint64 // transitions dropped since their channel is not of the record's partition
 	repetitive uint64 // transitions dropped since the channel was in that state already
+
+	backlogs backlogs // replace fold once they are active
+
+	occupiedIndex, userIndex setIndex // of parts and users
+	laggard                  string   // a cache of hasCursorBelow; it affects no result
 }
 
 func newState() *state {
@@ -90,19 +95,21 @@ func (s *state) apply(b []byte) (result any, placed bool, err error) {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
 		}
 		return s.cursor(cmd, c), false, nil
-	case cmdTrim:
+	case cmdTrim, cmdFold, cmdSpill:
 		seq, err := decodeTrim(body)
 		if err != nil {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
 		}
-		s.events.trim(min(seq, s.cursors.slowest(s.events.last)))
+		s.trim(cmd, seq)
 		return nil, false, nil
-	case cmdFold:
-		seq, err := decodeTrim(body)
+	case cmdEvict:
+		evictions, err := decodeAppSeqs(body)
 		if err != nil {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
 		}
-		s.forget(seq)
+		for _, e := range evictions {
+			s.evict(e.app, e.seq)
+		}
 		return nil, false, nil
 	case cmdNotice:
 		n, err := decodeNotice(body)
@@ -158,9 +165,23 @@ func (s *state) place(c *MembershipChange) error {
 	return nil
 }
 
+// trim removes the events up to seq from the shared log. A new leader may propose an older command before it has applied the first
+// cmdSpill, so those spill too once backlogs are active.
+func (s *state) trim(cmd command, seq uint64) {
+	switch {
+	case cmd == cmdSpill || s.backlogs.active:
+		s.spill(seq)
+	case cmd == cmdFold:
+		s.forget(seq)
+	default:
+		s.events.trim(min(seq, s.cursors.slowest(s.events.last)))
+	}
+}
+
 func (s *state) cursor(cmd command, c cursorChange) any {
 	switch cmd {
 	case cmdCursorEnsure:
+		s.backlogs.addCursor(c.sink)
 		return s.cursors.ensure(c.sink, s.events.first)
 	case cmdCursorSet:
 		if err := s.cursors.set(c.sink, c.seq, s.events.last); err != nil {
@@ -170,9 +191,13 @@ func (s *state) cursor(cmd command, c cursorChange) any {
 			delete(s.rewound, c.sink)
 		}
 		s.tidyFold()
+		s.release(appOfCursor(c.sink))
 	case cmdCursorRewind:
-		before := s.cursors[c.sink]
-		if err := s.cursors.rewind(c.sink, c.seq, s.events.first); err != nil {
+		before, first := s.cursors[c.sink], s.events.first
+		if s.backlogs.active {
+			first = s.backlogs.floor(appOfCursor(c.sink)) + 1
+		}
+		if err := s.cursors.rewind(c.sink, c.seq, first); err != nil {
 			return err
 		}
 		if s.cursors[c.sink] < before {
@@ -180,8 +205,10 @@ func (s *state) cursor(cmd command, c cursorChange) any {
 		}
 	case cmdCursorDrop:
 		delete(s.cursors, c.sink)
+		s.backlogs.removeCursor(c.sink)
 		delete(s.rewound, c.sink)
 		s.tidyFold()
+		s.release(appOfCursor(c.sink))
 	}
 	return nil
 }
@@ -251,6 +278,9 @@ func (s *state) transition(part uint32, t *rawTransition) {
 			return
 		}
 		*n--
+		if index := s.indexOf(t.kind); index != nil {
+			index.remove(k, set)
+		}
 		s.events.append(t, seq, sinceMs)
 		if t.kind == Vacated {
 			s.workers.Vacate(t.app, t.name)
@@ -262,6 +292,9 @@ func (s *state) transition(part uint32, t *rawTransition) {
 		return
 	}
 	*n++
+	if index := s.indexOf(t.kind); index != nil {
+		index.add(k)
+	}
 	s.events.append(t, 0, 0)
 	if t.kind == Occupied {
 		s.workers.Occupy(t.app, t.name, t.timeMs)

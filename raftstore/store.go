@@ -49,6 +49,7 @@ type Store struct {
 	leaderMoved    chan struct{} // cap 1, from raft's observer to watch
 	placed         chan struct{} // cap 1, from the FSM to watch
 	applied        signal        // fired after each batch with events
+	appended       appSignals
 	assigned       sessionSignals
 	tabled         signal        // fired after each batch with table commands
 	advanced       signal        // an entry was applied
@@ -63,6 +64,7 @@ type Store struct {
 	started  atomic.Bool // raft is set
 	cut      atomic.Bool // off the network, for good; set by Kill, a fatal error and the end of Close
 	trimming atomic.Bool
+	aging    atomic.Bool // backlogs may have expired events
 
 	loops sync.WaitGroup // watch, proposer.run and what they start
 

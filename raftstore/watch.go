@@ -58,8 +58,12 @@ func (s *Store) onApplied(n notes) {
 	if n.placement || n.tables {
 		s.wakeMirrors()
 	}
+	if n.restored {
+		s.appended.fireAll()
+	}
 	if n.events > 0 {
 		s.applied.fire()
+		s.appended.fire(n.apps)
 		s.considerTrim()
 	}
 }
@@ -78,6 +82,7 @@ func (s *Store) watch(known string) {
 		case <-s.ctx.Done():
 			return
 		case <-aged: // maybe no event comes that would trim
+			s.aging.Store(true)
 			s.considerTrim()
 		case <-s.leaderMoved:
 			if !s.IsLeader() {

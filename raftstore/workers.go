@@ -16,11 +16,7 @@ func (s *sessionSignals) of(session uint64) *signal { return &s[session%uint64(l
 // occupiedOf implements workers.Occupied.
 func (s *state) occupiedOf(app string) iter.Seq2[[]byte, int64] {
 	return func(yield func([]byte, int64) bool) {
-		for i := range s.parts {
-			if !(frozen{list: s.parts[i].list}).after(key{}, func(e entry) bool { return string(e.app) != app || yield(e.name, e.sinceMs) }) {
-				return
-			}
-		}
+		s.setView(Occupied, app).after(key{}, func(e entry) bool { return yield(e.name, e.sinceMs) })
 	}
 }
 

@@ -181,6 +181,7 @@ func (b *boot) addReconciler() error {
 	b.catalog.Bind(b.reconciler)
 	b.accounting.Bind(accounting.Sources{
 		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
+		Deliveries: b.delivery.Dispatcher.Memory,
 	})
 	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: b.storage.Messages.ApplyDeletions})
 	b.observer.OnLease(b.reconciler.TrimMessages)

@@ -130,14 +130,14 @@ type tappedEvents struct {
 	t taps
 }
 
-func (l tappedEvents) Events(after uint64, limit int) (first, last uint64, events []dispatch.Event, err error) {
-	first, last, events, err = l.EventLog.Events(after, limit)
+func (l tappedEvents) Read(app string, after uint64, limit int) (floor, last uint64, events []dispatch.Event) {
+	floor, last, events = l.EventLog.Read(app, after, limit)
 	for _, e := range events {
 		if l.t.w.about(e.Channel) {
 			l.t.w.seen(e)
 		}
 	}
-	return first, last, events, err
+	return floor, last, events
 }
 
 func (l tappedEvents) SetCursor(ctx context.Context, name string, seq uint64) error {

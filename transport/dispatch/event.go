@@ -80,24 +80,31 @@ type Event struct {
 // beyond that cannot be known to the sink, so when the log gives events up it can leave out what nobody knows of.
 const Reach = 1 << 14
 
+// AllApps in place of an app selects the events of every app.
+const AllApps = ""
+
 // ErrNoCursor says that the log has no cursor of that name: somebody dropped it.
 var ErrNoCursor = errors.New("no such cursor")
 
 // EventLog is the replicated log that events are read from and cursors are kept in. All methods are called from several
 // goroutines. Those that take a context return soon after it ends.
 type EventLog interface {
-	// Events returns up to limit events with a seq greater than after, in order, and the first and last seq the log has
-	// now (first is last+1 when it has none). Where after lies before first-1 it may return an error instead of the
-	// events; first and last are then true all the same.
-	Events(after uint64, limit int) (first, last uint64, events []Event, err error)
-	// Folded returns what is left of the events behind after that the log has given up although a cursor was behind: a Gap
-	// (From after+1; there is none when it is above To) and up to limit events of its range, in order, fewer only when that
-	// is all. Left out are pairs of occupied and vacated of which no sink can know the first.
-	Folded(after uint64, limit int) (gap Event, events []Event, err error)
+	// Read returns up to limit of an app's events after a seq, in order, and fewer only if there are no more. last is the newest seq of
+	// the log, and floor the last seq that the app has lost. Events up to the floor are incomplete: pairs of occupied and vacated are
+	// missing where no sink can know the first.
+	Read(app string, after uint64, limit int) (floor, last uint64, events []Event)
+	// Lookup returns an app's events with the given seqs, in that order. Events within Reach after a cursor are always found.
+	Lookup(app string, seqs []uint64) (events []Event, ok bool)
+	// Changed returns a channel that is closed when the app may have new events. Call it before Read.
+	Changed(app string) <-chan struct{}
+	// Progress returns the seq before the app's first event after a cursor, or else the newest seq, and the number of such events.
+	Progress(app string, cursor uint64) (position, pending uint64)
+	// SweepBelow returns the seq below which cursors should be advanced past the events of other apps. It is 0 if none needs to be.
+	SweepBelow() uint64
 	// Gap is the Gap of the events from and to and all between.
 	Gap(from, to uint64) Event
-	// WaitEvents returns nil once the log has an event with a seq greater than after.
-	WaitEvents(ctx context.Context, after uint64) error
+	// Cursor returns the cursor of that name.
+	Cursor(name string) (seq uint64, ok bool)
 	// EnsureCursor returns the cursor of that name, creating it before the oldest retained event if there is none.
 	EnsureCursor(ctx context.Context, name string) (uint64, error)
 	// SetCursor commits that everything up to seq is done. A cursor never moves back: a lower seq changes nothing. The error

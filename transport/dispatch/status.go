@@ -21,7 +21,7 @@ type RuleStatus struct {
 
 	Cursor uint64 `json:"cursor"`   // everything up to this seq is done
 	Last   uint64 `json:"last_seq"` // last seq of the log
-	Lag    uint64 `json:"lag"`      // events of the log behind the cursor, also those the rule does not want
+	Lag    uint64 `json:"lag"`      // the app's events after the cursor, including those that the rule does not select
 
 	// LagSeconds is the age of the oldest event that the rule wants, this node has read and the sink has not accepted, or for how long it
 	// has not accepted the marker of a gap; 0 when there is neither, and on a node that does not lead.
@@ -34,7 +34,7 @@ type RuleStatus struct {
 	ByKind    map[FailureKind]uint64 `json:"failures_by_kind,omitempty"`
 	Skipped   uint64                 `json:"skipped"`               // events that the log gave up before this node could send them, and did not fold
 	Gaps      uint64                 `json:"gaps"`                  // gaps that the sink was told of, or that were passed where its format has no word for them
-	Held      int                    `json:"held"`                  // events in memory
+	Held      int                    `json:"held"`                  // events in the window
 	InFlight  int                    `json:"in_flight"`             // requests
 	InBackoff bool                   `json:"in_backoff"`            // some lane waits before it tries again
 	Paused    bool                   `json:"paused"`                // the target answered 410 Gone

@@ -12,7 +12,7 @@
 // # One app's view
 //
 // The log holds the events of all apps under one seq. A reader sees those of the app that its credential belongs to.
-// "first" and "last" remain the log's: the oldest and the newest seq it has. An answer that has fewer events than were asked
+// "last" is the newest seq of the log, and "first" the seq after the last event that the app has lost. An answer that has fewer events than were asked
 // for covers everything up to last. So the rule for going on is: if the answer is full, after = seq of the last event;
 // otherwise after = last. (The seq of the last event received is always right too; last skips what belongs to others.)
 //

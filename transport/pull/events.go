@@ -9,12 +9,12 @@ import (
 	"innkeeper/transport/errcode"
 )
 
-// scanChunk is how many events of the log are looked at in one go for those of an app.
+// scanChunk is how many of an app's events are read at once.
 const scanChunk = 1000
 
 // eventsAnswer is the body of GET /events.
 type eventsAnswer struct {
-	First  uint64           `json:"first"` // oldest seq that the log retains
+	First  uint64           `json:"first"` // the app's events are complete from this seq on
 	Last   uint64           `json:"last"`  // newest; unless limit cut the answer short, it covers all up to here
 	Events []dispatch.Event `json:"events"`
 }
@@ -46,7 +46,7 @@ func (h *Handler) events(r *http.Request, app string) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	for {
-		answer, err := h.scan(want, after, int(limit))
+		answer, err := h.scan(app, want, after, int(limit))
 		if err == nil && len(answer.Events) == 0 && r.Context().Err() != nil {
 			return nil, r.Context().Err() // which is no proof that nothing happened
 		}
@@ -55,25 +55,20 @@ func (h *Handler) events(r *http.Request, app string) (any, error) {
 		}
 		// All up to answer.Last is not for this reader: look no more at it.
 		after = answer.Last
-		if err := h.source.WaitEvents(ctx, after); err != nil {
-			if ctx.Err() == nil {
-				return nil, err
-			}
-			if r.Context().Err() != nil {
-				return nil, r.Context().Err()
-			}
-			return answer, nil // the wait is over
+		// When the wait is over, one more scan reports the newest seq, which other apps may have advanced.
+		if err := h.source.WaitEvents(ctx, app, after); err != nil && ctx.Err() == nil {
+			return nil, err
 		}
 	}
 }
 
 // scan collects up to limit wanted events behind after, reading the log to its end if need be.
-func (h *Handler) scan(want func(*dispatch.Event) bool, after uint64, limit int) (eventsAnswer, error) {
+func (h *Handler) scan(app string, want func(*dispatch.Event) bool, after uint64, limit int) (eventsAnswer, error) {
 	answer := eventsAnswer{Events: []dispatch.Event{}}
 	for at := after; ; {
-		first, last, events, err := h.source.Events(at, scanChunk)
+		first, last, events, err := h.source.Events(app, at, scanChunk)
 		if err != nil && at == 0 && first > 1 { // "the oldest you have"
-			first, last, events, err = h.source.Events(first-1, scanChunk)
+			first, last, events, err = h.source.Events(app, first-1, scanChunk)
 		}
 		if at > 0 && first > at+1 {
 			return answer, errcode.Errorf(errcode.StalePage,
@@ -93,7 +88,7 @@ func (h *Handler) scan(want func(*dispatch.Event) bool, after uint64, limit int)
 				return answer, nil
 			}
 		}
-		if at >= last || len(events) == 0 {
+		if len(events) < scanChunk {
 			return answer, nil
 		}
 	}

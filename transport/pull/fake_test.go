@@ -74,19 +74,34 @@ func (s *fakeSource) retain(first uint64) {
 	s.first = first
 }
 
-func (s *fakeSource) Events(after uint64, limit int) (uint64, uint64, []dispatch.Event, error) {
+func (s *fakeSource) Events(app string, after uint64, limit int) (uint64, uint64, []dispatch.Event, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := uint64(len(s.history))
 	if s.strict && after+1 < s.first {
 		return s.first, last, nil, errors.New("compacted")
 	}
-	events := s.history[min(max(after, s.first-1), last):]
-	return s.first, last, slices.Clone(events[:min(limit, len(events))]), s.fail
+	var events []dispatch.Event
+	for _, e := range s.history[min(max(after, s.first-1), last):] {
+		if len(events) < limit && (app == dispatch.AllApps || e.App == app) {
+			events = append(events, e)
+		}
+	}
+	return s.first, last, events, s.fail
 }
 
-func (s *fakeSource) WaitEvents(ctx context.Context, after uint64) error {
-	return s.WaitApplied(ctx, after+1)
+func (s *fakeSource) WaitEvents(ctx context.Context, app string, after uint64) error {
+	for seq := after + 1; ; seq++ {
+		if err := s.WaitApplied(ctx, seq); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		own := s.history[seq-1].App == app
+		s.mu.Unlock()
+		if own {
+			return nil
+		}
+	}
 }
 
 func (s *fakeSource) ReadIndex(ctx context.Context) error {

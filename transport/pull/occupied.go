@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
 )
 
@@ -93,7 +94,7 @@ func resume(text string, listing uint64) (cursor, error) {
 
 // newest is the seq of the newest event here.
 func (h *Handler) newest() (uint64, error) {
-	first, last, _, err := h.source.Events(0, 1)
+	first, last, _, err := h.source.Events(dispatch.AllApps, 0, 1)
 	if err != nil && first > 1 {
 		err = nil // the oldest are gone; last is true
 	}

@@ -15,12 +15,12 @@ var ErrCompacted = errors.New("pull: events since as_of are no longer retained")
 type Source interface {
 	// Standing says how far this copy can be trusted now.
 	Standing() standing.Standing
-	// Events returns up to limit events with a seq greater than after, in order, and the first and last seq the log has
-	// now (first is last+1 when it has none). Where after lies before first-1 it may return an error instead of the
-	// events; first and last are then true all the same.
-	Events(after uint64, limit int) (first, last uint64, events []dispatch.Event, err error)
-	// WaitEvents returns nil once the log has an event with a seq greater than after; it ends soon after ctx.
-	WaitEvents(ctx context.Context, after uint64) error
+	// Events returns up to limit of an app's events with a seq greater than after, in order, and fewer only if there are no more. The
+	// app's events are complete from first on, and last is the newest seq of the log. Where after lies before first-1 it may return an
+	// error instead of the events; first and last are then true all the same.
+	Events(app string, after uint64, limit int) (first, last uint64, events []dispatch.Event, err error)
+	// WaitEvents returns nil once the app has had an event with a seq greater than after; it ends soon after ctx.
+	WaitEvents(ctx context.Context, app string, after uint64) error
 	// WaitApplied returns nil once this node has seen the event seq; it ends soon after ctx.
 	WaitApplied(ctx context.Context, seq uint64) error
 	// ReadIndex returns nil once this node has seen every event that was committed in the cluster before the call; it

@@ -35,6 +35,7 @@ func wantsStream(r *http.Request) bool {
 // stream is one reader of server-sent events. Its goroutine is the request's.
 type stream struct {
 	source Source
+	app    string
 	want   func(*dispatch.Event) bool
 	lapsed func() bool // the reader's credentials have ended
 	w      http.ResponseWriter
@@ -69,7 +70,7 @@ func (h *Handler) openStream(w http.ResponseWriter, r *http.Request) (*stream, e
 	if err := h.catchUp(r.Context(), after); err != nil {
 		return nil, err
 	}
-	return &stream{source: h.source, want: want, lapsed: lapsed, w: w, flush: http.NewResponseController(w), at: after, told: after, exact: exact, stale: q.Get("consistency") == levelStale}, nil
+	return &stream{source: h.source, app: app, want: want, lapsed: lapsed, w: w, flush: http.NewResponseController(w), at: after, told: after, exact: exact, stale: q.Get("consistency") == levelStale}, nil
 }
 
 // streamAfter is where a stream begins. What a reader has seen counts more than what its URL says: browsers come back
@@ -96,7 +97,7 @@ func (s *stream) run(ctx context.Context) {
 		return
 	}
 	for ctx.Err() == nil && (s.stale || s.source.Standing() == standing.InTouch) && !s.lapsed() {
-		first, last, events, err := s.source.Events(s.at, scanChunk)
+		first, last, events, err := s.source.Events(s.app, s.at, scanChunk)
 		if first > s.at+1 {
 			s.gap(first)
 			continue
@@ -110,13 +111,16 @@ func (s *stream) run(ctx context.Context) {
 				s.event(e)
 			}
 		}
+		if len(events) < scanChunk {
+			s.at = max(s.at, last)
+		}
 		if time.Since(s.spoke) >= beatEvery {
 			s.beat()
 		}
 		if s.send() != nil {
 			return
 		}
-		if s.at < last && len(events) > 0 {
+		if len(events) == scanChunk {
 			continue
 		}
 		if err := s.wait(ctx); err != nil {
@@ -129,7 +133,7 @@ func (s *stream) run(ctx context.Context) {
 func (s *stream) wait(ctx context.Context) error {
 	limited, cancel := context.WithDeadline(ctx, s.spoke.Add(beatEvery))
 	defer cancel()
-	err := s.source.WaitEvents(limited, s.at)
+	err := s.source.WaitEvents(limited, s.app, s.at)
 	if err != nil && ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded) {
 		return nil
 	}

@@ -37,7 +37,9 @@ type Log interface {
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 	ReadIndex(context.Context) error // returns when this node has applied what was committed before the call
 	LastSeq() uint64                 // of the events
-	Cursors() map[string]uint64      // by app/rule: the last event that was sent
+	// RuleProgress returns a rule's committed cursor, and the seq up to which it has no event left to send. Cursors do not move for the
+	// events of other apps, so only done can be compared with LastSeq.
+	RuleProgress(app, rule string) (cursor, done uint64, ok bool)
 }
 
 // Apps are the apps that the node has applied.

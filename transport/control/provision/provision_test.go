@@ -31,8 +31,11 @@ type eventful struct {
 	cursors map[string]uint64
 }
 
-func (l *eventful) LastSeq() uint64            { return l.last }
-func (l *eventful) Cursors() map[string]uint64 { return l.cursors }
+func (l *eventful) LastSeq() uint64 { return l.last }
+func (l *eventful) RuleProgress(app, rule string) (cursor, done uint64, ok bool) {
+	cursor, ok = l.cursors[app+"/"+rule]
+	return cursor, cursor, ok
+}
 
 // apps are those of the log, and demo of the configuration. They count who asks for the accounts of all of them.
 type apps struct {

@@ -44,8 +44,10 @@ func (s *Service) retire(ctx context.Context, id string) error {
 		if !vacant && !s.c.Occupied(id) {
 			vacant, last = true, s.c.Log.LastSeq()
 		}
-		cursors := s.c.Log.Cursors()
-		behind := slices.DeleteFunc(stateRules(&app), func(rule string) bool { return vacant && cursors[id+"/"+rule] >= last })
+		behind := slices.DeleteFunc(stateRules(&app), func(rule string) bool {
+			_, done, _ := s.c.Log.RuleProgress(id, rule)
+			return vacant && done >= last
+		})
 		if len(behind) == 0 {
 			return nil
 		}

@@ -215,12 +215,12 @@ func (s *Service) followOn(app string, was, is *auth.Rule) {
 	is.After, is.GapFrom = was.After, was.GapFrom
 	switch off, on := !followsEvents(was), followsEvents(is); {
 	case !off && !on:
-		cursor, ok := s.c.Log.Cursors()[app+"/"+is.ID]
+		cursor, done, ok := s.c.Log.RuleProgress(app, is.ID)
 		if !ok {
-			cursor = was.After
+			done = was.After
 		}
-		if was.GapFrom == 0 || cursor > was.After { // if not, it was not even told of the gap before
-			is.GapFrom = cursor + 1
+		if was.GapFrom == 0 || ok && cursor >= was.After { // if not, it was not even told of the gap before
+			is.GapFrom = done + 1
 		}
 		row, _ := s.c.Log.Row(events.ParkedTable, app+"/"+is.ID)
 		if parked := events.OldestParked(row.Value); parked != 0 { // these events are dropped with the cursor

@@ -28,7 +28,7 @@ func (s *sender) place(ctx context.Context, from begin) (cursor uint64, fresh bo
 	if from.gap > 0 {
 		after--
 	}
-	_, there := log.Cursors()[name]
+	_, there := log.Cursor(name)
 	err = insist(ctx, s.config, "ensure cursor", func(ctx context.Context) (err error) {
 		cursor, err = log.EnsureCursor(ctx, name)
 		if err == nil && !there && after > cursor {
@@ -43,7 +43,9 @@ func (s *sender) place(ctx context.Context, from begin) (cursor uint64, fresh bo
 	case from.gap > 0 && (!there || cursor == after || from.moved):
 		missed = log.Gap(from.gap, max(from.after, cursor))
 	case !there && 0 < after && after < cursor: // the log gave up events before there was a cursor
-		missed = log.Gap(after+1, cursor)
+		if position, _ := log.Progress(s.rule.App, after); position < cursor {
+			missed = log.Gap(after+1, cursor)
+		}
 	}
 	return cursor, !there, missed, err
 }

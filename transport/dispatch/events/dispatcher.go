@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/channel/frame"
@@ -73,7 +75,7 @@ type Config struct {
 	Batch  int           // events per request at most; 100 when zero
 	Linger time.Duration // how long the first event of a batch waits for more; 5 ms when zero, none when negative
 
-	Window      int           // events a rule holds in memory at most; 8,192 when zero
+	Window      int           // events that a rule has read and not finished, at most; 8,192 when zero
 	CommitEvery time.Duration // least time between commits of a cursor; 100 ms when zero
 	CommitAfter int           // events after which a cursor is committed sooner; 1,000 when zero
 
@@ -121,14 +123,18 @@ func (c *Config) validate() error {
 // Dispatcher sends events while its node leads. Its methods may be called from any goroutine.
 type Dispatcher struct {
 	// Static after construction.
-	config Config
+	config  Config
+	ledger  ledger
+	unswept atomic.Bool // a rule was added since the last sweep
 
 	// Guarded by mu, which is never held while waiting.
-	mu     sync.Mutex
-	rules  []*sender // replaced, never written to
-	term   *term     // the current one; nil while the node does not lead
-	ended  chan struct{}
-	closed bool
+	mu          sync.Mutex
+	rules       map[string]*sender   // by cursor
+	memberRules map[*sender]struct{} // those with the source channel.members
+	added       int
+	term        *term // the current one; nil while the node does not lead
+	ended       chan struct{}
+	closed      bool
 }
 
 // term is one span of leadership.
@@ -155,29 +161,33 @@ func New(c Config) (*Dispatcher, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	d := &Dispatcher{config: c, ended: make(chan struct{})}
+	d := &Dispatcher{config: c, ended: make(chan struct{}), rules: map[string]*sender{}, memberRules: map[*sender]struct{}{}}
+	d.ledger.apps = map[string]usage{}
 	close(d.ended)
 	for _, r := range c.Rules {
-		s, err := d.open(r)
+		s, err := d.open(d.withDefaults(r))
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(d.rules, func(o *sender) bool { return o.rule.Cursor() == s.rule.Cursor() }) {
+		if d.rules[s.rule.Cursor()] != nil {
 			return nil, fmt.Errorf("dispatch: two rules have the cursor %q (APP/RULE)", s.rule.Cursor())
 		}
 		s.rule.WarnOfSecrets(c.Logger)
-		d.rules = append(d.rules, s)
+		d.add(s)
 	}
 	return d, nil
 }
 
-// open makes the sender of a rule.
+func (d *Dispatcher) withDefaults(r dispatch.Rule) dispatch.Rule {
+	return r.WithDefaults(dispatch.Defaults{Lanes: d.config.Lanes, Batch: d.config.Batch, Linger: d.config.Linger})
+}
+
+// open makes the sender of a rule that has its defaults.
 func (d *Dispatcher) open(r dispatch.Rule) (*sender, error) {
-	r = r.WithDefaults(dispatch.Defaults{Lanes: d.config.Lanes, Batch: d.config.Batch, Linger: d.config.Linger})
 	if err := r.Validate(); err != nil {
 		return nil, err
 	}
-	s, err := newSender(&d.config, r)
+	s, err := newSender(&d.config, &d.ledger, r)
 	if err == nil {
 		s.tally.With(func(status *dispatch.RuleStatus) { status.Target = r.Destination() })
 	}
@@ -187,52 +197,60 @@ func (d *Dispatcher) open(r dispatch.Rule) (*sender, error) {
 // Put adds a rule, or takes it in the place of the one with its app and id, which ends first. It does nothing if that one comes
 // to the same requests. It does not wait.
 func (d *Dispatcher) Put(r dispatch.Rule) error {
+	r = d.withDefaults(r)
+	if old := d.sender(r.App, r.ID); old != nil && old.rule.Same(&r) {
+		return nil
+	}
 	s, err := d.open(r)
 	if err != nil {
 		return err
 	}
+	s.rule.WarnOfSecrets(d.config.Logger)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var before <-chan struct{}
-	rules := make([]*sender, 0, len(d.rules)+1)
-	for _, old := range d.rules {
-		if old.rule.Same(&s.rule) {
-			return nil
-		}
-		if old.rule.Cursor() == s.rule.Cursor() {
-			before = d.end(old)
-		} else {
-			rules = append(rules, old)
-		}
-	}
-	s.rule.WarnOfSecrets(d.config.Logger)
-	d.rules = append(rules, s)
+	before := d.end(d.rules[r.Cursor()])
+	d.add(s)
 	if d.term != nil && d.term.begun {
 		d.term.start(s, before)
 	}
 	return nil
 }
 
+// add registers a sender. d.mu is held.
+func (d *Dispatcher) add(s *sender) {
+	d.added++
+	s.order, d.rules[s.rule.Cursor()] = d.added, s
+	if s.rule.Source == dispatch.SourceChannelMembers {
+		d.memberRules[s] = struct{}{}
+	}
+	d.unswept.Store(true)
+}
+
 // Remove takes a rule away, and its cursor with it. It does not wait.
 func (d *Dispatcher) Remove(app, id string) {
+	name := (&dispatch.Rule{App: app, ID: id}).Cursor()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var rules []*sender
-	for _, old := range d.rules {
-		if old.rule.App == app && old.rule.ID == id {
-			d.end(old)
-		} else {
-			rules = append(rules, old)
-		}
-	}
-	d.rules = rules
+	ended := d.end(d.rules[name])
 	if t := d.term; t != nil && t.begun {
-		t.all.Go(func() { d.dropOld(t.ctx) })
+		t.all.Go(func() {
+			if ended != nil {
+				<-ended // it may still be creating its cursor
+			}
+			if d.settle(t.ctx) {
+				d.dropUnused(t.ctx, name)
+			}
+		})
 	}
 }
 
-// end ends a sender of the current term and says when it will have ended, nil if it does not run. d.mu is held.
+// end unregisters and ends a sender, which may be nil. It says when that will have ended, nil if it does not run. d.mu is held.
 func (d *Dispatcher) end(s *sender) <-chan struct{} {
+	if s == nil {
+		return nil
+	}
+	delete(d.rules, s.rule.Cursor())
+	delete(d.memberRules, s)
 	if d.term == nil {
 		return nil
 	}
@@ -292,18 +310,21 @@ func (d *Dispatcher) Wants(app, id string) (want func(*dispatch.Event) bool, ok 
 
 // sender is the one of a rule, nil if there is none.
 func (d *Dispatcher) sender(app, id string) *sender {
-	for _, s := range d.senders() {
-		if s.rule.App == app && s.rule.ID == id {
-			return s
-		}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s := d.rules[(&dispatch.Rule{App: app, ID: id}).Cursor()]; s != nil && s.rule.App == app {
+		return s
 	}
 	return nil
 }
 
+// senders returns all senders, in the order in which they were added.
 func (d *Dispatcher) senders() []*sender {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.rules
+	list := slices.Collect(maps.Values(d.rules))
+	d.mu.Unlock()
+	slices.SortFunc(list, func(a, b *sender) int { return cmp.Compare(a.order, b.order) })
+	return list
 }
 
 // Close ends the current term and waits until no goroutine is left. Lead does nothing afterwards.
@@ -319,7 +340,7 @@ func (d *Dispatcher) Close() {
 	<-ended
 }
 
-// run is one term: a goroutine per rule, and one that clears away old cursors.
+// run is one term: a goroutine per rule, one that clears away old cursors, and one that advances idle ones.
 func (d *Dispatcher) run(t *term, before <-chan struct{}) {
 	defer close(t.done)
 	defer t.cancel()
@@ -331,6 +352,7 @@ func (d *Dispatcher) run(t *term, before <-chan struct{}) {
 			t.start(s, nil)
 		}
 		t.all.Go(func() { d.dropOld(t.ctx) })
+		t.all.Go(func() { d.sweep(t.ctx) })
 	}
 	d.mu.Unlock()
 	<-t.ctx.Done()
@@ -339,34 +361,51 @@ func (d *Dispatcher) run(t *term, before <-chan struct{}) {
 
 // dropOld drops the cursors of rules that are not there any more: a cursor keeps the log from forgetting events.
 func (d *Dispatcher) dropOld(ctx context.Context) {
-	if d.config.Settled != nil && insist(ctx, &d.config, "know all rules", d.config.Settled) != nil {
+	if !d.settle(ctx) {
 		return
 	}
 	for name := range d.config.Log.Cursors() {
-		dropped := false
-		err := insist(ctx, &d.config, "drop cursor", func(ctx context.Context) (err error) {
-			// Asked before each attempt: the rule may come back meanwhile.
-			if d.serves(name) || d.config.Unserved != nil && d.config.Unserved(name) {
-				return nil
-			}
-			err = d.config.Log.DropCursor(ctx, name)
-			dropped = err == nil
-			return err
-		})
-		if err != nil {
-			return
+		d.dropUnused(ctx, name)
+	}
+	if d.config.Parked != nil {
+		rows, _ := d.config.Parked.Rows(ParkedTable)
+		for _, row := range rows {
+			d.dropOrphanedRow(ctx, row.Key)
 		}
-		if !dropped {
-			continue
+	}
+}
+
+// settle waits until all existing rules were Put. It returns false if ctx ends first.
+func (d *Dispatcher) settle(ctx context.Context) bool {
+	return d.config.Settled == nil || insist(ctx, &d.config, "know all rules", d.config.Settled) == nil
+}
+
+// dropUnused drops a cursor and its parked events, unless a rule has that cursor.
+func (d *Dispatcher) dropUnused(ctx context.Context, name string) {
+	if ctx.Err() != nil || d.serves(name) {
+		return
+	}
+	dropped := false
+	insist(ctx, &d.config, "drop cursor", func(ctx context.Context) (err error) {
+		// Asked before each attempt: the rule may come back meanwhile.
+		if _, exists := d.config.Log.Cursor(name); !exists || d.serves(name) || d.config.Unserved != nil && d.config.Unserved(name) {
+			return nil
 		}
+		err = d.config.Log.DropCursor(ctx, name)
+		dropped = err == nil
+		return err
+	})
+	if dropped {
 		d.config.Logger.Info("dropped the cursor of a removed rule", "cursor", name)
 	}
-	d.dropOrphanedRows(ctx)
+	d.dropOrphanedRow(ctx, name)
 }
 
 // serves says whether there is a rule with that cursor.
 func (d *Dispatcher) serves(cursor string) bool {
-	return slices.ContainsFunc(d.senders(), func(s *sender) bool { return s.rule.Cursor() == cursor })
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.rules[cursor] != nil
 }
 
 // insist calls fn until it succeeds or ctx ends.

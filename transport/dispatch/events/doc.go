@@ -14,10 +14,10 @@
 // A Dispatcher runs only while its node leads. [Dispatcher.Lead] starts and ends a term and never blocks, so it can be
 // called from the goroutine that watches leadership; a new term begins only after the last goroutine of the one before
 // has ended. [Dispatcher.Close] waits for all. Within a term there is, for each rule, one goroutine that owns the rule's
-// pump, and as helpers of it at most one that reads the log, one that commits the cursor and one per lane with a request
-// in flight; one more goroutine per term drops the cursors of rules that are gone. The helpers report to the owner through
-// a channel with room for all of them, so none of them can be stuck. Rules share nothing: a sink that hangs delays nobody
-// else.
+// pump and reads its app's events, and as helpers of it at most one that commits the cursor and one per lane with a request
+// in flight. Two more goroutines per term drop the cursors of rules that are gone and advance idle ones (sweep.go). The helpers report to the owner through
+// a channel with room for all of them, so none of them can be stuck. A sink that hangs delays no other app. The rules of
+// one app share a bound on the bytes in flight, within which each can always send one request (memory.go).
 //
 // # What is promised
 //
@@ -43,10 +43,10 @@
 //
 // A failed request is tried again after 100 ms, doubling up to 20 s, jittered, without end. If the target keeps rejecting a batch,
 // the lane bisects it (isolate.go) and parks the channel that causes it (parking.go). Parked events are stored in the partition log
-// (parkedrow.go), so the cursor can pass them. While a sink is down a rule holds one window of events in memory; the rest
-// stays in the log, which keeps whatever a cursor has not passed up to a bound.
+// (parkedrow.go), so the cursor can pass them. While a sink is down a rule holds the seqs of one window of events. The events
+// stay in the log, which keeps whatever a cursor has not passed up to a bound.
 //
-// Beyond that bound the log gives events up and keeps them folded ([dispatch.EventLog].Folded). A sink that is that far behind is
+// Beyond that bound the log gives events up and keeps them folded ([dispatch.EventLog].Read). A sink that is that far behind is
 // told so by a [dispatch.Gap], alone and before all else, and then gets what is left: each channel still alternates, for pairs of
 // occupied and vacated are left out only where the sink cannot know the first. For the log to know that, nothing is sent
 // whose seq is more than [dispatch.Reach] above the committed cursor. A cursor can stand within a gap; who goes on there tells of

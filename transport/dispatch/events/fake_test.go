@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,19 +28,23 @@ type fakeLog struct {
 	events  []dispatch.Event // events[i].Seq == first+i
 	folded  []dispatch.Event // what is left of those before first
 	cursors map[string]uint64
-	more    chan struct{} // closed and replaced when events come
-	strict  bool          // Events refuses to begin behind events that are gone
-	fail    error         // what every operation on cursors and Events returns, when set
-	drop    func() error  // what becomes of DropCursor, when set; may take its time
+	more    map[string]chan struct{} // by app; closed when events come
+	reads   map[string]int           // by app
+	fail    error                    // what every operation on cursors returns, when set
+	drop    func() error             // what becomes of DropCursor, when set; may take its time
 	sets    int
+
+	sweepBelow atomic.Uint64
 }
 
 func newFakeLog() *fakeLog {
-	return &fakeLog{first: 1, cursors: make(map[string]uint64), more: make(chan struct{})}
+	return &fakeLog{first: 1, cursors: make(map[string]uint64), more: map[string]chan struct{}{}, reads: map[string]int{}}
 }
 
 // occupy appends an occupied event for each channel of app demo and returns the last seq.
-func (l *fakeLog) occupy(channels ...string) uint64 {
+func (l *fakeLog) occupy(channels ...string) uint64 { return l.occupyIn("demo", channels...) }
+
+func (l *fakeLog) occupyIn(app string, channels ...string) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range channels {
@@ -48,11 +54,10 @@ func (l *fakeLog) occupy(channels ...string) uint64 {
 			ms = time.Now().UnixMilli()
 		}
 		l.events = append(l.events, dispatch.Event{
-			Seq: seq, ID: fmt.Sprintf("c1-%d", seq), App: "demo", Channel: c, Kind: dispatch.Occupied, TimeMs: ms,
+			Seq: seq, ID: fmt.Sprintf("c1-%d", seq), App: app, Channel: c, Kind: dispatch.Occupied, TimeMs: ms,
 		})
 	}
-	close(l.more)
-	l.more = make(chan struct{})
+	l.wake(app)
 	return l.last()
 }
 
@@ -66,22 +71,6 @@ func (l *fakeLog) forget(first uint64) {
 	l.first = first
 }
 
-// Folded folds nothing but what fold says.
-func (l *fakeLog) Folded(after uint64, limit int) (dispatch.Event, []dispatch.Event, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.fail != nil {
-		return dispatch.Event{}, nil, l.fail
-	}
-	var events []dispatch.Event
-	for _, e := range l.folded {
-		if e.Seq > after && len(events) < limit {
-			events = append(events, e)
-		}
-	}
-	return l.Gap(after+1, l.first-1), events, nil
-}
-
 func (l *fakeLog) Gap(from, to uint64) dispatch.Event {
 	return dispatch.Event{Kind: dispatch.Gap, ID: fmt.Sprintf("c1-gap-%d-%d", from, to), From: from, To: to}
 }
@@ -92,34 +81,85 @@ func (l *fakeLog) setFail(err error) {
 	l.fail = err
 }
 
-func (l *fakeLog) Events(after uint64, limit int) (uint64, uint64, []dispatch.Event, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.fail != nil {
-		return 0, 0, nil, l.fail
+// after yields an app's events after a seq. l.mu is held.
+func (l *fakeLog) after(app string, seq uint64) iter.Seq[dispatch.Event] {
+	return func(yield func(dispatch.Event) bool) {
+		for _, list := range [][]dispatch.Event{l.folded, l.events[min(max(seq+1, l.first), l.last()+1)-l.first:]} {
+			for _, e := range list {
+				if e.Seq > seq && (app == dispatch.AllApps || e.App == app) && !yield(e) {
+					return
+				}
+			}
+		}
 	}
-	if l.strict && after+1 < l.first {
-		return l.first, l.last(), nil, errors.New("compacted")
-	}
-	from := min(max(after+1, l.first), l.last()+1) - l.first
-	events := l.events[from:]
-	return l.first, l.last(), append([]dispatch.Event(nil), events[:min(limit, len(events))]...), nil
 }
 
-func (l *fakeLog) WaitEvents(ctx context.Context, after uint64) error {
-	for {
-		l.mu.Lock()
-		more, have := l.more, l.last() > after
-		l.mu.Unlock()
-		if have {
-			return nil
+func (l *fakeLog) Read(app string, after uint64, limit int) (floor, last uint64, events []dispatch.Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reads[app]++
+	for e := range l.after(app, after) {
+		if len(events) == limit {
+			break
 		}
-		select {
-		case <-more:
-		case <-ctx.Done():
-			return ctx.Err()
+		events = append(events, e)
+	}
+	return l.first - 1, l.last(), events
+}
+
+func (l *fakeLog) Lookup(app string, seqs []uint64) (events []dispatch.Event, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, seq := range seqs {
+		for e := range l.after(app, seq-1) {
+			if e.Seq == seq {
+				events = append(events, e)
+			}
+			break
 		}
 	}
+	return events, len(events) == len(seqs)
+}
+
+func (l *fakeLog) Changed(app string) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.more[app] == nil {
+		l.more[app] = make(chan struct{})
+	}
+	return l.more[app]
+}
+
+// wake notifies the readers of an app. l.mu is held.
+func (l *fakeLog) wake(app string) {
+	for _, reader := range []string{app, dispatch.AllApps} {
+		if more := l.more[reader]; more != nil {
+			close(more)
+			delete(l.more, reader)
+		}
+	}
+}
+
+func (l *fakeLog) Progress(app string, cursor uint64) (position, pending uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	position = l.last()
+	for e := range l.after(app, cursor) {
+		position, pending = min(position, e.Seq-1), pending+1
+	}
+	if cursor+1 < l.first {
+		position = cursor
+	}
+	return position, pending
+}
+
+func (l *fakeLog) SweepBelow() uint64 { return l.sweepBelow.Load() }
+
+func (l *fakeLog) Cursor(name string) (uint64, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	seq, ok := l.cursors[name]
+	return seq, ok
 }
 
 func (l *fakeLog) EnsureCursor(_ context.Context, name string) (uint64, error) {

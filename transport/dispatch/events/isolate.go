@@ -52,12 +52,16 @@ func (p *pump) isolate(now time.Time, l *lane, err error, jitter float64) {
 	if !targetWorks {
 		soon = now.Add(policy.Backoff(min(l.failures, rejectionsBeforeSplit), jitter))
 	}
-	name, found := p.culprit(l.queue[:l.tried], err)
+	batch, ok := p.decode(l.queue[:l.tried])
+	if !ok {
+		return
+	}
+	name, found := p.culprit(batch, err)
 	switch {
 	case !found:
 		l.suspects, l.tried, l.ready = l.tried, 0, soon
 	case !p.parking.admits(targetWorks):
-		l.probe(jitter)
+		p.probe(l, jitter)
 	default:
 		p.park(now, l, name, err, jitter)
 		l.ready, l.tried = soon, 0
@@ -68,7 +72,7 @@ func (p *pump) isolate(now time.Time, l *lane, err error, jitter float64) {
 		case targetWorks: // rejected channels often come in runs, so try the next event alone
 			l.failures, l.suspects = 0, 1
 		default:
-			l.probe(jitter)
+			p.probe(l, jitter)
 		}
 	}
 }
@@ -95,12 +99,16 @@ func (p *pump) park(now time.Time, l *lane, name string, err error, jitter float
 	if l.streak > 0 {
 		c.accepts = p.accepts
 	}
-	var rest []dispatch.Event
-	for i, e := range l.queue {
+	queued, ok := p.decode(l.queue)
+	if !ok {
+		return
+	}
+	var rest []uint64
+	for i, e := range queued {
 		if e.Channel == name && (i == 0 || !p.ordered()) {
 			c.events = append(c.events, e)
 		} else {
-			rest = append(rest, e)
+			rest = append(rest, e.Seq)
 		}
 	}
 	l.queue = rest
@@ -112,16 +120,19 @@ func (p *pump) park(now time.Time, l *lane, name string, err error, jitter float
 
 // probe makes the lane's next request a single event of another channel, to find out whether the target accepts anything. It alternates
 // between the newest channel and a random one, so that a run of rejected channels cannot hide the others.
-func (l *lane) probe(jitter float64) {
+func (p *pump) probe(l *lane, jitter float64) {
+	queued, ok := p.decode(l.queue)
+	if !ok {
+		return
+	}
 	pick := len(l.queue) - 1
 	if l.failures%2 == 0 {
 		pick = int(jitter * float64(len(l.queue)))
 	}
-	name := l.queue[pick].Channel
-	first := slices.IndexFunc(l.queue, func(e dispatch.Event) bool { return e.Channel == name })
-	e := l.queue[first]
+	name := queued[pick].Channel
+	first := slices.IndexFunc(queued, func(e dispatch.Event) bool { return e.Channel == name })
 	copy(l.queue[1:], l.queue[:first])
-	l.queue[0], l.tried, l.suspects, l.reordered = e, 0, 1, true
+	l.queue[0], l.tried, l.suspects, l.reordered = queued[first].Seq, 0, 1, true
 }
 
 // wakeProbes ends the backoff of lanes that were waiting to learn whether the target accepts anything.

@@ -19,7 +19,7 @@ func (s *sender) overlap(now time.Time, cursor uint64) overlap {
 	if s.rule.Timeout < s.config.LeaseTTL {
 		return overlap{}
 	}
-	_, last, _, _ := s.config.Log.Events(cursor, 1)
+	_, last, _ := s.config.Log.Read(s.rule.App, cursor, 0)
 	return overlap{last: last, until: now.Add(s.rule.Timeout)}
 }
 

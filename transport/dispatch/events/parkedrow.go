@@ -68,23 +68,20 @@ func (r *parkedRow) save(ctx context.Context, value []byte, write bool) error {
 	return err
 }
 
-// dropOrphanedRows deletes the parked events of rules that have no cursor any more.
-func (d *Dispatcher) dropOrphanedRows(ctx context.Context) {
+// dropOrphanedRow deletes the parked events of a rule that has no cursor any more.
+func (d *Dispatcher) dropOrphanedRow(ctx context.Context, key string) {
 	store := d.config.Parked
 	if store == nil {
 		return
 	}
-	rows, _ := store.Rows(ParkedTable)
-	for _, listed := range rows {
-		insist(ctx, &d.config, "drop parked events", func(ctx context.Context) error {
-			row, exists := store.Row(ParkedTable, listed.Key)
-			if _, hasCursor := d.config.Log.Cursors()[listed.Key]; !exists || hasCursor || d.serves(listed.Key) {
-				return nil
-			}
-			_, err := store.Swap(ctx, tables.Put{Table: ParkedTable, Key: listed.Key}, row.Version, true)
-			return err
-		})
-	}
+	insist(ctx, &d.config, "drop parked events", func(ctx context.Context) error {
+		row, exists := store.Row(ParkedTable, key)
+		if _, hasCursor := d.config.Log.Cursor(key); !exists || hasCursor || d.serves(key) {
+			return nil
+		}
+		_, err := store.Swap(ctx, tables.Put{Table: ParkedTable, Key: key}, row.Version, true)
+		return err
+	})
 }
 
 // OldestParked returns the lowest sequence number in a row of ParkedTable, or 0 if it has none.

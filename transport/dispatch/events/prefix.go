@@ -12,15 +12,16 @@ type prefix struct {
 	marks []mark // unfinished events and the finished ones behind them, by seq
 }
 
-type mark struct {
-	seq  uint64
-	done bool
-}
+// mark is the seq of an event, shifted left by one. The lowest bit is set once the event is finished.
+type mark uint64
+
+func (m mark) seq() uint64 { return uint64(m >> 1) }
+func (m mark) done() bool  { return m&1 != 0 }
 
 // add says that the event at seq has been read and must be finished before the cursor may pass it.
 func (p *prefix) add(seq uint64) {
 	p.skip(seq)
-	p.marks = append(p.marks, mark{seq: seq})
+	p.marks = append(p.marks, mark(seq<<1))
 }
 
 // skip says that everything up to seq has been read and that nothing since the last add needs to be finished.
@@ -33,16 +34,18 @@ func (p *prefix) skip(seq uint64) {
 
 // finish says that the event at seq is done.
 func (p *prefix) finish(seq uint64) {
-	i := sort.Search(len(p.marks), func(i int) bool { return p.marks[i].seq >= seq })
-	if i == len(p.marks) || p.marks[i].seq != seq || p.marks[i].done {
+	i := sort.Search(len(p.marks), func(i int) bool { return p.marks[i].seq() >= seq })
+	if i == len(p.marks) || p.marks[i].seq() != seq || p.marks[i].done() {
 		panic(fmt.Sprintf("dispatch: finished seq %d, which is not open", seq))
 	}
-	p.marks[i].done = true
+	p.marks[i] |= 1
 	n := 0
-	for n < len(p.marks) && p.marks[n].done {
+	for n < len(p.marks) && p.marks[n].done() {
 		n++
 	}
-	p.marks = p.marks[n:]
+	if p.marks = p.marks[n:]; len(p.marks) == 0 {
+		p.marks = nil
+	}
 }
 
 // cursor is the highest seq such that it and all before it are done.
@@ -50,7 +53,7 @@ func (p *prefix) cursor() uint64 {
 	if len(p.marks) == 0 {
 		return p.read
 	}
-	return p.marks[0].seq - 1
+	return p.marks[0].seq() - 1
 }
 
 // held is how many events the prefix remembers.

@@ -1,6 +1,8 @@
 package events
 
 import (
+	"math"
+	"slices"
 	"time"
 
 	"innkeeper/cluster/ring"
@@ -15,13 +17,13 @@ type limits struct {
 	window      int           // events held at most, read but not yet passed by the cursor
 	linger      time.Duration // how long a lane waits for a batch to fill
 	commitEvery time.Duration // least time between two commits of the cursor …
-	commitAfter uint64        // … unless it has moved this far
+	commitAfter uint64        // … unless this many events are finished
 	reach       uint64        // how far what is sent may be ahead of the committed cursor
 }
 
 // lane is a queue of events with at most one request in flight. All events of a channel are in one lane.
 type lane struct {
-	queue    []dispatch.Event
+	queue    []uint64  // seqs; the events stay in the log
 	busy     int       // events at the head of the queue that are in flight; 0 when none are
 	tried    int       // events of the request that failed: a batch is sent again as it was; 0 when none did
 	failures int       // in a row
@@ -43,6 +45,9 @@ type lane struct {
 // what to do; the goroutine that owns it does it.
 type pump struct {
 	limits limits
+	lookup func(seqs []uint64) ([]dispatch.Event, bool)
+	lost   bool // the log no longer has a queued event, so the pump must be replaced
+	serial bool // at most one request may be in flight
 	prefix prefix
 	lanes  []lane
 	batch  policy.BatchLimit // events in a request
@@ -53,7 +58,11 @@ type pump struct {
 	parking parking
 	accepts uint64 // requests that the target has accepted
 
+	oldestSeq uint64 // a cache of oldest
+	oldestMs  int64
+
 	committed  uint64    // the cursor in the log
+	finished   uint64    // events since the last commit
 	delivered  bool      // something was sent since the last commit
 	committing bool      // a commit is in flight
 	commitAt   time.Time // not before
@@ -61,8 +70,17 @@ type pump struct {
 }
 
 // newPump starts behind the cursor that the log has.
-func newPump(l limits, cursor uint64) *pump {
-	return &pump{limits: l, prefix: prefix{read: cursor}, lanes: make([]lane, l.lanes), batch: policy.NewBatchLimit(l.batch), committed: cursor}
+func newPump(l limits, cursor uint64, lookup func(seqs []uint64) ([]dispatch.Event, bool)) *pump {
+	return &pump{
+		limits: l, lookup: lookup, prefix: prefix{read: cursor}, lanes: make([]lane, l.lanes), batch: policy.NewBatchLimit(l.batch), committed: cursor,
+	}
+}
+
+// decode returns queued events. If it fails, the pump is lost.
+func (p *pump) decode(seqs []uint64) ([]dispatch.Event, bool) {
+	events, ok := p.lookup(seqs)
+	p.lost = p.lost || !ok
+	return events, ok
 }
 
 // laneOf says which lane a channel's events go through.
@@ -97,13 +115,14 @@ func (p *pump) take(now time.Time, e dispatch.Event) {
 	if clear := p.before.wait(e.Seq); clear.After(now) {
 		l.clear = clear
 	}
-	l.queue = append(l.queue, e)
+	l.queue = append(l.queue, e.Seq)
 }
 
 // drop says that everything up to seq has been read and nothing else in it needs to be sent.
 func (p *pump) drop(seq uint64) {
 	if seq > p.prefix.read {
 		p.prefix.skip(seq)
+		p.finished++
 	}
 }
 
@@ -114,7 +133,7 @@ func (p *pump) next(now time.Time) (lane int, batch []dispatch.Event, ok bool) {
 	}
 	for n := range p.lanes {
 		i := n
-		if p.hold.Open { // a lane that is never accepted must not be the only one that asks
+		if p.hold.Open || p.serial { // a lane that is never accepted must not be the only one that asks
 			i = (p.asked + 1 + n) % len(p.lanes)
 		}
 		l := &p.lanes[i]
@@ -135,7 +154,10 @@ func (p *pump) next(now time.Time) (lane int, batch []dispatch.Event, ok bool) {
 			}
 		}
 		p.asked = i
-		return i, l.queue[:l.busy:l.busy], true
+		if batch, ok = p.decode(l.queue[:l.busy]); !ok {
+			l.busy = 0
+		}
+		return i, batch, ok
 	}
 	return 0, nil, false
 }
@@ -143,18 +165,19 @@ func (p *pump) next(now time.Time) (lane int, batch []dispatch.Event, ok bool) {
 // saturated reports whether the rule has as many requests in flight as it may. A retry of a parked channel counts as one.
 func (p *pump) saturated() bool { return p.inFlight() >= len(p.lanes) }
 
-// lanesBlocked reports whether parked channels keep all lanes from sending.
+// lanesBlocked reports whether parked channels, or the app's bound on requests, keep all lanes from sending.
 func (p *pump) lanesBlocked() bool {
-	return len(p.parking.channels) > 0 && (p.ordered() || p.saturated())
+	return len(p.parking.channels) > 0 && (p.ordered() || p.saturated()) || p.serial && p.inFlight() > 0
 }
 
 // sent says that the lane's request was accepted. A lane that comes back to life wakes the others that wait for a retry:
 // the sink is probably well again. A lane that keeps failing among healthy ones is not woken by those.
 func (p *pump) sent(now time.Time, lane int) {
 	l := &p.lanes[lane]
-	for _, e := range l.queue[:l.busy] {
-		p.prefix.finish(e.Seq)
+	for _, seq := range l.queue[:l.busy] {
+		p.prefix.finish(seq)
 	}
+	p.finished += uint64(l.busy)
 	if l.queue = l.queue[l.busy:]; len(l.queue) == 0 {
 		l.queue, l.reordered = nil, false
 	}
@@ -219,11 +242,11 @@ func (p *pump) commit(now time.Time) (seq uint64, ok bool) {
 	if p.committing || seq <= p.committed && !p.parking.dirty {
 		return 0, false
 	}
-	urgent := p.commitFail == 0 && seq-p.committed >= p.limits.commitAfter
+	urgent := p.commitFail == 0 && (p.finished >= p.limits.commitAfter || seq > p.committed && p.position() >= p.reach())
 	if !urgent && now.Before(p.commitDue()) {
 		return 0, false
 	}
-	p.committing, p.delivered = true, false
+	p.committing, p.delivered, p.finished = true, false, 0
 	return seq, true
 }
 
@@ -303,25 +326,25 @@ func (p *pump) failing() bool {
 // oldest is when the oldest event that is read and not accepted was decided, Unix milliseconds; ok is false if there is
 // none.
 func (p *pump) oldest() (timeMs int64, ok bool) {
-	var first *dispatch.Event
-	older := func(e *dispatch.Event) {
-		if first == nil || e.Seq < first.Seq {
-			first = e
-		}
-	}
+	first := uint64(math.MaxUint64)
 	for i := range p.lanes {
-		l := &p.lanes[i]
-		for j := 0; j < len(l.queue) && (j == 0 || l.reordered); j++ {
-			older(&l.queue[j])
+		if l := &p.lanes[i]; l.reordered && len(l.queue) > 0 {
+			first = min(first, slices.Min(l.queue))
+		} else if len(l.queue) > 0 {
+			first = min(first, l.queue[0])
 		}
 	}
 	for _, c := range p.parking.channels {
-		older(&c.events[0])
+		if e := &c.events[0]; e.Seq < first {
+			first, p.oldestSeq, p.oldestMs = e.Seq, e.Seq, e.TimeMs
+		}
 	}
-	if first == nil {
-		return 0, false
+	if first != p.oldestSeq && first != math.MaxUint64 {
+		if events, ok := p.decode([]uint64{first}); ok {
+			p.oldestSeq, p.oldestMs = first, events[0].TimeMs
+		}
 	}
-	return first.TimeMs, true
+	return p.oldestMs, first == p.oldestSeq
 }
 
 // inFlight is how many requests are.

@@ -122,7 +122,12 @@ func (d *driver) endCommit(err error) {
 }
 
 func (d *driver) restart() {
-	d.pump = newPump(d.limits, d.logged)
+	d.pump = newPump(d.limits, d.logged, func(seqs []uint64) (events []dispatch.Event, ok bool) {
+		for _, seq := range seqs {
+			events = append(events, d.log[seq-1])
+		}
+		return events, true
+	})
 	d.flying, d.commit = make(map[int][]dispatch.Event), 0
 }
 
@@ -238,7 +243,12 @@ func one() (*pump, time.Time) {
 	return newPump(limits{
 		lanes: 8, batch: 2, window: 100, linger: 5 * time.Millisecond,
 		commitEvery: 100 * time.Millisecond, commitAfter: 10, reach: 1000,
-	}, 0), time.Unix(1e9, 0)
+	}, 0, func(seqs []uint64) (events []dispatch.Event, ok bool) {
+		for _, seq := range seqs {
+			events = append(events, dispatch.Event{Seq: seq})
+		}
+		return events, true
+	}), time.Unix(1e9, 0)
 }
 
 func TestPumpLingersForABatch(t *testing.T) {
@@ -319,7 +329,9 @@ func TestPumpCommitsLazily(t *testing.T) {
 		t.Fatalf("commit = %d, %v after the interval; want 7", seq, ok)
 	}
 	p.settled(now, 7, nil, 0)
-	p.drop(17)
+	for seq := range uint64(10) {
+		p.drop(8 + seq)
+	}
 	if seq, ok := p.commit(now); !ok || seq != 17 {
 		t.Fatalf("commit = %d, %v after many events; want 17", seq, ok)
 	}

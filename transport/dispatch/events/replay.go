@@ -42,13 +42,14 @@ func (d *Dispatcher) Replay(ctx context.Context, app, id string, from uint64) er
 		return ErrNotLeading
 	}
 	// The cursor in the log may lag behind what was sent; what this node sent counts too.
-	done := max(d.config.Log.Cursors()[s.rule.Cursor()], s.tally.Copy().Cursor)
-	first, _, _, _ := d.config.Log.Events(done, 1)
-	most := done
+	committed, _ := d.config.Log.Cursor(s.rule.Cursor())
+	done, _ := d.config.Log.Progress(app, max(committed, s.tally.Copy().Cursor))
+	floor, _, _ := d.config.Log.Read(app, done, 0)
+	first, most := floor+1, done
 	if now := s.tally.Copy(); now.InBackoff || now.Paused { // from the next event on there is nothing to repeat, but a wait to end
 		most++
 	}
-	if from < max(first, 1) || from > most {
+	if from < first || from > most {
 		return &RangeError{From: from, First: first, Done: done}
 	}
 	answer := make(chan error, 1)

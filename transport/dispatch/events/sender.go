@@ -11,17 +11,17 @@ import (
 	"innkeeper/transport/dispatch/internal/policy"
 )
 
-// readMax is how many events are read from the log at once.
-const readMax = 1000
-
 // sender serves one rule. It is the shell around a pump: run owns the pump of the term and performs what it asks for.
 type sender struct {
 	// Static after construction.
 	config *Config
 	rule   dispatch.Rule
+	ledger *ledger
+	order  int // in which it was added to the dispatcher
 
 	replays  chan replay      // not buffered: taken by a pass
 	commands chan func(*work) // likewise
+	sweeps   chan struct{}    // asks to advance the cursor past the events of other apps
 	tally    tally            // what Status shows; over all terms
 	attempts dispatch.AttemptLog
 }
@@ -33,8 +33,8 @@ type replay struct {
 }
 
 // newSender takes a validated rule.
-func newSender(c *Config, r dispatch.Rule) (*sender, error) {
-	s := &sender{config: c, rule: r, replays: make(chan replay), commands: make(chan func(*work))}
+func newSender(c *Config, l *ledger, r dispatch.Rule) (*sender, error) {
+	s := &sender{config: c, rule: r, ledger: l, replays: make(chan replay), commands: make(chan func(*work)), sweeps: make(chan struct{}, 1)}
 	sink, err := dispatch.OpenSink(c.sink(), &s.rule, nil) // what cannot be opened shall show now, not when this node leads
 	if err != nil {
 		return nil, fmt.Errorf("dispatch: rule %q of app %q: %w", r.ID, r.App, err)
@@ -48,18 +48,12 @@ var errNoLease = errors.New("this node does not hold its lease")
 
 // What the helpers of run report.
 type (
-	readDone struct {
-		last   uint64 // of the log
-		end    uint64 // what was read goes up to here
-		events []dispatch.Event
-		gap    *dispatch.Event // what was read is of a range that is not whole
-		err    error
-	}
 	sendDone struct {
-		lane int
-		n    int    // events in the batch
-		last uint64 // seq of the last of them
-		err  error
+		lane  int
+		n     int    // events in the batch
+		last  uint64 // seq of the last of them
+		bytes int64
+		err   error
 	}
 	commitDone struct {
 		seq   uint64
@@ -72,21 +66,22 @@ type (
 // work is the state of one pass; touched by run's goroutine alone, except where said.
 type work struct {
 	*sender
-	ctx     context.Context // ends with the pass
-	term    context.Context // ends with the term
-	pump    *pump
-	sink    *dispatch.Sink
-	reports chan any // room for a report of every helper that can be running
-	helpers sync.WaitGroup
-	reading bool
-	readAt  time.Time // not before, after a failed read
-	badRead int       // failed reads in a row
-	limp    bool      // some request failed and was not accepted since
-	paused  bool      // likewise, and the target answered 410 and has accepted nothing since
-	advised bool      // likewise, and the log says what to change
-	gap     gap
-	skip    uint64 // events up to here belong to a gap of which nothing is sent
-	dropped uint64 // what the cursor was to be set to when it turned out to be gone; 0 while it is there
+	ctx       context.Context // ends with the pass
+	term      context.Context // ends with the term
+	pump      *pump
+	sink      *dispatch.Sink
+	reports   chan any // room for a report of every helper that can be running
+	helpers   sync.WaitGroup
+	changed   <-chan struct{} // closed when the app has new events; nil while it may have unread ones
+	advanceTo uint64          // the position may move here although the app has no event here
+	flying    int64           // bytes of the lanes' requests
+	charged   usage           // as the ledger has it
+	limp      bool            // some request failed and was not accepted since
+	paused    bool            // likewise, and the target answered 410 and has accepted nothing since
+	advised   bool            // likewise, and the log says what to change
+	gap       gap
+	skip      uint64 // events up to here belong to a gap of which nothing is sent
+	dropped   uint64 // what the cursor was to be set to when it turned out to be gone; 0 while it is there
 
 	complained bool      // a failure was reported, and its end was not
 	row        parkedRow // used by the one commit in flight
@@ -120,9 +115,10 @@ func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) begi
 	if err != nil {
 		return from
 	}
+	lookup := func(seqs []uint64) ([]dispatch.Event, bool) { return s.config.Log.Lookup(s.rule.App, seqs) }
 	working, stop := context.WithCancel(ctx)
 	w := &work{
-		sender: s, ctx: working, term: ctx, pump: newPump(limitsOf(&s.rule, s.config), cursor), sink: sink,
+		sender: s, ctx: working, term: ctx, pump: newPump(limitsOf(&s.rule, s.config), cursor, lookup), sink: sink, advanceTo: missed.To,
 		reports: make(chan any, s.rule.Lanes+4), row: parkedRow{store: s.config.Parked, key: s.rule.Cursor()},
 	}
 	if from.flying && !fresh {
@@ -142,6 +138,7 @@ func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) begi
 	flying := w.pump.inFlight() > 0 || time.Now().Before(w.pump.before.until)
 	stop()
 	w.helpers.Wait()
+	s.ledger.change(s.rule.App, w.charged, usage{})
 	next := s.anew()
 	switch {
 	case replay != nil:
@@ -168,6 +165,9 @@ func (w *work) loop() *replay {
 		w.act(time.Now())
 		w.tally.watch(w.pump, &w.gap)
 		w.warnIfExhausted()
+		if w.pump.lost {
+			return nil
+		}
 		wait := timer.C
 		if at := w.wake(); at.IsZero() {
 			wait = nil
@@ -177,13 +177,18 @@ func (w *work) loop() *replay {
 		select {
 		case <-w.ctx.Done():
 			return nil
+		case <-w.changed:
+			w.changed = nil
+		case <-w.sweeps:
+			_, w.advanceTo, _ = w.config.Log.Read(w.rule.App, 0, 0)
+			w.changed = nil
 		case r := <-w.replays:
 			return &r
 		case command := <-w.commands:
 			command(w)
 		case r := <-w.reports:
 			w.report(time.Now(), r)
-			if w.dropped > 0 || w.stale {
+			if w.dropped > 0 || w.stale || w.pump.lost {
 				return nil
 			}
 		case <-wait:
@@ -193,19 +198,18 @@ func (w *work) loop() *replay {
 
 // act starts everything that may be started now.
 func (w *work) act(now time.Time) {
-	if n := min(w.pump.room(), readMax); n > 0 && !w.reading && !now.Before(w.readAt) && w.gap.marker == nil {
-		w.reading = true
-		after, bound := w.pump.position(), w.pump.reach()
-		w.helpers.Go(func() { w.reports <- w.read(after, bound, n) })
-	}
+	w.read(now)
 	w.tellGap(now)
 	w.retryParked(now)
 	for {
+		w.charge()
 		lane, batch, ok := w.pump.next(now)
 		if !ok {
 			break
 		}
-		w.helpers.Go(func() { w.reports <- sendDone{lane, len(batch), batch[len(batch)-1].Seq, w.request(batch)} })
+		bytes := flyingBytes(batch)
+		w.flying += bytes
+		w.helpers.Go(func() { w.reports <- sendDone{lane, len(batch), batch[len(batch)-1].Seq, bytes, w.request(batch)} })
 	}
 	if seq, ok := w.pump.commit(now); ok {
 		w.commit(seq)
@@ -244,9 +248,6 @@ func (w *work) commit(seq uint64) {
 // wake is when act may have something to do without a report; the zero time if never.
 func (w *work) wake() time.Time {
 	at := w.pump.wake()
-	if !w.reading && w.badRead > 0 && (at.IsZero() || w.readAt.Before(at)) {
-		at = w.readAt
-	}
 	if w.gap.waits() {
 		tell := w.pump.hold.Earliest(w.gap.at, w.pump.inFlight())
 		if !tell.IsZero() && (at.IsZero() || tell.Before(at)) {
@@ -256,43 +257,11 @@ func (w *work) wake() time.Time {
 	return at
 }
 
-// read waits for events behind after and returns some, none above bound. Helper goroutine.
-func (w *work) read(after, bound uint64, limit int) readDone {
-	if err := w.config.Log.WaitEvents(w.ctx, after); err != nil {
-		return readDone{err: err}
-	}
-	first, last, events, err := w.config.Log.Events(after, limit)
-	r := readDone{last: last, end: last, err: err}
-	if first > after+1 {
-		var gap dispatch.Event
-		if gap, events, r.err = w.config.Log.Folded(after, limit); gap.From <= gap.To {
-			r.gap, r.end = &gap, gap.To
-		} else {
-			r.end = after // the log has it after all
-			return r
-		}
-	}
-	if r.err != nil {
-		return r
-	}
-	if len(events) == limit || r.gap == nil && len(events) > 0 {
-		r.end = events[len(events)-1].Seq
-	}
-	r.end = min(r.end, bound)
-	for len(events) > 0 && events[len(events)-1].Seq > bound {
-		events = events[:len(events)-1]
-	}
-	r.events = events
-	return r
-}
-
 // report takes in what a helper did.
 func (w *work) report(now time.Time, r any) {
 	switch r := r.(type) {
-	case readDone:
-		w.reading = false
-		w.onRead(now, r)
 	case sendDone:
+		w.flying -= r.bytes
 		w.onSend(now, r)
 	case retryDone:
 		w.onRetry(now, r.err)
@@ -310,34 +279,6 @@ func (w *work) report(now time.Time, r any) {
 				"cursor", w.rule.Cursor(), "seq", r.seq, "err", r.err)
 		}
 	}
-}
-
-func (w *work) onRead(now time.Time, r readDone) {
-	if r.err != nil {
-		w.badRead++
-		w.readAt = now.Add(policy.Backoff(w.badRead, w.config.Rand()))
-		if w.ctx.Err() == nil {
-			w.config.Logger.Warn("cannot read events; retrying", "cursor", w.rule.Cursor(), "err", r.err)
-		}
-		return
-	}
-	w.badRead = 0
-	w.tally.see(r.last)
-	if r.gap != nil {
-		if !w.gap.told(r.gap) { // before anything of its range; then it is read again
-			w.gap.open(r.gap, w.rule.App, now)
-			return
-		}
-		w.tally.Skip(r.end - w.pump.position() - uint64(len(r.events)))
-	}
-	for i := range r.events {
-		if e := &r.events[i]; e.Seq > w.skip && w.rule.Matches(e) {
-			w.pump.take(now, *e)
-		} else {
-			w.pump.drop(e.Seq)
-		}
-	}
-	w.pump.drop(r.end)
 }
 
 func (w *work) onSend(now time.Time, r sendDone) {

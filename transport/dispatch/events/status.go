@@ -12,7 +12,7 @@ func (d *Dispatcher) Status() dispatch.Status {
 	d.mu.Lock()
 	out := dispatch.Status{Leading: d.term != nil, Rules: []dispatch.RuleStatus{}}
 	d.mu.Unlock()
-	cursors, now := d.config.Log.Cursors(), d.config.Clock.Now()
+	log, now := d.config.Log, d.config.Clock.Now()
 	for _, s := range d.senders() {
 		if s.rule.Deliver != nil {
 			continue
@@ -25,13 +25,12 @@ func (d *Dispatcher) Status() dispatch.Status {
 			r.Failing = r.Failing || s.tally.backgroundFails
 		})
 		r.App, r.Rule, r.Format = s.rule.App, s.rule.ID, s.rule.Format
-		r.Cursor = max(r.Cursor, cursors[s.rule.Cursor()])
-		_, last, _, _ := d.config.Log.Events(r.Cursor, 1)
-		r.Last = max(r.Last, last)
+		committed, _ := log.Cursor(s.rule.Cursor())
+		r.Cursor, r.Lag = log.Progress(r.App, max(r.Cursor, committed))
+		_, r.Last, _ = log.Read(r.App, r.Cursor, 0)
 		if waits { // the clock that decided may be ahead of ours
 			r.LagSeconds = max(now.Sub(time.UnixMilli(oldestMs)), 0).Seconds()
 		}
-		r.Lag = r.Last - min(r.Cursor, r.Last)
 		out.Rules = append(out.Rules, r)
 	}
 	return out
@@ -79,5 +78,3 @@ func (t *tally) leave() {
 		new(policy.Breaker).Report(s)
 	})
 }
-
-func (t *tally) see(last uint64) { t.With(func(s *dispatch.RuleStatus) { s.Last = last }) }

@@ -58,6 +58,8 @@ type Config struct {
 	Gates    *limits.Gates
 	Members  func() []Member
 	Clients  func() int64
+	// Deliveries returns the memory that each app's rules hold on this node. It counts as retained. It may be nil.
+	Deliveries func() map[string]int64
 	// Send sends a report to another node's OnReport, and returns false if it should be sent again soon. It must not block.
 	Send   func(node string, report []byte) bool
 	Logger *slog.Logger
@@ -86,6 +88,7 @@ type view struct {
 	sized      []string               // nodes whose memory is known; nil if that does not matter
 	load       resources.Load
 	handover   bool
+	deliveries int64 // the part of local that comes from Config.Deliveries
 }
 
 // New returns a Manager that admits everything until Run has made a plan.
@@ -161,8 +164,9 @@ func (m *Manager) Run(ctx context.Context, host Host) {
 	defer m.cfg.Guard.Attach(func() (load resources.Load) {
 		if v := m.view.Load(); v != nil {
 			load = v.load
+			load.Retained = v.deliveries
 		}
-		load.Retained = p.accounting.Total()
+		load.Retained += p.accounting.Total()
 		return load
 	})()
 	interval := planEvery
@@ -189,6 +193,7 @@ type planner struct {
 
 	planned, shed time.Time
 	self          Report // as of planned
+	deliveries    int64  // likewise
 	sent          Report
 	sentAt        time.Time
 	members       []Member
@@ -220,13 +225,14 @@ func (p *planner) differs(a, b int64) bool {
 }
 
 func (p *planner) due(now time.Time) bool {
-	return p.stale.Swap(false) || now.Sub(p.planned) >= planEvery-checkEvery/2 || p.differs(p.accounting.Total(), p.self.total())
+	return p.stale.Swap(false) || now.Sub(p.planned) >= planEvery-checkEvery/2 || p.differs(p.accounting.Total()+p.deliveries, p.self.total())
 }
 
 func (p *planner) renew(now time.Time) {
 	v, previous := &view{accounting: p.accounting}, p.view.Load()
 	v.added, v.addedTotal = p.accounting.AllAdded()
 	v.local = p.accounting.Apps()
+	p.chargeDeliveries(v)
 	members := p.cfg.Members()
 	changed := !slices.Equal(members, p.members)
 	if changed && previous != nil {
@@ -274,6 +280,20 @@ func (p *planner) renew(now time.Time) {
 		p.report(now, changed)
 		p.apply(now, v, previous)
 	}
+}
+
+// chargeDeliveries adds the memory of each app's rules to what the app holds on this node.
+func (p *planner) chargeDeliveries(v *view) {
+	if p.cfg.Deliveries == nil || v.local == nil {
+		return
+	}
+	for app, bytes := range p.cfg.Deliveries() {
+		memory := v.local[app]
+		memory.Owned += bytes
+		v.local[app] = memory
+		v.deliveries += bytes
+	}
+	p.deliveries = v.deliveries
 }
 
 // measure makes this node's report.

@@ -34,7 +34,7 @@ var mutants = []bug{
 	{
 		name: "power failure: the cursor passes unacknowledged events",
 		file: "transport/dispatch/events/prefix.go",
-		old:  `return p.marks[0].seq - 1`,
+		old:  `return p.marks[0].seq() - 1`,
 		new:  `return p.read`,
 		run:  "TestPowerFailsAtEveryStep/single.*", in: "./cmd/node", says: "was never received",
 	},

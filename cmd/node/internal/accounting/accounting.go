@@ -32,6 +32,8 @@ type Sources struct {
 	Gateway *gateway.Gateway
 	// Requests returns the counters of the HTTP APIs, by app.
 	Requests func() map[string]meter.RequestCounts
+	// Deliveries returns the memory that rules hold, by app.
+	Deliveries func() map[string]int64
 	// LimitsChanged applies new limits to open channels.
 	LimitsChanged func()
 }

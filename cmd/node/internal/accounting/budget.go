@@ -15,7 +15,8 @@ func (a *Accounting) newBudget(env *component.Env) {
 	view := a.view
 	a.Budget = budget.New(budget.Config{
 		Boot: env.BootID, Replicas: *env.Config.Channels.Replicas, Guard: env.Resources, Gates: a.Limits.Gates, Logger: env.Logger,
-		Clients: func() int64 { return a.sources.Gateway.ConnectionsOf(func(string) bool { return true }) },
+		Clients:    func() int64 { return a.sources.Gateway.ConnectionsOf(func(string) bool { return true }) },
+		Deliveries: func() map[string]int64 { return a.sources.Deliveries() },
 		Members: func() (members []budget.Member) {
 			for _, m := range view.Store.View().Members {
 				if m.State != raftstore.Dead {

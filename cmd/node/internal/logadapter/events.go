@@ -15,16 +15,61 @@ import (
 // EventLog is the partition log for the dispatcher.
 type EventLog struct{ *raftstore.Store }
 
-// Events implements dispatch.EventLog.
+// Events returns the events of all apps in the shared log.
 func (l EventLog) Events(after uint64, limit int) (first, last uint64, events []dispatch.Event, err error) {
 	first, last, evs, err := l.Store.Events(after, limit)
 	return first, last, eventsOf(evs), err
 }
 
-// Folded implements dispatch.EventLog.
-func (l EventLog) Folded(after uint64, limit int) (gap dispatch.Event, events []dispatch.Event, err error) {
-	g, evs := l.Store.Folded(after, limit)
-	return gapOf(g), eventsOf(evs), nil
+func (l EventLog) apps() raftstore.AppLog { return raftstore.AppLog{Store: l.Store} }
+
+// Read implements dispatch.EventLog.
+func (l EventLog) Read(app string, after uint64, limit int) (floor, last uint64, events []dispatch.Event) {
+	floor, last, evs := l.apps().Read(app, after, limit)
+	return floor, last, eventsOf(evs)
+}
+
+// Lookup implements dispatch.EventLog.
+func (l EventLog) Lookup(app string, seqs []uint64) ([]dispatch.Event, bool) {
+	evs, ok := l.apps().Lookup(app, seqs)
+	return eventsOf(evs), ok
+}
+
+// Changed implements dispatch.EventLog.
+func (l EventLog) Changed(app string) <-chan struct{} { return l.apps().Changed(app) }
+
+// Progress implements dispatch.EventLog.
+func (l EventLog) Progress(app string, cursor uint64) (position, pending uint64) {
+	return l.apps().Progress(app, cursor)
+}
+
+// RuleProgress implements provision.Log.
+func (t Tables) RuleProgress(app, rule string) (cursor, done uint64, ok bool) {
+	log := raftstore.AppLog{Store: t.Store}
+	if cursor, ok = log.Cursor(app + "/" + rule); ok {
+		done, _ = log.Progress(app, cursor)
+	}
+	return cursor, done, ok
+}
+
+// SweepBelow implements dispatch.EventLog.
+func (l EventLog) SweepBelow() uint64 { return l.apps().SweepBelow() }
+
+// Cursor implements dispatch.EventLog.
+func (l EventLog) Cursor(name string) (uint64, bool) { return l.apps().Cursor(name) }
+
+// EnsureCursor implements dispatch.EventLog. Concurrent reads of existing cursors share one read index, so a new leader does not write
+// an entry for each rule.
+func (l EventLog) EnsureCursor(ctx context.Context, name string) (uint64, error) {
+	if _, exists := l.Cursor(name); exists {
+		if err := l.Store.ReadIndex(ctx); err != nil {
+			return 0, err
+		}
+		if seq, exists := l.Cursor(name); exists && l.Store.IsLeader() {
+			return seq, nil
+		}
+	}
+	return l.Store.EnsureCursor(ctx, name)
 }
 
 // Gap implements dispatch.EventLog.
@@ -95,6 +140,34 @@ type PullSource struct {
 
 // Standing implements pull.Source.
 func (s PullSource) Standing() standing.Standing { return s.NodeStanding() }
+
+// Events implements pull.Source. It starts at the app's floor if that is above after.
+func (s PullSource) Events(app string, after uint64, limit int) (first, last uint64, events []dispatch.Event, err error) {
+	for {
+		floor, last, events := s.Read(app, after, limit)
+		if after >= floor {
+			return floor + 1, last, events, nil
+		}
+		after = floor
+	}
+}
+
+// WaitEvents implements pull.Source.
+func (s PullSource) WaitEvents(ctx context.Context, app string, after uint64) error {
+	for {
+		changed := s.Changed(app)
+		if floor, _, events := s.apps().Read(app, after, 1); floor > after || len(events) > 0 {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.apps().Closed():
+			return raftstore.ErrClosed
+		}
+	}
+}
 
 // OccupiedPage implements pull.Source.
 func (s PullSource) OccupiedPage(asOf uint64, app, prefix string, after *pull.Position, limit int) ([]pull.Channel, *pull.Position, error) {

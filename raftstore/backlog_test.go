@@ -1,0 +1,385 @@
+package raftstore
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/cluster/ring"
+)
+
+// applyTransition applies one transition.
+func applyTransition(s *state, kind Kind, app, name string) {
+	t := rawTransition{kind, []byte(app), []byte(name), 7}
+	s.transition(ring.Partition(t.key().hash, len(s.parts)), &t)
+}
+
+func storeOf(s *state) *Store { return &Store{fsm: &fsm{state: s}} }
+
+// tenantWorld is a foldWorld with several apps. It begins with the commands of levels 1 to 4, and later spills and evicts.
+type tenantWorld struct {
+	*foldWorld
+	history []Event
+	evicted map[string]bool // apps that may have lost events
+	perApp  bool            // the level 5 commands are available
+}
+
+var tenantApps = []string{"a", "b", "c", "unruled"}
+
+func newTenantWorld(seed uint64) *tenantWorld {
+	w := &tenantWorld{foldWorld: &foldWorld{rand: rand.New(rand.NewPCG(seed, 2)), state: newState(), reach: 6}, evicted: map[string]bool{}}
+	w.state.reach = w.reach
+	w.state.init(clusterInit{"cluster-a", 4})
+	for _, name := range []string{"a/1", "a/2", "b/1", "c/1", "/feed"} {
+		w.command(cursorChange{sink: name}.append(nil, cmdCursorEnsure))
+		w.sinks = append(w.sinks, &foldSink{name: name, told: map[uint64]bool{}, occupied: map[string]uint64{}})
+	}
+	return w
+}
+
+func (w *tenantWorld) app() string { return tenantApps[w.rand.IntN(len(tenantApps))] }
+
+func (w *tenantWorld) transition() {
+	app, before := w.app(), w.state.events.last
+	applyTransition(w.state, Kind(1+w.rand.IntN(2)), app, app+fmt.Sprint(w.rand.IntN(3)))
+	_, _, events := AppLog{storeOf(w.state)}.Read(AllApps, before, 1)
+	w.history = append(w.history, events...)
+}
+
+// own returns an app's events after a seq, as if nothing were ever lost.
+func (w *tenantWorld) own(app string, after uint64) []Event {
+	return slices.DeleteFunc(slices.Clone(w.history[after:]), func(e Event) bool { return app != AllApps && e.App != app })
+}
+
+// read reads as the dispatcher does: the position moves only for the app's own events and for gaps.
+func (w *tenantWorld) read(k *foldSink) error {
+	log, app, limit := AppLog{storeOf(w.state)}, appOfCursor(k.name), 1+w.rand.IntN(4)
+	floor, last, events := log.Read(app, k.position, limit)
+	if k.position < floor && !w.evicted[app] {
+		return fmt.Errorf("%s at %d has a gap up to %d, but its app was never evicted", k.name, k.position, floor)
+	}
+	if want := w.own(app, k.position); k.position >= floor {
+		if !slices.Equal(events, want[:min(limit, len(want))]) {
+			return fmt.Errorf("%s at %d reads %v without a gap, want %v", k.name, k.position, events, want)
+		}
+		if len(want) > 0 {
+			last = want[0].Seq - 1
+		}
+		if position, pending := log.Progress(app, k.position); position != last || pending != uint64(len(want)) {
+			return fmt.Errorf("%s at %d has position %d and %d pending, want %d and %d", k.name, k.position, position, pending, last, len(want))
+		}
+	}
+	for _, e := range events {
+		if e.Seq > w.state.cursors[k.name]+w.reach {
+			k.position = e.Seq - 1
+			return nil
+		}
+		k.flying, k.position = append(k.flying, e), e.Seq
+	}
+	if len(events) < limit {
+		k.position = max(k.position, floor)
+	}
+	return nil
+}
+
+// deliver also checks that the events in flight can still be looked up, in any order.
+func (w *tenantWorld) deliver(k *foldSink) error {
+	want := slices.Clone(k.flying)
+	w.rand.Shuffle(len(want), func(i, j int) { want[i], want[j] = want[j], want[i] })
+	var seqs []uint64
+	for _, e := range want {
+		seqs = append(seqs, e.Seq)
+	}
+	if got, ok := (AppLog{storeOf(w.state)}).Lookup(appOfCursor(k.name), seqs); !ok || !slices.Equal(got, want) {
+		return fmt.Errorf("%s looks up %v and gets %v", k.name, seqs, got)
+	}
+	return w.foldWorld.deliver(k)
+}
+
+// checkPage compares a listing as of a past seq with the history.
+func (w *tenantWorld) checkPage() error {
+	app, asOf := w.app(), w.rand.Uint64N(w.state.events.last+1)
+	want, got := map[string]uint64{}, map[string]uint64{}
+	for _, e := range w.history[:asOf] {
+		if delete(want, e.Channel); e.App == app && e.Kind == Occupied {
+			want[e.Channel] = e.Seq
+		}
+	}
+	for after := (&Position{}); after != nil; {
+		items, next, err := storeOf(w.state).OccupiedPage(asOf, app, "", *after, 1)
+		if (err != nil) != (asOf < w.state.floor(app)) {
+			return fmt.Errorf("listing of %s as of %d with floor %d: %v", app, asOf, w.state.floor(app), err)
+		} else if err != nil {
+			return nil
+		}
+		for _, item := range items {
+			got[item.Name] = item.Seq
+		}
+		after = next
+	}
+	if !maps.Equal(got, want) {
+		return fmt.Errorf("listing of %s as of %d is %v, want %v", app, asOf, got, want)
+	}
+	return nil
+}
+
+func (w *tenantWorld) step() error {
+	k, seq := w.sinks[w.rand.IntN(len(w.sinks))], w.rand.Uint64N(w.state.events.last+1)
+	if k.name == "b/1" && w.rand.IntN(20) > 0 {
+		k = w.sinks[0] // b's target is down most of the time
+	}
+	switch n := w.rand.IntN(100); {
+	case n < 35:
+		w.transition()
+	case n < 50:
+		return w.read(k)
+	case n < 68:
+		return w.deliver(k)
+	case n < 78:
+		return w.commit(k)
+	case n < 80:
+		w.restart(k)
+	case n < 82:
+		err := w.command(cursorChange{k.name, seq}.append(nil, cmdCursorRewind))
+		w.restart(k)
+		return err
+	case n < 86:
+		return w.checkPage()
+	case n < 88:
+		return w.reload()
+	case n < 90 && w.perApp:
+		app := []string{"a", "b", AllApps}[w.rand.IntN(3)]
+		w.evicted[app] = true
+		return w.command(appendEvict(nil, []appSeq{{app, seq}}))
+	case n < 96 && w.perApp:
+		return w.command(appendSpill(nil, seq))
+	case n < 98:
+		return w.command(appendTrim(nil, seq))
+	case n == 99:
+		for _, k := range w.sinks {
+			if !w.state.backlogs.active && w.state.cursors[k.name] < seq {
+				w.evicted[appOfCursor(k.name)] = true
+			}
+		}
+		return w.command(appendFold(nil, seq))
+	}
+	return nil
+}
+
+func (w *tenantWorld) settle() error {
+	for _, k := range w.sinks {
+		app := appOfCursor(k.name)
+		for w.state.cursors[k.name] < w.state.floor(app) || len(w.own(app, w.state.cursors[k.name])) > 0 {
+			err := w.read(k)
+			for err == nil && len(k.flying) > 0 {
+				err = w.deliver(k)
+			}
+			if err != nil {
+				return err
+			}
+			w.commit(k)
+		}
+		want := map[string]uint64{}
+		w.state.setView(Occupied, app).after(key{}, func(e entry) bool { want[string(e.name)] = e.seq; return true })
+		if !maps.Equal(k.occupied, want) {
+			return fmt.Errorf("%s believes %v, want %v", k.name, k.occupied, want)
+		}
+	}
+	if b := w.state.backlogs; len(b.byApp) > 0 || b.events != 0 || b.bytes != 0 {
+		return fmt.Errorf("%d backlogs with %d events and %d bytes remain", len(b.byApp), b.events, b.bytes)
+	}
+	return nil
+}
+
+func (w *tenantWorld) run(spoil func(*tenantWorld)) error {
+	upgrade := w.rand.IntN(300) - 100
+	for i := range 400 {
+		w.perApp = i >= upgrade
+		spoil(w)
+		if err := w.step(); err != nil {
+			return err
+		}
+	}
+	return w.settle()
+}
+
+// An app that is not evicted loses nothing, whatever happens to the others. One that is evicted still sees each channel alternate.
+func TestBacklogsKeepEachAppRight(t *testing.T) {
+	waiting := 0
+	for seed := range uint64(300) {
+		if err := newTenantWorld(seed).run(func(w *tenantWorld) { waiting += w.state.backlogs.events }); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+	if waiting < 10_000 {
+		t.Errorf("only %d events ever waited in a backlog", waiting)
+	}
+}
+
+func TestBacklogMutants(t *testing.T) {
+	for name, spoil := range map[string]func(*tenantWorld){
+		"floors are forgotten":      func(w *tenantWorld) { clear(w.state.backlogs.floors) },
+		"one floor for all apps":    func(w *tenantWorld) { w.state.backlogs.base = w.state.events.first - 1 },
+		"a cursor is not indexed":   func(w *tenantWorld) { w.state.backlogs.removeCursor("a/2") },
+		"an eviction hits everyone": func(w *tenantWorld) { w.state.evict("c", w.state.backlogs.floor("b")) },
+		"the reach is ignored":      func(w *tenantWorld) { w.state.reach = 0 },
+	} {
+		noticed := false
+		for seed := uint64(0); seed < 500 && !noticed; seed++ {
+			noticed = newTenantWorld(seed).run(spoil) != nil
+		}
+		if !noticed {
+			t.Errorf("%s: nothing noticed it", name)
+		}
+	}
+}
+
+func TestGoldenBacklogs(t *testing.T) {
+	s := newState()
+	s.init(clusterInit{"0123456789", 4})
+	s.cursor(cmdCursorEnsure, cursorChange{sink: "big/hook"})
+	s.cursor(cmdCursorEnsure, cursorChange{sink: "small/hook"})
+	for _, app := range []string{"big", "small", "big", "unruled", "big"} {
+		applyTransition(s, Occupied, app, fmt.Sprint("room-", s.events.last))
+	}
+	for _, b := range [][]byte{
+		golden(t, filepath.Join("commands", "spill"), appendSpill(nil, 4)),
+		golden(t, filepath.Join("commands", "evict"), appendEvict(nil, []appSeq{{"big", 2}})),
+	} {
+		if _, _, err := s.apply(b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := golden(t, "snapshot-backlogs", snapshotBytes(t, s))
+	r, err := readState(bytes.NewReader(b))
+	if err != nil || !bytes.Equal(snapshotBytes(t, r), b) {
+		t.Fatalf("the snapshot reads back differently: %v", err)
+	}
+	for app, want := range map[string][2]int{"big": {1, 3}, "small": {0, 1}, "unruled": {4, 0}} {
+		if floor, _, events := (AppLog{storeOf(r)}).Read(app, 0, 10); [2]int{int(floor), len(events)} != want {
+			t.Errorf("%s has floor %d and %d events, want %v", app, floor, len(events), want)
+		}
+	}
+}
+
+// A listing and a read decode the same number of entries beside a large app as alone.
+func TestReadsCostWhatTheAppCosts(t *testing.T) {
+	work := func(neighbor int) (visited int) {
+		s := newState()
+		s.init(clusterInit{"cluster", 16})
+		fill := func(app string, n int) {
+			for i := range n {
+				applyTransition(s, Occupied, app, fmt.Sprint("room-", i))
+				applyTransition(s, MemberAdded, app, string(memberKey(fmt.Sprint("room-", i/2), fmt.Sprint("user-", i))))
+			}
+		}
+		fill("small", 10)
+		asOf := s.events.last
+		fill("big", neighbor)
+		for _, kinds := range [][2]Kind{{Occupied, Vacated}, {MemberAdded, MemberRemoved}} {
+			p := page{begin: kinds[0], end: kinds[1], app: "small"}
+			if err := storeOf(s).fillPage(&p, asOf); err != nil || len(p.entries) != 10 {
+				t.Fatalf("listed %d entries, want 10: %v", len(p.entries), err)
+			}
+			visited += p.visited
+		}
+		return visited + int(testing.AllocsPerRun(1, func() { AppLog{storeOf(s)}.Read("small", 0, 1000) }))
+	}
+	if alone, beside := work(0), work(20_000); beside != alone {
+		t.Errorf("the reads cost %d beside a large app, and %d alone", beside, alone)
+	}
+}
+
+func TestEvictLargestIsMaxMinFair(t *testing.T) {
+	backlogOf := func(app string, n int) waitingOf {
+		var w foldWriter
+		l := eventLog{first: 1}
+		for range n {
+			l.append(&rawTransition{Occupied, []byte(app), []byte("room"), 7}, 0, 0)
+			_, raw := l.view().at(l.last)
+			w.add(l.last, raw)
+		}
+		return waitingOf{app, w.finish()}
+	}
+	list := []waitingOf{backlogOf("huge", 5000), backlogOf("small", 40), backlogOf("large", 700)}
+	for budget, want := range map[int][]appSeq{
+		6000: nil,
+		2740: {{"huge", 3000}},
+		1040: {{"huge", 4500}, {"large", 200}},
+		90:   {{"huge", 4970}, {"large", 670}, {"small", 10}},
+	} {
+		if got := evictLargest(list, budget, inEvents); !reflect.DeepEqual(got, want) {
+			t.Errorf("a budget of %d evicts %v, want %v", budget, got, want)
+		}
+	}
+}
+
+// Whichever limit is reached, the leader's commands end, the log fits, and the small app keeps its events unless they have expired.
+func TestRetentionPerApp(t *testing.T) {
+	const huge = 1 << 30
+	for name, config := range map[string]Config{
+		"events":       {Retention: 1000, RetentionMax: 4000, RetentionMaxBytes: huge},
+		"equal limits": {Retention: 1000, RetentionMax: 1000, RetentionMaxBytes: huge},
+		"bytes":        {Retention: huge, RetentionMax: huge, RetentionMaxBytes: 128 << 10},
+		"age":          {Retention: 1000, RetentionMax: huge, RetentionMaxBytes: huge, RetentionAge: time.Minute},
+	} {
+		s := newState()
+		s.init(clusterInit{"cluster", 4})
+		s.spill(0)
+		store := storeOf(s)
+		store.config = config
+		for app, n := range map[string]int{"small": 41, "big": 0} {
+			s.cursor(cmdCursorEnsure, cursorChange{sink: app + "/hook"})
+			for i := range n {
+				applyTransition(s, Occupied, app, fmt.Sprint("room-", i))
+			}
+		}
+		for i := range 20_000 {
+			applyTransition(s, Kind(1+i%2), "big", "room")
+			for commands := 0; i%500 == 499 && store.surplus() != nil; commands++ {
+				if cmd := store.surplus()(); commands > 10 {
+					t.Fatalf("%s: the leader does not stop trimming", name)
+				} else if cmd != nil {
+					s.apply(cmd)
+				}
+			}
+		}
+		u := s.logUsage()
+		if events, bytes := int(u.shared.last+1-u.shared.first)+u.waitingEvents, u.sharedBytes+u.waitingBytes; events > config.RetentionMax || bytes > config.RetentionMaxBytes {
+			t.Errorf("%s: the log holds %d events in %d bytes", name, events, bytes)
+		}
+		if floor, _, events := (AppLog{store}).Read("small", 0, 100); (floor > 0) != (name == "age") || len(events) != 41 || s.floor("big") == 0 {
+			t.Errorf("%s: the small app has floor %d and %d events, and the big one floor %d", name, floor, len(events), s.floor("big"))
+		}
+	}
+}
+
+// Only the readers of an app with new events wake.
+func TestEventsWakeOnlyTheirApp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, func(*Config) {})
+		defer func() { c.close() }()
+		leader, s := c.leader()
+		c.own(func(uint32) string { return leader })
+		own, other := AppLog{s}.Changed("demo"), AppLog{s}.Changed("other")
+		notice := Notice{Table: "levels", Key: "demo", Level: 1, Kind: LimitNear, Apps: []string{"demo"}, Text: "{}"}
+		if err := s.Notify(context.Background(), notice); err != nil {
+			t.Fatal(err)
+		}
+		<-own
+		synctest.Wait()
+		select {
+		case <-other:
+			t.Error("the reader of another app woke")
+		default:
+		}
+	})
+}

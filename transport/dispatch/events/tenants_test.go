@@ -1,0 +1,118 @@
+package events
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/transport/dispatch"
+)
+
+// rulesOfApps returns one rule for each of n apps other than demo.
+func rulesOfApps(n int) (rules []dispatch.Rule) {
+	for i := range n {
+		r := rule()
+		r.App = fmt.Sprint("app", i)
+		rules = append(rules, r)
+	}
+	return rules
+}
+
+func TestIdleRulesNeitherReadNorCommit(t *testing.T) {
+	work := func(idle int) (commits, foreignReads int) {
+		synctest.Test(t, func(t *testing.T) {
+			log, sink := newFakeLog(), &fakeSink{}
+			d := start(t, log, sink, append(rulesOfApps(idle), rule())...)
+			rest(time.Second)
+			clear(log.reads)
+			for range 20 {
+				log.occupy("room")
+				rest(2 * time.Second)
+			}
+			expectOnce(t, sink.take(), 20)
+			maps.DeleteFunc(log.reads, func(app string, _ int) bool { return app == "demo" || app == dispatch.AllApps })
+			commits, foreignReads = log.sets, len(log.reads)
+			for _, s := range d.Status().Rules {
+				if s.Cursor != 20 || s.Lag != 0 {
+					t.Fatalf("rule of %s shows cursor %d and lag %d, want 20 and 0", s.App, s.Cursor, s.Lag)
+				}
+			}
+		})
+		return commits, foreignReads
+	}
+	alone, _ := work(0)
+	if commits, reads := work(300); commits != alone || reads != 0 {
+		t.Errorf("beside idle rules: %d commits and reads of %d other apps, want %d and 0", commits, reads, alone)
+	}
+}
+
+func TestIdleRuleCommitsBeforeAnEventBeyondItsReach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, sink := newFakeLog(), &fakeSink{}
+		sink.set(hang)
+		start(t, log, sink, rule())
+		log.occupyIn("other", names(3*dispatch.Reach)...)
+		rest(time.Minute)
+		if log.sets != 0 {
+			t.Fatalf("%d commits for the events of another app", log.sets)
+		}
+		seq := log.occupy("room")
+		rest(10 * time.Millisecond)
+		if sink.count() != 1 || log.sets != 1 || log.cursor("demo/state") != seq-1 {
+			t.Errorf("%d requests and %d commits with the cursor at %d, want 1, 1 and %d", sink.count(), log.sets, log.cursor("demo/state"), seq-1)
+		}
+	})
+}
+
+func TestSweepAdvancesIdleCursorsAtItsPace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, sink := newFakeLog(), &fakeSink{}
+		sink.set(always(503, "down"))
+		start(t, log, sink, append(rulesOfApps(400), rule())...)
+		log.occupy("room")
+		last := log.occupyIn("other", names(100)...)
+		log.sweepBelow.Store(50)
+		eventually(t, "begun", func() bool { return log.cursor("app0/state") == last })
+		rest(time.Second)
+		if log.sets > 210 {
+			t.Errorf("%d commits in the first second", log.sets)
+		}
+		rest(time.Minute)
+		if log.sets != 400 || log.cursor("app399/state") != last || log.cursor("demo/state") != 0 {
+			t.Errorf("%d commits, want one for each idle rule and none past an undelivered event", log.sets)
+		}
+	})
+}
+
+func TestRulesOfAnAppShareOneBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, sink := newFakeLog(), &fakeSink{}
+		sink.set(hang)
+		var rules []dispatch.Rule
+		for i := range 60 {
+			r := rule()
+			r.ID = fmt.Sprint("hook", i)
+			rules = append(rules, r)
+		}
+		log.occupy(names(2000)...)
+		d := start(t, log, sink, append(rules, rulesOfApps(1)...)...)
+		rest(time.Second)
+		if n, most := sink.inFlight(), 60+flyingMax/(dispatch.DefaultBatch*flyingEventBytes); n < 60 || n > most {
+			t.Errorf("%d requests are in flight, want 60 to %d", n, most)
+		}
+		if memory := d.Memory(); len(memory) != 1 || memory["demo"] < flyingMax/2 || memory["demo"] > 2*flyingMax {
+			t.Errorf("the charges are %v, want about %d for demo only", memory, flyingMax)
+		}
+		before := sink.inFlight()
+		log.occupyIn("app0", names(100)...)
+		if rest(time.Second); sink.inFlight() != before+dispatch.DefaultLanes {
+			t.Errorf("another app has %d requests in flight, want one per lane", sink.inFlight()-before)
+		}
+		d.Close()
+		if len(d.ledger.apps) != 0 {
+			t.Errorf("charges remain after the term: %v", d.ledger.apps)
+		}
+	})
+}
