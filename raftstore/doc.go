@@ -69,7 +69,8 @@
 // # When things go wrong
 //
 // Full: queued proposals are bounded by what callers have under way; events are kept beyond Config.Retention for as
-// long as a cursor needs them, up to Config.RetentionMax, and beyond that in folded form: see fold.go. Making a fold takes
+// long as a cursor needs them, up to Config.RetentionMax, and beyond that in folded form: see fold.go. From level 5, each app has
+// its own backlog (backlog.go), and the largest is folded first (eviction.go). Making a fold takes
 // the FSM about 0.5 µs per event given up or folded, which happens to a sixteenth of RetentionMax at a time. Leader gone: proposals wait and are sent to the next one. Disk: a write or sync that
 // fails, or hangs while there is a leader, cuts the node off from the others at once, is reported through OnFatal as a FatalError
 // and stops the Store; nothing is retried, since nobody knows what a failed sync has left behind. The same goes for an

@@ -28,7 +28,7 @@ var released = struct {
 // snapshots state.inForce, for the others Store.Understood.
 var newer = struct{ kinds, notices, frames, forwards []byte }{
 	kinds:  []byte{byte(MemberAdded), byte(MemberRemoved), byte(RegionActive), byte(RegionInactive)},
-	frames: []byte{frameUsers, frameRegions, frameWorkers}, forwards: []byte{forwardReport, forwardIndex},
+	frames: []byte{frameBacklogs, frameFloors, frameAppFold, frameWaiting, frameUsers, frameRegions, frameWorkers}, forwards: []byte{forwardReport, forwardIndex},
 }
 
 // TestReleasedLanguage tries every number: what a released node does not know has a level above it, and so is proposed only when

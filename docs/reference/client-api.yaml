@@ -863,7 +863,7 @@ paths:
                 properties:
                   first:
                     type: integer
-                    description: The oldest retained seq.
+                    description: The seq from which all of the app's events are retained.
                   last:
                     type: integer
                     description: The newest seq.

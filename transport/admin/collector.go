@@ -33,6 +33,7 @@ type LogStats struct {
 	LastIndex    uint64        // last entry stored
 	CommitIndex  uint64        // last entry committed
 	AppliedIndex uint64        // last entry applied
+	AppliedBytes uint64        // of the commands applied since the node started
 	Commits      uint64        // proposals of this node that were committed
 	CommitTime   time.Duration // sum over Commits, from proposal to commit
 	Transitions  uint64        // occupied and vacated proposed by this node and committed
@@ -166,12 +167,13 @@ var (
 	logRepairs       = desc("log_repairs_total", "Repairs of Raft state, by cause: stale (this node, or a follower of it, had lost committed entries) or damaged (this node discarded its log).", "cause")
 	term             = desc("log_term", "Current Raft term of this node.")
 	index            = desc("log_index", "Highest Raft index that this node has stored, seen committed, or applied.", "reached")
+	appliedBytes     = desc("log_applied_bytes_total", "Bytes of the partition log's commands that this node has applied.")
 	commitSeconds    = desc("log_commit_seconds", "Commit latency of this node's proposals, in seconds.")
 	transitions      = desc("log_transitions_total", "Occupied and vacated transitions that this node proposed and saw committed.")
 	firstSeq         = desc("events_first_seq", "Seq of the oldest retained event.")
 	lastSeq          = desc("events_last_seq", "Seq of the newest event.")
 	occupiedAll      = desc("log_channels_occupied", "Occupied channels in the cluster, according to this node's copy of the partition log.")
-	ruleLag          = desc("rule_lag_events", "Events that the rule has not processed yet.", "app", "rule")
+	ruleLag          = desc("rule_lag_events", "Events of the rule's app that the rule has not processed yet.", "app", "rule")
 	ruleLagTime      = desc("rule_lag_seconds", "Age of the oldest event that the rule's target has not accepted, in seconds. Only the leader reports it.", "app", "rule")
 	ruleLast         = desc("rule_last_sent_seq", "Highest seq that the rule's target accepted from this node.", "app", "rule")
 	ruleSent         = desc("rule_sent_events_total", "Events that the rule's target accepted from this node.", "app", "rule")
@@ -283,6 +285,7 @@ func collectLog(out chan<- prometheus.Metric, s LogStats) {
 	gauge(out, index, s.LastIndex, "stored")
 	gauge(out, index, s.CommitIndex, "committed")
 	gauge(out, index, s.AppliedIndex, "applied")
+	counter(out, appliedBytes, s.AppliedBytes)
 	out <- prometheus.MustNewConstSummary(commitSeconds, s.Commits, s.CommitTime.Seconds(), nil)
 	counter(out, transitions, s.Transitions)
 	gauge(out, firstSeq, s.FirstSeq)

@@ -254,7 +254,7 @@ func (a *Archive) series(name string) (*series, error) {
 		return nil, nil
 	}
 	if a.running[p] == nil {
-		list, err := decodeChunk(a.state.rows[p])
+		list, err := a.state.rows[p].decode()
 		if err != nil {
 			return nil, err
 		}

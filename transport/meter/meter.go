@@ -1,7 +1,6 @@
 package meter
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
@@ -70,15 +69,17 @@ type Meter struct {
 	minutes   []Entry  // those of apps that are in pending
 	old       []string // keys of rows of TableState that others replace, until all of these were written
 	packer    packer
+	changes   bool // see WriteChanges
 }
 
 type chunk struct {
 	series  map[string]*series
-	changed bool   // since it was written
-	urgent  bool   // a new peak or low is in it, or an app has changed hands
-	foreign bool   // older rows still have the last word on its series
-	bytes   int    // length of its row
-	wroteMs int64  // when it was
+	changed bool  // since it was written
+	urgent  bool  // a new peak or low is in it, or an app has changed hands
+	foreign bool  // older rows still have the last word on its series
+	bytes   int   // length of its checkpoint
+	wroteMs int64 // when its checkpoint or delta was written
+	log     chunkLog
 	tick    uint64 // counts changes
 }
 
@@ -91,11 +92,13 @@ func Resume(term uint64, rows []Stored, retention Retention, account func(app st
 	}
 	m := &Meter{term: term, retention: retention, account: account, chunks: newChunks(state.chunks(), len(rows) > 0)}
 	m.sampler.apps = map[string]*appLink{}
-	for p, value := range state.rows {
-		if p.term < term || p.of != len(m.chunks) {
-			m.old = append(m.old, p.key())
+	for _, row := range rows {
+		if p, _ := parsePart(row.Key); p.term < term || p.term == term && p.of != len(m.chunks) {
+			m.old = append(m.old, row.Key)
 		}
-		list, err := decodeChunk(value)
+	}
+	for p, rows := range state.rows {
+		list, err := rows.decode()
 		if err != nil {
 			return nil, fmt.Errorf("state %s: %w", p.key(), err)
 		}
@@ -123,6 +126,9 @@ func (m *Meter) chunk(name string) *chunk { return &m.chunks[hashed(name, len(m.
 func (m *Meter) keep(name string, s *series) {
 	s.name, s.chunk = name, m.chunk(name)
 	s.chunk.series[name] = s
+	if log := &s.chunk.log; len(log.order) > 0 {
+		log.order = append(log.order, s)
+	}
 }
 
 // Running returns the current interval of a series, including what is not committed yet.
@@ -134,7 +140,10 @@ func (m *Meter) Split() bool {
 		return false
 	}
 	for i := range m.chunks {
-		m.old = append(m.old, part{m.term, len(m.chunks), i}.key())
+		key := part{m.term, len(m.chunks), i}.key()
+		if m.old = append(m.old, key); m.chunks[i].log.extended {
+			m.old = append(m.old, key+deltaSuffix, key+peaksSuffix)
+		}
 	}
 	before := m.chunks
 	m.chunks = newChunks(4*len(before), true)
@@ -214,8 +223,15 @@ type Batch struct {
 	Minutes []Entry  // the apps' minutes that are among Puts
 	Crowded bool     // the state needs more rows soon: see Split
 	Left    int      // series whose state is not written, since it is too long for a row
-	ticks   map[int]uint64
+	Large   bool     // the state is large enough to call for WriteChanges
+	chunks  map[int]written
 	nowMs   int64
+}
+
+// written is what a batch has of a chunk.
+type written struct {
+	tick uint64
+	kind rowKind
 }
 
 // App is whose series the entry is of, "" for an account's.
@@ -230,26 +246,32 @@ func (e *Entry) App() string {
 // Due is what is to be written now: what is over, and states that have waited long enough or hold what is urgent. all writes
 // what has changed at once.
 func (m *Meter) Due(nowMs int64, all bool) *Batch {
-	b := &Batch{Puts: slices.Clone(m.pending), Rows: len(m.pending), Minutes: slices.Clone(m.minutes), ticks: map[int]uint64{}, nowMs: nowMs}
+	b := &Batch{Puts: slices.Clone(m.pending), Rows: len(m.pending), Minutes: slices.Clone(m.minutes), chunks: map[int]written{}, nowMs: nowMs}
 	bytes := 0
 	for i := range m.chunks {
 		bytes += m.chunks[i].bytes
 	}
+	b.Large = bytes > largeState && !m.changes
 	for i := range m.chunks {
 		c := &m.chunks[i]
-		waited := nowMs - c.wroteMs
-		if !c.changed || !all && waited >= 0 && waited < writeEvery && (!c.urgent || bytes > urgentBytes || waited < int64(bytes/stateRate)) {
+		waited, kind := nowMs-c.wroteMs, deltaRow
+		switch {
+		case !c.changed:
+			continue
+		case all || waited < 0 || waited >= writeEvery:
+		case c.urgent && (m.changes || bytes <= urgentBytes && waited >= int64(bytes/stateRate)):
+			kind = peaksRow
+		default:
 			continue
 		}
-		value := c.append(make([]byte, 0, c.bytes+c.bytes/16))
-		c.bytes = len(value)
-		b.Crowded = b.Crowded || len(value) > rowMax*3/4
+		value, kind := c.encode(kind, m.changes)
+		b.Crowded = b.Crowded || c.bytes > rowMax*3/4
 		if len(value) > rowMax {
 			b.Left += len(c.series)
 			continue
 		}
-		b.ticks[i] = c.tick
-		b.Puts = append(b.Puts, Put{Table: TableState, Key: part{m.term, len(m.chunks), i}.key(), Value: value})
+		b.chunks[i] = written{c.tick, kind}
+		b.Puts = append(b.Puts, Put{Table: TableState, Key: part{m.term, len(m.chunks), i}.key() + kind.suffix(), Value: value})
 	}
 	if len(m.old) > 0 && !m.foreign() {
 		b.Deletes = m.old
@@ -270,12 +292,13 @@ func (m *Meter) foreign() bool {
 // Wrote notes that a batch was written, as a whole.
 func (m *Meter) Wrote(b *Batch) {
 	m.pending, m.minutes = slices.Delete(m.pending, 0, b.Rows), slices.Delete(m.minutes, 0, len(b.Minutes))
-	for i, tick := range b.ticks {
+	for i, w := range b.chunks {
 		c := &m.chunks[i]
-		c.wroteMs = b.nowMs
-		c.foreign = false
-		if c.tick == tick { // else there may be more in what was sampled meanwhile
-			c.changed, c.urgent = false, false
+		if w.kind != peaksRow {
+			c.wroteMs, c.foreign, c.log.unsure = b.nowMs, false, false
+		}
+		if c.tick == w.tick { // else there may be more in what was sampled meanwhile
+			c.changed, c.urgent = w.kind == peaksRow, false
 		}
 	}
 	if b.Deletes != nil {
@@ -284,24 +307,3 @@ func (m *Meter) Wrote(b *Batch) {
 }
 
 const chunkVersion = 1
-
-func (c *chunk) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, chunkVersion)
-	dst = binary.AppendUvarint(dst, uint64(len(c.series)))
-	for name, s := range c.series {
-		dst = s.append(appendString(dst, name))
-	}
-	return dst
-}
-
-func decodeChunk(b []byte) (map[string]*series, error) {
-	r := newReader(b)
-	r.version(chunkVersion)
-	n := r.count(8)
-	list := make(map[string]*series, n)
-	for range n {
-		name := r.Text()
-		list[name] = r.series()
-	}
-	return list, r.end()
-}

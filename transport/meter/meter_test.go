@@ -53,6 +53,9 @@ func (l *tableLog) write(m *Meter, nowMs int64) *Batch {
 	m.Wrote(b)
 	if l.writes++; !l.always {
 		m.Pack(l.writes%150 < 100)
+		if l.writes%40 > 10 {
+			m.WriteChanges()
+		}
 		if l.writes%70 == 0 {
 			m.Split()
 		}

@@ -47,8 +47,8 @@ func (a *Archive) eachMonth(yield func(record)) ([]block, error) {
 			return nil, err
 		}
 	}
-	for _, value := range a.state.rows {
-		running, err := decodeChunk(value)
+	for _, rows := range a.state.rows {
+		running, err := rows.decode()
 		if err != nil {
 			return nil, err
 		}

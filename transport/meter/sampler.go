@@ -143,8 +143,9 @@ func (m *Meter) visit(nowMs int64, s *series, late bool) {
 		now.Connections = s.last.Connections
 	}
 	at, was := max(nowMs, s.atMs), s.last
-	changed := now != was || now != (Now{})
+	changed, needs := now != was || now != (Now{}), peaksRow
 	if at/minuteMs != s.atMs/minuteMs {
+		needs = checkpointRow
 		for _, done := range s.pass(at, nil) {
 			if changed = true; done.row.Active() {
 				m.ended(s.name, &done)
@@ -166,7 +167,7 @@ func (m *Meter) visit(nowMs int64, s *series, late bool) {
 		}
 	}
 	if s.apps, s.fresh, s.regional = nil, false, 0; changed || extreme {
-		s.chunk.touch(extreme)
+		s.touch(extreme, needs)
 	}
 }
 
@@ -176,8 +177,8 @@ func moveBaselines(app, from, to *series) {
 		n := &app.boots[i]
 		from.boot(n.id, n.seenMs).counted.sub(&n.counted)
 		to.boot(n.id, n.seenMs).counted.Add(&n.counted)
-		from.chunk.touch(true)
-		to.chunk.touch(true)
+		from.touch(true, deltaRow)
+		to.touch(true, deltaRow)
 	}
 }
 
@@ -194,11 +195,14 @@ func (m *Meter) forget(nowMs int64) {
 	for i := range m.chunks {
 		c := &m.chunks[i]
 		for name, s := range c.series {
-			s.boots = slices.DeleteFunc(s.boots, func(b sum) bool { return nowMs-b.seenMs > bootsKept })
+			boots := len(s.boots)
+			if s.boots = slices.DeleteFunc(s.boots, func(b sum) bool { return nowMs-b.seenMs > bootsKept }); len(s.boots) < boots {
+				c.log.needs = checkpointRow
+			}
 			if s.idle() {
 				delete(c.series, name)
 				s.chunk = nil
-				c.touch(false)
+				c.touch(false, checkpointRow)
 			}
 		}
 	}
@@ -207,7 +211,8 @@ func (m *Meter) forget(nowMs int64) {
 }
 
 // touch marks a chunk as changed.
-func (c *chunk) touch(urgent bool) {
+func (c *chunk) touch(urgent bool, needs rowKind) {
+	c.log.needs = max(c.log.needs, needs)
 	c.changed, c.urgent = true, c.urgent || urgent
 	c.tick++
 }

@@ -15,12 +15,14 @@ const (
 
 // series is what is kept of one app or one account.
 type series struct {
-	// These six fields are the Meter's and are not stored.
+	// These seven fields are the Meter's and are not stored.
 	name  string
 	chunk *chunk   // nil once the series is dropped
 	apps  *appLink // during a sample: the app, or the first app of the account
 	round uint64   // of the last sample
 	fresh bool     // created for the sample in progress
+
+	log seriesLog
 
 	regional int64 // during a sample: the connections of a regional series
 

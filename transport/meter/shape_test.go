@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"testing"
@@ -68,14 +69,21 @@ func FuzzDecode(f *testing.F) {
 	s := newSeries(march.UnixMilli() + 5000)
 	s.count(1, "b", &Counters{7})
 	c := chunk{series: map[string]*series{"a/x": s}}
-	f.Add(c.append(nil))
+	checkpoint := c.appendCheckpoint(nil, true)
+	f.Add(checkpoint)
+	s.sample(s.atMs+1000, Now{3, 4})
+	s.log.changed = true
+	f.Add(c.appendDelta(nil)[8:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := DecodeReport(b); err == nil {
 			if again, err := DecodeReport(r.Append(nil)); err != nil || again.N != r.N || again.Layout != r.Layout || len(again.Apps) != len(r.Apps) {
 				t.Errorf("%+v is read again as %+v, %v", r, again, err)
 			}
 		}
-		decodeChunk(b)
+		chunkRows{checkpoint: b}.decode()
+		row := append(binary.LittleEndian.AppendUint64(nil, c.log.checkpoint), b...)
+		chunkRows{checkpoint: checkpoint, delta: row}.decode()
+		chunkRows{checkpoint: checkpoint, peaks: row}.decode()
 	})
 }
 

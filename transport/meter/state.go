@@ -3,6 +3,7 @@ package meter
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,7 +36,8 @@ func (p part) key() string {
 }
 
 func parsePart(key string) (part, error) {
-	fields := append(strings.Split(key, "/"), strconv.FormatInt(chunksReleased, 16))
+	position, _, _ := strings.Cut(key, "+")
+	fields := append(strings.Split(position, "/"), strconv.FormatInt(chunksReleased, 16))
 	if len(fields) < 3 || len(fields) > 4 {
 		return part{}, fmt.Errorf("state %.40q: %w", key, errBad)
 	}
@@ -51,13 +53,13 @@ func parsePart(key string) (part, error) {
 // states are the rows of TableState. Some may be of former terms, or of a smaller number of rows before: the newest row that a
 // series belongs to has the last word on it, also by not having it.
 type states struct {
-	rows map[part][]byte
+	rows map[part]chunkRows
 	eras []part // each term and number of rows, with i = 0; the newest first
 }
 
 // readStates leaves out terms after upTo.
 func readStates(rows []Stored, upTo uint64) (*states, error) {
-	s := &states{rows: map[part][]byte{}}
+	s := &states{rows: map[part]chunkRows{}}
 	for _, row := range rows {
 		p, err := parsePart(row.Key)
 		if err != nil {
@@ -66,11 +68,21 @@ func readStates(rows []Stored, upTo uint64) (*states, error) {
 		if p.term > upTo {
 			continue // there is a next leader already
 		}
-		s.rows[p] = row.Value
+		rows := s.rows[p]
+		switch {
+		case strings.HasSuffix(row.Key, deltaSuffix):
+			rows.delta = row.Value
+		case strings.HasSuffix(row.Key, peaksSuffix):
+			rows.peaks = row.Value
+		default:
+			rows.checkpoint = row.Value
+		}
+		s.rows[p] = rows
 		if era := (part{p.term, p.of, 0}); !slices.Contains(s.eras, era) {
 			s.eras = append(s.eras, era)
 		}
 	}
+	maps.DeleteFunc(s.rows, func(_ part, rows chunkRows) bool { return rows.checkpoint == nil }) // it is being deleted
 	slices.SortFunc(s.eras, func(x, y part) int { return cmp.Or(cmp.Compare(y.term, x.term), cmp.Compare(y.of, x.of)) })
 	return s, nil
 }

@@ -48,11 +48,10 @@ func TestFilteredEventsAreNotSentButPassed(t *testing.T) {
 		r := rule()
 		r.Channels = regexp.MustCompile("^chat:1$")
 		start(t, log, sink, r)
-		log.occupy("game:1", "chat:1", "chat:2")
-		log.mu.Lock()
-		log.events[2].Channel, log.events[2].App = "chat:1", "other"
-		log.mu.Unlock()
-		eventually(t, "passed", func() bool { return log.cursor("demo/state") == 3 })
+		log.occupy("game:1", "chat:1")
+		log.occupyIn("other", "chat:1")
+		log.occupy("chat:2")
+		eventually(t, "passed", func() bool { return log.cursor("demo/state") == 4 })
 		if got := sink.take(); len(got) != 1 || got[0].Seq != 2 {
 			t.Errorf("got %v, want seq 2 alone", got)
 		}

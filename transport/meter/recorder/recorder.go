@@ -53,6 +53,13 @@ type Gateway interface {
 	AnnounceKept(app, meta, event, id string, data any)
 }
 
+// Feature is a format that needs a feature level.
+type Feature interface {
+	InForce() bool
+	// Require raises the level, or returns an error that names the nodes that do not support it.
+	Require(context.Context) error
+}
+
 // Config is what a Recorder is made of.
 type Config struct {
 	Log     Log
@@ -75,6 +82,9 @@ type Config struct {
 	// its error names the nodes that do not.
 	Understood func(what string) error
 	Require    func(ctx context.Context, what string) error
+
+	// Changes says whether the meter may write only the changes of its state. It may be nil.
+	Changes Feature
 
 	// History holds past usage that has left the log. It may be nil.
 	History *history.Keeper

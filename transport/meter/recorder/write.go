@@ -35,9 +35,12 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	if leading == nil || of != term {
 		return r.takeOver(ctx, term)
 	}
-	packs := r.packs()
+	packs, changes := r.packs(), r.c.Changes != nil && r.c.Changes.InForce()
 	r.mu.Lock()
 	leading.Pack(packs)
+	if changes {
+		leading.WriteChanges()
+	}
 	if r.c.History != nil && r.c.History.Active() {
 		leading.PackAll()
 	}
@@ -60,6 +63,11 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	r.mu.Unlock()
 	if batch.Crowded {
 		r.split(ctx, leading, batch.Left)
+	}
+	if batch.Large && r.c.Changes != nil {
+		if err := r.c.Changes.Require(ctx); err != nil {
+			r.c.Logger.Debug("the meter still writes its whole state", "err", err)
+		}
 	}
 	return nil
 }

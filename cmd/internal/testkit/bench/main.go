@@ -28,7 +28,7 @@ type commands struct {
 
 // bench is one run of scenarios.
 type bench struct {
-	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, workers, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, and targets, which needs servers."`
+	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, workers, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, tenants, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, and targets, which needs servers."`
 	Quick     bool          `help:"Smaller and shorter: to see that it works, not to compare."`
 	Bin       string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
@@ -66,6 +66,7 @@ func (b *bench) all() []scenario {
 		{"gateways", b.gateways},
 		{"persist", b.persist},
 		{"meter", b.meter},
+		{"tenants", b.tenants},
 		{"blackout", b.blackout},
 		{"stored", b.stored},
 		{"targets", b.targets},

@@ -261,6 +261,20 @@ var mutants = []bug{
 		run:  "TestCalm", want: "G1",
 	},
 	{
+		name: "a full log drops the oldest events of all apps",
+		file: "raftstore/retention.go",
+		old:  `unfair := full && s.fsm.state.foldHurtsSmallerApp(upTo)`,
+		new:  `unfair := full && false`,
+		run:  "TestTenants/0", want: "G12",
+	},
+	{
+		name: "a snapshot of the log has no backlogs",
+		file: "raftstore/backlog.go",
+		old:  `b.byApp[app].waiting.write(fw, frameWaiting, name)`,
+		new:  ``,
+		run:  "TestTenants/0", want: "G4",
+	},
+	{
 		name: "a snapshot of the log has no cursors",
 		file: "raftstore/snapshot.go",
 		old:  `s.cursors[sink] = d.Uvarint()`,

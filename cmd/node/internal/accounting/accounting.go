@@ -121,6 +121,7 @@ func (a *Accounting) newMeter(env *component.Env) {
 		Host:       func() recorder.Host { return a.sources.Host },
 		Gateway:    func() recorder.Gateway { return a.sources.Gateway },
 		Requests:   func() map[string]meter.RequestCounts { return a.sources.Requests() },
+		Changes:    meterChanges{view.Store},
 		Understood: func(feature string) error { return view.Store.Understood(feature, raftstore.Level2) },
 		Require: func(ctx context.Context, feature string) error {
 			return view.Store.Require(ctx, feature, raftstore.Level2)
@@ -130,6 +131,15 @@ func (a *Accounting) newMeter(env *component.Env) {
 		a.Meter.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
 	})
 	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return past.Files().Answer(request) })
+}
+
+// meterChanges implements recorder.Feature for the deltas of the meter's state.
+type meterChanges struct{ store *raftstore.Store }
+
+func (c meterChanges) InForce() bool { return c.store.Level() >= raftstore.Level5 }
+
+func (c meterChanges) Require(ctx context.Context) error {
+	return c.store.Require(ctx, "incremental usage records", raftstore.Level5)
 }
 
 // regions returns the region of each member by boot ID, once all nodes support usage by region.

@@ -51,7 +51,7 @@ func (m *Monitor) logStats() admin.LogStats {
 	s := m.cfg.View.Store.Stats()
 	return admin.LogStats{
 		Leader: m.cfg.View.Store.IsLeader(), Term: s.Term,
-		LastIndex: s.LastIndex, CommitIndex: s.AppliedIndex, AppliedIndex: s.AppliedIndex,
+		LastIndex: s.LastIndex, CommitIndex: s.AppliedIndex, AppliedIndex: s.AppliedIndex, AppliedBytes: s.EntryBytes,
 		Commits: s.Commits.Count, CommitTime: s.Commits.Sum, Transitions: s.Proposed,
 		FirstSeq: s.FirstEvent, LastSeq: s.LastEvent, Occupied: s.Occupied,
 		StaleDetected: s.StaleDetected, DamageDiscarded: s.DamageDiscarded,

@@ -1,0 +1,330 @@
+package meter
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// A chunk's state is committed in three rows of TableState, so that little is written often:
+//
+//   - The checkpoint has all series in full. It is written when an interval ends, so once per minute.
+//   - The delta has what has changed since the checkpoint. It is written every writeEvery.
+//   - The peaks have the extremes of the minute that were reached since then. They are written at once.
+//
+// The delta and the peaks begin with the hash of the row that they extend, and are ignored once that row has been replaced. They
+// refer to series by position in the checkpoint. Only nodes of feature level 5 read them.
+const (
+	deltaSuffix = "+delta"
+	peaksSuffix = "+peaks"
+)
+
+// largeState is the size of a state from which writing only its changes is worth raising the feature level. It is that of about 300
+// busy apps.
+const largeState = 256 << 10
+
+// rowKind is one of the three rows. A later kind includes what the earlier ones would have.
+type rowKind int
+
+const (
+	peaksRow rowKind = iota + 1
+	deltaRow
+	checkpointRow
+)
+
+// chunkLog is what a Meter knows about the committed rows of a chunk.
+type chunkLog struct {
+	checkpoint uint64    // hash of that row
+	head       uint64    // hash of the delta, or of the checkpoint if it is newer
+	order      []*series // of the checkpoint, followed by those that were created since
+	needs      rowKind   // the least that the next write must be
+	unsure     bool      // a checkpoint or a delta may or may not be committed
+	extended   bool      // a delta or peaks may exist
+}
+
+// seriesLog is what a Meter knows about a series in those rows.
+type seriesLog struct {
+	base    []byte // its numbers at the checkpoint, as uvarints; nil if it is not in the checkpoint
+	changed bool   // since the checkpoint
+	peaked  bool   // since the head
+}
+
+// WriteChanges makes the meter commit deltas and peaks. Call it once the cluster has feature level 5.
+func (m *Meter) WriteChanges() { m.changes = true }
+
+// touch marks a series as changed. needs is the least row that can hold the change.
+func (s *series) touch(urgent bool, needs rowKind) {
+	s.log.changed, s.log.peaked = true, s.log.peaked || urgent
+	s.chunk.touch(urgent, needs)
+}
+
+// gaugeFields are the fields of a series that a new extreme changes.
+func (s *series) gaugeFields() [8]*int64 {
+	r := &s.now[Minute]
+	return [...]*int64{
+		&s.last.Channels, &s.last.Connections, &r.Channels.Min, &r.Channels.Peak, &r.Connections.Min, &r.Connections.Peak,
+		&r.ChannelsPeakAt, &r.ConnectionsPeakAt,
+	}
+}
+
+func (s *series) timeFields() [4]*int64 {
+	r := &s.now[Minute]
+	return [...]*int64{&s.atMs, &r.Samples, &r.Channels.Area, &r.Connections.Area}
+}
+
+// numbers appends all fields of a series that can change within a minute. The gauge fields come first. Those that advance with the
+// clock are relative to it, so that they do not differ from the checkpoint.
+func (s *series) numbers(dst []uint64) []uint64 {
+	for _, field := range s.gaugeFields() {
+		dst = append(dst, uint64(*field))
+	}
+	for _, field := range s.timeFields() {
+		dst = append(dst, uint64(*field))
+	}
+	dst = append(append(dst, uint64(s.now[Minute].Ms-s.atMs)), s.now[Minute].Counters[:storedCounters]...)
+	for i := range s.boots {
+		dst = append(append(dst, uint64(s.boots[i].seenMs-s.atMs)), s.boots[i].counted[:storedCounters]...)
+	}
+	return dst
+}
+
+// storedCounters is the number of counters in a delta. It is part of the format, so a new counter needs a new kind of delta.
+const storedCounters = 21
+
+var _ [storedCounters]uint64 = Counters{}
+
+// setNumbers is the inverse of numbers.
+func (s *series) setNumbers(numbers []uint64) {
+	for _, field := range s.gaugeFields() {
+		*field, numbers = int64(numbers[0]), numbers[1:]
+	}
+	for _, field := range s.timeFields() {
+		*field, numbers = int64(numbers[0]), numbers[1:]
+	}
+	s.now[Minute].Ms = int64(numbers[0]) + s.atMs
+	numbers = numbers[1+copy(s.now[Minute].Counters[:], numbers[1:]):]
+	for i := range s.boots {
+		s.boots[i].seenMs = int64(numbers[0]) + s.atMs
+		numbers = numbers[1+copy(s.boots[i].counted[:], numbers[1:]):]
+	}
+}
+
+// appendCheckpoint encodes all series. With changes set, it also prepares the rows that extend it.
+func (c *chunk) appendCheckpoint(dst []byte, changes bool) []byte {
+	dst = binary.AppendUvarint(dst, chunkVersion)
+	dst = binary.AppendUvarint(dst, uint64(len(c.series)))
+	clear(c.log.order)
+	c.log.order = c.log.order[:0]
+	var numbers []uint64
+	for name, s := range c.series {
+		dst = s.append(appendString(dst, name))
+		if !changes {
+			continue
+		}
+		c.log.order, s.log, numbers = append(c.log.order, s), seriesLog{base: s.log.base[:0]}, s.numbers(numbers[:0])
+		for _, n := range numbers {
+			s.log.base = binary.AppendUvarint(s.log.base, n)
+		}
+	}
+	c.log.checkpoint = xxhash.Sum64(dst)
+	c.log.head = c.log.checkpoint
+	return dst
+}
+
+// subtractBase turns the numbers of a series into differences from the checkpoint. It returns false if they do not correspond, because
+// the series or one of its boots is new.
+func (s *series) subtractBase(numbers []uint64) bool {
+	base := s.log.base
+	for i := range numbers {
+		n, size := binary.Uvarint(base)
+		if size == 0 {
+			return false
+		}
+		numbers[i], base = numbers[i]-n, base[size:]
+	}
+	return true
+}
+
+// appendDelta encodes the series that have changed since the checkpoint. Each is its distance from the previous one and its
+// differences, or else 0, its name and the whole series.
+func (c *chunk) appendDelta(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, c.log.checkpoint)
+	var numbers []uint64
+	previous := -1
+	for i, s := range c.log.order {
+		if s.log.peaked = false; !s.log.changed {
+			continue
+		}
+		if numbers = s.numbers(numbers[:0]); s.subtractBase(numbers) {
+			dst, previous = appendDifferences(binary.AppendUvarint(dst, uint64(i-previous)), numbers), i
+		} else {
+			dst = s.append(appendString(append(dst, 0), s.name))
+		}
+	}
+	c.log.head = xxhash.Sum64(dst)
+	return dst
+}
+
+// appendDifferences encodes numbers of which most are zero, as runs: the length of the run, the zeros before it, and its varints. A
+// length of 0 ends the list.
+func appendDifferences(dst []byte, numbers []uint64) []byte {
+	for start, end := 0, 0; start < len(numbers); start++ {
+		if numbers[start] == 0 {
+			continue
+		}
+		zeros := start - end
+		for end = start; end < len(numbers) && numbers[end] != 0; {
+			end++
+		}
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(end-start)), uint64(zeros))
+		for _, n := range numbers[start:end] {
+			dst = binary.AppendVarint(dst, int64(n))
+		}
+		start = end
+	}
+	return append(dst, 0)
+}
+
+// addDifferences reads what appendDifferences has written, and adds it to numbers.
+func (r *reader) addDifferences(numbers []uint64) {
+	for n := r.count(1); n > 0 && r.Err == nil; n = r.count(1) {
+		zeros := r.Uvarint()
+		if zeros > uint64(len(numbers)) || n > len(numbers)-int(zeros) {
+			r.Fail(errBad)
+			return
+		}
+		for i := range n {
+			numbers[int(zeros)+i] += uint64(r.Varint())
+		}
+		numbers = numbers[int(zeros)+n:]
+	}
+}
+
+// appendPeaks encodes the gauge fields of the series with a new extreme, as differences from the checkpoint. It returns nil if one of
+// these series is not in the checkpoint.
+func (c *chunk) appendPeaks(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, c.log.head)
+	previous := -1
+	for i, s := range c.log.order {
+		if !s.log.peaked {
+			continue
+		}
+		var numbers [8]uint64
+		for j, field := range s.gaugeFields() {
+			numbers[j] = uint64(*field)
+		}
+		if !s.subtractBase(numbers[:]) {
+			return nil
+		}
+		dst, previous = appendDifferences(binary.AppendUvarint(dst, uint64(i-previous)), numbers[:]), i
+	}
+	return dst
+}
+
+// encode returns the smallest row that holds at least what kind does.
+func (c *chunk) encode(kind rowKind, changes bool) (value []byte, _ rowKind) {
+	if kind = max(kind, c.log.needs); !changes || c.log.unsure || len(c.log.order) == 0 {
+		kind = checkpointRow
+	}
+	if kind == peaksRow {
+		if value = c.appendPeaks(nil); value != nil {
+			c.log.extended = true
+			return value, peaksRow
+		}
+	}
+	c.log.needs, c.log.unsure = 0, true
+	if kind <= deltaRow {
+		if value = c.appendDelta(nil); len(value) < min(c.bytes, rowMax) {
+			c.log.extended = true
+			return value, deltaRow
+		}
+	}
+	value = c.appendCheckpoint(make([]byte, 0, c.bytes+c.bytes/16), changes)
+	c.bytes = len(value)
+	return value, checkpointRow
+}
+
+func (k rowKind) suffix() string {
+	return [...]string{peaksRow: peaksSuffix, deltaRow: deltaSuffix, checkpointRow: ""}[k]
+}
+
+// chunkRows are the committed rows of a chunk. Those that do not exist are nil.
+type chunkRows struct{ checkpoint, delta, peaks []byte }
+
+// extends returns a reader for the body of a row, which is empty unless the row extends the given one.
+func extends(row, extended []byte) (body reader, ok bool) {
+	if len(row) < 8 || binary.LittleEndian.Uint64(row) != xxhash.Sum64(extended) {
+		return reader{}, false
+	}
+	return newReader(row[8:]), true
+}
+
+// decode returns the series of a chunk by name.
+func (rows chunkRows) decode() (map[string]*series, error) {
+	order, err := decodeCheckpoint(rows.checkpoint)
+	if err != nil {
+		return nil, err
+	}
+	list := make(map[string]*series, len(order))
+	for _, s := range order {
+		list[s.name] = s
+	}
+	head := rows.checkpoint
+	delta, ok := extends(rows.delta, head)
+	if ok {
+		head = rows.delta
+	}
+	// Both rows hold differences from the checkpoint, so the peaks are resolved before the delta changes it.
+	peaks, _ := extends(rows.peaks, head)
+	gauges := map[string][]uint64{}
+	for rest := order; len(peaks.Rest) > 0 && peaks.Err == nil; {
+		if s := peaks.skip(&rest, peaks.Uvarint()); s != nil {
+			gauges[s.name] = s.numbers(nil)[:len(s.gaugeFields())]
+			peaks.addDifferences(gauges[s.name])
+		}
+	}
+	var numbers []uint64
+	for rest := order; len(delta.Rest) > 0 && delta.Err == nil; {
+		if distance := delta.Uvarint(); distance == 0 {
+			name := delta.Text()
+			list[name] = delta.series()
+		} else if s := delta.skip(&rest, distance); s != nil {
+			numbers = s.numbers(numbers[:0])
+			delta.addDifferences(numbers)
+			s.setNumbers(numbers)
+		}
+	}
+	if delta.Err != nil || peaks.Err != nil {
+		return nil, fmt.Errorf("changes: %w", errBad)
+	}
+	for name, numbers := range gauges {
+		for i, field := range list[name].gaugeFields() {
+			*field = int64(numbers[i])
+		}
+	}
+	return list, nil
+}
+
+// skip removes n series from a list, and returns the last of them. It fails r and returns nil if there is no such series.
+func (r *reader) skip(list *[]*series, n uint64) *series {
+	if n == 0 || n > uint64(len(*list)) {
+		r.Fail(errBad)
+		return nil
+	}
+	s := (*list)[n-1]
+	*list = (*list)[n:]
+	return s
+}
+
+func decodeCheckpoint(b []byte) ([]*series, error) {
+	r := newReader(b)
+	r.version(chunkVersion)
+	order := make([]*series, r.count(8))
+	for i := range order {
+		name := r.Text()
+		order[i] = r.series()
+		order[i].name = name
+	}
+	return order, r.end()
+}
