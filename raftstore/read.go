@@ -172,7 +172,7 @@ func (s *Store) Stats() Stats {
 		Commits: s.stats.commits.read(), Fsyncs: s.disk.fsyncs(), Snapshots: s.stats.snapshots.Load(),
 		Proposed: s.stats.proposed.Load(), Refused: s.stats.refused.Load(), Retries: s.stats.retries.Load(),
 		Pending:       int(s.stats.pending.Load()),
-		StaleDetected: s.stats.stale.Load(), DamageDiscarded: s.stats.discarded.Load(),
+		StaleDetected: s.stats.stale.Load(), DamageDiscarded: s.stats.discarded.Load(), SharedFolds: s.stats.sharedFolds.Load(),
 	}
 	s.fsm.mu.Lock()
 	defer s.fsm.mu.Unlock()

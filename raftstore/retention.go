@@ -42,6 +42,7 @@ func (s *Store) foldOrSpill(u logUsage, upTo uint64) []byte {
 		return appendFold(nil, upTo)
 	}
 	if err := s.Understood(perAppRetention, Level5); err != nil {
+		s.stats.sharedFolds.Add(1)
 		s.log.Warn("the event log is full, so all apps lose their oldest undelivered events until every node is upgraded", "up_to_seq", upTo, "err", err)
 		return appendFold(nil, upTo)
 	}

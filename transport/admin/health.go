@@ -52,14 +52,15 @@ func (p Problem) String() string {
 
 // Conditions are facts about a node that only the node itself knows. Older versions report none.
 type Conditions struct {
-	NoLease      bool              `json:"no_lease,omitempty"`
-	Unlinked     []string          `json:"unlinked,omitempty"`   // live members to which it has no link
-	Relays       map[string]string `json:"relays,omitempty"`     // by member, the node that relays the link to it
-	SlowLinks    []string          `json:"slow_links,omitempty"` // members for which frames wait too long
-	Overloaded   bool              `json:"overloaded,omitempty"` // it has just rejected publishes or skipped deliveries, or keeps deferring reads
-	Repaired     bool              `json:"repaired,omitempty"`   // it has recently found damaged or outdated data
-	Unrepairable int               `json:"unrepairable,omitempty"`
-	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`
+	NoLease       bool              `json:"no_lease,omitempty"`
+	Unlinked      []string          `json:"unlinked,omitempty"`       // live members to which it has no link
+	Relays        map[string]string `json:"relays,omitempty"`         // by member, the node that relays the link to it
+	SlowLinks     []string          `json:"slow_links,omitempty"`     // members for which frames wait too long
+	Overloaded    bool              `json:"overloaded,omitempty"`     // it has just rejected publishes or skipped deliveries, or keeps deferring reads
+	Repaired      bool              `json:"repaired,omitempty"`       // it has recently found damaged or outdated data
+	EventsDropped bool              `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
+	Unrepairable  int               `json:"unrepairable,omitempty"`
+	Outboxes      []OutboxFailure   `json:"failing_outboxes,omitempty"`
 }
 
 // OutboxFailure is an outbox whose database keeps returning errors to a node.

@@ -64,6 +64,7 @@ var (
 	certificateExpiring = kind{"certificate_expiring", admin.Warning, "certificates expire soon"}
 	noSecret            = kind{"no_secret", admin.Warning, ""}
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
+	eventLogFull        = kind{"event_log_full", admin.Warning, "nodes found the event log full"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
 

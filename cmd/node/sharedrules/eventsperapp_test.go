@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
 )
 
 // stateHook counts the events that a webhook accepts, by type.
@@ -143,5 +145,22 @@ func TestWhoeverFillsTheLogLosesEventsFirst(t *testing.T) {
 		smallHook.await(small, "map[occupied:41 vacated:41]")
 		occupyRooms(idle, "room", 1)
 		idleHook.await(idle, "map[occupied:1]")
+	})
+}
+
+func TestStatusReportsAFullLogWithAnOlderNode(t *testing.T) {
+	options := nodetest.Options{
+		Configure: func(c *config.Config) { c.StateEvents.Retention, c.StateEvents.RetentionMax = 50, 100 },
+		Tune:      func(_ int, o *node.Options) { o.Level = raftstore.Level4 },
+	}
+	nodetest.Run(t, options, func(c *nodetest.Cluster) {
+		small := c.App()
+		hook := withStateHook(small)
+		hook.setDown(true)
+		occupyRooms(small, "room", 3)
+		occupyRooms(c.App().Create(), "burst", 150)
+		small.AwaitStatus("event_log_full", true)
+		hook.setDown(false)
+		hook.await(small, "map[occupied:3]") // the rule had read them, and the fold keeps them
 	})
 }

@@ -63,6 +63,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		corruptions, _ := m.cfg.Storage.Messages.Damage()
 		m.shed.observe(overload.PublishesRejected + overload.DeliveriesSkipped)
 		m.deferred.observe(overload.ReadsDeferred)
+		m.sharedFolds.observe(log.SharedFolds)
 		m.repairs.observe(corruptions + log.StaleDetected + log.DamageDiscarded)
 	}
 }
@@ -75,6 +76,7 @@ func (m *Monitor) conditions() admin.Conditions {
 	links := m.cfg.View.Cluster
 	c := admin.Conditions{NoLease: !links.LeaseHeld(), Repaired: m.repairs.within(repairShown)}
 	c.Overloaded = m.shed.within(overloadShown) || m.deferred.lasted(deferralSamples)
+	c.EventsDropped = m.sharedFolds.within(repairShown)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
 	for node, backlog := range links.Congestion().Backlogs() {

@@ -52,7 +52,7 @@ type Monitor struct {
 	env *component.Env
 	cfg Config
 
-	shed, deferred, repairs increase
+	shed, deferred, repairs, sharedFolds increase
 }
 
 // New returns a Monitor that answers the requests of other nodes.
