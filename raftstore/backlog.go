@@ -22,7 +22,7 @@ type backlogs struct {
 	byApp  map[string]*backlog // only those with events
 
 	// These are derived.
-	sinks         map[string][]string // by app, the names of its cursors
+	cursors       map[string][]string // by app, the names of its cursors
 	events, bytes int                 // of all waiting events
 }
 
@@ -41,24 +41,24 @@ func appOfCursor(name string) string {
 }
 
 func (b *backlogs) activate(base uint64, c cursors) {
-	*b = backlogs{active: true, base: base, floors: map[string]uint64{}, byApp: map[string]*backlog{}, sinks: map[string][]string{}}
+	*b = backlogs{active: true, base: base, floors: map[string]uint64{}, byApp: map[string]*backlog{}, cursors: map[string][]string{}}
 	for _, name := range c.names() {
 		b.addCursor(name)
 	}
 }
 
 func (b *backlogs) addCursor(name string) {
-	if app := appOfCursor(name); b.active && !slices.Contains(b.sinks[app], name) {
-		b.sinks[app] = append(b.sinks[app], name)
+	if app := appOfCursor(name); b.active && !slices.Contains(b.cursors[app], name) {
+		b.cursors[app] = append(b.cursors[app], name)
 	}
 }
 
 func (b *backlogs) removeCursor(name string) {
 	app := appOfCursor(name)
-	if rest := slices.DeleteFunc(b.sinks[app], func(other string) bool { return other == name }); len(rest) > 0 {
-		b.sinks[app] = rest
+	if rest := slices.DeleteFunc(b.cursors[app], func(other string) bool { return other == name }); len(rest) > 0 {
+		b.cursors[app] = rest
 	} else {
-		delete(b.sinks, app)
+		delete(b.cursors, app)
 	}
 }
 
@@ -92,7 +92,7 @@ func (b *backlogs) set(app string, next backlog) {
 // slowestOf returns the lowest cursor of an app, or math.MaxUint64 if it has none.
 func (s *state) slowestOf(app string) uint64 {
 	slowest := uint64(math.MaxUint64)
-	for _, name := range s.backlogs.sinks[app] {
+	for _, name := range s.backlogs.cursors[app] {
 		slowest = min(slowest, s.cursors[name])
 	}
 	return slowest
@@ -106,7 +106,7 @@ func (s *state) splitFold() {
 		after uint64
 	}
 	shares := map[string]*share{}
-	for app := range s.backlogs.sinks {
+	for app := range s.backlogs.cursors {
 		shares[app] = &share{after: s.slowestOf(app)}
 	}
 	s.fold.walk(0, func(e *rawEvent, raw []byte) bool {
@@ -183,7 +183,7 @@ func (s *state) evict(app string, seq uint64) {
 	if last == 0 {
 		return
 	}
-	folded := cancelPairs(s.standings(s.backlogs.sinks[app], last), func(yield func(*rawEvent, []byte) bool) {
+	folded := cancelPairs(s.standings(s.backlogs.cursors[app], last), func(yield func(*rawEvent, []byte) bool) {
 		b.folded.walk(0, yield)
 		b.waiting.walk(0, func(e *rawEvent, raw []byte) bool { return e.seq <= last && yield(e, raw) })
 	})

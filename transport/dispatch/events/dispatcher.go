@@ -124,7 +124,7 @@ func (c *Config) validate() error {
 type Dispatcher struct {
 	// Static after construction.
 	config  Config
-	ledger  ledger
+	memory  appMemory
 	unswept atomic.Bool // a rule was added since the last sweep
 
 	// Guarded by mu, which is never held while waiting.
@@ -162,7 +162,7 @@ func New(c Config) (*Dispatcher, error) {
 		return nil, err
 	}
 	d := &Dispatcher{config: c, ended: make(chan struct{}), rules: map[string]*sender{}, memberRules: map[*sender]struct{}{}}
-	d.ledger.apps = map[string]usage{}
+	d.memory.apps = map[string]usage{}
 	close(d.ended)
 	for _, r := range c.Rules {
 		s, err := d.open(d.withDefaults(r))
@@ -187,7 +187,7 @@ func (d *Dispatcher) open(r dispatch.Rule) (*sender, error) {
 	if err := r.Validate(); err != nil {
 		return nil, err
 	}
-	s, err := newSender(&d.config, &d.ledger, r)
+	s, err := newSender(&d.config, &d.memory, r)
 	if err == nil {
 		s.tally.With(func(status *dispatch.RuleStatus) { status.Target = r.Destination() })
 	}

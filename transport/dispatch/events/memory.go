@@ -23,14 +23,14 @@ const (
 // usage is the memory of deliveries, in bytes.
 type usage struct{ waiting, flying int64 }
 
-// ledger sums the usage of each app's rules. It is safe for concurrent use.
-type ledger struct {
+// appMemory sums the usage of each app's rules. It is safe for concurrent use.
+type appMemory struct {
 	mu   sync.Mutex
 	apps map[string]usage // only those that hold something
 }
 
 // change replaces one rule's usage, and returns the total of its app.
-func (l *ledger) change(app string, from, to usage) usage {
+func (l *appMemory) change(app string, from, to usage) usage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	total := l.apps[app]
@@ -45,10 +45,10 @@ func (l *ledger) change(app string, from, to usage) usage {
 
 // Memory returns the bytes that each app's rules hold beyond a small allowance. Apps within the allowance are omitted.
 func (d *Dispatcher) Memory() map[string]int64 {
-	d.ledger.mu.Lock()
-	defer d.ledger.mu.Unlock()
+	d.memory.mu.Lock()
+	defer d.memory.mu.Unlock()
 	apps := map[string]int64{}
-	for app, u := range d.ledger.apps {
+	for app, u := range d.memory.apps {
 		if charged := u.waiting + u.flying - unchargedBytes; charged > 0 && app != dispatch.AllApps {
 			apps[app] = charged
 		}
@@ -67,6 +67,6 @@ func flyingBytes(batch []dispatch.Event) (bytes int64) {
 // charge records what the rule holds now, and limits it to one request while its app has too many in flight.
 func (w *work) charge() {
 	now := usage{waiting: int64(waitingEventBytes*w.pump.prefix.held() + parkedEventBytes*w.pump.parking.size()), flying: w.flying}
-	w.pump.serial = w.ledger.change(w.rule.App, w.charged, now).flying > flyingMax
+	w.pump.serial = w.memory.change(w.rule.App, w.charged, now).flying > flyingMax
 	w.charged = now
 }

@@ -16,7 +16,7 @@ type sender struct {
 	// Static after construction.
 	config *Config
 	rule   dispatch.Rule
-	ledger *ledger
+	memory *appMemory
 	order  int // in which it was added to the dispatcher
 
 	replays  chan replay      // not buffered: taken by a pass
@@ -33,8 +33,8 @@ type replay struct {
 }
 
 // newSender takes a validated rule.
-func newSender(c *Config, l *ledger, r dispatch.Rule) (*sender, error) {
-	s := &sender{config: c, rule: r, ledger: l, replays: make(chan replay), commands: make(chan func(*work)), sweeps: make(chan struct{}, 1)}
+func newSender(c *Config, l *appMemory, r dispatch.Rule) (*sender, error) {
+	s := &sender{config: c, rule: r, memory: l, replays: make(chan replay), commands: make(chan func(*work)), sweeps: make(chan struct{}, 1)}
 	sink, err := dispatch.OpenSink(c.sink(), &s.rule, nil) // what cannot be opened shall show now, not when this node leads
 	if err != nil {
 		return nil, fmt.Errorf("dispatch: rule %q of app %q: %w", r.ID, r.App, err)
@@ -75,7 +75,7 @@ type work struct {
 	changed   <-chan struct{} // closed when the app has new events; nil while it may have unread ones
 	advanceTo uint64          // the position may move here although the app has no event here
 	flying    int64           // bytes of the lanes' requests
-	charged   usage           // as the ledger has it
+	charged   usage           // as recorded in memory
 	limp      bool            // some request failed and was not accepted since
 	paused    bool            // likewise, and the target answered 410 and has accepted nothing since
 	advised   bool            // likewise, and the log says what to change
@@ -138,7 +138,7 @@ func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) begi
 	flying := w.pump.inFlight() > 0 || time.Now().Before(w.pump.before.until)
 	stop()
 	w.helpers.Wait()
-	s.ledger.change(s.rule.App, w.charged, usage{})
+	s.memory.change(s.rule.App, w.charged, usage{})
 	next := s.anew()
 	switch {
 	case replay != nil:

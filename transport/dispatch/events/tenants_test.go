@@ -111,8 +111,8 @@ func TestRulesOfAnAppShareOneBacklog(t *testing.T) {
 			t.Errorf("another app has %d requests in flight, want one per lane", sink.inFlight()-before)
 		}
 		d.Close()
-		if len(d.ledger.apps) != 0 {
-			t.Errorf("charges remain after the term: %v", d.ledger.apps)
+		if len(d.memory.apps) != 0 {
+			t.Errorf("charges remain after the term: %v", d.memory.apps)
 		}
 	})
 }
