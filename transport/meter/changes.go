@@ -11,7 +11,7 @@ import (
 //
 //   - The checkpoint has all series in full. It is written when an interval ends, so once per minute.
 //   - The delta has what has changed since the checkpoint. It is written every writeEvery.
-//   - The peaks have the extremes of the minute that were reached since then. They are written at once.
+//   - The peaks have the extremes of the minute that were reached since then. They are written immediately.
 //
 // The delta and the peaks begin with the hash of the row that they extend, and are ignored once that row has been replaced. They
 // refer to series by position in the checkpoint. Only nodes of feature level 5 read them.

@@ -9,7 +9,7 @@ import (
 	"innkeeper/transport/errcode"
 )
 
-// scanChunk is how many of an app's events are read at once.
+// scanChunk is how many of an app's events are read in one call.
 const scanChunk = 1000
 
 // eventsAnswer is the body of GET /events.

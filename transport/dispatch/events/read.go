@@ -6,7 +6,7 @@ import (
 	"innkeeper/transport/dispatch"
 )
 
-// readMax is how many events are read from the log at once.
+// readMax is how many events are read from the log in one call.
 const readMax = 1000
 
 // read gives the pump the app's new events, as far as its window and its reach allow. The position does not move for the events of
