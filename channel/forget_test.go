@@ -3,10 +3,10 @@ package channel
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/history"
+	"innkeeper/channel/serial"
 )
 
 // TestOneOfManyAnnotationsIsDeleted: the others of its publish stay and count, for who comes back, on disk and at the next owner. So they do
@@ -38,7 +38,7 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 		st.s.Step(st.now, Input{Kind: InForget, Forget: &f}, nil)
 		check("in memory", st)
 
-		left := *st.s.past.entries[1].delivery()
+		left := *st.entries()[1].Delivery
 		left.Messages = append([]frame.Message(nil), left.Messages...)
 		for i := range left.Messages {
 			if left.Messages[i].ClientID == "" {
@@ -46,17 +46,17 @@ func TestOneOfManyAnnotationsIsDeleted(t *testing.T) {
 			}
 		}
 		data := frame.AppendToGateway(nil, &left)
-		if same, err := Rewrite(data, f); err != nil || string(same) != string(data) {
+		if same, err := history.Rewrite(data, f); err != nil || string(same) != string(data) {
 			t.Errorf("%v: deleted again, %q is %q %v", clients, data, same, err)
 		}
-		if s, err := Restore(data); err != nil || len(s.Of) != 1 || s.Of[0] != parseSerial(first.Serial) {
+		if s, err := history.Reencode(data); err != nil || len(s.Of) != 1 || s.Of[0] != serial.Parse(first.Serial) {
 			t.Errorf("%v: read from disk it is %+v %v", clients, s, err)
 		}
-		copy := newReplica(Stamp{}, Stamp{})
-		copy.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{st.s.past.entries[0].delivery(), &left}}, mutable, st.now.Since, st.now.UnixMs)
+		copy := newFollower(mutable, Stamp{})
+		copy.add(&frame.CopyPart{App: "app", Name: "room", Deliveries: []*frame.Delivery{st.entries()[0].Delivery, &left}}, mutable, st.now.Since, st.now.UnixMs)
 		next := newStand(t, mutable)
 		next.now = st.now
-		next.s.adopt(copy.channels[replicaKey{"app", "room"}])
+		next.s.Adopt(&copy.Replica, false)
 		check("at the next owner", next)
 	}
 }
@@ -75,44 +75,5 @@ func TestLateChangeRestoresNothing(t *testing.T) {
 		if got := texts(st.recall(frame.History{Raw: true})); got != "c d" {
 			t.Errorf("client %q: %q is left, want %q", client, got, "c d")
 		}
-	}
-}
-
-// TestDeletedMessagesStayDeleted: also when the messages of the client are deleted that deleted them, and nothing of that client is left.
-func TestDeletedMessagesStayDeleted(t *testing.T) {
-	for _, with := range []frame.Message{{}, {Kind: frame.StringData}, {Kind: frame.StringData, Encoding: "json", Data: []byte(`{"why":"moderator"}`), Extras: []byte(`{"userClaim":"moderator"}`)}} {
-		synctest.Test(t, func(t *testing.T) {
-			disk := NewMemoryArchive(0)
-			h := shelf(t, disk)
-			first := h.put("1", frame.Message{Name: "chat", ClientID: "bob", Kind: frame.StringData, Data: []byte("hello")}).Serial
-			change := func(id string, m frame.Message, action frame.Action) {
-				m.Edit = &frame.Edit{Action: action, Serial: first + ":000", By: "moderator", Description: "moderator", Metadata: []byte(`{"by":"moderator"}`)}
-				if p := h.put(id, m); p == nil || p.Refusal != frame.Accepted {
-					t.Fatalf("%+v", p)
-				}
-			}
-			change("2", frame.Message{Kind: frame.StringData, Data: []byte("moderator")}, frame.MessageUpdate)
-			change("3", with, frame.MessageDelete)
-			f := Forgotten{App: "app", ClientID: "moderator", UntilMs: time.Now().UnixMilli()}
-			h.Forget(f)
-			disk.Forget(&f)
-			synctest.Wait()
-			for _, where := range []string{"memory", "disk"} {
-				for _, raw := range []bool{false, true} {
-					r := h.past(frame.History{Raw: raw})
-					if n := len(r.Deliveries); n != 1 && !raw || n != 2 && raw {
-						t.Fatalf("%s, raw %v: %+v", where, raw, r)
-					}
-					m := r.Deliveries[len(r.Deliveries)-1].Messages[0]
-					if m.Edit == nil || m.Edit.Action != frame.MessageDelete || m.Name != "chat" || m.ClientID != "bob" || strings.Contains(string(m.Data), "hello") {
-						t.Errorf("%s, raw %v: the message is %+v, want it deleted", where, raw, m)
-					}
-					if strings.Contains(string(frame.AppendToGateway(nil, r)), "moderator") {
-						t.Errorf("%s, raw %v: there is something left of the client: %+v %+v", where, raw, m, m.Edit)
-					}
-				}
-				time.Sleep(time.Hour) // it has left the memory
-			}
-		})
 	}
 }

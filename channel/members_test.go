@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
@@ -24,14 +25,13 @@ func newMemberStand(t *testing.T, enabled bool) *memberStand {
 func (m *memberStand) do(in Input, want ...string) {
 	m.t.Helper()
 	effects := m.s.Step(m.now, in, nil)
-	effects = m.s.tracker.holdAcks(effects)
-	m.s.trim()
+	effects = m.s.EndBatch(effects)
 	var got []string
 	for _, e := range effects {
 		switch answer, _ := e.Message.(*frame.Published); {
-		case e.Propose == AddMember:
+		case e.Event == event.MemberAdded:
 			got = append(got, "+"+e.User)
-		case e.Propose == RemoveMember:
+		case e.Event == event.MemberRemoved:
 			got = append(got, "-"+e.User)
 		case answer != nil && answer.Refusal == frame.Accepted:
 			got = append(got, fmt.Sprint("ack ", answer.Req))
@@ -72,7 +72,10 @@ func (m *memberStand) enable(on bool, want ...string) {
 	m.do(Input{Kind: InSettings, Profile: &profile}, want...)
 }
 
-var memberCommitted = Input{Kind: InCommitted, Done: AddMember}
+// connectionGrace is how long the members of a lost connection remain.
+const connectionGrace = 15 * time.Second
+
+var memberCommitted = Input{Kind: InCommitted, Done: event.MemberAdded}
 
 func TestMemberEventsFollowTheFirstAndLastConnection(t *testing.T) {
 	m := newMemberStand(t, true)
@@ -101,7 +104,7 @@ func TestMemberReturningWithinTheDelayCausesNoEvent(t *testing.T) {
 	m.do(m.change("c2", frame.Leave, "ada"), "ack 4")
 	m.wait(4 * time.Second)
 	m.wait(time.Second, "-ada")
-	if m.s.tracker != nil {
+	if m.s.extras.members() != nil {
 		t.Error("the tracker outlives its last user")
 	}
 }
@@ -119,11 +122,11 @@ func TestNewOwnerReconcilesMembers(t *testing.T) {
 	m.do(memberCommitted)
 	m.wait(5*time.Second, "-gone")
 	m.do(drop(gwA))
-	m.wait(remainDefault)
+	m.wait(connectionGrace)
 	m.after(5 * time.Second)
 	m.s.Step(m.now, Input{Kind: InTick}, nil)
-	if !m.s.tracker.idle() {
-		t.Errorf("users of a dead node remain: %v", m.s.tracker.users)
+	if !m.s.extras.members().Idle() {
+		t.Errorf("users of a dead node remain: %v", m.s.extras.members())
 	}
 }
 
@@ -146,7 +149,7 @@ func TestMembersHaveTheRestartGrace(t *testing.T) {
 func TestMemberEventsSwitchedOnAndOff(t *testing.T) {
 	m := newMemberStand(t, false)
 	m.do(m.change("c1", frame.Enter, "ada"), "ack 1")
-	if m.s.extras != noExtras {
+	if m.s.extras != nil {
 		t.Error("a channel without member events allocates for them")
 	}
 	m.enable(true, "+ada")
@@ -165,11 +168,11 @@ func TestMemberLostDuringATakeoverIsRemoved(t *testing.T) {
 	m.s.Restore(m.now, false)
 	m.s.RestoreMembers([]string{"ada"})
 	ada := frame.Member{ClientID: "ada", ConnID: "c1", ID: "c1:0:0"}
-	m.s.adopt(&copied{present: presence{members: []*frame.Member{&ada}}})
+	m.inheritMembers(ada)
 	m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", Whole: true, Members: []frame.Member{ada}}))
 	m.do(holds(gwA, 2, "", frame.Hold{ConnID: "c1", State: frame.HoldLost}))
-	m.do(Input{Kind: InOpened, Heir: true})
-	m.wait(remainDefault)
+	m.do(Input{Kind: InBarrierPassed, HistoryRestored: true})
+	m.wait(connectionGrace)
 	m.present()
 	m.wait(5*time.Second, "-ada")
 }
@@ -195,11 +198,11 @@ func TestAttachWithAMemberIsConfirmedAfterTheCommit(t *testing.T) {
 func (m *memberStand) inherit(users ...string) {
 	m.s.profile.Retention = time.Minute
 	m.s.Restore(m.now, false)
-	c := &copied{}
+	var members []frame.Member
 	for _, user := range users {
-		c.present.put(frame.Member{ClientID: user, ConnID: user, ID: user + ":0:0"})
+		members = append(members, frame.Member{ClientID: user, ConnID: user, ID: user + ":0:0"})
 	}
-	m.s.adopt(c)
+	m.inheritMembers(members...)
 }
 
 // A replica can be older than the log, and a gateway can remember a connection that was resumed elsewhere and has left since.
@@ -209,11 +212,11 @@ func TestRemovedUsersAreNotAddedWithoutALiveConnection(t *testing.T) {
 			m := newMemberStand(t, true)
 			m.inherit("inherited")
 			m.do(holds(gwA, 1, "f", frame.Hold{ConnID: "c1", State: frame.HoldLost, Members: []frame.Member{{ClientID: "lost"}}}))
-			m.do(Input{Kind: InOpened, Heir: heir})
-			m.wait(remainDefault)
+			m.do(Input{Kind: InBarrierPassed, HistoryRestored: heir})
+			m.wait(connectionGrace)
 			m.wait(time.Minute)
-			if m.s.tracker != nil {
-				t.Errorf("users remain: %v", m.s.tracker.users)
+			if m.s.extras.members() != nil {
+				t.Errorf("users remain: %v", m.s.extras.members())
 			}
 		})
 	}
@@ -223,14 +226,14 @@ func TestInheritedUsersAreAddedWhenTheyReturn(t *testing.T) {
 	m := newMemberStand(t, true)
 	m.s.profile.MembersMax = 0
 	m.inherit("reconnects", "resumes", "updates")
-	m.do(Input{Kind: InOpened, Heir: true})
+	m.do(Input{Kind: InBarrierPassed, HistoryRestored: true})
 	m.do(holds(gwA, 1, "", frame.Hold{ConnID: "resumes", Era: 1}), "+resumes")
 	m.do(m.change("updates", frame.Update, "updates"), "+updates")
 	m.do(memberCommitted)
 	m.do(memberCommitted, "ack 1")
 	m.do(m.change("new", frame.Enter, "reconnects"), "+reconnects")
 	m.do(memberCommitted, "ack 2")
-	m.wait(remainDefault) // the inherited connection of "reconnects" leaves
+	m.wait(connectionGrace) // the inherited connection of "reconnects" leaves
 	m.wait(time.Minute)
 	m.do(m.change("new", frame.Leave, "reconnects"), "ack 3")
 	m.wait(5*time.Second, "-reconnects")

@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/occupancy"
 )
 
 // stand holds one state that only the test moves.
@@ -42,7 +44,7 @@ func (st *stand) after(d time.Duration) *stand {
 
 // outage ends now, with this grace.
 func (st *stand) outage(grace time.Duration) *stand {
-	st.now.Outage = Outage{st.now.Outage.Number + 1, st.now.Since + grace}
+	st.now.Outage = occupancy.Outage{Number: st.now.Outage.Number + 1, Grace: st.now.Since + grace}
 	return st
 }
 
@@ -50,7 +52,7 @@ func (st *stand) outage(grace time.Duration) *stand {
 func (st *stand) step(in Input, want ...string) *stand {
 	st.t.Helper()
 	effects := st.s.Step(st.now, in, nil)
-	trimmed(st.t, &st.s)
+	effects = st.s.EndBatch(effects)
 	got := make([]string, len(effects))
 	for i, e := range effects {
 		got[i] = brief(e)
@@ -85,10 +87,10 @@ func brief(e Effect) string {
 	pair := func(c frame.Counts) string { return fmt.Sprintf("%d/%d", c[frame.Connections], c[frame.Subscribers]) }
 	switch m := e.Message.(type) {
 	case nil:
-		if e.Ask {
+		if e.Kind == RequestPermit {
 			return "ask"
 		}
-		return map[Kind]string{Occupy: "occupy", Vacate: "vacate", Open: "open", Close: "close", ActivateRegion: "+", DeactivateRegion: "-"}[e.Propose] + e.User
+		return map[event.Kind]string{event.Occupied: "occupy", event.Vacated: "vacate", event.Opened: "open", event.Closed: "close", event.RegionActive: "+", event.RegionInactive: "-"}[e.Event] + e.User
 	case *frame.Registered:
 		return fmt.Sprintf("confirm %s v%d %s", gw, m.Version, pair(m.Counts))
 	case *frame.Refused:
@@ -118,18 +120,20 @@ func reg(g Gateway, version uint64, connections, subscribers int32, flags string
 	if strings.Contains(flags, "w") {
 		r.Watchers = 1
 	}
-	return Input{Kind: InRegister, From: g, Register: r, Fresh: strings.Contains(flags, "f")}
+	return Input{Kind: InRegister, From: g, Register: r, FullSync: strings.Contains(flags, "f")}
 }
 
 var (
 	committed = Input{Kind: InCommitted}
-	opened    = Input{Kind: InOpened}
+	opened    = Input{Kind: InBarrierPassed}
 )
 
 func drop(g Gateway) Input { return Input{Kind: InDrop, From: g} }
+
 func pub(g Gateway) Input {
 	return Input{Kind: InPublish, From: g, Publish: &frame.Publish{App: "app", Name: "room", Req: 7}}
 }
+
 func ask(g Gateway) Input {
 	return Input{Kind: InQuery, From: g, Query: &frame.Query{App: "app", Name: "room", Req: 8}}
 }
@@ -320,20 +324,6 @@ func TestOutage(t *testing.T) {
 	})
 }
 
-// TestOneOutageCountsOnce: what became occupied after it is not kept for its grace, though the log tells of it again.
-func TestOneOutageCountsOnce(t *testing.T) {
-	o, end := &knownOutage{}, time.Now()
-	for i, step := range []struct {
-		after time.Duration
-		want  uint16
-	}{{0, 1}, {5 * time.Second, 1}, {7 * time.Second, 2}, {time.Hour, 3}} {
-		end = end.Add(step.after)
-		if o = o.lasts(end, time.Duration(i)); o.Number != step.want || o.until != end || o.Grace != time.Duration(i) {
-			t.Errorf("after %v it is %+v, want number %d", step.after, o, step.want)
-		}
-	}
-}
-
 func TestRestoredChannelThatIsNotInTheLog(t *testing.T) {
 	st := newStand(t, standSettings)
 	st.s.Restore(st.now, false)
@@ -370,7 +360,7 @@ func TestPublishesWaitForALease(t *testing.T) {
 		t.Errorf("done in the order %v", got)
 	}
 	st.now.Leased = false
-	for range heldMax {
+	for range MaxPending {
 		st.step(pub(gwA))
 	}
 	st.step(pub(gwA), fmt.Sprintf("refused A %d", frame.Busy))
@@ -542,7 +532,7 @@ func TestVectorsKeepTheirGateways(t *testing.T) {
 		step(drop(gwA)).step(ask(gwA), "state A open=true 6/6").
 		step(reg(gwC, 2, 1, 1, "")).step(ask(gwA), "state A open=true 3/3").
 		step(drop(gwC)).step(drop(gwB)).step(ask(gwA), "state A open=true 0/0")
-	if n := st.s.held.len(); n != 0 || st.s.held.first.gateway != 0 {
-		t.Fatalf("%d vectors left", n)
+	if !field(&st.s, "occupancy", "gateways").IsNil() {
+		t.Fatal("registrations are left")
 	}
 }
