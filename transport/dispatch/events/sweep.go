@@ -17,12 +17,12 @@ const (
 
 // sweep advances the cursors of idle rules whenever the log asks for it; see dispatch.EventLog.SweepBelow.
 func (d *Dispatcher) sweep(ctx context.Context) {
-	log := d.config.Log
+	log, ticker := d.config.Log, tick.Every(sweepCheck)
 	for swept := uint64(0); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.After(sweepCheck):
+		case <-ticker.Next():
 		}
 		if d.unswept.Swap(false) {
 			swept = 0
