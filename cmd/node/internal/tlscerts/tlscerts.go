@@ -20,6 +20,7 @@ import (
 	"innkeeper/transport/admin"
 	"innkeeper/transport/certs"
 	"innkeeper/transport/certs/issuance"
+	"innkeeper/transport/egress"
 )
 
 // Set outlives boots. A field is nil if the listener has no such certificate.
@@ -240,7 +241,7 @@ func (c Set) StartACME(env *component.Env, view *clusterview.View, group *compon
 	}
 	orderer := issuance.New(issuance.Config{
 		Settings: c.issuance, Log: view.Log, Node: env.NodeID, Members: view.LiveCore, Spread: view.Tables.Spread,
-		Dial: env.Dial, Clock: view.Clock, Logger: env.Logger,
+		Dial: egress.Trusted(env.Dial), Clock: view.Clock, Logger: env.Logger,
 	})
 	view.Follow(tables.Handler{Table: issuance.Table, Apply: func(rows []tables.Row) {
 		c.issued.Apply(rows)

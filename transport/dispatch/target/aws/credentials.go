@@ -8,20 +8,27 @@ import (
 	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	sdkconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/egress"
+	"innkeeper/transport/httpclient"
 )
 
 // refreshMargin is how long before their expiry temporary credentials are renewed.
 const refreshMargin = time.Minute
 
+// chainTimeout limits one request of the default chain. The SDK runs those without the deadline of the request that needs them.
+const chainTimeout = 10 * time.Second
+
 // credentialSource creates its provider on first use, because the default chain reads files.
 type credentialSource struct {
 	settings *target.AWS
+	dial     target.DialFunc
 	http     *http.Client // for STS
 
 	mu       sync.Mutex
@@ -46,7 +53,8 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 	refreshEarly := func(o *sdk.CredentialsCacheOptions) { o.ExpiryWindow = refreshMargin }
 	var provider sdk.CredentialsProvider = credentials.NewStaticCredentialsProvider(a.AccessKeyID, a.SecretAccessKey, a.SessionToken)
 	if a.DefaultCredentials {
-		loaded, err := sdkconfig.LoadDefaultConfig(ctx, sdkconfig.WithRegion(a.Region), sdkconfig.WithCredentialsCacheOptions(refreshEarly))
+		loaded, err := sdkconfig.LoadDefaultConfig(ctx,
+			sdkconfig.WithRegion(a.Region), sdkconfig.WithCredentialsCacheOptions(refreshEarly), sdkconfig.WithHTTPClient(s.chainClient()))
 		if err != nil {
 			return nil, err
 		}
@@ -57,15 +65,25 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 		if a.STSEndpoint != "" {
 			options.BaseEndpoint = &a.STSEndpoint
 		}
-		provider = sdk.NewCredentialsCache(stscreds.NewAssumeRoleProvider(sts.New(options), a.RoleARN, func(o *stscreds.AssumeRoleOptions) {
+		role := stscreds.NewAssumeRoleProvider(sts.New(options), a.RoleARN, func(o *stscreds.AssumeRoleOptions) {
 			o.RoleSessionName = "innkeeper"
 			if a.ExternalID != "" {
 				o.ExternalID = &a.ExternalID
 			}
-		}), refreshEarly)
+		})
+		// With the provider's own type, the cache would keep returning expired credentials for a minute or more after a failed refresh.
+		provider = sdk.NewCredentialsCache(sdk.CredentialsProviderFunc(role.Retrieve), refreshEarly)
 	}
 	s.provider = provider
 	return provider, nil
+}
+
+// chainClient returns the client of the default chain, whose endpoints come from the node's environment. It must be the SDK's own type,
+// which the SDK extends with AWS_CA_BUNDLE.
+func (s *credentialSource) chainClient() *awshttp.BuildableClient {
+	return awshttp.NewBuildableClient().WithTimeout(chainTimeout).WithTransportOptions(func(t *http.Transport) {
+		t.DialContext, t.DisableKeepAlives = httpclient.TCP(egress.Trusted(s.dial)), true // the next request comes in an hour
+	})
 }
 
 func checkCredentials(s *target.AWS, p *target.Problems) {
