@@ -63,6 +63,11 @@ func (r *Replica) Truncate(after Stamp, members []*frame.Delivery) {
 	}
 }
 
+// Forget erases messages, and reports whether the replica must be discarded because its app was deleted.
+func (r *Replica) Forget(f *Forgotten) (purged bool) {
+	return r.history.Forget(f) && f.Purge && r.members.Len() == 0
+}
+
 // Empty reports whether the replica has nothing to send to another one.
 func (r *Replica) Empty() bool { return !r.history.HasBacklog() && r.members.Len() == 0 }
 

@@ -270,6 +270,36 @@ func TestGoldenBacklogs(t *testing.T) {
 	}
 }
 
+// Erasure reaches the backlogs, and leaves a running node in the same state as one that has loaded a snapshot.
+func TestErasureCoversBacklogsAndTheIndex(t *testing.T) {
+	s := newState()
+	s.init(clusterInit{"cluster", 4})
+	for _, name := range []string{"gone/hook", "kept/hook", "/feed"} {
+		s.cursor(cmdCursorEnsure, cursorChange{sink: name})
+	}
+	for i := range 6 {
+		applyTransition(s, Kind(1+i%2), "gone", "secret")
+		applyTransition(s, Kind(1+i%2), "kept", "room")
+	}
+	s.spill(8)
+	s.evict("gone", 4)
+	s.eraseEvents(eraseCommand{"gone", s.events.last})
+	snapshot := snapshotBytes(t, s)
+	_, _, events := AppLog{storeOf(s)}.Read("gone", 0, 10)
+	if _, found := (AppLog{storeOf(s)}).Lookup(AllApps, []uint64{11}); found || len(events) > 0 || bytes.Contains(snapshot, []byte("secret")) {
+		t.Errorf("erased events remain: %v", events)
+	}
+	loaded, err := readState(bytes.NewReader(snapshot))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.spill(12)
+	loaded.spill(12)
+	if _, pending := (AppLog{storeOf(s)}).Progress("kept", 0); pending != 6 || !bytes.Equal(snapshotBytes(t, s), snapshotBytes(t, loaded)) {
+		t.Errorf("the other app has %d of 6 events, or the two nodes have diverged", pending)
+	}
+}
+
 // A listing and a read decode the same number of entries beside a large app as alone.
 func TestReadsCostWhatTheAppCosts(t *testing.T) {
 	work := func(neighbor int) (visited int) {

@@ -34,6 +34,8 @@ const (
 	// cmdSpill moves old events from the shared log to the backlogs of their apps, and cmdEvict folds backlogs.
 	cmdSpill command = 19
 	cmdEvict command = 20
+	// cmdEraseEvents removes the events of a deleted app.
+	cmdEraseEvents command = 24
 	// cmdWorkers carries a workers.Command.
 	cmdWorkers command = 32
 	// cmdWorkers5 has the layout of cmdWorkers, and switches its group to the rules of feature level 5.
@@ -83,6 +85,8 @@ func (c command) String() string {
 		return "spill"
 	case cmdEvict:
 		return "evict"
+	case cmdEraseEvents:
+		return "erase-events"
 	case cmdWorkers:
 		return "workers"
 	case cmdWorkers5:
@@ -274,6 +278,8 @@ func checkCommand(b []byte) error {
 		_, err = decodeAppSeqs(body)
 	case cmdTablePut, cmdTableDelete, cmdTableSwap, cmdPlanted:
 		_, err = decodeTableChange(cmd, body)
+	case cmdEraseEvents:
+		_, err = decodeErase(body)
 	case cmdNotice:
 		_, err = decodeNotice(body)
 	case cmdRepartition:

@@ -151,8 +151,10 @@ func (v *appView) lookup(seqs []uint64, yield func(*rawEvent)) {
 	}
 	var e rawEvent
 	for _, seq := range shared {
-		if seq <= v.shared.last {
-			e, _ = v.shared.at(seq)
+		if seq > v.shared.last {
+			return
+		}
+		if e, _ = v.shared.at(seq); len(e.app) > 0 { // an erased event has no app
 			yield(&e)
 		}
 	}

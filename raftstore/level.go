@@ -59,6 +59,7 @@ var sinceLevel = [256]Level{
 
 	cmdMemberRecords: Level3,
 	cmdWorkers:       Level4,
+	cmdEraseEvents:   Level5,
 	cmdWorkers5:      Level5,
 }
 

@@ -96,6 +96,9 @@ func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 	}
 	left := repairEdits(d)
 	for i := range deletions {
+		if deletions[i].Purge && d.TimeMs <= deletions[i].UntilMs {
+			return nil, nil
+		}
 		left = deletions[i].from(left)
 	}
 	switch {

@@ -103,6 +103,9 @@ func (f controlFlags) table(w world, body []byte, columns []column) error {
 			if c.head == definedIn && text == "log" {
 				text = "api"
 			}
+			if c.path == "target.url" { // older nodes send the password
+				text = redact.URL(text)
+			}
 			fmt.Fprint(out, map[bool]string{true: "\t"}[i > 0], text)
 		}
 		fmt.Fprintln(out)
@@ -194,7 +197,10 @@ type appsCmd struct {
 	Get    appsGetCmd    `cmd:"" help:"Show an app."`
 	Create appsCreateCmd `cmd:"" help:"Create an app."`
 	Update appsUpdateCmd `cmd:"" help:"Rename, enable or disable an app, or move it to another account."`
-	Delete appsDeleteCmd `cmd:"" help:"Delete an app, with its keys, namespaces, rules and limits."`
+	Delete appsDeleteCmd `cmd:"" help:"Delete an app and all its data."`
+
+	Purge    appsPurgeCmd    `cmd:"" help:"Remove the data of an app that is no longer in the configuration."`
+	Removals appsRemovalsCmd `cmd:"" help:"List the former apps that still have data."`
 }
 
 var appColumns = []column{{"APP", "id"}, {"NAME", "name"}, {"ACCOUNT", "accountId"}, {"STATUS", "status"}, {definedIn, "keptIn"}}
@@ -266,22 +272,26 @@ func (c appsUpdateCmd) Run(w world) error {
 type appsDeleteCmd struct {
 	controlFlags
 	confirmFlags
+	removalFlags
 	App string `arg:"" help:"App ID."`
 }
 
 func (appsDeleteCmd) Help() string {
-	return `The app's clients are disconnected and its channels are vacated. Its rules get up to 10 seconds to deliver the vacated events.`
+	return `The app's clients are disconnected and its channels are vacated. Its rules get up to 10 seconds to deliver the vacated events. Then its messages, events and all other data are removed, except its billed usage.`
 }
 
 // Run deletes an app.
 func (c appsDeleteCmd) Run(w world) error {
 	if err := c.confirm(w, func(ctx context.Context) string {
-		return fmt.Sprintf("This deletes app %s with its keys, namespaces, rules and limits, and closes %s.",
+		return fmt.Sprintf("This deletes app %s with all its data, and closes %s.",
 			printable(c.App), c.countConnections(ctx, w, url.Values{"app": {c.App}}))
 	}); err != nil {
 		return err
 	}
 	_, err := c.steer(w, "DELETE", nil, "apps", c.App)
+	if err == nil && c.Wait {
+		err = c.awaitRemoval(w, c.App)
+	}
 	return deleted(w, "app "+c.App, err)
 }
 
@@ -433,7 +443,7 @@ type namespacesCmd struct {
 }
 
 type rulesCmd struct {
-	List   partsListCmd   `cmd:"" help:"List the rules of an app, with their health."`
+	List   partsListCmd   `cmd:"" help:"List the rules of an app, including Pusher webhooks, with their health."`
 	Get    partGetCmd     `cmd:"" help:"Show a rule."`
 	Create partsCreateCmd `cmd:"" help:"Create a rule, such as: innkeeper rules create demo state source=channel.state target.url=http://127.0.0.1:9000/events"`
 	Update partUpdateCmd  `cmd:"" help:"Change a rule, such as: innkeeper rules update demo state enabled=false"`
@@ -476,7 +486,14 @@ type partsListCmd struct {
 
 // Run lists them.
 func (c partsListCmd) Run(w world, k kind) error {
-	return c.show(w, k.columns(), "GET", nil, "apps", c.App, string(k))
+	if k != "rules" {
+		return c.show(w, k.columns(), "GET", nil, "apps", c.App, string(k))
+	}
+	answer, err := c.request(w, "GET", url.Values{"dialects": {"true"}}, nil, "apps", c.App, "rules")
+	if err != nil {
+		return err
+	}
+	return c.table(w, answer, k.columns())
 }
 
 type partArgs struct {

@@ -37,7 +37,7 @@ type commands struct {
 	Subscribe subscribeCmd     `cmd:"" group:"start" help:"Subscribe to channels and print messages, presence and occupancy."`
 	Debug     debugCmd         `cmd:"" group:"start" help:"Watch an app live, and see why clients are refused."`
 	Publish   publishCmd       `cmd:"" group:"start" help:"Publish a message on a channel."`
-	Channels  channelsCmd      `cmd:"" group:"start" help:"List open channels and show their occupancy."`
+	Channels  channelsCmd      `cmd:"" group:"start" help:"List the open channels of an app (--app ID), and show their occupancy."`
 	Serve     serveCmd         `cmd:"" group:"start" help:"Run one node of a cluster."`
 	Status    clusterStatusCmd `cmd:"" group:"start" help:"Show whether a cluster is healthy, and list its problems."`
 
@@ -78,6 +78,7 @@ type commands struct {
 
 	Secret secretCmd `cmd:"" group:"run" help:"Generate a secret for cluster.secrets or admin.tokens."`
 
+	Help        helpCmd       `cmd:"" group:"run" help:"Show the help of a command."`
 	Completion  completionCmd `cmd:"" group:"run" help:"Print a shell completion script."`
 	Version     versionCmd    `cmd:"" group:"run" help:"Show the version, Go version and revision."`
 	ShowVersion versionFlag   `name:"version" help:"Show the version."`
@@ -179,6 +180,7 @@ func run(args []string, w world) (code int) {
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
+	args, w = withCentrifugoFlags(parser.Model, args, w)
 	ctx, err := parser.Parse(args)
 	if errors.Is(err, errReaderGone) { // of --help
 		return exitOK

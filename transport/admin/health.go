@@ -52,15 +52,17 @@ func (p Problem) String() string {
 
 // Conditions are facts about a node that only the node itself knows. Older versions report none.
 type Conditions struct {
-	NoLease       bool              `json:"no_lease,omitempty"`
-	Unlinked      []string          `json:"unlinked,omitempty"`       // live members to which it has no link
-	Relays        map[string]string `json:"relays,omitempty"`         // by member, the node that relays the link to it
-	SlowLinks     []string          `json:"slow_links,omitempty"`     // members for which frames wait too long
-	Overloaded    bool              `json:"overloaded,omitempty"`     // it has just rejected publishes or skipped deliveries, or keeps deferring reads
-	Repaired      bool              `json:"repaired,omitempty"`       // it has recently found damaged or outdated data
-	EventsDropped bool              `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
-	Unrepairable  int               `json:"unrepairable,omitempty"`
-	Outboxes      []OutboxFailure   `json:"failing_outboxes,omitempty"`
+	NoLease      bool              `json:"no_lease,omitempty"`
+	Unlinked     []string          `json:"unlinked,omitempty"`   // live members to which it has no link
+	Relays       map[string]string `json:"relays,omitempty"`     // by member, the node that relays the link to it
+	SlowLinks    []string          `json:"slow_links,omitempty"` // members for which frames wait too long
+	Overloaded   bool              `json:"overloaded,omitempty"` // it has just rejected publishes or skipped deliveries, or keeps deferring reads
+	Repaired     bool              `json:"repaired,omitempty"`   // it has recently found damaged or outdated data
+	Unrepairable int               `json:"unrepairable,omitempty"`
+	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`
+	Stalls       []OutboxStall     `json:"stalled_outboxes,omitempty"`
+
+	EventsDropped bool `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
 }
 
 // OutboxFailure is an outbox whose database keeps returning errors to a node.
@@ -68,6 +70,15 @@ type OutboxFailure struct {
 	App   string `json:"app"`
 	ID    string `json:"id"`
 	Error string `json:"error"`
+}
+
+// OutboxStall is an outbox whose oldest row has waited for too long.
+type OutboxStall struct {
+	App   string `json:"app"`
+	ID    string `json:"id"`
+	Row   string `json:"row"`
+	AgeMs int64  `json:"age_ms"`
+	Cause string `json:"cause,omitempty"` // empty if the node knows none
 }
 
 var (

@@ -5,6 +5,7 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -37,6 +38,8 @@ type kind struct {
 var (
 	noQuorum           = kind{"no_quorum", admin.Error, ""}
 	noLeader           = kind{"no_leader", admin.Error, ""}
+	noCluster          = kind{"no_cluster", admin.Error, ""}
+	splitCluster       = kind{SplitCluster, admin.Error, ""}
 	nodeDown           = kind{"node_down", admin.Error, "nodes are down"}
 	noLease            = kind{"no_lease", admin.Error, "nodes have no lease"}
 	diskFailing        = kind{"disk_failing", admin.Error, "nodes have a disk problem"}
@@ -46,7 +49,9 @@ var (
 	unowned            = kind{"partitions_unowned", admin.Error, ""}
 	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}
 	rulePaused         = kind{"rule_paused", admin.Error, "rules are paused"}
+	appWithheld        = kind{"app_withheld", admin.Error, "apps are not served"}
 	outboxFailing      = kind{"outbox_failing", admin.Error, "outboxes are failing"}
+	outboxStalled      = kind{"outbox_stalled", admin.Error, "outboxes are stalled"}
 
 	nodeUnreachable     = kind{"node_unreachable", admin.Warning, "nodes are unreachable"}
 	nodeUnresponsive    = kind{"node_unresponsive", admin.Warning, "nodes are not responding"}
@@ -65,6 +70,8 @@ var (
 	noSecret            = kind{"no_secret", admin.Warning, ""}
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
 	eventLogFull        = kind{"event_log_full", admin.Warning, "nodes found the event log full"}
+	removalLate         = kind{"removal_late", admin.Warning, "deleted apps still have data"}
+	planMissing         = kind{"plan_missing", admin.Warning, "apps or accounts have a plan that does not exist"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
 	workersFailing      = kind{"workers_failing", admin.Warning, "worker groups have failing jobs"}
@@ -90,11 +97,13 @@ func Assess(f Facts, perKind int) admin.Health {
 	if len(a.problems) > 0 {
 		status = admin.Unavailable
 	}
+	a.split()
 	a.nodes()
 	a.partitions()
 	a.configuration()
 	a.rules()
 	a.outboxes()
+	a.stalledOutboxes()
 	a.workerGroups()
 	if reasons := f.Summary.Reasons; len(reasons) > 0 && !a.serious() {
 		a.add(nodeNotReady, admin.Problem{
@@ -163,6 +172,9 @@ func Votes(s cluster.Status) (voters, unreachable int) {
 func (a *assessment) availability() {
 	voters, unreachable := Votes(a.Cluster)
 	switch missing := voters/2 + 1 - (voters - unreachable); {
+	case a.Cluster.Bootstrap != "":
+		detail, remedy, _ := strings.Cut(a.Cluster.Bootstrap, "; ")
+		a.add(noCluster, admin.Problem{Summary: "no cluster has been created yet", Detail: detail, Remedy: remedy})
 	case voters > 0 && missing > 0:
 		a.add(noQuorum, admin.Problem{
 			Summary: "the cluster has no quorum", Detail: fmt.Sprintf("%d of its %d voters are unreachable", unreachable, voters),
@@ -171,6 +183,23 @@ func (a *assessment) availability() {
 	case a.Cluster.Leader == "":
 		a.add(noLeader, admin.Problem{
 			Summary: "the cluster has no leader", Detail: "it is starting, electing one, or this node is cut off from the others", Remedy: "if that lasts, ask another node",
+		})
+	}
+}
+
+// SplitCluster is the kind of problem in which nodes that are configured as one cluster run as several.
+const SplitCluster = "split_cluster"
+
+func (a *assessment) split() {
+	if seeds := a.Cluster.ForeignSeeds; len(seeds) > 0 {
+		a.add(splitCluster, admin.Problem{
+			Summary: "node.join lists nodes of another cluster", Detail: "messages do not reach the clients of " + strings.Join(seeds, ", "),
+			Remedy: "choose the cluster whose data you keep; stop each other node, move the contents of its node.data_dir away, and start it again",
+		})
+	}
+	if by := a.Cluster.RefusedBy; by != "" {
+		a.add(splitCluster, admin.Problem{
+			Summary: "this node runs alone, because the nodes in node.join reject it", Detail: by, Remedy: "set the same cluster.secrets on all nodes, and restart them",
 		})
 	}
 }
@@ -216,6 +245,21 @@ func partitionsHave(n int) string {
 
 // configuration reports files that differ. After config apply they are ignored, but before it they make nodes accept different keys.
 func (a *assessment) configuration() {
+	for _, app := range a.Cluster.AppsWithheld {
+		a.add(appWithheld, admin.Problem{
+			App: app, Summary: "app " + app + " is not served, because its ID has the data of another account",
+			Remedy: "set the account that innkeeper apps removals shows, or run: innkeeper apps purge " + app,
+		})
+	}
+	for _, scope := range slices.Sorted(maps.Keys(a.Cluster.PlansMissing)) {
+		a.add(planMissing, admin.Problem{
+			Scope: scope, Summary: fmt.Sprintf("%s has the plan %q, which does not exist, so its limits do not apply", scope, a.Cluster.PlansMissing[scope]),
+			Remedy: "correct the name in the configuration file, or create the plan with: innkeeper plans create",
+		})
+	}
+	for _, app := range a.Cluster.RemovalsLate {
+		a.add(removalLate, admin.Problem{App: app, Summary: "the data of the deleted app " + app + " has not been removed yet", Remedy: "run: innkeeper apps removals"})
+	}
 	for _, id := range a.Cluster.Differ {
 		if len(a.Cluster.StaleFiles) == 0 {
 			a.add(configDiffers, admin.Problem{Node: id, Summary: "other apps are in effect on " + a.node(id), Remedy: "run: innkeeper config apply FILE"})

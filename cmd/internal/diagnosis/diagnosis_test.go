@@ -66,6 +66,9 @@ func TestAssess(t *testing.T) {
 		{"no quorum", func(f *Facts) { f.Cluster.Members[1].Link, f.Cluster.Members[2].Link = "down", "down" },
 			"unavailable no_quorum node_unreachable node_unreachable", "2 of its 3 voters are unreachable; start 1 of them"},
 		{"no leader", func(f *Facts) { f.Cluster.Leader = "" }, "unavailable no_leader", ""},
+		{"no bootstrap", func(f *Facts) { f.Cluster.Leader, f.Cluster.Bootstrap = "", "too few; start more" }, "unavailable no_cluster", "yet: too few; start more"},
+		{"a seed of another cluster", func(f *Facts) { f.Cluster.ForeignSeeds = []string{"10.0.0.2:7910"} }, "degraded split_cluster", "clients of 10.0.0.2:7910;"},
+		{"seeds with another secret", func(f *Facts) { f.Cluster.RefusedBy = "10.0.0.2:7910" }, "degraded split_cluster", "cluster.secrets"},
 		{"no replica", func(f *Facts) { f.Cluster.Replication = &cluster.ReplicationStatus{UnderReplicated: 2} }, "degraded under_replicated", "2 partitions have too few"},
 		{"a wrong clock", func(f *Facts) { f.Cluster.Members[1].ClockOffsetMs = new(-2 * hour) }, "degraded clock_offset", "node fra-b is off by 2h0m0s"},
 		{"a full disk", func(f *Facts) { f.Cluster.Members[1].Disk = "full" }, "degraded disk_failing", "the disk of node fra-b is almost full"},
@@ -89,6 +92,10 @@ func TestAssess(t *testing.T) {
 			failing := []admin.OutboxFailure{{App: "shop", ID: "orders", Error: "connection\n\trefused"}}
 			f.Summary.Members[1].Figures.Outboxes, f.Summary.Members[2].Figures.Outboxes = failing, failing
 		}, "degraded outbox_failing", "outbox orders of app shop is failing on node fra-b: connection refused;"},
+		{"a stalled outbox whose cause one node knows", func(f *Facts) {
+			f.Summary.Members[1].Figures.Stalls = []admin.OutboxStall{{App: "shop", ID: "orders", Row: "7", AgeMs: 45_100}}
+			f.Summary.Members[2].Figures.Stalls = []admin.OutboxStall{{App: "shop", ID: "orders", Row: "7", AgeMs: 30_000, Cause: "a\nlock"}}
+		}, "degraded outbox_stalled", "outbox orders of app shop is stalled: row 7 has waited for 45s; a lock;"},
 		{"full workers", func(f *Facts) {
 			f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "shop", ID: "bots", Capacity: 2, Assigned: 2, Waiting: 3, Total: 5}}}
 		}, "degraded workers_lacking", "worker group bots of app shop lacks capacity: no worker can take 3 of its 5 channels"},

@@ -108,7 +108,12 @@ type Config struct {
 	}
 	Schema     Schema
 	Blocks     Blocks
+	Tenancy    Tenancy
 	Configured []App
+	// DisablesConfigured fails while the cluster has a node that would serve a disabled app of the configuration.
+	DisablesConfigured func(context.Context) error
+	// DialectRules returns the rules that an app's dialect settings generate, without credentials. It may be nil.
+	DialectRules func(*auth.App) []Part
 	// Adopts says that apps which operators made stay in force when the configuration drops them: see authority.Reload.
 	Adopts bool
 	// Spread returns when all nodes have applied a version of a table.
@@ -139,6 +144,8 @@ func (s *Service) Ops() map[string]control.Op {
 		"getApp":              s.getApp,
 		"updateApp":           s.updateApp,
 		"deleteApp":           s.deleteApp,
+		"purgeApp":            s.purgeApp,
+		"listRemovals":        s.listRemovals,
 		"appStats":            s.appStats,
 		"listKeys":            s.listKeys,
 		"createKey":           s.createKey,

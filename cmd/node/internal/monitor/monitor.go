@@ -10,6 +10,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
 	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/internal/version"
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/channels"
@@ -90,6 +91,13 @@ func (m *Monitor) Status() cluster.Status {
 	s := m.cfg.View.Cluster.Status()
 	m.addClocks(&s)
 	s.StaleFiles = m.cfg.Catalog.StaleFiles()
+	s.AppsWithheld, s.RemovalsLate = m.cfg.Catalog.Problems()
+	if missing := m.cfg.Accounting.Limits.MissingPlans(); len(missing) > 0 && m.cfg.View.Lease.CaughtUp() {
+		s.PlansMissing = map[string]string{}
+		for scope, plan := range missing {
+			s.PlansMissing[string(scope)] = plan
+		}
+	}
 	m.addDisks(&s)
 	s.AppsOutOfMemory = m.cfg.Accounting.Budget.AppsAtShare()
 	s.Level, s.Differ = int(m.cfg.View.Store.Level()), m.cfg.Catalog.DifferingFiles()
@@ -106,7 +114,7 @@ func (m *Monitor) Status() cluster.Status {
 	for i := range s.Members {
 		s.Members[i].Name = m.Overview.NameOf(s.Members[i].Node)
 		if r, ok := readers[s.Members[i].Node]; ok && s.Members[i].State != "joining" {
-			s.Members[i].Version, s.Members[i].Level = r.Release, int(r.Level)
+			s.Members[i].Version, s.Members[i].Level = version.Of(r.Release, int(r.Level)), int(r.Level)
 		}
 	}
 	return s
@@ -114,7 +122,7 @@ func (m *Monitor) Status() cluster.Status {
 
 // addClocks adds the measured clock offsets to a status.
 func (m *Monitor) addClocks(s *cluster.Status) {
-	s.ClocksDisagree = m.cfg.View.Clock.Settled() && !m.cfg.View.Clock.Synchronized()
+	s.ClocksDisagree = s.ClusterID != "" && m.cfg.View.Clock.Settled() && !m.cfg.View.Clock.Synchronized()
 	for i := range s.Members {
 		if offset, ok := m.cfg.View.Clock.Offset(s.Members[i].Node); ok {
 			s.Members[i].ClockOffsetMs = new(offset.Milliseconds())
