@@ -59,7 +59,7 @@ func (m *Meter) appSeries(nowMs int64, app string, incarnation int) *series {
 		earlier := incarnationSeries(app, n)
 		if previous := m.chunk(earlier).series[earlier]; previous != nil {
 			s.boots = slices.Clone(previous.boots)
-			s.chunk.touch(true)
+			s.touch(true, deltaRow)
 			break
 		}
 	}
