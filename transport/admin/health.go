@@ -61,6 +61,8 @@ type Conditions struct {
 	Unrepairable int               `json:"unrepairable,omitempty"`
 	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`
 	Stalls       []OutboxStall     `json:"stalled_outboxes,omitempty"`
+
+	EventsDropped bool `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
 }
 
 // OutboxFailure is an outbox whose database keeps returning errors to a node.

@@ -49,7 +49,7 @@ var Registry = []Entry{
 	table("used quotas", enforcer.TableLevels, func(app, key string) bool { return strings.HasPrefix(key, string(limits.AppScope(app))+"/") }),
 	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
-	{Name: "state events", Covers: []string{"frame:frameEvents", "frame:frameFold"}, remove: (*remover).events},
+	{Name: "state events", Covers: []string{"frame:frameEvents", "frame:frameFold", "frame:frameAppFold", "frame:frameWaiting"}, remove: (*remover).events},
 	table("outbox checkpoints", outbox.CheckpointTable, prefixed(" ")),
 	table("token revocations", authority.TableRevocations, prefixed(".")),
 	table("token nonces", authority.TableNonces, prefixed(".")),
@@ -73,6 +73,9 @@ var Shared = map[string]string{
 
 	"table:certificates": noAppData, "table:full-disks": noAppData, "table:member-attributes": noAppData, "table:replicas": noAppData,
 	"table:sessions": noAppData, "table:versions": noAppData,
+
+	"frame:frameFloors":   "holds one seq per app ID, which must never decrease",
+	"frame:frameBacklogs": noAppData,
 
 	"frame:frameTable": "holds the tables, which are listed one by one",
 	"frame:frameEnd":   noAppData, "frame:frameFormer": noAppData, "frame:frameLayout": noAppData, "frame:frameTables": noAppData,
