@@ -56,6 +56,14 @@ func (s *Store) HasChannels(app string) bool {
 func (s *state) eraseEvents(c eraseCommand) {
 	s.events.erase(c)
 	s.fold = s.fold.without(c)
+	if index := s.events.index.apps[c.app]; index != nil { // a node that loads a snapshot does not find these events either
+		index.seqs = append([]uint64(nil), seqsAfter(index.seqs, c.upTo)...)
+	}
+	for _, app := range []string{c.app, AllApps} {
+		if b := s.backlogs.byApp[app]; b != nil {
+			s.backlogs.set(app, backlog{b.folded.without(c), b.waiting.without(c)})
+		}
+	}
 }
 
 // erase replaces the chunks that have such events, because views share them.

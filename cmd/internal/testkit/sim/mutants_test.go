@@ -34,7 +34,7 @@ var mutants = []bug{
 	{
 		name: "power failure: the cursor passes unacknowledged events",
 		file: "transport/dispatch/events/prefix.go",
-		old:  `return p.marks[0].seq - 1`,
+		old:  `return p.marks[0].seq() - 1`,
 		new:  `return p.read`,
 		run:  "TestPowerFailsAtEveryStep/single.*", in: "./cmd/node", says: "was never received",
 	},
@@ -259,6 +259,20 @@ var mutants = []bug{
 		old:  `s.events.append(t, seq, sinceMs)`,
 		new:  `s.events.append(t, max(seq, 2)-1, sinceMs)`,
 		run:  "TestCalm", want: "G1",
+	},
+	{
+		name: "a full log drops the oldest events of all apps",
+		file: "raftstore/retention.go",
+		old:  `unfair := full && s.fsm.state.foldHurtsSmallerApp(upTo)`,
+		new:  `unfair := full && false`,
+		run:  "TestTenants/0", want: "G12",
+	},
+	{
+		name: "a snapshot of the log has no backlogs",
+		file: "raftstore/backlog.go",
+		old:  `b.byApp[app].waiting.write(fw, frameWaiting, name)`,
+		new:  ``,
+		run:  "TestTenants/0", want: "G4",
 	},
 	{
 		name: "a snapshot of the log has no cursors",
