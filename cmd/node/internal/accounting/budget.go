@@ -18,6 +18,7 @@ func (a *Accounting) newBudget(env *component.Env) {
 		Clients:      func() int64 { return a.sources.Gateway.ConnectionsOf(func(string) bool { return true }) },
 		ClientMemory: func() map[string]int64 { return a.sources.Gateway.ClientMemory() },
 		Apps:         func(yield func(string) bool) { a.sources.Gateway.Config().Auth.Apps()(yield) },
+		Deliveries:   func() map[string]int64 { return a.sources.Deliveries() },
 		Members: func() (members []budget.Member) {
 			for _, m := range view.Store.View().Members {
 				if m.State != raftstore.Dead {
