@@ -76,7 +76,9 @@ func (x *stepper) flushPresence() {
 	if p == nil {
 		return
 	}
-	p.Expire(x.now.time())
+	if p.Expire(x.now.time()); s.profile.NoReturn {
+		p.EndGrace(x.now.time())
+	}
 	p.Answer(func(to Gateway, m *frame.PresenceHeld) {
 		m.App, m.Name = s.App(), s.name
 		x.send(to, m)

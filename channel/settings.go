@@ -19,6 +19,7 @@ type Settings struct {
 	RegionEvents          bool          // the log records in which regions the channel is active; it needs Lifecycle
 	ClosedWaits           bool          // closed waits until the occupancy rules have accepted the final counts
 	OccupiedByConnections bool          // any attachment occupies; otherwise only subscribers do
+	NoReturn              bool          // no client can come back, so neither lost connections nor an outage get a grace period
 	Retention             time.Duration // how long publishes and their IDs are retained; 0 retains none
 	Known                 time.Duration // how long the IDs of connections' publishes are retained, if that is longer
 	MembersMax            int           // of the presence set; 0 is no limit

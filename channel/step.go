@@ -36,6 +36,9 @@ type stepper struct {
 func (x *stepper) configure() {
 	x.s.fillOccupancyEnv(&x.occupancy, &x.now)
 	x.s.fillHistoryEnv(&x.history, &x.now)
+	if x.s.profile.NoReturn {
+		x.occupancy.Outage.Grace = 0
+	}
 }
 
 func (x *stepper) send(to Gateway, m frame.ToGateway) {
@@ -149,7 +152,7 @@ func (x *stepper) register(in *Input) {
 
 func (x *stepper) reconfigure(p *Profile) {
 	s := x.s
-	shortened := p.VacateDelay < s.profile.VacateDelay
+	shortened := p.VacateDelay < s.profile.VacateDelay || p.NoReturn
 	s.profile = p
 	x.configure()
 	if s.occupancy.Reconfigure(); shortened {

@@ -214,6 +214,21 @@ func (p *Set) Expire(now input.Time) {
 	p.removeConnections(now, over...)
 }
 
+// EndGrace removes all connections that are in their grace period.
+func (p *Set) EndGrace(now input.Time) {
+	if p.deadline == 0 {
+		return
+	}
+	p.deadline = 0
+	var lost []string
+	for conn, h := range p.connections {
+		if h.until != 0 {
+			lost = append(lost, conn)
+		}
+	}
+	p.removeConnections(now, lost...)
+}
+
 // Answer calls send for each resumed connection whose gateway has asked for its members. The caller fills in the channel's name.
 func (p *Set) Answer(send func(input.Gateway, *frame.PresenceHeld)) {
 	for _, id := range p.unanswered {

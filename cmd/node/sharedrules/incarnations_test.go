@@ -535,3 +535,21 @@ func TestErasureCoversRuleAttempts(t *testing.T) {
 		a.awaitAdmin(attempts, "latter", true)
 	})
 }
+
+func TestRemovalSkipsGracePeriods(t *testing.T) {
+	longGrace := func(cfg *config.Config) { cfg.StateEvents.RestartGrace = time.Hour }
+	nodetest.Run(t, nodetest.Options{Configure: longGrace}, func(c *nodetest.Cluster) {
+		a := c.App().Create()
+		a.MustOpen("ably/websocket", nodetest.Ann, "before-the-outage")
+		c.Nodes[0].Kill()
+		c.Start()
+		a.MustOpen("ably/websocket", nodetest.Ann, "presence:lost").Close()
+		a.MustOpen("ably/websocket", nodetest.Ann, "presence:connected")
+		a.Expect(tenant{a}.must(tenant{a}.rest("GET", "/occupied", "")), "before-the-outage")
+		began := time.Now()
+		a.Change("DELETE", "", "")
+		if a.Create(); time.Since(began) > 5*time.Second {
+			a.Fatalf("the ID was unavailable for %v", time.Since(began))
+		}
+	})
+}
