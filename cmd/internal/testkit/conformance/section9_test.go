@@ -125,22 +125,25 @@ func credentials() []check {
 			late := sign("x", m{"alg": "HS256", "typ": "JWT"}, m{"exp": exp + 60, "x-ably-token": inner["token"]})
 			e.fails(e.refused(0, "access_token="+late), 40144, 401)
 		}},
-		{section: "9.5", name: "a key's new capability is for who comes anew, not for live connections", run: func(e *env) {
+		{section: "9.5", name: "a key's new capability applies to live connections and to new ones", run: func(e *env) {
 			s := e.shop(e.account())
 			name, later := e.name("kept"), e.name("later")
 			token := e.post(0, "/keys/"+s.keyName()+"/requestToken", m{}, "Authorization: "+basic(s.key)).obj().str("token")
 			var all []*client
 			for node := range 3 {
 				byKey, byToken := s.connect(node), e.connect(node, "access_token="+token)
-				byKey.attach(name)
-				byToken.attach(name)
+				for _, c := range []*client{byKey, byToken} {
+					c.attach(name)
+					c.attach(later)
+				}
 				all = append(all, byKey, byToken)
 			}
 			e.steer(1, "PATCH", "/apps/"+s.id+"/keys/"+s.keyID(), m{"capability": m{name: []string{"subscribe"}}})
 			for _, c := range all {
-				c.publish(name, text("a", "b"))
-				e.is("modes", c.attach(later).int("flags")&modeBits, defaultModes)
-				c.publish(later, text("a", "b"))
+				e.is("modes", c.expect(attached, "channel", name).int("flags")&modeBits, modeSubscribe|modePresenceSub)
+				e.fails(c.expect(failed, "channel", later).obj("error"), 40160, 401)
+				e.fails(c.nacked(name, text("a", "b")), 40160, 401)
+				e.fails(c.denied(later), 40160, 401)
 			}
 			for node := range 3 {
 				for _, arg := range []string{s.connectByKey, "access_token=" + token} {
