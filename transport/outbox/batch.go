@@ -24,7 +24,7 @@ type largeRow struct {
 
 // read fills the batch with the first rows that fit into the window, or else with one large row. It reads none while too many executed
 // rows are waiting for their deletion, or if there is no memory for the first row.
-func (b *batch) read(ctx context.Context, tx transaction, skip []string) (err error) {
+func (b *batch) read(ctx context.Context, tx transaction, skip []string) error {
 	maxRows := min(b.window.rows, checkpointCapacity(b.cfg.Partitions)-len(skip))
 	if maxRows <= 0 {
 		b.more = true
@@ -41,7 +41,28 @@ func (b *batch) read(ctx context.Context, tx transaction, skip []string) (err er
 	if b.window.bytes > minWindowBytes && !b.reserve(b.window.bytes) {
 		b.window.bytes = minWindowBytes
 	}
+	if b.window.measured == 0 {
+		if err := b.readSmall(ctx, tx, skip, maxRows); err != nil || len(b.rows) > 0 || !b.more {
+			return err
+		}
+	}
+	return b.readMeasured(ctx, tx, skip, maxRows)
+}
+
+func (b *batch) readSmall(ctx context.Context, tx transaction, skip []string, maxRows int) error {
+	began, limit := time.Now(), min(maxRows, b.window.bytes/smallRowBytes)
+	rows, foundLarge, err := tx.readSmall(ctx, skip, limit)
+	if foundLarge {
+		b.window.measured = measuredReads
+	}
+	b.rows, b.more = rows, foundLarge || len(rows) == limit
+	b.window.transferred(len(rows)*smallRowBytes, time.Since(began), len(rows) == limit && limit < maxRows)
+	return err
+}
+
+func (b *batch) readMeasured(ctx context.Context, tx transaction, skip []string, maxRows int) (err error) {
 	began := time.Now()
+	b.window.measured, b.more = b.window.measured-1, false
 	if b.rows, err = tx.read(ctx, skip, maxRows, b.window.bytes); err != nil || len(b.rows) == 0 {
 		return err
 	}
@@ -49,6 +70,9 @@ func (b *batch) read(ctx context.Context, tx transaction, skip []string) (err er
 	for i := range b.rows {
 		if !b.rows[i].unread {
 			bytes += b.rows[i].size
+		}
+		if b.rows[i].size > smallRowBytes {
+			b.window.measured = measuredReads
 		}
 	}
 	b.window.transferred(bytes, time.Since(began), last.unread && bytes > 0)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"maps"
 	"net"
 	"strconv"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"innkeeper/transport/egress"
 )
 
 const (
@@ -43,7 +46,8 @@ func poolSize(cfg Config) int {
 	return min(size, cfg.Partitions)
 }
 
-func (c connector) connect(ctx context.Context, dsn string, notified pgconn.NotificationHandler) (*pgconn.PgConn, error) {
+// connect opens a connection. Its user must replace it between two transactions once watch reports that its address is outdated.
+func (c connector) connect(ctx context.Context, dsn string, watch *egress.Watch, notified pgconn.NotificationHandler) (*pgconn.PgConn, error) {
 	config, err := parseDSN(dsn)
 	if err != nil {
 		return nil, err
@@ -57,7 +61,22 @@ func (c connector) connect(ctx context.Context, dsn string, notified pgconn.Noti
 	if err := c.requireTLS(config); err != nil {
 		return nil, err
 	}
-	return pgconn.ConnectConfig(ctx, config)
+	if config.ValidateConnect != nil {
+		config.ValidateConnect = withoutPanic(config.ValidateConnect)
+	}
+	return pgconn.ConnectConfig(watch.Context(ctx), config)
+}
+
+// withoutPanic guards the check of target_session_attrs, in which pgconn indexes the answer without checking that it has a row.
+func withoutPanic(validate pgconn.ValidateConnectFunc) pgconn.ValidateConnectFunc {
+	return func(ctx context.Context, conn *pgconn.PgConn) (err error) {
+		defer func() {
+			if recover() != nil {
+				err = errors.New("the server did not say whether it is read-only; set target_session_attrs=any in the DSN to skip that check")
+			}
+		}()
+		return validate(ctx, conn)
+	}
 }
 
 // requireTLS applies Config.TLS, whatever the sslmode of the DSN is.

@@ -24,7 +24,7 @@ type store interface {
 	evict(ctx context.Context, partition int) (holder string, err error)
 	// bounds returns the range of IDs in the table.
 	bounds(ctx context.Context) (bounds, error)
-	// listen passes on the payloads of notifications until it fails. It starts with an empty one.
+	// listen passes on the payloads of notifications until it fails or its address changes. It starts with an empty one.
 	listen(ctx context.Context, notified func(payload string)) error
 }
 
@@ -32,6 +32,8 @@ type store interface {
 type transaction interface {
 	// read returns the first rows whose IDs are not in skip. It stops after the row that exceeds the bytes, and leaves that one unread.
 	read(ctx context.Context, skip []string, rows, bytes int) ([]row, error)
+	// readSmall is a cheaper read that stops before the first row above smallRowBytes.
+	readSmall(ctx context.Context, skip []string, rows int) (_ []row, foundLarge bool, _ error)
 	// load reads the payload of an unread row, in parts that follow the window.
 	load(ctx context.Context, r *row, w *window) error
 	// identify returns the fingerprints of the rows that exist, by ID, without reading their payloads.
@@ -122,7 +124,9 @@ func (c *consumer) listen(ctx context.Context) {
 			}
 			c.wakeAll()
 		})
-		c.warn(ctx, "cannot listen for outbox notifications; polling continues", "err", err)
+		if err != nil {
+			c.warn(ctx, "cannot listen for outbox notifications; polling continues", "err", err)
+		}
 		if !pause(ctx, time.Second, nil) {
 			return
 		}

@@ -127,6 +127,27 @@ func (t *tableTransaction) read(_ context.Context, skip []string, maxRows, maxBy
 	return rows, nil
 }
 
+func (t *tableTransaction) readSmall(_ context.Context, skip []string, maxRows int) (rows []row, foundLarge bool, _ error) {
+	total, selected := 0, 0
+	t.change(func() {
+		for _, r := range t.rows[t.partition] {
+			if slices.Contains(skip, r.id) {
+				continue
+			}
+			if r.size > smallRowBytes {
+				foundLarge = true
+			} else if total += r.size; !foundLarge {
+				rows = append(rows, r)
+			}
+			if selected++; selected == maxRows {
+				break
+			}
+		}
+	})
+	t.transfer(total)
+	return rows, foundLarge, nil
+}
+
 func (t *tableTransaction) load(_ context.Context, r *row, w *window) error {
 	for rest := r.size; rest > 0; {
 		part := min(rest, w.bytes)

@@ -15,7 +15,7 @@ const (
 	jsonbType       = 3802
 )
 
-// The columns of the results of readRows and identifyRows.
+// The columns of the results of readSmall, readRows and identifyRows.
 const (
 	idColumn = iota
 	tableColumn
@@ -31,9 +31,17 @@ var resultFormats = []int16{timesColumn: 1, bodyColumn: 1}
 
 // layout has the statements that depend on the columns of a table.
 type layout struct {
-	readRows, identifyRows, declareParts string
-	isJSONB                              bool
+	readSmall, readRows, identifyRows, declareParts string
+	isJSONB                                         bool
 }
+
+// readSmall takes the partition, the IDs to skip and the limit of rows. It omits the payloads above a size, and leaves the size column 0.
+// PostgreSQL needs less than half the CPU time of readRows for it.
+const readSmall = `SELECT id, relation, writer, times, method, 0, CASE WHEN octet_length(body) <= %[4]d THEN body END FROM (
+	SELECT id, relation, writer, times, method, CASE WHEN pg_column_size(payload) <= %[4]d THEN %[3]s END AS body FROM (
+		SELECT %[2]s, payload FROM %[1]s WHERE partition = $1 AND id <> ALL($2) ORDER BY id LIMIT $3
+	) selected ORDER BY id OFFSET 0
+) converted ORDER BY id`
 
 // readRows takes the partition, the IDs to skip, and the limits of rows and bytes. PostgreSQL evaluates a WITH query only as far as it is
 // read, so it converts and sends no payloads beyond the limit. The subquery with LIMIT keeps a plan with a sort from converting those of
@@ -60,13 +68,14 @@ const declareParts = `DECLARE parts NO SCROLL CURSOR FOR SELECT substring(body F
 
 func newLayout(table string, columns []pgconn.FieldDescription, isView bool) (l layout) {
 	version, times, body := "tableoid AS relation, xmin AS writer", "''::bytea", "convert_to(payload::text, 'UTF8')"
+	smallBody := "payload::text" // The binary format of text is its bytes.
 	if isView {
 		version = "NULL::text AS relation, NULL::text AS writer"
 	}
 	for _, c := range columns {
 		switch {
 		case c.Name == "payload" && c.DataTypeOID == byteaType:
-			body = "payload"
+			body, smallBody = "payload", "payload"
 		case c.Name == "payload":
 			l.isJSONB = c.DataTypeOID == jsonbType
 		case c.DataTypeOID == timestampType: // The binary form does not depend on the session's settings.
@@ -75,8 +84,9 @@ func newLayout(table string, columns []pgconn.FieldDescription, isView bool) (l 
 			times += fmt.Sprintf(" || coalesce(timestamptz_send(%s), '')", quoteIdentifier(c.Name))
 		}
 	}
-	header := fmt.Sprintf("id, %s, %s AS times, left(method::text, 64) AS method", version, times)
+	header := fmt.Sprintf("id, %s, %s AS times, method::varchar(64) AS method", version, times)
 	l.readRows, l.identifyRows = fmt.Sprintf(readRows, table, header, body), fmt.Sprintf(identifyRows, table, header, body)
+	l.readSmall = fmt.Sprintf(readSmall, table, header, smallBody, smallRowBytes)
 	l.declareParts = fmt.Sprintf(declareParts, table, body, minWindowBytes)
 	return l
 }

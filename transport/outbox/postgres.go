@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"innkeeper/transport/egress"
 )
 
 const (
@@ -40,6 +42,7 @@ type database struct {
 type session struct {
 	*pgconn.PgConn
 	layout
+	watch     *egress.Watch
 	inspected time.Time
 	server    string // identifies the database cluster, also after a failover
 }
@@ -69,6 +72,10 @@ func (d *database) acquire(ctx context.Context) (s *session, err error) {
 	case s = <-d.idle:
 	case <-ctx.Done():
 		return nil, ctx.Err()
+	}
+	if s != nil && s.watch.Moved() {
+		disconnect(s.PgConn)
+		s = nil
 	}
 	if s != nil && time.Since(s.inspected) < inspectInterval {
 		return s, nil
@@ -101,11 +108,12 @@ func (d *database) open(ctx context.Context) (*session, error) {
 	if err := CheckTable(d.cfg.Table); err != nil {
 		return nil, err
 	}
-	conn, err := d.connect(ctx, d.cfg.DSN, nil)
+	watch := new(egress.Watch)
+	conn, err := d.connect(ctx, d.cfg.DSN, watch, nil)
 	if err != nil {
 		return nil, err
 	}
-	s := &session{PgConn: conn}
+	s := &session{PgConn: conn, watch: watch}
 	s.server, _ = s.value(ctx, "SELECT system_identifier FROM pg_control_system()") // Some services restrict the function.
 	// Rows that cannot be deleted, as on a standby, must not be executed.
 	if _, err = s.value(ctx, "DELETE FROM "+d.cfg.Table+" WHERE false"); err != nil {
@@ -176,7 +184,7 @@ func params(values ...any) (texts [][]byte) {
 // value returns the first column of a query's first row, or "".
 func (s *session) value(ctx context.Context, sql string, values ...any) (string, error) {
 	r := s.ExecParams(ctx, sql, params(values...), nil, nil, nil).Read()
-	if r.Err != nil || len(r.Rows) == 0 {
+	if r.Err != nil || len(r.Rows) == 0 || len(r.Rows[0]) == 0 {
 		return "", r.Err
 	}
 	return string(r.Rows[0][0]), nil
@@ -275,7 +283,8 @@ func (d *database) bounds(ctx context.Context) (bounds, error) {
 }
 
 func (d *database) listen(ctx context.Context, notified func(payload string)) error {
-	conn, err := d.connect(ctx, d.cfg.NotificationDSN, func(_ *pgconn.PgConn, n *pgconn.Notification) { notified(n.Payload) })
+	watch := new(egress.Watch)
+	conn, err := d.connect(ctx, d.cfg.NotificationDSN, watch, func(_ *pgconn.PgConn, n *pgconn.Notification) { notified(n.Payload) })
 	if err != nil {
 		return err
 	}
@@ -284,8 +293,12 @@ func (d *database) listen(ctx context.Context, notified func(payload string)) er
 	if err == nil {
 		notified("")
 	}
-	for err == nil {
-		err = conn.WaitForNotification(ctx)
+	for err == nil && ctx.Err() == nil && !watch.Moved() {
+		waiting, cancel := context.WithTimeout(ctx, watchInterval)
+		if err = conn.WaitForNotification(waiting); pgconn.Timeout(err) && !conn.IsClosed() {
+			err = nil
+		}
+		cancel()
 	}
 	return cmp.Or(ctx.Err(), err)
 }

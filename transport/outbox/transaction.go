@@ -61,6 +61,22 @@ func (t *lockedPartition) read(ctx context.Context, skip []string, maxRows, maxB
 	return rows, err
 }
 
+func (t *lockedPartition) readSmall(ctx context.Context, skip []string, maxRows int) (rows []row, foundLarge bool, err error) {
+	err = t.query(ctx, t.layout.readSmall, params(t.number, array(skip), maxRows), resultFormats, func(columns [][]byte) {
+		if foundLarge = foundLarge || columns[bodyColumn] == nil; foundLarge {
+			return
+		}
+		if rows == nil {
+			rows = make([]row, 0, maxRows)
+		}
+		r := decodeRow(t.server, columns)
+		r.size = len(columns[bodyColumn])
+		r.setPayload(bytes.Clone(columns[bodyColumn]), t.isJSONB)
+		rows = append(rows, r)
+	})
+	return rows, foundLarge, err
+}
+
 // load uses several statements, so that a slow transfer is not mistaken for a frozen node.
 func (t *lockedPartition) load(ctx context.Context, r *row, w *window) error {
 	if err := t.query(ctx, t.declareParts, params(t.number, array([]string{r.id})), nil, nil); err != nil {

@@ -4,6 +4,8 @@ import "time"
 
 const (
 	minWindowBytes, maxWindowBytes = 64 << 10, 2 << 20
+	// Batches of rows up to smallRowBytes are bounded by their number. After a larger row, the next measuredReads add up the sizes instead.
+	smallRowBytes, measuredReads = 512, 8
 	// transferTime is how long reading a batch should take.
 	transferTime = time.Second
 )
@@ -13,6 +15,7 @@ const (
 type window struct {
 	rows, bytes int
 	maxRows     int
+	measured    int // how many more reads add up the sizes
 }
 
 func newWindow(maxRows int) window {
