@@ -2,6 +2,8 @@ package node
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"reflect"
 	"testing"
 )
@@ -62,4 +64,40 @@ func TestRulesInAblysShape(t *testing.T) {
 	n.says("POST", "/apps/shop/rules", body("kafka", `"routingKey":"#{channelName}:k"`), 400, "routingKey", "fixed topic")
 	n.says("POST", "/apps/shop/rules", body("kafka", `"brokers":"one"`), 400, "wrong type")
 	n.says("POST", "/apps/shop/rules", body("aws/lambda", `"functionName":"f","region":"eu-west-1"`), 400, "access_key_id")
+}
+
+// TestRuleUpdatesKeepHiddenCredentials sends the URL of a response back, as Terraform does. The rules are disabled.
+func TestRuleUpdatesKeepHiddenCredentials(t *testing.T) {
+	t.Parallel()
+	n := run(t, settings(t.TempDir())).ready()
+	n.steer("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201, nil)
+	for i, c := range []struct{ ruleType, more, given, shown, storedURL, storedPassword string }{
+		{"http", "", "http://u:p@127.0.0.1:1/?token=t", "http://u:xxxxx@127.0.0.1:1/?token=xxxxx", "http://u:p@127.0.0.1:1/?token=t", ""},
+		{"http", "", "http://token@127.0.0.1:1/", "http://xxxxx@127.0.0.1:1/", "http://token@127.0.0.1:1/", ""},
+		{"amqp/external", `,"routingKey":"k"`, "amqps://u:p@127.0.0.1:1/v", "amqps://u@127.0.0.1:1/v", "amqps://u@127.0.0.1:1/v", "p"},
+	} {
+		id := fmt.Sprint("r", i)
+		inAblysShape := func(url string) string {
+			return fmt.Sprintf(`{"id":%q,"ruleType":%q,"status":"disabled","source":{"type":"channel.message"},"target":{"url":%q%s}}`, id, c.ruleType, url, c.more)
+		}
+		check := func(method, path, body string, status int) (response json.RawMessage) {
+			t.Helper()
+			n.steer(method, "/apps/shop/rules"+path, body, status, &response)
+			var shown, stored struct {
+				Target struct{ URL, Password string }
+			}
+			record := n.boot.Load().catalog.Authority.Apps()["shop"].Rules[i].Config
+			if err := errors.Join(json.Unmarshal(response, &shown), json.Unmarshal(record, &stored)); err != nil {
+				t.Fatal(err)
+			}
+			if shown.Target.URL != c.shown || shown.Target.Password != "" || stored.Target.URL != c.storedURL || stored.Target.Password != c.storedPassword {
+				t.Errorf("%s %s: shows %+v and stores %+v", method, body, shown, stored)
+			}
+			return response
+		}
+		check("POST", "", inAblysShape(c.given), 201)
+		check("PATCH", "/"+id, string(check("GET", "/"+id, "", 200)), 200)
+		check("PATCH", "/"+id, inAblysShape(c.shown), 200)
+		check("PATCH", "/"+id, inAblysShape(c.given), 200)
+	}
 }

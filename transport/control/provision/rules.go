@@ -33,7 +33,10 @@ func (s *Service) showRule(app *auth.App, r *auth.Rule) map[string]any {
 		deleteSecrets(about["target"])
 		about["problem"] = problems[0].Field + ": " + problems[0].Message
 	}
-	redactURL(about)
+	if target, url := targetURL(about); url != "" {
+		stored, _ := decodeMap(r.Config) // about was made from it
+		target["url"] = shownURL(stored)
+	}
 	about["enabled"] = !r.Disabled
 	return shownPart(r.ID, about, inLog, r.CreatedMs, r.ModifiedMs)
 }
@@ -150,7 +153,7 @@ func (s *Service) createRule(r *control.Request) (any, error) {
 	if in, err = nativeRule(in); err != nil {
 		return nil, err
 	}
-	if err := restoreURL(in, ""); err != nil {
+	if err := restoreURL(in, nil); err != nil {
 		return nil, err
 	}
 	if _, ok := in["id"]; !ok {
@@ -202,8 +205,7 @@ func (s *Service) updateRule(r *control.Request) (any, error) {
 		if err != nil {
 			return err
 		}
-		_, storedURL := targetURL(doc)
-		if err := restoreURL(change, storedURL); err != nil {
+		if err := restoreURL(change, doc); err != nil {
 			return err
 		}
 		doc["enabled"] = !one.Disabled

@@ -18,20 +18,29 @@ func targetURL(rule map[string]any) (target map[string]any, url string) {
 	return target, url
 }
 
-// redactURL hides the password and the query values in the URL of a rule document.
-func redactURL(rule map[string]any) {
-	if target, url := targetURL(rule); url != "" {
-		target["url"] = redact.URL(url)
+// shownURL returns the URL of a stored rule without its password and query values. A user without a password may be a token, and is
+// hidden too, unless the password is a separate setting, as it is for brokers and databases.
+func shownURL(stored map[string]any) string {
+	target, url := targetURL(stored)
+	shown := redact.URL(url)
+	if target["password"] != nil && strings.Contains(shown, "//"+redact.Hidden+"@") {
+		withPassword := redact.URL(strings.Replace(url, "@", ":password@", 1))
+		return strings.Replace(withPassword, ":"+redact.Hidden+"@", "@", 1)
 	}
+	return shown
 }
 
-// restoreURL replaces a redacted URL in a request with the stored one, so that a response can be sent back as an update. It refuses any
-// other URL with a placeholder. stored is "" for a new rule.
-func restoreURL(request map[string]any, stored string) error {
+// restoreURL puts the stored credentials into a request that repeats the URL of a response. It refuses any other URL with a placeholder.
+// stored is nil for a new rule.
+func restoreURL(request, stored map[string]any) error {
+	storedTarget, storedURL := targetURL(stored)
 	switch target, url := targetURL(request); {
-	case url == "" || url == stored:
-	case stored != "" && url == redact.URL(stored):
-		target["url"] = stored
+	case url == "":
+	case url == storedURL || url == shownURL(stored) || url == redact.URL(storedURL):
+		target["url"] = storedURL
+		if _, given := target["password"]; !given && storedTarget["password"] != nil && strings.Contains(storedURL, "@") {
+			target["password"] = storedTarget["password"] // a request in Ably's shape replaces the whole target
+		}
 	case hasPlaceholder(url):
 		return control.Invalid(control.Problem{
 			Field: "target.url", Message: "contains " + redact.Hidden + ", which stands for a hidden password or query value; write the complete URL",
