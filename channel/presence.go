@@ -1,6 +1,8 @@
 package channel
 
 import (
+	"slices"
+
 	"innkeeper/channel/frame"
 	"innkeeper/channel/history"
 	"innkeeper/channel/occupancy"
@@ -28,6 +30,7 @@ func (x *stepper) changePresence(in *Input) {
 	}
 	past := presence.Past{HasID: s.history.HasID, LeftAfter: s.history.LeftAfter}
 	events, refusal := s.presence.Change(x.now.time(), in.From, c, s.profile.MembersMax, past)
+	events = x.dropExcessLeaves(events)
 	s.extras.members().ExpectAck(in.From, c.Req)
 	s.extras.members().Claim(c.ConnID)
 	if len(events) == 0 {
@@ -36,6 +39,22 @@ func (x *stepper) changePresence(in *Input) {
 		x.emit(&frame.Delivery{ID: c.ID, ConnID: c.ConnID, Presence: events}, false, history.Publisher{Gateway: in.From, Req: c.Req})
 	}
 	x.settle()
+}
+
+// dropExcessLeaves removes the leaves without data of absent clients if the channel's rate does not allow their delivery. They change
+// nothing, and a client must be able to leave at any time, so they are acknowledged all the same.
+func (x *stepper) dropExcessLeaves(events []frame.Member) []frame.Member {
+	optional := func(e frame.Member) bool { return e.Action == frame.Absent && e.Kind == frame.NoData }
+	n := 0
+	for _, e := range events {
+		if optional(e) {
+			n++
+		}
+	}
+	if n == 0 || x.withinRate(n) {
+		return events
+	}
+	return slices.DeleteFunc(events, optional)
 }
 
 // registerPresence applies a gateway's reports about connections with members.

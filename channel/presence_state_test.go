@@ -135,7 +135,7 @@ func TestChangesOfMembersAreLimited(t *testing.T) {
 		step(changes(gwA, 2, frame.Update, "a"), tooFast).
 		step(changes(gwA, 3, frame.Enter, "c", "d", "e", "f"), tooFast).
 		step(changes(gwA, 4, frame.Leave, "a"), fine...).
-		step(changes(gwA, 5, frame.Leave, "nobody"), tooFast).       // it would be delivered like a message
+		step(changes(gwA, 5, frame.Leave, "nobody"), "published A"). // above the rate, it is not delivered
 		step(changes(gwA, 0, frame.Enter, "a", "b"), "published A"). // said again
 		present("b")
 	again := changes(gwA, 6, frame.Enter, "b")

@@ -92,8 +92,8 @@ func (p *Set) RateCost(c *frame.PresenceChange) (n int) {
 	for i := range c.Members {
 		m := c.Members[i]
 		if m.Action == frame.Leave {
-			if !p.has(c.ConnID, m.ClientID) {
-				n++ // it is delivered like a message
+			if m.Kind != frame.NoData && !p.has(c.ConnID, m.ClientID) {
+				n++ // it only carries data, like a message
 			}
 			continue
 		}

@@ -29,11 +29,16 @@ func (t *presenceTracker) change(a *attachment, r *request) {
 			return
 		}
 		o := t.ownerFor(a)
-		if n := o.absentLeaves(r.message.(*frame.PresenceChange)); n > 0 {
-			if refusal := a.conn.limiter.gate.Spend(limits.MessageRate, n); refusal != nil {
+		change := r.message.(*frame.PresenceChange)
+		withData, withoutData := o.absentLeaves(change)
+		if withData > 0 {
+			if refusal := a.conn.limiter.gate.Spend(limits.MessageRate, withData); refusal != nil {
 				t.requests.fail(r, refusal.Info())
 				return
 			}
+		}
+		if withoutData > 0 && a.conn.limiter.gate.Spend(limits.MessageRate, withoutData) != nil {
+			r.message = o.withoutEmptyLeaves(change) // they are acknowledged, but not delivered
 		}
 		o.begin(r, time.Now(), t.cfg.ConnectionStateTTL)
 		t.requests.start(r)

@@ -164,15 +164,35 @@ func (o *presenceOwner) mayHave(clientID string) bool {
 	return isMember || !o.complete || o.entering[clientID] > 0
 }
 
-// absentLeaves counts the leaves of clients that are not members. They are delivered like messages, and so count toward the
-// app's message rate and quota, from which other leaves are exempt.
-func (o *presenceOwner) absentLeaves(change *frame.PresenceChange) (n int) {
+// absentLeaves counts the leaves of clients that are not members. They are delivered like messages, and so count toward the app's
+// message rate and quota, from which other leaves are exempt.
+func (o *presenceOwner) absentLeaves(change *frame.PresenceChange) (withData, withoutData int) {
 	for i := range change.Members {
-		if m := &change.Members[i]; m.Action == frame.Leave && !o.mayHave(m.ClientID) {
-			n++
+		switch m := &change.Members[i]; {
+		case m.Action != frame.Leave || o.mayHave(m.ClientID):
+		case m.Kind == frame.NoData:
+			withoutData++
+		default:
+			withData++
 		}
 	}
-	return n
+	return withData, withoutData
+}
+
+// withoutEmptyLeaves returns a change without the leaves that have no data and are for clients that neither are members nor enter in it.
+func (o *presenceOwner) withoutEmptyLeaves(change *frame.PresenceChange) *frame.PresenceChange {
+	entering := map[string]bool{}
+	result := *change
+	result.Members = nil
+	for _, m := range change.Members {
+		if m.Action != frame.Leave {
+			entering[m.ClientID] = true
+		}
+		if m.Kind != frame.NoData || entering[m.ClientID] || o.mayHave(m.ClientID) {
+			result.Members = append(result.Members, m)
+		}
+	}
+	return &result
 }
 
 func (o *presenceOwner) countEntering(change *frame.PresenceChange, n int) {
