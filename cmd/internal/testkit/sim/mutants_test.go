@@ -336,7 +336,7 @@ var mutants = []bug{
 	{
 		name: "a new owner assigns the last offset again",
 		file: "channel/history/stream_owner.go",
-		old:  `st != nil && st.tip.d != nil && st.tip.stamp.Less(lost) {
+		old: `st != nil && st.tip.d != nil && st.tip.stamp.Less(lost) {
 		st.suspect = true`,
 		new: `st.trusted() && st.tip.d.Offset > 0 {
 		st.tip.d = withRetained(st.tip.d, 0)
