@@ -77,7 +77,7 @@ export function unlock(refusal) {
   const dialog = el('dialog', { 'aria-labelledby': 'unlock' },
     el('form', { method: 'dialog', class: 'stack' },
       el('h2', { id: 'unlock' }, 'Admin token required'), el('p', {}, refusal.anonymous ? 'Enter a token from admin.tokens or admin.access.'
-        : /session is read-only/.test(refusal.message) ? 'Signing in only lets you read. Enter a token to continue; it can be the one that you signed in with.' : `Refused: ${refusal.message}.`),
+        : /session is read-only/.test(refusal.message) ? `Signing in only lets you read, and this needs the role ${/needs the role (\w+)/.exec(refusal.message)?.[1]}. If the token that you signed in with has that role, enter it again.` : `Refused: ${refusal.message}.`),
       el('label', {}, 'Token with the role admin ', input), note('It is kept until this page is reloaded.'),
       el('div', { class: 'controls' }, el('button', { class: 'first', value: 'use' }, 'Continue'), el('button', { value: 'cancel', formnovalidate: true }, 'Cancel'))));
   document.body.append(dialog);

@@ -76,7 +76,7 @@ export function channel({ app, channel }) {
     picture.draw(samples, now, began && !last ? [[began, now]] : occupiedSpans(c.events, now));
     if (c.holders) holders(c.holders);
     jobsPart.hidden = !c.jobs;
-    rows(jobs.body, c.jobs ?? [], 'No worker group serves this channel.', JSON.stringify, (j) => el('tr', {},
+    if (c.jobs) rows(jobs.body, c.jobs, 'No worker group serves this channel.', JSON.stringify, (j) => el('tr', {},
       el('td', {}, el('a', { href: link('workers', { app: c.app, group: j.group }) }, name(j.group))), jobState(j.state), el('td', {}, name(j.worker ?? '–')), el('td', {}, visible(j.error ?? '–'))));
     rows(events.body, c.events, 'No events of this channel.', (e) => e.seq,
       (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', { class: 'number' }, e.seq), el('td', { class: 'number minor' }, e.ends ?? '')));
