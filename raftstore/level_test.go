@@ -161,7 +161,9 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 			t.Error("what ran there last does not count")
 		}
 		c.join(boots)
-		until(t, "all understand the planted command", func() bool { return c.stores["n0"].Understood("it", LevelNewest) == nil })
+		for id, s := range c.stores { // each of them checks its own copy of the log before it proposes
+			until(t, id+" sees that all understand the planted command", func() bool { return s.Understood("it", LevelNewest) == nil })
+		}
 		if got := c.stores["n0"].Level(); got != LevelReleased {
 			t.Errorf("level %d is in force although nobody needs it", got)
 		}
