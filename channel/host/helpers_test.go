@@ -10,14 +10,6 @@ import (
 	"innkeeper/channel/input"
 )
 
-func text(s string, e *frame.Edit) frame.Message {
-	m := frame.Message{Edit: e}
-	if s != "" {
-		m.Kind, m.Data = frame.StringData, []byte(s)
-	}
-	return m
-}
-
 // texts is what a result holds, in short.
 func texts(r *frame.HistoryResult) string {
 	var list []string

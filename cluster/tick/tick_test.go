@@ -24,12 +24,12 @@ func TestChecksShareTheirWakeups(t *testing.T) {
 func TestSlowCheckSkipsNoPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start, ticker := time.Now(), Every(100*time.Millisecond)
-		for _, check := range []struct{ atMs, takesMs time.Duration }{{100, 101}, {201, 0}, {300, 100}, {400, 350}, {750, 0}, {800, 0}} {
+		for _, check := range []struct{ atMs, takesMs int }{{100, 101}, {201, 0}, {300, 100}, {400, 350}, {750, 0}, {800, 0}} {
 			<-ticker.Next()
-			if got, want := time.Since(start), check.atMs*time.Millisecond; got != want {
+			if got, want := time.Since(start), time.Duration(check.atMs)*time.Millisecond; got != want {
 				t.Fatalf("a check ran after %v, want %v", got, want)
 			}
-			<-time.After(check.takesMs * time.Millisecond)
+			<-time.After(time.Duration(check.takesMs) * time.Millisecond)
 		}
 	})
 }

@@ -188,6 +188,22 @@ func (l *fakeLog) SetCursor(_ context.Context, name string, seq uint64) error {
 	return nil
 }
 
+// commits returns the number of successful calls of SetCursor.
+func (l *fakeLog) commits() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.sets
+}
+
+// takeReads returns the number of reads by app since the previous call.
+func (l *fakeLog) takeReads() map[string]int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	reads := l.reads
+	l.reads = map[string]int{}
+	return reads
+}
+
 func (l *fakeLog) RewindCursor(_ context.Context, name string, seq uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -26,14 +26,15 @@ func TestIdleRulesNeitherReadNorCommit(t *testing.T) {
 			log, sink := newFakeLog(), &fakeSink{}
 			d := start(t, log, sink, append(rulesOfApps(idle), rule())...)
 			rest(time.Second)
-			clear(log.reads)
+			log.takeReads()
 			for range 20 {
 				log.occupy("room")
 				rest(2 * time.Second)
 			}
 			expectOnce(t, sink.take(), 20)
-			maps.DeleteFunc(log.reads, func(app string, _ int) bool { return app == "demo" || app == dispatch.AllApps })
-			commits, foreignReads = log.sets, len(log.reads)
+			reads := log.takeReads()
+			maps.DeleteFunc(reads, func(app string, _ int) bool { return app == "demo" || app == dispatch.AllApps })
+			commits, foreignReads = log.commits(), len(reads)
 			for _, s := range d.Status().Rules {
 				if s.Cursor != 20 || s.Lag != 0 {
 					t.Fatalf("rule of %s shows cursor %d and lag %d, want 20 and 0", s.App, s.Cursor, s.Lag)
@@ -55,13 +56,13 @@ func TestIdleRuleCommitsBeforeAnEventBeyondItsReach(t *testing.T) {
 		start(t, log, sink, rule())
 		log.occupyIn("other", names(3*dispatch.Reach)...)
 		rest(time.Minute)
-		if log.sets != 0 {
-			t.Fatalf("%d commits for the events of another app", log.sets)
+		if log.commits() != 0 {
+			t.Fatalf("%d commits for the events of another app", log.commits())
 		}
 		seq := log.occupy("room")
 		rest(10 * time.Millisecond)
-		if sink.count() != 1 || log.sets != 1 || log.cursor("demo/state") != seq-1 {
-			t.Errorf("%d requests and %d commits with the cursor at %d, want 1, 1 and %d", sink.count(), log.sets, log.cursor("demo/state"), seq-1)
+		if sink.count() != 1 || log.commits() != 1 || log.cursor("demo/state") != seq-1 {
+			t.Errorf("%d requests and %d commits with the cursor at %d, want 1, 1 and %d", sink.count(), log.commits(), log.cursor("demo/state"), seq-1)
 		}
 	})
 }
@@ -76,12 +77,12 @@ func TestSweepAdvancesIdleCursorsAtItsPace(t *testing.T) {
 		log.sweepBelow.Store(50)
 		eventually(t, "begun", func() bool { return log.cursor("app0/state") == last })
 		rest(time.Second)
-		if log.sets > 210 {
-			t.Errorf("%d commits in the first second", log.sets)
+		if log.commits() > 210 {
+			t.Errorf("%d commits in the first second", log.commits())
 		}
 		rest(time.Minute)
-		if log.sets != 400 || log.cursor("app399/state") != last || log.cursor("demo/state") != 0 {
-			t.Errorf("%d commits, want one for each idle rule and none past an undelivered event", log.sets)
+		if log.commits() != 400 || log.cursor("app399/state") != last || log.cursor("demo/state") != 0 {
+			t.Errorf("%d commits, want one for each idle rule and none past an undelivered event", log.commits())
 		}
 	})
 }
