@@ -82,13 +82,13 @@ func (d *Disk) FS() vfs.FS { return d.current() }
 func (d *Disk) SetFree(bytes uint64) { d.free.Store(bytes) }
 
 // Crash disconnects the current process from the disk. A power loss also discards everything that was not synced.
-func (d *Disk) Crash(powerLoss bool) { d.attach(clone(d.current().MemFS, !powerLoss)) }
+func (d *Disk) Crash(powerLoss bool) { d.attach(d.current().clone(!powerLoss)) }
 
 // Image is a point-in-time copy of a disk.
 type Image struct{ mem *vfs.MemFS }
 
 // Snapshot copies the synced contents, as a snapshot of a block device does.
-func (d *Disk) Snapshot() Image { return Image{clone(d.current().MemFS, false)} }
+func (d *Disk) Snapshot() Image { return Image{d.current().clone(false)} }
 
 // Restore replaces the contents with an image.
 func (d *Disk) Restore(i Image) { d.attach(clone(i.mem, false)) }

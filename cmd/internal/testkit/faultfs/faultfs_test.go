@@ -3,6 +3,7 @@ package faultfs
 import (
 	"errors"
 	"io"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -84,4 +85,24 @@ func TestHookDelaysAndFailsWritesUntilCrash(t *testing.T) {
 			t.Errorf("sync returned %v after %v, want nil at the crash", err, time.Since(start))
 		}
 	})
+}
+
+// Without mount.nested, this test hangs.
+func TestSnapshotsDuringNestedOperations(t *testing.T) {
+	d, err := New("/data", func(Op) (time.Duration, error) { return 0, nil })
+	must(t, err)
+	var snapshots sync.WaitGroup
+	defer snapshots.Wait()
+	snapshots.Go(func() {
+		for range 20_000 {
+			d.Snapshot()
+		}
+	})
+	for range 20_000 {
+		lock, err := d.FS().Lock(path)
+		must(t, err)
+		reused, err := d.FS().ReuseForWrite(path, path+".next", vfs.WriteCategoryUnspecified)
+		must(t, err)
+		must(t, reused.Close(), lock.Close())
+	}
 }

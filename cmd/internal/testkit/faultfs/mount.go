@@ -1,6 +1,8 @@
 package faultfs
 
 import (
+	"io"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -11,6 +13,22 @@ type mount struct {
 	*vfs.MemFS
 	disk     *Disk
 	detached chan struct{} // closed when the process has lost the disk
+
+	// nested keeps clones apart from the methods of MemFS that take its read lock twice. A clone that asked for the write lock in between
+	// would deadlock with them.
+	nested sync.Mutex
+}
+
+func (m *mount) clone(unsynced bool) *vfs.MemFS {
+	m.nested.Lock()
+	defer m.nested.Unlock()
+	return clone(m.MemFS, unsynced)
+}
+
+func (m *mount) Lock(name string) (io.Closer, error) {
+	m.nested.Lock()
+	defer m.nested.Unlock()
+	return m.MemFS.Lock(name)
 }
 
 // before applies the hook to a write. After the mount is detached, writes succeed at once so that the process can shut down.
@@ -55,6 +73,8 @@ func (m *mount) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.Fil
 	if err := m.before(Unlink); err != nil {
 		return nil, err
 	}
+	m.nested.Lock()
+	defer m.nested.Unlock()
 	return m.wrap(m.MemFS.ReuseForWrite(from, to, c))
 }
 
