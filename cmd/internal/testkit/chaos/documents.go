@@ -13,10 +13,15 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"innkeeper/cmd/internal/client"
 )
 
 // savedWithin covers a lost worker's lease and a few failed final runs.
 const savedWithin = time.Minute
+
+// attachWithin is how long a user waits for a node before it tries another.
+const attachWithin = 2 * time.Second
 
 // editor is a user of the document example. Each edit appends its number to the text.
 type editor struct {
@@ -31,19 +36,49 @@ type editor struct {
 func (e *editor) run(ctx context.Context) {
 	for session := 0; ctx.Err() == nil; session++ {
 		channel := fmt.Sprint("doc:", session/4*2+session%2)
-		opening, cancel := context.WithTimeout(ctx, 2*time.Second)
-		user, err := hold(opening, e.node(), channel)
-		cancel()
-		if err != nil {
-			pass(ctx, 100*time.Millisecond)
-			continue
+		user := e.open(ctx, channel)
+		if user == nil {
+			return
 		}
 		for range 1 + rand.IntN(32) {
 			e.edit(ctx, channel)
 			pass(ctx, 250*time.Millisecond)
 		}
-		user.close()
+		e.leave(context.WithoutCancel(ctx), user, channel)
 		pass(ctx, time.Second)
+	}
+}
+
+// open attaches through any node that answers. It returns nil if ctx ends first.
+func (e *editor) open(ctx context.Context, channel string) *client.Conn {
+	for ; ctx.Err() == nil; pass(ctx, 100*time.Millisecond) {
+		attempt, cancel := context.WithTimeout(ctx, attachWithin)
+		user, _, err := client.Endpoint{Key: demoKey}.Connect(attempt, e.node())
+		if err == nil {
+			if err = user.Attach(attempt, channel); err != nil {
+				user.Close()
+			}
+		}
+		if cancel(); err == nil {
+			return user
+		}
+	}
+	return nil
+}
+
+// leave first reconnects, as an SDK does, if the user's node has failed. Edits go through any node, so some may have reached the channel
+// after that failure had vacated it, and no job is owed for a vacant channel.
+func (e *editor) leave(ctx context.Context, user *client.Conn, channel string) {
+	probe, cancel := context.WithTimeout(ctx, attachWithin)
+	defer cancel()
+	err := user.Attach(probe, "probe") // a new attach succeeds only while the node has its lease
+	if user.Close(); err == nil {
+		return
+	}
+	ctx, cancel = context.WithTimeout(ctx, readyMax)
+	defer cancel()
+	if user = e.open(ctx, channel); user != nil {
+		user.Close()
 	}
 }
 
