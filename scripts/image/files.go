@@ -92,8 +92,11 @@ func layer(files []file) (v1.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The gzip command, which releases need anyway, makes the program's layer 2% smaller than Go's best compression does.
-	gzip := exec.Command("gzip", "-9", "-n")
+	// The program's layer is 2% smaller with the gzip command than with Go's best compression, and nearly 4% smaller again with libdeflate.
+	gzip := exec.Command("libdeflate-gzip", "-12", "-c")
+	if gzip.Err != nil {
+		gzip = exec.Command("gzip", "-9", "-n")
+	}
 	gzip.Stdin, gzip.Stderr = bytes.NewReader(packed), os.Stderr
 	compressed, err := gzip.Output()
 	if err != nil {

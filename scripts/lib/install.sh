@@ -1,13 +1,20 @@
-# Installs what the SDK tests need. scripts/test sources this file.
+# Installs what the tests of SDKs and packages need. scripts/test sources this file.
+
+apt_install() {
+	local sudo=
+	[ "$(id -u)" = 0 ] || sudo=sudo
+	$sudo apt-get update -qq
+	DEBIAN_FRONTEND=noninteractive $sudo apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+}
+
+# compressor installs the program that compresses the layers of the container image.
+compressor() { command -v libdeflate-gzip >/dev/null || apt_install libdeflate-tools; }
 
 # browser installs Chromium through apt where there is none. CHROMIUM names another one.
 browser() {
 	[ -n "${CHROMIUM:-}" ] && return
 	for c in chromium chromium-browser google-chrome; do type -P $c >/dev/null && return; done
-	local sudo=
-	[ "$(id -u)" = 0 ] || sudo=sudo
-	$sudo apt-get update -qq
-	DEBIAN_FRONTEND=noninteractive $sudo apt-get install -y -qq --no-install-recommends chromium >/dev/null
+	apt_install chromium
 }
 
 # proxies installs nginx, HAProxy and Caddy through apt where they are missing. No service starts: policy-rc.d forbids it during the
