@@ -2,6 +2,7 @@
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const fine = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
+const tiny = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 });
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
 
 export const none = '–';
@@ -13,6 +14,8 @@ const single = ['channelMessageRate', 'connectionInRate', 'connectionOutRate', '
 export const used = (limit, n) => (single.includes(limit) ? none : limitValue(limit, n));
 export const limitValue = (limit, n) => (/Bytes$|Size$/.test(limit) ? bytes(n) : count(n));
 export const rate = (n) => (known(n) ? (n < 100 ? fine : whole).format(n) : none);
+// average never rounds to 0, because a few minutes of use are a small share of a day.
+export const average = (n) => (n > 0 && n < 0.1 ? tiny.format(n) : rate(n));
 export const axis = (n) => (Math.abs(n) >= 10000 ? short.format(n) : fine.format(n));
 
 // bytes uses the units of the configuration, in which 1 KB is 1024 bytes.

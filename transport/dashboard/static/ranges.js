@@ -1,7 +1,7 @@
 // A chart of minimum, mean and peak by interval. The pointer and the arrow keys select an interval to read.
 import { steps } from './chart.js';
 import { el, say, svg } from './dom.js';
-import { axis, count, rate } from './format.js';
+import { average, axis, count } from './format.js';
 
 /**
  * @typedef {object} Range
@@ -18,7 +18,7 @@ const pad = { top: 10, right: 10, bottom: 22, left: 44 };
 const labelWidth = 62;
 
 /** @param {{min: number, mean: number, peak: number}} r */
-export const rangeText = (r) => `min ${count(r.min)} · mean ${rate(r.mean)} · peak ${count(r.peak)}`;
+export const rangeText = (r) => `min ${count(r.min)} · mean ${average(r.mean)} · peak ${count(r.peak)}`;
 
 export const rangeLegend = () => el('span', {}, el('span', { class: 'key band' }), 'min to ', el('span', { class: 'key' }), 'peak ', el('span', { class: 'key mark' }), 'mean');
 

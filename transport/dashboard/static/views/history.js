@@ -1,7 +1,7 @@
 // What the meter measured: min, mean and peak of open channels, of the whole cluster, by interval.
 import { read, repeat } from '../api.js';
 import { cells, el, note, rows, say, section, table, visible } from '../dom.js';
-import { count, rate, when } from '../format.js';
+import { average, count, when } from '../format.js';
 import { rangeChart, rangeLegend, rangeText } from '../ranges.js';
 
 const pause = 5000; // ms between two readings
@@ -55,7 +55,7 @@ export function history() {
   function fill() {
     rows(list.body, answer.intervals.toReversed(), 'No channels were open.', (r) => `${answer.unit} ${r.start_ms}`,
       (r) => el('tr', {}, el('th', { scope: 'row' }), ...Array.from({ length: 4 }, () => el('td', { class: 'number' }))),
-      (row, r) => cells(row, 0, [from(answer.unit, r.start_ms), count(r.channels.min), rate(r.channels.mean), count(r.channels.peak), count(r.connections.peak)]));
+      (row, r) => cells(row, 0, [from(answer.unit, r.start_ms), count(r.channels.min), average(r.channels.mean), count(r.channels.peak), count(r.connections.peak)]));
   }
 
   const polling = repeat(async (signal) => {

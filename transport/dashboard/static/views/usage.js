@@ -1,7 +1,7 @@
 // The usage of one account or app over a period, compared with its limits.
 import { locked, look, path } from '../control.js';
 import { el, name, note, say, section, table, tiles, visible } from '../dom.js';
-import { bytes, count, failed, rate } from '../format.js';
+import { average, bytes, count, failed } from '../format.js';
 import { rangeChart, rangeLegend, rangeText } from '../ranges.js';
 import { link, moved } from '../router.js';
 
@@ -177,7 +177,7 @@ function byRegion(period, regions, stats) {
   const list = table('Connections by region', ['Region', ['Connection-minutes', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak at', 'minor']]);
   const ranges = stats.map((one) => gauge(intervals(period, one), 'connections.all'));
   list.body.append(...regions.map(({ region, connections: c }, i) => el('tr', {}, el('th', { scope: 'row' }, visible(region)),
-    [count(c.minutes), rate(activeMean(ranges[i])), count(c.peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, utc(c.peakAt)))));
+    [count(c.minutes), average(activeMean(ranges[i])), count(c.peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, utc(c.peakAt)))));
   const charts = regions.map(({ region }, i) => chartOf(`Connections in ${visible(region)}`, ranges[i]));
   const node = section('By region', { hidden: !regions.length }, list.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)),
     note('Regions can peak at different times, so their peaks can add up to more than the total. A channel counts once for the whole cluster.'));
@@ -211,7 +211,7 @@ function figures(period, row, stats) {
     [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), activeMean(messages), busiest.peak, busiest.label],
   ];
   summary.body.append(...lines.map(([title, min, mean, peak, at]) => el('tr', {}, el('th', { scope: 'row' }, title),
-    [count(min), rate(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));
+    [count(min), average(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));
   const charts = [chartOf('Channels', channels), chartOf('Connections', connections), chartOf('Messages', messages)];
   const legend = note(rangeLegend(), `. The table’s mean covers the ${period.unit}s with activity. A channel is open while clients are attached, and for channels.idle_close after its last use. Times are in UTC.`);
   return { charts, totals, detail: section(`By ${period.unit}`, {}, summary.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)), legend) };
