@@ -69,7 +69,7 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   for (let i = 0; i < 10; i++) await cluster.rest(i % 3).channels.get('room').publish('n', 'x');
   await until('the usage', async () => {
     const [demo] = (await control('GET', 'usage?app=demo')).rows;
-    return demo.messages.total === 50 && demo.connections.peak === 4;
+    return demo.messages.total === 50 && demo.connections.peak === 4 && demo.connections.minutes > 0;
   });
 
   await open('usage?of=app/demo&period=hour');

@@ -18,20 +18,30 @@ after(async () => {
   await cluster?.stop();
 });
 
-// next polls until the worker has to start or stop something. The lease is long, because the test renews it only here.
-async function next(kind, release = []) {
+// poll sends one request of the worker, and repeats it while the node is starting. The lease is long, because the test renews it only here.
+async function poll(fields) {
   for (const deadline = Date.now() + patience; Date.now() < deadline;) {
-    const body = JSON.stringify({ prefix: 'feed:', lease_ms: 120_000, cursor, release, wait: true });
+    const body = JSON.stringify({ prefix: 'feed:', lease_ms: 120_000, cursor, ...fields });
     const response = await fetch(`${cluster.url(0)}/worker-groups/feeds/workers/host-1`, { method: 'POST', headers: { authorization: `Basic ${btoa(key)}` }, body });
     const update = await response.json();
     if (response.status === 503) continue;
+    assert.equal(response.status, 200, JSON.stringify(update));
     cursor = update.cursor;
+    return update;
+  }
+  assert.fail('the node stayed unavailable');
+}
+
+// next polls until the worker has to start or stop something.
+async function next(kind, release = []) {
+  for (const deadline = Date.now() + patience; Date.now() < deadline;) {
+    const update = await poll({ release, wait: true });
     if (update[kind].length) return update[kind][0];
   }
   assert.fail(`nothing to ${kind}`);
 }
 
-test('a job reads the first messages, appears on the dashboard, and loses its connection when its user leaves', async () => {
+test('a job reads the first messages, appears on the dashboard, and can publish after its user has left until it is released', async () => {
   const user = cluster.realtime(0), replies = queue('a reply');
   await user.channels.get(name).subscribe('reply', replies.push);
   await user.channels.get(name).publish('prompt', 'early');
@@ -61,5 +71,7 @@ test('a job reads the first messages, appears on the dashboard, and loses its co
   const closed = job.connection.once('failed');
   user.close();
   assert.equal((await next('stop')).fencing_token, fencing_token);
+  await channel.publish('state', 'final');
+  await poll({ release: [{ fencing_token, outcome: 'finished' }] });
   assert.equal((await within(patience, 'the job is disconnected', closed)).reason.code, 40901);
 });
