@@ -29,6 +29,34 @@ func (bw *backupWriter) Backup(ctx context.Context) (func(io.Writer) error, erro
 	if s == nil {
 		return nil, errors.New("no messages are stored: no namespace sets persist")
 	}
+	walk, err := bw.walker(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	return func(to io.Writer) error {
+		w, err := dump.NewWriter(to)
+		if err != nil {
+			return err
+		}
+		if err := walk(func(c ownedChannel) error { return bw.backUpChannel(ctx, w, c) }); err != nil {
+			return err
+		}
+		bw.Logger.Info("message backup written", "channels", w.Channels, "publishes", w.Publishes)
+		return w.Close()
+	}, nil
+}
+
+// ownedChannel is a channel in the archive of its owner.
+type ownedChannel struct {
+	archive.ChannelUsage
+	from           remote.Source
+	withoutDeleted func(archive.Channel, archive.Serial, []byte) (archive.Entry, error)
+}
+
+type visitor func(ownedChannel) error
+
+// walker checks that the owners of all partitions have complete copies, and returns a function that visits their channels.
+func (bw *backupWriter) walker(ctx context.Context, s *archive.Store) (func(visitor) error, error) {
 	table := bw.Cluster.Table()
 	from := make([]remote.Source, len(table.Slots))
 	for i, slot := range table.Slots {
@@ -41,22 +69,17 @@ func (bw *backupWriter) Backup(ctx context.Context) (func(io.Writer) error, erro
 			return nil, fmt.Errorf("the messages of partition %d cannot be read on node %s: %w; try again later", i, slot.Owner, err)
 		}
 	}
-	return func(to io.Writer) error {
-		w, err := dump.NewWriter(to)
-		if err != nil {
-			return err
-		}
+	return func(visit visitor) error {
 		for i, source := range from {
-			if err := bw.backUpPart(ctx, w, source, ring.First(uint32(i), len(from)), ring.Last(uint32(i), len(from))); err != nil {
+			if err := bw.visitChannels(ctx, source, ring.First(uint32(i), len(from)), ring.Last(uint32(i), len(from)), visit); err != nil {
 				return fmt.Errorf("partition %d: %w", i, err)
 			}
-			// The owner may have restarted, or have lost the partition and removed its copy, since the backup began.
+			// The owner may have restarted, or have lost the partition and removed its copy, since the check.
 			if verified, err := bw.verifier.isVerifiedOn(ctx, place{table.Began, uint32(i)}, table.Slots[i].Owner); !verified {
-				return errors.Join(fmt.Errorf("partition %d: the copy on node %s changed during the backup; try again", i, table.Slots[i].Owner), err)
+				return errors.Join(fmt.Errorf("partition %d: the copy on node %s changed while it was read; try again", i, table.Slots[i].Owner), err)
 			}
 		}
-		bw.Logger.Info("message backup written", "channels", w.Channels, "publishes", w.Publishes)
-		return w.Close()
+		return nil
 	}, nil
 }
 
@@ -84,7 +107,7 @@ func (bw *backupWriter) ownerArchive(ctx context.Context, s *archive.Store, at p
 	return bw.client.archiveOf(owner), err
 }
 
-func (bw *backupWriter) backUpPart(ctx context.Context, w *dump.Writer, from remote.Source, first, last uint64) error {
+func (bw *backupWriter) visitChannels(ctx context.Context, from remote.Source, first, last uint64, visit visitor) error {
 	var channels []archive.ChannelUsage
 	if err := from.Channels(first, last, archive.Channel{}, func(c archive.Channel, u archive.Usage) bool {
 		channels = append(channels, archive.ChannelUsage{Channel: c, Usage: u})
@@ -93,32 +116,40 @@ func (bw *backupWriter) backUpPart(ctx context.Context, w *dump.Writer, from rem
 		return err
 	}
 	withoutDeleted := bw.eraser.withoutDeleted()
-	for _, one := range channels {
-		c := one.Channel
-		keep := one.Keep // of a namespace that lost persist, whose messages are there when it is back
-		if now := bw.Persist(c.App, c.Name); now != (channel.Persist{}) {
-			keep = keepOf(c.Name, now)
-		}
-		if keep == (archive.Keep{}) {
-			continue // the owner is of a version that does not tell
-		}
-		if err := w.Channel(c, keep, one.Sent); err != nil {
-			return err
-		}
-		var failed error
-		err := from.Read(c, archive.Range{}, func(at archive.Serial, data []byte) bool {
-			e, err := withoutDeleted(c, at, data)
-			if err == nil && e.Data != nil {
-				err = w.Publish(e)
-			}
-			failed = err
-			return err == nil && ctx.Err() == nil
-		})
-		if err := errors.Join(err, failed, ctx.Err()); err != nil {
+	for _, c := range channels {
+		if err := visit(ownedChannel{c, from, withoutDeleted}); err != nil {
 			return err
 		}
 	}
-	return nil
+	return ctx.Err()
+}
+
+func (bw *backupWriter) backUpChannel(ctx context.Context, w *dump.Writer, c ownedChannel) error {
+	keep := c.Keep // of a namespace that lost persist, whose messages are there when it is back
+	if now := bw.Persist(c.App, c.Name); now != (channel.Persist{}) {
+		keep = keepOf(c.Name, now)
+	}
+	if keep == (archive.Keep{}) {
+		return nil // the owner is of a version that does not tell
+	}
+	if err := w.Channel(c.Channel, keep, c.Sent); err != nil {
+		return err
+	}
+	return c.read(ctx, w.Publish)
+}
+
+// read yields the publishes that have not been deleted, oldest first.
+func (c ownedChannel) read(ctx context.Context, yield func(archive.Entry) error) error {
+	var failed error
+	err := c.from.Read(c.Channel, archive.Range{}, func(at archive.Serial, data []byte) bool {
+		e, err := c.withoutDeleted(c.Channel, at, data)
+		if err == nil && e.Data != nil {
+			err = yield(e)
+		}
+		failed = err
+		return err == nil && ctx.Err() == nil
+	})
+	return errors.Join(err, failed, ctx.Err())
 }
 
 // Restore fills the directory of a node that was never started with the messages of a backup.

@@ -186,11 +186,8 @@ func (b *boot) addReconciler() error {
 		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
 		Deliveries: b.delivery.Dispatcher.Memory,
 	})
-	messages, rules := b.storage.Messages, b.delivery
-	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: func(rows []tables.Row) {
-		messages.ApplyDeletions(rows)
-		rules.ApplyDeletions(rows)
-	}})
+	erasers := appdata.Erasers{Messages: b.storage.Messages.ApplyDeletions, Attempts: b.delivery.ApplyDeletions}
+	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: erasers.Erase})
 	b.observer.OnLease(b.reconciler.TrimMessages)
 	return nil
 }

@@ -99,12 +99,6 @@ type created struct{ body any }
 // Created is the answer to an operation that made something.
 func Created(body any) any { return created{body} }
 
-// Download is the answer of an operation that returns a file instead of JSON.
-type Download struct {
-	Name, ContentType string
-	Content           []byte
-}
-
 // CreatedBody returns the body of an answer that Created made, or nil.
 func CreatedBody(answer any) any {
 	c, _ := answer.(created)
@@ -239,10 +233,7 @@ func (h *handler) serve(route route, op Op) http.Handler {
 			return
 		}
 		if file, ok := answer.(Download); ok {
-			w.Header().Set("Content-Type", file.ContentType)
-			w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": file.Name}))
-			w.Header().Set("Cache-Control", "no-store")
-			w.Write(file.Content)
+			h.send(w, file)
 			return
 		}
 		status := http.StatusOK

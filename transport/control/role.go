@@ -96,7 +96,7 @@ func needed(r *http.Request) Role {
 	return Viewer
 }
 
-// neededFor is the role for an operation of the control API. Keys and rules hold secrets.
+// neededFor is the role for an operation of the control API. Keys, rules and exports hold secrets.
 func neededFor(method, path string) Role {
 	if strings.Contains(path, "/rules/{rule}/") { // attempts, parked events and tests show no secrets
 		return Operator
@@ -104,7 +104,7 @@ func neededFor(method, path string) Role {
 	if strings.HasSuffix(path, "/blocks/{user}") { // like ending a connection
 		return Operator
 	}
-	if method != http.MethodGet || strings.Contains(path, "/keys") || strings.Contains(path, "/rules") {
+	if method != http.MethodGet || path == "/apps/{app}/export" || strings.Contains(path, "/keys") || strings.Contains(path, "/rules") {
 		return Admin
 	}
 	return Viewer

@@ -55,6 +55,8 @@ func TestRoles(t *testing.T) {
 		"GET " + Prefix + "/apps/keys/limits":         {[3]int{401, 401, 401}, 200, 200},
 		"GET " + Prefix + "/apps/demo/keys":           {[3]int{401, 401, 401}, 403, 403},
 		"GET " + Prefix + "/apps/demo/rules/r":        {[3]int{401, 401, 401}, 403, 403},
+		"GET " + Prefix + "/apps/demo/data":           {[3]int{401, 401, 401}, 200, 200},
+		"GET " + Prefix + "/apps/demo/export":         {[3]int{401, 401, 401}, 403, 403},
 		"DELETE " + Prefix + "/apps/demo":             {[3]int{401, 401, 401}, 403, 403},
 		"POST " + Prefix + "/apps/demo/keys/k/revoke": {[3]int{401, 401, 401}, 403, 403},
 	} {

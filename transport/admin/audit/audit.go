@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"path"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -88,9 +89,14 @@ func recorded(r *http.Request) bool {
 	case http.MethodHead:
 		return false
 	case http.MethodGet:
-		return r.URL.Path == "/backup" || r.URL.Path == "/backup/messages"
+		return r.URL.Path == "/backup" || r.URL.Path == "/backup/messages" || isExport(r.URL.Path)
 	}
 	return r.URL.Path != control.SessionPath && r.URL.Path != control.ComparePath && !strings.HasPrefix(r.URL.Path, "/debug/") // go tool pprof posts questions
+}
+
+func isExport(urlPath string) bool {
+	matches, _ := path.Match(control.Prefix+"/apps/*/export", urlPath) // the pattern is valid
+	return matches
 }
 
 // Record has next answer requests, and records those that changed something, with the name that who gives to a client. What was

@@ -145,6 +145,8 @@ func (s *Service) Ops() map[string]control.Op {
 		"updateApp":           s.updateApp,
 		"deleteApp":           s.deleteApp,
 		"purgeApp":            s.purgeApp,
+		"measureApp":          s.measureApp,
+		"exportApp":           s.exportApp,
 		"listRemovals":        s.listRemovals,
 		"appStats":            s.appStats,
 		"listKeys":            s.listKeys,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
@@ -15,6 +16,8 @@ type Tenancy interface {
 	Admit(ctx context.Context, app, account string) error
 	Begin(ctx context.Context, app string, confirm func() (account string, err error)) error
 	Reservations(context.Context) ([]tenancy.Reservation, error)
+	Measure(ctx context.Context, app string) ([]tenancy.Size, error)
+	Export(ctx context.Context, app string, w io.Writer) error
 }
 
 // beginRemoval commits the removal of an app's data, unless its row has changed since version was. While an older node is a member, the data

@@ -12,10 +12,14 @@ import (
 
 // Store is one kind of state that apps own.
 type Store struct {
-	// Name is shown in the progress of a removal.
+	// Name is shown in exports, and in the progress of a removal.
 	Name string
 	// Remove deletes the app's part. It runs on the leader, and again after any error or change of leader, so it must be idempotent.
 	Remove func(context.Context, Removal) error
+	// Read yields the app's part, and stops at the first error of yield.
+	Read func(ctx context.Context, app string, yield func(Item) error) error
+	// Measure is optional, for stores that know their size without reading their items.
+	Measure func(ctx context.Context, app string) (items, bytes int64, err error)
 }
 
 // Removal is the removal of one incarnation.

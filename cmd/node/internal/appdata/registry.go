@@ -1,5 +1,5 @@
-// Package appdata is the registry of everything that an app owns on a cluster. It connects each kind of state to package tenancy, which
-// removes a deleted app from all of them.
+// Package appdata is the registry of everything that an app owns on a cluster. Deleting, exporting and measuring an app, and erasing
+// messages, all walk it.
 //
 // A new table, snapshot frame or component must join [Registry], or be listed in [Shared] with a reason. A test enforces this.
 package appdata
@@ -12,8 +12,6 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/publicguard"
-	"innkeeper/raftstore"
-	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/control/tenancy"
@@ -30,11 +28,18 @@ type Entry struct {
 	// node's boot.
 	Covers []string
 
-	// An entry has either remove, or a table whose keys name their app.
-	remove func(*remover, context.Context, tenancy.Removal) error
-	table  string
-	owns   func(app, key string) bool
+	remove  func(*remover, context.Context, tenancy.Removal) error
+	read    func(rd *reader, ctx context.Context, app string, yield emit) error
+	measure func(rd *reader, ctx context.Context, app string) (items, bytes int64, err error) // nil counts what read yields
+	erase   func(Erasers, []tables.Row)                                                       // nil if it holds no copies of messages
+
+	// An entry for a table whose keys name their app also has these.
+	table string
+	owns  func(app, key string) bool
 }
+
+// Erasers apply the table of deletions to the components that hold copies of messages.
+type Erasers struct{ Messages, Attempts func([]tables.Row) }
 
 // Registry lists what an app owns, in the order of removal.
 var Registry = []Entry{
@@ -42,14 +47,25 @@ var Registry = []Entry{
 	// the app loses its connections, and its channels are vacated and closed. The other entries wait until every node has confirmed that.
 	table("definition", authority.TableApps, isApp,
 		"component:catalog", "component:reconciler", "component:settings", "component:dialects", "component:delivery", "component:plane",
-		"frame:frameOccupied", "frame:frameOpen", "frame:frameUsers", "frame:frameRegions"),
-	{Name: "messages and presence history", Covers: []string{"table:" + stored.TableDeletions, "component:storage"}, remove: (*remover).messages},
-	{Name: "worker groups and final runs", Covers: []string{"frame:frameWorkers", "component:workers"}, remove: (*remover).workerGroups},
+		"frame:frameOccupied", "frame:frameOpen", "frame:frameUsers", "frame:frameRegions",
+	).erasing(func(e Erasers, rows []tables.Row) { e.Attempts(rows) }),
+	{
+		Name: "messages and presence history", Covers: []string{"table:" + stored.TableDeletions, "component:storage"},
+		remove: (*remover).messages, read: (*reader).messages, measure: (*reader).measureMessages,
+		erase: func(e Erasers, rows []tables.Row) { e.Messages(rows) },
+	},
+	{
+		Name: "worker groups and final runs", Covers: []string{"frame:frameWorkers", "component:workers"},
+		remove: (*remover).workerGroups, read: (*reader).workerGroups,
+	},
 	table("limits", enforcer.Table, func(app, key string) bool { return key == string(limits.AppScope(app)) }, "component:accounting"),
 	table("used quotas", enforcer.TableLevels, func(app, key string) bool { return strings.HasPrefix(key, string(limits.AppScope(app))+"/") }),
-	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors},
+	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors, read: (*reader).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
-	{Name: "state events", Covers: []string{"frame:frameEvents", "frame:frameFold", "frame:frameAppFold", "frame:frameWaiting"}, remove: (*remover).events},
+	{
+		Name: "state events", Covers: []string{"frame:frameEvents", "frame:frameFold", "frame:frameAppFold", "frame:frameWaiting"},
+		remove: (*remover).events, read: (*reader).events,
+	},
 	table("outbox checkpoints", outbox.CheckpointTable, prefixed(" ")),
 	table("token revocations", authority.TableRevocations, prefixed(".")),
 	table("token nonces", authority.TableNonces, prefixed(".")),
@@ -89,7 +105,20 @@ var Shared = map[string]string{
 
 // table returns the entry for a table whose keys name their app.
 func table(name, table string, owns func(app, key string) bool, covers ...string) Entry {
-	return Entry{Name: name, Covers: append(covers, "table:"+table), table: table, owns: owns}
+	return Entry{
+		Name: name, Covers: append(covers, "table:"+table), table: table, owns: owns,
+		remove: func(rm *remover, ctx context.Context, r tenancy.Removal) error {
+			return r.DeleteRows(ctx, rm.log, table, func(row tables.Row) bool { return owns(r.App, row.Key) })
+		},
+		read: func(rd *reader, _ context.Context, app string, yield emit) error {
+			return rd.rows(table, func(key string) bool { return owns(app, key) }, yield)
+		},
+	}
+}
+
+func (e Entry) erasing(erase func(Erasers, []tables.Row)) Entry {
+	e.erase = erase
+	return e
 }
 
 func isApp(app, key string) bool { return key == app }
@@ -99,75 +128,29 @@ func prefixed(separator string) func(app, key string) bool {
 	return func(app, key string) bool { return strings.HasPrefix(key, app+separator) }
 }
 
-// remover holds what the entries need.
-type remover struct {
-	log    tenancy.Log
-	store  *raftstore.Store
-	stored *stored.Messages
-}
-
-func (rm *remover) stores() (list []tenancy.Store) {
+// stores connects the Registry to the components of a node.
+func stores(rm *remover, rd *reader) (list []tenancy.Store) {
 	for _, e := range Registry {
-		list = append(list, tenancy.Store{Name: e.Name, Remove: func(ctx context.Context, r tenancy.Removal) error {
-			if e.remove != nil {
-				return e.remove(rm, ctx, r)
-			}
-			return r.DeleteRows(ctx, rm.log, e.table, func(row tables.Row) bool { return e.owns(r.App, row.Key) })
-		}})
+		store := tenancy.Store{
+			Name:   e.Name,
+			Remove: func(ctx context.Context, r tenancy.Removal) error { return e.remove(rm, ctx, r) },
+			Read:   func(ctx context.Context, app string, yield emit) error { return e.read(rd, ctx, app, yield) },
+		}
+		if e.measure != nil {
+			store.Measure = func(ctx context.Context, app string) (int64, int64, error) { return e.measure(rd, ctx, app) }
+		}
+		list = append(list, store)
 	}
 	return list
 }
 
-func (rm *remover) messages(ctx context.Context, r tenancy.Removal) error {
-	if err := r.Fence(); err != nil {
-		return err
-	}
-	return rm.stored.Purge(ctx, r.App, r.EndMs)
-}
-
-func (rm *remover) workerGroups(ctx context.Context, r tenancy.Removal) error {
-	log := raftstore.WorkerLog{Store: rm.store}
-	var commands []workers.Command
-	log.Read(func(state *workers.State) {
-		for _, g := range state.Groups(r.App) {
-			for _, w := range state.Workers(r.App, g.ID) {
-				commands = append(commands, workers.Command{Op: workers.OpLeave, App: r.App, Group: g.ID, Worker: w.ID})
-			}
-			commands = append(commands, workers.Command{Op: workers.OpDelete, App: r.App, Group: g.ID})
-		}
-	})
-	for _, c := range commands { // only the leader can apply them
-		if err := r.Fence(); err != nil {
-			return err
-		}
-		if err := log.Apply(ctx, c); err != nil {
-			return err
+// Erase applies the table of deletions to the entries that hold copies of messages.
+func (h Erasers) Erase(deletions []tables.Row) {
+	for _, e := range Registry {
+		if e.erase != nil {
+			e.erase(h, deletions)
 		}
 	}
-	return nil
-}
-
-func (rm *remover) cursors(ctx context.Context, r tenancy.Removal) error {
-	for name := range rm.store.Cursors() {
-		if !strings.HasPrefix(name, r.App+"/") {
-			continue
-		}
-		if err := r.Fence(); err != nil {
-			return err
-		}
-		if err := rm.store.DropCursor(ctx, name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (rm *remover) events(ctx context.Context, r tenancy.Removal) error {
-	last := rm.store.View().LastSeq
-	if err := r.Fence(); err != nil {
-		return err
-	}
-	return rm.store.EraseEvents(ctx, r.App, last)
 }
 
 // Owns reports whether the removal of an app deletes a row, for the tables whose keys name their app.

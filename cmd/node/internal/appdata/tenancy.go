@@ -34,13 +34,14 @@ type Config struct {
 	Forget func(app string)
 }
 
-// New returns the service that removes apps from the Registry, and answers the leader's questions about this node.
+// New returns the service that walks the Registry, and answers the leader's questions about this node.
 func New(env *component.Env, cfg Config) *tenancy.Service {
 	view, store := cfg.View, cfg.View.Store
 	s := &surveyor{env: env, cfg: cfg}
 	view.Serve(protocol.KindAppActivity, s.answer)
 	return tenancy.New(tenancy.Config{
-		Log: view.Log, Records: cfg.Catalog.Incarnations, Stores: (&remover{view.Log, store, cfg.Messages}).stores(),
+		Log: view.Log, Records: cfg.Catalog.Incarnations,
+		Stores: stores(&remover{view.Log, store, cfg.Messages}, &reader{view.Log, store, cfg.Messages}),
 		Survey: s.survey, Served: s.served, Files: cfg.Catalog.Files,
 		FilesVersion: func() uint64 {
 			return store.TableVersion(applied.Table) + store.TableVersion(authority.TableApps) + store.TableVersion(tenancy.Table)

@@ -1,0 +1,69 @@
+package stored
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"innkeeper/archive"
+	"innkeeper/channel/frame"
+)
+
+// Export yields an app's stored publishes, channel by channel and oldest first. A publish is valid only until yield returns.
+func (bw *backupWriter) Export(ctx context.Context, app string, yield func(*frame.Delivery) error) error {
+	return bw.walkApp(ctx, app, func(c ownedChannel) error {
+		return c.read(ctx, func(e archive.Entry) error {
+			m, err := frame.DecodeToGateway(e.Data)
+			d, ok := m.(*frame.Delivery)
+			if err != nil || !ok {
+				return fmt.Errorf("a publish of channel %q cannot be decoded: %w", c.Name, frame.ErrFrame)
+			}
+			d.App, d.Name = c.App, c.Name
+			return yield(d)
+		})
+	})
+}
+
+// Measure returns the number and the uncompressed size of an app's stored publishes, without reading them. Replicas are not counted.
+func (bw *backupWriter) Measure(ctx context.Context, app string) (publishes, bytes int64, err error) {
+	err = bw.walkApp(ctx, app, func(c ownedChannel) error {
+		publishes, bytes = publishes+c.Count, bytes+c.Bytes
+		return nil
+	})
+	return publishes, bytes, err
+}
+
+func (bw *backupWriter) walkApp(ctx context.Context, app string, visit visitor) error {
+	s := bw.store.Load()
+	if s == nil {
+		return bw.confirmNoneStored()
+	}
+	walk, err := bw.walker(ctx, s)
+	if err != nil {
+		return err
+	}
+	return walk(func(c ownedChannel) error {
+		if c.App != app {
+			return nil
+		}
+		return visit(c)
+	})
+}
+
+// confirmNoneStored fails if a live member has stored messages. A node opens its store only when a namespace sets persist, so one that has
+// joined since the last such namespace was removed has none.
+func (bw *backupWriter) confirmNoneStored() error {
+	for _, node := range bw.Cluster.Nodes() {
+		if node == bw.Node || !bw.Cluster.IsLive(node) {
+			continue
+		}
+		err := bw.client.archiveOf(node).Channels(0, 0, archive.Channel{}, func(archive.Channel, archive.Usage) bool { return false })
+		switch {
+		case err == nil:
+			return fmt.Errorf("node %s stores no messages; send the request to node %s", bw.Node, node)
+		case !strings.Contains(err.Error(), errNoStore.Error()): // errors of other nodes arrive as text
+			return fmt.Errorf("node %s: %w", node, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package appdata
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"innkeeper/archive/stored"
+	"innkeeper/channel/frame"
+	"innkeeper/raftstore"
+	"innkeeper/raftstore/workers"
+	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/control/tenancy"
+)
+
+// emit receives the items of an app.
+type emit = func(tenancy.Item) error
+
+// emitJSON yields a value in its JSON form.
+func emitJSON(yield emit, key string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return yield(tenancy.Item{Key: key, Value: text})
+}
+
+// reader reads the state of an app, to export or measure it.
+type reader struct {
+	log    tenancy.Log
+	store  *raftstore.Store
+	stored *stored.Messages
+}
+
+// rows yields the selected rows of a table. A value that is not JSON becomes {"base64": "..."}.
+func (rd *reader) rows(table string, selected func(key string) bool, yield emit) error {
+	rows, _ := rd.log.Rows(table)
+	for _, row := range rows {
+		if !selected(row.Key) {
+			continue
+		}
+		var value any = json.RawMessage(row.Value)
+		if !json.Valid(row.Value) {
+			value = map[string][]byte{"base64": row.Value}
+		}
+		if err := emitJSON(yield, row.Key, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// messages yields each publish under the name of its channel, in the format of the REST API's history.
+func (rd *reader) messages(ctx context.Context, app string, yield emit) error {
+	return rd.stored.Export(ctx, app, func(d *frame.Delivery) error {
+		field, n := "messages", len(d.Messages)
+		if len(d.Presence) > 0 {
+			field, n = "presence", len(d.Presence)
+		}
+		if n == 0 { // a marker of a stream
+			return nil
+		}
+		list := make([]wire.Past, n)
+		for i := range list {
+			list[i] = wire.Past{Of: d, Index: i}
+		}
+		value := wire.AppendHistory([]byte(`{"`+field+`":`), wire.JSON, list)
+		return yield(tenancy.Item{Key: d.Name, Value: append(value, '}')})
+	})
+}
+
+func (rd *reader) measureMessages(ctx context.Context, app string) (publishes, bytes int64, err error) {
+	return rd.stored.Measure(ctx, app)
+}
+
+func (rd *reader) workerGroups(_ context.Context, app string, yield emit) error {
+	var groups []workers.Details
+	raftstore.WorkerLog{Store: rd.store}.Read(func(state *workers.State) {
+		for _, g := range state.Groups(app) {
+			details, _ := state.Details(app, g.ID, "", math.MaxInt32) // the group exists
+			groups = append(groups, details)
+		}
+	})
+	for _, g := range groups {
+		if err := emitJSON(yield, g.ID, g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (rd *reader) cursors(_ context.Context, app string, yield emit) error {
+	cursors := rd.store.Cursors()
+	for _, name := range slices.Sorted(maps.Keys(cursors)) {
+		if !strings.HasPrefix(name, app+"/") {
+			continue
+		}
+		if err := emitJSON(yield, name, cursors[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eventPage is how many events are copied from the partition log at a time.
+const eventPage = 1000
+
+// exportedEvent has the field names of the native webhook format.
+type exportedEvent struct {
+	Seq     uint64 `json:"seq"`
+	Channel string `json:"channel"`
+	Type    string `json:"type"`
+	TimeMs  int64  `json:"time_ms"`
+	User    string `json:"user,omitempty"` // or the region of a region event
+	Ends    uint64 `json:"ends,omitempty"`
+}
+
+// events yields the retained events, except those that are committed meanwhile.
+func (rd *reader) events(ctx context.Context, app string, yield emit) error {
+	log, last := raftstore.AppLog{Store: rd.store}, rd.store.View().LastSeq
+	for after := uint64(0); ctx.Err() == nil; {
+		_, _, page := log.Read(app, after, eventPage)
+		for _, e := range page {
+			if e.Seq > last {
+				return nil
+			}
+			user, _ := frame.SplitLoggedUser(e.User)
+			if err := emitJSON(yield, e.ID, exportedEvent{e.Seq, e.Channel, e.Kind.String(), e.TimeMs, user, e.Ends}); err != nil {
+				return err
+			}
+			after = e.Seq
+		}
+		if len(page) < eventPage {
+			return nil
+		}
+	}
+	return ctx.Err()
+}

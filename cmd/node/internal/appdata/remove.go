@@ -1,0 +1,70 @@
+package appdata
+
+import (
+	"context"
+	"strings"
+
+	"innkeeper/archive/stored"
+	"innkeeper/raftstore"
+	"innkeeper/raftstore/workers"
+	"innkeeper/transport/control/tenancy"
+)
+
+// remover deletes the state of an app.
+type remover struct {
+	log    tenancy.Log
+	store  *raftstore.Store
+	stored *stored.Messages
+}
+
+func (rm *remover) messages(ctx context.Context, r tenancy.Removal) error {
+	if err := r.Fence(); err != nil {
+		return err
+	}
+	return rm.stored.Purge(ctx, r.App, r.EndMs)
+}
+
+func (rm *remover) workerGroups(ctx context.Context, r tenancy.Removal) error {
+	log := raftstore.WorkerLog{Store: rm.store}
+	var commands []workers.Command
+	log.Read(func(state *workers.State) {
+		for _, g := range state.Groups(r.App) {
+			for _, w := range state.Workers(r.App, g.ID) {
+				commands = append(commands, workers.Command{Op: workers.OpLeave, App: r.App, Group: g.ID, Worker: w.ID})
+			}
+			commands = append(commands, workers.Command{Op: workers.OpDelete, App: r.App, Group: g.ID})
+		}
+	})
+	for _, c := range commands { // only the leader can apply them
+		if err := r.Fence(); err != nil {
+			return err
+		}
+		if err := log.Apply(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (rm *remover) cursors(ctx context.Context, r tenancy.Removal) error {
+	for name := range rm.store.Cursors() {
+		if !strings.HasPrefix(name, r.App+"/") {
+			continue
+		}
+		if err := r.Fence(); err != nil {
+			return err
+		}
+		if err := rm.store.DropCursor(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (rm *remover) events(ctx context.Context, r tenancy.Removal) error {
+	last := rm.store.View().LastSeq
+	if err := r.Fence(); err != nil {
+		return err
+	}
+	return rm.store.EraseEvents(ctx, r.App, last)
+}
