@@ -28,6 +28,7 @@ type upgrade struct {
 	// modern is set if the older version knows feature levels and stores messages, as all releases after the first do.
 	modern    bool
 	noFeature bool // skip the second cluster, in which a new feature begins
+	waiting   bool // play only the upgrade with waiting events
 
 	runs   map[*proc]string // the binary of each node
 	due    []string         // channels that came and went
@@ -43,12 +44,13 @@ func upgradeMain(bin string, args []string) int {
 	quick := flags.Bool("quick", false, "60 clients instead of 2,000")
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
 	noFeature := flags.Bool("no-new-feature", false, "skip the second cluster, in which a feature begins that the release does not know")
+	waiting := flags.Bool("backlog", false, "instead, upgrade while events wait for a backend that is down, and check the release's cursors")
 	flags.Parse(args)
 	if flags.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; upgrade takes flags only\n", flags.Arg(0))
 		return 2
 	}
-	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200}, newer: bin, noFeature: *noFeature}
+	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200}, newer: bin, noFeature: *noFeature, waiting: *waiting}
 	if *quick {
 		u.clients, u.channels, u.rate = 60, 20, 100
 	}
@@ -85,7 +87,9 @@ func (u *upgrade) build(ctx context.Context, commit string, keep bool) error {
 		return err
 	}
 	stories := []func(context.Context, *stage) error{u.run}
-	if !u.noFeature {
+	if u.waiting {
+		stories[0] = u.backlog
+	} else if !u.noFeature {
 		if u.planted, err = buildPlanted(ctx, ".", dir); err != nil {
 			return err
 		}
