@@ -85,7 +85,7 @@ func checkAblyCodes(t *testing.T, files map[string]string) {
 			t.Errorf("%s gives %s the status %s, and errcode.%s has %s", errors, c, documented, name, status[0])
 		}
 	}
-	for _, name := range []string{errors, "docs/backend/limits.md"} {
+	for _, name := range []string{errors, "docs/backend/limits.md", "docs/reference/limits.md"} {
 		for _, c := range captures(code, files[name]) {
 			if used[c] == "" {
 				t.Errorf("%s names the code %s, which the product does not use", name, c)
@@ -140,7 +140,7 @@ func checkPusherCodes(t *testing.T, files map[string]string) {
 func checkCentrifugoCodes(t *testing.T, files map[string]string) {
 	used := usedCodes(t, files, "transport/centrifugo/codes/codes.go")
 	text := files["docs/clients/centrifugo-clients.md"] + files["docs/migrate/centrifugo.md"]
-	for _, heading := range []string{"## Differences in the client protocol", "## Differences in the server API"} {
+	for _, heading := range []string{"## Differences in the client protocol", "## Differences in the server API", "## Limits"} {
 		for _, row := range tableBelow(t, files["docs/reference/centrifugo-compatibility.md"], heading) {
 			text += "\n" + row[2]
 		}

@@ -288,7 +288,7 @@ func TestManualRequests(t *testing.T) {
 // TestManualBodyLimits sends bodies of exactly the documented size, and of one byte more.
 func TestManualBodyLimits(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/backend/limits.md")
+	page, err := os.ReadFile("../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -299,7 +299,7 @@ func TestManualBodyLimits(t *testing.T) {
 	} {
 		m := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(c.row) + ` \| (\d+) ([KM])iB \|`).FindStringSubmatch(string(page))
 		if m == nil {
-			t.Fatalf("docs/backend/limits.md has no row %q", c.row)
+			t.Fatalf("docs/reference/limits.md has no row %q", c.row)
 		}
 		limit, _ := strconv.Atoi(m[1])
 		limit <<= map[string]int{"K": 10, "M": 20}[m[2]]

@@ -13,24 +13,19 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// row is a line of the table of values in docs/deploy/kubernetes.md: | `path` | `default` | meaning |
+// row is a line of the table of values in docs/reference/helm-values.md: | `path` | `default` | meaning |
 var row = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\| (?:([^|]+) )?\\|")
 
 // whole are values that the table describes in one row, though they have parts.
 var whole = []string{"config", "resources", "gateways.resources", "ingress.annotations"}
 
 func TestEveryValueIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/deploy/kubernetes.md")
+	page, err := os.ReadFile("../../docs/reference/helm-values.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, ok := strings.Cut(string(page), "\n## Values\n")
-	if !ok {
-		t.Fatal("docs/deploy/kubernetes.md has no section Values")
-	}
-	table, _, _ = strings.Cut(table, "\n## ")
 	documented := map[string]string{}
-	for _, r := range row.FindAllStringSubmatch(table, -1) {
+	for _, r := range row.FindAllStringSubmatch(string(page), -1) {
 		documented[r[1]] = r[2]
 	}
 	text, err := os.ReadFile(chartDir + "/values.yaml")
@@ -45,14 +40,14 @@ func TestEveryValueIsDocumented(t *testing.T) {
 		got, ok := documented[path]
 		delete(documented, path)
 		if !ok {
-			t.Errorf("docs/deploy/kubernetes.md lacks the value %s", path)
+			t.Errorf("docs/reference/helm-values.md lacks the value %s", path)
 		}
 		if want, ok := shown(value); ok && got != want {
-			t.Errorf("docs/deploy/kubernetes.md says that the default of %s is %s; it is %s", path, got, want)
+			t.Errorf("docs/reference/helm-values.md says that the default of %s is %s; it is %s", path, got, want)
 		}
 	})
 	for path := range documented {
-		t.Errorf("docs/deploy/kubernetes.md describes %s, which values.yaml lacks", path)
+		t.Errorf("docs/reference/helm-values.md describes %s, which values.yaml lacks", path)
 	}
 }
 
