@@ -1,124 +1,217 @@
 package cmd
 
-import (
-	"maps"
-	"slices"
-	"strings"
-	"testing"
-)
+// A layer is a package together with the packages below it that have no row of their own.
+//
+// Lists are separated by spaces. In a pattern, "path" is one package, and "path/..." includes the packages below it.
+type layer struct {
+	path string
 
-// dialects are the client protocols. Add a new dialect here.
-var dialects = []string{"transport/ably", "transport/centrifugo", "transport/pusher"}
+	// imports lists the layers that this one and its tests may import. Their rows must come earlier in the table.
+	imports string
+	// shared lets every package import this one.
+	shared bool
+	// inherits keeps the packages in the enclosing layer. Such a row only adds restrictions.
+	inherits bool
 
-// boundaries lists packages that must not depend on others, directly or through any chain of imports. Each path includes the
-// packages below it.
-var boundaries = []struct {
-	from, to []string
-	reason   string
-}{
+	// never has patterns for what the packages at or below path must not depend on, directly or through other packages of this module.
+	// It does not apply to tests, or to imports that stay below path.
+	never string
+	// standardOnly forbids third-party modules outside tests.
+	standardOnly bool
+
+	reason string
+}
+
+// dialects are the client protocols. A new dialect needs a pattern here, and a row.
+const dialects = "transport/ably/... transport/centrifugo/... transport/pusher/..."
+
+// layers is ordered from the lowest layer to the highest. TestLayers enforces it.
+var layers = []layer{
+	{path: "channel/event", shared: true, reason: "every package may import it"},
+	{path: "cluster/backoff", shared: true, reason: "every package may import it"},
+	{path: "cluster/protocol", shared: true, reason: "every package may import it"},
+	{path: "cluster/tick", shared: true, reason: "every package may import it"},
+	{path: "cluster/tokenbucket", shared: true, reason: "every package may import it"},
+	{path: "cluster/wire", shared: true, reason: "every package may import it"},
+
+	{path: "actor/turn", reason: "clients, links and actors share turns without depending on each other"},
+	{path: "actor", imports: "actor/turn", standardOnly: true, reason: "mailboxes are independent of channels and the network"},
+
+	{path: "cluster/clock", reason: "cluster time is computed from readings that the node supplies"},
+	{path: "cluster/ring", reason: "placement is a pure function that every node must compute identically"},
+	{path: "cluster/topology", imports: "cluster/ring", reason: "placement across failure domains is a pure function"},
+	{path: "cluster/tables", reason: "features use its types, so that their tests can run on an in-memory log"},
+	{path: "cluster/rawsocket", reason: "it reads and writes bytes for both links and clients"},
+	{path: "cluster/secure", reason: "peers are authenticated before any of their messages is parsed"},
+	{path: "cluster/multicast", reason: "it orders opaque payloads over links that the cluster supplies"},
+	{path: "cluster/internal/testnet", reason: "it is an in-memory network for tests"},
 	{
-		[]string{"transport/gateway", "transport/ws", "transport/auth", "transport/limits", "transport/errcode", "transport/channelname"},
-		dialects, "protocol-neutral packages serve every dialect",
+		path: "cluster/link", imports: "actor/turn cluster/internal/testnet cluster/rawsocket cluster/secure",
+		reason: "it carries bytes between nodes, independently of membership",
 	},
-	{[]string{"transport/ws"}, []string{"channel", "transport/gateway"}, "WebSocket framing is independent of channels"},
-	{[]string{"transport/meter"}, dialects, "usage is recorded in the same way for every dialect"},
-	{[]string{"cmd/node/config"}, []string{"transport/gateway"}, "a configuration is read and validated without the code that serves clients"},
-	{[]string{"transport/dispatch/events"}, []string{"transport/dispatch/messages"}, "the delivery engines are independent"},
-	{[]string{"transport/dispatch/messages"}, []string{"transport/dispatch/events"}, "the delivery engines are independent"},
-	{[]string{"channel"}, []string{"transport"}, "channels are independent of how clients reach them"},
-	{[]string{"cmd/innkeeper", "cmd/node", "cmd/consumer"}, []string{"cmd/internal/testkit"}, "the product must not link test tooling"},
+	{path: "cluster/gossip", imports: "cluster/link cluster/secure", reason: "it discovers nodes and addresses; the partition log decides membership"},
+	{
+		path: "cluster", imports: `actor actor/turn cluster/gossip cluster/internal/testnet cluster/link cluster/multicast cluster/rawsocket cluster/ring
+			cluster/secure cluster/topology`,
+		reason: "it moves partitions and bytes, independently of channels",
+	},
+
+	{path: "raftstore/workers", reason: "assignments are a pure function of the partition log"},
+	{path: "raftstore/journal", reason: "it stores bytes, independently of Raft"},
+	{
+		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/journal raftstore/workers",
+		reason: "it stores members, partitions and events, but does not deliver them",
+	},
+
+	{path: "channel/frame", reason: "frames are encoded and tested without the channel state machine"},
+	{path: "channel/input", reason: "every part of a channel receives these values"},
+	{path: "channel/serial", imports: "channel/frame", reason: "positions are plain values"},
+	{path: "channel/annotations", imports: "channel/frame", reason: "summaries are a pure function, which REST handlers and owners share"},
+	{path: "channel/presence", imports: "channel/frame channel/input", reason: "the presence set returns events and does not publish them"},
+	{path: "channel/occupancy", imports: "channel/frame channel/input channel/presence", reason: "occupancy does not depend on messages"},
+	{
+		path: "channel/history", imports: "channel/annotations channel/frame channel/input channel/serial",
+		reason: "messages do not depend on who is attached",
+	},
+	{path: "channel/replication", imports: "channel/frame cluster/ring", reason: "replication and takeover use channels only through interfaces"},
+	{
+		path: "channel/replication/replicas", imports: "channel/frame channel/replication cluster/ring cluster/tables",
+		reason: "in-sync replica sets are table rows; the node supplies the partition log",
+	},
+	{
+		path: "channel", imports: `channel/annotations channel/frame channel/history channel/input channel/occupancy channel/presence channel/replication
+			channel/serial`, never: "transport/...",
+		reason: "the state machine has no actors, clocks or I/O, and channels are independent of how clients reach them",
+	},
+	{
+		path: "channel/host", imports: `actor actor/turn channel channel/frame channel/history channel/input channel/occupancy channel/replication
+			channel/serial cluster/clock cluster/ring`,
+		reason: "it runs channels without sockets, Raft or gossip",
+	},
+	{path: "channel/backpressure", imports: "channel/frame channel/host", reason: "it sits between the host and the links"},
+
+	{path: "archive", reason: "it stores keys and bytes, independently of messages and ownership"},
+	{path: "archive/dump", imports: "archive", reason: "an export is read without a node"},
+	{path: "archive/remote", imports: "archive", reason: "the node supplies the network, so that one test can run two archives"},
+	{
+		path: "archive/stored", imports: "archive archive/dump archive/remote channel channel/frame channel/history cluster/clock cluster/ring cluster/tables",
+		reason: "the node supplies the cluster and the partition log that locate messages",
+	},
+
+	{path: "transport/egress", reason: "every outgoing connection uses it, in any protocol"},
+	{path: "transport/httpclient", imports: "transport/egress", reason: "every HTTP client of the node can use it"},
+	{path: "transport/certs", reason: "certificates are loaded, validated and replaced without a node"},
+	{
+		path: "transport/certs/issuance", imports: "cluster/clock cluster/tables transport/certs transport/httpclient",
+		reason: "certificates are table rows; the node supplies the partition log",
+	},
+	{path: "transport/tracing", imports: "channel/frame", reason: "spans are recorded and exported independently of the traced code"},
+	{
+		path: "transport", imports: `actor/turn channel channel/annotations channel/frame channel/history channel/host cluster/clock cluster/rawsocket
+			cluster/ring cluster/tables cluster/topology raftstore/workers transport/egress transport/httpclient transport/tracing`,
+		reason: "it reaches owners through an interface, and never uses gossip or Raft",
+	},
+	{path: "transport/auth", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
+	{path: "transport/channelname", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
+	{path: "transport/errcode", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
+	{path: "transport/limits", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
+	{path: "transport/meter", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
+	{
+		path: "transport/ws", inherits: true, never: dialects + " channel/... transport/gateway/...",
+		reason: "WebSocket framing is independent of channels and dialects",
+	},
+	{
+		path: "transport/gateway", inherits: true, never: dialects + " channel channel/host",
+		reason: "it serves every dialect, and needs only the frames of channels",
+	},
+	{path: "transport/ably", inherits: true, never: dialects, reason: "dialects are independent of each other"},
+	{path: "transport/centrifugo", inherits: true, never: dialects, reason: "dialects are independent of each other"},
+	{path: "transport/pusher", inherits: true, never: dialects, reason: "dialects are independent of each other"},
+	{path: "transport/dispatch/events", inherits: true, never: "transport/dispatch/messages/...", reason: "the delivery engines are independent"},
+	{path: "transport/dispatch/messages", inherits: true, never: "transport/dispatch/events/...", reason: "the delivery engines are independent"},
+
+	{path: "transport/centrifugo/listeners", imports: "transport transport/certs", reason: "it adds TLS to the server API; the node opens the sockets"},
+	{
+		path: "transport/tracing/hops", imports: "channel channel/frame channel/host transport transport/tracing",
+		reason: "it wraps packages that do not record spans themselves",
+	},
+	{path: "transport/peers", imports: "cluster/tables transport", reason: "it answers other gateways, which reach it through an interface"},
+	{path: "transport/dispatch/rules", imports: "channel/frame transport", reason: "it selects the rules that the dispatcher serves"},
+	{
+		path: "transport/auth/authority", imports: "channel/frame cluster/clock cluster/tables transport",
+		reason: "it keeps apps, revocations and nonces in tables, so that package auth needs no I/O",
+	},
+	{
+		path: "transport/limits/enforcer", imports: "channel channel/frame channel/host cluster/clock cluster/tables transport",
+		reason: "the node supplies the partition log and the member list",
+	},
+	{
+		path: "transport/meter/recorder", imports: "channel channel/frame channel/host cluster/clock cluster/ring cluster/tables transport",
+		reason: "it samples, reports and stores, so that package meter needs no clock or network",
+	},
+	{
+		path: "transport/meter/usage", imports: `channel channel/host cluster/clock cluster/ring cluster/tables transport transport/limits/enforcer
+			transport/meter/recorder`,
+		reason: "reports read the meter; the simulated month also runs the recorder and the enforcer",
+	},
+	{
+		path: "transport/control/applied", imports: "cluster/clock cluster/tables",
+		reason: "it stores the apps of configuration files without interpreting them",
+	},
+	{
+		path: "transport/control/provision", imports: "cluster/clock cluster/tables transport transport/auth/authority transport/limits/enforcer transport/meter/usage",
+		reason: "it stores operators' changes, and validates them through an interface",
+	},
+	{
+		path: "transport/admin/overview", imports: `channel channel/frame channel/host cluster/tables cluster/topology transport transport/auth/authority
+			transport/limits/enforcer`,
+		reason: "it queries the other nodes through an interface, for package admin",
+	},
+	{path: "transport/admin/audit", imports: "cluster/tables transport", reason: "audit entries are table rows; the node supplies the partition log"},
+
+	{path: "docs", reason: "it is text that the commands embed"},
+	{path: "docs/examples", reason: "users copy the examples, so they reach a node only over HTTP"},
+	{
+		path: "cmd", imports: `actor actor/turn archive archive/dump archive/remote archive/stored channel channel/annotations channel/backpressure
+			channel/frame channel/host channel/replication channel/replication/replicas cluster cluster/clock cluster/gossip
+			cluster/link cluster/multicast cluster/rawsocket cluster/ring cluster/secure cluster/tables cluster/topology docs
+			raftstore raftstore/workers transport transport/admin/audit transport/admin/overview transport/auth/authority
+			transport/centrifugo/listeners transport/certs transport/certs/issuance transport/control/applied
+			transport/control/provision transport/dispatch/rules transport/egress transport/httpclient transport/limits/enforcer
+			transport/meter/recorder transport/meter/usage transport/peers transport/tracing transport/tracing/hops`,
+		reason: "it assembles the programs from the other layers",
+	},
+	{
+		path: "cmd/node/config", inherits: true, never: "transport/gateway/...",
+		reason: "a configuration is loaded and validated without the code that serves clients",
+	},
+	{path: "cmd/node", inherits: true, never: "cmd/internal/testkit/...", reason: "the product must not link test tooling"},
+	{path: "cmd/innkeeper", inherits: true, never: "cmd/internal/testkit/...", reason: "the product must not link test tooling"},
+	{path: "cmd/consumer", inherits: true, never: "cmd/internal/testkit/...", reason: "the product must not link test tooling"},
 }
 
-// importGraph maps each package of this module to the packages of this module that it imports, excluding tests.
-type importGraph map[string][]string
+// testHelper generates certificates. Every test may import it.
+const testHelper = "transport/certs/certstest"
 
-func loadImportGraph(t *testing.T) importGraph {
-	graph := importGraph{}
-	for _, p := range packages(t) {
-		path := strings.TrimPrefix(p.ImportPath, module)
-		for _, imported := range p.Imports {
-			if ours, ok := strings.CutPrefix(imported, module); ok {
-				graph[path] = append(graph[path], ours)
-			}
-		}
-	}
-	return graph
-}
-
-func withinAny(path string, parents []string) bool {
-	return slices.ContainsFunc(parents, func(parent string) bool { return within(path, parent) })
-}
-
-// chain returns the shortest chain of imports from start to one of the targets, or nil.
-func (g importGraph) chain(start string, targets []string) []string {
-	seen := map[string]bool{start: true}
-	for queue := [][]string{{start}}; len(queue) > 0; queue = queue[1:] {
-		for _, next := range g[queue[0][len(queue[0])-1]] {
-			longer := append(slices.Clone(queue[0]), next)
-			if withinAny(next, targets) {
-				return longer
-			}
-			if !seen[next] {
-				seen[next] = true
-				queue = append(queue, longer)
-			}
-		}
-	}
-	return nil
-}
-
-// violations describes every chain of imports that crosses a boundary or leads from one of the dialects to another.
-func (g importGraph) violations(dialects []string) (found []string) {
-	check := func(from, to []string, reason string) {
-		for _, path := range slices.Sorted(maps.Keys(g)) {
-			if chain := g.chain(path, to); chain != nil && withinAny(path, from) {
-				found = append(found, strings.Join(chain, " -> ")+": "+reason)
-			}
-		}
-	}
-	for _, b := range boundaries {
-		check(b.from, b.to, b.reason)
-	}
-	for i, dialect := range dialects {
-		check([]string{dialect}, slices.Delete(slices.Clone(dialects), i, i+1), "dialects must not import each other")
-	}
-	return found
-}
-
-func TestImportBoundaries(t *testing.T) {
-	for _, violation := range loadImportGraph(t).violations(dialects) {
-		t.Error(violation)
-	}
-}
-
-func TestImportBoundariesFindPlantedImports(t *testing.T) {
-	for want, graph := range map[string]importGraph{
-		"transport/gateway -> transport/filter -> transport/ably/wire": {"transport/gateway": {"transport/filter"}, "transport/filter": {"transport/ably/wire"}},
-		"transport/limits/enforcer -> transport/ably":                  {"transport/limits/enforcer": {"transport/ably"}},
-		"transport/pusher -> transport/ably/rest":                      {"transport/pusher": {"transport/ably/rest"}},
-		"cmd/innkeeper -> cmd/internal/testkit/checker":                {"cmd/innkeeper": {"cmd/internal/testkit/checker"}},
-	} {
-		found := graph.violations([]string{"transport/ably", "transport/pusher"})
-		if len(found) != 1 || !strings.HasPrefix(found[0], want+":") {
-			t.Errorf("found %q, want %s", found, want)
-		}
-	}
-}
-
-// TestGatewayKnowsOnlyFramesOfChannels is not among the boundaries, because those include the packages below a path.
-func TestGatewayKnowsOnlyFramesOfChannels(t *testing.T) {
-	graph := loadImportGraph(t)
-	seen := map[string]bool{}
-	for queue := []string{"transport/gateway"}; len(queue) > 0; queue = queue[1:] {
-		for _, next := range graph[queue[0]] {
-			if next == "channel" || next == "channel/host" {
-				t.Errorf("transport/gateway depends on channel through %s; move what it needs to channel/frame", queue[0])
-			} else if !seen[next] {
-				seen[next], queue = true, append(queue, next)
-			}
-		}
-	}
-	if !seen["channel/frame"] {
-		t.Error("the search did not reach channel/frame")
-	}
+// thirdParty restricts modules to the packages that match the patterns in users. It does not apply to tests.
+var thirdParty = []struct{ module, users, reason string }{
+	{"github.com/hashicorp/memberlist", "cluster/gossip/...", "only the partition log may act on gossip"},
+	{"github.com/hashicorp/raft", "raftstore/...", "one package handles Raft's futures, timeouts and leadership"},
+	{"github.com/cockroachdb/pebble", "archive/... cmd/internal/testkit/faultfs/...", "only the archive stores messages"},
+	{"go.etcd.io/bbolt", "raftstore/...", "only raftstore reads its files"},
+	{"github.com/coder/websocket", "transport/... cmd/internal/client/... cmd/internal/testkit/nodetest/... cmd/internal/testkit/pusherclient/...", "one guarded writer writes to a node's sockets; the tools are clients"},
+	{"github.com/jmespath-community/go-jmespath", "transport/filter/...", "expressions come from clients, so their cost must be bounded"},
+	{"github.com/vmihailenco/msgpack", "transport/... channel/... cluster/... raftstore/... archive/...", "only codecs need it"},
+	{"github.com/aws", "transport/dispatch/target/aws/...", "the dispatcher knows targets only through their interface"},
+	{"github.com/twmb", "transport/dispatch/target/kafka/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
+	{"github.com/nats-io", "transport/dispatch/target/nats/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
+	{"github.com/rabbitmq", "transport/dispatch/target/amqp/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
+	{"github.com/jackc", "transport/dispatch/target/postgres/... transport/outbox/... cmd/internal/testkit/backends/...", "other packages know targets and outboxes only through interfaces"},
+	{"github.com/mholt/acmez", "transport/certs/issuance/...", "one package limits the requests to a CA"},
+	{"github.com/coreos/go-oidc", "transport/admin/signon/...", "one package talks to identity providers"},
+	{"github.com/pires/go-proxyproto", "transport/forwarded/...", "one package decides which proxies are trusted"},
+	{"github.com/prometheus", "transport/admin cmd/node/...", "other packages keep plain counters"},
+	{"go.opentelemetry.io", "transport/tracing/...", "other packages record spans through a Tracer that costs nothing when it is nil"},
+	{"github.com/knadh/koanf", "cmd/node/config/...", "settings have one source"},
+	{"github.com/alecthomas/kong", "cmd/innkeeper/... cmd/internal/testkit/bench/... cmd/internal/testkit/chaos/... cmd/internal/testkit/simulate/...", "command lines belong to programs"},
 }
