@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"os/signal"
@@ -14,7 +16,7 @@ import (
 // compare measures two builds in many short, alternating turns. The machine's speed drifts by more than the differences of interest,
 // and so does the speed of one process compared with the next, so the servers are also restarted.
 type compare struct {
-	Workloads []string `arg:"" optional:"" enum:"fanout,paced,persist" help:"What to compare: fanout, paced, persist. Default: all."`
+	Workloads []string `arg:"" optional:"" enum:"fanout,paced,persist,cycles3,channels" help:"What to compare: fanout, paced, persist, cycles3, channels. Default: all."`
 	Baseline  string   `required:"" type:"existingfile" help:"The innkeeper program to compare with."`
 	Bin       string   `default:"bin/innkeeper" type:"existingfile" help:"The innkeeper program to measure."`
 	Dir       string   `type:"path" help:"Where servers keep their data. Default: the system's temporary directory."`
@@ -26,18 +28,18 @@ type compare struct {
 type workload struct {
 	name, description string
 	nodes             int
-	persist           bool
-	units             int // deliveries or messages per turn
+	tuning            tuning
+	units             int // deliveries, messages or cycles per turn
 	// start connects the clients.
 	start func(context.Context, *cluster) (turn func() error, stop func(), err error)
 }
 
 var workloads = []workload{
-	{"fanout", "fan-out to 1,000 at maximum throughput, per delivery", 1, false, 1000 * 600,
+	{"fanout", "fan-out to 1,000 at maximum throughput, per delivery", 1, messageTuning(false), 1000 * 600,
 		fanoutWorkload(func(ctx context.Context, f *fanoutRun) error { return f.closedLoop(ctx, 600, 64) })},
-	{"paced", "fan-out to 1,000 at 50 messages/s, per delivery", 1, false, 1000 * 30,
+	{"paced", "fan-out to 1,000 at 50 messages/s, per delivery", 1, messageTuning(false), 1000 * 30,
 		fanoutWorkload(func(ctx context.Context, f *fanoutRun) error { return f.paced(ctx, 30, 20*time.Millisecond) })},
-	{"persist", "persist on three nodes, 200 channels × 3 subscribers at 10 messages/s, per message", 3, true, 200 * 10,
+	{"persist", "persist on three nodes, 200 channels × 3 subscribers at 10 messages/s, per message", 3, messageTuning(true), 200 * 10,
 		func(ctx context.Context, c *cluster) (func() error, func(), error) {
 			run, err := startSpread(ctx, c, 200, 3)
 			if err != nil {
@@ -45,6 +47,21 @@ var workloads = []workload{
 			}
 			return func() error { return run.paced(ctx, 10, 10) }, run.close, nil
 		}},
+	{"cycles3", "attach + detach of fresh channels on three nodes, per cycle", 3, cycleTuning, comparedCycles,
+		func(ctx context.Context, c *cluster) (func() error, func(), error) {
+			conns, err := open(ctx, c.client, 128, 4<<10, func(int) string { return "" }, nil)
+			if err != nil {
+				return nil, nil, err
+			}
+			run := cycler(ctx, c, conns)
+			return func() error { return errors.Join(run(comparedCycles), sleep(ctx, cycleClosing)) }, conns.Close, nil
+		}},
+}
+
+const comparedCycles = 5000
+
+func messageTuning(persist bool) tuning {
+	return tuning{vacatedDelay: 5 * time.Second, idleClose: time.Minute, retention: 2 * time.Minute, persist: persist}
 }
 
 func fanoutWorkload(turn func(context.Context, *fanoutRun) error) func(context.Context, *cluster) (func() error, func(), error) {
@@ -64,7 +81,7 @@ func (c *compare) Run() error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	fmt.Printf("Machine: %s.\n\n| CPU | baseline | this build | ratio, with its 95%% interval |\n|---|---|---|---|\n", machine(c.Dir))
+	fmt.Printf("Machine: %s.\n\n| CPU or memory | baseline | this build | ratio, with its 95%% interval |\n|---|---|---|---|\n", machine(c.Dir))
 	for _, w := range workloads {
 		if len(c.Workloads) > 0 && !slices.Contains(c.Workloads, w.name) {
 			continue
@@ -78,6 +95,31 @@ func (c *compare) Run() error {
 		ratio, margin := pairedRatio(costs[0], costs[1])
 		fmt.Printf("| %s | %.3g µs | %.3g µs | %.3f ± %.3f |\n", w.description, mean(costs[0]), mean(costs[1]), ratio, margin)
 	}
+	if len(c.Workloads) == 0 || slices.Contains(c.Workloads, "channels") {
+		return c.idleChannels(ctx)
+	}
+	return nil
+}
+
+// idleChannels compares memory, which a process does not return, so each sample needs a start.
+func (c *compare) idleChannels(ctx context.Context) error {
+	var sizes [2][]float64
+	for range max(c.Starts, 2) {
+		for i, bin := range []string{c.Baseline, c.Bin} {
+			server, err := startCluster(ctx, bin, c.Dir, 1, idleTuning(0))
+			if err != nil {
+				return err
+			}
+			size, err := (&bench{out: io.Discard}).idleChannelKB(ctx, server, 100_000)
+			server.stop()
+			if err != nil {
+				return fmt.Errorf("channels: %w", err)
+			}
+			sizes[i] = append(sizes[i], size)
+		}
+	}
+	ratio, margin := pairedRatio(sizes[0], sizes[1])
+	fmt.Printf("| resident memory per idle open channel | %.3g KB | %.3g KB | %.3f ± %.3f |\n", mean(sizes[0]), mean(sizes[1]), ratio, margin)
 	return nil
 }
 
@@ -86,9 +128,7 @@ func (c *compare) measure(ctx context.Context, w workload, costs *[2][]float64) 
 	var clusters [2]*cluster
 	var turns [2]func() error
 	for i, bin := range []string{c.Baseline, c.Bin} {
-		servers, err := startCluster(ctx, bin, c.Dir, w.nodes, tuning{
-			vacatedDelay: 5 * time.Second, idleClose: time.Minute, retention: 2 * time.Minute, persist: w.persist,
-		})
+		servers, err := startCluster(ctx, bin, c.Dir, w.nodes, w.tuning)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,11 @@ import (
 	"innkeeper/cmd/internal/load"
 )
 
+var cycleTuning = tuning{vacatedDelay: 50 * time.Millisecond, idleClose: time.Second, retention: 2 * time.Minute}
+
+// cycleClosing is how long the channels of the last cycles take to close, which belongs to their cost.
+const cycleClosing = 1500 * time.Millisecond
+
 // cycles attaches to fresh channels and detaches again. Each cycle is two durable state events, a channel opened and,
 // a second later, closed.
 func (b *bench) cycles(ctx context.Context, nodes int, target float64) error {
@@ -16,7 +21,7 @@ func (b *bench) cycles(ctx context.Context, nodes int, target float64) error {
 	if b.Quick {
 		connections, total = 64, 3_000
 	}
-	c, err := b.start(ctx, nodes, tuning{vacatedDelay: 50 * time.Millisecond, idleClose: time.Second, retention: 2 * time.Minute})
+	c, err := b.start(ctx, nodes, cycleTuning)
 	if err != nil {
 		return err
 	}
@@ -27,8 +32,37 @@ func (b *bench) cycles(ctx context.Context, nodes int, target float64) error {
 	}
 	defer conns.Close()
 
+	run := cycler(ctx, c, conns)
+	if err := run(total / 10); err != nil { // warm
+		return err
+	}
+	var took time.Duration
+	used, _, err := c.during(func() error {
+		start := time.Now()
+		if err := run(total); err != nil {
+			return err
+		}
+		took = time.Since(start)
+		return sleep(ctx, cycleClosing)
+	})
+	if err != nil {
+		return err
+	}
+	b.progress("attach + detach on %d node(s): %.0f cycles/s with %d connections", nodes, float64(total)/took.Seconds(), connections)
+	b.atMost(fmt.Sprintf("attach + detach of fresh channels with durable events, %s: CPU per cycle, all nodes", plural(nodes, "node")),
+		micros(used)/float64(total), "µs", target)
+	_, floor, err := greetedCost(ctx, b.Dir, connections, total/connections)
+	if err != nil {
+		return err
+	}
+	b.note("the same answers from a bare server", fmt.Sprintf("%.3g µs", micros(floor)), "–")
+	return nil
+}
+
+// cycler returns a function that runs n cycles on fresh channels, and waits for their events.
+func cycler(ctx context.Context, c *cluster, conns load.Fleet) func(n int) error {
 	var next atomic.Int64
-	run := func(n int) error {
+	return func(n int) error {
 		before, err := c.lastEvent(ctx)
 		if err != nil {
 			return err
@@ -53,30 +87,6 @@ func (b *bench) cycles(ctx context.Context, nodes int, target float64) error {
 		}
 		return c.awaitEvents(ctx, before+2*uint64(n))
 	}
-	if err := run(total / 10); err != nil { // warm
-		return err
-	}
-	var took time.Duration
-	used, _, err := c.during(func() error {
-		start := time.Now()
-		if err := run(total); err != nil {
-			return err
-		}
-		took = time.Since(start)
-		return sleep(ctx, 1500*time.Millisecond) // the channels' closing belongs to the cycle
-	})
-	if err != nil {
-		return err
-	}
-	b.progress("attach + detach on %d node(s): %.0f cycles/s with %d connections", nodes, float64(total)/took.Seconds(), connections)
-	b.atMost(fmt.Sprintf("attach + detach of fresh channels with durable events, %s: CPU per cycle, all nodes", plural(nodes, "node")),
-		micros(used)/float64(total), "µs", target)
-	_, floor, err := greetedCost(ctx, b.Dir, connections, total/connections)
-	if err != nil {
-		return err
-	}
-	b.note("the same answers from a bare server", fmt.Sprintf("%.3g µs", micros(floor)), "–")
-	return nil
 }
 
 // cycle attaches to a channel and detaches again.

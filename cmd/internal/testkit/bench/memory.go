@@ -68,32 +68,41 @@ func (b *bench) channelsKeeping(ctx context.Context, retention time.Duration, me
 	if b.Quick {
 		n = 20_000
 	}
-	c, err := b.start(ctx, 1, tuning{vacatedDelay: 5 * time.Second, idleClose: 10 * time.Minute, retention: retention})
+	c, err := b.start(ctx, 1, idleTuning(retention))
 	if err != nil {
 		return err
 	}
 	defer c.stop()
-	pubs, err := open(ctx, c.client, 8, 16<<10, func(int) string { return "" }, nil)
+	each, err := b.idleChannelKB(ctx, c, n)
 	if err != nil {
 		return err
 	}
-	defer pubs.Close()
-	if err := openChannels(ctx, pubs, "warm", 1000); err != nil {
-		return err
-	}
-	grown, err := b.grown(ctx, c, func() (func() error, error) {
-		return pubs.Ended, openChannels(ctx, pubs, "open", n)
-	})
-	if err != nil {
-		return err
-	}
-	each := float64(grown) / float64(n) / 1024
 	if retention > 0 {
 		b.note(fmt.Sprintf(metric, n), fmt.Sprintf("%.2f KB", each), "–")
 		return nil
 	}
 	b.atMost(fmt.Sprintf(metric, n), each, "KB", 1)
 	return nil
+}
+
+func idleTuning(retention time.Duration) tuning {
+	return tuning{vacatedDelay: 5 * time.Second, idleClose: 10 * time.Minute, retention: retention}
+}
+
+// idleChannelKB opens n channels, and returns the growth of resident memory for each.
+func (b *bench) idleChannelKB(ctx context.Context, c *cluster, n int) (float64, error) {
+	pubs, err := open(ctx, c.client, 8, 16<<10, func(int) string { return "" }, nil)
+	if err != nil {
+		return 0, err
+	}
+	defer pubs.Close()
+	if err := openChannels(ctx, pubs, "warm", 1000); err != nil {
+		return 0, err
+	}
+	growth, err := b.grown(ctx, c, func() (func() error, error) {
+		return pubs.Ended, openChannels(ctx, pubs, "open", n)
+	})
+	return float64(growth) / float64(n) / 1024, err
 }
 
 // openChannels opens n channels by a message to each.
