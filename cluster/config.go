@@ -97,7 +97,7 @@ type Config struct {
 // fill sets defaults and refuses what cannot work.
 func (c *Config) fill() error {
 	if c.Boottime == nil {
-		c.Boottime = boottime
+		c.Boottime = newBootClock().now
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

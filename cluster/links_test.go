@@ -22,7 +22,7 @@ func TestReleasedKinds(t *testing.T) {
 }
 
 func BenchmarkLeaseHeld(b *testing.B) {
-	c := &Cluster{self: newLocalMember(newEnv(b.Context(), Config{Boottime: boottime}))}
+	c := &Cluster{self: newLocalMember(newEnv(b.Context(), Config{Boottime: newBootClock().now}))}
 	c.self.lease.grant(c.self.lease.ask(boottime()), time.Hour)
 	for b.Loop() {
 		if !c.LeaseHeld() {
