@@ -20,7 +20,9 @@ import (
 const (
 	memoryEvery  = 100 * time.Millisecond // between samples of Go's memory
 	machineEvery = time.Second            // between looks at the machine: descriptors, control groups
-	retryAfter   = 10 * time.Second       // told to clients that are refused
+	// unlimitedEvery is the interval for control groups while none has a limit, because their statistics are expensive to read.
+	unlimitedEvery = 10 * time.Second
+	retryAfter     = 10 * time.Second // told to clients that are refused
 	// collectEvery is how often a collection finds out whether memory is free again, at most. Each may take a tenth of the
 	// time.
 	collectEvery = 2 * time.Second
@@ -41,6 +43,7 @@ type Guard struct {
 	refused    [numKinds]atomic.Uint64
 	stats      atomic.Pointer[Stats]
 	share      atomic.Pointer[Memory]
+	unlimited  time.Time // when no control group had a limit; used by New and Run
 
 	mu       sync.Mutex
 	relieves map[int]func()      // guarded by mu; by a number that is not used again
@@ -237,7 +240,13 @@ func (g *Guard) lookAtDescriptors() {
 
 // limitMemory has Go's collector keep to what the machine and the control groups leave, as it is now.
 func (g *Guard) limitMemory(u usage) {
-	limit := goLimit(g.given, groupsOf("/"), machineOf("/"), u.held)
+	var groups []group
+	if now := time.Now(); g.unlimited.IsZero() || now.Sub(g.unlimited) >= unlimitedEvery {
+		if groups = groupsOf("/"); len(groups) == 0 {
+			g.unlimited = now
+		}
+	}
+	limit := goLimit(g.given, groups, machineOf("/"), u.held)
 	if change := limit - g.memory.limit; max(change, -change) > limit/50 {
 		g.memory.limit = limit
 		debug.SetMemoryLimit(cmp.Or(limit, math.MaxInt64))
