@@ -21,7 +21,7 @@ func (s *Store) Abdicate(successors []string) {
 	s.gate.closing.fire()
 	nudge(s.leaderMoved)
 	var best ServerInfo
-	for _, server := range s.Servers() {
+	for _, server := range s.membership.Servers() {
 		for _, id := range successors {
 			if server.ID == id && server.Voter && (best.ID == "" || s.calls.confirmed(id) > s.calls.confirmed(best.ID)) {
 				best = server

@@ -13,7 +13,7 @@ import (
 var errDiskFull = &fs.PathError{Op: "write", Path: "log", Err: syscall.ENOSPC}
 
 func commitNothing(s *Store) error {
-	return s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
+	return s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
 }
 
 func (c *testCluster) checkNoneStopped() {
@@ -58,7 +58,7 @@ func TestLeaderAbdicatesWithoutItsDisk(t *testing.T) {
 				if got, want := old.Stats().AppliedIndex, next.Stats().AppliedIndex; got != want {
 					t.Errorf("the old leader has applied entry %d, want %d", got, want)
 				}
-				must(t, next.TransferTo(context.Background(), leader))
+				must(t, next.Membership().TransferTo(context.Background(), leader))
 			})
 		})
 	}

@@ -6,11 +6,15 @@ import (
 	"sync"
 )
 
-// AppLog reads the events of one app, or those of AllApps. A call costs what that app's own events cost.
-type AppLog struct{ Store *Store }
+// Events reads the event log, and keeps the cursors of its readers. Reading the events of one app costs what that app's own events cost.
+type Events struct {
+	store    *Store
+	applied  signal // fired after each batch with events
+	appended appSignals
+}
 
-func (l AppLog) view(app string) (appView, eventIDs) {
-	f := l.Store.fsm
+func (e *Events) view(app string) (appView, eventIDs) {
+	f := e.store.fsm
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.state.appView(app), f.state.eventIDs()
@@ -18,11 +22,11 @@ func (l AppLog) view(app string) (appView, eventIDs) {
 
 // Read returns up to limit of an app's events after a seq, the app's floor, and the newest seq of the log. The floor is the last seq that
 // the app has lost. Events up to it are what a fold has left, so a reader that starts below the floor has a gap.
-func (l AppLog) Read(app string, after uint64, limit int) (floor, last uint64, events []Event) {
-	v, ids := l.view(app)
+func (e *Events) Read(app string, after uint64, limit int) (floor, last uint64, events []Event) {
+	v, ids := e.view(app)
 	if limit > 0 {
-		v.walk(after, func(e *rawEvent) bool {
-			events = append(events, e.event(ids))
+		v.walk(after, func(raw *rawEvent) bool {
+			events = append(events, raw.event(ids))
 			return len(events) < limit
 		})
 	}
@@ -30,11 +34,11 @@ func (l AppLog) Read(app string, after uint64, limit int) (floor, last uint64, e
 }
 
 // Lookup returns an app's events with the given seqs, in that order. ok is false if one of them is no longer retained.
-func (l AppLog) Lookup(app string, seqs []uint64) (events []Event, ok bool) {
-	v, ids := l.view(app)
+func (e *Events) Lookup(app string, seqs []uint64) (events []Event, ok bool) {
+	v, ids := e.view(app)
 	sorted := slices.Sorted(slices.Values(seqs))
 	found := make([]Event, 0, len(seqs))
-	v.lookup(sorted, func(e *rawEvent) { found = append(found, e.event(ids)) })
+	v.lookup(sorted, func(raw *rawEvent) { found = append(found, raw.event(ids)) })
 	if len(found) < len(seqs) {
 		return nil, false
 	}
@@ -50,14 +54,14 @@ func (l AppLog) Lookup(app string, seqs []uint64) (events []Event, ok bool) {
 
 // Progress interprets a cursor of an app. Cursors do not move for the events of other apps, so position is the seq before the app's
 // next event, or the newest seq of the log. pending is the number of the app's retained events after the cursor.
-func (l AppLog) Progress(app string, cursor uint64) (position, pending uint64) {
-	v, _ := l.view(app)
+func (e *Events) Progress(app string, cursor uint64) (position, pending uint64) {
+	v, _ := e.view(app)
 	return v.position(cursor), v.count(cursor)
 }
 
 // Cursor returns the cursor with a name.
-func (l AppLog) Cursor(name string) (seq uint64, ok bool) {
-	f := l.Store.fsm
+func (e *Events) Cursor(name string) (seq uint64, ok bool) {
+	f := e.store.fsm
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	seq, ok = f.state.cursors[name]
@@ -65,31 +69,31 @@ func (l AppLog) Cursor(name string) (seq uint64, ok bool) {
 }
 
 // Changed returns a channel that is closed when the app may have new events. Call it before reading.
-func (l AppLog) Changed(app string) <-chan struct{} {
+func (e *Events) Changed(app string) <-chan struct{} {
 	if app == AllApps {
-		return l.Store.applied.wait()
+		return e.applied.wait()
 	}
-	return l.Store.appended.wait(app)
+	return e.appended.wait(app)
 }
 
 // Closed returns a channel that is closed when the store stops.
-func (l AppLog) Closed() <-chan struct{} { return l.Store.ctx.Done() }
+func (e *Events) Closed() <-chan struct{} { return e.store.ctx.Done() }
 
 // SweepBelow returns the seq below which the cursors of idle rules should be advanced. It is 0 once events are retained per app. Before,
 // such a cursor would block a trim and then get a false gap, and a leader of an older release would reread all events after it.
-func (l AppLog) SweepBelow() uint64 {
-	s := l.Store
+func (e *Events) SweepBelow() uint64 {
+	s := e.store
 	s.fsm.mu.Lock()
 	v, active := s.fsm.state.events.view(), s.fsm.state.backlogs.active
 	s.fsm.mu.Unlock()
 	switch {
 	case active:
 		return 0
-	case s.Level() >= Level5:
+	case s.levels.InForce() >= Level5:
 		return v.first - 1
 	}
 	lag := uint64(s.config.Retention / 2)
-	if s.Understood(perAppRetention, Level5) != nil {
+	if s.levels.Understood(perAppRetention, Level5) != nil {
 		lag = min(lag, CursorReach)
 	}
 	below := max(v.last-min(lag, v.last), v.first-1)

@@ -22,7 +22,11 @@ func applyTransition(s *state, kind Kind, app, name string) {
 	s.transition(ring.Partition(t.key().hash, len(s.parts)), &t)
 }
 
-func storeOf(s *state) *Store { return &Store{fsm: &fsm{state: s}} }
+func storeOf(s *state) *Store {
+	store := &Store{fsm: &fsm{state: s}}
+	store.initParts()
+	return store
+}
 
 // tenantWorld is a foldWorld with several apps. It begins with the commands of levels 1 to 4, and later spills and evicts.
 type tenantWorld struct {
@@ -50,7 +54,7 @@ func (w *tenantWorld) app() string { return tenantApps[w.rand.IntN(len(tenantApp
 func (w *tenantWorld) transition() {
 	app, before := w.app(), w.state.events.last
 	applyTransition(w.state, Kind(1+w.rand.IntN(2)), app, app+fmt.Sprint(w.rand.IntN(3)))
-	_, _, events := AppLog{storeOf(w.state)}.Read(AllApps, before, 1)
+	_, _, events := storeOf(w.state).Events().Read(AllApps, before, 1)
 	w.history = append(w.history, events...)
 }
 
@@ -61,7 +65,7 @@ func (w *tenantWorld) own(app string, after uint64) []Event {
 
 // read reads as the dispatcher does: the position moves only for the app's own events and for gaps.
 func (w *tenantWorld) read(k *foldSink) error {
-	log, app, limit := AppLog{storeOf(w.state)}, appOfCursor(k.name), 1+w.rand.IntN(4)
+	log, app, limit := storeOf(w.state).Events(), appOfCursor(k.name), 1+w.rand.IntN(4)
 	floor, last, events := log.Read(app, k.position, limit)
 	if k.position < floor && !w.evicted[app] {
 		return fmt.Errorf("%s at %d has a gap up to %d, but its app was never evicted", k.name, k.position, floor)
@@ -98,7 +102,7 @@ func (w *tenantWorld) deliver(k *foldSink) error {
 	for _, e := range want {
 		seqs = append(seqs, e.Seq)
 	}
-	if got, ok := (AppLog{storeOf(w.state)}).Lookup(appOfCursor(k.name), seqs); !ok || !slices.Equal(got, want) {
+	if got, ok := storeOf(w.state).Events().Lookup(appOfCursor(k.name), seqs); !ok || !slices.Equal(got, want) {
 		return fmt.Errorf("%s looks up %v and gets %v", k.name, seqs, got)
 	}
 	return w.foldWorld.deliver(k)
@@ -114,7 +118,7 @@ func (w *tenantWorld) checkPage() error {
 		}
 	}
 	for after := (&Position{}); after != nil; {
-		items, next, err := storeOf(w.state).OccupiedPage(asOf, app, "", *after, 1)
+		items, next, err := storeOf(w.state).Channels().OccupiedPage(asOf, app, "", *after, 1)
 		if (err != nil) != (asOf < w.state.floor(app)) {
 			return fmt.Errorf("listing of %s as of %d with floor %d: %v", app, asOf, w.state.floor(app), err)
 		} else if err != nil {
@@ -264,7 +268,7 @@ func TestGoldenBacklogs(t *testing.T) {
 		t.Fatalf("the snapshot reads back differently: %v", err)
 	}
 	for app, want := range map[string][2]int{"big": {1, 3}, "small": {0, 1}, "unruled": {4, 0}} {
-		if floor, _, events := (AppLog{storeOf(r)}).Read(app, 0, 10); [2]int{int(floor), len(events)} != want {
+		if floor, _, events := storeOf(r).Events().Read(app, 0, 10); [2]int{int(floor), len(events)} != want {
 			t.Errorf("%s has floor %d and %d events, want %v", app, floor, len(events), want)
 		}
 	}
@@ -285,8 +289,8 @@ func TestErasureCoversBacklogsAndTheIndex(t *testing.T) {
 	s.evict("gone", 4)
 	s.eraseEvents(eraseCommand{"gone", s.events.last})
 	snapshot := snapshotBytes(t, s)
-	_, _, events := AppLog{storeOf(s)}.Read("gone", 0, 10)
-	if _, found := (AppLog{storeOf(s)}).Lookup(AllApps, []uint64{11}); found || len(events) > 0 || bytes.Contains(snapshot, []byte("secret")) {
+	_, _, events := storeOf(s).Events().Read("gone", 0, 10)
+	if _, found := storeOf(s).Events().Lookup(AllApps, []uint64{11}); found || len(events) > 0 || bytes.Contains(snapshot, []byte("secret")) {
 		t.Errorf("erased events remain: %v", events)
 	}
 	loaded, err := readState(bytes.NewReader(snapshot))
@@ -295,7 +299,7 @@ func TestErasureCoversBacklogsAndTheIndex(t *testing.T) {
 	}
 	s.spill(12)
 	loaded.spill(12)
-	if _, pending := (AppLog{storeOf(s)}).Progress("kept", 0); pending != 6 || !bytes.Equal(snapshotBytes(t, s), snapshotBytes(t, loaded)) {
+	if _, pending := storeOf(s).Events().Progress("kept", 0); pending != 6 || !bytes.Equal(snapshotBytes(t, s), snapshotBytes(t, loaded)) {
 		t.Errorf("the other app has %d of 6 events, or the two nodes have diverged", pending)
 	}
 }
@@ -316,12 +320,12 @@ func TestReadsCostWhatTheAppCosts(t *testing.T) {
 		fill("big", neighbor)
 		for _, kinds := range [][2]Kind{{Occupied, Vacated}, {MemberAdded, MemberRemoved}} {
 			p := page{begin: kinds[0], end: kinds[1], app: "small"}
-			if err := storeOf(s).fillPage(&p, asOf); err != nil || len(p.entries) != 10 {
+			if err := storeOf(s).Channels().fillPage(&p, asOf); err != nil || len(p.entries) != 10 {
 				t.Fatalf("listed %d entries, want 10: %v", len(p.entries), err)
 			}
 			visited += p.visited
 		}
-		return visited + int(testing.AllocsPerRun(1, func() { AppLog{storeOf(s)}.Read("small", 0, 1000) }))
+		return visited + int(testing.AllocsPerRun(1, func() { storeOf(s).Events().Read("small", 0, 1000) }))
 	}
 	if alone, beside := work(0), work(20_000); beside != alone {
 		t.Errorf("the reads cost %d beside a large app, and %d alone", beside, alone)
@@ -374,8 +378,8 @@ func TestRetentionPerApp(t *testing.T) {
 		}
 		for i := range 20_000 {
 			applyTransition(s, Kind(1+i%2), "big", "room")
-			for commands := 0; i%500 == 499 && store.surplus() != nil; commands++ {
-				if cmd := store.surplus()(); commands > 10 {
+			for commands := 0; i%500 == 499 && store.trimmer.surplus() != nil; commands++ {
+				if cmd := store.trimmer.surplus()(); commands > 10 {
 					t.Fatalf("%s: the leader does not stop trimming", name)
 				} else if cmd != nil {
 					s.apply(cmd)
@@ -386,7 +390,7 @@ func TestRetentionPerApp(t *testing.T) {
 		if events, bytes := int(u.shared.last+1-u.shared.first)+u.waitingEvents, u.sharedBytes+u.waitingBytes; events > config.RetentionMax || bytes > config.RetentionMaxBytes {
 			t.Errorf("%s: the log holds %d events in %d bytes", name, events, bytes)
 		}
-		if floor, _, events := (AppLog{store}).Read("small", 0, 100); (floor > 0) != (name == "age") || len(events) != 41 || s.floor("big") == 0 {
+		if floor, _, events := store.Events().Read("small", 0, 100); (floor > 0) != (name == "age") || len(events) != 41 || s.floor("big") == 0 {
 			t.Errorf("%s: the small app has floor %d and %d events, and the big one floor %d", name, floor, len(events), s.floor("big"))
 		}
 	}
@@ -399,9 +403,9 @@ func TestEventsWakeOnlyTheirApp(t *testing.T) {
 		defer func() { c.close() }()
 		leader, s := c.leader()
 		c.own(func(uint32) string { return leader })
-		own, other := AppLog{s}.Changed("demo"), AppLog{s}.Changed("other")
+		own, other := s.Events().Changed("demo"), s.Events().Changed("other")
 		notice := Notice{Table: "levels", Key: "demo", Level: 1, Kind: LimitNear, Apps: []string{"demo"}, Text: "{}"}
-		if err := s.Notify(context.Background(), notice); err != nil {
+		if err := s.Events().Notify(context.Background(), notice); err != nil {
 			t.Fatal(err)
 		}
 		<-own

@@ -113,7 +113,7 @@ func TestBackupOfWhoWasOpenedAlone(t *testing.T) {
 		}
 		c.open("n0")
 		_, leader := c.leader()
-		if err := leader.WaitApplied(context.Background(), 105); err != nil {
+		if err := leader.Events().WaitApplied(context.Background(), 105); err != nil {
 			t.Fatal(err)
 		}
 		c.sync()
@@ -228,10 +228,10 @@ func TestBackupAndRestore(t *testing.T) {
 			p.propose(s, Occupied, fmt.Sprint("chan-", i))
 		}
 		p.wait(t)
-		if _, err := s.EnsureCursor(ctx, "hook"); err != nil {
+		if _, err := s.Events().EnsureCursor(ctx, "hook"); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.SetCursor(ctx, "hook", 7); err != nil {
+		if err := s.Events().SetCursor(ctx, "hook", 7); err != nil {
 			t.Fatal(err)
 		}
 		for _, other := range c.stores {
@@ -250,7 +250,7 @@ func TestBackupAndRestore(t *testing.T) {
 		if err = errors.Join(err, f.Close()); err != nil || info.LastSeq != 20 || info.Occupied != 20 || info.ClusterID != s.View().ClusterID {
 			t.Errorf("got %+v, %v", info, err)
 		}
-		_, _, want, _ = s.Events(0, 0)
+		_, _, want, _ = s.Events().ReadShared(0, 0)
 		epochs = s.View().Table.Slots
 	})
 	r, err := Restore(file, dir, Additions{})
@@ -295,23 +295,23 @@ func TestBackupAndRestore(t *testing.T) {
 	for i := range v.Table.Slots {
 		change.Slots = append(change.Slots, SlotChange{Part: uint32(i), Owner: r.NodeID})
 	}
-	if err := s.Commit(ctx, change); err != nil {
+	if err := s.Membership().Commit(ctx, change); err != nil {
 		t.Fatal(err)
 	}
 	part := ring.Partition(ring.Hash("app", "chan-3"), len(v.Table.Slots))
 	done := make(chan error, 1)
-	s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{Vacated, "app", "chan-3", 5, ""}, func(err error) { done <- err })
+	s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, Transition{Vacated, "app", "chan-3", 5, ""}, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	_, last, got, err := s.Events(0, 0)
+	_, last, got, err := s.Events().ReadShared(0, 0)
 	if err != nil || last != 21 || fmt.Sprint(got[:20]) != fmt.Sprint(want) {
 		t.Errorf("events to %d (%v) are %v, were %v", last, err, got, want)
 	}
 	if e := got[20]; e.ID != r.ClusterID[:8]+"-21" || want[e.Ends-1].Channel != "chan-3" {
 		t.Errorf("the new event is %+v", e)
 	}
-	if s.Cursors()["hook"] != 7 {
-		t.Errorf("cursors are %v", s.Cursors())
+	if s.Events().Cursors()["hook"] != 7 {
+		t.Errorf("cursors are %v", s.Events().Cursors())
 	}
 }

@@ -30,8 +30,8 @@ func openOne(t testing.TB, disk Disk, partitions int) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !s.HasState() {
-		if err := s.Bootstrap("bench-cluster", partitions, []Server{{disk.NodeID(), l.Addr().String()}}); err != nil {
+	if !s.Membership().HasState() {
+		if err := s.Membership().Bootstrap("bench-cluster", partitions, []Server{{disk.NodeID(), l.Addr().String()}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -45,7 +45,7 @@ func openOne(t testing.TB, disk Disk, partitions int) *Store {
 	for part := range uint32(partitions) {
 		change.Slots = append(change.Slots, SlotChange{Part: part, Owner: disk.NodeID(), Bump: true})
 	}
-	if err := s.Commit(context.Background(), change); err != nil {
+	if err := s.Membership().Commit(context.Background(), change); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -102,9 +102,9 @@ func BenchmarkPropose(b *testing.B) {
 					}
 					t := Transition{kind, "app", name, 1_700_000_000_000, ""}
 					kind = Occupied + Vacated - kind
-					s.Propose(part, epoch, t, done)
+					s.Channels().Propose(part, epoch, t, done)
 					if t.Kind == Vacated {
-						s.Expedite() // as a channel does when its next subscriber is already waiting
+						s.Channels().Expedite() // as a channel does when its next subscriber is already waiting
 					}
 				}
 				done(nil)
@@ -204,7 +204,7 @@ func BenchmarkBareCommit(b *testing.B) {
 		stores, servers = append(stores, s), append(servers, Server{disk.NodeID(), l.Addr().String()})
 	}
 	leader := stores[0]
-	must(b, leader.Bootstrap("bench-cluster", 8, servers))
+	must(b, leader.Membership().Bootstrap("bench-cluster", 8, servers))
 	for leader.View().ClusterID == "" {
 		<-leader.Changed()
 	}

@@ -77,19 +77,19 @@ func hasMemberTransitions(records []byte) bool {
 	return false
 }
 
-// ChannelMembers calls yield for every user on every channel of a partition, grouped by channel, until yield returns false.
-func (s *Store) ChannelMembers(part uint32, yield func(app, channel, user string) bool) {
-	s.walkMemberKeys(MemberAdded, part, yield)
+// Members calls yield for every user on every channel of a partition, grouped by channel, until yield returns false.
+func (c *Channels) Members(part uint32, yield func(app, channel, user string) bool) {
+	c.walkMemberKeys(MemberAdded, part, yield)
 }
 
 // walkMemberKeys walks a partition of the set that transitions of a kind change.
-func (s *Store) walkMemberKeys(kind Kind, part uint32, yield func(app, channel, user string) bool) {
-	s.fsm.mu.Lock()
+func (c *Channels) walkMemberKeys(kind Kind, part uint32, yield func(app, channel, user string) bool) {
+	c.store.fsm.mu.Lock()
 	var f frozen
-	if set, _ := s.fsm.state.setOf(kind); int(part) < len(set) {
+	if set, _ := c.store.fsm.state.setOf(kind); int(part) < len(set) {
 		f = set[part].freeze()
 	}
-	s.fsm.mu.Unlock()
+	c.store.fsm.mu.Unlock()
 	f.after(key{}, func(e entry) bool {
 		channel, user := splitMemberKey(e.name)
 		return yield(string(e.app), string(channel), string(user))
@@ -115,7 +115,7 @@ type ChannelMember struct {
 }
 
 // MemberPage lists channel members exactly as of q.AsOf, and reports whether more follow. It fails as OccupiedPage does.
-func (s *Store) MemberPage(q MemberQuery) (members []ChannelMember, more bool, err error) {
+func (c *Channels) MemberPage(q MemberQuery) (members []ChannelMember, more bool, err error) {
 	p := page{begin: MemberAdded, end: MemberRemoved, app: q.App, prefix: q.Prefix, channel: q.Channel, limit: q.Limit}
 	if channel := q.AfterChannel; channel != "" || q.Channel != "" {
 		if channel == "" {
@@ -123,7 +123,7 @@ func (s *Store) MemberPage(q MemberQuery) (members []ChannelMember, more bool, e
 		}
 		p.start, p.after = true, key{hash: ring.Hash(q.App, channel), app: []byte(q.App), name: memberKey(channel, q.AfterUser)}
 	}
-	if err := s.fillPage(&p, q.AsOf); err != nil {
+	if err := c.fillPage(&p, q.AsOf); err != nil {
 		return nil, false, fmt.Errorf("members as of %d: %w", q.AsOf, err)
 	}
 	members = make([]ChannelMember, len(p.entries))
@@ -134,8 +134,8 @@ func (s *Store) MemberPage(q MemberQuery) (members []ChannelMember, more bool, e
 	return members, p.more, nil
 }
 
-// HasChannelMembers reports whether this node's copy of the log has a member on any channel of an app.
-func (s *Store) HasChannelMembers(app string) bool {
-	members, _, err := s.MemberPage(MemberQuery{AsOf: s.View().LastSeq, App: app, Limit: 1})
+// HasMembers reports whether this node's copy of the log has a member on any channel of an app.
+func (c *Channels) HasMembers(app string) bool {
+	members, _, err := c.MemberPage(MemberQuery{AsOf: c.store.View().LastSeq, App: app, Limit: 1})
 	return len(members) > 0 || err != nil
 }

@@ -78,11 +78,11 @@ func TestMemberSetMatchesModel(t *testing.T) {
 		maps.DeleteFunc(want, func(m member, _ uint64) bool {
 			return !strings.HasPrefix(m.channel, q.Prefix) || q.Channel != "" && m.channel != q.Channel
 		})
-		store := &Store{fsm: &fsm{state: s}}
+		store := storeOf(s)
 		for more := true; more; {
 			var page []ChannelMember
 			var err error
-			if page, more, err = store.MemberPage(q); err != nil {
+			if page, more, err = store.Channels().MemberPage(q); err != nil {
 				t.Fatal(err)
 			}
 			for _, m := range page {

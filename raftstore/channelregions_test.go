@@ -34,7 +34,7 @@ func TestActiveRegionsAlternateAndSurviveASnapshot(t *testing.T) {
 	for _, e := range allEvents(s) {
 		got = append(got, e.Kind.String()+" "+e.Channel+" "+e.User)
 	}
-	(&Store{fsm: &fsm{state: s}}).ChannelRegions(ring.Partition(ring.Hash("app", "room"), 8), func(_, channel, region string) bool {
+	storeOf(s).Channels().Regions(ring.Partition(ring.Hash("app", "room"), 8), func(_, channel, region string) bool {
 		got = append(got, "still active: "+channel+" "+region)
 		return true
 	})

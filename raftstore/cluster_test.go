@@ -40,7 +40,7 @@ func newTestCluster(t *testing.T, n int, config func(*Config)) *testCluster {
 		servers = append(servers, Server{id, id + ":1"})
 		c.open(id)
 	}
-	if err := c.stores["n0"].Bootstrap("0123456789abcdef", testPartitions, servers); err != nil {
+	if err := c.stores["n0"].Membership().Bootstrap("0123456789abcdef", testPartitions, servers); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -103,7 +103,7 @@ func (c *testCluster) own(owner func(part uint32) string) {
 		for part := range uint32(testPartitions) {
 			change.Slots = append(change.Slots, SlotChange{Part: part, Owner: owner(part), Bump: true})
 		}
-		err := s.Commit(context.Background(), change)
+		err := s.Membership().Commit(context.Background(), change)
 		if errors.Is(err, ErrConflict) || errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnknownOutcome) {
 			continue
 		}
@@ -130,7 +130,7 @@ type proposals struct {
 func (p *proposals) propose(s *Store, kind Kind, name string) {
 	part := ring.Partition(ring.Hash("app", name), testPartitions)
 	p.wg.Add(1)
-	s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""}, func(err error) {
+	s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""}, func(err error) {
 		p.mu.Lock()
 		p.errs = append(p.errs, err)
 		p.mu.Unlock()
@@ -157,10 +157,10 @@ func (c *testCluster) sync() []Event {
 	}
 	var all []Event
 	for id, s := range c.stores {
-		if err := s.WaitApplied(context.Background(), last); err != nil {
+		if err := s.Events().WaitApplied(context.Background(), last); err != nil {
 			c.t.Fatal(err)
 		}
-		_, _, events, err := s.Events(0, 1<<30)
+		_, _, events, err := s.Events().ReadShared(0, 1<<30)
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -225,7 +225,7 @@ func TestThreeStoresCommitFromEachNode(t *testing.T) {
 		for id, s := range c.stores {
 			n := 0
 			for part := range uint32(testPartitions) {
-				s.Occupied(part, func(string, string, uint64, int64) bool { n++; return true })
+				s.Channels().Occupied(part, func(string, string, uint64, int64) bool { n++; return true })
 			}
 			if n != 300 {
 				t.Errorf("%s has %d occupied channels, want 300", id, n)
@@ -267,7 +267,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 						kind := Kind(confirmed[name]%2) + Occupied
 						mu.Unlock()
 						outcome := make(chan error, 1)
-						s.Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""},
+						s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""},
 							func(err error) { outcome <- err })
 						if err := <-outcome; err != nil {
 							t.Errorf("round %d: %v", round, err)
@@ -312,10 +312,10 @@ func TestWholeClusterRestartsFromDisks(t *testing.T) {
 		}
 		p.wait(t)
 		_, leader := c.leader()
-		if _, err := leader.EnsureCursor(context.Background(), "hook"); err != nil {
+		if _, err := leader.Events().EnsureCursor(context.Background(), "hook"); err != nil {
 			t.Fatal(err)
 		}
-		if err := leader.SetCursor(context.Background(), "hook", 40); err != nil {
+		if err := leader.Events().SetCursor(context.Background(), "hook", 40); err != nil {
 			t.Fatal(err)
 		}
 		for _, id := range slices.Sorted(maps.Keys(c.stores)) {
@@ -325,10 +325,10 @@ func TestWholeClusterRestartsFromDisks(t *testing.T) {
 			c.open(id)
 		}
 		_, leader = c.leader()
-		if err := leader.WaitApplied(context.Background(), 100); err != nil {
+		if err := leader.Events().WaitApplied(context.Background(), 100); err != nil {
 			t.Fatal(err)
 		}
-		if got := leader.Cursors()["hook"]; got != 40 {
+		if got := leader.Events().Cursors()["hook"]; got != 40 {
 			t.Errorf("cursor is %d, want 40", got)
 		}
 		if got := len(checkEvents(t, c.sync())); got != 100 {
@@ -351,7 +351,7 @@ func TestEpochOverEndsWhatWaits(t *testing.T) {
 		outcome := make(chan error, 1)
 		epoch := c.stores[owner].View().Table.Slots[0].Epoch
 		name := nameIn(0)
-		c.stores[owner].Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
+		c.stores[owner].Channels().Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
 		time.Sleep(time.Second)
 		select {
 		case err := <-outcome:
@@ -362,7 +362,7 @@ func TestEpochOverEndsWhatWaits(t *testing.T) {
 		if err := <-outcome; !errors.Is(err, ErrEpochOver) {
 			t.Fatalf("got %v, want ErrEpochOver", err)
 		}
-		c.stores[owner].Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
+		c.stores[owner].Channels().Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
 		if err := <-outcome; !errors.Is(err, ErrEpochOver) {
 			t.Fatalf("got %v, want ErrEpochOver", err)
 		}
@@ -386,13 +386,13 @@ func TestConflictingCommitIsRefused(t *testing.T) {
 		ctx := context.Background()
 		version := s.View().Table.Version
 		m := Member{Node: "n0", Boot: "b", State: Alive}
-		if err := s.Commit(ctx, MembershipChange{IfVersion: version, Members: []Member{m}}); err != nil {
+		if err := s.Membership().Commit(ctx, MembershipChange{IfVersion: version, Members: []Member{m}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Commit(ctx, MembershipChange{IfVersion: version, Members: []Member{m}}); !errors.Is(err, ErrConflict) {
+		if err := s.Membership().Commit(ctx, MembershipChange{IfVersion: version, Members: []Member{m}}); !errors.Is(err, ErrConflict) {
 			t.Fatalf("got %v, want ErrConflict", err)
 		}
-		if err := s.Commit(ctx, MembershipChange{IfVersion: version + 1, Members: []Member{{Node: "x"}}}); !errors.Is(err, ErrInvalid) {
+		if err := s.Membership().Commit(ctx, MembershipChange{IfVersion: version + 1, Members: []Member{{Node: "x"}}}); !errors.Is(err, ErrInvalid) {
 			t.Fatalf("got %v, want ErrInvalid for a member without a state", err)
 		}
 		if got := s.View().Members; len(got) != 1 || got[0] != m {
@@ -418,25 +418,25 @@ func TestJoinAndPromote(t *testing.T) {
 		c.disks["n9"] = NewMemDisk()
 		c.disks["n9"].SetNodeID("n9")
 		joiner := c.open("n9")
-		if joiner.HasState() {
+		if joiner.Membership().HasState() {
 			t.Fatal("new node has state")
 		}
 		ctx := context.Background()
 		_, leader := c.leader()
-		if err := leader.AddNonvoter(ctx, "n9", "n9:1"); err != nil {
+		if err := leader.Membership().AddNonvoter(ctx, "n9", "n9:1"); err != nil {
 			t.Fatal(err)
 		}
-		if err := joiner.WaitApplied(ctx, 50); err != nil {
+		if err := joiner.Events().WaitApplied(ctx, 50); err != nil {
 			t.Fatal(err)
 		}
-		if err := leader.Promote(ctx, "n9", "n9:1"); err != nil {
+		if err := leader.Membership().Promote(ctx, "n9", "n9:1"); err != nil {
 			t.Fatal(err)
 		}
 		want := []ServerInfo{{"n0", "n0:1", true}, {"n9", "n9:1", true}}
-		if got := leader.Servers(); !slices.Equal(got, want) {
+		if got := leader.Membership().Servers(); !slices.Equal(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
-		if err := leader.Transfer(ctx); err != nil {
+		if err := leader.Membership().Transfer(ctx); err != nil {
 			t.Fatal(err)
 		}
 		if id, _ := c.leader(); id != "n9" {
@@ -462,12 +462,12 @@ func TestFailedWriteStopsTheNode(t *testing.T) {
 					return 0, nil
 				})
 				if op == "log" {
-					err := s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
+					err := s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
 					if err == nil {
 						t.Error("committed by a failing disk")
 					}
 				} else {
-					s.Transfer(context.Background()) // the next term cannot be stored
+					s.Membership().Transfer(context.Background()) // the next term cannot be stored
 				}
 				var fatal *FatalError
 				if err := <-c.fatal; !errors.As(err, &fatal) || fatal.Kind != FatalDisk {
@@ -496,7 +496,7 @@ func TestHungDiskIsNoticed(t *testing.T) {
 		defer func() { c.close() }()
 		leader, s := c.leader()
 		c.disks[leader].OnWrite(func(Write) (time.Duration, error) { return time.Hour, nil })
-		go s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
+		go s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
 		start := time.Now()
 		<-c.fatal
 		s.Kill()
@@ -542,7 +542,7 @@ func TestOldEventsGoFromAQuietCluster(t *testing.T) {
 		}{{59 * time.Second, 1}, {10 * time.Second, 0}} {
 			time.Sleep(step.pause)
 			for id, s := range c.stores {
-				if first, last, _, _ := s.Events(1, 0); int(last+1-first) != step.left {
+				if first, last, _, _ := s.Events().ReadShared(1, 0); int(last+1-first) != step.left {
 					t.Errorf("%v later %s has events from %d to %d, want %d", step.pause, id, first, last, step.left)
 				}
 			}
@@ -557,7 +557,7 @@ func TestTrimKeepsWhatCursorsNeed(t *testing.T) {
 		c.own(func(uint32) string { return "n0" })
 		_, s := c.leader()
 		ctx := context.Background()
-		if seq, err := s.EnsureCursor(ctx, "slow"); err != nil || seq != 0 {
+		if seq, err := s.Events().EnsureCursor(ctx, "slow"); err != nil || seq != 0 {
 			t.Fatalf("got %d, %v, want 0", seq, err)
 		}
 		add := func(from, n int) {
@@ -569,28 +569,28 @@ func TestTrimKeepsWhatCursorsNeed(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		add(0, 500)
-		if first, _, _, _ := s.Events(499, 1); first != 1 {
+		if first, _, _, _ := s.Events().ReadShared(499, 1); first != 1 {
 			t.Fatalf("first event is %d before the cursor moved", first)
 		}
-		if err := s.SetCursor(ctx, "slow", 300); err != nil {
+		if err := s.Events().SetCursor(ctx, "slow", 300); err != nil {
 			t.Fatal(err)
 		}
 		add(500, 1)
-		if first, _, _, _ := s.Events(499, 1); first != 301 {
+		if first, _, _, _ := s.Events().ReadShared(499, 1); first != 301 {
 			t.Fatalf("first event is %d, want 301", first)
 		}
-		if err := s.DropCursor(ctx, "slow"); err != nil {
+		if err := s.Events().DropCursor(ctx, "slow"); err != nil {
 			t.Fatal(err)
 		}
 		add(501, 200)
-		first, last, _, _ := s.Events(700, 1)
+		first, last, _, _ := s.Events().ReadShared(700, 1)
 		if n := last - first + 1; n < 100 || n > 110 {
 			t.Fatalf("%d events retained, want about 100", n)
 		}
-		if _, _, _, err := s.Events(first-2, 1); !errors.Is(err, ErrCompacted) {
+		if _, _, _, err := s.Events().ReadShared(first-2, 1); !errors.Is(err, ErrCompacted) {
 			t.Fatalf("got %v, want ErrCompacted", err)
 		}
-		if seq, err := s.EnsureCursor(ctx, "new"); err != nil || seq != first-1 {
+		if seq, err := s.Events().EnsureCursor(ctx, "new"); err != nil || seq != first-1 {
 			t.Fatalf("got %d, %v, want %d", seq, err, first-1)
 		}
 	})

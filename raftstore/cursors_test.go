@@ -44,24 +44,24 @@ func TestRewindIsInTheLog(t *testing.T) {
 			p.propose(s, Occupied, fmt.Sprint("chan-", i))
 		}
 		p.wait(t)
-		if _, err := s.EnsureCursor(ctx, "hook"); err != nil {
+		if _, err := s.Events().EnsureCursor(ctx, "hook"); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.SetCursor(ctx, "hook", 10); err != nil {
+		if err := s.Events().SetCursor(ctx, "hook", 10); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.RewindCursor(ctx, "hook", 11); err != nil || s.Cursors()["hook"] != 10 {
-			t.Errorf("forward: got %v, cursor %d", err, s.Cursors()["hook"])
+		if err := s.Events().RewindCursor(ctx, "hook", 11); err != nil || s.Events().Cursors()["hook"] != 10 {
+			t.Errorf("forward: got %v, cursor %d", err, s.Events().Cursors()["hook"])
 		}
-		if err := s.RewindCursor(ctx, "nobody", 1); !errors.Is(err, ErrNoCursor) {
+		if err := s.Events().RewindCursor(ctx, "nobody", 1); !errors.Is(err, ErrNoCursor) {
 			t.Errorf("nobody's: got %v", err)
 		}
-		if err := s.RewindCursor(ctx, "hook", 4); err != nil {
+		if err := s.Events().RewindCursor(ctx, "hook", 4); err != nil {
 			t.Fatal(err)
 		}
 		for id, other := range c.stores {
 			if id != leader {
-				if err := other.RewindCursor(ctx, "hook", 1); !errors.Is(err, ErrNotLeader) {
+				if err := other.Events().RewindCursor(ctx, "hook", 1); !errors.Is(err, ErrNotLeader) {
 					t.Errorf("%s, which does not lead: got %v", id, err)
 				}
 			}
@@ -72,7 +72,7 @@ func TestRewindIsInTheLog(t *testing.T) {
 		if err := s.ReadIndex(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if got := s.Cursors()["hook"]; got != 4 {
+		if got := s.Events().Cursors()["hook"]; got != 4 {
 			t.Errorf("cursor is %d, want 4", got)
 		}
 	})

@@ -298,7 +298,7 @@ func TestRealDisk(t *testing.T) {
 		p.propose(s, Vacated, name)
 	}
 	p.wait(t)
-	_, _, before, err := s.Events(0, 1<<30)
+	_, _, before, err := s.Events().ReadShared(0, 1<<30)
 	must(t, err)
 	if len(before) != 20_000 {
 		t.Fatalf("%d events, want 20000", len(before))
@@ -317,7 +317,7 @@ func TestRealDisk(t *testing.T) {
 		t.Errorf("cluster id on the disk is %q", got)
 	}
 	s = openOne(t, disk, testPartitions)
-	_, _, after, err := s.Events(0, 1<<30)
+	_, _, after, err := s.Events().ReadShared(0, 1<<30)
 	must(t, err)
 	if !slices.Equal(before, after) {
 		t.Fatal("other events after reopening")

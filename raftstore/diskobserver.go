@@ -27,8 +27,10 @@ type DiskObserver interface {
 // unobserved is the default DiskObserver.
 type unobserved struct{}
 
-func (unobserved) BeginWrite() func()     { return func() {} }
-func (unobserved) BeginBulk() func()      { return func() {} }
+func (unobserved) BeginWrite() func() { return func() {} }
+
+func (unobserved) BeginBulk() func() { return func() {} }
+
 func (unobserved) BeginSpaceWait() func() { return func() {} }
 
 // ProbeDisk makes a small synced write. If ctx ends first, the write continues in the background.
@@ -76,8 +78,8 @@ func (g *guardedDisk) retryWhileFull(transaction func() error) error {
 }
 
 // dispensable reports whether the other voters are a quorum.
-func (s *Store) dispensable() bool {
-	return s.started.Load() && quorumWithout(s.Servers(), s.config.NodeID)
+func (m *Membership) dispensable() bool {
+	return m.store.started.Load() && quorumWithout(m.Servers(), m.store.config.NodeID)
 }
 
 // lastIndex is 0 until Raft runs.

@@ -35,19 +35,19 @@ func decodeErase(b []byte) (eraseCommand, error) {
 
 func (c eraseCommand) selects(e *rawEvent) bool { return e.seq <= c.upTo && string(e.app) == c.app }
 
-// EraseEvents permanently removes an app's events up to a seq. Call it only when HasChannels is false, so that no later event refers to
+// Erase permanently removes an app's events up to a seq. Call it only when HasChannels is false, so that no later event refers to
 // them. Leader only.
-func (s *Store) EraseEvents(ctx context.Context, app string, upTo uint64) error {
-	_, err := s.apply(ctx, eraseCommand{app, upTo}.append(nil))
-	return s.op("erase events", err)
+func (e *Events) Erase(ctx context.Context, app string, upTo uint64) error {
+	_, err := e.store.apply(ctx, eraseCommand{app, upTo}.append(nil))
+	return e.store.op("erase events", err)
 }
 
-// HasChannels reports whether an app has a channel that is occupied or open, or that has members or active regions, as applied here.
-func (s *Store) HasChannels(app string) bool {
-	s.fsm.mu.Lock()
-	state := s.fsm.state
+// HasAny reports whether an app has a channel that is occupied or open, or that has members or active regions, as applied here.
+func (c *Channels) HasAny(app string) bool {
+	c.store.fsm.mu.Lock()
+	state := c.store.fsm.state
 	parts := slices.Concat(freezeAll(state.parts), freezeAll(state.open), freezeAll(state.users), freezeAll(state.regions))
-	s.fsm.mu.Unlock()
+	c.store.fsm.mu.Unlock()
 	return slices.ContainsFunc(parts, func(f frozen) bool {
 		return !f.after(key{}, func(e entry) bool { return string(e.app) != app })
 	})

@@ -300,9 +300,9 @@ func (i eventIDs) ofGap(from, to uint64) string {
 }
 
 // Gap is the gap of the events from and to and all between.
-func (s *Store) Gap(from, to uint64) Gap {
-	s.fsm.mu.Lock()
-	id := s.fsm.state.eventIDs()
-	s.fsm.mu.Unlock()
+func (e *Events) Gap(from, to uint64) Gap {
+	e.store.fsm.mu.Lock()
+	id := e.store.fsm.state.eventIDs()
+	e.store.fsm.mu.Unlock()
 	return Gap{ID: id.ofGap(from, to), From: from, To: to}
 }

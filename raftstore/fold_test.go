@@ -60,15 +60,15 @@ func (w *foldWorld) command(b []byte) error {
 
 // foldedEvents returns the gap after a seq, and up to limit of the events that remain of it.
 func foldedEvents(s *Store, after uint64, limit int) (Gap, []Event) {
-	floor, _, events := AppLog{s}.Read(AllApps, after, limit)
-	return s.Gap(after+1, floor), slices.DeleteFunc(events, func(e Event) bool { return e.Seq > floor })
+	floor, _, events := s.Events().Read(AllApps, after, limit)
+	return s.Events().Gap(after+1, floor), slices.DeleteFunc(events, func(e Event) bool { return e.Seq > floor })
 }
 
 // read lets a sink read on.
 func (w *foldWorld) read(k *foldSink) {
 	bound := w.state.cursors[k.name] + w.reach
-	store := &Store{fsm: &fsm{state: w.state}}
-	first, last, events, err := store.Events(k.position, 1+w.rand.IntN(4))
+	store := storeOf(w.state)
+	first, last, events, err := store.Events().ReadShared(k.position, 1+w.rand.IntN(4))
 	end := last
 	if errors.Is(err, ErrCompacted) {
 		limit := 1 + w.rand.IntN(4)
@@ -334,7 +334,7 @@ func TestGoldenFold(t *testing.T) {
 	if err != nil || !bytes.Equal(snapshotBytes(t, r), b) {
 		t.Fatalf("snapshot reads back as another: %v", err)
 	}
-	gap, events := foldedEvents(&Store{fsm: &fsm{state: r}}, 3, 1000)
+	gap, events := foldedEvents(storeOf(r), 3, 1000)
 	if gap != (Gap{"01234567-gap-4-4", 4, 4}) || len(events) != 1 || events[0].ID != "01234567-4" || r.eventIDs().of(3) != "former-c-3" {
 		t.Errorf("got %+v, %+v", gap, events)
 	}
@@ -348,7 +348,7 @@ func TestRetentionMax(t *testing.T) {
 		leader, s := c.leader()
 		c.own(func(uint32) string { return leader })
 		ctx := context.Background()
-		if _, err := s.EnsureCursor(ctx, "hook"); err != nil {
+		if _, err := s.Events().EnsureCursor(ctx, "hook"); err != nil {
 			t.Fatal(err)
 		}
 		var p proposals
@@ -378,7 +378,7 @@ func TestRetentionMax(t *testing.T) {
 		if gap.From != 1 || gap.To != s.Stats().FirstEvent-1 || len(events) != 10 || events[9].Seq != 10 {
 			t.Errorf("gap %+v, %d events", gap, len(events))
 		}
-		if err := s.SetCursor(ctx, "hook", gap.To); err != nil {
+		if err := s.Events().SetCursor(ctx, "hook", gap.To); err != nil {
 			t.Fatal(err)
 		}
 		if st := s.Stats(); st.Folded != 0 {
@@ -388,7 +388,8 @@ func TestRetentionMax(t *testing.T) {
 }
 
 func TestExcess(t *testing.T) {
-	s := &Store{config: Config{RetentionMax: 1 << 30, RetentionMaxBytes: 1 << 30}}
+	s := storeOf(newState())
+	s.config = Config{RetentionMax: 1 << 30, RetentionMaxBytes: 1 << 30}
 	l := eventLog{first: 1}
 	for i := range 10 * chunkEvents {
 		l.append(&rawTransition{Occupied, []byte("app"), []byte("channel"), int64(i)}, 0, 0)
@@ -400,16 +401,16 @@ func TestExcess(t *testing.T) {
 	if l.bytes() != bytes {
 		t.Fatalf("counted %d bytes, there are %d", l.bytes(), bytes)
 	}
-	if got := s.excess(l.view(), l.bytes()); got != 0 {
+	if got := s.trimmer.excess(l.view(), l.bytes()); got != 0 {
 		t.Errorf("nothing is too much, got %d", got)
 	}
 	s.config.RetentionMaxBytes = bytes / 2
-	upTo := s.excess(l.view(), l.bytes())
+	upTo := s.trimmer.excess(l.view(), l.bytes())
 	l.trim(upTo)
 	if upTo%chunkEvents != chunkEvents-1 || l.bytes() > bytes/2 || l.bytes() < bytes/4 {
 		t.Errorf("trimmed to %d: %d bytes of %d", upTo, l.bytes(), bytes)
 	}
-	if got := s.excess(l.view(), l.bytes()); got != 0 {
+	if got := s.trimmer.excess(l.view(), l.bytes()); got != 0 {
 		t.Errorf("after the trim there is nothing to do, got %d", got)
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -419,12 +420,12 @@ func TestExcess(t *testing.T) {
 		for i := range 3000 {
 			l.append(&rawTransition{Occupied, []byte("app"), []byte("channel"), now - 3000 + int64(i)}, 0, 0)
 		}
-		upTo := s.excess(l.view(), 0)
+		upTo := s.trimmer.excess(l.view(), 0)
 		if upTo != 1400 {
 			t.Errorf("events up to %d are too old, want 1400", upTo)
 		}
 		l.trim(upTo)
-		if got := s.excess(l.view(), 0); got != 0 {
+		if got := s.trimmer.excess(l.view(), 0); got != 0 {
 			t.Errorf("after the trim there is nothing to do, got %d", got)
 		}
 	})

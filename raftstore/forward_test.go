@@ -25,7 +25,7 @@ func TestBootstrapSurvivesACrash(t *testing.T) {
 		if got := s.View().ClusterID; got != "0123456789abcdef" {
 			t.Fatalf("cluster id is %q", got)
 		}
-		if err := s.Bootstrap("other", 8, nil); !errors.Is(err, ErrHasState) {
+		if err := s.Membership().Bootstrap("other", 8, nil); !errors.Is(err, ErrHasState) {
 			t.Fatalf("got %v, want ErrHasState", err)
 		}
 	})
@@ -41,7 +41,7 @@ func TestInitThroughTheLeader(t *testing.T) {
 			if id == leader {
 				continue
 			}
-			if err := s.tryFound(clusterInit{"another", 3}.append(nil)); err != nil {
+			if err := s.Membership().tryFound(clusterInit{"another", 3}.append(nil)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -103,7 +103,7 @@ func TestCutLeaderCommitsNothing(t *testing.T) {
 		c.own(func(uint32) string { return leader })
 		c.net.isolate(leader, true)
 		outcome := make(chan error, 1)
-		s.Propose(0, s.View().Table.Slots[0].Epoch, Transition{Occupied, "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
+		s.Channels().Propose(0, s.View().Table.Slots[0].Epoch, Transition{Occupied, "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
 		time.Sleep(5 * time.Second)
 		if s.IsLeader() || s.Verify(context.Background()) == nil {
 			t.Error("still leads")
@@ -132,7 +132,7 @@ func TestProposalsAreRefusedAtTheDoor(t *testing.T) {
 		epoch := s.View().Table.Slots[0].Epoch
 		ask := func(part uint32, epoch uint64, tr Transition) error {
 			outcome := make(chan error, 1)
-			s.Propose(part, epoch, tr, func(err error) { outcome <- err })
+			s.Channels().Propose(part, epoch, tr, func(err error) { outcome <- err })
 			return <-outcome
 		}
 		ok := Transition{Occupied, "app", nameIn(0), 1, ""}

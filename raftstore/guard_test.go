@@ -14,7 +14,7 @@ import (
 func hungDisks(t *testing.T) (c *testCluster, leader string, followers []string) {
 	c = newTestCluster(t, 3, nil)
 	leader, s := c.leader()
-	must(t, s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version}))
+	must(t, s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version}))
 	for id := range c.stores {
 		if id != leader {
 			followers = append(followers, id)
@@ -60,10 +60,10 @@ func TestFollowerWithAHungDiskStops(t *testing.T) {
 				begun := c.hang(followers[0], time.Hour)
 				start := time.Now()
 				s := c.stores[leader]
-				must(t, s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version}))
+				must(t, s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version}))
 				<-begun
 				if tc.elect {
-					must(t, s.TransferTo(context.Background(), followers[1]))
+					must(t, s.Membership().TransferTo(context.Background(), followers[1]))
 				}
 				<-c.fatal
 				if d := time.Since(start); d < 20*time.Second || d > 21*time.Second {
@@ -83,7 +83,7 @@ func TestSlowDiskIsNoHungDisk(t *testing.T) {
 		c.hang(followers[0], 19*time.Second)
 		s := c.stores[leader]
 		for range 5 {
-			must(t, s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version}))
+			must(t, s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version}))
 		}
 		time.Sleep(5 * time.Minute)
 		c.disks[followers[0]].OnWrite(nil)
@@ -113,12 +113,12 @@ func testStorageStall(t *testing.T, quiet bool) {
 		s := c.stores[leader]
 		time.Sleep(time.Second) // until the leader has written all that a new cluster does
 		first, second := c.hang(followers[0], time.Minute), c.hang(followers[1], time.Minute)
-		go s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
+		go s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
 		<-first
 		<-second
 		c.hang(leader, time.Minute) // it has stored the entry
 		if !quiet {
-			go s.Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
+			go s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version})
 		}
 		<-c.fatal
 		c.stopped(leader)
@@ -160,7 +160,7 @@ func TestReceiverOfASnapshotWithAHungDiskStops(t *testing.T) {
 		})
 		c.open("n9")
 		_, leader := c.leader()
-		must(t, leader.AddNonvoter(context.Background(), "n9", "n9:1"))
+		must(t, leader.Membership().AddNonvoter(context.Background(), "n9", "n9:1"))
 		began := time.Now()
 		<-c.fatal
 		if took := time.Since(began); took > 2*time.Minute {

@@ -90,7 +90,7 @@ func plant(t *testing.T) {
 }
 
 func (s *Store) putPlanted(value string) error {
-	_, err := s.writeTable(context.Background(), &tableChange{Put: Put{Table: "t", Key: "k", Value: []byte(value)}, as: cmdPlanted})
+	_, err := s.Tables().write(context.Background(), &tableChange{Put: Put{Table: "t", Key: "k", Value: []byte(value)}, as: cmdPlanted})
 	return err
 }
 
@@ -103,7 +103,7 @@ func (c *testCluster) join(boots map[string]string) {
 		for node, boot := range boots {
 			change.Members = append(change.Members, Member{Node: node, Boot: boot, State: Alive})
 		}
-		if err := s.Commit(c.t.Context(), change); err == nil {
+		if err := s.Membership().Commit(c.t.Context(), change); err == nil {
 			return
 		}
 	}
@@ -139,7 +139,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		defer func() { c.close() }()
 		c.join(boots)
 		until(t, "two nodes announce themselves", func() bool {
-			rows, _ := c.stores["n1"].Rows(tableVersions)
+			rows, _ := c.stores["n1"].Tables().Rows(tableVersions)
 			return len(rows) == 2
 		})
 		for _, id := range []string{"n0", "n1"} {
@@ -147,7 +147,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 			if older, ok := errors.AsType[*OlderError](err); !ok || !strings.HasPrefix(older.Reason, "node n2 runs an older version, which does not support the command planted; upgrade it") {
 				t.Errorf("%s: got %v", id, err)
 			}
-			if got := c.stores[id].Level(); got != LevelReleased {
+			if got := c.stores[id].Levels().InForce(); got != LevelReleased {
 				t.Errorf("%s: level %d is in force", id, got)
 			}
 		}
@@ -162,16 +162,16 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		}
 		c.join(boots)
 		for id, s := range c.stores { // each of them checks its own copy of the log before it proposes
-			until(t, id+" sees that all understand the planted command", func() bool { return s.Understood("it", LevelNewest) == nil })
+			until(t, id+" sees that all understand the planted command", func() bool { return s.Levels().Understood("it", LevelNewest) == nil })
 		}
-		if got := c.stores["n0"].Level(); got != LevelReleased {
+		if got := c.stores["n0"].Levels().InForce(); got != LevelReleased {
 			t.Errorf("level %d is in force although nobody needs it", got)
 		}
 		for i, id := range slices.Sorted(maps.Keys(c.stores)) {
 			if err := c.stores[id].putPlanted(id); err != nil {
 				t.Fatalf("%s: %v", id, err)
 			}
-			if got := c.stores[id].Level(); got != LevelNewest {
+			if got := c.stores[id].Levels().InForce(); got != LevelNewest {
 				t.Errorf("%d: level %d is in force after use", i, got)
 			}
 		}
@@ -193,14 +193,14 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 			t.Errorf("a released node stopped: %v", err)
 		default:
 		}
-		if row, _ := c.stores["n2"].Row("t", "k"); string(row.Value) == "late" {
+		if row, _ := c.stores["n2"].Tables().Row("t", "k"); string(row.Value) == "late" {
 			t.Error("a released node was sent a command that it does not know")
 		}
 		c.kill("n2")
 		delete(old, "n2")
 		c.open("n2")
 		until(t, "the node catches up when it is upgraded again", func() bool {
-			row, _ := c.stores["n2"].Row("t", "k")
+			row, _ := c.stores["n2"].Tables().Row("t", "k")
 			return string(row.Value) == "late"
 		})
 	})

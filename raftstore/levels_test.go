@@ -19,10 +19,10 @@ func TestEachRaiseIsLoggedOnce(t *testing.T) {
 		defer c.close()
 		c.join(boots)
 		for _, s := range c.stores {
-			until(t, "all nodes announce their level", func() bool { return s.View().ClusterID != "" && s.Understood("it", Level4) == nil })
+			until(t, "all nodes announce their level", func() bool { return s.View().ClusterID != "" && s.Levels().Understood("it", Level4) == nil })
 		}
 		require := func(s *Store, what string, level Level) {
-			if err := s.Require(t.Context(), what, level); err != nil {
+			if err := s.Levels().Require(t.Context(), what, level); err != nil {
 				t.Error(err)
 			}
 		}

@@ -39,12 +39,12 @@ func (c *logClock) advance(ms int64, now time.Time) {
 
 // stamp returns the time for a change that this leader takes now, and by how many milliseconds the log's clock is ahead of it.
 // The time is 0, which expires no row, while cluster time is unknown.
-func (s *Store) stamp() (ms, ahead int64) {
-	wall := s.config.Clock.Earliest().UnixMilli()
+func (t *Tables) stamp() (ms, ahead int64) {
+	wall := t.store.config.Clock.Earliest().UnixMilli()
 	if wall == 0 {
 		return 0, 0
 	}
-	return s.clock.stamp(wall, time.Now(), s.log)
+	return t.clock.stamp(wall, time.Now(), t.store.log)
 }
 
 // stamp is the time for a change that this node takes at wallMs, which is now on the monotonic clock, and by how many milliseconds the log's clock is ahead of this node's.

@@ -85,17 +85,17 @@ func TestDoubtEndsWithLeadership(t *testing.T) {
 		defer c.close()
 		ctx := context.Background()
 		id, s := c.leader()
-		_, err := s.Put(ctx, Put{Table: "t", Key: "any"})
+		_, err := s.Tables().Put(ctx, Put{Table: "t", Key: "any"})
 		must(t, err)
 		const ahead = 2 * time.Hour
 		wrong := func() time.Duration { // by how much a stamp that the wrong clock would make is ahead
 			now := time.Now()
-			s.clock.mu.Lock()
-			if !s.clock.at.After(now) {
-				s.clock.at = s.clock.at.Add(ahead) // what this node noted is ahead as well
+			s.tables.clock.mu.Lock()
+			if !s.tables.clock.at.After(now) {
+				s.tables.clock.at = s.tables.clock.at.Add(ahead) // what this node noted is ahead as well
 			}
-			s.clock.mu.Unlock()
-			ms, _ := s.clock.stamp(now.Add(ahead).UnixMilli(), now.Add(ahead), slog.New(slog.DiscardHandler))
+			s.tables.clock.mu.Unlock()
+			ms, _ := s.tables.clock.stamp(now.Add(ahead).UnixMilli(), now.Add(ahead), slog.New(slog.DiscardHandler))
 			return time.UnixMilli(ms).Sub(now)
 		}
 		if d := wrong(); d > clockLeap {
@@ -107,7 +107,7 @@ func TestDoubtEndsWithLeadership(t *testing.T) {
 				other = node
 			}
 		}
-		must(t, s.TransferTo(ctx, other))
+		must(t, s.Membership().TransferTo(ctx, other))
 		time.Sleep(2 * clockDoubt)
 		if d := wrong(); d > clockLeap {
 			t.Errorf("the first stamp of the next leadership is %v ahead", d)
@@ -129,32 +129,32 @@ func TestRowsLastThoughTheLogIsAhead(t *testing.T) {
 		expire := time.Now().Add(time.Minute).UnixMilli()
 		has := func(key string) {
 			t.Helper()
-			_, err := leader.Put(ctx, Put{Table: "t", Key: key, Value: []byte("first"), IfAbsent: true, ExpireMs: expire})
+			_, err := leader.Tables().Put(ctx, Put{Table: "t", Key: key, Value: []byte("first"), IfAbsent: true, ExpireMs: expire})
 			must(t, err)
 			for node, s := range c.stores {
-				must(t, s.WaitTable(ctx, "t", leader.TableVersion("t")))
-				if _, there := s.Row("t", key); !there {
+				must(t, s.Tables().Wait(ctx, "t", leader.Tables().Version("t")))
+				if _, there := s.Tables().Row("t", key); !there {
 					t.Errorf("%s has no row %q, which lasts for a minute", node, key)
 				}
-				_, err := s.Put(ctx, Put{Table: "t", Key: key, Value: []byte("second"), IfAbsent: true, ExpireMs: expire})
+				_, err := s.Tables().Put(ctx, Put{Table: "t", Key: key, Value: []byte("second"), IfAbsent: true, ExpireMs: expire})
 				if !errors.Is(err, ErrExists) {
 					t.Errorf("%s: a second row %q: %v", node, key, err)
 				}
 			}
 		}
 		has("under the leader that saw it")
-		leader.clock.mu.Lock()
-		leader.clock.ms = 0 // as if it led already before it applied what others committed
-		leader.clock.mu.Unlock()
+		leader.tables.clock.mu.Lock()
+		leader.tables.clock.ms = 0 // as if it led already before it applied what others committed
+		leader.tables.clock.mu.Unlock()
 		has("under a leader that has to learn it")
 		c.kill(id)
 		_, leader = c.leader()
 		has("under the next leader")
 
 		time.Sleep(5 * time.Minute)
-		_, err = leader.Put(ctx, Put{Table: "t", Key: "any"})
+		_, err = leader.Tables().Put(ctx, Put{Table: "t", Key: "any"})
 		must(t, err)
-		if rows, _ := leader.Rows("t"); len(rows) != 1 {
+		if rows, _ := leader.Tables().Rows("t"); len(rows) != 1 {
 			t.Errorf("%d rows are left after their time, want the one without", len(rows))
 		}
 	})
@@ -171,7 +171,7 @@ func TestNoticesKeepRows(t *testing.T) {
 		row := tableChange{Put: Put{Table: "t", Key: "revoked", ExpireMs: right.Add(time.Hour).UnixMilli()}, NowMs: right.UnixMilli()}
 		_, err := s.apply(ctx, row.append(nil))
 		must(t, err)
-		must(t, s.Notify(ctx, Notice{Table: "limits", Key: "any", Level: 1}))
+		must(t, s.Events().Notify(ctx, Notice{Table: "limits", Key: "any", Level: 1}))
 		if ahead := time.UnixMilli(s.fsm.tablesClock()).Sub(right); ahead > clockLeap {
 			t.Errorf("the log's clock is %v ahead: rows expire that much too early", ahead)
 		}

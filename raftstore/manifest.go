@@ -73,7 +73,7 @@ func (s *Store) saveRepairState() {
 		if cluster == "" || !s.votes.current.Load() { // a node that is catching up sees outdated configurations
 			continue
 		}
-		s.saveIfChanged(keyManifest, manifest{s.config.NodeID, cluster, s.config.Level, quorumWithout(s.Servers(), s.config.NodeID)}.encode())
+		s.saveIfChanged(keyManifest, manifest{s.config.NodeID, cluster, s.config.Level, quorumWithout(s.membership.Servers(), s.config.NodeID)}.encode())
 		if periodic {
 			s.saveWitness()
 		}
@@ -81,7 +81,7 @@ func (s *Store) saveRepairState() {
 }
 
 func (s *Store) saveWitness() {
-	if servers := s.Servers(); len(servers) > 1 {
+	if servers := s.membership.Servers(); len(servers) > 1 {
 		s.saveIfChanged(keyWitness, s.witness.encode(servers))
 	}
 }

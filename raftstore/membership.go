@@ -8,20 +8,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// Membership changes the Raft configuration, the members of the cluster and the placement of partitions.
+type Membership struct{ store *Store }
+
 // HasState reports whether this node has a log: it was bootstrapped, or a leader added it.
-func (s *Store) HasState() bool {
-	has, err := raft.HasExistingState(s.disk, s.disk, s.disk)
+func (m *Membership) HasState() bool {
+	has, err := raft.HasExistingState(m.store.disk, m.store.disk, m.store.disk)
 	return has || err != nil
 }
 
 // Bootstrap founds a cluster whose voters are servers, this node among them. One node of a new cluster does it; the
 // first leader then commits clusterID and an empty table of that many partitions. ErrHasState if there is a log.
-func (s *Store) Bootstrap(clusterID string, partitions int, servers []Server) error {
+func (m *Membership) Bootstrap(clusterID string, partitions int, servers []Server) error {
 	init := clusterInit{clusterID, partitions}.append(nil)
 	if err := checkCommand(init); err != nil {
 		return fmt.Errorf("bootstrap: %w: %w", ErrInvalid, err)
 	}
-	if s.HasState() {
+	if m.HasState() {
 		return fmt.Errorf("bootstrap: %w", ErrHasState)
 	}
 	var configuration raft.Configuration
@@ -30,19 +33,19 @@ func (s *Store) Bootstrap(clusterID string, partitions int, servers []Server) er
 			Suffrage: raft.Voter, ID: raft.ServerID(server.ID), Address: raft.ServerAddress(server.Addr),
 		})
 	}
-	s.disk.Set(keyPending, init) // first: once raft has state, nobody may bootstrap again
-	err := s.await(s.ctx, func() error { return s.raft.BootstrapCluster(configuration).Error() })
+	m.store.disk.Set(keyPending, init) // first: once raft has state, nobody may bootstrap again
+	err := m.store.await(m.store.ctx, func() error { return m.store.raft.BootstrapCluster(configuration).Error() })
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		err = ErrHasState
 	}
 	if err != nil {
-		s.disk.Set(keyPending, nil)
+		m.store.disk.Set(keyPending, nil)
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	if err := s.failure(); err != nil {
+	if err := m.store.failure(); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	s.spawnLoop(func() { s.found(init) })
+	m.store.spawnLoop(func() { m.found(init) })
 	return nil
 }
 
@@ -80,11 +83,11 @@ func (s *Store) Verify(ctx context.Context) error {
 }
 
 // Servers lists the raft servers as this node knows them, in the order of the log.
-func (s *Store) Servers() []ServerInfo {
-	if s.mirror != nil {
-		return s.mirror.current.Load().servers
+func (m *Membership) Servers() []ServerInfo {
+	if m.store.mirror != nil {
+		return m.store.mirror.current.Load().servers
 	}
-	f := s.raft.GetConfiguration()
+	f := m.store.raft.GetConfiguration()
 	if f.Error() != nil {
 		return nil
 	}
@@ -99,11 +102,11 @@ func serverInfos(c raft.Configuration) (infos []ServerInfo) {
 }
 
 // addrOf is where the log has a node, "" if it is not a server.
-func (s *Store) addrOf(node string) string {
-	if !s.started.Load() {
+func (m *Membership) addrOf(node string) string {
+	if !m.store.started.Load() {
 		return ""
 	}
-	for _, server := range s.Servers() {
+	for _, server := range m.Servers() {
 		if server.ID == node {
 			return server.Addr
 		}
@@ -111,9 +114,9 @@ func (s *Store) addrOf(node string) string {
 	return ""
 }
 
-func (s *Store) votersElsewhere() bool {
-	for _, server := range s.Servers() {
-		if server.Voter && server.ID != s.config.NodeID {
+func (m *Membership) votersElsewhere() bool {
+	for _, server := range m.Servers() {
+		if server.Voter && server.ID != m.store.config.NodeID {
 			return true
 		}
 	}
@@ -121,44 +124,44 @@ func (s *Store) votersElsewhere() bool {
 }
 
 // AddNonvoter makes a node receive the log, or changes its address. Leader only.
-func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
-	return s.op("add non-voter", s.await(ctx, func() error {
-		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, s.config.ApplyTimeout).Error()
+func (m *Membership) AddNonvoter(ctx context.Context, id, addr string) error {
+	return m.store.op("add non-voter", m.store.await(ctx, func() error {
+		return m.store.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, m.store.config.ApplyTimeout).Error()
 	}))
 }
 
 // Promote gives a node a vote, or changes its address. Leader only.
-func (s *Store) Promote(ctx context.Context, id, addr string) error {
-	return s.op("promote", s.await(ctx, func() error {
-		return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(addr), 0, s.config.ApplyTimeout).Error()
+func (m *Membership) Promote(ctx context.Context, id, addr string) error {
+	return m.store.op("promote", m.store.await(ctx, func() error {
+		return m.store.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(addr), 0, m.store.config.ApplyTimeout).Error()
 	}))
 }
 
 // Demote takes a node's vote; it still receives the log. Leader only.
-func (s *Store) Demote(ctx context.Context, id string) error {
-	return s.op("demote", s.await(ctx, func() error {
-		return s.raft.DemoteVoter(raft.ServerID(id), 0, s.config.ApplyTimeout).Error()
+func (m *Membership) Demote(ctx context.Context, id string) error {
+	return m.store.op("demote", m.store.await(ctx, func() error {
+		return m.store.raft.DemoteVoter(raft.ServerID(id), 0, m.store.config.ApplyTimeout).Error()
 	}))
 }
 
 // Remove takes a node out of the log; addr is not looked at. Leader only.
-func (s *Store) Remove(ctx context.Context, id, addr string) error {
-	return s.op("remove", s.await(ctx, func() error {
-		return s.raft.RemoveServer(raft.ServerID(id), 0, s.config.ApplyTimeout).Error()
+func (m *Membership) Remove(ctx context.Context, id, addr string) error {
+	return m.store.op("remove", m.store.await(ctx, func() error {
+		return m.store.raft.RemoveServer(raft.ServerID(id), 0, m.store.config.ApplyTimeout).Error()
 	}))
 }
 
 // Transfer hands leadership to the voter that is most up to date. Leader only.
-func (s *Store) Transfer(ctx context.Context) error {
-	return s.op("transfer leadership", s.await(ctx, func() error { return s.raft.LeadershipTransfer().Error() }))
+func (m *Membership) Transfer(ctx context.Context) error {
+	return m.store.op("transfer leadership", m.store.await(ctx, func() error { return m.store.raft.LeadershipTransfer().Error() }))
 }
 
 // TransferTo hands leadership to a node that has a vote. Leader only.
-func (s *Store) TransferTo(ctx context.Context, id string) error {
-	for _, server := range s.Servers() {
+func (m *Membership) TransferTo(ctx context.Context, id string) error {
+	for _, server := range m.Servers() {
 		if server.ID == id && server.Voter {
-			return s.op("transfer leadership", s.await(ctx, func() error {
-				return s.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(server.Addr)).Error()
+			return m.store.op("transfer leadership", m.store.await(ctx, func() error {
+				return m.store.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(server.Addr)).Error()
 			}))
 		}
 	}
@@ -187,9 +190,9 @@ func (s *Store) Snapshot(ctx context.Context) error {
 
 // Commit changes members and table at once. Leader only. ErrConflict when they changed since c.IfVersion;
 // ErrUnknownOutcome when it may be committed yet (look at View and plan again).
-func (s *Store) Commit(ctx context.Context, c MembershipChange) error {
-	_, err := s.apply(ctx, c.append(nil))
-	return s.op("commit", err)
+func (m *Membership) Commit(ctx context.Context, c MembershipChange) error {
+	_, err := m.store.apply(ctx, c.append(nil))
+	return m.store.op("commit", err)
 }
 
 func (s *Store) op(name string, err error) error {

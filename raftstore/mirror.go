@@ -20,13 +20,13 @@ func newMirror() *mirror {
 	return m
 }
 
-// UpdateMirror copies what another store has beyond this one. ask must pass a request to that store's ServeMirror. With wait, the call
+// Update copies what another store has beyond this one. ask must pass a request to that store's ServeMirror. With wait, the call
 // blocks for a few seconds if there is nothing new.
 //
 // When it returns nil, the mirror is at least as new as the source was at the time of the call. Readers always see a state that the
 // source had at one Raft index, and that index never decreases. Calls may overlap, and may use different sources.
-func (s *Store) UpdateMirror(ctx context.Context, wait bool, ask func(ctx context.Context, request []byte) ([]byte, error)) error {
-	next := s.mirror.current.Load()
+func (m *Mirroring) Update(ctx context.Context, wait bool, ask func(ctx context.Context, request []byte) ([]byte, error)) error {
+	next := m.store.mirror.current.Load()
 	for more := true; more; wait = false {
 		answer, err := ask(ctx, next.request(wait).append(nil))
 		if err != nil {
@@ -38,15 +38,15 @@ func (s *Store) UpdateMirror(ctx context.Context, wait bool, ask func(ctx contex
 		}
 		next, more = next.with(page), page.more
 	}
-	s.installImage(next)
+	m.install(next)
 	return nil
 }
 
-// installImage makes an image visible to readers, unless the current one is newer.
-func (s *Store) installImage(fetched *image) {
-	s.mirror.installing.Lock()
-	defer s.mirror.installing.Unlock()
-	was := s.mirror.current.Load()
+// install makes an image visible to readers, unless the current one is newer.
+func (m *Mirroring) install(fetched *image) {
+	m.store.mirror.installing.Lock()
+	defer m.store.mirror.installing.Unlock()
+	was := m.store.mirror.current.Load()
 	next := *was
 	if fetched.index >= was.index {
 		next = *fetched
@@ -56,7 +56,7 @@ func (s *Store) installImage(fetched *image) {
 	if newLeader {
 		next.term, next.leader = fetched.term, fetched.leader
 	}
-	s.mirror.current.Store(&next)
+	m.store.mirror.current.Store(&next)
 
 	n := notes{placement: next.version != was.version}
 	for name, tb := range next.tables {
@@ -65,13 +65,13 @@ func (s *Store) installImage(fetched *image) {
 	if next.index != was.index {
 		state := newState()
 		state.index, state.placement, state.tables.byName = next.index, next.placement, next.tables
-		s.fsm.mu.Lock()
-		s.fsm.state = state
-		s.fsm.publish()
-		s.fsm.mu.Unlock()
-		s.onApplied(n)
+		m.store.fsm.mu.Lock()
+		m.store.fsm.state = state
+		m.store.fsm.publish()
+		m.store.fsm.mu.Unlock()
+		m.store.onApplied(n)
 	}
 	if newLeader {
-		nudge(s.leaderMoved)
+		nudge(m.store.leaderMoved)
 	}
 }

@@ -80,7 +80,7 @@ func TestMirrorIgnoresAnOlderSource(t *testing.T) {
 	s := openMirror(t)
 	update := func(p *mirrorPage) {
 		t.Helper()
-		if err := s.UpdateMirror(t.Context(), false, func(context.Context, []byte) ([]byte, error) { return p.append(nil), nil }); err != nil {
+		if err := s.Mirroring().Update(t.Context(), false, func(context.Context, []byte) ([]byte, error) { return p.append(nil), nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -88,7 +88,7 @@ func TestMirrorIgnoresAnOlderSource(t *testing.T) {
 	older := samplePage()
 	older.index, older.term, older.leader, older.placement.version, older.tables[0].written[0].Value = 8, 1, "z", 3, []byte("old")
 	update(older)
-	row, _ := s.Row("t", "k")
+	row, _ := s.Tables().Row("t", "k")
 	want := ring.Table{Version: 4, Slots: samplePage().placement.slots, Began: 3, Before: []uint64{1, 2}}
 	if v := s.View(); v.Index != 9 || !reflect.DeepEqual(v.Table, want) || s.Leader() != "a" || s.Term() != 2 || string(row.Value) != "v" {
 		t.Errorf("view %+v, leader %s in term %d, row %q", v, s.Leader(), s.Term(), row.Value)

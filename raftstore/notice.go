@@ -24,19 +24,19 @@ type Notice struct {
 const noticeAppsMax = 10_000
 
 // Notify commits a notice. Only a leader can; another node gets ErrNotLeader. It may be repeated after an unknown outcome.
-func (s *Store) Notify(ctx context.Context, n Notice) error {
-	if s.IsLeader() { // else it is refused
-		if !s.config.Clock.Bounded() {
-			return s.op("notify", errors.New("cluster time is not known yet"))
+func (e *Events) Notify(ctx context.Context, n Notice) error {
+	if e.store.IsLeader() { // else it is refused
+		if !e.store.config.Clock.Bounded() {
+			return e.store.op("notify", errors.New("cluster time is not known yet"))
 		}
-		n.TimeMs, _ = s.stamp()
+		n.TimeMs, _ = e.store.tables.stamp()
 	}
 	b := n.append(nil)
 	if err := checkCommand(b); err != nil {
-		return s.op("notify", fmt.Errorf("%w: %w", ErrInvalid, err))
+		return e.store.op("notify", fmt.Errorf("%w: %w", ErrInvalid, err))
 	}
-	_, err := s.apply(ctx, b)
-	return s.op("notify", err)
+	_, err := e.store.apply(ctx, b)
+	return e.store.op("notify", err)
 }
 
 func (n *Notice) append(dst []byte) []byte {

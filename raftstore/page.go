@@ -22,10 +22,10 @@ type page struct {
 }
 
 // fillPage fills p with the entries as of a seq.
-func (s *Store) fillPage(p *page, asOf uint64) error {
-	s.fsm.mu.Lock()
-	events, set := s.fsm.state.appView(p.app), s.fsm.state.setView(p.begin, p.app)
-	s.fsm.mu.Unlock()
+func (c *Channels) fillPage(p *page, asOf uint64) error {
+	c.store.fsm.mu.Lock()
+	events, set := c.store.fsm.state.appView(p.app), c.store.fsm.state.setView(p.begin, p.app)
+	c.store.fsm.mu.Unlock()
 	switch {
 	case asOf > events.shared.last:
 		return fmt.Errorf("%w: at %d", ErrAhead, events.shared.last)

@@ -8,7 +8,7 @@ import "context"
 func init() { sinceLevel[cmdPlanted] = LevelNewest }
 
 // PutPlanted is Put by the planted command.
-func (s *Store) PutPlanted(ctx context.Context, p Put) error {
-	_, err := s.writeTable(ctx, &tableChange{Put: p, as: cmdPlanted})
+func (t *Tables) PutPlanted(ctx context.Context, p Put) error {
+	_, err := t.write(ctx, &tableChange{Put: p, as: cmdPlanted})
 	return err
 }

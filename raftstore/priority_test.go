@@ -25,7 +25,7 @@ func TestVerifyOvertakesABusyLog(t *testing.T) {
 		var writers sync.WaitGroup
 		writers.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				writers.Go(func() { s.Put(ctx, Put{Table: "busy", Key: fmt.Sprint(i % 8), Value: []byte("x")}) })
+				writers.Go(func() { s.Tables().Put(ctx, Put{Table: "busy", Key: fmt.Sprint(i % 8), Value: []byte("x")}) })
 				time.Sleep(syncTime / 2)
 			}
 		})

@@ -5,6 +5,14 @@ import (
 	"fmt"
 )
 
+// Channels proposes the transitions of channels, and reads the sets that result: occupied channels, open channels, their members and
+// their active regions.
+type Channels struct {
+	store     *Store
+	proposer  proposer
+	collector collector
+}
+
 // Propose notes t for a channel of part, as the owner of epoch. It never waits. done is called exactly once, later,
 // from a goroutine of this store, and must not block: with nil when t is committed (or the channel was in that state
 // already), with ErrEpochOver when the epoch ended first, ErrInvalid when t cannot be accepted, ErrClosed when the
@@ -14,17 +22,17 @@ import (
 // behind by a moment when it does not lead.
 //
 // What waits is kept in memory without a bound of its own: callers have few transitions per channel under way.
-func (s *Store) Propose(part uint32, epoch uint64, t Transition, done func(error)) {
-	if t.Kind.hasMemberKey() && s.Level() < Level3 { // an older leader would reject the whole batch
-		s.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, Level3))
+func (c *Channels) Propose(part uint32, epoch uint64, t Transition, done func(error)) {
+	if t.Kind.hasMemberKey() && c.store.levels.InForce() < Level3 { // an older leader would reject the whole batch
+		c.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, Level3))
 		return
 	}
-	s.proposer.propose(part, epoch, t, done)
+	c.proposer.propose(part, epoch, t, done)
 }
 
 // Expedite sends the proposed transitions without delay. On a busy node, those that no client waits for are otherwise held for some
 // milliseconds, so that they can share a commit.
-func (s *Store) Expedite() { s.proposer.expedite() }
+func (c *Channels) Expedite() { c.proposer.expedite() }
 
 // HandleForward answers what another node's Forwarder carried here. A node that does not lead answers who does, as far
 // as it knows, in the payload it returns; the error is for payloads that no version of this room has sent. The payload
@@ -47,7 +55,7 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 	case forwardReport:
 		return s.reportTo(string(body)).append(nil), nil
 	case forwardTable:
-		return s.forwardedTable(ctx, body)
+		return s.tables.forwarded(ctx, body)
 	case forwardInit:
 		if _, err := s.apply(ctx, body); err != nil {
 			return appendRefusal(nil, err), nil
@@ -61,7 +69,7 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 	if err != nil {
 		return nil, fmt.Errorf("forwarded records: %w: %w", ErrInvalid, err)
 	}
-	verdicts, err := s.submit(ctx, body, count)
+	verdicts, err := s.channels.submit(ctx, body, count)
 	if err != nil {
 		return appendRefusal(nil, err), nil
 	}
@@ -69,27 +77,27 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 }
 
 // submit is the leader's side, for local and forwarded records.
-func (s *Store) submit(ctx context.Context, records []byte, count int) ([]verdict, error) {
-	if !s.IsLeader() {
-		return nil, &NotLeaderError{Leader: s.Leader()}
+func (c *Channels) submit(ctx context.Context, records []byte, count int) ([]verdict, error) {
+	if !c.store.IsLeader() {
+		return nil, &NotLeaderError{Leader: c.store.Leader()}
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.config.ApplyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.store.config.ApplyTimeout)
 	defer cancel()
-	return s.collector.submit(ctx, records, count)
+	return c.collector.submit(ctx, records, count)
 }
 
 // send takes a batch of this node to the leader.
-func (s *Store) send(ctx context.Context, leader string, records []byte, count int) ([]verdict, error) {
-	if leader == s.config.NodeID {
-		return s.submit(ctx, records, count)
+func (c *Channels) send(ctx context.Context, leader string, records []byte, count int) ([]verdict, error) {
+	if leader == c.store.config.NodeID {
+		return c.submit(ctx, records, count)
 	}
-	if s.config.Forward == nil {
+	if c.store.config.Forward == nil {
 		return nil, &NotLeaderError{Leader: leader}
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.config.ApplyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.store.config.ApplyTimeout)
 	defer cancel()
 	payload := append(make([]byte, 0, 2+len(records)), forwardRecords, forwardVersion)
-	answer, err := s.config.Forward.Forward(ctx, leader, append(payload, records...))
+	answer, err := c.store.config.Forward.Forward(ctx, leader, append(payload, records...))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
@@ -97,8 +105,8 @@ func (s *Store) send(ctx context.Context, leader string, records []byte, count i
 }
 
 // epoch is the current epoch of part as applied here.
-func (s *Store) epoch(part uint32) (uint64, bool) {
-	slots := s.View().Table.Slots
+func (c *Channels) epoch(part uint32) (uint64, bool) {
+	slots := c.store.View().Table.Slots
 	if int(part) >= len(slots) {
 		return 0, false
 	}
@@ -106,10 +114,10 @@ func (s *Store) epoch(part uint32) (uint64, bool) {
 }
 
 // taken is the number of the last record of the present epoch of part as applied here.
-func (s *Store) taken(part uint32) uint64 {
-	s.fsm.mu.Lock()
-	defer s.fsm.mu.Unlock()
-	if taken := s.fsm.state.taken; int(part) < len(taken) {
+func (c *Channels) taken(part uint32) uint64 {
+	c.store.fsm.mu.Lock()
+	defer c.store.fsm.mu.Unlock()
+	if taken := c.store.fsm.state.taken; int(part) < len(taken) {
 		return taken[part]
 	}
 	return 0

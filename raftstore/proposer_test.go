@@ -36,7 +36,7 @@ func TestTransitionsThatNobodyAwaitsShareACommit(t *testing.T) {
 		expect("vacated while a subscriber waits", 1, 0, func() {
 			p.propose(s, Vacated, "c")
 			synctest.Wait()
-			s.Expedite()
+			s.Channels().Expedite()
 		})
 		time.Sleep(2 * shareWindow)
 		expect("vacated on a quiet node", 1, 0, func() { p.propose(s, Vacated, "d") })

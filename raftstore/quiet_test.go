@@ -87,8 +87,8 @@ func TestFollowersHearOfCommitsSoon(t *testing.T) {
 			time.Sleep(time.Duration(i) * 7 * time.Millisecond)
 			outcome := make(chan error)
 			began := time.Now()
-			s.Propose(0, epoch, Transition{[]Kind{Occupied, Vacated}[i%2], "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
-			s.Expedite() // or vacated would wait for a commit to share
+			s.Channels().Propose(0, epoch, Transition{[]Kind{Occupied, Vacated}[i%2], "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
+			s.Channels().Expedite() // or vacated would wait for a commit to share
 			if err := <-outcome; err != nil {
 				t.Fatal(err)
 			}

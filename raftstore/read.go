@@ -15,22 +15,22 @@ func (s *Store) View() *View { return s.fsm.view.Load() }
 func (s *Store) Changed() <-chan struct{} { return s.changed }
 
 // Occupied walks the occupied channels of a partition in order, as they are now, until yield says stop.
-func (s *Store) Occupied(part uint32, yield func(app, name string, seq uint64, sinceMs int64) bool) {
-	s.fsm.mu.Lock()
+func (c *Channels) Occupied(part uint32, yield func(app, name string, seq uint64, sinceMs int64) bool) {
+	c.store.fsm.mu.Lock()
 	var f frozen
-	if int(part) < len(s.fsm.state.parts) {
-		f = s.fsm.state.parts[part].freeze()
+	if int(part) < len(c.store.fsm.state.parts) {
+		f = c.store.fsm.state.parts[part].freeze()
 	}
-	s.fsm.mu.Unlock()
+	c.store.fsm.mu.Unlock()
 	f.after(key{}, func(e entry) bool { return yield(string(e.app), string(e.name), e.seq, e.sinceMs) })
 }
 
 // OccupiedSince says since when a channel is occupied, in Unix milliseconds; ok is false if it is vacant.
-func (s *Store) OccupiedSince(app, name string) (ms int64, ok bool) {
+func (c *Channels) OccupiedSince(app, name string) (ms int64, ok bool) {
 	k := key{hash: ring.Hash(app, name), app: []byte(app), name: []byte(name)}
-	s.fsm.mu.Lock()
-	defer s.fsm.mu.Unlock()
-	parts := s.fsm.state.parts
+	c.store.fsm.mu.Lock()
+	defer c.store.fsm.mu.Unlock()
+	parts := c.store.fsm.state.parts
 	if len(parts) == 0 {
 		return 0, false
 	}
@@ -39,22 +39,22 @@ func (s *Store) OccupiedSince(app, name string) (ms int64, ok bool) {
 }
 
 // Open walks the channels of a partition that are open by an Opened, in order, as they are now, until yield says stop.
-func (s *Store) Open(part uint32, yield func(app, name string, seq uint64, sinceMs int64) bool) {
-	s.fsm.mu.Lock()
+func (c *Channels) Open(part uint32, yield func(app, name string, seq uint64, sinceMs int64) bool) {
+	c.store.fsm.mu.Lock()
 	var f frozen
-	if int(part) < len(s.fsm.state.open) {
-		f = s.fsm.state.open[part].freeze()
+	if int(part) < len(c.store.fsm.state.open) {
+		f = c.store.fsm.state.open[part].freeze()
 	}
-	s.fsm.mu.Unlock()
+	c.store.fsm.mu.Unlock()
 	f.after(key{}, func(e entry) bool { return yield(string(e.app), string(e.name), e.seq, e.sinceMs) })
 }
 
-// Events returns up to limit events (1000 if limit is not positive) after a seq, and the first and last seq retained
+// ReadShared returns up to limit events (1000 if limit is not positive) after a seq, and the first and last seq retained
 // (first > last: none). ErrCompacted when some of those after it are gone.
-func (s *Store) Events(after uint64, limit int) (first, last uint64, events []Event, err error) {
-	s.fsm.mu.Lock()
-	v, ids := s.fsm.state.events.view(), s.fsm.state.eventIDs()
-	s.fsm.mu.Unlock()
+func (e *Events) ReadShared(after uint64, limit int) (first, last uint64, events []Event, err error) {
+	e.store.fsm.mu.Lock()
+	v, ids := e.store.fsm.state.events.view(), e.store.fsm.state.eventIDs()
+	e.store.fsm.mu.Unlock()
 	if after+1 < v.first {
 		return v.first, v.last, nil, fmt.Errorf("events after %d: %w: first is %d", after, ErrCompacted, v.first)
 	}
@@ -63,8 +63,8 @@ func (s *Store) Events(after uint64, limit int) (first, last uint64, events []Ev
 	}
 	if after < v.last {
 		events = make([]Event, 0, min(uint64(limit), v.last-after))
-		v.walk(after+1, func(e *rawEvent) bool {
-			events = append(events, e.event(ids))
+		v.walk(after+1, func(raw *rawEvent) bool {
+			events = append(events, raw.event(ids))
 			return len(events) < limit
 		})
 	}
@@ -72,25 +72,25 @@ func (s *Store) Events(after uint64, limit int) (first, last uint64, events []Ev
 }
 
 // WaitApplied returns when the event of that seq is applied here.
-func (s *Store) WaitApplied(ctx context.Context, seq uint64) error {
+func (e *Events) WaitApplied(ctx context.Context, seq uint64) error {
 	for {
-		applied := s.applied.wait()
-		if s.View().LastSeq >= seq {
+		applied := e.applied.wait()
+		if e.store.View().LastSeq >= seq {
 			return nil
 		}
 		select {
 		case <-applied:
 		case <-ctx.Done():
 			return fmt.Errorf("wait for event %d: %w", seq, ctx.Err())
-		case <-s.ctx.Done():
+		case <-e.store.ctx.Done():
 			return fmt.Errorf("wait for event %d: %w", seq, ErrClosed)
 		}
 	}
 }
 
 // HasOccupied reports whether an app has an occupied channel, as applied here.
-func (s *Store) HasOccupied(app string) bool {
-	items, _, err := s.OccupiedPage(s.View().LastSeq, app, "", Position{}, 1)
+func (c *Channels) HasOccupied(app string) bool {
+	items, _, err := c.OccupiedPage(c.store.View().LastSeq, app, "", Position{}, 1)
 	return len(items) > 0 || err != nil
 }
 
@@ -98,7 +98,7 @@ func (s *Store) HasOccupied(app string) bool {
 // is not positive) after a position, of one app ("" for all), with names that start with prefix. next is where to go on,
 // nil at the end. It is exact: later events are undone. ErrCompacted when they are not all retained, ErrAhead when this
 // node has not applied asOf yet.
-func (s *Store) OccupiedPage(asOf uint64, app, prefix string, after Position, limit int) (items []OccupiedItem, next *Position, err error) {
+func (c *Channels) OccupiedPage(asOf uint64, app, prefix string, after Position, limit int) (items []OccupiedItem, next *Position, err error) {
 	if after.App == "" {
 		after.App = app
 	}
@@ -107,7 +107,7 @@ func (s *Store) OccupiedPage(asOf uint64, app, prefix string, after Position, li
 		after: key{hash: after.Hash, app: []byte(after.App), name: []byte(after.Name)},
 		start: after != Position{App: app},
 	}
-	if err := s.fillPage(&p, asOf); err != nil {
+	if err := c.fillPage(&p, asOf); err != nil {
 		return nil, nil, fmt.Errorf("occupied as of %d: %w", asOf, err)
 	}
 	for _, e := range p.entries {
@@ -121,18 +121,18 @@ func (s *Store) OccupiedPage(asOf uint64, app, prefix string, after Position, li
 }
 
 // Cursors lists the sinks and the seq up to which each has got.
-func (s *Store) Cursors() map[string]uint64 {
-	s.fsm.mu.Lock()
-	defer s.fsm.mu.Unlock()
-	return maps.Clone(s.fsm.state.cursors)
+func (e *Events) Cursors() map[string]uint64 {
+	e.store.fsm.mu.Lock()
+	defer e.store.fsm.mu.Unlock()
+	return maps.Clone(e.store.fsm.state.cursors)
 }
 
 // EnsureCursor returns a sink's cursor. A new sink starts before the first event that is retained, which in a new
 // cluster is the first of all. Leader only.
-func (s *Store) EnsureCursor(ctx context.Context, sink string) (uint64, error) {
-	r, err := s.apply(ctx, cursorChange{sink: sink}.append(nil, cmdCursorEnsure))
+func (e *Events) EnsureCursor(ctx context.Context, sink string) (uint64, error) {
+	r, err := e.store.apply(ctx, cursorChange{sink: sink}.append(nil, cmdCursorEnsure))
 	if err != nil {
-		return 0, s.op("ensure cursor", err)
+		return 0, e.store.op("ensure cursor", err)
 	}
 	seq, _ := r.(uint64)
 	return seq, nil
@@ -140,28 +140,28 @@ func (s *Store) EnsureCursor(ctx context.Context, sink string) (uint64, error) {
 
 // SetCursor notes that a sink has everything up to seq. A cursor never moves back: an older seq changes nothing.
 // ErrNoCursor if the sink is unknown. Leader only.
-func (s *Store) SetCursor(ctx context.Context, sink string, seq uint64) error {
-	_, err := s.apply(ctx, cursorChange{sink, seq}.append(nil, cmdCursorSet))
-	return s.op("set cursor", err)
+func (e *Events) SetCursor(ctx context.Context, sink string, seq uint64) error {
+	_, err := e.store.apply(ctx, cursorChange{sink, seq}.append(nil, cmdCursorSet))
+	return e.store.op("set cursor", err)
 }
 
 // RewindCursor moves a sink's cursor back to seq, so that the events behind it are delivered again. Those must be
 // retained, else ErrCompacted; ErrNoCursor if the sink is unknown. A cursor that has not got to seq stays where it is.
 // Leader only; every node must know the command.
-func (s *Store) RewindCursor(ctx context.Context, sink string, seq uint64) error {
-	s.fsm.mu.Lock()
-	if state := s.fsm.state; !state.backlogs.active && seq >= state.floor(appOfCursor(sink)) {
+func (e *Events) RewindCursor(ctx context.Context, sink string, seq uint64) error {
+	e.store.fsm.mu.Lock()
+	if state := e.store.fsm.state; !state.backlogs.active && seq >= state.floor(appOfCursor(sink)) {
 		seq = max(seq, state.events.first-1) // the app has no events in between, which the replicated state does not record yet
 	}
-	s.fsm.mu.Unlock()
-	_, err := s.apply(ctx, cursorChange{sink, seq}.append(nil, cmdCursorRewind))
-	return s.op("rewind cursor", err)
+	e.store.fsm.mu.Unlock()
+	_, err := e.store.apply(ctx, cursorChange{sink, seq}.append(nil, cmdCursorRewind))
+	return e.store.op("rewind cursor", err)
 }
 
 // DropCursor forgets a sink; events are not kept for it any more. Leader only.
-func (s *Store) DropCursor(ctx context.Context, sink string) error {
-	_, err := s.apply(ctx, cursorChange{sink: sink}.append(nil, cmdCursorDrop))
-	return s.op("drop cursor", err)
+func (e *Events) DropCursor(ctx context.Context, sink string) error {
+	_, err := e.store.apply(ctx, cursorChange{sink: sink}.append(nil, cmdCursorDrop))
+	return e.store.op("drop cursor", err)
 }
 
 // Stats are figures of this store.

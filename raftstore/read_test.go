@@ -9,10 +9,10 @@ import (
 
 // A channel is known to be occupied however many events there were since.
 func TestOccupiedSince(t *testing.T) {
-	s := &Store{fsm: &fsm{state: newState()}}
+	s := storeOf(newState())
 	expect := func(name string, wantMs int64, want bool) {
 		t.Helper()
-		if ms, ok := s.OccupiedSince("app", name); ms != wantMs || ok != want {
+		if ms, ok := s.Channels().OccupiedSince("app", name); ms != wantMs || ok != want {
 			t.Errorf("%s is occupied: %v, since %d; want %v, %d", name, ok, ms, want, wantMs)
 		}
 	}

@@ -17,6 +17,7 @@ const keyReadBarrier = "read-barrier"
 // reads shares questions for the leader's applied index among those who ask at the same time. An answer counts for everybody who
 // asked before the question was sent, so at most one question of a node is under way, however many readers there are.
 type reads struct {
+	store   *Store
 	mu      sync.Mutex
 	next    *read // guarded by mu; what those who ask now wait for, nil when nobody does
 	running bool  // guarded by mu
@@ -34,7 +35,7 @@ type read struct {
 // a request to the leader; calls at the same time share both. While there is no leader it goes on trying until ctx ends.
 func (s *Store) ReadIndex(ctx context.Context) error {
 	for {
-		index, err := s.leaderIndex(ctx)
+		index, err := s.reads.leaderIndex(ctx)
 		if err == nil {
 			return s.waitIndex(ctx, index)
 		}
@@ -72,8 +73,8 @@ func (s *Store) waitIndex(ctx context.Context, index uint64) error {
 }
 
 // leaderIndex returns a Raft index that covers every command committed before the call.
-func (s *Store) leaderIndex(ctx context.Context) (uint64, error) {
-	r, err := s.joinRead()
+func (q *reads) leaderIndex(ctx context.Context) (uint64, error) {
+	r, err := q.join()
 	if err != nil {
 		return 0, err
 	}
@@ -85,60 +86,60 @@ func (s *Store) leaderIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
-// joinRead returns a question that is not sent yet.
-func (s *Store) joinRead() (*read, error) {
-	s.reads.mu.Lock()
-	defer s.reads.mu.Unlock()
-	if s.reads.next == nil {
-		s.reads.next = &read{done: make(chan struct{})}
+// join returns a question that is not sent yet.
+func (q *reads) join() (*read, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next == nil {
+		q.next = &read{done: make(chan struct{})}
 	}
-	r := s.reads.next
-	if !s.reads.running {
-		if !s.future(s.answerReads) {
-			s.reads.next = nil
+	r := q.next
+	if !q.running {
+		if !q.store.future(q.answer) {
+			q.next = nil
 			return nil, ErrClosed
 		}
-		s.reads.running = true
+		q.running = true
 	}
 	return r, nil
 }
 
-// answerReads sends one question after the other until nobody asks.
-func (s *Store) answerReads() {
+// answer sends one question after the other until nobody asks.
+func (q *reads) answer() {
 	for {
-		s.reads.mu.Lock()
-		r := s.reads.next
-		s.reads.next = nil
-		s.reads.running = r != nil
-		s.reads.mu.Unlock()
+		q.mu.Lock()
+		r := q.next
+		q.next = nil
+		q.running = r != nil
+		q.mu.Unlock()
 		if r == nil {
 			return
 		}
-		r.index, r.err = s.askIndex(s.ctx)
+		r.index, r.err = q.ask(q.store.ctx)
 		close(r.done)
 	}
 }
 
-func (s *Store) askIndex(ctx context.Context) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.config.ApplyTimeout)
+func (q *reads) ask(ctx context.Context) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, q.store.config.ApplyTimeout)
 	defer cancel()
-	leader := s.Leader()
-	if leader == s.config.NodeID {
-		view, err := s.confirmedView(ctx)
+	leader := q.store.Leader()
+	if leader == q.store.config.NodeID {
+		view, err := q.store.confirmedView(ctx)
 		if err != nil {
 			return 0, err
 		}
 		return view.Index, nil
 	}
-	if leader == "" || s.config.Forward == nil {
+	if leader == "" || q.store.config.Forward == nil {
 		return 0, &NotLeaderError{Leader: leader}
 	}
-	if level := s.config.Linked(leader); level != 0 && level < Level3 {
+	if level := q.store.config.Linked(leader); level != 0 && level < Level3 {
 		// An older leader reports only its newest event. A write returns when it is applied here, and so is everything before it.
-		_, err := s.Put(ctx, Put{Table: tableVersions, Key: keyReadBarrier})
-		return s.View().Index, err
+		_, err := q.store.tables.Put(ctx, Put{Table: tableVersions, Key: keyReadBarrier})
+		return q.store.View().Index, err
 	}
-	answer, err := s.config.Forward.Forward(ctx, leader, []byte{forwardIndex, forwardVersion})
+	answer, err := q.store.config.Forward.Forward(ctx, leader, []byte{forwardIndex, forwardVersion})
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}

@@ -116,17 +116,17 @@ func TestReadIndexCoversTableRows(t *testing.T) {
 			defer c.close()
 			_, leader := c.leader()
 			for id, s := range c.stores {
-				if _, err := leader.Put(t.Context(), Put{Table: "t", Key: id}); err != nil {
+				if _, err := leader.Tables().Put(t.Context(), Put{Table: "t", Key: id}); err != nil {
 					t.Fatal(err)
 				}
 				if err := s.ReadIndex(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				if _, ok := s.Row("t", id); !ok {
+				if _, ok := s.Tables().Row("t", id); !ok {
 					t.Errorf("%s lacks a committed row with a leader of level %d", id, leaderLevel)
 				}
 			}
-			if _, wrote := leader.Row(tableVersions, keyReadBarrier); wrote != (leaderLevel < Level3) {
+			if _, wrote := leader.Tables().Row(tableVersions, keyReadBarrier); wrote != (leaderLevel < Level3) {
 				t.Errorf("a barrier row was written: %v, with a leader of level %d", wrote, leaderLevel)
 			}
 		})

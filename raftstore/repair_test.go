@@ -146,8 +146,8 @@ func TestDamagedMinorityIsRepairedAutomatically(t *testing.T) {
 			if discarded := exists(filepath.Join(c.path("n2"), replacedDir)); discarded == damage.local {
 				t.Errorf("%s: state discarded: %v, want %v", name, discarded, !damage.local)
 			}
-			if s.config.NodeID != "n2" || !slices.Equal(s.Servers(), c.stores["n0"].Servers()) {
-				t.Errorf("%s: node %s has the servers %v", name, s.config.NodeID, s.Servers())
+			if s.config.NodeID != "n2" || !slices.Equal(s.Membership().Servers(), c.stores["n0"].Membership().Servers()) {
+				t.Errorf("%s: node %s has the servers %v", name, s.config.NodeID, s.Membership().Servers())
 			}
 			c.kill("n2")
 		}

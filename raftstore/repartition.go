@@ -28,12 +28,12 @@ type Placement struct{ Owner, Follower string }
 // The channels that are occupied are found in the partitions of the new layout from then on; events, cursors and tables
 // are not touched. Every epoch of the new layout is above every epoch of the old one, so what was said under the old
 // one, proposals that are under way among them, is refused as late.
-func (s *Store) Repartition(ctx context.Context, c Repartition) error {
+func (m *Membership) Repartition(ctx context.Context, c Repartition) error {
 	if err := ring.CheckPartitions(len(c.Slots)); err != nil {
-		return s.op("repartition", fmt.Errorf("%w: %w", ErrInvalid, err))
+		return m.store.op("repartition", fmt.Errorf("%w: %w", ErrInvalid, err))
 	}
-	_, err := s.apply(ctx, c.append(nil))
-	return s.op("repartition", err)
+	_, err := m.store.apply(ctx, c.append(nil))
+	return m.store.op("repartition", err)
 }
 
 // append lays the command out: the nodes by name once, then by number.

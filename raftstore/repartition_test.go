@@ -138,7 +138,7 @@ func TestRepartitionIsRefused(t *testing.T) {
 		t.Error("a refused change changed something")
 	}
 	for _, n := range []int{0, 1, 4, 12, 100, 8192} {
-		err := (&Store{}).Repartition(context.Background(), Repartition{Slots: make([]Placement, n)})
+		err := storeOf(s).Membership().Repartition(context.Background(), Repartition{Slots: make([]Placement, n)})
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), fmt.Sprintf("%d partitions: the number must be a power of two from 8 to 4096", n)) {
 			t.Errorf("%d: got %v", n, err)
 		}

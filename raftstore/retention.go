@@ -2,27 +2,35 @@ package raftstore
 
 import (
 	"iter"
+	"sync/atomic"
 	"time"
 )
 
 // perAppRetention names the feature in messages about the feature level.
 const perAppRetention = "event retention per app"
 
+// trimmer enforces the retention limits while this node is the leader.
+type trimmer struct {
+	store   *Store
+	running atomic.Bool
+	aging   atomic.Bool // backlogs may have expired events
+}
+
 // surplus returns a function that builds the command by which events should go now, or nil if none should. It runs after each batch
 // of events, so all expensive work is in that function, which may still return nil. Some slack keeps the commands rare.
-func (s *Store) surplus() func() []byte {
-	s.fsm.mu.Lock()
-	defer s.fsm.mu.Unlock()
-	state := s.fsm.state
+func (t *trimmer) surplus() func() []byte {
+	t.store.fsm.mu.Lock()
+	defer t.store.fsm.mu.Unlock()
+	state := t.store.fsm.state
 	u := state.logUsage()
-	if state.backlogs.active || s.Level() >= Level5 {
-		return s.perAppSurplus(u)
+	if state.backlogs.active || t.store.levels.InForce() >= Level5 {
+		return t.perAppSurplus(u)
 	}
 	events := u.shared
-	if upTo := s.excess(events, u.sharedBytes); upTo >= events.first {
-		return func() []byte { return s.foldOrSpill(u, upTo) }
+	if upTo := t.excess(events, u.sharedBytes); upTo >= events.first {
+		return func() []byte { return t.foldOrSpill(u, upTo) }
 	}
-	retention := uint64(s.config.Retention)
+	retention := uint64(t.store.config.Retention)
 	least := events.first + retention/16
 	if events.last < least+retention || state.hasCursorBelow(least) {
 		return nil
@@ -33,49 +41,49 @@ func (s *Store) surplus() func() []byte {
 
 // foldOrSpill handles a log that exceeds a limit while events are not retained per app yet. A spill raises the feature level, which rules
 // out a rollback, so it is chosen only if a fold would make one app lose events because of another.
-func (s *Store) foldOrSpill(u logUsage, upTo uint64) []byte {
-	full := u.shared.last+1-u.shared.first > uint64(s.config.RetentionMax) || u.sharedBytes > s.config.RetentionMaxBytes
-	s.fsm.mu.Lock()
-	unfair := full && s.fsm.state.foldHurtsSmallerApp(upTo)
-	s.fsm.mu.Unlock()
+func (t *trimmer) foldOrSpill(u logUsage, upTo uint64) []byte {
+	full := u.shared.last+1-u.shared.first > uint64(t.store.config.RetentionMax) || u.sharedBytes > t.store.config.RetentionMaxBytes
+	t.store.fsm.mu.Lock()
+	unfair := full && t.store.fsm.state.foldHurtsSmallerApp(upTo)
+	t.store.fsm.mu.Unlock()
 	if !unfair {
 		return appendFold(nil, upTo)
 	}
-	if err := s.Understood(perAppRetention, Level5); err != nil {
-		s.stats.sharedFolds.Add(1)
-		s.log.Warn("the event log is full, so all apps lose their oldest undelivered events until every node is upgraded", "up_to_seq", upTo, "err", err)
+	if err := t.store.levels.Understood(perAppRetention, Level5); err != nil {
+		t.store.stats.sharedFolds.Add(1)
+		t.store.log.Warn("the event log is full, so all apps lose their oldest undelivered events until every node is upgraded", "up_to_seq", upTo, "err", err)
 		return appendFold(nil, upTo)
 	}
 	return appendSpill(nil, min(upTo, u.shared.first+spillMax))
 }
 
 // perAppSurplus is surplus for a log with backlogs. The shared log is trimmed first, because that loses nothing that a cursor needs.
-func (s *Store) perAppSurplus(u logUsage) func() []byte {
-	limits, age := retentionLimits{s.config.Retention, s.config.RetentionMax, s.config.RetentionMaxBytes}, s.config.RetentionAge
+func (t *trimmer) perAppSurplus(u logUsage) func() []byte {
+	limits, age := retentionLimits{t.store.config.Retention, t.store.config.RetentionMax, t.store.config.RetentionMaxBytes}, t.store.config.RetentionAge
 	upTo := limits.spillTo(u)
 	if age > 0 {
-		upTo = max(upTo, olderThan(u.shared, s.config.Clock.Earliest(), age))
+		upTo = max(upTo, olderThan(u.shared, t.store.config.Clock.Earliest(), age))
 	}
 	if upTo >= u.shared.first {
 		return func() []byte {
-			s.aging.Store(age > 0)
+			t.aging.Store(age > 0)
 			return appendSpill(nil, min(upTo, u.shared.first+spillMax))
 		}
 	}
 	budget, m := limits.backlogBudget(u)
-	if m == nil && (u.waitingEvents == 0 || !s.aging.Load()) {
+	if m == nil && (u.waitingEvents == 0 || !t.aging.Load()) {
 		return nil
 	}
 	return func() []byte {
-		s.fsm.mu.Lock()
-		waiting := s.fsm.state.backlogs.allWaiting()
-		s.fsm.mu.Unlock()
+		t.store.fsm.mu.Lock()
+		waiting := t.store.fsm.state.backlogs.allWaiting()
+		t.store.fsm.mu.Unlock()
 		var evictions []appSeq
 		if m != nil {
 			evictions = evictLargest(waiting, budget, m)
 		} else {
-			evictions = evictExpired(waiting, s.config.Clock.Earliest(), age)
-			s.aging.Store(len(evictions) > 0)
+			evictions = evictExpired(waiting, t.store.config.Clock.Earliest(), age)
+			t.aging.Store(len(evictions) > 0)
 		}
 		if len(evictions) == 0 {
 			return nil
@@ -85,11 +93,11 @@ func (s *Store) perAppSurplus(u logUsage) func() []byte {
 }
 
 // excess is the seq of the last event that is not to be kept whatever cursors say, 0 for none.
-func (s *Store) excess(v eventView, bytes int) (upTo uint64) {
-	if kept, most := v.last+1-v.first, uint64(s.config.RetentionMax); kept > most {
+func (t *trimmer) excess(v eventView, bytes int) (upTo uint64) {
+	if kept, most := v.last+1-v.first, uint64(t.store.config.RetentionMax); kept > most {
 		upTo = v.last - (most - most/16)
 	}
-	if most := s.config.RetentionMaxBytes; bytes > most {
+	if most := t.store.config.RetentionMaxBytes; bytes > most {
 		for i, c := range v.chunks[:len(v.chunks)-1] { // never the one that is being written
 			if bytes <= most-most/16 {
 				break
@@ -98,8 +106,8 @@ func (s *Store) excess(v eventView, bytes int) (upTo uint64) {
 			upTo = max(upTo, (v.first/chunkEvents+uint64(i)+1)*chunkEvents-1)
 		}
 	}
-	if age := s.config.RetentionAge; age > 0 {
-		upTo = max(upTo, olderThan(v, s.config.Clock.Earliest(), age))
+	if age := t.store.config.RetentionAge; age > 0 {
+		upTo = max(upTo, olderThan(v, t.store.config.Clock.Earliest(), age))
 	}
 	return min(upTo, v.last)
 }
@@ -126,22 +134,22 @@ func lastExpired(events iter.Seq[*rawEvent], now time.Time, age time.Duration) (
 	return upTo
 }
 
-// considerTrim lets a leader put it in the log that old events go. The FSM looks neither at the configured retention,
+// consider lets a leader put it in the log that old events go. The FSM looks neither at the configured retention,
 // which may differ between nodes, nor at a clock.
-func (s *Store) considerTrim() {
-	if !s.started.Load() || !s.IsLeader() || s.trimming.Load() || s.surplus() == nil || s.trimming.Swap(true) {
+func (t *trimmer) consider() {
+	if !t.store.started.Load() || !t.store.IsLeader() || t.running.Load() || t.surplus() == nil || t.running.Swap(true) {
 		return
 	}
-	if !s.future(s.trim) {
-		s.trimming.Store(false)
+	if !t.store.future(t.run) {
+		t.running.Store(false)
 	}
 }
 
-// trim trims until nothing is left to do, since events may come in the meantime.
-func (s *Store) trim() {
-	defer s.trimming.Store(false)
+// run trims until nothing is left to do, since events may come in the meantime.
+func (t *trimmer) run() {
+	defer t.running.Store(false)
 	for {
-		build := s.surplus()
+		build := t.surplus()
 		if build == nil {
 			return
 		}
@@ -149,8 +157,8 @@ func (s *Store) trim() {
 		if cmd == nil {
 			return
 		}
-		if _, err := s.applyFuture(cmd); err != nil || s.cut.Load() {
-			s.log.Debug("events not trimmed", "error", err) // the next event tries again
+		if _, err := t.store.applyFuture(cmd); err != nil || t.store.cut.Load() {
+			t.store.log.Debug("events not trimmed", "error", err) // the next event tries again
 			return
 		}
 	}

@@ -65,14 +65,14 @@ func newStaleCluster(t *testing.T, restoreLeader bool, voterWait time.Duration) 
 
 func (c *testCluster) put(s *Store, key string) {
 	c.t.Helper()
-	_, err := s.Put(c.t.Context(), Put{Table: "t", Key: key, Value: []byte("v")})
+	_, err := s.Tables().Put(c.t.Context(), Put{Table: "t", Key: key, Value: []byte("v")})
 	must(c.t, err)
 }
 
 func (c *testCluster) everyoneHas(key string) {
 	c.t.Helper()
 	for id, s := range c.stores {
-		until(c.t, id+" has the row "+key, func() bool { _, there := s.Row("t", key); return there })
+		until(c.t, id+" has the row "+key, func() bool { _, there := s.Tables().Row("t", key); return there })
 	}
 }
 
@@ -118,7 +118,7 @@ func TestDivergedNodeIsRepaired(t *testing.T) {
 		c.open(c.lagging)
 		_, leader := c.leader()
 		c.put(leader, "later")
-		if _, there := leader.Row("t", "acknowledged"); there {
+		if _, there := leader.Tables().Row("t", "acknowledged"); there {
 			t.Fatal("the entry survived, so this scenario does not test the vote guard")
 		}
 		c.open(c.holder)

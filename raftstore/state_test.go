@@ -275,7 +275,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 // TestPageIsExact compares every page of enumerations as of every seq with a replay of the events.
 func TestPageIsExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := &Store{fsm: newFSM(nil, nil)}
+		s := storeOf(newState())
 		state := s.fsm.state
 		state.init(clusterInit{"cluster", 4})
 		for i := range rapid.IntRange(0, 120).Draw(t, "transitions") {
@@ -305,7 +305,7 @@ func TestPageIsExact(t *testing.T) {
 		limit := rapid.IntRange(1, 12).Draw(t, "limit")
 		var got []OccupiedItem
 		for after := (&Position{}); after != nil; {
-			items, next, err := s.OccupiedPage(asOf, app, prefix, *after, limit)
+			items, next, err := s.Channels().OccupiedPage(asOf, app, prefix, *after, limit)
 			if err != nil {
 				t.Fatal(err)
 			}

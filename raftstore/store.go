@@ -21,50 +21,44 @@ var (
 // stopTimeout bounds the steps of stopping, for a disk that never comes back.
 const stopTimeout = 10 * time.Second
 
-// Store is one node's part of the partition log.
+// Store is one node's replica of the partition log. It runs Raft and the disk; its parts read and change the replicated state.
 type Store struct {
 	// static after Open
-	config    Config
-	log       *slog.Logger
-	fsm       *fsm
-	disk      *guardedDisk
-	stream    *stream
-	calls     *quietTransport
-	gate      leadershipGate
-	priority  verifyPriority
-	raft      *raft.Raft
-	proposer  proposer
-	collector collector
-	reads     reads
-	clock     logClock
-	stats     counters
-	votes     *voteGuard
-	witness   *witness
-	source    mirrorSource
-	mirror    *mirror // nil unless Config.Mirror is set
+	config   Config
+	log      *slog.Logger
+	fsm      *fsm
+	disk     *guardedDisk
+	stream   *stream
+	calls    *quietTransport
+	gate     leadershipGate
+	priority verifyPriority
+	raft     *raft.Raft
+	stats    counters
+	votes    *voteGuard
+	witness  *witness
+	mirror   *mirror // nil unless Config.Mirror is set
+
+	channels   Channels
+	events     Events
+	tables     Tables
+	membership Membership
+	levels     Levels
+	workers    WorkerLog
+	mirroring  Mirroring
+	trimmer    trimmer
+	reads      reads
 
 	leaderChanged  chan struct{} // cap 1, for LeaderChanged
 	changed        chan struct{} // cap 1, for Changed
 	membersChanged chan struct{} // cap 1, from the FSM to saveRepairState
 	leaderMoved    chan struct{} // cap 1, from raft's observer to watch
 	placed         chan struct{} // cap 1, from the FSM to watch
-	applied        signal        // fired after each batch with events
-	appended       appSignals
-	assigned       sessionSignals
-	tabled         signal        // fired after each batch with table commands
 	advanced       signal        // an entry was applied
-	tablesChanged  chan struct{} // cap 1, for TablesChanged
-	leveled        chan struct{} // cap 1, from the FSM to keepLevels: members or the level in force changed
 
-	knownLevel Level // in force as the disk had it; static after start
-	seenLevel  Level // in force as levelApplied saw it; of raft's FSM goroutine
-
-	ctx      context.Context // ends when stopping begins
-	cancel   context.CancelFunc
-	started  atomic.Bool // raft is set
-	cut      atomic.Bool // off the network, for good; set by Kill, a fatal error and the end of Close
-	trimming atomic.Bool
-	aging    atomic.Bool // backlogs may have expired events
+	ctx     context.Context // ends when stopping begins
+	cancel  context.CancelFunc
+	started atomic.Bool // raft is set
+	cut     atomic.Bool // permanently off the network; set by Kill, a fatal error and the end of Close
 
 	loops sync.WaitGroup // watch, proposer.run and what they start
 
@@ -88,9 +82,9 @@ func Open(config Config) (*Store, error) {
 		config: config, log: config.Logger,
 		leaderChanged: make(chan struct{}, 1), changed: make(chan struct{}, 1),
 		leaderMoved: make(chan struct{}, 1), placed: make(chan struct{}, 1), membersChanged: make(chan struct{}, 1),
-		tablesChanged: make(chan struct{}, 1), leveled: make(chan struct{}, 1), stopped: make(chan struct{}),
-		calls: newQuietTransport(config.CommitTimeout),
+		stopped: make(chan struct{}), calls: newQuietTransport(config.CommitTimeout),
 	}
+	s.initParts()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if config.Mirror {
 		s.mirror = newMirror()
@@ -103,7 +97,7 @@ func Open(config Config) (*Store, error) {
 		session: session, timeout: config.DiskTimeout, stats: &s.stats,
 		leading:  func() bool { return s.started.Load() && s.IsLeader() },
 		led:      func() bool { return s.started.Load() && s.calls.heardWithin(2*config.Heartbeat+config.RPCTimeout) },
-		observer: config.DiskObserver, abdicated: s.gate.closed.Load, dispensable: s.dispensable, lastIndex: s.lastIndex, closing: s.ctx.Done(),
+		observer: config.DiskObserver, abdicated: s.gate.closed.Load, dispensable: s.membership.dispensable, lastIndex: s.lastIndex, closing: s.ctx.Done(),
 		stop:     s.fail,
 		stopping: s.cut.Load,
 		postpone: func(err error) {
@@ -112,8 +106,8 @@ func Open(config Config) (*Store, error) {
 	}
 	s.fsm = newFSM(s.fail, s.onApplied)
 	s.fsm.level = config.Level
-	s.stream = newStream(&config, s.addrOf)
-	s.stream.levels.inForce = s.Level
+	s.stream = newStream(&config, s.membership.addrOf)
+	s.stream.levels.inForce = s.levels.InForce
 	if err := s.start(); err != nil {
 		s.stream.Close()
 		s.cancel()
@@ -143,7 +137,7 @@ func (s *Store) start() error {
 	if err := known.beyond(s.config.Level); err != nil {
 		return fmt.Errorf("%s: %w", s.disk.file(), err)
 	}
-	s.knownLevel = known.level
+	s.levels.stored = known.level
 	discarded, err := s.guardVotes()
 	if err != nil {
 		return err
@@ -155,17 +149,17 @@ func (s *Store) start() error {
 		s.loops.Go(func() { survey{s, discarded}.run(s.ctx) })
 		s.loops.Go(s.saveRepairState)
 	}
-	s.collector = collector{apply: s.applyFuture, spawn: s.spawn, stats: &s.stats}
-	s.proposer = proposer{
-		send: s.send, leader: s.Leader, current: s.epoch, taken: s.taken, spawn: s.spawnLoop, stats: &s.stats,
+	s.channels.collector = collector{apply: s.applyFuture, spawn: s.spawn, stats: &s.stats}
+	s.channels.proposer = proposer{
+		send: s.channels.send, leader: s.Leader, current: s.channels.epoch, taken: s.channels.taken, spawn: s.spawnLoop, stats: &s.stats,
 	}
-	s.proposer.init()
-	s.loops.Go(func() { s.proposer.run(s.ctx) })
+	s.channels.proposer.init()
+	s.loops.Go(func() { s.channels.proposer.run(s.ctx) })
 	s.loops.Go(func() { s.watch(string(id)) })
 	s.loops.Go(s.tryDisk)
-	s.loops.Go(func() { s.keepLevels(known.level) })
+	s.loops.Go(func() { s.levels.run(known.level) })
 	if len(pending) > 0 {
-		s.loops.Go(func() { s.found(pending) })
+		s.loops.Go(func() { s.membership.found(pending) })
 	}
 	return nil
 }
@@ -282,7 +276,7 @@ func (s *Store) stop(graceful bool) {
 		s.handOver()
 	}
 	s.cancel()
-	s.collector.close()
+	s.channels.collector.close()
 	s.mu.Lock()
 	s.refuse = true
 	s.mu.Unlock()
@@ -304,12 +298,12 @@ func (s *Store) stop(graceful bool) {
 
 // handOver gives leadership away, if there is somebody to take it.
 func (s *Store) handOver() {
-	if s.cut.Load() || !s.IsLeader() || !s.votersElsewhere() {
+	if s.cut.Load() || !s.IsLeader() || !s.membership.votersElsewhere() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.Election)
 	defer cancel()
-	if err := s.Transfer(ctx); err != nil {
+	if err := s.membership.Transfer(ctx); err != nil {
 		s.log.Info("leadership transfer failed", "error", err)
 	}
 }
@@ -397,7 +391,7 @@ func (s *Store) raftError(err error) error {
 
 // applyFuture takes a command through raft and returns what the FSM said.
 func (s *Store) applyFuture(cmd []byte) (any, error) {
-	if err := s.admit(s.ctx, cmd); err != nil {
+	if err := s.levels.admit(s.ctx, cmd); err != nil {
 		return nil, err
 	}
 	response, err := s.priority.apply(s.ctx, s.raft, cmd, s.config.ApplyTimeout)
@@ -409,7 +403,7 @@ func (s *Store) apply(ctx context.Context, cmd []byte) (result any, err error) {
 	if err := checkCommand(cmd); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := s.admit(ctx, cmd); err != nil {
+	if err := s.levels.admit(ctx, cmd); err != nil {
 		return nil, err
 	}
 	done := make(chan struct{})

@@ -64,12 +64,12 @@ func (s *Store) reportTo(node string) peerReport {
 }
 
 // otherVoters lists the voters except this node.
-func (s *Store) otherVoters() (voters []string, known bool) {
-	if !s.started.Load() {
+func (m *Membership) otherVoters() (voters []string, known bool) {
+	if !m.store.started.Load() {
 		return nil, false
 	}
-	for _, server := range s.Servers() {
-		if server.Voter && server.ID != s.config.NodeID {
+	for _, server := range m.Servers() {
+		if server.Voter && server.ID != m.store.config.NodeID {
 			voters = append(voters, server.ID)
 		}
 	}
@@ -90,10 +90,10 @@ func (s *Store) guardVotes() (discarded string, err error) {
 	if len(cause) > 0 {
 		initial = trustDiscarded
 		s.stats.discarded.Add(1)
-	} else if s.HasState() {
+	} else if s.membership.HasState() {
 		initial = trustUnverified
 	}
-	s.votes, s.witness = newVoteGuard(initial, s.config.VoterWait, s.otherVoters), loadWitness(saved, s.log, &s.stats)
+	s.votes, s.witness = newVoteGuard(initial, s.config.VoterWait, s.membership.otherVoters), loadWitness(saved, s.log, &s.stats)
 	return string(cause), nil
 }
 
@@ -130,7 +130,7 @@ func (v survey) run(ctx context.Context) {
 		if s.Leader() != "" {
 			continue
 		}
-		voters, _ := s.otherVoters()
+		voters, _ := s.membership.otherVoters()
 		var missing []string
 		var expired bool
 		s.votes.with(func(p *votePolicy) { missing, expired = p.missing(voters), p.expired(time.Now()) })
@@ -162,7 +162,7 @@ func (v survey) askAll(ctx context.Context) (provedStale bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Heartbeat)
 	defer cancel()
 	var asking sync.WaitGroup
-	for _, server := range s.Servers() {
+	for _, server := range s.membership.Servers() {
 		if server.ID == s.config.NodeID {
 			continue
 		}

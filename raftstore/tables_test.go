@@ -183,28 +183,28 @@ func TestTablesAnyNodeWrites(t *testing.T) {
 		leader, _ := c.leader()
 		var version uint64
 		for id, s := range c.stores {
-			v, err := s.Put(ctx, Put{Table: "t", Key: id, Value: []byte("of " + id)})
+			v, err := s.Tables().Put(ctx, Put{Table: "t", Key: id, Value: []byte("of " + id)})
 			if err != nil {
 				t.Fatalf("put on %s: %v", id, err)
 			}
-			if r, ok := s.Row("t", id); !ok || string(r.Value) != "of "+id || r.Version != v {
+			if r, ok := s.Tables().Row("t", id); !ok || string(r.Value) != "of "+id || r.Version != v {
 				t.Errorf("%s does not read what it wrote: %+v, %v", id, r, ok)
 			}
 			version = max(version, v)
 		}
 		for id, s := range c.stores {
-			if err := s.WaitTable(ctx, "t", version); err != nil {
+			if err := s.Tables().Wait(ctx, "t", version); err != nil {
 				t.Fatal(err)
 			}
-			if rows, v := s.Rows("t"); len(rows) != 3 || v != version || rows[0].Key != "n0" {
+			if rows, v := s.Tables().Rows("t"); len(rows) != 3 || v != version || rows[0].Key != "n0" {
 				t.Errorf("%s has %v at %d", id, rows, v)
 			}
 			select {
-			case <-s.TablesChanged():
+			case <-s.Tables().Changed():
 			default:
 				t.Errorf("%s was not told of a change", id)
 			}
-			_, err := s.Put(ctx, Put{Table: "t", Key: "n0", Value: []byte("again"), IfAbsent: true})
+			_, err := s.Tables().Put(ctx, Put{Table: "t", Key: "n0", Value: []byte("again"), IfAbsent: true})
 			if !errors.Is(err, ErrExists) {
 				t.Errorf("%s: second put: %v", id, err)
 			}
@@ -226,27 +226,27 @@ func TestTablesAnyNodeWrites(t *testing.T) {
 			}
 		}
 		once := Put{NoWait: true, Table: "nonces", Key: "nonce", Value: []byte("mine"), IfAbsent: true, ExpireMs: time.Now().Add(time.Minute).UnixMilli()}
-		if _, err := follower.Put(ctx, once); err != nil || !lost {
+		if _, err := follower.Tables().Put(ctx, once); err != nil || !lost {
 			t.Errorf("put whose answer was lost: %v, lost %v", err, lost)
 		}
 		c.kill(leader)
-		if _, err := follower.Delete(ctx, "t", "n0"); err != nil {
+		if _, err := follower.Tables().Delete(ctx, "t", "n0"); err != nil {
 			t.Errorf("delete while there is no leader: %v", err)
 		}
 		once.Value = []byte("another's")
-		if _, err := follower.Put(ctx, once); !errors.Is(err, ErrExists) {
+		if _, err := follower.Tables().Put(ctx, once); !errors.Is(err, ErrExists) {
 			t.Errorf("a nonce comes twice: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
-		if _, ok := follower.Row("nonces", "nonce"); ok {
+		if _, ok := follower.Tables().Row("nonces", "nonce"); ok {
 			t.Error("an expired row is read")
 		}
 		c.open(leader)
 		s := c.stores[leader]
-		if err := s.WaitTable(ctx, "t", 4); err != nil {
+		if err := s.Tables().Wait(ctx, "t", 4); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := s.Row("t", "n0"); ok {
+		if _, ok := s.Tables().Row("t", "n0"); ok {
 			t.Error("the node that was down has not heard of the delete")
 		}
 	})

@@ -38,33 +38,33 @@ func (s *Store) onApplied(n notes) {
 	s.witness.saw(s.config.NodeID, n.index)
 	s.advanced.fire()
 	for _, session := range n.sessions {
-		s.assigned.of(session).fire()
+		s.workers.assigned.of(session).fire()
 	}
 	s.stats.entries.Add(n.entries)
 	s.stats.bytes.Add(n.bytes)
 	if n.placement {
 		nudge(s.placed)
-		nudge(s.leveled)
+		nudge(s.levels.changed)
 	}
 	if n.placement || n.servers {
 		nudge(s.membersChanged)
 	}
 	if n.tables {
-		s.clock.saw(s.fsm.tablesClock(), time.Now())
-		s.levelApplied()
-		s.tabled.fire()
-		nudge(s.tablesChanged)
+		s.tables.clock.saw(s.fsm.tablesClock(), time.Now())
+		s.levels.applied()
+		s.tables.applied.fire()
+		nudge(s.tables.changed)
 	}
 	if n.placement || n.tables {
-		s.wakeMirrors()
+		s.mirroring.wake()
 	}
 	if n.restored {
-		s.appended.fireAll()
+		s.events.appended.fireAll()
 	}
 	if n.events > 0 {
-		s.applied.fire()
-		s.appended.fire(n.apps)
-		s.considerTrim()
+		s.events.applied.fire()
+		s.events.appended.fire(n.apps)
+		s.trimmer.consider()
 	}
 }
 
@@ -82,18 +82,18 @@ func (s *Store) watch(known string) {
 		case <-s.ctx.Done():
 			return
 		case <-aged: // maybe no event comes that would trim
-			s.aging.Store(true)
-			s.considerTrim()
+			s.trimmer.aging.Store(true)
+			s.trimmer.consider()
 		case <-s.leaderMoved:
 			if !s.IsLeader() {
-				s.clock.resigned()
+				s.tables.clock.resigned()
 			}
-			s.proposer.leaderMoved()
-			s.source.changed.fire()
+			s.channels.proposer.leaderMoved()
+			s.mirroring.changed.fire()
 			nudge(s.leaderChanged)
 		case <-s.placed:
 			known = s.remember(known, s.View().ClusterID)
-			s.proposer.expire()
+			s.channels.proposer.expire()
 			nudge(s.changed)
 		}
 	}
@@ -118,33 +118,33 @@ const foundEvery = 100 * time.Millisecond
 
 // found gets the init command of a bootstrap into the log: as the leader, or through it, since leadership may have moved
 // before the command was committed. The first command counts, so it may be sent again.
-func (s *Store) found(init []byte) {
-	for s.View().ClusterID == "" {
-		if err := s.tryFound(init); err != nil {
-			s.log.Debug("cluster id not committed yet", "error", err)
+func (m *Membership) found(init []byte) {
+	for m.store.View().ClusterID == "" {
+		if err := m.tryFound(init); err != nil {
+			m.store.log.Debug("cluster id not committed yet", "error", err)
 		}
 		t := time.NewTimer(foundEvery)
 		select {
 		case <-t.C:
-		case <-s.ctx.Done():
+		case <-m.store.ctx.Done():
 			t.Stop()
 			return
 		}
 	}
-	s.disk.Set(keyPending, nil)
+	m.store.disk.Set(keyPending, nil)
 }
 
-func (s *Store) tryFound(init []byte) error {
-	ctx, cancel := context.WithTimeout(s.ctx, s.config.ApplyTimeout)
+func (m *Membership) tryFound(init []byte) error {
+	ctx, cancel := context.WithTimeout(m.store.ctx, m.store.config.ApplyTimeout)
 	defer cancel()
-	switch leader := s.Leader(); {
-	case leader == s.config.NodeID:
-		_, err := s.apply(ctx, init)
+	switch leader := m.store.Leader(); {
+	case leader == m.store.config.NodeID:
+		_, err := m.store.apply(ctx, init)
 		return err
-	case leader == "" || s.config.Forward == nil:
+	case leader == "" || m.store.config.Forward == nil:
 		return &NotLeaderError{Leader: leader}
 	default:
-		answer, err := s.config.Forward.Forward(ctx, leader, append([]byte{forwardInit, forwardVersion}, init...))
+		answer, err := m.store.config.Forward.Forward(ctx, leader, append([]byte{forwardInit, forwardVersion}, init...))
 		if err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func TestGoldenWorkers(t *testing.T) {
 		t.Fatalf("got %+v", d)
 	}
 
-	log, token, epoch := WorkerLog{&Store{fsm: &fsm{state: r}}}, d.Channels[0].Token, r.slots[0].Epoch
+	log, token, epoch := storeOf(r).Workers(), d.Channels[0].Token, r.slots[0].Epoch
 	if log.CheckFence("app", "feed:früh", epoch, token) != workers.Valid || log.CheckFence("app", "feed:früh", epoch+1, token) != workers.Unknown {
 		t.Error("violation of G13: a token must be valid for the owner of the current epoch, and for no other")
 	}

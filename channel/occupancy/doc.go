@@ -29,7 +29,7 @@
 //  5. The timer fires, and channel.stepper.settle runs again. If the node has its lease, [Tracker.Next] enters the phase vacating and
 //     returns Vacated. channel.stepper.propose turns that into an effect.
 //  6. host.activation.propose passes it to the log with the partition's epoch, through logadapter.ChannelLog.Propose and
-//     raftstore.Store.Propose. The proposer retries until the entry is committed or the epoch is over.
+//     raftstore.Channels.Propose. The proposer retries until the entry is committed or the epoch is over.
 //  7. Every node applies the entry in raftstore's state.transition, which removes the channel from the occupied set and appends the event.
 //  8. On the owner, the commit returns to the mailbox as InCommitted, and channel.State.committed calls [Tracker.Committed]. The channel
 //     is vacant. If a subscriber has arrived since step 5, [Tracker.Next] now returns Occupied, and the attach waits for that commit.

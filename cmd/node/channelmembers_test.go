@@ -88,7 +88,7 @@ func TestMemberEventsAreDeliveredListedAndRestored(t *testing.T) {
 		return c
 	}
 	n := run(t, configure(t.TempDir())).ready()
-	n.until("feature level 3", func() bool { return n.boot.Load().view.Store.Level() == raftstore.Level3 })
+	n.until("feature level 3", func() bool { return n.boot.Load().view.Store.Levels().InForce() == raftstore.Level3 })
 
 	n.enterAs("zoë", "chat:a")
 	n.enterAs("zoë", "chat:a")

@@ -55,7 +55,7 @@ func TestLeaderWithWrongClock(t *testing.T) {
 			leader, healthy := nodes[i], nodes[(i+1)%len(nodes)]
 			put := func(key string) {
 				row := raftstore.Put{Table: "test", Key: key, ExpireMs: time.Now().Add(time.Hour).UnixMilli()}
-				if _, err := healthy.boot.Load().view.Store.Put(t.Context(), row); err != nil {
+				if _, err := healthy.boot.Load().view.Store.Tables().Put(t.Context(), row); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -78,7 +78,7 @@ func TestLeaderWithWrongClock(t *testing.T) {
 			put("after")
 			for _, n := range nodes {
 				n.until("both rows", func() bool {
-					rows, _ := n.boot.Load().view.Store.Rows("test")
+					rows, _ := n.boot.Load().view.Store.Tables().Rows("test")
 					return len(rows) == 2
 				})
 			}

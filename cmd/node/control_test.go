@@ -248,7 +248,7 @@ func TestRulesAtRunTime(t *testing.T) {
 	}
 	c := n.occupy("chat:a", "other:b")
 	n.until("the event", func() bool { return slices.Equal(first.got(), []string{"occupied chat:a"}) }) // what was before is not sent
-	n.until("its acknowledgment", func() bool { return n.boot.Load().view.Store.Cursors()["demo/hook"] >= 3 })
+	n.until("its acknowledgment", func() bool { return n.boot.Load().view.Store.Events().Cursors()["demo/hook"] >= 3 })
 	n.steer("PATCH", "/apps/demo/rules/hook", fmt.Sprintf(`{"target":{"url":%q}}`, second.URL), 200, nil)
 	c.close()
 	n.until("the next at the other target", func() bool { return slices.Equal(second.got(), []string{"vacated chat:a"}) })
@@ -264,7 +264,7 @@ func TestRulesAtRunTime(t *testing.T) {
 	again.occupy("chat:again")
 	again.until("events after the restart", func() bool { return slices.Contains(second.got(), "occupied chat:again") })
 	again.steer("DELETE", "/apps/demo/rules/hook", "", 204, nil)
-	again.until("no cursor", func() bool { return len(again.boot.Load().view.Store.Cursors()) == 0 })
+	again.until("no cursor", func() bool { return len(again.boot.Load().view.Store.Events().Cursors()) == 0 })
 	if got := second.got(); slices.Contains(got, "occupied chat:a") {
 		t.Errorf("what was sent to the first target was sent again: %q", got)
 	}
@@ -279,7 +279,7 @@ func TestRuleGetsAnotherSource(t *testing.T) {
 	n.occupy("a")
 	n.until("the event", func() bool { return slices.Equal(hook.got(), []string{"occupied a"}) })
 	n.steer("PATCH", "/apps/demo/rules/hook", `{"source":"channel.message","target":{"format":"ably"}}`, 200, nil)
-	n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Cursors()) == 0 })
+	n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Events().Cursors()) == 0 })
 }
 
 // A rule that is switched on again sends what comes, nothing that it sent before, and says what it missed.
@@ -294,15 +294,15 @@ func TestRuleOffAndOn(t *testing.T) {
 	}
 	gone := func() {
 		t.Helper()
-		n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Cursors()) == 0 })
+		n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Events().Cursors()) == 0 })
 	}
 	n.occupy("a")
-	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Cursors()["demo/hook"] == 1 })
+	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Events().Cursors()["demo/hook"] == 1 })
 	set(false)
 	gone()
 	set(true) // nothing was missed
 	n.occupy("b")
-	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Cursors()["demo/hook"] == 2 })
+	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Events().Cursors()["demo/hook"] == 2 })
 	set(false)
 	gone()
 	n.occupy("meanwhile", "meanwhile too")
@@ -359,7 +359,7 @@ func TestRuleThatCannotBeRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.boot.Load().view.Store.Put(t.Context(), raftstore.Put{Table: authority.TableApps, Key: "demo", Value: app}); err != nil {
+	if _, err := n.boot.Load().view.Store.Tables().Put(t.Context(), raftstore.Put{Table: authority.TableApps, Key: "demo", Value: app}); err != nil {
 		t.Fatal(err)
 	}
 	n.steer("POST", "/apps/demo/rules", `{"id":"well","source":"channel.state","target":{"url":"http://127.0.0.1:1"}}`, 201, nil)
@@ -466,13 +466,13 @@ func TestRuleOfALaterVersion(t *testing.T) {
 	n.steer("POST", "/apps/demo/rules", fmt.Sprintf(`{"id":"hook","source":"channel.state","target":{"url":%q}}`, hook.URL), 201, nil)
 	n.occupy("first")
 	store := n.boot.Load().view.Store
-	moved := func() bool { return store.Cursors()["demo/hook"] > 0 }
+	moved := func() bool { return store.Events().Cursors()["demo/hook"] > 0 }
 	n.until("the first event at the sink", func() bool { return slices.Equal(hook.got(), []string{"occupied first"}) && moved() })
 
-	row, _ := store.Row(authority.TableApps, "demo")
+	row, _ := store.Tables().Row(authority.TableApps, "demo")
 	put := func(value string) {
 		t.Helper()
-		if _, err := store.Put(t.Context(), raftstore.Put{Table: authority.TableApps, Key: "demo", Value: []byte(value)}); err != nil {
+		if _, err := store.Tables().Put(t.Context(), raftstore.Put{Table: authority.TableApps, Key: "demo", Value: []byte(value)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -484,9 +484,9 @@ func TestRuleOfALaterVersion(t *testing.T) {
 	})
 	// The cursors of rules that are gone are dropped in the same order.
 	n.steer("POST", "/apps/demo/rules", `{"id":"gone","source":"channel.state","target":{"url":"http://127.0.0.1:1"}}`, 201, nil)
-	n.until("a cursor", func() bool { _, ok := store.Cursors()["demo/gone"]; return ok })
+	n.until("a cursor", func() bool { _, ok := store.Events().Cursors()["demo/gone"]; return ok })
 	n.steer("DELETE", "/apps/demo/rules/gone", "", 204, nil)
-	n.until("no cursor", func() bool { _, ok := store.Cursors()["demo/gone"]; return !ok })
+	n.until("no cursor", func() bool { _, ok := store.Events().Cursors()["demo/gone"]; return !ok })
 	n.occupy("second")
 	put(string(row.Value))
 	n.until("the second event at the sink", func() bool { return slices.Contains(hook.got(), "occupied second") })

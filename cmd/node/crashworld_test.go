@@ -398,7 +398,7 @@ func (w *world) oracle(want map[string][]string) {
 		held := map[string]uint64{}
 		store := n.boot.Load().view.Store
 		for p := range len(store.View().Table.Slots) {
-			store.Occupied(uint32(p), func(_, name string, seq uint64, _ int64) bool { held[name] = seq; return true })
+			store.Channels().Occupied(uint32(p), func(_, name string, seq uint64, _ int64) bool { held[name] = seq; return true })
 		}
 		if !maps.EqualFunc(held, occupied, func(seq uint64, e event) bool { return seq == e.Seq }) {
 			w.t.Errorf("%s says that occupied are %v, the events say %v", m.ip, held, occupied)

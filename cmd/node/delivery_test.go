@@ -101,7 +101,7 @@ func TestParkedEventsSurviveTheLeader(t *testing.T) {
 	n.occupy("good")
 	n.until("the cursor past the parked events", func() bool {
 		store := n.boot.Load().view.Store
-		return store.Cursors()["demo/state"] >= 3 && backend.has("occupied good")
+		return store.Events().Cursors()["demo/state"] >= 3 && backend.has("occupied good")
 	})
 	var attempts json.RawMessage
 	n.steer("GET", rule+"/attempts", "", 200, &attempts)

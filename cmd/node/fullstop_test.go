@@ -104,7 +104,7 @@ func TestOrderedStart(t *testing.T) {
 		res, _ := request(t, http.MethodGet, "http://"+first.AdminAddr()+"/readyz", "", "", nil)
 		return res.StatusCode == http.StatusOK
 	})
-	if got := len(first.boot.Load().view.Store.Servers()); got != 0 {
+	if got := len(first.boot.Load().view.Store.Membership().Servers()); got != 0 {
 		t.Errorf("it founded a cluster of %d", got)
 	}
 	if res, body := request(t, http.MethodGet, "http://"+first.ClientAddr()+health.ClientPath, "", "", nil); res.StatusCode != http.StatusServiceUnavailable {

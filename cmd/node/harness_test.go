@@ -264,7 +264,7 @@ func (r *running) post(channel, text string) {
 
 // voters is how many nodes have a vote about the log.
 func (r *running) voters() (n int) {
-	for _, s := range r.boot.Load().view.Store.Servers() {
+	for _, s := range r.boot.Load().view.Store.Membership().Servers() {
 		if s.Voter {
 			n++
 		}

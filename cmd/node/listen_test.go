@@ -40,7 +40,7 @@ func TestLogHasTheAdvertisedAddress(t *testing.T) {
 	_, port, _ := net.SplitHostPort(cfg.Node.ClusterAdvertise)
 	cfg.Node.ClusterListen = "0.0.0.0:" + port
 	r := run(t, cfg).ready()
-	if servers := r.boot.Load().view.Store.Servers(); len(servers) != 1 || servers[0].Addr != cfg.Node.ClusterAdvertise {
+	if servers := r.boot.Load().view.Store.Membership().Servers(); len(servers) != 1 || servers[0].Addr != cfg.Node.ClusterAdvertise {
 		t.Errorf("the log has %+v, want %s", servers, cfg.Node.ClusterAdvertise)
 	}
 }

@@ -88,7 +88,7 @@ func TestAllNodesMove(t *testing.T) {
 					return slices.ContainsFunc(n.events(), func(e event) bool { return e.Channel == "chat:a" })
 				})
 				n.until(fmt.Sprintf("the new address of node %d in the log", i), func() bool {
-					for _, s := range n.boot.Load().view.Store.Servers() {
+					for _, s := range n.boot.Load().view.Store.Membership().Servers() {
 						if s.ID == n.ID() {
 							return s.Addr == n.ClusterAddr()
 						}

@@ -54,7 +54,7 @@ func TestOperateACluster(t *testing.T) {
 	dead.Kill()
 	dead.cancel()
 	first.until("removal", func() bool { return b.operator.Remove(t.Context(), dead.ID(), false) == nil })
-	if members, servers := b.view.Store.View().Members, b.view.Store.Servers(); len(members) != 2 || len(servers) != 2 {
+	if members, servers := b.view.Store.View().Members, b.view.Store.Membership().Servers(); len(members) != 2 || len(servers) != 2 {
 		t.Errorf("members %+v, servers %+v", members, servers)
 	}
 	c := first.occupy("chat:a") // two of two still commit

@@ -161,13 +161,13 @@ func newOutage(t *testing.T, retentionMax int) *outage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := o.store.Bootstrap("0123456789", 1, []raftstore.Server{{ID: "n", Addr: "n:1"}}); err != nil {
+	if err := o.store.Membership().Bootstrap("0123456789", 1, []raftstore.Server{{ID: "n", Addr: "n:1"}}); err != nil {
 		t.Fatal(err)
 	}
 	for o.store.View().ClusterID == "" {
 		<-o.store.Changed()
 	}
-	err = o.store.Commit(t.Context(), raftstore.MembershipChange{
+	err = o.store.Membership().Commit(t.Context(), raftstore.MembershipChange{
 		IfVersion: o.store.View().Table.Version, Slots: []raftstore.SlotChange{{Owner: "n"}},
 	})
 	if err != nil {
@@ -220,7 +220,7 @@ func (o *outage) churn(rand *rand.Rand, n int) {
 			}
 			o.truth[name] = !o.truth[name]
 			done.Add(1)
-			o.store.Propose(0, 1, raftstore.Transition{Kind: kind, App: "demo", Name: name, TimeMs: time.Now().UnixMilli()}, func(err error) {
+			o.store.Channels().Propose(0, 1, raftstore.Transition{Kind: kind, App: "demo", Name: name, TimeMs: time.Now().UnixMilli()}, func(err error) {
 				if err != nil {
 					o.t.Errorf("propose: %v", err)
 				}
@@ -248,7 +248,7 @@ func (o *outage) pass() {
 	o.receiver.down = false
 	o.receiver.mu.Unlock()
 	o.churn(rand, 500) // things go on while it catches up
-	for o.store.Cursors()["demo/state"] < o.store.View().LastSeq {
+	for o.store.Events().Cursors()["demo/state"] < o.store.View().LastSeq {
 		time.Sleep(10 * time.Millisecond) // of the bubble
 	}
 }
@@ -256,7 +256,7 @@ func (o *outage) pass() {
 // check compares the receiver's tables with what is so.
 func (o *outage) check() {
 	want := map[string]uint64{}
-	o.store.Occupied(0, func(_, name string, seq uint64, _ int64) bool { want[name] = seq; return true })
+	o.store.Channels().Occupied(0, func(_, name string, seq uint64, _ int64) bool { want[name] = seq; return true })
 	for name, occupied := range o.truth {
 		if _, ok := want[name]; ok != occupied {
 			o.t.Fatalf("%s is %v in the log", name, ok)

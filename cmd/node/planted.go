@@ -64,11 +64,11 @@ func (f *plantedFeature) run(life context.Context) {
 func (f *plantedFeature) note(ctx context.Context) {
 	row := raftstore.Put{Table: "planted", Key: f.env.NodeID, Value: []byte(time.Now().Format(time.RFC3339Nano))}
 	way, err := "new", error(nil)
-	if f.view.Store.Understood("the planted feature", raftstore.LevelNewest) == nil {
-		err = f.view.Store.PutPlanted(ctx, row)
+	if f.view.Store.Levels().Understood("the planted feature", raftstore.LevelNewest) == nil {
+		err = f.view.Store.Tables().PutPlanted(ctx, row)
 	} else {
 		way = "old"
-		_, err = f.view.Store.Put(ctx, row)
+		_, err = f.view.Store.Tables().Put(ctx, row)
 	}
 	if err == nil && way != f.way {
 		f.env.Logger.Info("planted feature", "way", way)

@@ -30,7 +30,7 @@ func roleOf(cfg *config.Config) role {
 
 // addCoreComponents adds the tasks that need a disk or a vote, and serves the requests that gateway nodes forward.
 func addCoreComponents(b *boot) error {
-	if !b.view.Store.HasState() {
+	if !b.view.Store.Membership().HasState() {
 		b.group.Go(b.health.TrackJoin())
 	}
 	b.group.Go(b.storage.WatchDisk, b.catalog.Applied.Run, b.monitor.Overview.Run, b.monitor.Run)

@@ -263,7 +263,7 @@ var mutants = []bug{
 	{
 		name: "a full log drops the oldest events of all apps",
 		file: "raftstore/retention.go",
-		old:  `unfair := full && s.fsm.state.foldHurtsSmallerApp(upTo)`,
+		old:  `unfair := full && t.store.fsm.state.foldHurtsSmallerApp(upTo)`,
 		new:  `unfair := full && false`,
 		run:  "TestTenants/0", want: "G12",
 	},

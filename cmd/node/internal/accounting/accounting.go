@@ -85,7 +85,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
 		Workers: func(n limits.Name, has func(string) bool) int64 {
-			return work.Usage(raftstore.WorkerLog{Store: view.Store}, n, has)
+			return work.Usage(view.Store.Workers(), n, has)
 		},
 		NewApps: func() (limits.Entry, error) {
 			settings := &env.Live.Load().Limits
@@ -124,9 +124,9 @@ func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnation
 		Gateway:    func() recorder.Gateway { return a.sources.Gateway },
 		Requests:   func() map[string]meter.RequestCounts { return a.sources.Requests() },
 		Changes:    meterChanges{view.Store},
-		Understood: func(feature string) error { return view.Store.Understood(feature, raftstore.Level2) },
+		Understood: func(feature string) error { return view.Store.Levels().Understood(feature, raftstore.Level2) },
 		Require: func(ctx context.Context, feature string) error {
-			return view.Store.Require(ctx, feature, raftstore.Level2)
+			return view.Store.Levels().Require(ctx, feature, raftstore.Level2)
 		},
 	})
 	view.Cluster.Handle(protocol.KindMeter, func(from cluster.Peer, report []byte) {
@@ -138,16 +138,16 @@ func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnation
 // meterChanges implements recorder.Feature for the deltas of the meter's state.
 type meterChanges struct{ store *raftstore.Store }
 
-func (c meterChanges) InForce() bool { return c.store.Level() >= raftstore.Level5 }
+func (c meterChanges) InForce() bool { return c.store.Levels().InForce() >= raftstore.Level5 }
 
 func (c meterChanges) Require(ctx context.Context) error {
-	return c.store.Require(ctx, "incremental usage records", raftstore.Level5)
+	return c.store.Levels().Require(ctx, "incremental usage records", raftstore.Level5)
 }
 
 // regions returns the region of each member by boot ID, once all nodes support usage by region.
 func (a *Accounting) regions() map[string]string {
 	regions := attributes.Regions(a.view.Membership.View(), func(m cluster.Member) string { return m.Boot })
-	if len(regions) > 0 && a.view.Store.Understood("usage by region", raftstore.Level3) != nil {
+	if len(regions) > 0 && a.view.Store.Levels().Understood("usage by region", raftstore.Level3) != nil {
 		return nil
 	}
 	return regions
@@ -173,5 +173,5 @@ func (h usageHolders) Ask(ctx context.Context, node string, request []byte) ([]b
 }
 
 func (h usageHolders) RequireBlocks(ctx context.Context) error {
-	return h.Store.Require(ctx, "past usage on disk", raftstore.Level3)
+	return h.Store.Levels().Require(ctx, "past usage on disk", raftstore.Level3)
 }

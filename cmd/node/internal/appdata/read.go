@@ -78,7 +78,7 @@ func (rd *reader) measureMessages(ctx context.Context, app string) (publishes, b
 
 func (rd *reader) workerGroups(_ context.Context, app string, yield emit) error {
 	var groups []workers.Details
-	raftstore.WorkerLog{Store: rd.store}.Read(func(state *workers.State) {
+	rd.store.Workers().Read(func(state *workers.State) {
 		for _, g := range state.Groups(app) {
 			details, _ := state.Details(app, g.ID, "", math.MaxInt32) // the group exists
 			groups = append(groups, details)
@@ -93,7 +93,7 @@ func (rd *reader) workerGroups(_ context.Context, app string, yield emit) error 
 }
 
 func (rd *reader) cursors(_ context.Context, app string, yield emit) error {
-	cursors := rd.store.Cursors()
+	cursors := rd.store.Events().Cursors()
 	for _, name := range slices.Sorted(maps.Keys(cursors)) {
 		if !strings.HasPrefix(name, app+"/") {
 			continue
@@ -120,7 +120,7 @@ type exportedEvent struct {
 
 // events yields the retained events, except those that are committed meanwhile.
 func (rd *reader) events(ctx context.Context, app string, yield emit) error {
-	log, last := raftstore.AppLog{Store: rd.store}, rd.store.View().LastSeq
+	log, last := rd.store.Events(), rd.store.View().LastSeq
 	for after := uint64(0); ctx.Err() == nil; {
 		_, _, page := log.Read(app, after, eventPage)
 		for _, e := range page {

@@ -25,7 +25,7 @@ func (rm *remover) messages(ctx context.Context, r tenancy.Removal) error {
 }
 
 func (rm *remover) workerGroups(ctx context.Context, r tenancy.Removal) error {
-	log := raftstore.WorkerLog{Store: rm.store}
+	log := rm.store.Workers()
 	var commands []workers.Command
 	log.Read(func(state *workers.State) {
 		for _, g := range state.Groups(r.App) {
@@ -47,14 +47,14 @@ func (rm *remover) workerGroups(ctx context.Context, r tenancy.Removal) error {
 }
 
 func (rm *remover) cursors(ctx context.Context, r tenancy.Removal) error {
-	for name := range rm.store.Cursors() {
+	for name := range rm.store.Events().Cursors() {
 		if !strings.HasPrefix(name, r.App+"/") {
 			continue
 		}
 		if err := r.Fence(); err != nil {
 			return err
 		}
-		if err := rm.store.DropCursor(ctx, name); err != nil {
+		if err := rm.store.Events().DropCursor(ctx, name); err != nil {
 			return err
 		}
 	}
@@ -66,5 +66,5 @@ func (rm *remover) events(ctx context.Context, r tenancy.Removal) error {
 	if err := r.Fence(); err != nil {
 		return err
 	}
-	return rm.store.EraseEvents(ctx, r.App, last)
+	return rm.store.Events().Erase(ctx, r.App, last)
 }

@@ -91,7 +91,7 @@ func (s *surveyor) survey(ctx context.Context, app string) (tenancy.Activity, er
 		}
 		activity.EarliestMs, activity.LatestMs = min(activity.EarliestMs, r.NowMs), max(activity.LatestMs, r.NowMs)
 	}
-	if s.cfg.View.Store.HasChannels(app) {
+	if s.cfg.View.Store.Channels().HasAny(app) {
 		activity.Busy = "some channels have not been vacated yet"
 	}
 	return activity, nil
@@ -107,7 +107,7 @@ func (s *surveyor) served(ctx context.Context, app string) error {
 	if account, ok := files.Accounts[app]; ok && !s.cfg.Catalog.Incarnations.Of(app).Withholds(account) {
 		return control.Conflict("app %q is in the configuration; remove it from the file first, and run: innkeeper config apply FILE", app)
 	}
-	if files.Applied || s.cfg.View.Store.Understood(feature, raftstore.Level5) != nil { // with an older member, no removal begins
+	if files.Applied || s.cfg.View.Store.Levels().Understood(feature, raftstore.Level5) != nil { // with an older member, no removal begins
 		return nil
 	}
 	for _, node := range s.cfg.Catalog.NodesWithOtherApps() {

@@ -44,16 +44,16 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 		Stores: stores(&remover{view.Log, store, cfg.Messages}, &reader{view.Log, store, cfg.Messages}),
 		Survey: s.survey, Served: s.served, Files: cfg.Catalog.Files,
 		FilesVersion: func() uint64 {
-			return store.TableVersion(applied.Table) + store.TableVersion(authority.TableApps) + store.TableVersion(tenancy.Table)
+			return store.Tables().Version(applied.Table) + store.Tables().Version(authority.TableApps) + store.Tables().Version(tenancy.Table)
 		},
 		AtRunTime: func(id string) bool {
-			row, ok := store.Row(authority.TableApps, id)
+			row, ok := store.Tables().Row(authority.TableApps, id)
 			var app auth.App
 			return ok && (json.Unmarshal(row.Value, &app) != nil || app.Managed || !app.Extends)
 		},
-		Supported: func() bool { return store.Understood(feature, raftstore.Level5) == nil },
+		Supported: func() bool { return store.Levels().Understood(feature, raftstore.Level5) == nil },
 		Require: func(ctx context.Context) error {
-			err := store.Require(ctx, feature, raftstore.Level5)
+			err := store.Levels().Require(ctx, feature, raftstore.Level5)
 			if _, older := errors.AsType[*raftstore.OlderError](err); older {
 				return fmt.Errorf("%w: %w", tenancy.ErrUnsupported, err)
 			}

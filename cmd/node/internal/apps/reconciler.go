@@ -77,7 +77,7 @@ type Reconciler struct {
 // NewReconciler returns a Reconciler that has applied the configuration in effect, and follows the tables of apps.
 func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 	r := &Reconciler{env: env, cfg: cfg, gate: compat.NewGate(), reloaded: component.NewSignal()}
-	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Store, Configured: env.Live.Apps, WithRules: cfg.Rules.MemberApps, Changed: r.reconfigureChannels}
+	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Configured: env.Live.Apps, WithRules: cfg.Rules.MemberApps, Changed: r.reconfigureChannels}
 	r.setChannelSettings(env.Live.Load())
 	r.applyDialects()
 	r.MemberEvents.Refresh()
@@ -102,10 +102,10 @@ func (r *Reconciler) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	store := r.cfg.View.Store
-	tasks.Go(func() { r.gate.Run(ctx, store, r.Usage, r.env.Logger) })
+	tasks.Go(func() { r.gate.Run(ctx, r.cfg.View.Log, r.Usage, r.env.Logger) })
 	tasks.Go(func() { r.MemberEvents.Run(ctx) })
 	tasks.Go(func() {
-		if store.WaitLevel(ctx, raftstore.Level3) == nil {
+		if store.Levels().Wait(ctx, raftstore.Level3) == nil {
 			r.cfg.Host.Reconfigure() // Settings.RegionEvents depends on the level
 		}
 	})

@@ -16,7 +16,6 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/cmd/node/internal/storage"
-	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch/messages"
@@ -99,10 +98,10 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 	return host.New(host.Config{
 		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster),
-		Log: traces.Log(cfg.Log), Expedite: view.Store.Expedite, Members: view.Store.ChannelMembers, Regions: view.Store.ChannelRegions,
+		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Tap: cfg.Taps, Settings: cfg.Settings.Of,
-		CheckFence: fences{raftstore.WorkerLog{Store: view.Store}}.check,
+		CheckFence: fences{view.Store.Workers()}.check,
 		Admission:  admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget,
 		Logger: env.Logger, Turns: env.Turns,
 	})

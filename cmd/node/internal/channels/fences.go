@@ -7,7 +7,7 @@ import (
 )
 
 // fences checks the fencing tokens of publishes against the partition log.
-type fences struct{ log raftstore.WorkerLog }
+type fences struct{ log *raftstore.WorkerLog }
 
 func (f fences) check(app, name string, epoch, token uint64) frame.Refusal {
 	switch f.log.CheckFence(app, name, epoch, token) {

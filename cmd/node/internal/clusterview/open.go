@@ -75,7 +75,7 @@ func (v *View) openLog(cfg Config) (err error) {
 	v.Membership.Bind(v.Store, v.Clock)
 
 	c := v.env.Config
-	if c.Cluster.ID == "" || v.Store.HasState() {
+	if c.Cluster.ID == "" || v.Store.Membership().HasState() {
 		return nil
 	}
 	if err := CheckNewDirectory(c); err != nil {

@@ -75,7 +75,7 @@ func nodeIDs(members []tables.Member) (nodes []string) {
 
 // Voters returns the node IDs of the Raft voters.
 func (v *View) Voters() (nodes []string) {
-	for _, s := range v.Store.Servers() {
+	for _, s := range v.Store.Membership().Servers() {
 		if s.Voter {
 			nodes = append(nodes, s.ID)
 		}
@@ -114,7 +114,7 @@ func (v *View) RestartGraceEnd() time.Time {
 }
 
 // Level returns the feature level in effect.
-func (v *View) Level() int { return int(v.Store.Level()) }
+func (v *View) Level() int { return int(v.Store.Levels().InForce()) }
 
 // PeerLevel returns the feature level that a node is known to support. Without a link to it, that is the level in effect.
 func (v *View) PeerLevel(node string) int {
@@ -132,7 +132,7 @@ func (v *View) TooOld(node string, kind byte) bool {
 
 // FirstReleaseNode returns another node that reads the partition log and has feature level 1, or "" if there is none.
 func (v *View) FirstReleaseNode() string {
-	for _, r := range v.Store.Readers() {
+	for _, r := range v.Store.Levels().Readers() {
 		// A newer node announces its level on its link before it does so in the log.
 		if r.Level == raftstore.LevelReleased && r.Node != v.env.NodeID && v.Cluster.PeerLevel(r.Node) <= protocol.Level1 {
 			return r.Node

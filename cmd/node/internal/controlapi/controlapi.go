@@ -70,7 +70,7 @@ func (a *API) newProvisioning() *provision.Service {
 			},
 		},
 		Cluster:  func() string { return store.View().ClusterID },
-		Occupied: func(app string) bool { return store.HasOccupied(app) || store.HasChannelMembers(app) },
+		Occupied: func(app string) bool { return store.Channels().HasOccupied(app) || store.Channels().HasMembers(app) },
 	})
 }
 
@@ -90,5 +90,5 @@ func (a *API) newUsage(provisioning *provision.Service) *usage.Service {
 
 // supportsLevel3 returns an error that names the nodes which are too old for a feature of level 3.
 func (a *API) supportsLevel3(feature string) error {
-	return a.cfg.View.Store.Understood(feature, raftstore.Level3)
+	return a.cfg.View.Store.Levels().Understood(feature, raftstore.Level3)
 }

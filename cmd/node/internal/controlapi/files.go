@@ -75,7 +75,7 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	}
 	for _, app := range apps {
 		if app.Plan != "" || len(app.Limits) > 0 {
-			if err := a.cfg.View.Store.Understood("limits in the configuration file", raftstore.Level4); err != nil {
+			if err := a.cfg.View.Store.Levels().Understood("limits in the configuration file", raftstore.Level4); err != nil {
 				return nil, control.Conflict("app %s: %v", app.ID, err)
 			}
 		}

@@ -101,7 +101,7 @@ func (s *ruleSource) settled(ctx context.Context) error {
 		return err
 	}
 	for _, table := range []string{applied.Table, authority.TableApps} {
-		if version := s.view.Store.TableVersion(table); version > 0 {
+		if version := s.view.Store.Tables().Version(table); version > 0 {
 			if err := s.view.Tables.Wait(ctx, table, version); err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/publicguard"
 	"innkeeper/cmd/node/terms"
 	"innkeeper/transport/handshake"
@@ -24,7 +25,7 @@ type Pusher struct {
 func newPusher(env *component.Env, cfg Config, count requestCounter) *Pusher {
 	p := &Pusher{env: env, cfg: cfg, count: count}
 	p.guard = publicguard.New(publicguard.Config{
-		Log: cfg.View.Store, List: cfg.Gateway.Channels().List, Serving: cfg.View.Lease.CaughtUp, Now: cfg.View.Clock.Now, Logger: env.Logger,
+		Log: logadapter.GuardLog{Store: cfg.View.Store}, List: cfg.Gateway.Channels().List, Serving: cfg.View.Lease.CaughtUp, Now: cfg.View.Clock.Now, Logger: env.Logger,
 	})
 	p.apps.Guard = p.guard
 	return p

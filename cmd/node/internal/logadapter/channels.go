@@ -11,19 +11,19 @@ type ChannelLog struct{ Store *raftstore.Store }
 
 // Occupied implements host.Log.
 func (l ChannelLog) Occupied(part uint32, yield func(host.Held) bool) {
-	l.Store.Occupied(part, func(app, name string, seq uint64, sinceMs int64) bool {
+	l.Store.Channels().Occupied(part, func(app, name string, seq uint64, sinceMs int64) bool {
 		return yield(host.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
 	})
 }
 
 // Opened implements host.Log.
 func (l ChannelLog) Opened(part uint32, yield func(host.Held) bool) {
-	l.Store.Open(part, func(app, name string, seq uint64, sinceMs int64) bool {
+	l.Store.Channels().Open(part, func(app, name string, seq uint64, sinceMs int64) bool {
 		return yield(host.Held{App: app, Name: name, Seq: seq, SinceMs: sinceMs})
 	})
 }
 
 // Propose implements host.Log.
 func (l ChannelLog) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
-	l.Store.Propose(part, epoch, raftstore.Transition{Kind: raftstore.Kind(t.Kind), App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
+	l.Store.Channels().Propose(part, epoch, raftstore.Transition{Kind: raftstore.Kind(t.Kind), App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
 }

@@ -17,35 +17,38 @@ type EventLog struct{ *raftstore.Store }
 
 // Events returns the events of all apps in the shared log.
 func (l EventLog) Events(after uint64, limit int) (first, last uint64, events []dispatch.Event, err error) {
-	first, last, evs, err := l.Store.Events(after, limit)
+	first, last, evs, err := l.Store.Events().ReadShared(after, limit)
 	return first, last, eventsOf(evs), err
 }
 
-func (l EventLog) apps() raftstore.AppLog { return raftstore.AppLog{Store: l.Store} }
+// OccupiedSince returns the Unix time in milliseconds at which a channel became occupied. ok is false if it is vacant.
+func (l EventLog) OccupiedSince(app, channel string) (ms int64, ok bool) {
+	return l.Store.Channels().OccupiedSince(app, channel)
+}
 
 // Read implements dispatch.EventLog.
 func (l EventLog) Read(app string, after uint64, limit int) (floor, last uint64, events []dispatch.Event) {
-	floor, last, evs := l.apps().Read(app, after, limit)
+	floor, last, evs := l.Store.Events().Read(app, after, limit)
 	return floor, last, eventsOf(evs)
 }
 
 // Lookup implements dispatch.EventLog.
 func (l EventLog) Lookup(app string, seqs []uint64) ([]dispatch.Event, bool) {
-	evs, ok := l.apps().Lookup(app, seqs)
+	evs, ok := l.Store.Events().Lookup(app, seqs)
 	return eventsOf(evs), ok
 }
 
 // Changed implements dispatch.EventLog.
-func (l EventLog) Changed(app string) <-chan struct{} { return l.apps().Changed(app) }
+func (l EventLog) Changed(app string) <-chan struct{} { return l.Store.Events().Changed(app) }
 
 // Progress implements dispatch.EventLog.
 func (l EventLog) Progress(app string, cursor uint64) (position, pending uint64) {
-	return l.apps().Progress(app, cursor)
+	return l.Store.Events().Progress(app, cursor)
 }
 
 // RuleProgress implements provision.Log.
 func (t Tables) RuleProgress(app, rule string) (cursor, done uint64, ok bool) {
-	log := raftstore.AppLog{Store: t.Store}
+	log := t.Store.Events()
 	if cursor, ok = log.Cursor(app + "/" + rule); ok {
 		done, _ = log.Progress(app, cursor)
 	}
@@ -53,10 +56,10 @@ func (t Tables) RuleProgress(app, rule string) (cursor, done uint64, ok bool) {
 }
 
 // SweepBelow implements dispatch.EventLog.
-func (l EventLog) SweepBelow() uint64 { return l.apps().SweepBelow() }
+func (l EventLog) SweepBelow() uint64 { return l.Store.Events().SweepBelow() }
 
 // Cursor implements dispatch.EventLog.
-func (l EventLog) Cursor(name string) (uint64, bool) { return l.apps().Cursor(name) }
+func (l EventLog) Cursor(name string) (uint64, bool) { return l.Store.Events().Cursor(name) }
 
 // EnsureCursor implements dispatch.EventLog. Concurrent reads of existing cursors share one read index, so a new leader does not write
 // an entry for each rule.
@@ -69,11 +72,24 @@ func (l EventLog) EnsureCursor(ctx context.Context, name string) (uint64, error)
 			return seq, nil
 		}
 	}
-	return l.Store.EnsureCursor(ctx, name)
+	return l.Store.Events().EnsureCursor(ctx, name)
+}
+
+// Cursors implements dispatch.EventLog.
+func (l EventLog) Cursors() map[string]uint64 { return l.Store.Events().Cursors() }
+
+// RewindCursor implements dispatch.EventLog.
+func (l EventLog) RewindCursor(ctx context.Context, name string, seq uint64) error {
+	return l.Store.Events().RewindCursor(ctx, name, seq)
+}
+
+// DropCursor implements dispatch.EventLog.
+func (l EventLog) DropCursor(ctx context.Context, name string) error {
+	return l.Store.Events().DropCursor(ctx, name)
 }
 
 // Gap implements dispatch.EventLog.
-func (l EventLog) Gap(from, to uint64) dispatch.Event { return gapOf(l.Store.Gap(from, to)) }
+func (l EventLog) Gap(from, to uint64) dispatch.Event { return gapOf(l.Store.Events().Gap(from, to)) }
 
 func gapOf(g raftstore.Gap) dispatch.Event {
 	return dispatch.Event{Kind: dispatch.Gap, ID: g.ID, From: g.From, To: g.To}
@@ -81,7 +97,7 @@ func gapOf(g raftstore.Gap) dispatch.Event {
 
 // SetCursor implements dispatch.EventLog.
 func (l EventLog) SetCursor(ctx context.Context, name string, seq uint64) error {
-	err := l.Store.SetCursor(ctx, name, seq)
+	err := l.Store.Events().SetCursor(ctx, name, seq)
 	if errors.Is(err, raftstore.ErrNoCursor) {
 		return fmt.Errorf("%w: %w", dispatch.ErrNoCursor, err)
 	}
@@ -120,7 +136,7 @@ func (l EventLog) OccupiedSnapshot(ctx context.Context, app string) (target.Snap
 	}
 	snapshot := target.Snapshot{Seq: l.Store.View().LastSeq}
 	for after := (&raftstore.Position{}); after != nil; {
-		items, next, err := l.Store.OccupiedPage(snapshot.Seq, app, "", *after, snapshotPage)
+		items, next, err := l.Store.Channels().OccupiedPage(snapshot.Seq, app, "", *after, snapshotPage)
 		if err != nil {
 			return target.Snapshot{}, err
 		}
@@ -156,14 +172,14 @@ func (s PullSource) Events(app string, after uint64, limit int) (first, last uin
 func (s PullSource) WaitEvents(ctx context.Context, app string, after uint64) error {
 	for {
 		changed := s.Changed(app)
-		if floor, _, events := s.apps().Read(app, after, 1); floor > after || len(events) > 0 {
+		if floor, _, events := s.Store.Events().Read(app, after, 1); floor > after || len(events) > 0 {
 			return nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.apps().Closed():
+		case <-s.Store.Events().Closed():
 			return raftstore.ErrClosed
 		}
 	}
@@ -175,7 +191,7 @@ func (s PullSource) OccupiedPage(asOf uint64, app, prefix string, after *pull.Po
 	if after != nil {
 		from = raftstore.Position{Hash: after.Hash, App: app, Name: after.Name}
 	}
-	items, next, err := s.Store.OccupiedPage(asOf, app, prefix, from, limit)
+	items, next, err := s.Store.Channels().OccupiedPage(asOf, app, prefix, from, limit)
 	if errors.Is(err, raftstore.ErrCompacted) {
 		err = pull.ErrCompacted
 	}

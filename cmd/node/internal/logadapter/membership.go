@@ -49,14 +49,14 @@ func (m *Membership) NotifyLeaderChanged() { m.leaderChanged.Raise() }
 // ColdStartPlus returns the time at which grace has elapsed since the cluster's last cold start, or zero if there was none.
 func (m *Membership) ColdStartPlus(grace time.Duration) time.Time { return m.cold.until(grace) }
 
-func (m *Membership) HasState() bool { return m.store.HasState() }
+func (m *Membership) HasState() bool { return m.store.Membership().HasState() }
 
 func (m *Membership) Bootstrap(clusterID string, partitions int, servers []cluster.Server) error {
 	var ss []raftstore.Server
 	for _, s := range servers {
 		ss = append(ss, raftstore.Server{ID: s.ID, Addr: s.Addr})
 	}
-	return m.store.Bootstrap(clusterID, partitions, ss)
+	return m.store.Membership().Bootstrap(clusterID, partitions, ss)
 }
 
 func (m *Membership) IsLeader() bool                   { return m.store.IsLeader() }
@@ -67,31 +67,33 @@ func (m *Membership) Verify(ctx context.Context) error { return m.store.Verify(c
 
 func (m *Membership) Servers() []cluster.Server {
 	var ss []cluster.Server
-	for _, s := range m.store.Servers() {
+	for _, s := range m.store.Membership().Servers() {
 		ss = append(ss, cluster.Server{ID: s.ID, Addr: s.Addr, Voter: s.Voter})
 	}
 	return ss
 }
 
 func (m *Membership) AddNonvoter(ctx context.Context, id, addr string) error {
-	return m.store.AddNonvoter(ctx, id, addr)
+	return m.store.Membership().AddNonvoter(ctx, id, addr)
 }
 
 func (m *Membership) Remove(ctx context.Context, id string) error {
-	return m.store.Remove(ctx, id, "")
+	return m.store.Membership().Remove(ctx, id, "")
 }
 
 func (m *Membership) Promote(ctx context.Context, id, addr string) error {
-	return m.store.Promote(ctx, id, addr)
+	return m.store.Membership().Promote(ctx, id, addr)
 }
 
-func (m *Membership) Demote(ctx context.Context, id string) error { return m.store.Demote(ctx, id) }
+func (m *Membership) Demote(ctx context.Context, id string) error {
+	return m.store.Membership().Demote(ctx, id)
+}
 
 func (m *Membership) Transfer(ctx context.Context, to string) error {
 	if to == "" {
-		return m.store.Transfer(ctx)
+		return m.store.Membership().Transfer(ctx)
 	}
-	return m.store.TransferTo(ctx, to)
+	return m.store.Membership().TransferTo(ctx, to)
 }
 
 func (m *Membership) View() *cluster.View {
@@ -104,7 +106,7 @@ func (m *Membership) View() *cluster.View {
 	}
 	view := &cluster.View{
 		ClusterID: v.ClusterID, Table: v.Table, ColdMs: v.ColdMs, Version: v.Table.Version,
-		Level: int(m.store.Level()), LevelRelease: v.LevelRelease,
+		Level: int(m.store.Levels().InForce()), LevelRelease: v.LevelRelease,
 	}
 	for _, x := range v.Members {
 		view.Members = append(view.Members, cluster.Member{
@@ -133,7 +135,7 @@ func (m *Membership) Commit(ctx context.Context, c cluster.MembershipChange) err
 	for _, s := range c.Slots {
 		out.Slots = append(out.Slots, raftstore.SlotChange{Part: s.Part, Owner: s.Owner, Follower: s.Follower, Bump: s.Bump})
 	}
-	err := m.store.Commit(ctx, out)
+	err := m.store.Membership().Commit(ctx, out)
 	if errors.Is(err, raftstore.ErrConflict) {
 		return cluster.ErrConflict
 	}
@@ -145,7 +147,7 @@ func (m *Membership) Repartition(ctx context.Context, c cluster.Layout) error {
 	for _, s := range c.Slots {
 		out.Slots = append(out.Slots, raftstore.Placement{Owner: s.Owner, Follower: s.Follower})
 	}
-	err := m.store.Repartition(ctx, out)
+	err := m.store.Membership().Repartition(ctx, out)
 	if errors.Is(err, raftstore.ErrConflict) {
 		return cluster.ErrConflict
 	}
@@ -154,10 +156,10 @@ func (m *Membership) Repartition(ctx context.Context, c cluster.Layout) error {
 
 // ServeMirror implements cluster.Mirror.
 func (m *Membership) ServeMirror(ctx context.Context, request []byte) ([]byte, error) {
-	return m.store.ServeMirror(ctx, request)
+	return m.store.Mirroring().Serve(ctx, request)
 }
 
 // UpdateMirror implements cluster.Mirror.
 func (m *Membership) UpdateMirror(ctx context.Context, wait bool, ask func(context.Context, []byte) ([]byte, error)) error {
-	return m.store.UpdateMirror(ctx, wait, ask)
+	return m.store.Mirroring().Update(ctx, wait, ask)
 }

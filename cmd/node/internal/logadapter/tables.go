@@ -18,13 +18,13 @@ type Tables struct{ *raftstore.Store }
 
 // Row returns a row as this node has applied it.
 func (t Tables) Row(table, key string) (tables.Row, bool) {
-	r, ok := t.Store.Row(table, key)
+	r, ok := t.Store.Tables().Row(table, key)
 	return tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}, ok
 }
 
 // Rows returns all rows of a table as this node has applied them, and the table's version.
 func (t Tables) Rows(table string) ([]tables.Row, uint64) {
-	rows, version := t.Store.Rows(table)
+	rows, version := t.Store.Tables().Rows(table)
 	list := make([]tables.Row, len(rows))
 	for i, r := range rows {
 		list[i] = tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}
@@ -34,20 +34,54 @@ func (t Tables) Rows(table string) ([]tables.Row, uint64) {
 
 // Put writes a row.
 func (t Tables) Put(ctx context.Context, p tables.Put) (uint64, error) {
-	version, err := t.Store.Put(ctx, raftstore.Put(p))
+	version, err := t.Store.Tables().Put(ctx, raftstore.Put(p))
 	return version, writeError(err)
 }
 
 // Swap writes or removes a row, unless it has changed since version was.
 func (t Tables) Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (uint64, error) {
-	version, err := t.Store.Swap(ctx, raftstore.Put(p), was, remove)
+	version, err := t.Store.Tables().Swap(ctx, raftstore.Put(p), was, remove)
 	return version, writeError(err)
 }
 
 // Delete removes a row.
 func (t Tables) Delete(ctx context.Context, table, key string) (uint64, error) {
-	version, err := t.Store.Delete(ctx, table, key)
+	version, err := t.Store.Tables().Delete(ctx, table, key)
 	return version, writeError(err)
+}
+
+// TableVersion returns a number that increases with each change of a table.
+func (t Tables) TableVersion(table string) uint64 { return t.Store.Tables().Version(table) }
+
+// TablesChanged receives a value when a row of any table may have changed. It has one reader.
+func (t Tables) TablesChanged() <-chan struct{} { return t.Store.Tables().Changed() }
+
+// WaitTable returns when this node has applied a version of a table.
+func (t Tables) WaitTable(ctx context.Context, table string, version uint64) error {
+	return t.Store.Tables().Wait(ctx, table, version)
+}
+
+// Level returns the feature level in force.
+func (t Tables) Level() raftstore.Level { return t.Levels().InForce() }
+
+// WaitLevel returns when a feature level is in force.
+func (t Tables) WaitLevel(ctx context.Context, level raftstore.Level) error {
+	return t.Levels().Wait(ctx, level)
+}
+
+// Understood returns an error that names the nodes that do not support a feature level.
+func (t Tables) Understood(feature string, level raftstore.Level) error {
+	return t.Levels().Understood(feature, level)
+}
+
+// Require raises the feature level, if all nodes support it.
+func (t Tables) Require(ctx context.Context, feature string, level raftstore.Level) error {
+	return t.Levels().Require(ctx, feature, level)
+}
+
+// MemberPage implements memberevents.Log.
+func (t Tables) MemberPage(q raftstore.MemberQuery) ([]raftstore.ChannelMember, bool, error) {
+	return t.Channels().MemberPage(q)
 }
 
 // LastSeq returns the sequence number of the last event.
@@ -63,7 +97,7 @@ func (t Tables) Announce(ctx context.Context, c enforcer.Change) error {
 	default:
 		n.Kind = raftstore.LimitNear
 	}
-	return t.Notify(ctx, n)
+	return t.Events().Notify(ctx, n)
 }
 
 // parkingFeature names parked events in errors about older nodes.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/diagnosis"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/outbox"
@@ -39,7 +38,7 @@ func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.
 }
 
 func (m *Monitor) facts(s admin.Summary, rules []dispatch.RuleStatus) diagnosis.Facts {
-	return diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules, WorkerGroups: raftstore.WorkerLog{Store: m.cfg.View.Store}.Health()}
+	return diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules, WorkerGroups: m.cfg.View.Store.Workers().Health()}
 }
 
 // localHealth asks no other node, so that a scrape never waits for one. Together, the scrapes of all nodes cover the cluster.

@@ -100,9 +100,9 @@ func (m *Monitor) Status() cluster.Status {
 	}
 	m.addDisks(&s)
 	s.AppsOutOfMemory = m.cfg.Accounting.Budget.AppsAtShare()
-	s.Level, s.Differ = int(m.cfg.View.Store.Level()), m.cfg.Catalog.DifferingFiles()
+	s.Level, s.Differ = int(m.cfg.View.Store.Levels().InForce()), m.cfg.Catalog.DifferingFiles()
 	readers, newest := map[string]raftstore.Reader{}, raftstore.LevelReleased
-	for _, r := range m.cfg.View.Store.Readers() {
+	for _, r := range m.cfg.View.Store.Levels().Readers() {
 		readers[r.Node] = r
 		newest = max(newest, r.Level)
 	}

@@ -19,7 +19,7 @@ func (o *Operator) Backup(ctx context.Context, stale bool) (func(io.Writer) erro
 		}
 	}
 	late := o.view.Standing().Known()
-	if o.view.Store.View().ClusterID == "" && late != nil && o.view.Store.HasState() {
+	if o.view.Store.View().ClusterID == "" && late != nil && o.view.Store.Membership().HasState() {
 		return nil, conflict("this node has nothing to back up: it has not reached a quorum since it started, so " +
 			"it does not know which log entries are committed; start enough of the other nodes, with their own disks, to form a quorum")
 	}

@@ -32,7 +32,7 @@ func (o *Operator) Transfer(ctx context.Context) (leader string, err error) {
 	self := o.env.NodeID
 	err = o.asLeader(ctx, func(ctx context.Context) error {
 		others := 0
-		for _, s := range o.view.Store.Servers() {
+		for _, s := range o.view.Store.Membership().Servers() {
 			if s.Voter && s.ID != self {
 				others++
 			}
@@ -40,7 +40,7 @@ func (o *Operator) Transfer(ctx context.Context) (leader string, err error) {
 		if others == 0 {
 			return conflict("there is no other voter that could become the leader")
 		}
-		if err := o.view.Store.Transfer(ctx); err != nil {
+		if err := o.view.Store.Membership().Transfer(ctx); err != nil {
 			return err
 		}
 		for leader = o.view.Store.Leader(); leader == "" || leader == self; leader = o.view.Store.Leader() {

@@ -75,7 +75,7 @@ func (o *Operator) Remove(ctx context.Context, node string, force bool) error {
 			}
 		}
 		server := false
-		for _, s := range o.view.Store.Servers() {
+		for _, s := range o.view.Store.Membership().Servers() {
 			server = server || s.ID == node
 		}
 		if !member && !server {
@@ -92,7 +92,7 @@ func (o *Operator) Remove(ctx context.Context, node string, force bool) error {
 			}
 		}
 		if member {
-			err := o.view.Store.Commit(ctx, raftstore.MembershipChange{
+			err := o.view.Store.Membership().Commit(ctx, raftstore.MembershipChange{
 				IfVersion: view.Table.Version, Forget: []string{node}, TimeMs: time.Now().UnixMilli(),
 			})
 			if errors.Is(err, raftstore.ErrConflict) {
@@ -105,7 +105,7 @@ func (o *Operator) Remove(ctx context.Context, node string, force bool) error {
 		if !server {
 			return nil
 		}
-		return o.view.Store.Remove(ctx, node, "")
+		return o.view.Store.Membership().Remove(ctx, node, "")
 	})
 }
 

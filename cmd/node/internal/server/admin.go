@@ -11,7 +11,6 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/admin/signon"
@@ -96,7 +95,7 @@ func (s *Server) addDashboard(mux *http.ServeMux, access *control.Access, settin
 	data := s.cfg.Monitor.Overview
 	live := admin.NewLive(admin.LiveConfig{
 		Summary: data.Summary, Events: data.Events, Holders: data.Holders, Meter: data.MeterRows, Recent: data.Recent, Query: data.Query,
-		Standing: s.cfg.View.Standing, Logger: s.env.Logger, Jobs: raftstore.WorkerLog{Store: s.cfg.View.Store}.Jobs,
+		Standing: s.cfg.View.Standing, Logger: s.env.Logger, Jobs: s.cfg.View.Store.Workers().Jobs,
 		// A stream ends when the admin settings change, because its reader may have lost access.
 		Ended: func() bool { return s.cfg.Health.Stopping() || !reflect.DeepEqual(s.env.Live.Load().Admin, settings) },
 	})
@@ -133,7 +132,7 @@ func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 		List:   cfg.Gateway.InternalChannels().List,
 		HasApp: cfg.HasApp,
 		Occupied: func(app, channel string) bool {
-			_, occupied := cfg.View.Store.OccupiedSince(app, channel)
+			_, occupied := cfg.View.Store.Channels().OccupiedSince(app, channel)
 			return occupied
 		},
 		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.Connections, AddChannels: cfg.Gateway.AddChannels, End: cfg.Gateway.EndConnection},

@@ -80,7 +80,7 @@ func (d diskControl) TransferLeadership(ctx context.Context, to string) {
 	if !d.view.Store.IsLeader() {
 		return
 	}
-	if err := d.view.Store.TransferTo(ctx, to); err != nil {
+	if err := d.view.Store.Membership().TransferTo(ctx, to); err != nil {
 		d.env.Logger.Info("leadership transfer failed", "to", to, "reason", err)
 	}
 }

@@ -170,7 +170,7 @@ func (h holders) IsMember(node string) bool {
 
 // Nodes omits a dead member that is no longer a Raft server, because it has been replaced.
 func (h holders) Nodes() (nodes []string) {
-	servers := h.Store.Servers()
+	servers := h.Store.Membership().Servers()
 	for _, m := range h.CoreMembers() {
 		if m.State != raftstore.Dead || servers == nil || slices.ContainsFunc(servers, func(s raftstore.ServerInfo) bool { return s.ID == m.Node }) {
 			nodes = append(nodes, m.Node)
