@@ -13,11 +13,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
 // applyTransition applies one transition.
-func applyTransition(s *state, kind Kind, app, name string) {
+func applyTransition(s *state, kind event.Kind, app, name string) {
 	t := rawTransition{kind, []byte(app), []byte(name), 7}
 	s.transition(ring.Partition(t.key().hash, len(s.parts)), &t)
 }
@@ -53,7 +54,7 @@ func (w *tenantWorld) app() string { return tenantApps[w.rand.IntN(len(tenantApp
 
 func (w *tenantWorld) transition() {
 	app, before := w.app(), w.state.events.last
-	applyTransition(w.state, Kind(1+w.rand.IntN(2)), app, app+fmt.Sprint(w.rand.IntN(3)))
+	applyTransition(w.state, event.Kind(1+w.rand.IntN(2)), app, app+fmt.Sprint(w.rand.IntN(3)))
 	_, _, events := storeOf(w.state).Events().Read(AllApps, before, 1)
 	w.history = append(w.history, events...)
 }
@@ -113,7 +114,7 @@ func (w *tenantWorld) checkPage() error {
 	app, asOf := w.app(), w.rand.Uint64N(w.state.events.last+1)
 	want, got := map[string]uint64{}, map[string]uint64{}
 	for _, e := range w.history[:asOf] {
-		if delete(want, e.Channel); e.App == app && e.Kind == Occupied {
+		if delete(want, e.Channel); e.App == app && e.Kind == event.Occupied {
 			want[e.Channel] = e.Seq
 		}
 	}
@@ -192,7 +193,7 @@ func (w *tenantWorld) settle() error {
 			w.commit(k)
 		}
 		want := map[string]uint64{}
-		w.state.setView(Occupied, app).after(key{}, func(e entry) bool { want[string(e.name)] = e.seq; return true })
+		w.state.setView(event.Occupied, app).after(key{}, func(e entry) bool { want[string(e.name)] = e.seq; return true })
 		if !maps.Equal(k.occupied, want) {
 			return fmt.Errorf("%s believes %v, want %v", k.name, k.occupied, want)
 		}
@@ -252,7 +253,7 @@ func TestGoldenBacklogs(t *testing.T) {
 	s.cursor(cmdCursorEnsure, cursorChange{sink: "big/hook"})
 	s.cursor(cmdCursorEnsure, cursorChange{sink: "small/hook"})
 	for _, app := range []string{"big", "small", "big", "unruled", "big"} {
-		applyTransition(s, Occupied, app, fmt.Sprint("room-", s.events.last))
+		applyTransition(s, event.Occupied, app, fmt.Sprint("room-", s.events.last))
 	}
 	for _, b := range [][]byte{
 		golden(t, filepath.Join("commands", "spill"), appendSpill(nil, 4)),
@@ -282,8 +283,8 @@ func TestErasureCoversBacklogsAndTheIndex(t *testing.T) {
 		s.cursor(cmdCursorEnsure, cursorChange{sink: name})
 	}
 	for i := range 6 {
-		applyTransition(s, Kind(1+i%2), "gone", "secret")
-		applyTransition(s, Kind(1+i%2), "kept", "room")
+		applyTransition(s, event.Kind(1+i%2), "gone", "secret")
+		applyTransition(s, event.Kind(1+i%2), "kept", "room")
 	}
 	s.spill(8)
 	s.evict("gone", 4)
@@ -311,14 +312,14 @@ func TestReadsCostWhatTheAppCosts(t *testing.T) {
 		s.init(clusterInit{"cluster", 16})
 		fill := func(app string, n int) {
 			for i := range n {
-				applyTransition(s, Occupied, app, fmt.Sprint("room-", i))
-				applyTransition(s, MemberAdded, app, string(memberKey(fmt.Sprint("room-", i/2), fmt.Sprint("user-", i))))
+				applyTransition(s, event.Occupied, app, fmt.Sprint("room-", i))
+				applyTransition(s, event.MemberAdded, app, string(memberKey(fmt.Sprint("room-", i/2), fmt.Sprint("user-", i))))
 			}
 		}
 		fill("small", 10)
 		asOf := s.events.last
 		fill("big", neighbor)
-		for _, kinds := range [][2]Kind{{Occupied, Vacated}, {MemberAdded, MemberRemoved}} {
+		for _, kinds := range [][2]event.Kind{{event.Occupied, event.Vacated}, {event.MemberAdded, event.MemberRemoved}} {
 			p := page{begin: kinds[0], end: kinds[1], app: "small"}
 			if err := storeOf(s).Channels().fillPage(&p, asOf); err != nil || len(p.entries) != 10 {
 				t.Fatalf("listed %d entries, want 10: %v", len(p.entries), err)
@@ -337,7 +338,7 @@ func TestEvictLargestIsMaxMinFair(t *testing.T) {
 		var w foldWriter
 		l := eventLog{first: 1}
 		for range n {
-			l.append(&rawTransition{Occupied, []byte(app), []byte("room"), 7}, 0, 0)
+			l.append(&rawTransition{event.Occupied, []byte(app), []byte("room"), 7}, 0, 0)
 			_, raw := l.view().at(l.last)
 			w.add(l.last, raw)
 		}
@@ -373,11 +374,11 @@ func TestRetentionPerApp(t *testing.T) {
 		for app, n := range map[string]int{"small": 41, "big": 0} {
 			s.cursor(cmdCursorEnsure, cursorChange{sink: app + "/hook"})
 			for i := range n {
-				applyTransition(s, Occupied, app, fmt.Sprint("room-", i))
+				applyTransition(s, event.Occupied, app, fmt.Sprint("room-", i))
 			}
 		}
 		for i := range 20_000 {
-			applyTransition(s, Kind(1+i%2), "big", "room")
+			applyTransition(s, event.Kind(1+i%2), "big", "room")
 			for commands := 0; i%500 == 499 && store.trimmer.surplus() != nil; commands++ {
 				if cmd := store.trimmer.surplus()(); commands > 10 {
 					t.Fatalf("%s: the leader does not stop trimming", name)
@@ -404,7 +405,7 @@ func TestEventsWakeOnlyTheirApp(t *testing.T) {
 		leader, s := c.leader()
 		c.own(func(uint32) string { return leader })
 		own, other := s.Events().Changed("demo"), s.Events().Changed("other")
-		notice := Notice{Table: "levels", Key: "demo", Level: 1, Kind: LimitNear, Apps: []string{"demo"}, Text: "{}"}
+		notice := Notice{Table: "levels", Key: "demo", Level: 1, Kind: event.LimitNear, Apps: []string{"demo"}, Text: "{}"}
 		if err := s.Events().Notify(context.Background(), notice); err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -86,12 +87,12 @@ func TestBackupOfWhoWasOpenedAlone(t *testing.T) {
 		c.own(func(uint32) string { return "n1" })
 		var p proposals
 		for i := range 100 {
-			p.propose(c.stores["n1"], Occupied, fmt.Sprint("chan-", i))
+			p.propose(c.stores["n1"], event.Occupied, fmt.Sprint("chan-", i))
 			p.wait(t)
 		}
 		time.Sleep(10 * time.Second) // for the snapshots
 		for i := range 5 {
-			p.propose(c.stores["n1"], Occupied, fmt.Sprint("late-", i))
+			p.propose(c.stores["n1"], event.Occupied, fmt.Sprint("late-", i))
 		}
 		p.wait(t)
 		c.sync()
@@ -225,7 +226,7 @@ func TestBackupAndRestore(t *testing.T) {
 		ctx := context.Background()
 		var p proposals
 		for i := range 20 {
-			p.propose(s, Occupied, fmt.Sprint("chan-", i))
+			p.propose(s, event.Occupied, fmt.Sprint("chan-", i))
 		}
 		p.wait(t)
 		if _, err := s.Events().EnsureCursor(ctx, "hook"); err != nil {
@@ -300,7 +301,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	part := ring.Partition(ring.Hash("app", "chan-3"), len(v.Table.Slots))
 	done := make(chan error, 1)
-	s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, Transition{Vacated, "app", "chan-3", 5, ""}, func(err error) { done <- err })
+	s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, event.Transition{Kind: event.Vacated, App: "app", Name: "chan-3", TimeMs: 5}, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -90,7 +91,7 @@ func BenchmarkPropose(b *testing.B) {
 				name := fmt.Sprintf("room:%016d", i)
 				part := ring.Partition(ring.Hash("app", name), partitions)
 				epoch := s.View().Table.Slots[part].Epoch
-				kind := Occupied
+				kind := event.Occupied
 				var done func(error)
 				done = func(err error) {
 					if err != nil {
@@ -100,10 +101,10 @@ func BenchmarkPropose(b *testing.B) {
 						wg.Done()
 						return
 					}
-					t := Transition{kind, "app", name, 1_700_000_000_000, ""}
-					kind = Occupied + Vacated - kind
+					t := event.Transition{Kind: kind, App: "app", Name: name, TimeMs: 1_700_000_000_000}
+					kind = event.Occupied + event.Vacated - kind
 					s.Channels().Propose(part, epoch, t, done)
-					if t.Kind == Vacated {
+					if t.Kind == event.Vacated {
 						s.Channels().Expedite() // as a channel does when its next subscriber is already waiting
 					}
 				}
@@ -140,7 +141,7 @@ func BenchmarkApply(b *testing.B) {
 					w = &bodyWriter{}
 					byPart[part] = w
 				}
-				w.add(&Transition{Kind(j%2) + Occupied, "app", name, 1_700_000_000_000, ""})
+				w.add(&event.Transition{Kind: event.Kind(j%2) + event.Occupied, App: "app", Name: name, TimeMs: 1_700_000_000_000})
 			}
 			entry = cmdRecords.head(entry[:0])
 			for part, w := range byPart {

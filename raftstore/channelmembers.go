@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/wire"
 )
@@ -17,9 +18,6 @@ import (
 // An entry has the hash of its channel, so a channel's members are adjacent, sorted by user, and in the channel's partition.
 
 const memberKeyHead = 2
-
-// hasMemberKey reports whether events of this kind are about a user or a region on a channel.
-func (k Kind) hasMemberKey() bool { return k >= MemberAdded && k <= RegionInactive }
 
 func memberKey(channel, user string) []byte {
 	b := make([]byte, 0, memberKeyHead+len(channel)+len(user))
@@ -40,7 +38,7 @@ func splitMemberKey(key []byte) (channel, user []byte) {
 
 // checkMemberKey fails the decoder if t is a member transition with a malformed key.
 func (t *rawTransition) checkMemberKey(d *wire.Reader) {
-	if !t.kind.hasMemberKey() {
+	if !t.kind.HasUser() {
 		return
 	}
 	if _, user := splitMemberKey(t.name); len(user) == 0 {
@@ -50,7 +48,7 @@ func (t *rawTransition) checkMemberKey(d *wire.Reader) {
 
 // channel returns the name of the channel that t is about.
 func (t *rawTransition) channel() []byte {
-	if !t.kind.hasMemberKey() {
+	if !t.kind.HasUser() {
 		return t.name
 	}
 	channel, _ := splitMemberKey(t.name)
@@ -69,7 +67,7 @@ func hasMemberTransitions(records []byte) bool {
 		body := wire.Reader{Rest: r.body}
 		var t rawTransition
 		for range r.count {
-			if t.read(&body); t.kind.hasMemberKey() {
+			if t.read(&body); t.kind.HasUser() {
 				return true
 			}
 		}
@@ -79,11 +77,11 @@ func hasMemberTransitions(records []byte) bool {
 
 // Members calls yield for every user on every channel of a partition, grouped by channel, until yield returns false.
 func (c *Channels) Members(part uint32, yield func(app, channel, user string) bool) {
-	c.walkMemberKeys(MemberAdded, part, yield)
+	c.walkMemberKeys(event.MemberAdded, part, yield)
 }
 
 // walkMemberKeys walks a partition of the set that transitions of a kind change.
-func (c *Channels) walkMemberKeys(kind Kind, part uint32, yield func(app, channel, user string) bool) {
+func (c *Channels) walkMemberKeys(kind event.Kind, part uint32, yield func(app, channel, user string) bool) {
 	c.store.fsm.mu.Lock()
 	var f frozen
 	if set, _ := c.store.fsm.state.setOf(kind); int(part) < len(set) {
@@ -116,7 +114,7 @@ type ChannelMember struct {
 
 // MemberPage lists channel members exactly as of q.AsOf, and reports whether more follow. It fails as OccupiedPage does.
 func (c *Channels) MemberPage(q MemberQuery) (members []ChannelMember, more bool, err error) {
-	p := page{begin: MemberAdded, end: MemberRemoved, app: q.App, prefix: q.Prefix, channel: q.Channel, limit: q.Limit}
+	p := page{begin: event.MemberAdded, end: event.MemberRemoved, app: q.App, prefix: q.Prefix, channel: q.Channel, limit: q.Limit}
 	if channel := q.AfterChannel; channel != "" || q.Channel != "" {
 		if channel == "" {
 			channel = q.Channel // an empty user sorts before all of the channel's members

@@ -11,11 +11,12 @@ import (
 
 	"pgregory.net/rapid"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
 // memberEntry is a log entry with the next record of the transition's partition.
-func memberEntry(s *state, t Transition) []byte {
+func memberEntry(s *state, t event.Transition) []byte {
 	var w bodyWriter
 	w.add(&t)
 	part := ring.Partition(ring.Hash(t.App, t.Name), len(s.slots))
@@ -53,12 +54,12 @@ func TestMemberSetMatchesModel(t *testing.T) {
 				}
 			}
 			m, add := member{channels.Draw(t, "channel"), users.Draw(t, "user")}, rapid.Bool().Draw(t, "add")
-			set, kind := maps.Clone(model[len(model)-1]), MemberRemoved
+			set, kind := maps.Clone(model[len(model)-1]), event.MemberRemoved
 			began, there := set[m]
 			if delete(set, m); add {
-				set[m], kind = uint64(len(model)), MemberAdded
+				set[m], kind = uint64(len(model)), event.MemberAdded
 			}
-			mustApply(t, s, memberEntry(s, Transition{Kind: kind, App: "app", Name: m.channel, User: m.user}))
+			mustApply(t, s, memberEntry(s, event.Transition{Kind: kind, App: "app", Name: m.channel, User: m.user}))
 			if add != there {
 				model = append(model, set)
 				events := allEvents(s)
@@ -100,13 +101,13 @@ func TestGoldenMembers(t *testing.T) {
 	s := newState()
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
 	for i, user := range []string{"ada", "zoë"} {
-		entry := memberEntry(s, Transition{Kind: MemberAdded, App: "app", Name: "chän", User: user, TimeMs: 1_700_000_000_000})
+		entry := memberEntry(s, event.Transition{Kind: event.MemberAdded, App: "app", Name: "chän", User: user, TimeMs: 1_700_000_000_000})
 		mustApply(t, s, golden(t, filepath.Join("commands", fmt.Sprint("member-records-", i)), entry))
 		if !hasMemberTransitions(entry[2:]) {
 			t.Error("the entry would be proposed as a released command")
 		}
 	}
-	mustApply(t, s, memberEntry(s, Transition{Kind: MemberRemoved, App: "app", Name: "chän", User: "ada", TimeMs: 1_700_000_005_000}))
+	mustApply(t, s, memberEntry(s, event.Transition{Kind: event.MemberRemoved, App: "app", Name: "chän", User: "ada", TimeMs: 1_700_000_005_000}))
 	b := golden(t, "snapshot-members", snapshotBytes(t, s))
 	r, err := readState(bytes.NewReader(b))
 	if err != nil || r.userCount != 1 || !bytes.Equal(snapshotBytes(t, r), b) {
@@ -117,7 +118,7 @@ func TestGoldenMembers(t *testing.T) {
 func TestMemberTransitionNeedsAUser(t *testing.T) {
 	s := newState()
 	mustApply(t, s, clusterInit{"cluster", 1}.append(nil))
-	bad := Transition{Kind: MemberAdded, App: "app", Name: "room"}
+	bad := event.Transition{Kind: event.MemberAdded, App: "app", Name: "room"}
 	if err := checkTransition(0, &bad); !errors.Is(err, ErrInvalid) {
 		t.Errorf("the proposer returned %v", err)
 	}

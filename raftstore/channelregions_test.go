@@ -5,30 +5,31 @@ import (
 	"slices"
 	"testing"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
 func TestActiveRegionsAlternateAndSurviveASnapshot(t *testing.T) {
 	s := newState()
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
-	apply := func(kind Kind, region string) {
+	apply := func(kind event.Kind, region string) {
 		t.Helper()
-		entry := memberEntry(s, Transition{Kind: kind, App: "app", Name: "room", User: region, TimeMs: 1_700_000_000_000})
+		entry := memberEntry(s, event.Transition{Kind: kind, App: "app", Name: "room", User: region, TimeMs: 1_700_000_000_000})
 		if mustApply(t, s, entry); !hasMemberTransitions(entry[2:]) {
 			t.Errorf("%v would be proposed as a released command", kind)
 		}
 	}
-	apply(RegionActive, "eu")
-	apply(RegionActive, "eu")
-	apply(RegionActive, "us")
-	apply(RegionInactive, "ap")
-	apply(MemberRemoved, "us") // members are a separate set
+	apply(event.RegionActive, "eu")
+	apply(event.RegionActive, "eu")
+	apply(event.RegionActive, "us")
+	apply(event.RegionInactive, "ap")
+	apply(event.MemberRemoved, "us") // members are a separate set
 	s, err := readState(bytes.NewReader(golden(t, "snapshot-regions", snapshotBytes(t, s))))
 	if err != nil {
 		t.Fatal(err)
 	}
 	mustApply(t, s, (&Repartition{IfVersion: s.version, Slots: make([]Placement, 8)}).append(nil))
-	apply(RegionInactive, "eu")
+	apply(event.RegionInactive, "eu")
 
 	var got []string
 	for _, e := range allEvents(s) {

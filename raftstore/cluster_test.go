@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -127,10 +128,10 @@ type proposals struct {
 	errs []error
 }
 
-func (p *proposals) propose(s *Store, kind Kind, name string) {
+func (p *proposals) propose(s *Store, kind event.Kind, name string) {
 	part := ring.Partition(ring.Hash("app", name), testPartitions)
 	p.wg.Add(1)
-	s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""}, func(err error) {
+	s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, event.Transition{Kind: kind, App: "app", Name: name, TimeMs: time.Now().UnixMilli()}, func(err error) {
 		p.mu.Lock()
 		p.errs = append(p.errs, err)
 		p.mu.Unlock()
@@ -185,14 +186,14 @@ func checkEvents(t failer, events []Event) map[string]uint64 {
 			t.Fatalf("event %d has seq %d", i, e.Seq)
 		}
 		k := e.App + "\x00" + e.Channel
-		if e.Kind >= Opened {
+		if e.Kind >= event.Opened {
 			k = openMark + k
 		}
 		seq, is := occupied[k]
 		switch {
-		case !e.Kind.ends() && !is:
+		case !e.Kind.Ends() && !is:
 			occupied[k], since[k] = e.Seq, e.TimeMs
-		case e.Kind.ends() && is && e.Ends == seq && e.SinceMs == since[k]:
+		case e.Kind.Ends() && is && e.Ends == seq && e.SinceMs == since[k]:
 			delete(occupied, k)
 		default:
 			t.Fatalf("event %+v when occupied is %v by %d", e, is, seq)
@@ -212,7 +213,7 @@ func TestThreeStoresCommitFromEachNode(t *testing.T) {
 		for i := range 300 {
 			name := fmt.Sprintf("chan-%d", i)
 			part := ring.Partition(ring.Hash("app", name), testPartitions)
-			p.propose(c.stores[fmt.Sprintf("n%d", part%3)], Occupied, name)
+			p.propose(c.stores[fmt.Sprintf("n%d", part%3)], event.Occupied, name)
 		}
 		p.wait(t)
 		events := c.sync()
@@ -264,10 +265,10 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 					part := ring.Partition(ring.Hash("app", name), testPartitions)
 					for range 5 {
 						mu.Lock()
-						kind := Kind(confirmed[name]%2) + Occupied
+						kind := event.Kind(confirmed[name]%2) + event.Occupied
 						mu.Unlock()
 						outcome := make(chan error, 1)
-						s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, Transition{kind, "app", name, time.Now().UnixMilli(), ""},
+						s.Channels().Propose(part, s.View().Table.Slots[part].Epoch, event.Transition{Kind: kind, App: "app", Name: name, TimeMs: time.Now().UnixMilli()},
 							func(err error) { outcome <- err })
 						if err := <-outcome; err != nil {
 							t.Errorf("round %d: %v", round, err)
@@ -308,7 +309,7 @@ func TestWholeClusterRestartsFromDisks(t *testing.T) {
 		c.own(func(uint32) string { return "n1" })
 		var p proposals
 		for i := range 100 {
-			p.propose(c.stores["n1"], Occupied, fmt.Sprint("chan-", i))
+			p.propose(c.stores["n1"], event.Occupied, fmt.Sprint("chan-", i))
 		}
 		p.wait(t)
 		_, leader := c.leader()
@@ -351,7 +352,7 @@ func TestEpochOverEndsWhatWaits(t *testing.T) {
 		outcome := make(chan error, 1)
 		epoch := c.stores[owner].View().Table.Slots[0].Epoch
 		name := nameIn(0)
-		c.stores[owner].Channels().Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
+		c.stores[owner].Channels().Propose(0, epoch, event.Transition{Kind: event.Occupied, App: "app", Name: name, TimeMs: 1}, func(err error) { outcome <- err })
 		time.Sleep(time.Second)
 		select {
 		case err := <-outcome:
@@ -362,7 +363,7 @@ func TestEpochOverEndsWhatWaits(t *testing.T) {
 		if err := <-outcome; !errors.Is(err, ErrEpochOver) {
 			t.Fatalf("got %v, want ErrEpochOver", err)
 		}
-		c.stores[owner].Channels().Propose(0, epoch, Transition{Occupied, "app", name, 1, ""}, func(err error) { outcome <- err })
+		c.stores[owner].Channels().Propose(0, epoch, event.Transition{Kind: event.Occupied, App: "app", Name: name, TimeMs: 1}, func(err error) { outcome <- err })
 		if err := <-outcome; !errors.Is(err, ErrEpochOver) {
 			t.Fatalf("got %v, want ErrEpochOver", err)
 		}
@@ -408,7 +409,7 @@ func TestJoinAndPromote(t *testing.T) {
 		c.own(func(uint32) string { return "n0" })
 		for i := range 50 {
 			var p proposals
-			p.propose(c.stores["n0"], Occupied, fmt.Sprint("chan-", i))
+			p.propose(c.stores["n0"], event.Occupied, fmt.Sprint("chan-", i))
 			p.wait(t)
 		}
 		time.Sleep(10 * time.Second) // a snapshot is taken and the log cut, so that the joiner needs it
@@ -534,7 +535,7 @@ func TestOldEventsGoFromAQuietCluster(t *testing.T) {
 		defer c.close()
 		c.own(func(uint32) string { return "n0" })
 		var p proposals
-		p.propose(c.stores["n0"], Occupied, "a")
+		p.propose(c.stores["n0"], event.Occupied, "a")
 		p.wait(t)
 		for _, step := range []struct {
 			pause time.Duration
@@ -563,7 +564,7 @@ func TestTrimKeepsWhatCursorsNeed(t *testing.T) {
 		add := func(from, n int) {
 			for i := range n {
 				var p proposals
-				p.propose(s, Occupied, fmt.Sprint("chan-", from+i))
+				p.propose(s, event.Occupied, fmt.Sprint("chan-", from+i))
 				p.wait(t)
 			}
 			time.Sleep(time.Second)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+
+	"innkeeper/channel/event"
 )
 
 func TestRewindGoesBackOnly(t *testing.T) {
@@ -41,7 +43,7 @@ func TestRewindIsInTheLog(t *testing.T) {
 		c.own(func(uint32) string { return leader })
 		var p proposals
 		for i := range 10 {
-			p.propose(s, Occupied, fmt.Sprint("chan-", i))
+			p.propose(s, event.Occupied, fmt.Sprint("chan-", i))
 		}
 		p.wait(t)
 		if _, err := s.Events().EnsureCursor(ctx, "hook"); err != nil {

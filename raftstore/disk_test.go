@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/channel/event"
 )
 
 // TestDisksConform holds both disks to the same rules.
@@ -294,8 +296,8 @@ func TestRealDisk(t *testing.T) {
 	var p proposals
 	for i := range 10_000 {
 		name := fmt.Sprint("chan-", i)
-		p.propose(s, Occupied, name)
-		p.propose(s, Vacated, name)
+		p.propose(s, event.Occupied, name)
+		p.propose(s, event.Vacated, name)
 	}
 	p.wait(t)
 	_, _, before, err := s.Events().ReadShared(0, 1<<30)

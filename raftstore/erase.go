@@ -7,12 +7,13 @@ import (
 	"errors"
 	"slices"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/wire"
 )
 
 // erasedEvent replaces an event that was erased, because seqs must stay contiguous. It is a limit notice without an app: that has no pair,
 // and no rule or reader selects it.
-var erasedEvent = []byte{byte(LimitNear), 0, 0, 0}
+var erasedEvent = []byte{byte(event.LimitNear), 0, 0, 0}
 
 // eraseCommand erases the events of an app up to a seq.
 type eraseCommand struct {

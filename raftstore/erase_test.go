@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"innkeeper/channel/event"
 )
 
 func TestGoldenEraseEvents(t *testing.T) {
@@ -13,8 +15,8 @@ func TestGoldenEraseEvents(t *testing.T) {
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
 	mustApply(t, s, cursorChange{sink: "gone-2/rule"}.append(nil, cmdCursorEnsure))
 	visit := func(app, name string) {
-		for _, kind := range []Kind{Occupied, Vacated} {
-			mustApply(t, s, memberEntry(s, Transition{Kind: kind, App: app, Name: name, TimeMs: 1_700_000_000_000}))
+		for _, kind := range []event.Kind{event.Occupied, event.Vacated} {
+			mustApply(t, s, memberEntry(s, event.Transition{Kind: kind, App: app, Name: name, TimeMs: 1_700_000_000_000}))
 		}
 	}
 	for i := range chunkEvents {
@@ -33,7 +35,7 @@ func TestGoldenEraseEvents(t *testing.T) {
 	after := allEvents(s)
 	for i, want := range before {
 		if want.App == "gone" && want.Seq <= upTo {
-			want = Event{Seq: want.Seq, ID: want.ID, Kind: LimitNear}
+			want = Event{Seq: want.Seq, ID: want.ID, Kind: event.LimitNear}
 		}
 		if after[i] != want {
 			t.Fatalf("got %+v, want %+v", after[i], want)

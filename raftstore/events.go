@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/wire"
 )
 
@@ -64,7 +65,7 @@ func (l *eventLog) append(t *rawTransition, ends uint64, sinceMs int64) {
 	c.data = wire.AppendBytes(c.data, t.app)
 	c.data = wire.AppendBytes(c.data, t.name)
 	c.data = binary.AppendVarint(c.data, t.timeMs)
-	if t.kind.ends() {
+	if t.kind.Ends() {
 		c.data = binary.AppendUvarint(c.data, l.last-ends)
 		c.data = binary.AppendVarint(c.data, t.timeMs-sinceMs)
 	}
@@ -108,14 +109,14 @@ type rawEvent struct {
 // readEvent reads the event of that seq off d.
 func readEvent(d *wire.Reader, seq uint64) rawEvent {
 	e := rawEvent{seq: seq}
-	e.kind = Kind(d.Byte())
+	e.kind = event.Kind(d.Byte())
 	e.app = d.Bytes(appBytesMax)
 	e.name = d.Bytes(nameBytesMax)
 	e.timeMs = d.Varint()
 	e.checkMemberKey(d)
 	switch e.kind {
-	case Occupied, Opened, LimitNear, LimitOver, MemberAdded, RegionActive:
-	case Vacated, Closed, MemberRemoved, RegionInactive:
+	case event.Occupied, event.Opened, event.LimitNear, event.LimitOver, event.MemberAdded, event.RegionActive:
+	case event.Vacated, event.Closed, event.MemberRemoved, event.RegionInactive:
 		back := d.Uvarint()
 		if back == 0 || back >= seq {
 			d.Fail(fmt.Errorf("event %d ends event %d before it", seq, back))
@@ -164,7 +165,7 @@ func (v eventView) at(seq uint64) (e rawEvent, raw []byte) {
 // event makes the public form of e.
 func (e *rawEvent) event(ids eventIDs) Event {
 	channel, user := e.name, []byte(nil)
-	if e.kind.hasMemberKey() {
+	if e.kind.HasUser() {
 		channel, user = splitMemberKey(e.name)
 	}
 	return Event{

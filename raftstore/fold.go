@@ -217,7 +217,7 @@ func cancelPairs(sinks []standing, all iter.Seq2[*rawEvent, []byte]) fold {
 	}
 	ended := map[uint64]struct{}{} // beginnings of pairs that nobody needs
 	all(func(e *rawEvent, _ []byte) bool {
-		if e.kind.ends() && idle(e) {
+		if e.kind.Ends() && idle(e) {
 			ended[e.ends] = struct{}{}
 		}
 		return true
@@ -229,7 +229,7 @@ func cancelPairs(sinks []standing, all iter.Seq2[*rawEvent, []byte]) fold {
 	var w foldWriter
 	all(func(e *rawEvent, raw []byte) bool {
 		pair := e.seq
-		if e.kind.ends() {
+		if e.kind.Ends() {
 			pair = e.ends
 		}
 		if _, gone := ended[pair]; !gone && e.seq > slowest {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -17,8 +18,8 @@ func BenchmarkFold(b *testing.B) {
 		s.cursors.ensure("hook", 1)
 		for i := range n / 2 {
 			name := fmt.Sprint("room:some-channel:", i)
-			for _, kind := range []Kind{Occupied, Vacated} {
-				if kind == Occupied || i%10 > 0 {
+			for _, kind := range []event.Kind{event.Occupied, event.Vacated} {
+				if kind == event.Occupied || i%10 > 0 {
 					tr := rawTransition{kind, []byte("app"), []byte(name), 1_700_000_000_000}
 					s.transition(ring.Partition(ring.Hash("app", name), 128), &tr)
 				}

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -48,7 +49,7 @@ func newFoldWorld(seed uint64) *foldWorld {
 
 func (w *foldWorld) transition() {
 	name := fmt.Sprint(w.rand.IntN(6))
-	t := rawTransition{Kind(1 + w.rand.IntN(4)), []byte("app"), []byte(name), 7}
+	t := rawTransition{event.Kind(1 + w.rand.IntN(4)), []byte("app"), []byte(name), 7}
 	w.state.transition(ring.Partition(ring.Hash("app", name), 4), &t)
 }
 
@@ -108,14 +109,14 @@ func (k *foldSink) receive(e Event) error {
 	}
 	k.told[e.Seq] = true
 	name := e.Channel
-	if e.Kind >= Opened {
+	if e.Kind >= event.Opened {
 		name = openMark + name
 	}
 	seq, occupied := k.occupied[name]
 	switch {
-	case !e.Kind.ends() && !occupied:
+	case !e.Kind.Ends() && !occupied:
 		k.occupied[name] = e.Seq
-	case e.Kind.ends() && occupied && seq == e.Ends:
+	case e.Kind.Ends() && occupied && seq == e.Ends:
 		delete(k.occupied, name)
 	default:
 		return fmt.Errorf("%s got %+v where %d, %v was occupied", k.name, e, seq, occupied)
@@ -279,20 +280,20 @@ func TestFoldIsBounded(t *testing.T) {
 	s.reach = 100
 	s.init(clusterInit{"cluster", 4})
 	s.cursors.ensure("hook", 1)
-	change := func(kind Kind, name string) {
+	change := func(kind event.Kind, name string) {
 		tr := rawTransition{kind, []byte("app"), []byte(name), 7}
 		s.transition(ring.Partition(ring.Hash("app", name), 4), &tr)
 	}
 	for i := range 1000 {
-		change(Occupied, fmt.Sprint("known-", i))
+		change(event.Occupied, fmt.Sprint("known-", i))
 	}
 	s.cursors.set("hook", 1000, 1000)
 	for round := range 30 {
 		for i := range 2000 {
-			change(Occupied, fmt.Sprintf("brief-%d-%d", round, i))
-			change(Vacated, fmt.Sprintf("brief-%d-%d", round, i))
+			change(event.Occupied, fmt.Sprintf("brief-%d-%d", round, i))
+			change(event.Vacated, fmt.Sprintf("brief-%d-%d", round, i))
 		}
-		change(Vacated, fmt.Sprint("known-", round))
+		change(event.Vacated, fmt.Sprint("known-", round))
 		s.forget(s.events.last)
 		if most := 1000 + 100; s.fold.count > most {
 			t.Fatalf("round %d: %d events are folded, at most %d should be", round, s.fold.count, most)
@@ -301,7 +302,7 @@ func TestFoldIsBounded(t *testing.T) {
 	owed := map[string]bool{}
 	s.fold.walk(0, func(e *rawEvent, _ []byte) bool {
 		if strings.HasPrefix(string(e.name), "known-") {
-			owed[string(e.name)] = e.kind == Vacated
+			owed[string(e.name)] = e.kind == event.Vacated
 		}
 		return true
 	})
@@ -354,8 +355,8 @@ func TestRetentionMax(t *testing.T) {
 		var p proposals
 		churn := func(from, to int) {
 			for i := from; i < to; i++ {
-				p.propose(s, Occupied, fmt.Sprint("chan-", i))
-				p.propose(s, Vacated, fmt.Sprint("chan-", i))
+				p.propose(s, event.Occupied, fmt.Sprint("chan-", i))
+				p.propose(s, event.Vacated, fmt.Sprint("chan-", i))
 			}
 			p.wait(t)
 			synctest.Wait()
@@ -392,7 +393,7 @@ func TestExcess(t *testing.T) {
 	s.config = Config{RetentionMax: 1 << 30, RetentionMaxBytes: 1 << 30}
 	l := eventLog{first: 1}
 	for i := range 10 * chunkEvents {
-		l.append(&rawTransition{Occupied, []byte("app"), []byte("channel"), int64(i)}, 0, 0)
+		l.append(&rawTransition{event.Occupied, []byte("app"), []byte("channel"), int64(i)}, 0, 0)
 	}
 	bytes := 0
 	for _, c := range l.chunks {
@@ -418,7 +419,7 @@ func TestExcess(t *testing.T) {
 		l := eventLog{first: 1}
 		now := time.Now().UnixMilli()
 		for i := range 3000 {
-			l.append(&rawTransition{Occupied, []byte("app"), []byte("channel"), now - 3000 + int64(i)}, 0, 0)
+			l.append(&rawTransition{event.Occupied, []byte("app"), []byte("channel"), now - 3000 + int64(i)}, 0, 0)
 		}
 		upTo := s.trimmer.excess(l.view(), 0)
 		if upTo != 1400 {

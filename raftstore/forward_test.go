@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/channel/event"
 )
 
 // TestBootstrapSurvivesACrash kills the bootstrapped node before anything is committed.
@@ -103,7 +105,7 @@ func TestCutLeaderCommitsNothing(t *testing.T) {
 		c.own(func(uint32) string { return leader })
 		c.net.isolate(leader, true)
 		outcome := make(chan error, 1)
-		s.Channels().Propose(0, s.View().Table.Slots[0].Epoch, Transition{Occupied, "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
+		s.Channels().Propose(0, s.View().Table.Slots[0].Epoch, event.Transition{Kind: event.Occupied, App: "app", Name: nameIn(0), TimeMs: 1}, func(err error) { outcome <- err })
 		time.Sleep(5 * time.Second)
 		if s.IsLeader() || s.Verify(context.Background()) == nil {
 			t.Error("still leads")
@@ -130,23 +132,23 @@ func TestProposalsAreRefusedAtTheDoor(t *testing.T) {
 		c.own(func(uint32) string { return "n0" })
 		_, s := c.leader()
 		epoch := s.View().Table.Slots[0].Epoch
-		ask := func(part uint32, epoch uint64, tr Transition) error {
+		ask := func(part uint32, epoch uint64, tr event.Transition) error {
 			outcome := make(chan error, 1)
 			s.Channels().Propose(part, epoch, tr, func(err error) { outcome <- err })
 			return <-outcome
 		}
-		ok := Transition{Occupied, "app", nameIn(0), 1, ""}
+		ok := event.Transition{Kind: event.Occupied, App: "app", Name: nameIn(0), TimeMs: 1}
 		for _, step := range []struct {
 			part  uint32
 			epoch uint64
-			tr    Transition
+			tr    event.Transition
 			want  error
 		}{
 			{0, epoch - 1, ok, ErrEpochOver},
 			{testPartitions, epoch, ok, ErrEpochOver},
-			{0, epoch, Transition{Closed + 1, "app", "c", 1, ""}, ErrInvalid},
-			{0, epoch, Transition{Occupied, "", "c", 1, ""}, ErrInvalid},
-			{0, epoch, Transition{Occupied, "app", string(make([]byte, nameBytesMax+1)), 1, ""}, ErrInvalid},
+			{0, epoch, event.Transition{Kind: event.Closed + 1, App: "app", Name: "c", TimeMs: 1}, ErrInvalid},
+			{0, epoch, event.Transition{Kind: event.Occupied, App: "", Name: "c", TimeMs: 1}, ErrInvalid},
+			{0, epoch, event.Transition{Kind: event.Occupied, App: "app", Name: string(make([]byte, nameBytesMax+1)), TimeMs: 1}, ErrInvalid},
 			{0, epoch, ok, nil},
 			{0, epoch, ok, nil}, // so already
 		} {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -61,11 +62,11 @@ func goldenCommands() []struct {
 	b    []byte
 } {
 	var w, w2 bodyWriter
-	w.add(&Transition{Occupied, "app", "chan", 1_700_000_000_000, ""})
-	w.add(&Transition{Occupied, "app", "chän", 1_700_000_000_005, ""})
-	w.add(&Transition{Vacated, "app", "chan", 1_700_000_000_003, ""})
-	w.add(&Transition{Occupied, "other", "", 1_700_000_000_004, ""})
-	w2.add(&Transition{Vacated, "app", "chän", 1_700_000_000_100, ""})
+	w.add(&event.Transition{Kind: event.Occupied, App: "app", Name: "chan", TimeMs: 1_700_000_000_000})
+	w.add(&event.Transition{Kind: event.Occupied, App: "app", Name: "chän", TimeMs: 1_700_000_000_005})
+	w.add(&event.Transition{Kind: event.Vacated, App: "app", Name: "chan", TimeMs: 1_700_000_000_003})
+	w.add(&event.Transition{Kind: event.Occupied, App: "other", Name: "", TimeMs: 1_700_000_000_004})
+	w2.add(&event.Transition{Kind: event.Vacated, App: "app", Name: "chän", TimeMs: 1_700_000_000_100})
 	records := appendRecord(cmdRecords.head(nil), record{0, 1, 1, w.count, w.buf})
 	records = appendRecord(records, record{0, 1, 2, w2.count, w2.buf})
 	records = appendRecord(records, record{1, 7, 300, w2.count, w2.buf})
@@ -157,7 +158,7 @@ func TestGoldenLater(t *testing.T) {
 	}
 	last := s.events.last
 	n := &Notice{
-		Table: "levels", Key: "account/acc/channels", Level: 2, About: []byte("about"), Kind: LimitOver,
+		Table: "levels", Key: "account/acc/channels", Level: 2, About: []byte("about"), Kind: event.LimitOver,
 		Apps: []string{"app", "other"}, Text: "text", TimeMs: 1_700_000_300_000,
 	}
 	for range 2 { // the second is no news
@@ -209,9 +210,9 @@ func TestGoldenOpen(t *testing.T) {
 		}
 	}
 	var w bodyWriter
-	w.add(&Transition{Opened, "app", "chan", 1_700_000_000_200, ""})
-	w.add(&Transition{Opened, "app", "chän", 1_700_000_000_201, ""})
-	w.add(&Transition{Closed, "app", "chan", 1_700_000_060_000, ""})
+	w.add(&event.Transition{Kind: event.Opened, App: "app", Name: "chan", TimeMs: 1_700_000_000_200})
+	w.add(&event.Transition{Kind: event.Opened, App: "app", Name: "chän", TimeMs: 1_700_000_000_201})
+	w.add(&event.Transition{Kind: event.Closed, App: "app", Name: "chan", TimeMs: 1_700_000_060_000})
 	records := appendRecord(cmdRecords.head(nil), record{0, 1, 3, w.count, w.buf})
 	if _, _, err := s.apply(golden(t, filepath.Join("commands", "records-open"), records)); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/channel/event"
 )
 
 // hungDisks is a cluster of three whose disks can be made to hang, with the ids of the leader and of the followers.
@@ -144,7 +146,7 @@ func TestReceiverOfASnapshotWithAHungDiskStops(t *testing.T) {
 		c.own(func(uint32) string { return "n0" })
 		for i := range 50 {
 			var p proposals
-			p.propose(c.stores["n0"], Occupied, fmt.Sprint("chan-", i))
+			p.propose(c.stores["n0"], event.Occupied, fmt.Sprint("chan-", i))
 			p.wait(t)
 		}
 		for c.stores["n0"].Stats().Snapshots == 0 {

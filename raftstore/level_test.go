@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/channel/event"
 )
 
 // released is the language of the log as commit 579bc3d understands it. It never changes.
@@ -27,7 +29,7 @@ var released = struct {
 // newer has what came later besides commands. Whoever adds to it makes sure that the code which writes it asks first: for frames of
 // snapshots state.inForce, for the others Store.Understood.
 var newer = struct{ kinds, notices, frames, forwards []byte }{
-	kinds:  []byte{byte(MemberAdded), byte(MemberRemoved), byte(RegionActive), byte(RegionInactive)},
+	kinds:  []byte{byte(event.MemberAdded), byte(event.MemberRemoved), byte(event.RegionActive), byte(event.RegionInactive)},
 	frames: []byte{frameBacklogs, frameFloors, frameAppFold, frameWaiting, frameUsers, frameRegions, frameWorkers}, forwards: []byte{forwardReport, forwardIndex},
 }
 
@@ -50,10 +52,10 @@ func TestReleasedLanguage(t *testing.T) {
 				t.Errorf("%v has a new version %d; it needs a number of its own: %s", cmd, version, remedy)
 			}
 		}
-		if Kind(b).known() {
+		if isTransition(event.Kind(b)) {
 			kinds = append(kinds, b)
 		}
-		notice := (&Notice{Table: "t", Key: "k", Kind: Kind(b)}).append(nil)
+		notice := (&Notice{Table: "t", Key: "k", Kind: event.Kind(b)}).append(nil)
 		if checkCommand(notice) == nil {
 			notices = append(notices, b)
 		}

@@ -6,15 +6,16 @@ import (
 	"errors"
 	"fmt"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/wire"
 )
 
 // Notice notes in a row of a table how things stand, and if that is news it tells apps of it by an event.
 type Notice struct {
 	Table, Key string
-	Level      byte   // what the row says in its first byte; the same again is no news
-	About      []byte // the rest of the row
-	Kind       Kind   // LimitNear or LimitOver; 0 tells nobody
+	Level      byte       // what the row says in its first byte; the same again is no news
+	About      []byte     // the rest of the row
+	Kind       event.Kind // LimitNear or LimitOver; 0 tells nobody
 	Apps       []string
 	Text       string // stands in the place of a channel
 	TimeMs     int64  // set by Notify
@@ -55,7 +56,7 @@ func (n *Notice) append(dst []byte) []byte {
 
 func decodeNotice(b []byte) (*Notice, error) {
 	d := wire.Reader{Rest: b}
-	n := &Notice{Table: d.String(tableNameMax), Key: d.String(tableKeyMax), Level: d.Byte(), About: d.Bytes(tableValueMax - 1), Kind: Kind(d.Byte())}
+	n := &Notice{Table: d.String(tableNameMax), Key: d.String(tableKeyMax), Level: d.Byte(), About: d.Bytes(tableValueMax - 1), Kind: event.Kind(d.Byte())}
 	count := d.Uvarint()
 	if count > noticeAppsMax {
 		d.Fail(fmt.Errorf("%d apps", count))
@@ -71,7 +72,7 @@ func decodeNotice(b []byte) (*Notice, error) {
 	if err := d.End(); err != nil {
 		return nil, err
 	}
-	if n.Table == "" || n.Key == "" || n.Kind != 0 && n.Kind != LimitNear && n.Kind != LimitOver {
+	if n.Table == "" || n.Key == "" || n.Kind != 0 && n.Kind != event.LimitNear && n.Kind != event.LimitOver {
 		return nil, fmt.Errorf("notice in table %q, key %q, of kind %d", n.Table, n.Key, n.Kind)
 	}
 	return n, nil

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"innkeeper/channel/event"
 )
 
 // page is one page of the occupied set or of the member set, as of a past seq. It is the current set with later events undone.
 type page struct {
-	begin, end           Kind // the events that add to the set and remove from it
+	begin, end           event.Kind // the events that add to the set and remove from it
 	app, prefix, channel string
 	after                key
 	start                bool // after is valid; otherwise this is the first page

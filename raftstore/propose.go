@@ -3,6 +3,8 @@ package raftstore
 import (
 	"context"
 	"fmt"
+
+	"innkeeper/channel/event"
 )
 
 // Channels proposes the transitions of channels, and reads the sets that result: occupied channels, open channels, their members and
@@ -22,8 +24,8 @@ type Channels struct {
 // behind by a moment when it does not lead.
 //
 // What waits is kept in memory without a bound of its own: callers have few transitions per channel under way.
-func (c *Channels) Propose(part uint32, epoch uint64, t Transition, done func(error)) {
-	if t.Kind.hasMemberKey() && c.store.levels.InForce() < Level3 { // an older leader would reject the whole batch
+func (c *Channels) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
+	if t.Kind.HasUser() && c.store.levels.InForce() < Level3 { // an older leader would reject the whole batch
 		c.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, Level3))
 		return
 	}

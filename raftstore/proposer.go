@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/backoff"
 )
 
@@ -64,7 +65,7 @@ type queue struct {
 }
 
 type item struct {
-	Transition
+	event.Transition
 	done func(error)
 }
 
@@ -80,7 +81,7 @@ func (p *proposer) init() {
 }
 
 // propose queues t.
-func (p *proposer) propose(part uint32, epoch uint64, t Transition, done func(error)) {
+func (p *proposer) propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
 	p.stats.proposed.Add(1)
 	if err := checkTransition(part, &t); err != nil {
 		p.refuse(done, err)
@@ -113,7 +114,7 @@ func (p *proposer) propose(part uint32, epoch uint64, t Transition, done func(er
 	q.items = append(q.items, item{t, done})
 	p.stats.pending.Add(1)
 	p.enqueue(part, q)
-	p.urgent = p.urgent || t.Kind.awaited() || len(q.items) >= shareItems
+	p.urgent = p.urgent || awaited(t.Kind) || len(q.items) >= shareItems
 	first := p.due.IsZero()
 	if first {
 		p.due = time.Now().Add(shareDelay)
@@ -127,6 +128,9 @@ func (p *proposer) propose(part uint32, epoch uint64, t Transition, done func(er
 		p.spawn(func() { p.finish(over, ErrEpochOver) })
 	}
 }
+
+// awaited reports whether a client's request is answered only after a transition of this kind is committed.
+func awaited(k event.Kind) bool { return k == event.Occupied || k == event.MemberAdded }
 
 // enqueue makes part ready. mu is held.
 func (p *proposer) enqueue(part uint32, q *queue) {
@@ -142,15 +146,15 @@ func (p *proposer) refuse(done func(error), err error) {
 	p.spawn(func() { done(err) })
 }
 
-func checkTransition(part uint32, t *Transition) error {
+func checkTransition(part uint32, t *event.Transition) error {
 	switch {
-	case !t.Kind.known():
+	case !isTransition(t.Kind):
 		return fmt.Errorf("%w: kind of transition %d", ErrInvalid, t.Kind)
 	case len(t.App) == 0 || len(t.App) > appBytesMax:
 		return fmt.Errorf("%w: app of %d bytes", ErrInvalid, len(t.App))
 	case len(t.Name) > nameBytesMax:
 		return fmt.Errorf("%w: channel name of %d bytes", ErrInvalid, len(t.Name))
-	case t.Kind.hasMemberKey() && (t.User == "" || memberKeyHead+len(t.Name)+len(t.User) > nameBytesMax):
+	case t.Kind.HasUser() && (t.User == "" || memberKeyHead+len(t.Name)+len(t.User) > nameBytesMax):
 		return fmt.Errorf("%w: user of %d bytes on a channel name of %d bytes", ErrInvalid, len(t.User), len(t.Name))
 	case part >= partitionsMax:
 		return fmt.Errorf("%w: partition %d", ErrInvalid, part)

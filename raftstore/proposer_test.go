@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/channel/event"
 )
 
 func TestTransitionsThatNobodyAwaitsShareACommit(t *testing.T) {
@@ -22,23 +24,23 @@ func TestTransitionsThatNobodyAwaitsShareACommit(t *testing.T) {
 				t.Errorf("%s: %d commits after %v, want %d after %v", about, n, took, commits, delay)
 			}
 		}
-		expect("occupied", 1, 0, func() { p.propose(s, Occupied, "a") })
+		expect("occupied", 1, 0, func() { p.propose(s, event.Occupied, "a") })
 		expect("vacated before occupied", 1, shareDelay/2, func() {
-			p.propose(s, Vacated, "a")
+			p.propose(s, event.Vacated, "a")
 			time.Sleep(shareDelay / 2)
-			p.propose(s, Occupied, "b")
+			p.propose(s, event.Occupied, "b")
 		})
 		expect("vacated and closed", 1, shareDelay, func() {
-			p.propose(s, Vacated, "b")
+			p.propose(s, event.Vacated, "b")
 			time.Sleep(shareDelay / 2)
-			p.propose(s, Closed, "b")
+			p.propose(s, event.Closed, "b")
 		})
 		expect("vacated while a subscriber waits", 1, 0, func() {
-			p.propose(s, Vacated, "c")
+			p.propose(s, event.Vacated, "c")
 			synctest.Wait()
 			s.Channels().Expedite()
 		})
 		time.Sleep(2 * shareWindow)
-		expect("vacated on a quiet node", 1, 0, func() { p.propose(s, Vacated, "d") })
+		expect("vacated on a quiet node", 1, 0, func() { p.propose(s, event.Vacated, "d") })
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -103,7 +104,7 @@ func (c *Channels) OccupiedPage(asOf uint64, app, prefix string, after Position,
 		after.App = app
 	}
 	p := page{
-		begin: Occupied, end: Vacated, app: app, prefix: prefix, limit: limit,
+		begin: event.Occupied, end: event.Vacated, app: app, prefix: prefix, limit: limit,
 		after: key{hash: after.Hash, app: []byte(after.App), name: []byte(after.Name)},
 		start: after != Position{App: app},
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -18,16 +19,16 @@ func TestOccupiedSince(t *testing.T) {
 	}
 	expect("room", 0, false)
 	s.fsm.state.init(clusterInit{"cluster-a", 4})
-	happen := func(kind Kind, name string, ms int64) {
+	happen := func(kind event.Kind, name string, ms int64) {
 		tr := rawTransition{kind, []byte("app"), []byte(name), ms}
 		s.fsm.state.transition(ring.Partition(ring.Hash("app", name), 4), &tr)
 	}
-	happen(Occupied, "room", 7)
-	happen(Occupied, "hall", 8)
+	happen(event.Occupied, "room", 7)
+	happen(event.Occupied, "hall", 8)
 	for i := range 1000 {
-		happen(Occupied, fmt.Sprint(i), 9)
+		happen(event.Occupied, fmt.Sprint(i), 9)
 	}
-	happen(Vacated, "hall", 10)
+	happen(event.Vacated, "hall", 10)
 	expect("room", 7, true)
 	expect("hall", 0, false)
 	expect("none", 0, false)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/channel/event"
 )
 
 // TestReadIndexSeesWhatWasCommitted reads from every node what was committed a moment before.
@@ -19,7 +21,7 @@ func TestReadIndexSeesWhatWasCommitted(t *testing.T) {
 		c.own(func(uint32) string { return leader })
 		for i := range 20 {
 			var p proposals
-			p.propose(s, Occupied, fmt.Sprint("chan", i))
+			p.propose(s, event.Occupied, fmt.Sprint("chan", i))
 			p.wait(t)
 			want := uint64(i + 1) // done means applied on the leader
 			for id, other := range c.stores {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/wire"
 )
 
@@ -45,7 +46,7 @@ type bodyWriter struct {
 	timeMs int64
 }
 
-func (w *bodyWriter) add(t *Transition) {
+func (w *bodyWriter) add(t *event.Transition) {
 	flags := byte(t.Kind)
 	if w.count > 0 && w.app == t.App {
 		w.buf = append(w.buf, flags|sameApp)
@@ -53,7 +54,7 @@ func (w *bodyWriter) add(t *Transition) {
 		w.buf = wire.AppendBytes(append(w.buf, flags), t.App)
 		w.app = t.App
 	}
-	if t.Kind.hasMemberKey() {
+	if t.Kind.HasUser() {
 		w.buf = wire.AppendBytes(w.buf, memberKey(t.Name, t.User))
 	} else {
 		w.buf = wire.AppendBytes(w.buf, t.Name)
@@ -82,7 +83,7 @@ func readRecord(d *wire.Reader) record {
 
 // rawTransition is a Transition whose strings alias the bytes it was read from.
 type rawTransition struct {
-	kind      Kind
+	kind      event.Kind
 	app, name []byte
 	timeMs    int64
 }
@@ -90,8 +91,8 @@ type rawTransition struct {
 // read fills in the next transition of a body; t carries over from the one before, and starts as the zero value.
 func (t *rawTransition) read(d *wire.Reader) {
 	flags := d.Byte()
-	t.kind = Kind(flags & kindMask)
-	if !t.kind.known() {
+	t.kind = event.Kind(flags & kindMask)
+	if !isTransition(t.kind) {
 		d.Fail(fmt.Errorf("unknown kind of transition %d", t.kind))
 		return
 	}
@@ -145,3 +146,6 @@ type verdict struct {
 	outcome outcome
 	n       uint64
 }
+
+// isTransition reports whether an owner may propose events of a kind.
+func isTransition(k event.Kind) bool { return k >= event.Occupied && k <= event.Closed || k.HasUser() }

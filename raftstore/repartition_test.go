@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -32,8 +33,8 @@ func TestGoldenRepartition(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e", "f"}
 	var w bodyWriter
 	for i, name := range names {
-		w.add(&Transition{Occupied, "app", name, int64(i), ""})
-		w.add(&Transition{Opened, "app", name, int64(i), ""})
+		w.add(&event.Transition{Kind: event.Occupied, App: "app", Name: name, TimeMs: int64(i)})
+		w.add(&event.Transition{Kind: event.Opened, App: "app", Name: name, TimeMs: int64(i)})
 	}
 	if _, _, err := s.apply(appendRecord(cmdRecords.head(nil), record{0, 1, 3, w.count, w.buf})); err != nil {
 		t.Fatal(err)
@@ -67,8 +68,8 @@ func TestGoldenRepartition(t *testing.T) {
 // goldenSeen stands for the events that were trimmed before the test looks.
 func goldenSeen(s *state) map[uint64]Event {
 	seen := map[uint64]Event{
-		1: {Seq: 1, App: "app", Channel: "chan", Kind: Occupied, TimeMs: 1_700_000_000_000},
-		2: {Seq: 2, App: "app", Channel: "chän", Kind: Occupied, TimeMs: 1_700_000_000_005},
+		1: {Seq: 1, App: "app", Channel: "chan", Kind: event.Occupied, TimeMs: 1_700_000_000_000},
+		2: {Seq: 2, App: "app", Channel: "chän", Kind: event.Occupied, TimeMs: 1_700_000_000_005},
 	}
 	for seq, e := range seen {
 		e.ID = fmt.Sprintf("%s-%d", s.clusterID[:8], seq)
@@ -85,7 +86,7 @@ func TestOldLayoutIsLate(t *testing.T) {
 	say := func(name string, epoch, n uint64) verdict {
 		t.Helper()
 		var w bodyWriter
-		w.add(&Transition{Occupied, "app", name, 1, ""})
+		w.add(&event.Transition{Kind: event.Occupied, App: "app", Name: name, TimeMs: 1})
 		part := ring.Partition(ring.Hash("app", name), len(s.slots))
 		verdicts, err := s.records(appendRecord(nil, record{part, epoch, n, w.count, w.buf}))
 		if err != nil {

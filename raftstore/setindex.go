@@ -3,6 +3,7 @@ package raftstore
 import (
 	"slices"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -72,11 +73,11 @@ func indexSet(set []partition) (x setIndex) {
 }
 
 // indexOf returns the index of the set that transitions of a kind change, or nil if that set is never listed by app.
-func (s *state) indexOf(k Kind) *setIndex {
+func (s *state) indexOf(k event.Kind) *setIndex {
 	switch k {
-	case Occupied, Vacated:
+	case event.Occupied, event.Vacated:
 		return &s.occupiedIndex
-	case MemberAdded, MemberRemoved:
+	case event.MemberAdded, event.MemberRemoved:
 		return &s.userIndex
 	}
 	return nil
@@ -89,7 +90,7 @@ type setView struct {
 	hashes frozen // unused for AllApps
 }
 
-func (s *state) setView(k Kind, app string) setView {
+func (s *state) setView(k event.Kind, app string) setView {
 	hashes := s.indexOf(k).apps[app]
 	if hashes == nil && app != AllApps {
 		return setView{app: app}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/channel/event"
 )
 
 // withoutDescriptors runs fn while this process cannot open any file.
@@ -34,7 +36,7 @@ func TestSnapshotsWithoutDescriptors(t *testing.T) {
 	var p proposals
 	propose := func(name string) {
 		t.Helper()
-		p.propose(s, Occupied, name)
+		p.propose(s, event.Occupied, name)
 		p.wait(t)
 	}
 	propose("before")

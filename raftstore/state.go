@@ -3,6 +3,7 @@ package raftstore
 import (
 	"fmt"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/workers"
@@ -279,7 +280,7 @@ func (s *state) transition(part uint32, t *rawTransition) {
 	}
 	parts, n := s.setOf(t.kind)
 	set := &parts[part]
-	if t.kind.ends() {
+	if t.kind.Ends() {
 		seq, sinceMs, found := set.remove(k)
 		if !found {
 			s.repetitive++
@@ -290,7 +291,7 @@ func (s *state) transition(part uint32, t *rawTransition) {
 			index.remove(k, set)
 		}
 		s.events.append(t, seq, sinceMs)
-		if t.kind == Vacated {
+		if t.kind == event.Vacated {
 			s.workers.Vacate(t.app, t.name, t.timeMs)
 		}
 		return
@@ -304,19 +305,19 @@ func (s *state) transition(part uint32, t *rawTransition) {
 		index.add(k)
 	}
 	s.events.append(t, 0, 0)
-	if t.kind == Occupied {
+	if t.kind == event.Occupied {
 		s.workers.Occupy(t.app, t.name, t.timeMs)
 	}
 }
 
 // setOf returns the set that transitions of a kind change, by partition, and its size.
-func (s *state) setOf(k Kind) (parts []partition, size *int) {
+func (s *state) setOf(k event.Kind) (parts []partition, size *int) {
 	switch k {
-	case Opened, Closed:
+	case event.Opened, event.Closed:
 		return s.open, &s.opened
-	case MemberAdded, MemberRemoved:
+	case event.MemberAdded, event.MemberRemoved:
 		return s.users, &s.userCount
-	case RegionActive, RegionInactive:
+	case event.RegionActive, event.RegionInactive:
 		return s.regions, &s.regional
 	}
 	return s.parts, &s.occupied

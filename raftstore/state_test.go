@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 )
 
@@ -84,9 +85,7 @@ func drawCommand(t *rapid.T, s *state) []byte {
 		}
 		var w bodyWriter
 		for range rapid.IntRange(1, 8).Draw(t, "transitions") {
-			w.add(&Transition{
-				Kind(rapid.IntRange(1, 4).Draw(t, "kind")), "app", fmt.Sprint(rapid.IntRange(0, 30).Draw(t, "name")), int64(s.index), "",
-			})
+			w.add(&event.Transition{Kind: event.Kind(rapid.IntRange(1, 4).Draw(t, "kind")), App: "app", Name: fmt.Sprint(rapid.IntRange(0, 30).Draw(t, "name")), TimeMs: int64(s.index)})
 		}
 		r.count, r.body = w.count, w.buf
 		b = appendRecord(b, r)
@@ -223,24 +222,24 @@ type failer interface {
 func TestSnapshotStaysWhileStateGoesOn(t *testing.T) {
 	s := newState()
 	s.init(clusterInit{"cluster", 4})
-	occupy := func(from, to int, kind Kind) {
+	occupy := func(from, to int, kind event.Kind) {
 		for i := from; i < to; i++ {
 			name := fmt.Sprint("chan-", i)
 			part := ring.Partition(ring.Hash("app", name), 4)
 			var w bodyWriter
-			w.add(&Transition{kind, "app", name, int64(i), ""})
+			w.add(&event.Transition{Kind: kind, App: "app", Name: name, TimeMs: int64(i)})
 			cmd := appendRecord(cmdRecords.head(nil), record{part, 0, s.taken[part] + 1, w.count, w.buf})
 			if _, _, err := s.apply(cmd); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	occupy(0, 5000, Occupied)
-	occupy(1000, 2000, Vacated)
+	occupy(0, 5000, event.Occupied)
+	occupy(1000, 2000, event.Vacated)
 	want := snapshotBytes(t, s)
 	frozen := s.snapshot()
-	occupy(2000, 5000, Vacated)
-	occupy(5000, 9000, Occupied)
+	occupy(2000, 5000, event.Vacated)
+	occupy(5000, 9000, event.Occupied)
 	s.events.trim(4000)
 	var got bytes.Buffer
 	if err := frozen.write(&got); err != nil {
@@ -256,7 +255,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 	s.init(clusterInit{"cluster", 4})
 	for i := range 100 {
 		name := fmt.Sprint("chan-", i)
-		k := rawTransition{Occupied, []byte("app"), []byte(name), 1}
+		k := rawTransition{event.Occupied, []byte("app"), []byte(name), 1}
 		s.transition(ring.Partition(ring.Hash("app", name), 4), &k)
 	}
 	whole := snapshotBytes(t, s)
@@ -280,7 +279,7 @@ func TestPageIsExact(t *testing.T) {
 		state.init(clusterInit{"cluster", 4})
 		for i := range rapid.IntRange(0, 120).Draw(t, "transitions") {
 			app, name := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "app"), fmt.Sprint(rapid.IntRange(0, 20).Draw(t, "name"))
-			tr := rawTransition{Kind(rapid.IntRange(1, 4).Draw(t, "kind")), []byte(app), []byte(name), int64(i)}
+			tr := rawTransition{event.Kind(rapid.IntRange(1, 4).Draw(t, "kind")), []byte(app), []byte(name), int64(i)}
 			state.transition(ring.Partition(ring.Hash(app, name), 4), &tr)
 		}
 		events := allEvents(state)
@@ -290,11 +289,11 @@ func TestPageIsExact(t *testing.T) {
 		prefix := rapid.SampledFrom([]string{"", "1"}).Draw(t, "prefix")
 		var want []OccupiedItem
 		for _, e := range events[:asOf] {
-			if e.Kind >= Opened {
+			if e.Kind >= event.Opened {
 				continue
 			}
 			want = slices.DeleteFunc(want, func(i OccupiedItem) bool { return i.App == e.App && i.Name == e.Channel })
-			if e.Kind == Occupied && (app == "" || app == e.App) && e.Channel[:min(len(prefix), len(e.Channel))] == prefix {
+			if e.Kind == event.Occupied && (app == "" || app == e.App) && e.Channel[:min(len(prefix), len(e.Channel))] == prefix {
 				want = append(want, OccupiedItem{e.App, e.Channel, e.Seq, e.TimeMs})
 			}
 		}
@@ -324,9 +323,9 @@ func TestRecordRules(t *testing.T) {
 	s := newState()
 	s.init(clusterInit{"cluster", 1})
 	s.slots = []ring.Slot{{Owner: "n", Epoch: 3}}
-	one := func(epoch, n uint64, kind Kind) verdict {
+	one := func(epoch, n uint64, kind event.Kind) verdict {
 		var w bodyWriter
-		w.add(&Transition{kind, "app", "chan", int64(n), ""})
+		w.add(&event.Transition{Kind: kind, App: "app", Name: "chan", TimeMs: int64(n)})
 		verdicts, err := s.records(appendRecord(nil, record{0, epoch, n, w.count, w.buf}))
 		if err != nil {
 			t.Fatal(err)
@@ -335,18 +334,18 @@ func TestRecordRules(t *testing.T) {
 	}
 	for i, step := range []struct {
 		epoch, n uint64
-		kind     Kind
+		kind     event.Kind
 		want     verdict
 		events   uint64
 	}{
-		{3, 2, Occupied, verdict{outcomeGap, 0}, 0},
-		{3, 1, Occupied, verdict{outcomeDone, 1}, 1},
-		{3, 1, Vacated, verdict{outcomeDone, 1}, 1}, // a repetition is not looked at
-		{2, 2, Vacated, verdict{outcomeEpochOver, 0}, 1},
-		{4, 2, Vacated, verdict{outcomeEpochOver, 0}, 1},
-		{3, 2, Occupied, verdict{outcomeDone, 2}, 1}, // is so already
-		{3, 3, Vacated, verdict{outcomeDone, 3}, 2},
-		{3, 4, Vacated, verdict{outcomeDone, 4}, 2},
+		{3, 2, event.Occupied, verdict{outcomeGap, 0}, 0},
+		{3, 1, event.Occupied, verdict{outcomeDone, 1}, 1},
+		{3, 1, event.Vacated, verdict{outcomeDone, 1}, 1}, // a repetition is not looked at
+		{2, 2, event.Vacated, verdict{outcomeEpochOver, 0}, 1},
+		{4, 2, event.Vacated, verdict{outcomeEpochOver, 0}, 1},
+		{3, 2, event.Occupied, verdict{outcomeDone, 2}, 1}, // is so already
+		{3, 3, event.Vacated, verdict{outcomeDone, 3}, 2},
+		{3, 4, event.Vacated, verdict{outcomeDone, 4}, 2},
 	} {
 		if got := one(step.epoch, step.n, step.kind); got != step.want || s.events.last != step.events {
 			t.Fatalf("step %d: got %+v and %d events, want %+v and %d", i, got, s.events.last, step.want, step.events)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/channel/event"
 )
 
 // testTransport is a node's way to the others without the node.
@@ -114,7 +116,7 @@ func TestNewNodeAtAnOldAddressHasNoVote(t *testing.T) {
 		away, wiped := others[0], others[1]
 		c.kill(away)
 		var p proposals
-		p.propose(s, Occupied, "chan")
+		p.propose(s, event.Occupied, "chan")
 		p.wait(t)
 		c.kill(leader)
 		c.kill(wiped)

@@ -67,57 +67,12 @@ type MembershipChange struct {
 	TimeMs    int64        // when this was decided, unix ms
 }
 
-// Kind is a kind of transition.
-type Kind uint8
-
-// The kinds of transitions.
-const (
-	Occupied = Kind(event.Occupied)
-	Vacated  = Kind(event.Vacated)
-	Opened   = Kind(event.Opened)
-	Closed   = Kind(event.Closed)
-
-	// LimitNear and LimitOver are no transitions of a channel: a limit of the app, which stands in the channel's place as the
-	// proposer wrote it, is nearly or entirely used up.
-	LimitNear = Kind(event.LimitNear)
-	LimitOver = Kind(event.LimitOver)
-
-	// MemberAdded and MemberRemoved alternate per channel and user. They require Level3.
-	MemberAdded   = Kind(event.MemberAdded)
-	MemberRemoved = Kind(event.MemberRemoved)
-
-	// RegionActive and RegionInactive alternate per channel and region. They require Level3.
-	RegionActive   = Kind(event.RegionActive)
-	RegionInactive = Kind(event.RegionInactive)
-)
-
-// known reports whether channels of this version have the kind.
-func (k Kind) known() bool { return k >= Occupied && k <= Closed || k.hasMemberKey() }
-
-// awaited reports whether a client's request is answered only after the transition is committed.
-func (k Kind) awaited() bool { return k == Occupied || k == MemberAdded }
-
-// ends reports whether a transition of this kind ends what one of another kind began.
-func (k Kind) ends() bool {
-	return k == Vacated || k == Closed || k == MemberRemoved || k == RegionInactive
-}
-
-func (k Kind) String() string { return event.Kind(k).String() }
-
-// Transition is what an owner wants noted about a channel.
-type Transition struct {
-	Kind      Kind
-	App, Name string
-	TimeMs    int64  // when it was decided, unix ms
-	User      string // the user of a member transition, or the region of a region transition
-}
-
 // Event is a transition that took place: committed, numbered, alternating per channel.
 type Event struct {
 	Seq          uint64 // counts up by one over all channels, from 1
 	ID           string // first 8 characters of the cluster id, "-", seq
 	App, Channel string
-	Kind         Kind
+	Kind         event.Kind
 	TimeMs       int64
 	Ends         uint64 // Vacated, Closed, MemberRemoved and RegionInactive: seq of the event that it ends
 	SinceMs      int64  // TimeMs of that event

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 	"innkeeper/raftstore/workers"
 )
@@ -16,7 +17,7 @@ func (s *sessionSignals) of(session uint64) *signal { return &s[session%uint64(l
 // occupiedOf implements workers.Occupied.
 func (s *state) occupiedOf(app string) iter.Seq2[[]byte, int64] {
 	return func(yield func([]byte, int64) bool) {
-		s.setView(Occupied, app).after(key{}, func(e entry) bool { return yield(e.name, e.sinceMs) })
+		s.setView(event.Occupied, app).after(key{}, func(e entry) bool { return yield(e.name, e.sinceMs) })
 	}
 }
 

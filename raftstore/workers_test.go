@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"innkeeper/channel/event"
 	"innkeeper/raftstore/workers"
 )
 
@@ -12,18 +13,18 @@ import (
 func TestGoldenWorkers(t *testing.T) {
 	s := newState()
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
-	transition := func(kind Kind, name string) {
-		mustApply(t, s, memberEntry(s, Transition{Kind: kind, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
+	transition := func(kind event.Kind, name string) {
+		mustApply(t, s, memberEntry(s, event.Transition{Kind: kind, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
 	}
-	transition(Occupied, "feed:früh")
+	transition(event.Occupied, "feed:früh")
 	for _, c := range []workers.Command{{Op: workers.OpCreate, Prefix: "feed:"}, {Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000}} {
 		c.App, c.Group, c.TimeMs = "app", "g", 1_700_000_001_000
 		mustApply(t, s, golden(t, filepath.Join("commands", "workers-"+string(c.Op)), c.Append(cmdWorkers.head(nil))))
 	}
 	for _, name := range []string{"feed:b", "feed:c", "other"} {
-		transition(Occupied, name)
+		transition(event.Occupied, name)
 	}
-	transition(Vacated, "feed:b")
+	transition(event.Vacated, "feed:b")
 	b := golden(t, "snapshot-workers", snapshotBytes(t, s))
 	_, r, err := parseBackup(bytes.NewReader(backupOf(t, s)), readState)
 	if err != nil || !bytes.Equal(snapshotBytes(t, r), b) {
@@ -57,11 +58,11 @@ func TestGoldenFinalRuns(t *testing.T) {
 	mustApply(t, s, golden(t, filepath.Join("commands", "workers5-join"), encode(cmdWorkers5, join)))
 	update := workers.Command{Op: workers.OpUpdate, Worker: "w", Session: s.workers.Workers("app", "g")[0].Session, Capacity: 9}
 	for _, name := range []string{"feed:a", "feed:b", "feed:c"} {
-		mustApply(t, s, memberEntry(s, Transition{Kind: Occupied, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
+		mustApply(t, s, memberEntry(s, event.Transition{Kind: event.Occupied, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
 		update.Releases = append(update.Releases, workers.Release{Token: s.workers.Jobs("app", name)[0].Token, Outcome: workers.OutcomeFailed, Error: "exit status 3"})
 	}
 	mustApply(t, s, encode(cmdWorkers5, update))
-	mustApply(t, s, memberEntry(s, Transition{Kind: Vacated, App: "app", Name: "feed:b", TimeMs: 1_700_000_002_000}))
+	mustApply(t, s, memberEntry(s, event.Transition{Kind: event.Vacated, App: "app", Name: "feed:b", TimeMs: 1_700_000_002_000}))
 	b := golden(t, "snapshot-workers5", snapshotBytes(t, s))
 	_, r, err := parseBackup(bytes.NewReader(backupOf(t, s)), readState)
 	if err != nil || !bytes.Equal(snapshotBytes(t, r), b) {

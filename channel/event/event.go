@@ -25,6 +25,9 @@ const (
 	// RegionActive and RegionInactive alternate per channel and region.
 	RegionActive   Kind = 9
 	RegionInactive Kind = 10
+
+	// Gap is never stored in the partition log. It tells a reader that some events of a range will not be delivered.
+	Gap Kind = 255
 )
 
 var names = [...]string{
@@ -37,11 +40,22 @@ var names = [...]string{
 
 // String returns the name of the kind in the events API.
 func (k Kind) String() string {
+	if k == Gap {
+		return "gap"
+	}
 	if k == 0 || int(k) >= len(names) {
 		return "unknown"
 	}
 	return names[k]
 }
+
+// Ends reports whether k is the second kind of an alternating pair.
+func (k Kind) Ends() bool {
+	return k == Vacated || k == Closed || k == MemberRemoved || k == RegionInactive
+}
+
+// HasUser reports whether events of this kind are about a user or a region on a channel.
+func (k Kind) HasUser() bool { return k >= MemberAdded && k <= RegionInactive }
 
 // Transition is an event that a channel's owner proposes.
 type Transition struct {

@@ -19,6 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
@@ -214,13 +215,13 @@ func (o *outage) churn(rand *rand.Rand, n int) {
 			if n--; n < 0 {
 				break
 			}
-			kind := raftstore.Occupied
+			kind := event.Occupied
 			if o.truth[name] {
-				kind = raftstore.Vacated
+				kind = event.Vacated
 			}
 			o.truth[name] = !o.truth[name]
 			done.Add(1)
-			o.store.Channels().Propose(0, 1, raftstore.Transition{Kind: kind, App: "demo", Name: name, TimeMs: time.Now().UnixMilli()}, func(err error) {
+			o.store.Channels().Propose(0, 1, event.Transition{Kind: kind, App: "demo", Name: name, TimeMs: time.Now().UnixMilli()}, func(err error) {
 				if err != nil {
 					o.t.Errorf("propose: %v", err)
 				}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
@@ -63,7 +64,7 @@ func snapshotted(t *testing.T, events int) lived {
 			eventually(t, "first snapshot", func() bool { return s.Stats().Snapshots >= 1 })
 		}
 		done := make(chan error, 1)
-		s.Channels().Propose(partitionOf(cfg, fmt.Sprint("chat:", i)), 1, raftstore.Transition{Kind: raftstore.Occupied, App: "demo", Name: fmt.Sprint("chat:", i), TimeMs: 1000}, func(err error) { done <- err })
+		s.Channels().Propose(partitionOf(cfg, fmt.Sprint("chat:", i)), 1, event.Transition{Kind: event.Occupied, App: "demo", Name: fmt.Sprint("chat:", i), TimeMs: 1000}, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

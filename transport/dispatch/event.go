@@ -4,59 +4,30 @@ import (
 	"context"
 	"errors"
 
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 )
 
-// Kind is what happened to a channel.
-type Kind uint8
+// Kind is the kind of an event.
+type Kind = event.Kind
 
-// The kinds of events.
+// The kinds of events, which package event defines.
 const (
-	Occupied Kind = iota + 1
-	Vacated
-	// Gap is no event of the log: it says that the events of a range are not all delivered. If that is since the log gave
-	// them up, what comes behind it brings the channels to their right state all the same; see Rule.GapFrom for the other.
-	Gap
-	Opened
-	Closed
-	LimitNear     // a limit of the app is nearly used up; Limit says which
-	LimitOver     // or it is met
-	MemberAdded   // the first connection of a user entered the presence set
-	MemberRemoved // the last one left
-	// RegionActive and RegionInactive say that a channel got its first subscriber in a region, or lost the last. Only rules with Deliver get them.
-	RegionActive
-	RegionInactive
-)
+	Occupied       = event.Occupied
+	Vacated        = event.Vacated
+	Opened         = event.Opened
+	Closed         = event.Closed
+	LimitNear      = event.LimitNear // Event.Limit names the limit
+	LimitOver      = event.LimitOver
+	MemberAdded    = event.MemberAdded
+	MemberRemoved  = event.MemberRemoved
+	RegionActive   = event.RegionActive // only rules with Deliver receive region events
+	RegionInactive = event.RegionInactive
 
-// String is the kind's name on the wire.
-func (k Kind) String() string {
-	switch k {
-	case Occupied:
-		return "occupied"
-	case Vacated:
-		return "vacated"
-	case Gap:
-		return "gap"
-	case Opened:
-		return "opened"
-	case Closed:
-		return "closed"
-	case LimitNear:
-		return "limit.approaching"
-	case LimitOver:
-		return "limit.exceeded"
-	case MemberAdded:
-		return "member_added"
-	case MemberRemoved:
-		return "member_removed"
-	case RegionActive:
-		return "region.active"
-	case RegionInactive:
-		return "region.inactive"
-	default:
-		return "unknown"
-	}
-}
+	// If the log has discarded the events of a Gap, the events after it still bring each channel to its correct state. See Rule.GapFrom
+	// for the other cause.
+	Gap = event.Gap
+)
 
 // Event is one event of the partition log.
 type Event struct {

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -428,6 +429,23 @@ func TestParkedRowFormat(t *testing.T) {
 	if _, err := decodeParked(row[:len(row)-1], "demo"); err == nil {
 		t.Error("a truncated row was decoded")
 	}
+}
+
+// Rows have their own numbers for the kinds. Every kind needs one, and none may change.
+func TestParkedKindNumbers(t *testing.T) {
+	var numbers []byte
+	for n := range 256 {
+		kind := dispatch.Kind(n)
+		if kind.String() == "unknown" {
+			continue
+		}
+		c := &parkedChannel{stored: 1, events: []dispatch.Event{{Seq: 1, ID: "a-1", Kind: kind}}}
+		if got, err := decodeParked(encodeChannels([]*parkedChannel{c}), ""); err != nil || got[0].events[0].Kind != kind {
+			t.Errorf("%v does not read back: %v", kind, err)
+		}
+		numbers = fmt.Appendf(numbers, "%v %d\n", kind, c.appendEvent(nil, 0)[0])
+	}
+	dispatchtest.Golden(t, "parked-kinds.txt", bytes.TrimSpace(numbers))
 }
 
 func FuzzParkedRow(f *testing.F) {

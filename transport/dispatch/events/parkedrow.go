@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/wire"
 	"innkeeper/transport/dispatch"
@@ -103,6 +105,22 @@ func OldestParked(row []byte) (seq uint64) {
 // Within a channel, seq and time are differences from the previous event, and the ID is empty if it follows from the previous one.
 const parkedVersion = 1
 
+// parkedKinds lists the kinds by their number in a row. Released versions have stored these numbers, which differ from those of the
+// partition log. Append new kinds at the end.
+var parkedKinds = []event.Kind{
+	1: event.Occupied, 2: event.Vacated, 3: event.Gap, 4: event.Opened, 5: event.Closed, 6: event.LimitNear, 7: event.LimitOver,
+	8: event.MemberAdded, 9: event.MemberRemoved, 10: event.RegionActive, 11: event.RegionInactive,
+}
+
+func readParkedKind(r *wire.Reader) event.Kind {
+	number := r.Uvarint()
+	if number >= uint64(len(parkedKinds)) {
+		r.Fail(errParkedRow)
+		return 0
+	}
+	return parkedKinds[number]
+}
+
 // encode returns the row, or nil if no event is stored.
 func (k *parking) encode() []byte {
 	if k.events == 0 {
@@ -131,7 +149,7 @@ func (c *parkedChannel) appendEvent(dst []byte, i int) []byte {
 	if id == followingID(previous, e.Seq) {
 		id = ""
 	}
-	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Kind)), e.Seq-previous.Seq)
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(slices.Index(parkedKinds, e.Kind))), e.Seq-previous.Seq)
 	dst = binary.AppendUvarint(dst, uint64(e.TimeMs-previous.TimeMs))
 	var distance uint64
 	if e.Ends != 0 {
@@ -179,7 +197,7 @@ func decodeParked(row []byte, app string) (channels []*parkedChannel, err error)
 			r.Fail(errParkedRow)
 		}
 		for previous := (dispatch.Event{}); uint64(len(c.events)) < count && r.Err == nil; {
-			e := dispatch.Event{App: app, Channel: c.name, Kind: dispatch.Kind(r.Uvarint()), Seq: previous.Seq + r.Uvarint(), TimeMs: previous.TimeMs + int64(r.Uvarint())}
+			e := dispatch.Event{App: app, Channel: c.name, Kind: readParkedKind(&r), Seq: previous.Seq + r.Uvarint(), TimeMs: previous.TimeMs + int64(r.Uvarint())}
 			if distance := r.Uvarint(); distance != 0 {
 				e.Ends = e.Seq - distance
 			}

@@ -10,7 +10,6 @@ import (
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
-	"innkeeper/transport/dispatch"
 	"innkeeper/transport/tracing"
 )
 
@@ -162,16 +161,8 @@ type log struct {
 	*Recorder
 }
 
-// events are the kinds of state events as the dispatcher names them in its spans, which are of the same traces.
-var events = [...]dispatch.Kind{
-	event.Occupied: dispatch.Occupied, event.Vacated: dispatch.Vacated,
-	event.Opened: dispatch.Opened, event.Closed: dispatch.Closed,
-	event.MemberAdded: dispatch.MemberAdded, event.MemberRemoved: dispatch.MemberRemoved,
-	event.RegionActive: dispatch.RegionActive, event.RegionInactive: dispatch.RegionInactive,
-}
-
 func (l log) Propose(part uint32, epoch uint64, e event.Transition, done func(error)) {
-	kind := events[e.Kind].String()
+	kind := e.Kind.String()
 	cause, commit := l.tracer.Event(e.App, e.Name, kind, e.TimeMs)
 	if commit == nil {
 		l.Log.Propose(part, epoch, e, done)

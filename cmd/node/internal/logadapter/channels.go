@@ -25,5 +25,5 @@ func (l ChannelLog) Opened(part uint32, yield func(host.Held) bool) {
 
 // Propose implements host.Log.
 func (l ChannelLog) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
-	l.Store.Channels().Propose(part, epoch, raftstore.Transition{Kind: raftstore.Kind(t.Kind), App: t.App, Name: t.Name, TimeMs: t.TimeMs, User: t.User}, done)
+	l.Store.Channels().Propose(part, epoch, t, done)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"innkeeper/channel/event"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
@@ -110,20 +111,12 @@ func eventsOf(evs []raftstore.Event) []dispatch.Event {
 	}
 	events := make([]dispatch.Event, len(evs))
 	for i, e := range evs {
-		events[i] = dispatch.Event{Seq: e.Seq, ID: e.ID, App: e.App, Channel: e.Channel, Kind: eventKinds[e.Kind], TimeMs: e.TimeMs, Ends: e.Ends, User: e.User}
-		if e.Kind == raftstore.LimitNear || e.Kind == raftstore.LimitOver {
+		events[i] = dispatch.Event{Seq: e.Seq, ID: e.ID, App: e.App, Channel: e.Channel, Kind: e.Kind, TimeMs: e.TimeMs, Ends: e.Ends, User: e.User}
+		if e.Kind == event.LimitNear || e.Kind == event.LimitOver {
 			events[i].Channel, events[i].Limit = "", e.Channel
 		}
 	}
 	return events
-}
-
-var eventKinds = [...]dispatch.Kind{
-	raftstore.Occupied: dispatch.Occupied, raftstore.Vacated: dispatch.Vacated,
-	raftstore.Opened: dispatch.Opened, raftstore.Closed: dispatch.Closed,
-	raftstore.LimitNear: dispatch.LimitNear, raftstore.LimitOver: dispatch.LimitOver,
-	raftstore.MemberAdded: dispatch.MemberAdded, raftstore.MemberRemoved: dispatch.MemberRemoved,
-	raftstore.RegionActive: dispatch.RegionActive, raftstore.RegionInactive: dispatch.RegionInactive,
 }
 
 // snapshotPage is how many channels OccupiedSnapshot reads in one call.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
 	"innkeeper/transport/control"
@@ -93,9 +94,9 @@ func (t Tables) Announce(ctx context.Context, c enforcer.Change) error {
 	switch {
 	case c.Text == "": // no app is notified
 	case c.Level == limits.Over:
-		n.Kind = raftstore.LimitOver
+		n.Kind = event.LimitOver
 	default:
-		n.Kind = raftstore.LimitNear
+		n.Kind = event.LimitNear
 	}
 	return t.Events().Notify(ctx, n)
 }
