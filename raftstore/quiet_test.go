@@ -89,7 +89,7 @@ func TestFollowersHearOfCommitsSoon(t *testing.T) {
 			time.Sleep(time.Duration(i) * 7 * time.Millisecond)
 			outcome := make(chan error)
 			began := time.Now()
-			s.Channels().Propose(0, epoch, event.Transition{[]event.Kind{event.Occupied, event.Vacated}[i%2], "app", nameIn(0), 1, ""}, func(err error) { outcome <- err })
+			s.Channels().Propose(0, epoch, event.Transition{Kind: []event.Kind{event.Occupied, event.Vacated}[i%2], App: "app", Name: nameIn(0), TimeMs: 1}, func(err error) { outcome <- err })
 			s.Channels().Expedite() // or vacated would wait for a commit to share
 			if err := <-outcome; err != nil {
 				t.Fatal(err)

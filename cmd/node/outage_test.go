@@ -19,7 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/channel/event"
+	logevent "innkeeper/channel/event"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
@@ -215,13 +215,13 @@ func (o *outage) churn(rand *rand.Rand, n int) {
 			if n--; n < 0 {
 				break
 			}
-			kind := event.Occupied
+			kind := logevent.Occupied
 			if o.truth[name] {
-				kind = event.Vacated
+				kind = logevent.Vacated
 			}
 			o.truth[name] = !o.truth[name]
 			done.Add(1)
-			o.store.Channels().Propose(0, 1, event.Transition{Kind: kind, App: "demo", Name: name, TimeMs: time.Now().UnixMilli()}, func(err error) {
+			o.store.Channels().Propose(0, 1, logevent.Transition{Kind: kind, App: "demo", Name: name, TimeMs: time.Now().UnixMilli()}, func(err error) {
 				if err != nil {
 					o.t.Errorf("propose: %v", err)
 				}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/channel/event"
+	logevent "innkeeper/channel/event"
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
@@ -43,7 +43,7 @@ func snapshotted(t *testing.T, events int) lived {
 		t.Fatal(err)
 	}
 	id := disk.NodeID()
-	if err := s.Bootstrap("cluster", cfg.Cluster.Partitions, []raftstore.Server{{ID: id, Addr: addr}}); err != nil {
+	if err := s.Membership().Bootstrap("cluster", cfg.Cluster.Partitions, []raftstore.Server{{ID: id, Addr: addr}}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "cluster", func() bool { return s.View().ClusterID != "" })
@@ -54,7 +54,7 @@ func snapshotted(t *testing.T, events int) lived {
 	for p := range cfg.Cluster.Partitions {
 		change.Slots = append(change.Slots, raftstore.SlotChange{Part: uint32(p), Owner: id, Bump: true})
 	}
-	if err := s.Commit(t.Context(), change); err != nil {
+	if err := s.Membership().Commit(t.Context(), change); err != nil {
 		t.Fatal(err)
 	}
 	for i := range events {
@@ -64,7 +64,7 @@ func snapshotted(t *testing.T, events int) lived {
 			eventually(t, "first snapshot", func() bool { return s.Stats().Snapshots >= 1 })
 		}
 		done := make(chan error, 1)
-		s.Channels().Propose(partitionOf(cfg, fmt.Sprint("chat:", i)), 1, event.Transition{Kind: event.Occupied, App: "demo", Name: fmt.Sprint("chat:", i), TimeMs: 1000}, func(err error) { done <- err })
+		s.Channels().Propose(partitionOf(cfg, fmt.Sprint("chat:", i)), 1, logevent.Transition{Kind: logevent.Occupied, App: "demo", Name: fmt.Sprint("chat:", i), TimeMs: 1000}, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

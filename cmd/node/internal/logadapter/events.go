@@ -161,6 +161,11 @@ func (s PullSource) Events(app string, after uint64, limit int) (first, last uin
 	}
 }
 
+// WaitApplied implements pull.Source.
+func (s PullSource) WaitApplied(ctx context.Context, seq uint64) error {
+	return s.Store.Events().WaitApplied(ctx, seq)
+}
+
 // WaitEvents implements pull.Source.
 func (s PullSource) WaitEvents(ctx context.Context, app string, after uint64) error {
 	for {
