@@ -10,6 +10,13 @@ import (
 
 // forget erases messages from a replica.
 func (r *replica) forget(f *channel.Forgotten) {
+	if f.Name != "" {
+		key := replicaKey{f.App, f.Name}
+		if c := r.channels[key]; c != nil && c.Forget(f) {
+			r.remove(key, c)
+		}
+		return
+	}
 	for key, c := range r.channels {
 		if f.In(key.app, key.name) && c.Forget(f) {
 			r.remove(key, c)
@@ -38,7 +45,7 @@ func (h *Host) Forget(f channel.Forgotten) {
 func (p *partition) forgetMessages(f *channel.Forgotten) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.channels.all(func(a *activation) bool {
+	p.channels.ofApp(f.App, func(a *activation) bool {
 		if f.In(a.state.App(), a.state.Name()) {
 			a.Offer(channel.Input{Kind: channel.InForget, Forget: f}, actor.NoLimit)
 		}

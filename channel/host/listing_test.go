@@ -1,6 +1,7 @@
 package host
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
 )
 
 // TestListAfterAnOwnerChange: a List is answered when all channels know what the gateways hold.
@@ -96,5 +98,52 @@ func TestListWaitsForNoDisk(t *testing.T) {
 		if !slices.ContainsFunc(m.Channels, func(l frame.Listed) bool { return l.Name == "room" && l.Counts[frame.Subscribers] == 1 }) {
 			t.Errorf("after %v: %+v, want at least the channel that is not stored", listPatience, m)
 		}
+	})
+}
+
+// TestAppWalksVisitNoOtherApp surrounds an app with 100,000 entries that have no activation, so visiting one of them panics.
+func TestAppWalksVisitNoOtherApp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHouse(t, nil).serve(boot1)
+		for i := range 10 {
+			h.publish(boot1, fmt.Sprint("room-", i), uint64(i))
+		}
+		synctest.Wait()
+		p := &h.layout.Load().parts[0]
+		list := func() (names []string, room int) {
+			for q, more := (frame.List{App: "app", Limit: 4}), true; more; {
+				page := p.list(boot1, h.epoch, &q)
+				for _, l := range page.Channels {
+					names, q.After = append(names, l.Name), frame.Position{Hash: ring.Hash(l.App, l.Name), App: l.App, Name: l.Name}
+				}
+				more = page.More
+			}
+			return names, cap(p.list(boot1, h.epoch, &frame.List{App: "app"}).Channels)
+		}
+		alone, roomAlone := list()
+
+		var own []*activation
+		p.locked(func() {
+			own = slices.Collect(p.channels.all)
+			for i := range 100_000 {
+				name := fmt.Sprint("room-", i)
+				p.channels.put(frame.Position{Hash: ring.Hash("large", name), App: "large", Name: name}, nil)
+			}
+		})
+		defer p.locked(func() { // Close visits every channel
+			p.channels = newRegistry(1)
+			for _, a := range own {
+				p.channels.put(a.position(), a)
+			}
+		})
+
+		if beside, room := list(); len(alone) != 10 || !slices.Equal(beside, alone) || room != roomAlone {
+			t.Errorf("listed %v with room for %d; alone, %v with room for %d", beside, room, alone, roomAlone)
+		}
+		if n, _ := h.ChannelsInUse("app"); n != 10 {
+			t.Errorf("%d channels are in use, want 10", n)
+		}
+		h.Forget(channel.Forgotten{App: "app"})
+		synctest.Wait()
 	})
 }

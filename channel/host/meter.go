@@ -137,14 +137,12 @@ func (h *Host) ChannelsInUse(app string) (n int, settled bool) {
 		p := &l.parts[i]
 		p.mu.Lock()
 		settled = settled && p.at != rebuilding
-		p.channels.all(func(a *activation) bool {
-			if a.state.App() == app {
-				a.mu.Lock()
-				if a.state.Open() || a.state.Status().Occupied || a.state.HasPresence() {
-					n++
-				}
-				a.mu.Unlock()
+		p.channels.ofApp(app, func(a *activation) bool {
+			a.mu.Lock()
+			if a.state.Open() || a.state.Status().Occupied || a.state.HasPresence() {
+				n++
 			}
+			a.mu.Unlock()
 			return true
 		})
 		p.mu.Unlock()

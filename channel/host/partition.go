@@ -587,8 +587,8 @@ func (p *partition) list(from frame.GatewayID, epoch uint64, m *frame.List) *fra
 		return nil
 	}
 	now := p.host.elapsed()
-	p.channels.after(after, func(a *activation) bool {
-		if m.App != "" && a.state.App() != m.App || !strings.HasPrefix(a.state.Name(), m.Prefix) {
+	visit := func(a *activation) bool {
+		if !strings.HasPrefix(a.state.Name(), m.Prefix) {
 			return true
 		}
 		l, open := a.listed(now)
@@ -600,11 +600,20 @@ func (p *partition) list(from frame.GatewayID, epoch uint64, m *frame.List) *fra
 			return false
 		}
 		if result.Channels == nil {
-			result.Channels = make([]frame.Listed, 0, min(limit, p.channels.n))
+			size := p.channels.n
+			if m.App != "" {
+				size = int(a.tally.open.Load())
+			}
+			result.Channels = make([]frame.Listed, 0, min(limit, size))
 		}
 		result.Channels = append(result.Channels, l)
 		return true
-	})
+	}
+	if m.App == "" {
+		p.channels.after(after, visit)
+	} else {
+		p.channels.ofAppAfter(m.App, after, visit)
+	}
 	return result
 }
 

@@ -2,7 +2,7 @@ package host
 
 import (
 	"cmp"
-	"math/bits"
+	"math"
 	"slices"
 	"sort"
 
@@ -13,10 +13,13 @@ import (
 // registry finds the activations of one partition by name, and iterates over them in the order of listings. It is a hash table whose bucket
 // number is the leading bits of the position within the partition, so the buckets are in order, and each sorts only its own few entries. It is
 // guarded by the partition's lock.
+//
+// A secondary index finds the channels of one app, in the same order. It has one key per channel and nothing per app; see indexKey.
 type registry struct {
 	partitions uint64
 	bits       int // there are 1<<bits buckets
 	buckets    [][]listed
+	byApp      sortedKeys
 	n          int
 }
 
@@ -32,11 +35,19 @@ func newRegistry(partitions int) registry {
 	return registry{partitions: uint64(partitions), buckets: make([][]listed, 1)}
 }
 
-// bucket is where a hash belongs. The low word of hash×partitions is the place within the partition as a fraction of
-// it (the high word is the partition), and grows with the hash.
+// fraction returns the position of a hash within its partition, which grows with the hash. It is the low word of hash×partitions; the
+// high word is the partition.
+func (r *registry) fraction(hash uint64) uint64 { return hash * r.partitions }
+
+// bucket is where a hash belongs.
 func (r *registry) bucket(hash uint64) int {
-	_, fraction := bits.Mul64(hash, r.partitions)
-	return int(fraction >> (64 - r.bits)) // a shift by 64 gives 0: one bucket
+	return int(r.fraction(hash) >> (64 - r.bits)) // a shift by 64 gives 0: one bucket
+}
+
+// indexKey returns a channel's key in the index: 32 bits of a hash of its app, followed by the leading 32 bits of its fraction, which
+// select its bucket. Channels and apps can share these bits, so readers compare the names.
+func (r *registry) indexKey(app string, hash uint64) uint64 {
+	return ring.Hash(app, "")<<32 | r.fraction(hash)>>32
 }
 
 // search finds the first entry of a bucket that is not before the position.
@@ -72,6 +83,7 @@ func (r *registry) put(p frame.Position, a *activation) {
 		return
 	}
 	*b = slices.Insert(*b, i, listed{p.Hash, a})
+	r.byApp.add(r.indexKey(p.App, p.Hash))
 	r.n++
 	if r.n > bucketLoad*len(r.buckets) {
 		r.resize(r.bits + 1)
@@ -87,6 +99,7 @@ func (r *registry) remove(a *activation) {
 		return
 	}
 	*b = slices.Delete(*b, i, i+1)
+	r.byApp.remove(r.indexKey(p.App, p.Hash))
 	r.n--
 	if r.bits > 0 && r.n < bucketLoad/8*len(r.buckets) {
 		r.resize(r.bits - 1)
@@ -129,4 +142,21 @@ func (r *registry) after(p frame.Position, yield func(*activation) bool) {
 // all yields every activation.
 func (r *registry) all(yield func(*activation) bool) {
 	r.after(frame.Position{}, yield)
+}
+
+// ofAppAfter is like after for the activations of one app. Its cost does not depend on the channels of other apps.
+func (r *registry) ofAppAfter(app string, p frame.Position, yield func(*activation) bool) {
+	first := r.indexKey(app, p.Hash)
+	for key := range r.byApp.between(first, first|math.MaxUint32) {
+		for _, l := range r.buckets[uint32(key)>>(32-r.bits)] {
+			if uint32(r.fraction(l.hash)>>32) == uint32(key) && l.a.state.App() == app && l.compare(p) > 0 && !yield(l.a) {
+				return
+			}
+		}
+	}
+}
+
+// ofApp yields every activation of an app.
+func (r *registry) ofApp(app string, yield func(*activation) bool) {
+	r.ofAppAfter(app, frame.Position{}, yield)
 }

@@ -32,6 +32,14 @@ func walk(r *registry, after frame.Position) (names []string) {
 	return names
 }
 
+func walkApp(r *registry, app string, after frame.Position) (names []string) {
+	r.ofAppAfter(app, after, func(a *activation) bool {
+		names = append(names, a.state.Name())
+		return true
+	})
+	return names
+}
+
 func comparePositions(a, b frame.Position) int {
 	return cmp.Or(cmp.Compare(a.Hash, b.Hash), cmp.Compare(a.App, b.App), cmp.Compare(a.Name, b.Name))
 }
@@ -77,11 +85,22 @@ func TestRegistryFindsAndWalksInOrder(t *testing.T) {
 			if got := walk(&r, after); !slices.Equal(got, want) {
 				t.Fatalf("%d partitions: walk after entry %d differs: %d names, want %d", partitions, from, len(got), len(want))
 			}
+			for _, app := range []string{"app0", "app1", "app2", "absent"} { // a cursor may name a channel of any app
+				want = nil
+				for _, pos := range sorted[from+1:] {
+					if pos.App == app {
+						want = append(want, pos.Name)
+					}
+				}
+				if got := walkApp(&r, app, after); !slices.Equal(got, want) {
+					t.Fatalf("%d partitions: walk of %s after entry %d differs: %d names, want %d", partitions, app, from, len(got), len(want))
+				}
+			}
 		}
 		for _, a := range model {
 			r.remove(a)
 		}
-		if r.n != 0 || len(r.buckets) != 1 {
+		if r.n != 0 || len(r.buckets) != 1 || len(r.byApp.blocks) != 0 {
 			t.Fatalf("emptied: %d entries in %d buckets", r.n, len(r.buckets))
 		}
 	}
@@ -97,6 +116,9 @@ func TestRegistryOrdersNamesOfOneHash(t *testing.T) {
 	var got []string
 	r.all(func(a *activation) bool { got = append(got, a.state.App()+a.state.Name()); return true })
 	if fmt.Sprint(got) != "[xa xb xc ya yb yc]" {
+		t.Fatal(got)
+	}
+	if got := walkApp(&r, "y", frame.Position{Hash: 42, App: "y", Name: "a"}); fmt.Sprint(got) != "[b c]" {
 		t.Fatal(got)
 	}
 }
