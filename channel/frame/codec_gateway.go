@@ -120,6 +120,8 @@ func DecodeToGateway(frame []byte) (ToGateway, error) {
 		m = r.presenceHeld()
 	case framePresencePage:
 		m = r.presencePage()
+	case framePresenceCounts:
+		m = r.presenceCounts()
 	case frameSkipped:
 		m = &Skipped{App: r.string(), Name: r.string(), Serial: r.string()}
 	case frameRefused:

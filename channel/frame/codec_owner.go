@@ -120,9 +120,9 @@ func DecodeToOwner(frame []byte) (ToOwner, error) {
 	case framePresenceChange:
 		r = newReader(frame)
 		m = r.presenceChange()
-	case framePresenceQuery:
+	case framePresenceQuery, framePresenceCount:
 		r = newReader(frame)
-		m = r.presenceQuery()
+		m = r.presenceQuery(t == framePresenceCount)
 	default:
 		return nil, unknownFrame(t)
 	}

@@ -11,6 +11,9 @@ const (
 	framePresenceDelivery byte = 0x38
 	framePresenceHeld     byte = 0x39
 	framePresencePage     byte = 0x3a
+
+	framePresenceCount  byte = 0xd0 // a PresenceQuery with Count
+	framePresenceCounts byte = 0xd1 // a PresencePage with Counts
 )
 
 func (w *writer) bytes(b []byte) {
@@ -149,7 +152,11 @@ func (r *reader) presenceChange() *PresenceChange {
 }
 
 func (w *writer) presenceQuery(m *PresenceQuery) {
-	w.byte(framePresenceQuery)
+	if m.Count {
+		w.byte(framePresenceCount)
+	} else {
+		w.byte(framePresenceQuery)
+	}
 	w.uint(m.Req)
 	w.name(m.App, m.Name)
 	w.text(m.AfterConn)
@@ -159,10 +166,10 @@ func (w *writer) presenceQuery(m *PresenceQuery) {
 	w.text(m.ConnID)
 }
 
-func (r *reader) presenceQuery() *PresenceQuery {
+func (r *reader) presenceQuery(count bool) *PresenceQuery {
 	return &PresenceQuery{
 		Req: r.uint(), App: r.string(), Name: r.string(), AfterConn: r.string(), After: r.string(), Limit: int(r.count()),
-		ClientID: r.string(), ConnID: r.string(),
+		ClientID: r.string(), ConnID: r.string(), Count: count,
 	}
 }
 
@@ -198,6 +205,14 @@ func (r *reader) presenceHeld() *PresenceHeld {
 }
 
 func (w *writer) presencePage(m *PresencePage) {
+	if c := m.Counts; c != nil {
+		w.byte(framePresenceCounts)
+		w.uint(m.Req)
+		w.count(c.Users)
+		w.count(c.ListedMembers)
+		w.count(c.ListedUsers)
+		return
+	}
 	w.byte(framePresencePage)
 	w.uint(m.Req)
 	w.bool(m.More)
@@ -207,4 +222,8 @@ func (w *writer) presencePage(m *PresencePage) {
 
 func (r *reader) presencePage() *PresencePage {
 	return &PresencePage{Req: r.uint(), More: r.bool(), Refusal: r.refusal(), Members: r.members("")}
+}
+
+func (r *reader) presenceCounts() *PresencePage {
+	return &PresencePage{Req: r.uint(), Counts: &PresenceCounts{Users: r.count(), ListedMembers: r.count(), ListedUsers: r.count()}}
 }

@@ -3,41 +3,61 @@ package frame
 import "slices"
 
 // Downgrade returns a frame in a form that its receiver can read. A node below level 3 gets it without offsets, epochs and publish options,
-// so to such a node the channel has no stream. peerLevel is called only for frames that use those fields. m is not modified.
+// so to such a node the channel has no stream. peerLevel is called only for frames that use newer fields. m is not modified.
 func Downgrade[T any](m T, peerLevel func() int) T {
-	if !usesLevel3(m) || peerLevel() >= Level3 {
+	switch level, used := newerFields(m); {
+	case !used || peerLevel() >= level:
 		return m
+	case level == Level5:
+		return withoutLevel5(m).(T)
 	}
 	return withoutLevel3(m).(T)
 }
 
-func usesLevel3(m any) bool {
+// newerFields returns the level that added fields to a frame's type, and whether the frame uses them. No type has fields of two levels.
+func newerFields(m any) (level int, used bool) {
 	anyExtended := func(list []*Delivery) bool { return slices.ContainsFunc(list, (*Delivery).extended) }
 	switch m := m.(type) {
 	case *Delivery:
-		return m.extended()
+		return Level3, m.extended()
 	case *CopyPart:
-		return anyExtended(m.Deliveries)
+		return Level3, anyExtended(m.Deliveries)
 	case *Publish:
-		return m.extended()
+		return Level3, m.extended()
 	case *Published:
-		return m.Offset != 0 || m.Epoch != "" || m.Dropped
+		return Level3, m.Offset != 0 || m.Epoch != "" || m.Dropped
 	case *Registered:
-		return m.Offset != 0 || m.Epoch != ""
+		return Level3, m.Offset != 0 || m.Epoch != ""
 	case *Caused:
-		return usesLevel3(m.Registered)
+		return newerFields(m.Registered)
 	case *Query:
-		return m.Region != ""
+		return Level3, m.Region != ""
 	case *History:
-		return m.ByOffset != nil
+		return Level3, m.ByOffset != nil
 	case *HistoryResult:
-		return m.Offset != 0 || m.Epoch != "" || anyExtended(m.Deliveries)
+		return Level3, m.Offset != 0 || m.Epoch != "" || anyExtended(m.Deliveries)
 	case *ListResult:
-		return m.hasTraffic()
+		return Level3, m.hasTraffic()
 	case *PastPage:
-		return slices.ContainsFunc(m.Channels, func(c PastChannel) bool { return anyExtended(c.Deliveries) })
+		return Level3, slices.ContainsFunc(m.Channels, func(c PastChannel) bool { return anyExtended(c.Deliveries) })
+	case *PresenceQuery:
+		return Level5, m.Count
+	case *PresencePage:
+		return Level5, m.Counts != nil
 	}
-	return false
+	return levelReleased, false
+}
+
+func withoutLevel5(m any) any {
+	switch m := m.(type) {
+	case *PresenceQuery:
+		c := *m
+		c.Count = false
+		return &c
+	case *PresencePage:
+		return &PresencePage{Req: m.Req, More: true} // the gateway then reads the members
+	}
+	return m
 }
 
 func withoutLevel3(m any) any {

@@ -20,6 +20,10 @@ var newerFrames = map[byte]int{
 	frameTraced:     levelNext, // in place of it, the frame without its traces
 	frameExtended:   Level3,    // in place of it, see Downgrade
 	frameSkipped:    Level4,    // in place of it, the deliveries
+
+	// In place of these, see Downgrade.
+	framePresenceCount:  Level5,
+	framePresenceCounts: Level5,
 }
 
 // Level is what a node has to understand to read a frame.

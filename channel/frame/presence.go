@@ -110,6 +110,9 @@ type PresenceQuery struct {
 	Limit     int    // members; out of 1..1000: 1000
 	ClientID  string // only this client's; "" for all
 	ConnID    string // only this connection's; "" for all
+
+	// Count asks for the PresenceCounts of the whole set instead of members. An owner below level 5 answers with members.
+	Count bool
 }
 
 // PresencePage answers a PresenceQuery. Their Action is Present.
@@ -117,6 +120,7 @@ type PresencePage struct {
 	Req     uint64
 	Members []Member
 	More    bool
+	Counts  *PresenceCounts // answers Count; nil if the owner does not count, or has no members
 	Refusal Refusal
 }
 

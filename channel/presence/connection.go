@@ -141,7 +141,7 @@ func (p *Set) removeConnections(now input.Time, conns ...string) {
 			kept = append(kept, m)
 			continue
 		}
-		p.bytes -= m.Size()
+		p.uncount(m)
 		p.events = append(p.events, m.Gone(now.UnixMs))
 	}
 	kept = append(kept, p.members[to:]...)

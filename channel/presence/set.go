@@ -29,6 +29,7 @@ type Set struct {
 	members     []*frame.Member        // sorted by connection and client; the members are immutable
 	connections map[string]*connection // by ID
 	bytes       int                    // estimated size of the members
+	counter     *frame.MemberCounter   // nil until a query asks for the counts
 	deadline    time.Duration          // no grace period ends earlier; 0 if none is running
 	events      []frame.Member         // changes that no client requested, until NextBatch returns them
 	unanswered  []string               // connections whose gateways wait for a frame.PresenceHeld
@@ -92,16 +93,23 @@ func (p *Set) put(m frame.Member) {
 	m.Action = frame.Present
 	i, found := p.find(m.ConnID, m.ClientID)
 	if found {
-		p.bytes -= p.members[i].Size()
+		p.uncount(p.members[i])
 		p.members[i] = &m
 	} else {
 		p.members = slices.Insert(p.members, i, &m)
 	}
 	p.bytes += m.Size()
+	p.counter.Add(&m)
+}
+
+// uncount subtracts a member that is removed or replaced from the totals.
+func (p *Set) uncount(m *frame.Member) {
+	p.bytes -= m.Size()
+	p.counter.Remove(m)
 }
 
 func (p *Set) remove(i int) {
-	p.bytes -= p.members[i].Size()
+	p.uncount(p.members[i])
 	p.members = slices.Delete(p.members, i, i+1)
 	if len(p.members) == 0 {
 		p.members = nil
@@ -114,9 +122,13 @@ const (
 	pageBytes   = 128 << 10
 )
 
-// Page fills r with the members that a query selects.
+// Page fills r with the members that a query selects, or with their counts.
 func (p *Set) Page(q *frame.PresenceQuery, r *frame.PresencePage) {
 	if p == nil {
+		return
+	}
+	if q.Count {
+		r.Counts = new(p.counts())
 		return
 	}
 	limit := q.Limit
@@ -150,6 +162,17 @@ func (p *Set) Page(q *frame.PresenceQuery, r *frame.PresencePage) {
 	}
 }
 
+// counts visits the members only on its first call. A channel without such queries needs no memory for counting.
+func (p *Set) counts() frame.PresenceCounts {
+	if p.counter == nil {
+		p.counter = &frame.MemberCounter{}
+		for _, m := range p.members {
+			p.counter.Add(m)
+		}
+	}
+	return p.counter.Counts()
+}
+
 // Due reports whether Expire, Answer or NextBatch has work to do.
 func (p *Set) Due(now input.Time) bool {
 	return p != nil && (len(p.events) > 0 || len(p.unanswered) > 0 || p.deadline > 0 && p.deadline <= now.Since)
@@ -163,12 +186,12 @@ func (p *Set) All() []*frame.Member {
 	return p.members
 }
 
-// Size returns the estimated size of the members in bytes.
+// Size returns the estimated size of the set in bytes.
 func (p *Set) Size() int {
 	if p == nil {
 		return 0
 	}
-	return p.bytes
+	return p.bytes + p.counter.Size()
 }
 
 // The bounds of one result of NextBatch.

@@ -115,7 +115,12 @@ func (p *Set) dropOutdated(now input.Time) {
 }
 
 // Replica returns the members without their connections, as a replica holds them. p must not be used afterwards.
-func (p *Set) Replica() Set { return Set{members: p.All(), bytes: p.Size()} }
+func (p *Set) Replica() Set {
+	if p == nil {
+		return Set{}
+	}
+	return Set{members: p.members, bytes: p.bytes}
+}
 
 // Apply updates a replica with the owner's events.
 func (p *Set) Apply(list []frame.Member) {

@@ -69,6 +69,8 @@ type hub struct {
 	shards   []*shard
 	flow     flowControl
 
+	sharedCounts sharedCounts
+
 	partitions atomic.Int64
 	versions   atomic.Uint64 // of registrations
 	requestIDs atomic.Uint64

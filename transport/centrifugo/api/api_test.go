@@ -66,6 +66,10 @@ func (c *cluster) Members(_ context.Context, _, name string) ([]frame.Member, er
 	return nil, c.record("members %s", name)
 }
 
+func (c *cluster) PresenceCounts(_ context.Context, _, name string) (frame.PresenceCounts, error) {
+	return frame.PresenceCounts{}, c.record("count %s", name)
+}
+
 func (c *cluster) List(_ context.Context, _ string, _ frame.Position, prefix string, _ int) ([]frame.Listed, *frame.Position, error) {
 	return nil, nil, c.record("list %s", prefix)
 }

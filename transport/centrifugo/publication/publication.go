@@ -33,7 +33,7 @@ type attributes struct {
 	ConnInfo []byte `json:"connInfo,omitempty"`
 	ChanInfo []byte `json:"chanInfo,omitempty"`
 	Delta    bool   `json:"delta,omitempty"`    // subscribers may receive it as a delta
-	Unlisted bool   `json:"unlisted,omitempty"` // the member is not part of the presence result
+	Unlisted bool   `json:"unlisted,omitempty"` // see frame.Member.Unlisted
 	Silent   bool   `json:"silent,omitempty"`   // the member causes no join or leave
 }
 
@@ -205,6 +205,6 @@ func Info(m *frame.Member, forJSON bool) Presence {
 			User: m.ClientID, Client: m.ConnID,
 			ConnInfo: payload(m.Kind, m.Encoding, m.Data, forJSON), ChanInfo: infoPayload(a.ChanInfo, forJSON),
 		},
-		Listed: !a.Unlisted, Announced: !a.Silent,
+		Listed: !m.Unlisted(), Announced: !a.Silent,
 	}
 }

@@ -21,6 +21,7 @@ var errHistoryTooLarge = &codes.Error{Code: codes.LimitExceeded.Code, Message: "
 type Channels interface {
 	History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error)
 	Members(ctx context.Context, app, name string) ([]frame.Member, error)
+	PresenceCounts(ctx context.Context, app, name string) (frame.PresenceCounts, error)
 }
 
 // Reader reads the channels of one app. Its errors are of type *codes.Error. For forJSON, see publication.Decode.
@@ -100,13 +101,9 @@ func (r Reader) Presence(ctx context.Context, channel string, forJSON bool) (map
 
 // PresenceStats counts the clients and the distinct users of a channel.
 func (r Reader) PresenceStats(ctx context.Context, channel string) (*protocol.PresenceStatsResult, error) {
-	clients, err := r.Presence(ctx, channel, false)
+	counts, err := r.Channels.PresenceCounts(ctx, r.App, channel)
 	if err != nil {
-		return nil, err
+		return nil, codes.FromGateway(err)
 	}
-	users := make(map[string]struct{}, len(clients))
-	for _, info := range clients {
-		users[info.User] = struct{}{}
-	}
-	return &protocol.PresenceStatsResult{NumClients: uint32(len(clients)), NumUsers: uint32(len(users))}, nil
+	return &protocol.PresenceStatsResult{NumClients: uint32(counts.ListedMembers), NumUsers: uint32(counts.ListedUsers)}, nil
 }

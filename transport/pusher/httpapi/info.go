@@ -60,11 +60,11 @@ func queryChannel(r *request, name names.Name, wanted attributes) (channelInfo, 
 		}
 	}
 	if wanted&userCount != 0 {
-		users, err := distinctUsers(r, name)
+		counts, err := r.gateway.Channels().PresenceCounts(r.Context(), r.app.ID, name.Channel)
 		if err != nil {
 			return nil, err
 		}
-		info["user_count"] = len(users)
+		info["user_count"] = counts.Users
 	}
 	if wanted&cache != 0 {
 		data, expires, ok, err := pusher.CachedEvent(r.Context(), r.gateway, r.app.ID, name.Channel)
