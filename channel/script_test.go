@@ -233,6 +233,9 @@ func (in *interpreter) serial(which string) string {
 func (in *interpreter) register(from Gateway, a arguments) {
 	in.versions[from]++
 	r := &frame.Register{Version: in.versions[from], Confirm: a.has("confirm"), Watchers: int32(a.number("watchers")), Serial: in.serial(a["seen"])}
+	if r.Passive = a.has("passive"); r.Passive {
+		r.Watchers++
+	}
 	if a.has("late") {
 		r.Version /= 2
 	}

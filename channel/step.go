@@ -186,7 +186,7 @@ func (x *stepper) settle() {
 	}
 	s.history.Release(x.deliver, x.send)
 	x.proposeLifecycle()
-	if t.Attached() || t.Watched() { // passive subscribers need the epoch too
+	if t.Attached() || t.Watched() { // hidden subscribers, and the passive ones of older gateways, need the epoch too
 		x.renewStream()
 	}
 	x.flushPresence()

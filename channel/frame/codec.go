@@ -21,6 +21,9 @@ const (
 const (
 	frameSnapshot byte = 0x30
 	frameRegister byte = 0x31
+
+	frameSnapshotPassive byte = 0xd2 // each Register is followed by its field Passive
+	frameRegisterPassive byte = 0xd3 // a Register with Passive
 )
 
 // 0x06 was an earlier layout of History; 0x11 and 0x12 were some of Registered and Delivery.

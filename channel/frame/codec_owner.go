@@ -10,7 +10,12 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 	w := writer(dst)
 	switch m := m.(type) {
 	case *Snapshot:
-		w.byte(frameSnapshot)
+		withPassive := m.hasPassive()
+		if withPassive {
+			w.byte(frameSnapshotPassive)
+		} else {
+			w.byte(frameSnapshot)
+		}
 		w.uint(uint64(len(m.Registers)))
 		app := ""
 		for i := range m.Registers {
@@ -20,10 +25,16 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 				app = r.App
 				w.text(app)
 			}
-			w.register(r)
+			if w.register(r); withPassive {
+				w.bool(r.Passive)
+			}
 		}
 	case *Register:
-		w.byte(frameRegister)
+		if m.Passive {
+			w.byte(frameRegisterPassive)
+		} else {
+			w.byte(frameRegister)
+		}
 		w.text(m.App)
 		w.register(m)
 	case *Publish:
@@ -85,12 +96,12 @@ func DecodeToOwner(frame []byte) (ToOwner, error) {
 		return decodeTraced(frame, DecodeToOwner, traceToOwner)
 	case frameExtended:
 		return decodeExtended(frame, DecodeToOwner, (*reader).extendToOwner)
-	case frameSnapshot:
+	case frameSnapshot, frameSnapshotPassive:
 		r = newReader(frame)
-		m = r.snapshot()
-	case frameRegister:
+		m = r.snapshot(t == frameSnapshotPassive)
+	case frameRegister, frameRegisterPassive:
 		r = newReader(frame)
-		reg := &Register{App: r.string()}
+		reg := &Register{App: r.string(), Passive: t == frameRegisterPassive}
 		r.register(reg)
 		m = reg
 	case framePublish:
@@ -132,7 +143,7 @@ func DecodeToOwner(frame []byte) (ToOwner, error) {
 	return m, nil
 }
 
-// register writes all of r except its app.
+// register writes all of r except App and Passive.
 func (w *writer) register(r *Register) {
 	w.text(r.Name)
 	w.uint(r.Version)
@@ -156,7 +167,7 @@ func (r *reader) register(m *Register) {
 	m.Holds = r.holds()
 }
 
-func (r *reader) snapshot() *Snapshot {
+func (r *reader) snapshot(withPassive bool) *Snapshot {
 	m := &Snapshot{}
 	n := r.many(registerSize)
 	if n == 0 {
@@ -170,6 +181,7 @@ func (r *reader) snapshot() *Snapshot {
 		}
 		m.Registers[i].App = app
 		r.register(&m.Registers[i])
+		m.Registers[i].Passive = withPassive && r.bool()
 		if r.err != nil {
 			break
 		}

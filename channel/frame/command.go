@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"slices"
 	"strings"
 )
 
@@ -37,6 +38,7 @@ type Register struct {
 	Version   uint64 // grows with every Register of this gateway boot, over all its channels
 	Counts    Counts // attachments by category; PresenceMembers is 0 here (the owner keeps the presence set)
 	Watchers  int32  // attachments that asked for occupancy events
+	Passive   bool   // passive clients are attached, which are not in Counts but keep the channel open; level 5
 	Confirm   bool   // answer with Registered once the channel's state covers this version
 	Serial    string // the last channelSerial the gateway saw, "" if none; a new owner goes on above it
 	Holds     []Hold // connections with members: those of which something changed, in a Snapshot all
@@ -45,6 +47,10 @@ type Register struct {
 // Snapshot is everything a gateway holds in one partition. It opens a session: it replaces all the gateway registered
 // before, and a Register counts only after a Snapshot of the same epoch.
 type Snapshot struct{ Registers []Register }
+
+func (m *Snapshot) hasPassive() bool {
+	return slices.ContainsFunc(m.Registers, func(r Register) bool { return r.Passive })
+}
 
 // Publish asks the owner to put messages on a channel, all or none. They are all new, or one that changes another, or
 // annotations.
@@ -286,7 +292,7 @@ func (c *Counts) Listens() bool {
 
 // IsNothing reports a register that leaves no trace on a channel that is not there.
 func (r *Register) IsNothing() bool {
-	return r.Counts == Counts{} && r.Watchers == 0 && !r.Confirm && len(r.Holds) == 0
+	return r.Counts == Counts{} && r.Watchers == 0 && !r.Passive && !r.Confirm && len(r.Holds) == 0
 }
 
 // Refused answers the Registers of a channel that may not open, up to Version, in place of Registered: the gateway holds

@@ -40,6 +40,10 @@ func newerFields(m any) (level int, used bool) {
 		return Level3, m.hasTraffic()
 	case *PastPage:
 		return Level3, slices.ContainsFunc(m.Channels, func(c PastChannel) bool { return anyExtended(c.Deliveries) })
+	case *Register:
+		return Level5, m.Passive
+	case *Snapshot:
+		return Level5, m.hasPassive()
 	case *PresenceQuery:
 		return Level5, m.Count
 	case *PresencePage:
@@ -50,6 +54,16 @@ func newerFields(m any) (level int, used bool) {
 
 func withoutLevel5(m any) any {
 	switch m := m.(type) {
+	case *Register:
+		c := *m
+		c.Passive = false
+		return &c
+	case *Snapshot:
+		c := &Snapshot{Registers: slices.Clone(m.Registers)}
+		for i := range c.Registers {
+			c.Registers[i].Passive = false
+		}
+		return c
 	case *PresenceQuery:
 		c := *m
 		c.Count = false

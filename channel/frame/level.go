@@ -22,8 +22,10 @@ var newerFrames = map[byte]int{
 	frameSkipped:    Level4,    // in place of it, the deliveries
 
 	// In place of these, see Downgrade.
-	framePresenceCount:  Level5,
-	framePresenceCounts: Level5,
+	framePresenceCount:   Level5,
+	framePresenceCounts:  Level5,
+	frameSnapshotPassive: Level5,
+	frameRegisterPassive: Level5,
 }
 
 // Level is what a node has to understand to read a frame.

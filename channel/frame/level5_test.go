@@ -8,6 +8,11 @@ import (
 // TestLevel5Frames checks each frame of level 5, and what an older node receives in its place.
 func TestLevel5Frames(t *testing.T) {
 	for _, c := range []struct{ frame, older any }{
+		{&Register{App: "a", Name: "c", Watchers: 1, Passive: true}, &Register{App: "a", Name: "c", Watchers: 1}},
+		{
+			&Snapshot{Registers: []Register{{App: "a", Name: "b"}, {App: "a", Name: "c", Passive: true}}},
+			&Snapshot{Registers: []Register{{App: "a", Name: "b"}, {App: "a", Name: "c"}}},
+		},
 		{&PresenceQuery{App: "a", Name: "c", Req: 1, Limit: 1, Count: true}, &PresenceQuery{App: "a", Name: "c", Req: 1, Limit: 1}},
 		{&PresencePage{Req: 1, Counts: &PresenceCounts{Users: 1, ListedMembers: 300, ListedUsers: 2}}, &PresencePage{Req: 1, More: true}},
 	} {

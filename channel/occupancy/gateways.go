@@ -21,7 +21,7 @@ func (t *Tracker) Register(env *Env, from input.Gateway, m *frame.Register, full
 	}
 	r := g.at(i)
 	r.version = m.Version
-	t.setCounts(env, r, m.Counts)
+	t.setCounts(env, r, m.Counts, m.Passive)
 	g.setUnconfirmed(r, m.Confirm || r.unconfirmed && !fullSync)
 	switch {
 	case m.Watchers <= 0:
@@ -36,9 +36,10 @@ func (t *Tracker) Register(env *Env, from input.Gateway, m *frame.Register, full
 }
 
 // setCounts starts the vacate delay when the last subscriber leaves, and the idle time when the last attachment ends.
-func (t *Tracker) setCounts(env *Env, r *registration, counts frame.Counts) {
+func (t *Tracker) setCounts(env *Env, r *registration, counts frame.Counts, passive bool) {
 	wasInUse, wasAttached := t.inUse(&env.Config), t.Attached()
 	t.gateways.setCounts(r, counts)
+	t.gateways.setPassive(r, passive)
 	t.regionsStale = true
 	if wasInUse && !t.inUse(&env.Config) && t.isOpen { // subscribers that were never admitted do not restart the delay
 		t.delay.Start(env)
@@ -53,7 +54,7 @@ func (t *Tracker) Drop(env *Env, gateway input.Gateway) {
 	g := t.gateways
 	if i := g.index(gateway); i >= 0 {
 		r := g.at(i)
-		t.setCounts(env, r, frame.Counts{})
+		t.setCounts(env, r, frame.Counts{}, false)
 		g.setUnconfirmed(r, false)
 		g.setWatch(r, nil)
 		g.remove(i)

@@ -12,6 +12,7 @@ type registration struct {
 	gateway     input.Gateway
 	unconfirmed bool // the gateway waits for a frame.Registered
 	gap         bool // which must report that the gateway has missed messages
+	passive     bool // the gateway has passive attachments, which are not in counts
 	version     uint64
 	counts      frame.Counts
 	watch       *watch // nil unless the gateway has occupancy watchers
@@ -26,7 +27,7 @@ type watch struct {
 }
 
 func (r *registration) empty() bool {
-	return r.counts == frame.Counts{} && r.watch == nil && !r.unconfirmed
+	return r.counts == frame.Counts{} && !r.passive && r.watch == nil && !r.unconfirmed
 }
 
 // registrations has one registration per gateway, and their totals. nil is empty.
@@ -35,8 +36,9 @@ type registrations struct {
 	first       registration // most channels have one gateway, which then needs no further allocation
 	rest        []registration
 	notifyAt    time.Duration // when postponed counts are sent to watchers; 0 if there are none
-	unconfirmed int32         // number of registrations with that flag
-	watching    int32         // number of registrations with a watch
+	unconfirmed int16         // number of registrations with that flag
+	passive     int16         // likewise
+	watching    int16         // number of registrations with a watch
 }
 
 func (g *registrations) len() int {
@@ -103,6 +105,16 @@ func (g *registrations) setUnconfirmed(r *registration, unconfirmed bool) {
 		g.unconfirmed--
 	}
 	r.unconfirmed = unconfirmed
+}
+
+func (g *registrations) setPassive(r *registration, passive bool) {
+	switch {
+	case passive && !r.passive:
+		g.passive++
+	case !passive && r.passive:
+		g.passive--
+	}
+	r.passive = passive
 }
 
 func (g *registrations) setWatch(r *registration, w *watch) {

@@ -65,8 +65,10 @@ func (t *Tracker) IsOpen() bool { return t.isOpen }
 // Restoring reports whether a takeover is in progress.
 func (t *Tracker) Restoring() bool { return t.restoring }
 
-// Attached reports whether the channel has any attachment.
-func (t *Tracker) Attached() bool { return t.gateways != nil && hasAttachments(t.gateways.sum) }
+// Attached reports whether the channel has any attachment that keeps it open, including a passive one.
+func (t *Tracker) Attached() bool {
+	return t.gateways != nil && (hasAttachments(t.gateways.sum) || t.gateways.passive > 0)
+}
 
 // inUse reports whether the channel has an attachment that occupies it.
 func (t *Tracker) inUse(c *Config) bool {

@@ -45,7 +45,7 @@ type AttachOptions struct {
 	Recovery   *Recovery
 	// Hidden leaves the attachment out of the channel's occupancy, and so of its state events, and out of the connection's channel limit.
 	Hidden bool
-	// Passive has the effect of auth.Identity.Passive on this attachment. Unlike Hidden, it counts toward the channel limit.
+	// Passive has the effect of auth.Identity.Passive on this attachment. Unlike Hidden, it opens the channel and counts toward the channel limit.
 	Passive bool
 
 	// Enter is a member that is present before the attach is answered, and until the attachment ends. It requires ModePresence, and is

@@ -16,13 +16,14 @@ type localChannel struct {
 	attachments []*attachment
 	counts      frame.Counts
 	watchers    int32 // attachments that need the owner's frames although they may not count as subscribers
+	passive     int32 // attachments that are not in counts, but keep the channel open
 
 	// Registration with the owner; see channelRegistry.
 	touched         bool          // must be registered at the end of the batch
 	registered      bool          // the owner has been told about it on this session
+	unregistered    int32         // how many at the end of unconfirmed have no version yet
 	snapshotVersion uint64        // confirmations of earlier versions belong to a previous session
 	unconfirmed     []*attachment // ordered by version
-	unregistered    int           // how many at the end of unconfirmed have no version yet
 
 	// Delivery; see continuity.
 	serial     string                // the listeners have received everything up to here
@@ -78,6 +79,9 @@ func (ch *localChannel) count(a *attachment, sign int32) {
 	if a.isWatcher() {
 		ch.watchers += sign
 	}
+	if a.granted.passive && !a.granted.hidden() {
+		ch.passive += sign
+	}
 }
 
 // awaitConfirmation makes an attachment wait for the owner to confirm the next registration.
@@ -98,15 +102,18 @@ func (ch *localChannel) cancelPending(a *attachment) {
 	if i < 0 { // it waits for the roster
 		return
 	}
-	if i >= len(ch.unconfirmed)-ch.unregistered {
+	if i >= ch.versioned() {
 		ch.unregistered--
 	}
 	ch.unconfirmed = slices.Delete(ch.unconfirmed, i, i+1)
 }
 
+// versioned returns how many unconfirmed attachments have been part of a registration.
+func (ch *localChannel) versioned() int { return len(ch.unconfirmed) - int(ch.unregistered) }
+
 // covered returns how many unconfirmed attachments were part of the registrations up to a version.
 func (ch *localChannel) covered(version uint64) (n int) {
-	for n < len(ch.unconfirmed)-ch.unregistered && ch.unconfirmed[n].version <= version {
+	for n < ch.versioned() && ch.unconfirmed[n].version <= version {
 		n++
 	}
 	return n
@@ -116,10 +123,10 @@ func (ch *localChannel) covered(version uint64) (n int) {
 // those that have changed are included.
 func (ch *localChannel) registration(version uint64, snapshot bool) frame.Register {
 	r := frame.Register{
-		App: ch.key.app, Name: ch.key.name, Version: version, Counts: ch.counts, Watchers: ch.watchers,
+		App: ch.key.app, Name: ch.key.name, Version: version, Counts: ch.counts, Watchers: ch.watchers, Passive: ch.passive > 0,
 		Confirm: snapshot || ch.unregistered > 0, Serial: ch.serial,
 	}
-	for _, a := range ch.unconfirmed[len(ch.unconfirmed)-ch.unregistered:] {
+	for _, a := range ch.unconfirmed[ch.versioned():] {
 		a.version = version
 	}
 	if !snapshot {
