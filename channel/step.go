@@ -153,9 +153,10 @@ func (x *stepper) register(in *Input) {
 func (x *stepper) reconfigure(p *Profile) {
 	s := x.s
 	shortened := p.VacateDelay < s.profile.VacateDelay || p.NoReturn
+	before := x.occupancy.Config
 	s.profile = p
 	x.configure()
-	if s.occupancy.Reconfigure(); shortened {
+	if s.occupancy.Reconfigure(&x.occupancy, &before); shortened {
 		s.occupancy.Shorten(&x.occupancy)
 		s.extras.members().Shorten(&x.occupancy)
 		s.extras.regions().Shorten(&x.occupancy)

@@ -86,8 +86,14 @@ func (t *Tracker) Open() { t.isOpen = true }
 // Touch opens the channel and restarts its idle time.
 func (t *Tracker) Touch(env *Env) { t.isOpen, t.usedAt = true, env.Since }
 
-// Reconfigure notes that the settings have changed.
-func (t *Tracker) Reconfigure() { t.regionsStale = true }
+// Reconfigure notes that the settings have changed from before to those of env. If the channel's attachments no longer occupy it, the
+// vacate delay starts as if they had left.
+func (t *Tracker) Reconfigure(env *Env, before *Config) {
+	t.regionsStale = true
+	if t.inUse(before) && !t.inUse(&env.Config) && t.isOpen {
+		t.delay.Start(env)
+	}
+}
 
 // Shorten applies a reduced VacateDelay to the channel. Advance extends it again after an outage.
 func (t *Tracker) Shorten(env *Env) { t.delay.Shorten(env) }
