@@ -13,7 +13,7 @@ type Settings struct {
 	IdleClose             time.Duration // how long it stays open without attachments or publishes
 	OccupancyInterval     time.Duration // how long changed counts may wait, unless they cross zero
 	Meta                  bool          // a metachannel causes no events and is not metered
-	Taps                  Taps          // what rules watch
+	RuleSources           RuleSources   // what rules watch
 	Lifecycle             bool          // the log records when the channel opens and closes
 	MemberEvents          bool          // the log records which users are present; see occupancy.Members
 	RegionEvents          bool          // the log records in which regions the channel is active; it needs Lifecycle
@@ -41,13 +41,13 @@ type Profile struct {
 	Series string
 }
 
-// Taps is the set of things that rules watch in a channel.
-type Taps uint8
+// RuleSources is the set of things that rules watch in a channel.
+type RuleSources uint8
 
 // The things that rules can watch.
 const (
-	TapHistory   Taps = 1 << iota // publishes and presence events
-	TapOccupancy                  // counts
+	SourceHistory   RuleSources = 1 << iota // publishes and presence events
+	SourceOccupancy                         // counts
 )
 
 // HistoryConfig returns the settings that concern the history, without the channel's name and the series.

@@ -39,7 +39,7 @@ type activation struct {
 	holders uint32 // a Bloom filter of the gateways that may have a registration: bit g%32
 	mark    uint32 // the last Snapshot that named this channel
 
-	mu       sync.Mutex        // below partition.mu; nothing is called with it held but Admission.Settle and Tap.News
+	mu       sync.Mutex        // below partition.mu; nothing is called with it held but Admission.Settle and Observer.News
 	charged  channel.Footprint // what this channel adds to the host's accounting
 	counted  gauge             // what this channel adds to the host's gauges
 	retired  bool
@@ -47,8 +47,8 @@ type activation struct {
 	state    channel.State
 	tally    *tally // static
 
-	tap  *tapped // nil unless rules watch the channel; guarded by mu
-	disk *stored // nil unless the channel is persisted; written by Receive with mu held
+	progress *ruleProgress // nil unless rules watch the channel; guarded by mu
+	disk     *stored       // nil unless the channel is persisted; written by Receive with mu held
 }
 
 // scratch holds the buffers of one Receive. They are pooled.
@@ -116,7 +116,7 @@ func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 	return next
 }
 
-// step applies a batch under a.mu. It also returns the routes that the effects refer to, the news for the Tap, the position at which a new
+// step applies a batch under a.mu. It also returns the routes that the effects refer to, the news for the Observer, the position at which a new
 // rule begins (or zero), and whether a publish waits for a lost replica. If a replica is catching up, it returns with term.sending held for
 // reading, which sendCopies releases.
 func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool, effects []channel.Effect) (_ []channel.Effect, _ actor.Next, to *routes, _ News, from channel.Stamp, stuck bool) {
@@ -147,7 +147,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 		if batch[i].Kind == channel.InSettings && a.state.Profile().Persist == (channel.Persist{}) {
 			now.Replicas, now.Disk = to.Replicas, nil // what follows does not wait for the disk
 		}
-		if begin, changed := a.retap(now); changed { // the rule receives the rest of the batch
+		if begin, changed := a.applyRuleSources(now); changed { // the rule receives the rest of the batch
 			from = serial.Max(from, begin)
 			effects = a.state.Step(now, channel.Input{Kind: channel.InTick}, effects)
 		}
@@ -348,8 +348,8 @@ func (a *activation) Stopped() {
 	}
 	p.mu.Unlock()
 	a.mu.Lock()
-	if a.disk != nil && !a.disk.over && a.tap != nil && !a.tap.told.IsZero() && p.host.keepsOnDisk(&a.state.Profile().Settings) {
-		p.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(nil, a.tap.told), nil)
+	if a.disk != nil && !a.disk.over && a.progress != nil && !a.progress.told.IsZero() && p.host.keepsOnDisk(&a.state.Profile().Settings) {
+		p.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(nil, a.progress.told), nil)
 	}
 	a.mu.Unlock()
 	a.retire()

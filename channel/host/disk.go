@@ -347,8 +347,8 @@ func (a *activation) write(effects []channel.Effect, place history.ReplicaSet) {
 		return // saveRest has written what the next term inherits
 	}
 	a.disk.given = serial.Max(a.disk.given, upTo)
-	if a.tap != nil {
-		list = withSent(list, a.tap.told)
+	if a.progress != nil {
+		list = withSent(list, a.progress.told)
 	}
 	a.disk.late.Add(late)
 	a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, func() {
@@ -364,8 +364,8 @@ func (a *activation) saveRest() {
 	for e := range a.state.History().Entries(a.disk.given) {
 		list = append(list, a.term.partition.host.stored(e.Delivery))
 	}
-	if a.tap != nil {
-		list = withSent(list, a.tap.told)
+	if a.progress != nil {
+		list = withSent(list, a.progress.told)
 	}
 	if len(list) > 0 {
 		a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, nil)

@@ -20,7 +20,7 @@ func (h *Host) DropIdle(apps map[string]history.Idle) (dropped int) {
 		p.channels.all(func(a *activation) bool {
 			a.mu.Lock()
 			s := &a.state
-			drop := a.disk == nil && !a.retired && due(s.App(), s.Footprint()) && (a.tap == nil || !awaitsRule(a.tap.what, s.History().Entries(a.tap.told)))
+			drop := a.disk == nil && !a.retired && due(s.App(), s.Footprint()) && (a.progress == nil || !awaitsRule(a.progress.what, s.History().Entries(a.progress.told)))
 			if drop {
 				s.History().Clear()
 				a.charge(s.Footprint())
@@ -35,7 +35,7 @@ func (h *Host) DropIdle(apps map[string]history.Idle) (dropped int) {
 		for content := range p.replication.Histories() {
 			r := replicaOf(content)
 			for key, c := range r.channels {
-				if !c.stored && due(key.app, c.charged) && !awaitsRule(h.cfg.Settings(key.app, key.name).Taps, c.History().Entries(c.told)) {
+				if !c.stored && due(key.app, c.charged) && !awaitsRule(h.cfg.Settings(key.app, key.name).RuleSources, c.History().Entries(c.told)) {
 					r.remove(key, c)
 					dropped++
 				}
@@ -46,8 +46,8 @@ func (h *Host) DropIdle(apps map[string]history.Idle) (dropped int) {
 }
 
 // awaitsRule reports whether some entries include presence events that a rule must still deliver.
-func awaitsRule(taps channel.Taps, undelivered iter.Seq[history.Entry]) bool {
-	if taps&channel.TapHistory != 0 {
+func awaitsRule(sources channel.RuleSources, undelivered iter.Seq[history.Entry]) bool {
+	if sources&channel.SourceHistory != 0 {
 		for e := range undelivered {
 			if len(e.Delivery.Presence) > 0 {
 				return true

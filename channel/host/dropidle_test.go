@@ -15,7 +15,7 @@ func TestOnlyUndeliveredPresenceEventsAwaitARule(t *testing.T) {
 	for _, at := range []channel.Stamp{enter, leave} {
 		r.Add(at, 1, &frame.Delivery{Serial: at.Format("x"), Presence: make([]frame.Member, 1)})
 	}
-	if !awaitsRule(channel.TapHistory, r.Entries(enter)) || awaitsRule(channel.TapHistory, r.Entries(leave)) || awaitsRule(channel.TapOccupancy, r.Entries(enter)) {
+	if !awaitsRule(channel.SourceHistory, r.Entries(enter)) || awaitsRule(channel.SourceHistory, r.Entries(leave)) || awaitsRule(channel.SourceOccupancy, r.Entries(enter)) {
 		t.Error("only a rule that has not delivered the leave should keep the events")
 	}
 }

@@ -56,19 +56,19 @@ func TestNewOwnerKeepsLifecycle(t *testing.T) {
 // TestNextOwnerTellsCounts ends a term before anybody has accepted that a channel is empty, and another one after.
 func TestNextOwnerTellsCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tap := &fakeTap{}
+		observer := &fakeObserver{}
 		h := newHouse(t, func(c *Config) {
-			c.Tap = tap
+			c.Observer = observer
 			c.Settings = func(string, string) channel.Settings {
 				s := standSettings
-				s.Lifecycle, s.ClosedWaits, s.Taps = true, true, channel.TapOccupancy
+				s.Lifecycle, s.ClosedWaits, s.RuleSources = true, true, channel.SourceOccupancy
 				return s
 			}
 		}).serve(boot1)
 		expect := func(what string, news int) {
 			t.Helper()
-			n := tap.take()
-			if len(n) != news || news > 0 && (n[0].Name != "room" || n[0].What != channel.TapOccupancy) {
+			n := observer.take()
+			if len(n) != news || news > 0 && (n[0].Name != "room" || n[0].What != channel.SourceOccupancy) {
 				t.Fatalf("%s: %+v", what, n)
 			}
 		}
@@ -109,12 +109,12 @@ func TestNextOwnerTellsCounts(t *testing.T) {
 // A rule that is taken away is owed nothing: what waited for its target alone is closed.
 func TestRuleThatIsGoneHoldsNothingOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		wanted := channel.TapOccupancy
+		wanted := channel.SourceOccupancy
 		h := newHouse(t, func(c *Config) {
-			c.Tap = &fakeTap{}
+			c.Observer = &fakeObserver{}
 			c.Settings = func(string, string) channel.Settings {
 				s := standSettings
-				s.Lifecycle, s.ClosedWaits, s.Taps = wanted != 0, wanted != 0, wanted
+				s.Lifecycle, s.ClosedWaits, s.RuleSources = wanted != 0, wanted != 0, wanted
 				return s
 			}
 		}).serve(boot1)

@@ -7,22 +7,22 @@ import (
 	"innkeeper/channel"
 )
 
-// The next owner's tap hears of what the owner before may still have been telling, and only then.
+// The next owner's observer hears of what the owner before may still have been telling, and only then.
 func TestNewsThatAnotherOwnerMayBeTelling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		wanted := channel.TapHistory
-		w, taps := tappedPair(t, &wanted)
+		wanted := channel.SourceHistory
+		w, observers := observedPair(t, &wanted)
 		defer w.close()
 		told := w.publish(0, "told", "a")
 		w.hosts[0].Told(0, w.epoch, "app", "told", told)
 		w.publish(0, "untold", "a")
-		for _, n := range taps["n0"].take() {
+		for _, n := range observers["n0"].take() {
 			if n.Owed {
 				t.Errorf("there was no owner before: %+v", n)
 			}
 		}
 		w.move(1)
-		for _, n := range taps["n1"].take() {
+		for _, n := range observers["n1"].take() {
 			if n.Owed != (n.Name == "untold") {
 				t.Errorf("after the move: %+v", n)
 			}
@@ -30,7 +30,7 @@ func TestNewsThatAnotherOwnerMayBeTelling(t *testing.T) {
 		for _, name := range []string{"told", "untold", "new"} {
 			w.publish(0, name, "b")
 		}
-		for _, n := range taps["n1"].take() {
+		for _, n := range observers["n1"].take() {
 			if n.Owed {
 				t.Errorf("of a publish of its own: %+v", n)
 			}

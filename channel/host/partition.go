@@ -270,8 +270,8 @@ func (p *partition) end() unserved {
 		return true
 	})
 	p.channels = newRegistry(len(p.of.parts))
-	if p.host.cfg.Tap != nil {
-		p.host.cfg.Tap.Over(p.id, p.term.epoch)
+	if p.host.cfg.Observer != nil {
+		p.host.cfg.Observer.Over(p.id, p.term.epoch)
 	}
 	p.term, p.at = nil, away
 	return left
@@ -338,8 +338,8 @@ func (p *partition) open(t *term, log obligations) (left []channel.Input) {
 		p.replication.Serve()
 	}
 	p.channels.all(func(a *activation) bool {
-		if a.tap != nil {
-			a.tap.inherited = true // nothing has run yet
+		if a.progress != nil {
+			a.progress.inherited = true // nothing has run yet
 		}
 		a.Offer(channel.Input{Kind: channel.InBarrierPassed, HistoryRestored: content != nil && !content.outdated}, actor.NoLimit)
 		return true
@@ -377,8 +377,8 @@ func (p *partition) activate(pos frame.Position, prepare func(*channel.State)) *
 		a.settling = true
 		p.term.tallies.settling.Add(1)
 	}
-	if a.state.Profile().Taps != 0 && p.host.cfg.Tap != nil {
-		a.tap = &tapped{what: a.state.Profile().Taps}
+	if a.state.Profile().RuleSources != 0 && p.host.cfg.Observer != nil {
+		a.progress = &ruleProgress{what: a.state.Profile().RuleSources}
 		a.setReported(frame.Counts{})
 	}
 	if p.host.keepsOnDisk(&a.state.Profile().Settings) {

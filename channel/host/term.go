@@ -146,8 +146,8 @@ func (a *activation) adopt(c *replicaChannel, outdated bool) {
 		a.state.History().JoinAll(a.term.routes.Load().stored)
 		a.disk.given = a.state.History().Bounds().Last
 	}
-	if a.tap != nil {
-		a.tap.told = c.told
+	if a.progress != nil {
+		a.progress.told = c.told
 	}
 }
 
@@ -163,8 +163,8 @@ func (a *activation) detach() *replicaChannel {
 		return nil
 	}
 	c := &replicaChannel{Replica: r, stored: stored}
-	if a.tap != nil {
-		c.told = a.tap.told
+	if a.progress != nil {
+		c.told = a.progress.told
 	}
 	return c
 }
@@ -185,8 +185,8 @@ func (a *activation) RequestBacklog(stream uint64, after replication.Offset) boo
 func (a *activation) backlogSent(s *replication.Stream, batches []oldParts) {
 	a.mu.Lock()
 	done, cursor := a.state.History().Joined(s.ID), channel.Stamp{}
-	if a.tap != nil {
-		cursor = a.tap.told
+	if a.progress != nil {
+		cursor = a.progress.told
 	}
 	a.mu.Unlock()
 	if done {

@@ -16,7 +16,7 @@ import (
 // Settings answers for each channel with its namespace's settings, or the general ones. provisioned knows the namespaces
 // of apps that are not in the configuration, taps what rules want to be told of a channel, limited the limits of an app that
 // channels apply themselves (0 is none), lifecycle whether the log knows when channels of an app open and close.
-func Settings(c config.Config, provisioned func(app, namespace string) (authority.Namespace, bool), taps func(app, name string) channel.Taps,
+func Settings(c config.Config, provisioned func(app, namespace string) (authority.Namespace, bool), taps func(app, name string) channel.RuleSources,
 	limited func(app string) (members, rate int), lifecycle func(app string) bool) func(app, name string) channel.Settings {
 	general := channel.Settings{
 		VacateDelay: c.StateEvents.VacatedDelay, IdleClose: c.Channels.IdleClose, OccupancyInterval: c.Channels.OccupancyInterval,
@@ -68,8 +68,8 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 		if s.MessageRate = rate; members > 0 && (s.MembersMax > members || !s.MembersMaxSet) {
 			s.MembersMax, s.MembersMaxSet = members, true
 		}
-		s.Lifecycle, s.Taps = lifecycle(app), taps(app, name)
-		if s.Taps&channel.TapOccupancy != 0 && !s.Lifecycle {
+		s.Lifecycle, s.RuleSources = lifecycle(app), taps(app, name)
+		if s.RuleSources&channel.SourceOccupancy != 0 && !s.Lifecycle {
 			// The next owner finds in the log of which channels it may have to tell that nobody is there.
 			s.Lifecycle, s.ClosedWaits = true, true
 		}

@@ -26,7 +26,7 @@ func TestNamespaceRepeatsTheDefaults(t *testing.T) {
 		{"unset:a", members + 1, members + 1, true, false},
 	} {
 		s := Settings(cfg, func(string, string) (authority.Namespace, bool) { return authority.Namespace{}, false },
-			func(string, string) channel.Taps { return 0 }, func(string) (int, int) { return c.limit, 0 }, func(string) bool { return false })("demo", c.channel)
+			func(string, string) channel.RuleSources { return 0 }, func(string) (int, int) { return c.limit, 0 }, func(string) bool { return false })("demo", c.channel)
 		if s.MembersMax != c.members || s.MembersMaxSet != c.membersSet || s.VacateDelaySet != c.delaySet {
 			t.Errorf("%+v: got %+v", c, s)
 		}

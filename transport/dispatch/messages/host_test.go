@@ -41,9 +41,9 @@ func newHostWorld(t *testing.T, persist channel.Persist, rules ...dispatch.Rule)
 		t.Fatal(err)
 	}
 	w.host = host.New(host.Config{
-		Log: w, Gateways: w, Lease: w, Archive: w, Tap: w.served, Partitions: 1, Series: "s", Workers: 2, Mailbox: 100,
+		Log: w, Gateways: w, Lease: w, Archive: w, Observer: w.served, Partitions: 1, Series: "s", Workers: 2, Mailbox: 100,
 		Settings: func(string, string) channel.Settings {
-			return channel.Settings{IdleClose: time.Minute, Retention: 2 * time.Minute, Known: 3 * time.Minute, Taps: channel.TapHistory, Persist: persist}
+			return channel.Settings{IdleClose: time.Minute, Retention: 2 * time.Minute, Known: 3 * time.Minute, RuleSources: channel.SourceHistory, Persist: persist}
 		},
 	})
 	w.host.SetMembers([]frame.GatewayID{hostGateway})

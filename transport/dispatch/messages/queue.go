@@ -21,7 +21,7 @@ type tapEntry struct {
 	cursor string // position up to which this rule was told; "": unknown
 	partly string // id of the last item behind it that was accepted; "": none
 	origin origin
-	what   channel.Taps
+	what   channel.RuleSources
 	queued bool
 	busy   bool      // in flight
 	over   bool      // the tenure ended while it was
@@ -49,7 +49,7 @@ type tapTurn struct {
 	cursor string
 	partly string // of a tapDone: behind told
 	origin origin
-	what   channel.Taps
+	what   channel.RuleSources
 	split  string // of a tapEntry
 	skip   string // id of an item that is too large for the target; "": none
 
@@ -97,7 +97,7 @@ func newTapQueue(lanes, turns int, rest time.Duration) *tapQueue {
 }
 
 // news takes in that a channel has some.
-func (q *tapQueue) news(n *host.News, what channel.Taps) {
+func (q *tapQueue) news(n *host.News, what channel.RuleSources) {
 	key := tapKey{n.App, n.Name}
 	e := q.entries[key]
 	switch {

@@ -61,7 +61,7 @@ const (
 	readAgain = 250 * time.Millisecond
 )
 
-// Taps serves the rules of channels that this node owns. It implements host.Tap; its methods may be called from any
+// Taps serves the rules of channels that this node owns. It implements host.Observer; its methods may be called from any
 // goroutine, and only Set and Close block.
 type Taps struct {
 	cfg   Config
@@ -81,7 +81,7 @@ type ruleWorker struct {
 	rule     dispatch.Rule
 	sink     *dispatch.Sink
 	attempts dispatch.AttemptLog
-	what     channel.Taps
+	what     channel.RuleSources
 	since    int64         // see sinceOf
 	wake     chan struct{} // nudge
 	ctx      context.Context
@@ -111,10 +111,10 @@ func New(c Config) *Taps {
 	return t
 }
 
-var tapsOf = map[string]channel.Taps{
-	dispatch.SourceChannelMessage:   channel.TapHistory,
-	dispatch.SourceChannelPresence:  channel.TapHistory,
-	dispatch.SourceChannelOccupancy: channel.TapOccupancy,
+var tapsOf = map[string]channel.RuleSources{
+	dispatch.SourceChannelMessage:   channel.SourceHistory,
+	dispatch.SourceChannelPresence:  channel.SourceHistory,
+	dispatch.SourceChannelOccupancy: channel.SourceOccupancy,
 }
 
 // Set replaces the rules. One that stays, by app and id, goes on with what waits for it; one in which nothing has changed does
@@ -141,7 +141,7 @@ func (t *Taps) Set(rules []dispatch.Rule) error {
 			return err
 		}
 		rest := time.Duration(0)
-		if k.what&channel.TapOccupancy != 0 {
+		if k.what&channel.SourceOccupancy != 0 {
 			rest = t.cfg.Debounce
 		}
 		k.queue = newTapQueue(r.Lanes, min(tapTurns, r.Batch), rest)
@@ -187,7 +187,7 @@ func (t *Taps) Set(rules []dispatch.Rule) error {
 }
 
 // Wants says what is to be told of a channel.
-func (t *Taps) Wants(app, name string) (what channel.Taps) {
+func (t *Taps) Wants(app, name string) (what channel.RuleSources) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, k := range t.ruleWorkers {
@@ -199,13 +199,13 @@ func (t *Taps) Wants(app, name string) (what channel.Taps) {
 }
 
 func (k *ruleWorker) matches(app, name string) bool {
-	if k.rule.Format == dispatch.Pusher && k.what == channel.TapOccupancy && !k.rule.Pusher.Wants(webhook.SubscriptionCount, name) {
+	if k.rule.Format == dispatch.Pusher && k.what == channel.SourceOccupancy && !k.rule.Pusher.Wants(webhook.SubscriptionCount, name) {
 		return false
 	}
 	return k.rule.App == app && (k.rule.Channels == nil || k.rule.Channels.MatchString(name))
 }
 
-// News implements host.Tap.
+// News implements host.Observer.
 func (t *Taps) News(n host.News) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -223,7 +223,7 @@ func (t *Taps) News(n host.News) {
 	}
 }
 
-// Over implements host.Tap.
+// Over implements host.Observer.
 func (t *Taps) Over(part uint32, epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -322,7 +322,7 @@ func (k *ruleWorker) news(turn *tapTurn, d *tapDone) (items []dispatch.Item) {
 		}
 		policy.Sleep(k.ctx, readAgain)
 	}
-	if turn.what&channel.TapOccupancy != 0 {
+	if turn.what&channel.SourceOccupancy != 0 {
 		r, err := k.taps.cfg.Source.Query(ctx, turn.app, turn.channel)
 		if err != nil || r.Refusal != frame.Accepted {
 			again(err)
@@ -402,7 +402,7 @@ func (k *ruleWorker) settle(results []tapDone, failure error) {
 	for i := range results {
 		d := &results[i]
 		t.forget(d.tapKey)
-		if d.ok && k.what&channel.TapOccupancy != 0 && t.counted(d.tapKey) {
+		if d.ok && k.what&channel.SourceOccupancy != 0 && t.counted(d.tapKey) {
 			counted = append(counted, d)
 		}
 	}
@@ -433,7 +433,7 @@ func (k *ruleWorker) settle(results []tapDone, failure error) {
 // counted says whether all rules were told the counts of a channel as they were when there were news of them last. mu is held.
 func (t *Taps) counted(key tapKey) bool {
 	for _, k := range t.ruleWorkers {
-		if k.what&channel.TapOccupancy != 0 && k.matches(key.app, key.channel) && !k.queue.idle(key) {
+		if k.what&channel.SourceOccupancy != 0 && k.matches(key.app, key.channel) && !k.queue.idle(key) {
 			return false
 		}
 	}
@@ -443,7 +443,7 @@ func (t *Taps) counted(key tapKey) bool {
 // least is how far a channel was told to all rules of its history; mu is held.
 func (t *Taps) least(key tapKey, told string) string {
 	for _, k := range t.ruleWorkers {
-		if k.what&channel.TapHistory == 0 || !k.matches(key.app, key.channel) {
+		if k.what&channel.SourceHistory == 0 || !k.matches(key.app, key.channel) {
 			continue
 		}
 		if cursor, known := k.queue.told(key); known {
@@ -457,12 +457,12 @@ func (t *Taps) least(key tapKey, told string) string {
 // own, so that one target that is down does not have the others told again. mu is held.
 func (t *Taps) forget(key tapKey) {
 	for _, k := range t.ruleWorkers {
-		if k.what&channel.TapHistory != 0 && !k.queue.idle(key) {
+		if k.what&channel.SourceHistory != 0 && !k.queue.idle(key) {
 			return
 		}
 	}
 	for _, k := range t.ruleWorkers {
-		if k.what&channel.TapHistory != 0 {
+		if k.what&channel.SourceHistory != 0 {
 			k.queue.forget(key)
 		}
 	}

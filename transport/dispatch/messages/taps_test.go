@@ -165,7 +165,7 @@ func (w *tapWorld) publish(name string, texts ...string) {
 		d.Messages, d.Presence = nil, []frame.Member{{Action: frame.Enter, ID: "c1:0:0", ClientID: "alice", ConnID: "c1", TimeMs: d.TimeMs}}
 	}
 	w.kept[name] = append(w.kept[name], d)
-	w.taps.News(host.News{Epoch: w.epoch, App: "demo", Name: name, Told: w.told[name], What: channel.TapHistory, Owed: w.owed})
+	w.taps.News(host.News{Epoch: w.epoch, App: "demo", Name: name, Told: w.told[name], What: channel.SourceHistory, Owed: w.owed})
 }
 
 // together runs f while no rule starts a delivery, so the rules see all of its publishes at once. f must not change the rules.
@@ -190,7 +190,7 @@ func (w *tapWorld) count(name string, n int32) {
 	w.mu.Lock()
 	w.counts[name] = frame.Counts{n}
 	w.mu.Unlock()
-	w.taps.News(host.News{Epoch: w.epoch, App: "demo", Name: name, What: channel.TapOccupancy})
+	w.taps.News(host.News{Epoch: w.epoch, App: "demo", Name: name, What: channel.SourceOccupancy})
 }
 
 // texts are the data of all messages that came to a path, in order.
@@ -246,7 +246,7 @@ func TestTapsTellMessagesAndPresence(t *testing.T) {
 		chats.Channels = regexp.MustCompile("^chat:")
 		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage), presence, chats)
 		defer w.taps.Close()
-		if got := w.taps.Wants("demo", "room"); got != channel.TapHistory {
+		if got := w.taps.Wants("demo", "room"); got != channel.SourceHistory {
 			t.Errorf("wants %v", got)
 		}
 		if got := w.taps.Wants("other", "room"); got != 0 {
@@ -599,7 +599,7 @@ func TestTapQueueOrder(t *testing.T) {
 			switch rapid.IntRange(0, 4).Draw(t, "step") {
 			case 0, 1:
 				head[name]++
-				q.news(&host.News{Epoch: 1, App: "demo", Name: name, Told: serial(told[name]), What: channel.TapHistory}, channel.TapHistory)
+				q.news(&host.News{Epoch: 1, App: "demo", Name: name, Told: serial(told[name]), What: channel.SourceHistory}, channel.SourceHistory)
 			case 2:
 				take()
 			case 3:

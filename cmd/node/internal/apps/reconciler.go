@@ -32,7 +32,7 @@ type Rules struct {
 	Set       *rules.Set
 	Lifecycle *rules.Lifecycle
 	// Tapped returns what rules want to receive from a channel.
-	Tapped func(app, name string) channel.Taps
+	Tapped func(app, name string) channel.RuleSources
 	// MemberApps returns the apps that have an enabled rule for member events.
 	MemberApps func() []string
 }

@@ -100,7 +100,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster),
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
-		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Tap: cfg.Taps, Settings: cfg.Settings.Of,
+		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Observer: cfg.Taps, Settings: cfg.Settings.Of,
 		CheckFence: fences{view.Store.Workers()}.check,
 		Admission:  admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget,
 		Logger: env.Logger, Turns: env.Turns,

@@ -13,26 +13,26 @@ import (
 	"innkeeper/channel/serial"
 )
 
-// fakeTap keeps what it is told.
-type fakeTap struct {
+// fakeObserver keeps what it is told.
+type fakeObserver struct {
 	mu   sync.Mutex
 	news []News
 	over []uint64
 }
 
-func (t *fakeTap) News(n News) {
+func (t *fakeObserver) News(n News) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.news = append(t.news, n)
 }
 
-func (t *fakeTap) Over(_ uint32, epoch uint64) {
+func (t *fakeObserver) Over(_ uint32, epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = append(t.over, epoch)
 }
 
-func (t *fakeTap) take() []News {
+func (t *fakeObserver) take() []News {
 	synctest.Wait()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,29 +41,29 @@ func (t *fakeTap) take() []News {
 	return news
 }
 
-func tappedHouse(t *testing.T, tap *fakeTap, taps channel.Taps) *house {
+func observedHouse(t *testing.T, observer *fakeObserver, sources channel.RuleSources) *house {
 	return newHouse(t, func(c *Config) {
-		c.Tap = tap
+		c.Observer = observer
 		c.Settings = func(_, name string) channel.Settings {
 			s := standSettings
 			s.Retention = 2 * time.Minute
-			if name != "untapped" {
-				s.Taps = taps
+			if name != "unobserved" {
+				s.RuleSources = sources
 			}
 			return s
 		}
 	})
 }
 
-func TestTapHearsOfPublishesAndCounts(t *testing.T) {
+func TestObserverHearsOfPublishesAndCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tap := &fakeTap{}
-		h := tappedHouse(t, tap, channel.TapHistory|channel.TapOccupancy).serve(boot1)
+		observer := &fakeObserver{}
+		h := observedHouse(t, observer, channel.SourceHistory|channel.SourceOccupancy).serve(boot1)
 		defer h.Close()
-		h.publish(boot1, "untapped", 1)
+		h.publish(boot1, "unobserved", 1)
 		h.publish(boot1, "room", 2)
-		first := tap.take()
-		if len(first) != 1 || first[0].Name != "room" || first[0].What != channel.TapHistory|channel.TapOccupancy || first[0].Told != "" || first[0].Epoch != h.epoch {
+		first := observer.take()
+		if len(first) != 1 || first[0].Name != "room" || first[0].What != channel.SourceHistory|channel.SourceOccupancy || first[0].Told != "" || first[0].Epoch != h.epoch {
 			t.Fatalf("got %+v", first)
 		}
 		serial := ""
@@ -74,28 +74,28 @@ func TestTapHearsOfPublishesAndCounts(t *testing.T) {
 		}
 		h.Told(0, h.epoch, "app", "room", serial)
 		h.attach(boot1, "room", 1)
-		if n := tap.take(); len(n) != 1 || n[0].What != channel.TapOccupancy {
+		if n := observer.take(); len(n) != 1 || n[0].What != channel.SourceOccupancy {
 			t.Fatalf("got %+v", n)
 		}
 		h.query(boot1, "room")
-		if n := tap.take(); len(n) != 0 {
+		if n := observer.take(); len(n) != 0 {
 			t.Fatalf("a question is no news: %+v", n)
 		}
 		h.publish(boot1, "room", 3)
-		if n := tap.take(); len(n) != 1 || n[0].What != channel.TapHistory || n[0].Told != frame.SerialPosition(serial) {
+		if n := observer.take(); len(n) != 1 || n[0].What != channel.SourceHistory || n[0].Told != frame.SerialPosition(serial) {
 			t.Fatalf("got %+v", n)
 		}
 		before := h.epoch
 		h.acquire()
-		tap.mu.Lock()
-		defer tap.mu.Unlock()
-		if !slices.Equal(tap.over, []uint64{before}) {
-			t.Errorf("over: %v", tap.over)
+		observer.mu.Lock()
+		defer observer.mu.Unlock()
+		if !slices.Equal(observer.over, []uint64{before}) {
+			t.Errorf("over: %v", observer.over)
 		}
 	})
 }
 
-// tellingGateways says Told when the first frame of a publish comes: after it was decided, before the tap hears of it.
+// tellingGateways says Told when the first frame of a publish comes: after it was decided, before the observer hears of it.
 type tellingGateways struct {
 	Gateways
 	tell func()
@@ -109,62 +109,62 @@ func (g *tellingGateways) ToGateway(to frame.GatewayID, part uint32, epoch uint6
 	return g.Gateways.ToGateway(to, part, epoch, m)
 }
 
-// TestNewsAreBehindWhatWasTold has the tap tell everything while the news of more are under way: they are behind that.
+// TestNewsAreBehindWhatWasTold has the observer tell everything while the news of more are under way: they are behind that.
 func TestNewsAreBehindWhatWasTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tap, gateways := &fakeTap{}, &tellingGateways{}
+		observer, gateways := &fakeObserver{}, &tellingGateways{}
 		h := newHouse(t, func(c *Config) {
 			gateways.Gateways = c.Gateways
-			c.Tap, c.Gateways = tap, gateways
+			c.Observer, c.Gateways = observer, gateways
 			c.Settings = func(string, string) channel.Settings {
 				s := standSettings
-				s.Retention, s.Taps = 2*time.Minute, channel.TapHistory
+				s.Retention, s.RuleSources = 2*time.Minute, channel.SourceHistory
 				return s
 			}
 		}).serve(boot1)
 		defer h.Close()
 		h.publish(boot1, "room", 1)
-		tap.take()
+		observer.take()
 		serial := h.in.take(boot1)[0].(*frame.Published).Serial
 		gateways.tell = func() { h.Told(0, h.epoch, "app", "room", serial) }
 		h.publish(boot1, "room", 2)
-		if n := tap.take(); len(n) != 1 || n[0].Told != frame.SerialPosition(serial) {
+		if n := observer.take(); len(n) != 1 || n[0].Told != frame.SerialPosition(serial) {
 			t.Errorf("got %+v, want news behind %s", n, frame.SerialPosition(serial))
 		}
 	})
 }
 
-// tappedPair is a pair whose channels tell what is wanted at the time, and the taps of its nodes.
-func tappedPair(t *testing.T, wanted *channel.Taps) (w *pair, taps map[string]*fakeTap) {
-	taps = map[string]*fakeTap{}
+// observedPair is a pair whose channels tell what is wanted at the time, and the observers of its nodes.
+func observedPair(t *testing.T, wanted *channel.RuleSources) (w *pair, observers map[string]*fakeObserver) {
+	observers = map[string]*fakeObserver{}
 	w = newPair(t, func(c *Config) {
-		tap := &fakeTap{}
-		taps[c.Self.Node] = tap
-		c.Tap = tap
+		observer := &fakeObserver{}
+		observers[c.Self.Node] = observer
+		c.Observer = observer
 		c.Settings = func(string, string) channel.Settings {
 			s := standSettings
-			s.Retention, s.Taps = 2*time.Minute, *wanted
+			s.Retention, s.RuleSources = 2*time.Minute, *wanted
 			return s
 		}
 	})
-	return w, taps
+	return w, observers
 }
 
-// TestNewOwnerTellsOn moves a tapped channel between two hosts: the second is told up to where the first has got.
+// TestNewOwnerTellsOn moves a ruleProgress channel between two hosts: the second is told up to where the first has got.
 func TestNewOwnerTellsOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		wanted := channel.TapHistory
-		w, taps := tappedPair(t, &wanted)
+		wanted := channel.SourceHistory
+		w, observers := observedPair(t, &wanted)
 		defer w.close()
 		w.publish(0, "room", "a")
 		w.publish(0, "room", "b")
 		serial := w.publish(0, "room", "c")
 		w.hosts[0].Told(0, w.epoch, "app", "room", serial)
 		w.publish(0, "room", "d")
-		taps["n0"].take()
+		observers["n0"].take()
 		w.move(1)
-		n := taps["n1"].take()
-		if len(n) != 1 || n[0].Told != frame.SerialPosition(serial) || n[0].What != channel.TapHistory || n[0].Epoch != w.epoch {
+		n := observers["n1"].take()
+		if len(n) != 1 || n[0].Told != frame.SerialPosition(serial) || n[0].What != channel.SourceHistory || n[0].Epoch != w.epoch {
 			t.Fatalf("got %+v, want what is behind %s", n, serial)
 		}
 	})
@@ -261,50 +261,50 @@ func (p *pair) close() {
 
 // A rule that is made while a channel is in use begins with what comes: it misses nothing from then on, and is told nothing
 // of before, not even when it was there before, and not by the next owner.
-func TestTapOfAChannelInUse(t *testing.T) {
+func TestObserverOfAChannelInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var wanted channel.Taps
-		w, taps := tappedPair(t, &wanted)
+		var wanted channel.RuleSources
+		w, observers := observedPair(t, &wanted)
 		defer w.close()
-		want := func(what channel.Taps) {
+		want := func(what channel.RuleSources) {
 			synctest.Wait()
 			wanted = what
 			for _, h := range w.hosts {
 				h.Reconfigure()
 			}
 		}
-		expect := func(what channel.Taps, told string) {
+		expect := func(what channel.RuleSources, told string) {
 			t.Helper()
-			n := taps["n0"].take()
+			n := observers["n0"].take()
 			if what == 0 && len(n) == 0 {
 				return
 			}
-			if len(n) != 1 || n[0].What != what || what&channel.TapHistory != 0 && n[0].Told != frame.SerialPosition(told) {
+			if len(n) != 1 || n[0].What != what || what&channel.SourceHistory != 0 && n[0].Told != frame.SerialPosition(told) {
 				t.Fatalf("got %+v, want news of %d behind %q", n, what, told)
 			}
 		}
 		before := w.publish(0, "room", "before")
-		want(channel.TapHistory)
+		want(channel.SourceHistory)
 		expect(0, "")
 		w.publish(0, "room", "a")
-		expect(channel.TapHistory, before)
-		want(channel.TapHistory | channel.TapOccupancy) // counts beside: what is told of publishes goes on
+		expect(channel.SourceHistory, before)
+		want(channel.SourceHistory | channel.SourceOccupancy) // counts beside: what is told of publishes goes on
 		expect(0, "")
 		w.publish(0, "room", "b")
-		expect(channel.TapHistory, before)
-		want(channel.TapOccupancy)
+		expect(channel.SourceHistory, before)
+		want(channel.SourceOccupancy)
 		between := w.publish(0, "room", "nobody wants it")
 		expect(0, "")
-		want(channel.TapOccupancy | channel.TapHistory)
+		want(channel.SourceOccupancy | channel.SourceHistory)
 		w.publish(0, "room", "c")
-		expect(channel.TapHistory, between)
+		expect(channel.SourceHistory, between)
 		want(0)
 		last := w.publish(0, "room", "nobody wants it either")
-		want(channel.TapHistory)
+		want(channel.SourceHistory)
 		w.publish(0, "room", "d")
-		expect(channel.TapHistory, last)
+		expect(channel.SourceHistory, last)
 		w.move(1)
-		if n := taps["n1"].take(); len(n) != 1 || n[0].Told != frame.SerialPosition(last) {
+		if n := observers["n1"].take(); len(n) != 1 || n[0].Told != frame.SerialPosition(last) {
 			t.Fatalf("the next owner says %+v, want what is behind %s", n, last)
 		}
 	})
@@ -315,13 +315,13 @@ func TestTapOfAChannelInUse(t *testing.T) {
 func TestNewsOfAChannelThatWasForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, persists := range []bool{false, true} {
-			tap, disk := &fakeTap{}, NewMemoryArchive(0)
+			observer, disk := &fakeObserver{}, NewMemoryArchive(0)
 			begun := serial.At(time.Now().UnixMilli(), 0).Position()
 			h := newHouse(t, func(c *Config) {
-				c.Tap, c.Archive = tap, disk
+				c.Observer, c.Archive = observer, disk
 				c.Settings = func(string, string) channel.Settings {
 					s := lasting
-					if s.Taps = channel.TapHistory; !persists {
+					if s.RuleSources = channel.SourceHistory; !persists {
 						s.Persist = channel.Persist{}
 					}
 					return s
@@ -332,7 +332,7 @@ func TestNewsOfAChannelThatWasForgotten(t *testing.T) {
 			h.Told(0, h.epoch, "app", "room", first)
 			time.Sleep(10 * time.Minute)
 			second := h.say("b")
-			news := tap.take()
+			news := observer.take()
 			if len(news) != 2 {
 				t.Fatalf("got %+v", news)
 			}
@@ -354,8 +354,8 @@ func TestNewsOfAChannelThatWasForgotten(t *testing.T) {
 // TestNextOwnerLeavesWhatWasTold moves many channels of which everything was told, and one of which it was not: there are news of that alone.
 func TestNextOwnerLeavesWhatWasTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		wanted := channel.TapHistory
-		w, taps := tappedPair(t, &wanted)
+		wanted := channel.SourceHistory
+		w, observers := observedPair(t, &wanted)
 		defer w.close()
 		for _, name := range []string{"a", "b", "c", "d"} {
 			serial := w.publish(0, name, "1")
@@ -365,11 +365,11 @@ func TestNextOwnerLeavesWhatWasTold(t *testing.T) {
 		}
 		synctest.Wait()
 		w.move(1)
-		if n := taps["n1"].take(); len(n) != 1 || n[0].Name != "c" {
+		if n := observers["n1"].take(); len(n) != 1 || n[0].Name != "c" {
 			t.Errorf("got %+v", n)
 		}
 		w.publish(1, "a", "2")
-		if n := taps["n1"].take(); len(n) != 1 || n[0].Name != "a" || n[0].Told == "" {
+		if n := observers["n1"].take(); len(n) != 1 || n[0].Name != "a" || n[0].Told == "" {
 			t.Errorf("got %+v", n)
 		}
 	})

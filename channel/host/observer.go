@@ -7,10 +7,10 @@ import (
 	"innkeeper/channel/serial"
 )
 
-// Tap connects the owner of a channel to the rules that deliver its messages or counts. The host only signals that there is news. The Tap
+// Observer connects the owner of a channel to the rules that deliver its messages or counts. The host only signals that there is news. The Observer
 // reads it with a History or a Query, and reports its progress with Host.Told. Nothing is queued: the history is the backlog, and it is
 // replicated with the cursor. The methods must not block, and are called from many goroutines.
-type Tap interface {
+type Observer interface {
 	// News reports that a channel has undelivered publishes or changed counts. At the start of a term, it is called for every watched channel
 	// that is not up to date.
 	//
@@ -26,7 +26,7 @@ type News struct {
 	Epoch     uint64
 	App, Name string
 	Told      string // the rules' cursor; "" if it is unknown
-	What      channel.Taps
+	What      channel.RuleSources
 	// Prev is the position before the oldest publish in memory. If Told is unknown, the undelivered publishes begin there, or earlier on disk;
 	// see Began.
 	Prev string
@@ -37,12 +37,12 @@ type News struct {
 	Owed bool
 }
 
-// tapped is the progress of the rules that watch a channel. It is guarded by activation.mu.
-type tapped struct {
-	what      channel.Taps  // what the rules watch
-	told      channel.Stamp // the rules' cursor; zero if it is unknown
-	shown     channel.Stamp // the latest publish that was reported as News
-	sum       frame.Counts  // the latest counts that were reported as News
+// ruleProgress is the progress of the rules that watch a channel. It is guarded by activation.mu.
+type ruleProgress struct {
+	what      channel.RuleSources // what the rules watch
+	told      channel.Stamp       // the rules' cursor; zero if it is unknown
+	shown     channel.Stamp       // the latest publish that was reported as News
+	sum       frame.Counts        // the latest counts that were reported as News
 	begun     bool
 	inherited bool // the channel comes from a takeover, and news has not run yet
 }
@@ -52,65 +52,65 @@ var unknownCounts = frame.Counts{-1}
 
 // setReported notes the counts that the occupancy rules have accepted, if the channel has any.
 func (a *activation) setReported(counts frame.Counts) {
-	if a.tap != nil && a.tap.what&channel.TapOccupancy != 0 {
+	if a.progress != nil && a.progress.what&channel.SourceOccupancy != 0 {
 		a.state.SetReportedCounts(&counts)
 	}
 }
 
-// retap applies a change of the rules that watch a served channel, and reports whether there was one. A new rule begins with the next change
+// applyRuleSources applies a change of the rules that watch a served channel, and reports whether there was one. A new rule begins with the next change
 // of the counts, or with the publishes after from, which is otherwise zero. a.mu is held.
-func (a *activation) retap(now channel.Moment) (from channel.Stamp, changed bool) {
-	s, wanted, had := &a.state, channel.Taps(0), channel.Taps(0)
-	if a.term.partition.host.cfg.Tap != nil {
-		wanted = s.Profile().Taps
+func (a *activation) applyRuleSources(now channel.Moment) (from channel.Stamp, changed bool) {
+	s, wanted, had := &a.state, channel.RuleSources(0), channel.RuleSources(0)
+	if a.term.partition.host.cfg.Observer != nil {
+		wanted = s.Profile().RuleSources
 	}
-	if a.tap != nil {
-		had = a.tap.what
+	if a.progress != nil {
+		had = a.progress.what
 	}
 	switch {
 	case wanted == had || s.Restoring():
 		return channel.Stamp{}, false
 	case wanted == 0:
-		a.tap = nil
+		a.progress = nil
 		s.SetReportedCounts(nil)
 		return channel.Stamp{}, true
-	case a.tap == nil:
-		a.tap = &tapped{begun: true}
+	case a.progress == nil:
+		a.progress = &ruleProgress{begun: true}
 	}
-	a.tap.what = wanted
-	if wanted&channel.TapOccupancy == 0 {
+	a.progress.what = wanted
+	if wanted&channel.SourceOccupancy == 0 {
 		s.SetReportedCounts(nil)
 	}
 	begins := wanted &^ had
-	if begins&channel.TapHistory != 0 {
+	if begins&channel.SourceHistory != 0 {
 		from = s.History().Point(now.UnixMs)
-		a.tap.told, a.tap.shown = from, from
+		a.progress.told, a.progress.shown = from, from
 	}
-	if begins&channel.TapOccupancy != 0 {
-		a.tap.sum = s.Counts()
-		a.setReported(a.tap.sum)
+	if begins&channel.SourceOccupancy != 0 {
+		a.progress.sum = s.Counts()
+		a.setReported(a.progress.sum)
 	}
 	return from, true
 }
 
 // news returns what has changed since the last call.
 func (a *activation) news() (n News) {
-	t, s := a.tap, &a.state
+	t, s := a.progress, &a.state
 	if t == nil || s.Restoring() || a.retired {
 		return n
 	}
 	inherited := t.inherited
 	t.inherited = false
-	if log := s.History().Bounds(); t.what&channel.TapHistory != 0 && log.HasVisible && t.shown.Less(log.HighWatermark) {
+	if log := s.History().Bounds(); t.what&channel.SourceHistory != 0 && log.HasVisible && t.shown.Less(log.HighWatermark) {
 		if t.shown = log.HighWatermark; t.told.Less(log.HighWatermark) {
-			n.What |= channel.TapHistory
+			n.What |= channel.SourceHistory
 			n.Owed = inherited
 		}
 	}
-	if t.what&channel.TapOccupancy != 0 && (s.Status().OpenLogged || !s.Profile().Lifecycle) { // wait until the next owner would find the channel in the log
+	if t.what&channel.SourceOccupancy != 0 && (s.Status().OpenLogged || !s.Profile().Lifecycle) { // wait until the next owner would find the channel in the log
 		if t.sum != s.Counts() || !t.begun && s.Status().Open {
 			t.sum = s.Counts()
-			n.What |= channel.TapOccupancy
+			n.What |= channel.SourceOccupancy
 			n.Owed = n.Owed || inherited
 		}
 		t.begun = true
@@ -119,19 +119,19 @@ func (a *activation) news() (n News) {
 	return n
 }
 
-// say passes news to the Tap. It reads the cursor under the same lock, because a Tap forgets a channel that is up to date, and would deliver
+// say passes news to the Observer. It reads the cursor under the same lock, because an Observer forgets a channel that is up to date, and would deliver
 // everything after an older cursor again.
 func (a *activation) say(n News) {
 	p := a.term.partition
 	began := ""
-	if n.What&channel.TapHistory != 0 && p.host.keepsOnDisk(&a.state.Profile().Settings) { // only this goroutine writes the profile
+	if n.What&channel.SourceHistory != 0 && p.host.keepsOnDisk(&a.state.Profile().Settings) { // only this goroutine writes the profile
 		p.mu.Lock()
 		began = serial.At(p.since.UnixMilli(), 0).Position()
 		p.mu.Unlock()
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if told := a.tap.told; !told.IsZero() {
+	if told := a.progress.told; !told.IsZero() {
 		n.Told = told.Position()
 	} else {
 		for first := range a.state.History().Entries(channel.Stamp{}) {
@@ -139,13 +139,13 @@ func (a *activation) say(n News) {
 			break
 		}
 	}
-	p.host.cfg.Tap.News(n)
+	p.host.cfg.Observer.News(n)
 }
 
 // Told advances and replicates the rules' cursor of a channel. It never blocks, and does nothing under another epoch.
 func (h *Host) Told(part uint32, epoch uint64, app, name, text string) {
-	h.tapOf(part, epoch, app, name, func(p *partition, a *activation) (then func()) {
-		a.tap.told = serial.Max(a.tap.told, serial.Parse(text))
+	h.withProgress(part, epoch, app, name, func(p *partition, a *activation) (then func()) {
+		a.progress.told = serial.Max(a.progress.told, serial.Parse(text))
 		return func() { p.term.routes.Load().sendCursor(app, name, text) }
 	})
 }
@@ -153,7 +153,7 @@ func (h *Host) Told(part uint32, epoch uint64, app, name, text string) {
 // Counted reports the latest counts that all rules have accepted. A closed channel stays in the log until they are its final counts. It never
 // blocks, and does nothing under another epoch.
 func (h *Host) Counted(part uint32, epoch uint64, app, name string, counts frame.Counts) {
-	h.tapOf(part, epoch, app, name, func(_ *partition, a *activation) (then func()) {
+	h.withProgress(part, epoch, app, name, func(_ *partition, a *activation) (then func()) {
 		a.setReported(counts)
 		if status := a.state.Status(); !status.OpenLogged || status.Open {
 			return nil
@@ -162,8 +162,8 @@ func (h *Host) Counted(part uint32, epoch uint64, app, name string, counts frame
 	})
 }
 
-// tapOf calls f with the lock of a watched channel that is served under an epoch, and then f's result with only the partition's lock.
-func (h *Host) tapOf(part uint32, epoch uint64, app, name string, f func(*partition, *activation) (then func())) {
+// withProgress calls f with the lock of a watched channel that is served under an epoch, and then f's result with only the partition's lock.
+func (h *Host) withProgress(part uint32, epoch uint64, app, name string, f func(*partition, *activation) (then func())) {
 	p := h.layout.Load().part(part)
 	if p == nil {
 		return
@@ -183,7 +183,7 @@ func (h *Host) tapOf(part uint32, epoch uint64, app, name string, f func(*partit
 	}
 	var then func()
 	a.mu.Lock()
-	if a.tap != nil {
+	if a.progress != nil {
 		then = f(p, a)
 	}
 	a.mu.Unlock()
