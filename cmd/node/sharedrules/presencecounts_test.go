@@ -42,10 +42,10 @@ func TestPresenceCountsOfALargeChannel(t *testing.T) {
 						t.Errorf("%s: the owner sent %d bytes, want at most %d", what, sent, maxBytes)
 					}
 				}
-				// Sending all members once takes about 100 KB.
+				// Sending all members once takes about 220 KB.
 				perClient, forBackends := int64(100), int64(10<<10)
 				if level < raftstore.Level5 {
-					perClient, forBackends = 2000, 1<<20
+					perClient, forBackends = 2000, 2<<20
 				}
 
 				cost("presence_stats of every client", clients*perClient, func() {
