@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestClosedToReaders: commands that read show their token to a node that wants one for that, and audit names who changed what.
@@ -13,7 +15,7 @@ func TestClosedToReaders(t *testing.T) {
 	s.environ = []string{"INNKEEPER_ADMIN_TOKENS=" + adminToken}
 	s.serve(t, "--admin.anonymous", "none").ready(s)
 	variable := "INNKEEPER_ADMIN_TOKEN=" + adminToken
-	if code, said := asOperator(variable, "apps", "create", "shop", "--admin", s.admin); code != exitOK {
+	if code, said := asOperator(variable, "apps", "create", "shop", "--admin", s.admin); code != terminal.ExitOK {
 		t.Fatalf("code %d, %s", code, said)
 	}
 	for _, c := range []struct {
@@ -27,14 +29,14 @@ func TestClosedToReaders(t *testing.T) {
 		{[]string{"audit", "--json", "--limit", "1"}, `"made": "shop"`},
 	} {
 		args := append(c.args, "--admin", s.admin)
-		if code, said := asOperator("NO=token", args...); code != exitRefused || !strings.Contains(said, "no token") {
+		if code, said := asOperator("NO=token", args...); code != terminal.ExitRefused || !strings.Contains(said, "no token") {
 			t.Errorf("%v without a token: code %d, %s", c.args, code, said)
 		}
-		if code, said := asOperator(variable, args...); code != exitOK || !strings.Contains(said, c.says) {
+		if code, said := asOperator(variable, args...); code != terminal.ExitOK || !strings.Contains(said, c.says) {
 			t.Errorf("%v: code %d, %s", c.args, code, said)
 		}
 	}
-	if code, said := asOperator(variable, "audit", "--limit", "0", "--admin", s.admin); code != exitRefused || !strings.Contains(said, "from 1 to 1000") {
+	if code, said := asOperator(variable, "audit", "--limit", "0", "--admin", s.admin); code != terminal.ExitRefused || !strings.Contains(said, "from 1 to 1000") {
 		t.Errorf("code %d, %s", code, said)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestWrongYAML starts nodes on files that are no configuration. The message names the file and the place.
@@ -30,20 +32,20 @@ func TestWrongYAML(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := file(t, c.text)
 			p := program(t, "serve", "--config", path)
-			p.refused(exitRefused, append(c.says, path)...)
+			p.refused(terminal.ExitRefused, append(c.says, path)...)
 			if n := len(p.err.String()); n > 4000 {
 				t.Errorf("the message has %d bytes", n)
 			}
 		})
 	}
 	dir := t.TempDir()
-	program(t, "serve", "--config", dir).refused(exitRefused, dir, "directory")
+	program(t, "serve", "--config", dir).refused(terminal.ExitRefused, dir, "directory")
 	locked := file(t, goodFile)
 	if err := os.Chmod(locked, 0); err != nil || os.Getuid() == 0 {
 		return // root reads everything
 	}
 	p := program(t, "serve", "--config", locked)
-	p.refused(exitRefused, locked, "is not readable")
+	p.refused(terminal.ExitRefused, locked, "is not readable")
 	if strings.Contains(p.err.String(), "geheim") {
 		t.Error("a secret was shown")
 	}

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/cli"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestBench: all that is published arrives, paced and as fast as it goes, and a signal ends it with a summary.
@@ -15,7 +18,7 @@ func TestBench(t *testing.T) {
 	s.serve(t).ready(s)
 	env := s.reach()
 	for _, args := range [][]string{{"--rate", "100"}, {"-p", "2", "-s", "6", "--channels", "3", "--size", "300"}, {"-p", "3", "-s", "2"}} {
-		var r benchResult
+		var r cli.BenchResult
 		out := begin(t, env, nil, append([]string{"bench", "--duration", "1s", "--json"}, args...)...).done()
 		if err := json.Unmarshal([]byte(out), &r); err != nil || r.Published < 1 || r.Delivered < r.Published || r.Missing != 0 || r.P50 <= 0 || r.P50 > r.Max {
 			t.Errorf("%v: %s, %v", args, out, err)
@@ -23,7 +26,7 @@ func TestBench(t *testing.T) {
 	}
 	long := begin(t, env, nil, "bench", "--duration", "1h", "--rate", "1000")
 	for busy := ""; busy == ""; {
-		var list []shownChannel
+		var list []cli.ChannelSummary
 		if err := json.Unmarshal([]byte(begin(t, env, nil, "channels", "list", "bench:", "--json").done()), &list); err != nil {
 			t.Fatal(err)
 		}
@@ -41,10 +44,10 @@ func TestBench(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"--key", "demo.root:wrong"}, exitRefused, "unknown key"},
-		{[]string{"--url", "127.0.0.1:1"}, exitRefused, "127.0.0.1:1: connection refused"},
-		{[]string{"--size", "1"}, exitUsage, "--size"},
-		{[]string{"--channels", "11"}, exitUsage, "--subscribers"},
+		{[]string{"--key", "demo.root:wrong"}, terminal.ExitRefused, "unknown key"},
+		{[]string{"--url", "127.0.0.1:1"}, terminal.ExitRefused, "127.0.0.1:1: connection refused"},
+		{[]string{"--size", "1"}, terminal.ExitUsage, "--size"},
+		{[]string{"--channels", "11"}, terminal.ExitUsage, "--subscribers"},
 	} {
 		if b := begin(t, env, nil, append([]string{"bench"}, c.args...)...); b.exit() != c.code || !strings.Contains(b.err.String(), c.says) {
 			t.Errorf("%q: %s", c.args, b.err.String())

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 func TestBlocksCommands(t *testing.T) {
@@ -35,7 +37,7 @@ func TestBlocksCommands(t *testing.T) {
 		"blocks delete shop a/b":           {"DELETE /v1/apps/shop/blocks/a%2Fb", ""},
 	} {
 		var out strings.Builder
-		w := world{environ: []string{"INNKEEPER_ADMIN=" + admin.URL}, stdout: &out, stderr: &out, signals: make(chan os.Signal), exit: func(int) {}}
+		w := terminal.Env{Environ: []string{"INNKEEPER_ADMIN=" + admin.URL}, Stdout: &out, Stderr: &out, Signals: make(chan os.Signal), Exit: func(int) {}}
 		if code := run(strings.Fields(line), w); code != 0 || !strings.Contains(out.String(), want.output) {
 			t.Fatalf("%s: exit code %d, output %q", line, code, &out)
 		}

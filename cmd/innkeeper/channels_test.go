@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"innkeeper/cluster"
+	"innkeeper/cmd/innkeeper/internal/cli"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/dispatch"
 )
 
@@ -34,7 +36,7 @@ func TestLookingAround(t *testing.T) {
 		"CHANNEL CONNECTIONS PUBLISHERS SUBSCRIBERS PRESENT", "chat:big 2 0 2 0", "chat:small 2 0 1 1")
 	expectLines(t, begin(t, env, nil, "channels", "list", "--sort", "name", "--limit", "1").done(),
 		"CHANNEL CONNECTIONS PUBLISHERS SUBSCRIBERS PRESENT", "chat:big 2 0 2 0")
-	var list []shownChannel
+	var list []cli.ChannelSummary
 	if err := json.Unmarshal([]byte(begin(t, env, nil, "channels", "list", "--json").done()), &list); err != nil || len(list) != 3 || list[0].Connections != 2 || !list[0].Open {
 		t.Errorf("as JSON: %+v, %v", list, err)
 	}
@@ -44,11 +46,11 @@ func TestLookingAround(t *testing.T) {
 	}
 	watch.signals <- syscall.SIGINT
 	watch.done()
-	if b := begin(t, env, nil, "channels", "list", "--watch", "--every", "0s"); b.exit() != exitUsage || !strings.Contains(b.err.String(), "--every") {
+	if b := begin(t, env, nil, "channels", "list", "--watch", "--every", "0s"); b.exit() != terminal.ExitUsage || !strings.Contains(b.err.String(), "--every") {
 		t.Errorf("watching without a pause: %s", b.err.String())
 	}
 	begin(t, env, nil, "publish", "..", "hello").done()
-	if b := begin(t, env, nil, "publish", "", "hello"); b.exit() != exitUsage || !strings.Contains(b.err.String(), "channel is empty") {
+	if b := begin(t, env, nil, "publish", "", "hello"); b.exit() != terminal.ExitUsage || !strings.Contains(b.err.String(), "channel is empty") {
 		t.Errorf("publishing to no channel: %s", b.err.String())
 	}
 	expectLines(t, begin(t, env, nil, "channels", "get", "none").done(),
@@ -63,7 +65,7 @@ func TestLookingAround(t *testing.T) {
 		t.Errorf("present after the end: %s", got)
 	}
 
-	var conns []connection
+	var conns []cli.Connection
 	if err := json.Unmarshal([]byte(begin(t, env, nil, "connections", "list", "--json").done()), &conns); err != nil || len(conns) != 2 || conns[0].App != "demo" || conns[0].Attachments != 2 {
 		t.Fatalf("connections: %+v, %v", conns, err)
 	}
@@ -76,14 +78,14 @@ func TestLookingAround(t *testing.T) {
 		begin(t, env, nil, "connections", "end", c.ID).done()
 	}
 	for _, ended := range []*session{first, second} {
-		if code := ended.exit(); code != exitRefused || !strings.Contains(ended.err.String(), "an operator ended the connection") {
+		if code := ended.exit(); code != terminal.ExitRefused || !strings.Contains(ended.err.String(), "an operator ended the connection") {
 			t.Errorf("a client that was ended: code %d, %s", code, ended.err.String())
 		}
 	}
 	watcher.await("connections=1 ")
 	watcher.signals <- syscall.SIGINT
 	watcher.done()
-	if b := begin(t, env, nil, "connections", "end", conns[0].ID); b.exit() != exitRefused || !strings.Contains(b.err.String(), "no node has a connection") {
+	if b := begin(t, env, nil, "connections", "end", conns[0].ID); b.exit() != terminal.ExitRefused || !strings.Contains(b.err.String(), "no node has a connection") {
 		t.Errorf("ended twice: %s", b.err.String())
 	}
 }
@@ -107,7 +109,7 @@ func TestStatusFailsWithoutAMajority(t *testing.T) {
 		admin := fakeAdmin(t, c.status, dispatch.Status{}).URL
 		for _, more := range [][]string{nil, {"--json"}} {
 			code, out, errs := command(append([]string{"cluster", "status", "--admin", admin}, more...)...)
-			if (code == exitOK) != (c.says == "") || !strings.Contains(errs, c.says) || out == "" {
+			if (code == terminal.ExitOK) != (c.says == "") || !strings.Contains(errs, c.says) || out == "" {
 				t.Errorf("%s %v: code %d, %s", c.name, more, code, errs)
 			}
 		}
@@ -153,7 +155,7 @@ func TestWatchWaits(t *testing.T) {
 	}))
 	defer server.Close()
 	code, out, errs := command("channels", "get", "x", "--watch", "--every", "100ms", "--url", server.URL, "--key", "a.b:c")
-	if code != exitRefused || strings.Count(out, "state") != 2 || strings.Count(errs, "not now") != 2 {
+	if code != terminal.ExitRefused || strings.Count(out, "state") != 2 || strings.Count(errs, "not now") != 2 {
 		t.Errorf("code %d, output\n%s\nerrors\n%s", code, out, errs)
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/cli.md")
@@ -67,7 +70,7 @@ func reference(app *kong.Application) string {
 	var table strings.Builder
 	table.WriteString("| Flag | Variable | Meaning |\n| --- | --- | --- |\n")
 	for _, name := range []string{"context", "url", "key", "key-file", "admin", "token", "ca-file", "client-cert", "client-key"} {
-		variable := flagEnv[name]
+		variable := apiclient.FlagVariables[name]
 		if name == "context" {
 			variable = "INNKEEPER_CONTEXT"
 		}
@@ -159,7 +162,7 @@ func cellText(text string) string { return strings.ReplaceAll(text, "|", "\\|") 
 func TestReference(t *testing.T) {
 	t.Parallel()
 	const path = "../../docs/reference/cli.md"
-	want := reference(newParser(world{stdout: io.Discard, stderr: io.Discard}).Model)
+	want := reference(newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}).Model)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -173,7 +176,7 @@ func TestReference(t *testing.T) {
 // TestEveryCommandHelps: each command says what it does and what its arguments are, and has an example that is a command line.
 func TestEveryCommandHelps(t *testing.T) {
 	t.Parallel()
-	for _, leaf := range newParser(world{stdout: io.Discard, stderr: io.Discard}).Model.Leaves(true) {
+	for _, leaf := range newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}).Model.Leaves(true) {
 		if leaf.Help == "" {
 			t.Errorf("%s has no help", leaf.FullPath())
 		}
@@ -201,7 +204,7 @@ func TestExamplesParse(t *testing.T) {
 			line, _, _ = strings.Cut(line, " ||")
 			line, _, _ = strings.Cut(line, "  #")
 			words := strings.Fields(strings.ReplaceAll(line, "'", ""))[1:]
-			ctx, err := newParser(world{stdout: io.Discard, stderr: io.Discard}).Parse(words)
+			ctx, err := newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}).Parse(words)
 			if err != nil {
 				t.Errorf("%s: %v", line, err)
 			} else if got := ctx.Command(); !strings.HasPrefix(got, command) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
-	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
 )
 
@@ -66,7 +66,7 @@ func TestClusterTables(t *testing.T) {
 	show := func(args ...string) string {
 		t.Helper()
 		code, out, errs := command(append(append([]string{"cluster"}, args...), "--admin", admin)...)
-		if code != exitOK {
+		if code != terminal.ExitOK {
 			t.Fatalf("%v: code %d, %s", args, code, errs)
 		}
 		return out
@@ -92,44 +92,6 @@ func TestClusterTables(t *testing.T) {
 	}
 }
 
-// TestMargin: what may fail is counted from the voters that live, as the node that is asked sees them.
-func TestMargin(t *testing.T) {
-	type who struct {
-		node, state, link string
-		votes             bool
-	}
-	self := who{"a", "alive", "self", true}
-	up := func(node string) who { return who{node, "alive", "up", true} }
-	for _, test := range []struct {
-		name    string
-		members []who
-		want    string
-	}{
-		{"alone", []who{self}, "1 servers, 1 vote, 0 may fail"},
-		{"three", []who{self, up("b"), up("c")}, "3 servers, 3 vote, 1 may fail"},
-		{"one that has no vote does not count", []who{self, up("b"), up("c"), {"d", "alive", "up", false}}, "4 servers, 3 vote, 1 may fail"},
-		{"one dead", []who{self, up("b"), {"c", "dead", "down", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
-		{"one gone that nobody has buried", []who{self, up("b"), {"c", "alive", "refused", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
-		{"two gone", []who{self, {"b", "alive", "down", true}, {"c", "dead", "down", true}}, "3 servers, 3 vote, 2 of them unreachable: no quorum, 1 more needed"},
-		{"one that hangs", []who{self, up("b"), {"c", "dead", "up", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
-		{"one that leaves votes to the end", []who{self, up("b"), {"c", "leaving", "up", true}}, "3 servers, 3 vote, 1 may fail"},
-		{"one that comes back", []who{self, up("b"), {"c", "dead", "up", true}, {"c", "joining", "up", false}}, "3 servers, 3 vote, 1 may fail"},
-		{"two of five gone", []who{self, up("b"), up("c"), {"d", "dead", "down", true}, {"e", "dead", "down", true}}, "5 servers, 5 vote, 2 of them unreachable, 0 may fail"},
-		{"nothing known yet", nil, "0 servers, 0 vote, 0 may fail"},
-	} {
-		var s cluster.Status
-		for _, m := range test.members {
-			s.Members = append(s.Members, cluster.MemberStatus{Node: m.node, State: m.state, Link: m.link})
-			if m.state != "joining" {
-				s.Servers = append(s.Servers, cluster.ServerStatus{Node: m.node, Voter: m.votes})
-			}
-		}
-		if got := margin(s); got != test.want {
-			t.Errorf("%s: %s, want %s", test.name, got, test.want)
-		}
-	}
-}
-
 // The node that is asked does not lead, and listens on all addresses, as the leader does: its table comes from the leader,
 // found by the host at which the cluster reaches it.
 func TestClusterRulesAreTheLeaders(t *testing.T) {
@@ -147,7 +109,7 @@ func TestClusterRulesAreTheLeaders(t *testing.T) {
 	head := "APP RULE FORMAT STATE CURSOR LAST BEHIND OLDEST SENT REQUESTS FAILED LAST ERROR"
 	for _, admin := range []string{leader.URL, follower.URL, follower.Listener.Addr().String()} {
 		code, out, errs := command("cluster", "rules", "--admin", admin)
-		if code != exitOK {
+		if code != terminal.ExitOK {
 			t.Fatalf("code %d, %s", code, errs)
 		}
 		expectLines(t, out, head,
@@ -162,57 +124,15 @@ func TestClusterRulesAreTheLeaders(t *testing.T) {
 }
 
 func TestClusterWithoutANode(t *testing.T) {
-	if code, _, errs := command("cluster", "status", "--admin", "127.0.0.1:1"); code != exitRefused || !strings.Contains(errs, "is a node listening there?") {
+	if code, _, errs := command("cluster", "status", "--admin", "127.0.0.1:1"); code != terminal.ExitRefused || !strings.Contains(errs, "is a node listening there?") {
 		t.Errorf("code %d, %s", code, errs)
 	}
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>")) }))
 	defer web.Close()
-	if code, _, errs := command("cluster", "status", "--admin", web.URL); code != exitRefused || !strings.Contains(errs, "is it the admin address?") {
+	if code, _, errs := command("cluster", "status", "--admin", web.URL); code != terminal.ExitRefused || !strings.Contains(errs, "is it the admin address?") {
 		t.Errorf("code %d, %s", code, errs)
 	}
-	if code, _, errs := command("cluster", "status", "--admin", "ftp://x"); code != exitUsage || !strings.Contains(errs, "--admin") {
+	if code, _, errs := command("cluster", "status", "--admin", "ftp://x"); code != terminal.ExitUsage || !strings.Contains(errs, "--admin") {
 		t.Errorf("code %d, %s", code, errs)
-	}
-}
-
-func TestSecretInStatus(t *testing.T) {
-	here := cluster.MemberStatus{State: "alive", Cluster: "127.0.0.1:7900", Gossip: "[::1]:7910"}
-	there := cluster.MemberStatus{State: "alive", Cluster: "127.0.0.1:7900", Gossip: "10.0.0.2:7910"}
-	gone := there
-	gone.State = "dead"
-	for _, c := range []struct {
-		mode    string
-		members []cluster.MemberStatus
-		want    string
-	}{
-		{"closed", []cluster.MemberStatus{there}, "required"},
-		{"closing", []cluster.MemberStatus{there}, "not required yet; remove plaintext"},
-		{"open", []cluster.MemberStatus{here, there}, "NONE: anyone who can reach"},
-		{"open", []cluster.MemberStatus{here, gone}, "none; the cluster is reachable from this machine only"},
-	} {
-		if got := secret(cluster.Status{Secret: c.mode, Members: c.members}); !strings.HasPrefix(got, c.want) {
-			t.Errorf("%s: got %q, want %q", c.mode, got, c.want)
-		}
-	}
-	until := time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC)
-	for _, c := range []struct {
-		client   string
-		security admin.Security
-		now      time.Time
-		want     string
-	}{
-		{"10.0.0.1:8080", admin.Security{}, until, "PLAIN TEXT: set node.tls, unless a proxy serves TLS"},
-		{"127.0.0.1:8080", admin.Security{}, until, "plain text; reachable from this machine only"},
-		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(-time.Hour), "TLS, certificate valid until 2027-01-02T03:04:05Z"},
-		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(time.Hour), "TLS, CERTIFICATE EXPIRED on 2027-01-02T03:04:05Z"},
-		{"10.0.0.1:8080", admin.Security{TLS: true}, until, "TLS, NO CERTIFICATE from the authority yet; see its log for the reason"},
-	} {
-		s := guardedStatus{cluster.Status{Node: "n1", Members: []cluster.MemberStatus{{Node: "n1", Client: c.client}}}, &c.security, nil}
-		if got := served(s, c.now); got != c.want {
-			t.Errorf("%+v: got %q, want %q", c.security, got, c.want)
-		}
-	}
-	if code, out, _ := command("secret"); code != exitOK || len(strings.TrimSpace(out)) != 43 {
-		t.Errorf("innkeeper secret: %d %q", code, out)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 type completionCmd struct {
@@ -58,8 +61,8 @@ complete -c innkeeper -f -a '(__innkeeper_complete)'
 }
 
 // Run prints the script of a shell.
-func (c completionCmd) Run(w world) error {
-	_, err := io.WriteString(w.stdout, completions[c.Shell])
+func (c completionCmd) Run(env terminal.Env) error {
+	_, err := io.WriteString(env.Stdout, completions[c.Shell])
 	return err
 }
 
@@ -67,18 +70,18 @@ func (c completionCmd) Run(w world) error {
 type candidate struct{ word, help string }
 
 // complete prints what the last of words may become, one a line.
-func (w world) complete(app *kong.Application, words []string) {
+func complete(env terminal.Env, app *kong.Application, words []string) {
 	if len(words) == 0 {
 		words = []string{""}
 	}
-	for _, c := range w.candidates(app, words) {
+	for _, c := range candidates(env, app, words) {
 		help, _, _ := strings.Cut(c.help, "\n")
-		fmt.Fprintf(w.stdout, "%s\t%s\n", c.word, help)
+		fmt.Fprintf(env.Stdout, "%s\t%s\n", c.word, help)
 	}
 }
 
 // candidates walks down the commands that are typed already.
-func (w world) candidates(app *kong.Application, words []string) []candidate {
+func candidates(env terminal.Env, app *kong.Application, words []string) []candidate {
 	last := words[len(words)-1]
 	node, flags, args := app.Node, slices.Clone(app.Flags), 0
 	var pending *kong.Flag // waits for its value
@@ -108,10 +111,10 @@ func (w world) candidates(app *kong.Application, words []string) []candidate {
 		if last == "=" {
 			last = ""
 		}
-		all = w.values(pending.Value, pending.Name)
+		all = values(env, pending.Value, pending.Name)
 	case cut && strings.HasPrefix(last, "-"):
 		if flag := flagOf(flags, name); flag != nil {
-			for _, c := range w.values(flag.Value, flag.Name) {
+			for _, c := range values(env, flag.Value, flag.Name) {
 				all = append(all, candidate{name + "=" + c.word, c.help})
 			}
 		}
@@ -132,7 +135,7 @@ func (w world) candidates(app *kong.Application, words []string) []candidate {
 		if node.Parent != nil && node.Parent.Name == "context" && node.Name != "add" {
 			kind = "context"
 		}
-		all = w.values(node.Positional[args], kind)
+		all = values(env, node.Positional[args], kind)
 	}
 	return slices.DeleteFunc(all, func(c candidate) bool { return !strings.HasPrefix(c.word, last) })
 }
@@ -147,9 +150,9 @@ func flagOf(flags []*kong.Flag, word string) *kong.Flag {
 }
 
 // values are those of an enumeration, or the names of contexts.
-func (w world) values(v *kong.Value, kind string) (all []candidate) {
+func values(env terminal.Env, v *kong.Value, kind string) (all []candidate) {
 	if kind == "context" {
-		f, err := w.contexts()
+		f, err := apiclient.LoadContexts(env)
 		if err != nil {
 			return nil
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
 )
 
@@ -103,11 +104,11 @@ func TestTokenCreate(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"publish", "other", "hello", "--key", token}, exitRefused, "other"},
-		{[]string{"token", "create", "--key", token}, exitUsage, "use an API key"},
-		{[]string{"token", "create", "--allow", "chat"}, exitUsage, "CHANNELS=OPERATIONS"},
-		{[]string{"token", "create", "--allow", "a=publish", "--capability", "{}"}, exitUsage, "choose one"},
-		{[]string{"token", "create", "--allow", "a=fly"}, exitRefused, "fly"},
+		{[]string{"publish", "other", "hello", "--key", token}, terminal.ExitRefused, "other"},
+		{[]string{"token", "create", "--key", token}, terminal.ExitUsage, "use an API key"},
+		{[]string{"token", "create", "--allow", "chat"}, terminal.ExitUsage, "CHANNELS=OPERATIONS"},
+		{[]string{"token", "create", "--allow", "a=publish", "--capability", "{}"}, terminal.ExitUsage, "choose one"},
+		{[]string{"token", "create", "--allow", "a=fly"}, terminal.ExitRefused, "fly"},
 	} {
 		if b := begin(t, env, nil, c.args...); b.exit() != c.code || !strings.Contains(b.err.String(), c.says) {
 			t.Errorf("%q: %s", c.args, b.err.String())

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestConfigApply: what a file would change is shown, without secrets, and takes effect when it is applied.
@@ -34,39 +36,39 @@ func TestConfigApply(t *testing.T) {
   keys: [{key: "demo.root:${APP_SECRET}", capability: {"[*]*": ["*"]}}, {key: "demo.web:${APP_SECRET}", capability: {"chat:*": [subscribe]}}]
 `)
 	const changes = "app demo\n  ~ key demo.root:***  [*]*: *  (another secret)\n  + key demo.web:***  chat:*: subscribe\n\n"
-	if said := apply(exitOK, "--dry-run"); said != changes+"Nothing was changed (--dry-run).\n" {
+	if said := apply(terminal.ExitOK, "--dry-run"); said != changes+"Nothing was changed (--dry-run).\n" {
 		t.Errorf("--dry-run says %q", said)
 	}
 	if got := s.answers(t, "demo.root:geheim"); got != http.StatusOK {
 		t.Errorf("after --dry-run the key gets %d", got)
 	}
-	if said := apply(exitOK); said != changes+"Applied on all nodes.\n" {
+	if said := apply(terminal.ExitOK); said != changes+"Applied on all nodes.\n" {
 		t.Errorf("says %q", said)
 	}
 	if old, now := s.answers(t, "demo.root:geheim"), s.answers(t, "demo.root:geheim2"); old != http.StatusUnauthorized || now != http.StatusOK {
 		t.Errorf("the old key gets %d, the new one %d", old, now)
 	}
-	if said := apply(exitOK); said != "No change: the file matches the applied apps.\n" {
+	if said := apply(terminal.ExitOK); said != "No change: the file matches the applied apps.\n" {
 		t.Errorf("again it says %q", said)
 	}
 	if _, said := asOperator("", "cluster", "status", "--admin", s.admin); !strings.Contains(said, "DIFFERENT APPS in the files of") {
 		t.Errorf("cluster status: %s", said)
 	}
 	write("apps: [{id: demo, keys: [{key: demo.root}]}]")
-	if said := apply(exitRefused); !strings.Contains(said, "next.yaml: apps[0].keys[0].key: has no colon") {
+	if said := apply(terminal.ExitRefused); !strings.Contains(said, "next.yaml: apps[0].keys[0].key: has no colon") {
 		t.Errorf("a file that is wrong: %s", said)
 	}
 	secret := filepath.Join(t.TempDir(), "secret")
 	write(`apps: [{id: demo, keys: [{key: "demo.root:${generated:` + secret + `}", capability: {"*": ["*"]}}]}]`)
 	code, out, errs := command("config", "apply", "--admin", s.admin, "--json", file)
-	if code != exitOK || !json.Valid([]byte(out)) || !strings.Contains(errs, "demo.root:") {
+	if code != terminal.ExitOK || !json.Valid([]byte(out)) || !strings.Contains(errs, "demo.root:") {
 		t.Errorf("--json with a generated secret: code %d: %s\n%s", code, out, errs)
 	}
 	write("log: {level: info}")
-	if said := apply(exitRefused); !strings.Contains(said, "would remove all 1 apps") {
+	if said := apply(terminal.ExitRefused); !strings.Contains(said, "would remove all 1 apps") {
 		t.Errorf("a file without apps: %s", said)
 	}
-	apply(exitOK, "--remove-all")
+	apply(terminal.ExitOK, "--remove-all")
 	key, err := os.ReadFile(secret)
 	if err != nil {
 		t.Fatal(err)

@@ -11,10 +11,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // pseudoTerminal returns the two ends of a new terminal.
-func pseudoTerminal(t *testing.T) (keyboard, terminal *os.File) {
+func pseudoTerminal(t *testing.T) (keyboard, tty *os.File) {
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skipf("no pseudo-terminals: %v", err)
@@ -25,13 +27,13 @@ func pseudoTerminal(t *testing.T) (keyboard, terminal *os.File) {
 		err = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)
 	}
 	if err == nil {
-		terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
+		tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	}
 	if err != nil {
 		t.Skipf("no pseudo-terminals: %v", err)
 	}
-	t.Cleanup(func() { terminal.Close() })
-	return keyboard, terminal
+	t.Cleanup(func() { tty.Close() })
+	return keyboard, tty
 }
 
 func TestDeletingAnAppAsksOnATerminal(t *testing.T) {
@@ -48,12 +50,12 @@ func TestDeletingAnAppAsksOnATerminal(t *testing.T) {
 		flag, answer string
 		code         int
 		deletions    int32
-	}{{"--json", "\n", exitRefused, 0}, {"--json", "y\n", exitOK, 1}, {"--yes", "", exitOK, 2}} {
-		keyboard, terminal := pseudoTerminal(t)
+	}{{"--json", "\n", terminal.ExitRefused, 0}, {"--json", "y\n", terminal.ExitOK, 1}, {"--yes", "", terminal.ExitOK, 2}} {
+		keyboard, tty := pseudoTerminal(t)
 		code := make(chan int, 1)
 		go func() {
 			code <- run([]string{"apps", "delete", "shop", c.flag, "--admin", admin},
-				world{stdin: terminal, stdout: io.Discard, stderr: terminal, signals: make(chan os.Signal), exit: func(int) {}})
+				terminal.Env{Stdin: tty, Stdout: io.Discard, Stderr: tty, Signals: make(chan os.Signal), Exit: func(int) {}})
 		}()
 		if c.answer != "" {
 			impact, _ := bufio.NewReader(keyboard).ReadString('\n')
@@ -95,15 +97,15 @@ func TestDestructiveCommandsShowTheirImpact(t *testing.T) {
 		"recover --data-dir " + dir:          "only voter of a new cluster",
 		"repair --rejoin --data-dir " + dir:  "discards the Raft state",
 	} {
-		keyboard, terminal := pseudoTerminal(t)
+		keyboard, tty := pseudoTerminal(t)
 		io.WriteString(keyboard, "no\n")
-		code := run(strings.Fields(line), world{
-			environ: []string{"INNKEEPER_ADMIN=" + admin}, stdin: terminal, stdout: io.Discard, stderr: terminal, signals: make(chan os.Signal), exit: func(int) {},
+		code := run(strings.Fields(line), terminal.Env{
+			Environ: []string{"INNKEEPER_ADMIN=" + admin}, Stdin: tty, Stdout: io.Discard, Stderr: tty, Signals: make(chan os.Signal), Exit: func(int) {},
 		})
-		io.WriteString(terminal, "\x00")
+		io.WriteString(tty, "\x00")
 		shown, _ := bufio.NewReader(keyboard).ReadString(0)
-		if wantParts(t, line, shown, want, "Continue? [y/N]", errDeclined.Error()); code != exitRefused {
-			t.Errorf("%s: code %d, want %d", line, code, exitRefused)
+		if wantParts(t, line, shown, want, "Continue? [y/N]", "canceled; nothing was changed"); code != terminal.ExitRefused {
+			t.Errorf("%s: code %d, want %d", line, code, terminal.ExitRefused)
 		}
 	}
 }

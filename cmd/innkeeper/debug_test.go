@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 func TestDebugPrintsTheFeedAndReconnects(t *testing.T) {
@@ -29,9 +31,9 @@ func TestDebugPrintsTheFeedAndReconnects(t *testing.T) {
 	}))
 	defer admin.Close()
 	var out, notes strings.Builder
-	w := world{environ: []string{"INNKEEPER_ADMIN=" + admin.URL}, stdout: &out, stderr: &notes, signals: make(chan os.Signal), exit: func(int) {}}
-	if code := run([]string{"debug", "--channel", "a&b", "--type", "refusal,publish"}, w); code != exitRefused {
-		t.Errorf("exit code %d, want %d", code, exitRefused)
+	w := terminal.Env{Environ: []string{"INNKEEPER_ADMIN=" + admin.URL}, Stdout: &out, Stderr: &notes, Signals: make(chan os.Signal), Exit: func(int) {}}
+	if code := run([]string{"debug", "--channel", "a&b", "--type", "refusal,publish"}, w); code != terminal.ExitRefused {
+		t.Errorf("exit code %d, want %d", code, terminal.ExitRefused)
 	}
 	for text, parts := range map[string][]string{
 		out.String():   {`"a\x1b[2J"  data={"a":1}` + "\n", "subscribe FAILED", "cause:  invalid signature\n", "remedy: check the secret\n"},
@@ -43,7 +45,7 @@ func TestDebugPrintsTheFeedAndReconnects(t *testing.T) {
 			}
 		}
 	}
-	if code := run([]string{"debug", "--type", "errors"}, w); code != exitUsage {
-		t.Errorf("an unknown type gives exit code %d, want %d", code, exitUsage)
+	if code := run([]string{"debug", "--type", "errors"}, w); code != terminal.ExitUsage {
+		t.Errorf("an unknown type gives exit code %d, want %d", code, terminal.ExitUsage)
 	}
 }

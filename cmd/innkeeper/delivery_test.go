@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 func TestDeliveryCommands(t *testing.T) {
@@ -40,7 +42,7 @@ func TestDeliveryCommands(t *testing.T) {
 		{"rules test shop state", false, []string{"is not active"}},
 	} {
 		code, out, errs := command(append(strings.Fields(c.command), "--admin", s.admin)...)
-		if (code == exitOK) != c.ok || strings.Contains(out+errs, "\x1b") {
+		if (code == terminal.ExitOK) != c.ok || strings.Contains(out+errs, "\x1b") {
 			t.Errorf("%s: exit code %d, output %q", c.command, code, out+errs)
 		}
 		for _, part := range c.want {

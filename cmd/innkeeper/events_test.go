@@ -11,12 +11,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // command runs one command line that ends by itself.
 func command(args ...string) (code int, out, errs string) {
 	var o, e bytes.Buffer
-	code = run(args, world{stdout: &o, stderr: &e, signals: make(chan os.Signal), exit: func(int) {}})
+	code = run(args, terminal.Env{Stdout: &o, Stderr: &e, Signals: make(chan os.Signal), Exit: func(int) {}})
 	return code, o.String(), e.String()
 }
 
@@ -62,7 +64,7 @@ func TestTail(t *testing.T) {
 	server := httptest.NewServer(f)
 	defer server.Close()
 	code, out, errs := command("events", "tail", "--url", server.URL, "--key", "demo.root:secret", "--rule", "state")
-	if code != exitRefused || !strings.Contains(errs, "invalid credentials") || !strings.Contains(errs, "events after seq 50 have expired; continuing with 60") {
+	if code != terminal.ExitRefused || !strings.Contains(errs, "invalid credentials") || !strings.Contains(errs, "events after seq 50 have expired; continuing with 60") {
 		t.Errorf("code %d, errors %s", code, errs)
 	}
 	want := "2023-10-13T14:11:26.533Z        41  occupied  chat:a\n2023-10-13T14:11:26.533Z        60  vacated   \"chat:\\x1b[31m\"\n"
@@ -88,7 +90,7 @@ func TestTailEndsWithTheCount(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, out, errs := command("events", "tail", "--url", server.Listener.Addr().String(), "--key-file", file, "--after", "0", "--count", "2", "--json")
-	if code != exitOK || strings.Count(out, "\n") != 2 || !strings.HasPrefix(out, `{"id":"c1-1"`) {
+	if code != terminal.ExitOK || strings.Count(out, "\n") != 2 || !strings.HasPrefix(out, `{"id":"c1-1"`) {
 		t.Errorf("code %d, out %s, errors %s", code, out, errs)
 	}
 	if len(f.asked) != 1 || f.asked[0] != "after=0" {
@@ -106,7 +108,7 @@ func TestTailStopsWithASignal(t *testing.T) {
 	s := start(t, nil, nil, "events", "tail", "--url", server.URL, "--key", "demo.root:secret", "--after", "0")
 	s.await("chat:a")
 	s.signals <- os.Interrupt
-	if code := s.exit(); code != exitOK {
+	if code := s.exit(); code != terminal.ExitOK {
 		t.Errorf("code %d: %s", code, s.err.String())
 	}
 }
@@ -115,11 +117,11 @@ func TestTailNeedsAKey(t *testing.T) {
 	for _, args := range [][]string{
 		{}, {"--key", "nonsense"}, {"--key", "a.b:c", "--key-file", "x"},
 	} {
-		if code, _, errs := command(append([]string{"events", "tail", "--after", "0", "--url", "n1.example:8080"}, args...)...); code != exitUsage || !strings.Contains(errs, "key") {
+		if code, _, errs := command(append([]string{"events", "tail", "--after", "0", "--url", "n1.example:8080"}, args...)...); code != terminal.ExitUsage || !strings.Contains(errs, "key") {
 			t.Errorf("%v: code %d, %s", args, code, errs)
 		}
 	}
-	if code, _, errs := command("events", "tail", "--key", "a.b:c", "--url", "ftp://x"); code != exitUsage || !strings.Contains(errs, "--url") {
+	if code, _, errs := command("events", "tail", "--key", "a.b:c", "--url", "ftp://x"); code != terminal.ExitUsage || !strings.Contains(errs, "--url") {
 		t.Errorf("code %d, %s", code, errs)
 	}
 }
@@ -130,10 +132,10 @@ func TestNoKeyIsUsage(t *testing.T) {
 	defer server.Close()
 	for _, args := range [][]string{{"events", "tail"}, {"events", "tail", "--after", "0"}, {"stats"}} {
 		args = append(args, "--url", server.URL)
-		if code, _, errs := command(args...); code != exitUsage || !strings.Contains(errs, "no key was given") {
+		if code, _, errs := command(args...); code != terminal.ExitUsage || !strings.Contains(errs, "no key was given") {
 			t.Errorf("%v: code %d, %s", args, code, errs)
 		}
-		if code, _, errs := command(append(args, "--key", "demo.root:wrong")...); code != exitRefused || strings.Contains(errs, "no key") {
+		if code, _, errs := command(append(args, "--key", "demo.root:wrong")...); code != terminal.ExitRefused || strings.Contains(errs, "no key") {
 			t.Errorf("%v with a key: code %d, %s", args, code, errs)
 		}
 	}
@@ -157,10 +159,10 @@ func TestReplayCommand(t *testing.T) {
 	replay := func(args ...string) (int, string, string) {
 		return command(append([]string{"events", "replay", "--admin", server.URL}, args...)...)
 	}
-	if code, out, errs := replay("--rule", "state", "--from", "12"); code != exitOK || posted != "/rules/demo/state/replay?from=12" || !strings.Contains(out, "its events from seq 12") {
+	if code, out, errs := replay("--rule", "state", "--from", "12"); code != terminal.ExitOK || posted != "/rules/demo/state/replay?from=12" || !strings.Contains(out, "its events from seq 12") {
 		t.Errorf("code %d, posted %s, out %s, errors %s", code, posted, out, errs)
 	}
-	if code, _, _ := replay("--rule", "both", "--app", "other", "--from", "12"); code != exitOK || posted != "/rules/other/both/replay?from=12" {
+	if code, _, _ := replay("--rule", "both", "--app", "other", "--from", "12"); code != terminal.ExitOK || posted != "/rules/other/both/replay?from=12" {
 		t.Errorf("code %d, posted %s", code, posted)
 	}
 	for want, args := range map[string][]string{
@@ -169,11 +171,11 @@ func TestReplayCommand(t *testing.T) {
 		`the app "nope" has no rule "state"; there are: demo/state`: {"--rule", "state", "--app", "nope", "--from", "12"},
 		"the oldest is 10": {"--rule", "state", "--from", "9"},
 	} {
-		if code, _, errs := replay(args...); code != exitRefused || !strings.Contains(errs, want) {
+		if code, _, errs := replay(args...); code != terminal.ExitRefused || !strings.Contains(errs, want) {
 			t.Errorf("%v: code %d, %s", args, code, errs)
 		}
 	}
-	if code, _, _ := replay("--rule", "state"); code != exitUsage {
+	if code, _, _ := replay("--rule", "state"); code != terminal.ExitUsage {
 		t.Errorf("without --from: code %d", code)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cmd/innkeeper/internal/cli"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/raftstore"
 	"innkeeper/transport/certs/certstest"
 )
@@ -25,23 +27,6 @@ func wantParts(t *testing.T, what, text string, parts ...string) {
 		if !strings.Contains(text, part) {
 			t.Errorf("%s: %q is missing in:\n%s", what, part, text)
 		}
-	}
-}
-
-func TestImportable(t *testing.T) {
-	for line, want := range map[string]string{
-		`{"Name":"a","Data":"one"}`:                        `{"data":"one","name":"a"}`,
-		`{"event":"message","channel":"c","data":{"n":1}}`: `{"data":{"n":1}}`,
-		`{"event":"a","text":"one"}`:                       `unknown field "event", "text"`,
-		`{"data":"a","Data":"b"}`:                          `"data" is given twice`,
-		`{"timestamp":1}`:                                  "the message is empty",
-		`{"data":"a","action":"delete"}`:                   `"action" is "delete"; it must be a number`,
-		`["a"]`:                                            "expected one JSON object",
-		`null`:                                             "expected one JSON object",
-		`{"data":`:                                         "invalid JSON",
-	} {
-		message, err := importable([]byte(line))
-		wantParts(t, line, fmt.Sprint(string(message), err), want)
 	}
 }
 
@@ -80,7 +65,7 @@ func TestUsageOfTheWholeCluster(t *testing.T) {
 	var got struct {
 		Node     string
 		Messages []any
-		Cluster  clusterUsage
+		Cluster  cli.ClusterUsage
 	}
 	err := json.Unmarshal([]byte(begin(t, nil, nil, "messages", "usage", "--json", "--admin", admin).done()), &got)
 	if err != nil || got.Node != "n1" || len(got.Messages) != 0 || len(got.Cluster.Nodes) != 2 || got.Cluster.Messages[0].Bytes != 70 || !got.Cluster.Complete {
@@ -99,8 +84,8 @@ func TestEndAllConnectionsOfAClient(t *testing.T) {
 			ended = append(ended, node+r.URL.Path)
 			return
 		}
-		list := []connection{}
-		for _, c := range []connection{{ID: "a" + node, App: "shop", ClientID: "bob"}, {ID: "b" + node, App: "demo", ClientID: "bob"}} {
+		list := []cli.Connection{}
+		for _, c := range []cli.Connection{{ID: "a" + node, App: "shop", ClientID: "bob"}, {ID: "b" + node, App: "demo", ClientID: "bob"}} {
 			if q := r.URL.Query(); q.Get("client_id") == c.ClientID && (q.Get("app") == "" || q.Get("app") == c.App) {
 				list = append(list, c)
 			}
@@ -112,11 +97,11 @@ func TestEndAllConnectionsOfAClient(t *testing.T) {
 		code int
 		says string
 	}{
-		{"", exitUsage, "either a connection ID"},
-		{"abc --client-id bob", exitUsage, "either a connection ID"},
-		{"--client-id ann", exitRefused, "has no connections"},
-		{"--client-id bob", exitRefused, "choose one with --app"},
-		{"--client-id bob --app shop", exitOK, "ended 2 connections of client bob in app shop"},
+		{"", terminal.ExitUsage, "either a connection ID"},
+		{"abc --client-id bob", terminal.ExitUsage, "either a connection ID"},
+		{"--client-id ann", terminal.ExitRefused, "has no connections"},
+		{"--client-id bob", terminal.ExitRefused, "choose one with --app"},
+		{"--client-id bob --app shop", terminal.ExitOK, "ended 2 connections of client bob in app shop"},
 	} {
 		code, out, errs := command(append([]string{"connections", "end", "--admin", admin}, strings.Fields(c.args)...)...)
 		if wantParts(t, c.args, out+errs, c.says); code != c.code {
@@ -151,23 +136,23 @@ func TestEverydayCommands(t *testing.T) {
 		}
 		return b.out.String(), b.err.String()
 	}
-	if _, errs := run(s.reach(), "", exitOK, "backup", filepath.Join(t.TempDir(), "backup")); errs != "" {
+	if _, errs := run(s.reach(), "", terminal.ExitOK, "backup", filepath.Join(t.TempDir(), "backup")); errs != "" {
 		t.Errorf("a backup of a cluster without messages says %s", errs)
 	}
 
 	const lines = `{"ID":"a","Data":"one"}` + "\n" + `{"id":"b","data":"two"}` + "\n"
-	_, errs := run(s.reach(), lines, exitOK, "messages", "import", "chat:a")
+	_, errs := run(s.reach(), lines, terminal.ExitOK, "messages", "import", "chat:a")
 	wantParts(t, "import", errs, "2 messages stored, 0 skipped, 0 rejected")
-	_, errs = run(s.reach(), lines+`{"data":"three"}`+"\n"+`{"text":"four"}`+"\n", exitRefused, "messages", "import", "chat:a")
+	_, errs = run(s.reach(), lines+`{"data":"three"}`+"\n"+`{"text":"four"}`+"\n", terminal.ExitRefused, "messages", "import", "chat:a")
 	wantParts(t, "second import", errs, "1 message stored, 2 skipped (0 deleted, 2 already published), 1 rejected", `line 4: unknown field "text"`)
 
 	// The channel remembers the IDs of deleted messages.
-	exported, _ := run(s.reach(), "", exitOK, "messages", "export", "chat:a")
+	exported, _ := run(s.reach(), "", terminal.ExitOK, "messages", "export", "chat:a")
 	for range 2 {
-		run(nil, "", exitOK, "messages", "delete", "demo", "chat:a", "--wait", "--admin", s.admin)
-		_, errs = run(s.reach(), exported, exitOK, "messages", "import", "chat:a")
+		run(nil, "", terminal.ExitOK, "messages", "delete", "demo", "chat:a", "--wait", "--admin", s.admin)
+		_, errs = run(s.reach(), exported, terminal.ExitOK, "messages", "import", "chat:a")
 		wantParts(t, "import after a deletion", errs, "3 messages stored, 0 skipped")
-		_, errs = run(s.reach(), exported, exitOK, "messages", "import", "chat:a")
+		_, errs = run(s.reach(), exported, terminal.ExitOK, "messages", "import", "chat:a")
 		wantParts(t, "repeated import after a deletion", errs, "0 messages stored, 3 skipped")
 		var restored []struct{ ID, Data string }
 		if s.get(t, "/channels/chat:a/messages?direction=forwards", &restored); len(restored) != 3 || restored[0].ID != "a" || restored[2].Data != "three" ||
@@ -178,7 +163,7 @@ func TestEverydayCommands(t *testing.T) {
 
 	var out string
 	until(t, "the warning about stored messages", func() bool {
-		out, errs = run(s.reach(), "", exitOK, "backup", "-")
+		out, errs = run(s.reach(), "", terminal.ExitOK, "backup", "-")
 		return strings.Contains(errs, "add --messages FILE")
 	})
 	if _, err := raftstore.CheckBackup(file(t, out)); err != nil {
@@ -190,24 +175,24 @@ func TestEverydayCommands(t *testing.T) {
 
 	operator := []string{"INNKEEPER_ADMIN=" + s.admin}
 	defer s.attach(t, "chat:open").Close()
-	out, _ = run(operator, "", exitOK, "channels", "list", "--app", "demo")
+	out, _ = run(operator, "", terminal.ExitOK, "channels", "list", "--app", "demo")
 	wantParts(t, "channels list --app", out, "chat:open")
 	until(t, "the channel with the most bytes per second", func() bool {
-		run(s.reach(), "", exitOK, "publish", "chat:z", strings.Repeat("x", 5000))
-		out, errs = run(operator, "", exitOK, "channels", "list", "--sort", "bytes", "--limit", "1")
+		run(s.reach(), "", terminal.ExitOK, "publish", "chat:z", strings.Repeat("x", 5000))
+		out, errs = run(operator, "", terminal.ExitOK, "channels", "list", "--sort", "bytes", "--limit", "1")
 		return strings.Contains(out, "chat:z")
 	})
 	if row := strings.Fields(out); len(row) != 16 || row[6] != "BYTES/S" || row[14] == "0" || row[15] != "demo" || errs != "" {
 		t.Errorf("channels list --sort bytes:\n%s%s", out, errs)
 	}
 	until(t, "statistics", func() bool {
-		out, _ = run(operator, "", exitOK, "stats", "--app", "demo")
+		out, _ = run(operator, "", terminal.ExitOK, "stats", "--app", "demo")
 		return strings.Contains(out, "CHANNELS PEAK")
 	})
 	for _, args := range [][]string{{"channels", "list"}, {"stats"}} {
-		_, errs = run(operator, "", exitRefused, append(args, "--app", "dmeo")...)
+		_, errs = run(operator, "", terminal.ExitRefused, append(args, "--app", "dmeo")...)
 		wantParts(t, "an unknown app", errs, `"dmeo"`)
-		_, errs = run(nil, "", exitUsage, append(args, "--app", "demo", "--url", "n1.example:8080")...)
+		_, errs = run(nil, "", terminal.ExitUsage, append(args, "--app", "demo", "--url", "n1.example:8080")...)
 		wantParts(t, "a remote cluster without --admin", errs, "add --admin")
 	}
 }
@@ -237,13 +222,13 @@ func TestDevHelpIsShort(t *testing.T) {
 
 func TestConfigCheckRejectsAnExpiredIntermediate(t *testing.T) {
 	root := certstest.Root(t, "root")
-	for want, end := range map[int]time.Time{exitOK: time.Now().AddDate(0, 2, 0), exitRefused: time.Now().Add(-time.Hour)} {
+	for want, end := range map[int]time.Time{terminal.ExitOK: time.Now().AddDate(0, 2, 0), terminal.ExitRefused: time.Now().Add(-time.Hour)} {
 		dir, intermediate := t.TempDir(), root.AuthorityUntil(t, "intermediate", end)
 		leaf := intermediate.Issue(t, "node")
 		cert, key := leaf.Write(t, dir)
 		certstest.File(t, dir, filepath.Base(cert), slices.Concat(leaf.PEM(), intermediate.PEM()))
 		code, out, errs := command("config", "check", file(t, fmt.Sprintf("node: {tls: {cert_file: %q, key_file: %q}}", cert, key)))
-		if code != want || want == exitRefused && !strings.Contains(out+errs, "CN=intermediate") {
+		if code != want || want == terminal.ExitRefused && !strings.Contains(out+errs, "CN=intermediate") {
 			t.Errorf("an intermediate that is valid until %v: code %d, want %d\n%s%s", end, code, want, out, errs)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestEmptyArguments: a shell variable that is not set never has a command do more than was meant.
@@ -40,8 +42,8 @@ func TestEmptyArguments(t *testing.T) {
 		{"context", "use", ""},
 	} {
 		var said buffer
-		code := run(args, world{environ: environ, stdout: &said, stderr: &said, signals: make(chan os.Signal), exit: func(int) {}})
-		if code != exitUsage || !strings.Contains(said.String(), "is empty") {
+		code := run(args, terminal.Env{Environ: environ, Stdout: &said, Stderr: &said, Signals: make(chan os.Signal), Exit: func(int) {}})
+		if code != terminal.ExitUsage || !strings.Contains(said.String(), "is empty") {
 			t.Errorf("%q: code %d, %s", args, code, said.String())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/admin"
 )
 
@@ -20,7 +21,7 @@ func TestStatusShowsTheNodesAssessment(t *testing.T) {
 	}))
 	defer node.Close()
 	code, out, errs := command("status", "--admin", node.URL)
-	if got := lines(out); code != exitOK || len(got) < 2 || got[0] != "status degraded" || got[1] != `problem error: rule a is failing: \x1b[2J\n; fix it` {
+	if got := lines(out); code != terminal.ExitOK || len(got) < 2 || got[0] != "status degraded" || got[1] != `problem error: rule a is failing: \x1b[2J\n; fix it` {
 		t.Errorf("code %d:\n%s%s", code, out, errs)
 	}
 }

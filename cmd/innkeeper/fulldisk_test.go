@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestFullDisk fills the file system under a node that confirms attaches. The node stops and says why, and so does every
@@ -50,13 +52,13 @@ func TestFullDisk(t *testing.T) {
 	said, _ := io.ReadAll(conn)
 	confirmed := regexp.MustCompile(`"action":11,"channel":"([^"]+)"`).FindAllSubmatch(said, -1)
 	file := filepath.Join(s.dir, "log.db")
-	p.refused(exitFailed, file, "no space left on device", "free space on the file system of "+s.dir)
+	p.refused(terminal.ExitFailed, file, "no space left on device", "free space on the file system of "+s.dir)
 	t.Logf("%d attaches confirmed on the way", len(confirmed))
 
 	p = s.serve(t)
 	<-p.done
 	p.refused(p.cmd.ProcessState.ExitCode(), file, "no space left on device", "free space on the file system of "+s.dir)
-	if code := p.cmd.ProcessState.ExitCode(); code != exitRefused && code != exitFailed { // sooner or later
+	if code := p.cmd.ProcessState.ExitCode(); code != terminal.ExitRefused && code != terminal.ExitFailed { // sooner or later
 		t.Errorf("exit code %d", code)
 	}
 

@@ -9,11 +9,14 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestNodeThatHangs: a command ends, or tries again, when a node keeps its connection and says nothing more.
 func TestNodeThatHangs(t *testing.T) {
-	for _, d := range []*time.Duration{&apiTimeout, &backupSilence, &eventsSilence} {
+	for _, d := range []*time.Duration{&apiclient.RequestTimeout, &apiclient.BackupSilence, &apiclient.EventsSilence} {
 		was := *d
 		*d = 50 * time.Millisecond
 		t.Cleanup(func() { *d = was })
@@ -44,7 +47,7 @@ func TestNodeThatHangs(t *testing.T) {
 			flag = []string{"--admin", server.URL}
 		}
 		code, _, errs := command(append(c.args, flag...)...)
-		if code != exitRefused || !strings.Contains(errs, "no answer in time") {
+		if code != terminal.ExitRefused || !strings.Contains(errs, "no answer in time") {
 			t.Errorf("%s: code %d, %s", name, code, errs)
 		}
 		server.Close()

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestHealth: the health check finds the node by the configuration of its environment, and says why it is unhealthy.
@@ -31,12 +33,12 @@ func TestHealth(t *testing.T) {
 		code     int
 		want     string
 	}{
-		"configuration file":                 {"INNKEEPER_CONFIG=" + file, nil, exitOK, "healthy"},
-		"variable":                           {"INNKEEPER_NODE_ADMIN_LISTEN=:" + port, nil, exitOK, "healthy"},
-		"not ready":                          {"", []string{"--admin", waits}, exitRefused, "innkeeper: not ready: no leader is known; it rains"},
-		"alive":                              {"", []string{"--live", "--admin", waits}, exitOK, "healthy"},
-		"nobody":                             {"INNKEEPER_NODE_ADMIN_LISTEN=127.0.0.1:1", nil, exitRefused, "innkeeper: the node does not answer: "},
-		"flag before the variable, as usual": {"INNKEEPER_NODE_ADMIN_LISTEN=127.0.0.1:1", []string{"--admin", ready}, exitOK, "healthy"},
+		"configuration file":                 {"INNKEEPER_CONFIG=" + file, nil, terminal.ExitOK, "healthy"},
+		"variable":                           {"INNKEEPER_NODE_ADMIN_LISTEN=:" + port, nil, terminal.ExitOK, "healthy"},
+		"not ready":                          {"", []string{"--admin", waits}, terminal.ExitRefused, "innkeeper: not ready: no leader is known; it rains"},
+		"alive":                              {"", []string{"--live", "--admin", waits}, terminal.ExitOK, "healthy"},
+		"nobody":                             {"INNKEEPER_NODE_ADMIN_LISTEN=127.0.0.1:1", nil, terminal.ExitRefused, "innkeeper: the node does not answer: "},
+		"flag before the variable, as usual": {"INNKEEPER_NODE_ADMIN_LISTEN=127.0.0.1:1", []string{"--admin", ready}, terminal.ExitOK, "healthy"},
 	} {
 		if code, said := asOperator(c.variable, append([]string{"health"}, c.args...)...); code != c.code || !strings.HasPrefix(said, c.want) {
 			t.Errorf("%s: code %d: %s", name, code, said)

@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"strings"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 type helpCmd struct {
@@ -12,9 +14,9 @@ type helpCmd struct {
 func (helpCmd) Help() string { return "Example:\n  innkeeper help cluster status" }
 
 // Run prints what --help prints.
-func (c helpCmd) Run(w world) error {
-	if code := run(append(c.Command, "--help"), w); code != exitOK {
-		return &exitError{code, fmt.Errorf("there is no help for %q", strings.Join(c.Command, " "))}
+func (c helpCmd) Run(env terminal.Env) error {
+	if code := run(append(c.Command, "--help"), env); code != terminal.ExitOK {
+		return terminal.WithExitCode(code, fmt.Errorf("there is no help for %q", strings.Join(c.Command, " ")))
 	}
 	return nil
 }

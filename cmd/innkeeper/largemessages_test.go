@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	processes "innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/internal/testkit/pusherclient"
 	"innkeeper/transport/centrifugo/pbstruct"
@@ -301,19 +302,19 @@ func TestLargeMessagesEndToEnd(t *testing.T) {
 
 	dir := t.TempDir()
 	state, messages := filepath.Join(dir, "state"), filepath.Join(dir, "messages")
-	if code, _, errs := command("backup", state, "--messages", messages, "--admin", n.admin); code != exitOK {
+	if code, _, errs := command("backup", state, "--messages", messages, "--admin", n.admin); code != terminal.ExitOK {
 		t.Fatalf("backup: code %d, %s", code, errs)
 	}
 	n.process.kill()
 	if err := os.RemoveAll(n.dir); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := command("restore", state, "--messages", messages, "--data-dir", n.dir); code != exitOK {
+	if code, _, errs := command("restore", state, "--messages", messages, "--data-dir", n.dir); code != terminal.ExitOK {
 		t.Fatalf("restore: code %d, %s", code, errs)
 	}
 	n.start()
 	code, exported, errs := command("messages", "export", channel, "--url", n.client, "--key", "demo.root:geheim")
-	if code != exitOK {
+	if code != terminal.ExitOK {
 		t.Fatalf("export: code %d, %s", code, errs)
 	}
 	for _, text := range texts {

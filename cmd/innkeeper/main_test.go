@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/innkeeper/internal/serve"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 )
@@ -88,7 +89,7 @@ func start(t *testing.T, environ []string, shape func(*fakeNode), args ...string
 	s := &session{t: t, signals: make(chan os.Signal, 2), exits: make(chan int, 1), code: make(chan int, 1)}
 	built := newNode
 	t.Cleanup(func() { newNode = built })
-	newNode = func(o node.Options) (runner, error) {
+	newNode = func(o node.Options) (serve.Node, error) {
 		n := &fakeNode{cfg: o.Config, fail: make(chan error, 1), killed: make(chan struct{})}
 		if shape != nil {
 			shape(n)
@@ -97,7 +98,7 @@ func start(t *testing.T, environ []string, shape func(*fakeNode), args ...string
 		return n, nil
 	}
 	go func() {
-		s.code <- run(args, world{environ: environ, stdout: &s.out, stderr: &s.err, signals: s.signals, exit: func(c int) { s.exits <- c }})
+		s.code <- run(args, terminal.Env{Environ: environ, Stdout: &s.out, Stderr: &s.err, Signals: s.signals, Exit: func(c int) { s.exits <- c }})
 	}()
 	return s
 }
@@ -129,14 +130,17 @@ func (s *session) exit() int {
 	}
 }
 
+// devStateFile is where innkeeper dev keeps the addresses of its nodes.
+const devStateFile = "dev.json"
+
 // listenArg finds a --listen that will do for n nodes.
 func listenArg(t *testing.T, n int) string {
 	t.Helper()
-	list, err := (&place{Nodes: make([]placeNode, n)}).edges("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return list[0].client
+	s := start(t, nil, nil, "dev", "--nodes", fmt.Sprint(n), "--listen", "127.0.0.1:0")
+	s.await("Stop with Ctrl-C")
+	s.signals <- syscall.SIGINT
+	s.exit()
+	return s.nodes[0].cfg.Node.Listen
 }
 
 func TestDevTellsWhereItIsAndStops(t *testing.T) {
@@ -164,7 +168,7 @@ func TestDevTellsWhereItIsAndStops(t *testing.T) {
 	}
 	dir := filepath.Dir(s.nodes[0].cfg.Node.DataDir)
 	s.signals <- syscall.SIGINT
-	if code := s.exit(); code != exitOK {
+	if code := s.exit(); code != terminal.ExitOK {
 		t.Errorf("exit code %d: %s", code, s.err.String())
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
@@ -178,7 +182,7 @@ func TestDevKeepsItsPlace(t *testing.T) {
 		s := start(t, nil, nil, append([]string{"dev", "--data-dir", dir, "--listen", "127.0.0.1:0"}, args...)...)
 		s.await("Stop with Ctrl-C")
 		s.signals <- syscall.SIGTERM
-		if code := s.exit(); code != exitOK {
+		if code := s.exit(); code != terminal.ExitOK {
 			t.Fatalf("exit code %d: %s", code, s.err.String())
 		}
 		return s
@@ -202,7 +206,7 @@ func TestDevKeepsItsPlace(t *testing.T) {
 		t.Errorf("a founder changed: %+v", n)
 	}
 	s := start(t, nil, nil, "dev", "--data-dir", dir, "--listen", "127.0.0.1:0", "--nodes", "1")
-	if code := s.exit(); code != exitRefused || !strings.Contains(s.err.String(), "holds a cluster of 3 nodes") {
+	if code := s.exit(); code != terminal.ExitRefused || !strings.Contains(s.err.String(), "holds a cluster of 3 nodes") {
 		t.Errorf("fewer nodes: code %d, %s", code, s.err.String())
 	}
 }
@@ -239,7 +243,7 @@ func TestPortInUse(t *testing.T) {
 			t.Errorf("%q is missing in: %s", part, s.err.String())
 		}
 	}
-	if code != exitRefused {
+	if code != terminal.ExitRefused {
 		t.Errorf("exit code %d", code)
 	}
 }
@@ -251,16 +255,16 @@ func TestPlaceInUseOrDamaged(t *testing.T) {
 	}
 	defer l.Close()
 	dir := t.TempDir()
-	text, _ := json.Marshal(place{Founders: 1, Nodes: []placeNode{{Cluster: l.Addr().String(), Gossip: "127.0.0.1:1"}}})
+	text := fmt.Sprintf(`{"founders":1,"nodes":[{"cluster":%q,"gossip":"127.0.0.1:1"}]}`, l.Addr())
 	for name, c := range map[string]struct{ text, want string }{
-		"taken":   {string(text), "is taken"},
+		"taken":   {text, "is taken"},
 		"damaged": {"{", "is damaged"},
 	} {
-		if err := os.WriteFile(filepath.Join(dir, placeFile), []byte(c.text), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, devStateFile), []byte(c.text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		s := start(t, nil, nil, "dev", "--data-dir", dir, "--listen", "127.0.0.1:0")
-		if code := s.exit(); code != exitRefused || !strings.Contains(s.err.String(), c.want) {
+		if code := s.exit(); code != terminal.ExitRefused || !strings.Contains(s.err.String(), c.want) {
 			t.Errorf("%s: code %d, %s", name, code, s.err.String())
 		}
 	}
@@ -270,7 +274,7 @@ func TestFailureOfANodeEndsAll(t *testing.T) {
 	s := start(t, nil, nil, "dev", "--nodes", "2", "--listen", "127.0.0.1:0")
 	s.await("Stop with Ctrl-C")
 	s.nodes[1].fail <- errors.New("disk full")
-	if code := s.exit(); code != exitFailed || !strings.Contains(s.err.String(), "node 1 failed: disk full") {
+	if code := s.exit(); code != terminal.ExitFailed || !strings.Contains(s.err.String(), "node 1 failed: disk full") {
 		t.Errorf("code %d: %s", code, s.err.String())
 	}
 }
@@ -285,7 +289,7 @@ func TestSecondSignalEndsAtOnceButNoEcho(t *testing.T) {
 	select {
 	case code := <-s.exits:
 		t.Fatalf("the echo of a signal ended the program with %d", code)
-	case <-time.After(2 * signalEcho): // nothing to await: it must not happen
+	case <-time.After(2 * serve.SignalEcho): // nothing to await: it must not happen
 	}
 	s.signals <- syscall.SIGINT
 	if code := <-s.exits; code != 128+int(syscall.SIGINT) {
@@ -315,7 +319,7 @@ func TestServeTakesFileVariablesAndFlags(t *testing.T) {
 	path := file(t, goodFile)
 	s := start(t, []string{"INNKEEPER_CONFIG=" + path, "INNKEEPER_NODE_ADMIN_LISTEN=127.0.0.1:9002"}, func(n *fakeNode) { n.fail <- errors.New("enough seen") },
 		"serve", "--node.gossip_listen", "127.0.0.1:9003", "--log.format=json")
-	if code := s.exit(); code != exitFailed {
+	if code := s.exit(); code != terminal.ExitFailed {
 		t.Fatalf("exit code %d: %s", code, s.err.String())
 	}
 	n := s.nodes[0].cfg
@@ -336,22 +340,22 @@ func TestCommandLines(t *testing.T) {
 		code     int
 		out, err []string
 	}{
-		{"help", []string{"--help"}, nil, exitOK, []string{"serve", "dev", "Exit codes"}, nil},
-		{"nothing", nil, nil, exitOK, []string{"Usage: innkeeper"}, nil},
-		{"serve help", []string{"serve", "--help"}, nil, exitOK, []string{"--node.listen=TEXT", "--state_events.vacated_delay=DURATION", "Examples:"}, nil},
-		{"dev help", []string{"dev", "--help"}, nil, exitOK, []string{"--nodes=N", "innkeeper serve --help", "Examples:"}, nil},
-		{"version", []string{"version"}, nil, exitOK, []string{"innkeeper ", "go1.", "revision"}, nil},
-		{"check good", []string{"config", "check", good}, nil, exitOK, []string{"is valid", "127.0.0.1:8081", "app demo", "demo.root:***"}, nil},
-		{"check bad", []string{"config", "check", bad}, nil, exitRefused, nil, []string{"node.listn: unknown key", "node.listen"}},
-		{"check with a bad variable", []string{"config", "check", good}, []string{"INNKEEPER_LOG_LEVEL=loud"}, exitRefused, nil, []string{"INNKEEPER_LOG_LEVEL"}},
-		{"check nothing", []string{"config", "check", "/nowhere.yaml"}, nil, exitRefused, nil, []string{"no such file"}},
-		{"serve bad", []string{"serve", "--config", bad}, nil, exitRefused, nil, []string{"node.listn"}},
-		{"unknown command", []string{"sevre"}, nil, exitUsage, nil, []string{"sevre", "--help"}},
-		{"unknown flag", []string{"serve", "--node.listn", "x"}, nil, exitUsage, nil, []string{"--node.listn", "--node.listen"}},
-		{"too many nodes", []string{"dev", "--nodes", "99"}, nil, exitUsage, nil, []string{"1 to 15"}},
-		{"dev with a bad address", []string{"dev", "--listen", "8080"}, nil, exitRefused, nil, []string{"--listen", "host:port"}},
-		{"dev with a bad webhook", []string{"dev", "--webhook", "localhost:9"}, nil, exitRefused, nil, []string{"--webhook: ", "http, https"}},
-		{"dev with a node's variable", []string{"dev"}, []string{"INNKEEPER_NODE_LISTEN=127.0.0.1:1"}, exitRefused, nil, []string{"INNKEEPER_NODE_LISTEN", "--listen"}},
+		{"help", []string{"--help"}, nil, terminal.ExitOK, []string{"serve", "dev", "Exit codes"}, nil},
+		{"nothing", nil, nil, terminal.ExitOK, []string{"Usage: innkeeper"}, nil},
+		{"serve help", []string{"serve", "--help"}, nil, terminal.ExitOK, []string{"--node.listen=TEXT", "--state_events.vacated_delay=DURATION", "Examples:"}, nil},
+		{"dev help", []string{"dev", "--help"}, nil, terminal.ExitOK, []string{"--nodes=N", "innkeeper serve --help", "Examples:"}, nil},
+		{"version", []string{"version"}, nil, terminal.ExitOK, []string{"innkeeper ", "go1.", "revision"}, nil},
+		{"check good", []string{"config", "check", good}, nil, terminal.ExitOK, []string{"is valid", "127.0.0.1:8081", "app demo", "demo.root:***"}, nil},
+		{"check bad", []string{"config", "check", bad}, nil, terminal.ExitRefused, nil, []string{"node.listn: unknown key", "node.listen"}},
+		{"check with a bad variable", []string{"config", "check", good}, []string{"INNKEEPER_LOG_LEVEL=loud"}, terminal.ExitRefused, nil, []string{"INNKEEPER_LOG_LEVEL"}},
+		{"check nothing", []string{"config", "check", "/nowhere.yaml"}, nil, terminal.ExitRefused, nil, []string{"no such file"}},
+		{"serve bad", []string{"serve", "--config", bad}, nil, terminal.ExitRefused, nil, []string{"node.listn"}},
+		{"unknown command", []string{"sevre"}, nil, terminal.ExitUsage, nil, []string{"sevre", "--help"}},
+		{"unknown flag", []string{"serve", "--node.listn", "x"}, nil, terminal.ExitUsage, nil, []string{"--node.listn", "--node.listen"}},
+		{"too many nodes", []string{"dev", "--nodes", "99"}, nil, terminal.ExitUsage, nil, []string{"1 to 15"}},
+		{"dev with a bad address", []string{"dev", "--listen", "8080"}, nil, terminal.ExitRefused, nil, []string{"--listen", "host:port"}},
+		{"dev with a bad webhook", []string{"dev", "--webhook", "localhost:9"}, nil, terminal.ExitRefused, nil, []string{"--webhook: ", "http, https"}},
+		{"dev with a node's variable", []string{"dev"}, []string{"INNKEEPER_NODE_LISTEN=127.0.0.1:1"}, terminal.ExitRefused, nil, []string{"INNKEEPER_NODE_LISTEN", "--listen"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := start(t, c.environ, nil, c.args...)
@@ -379,7 +383,7 @@ func TestCommandLines(t *testing.T) {
 func TestHelpTellsTheDefaultsOfTheCommand(t *testing.T) {
 	for name, want := range map[string][]string{
 		"serve": {"Do not enable this in production. Default: false.", "info, warn or error. Default: info.", "for WebSocket and REST. Default: 127.0.0.1:8080."},
-		"dev":   {"log.level is " + devDefault().Log.Level, "auth.apps_api is true"},
+		"dev":   {"log.level is " + serve.DevDefaults().Log.Level, "auth.apps_api is true"},
 	} {
 		_, out, _ := command(name, "--help")
 		text := strings.Join(strings.Fields(out), " ") // lines are broken anywhere
@@ -391,15 +395,8 @@ func TestHelpTellsTheDefaultsOfTheCommand(t *testing.T) {
 	}
 }
 
-// TestExplainFits: what may be wrong with the data directory is not advised where a port was refused.
-func TestExplainFits(t *testing.T) {
-	cfg := config.Default()
-	denied := os.NewSyscallError("bind", syscall.EACCES)
-	if got := explain(&net.OpError{Op: "listen", Net: "tcp", Err: denied}, cfg).Error(); strings.Contains(got, cfg.Node.DataDir) {
-		t.Errorf("of a port: %s", got)
-	}
-	got := explain(&os.PathError{Op: "open", Path: "x", Err: syscall.EACCES}, cfg).Error()
-	if !strings.Contains(got, "may write to "+cfg.Node.DataDir) || strings.Contains(got, "port") {
-		t.Errorf("of a file: %s", got)
+func TestSecretCommand(t *testing.T) {
+	if code, out, _ := command("secret"); code != terminal.ExitOK || len(strings.TrimSpace(out)) != 43 {
+		t.Errorf("innkeeper secret: %d %q", code, out)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/certs/certstest"
 )
@@ -61,7 +62,7 @@ func checkCommand(line string, complete bool) error {
 	for _, word := range shellWord.FindAllString(line, -1) {
 		args = append(args, placeholder.ReplaceAllString(strings.Trim(word, `'"`), "1"))
 	}
-	parser := newParser(world{stdout: io.Discard, stderr: io.Discard})
+	parser := newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard})
 	if complete {
 		_, err := parser.Parse(args)
 		return err

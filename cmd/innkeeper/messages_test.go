@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"innkeeper/cluster"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestNodesThatLackMessages: before the next node is removed, the runbook waits for what "messages usage" says of all of them.
@@ -108,7 +109,7 @@ func TestInterruptedImport(t *testing.T) {
 `), "messages", "import", "chat:a", "--url", server.URL, "--key", "demo.root:geheim")
 	<-arrived
 	b.signals <- syscall.SIGINT
-	if code := b.exit(); code != exitRefused || !strings.Contains(b.err.String(), "published 2 messages. Continue with line 4:") {
+	if code := b.exit(); code != terminal.ExitRefused || !strings.Contains(b.err.String(), "published 2 messages. Continue with line 4:") {
 		t.Errorf("code %d, %s", code, b.err.String())
 	}
 }
@@ -182,7 +183,7 @@ func TestSignalEndsReading(t *testing.T) {
 		stdin, _ := io.Pipe() // of which nothing ever comes
 		b := begin(t, []string{"XDG_CONFIG_HOME=" + t.TempDir()}, stdin, c.args...)
 		b.signals <- syscall.SIGINT
-		if code := b.exit(); code != exitRefused || !strings.Contains(b.err.String(), c.says) {
+		if code := b.exit(); code != terminal.ExitRefused || !strings.Contains(b.err.String(), c.says) {
 			t.Errorf("%q: code %d, %s", c.args, code, b.err.String())
 		}
 	}

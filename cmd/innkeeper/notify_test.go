@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // systemd is the other end of NOTIFY_SOCKET.
@@ -99,7 +101,7 @@ func TestNotifiesReadyOnlyWhenReady(t *testing.T) {
 	d.hears("WATCHDOG=1")
 	d.hears("WATCHDOG=1")
 	s.nodes[0].fail <- nil
-	if code := s.exit(); code != exitOK {
+	if code := s.exit(); code != terminal.ExitOK {
 		t.Errorf("exit code %d", code)
 	}
 }
@@ -109,7 +111,7 @@ func TestNotifiesNobody(t *testing.T) {
 	s := start(t, []string{"NOTIFY_SOCKET=/nowhere/s", "WATCHDOG_USEC=300000", "WATCHDOG_PID=1"}, nil, "serve", "--config", file(t, goodFile))
 	until(t, "warning", func() bool { return strings.Contains(s.err.String(), "cannot notify systemd") })
 	s.signals <- syscall.SIGTERM
-	if code := s.exit(); code != exitOK {
+	if code := s.exit(); code != terminal.ExitOK {
 		t.Errorf("exit code %d", code)
 	}
 	if n := strings.Count(s.err.String(), "cannot notify"); n != 1 {

@@ -3,15 +3,14 @@ package main
 import (
 	"encoding/hex"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestBackupAndRestore saves a running node, loses it, and goes on from the file as another cluster.
@@ -23,25 +22,25 @@ func TestBackupAndRestore(t *testing.T) {
 	s.attach(t, "chat:returns", "chat:gone")
 	before, held := s.events(t), s.occupied(t)
 	file := filepath.Join(dir, "backup")
-	if code, out, errs := command("backup", file, "--admin", s.admin); code != exitOK || !strings.Contains(out, "seq 2, 2 channels occupied, 8 partitions") {
+	if code, out, errs := command("backup", file, "--admin", s.admin); code != terminal.ExitOK || !strings.Contains(out, "seq 2, 2 channels occupied, 8 partitions") {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
-	if code, _, errs := command("backup", file, "--admin", s.admin); code != exitRefused || !strings.Contains(errs, "already exists") {
+	if code, _, errs := command("backup", file, "--admin", s.admin); code != terminal.ExitRefused || !strings.Contains(errs, "already exists") {
 		t.Errorf("once more: code %d, %s", code, errs)
 	}
 	nowhere := filepath.Join(dir, "none", "backup")
-	if code, _, errs := command("backup", nowhere, "--admin", s.admin); code != exitRefused || !strings.Contains(errs, nowhere+" cannot be written: no such file or directory") || strings.Contains(errs, "tmp:") {
+	if code, _, errs := command("backup", nowhere, "--admin", s.admin); code != terminal.ExitRefused || !strings.Contains(errs, nowhere+" cannot be written: no such file or directory") || strings.Contains(errs, "tmp:") {
 		t.Errorf("into a directory that is not there: code %d, %s", code, errs)
 	}
 	p.kill()
-	if code, _, errs := command("restore", file, "--data-dir", s.dir); code != exitRefused || !strings.Contains(errs, "not empty") {
+	if code, _, errs := command("restore", file, "--data-dir", s.dir); code != terminal.ExitRefused || !strings.Contains(errs, "not empty") {
 		t.Errorf("into the old directory: code %d, %s", code, errs)
 	}
 	again := newSite(t, filepath.Join(dir, "restored"))
-	if code, out, errs := command("restore", file, "--data-dir", again.dir); code != exitOK || !strings.Contains(out, "of the new cluster") {
+	if code, out, errs := command("restore", file, "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "of the new cluster") {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	again.serve(t).ready(again)
@@ -64,7 +63,7 @@ func TestDamagedBackup(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(body)) }))
 		dir := t.TempDir()
 		code, _, errs := command("backup", filepath.Join(dir, "backup"), "--admin", server.URL)
-		if entries, _ := os.ReadDir(dir); code != exitRefused || !strings.Contains(errs, "cannot be used") || len(entries) > 0 {
+		if entries, _ := os.ReadDir(dir); code != terminal.ExitRefused || !strings.Contains(errs, "cannot be used") || len(entries) > 0 {
 			t.Errorf("%s: code %d, %s, left %v", name, code, errs, entries)
 		}
 		server.Close()
@@ -73,7 +72,7 @@ func TestDamagedBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		code, _, errs = command("restore", file, "--data-dir", filepath.Join(dir, "data"))
-		if entries, _ := os.ReadDir(dir); code != exitRefused || !strings.Contains(errs, "cannot be used") || len(entries) > 1 {
+		if entries, _ := os.ReadDir(dir); code != terminal.ExitRefused || !strings.Contains(errs, "cannot be used") || len(entries) > 1 {
 			t.Errorf("restore %s: code %d, %s, left %v", name, code, errs, entries)
 		}
 	}
@@ -105,42 +104,14 @@ func TestBackupIsBothFilesOrNone(t *testing.T) {
 	dir := t.TempDir()
 	args := []string{"backup", filepath.Join(dir, "state"), "--messages", filepath.Join(dir, "messages"), "--admin", server.URL}
 	code, out, errs := command(args...)
-	if left, err := os.ReadDir(dir); code != exitRefused || out != "" || !strings.Contains(errs, "still being fetched") || len(left) > 0 || err != nil {
+	if left, err := os.ReadDir(dir); code != terminal.ExitRefused || out != "" || !strings.Contains(errs, "still being fetched") || len(left) > 0 || err != nil {
 		t.Errorf("refused: code %d, %s%s, left %v, %v", code, out, errs, left, err)
 	}
 	refuse = false
 	code, out, errs = command(args...)
-	if left, err := os.ReadDir(dir); code != exitOK || len(left) != 2 || err != nil {
+	if left, err := os.ReadDir(dir); code != terminal.ExitOK || len(left) != 2 || err != nil {
 		t.Errorf("again: code %d, %s%s, left %v, %v", code, out, errs, left, err)
 	}
-}
-
-// answering is an http.RoundTripper.
-type answering func(*http.Request) *http.Response
-
-func (a answering) RoundTrip(r *http.Request) (*http.Response, error) { return a(r), nil }
-
-// TestDrainBehindAProxy: the proxy goes on answering when the node that was asked and drained has stopped.
-func TestDrainBehindAProxy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		asked := 0
-		proxy := answering(func(r *http.Request) *http.Response {
-			w := httptest.NewRecorder()
-			if asked++; asked > 1 {
-				w.WriteHeader(http.StatusBadGateway)
-			} else {
-				fmt.Fprint(w, `{"node":"n2","members":[{"node":"n2","state":"leaving"}]}`)
-			}
-			res := w.Result()
-			res.Request = r
-			return res
-		})
-		d := drainWatch{w: world{stdout: io.Discard}, node: "n2", left: -1}
-		base := remote{URL: &url.URL{Scheme: "http", Host: "proxy.example"}, http: &http.Client{Transport: proxy}}
-		if err := d.follow(t.Context(), base); err != nil {
-			t.Error(err)
-		}
-	})
 }
 
 // TestDrainIsWatched: the command tells how far the node is, and ends when it is gone, by whatever sign.
@@ -154,11 +125,11 @@ func TestDrainIsWatched(t *testing.T) {
 		code   int
 		says   string
 	}{
-		"another": {[]string{"n2"}, []string{status("n1", "alive", 3), status("n1", "leaving", 3), status("n1", "leaving", 1), status("n1", "leaving", 0), status("n1", "dead", 0)}, exitOK,
+		"another": {[]string{"n2"}, []string{status("n1", "alive", 3), status("n1", "leaving", 3), status("n1", "leaving", 1), status("n1", "leaving", 0), status("n1", "dead", 0)}, terminal.ExitOK,
 			"n2 is being drained\n  3 partitions left\n  1 partitions left\n  all partitions have moved; redirecting clients to other nodes\nn2 has stopped"},
-		"another, while the one asked fails once": {[]string{"n2"}, []string{status("n1", "leaving", 0), "", status("n1", "leaving", 0), status("n1", "dead", 0)}, exitOK, "n2 has stopped"},
-		"the one asked": {nil, []string{status("n2", "leaving", 2), status("n2", "leaving", 0)}, exitOK, "redirecting clients to other nodes\nn2 has stopped"},
-		"removed":       {nil, []string{`{"members":[]}`}, exitOK, "n2 has stopped"},
+		"another, while the one asked fails once": {[]string{"n2"}, []string{status("n1", "leaving", 0), "", status("n1", "leaving", 0), status("n1", "dead", 0)}, terminal.ExitOK, "n2 has stopped"},
+		"the one asked": {nil, []string{status("n2", "leaving", 2), status("n2", "leaving", 0)}, terminal.ExitOK, "redirecting clients to other nodes\nn2 has stopped"},
+		"removed":       {nil, []string{`{"members":[]}`}, terminal.ExitOK, "n2 has stopped"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			asked := ""
@@ -193,7 +164,7 @@ func TestDrainIsWatched(t *testing.T) {
 		fmt.Fprint(w, `{"error":{"message":"no other node is alive","statusCode":409}}`)
 	}))
 	defer last.Close()
-	if code, out, errs := command("drain", "--admin", last.URL); code != exitRefused || !strings.Contains(errs, "no other node") {
+	if code, out, errs := command("drain", "--admin", last.URL); code != terminal.ExitRefused || !strings.Contains(errs, "no other node") {
 		t.Errorf("code %d, %s%s", code, out, errs)
 	}
 }
@@ -220,11 +191,11 @@ func TestOperatorCommands(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"cluster", "leader", "transfer"}, exitOK, "n2 leads"},
-		{[]string{"cluster", "remove", "n3"}, exitOK, "n3 is removed"},
-		{[]string{"cluster", "remove", "n/3", "--force"}, exitOK, "n3 is removed"},
-		{[]string{"cluster", "remove", "alive"}, exitRefused, "stop it first"},
-		{[]string{"cluster", "remove"}, exitUsage, "expected"},
+		{[]string{"cluster", "leader", "transfer"}, terminal.ExitOK, "n2 leads"},
+		{[]string{"cluster", "remove", "n3"}, terminal.ExitOK, "n3 is removed"},
+		{[]string{"cluster", "remove", "n/3", "--force"}, terminal.ExitOK, "n3 is removed"},
+		{[]string{"cluster", "remove", "alive"}, terminal.ExitRefused, "stop it first"},
+		{[]string{"cluster", "remove"}, terminal.ExitUsage, "expected"},
 	} {
 		code, out, errs := command(append(test.args, "--admin", other.URL)...)
 		if code != test.code || !strings.Contains(out+errs, test.says) {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 var dist = flag.String("dist", "", "directory in which scripts/release left its files; without it they are not tested")
@@ -96,7 +98,7 @@ func TestPackageServes(t *testing.T) {
 	}
 	p.cmd.Process.Signal(syscall.SIGTERM)
 	d.hears("STOPPING=1")
-	if <-p.done; p.cmd.ProcessState.ExitCode() != exitOK {
+	if <-p.done; p.cmd.ProcessState.ExitCode() != terminal.ExitOK {
 		t.Errorf("stopped with %v", p.cmd.ProcessState)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // lasting are three nodes that keep messages of chat: on disk.
@@ -62,7 +64,7 @@ func (s site) deletes(t *testing.T, first, second int) {
 	t.Helper()
 	export := func(channel string) string {
 		code, out, errs := command("messages", "export", channel, "--url", s.client, "--key", "demo.root:geheim")
-		if code != exitOK {
+		if code != terminal.ExitOK {
 			t.Fatalf("export: code %d, %s", code, errs)
 		}
 		return out
@@ -70,22 +72,22 @@ func (s site) deletes(t *testing.T, first, second int) {
 	if n := strings.Count(export("chat:0"), "\n"); n != first {
 		t.Errorf("%d messages were exported, want %d", n, first)
 	}
-	if code, out, errs := command("messages", "usage", "--channels", "5", "--admin", s.admin); code != exitOK || !strings.Contains(out, "demo  chat ") || !strings.Contains(out, "demo  chat:") {
+	if code, out, errs := command("messages", "usage", "--channels", "5", "--admin", s.admin); code != terminal.ExitOK || !strings.Contains(out, "demo  chat ") || !strings.Contains(out, "demo  chat:") {
 		t.Errorf("usage: code %d, %s%s", code, out, errs)
 	}
-	if code, _, errs := command("messages", "delete", "dmeo", "chat:0", "--admin", s.admin); code != exitRefused || !strings.Contains(errs, "there are: demo") {
+	if code, _, errs := command("messages", "delete", "dmeo", "chat:0", "--admin", s.admin); code != terminal.ExitRefused || !strings.Contains(errs, "there are: demo") {
 		t.Errorf("delete from an unknown app: code %d, %s", code, errs)
 	}
-	if code, _, errs := command("messages", "delete", "demo", "chat:0", "--wait", "--admin", s.admin); code != exitOK {
+	if code, _, errs := command("messages", "delete", "demo", "chat:0", "--wait", "--admin", s.admin); code != terminal.ExitOK {
 		t.Fatalf("delete: code %d, %s", code, errs)
 	}
 	if left := export("chat:0"); left != "" {
 		t.Errorf("deleted messages are still there: %s", left)
 	}
-	if code, out, errs := command("messages", "deletions", "--admin", s.admin); code != exitOK || !strings.HasSuffix(out, "demo  chat:0   *       erased\n") {
+	if code, out, errs := command("messages", "deletions", "--admin", s.admin); code != terminal.ExitOK || !strings.HasSuffix(out, "demo  chat:0   *       erased\n") {
 		t.Errorf("deletions: code %d, %s%s", code, out, errs)
 	}
-	if code, out, errs := command("messages", "accept-loss", "--admin", s.admin); code != exitOK || !strings.Contains(out, "no damaged messages") {
+	if code, out, errs := command("messages", "accept-loss", "--admin", s.admin); code != terminal.ExitOK || !strings.Contains(out, "no damaged messages") {
 		t.Errorf("accept-loss: code %d, %s%s", code, out, errs)
 	}
 	if n := strings.Count(export("chat:1"), "\n"); n != second {
@@ -100,7 +102,7 @@ func (s site) restores(t *testing.T, said []string) {
 	state, messages := filepath.Join(dir, "state"), filepath.Join(dir, "messages")
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) { // nodes still fetch from one another
 		code, _, errs := command("backup", state, "--messages", messages, "--admin", s.admin)
-		if code == exitOK {
+		if code == terminal.ExitOK {
 			break
 		}
 		if time.Now().After(end) || !strings.Contains(errs, "still being fetched") {
@@ -108,7 +110,7 @@ func (s site) restores(t *testing.T, said []string) {
 		}
 	}
 	again := newSite(t, filepath.Join(dir, "restored"))
-	if code, out, errs := command("restore", state, "--messages", messages, "--data-dir", again.dir); code != exitOK || !strings.Contains(out, "publishes on 6 channels") {
+	if code, out, errs := command("restore", state, "--messages", messages, "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "publishes on 6 channels") {
 		t.Fatalf("restore: code %d, %s%s", code, out, errs)
 	}
 	text := fmt.Sprintf(`node: {data_dir: %q, listen: %q, admin_listen: %q, cluster_listen: %q, gossip_listen: %q}

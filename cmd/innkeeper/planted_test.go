@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // planted begins every secret of TestSecretsStaySecret.
@@ -233,7 +235,7 @@ func TestCommandsShowNoSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		code, said := asOperator("INNKEEPER_ADMIN_TOKEN="+planted, "config", "check", path)
-		if (code == exitOK) != (name == "good" || name == "tokens") {
+		if (code == terminal.ExitOK) != (name == "good" || name == "tokens") {
 			t.Errorf("%s: code %d: %s", name, code, said)
 		}
 		clean(t, name, said)

@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 func TestMemberCommands(t *testing.T) {
@@ -25,7 +27,7 @@ func TestMemberCommands(t *testing.T) {
 	defer node.Close()
 	run := func(args ...string) string {
 		code, out, errs := command(append(args, "--url", node.URL, "--key", "demo.root:secret")...)
-		if code != exitOK {
+		if code != terminal.ExitOK {
 			t.Fatalf("%v: exit code %d: %s", args, code, errs)
 		}
 		return out

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // withoutUmask runs a command line in a process that takes no rights from the files that it makes.
@@ -41,7 +43,7 @@ func TestFilesArePrivate(t *testing.T) {
 	p := withoutUmask(t, "serve", "--config", s.file).ready(s)
 	s.attach(t, "chat:a")
 	backup := filepath.Join(t.TempDir(), "backup")
-	withoutUmask(t, "backup", backup, "--admin", s.admin).refused(exitOK)
+	withoutUmask(t, "backup", backup, "--admin", s.admin).refused(terminal.ExitOK)
 	p.kill()
 	if open, files := openToOthers(t, s.dir); files < 5 || len(open) > 0 {
 		t.Errorf("others may use %q of %d files", open, files)
@@ -51,7 +53,7 @@ func TestFilesArePrivate(t *testing.T) {
 	}
 
 	restored := newSite(t, filepath.Join(t.TempDir(), "data"))
-	withoutUmask(t, "restore", backup, "--data-dir", restored.dir).refused(exitOK)
+	withoutUmask(t, "restore", backup, "--data-dir", restored.dir).refused(terminal.ExitOK)
 	if open, files := openToOthers(t, restored.dir); files < 7 || len(open) > 0 { // with the two of a snapshot
 		t.Errorf("others may use %q of %d files", open, files)
 	}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	processes "innkeeper/cmd/internal/testkit/process"
 )
 
@@ -305,14 +306,14 @@ func TestEachPortInUse(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer taken.Close()
-			s.serve(t).refused(exitRefused, c.setting+":", c.addr, "already in use", "another port")
+			s.serve(t).refused(terminal.ExitRefused, c.setting+":", c.addr, "already in use", "another port")
 		})
 	}
 	t.Run("all at once", func(t *testing.T) {
 		other := newSite(t, filepath.Join(t.TempDir(), "data"))
 		s.serve(t).ready(s)
 		p := other.serve(t, "--node.listen", s.client, "--node.admin_listen", s.admin, "--node.cluster_listen", s.cluster, "--node.gossip_listen", s.gossip)
-		p.refused(exitRefused, "node.listen:", "node.admin_listen:", "node.cluster_listen:", "node.gossip_listen:")
+		p.refused(terminal.ExitRefused, "node.listen:", "node.admin_listen:", "node.cluster_listen:", "node.gossip_listen:")
 	})
 }
 
@@ -320,25 +321,25 @@ func TestEachPortInUse(t *testing.T) {
 func TestCannotStart(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
-	s.serve(t, "--cluster.id", "abc").refused(exitRefused, "cluster.id", `"abc"`, s.dir, "is new")
+	s.serve(t, "--cluster.id", "abc").refused(terminal.ExitRefused, "cluster.id", `"abc"`, s.dir, "is new")
 	if _, err := os.Stat(s.dir); !os.IsNotExist(err) {
 		t.Errorf("%s was made: %v", s.dir, err)
 	}
 	s.serve(t).ready(s).kill()
-	s.serve(t, "--cluster.id", "abc").refused(exitRefused, "cluster.id", `"abc"`, s.dir, "belongs to cluster")
+	s.serve(t, "--cluster.id", "abc").refused(terminal.ExitRefused, "cluster.id", `"abc"`, s.dir, "belongs to cluster")
 
 	joining := newSite(t, filepath.Join(t.TempDir(), "data"))
 	p := joining.serve(t, "--node.join", s.gossip, "--log.level", "info")
 	p.says("not ready yet")
 	p.kill()
-	joining.serve(t, "--cluster.id", "abc").refused(exitRefused, "cluster.id", `"abc"`, joining.dir, "is new")
+	joining.serve(t, "--cluster.id", "abc").refused(terminal.ExitRefused, "cluster.id", `"abc"`, joining.dir, "is new")
 
 	p = s.serve(t, "--node.listen", "203.0.113.7:7999")
-	p.refused(exitRefused, "cannot assign requested address", "does not have that address")
+	p.refused(terminal.ExitRefused, "cannot assign requested address", "does not have that address")
 	if strings.Contains(p.err.String(), "stop that process") {
 		t.Errorf("which process? %s", &p.err)
 	}
-	program(t, "dev", "--listen", "203.0.113.7:7999").refused(exitRefused, "cannot assign requested address", "choose an address of this machine")
+	program(t, "dev", "--listen", "203.0.113.7:7999").refused(terminal.ExitRefused, "cannot assign requested address", "choose an address of this machine")
 }
 
 // TestDataDirInUse starts a second process on the data dir of the first, which does not suffer.
@@ -348,7 +349,7 @@ func TestDataDirInUse(t *testing.T) {
 	first, second := newSite(t, dir), newSite(t, dir)
 	p := first.serve(t).ready(first)
 	first.attach(t, "chat:a")
-	second.serve(t).refused(exitRefused, dir, "in use by another process")
+	second.serve(t).refused(terminal.ExitRefused, dir, "in use by another process")
 	if list := first.occupied(t); len(list) != 1 || list[0].Channel != "chat:a" {
 		t.Errorf("occupied: %+v", list)
 	}
@@ -444,16 +445,20 @@ func TestDataDirWithoutRights(t *testing.T) {
 	chmod(0o700, "")
 	t.Run("unreadable", func(t *testing.T) {
 		p := asNobody(t)
-		p.refused(exitRefused, dir, "permission denied", "may write to")
+		p.refused(terminal.ExitRefused, dir, "permission denied", "may write to")
 		if strings.Contains(p.err.String(), "port") {
 			t.Errorf("which port? %s", &p.err)
 		}
 	})
 	chmod(0o755, "", "snapshots")
 	chmod(0o644, "log.db", "log.wal", "node.id", "lock")
-	t.Run("read-only", func(t *testing.T) { asNobody(t).refused(exitRefused, dir, "permission denied", "may write to") })
+	t.Run("read-only", func(t *testing.T) {
+		asNobody(t).refused(terminal.ExitRefused, dir, "permission denied", "may write to")
+	})
 	chmod(0o666, "lock")
-	t.Run("log read-only", func(t *testing.T) { asNobody(t).refused(exitRefused, dir, "permission denied", "may write to") })
+	t.Run("log read-only", func(t *testing.T) {
+		asNobody(t).refused(terminal.ExitRefused, dir, "permission denied", "may write to")
+	})
 	chmod(0o777, "", "snapshots")
 	chmod(0o666, "log.db", "log.wal", "node.id", "lock")
 	t.Run("modes that cannot be changed", func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"innkeeper/cluster/secure"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestDevStopsQuietly: nodes that are stopped together have nothing to say about each other.
@@ -45,7 +46,7 @@ func TestShortTakeoverIsNoWarning(t *testing.T) {
 	}, "serve", "--config", file)
 	until(t, "warning", func() bool { return strings.Contains(s.err.String(), "level=WARN") })
 	s.signals <- syscall.SIGTERM
-	if code := s.exit(); code != exitOK {
+	if code := s.exit(); code != terminal.ExitOK {
 		t.Errorf("exit code %d", code)
 	}
 	text := s.err.String()

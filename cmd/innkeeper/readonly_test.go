@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestReadOnlyFileSystem starts on a data dir whose file system turned read-only, as many do after a fault.
@@ -27,7 +29,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 		}
 	}
 	remount(syscall.MS_RDONLY)
-	s.serve(t).refused(exitRefused, s.dir, "read-only file system", "for writing")
+	s.serve(t).refused(terminal.ExitRefused, s.dir, "read-only file system", "for writing")
 	remount(0)
 	s.serve(t, longGrace).ready(s)
 	if list := s.occupied(t); len(list) != 1 {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // history returns the ids of the messages on a channel, oldest first.
@@ -50,10 +52,10 @@ func TestRepairAndRecover(t *testing.T) {
 		t.Errorf("the log does not report the repair:\n%s", log)
 	}
 	publishAll("second")
-	if code, _, errs := command("apps", "create", "shop", "--admin", sites[0].admin); code != exitOK {
+	if code, _, errs := command("apps", "create", "shop", "--admin", sites[0].admin); code != terminal.ExitOK {
 		t.Fatalf("apps create: code %d, %s", code, errs)
 	}
-	if code, _, errs := command("recover", "--data-dir", sites[0].dir); code != exitRefused || !strings.Contains(errs, "in use") {
+	if code, _, errs := command("recover", "--data-dir", sites[0].dir); code != terminal.ExitRefused || !strings.Contains(errs, "in use") {
 		t.Errorf("recover on a running node: code %d, %s", code, errs)
 	}
 	for _, p := range nodes {
@@ -61,14 +63,14 @@ func TestRepairAndRecover(t *testing.T) {
 	}
 
 	code, out, errs := command("recover", "--data-dir", sites[1].dir, "--dry-run")
-	if code != exitOK || strings.Contains(out, "new cluster") {
+	if code != terminal.ExitOK || strings.Contains(out, "new cluster") {
 		t.Fatalf("dry run: code %d, %s%s", code, out, errs)
 	}
 	survivor := strings.Fields(out)[1]
-	if code, out, errs := command("recover", "--data-dir", sites[0].dir, "--keep", survivor); code != exitOK || !strings.Contains(out, "new cluster") {
+	if code, out, errs := command("recover", "--data-dir", sites[0].dir, "--keep", survivor); code != terminal.ExitOK || !strings.Contains(out, "new cluster") {
 		t.Fatalf("recover: code %d, %s%s", code, out, errs)
 	}
-	if code, out, errs := command("repair", "--data-dir", sites[1].dir, "--rejoin"); code != exitOK {
+	if code, out, errs := command("repair", "--data-dir", sites[1].dir, "--rejoin"); code != terminal.ExitOK {
 		t.Fatalf("repair: code %d, %s%s", code, out, errs)
 	}
 	first, second := sites[0].serve(t), sites[1].serve(t)

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // until waits for an effect that nothing reports. It fails when the process ends.
@@ -109,9 +111,9 @@ func TestReload(t *testing.T) {
 	})
 	until(t, "refusal without the new token", func() bool {
 		code, _ := asOperator("NO=token", "apps", "list", "--admin", s.admin)
-		return code != exitOK
+		return code != terminal.ExitOK
 	})
-	if code, said := asOperator("INNKEEPER_ADMIN_TOKEN="+adminToken, "apps", "list", "--admin", s.admin); code != exitOK || strings.Contains(said, "other") {
+	if code, said := asOperator("INNKEEPER_ADMIN_TOKEN="+adminToken, "apps", "list", "--admin", s.admin); code != terminal.ExitOK || strings.Contains(said, "other") {
 		t.Errorf("code %d: %s", code, said)
 	}
 	s.attach(t, "chat:b")

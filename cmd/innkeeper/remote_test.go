@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/certs/certstest"
 )
 
@@ -31,7 +32,7 @@ func (p *process) healthy(s site) {
 	p.t.Helper()
 	p.until("healthy node", func() bool {
 		code, _ := asOperator("INNKEEPER_CONFIG="+s.file, "health")
-		return code == exitOK
+		return code == terminal.ExitOK
 	})
 }
 
@@ -49,19 +50,19 @@ func TestCommandsOverTLS(t *testing.T) {
 		code     int
 		want     string
 	}{
-		{"", []string{"health", "--admin", s.admin}, exitOK, "healthy"},
-		{here, status, exitOK, "leader"},
-		{here, []string{"apps", "list", "--admin", s.admin}, exitOK, "demo"},
-		{here, []string{"backup", "--admin", s.admin, filepath.Join(t.TempDir(), "backup")}, exitOK, "8 partitions"},
-		{here, append([]string{"stats"}, key...), exitOK, ""},
-		{trusts, status, exitOK, "leader"},
-		{trusts, []string{"cluster", "status", "--admin", "https://" + s.admin}, exitOK, "leader"},
-		{trusts, append([]string{"stats"}, key...), exitOK, ""},
-		{"", append(status, "--ca-file", ca), exitOK, "leader"},
-		{"", status, exitRefused, "this address speaks TLS only; use https://"},
-		{"", []string{"cluster", "status", "--admin", "https://" + s.admin}, exitRefused, "specify the CA of the node's certificate with --ca-file FILE"},
-		{"", append(status, "--ca-file", "/nowhere"), exitRefused, "ca_file: there is no file /nowhere"},
-		{"", append(status, "--client-cert", ca), exitUsage, "--client-cert and --client-key must be used together"},
+		{"", []string{"health", "--admin", s.admin}, terminal.ExitOK, "healthy"},
+		{here, status, terminal.ExitOK, "leader"},
+		{here, []string{"apps", "list", "--admin", s.admin}, terminal.ExitOK, "demo"},
+		{here, []string{"backup", "--admin", s.admin, filepath.Join(t.TempDir(), "backup")}, terminal.ExitOK, "8 partitions"},
+		{here, append([]string{"stats"}, key...), terminal.ExitOK, ""},
+		{trusts, status, terminal.ExitOK, "leader"},
+		{trusts, []string{"cluster", "status", "--admin", "https://" + s.admin}, terminal.ExitOK, "leader"},
+		{trusts, append([]string{"stats"}, key...), terminal.ExitOK, ""},
+		{"", append(status, "--ca-file", ca), terminal.ExitOK, "leader"},
+		{"", status, terminal.ExitRefused, "this address speaks TLS only; use https://"},
+		{"", []string{"cluster", "status", "--admin", "https://" + s.admin}, terminal.ExitRefused, "specify the CA of the node's certificate with --ca-file FILE"},
+		{"", append(status, "--ca-file", "/nowhere"), terminal.ExitRefused, "ca_file: there is no file /nowhere"},
+		{"", append(status, "--client-cert", ca), terminal.ExitUsage, "--client-cert and --client-key must be used together"},
 	} {
 		if code, said := asOperator(c.variable, c.args...); code != c.code || !strings.Contains(said, c.want) {
 			t.Errorf("%s %v: code %d: %s", c.variable, c.args, code, said)
@@ -76,11 +77,11 @@ func TestCommandsShowCertificates(t *testing.T) {
 	_, root := s.secured(t, ", client_ca_file: CA")
 	s.serve(t).healthy(s)
 	here := "INNKEEPER_CONFIG=" + s.file
-	if code, said := asOperator(here, "apps", "list", "--admin", s.admin); code != exitRefused || !strings.Contains(said, "run commands with --client-cert and --client-key") {
+	if code, said := asOperator(here, "apps", "list", "--admin", s.admin); code != terminal.ExitRefused || !strings.Contains(said, "run commands with --client-cert and --client-key") {
 		t.Errorf("without a certificate: code %d: %s", code, said)
 	}
 	cert, key := root.Issue(t, "operator").Write(t, t.TempDir())
-	if code, said := asOperator(here, "apps", "list", "--admin", s.admin, "--client-cert", cert, "--client-key", key); code != exitOK || !strings.Contains(said, "demo") {
+	if code, said := asOperator(here, "apps", "list", "--admin", s.admin, "--client-cert", cert, "--client-key", key); code != terminal.ExitOK || !strings.Contains(said, "demo") {
 		t.Errorf("with one: code %d: %s", code, said)
 	}
 }
@@ -88,11 +89,11 @@ func TestCommandsShowCertificates(t *testing.T) {
 func TestConfigCheckOfCertificates(t *testing.T) {
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
 	ca, root := s.secured(t, "")
-	if code, said := asOperator("", "config", "check", s.file); code != exitOK {
+	if code, said := asOperator("", "config", "check", s.file); code != terminal.ExitOK {
 		t.Errorf("code %d: %s", code, said)
 	}
 	root.Until(t, "old", time.Now().Add(-time.Hour)).Write(t, filepath.Dir(ca))
-	if code, said := asOperator("", "config", "check", s.file); code != exitRefused || !strings.Contains(said, "node.tls.cert_file: the certificate in ") {
+	if code, said := asOperator("", "config", "check", s.file); code != terminal.ExitRefused || !strings.Contains(said, "node.tls.cert_file: the certificate in ") {
 		t.Errorf("code %d: %s", code, said)
 	}
 }

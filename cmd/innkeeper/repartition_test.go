@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestRepartitionCommand follows the progress to its end, or says how far it got.
@@ -36,20 +38,20 @@ func TestRepartitionCommand(t *testing.T) {
 	}))
 	defer server.Close()
 	code, out, errs := command("cluster", "repartition", "16", "--admin", server.URL)
-	if code != exitOK || strings.Count(out, "\n") != 4 || !strings.HasPrefix(out, "16 partitions instead of 8\n0 of 16 open after") || !strings.Contains(out, "\n16 of 16 open after") {
+	if code != terminal.ExitOK || strings.Count(out, "\n") != 4 || !strings.HasPrefix(out, "16 partitions instead of 8\n0 of 16 open after") || !strings.Contains(out, "\n16 of 16 open after") {
 		t.Errorf("code %d, %s%s", code, out, errs)
 	}
-	if code, out, errs := command("cluster", "repartition", "16", "--wait", "0s", "--admin", server.URL); code != exitOK || out != "16 partitions instead of 8\n" {
+	if code, out, errs := command("cluster", "repartition", "16", "--wait", "0s", "--admin", server.URL); code != terminal.ExitOK || out != "16 partitions instead of 8\n" {
 		t.Errorf("without waiting: code %d, %s%s", code, out, errs)
 	}
-	if code, _, errs := command("cluster", "repartition", "24", "--admin", server.URL); code == exitOK || !strings.Contains(errs, "24 partitions: the number must be a power of two") {
+	if code, _, errs := command("cluster", "repartition", "24", "--admin", server.URL); code == terminal.ExitOK || !strings.Contains(errs, "24 partitions: the number must be a power of two") {
 		t.Errorf("24: code %d, %s", code, errs)
 	}
-	if code, _, errs := command("cluster", "repartition", "16", "--wait=-1s", "--admin", server.URL); code != exitUsage || !strings.Contains(errs, "-1s is negative") {
+	if code, _, errs := command("cluster", "repartition", "16", "--wait=-1s", "--admin", server.URL); code != terminal.ExitUsage || !strings.Contains(errs, "-1s is negative") {
 		t.Errorf("-1s: code %d, %s", code, errs)
 	}
 	stuck = true
-	if code, _, errs := command("cluster", "repartition", "16", "--wait", "2s", "--admin", server.URL); code != exitRefused || !strings.Contains(errs, "only 12 of 16 partitions are open") {
+	if code, _, errs := command("cluster", "repartition", "16", "--wait", "2s", "--admin", server.URL); code != terminal.ExitRefused || !strings.Contains(errs, "only 12 of 16 partitions are open") {
 		t.Errorf("stuck: code %d, %s", code, errs)
 	}
 }
@@ -62,10 +64,10 @@ func TestRepartitionOfANode(t *testing.T) {
 	s.attach(t, "chat:a", "chat:b")
 	before := s.events(t)
 	for _, n := range []string{"64", "16"} {
-		if code, out, errs := command("cluster", "repartition", n, "--admin", s.admin); code != exitOK || !strings.Contains(out, n+" of "+n+" open") {
+		if code, out, errs := command("cluster", "repartition", n, "--admin", s.admin); code != terminal.ExitOK || !strings.Contains(out, n+" of "+n+" open") {
 			t.Fatalf("code %d, %s%s", code, out, errs)
 		}
-		if code, _, errs := command("cluster", "repartition", n, "--admin", s.admin); code != exitRefused || !strings.Contains(errs, n+" partitions already") {
+		if code, _, errs := command("cluster", "repartition", n, "--admin", s.admin); code != terminal.ExitRefused || !strings.Contains(errs, n+" partitions already") {
 			t.Errorf("the same again: code %d, %s", code, errs)
 		}
 		if _, out, _ := command("cluster", "partitions", "--admin", s.admin); strings.Count(out, "\n") != 1+map[string]int{"64": 64, "16": 16}[n] {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	processes "innkeeper/cmd/internal/testkit/process"
 )
 
@@ -77,7 +78,7 @@ func TestMoreClientsThanDescriptors(t *testing.T) {
 func TestTooFewDescriptors(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
-	s.serveUnder(t, 40).refused(exitRefused, "limit of open files is 40", "LimitNOFILE")
+	s.serveUnder(t, 40).refused(terminal.ExitRefused, "limit of open files is 40", "LimitNOFILE")
 }
 
 // TestMemoryRunsShort publishes three times as much as the node has memory for. It refuses what it cannot keep, stays below its

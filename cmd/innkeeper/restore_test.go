@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // appsAre replaces the line with the apps of a site's file.
@@ -39,12 +41,12 @@ func TestRestoredNodeTakesUpItsFile(t *testing.T) {
 	p := s.serve(t).ready(s)
 	s.appsAre(t, "root:geheim", "leaked:geheim")
 	for _, args := range [][]string{{"apps", "create", "made"}, {"config", "apply", s.file}} {
-		if code, out, errs := command(append(args, "--admin", s.admin)...); code != exitOK {
+		if code, out, errs := command(append(args, "--admin", s.admin)...); code != terminal.ExitOK {
 			t.Fatalf("%v: code %d, %s%s", args, code, out, errs)
 		}
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
-	if code, out, errs := command("backup", backup, "--admin", s.admin); code != exitOK {
+	if code, out, errs := command("backup", backup, "--admin", s.admin); code != terminal.ExitOK {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	p.kill()
@@ -58,7 +60,7 @@ func TestRestoredNodeTakesUpItsFile(t *testing.T) {
 	} {
 		again := newSite(t, filepath.Join(t.TempDir(), "restored"))
 		again.appsAre(t, c.keys...)
-		if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != exitOK {
+		if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != terminal.ExitOK {
 			t.Fatalf("code %d, %s%s", code, out, errs)
 		}
 		p := again.serve(t).ready(again)
@@ -88,13 +90,13 @@ func TestRestoredUsage(t *testing.T) {
 	p := s.serve(t).ready(s)
 	s.counts(t, 1)
 	backup := filepath.Join(t.TempDir(), "backup")
-	if code, out, errs := command("backup", backup, "--admin", s.admin); code != exitOK {
+	if code, out, errs := command("backup", backup, "--admin", s.admin); code != terminal.ExitOK {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	p.kill()
 
 	again := newSite(t, filepath.Join(t.TempDir(), "restored"))
-	if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != exitOK {
+	if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != terminal.ExitOK {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	again.serve(t).ready(again)

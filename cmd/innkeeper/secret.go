@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"innkeeper/cluster/secure"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 type secretCmd struct{}
@@ -17,7 +18,7 @@ Example:
 }
 
 // Run prints a secret.
-func (secretCmd) Run(w world) error {
-	_, err := fmt.Fprintln(w.stdout, secure.NewSecret())
+func (secretCmd) Run(env terminal.Env) error {
+	_, err := fmt.Fprintln(env.Stdout, secure.NewSecret())
 	return err
 }

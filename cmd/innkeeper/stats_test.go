@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 func TestStats(t *testing.T) {
@@ -17,7 +19,7 @@ func TestStats(t *testing.T) {
 	}))
 	defer server.Close()
 	code, out, errs := command("stats", "--url", server.URL, "--key", "demo.root:secret", "--unit", "month", "--start", "2026")
-	if code != exitOK || asked != "/stats?limit=20&start=2026&unit=month&v=6 demo.root:secret" {
+	if code != terminal.ExitOK || asked != "/stats?limit=20&start=2026&unit=month&v=6 demo.root:secret" {
 		t.Fatalf("code %d, asked %s, errors %s", code, asked, errs)
 	}
 	lines := strings.Split(strings.TrimSpace(out), "\n")
@@ -27,10 +29,10 @@ func TestStats(t *testing.T) {
 	if got := strings.Fields(lines[1]); got[0] != "2026-03*" || got[1] != "501" || got[2] != "7.2" {
 		t.Errorf("shows %q", got)
 	}
-	if code, out, _ = command("stats", "--url", server.URL, "--key", "demo.root:secret", "--json"); code != exitOK || !strings.Contains(out, `"channels.peak":501`) {
+	if code, out, _ = command("stats", "--url", server.URL, "--key", "demo.root:secret", "--json"); code != terminal.ExitOK || !strings.Contains(out, `"channels.peak":501`) {
 		t.Errorf("code %d, shows %s", code, out)
 	}
-	if code, _, errs := command("stats", "--url", "n1.example:8080"); code != exitUsage || !strings.Contains(errs, "key") {
+	if code, _, errs := command("stats", "--url", "n1.example:8080"); code != terminal.ExitUsage || !strings.Contains(errs, "key") {
 		t.Errorf("without a key: code %d, %s", code, errs)
 	}
 }

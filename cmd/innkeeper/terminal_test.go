@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/transport/ably/wire"
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/cli"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // begin runs a command line beside the test, with real nodes. A test that uses it may run in parallel.
@@ -20,7 +22,7 @@ func begin(t *testing.T, environ []string, stdin io.Reader, args ...string) *ses
 	t.Helper()
 	s := &session{t: t, signals: make(chan os.Signal, 2), exits: make(chan int, 1), code: make(chan int, 1)}
 	go func() {
-		s.code <- run(args, world{environ: environ, stdin: stdin, stdout: &s.out, stderr: &s.err, signals: s.signals, exit: func(c int) { s.exits <- c }})
+		s.code <- run(args, terminal.Env{Environ: environ, Stdin: stdin, Stdout: &s.out, Stderr: &s.err, Signals: s.signals, Exit: func(c int) { s.exits <- c }})
 	}()
 	return s
 }
@@ -28,7 +30,7 @@ func begin(t *testing.T, environ []string, stdin io.Reader, args ...string) *ses
 // done waits for the end of a command, which must succeed, and returns what it said.
 func (s *session) done() string {
 	s.t.Helper()
-	if code := s.exit(); code != exitOK {
+	if code := s.exit(); code != terminal.ExitOK {
 		s.t.Fatalf("exit code %d: %s%s", code, s.out.String(), s.err.String())
 	}
 	return s.out.String()
@@ -67,10 +69,10 @@ func TestPublishAndSubscribe(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	var shown []event
+	var shown []cli.ChannelEvent
 	dec := json.NewDecoder(strings.NewReader(begin(t, env, nil, "subscribe", "chat:a", "--rewind", "9", "--count", "3", "--json").done()))
 	for dec.More() {
-		var e event
+		var e cli.ChannelEvent
 		if err := dec.Decode(&e); err != nil {
 			t.Fatal(err)
 		}
@@ -90,15 +92,15 @@ func TestPublishAndSubscribe(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"subscribe", ":x"}, exitRefused, "begins with ':'"},
-		{[]string{"subscribe", "x", "--key", "demo.root:wrong"}, exitRefused, "unknown key or wrong secret"},
-		{[]string{"publish", "x", "y", "--key", "demo.root:wrong"}, exitRefused, "unknown key or wrong secret"},
-		{[]string{"publish", "x", "y", "--key", devKey}, exitRefused, "pass --key"},
-		{[]string{"subscribe", "--url", s.admin}, exitRefused, "is it the client address of a node?"},
-		{[]string{"subscribe", "--no-messages"}, exitUsage, "leaves nothing to show"},
-		{[]string{"publish", "x", "--lines", "--count", "2"}, exitUsage, "--lines"},
-		{[]string{"publish", "x", "y", "--count", "0"}, exitUsage, "--count"},
-		{[]string{"publish", "x"}, exitUsage, "nothing to publish"},
+		{[]string{"subscribe", ":x"}, terminal.ExitRefused, "begins with ':'"},
+		{[]string{"subscribe", "x", "--key", "demo.root:wrong"}, terminal.ExitRefused, "unknown key or wrong secret"},
+		{[]string{"publish", "x", "y", "--key", "demo.root:wrong"}, terminal.ExitRefused, "unknown key or wrong secret"},
+		{[]string{"publish", "x", "y", "--key", apiclient.DevKey}, terminal.ExitRefused, "pass --key"},
+		{[]string{"subscribe", "--url", s.admin}, terminal.ExitRefused, "is it the client address of a node?"},
+		{[]string{"subscribe", "--no-messages"}, terminal.ExitUsage, "leaves nothing to show"},
+		{[]string{"publish", "x", "--lines", "--count", "2"}, terminal.ExitUsage, "--lines"},
+		{[]string{"publish", "x", "y", "--count", "0"}, terminal.ExitUsage, "--count"},
+		{[]string{"publish", "x"}, terminal.ExitUsage, "nothing to publish"},
 	} {
 		b := begin(t, env, nil, c.args...)
 		if code := b.exit(); code != c.code || !strings.Contains(b.err.String(), c.says) {
@@ -121,7 +123,7 @@ func TestReaderGoes(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		args := []string{"subscribe", "chat:a", "--rewind", "1", "--raw"}
-		code <- run(args, world{environ: s.reach(), stdout: &output{to: w}, stderr: io.Discard, signals: make(chan os.Signal), exit: func(int) {}})
+		code <- run(args, terminal.Env{Environ: s.reach(), Stdout: &terminal.Output{To: w}, Stderr: io.Discard, Signals: make(chan os.Signal), Exit: func(int) {}})
 	}()
 	if _, err := io.ReadFull(r, make([]byte, len("hello\n"))); err != nil {
 		t.Error(err)
@@ -129,7 +131,7 @@ func TestReaderGoes(t *testing.T) {
 	r.Close()
 	select {
 	case c := <-code:
-		if c != exitOK {
+		if c != terminal.ExitOK {
 			t.Errorf("exit code %d", c)
 		}
 	case <-time.After(patience):
@@ -154,30 +156,6 @@ func TestSubscribeSurvivesARestart(t *testing.T) {
 	}
 	lines.signals <- syscall.SIGINT
 	lines.done()
-}
-
-func TestDecodeData(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		shape          wire.Shape
-		data, encoding string
-		want, rest     string
-	}{
-		{wire.ShapeNone, "", "", `null`, ""},
-		{wire.ShapeString, "hi", "", `"hi"`, ""},
-		{wire.ShapeString, `{"a":1}`, "json", `{"a":1}`, ""},
-		{wire.ShapeString, "eyJhIjoxfQ==", "json/utf-8/base64", `{"a":1}`, ""},
-		{wire.ShapeString, "aGk=", "utf-8/base64", `"hi"`, ""},
-		{wire.ShapeString, "/wA=", "base64", `"/wA="`, "base64"},
-		{wire.ShapeString, "/wA=", "json/utf-8/cipher+aes-256-cbc/base64", `"/wA="`, "json/utf-8/cipher+aes-256-cbc/base64"},
-		{wire.ShapeString, "no", "json", `"no"`, "json"},
-		{wire.ShapeBinary, "\xff", "", `"/w=="`, "base64"},
-	} {
-		data, rest := decodeData(&wire.Message{Shape: c.shape, Data: []byte(c.data), Encoding: c.encoding})
-		if got, _ := json.Marshal(data); string(got) != c.want || rest != c.rest {
-			t.Errorf("%q in %q is %s in %q, want %s in %q", c.data, c.encoding, got, rest, c.want, c.rest)
-		}
-	}
 }
 
 // TestWhichCluster: flags come before the context that is named, then variables, then the selected context, whose key goes to
@@ -242,18 +220,18 @@ func TestWhichCluster(t *testing.T) {
 	} {
 		asked = ""
 		b := begin(t, append(c.environ, home), nil, c.args...)
-		if b.exit() != exitUsage || asked != "" || !strings.Contains(b.err.String(), "context add prod --admin") {
+		if b.exit() != terminal.ExitUsage || asked != "" || !strings.Contains(b.err.String(), "context add prod --admin") {
 			t.Errorf("%q %q with a context without an admin address: asked %q; %s", c.environ, c.args, asked, b.err.String())
 		}
 	}
 	must("context", "remove", "prod")
 	for _, args := range [][]string{{"stats", "--context", "prod"}, {"context", "use", "prod"}, {"context", "remove", "prod"}} {
-		if b := begin(t, []string{home}, nil, args...); b.exit() != exitUsage || !strings.Contains(b.err.String(), "there are bare") {
+		if b := begin(t, []string{home}, nil, args...); b.exit() != terminal.ExitUsage || !strings.Contains(b.err.String(), "there are bare") {
 			t.Errorf("%q: %s", args, b.err.String())
 		}
 	}
 	for _, args := range [][]string{{"x"}, {"x", "--key", "nonsense"}, {"x", "--url", "ftp://x"}} {
-		if b := begin(t, []string{home}, nil, append([]string{"context", "add"}, args...)...); b.exit() != exitUsage {
+		if b := begin(t, []string{home}, nil, append([]string{"context", "add"}, args...)...); b.exit() != terminal.ExitUsage {
 			t.Errorf("add %q: %s", args, b.err.String())
 		}
 	}
@@ -261,7 +239,7 @@ func TestWhichCluster(t *testing.T) {
 
 func TestHarmless(t *testing.T) {
 	t.Parallel()
-	if got, want := harmless("a b\n\x1b]0;title\a\u009b2J\u202e"), `a b`+"\n"+`\x1b]0;title\a\u009b2J\u202e`; got != want {
+	if got, want := terminal.EscapeLines("a b\n\x1b]0;title\a\u009b2J\u202e"), `a b`+"\n"+`\x1b]0;title\a\u009b2J\u202e`; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/certs"
 	"innkeeper/transport/certs/certstest"
 	"innkeeper/transport/control"
@@ -23,7 +25,7 @@ const adminToken = "a-token-of-the-operators"
 // asOperator runs a command line that ends by itself, with a variable in its environment, and returns all it says.
 func asOperator(variable string, args ...string) (code int, said string) {
 	var out buffer
-	code = run(args, world{environ: []string{variable}, stdout: &out, stderr: &out, signals: make(chan os.Signal), exit: func(int) {}})
+	code = run(args, terminal.Env{Environ: []string{variable}, Stdout: &out, Stderr: &out, Signals: make(chan os.Signal), Exit: func(int) {}})
 	return code, out.String()
 }
 
@@ -50,7 +52,7 @@ func TestTokenIsShown(t *testing.T) {
 		t.Run(strings.Join(c.args[:2], " "), func(t *testing.T) {
 			args := append(c.args, "--admin", s.admin)
 			for _, wrong := range []string{"NO=token", "INNKEEPER_ADMIN_TOKEN=another"} {
-				if code, said := asOperator(wrong, args...); code != exitRefused || !strings.Contains(said, "admin.tokens") {
+				if code, said := asOperator(wrong, args...); code != terminal.ExitRefused || !strings.Contains(said, "admin.tokens") {
 					t.Errorf("%s: code %d, %s", wrong, code, said)
 				}
 			}
@@ -83,8 +85,10 @@ func serveOn(t *testing.T, host string, h http.Handler) *httptest.Server {
 func TestTokenGoesToTheLeader(t *testing.T) {
 	access := control.Access{Tokens: []string{adminToken}}
 	leader := serveOn(t, "127.0.0.2", access.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		w.Header().Set("Body", string(body))
+		if r.URL.Path == "/v1/echo" {
+			io.Copy(w, r.Body)
+			return
+		}
 		fmt.Fprint(w, `{"leader":"n2","removed":"n3"}`)
 	})))
 	sendTo := func(at string) http.Handler {
@@ -97,7 +101,7 @@ func TestTokenGoesToTheLeader(t *testing.T) {
 	sendOn := sendTo(leader.URL)
 	variable := "INNKEEPER_ADMIN_TOKEN=" + adminToken
 	for _, args := range [][]string{{"cluster", "leader", "transfer"}, {"cluster", "remove", "n3"}} {
-		if code, said := asOperator(variable, append(args, "--admin", serveOn(t, "127.0.0.1", sendOn).URL)...); code != exitOK {
+		if code, said := asOperator(variable, append(args, "--admin", serveOn(t, "127.0.0.1", sendOn).URL)...); code != terminal.ExitOK {
 			t.Errorf("%v: code %d, %s", args, code, said)
 		}
 	}
@@ -106,7 +110,7 @@ func TestTokenGoesToTheLeader(t *testing.T) {
 		defer l.Close()
 		ca := certstest.File(t, t.TempDir(), "ca.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: l.Certificate().Raw}))
 		code, said := asOperator(variable, "cluster", "leader", "transfer", "--admin", l.URL, "--ca-file", ca)
-		if code != exitRefused || !strings.Contains(said, "only the leader can do this, at "+leader.URL) {
+		if code != terminal.ExitRefused || !strings.Contains(said, "only the leader can do this, at "+leader.URL) {
 			t.Errorf("code %d, %s", code, said)
 		}
 	})
@@ -130,23 +134,17 @@ func TestTokenGoesToTheLeader(t *testing.T) {
 				t.Errorf("with the authority %q: %s", file, said)
 			}
 		}
-		base, err := (trustFlags{CAFile: ca}).open(world{}, "admin", plain.URL)
+		base, err := apiclient.OperatorFlags{TrustFlags: apiclient.TrustFlags{CAFile: ca}, Admin: plain.URL, Token: adminToken}.Open(terminal.Env{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, _ := http.NewRequest(http.MethodPost, plain.URL, strings.NewReader("a body"))
-		res, err := base.do(r, adminToken)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer res.Body.Close()
-		if got := res.Header.Get("Body"); got != "a body" {
-			t.Errorf("the leader receives the body %q", got)
+		if got, err := base.Control(t.Context(), apiclient.RequestTimeout, http.MethodPost, "a body", nil, "echo"); err != nil || string(got) != `"a body"` {
+			t.Errorf("the leader receives the body %q: %v", got, err)
 		}
 	})
 	t.Run("to a node without TLS", func(t *testing.T) {
 		code, said := asOperator(variable, "cluster", "leader", "transfer", "--admin", secured.URL, "--ca-file", ca)
-		if code != exitRefused || !strings.Contains(said, "upgrade that node first, or ask it with --admin http://"+host) {
+		if code != terminal.ExitRefused || !strings.Contains(said, "upgrade that node first, or ask it with --admin http://"+host) {
 			t.Errorf("code %d, %s", code, said)
 		}
 	})
@@ -157,7 +155,7 @@ func TestTokenGoesToTheLeader(t *testing.T) {
 			w.WriteHeader(http.StatusTemporaryRedirect)
 			fmt.Fprint(w, `{"error":{"message":"ask another","statusCode":307}}`)
 		}))
-		if code, said := asOperator(variable, "cluster", "leader", "transfer", "--admin", circle.URL); code != exitRefused || !strings.Contains(said, "ask another") {
+		if code, said := asOperator(variable, "cluster", "leader", "transfer", "--admin", circle.URL); code != terminal.ExitRefused || !strings.Contains(said, "ask another") {
 			t.Errorf("code %d, %s", code, said)
 		}
 	})

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
 // TestTokenOfAFile: commands take the token from a file, as nodes take theirs.
@@ -19,11 +21,11 @@ func TestTokenOfAFile(t *testing.T) {
 		fmt.Fprintf(w, `{"removed":%q}`, r.Header.Get("Authorization"))
 	}))
 	remove := []string{"cluster", "remove", "n3", "--admin", node.URL}
-	if code, said := asOperator("INNKEEPER_ADMIN_TOKEN_FILE="+path, remove...); code != exitOK || !strings.HasPrefix(said, "Bearer "+adminToken+" is removed") {
+	if code, said := asOperator("INNKEEPER_ADMIN_TOKEN_FILE="+path, remove...); code != terminal.ExitOK || !strings.HasPrefix(said, "Bearer "+adminToken+" is removed") {
 		t.Errorf("code %d: %s", code, said)
 	}
 	const want = "variable INNKEEPER_ADMIN_TOKEN_FILE: there is no file /no/such; check the path"
-	if code, said := asOperator("INNKEEPER_ADMIN_TOKEN_FILE=/no/such", remove...); code != exitRefused || !strings.Contains(said, want) {
+	if code, said := asOperator("INNKEEPER_ADMIN_TOKEN_FILE=/no/such", remove...); code != terminal.ExitRefused || !strings.Contains(said, want) {
 		t.Errorf("code %d: %s", code, said)
 	}
 }

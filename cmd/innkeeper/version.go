@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/version"
 )
 
@@ -18,9 +19,9 @@ var release string
 type versionCmd struct{}
 
 // Run implements the command.
-func (versionCmd) Run(w world) error {
+func (versionCmd) Run(env terminal.Env) error {
 	info, _ := debug.ReadBuildInfo()
-	return printVersion(w.stdout, release, info)
+	return printVersion(env.Stdout, release, info)
 }
 
 // versionFlag is --version, which prints the same as the command.
@@ -32,7 +33,7 @@ func (versionFlag) BeforeReset(app *kong.Kong) error {
 	if err := printVersion(app.Stdout, release, info); err != nil {
 		return err
 	}
-	app.Exit(exitOK)
+	app.Exit(terminal.ExitOK)
 	return nil
 }
 

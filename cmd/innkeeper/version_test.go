@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/version"
 )
 
@@ -49,7 +50,7 @@ func TestVersion(t *testing.T) {
 // TestVersionFlag: --version prints what the command prints.
 func TestVersionFlag(t *testing.T) {
 	command, flag := start(t, nil, nil, "version"), start(t, nil, nil, "--version")
-	if a, b := command.exit(), flag.exit(); a != exitOK || b != exitOK {
+	if a, b := command.exit(), flag.exit(); a != terminal.ExitOK || b != terminal.ExitOK {
 		t.Errorf("exit codes %d and %d", a, b)
 	}
 	if a, b := command.out.String(), flag.out.String(); a != b || a == "" {

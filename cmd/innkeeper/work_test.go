@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"innkeeper/cmd/innkeeper/internal/terminal"
 	testprocess "innkeeper/cmd/internal/testkit/process"
 )
 
@@ -55,7 +56,7 @@ func TestWork(t *testing.T) {
 		watcher.awaitOutput(`from \d{16} since \d{13}`)
 		child := w.awaitOutput(`\[.*feed:.*\] child (\d+)`)[1]
 		w.awaitOutput(`\] key=\.`)
-		s.runClient(t, "workers", "feed").refused(exitOK, "running", "active")
+		s.runClient(t, "workers", "feed").refused(terminal.ExitOK, "running", "active")
 		user.kill()
 		w.awaitOutput(`\] ending\n(?s:.*)stopped, because the channel was vacated`)
 		awaitExit(t, child)
@@ -70,7 +71,7 @@ func TestWork(t *testing.T) {
 			s.get(t, "/worker-groups/retry", &group)
 			return group.Finished == 1 && group.Total == 0
 		})
-		s.runClient(t, "workers", "retry").refused(exitOK, "exit status 7")
+		s.runClient(t, "workers", "retry").refused(terminal.ExitOK, "exit status 7")
 	})
 
 	t.Run("a drain hands the channel over, and a killed worker leaves no orphans", func(t *testing.T) {
@@ -81,7 +82,7 @@ func TestWork(t *testing.T) {
 		second := work(t, "drain", script)
 		second.awaitOutput("connected")
 		first.cmd.Process.Signal(syscall.SIGTERM)
-		first.refused(exitOK, "draining", "the worker is stopping")
+		first.refused(terminal.ExitOK, "draining", "the worker is stopping")
 		awaitExit(t, child)
 		child = second.awaitOutput(`child (\d+)`)[1]
 		second.kill()
@@ -107,7 +108,7 @@ func TestWork(t *testing.T) {
 		for _, pid := range testprocess.Tree(first.cmd.Process.Pid) {
 			syscall.Kill(pid, syscall.SIGTERM)
 		}
-		first.refused(exitOK, "the worker and its processes received SIGTERM")
+		first.refused(terminal.ExitOK, "the worker and its processes received SIGTERM")
 		second.awaitOutput("ready")
 	})
 
@@ -119,7 +120,7 @@ func TestWork(t *testing.T) {
 		w.cmd.Process.Signal(syscall.SIGTERM)
 		w.awaitOutput("draining")
 		os.WriteFile(done, nil, 0o600)
-		w.refused(exitOK, "complete:a: finished")
+		w.refused(terminal.ExitOK, "complete:a: finished")
 	})
 
 	t.Run("--lease-grace lets a process save while its worker is suspended", func(t *testing.T) {
@@ -141,17 +142,17 @@ func TestWork(t *testing.T) {
 		user.kill()
 		w.awaitOutput(`the final run timed out(?s:.*)finished its final run`)
 		w.awaitOutput(`final=1\.`)
-		s.runClient(t, "workers", "final").refused(exitOK, "final:a", "exit status 3")
+		s.runClient(t, "workers", "final").refused(terminal.ExitOK, "final:a", "exit status 3")
 	})
 
 	t.Run("bad input", func(t *testing.T) {
-		s.runClient(t, "workers", "create", "made", "--prefix", "made:").refused(exitOK, "made:")
-		s.runClient(t, "work", "--group", "made", "--prefix", "other:", "--", "true").refused(exitRefused, `has the prefix "made:", not "other:"`)
-		s.runClient(t, "work", "--group", "unknown", "--", "true").refused(exitRefused, `no worker group "unknown"`, "--prefix")
-		s.runClient(t, "work", "--group", "made", "--", "./no-such-command").refused(exitUsage, `cannot run "./no-such-command"`)
-		s.runClient(t, "work", "--group", "made", "--capacity", "0", "--", "true").refused(exitUsage, "--capacity is 0")
-		s.runClient(t, "work", "--group", "made", "--lease-grace=-1s", "--", "true").refused(exitUsage, "--lease-grace is -1s")
-		s.runClient(t, "workers", "delete", "made").refused(exitOK)
-		s.runClient(t, "workers", "made").refused(exitRefused, `no worker group "made"`)
+		s.runClient(t, "workers", "create", "made", "--prefix", "made:").refused(terminal.ExitOK, "made:")
+		s.runClient(t, "work", "--group", "made", "--prefix", "other:", "--", "true").refused(terminal.ExitRefused, `has the prefix "made:", not "other:"`)
+		s.runClient(t, "work", "--group", "unknown", "--", "true").refused(terminal.ExitRefused, `no worker group "unknown"`, "--prefix")
+		s.runClient(t, "work", "--group", "made", "--", "./no-such-command").refused(terminal.ExitUsage, `cannot run "./no-such-command"`)
+		s.runClient(t, "work", "--group", "made", "--capacity", "0", "--", "true").refused(terminal.ExitUsage, "--capacity is 0")
+		s.runClient(t, "work", "--group", "made", "--lease-grace=-1s", "--", "true").refused(terminal.ExitUsage, "--lease-grace is -1s")
+		s.runClient(t, "workers", "delete", "made").refused(terminal.ExitOK)
+		s.runClient(t, "workers", "made").refused(terminal.ExitRefused, `no worker group "made"`)
 	})
 }

@@ -1,0 +1,308 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"text/tabwriter"
+	"time"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+)
+
+type ChannelsCmd struct {
+	List channelsListCmd `cmd:"" default:"withargs" help:"List open channels, largest first."`
+	Get  channelsGetCmd  `cmd:"" help:"Show a channel's occupancy."`
+}
+
+// watchFlags are what commands take that can show their answer again and again.
+type watchFlags struct {
+	Watch bool          `short:"w" help:"Refresh the output until you press Ctrl-C."`
+	Every time.Duration `default:"2s" placeholder:"DURATION" help:"Refresh interval for --watch. Default: ${default}."`
+}
+
+// everyLeast keeps a slip of the keyboard from becoming a load.
+const everyLeast = 100 * time.Millisecond
+
+// run draws once, or until a signal. On a terminal each picture replaces the one before. What has been seen once is waited for when a
+// node restarts.
+func (f watchFlags) run(env terminal.Env, draw func(ctx context.Context, out io.Writer) error) error {
+	if f.Watch && f.Every < everyLeast {
+		return terminal.UsageError(fmt.Errorf("--every: %v is out of range; it must be %v or more", f.Every, everyLeast))
+	}
+	ctx, cancel := env.WhileRead()
+	defer cancel()
+	for seen := false; ; {
+		var picture strings.Builder
+		err := draw(ctx, &picture)
+		if f.Watch && ctx.Err() != nil {
+			return nil
+		}
+		text := picture.String()
+		seen = seen || text != ""
+		if f.Watch && terminal.IsTerminal(env.Stdout) {
+			text = "\x1b[H\x1b[2J" + text
+		}
+		if _, failed := io.WriteString(env.Stdout, text); failed != nil {
+			return failed
+		}
+		said, refused := errors.AsType[*apiclient.Refusal](err)
+		if !f.Watch || err != nil && (!seen || refused && said.Status < 500) {
+			return err
+		}
+		if err != nil {
+			fmt.Fprintf(env.Stderr, "innkeeper: %v\n", err)
+		}
+		if !pause(ctx, f.Every) {
+			return nil
+		}
+	}
+}
+
+// channelDetails is a channel as the REST API shows it.
+type channelDetails struct {
+	Name   string `json:"name"`
+	Status struct {
+		IsActive  bool
+		Occupancy struct{ Metrics occupancyMetrics }
+	}
+	app   string        // only from the admin API
+	rates *channelRates // likewise
+}
+
+// channelRates are what is published on a channel per second.
+type channelRates struct {
+	Messages float64 `json:"messages"`
+	Bytes    float64 `json:"bytes"`
+}
+
+type occupancyMetrics struct {
+	Connections         int `json:"connections"`
+	Publishers          int `json:"publishers"`
+	Subscribers         int `json:"subscribers"`
+	PresenceConnections int `json:"presenceConnections"`
+	PresenceMembers     int `json:"presenceMembers"`
+	PresenceSubscribers int `json:"presenceSubscribers"`
+}
+
+// ChannelSummary is a channel as --json shows it.
+type ChannelSummary struct {
+	Channel string `json:"channel"`
+	Open    bool   `json:"open"`
+	occupancyMetrics
+	App   string        `json:"app,omitempty"`
+	Rates *channelRates `json:"rates,omitempty"`
+}
+
+type channelsListCmd struct {
+	apiclient.AppFlags
+	watchFlags
+	Prefix string `arg:"" optional:"" help:"List only channels with this prefix."`
+	Sort   string `default:"size" enum:"size,name,messages,bytes" placeholder:"ORDER" help:"Sort by size (most connections first), name, or the messages or bytes published per second. Default: ${default}."`
+	Limit  int    `default:"50" placeholder:"N" help:"Show at most N channels; 0 shows all. Default: ${default}."`
+	JSON   bool   `name:"json" help:"Print JSON."`
+}
+
+func (channelsListCmd) Help() string {
+	return `Lists the channels of the key's app, for which the key needs channel-metadata on all channels, or those of the app named by --app. Sorting by messages or bytes always uses the admin API, and covers all apps unless --app names one. Rates are averaged over about 10 seconds.
+
+Examples:
+  innkeeper channels list
+  innkeeper channels list chat: --watch
+  innkeeper channels list --app shop
+  innkeeper channels list --sort messages --limit 10
+  innkeeper channels list --limit 0 --json | jq -r '.[].channel'`
+}
+
+// Run lists channels.
+func (c channelsListCmd) Run(env terminal.Env) error {
+	if c.Limit < 0 {
+		return terminal.UsageError(fmt.Errorf("--limit: %d is out of range; it must be 0 (all) or more", c.Limit))
+	}
+	fetch, err := c.source(env)
+	if err != nil {
+		return err
+	}
+	note := sync.OnceFunc(func() {
+		if !apiclient.SortsByRate(c.Sort) {
+			c.NoteDefaultApp(env)
+		}
+	})
+	return c.run(env, func(ctx context.Context, out io.Writer) error {
+		list, total, err := fetch(ctx)
+		if err != nil {
+			return err
+		}
+		note()
+		slices.SortFunc(list, func(a, b channelDetails) int {
+			return cmp.Or(cmp.Compare(b.rank(c.Sort), a.rank(c.Sort)), strings.Compare(a.Name, b.Name), strings.Compare(a.app, b.app))
+		})
+		if c.Limit > 0 {
+			list = list[:min(len(list), c.Limit)]
+		}
+		if c.JSON {
+			shown := make([]ChannelSummary, 0, len(list))
+			for _, ch := range list {
+				shown = append(shown, ChannelSummary{ch.Name, true, ch.Status.Occupancy.Metrics, ch.app, ch.rates})
+			}
+			return terminal.WriteJSON(out, shown)
+		}
+		if err := drawChannels(out, list, apiclient.SortsByRate(c.Sort)); err != nil {
+			return err
+		}
+		if len(list) < total && terminal.IsTerminal(env.Stdout) {
+			fmt.Fprintf(out, "%d of %d channels; --limit 0 shows all\n", len(list), total)
+		}
+		return nil
+	})
+}
+
+// rank is the value by which a channel is sorted, highest first.
+func (ch channelDetails) rank(order string) float64 {
+	switch {
+	case order == "size":
+		return float64(ch.Status.Occupancy.Metrics.Connections)
+	case order == "messages" && ch.rates != nil:
+		return ch.rates.Messages
+	case order == "bytes" && ch.rates != nil:
+		return ch.rates.Bytes
+	}
+	return 0
+}
+
+func drawChannels(out io.Writer, list []channelDetails, withRates bool) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "CHANNEL\tCONNECTIONS\tPUBLISHERS\tSUBSCRIBERS\tPRESENT")
+	if withRates {
+		fmt.Fprint(table, "\tMESSAGES/S\tBYTES/S\tAPP")
+	}
+	fmt.Fprintln(table)
+	for _, ch := range list {
+		m := ch.Status.Occupancy.Metrics
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d", terminal.Printable(ch.Name), m.Connections, m.Publishers, m.Subscribers, m.PresenceMembers)
+		if withRates {
+			fmt.Fprintf(table, "\t%.1f\t%.0f\t%s", ch.rank("messages"), ch.rank("bytes"), terminal.Printable(ch.app))
+		}
+		fmt.Fprintln(table)
+	}
+	return table.Flush()
+}
+
+// channelSource returns at least the channels that are to be shown, and the number of all that match.
+type channelSource func(context.Context) (list []channelDetails, total int, err error)
+
+// source chooses between the client API and the admin API.
+func (c channelsListCmd) source(env terminal.Env) (channelSource, error) {
+	if c.App != "" || apiclient.SortsByRate(c.Sort) {
+		base, err := c.OpenAdmin(env)
+		return func(ctx context.Context) ([]channelDetails, int, error) { return c.listAsOperator(ctx, base) }, err
+	}
+	base, err := c.Open(env)
+	return func(ctx context.Context) ([]channelDetails, int, error) {
+		list, err := apiclient.Pages[channelDetails](ctx, base, url.Values{"by": {"value"}, "prefix": {c.Prefix}, "limit": {"1000"}}, "channels")
+		return list, len(list), err
+	}, err
+}
+
+// maxChannelsPage is the largest limit of GET /channels.
+const maxChannelsPage = 1000
+
+func (c channelsListCmd) listAsOperator(ctx context.Context, base apiclient.Client) (list []channelDetails, total int, err error) {
+	at, query := base.At(), url.Values{"app": {c.App}, "prefix": {c.Prefix}, "limit": {strconv.Itoa(maxChannelsPage)}}
+	// Rates change between requests, so the node ranks only what fits on one page.
+	ranked := apiclient.SortsByRate(c.Sort) && c.Limit > 0 && c.Limit <= maxChannelsPage
+	if ranked {
+		query.Set("sort", c.Sort)
+		query.Set("limit", strconv.Itoa(c.Limit))
+	}
+	for {
+		at.RawQuery = query.Encode()
+		page, err := apiclient.Get[struct {
+			Channels []struct {
+				App, Channel string
+				Occupancy    occupancyMetrics
+				Rates        *channelRates
+			}
+			Next  string
+			Total int
+		}](ctx, at, "/channels")
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, item := range page.Channels {
+			if item.Rates == nil && apiclient.SortsByRate(c.Sort) {
+				return nil, 0, fmt.Errorf("the node at %s does not measure the rates of channels; upgrade it", base.Host)
+			}
+			ch := channelDetails{Name: item.Channel, app: item.App, rates: item.Rates}
+			ch.Status.Occupancy.Metrics = item.Occupancy
+			list = append(list, ch)
+		}
+		total = max(page.Total, len(list))
+		if page.Next == "" || ranked {
+			break
+		}
+		query.Set("cursor", page.Next)
+	}
+	if len(list) == 0 && c.App != "" { // older nodes answer the same for an app that does not exist
+		_, err := base.At("v1", "apps", apiclient.Segment(c.App)).Call(ctx, http.MethodGet)
+		if said, ok := errors.AsType[*apiclient.Refusal](err); ok && said.Status == http.StatusNotFound {
+			return nil, 0, err
+		}
+	}
+	return list, total, nil
+}
+
+type channelsGetCmd struct {
+	apiclient.ClientFlags
+	watchFlags
+	Channel string `arg:"" help:"Channel name."`
+	JSON    bool   `name:"json" help:"Print JSON."`
+}
+
+func (channelsGetCmd) Help() string {
+	return `The key needs channel-metadata on the channel. An unused channel is shown as closed.
+
+Examples:
+  innkeeper channels get chat:hello
+  innkeeper channels get chat:hello --watch`
+}
+
+// Run shows a channel.
+func (c channelsGetCmd) Run(env terminal.Env) error {
+	base, err := c.Open(env)
+	if err != nil {
+		return err
+	}
+	return c.run(env, func(ctx context.Context, out io.Writer) error {
+		body, err := base.REST(ctx, http.MethodGet, nil, "channels", c.Channel)
+		if err != nil {
+			return err
+		}
+		var ch channelDetails
+		if err := json.Unmarshal(body, &ch); err != nil {
+			return apiclient.UnexpectedResponse(base.Redacted(), "client", err)
+		}
+		m := ch.Status.Occupancy.Metrics
+		if c.JSON {
+			return terminal.WriteJSON(out, ChannelSummary{Channel: c.Channel, Open: ch.Status.IsActive, occupancyMetrics: m})
+		}
+		state := "open"
+		if !ch.Status.IsActive {
+			state = "closed"
+		}
+		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		fmt.Fprintf(table, "channel\t%s\nstate\t%s\nconnections\t%d\npublishers\t%d\nsubscribers\t%d\npresent\t%d\n",
+			terminal.Printable(c.Channel), state, m.Connections, m.Publishers, m.Subscribers, m.PresenceMembers)
+		return table.Flush()
+	})
+}

@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/node/config"
+	pusherimport "innkeeper/transport/pusher/importer"
+)
+
+type importSoketiCmd struct {
+	File string `arg:"" help:"soketi's JSON configuration, a .env or Compose file with its variables, or - for standard input."`
+}
+
+func (importSoketiCmd) Help() string {
+	return `The output contains the secrets. Notes about options that were not converted go to standard error.
+
+Example:
+  (umask 077; innkeeper config import soketi config.json > innkeeper.yaml)`
+}
+
+// Run prints the converted configuration.
+func (c importSoketiCmd) Run(env terminal.Env) error {
+	return importPusher(env, c.File, pusherimport.Soketi)
+}
+
+type importLaravelCmd struct {
+	File string `arg:"" help:"The application's .env or Compose file, or - for standard input."`
+}
+
+func (importLaravelCmd) Help() string {
+	return `The command reads the PUSHER_ or REVERB_ variables, depending on BROADCAST_CONNECTION. The output contains the secret. Notes go to standard error.
+
+Example:
+  (umask 077; innkeeper config import laravel .env > innkeeper.yaml)`
+}
+
+// Run prints the converted configuration.
+func (c importLaravelCmd) Run(env terminal.Env) error {
+	return importPusher(env, c.File, pusherimport.Laravel)
+}
+
+func importPusher(env terminal.Env, path string, convert func(pusherimport.Source) (pusherimport.Result, error)) error {
+	full, err := config.ExpandHome(path)
+	if err != nil {
+		return err
+	}
+	text, err := decodeText(terminal.ReadFileOrStdin(env, full))
+	if err != nil {
+		return fmt.Errorf("cannot read the configuration: %w", err)
+	}
+	imported, err := convert(pusherimport.Source{Text: text, Environ: env.Environ, ReadFile: func(name string) (string, error) {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(filepath.Dir(full), name)
+		}
+		return decodeText(os.ReadFile(name))
+	}})
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if _, _, problems := config.ReadApps(imported.Document["apps"].([]any)); len(problems) > 0 {
+		return fmt.Errorf("%s cannot be converted: %v", path, problems[0])
+	}
+	return printImported(env, imported.Document, imported.Notes)
+}
+
+// decodeText converts the result of reading a file to UTF-8. Editors on Windows write a BOM, or UTF-16.
+func decodeText(data []byte, err error) (string, error) {
+	if err == nil {
+		data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	}
+	return string(data), err
+}

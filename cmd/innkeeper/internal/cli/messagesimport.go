@@ -1,0 +1,251 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/ably/wire"
+)
+
+type messagesImportCmd struct {
+	apiclient.ClientFlags
+	Channel string `arg:"" help:"Channel name."`
+}
+
+func (messagesImportCmd) Help() string {
+	return `Reads one JSON object per line from standard input, with the fields id, name, data, encoding, clientId and extras, and publishes the messages in order. They get new serials and timestamps, and subscribers receive them. Edited messages are published in their latest version. Deleted messages are skipped, and so are IDs that were published within channels.retention and are still in the history. The import stops at the first line that is rejected.
+
+Example:
+  innkeeper messages import chat:hello < hello.jsonl`
+}
+
+// importLine bounds one message.
+const importLine = 16 << 20
+
+// Run publishes each line.
+func (c messagesImportCmd) Run(env terminal.Env) error {
+	if env.Stdin == nil {
+		return terminal.UsageError(errors.New("there is nothing to import: give the exported file as standard input"))
+	}
+	base, err := c.Open(env)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	env.HintInput("reading messages from the terminal; end with Ctrl-D")
+	im := importer{base: base, channel: c.Channel, line: 1}
+	err = env.EachLine(ctx, importLine, func(text []byte) error { return im.add(ctx, text) })
+	fmt.Fprintf(env.Stderr, "innkeeper: %s\n", im.summary())
+	if im.unverified {
+		fmt.Fprintln(env.Stderr, `warning: the history could not be read, so messages whose IDs the channel remembers may be missing or miscounted; use a key with the operation "history"`)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("stopped by a signal; published %s. Continue with line %d: within channels.retention its message is not published twice",
+			terminal.Count(im.stored, "message"), im.line)
+	}
+	return fmt.Errorf("line %d: %w\nthe lines after it were not imported", im.line, err)
+}
+
+// importer publishes lines and counts what becomes of them.
+type importer struct {
+	base    apiclient.Client
+	channel string
+
+	line                                  int // the first line that is not done
+	stored, deleted, duplicates, rejected int
+
+	// newest is the highest serial known on the channel. The reply to a duplicate has the serial of the original, which is not higher.
+	newest      string
+	readHistory bool
+	// beganMs is the time of the cluster before the first publish. An earlier serial that is higher than newest is that of a deleted message.
+	beganMs    int64
+	unverified bool // the history could not be read
+}
+
+func (im *importer) add(ctx context.Context, text []byte) error {
+	if len(bytes.TrimSpace(text)) > 0 {
+		message, err := importable(text)
+		switch {
+		case err != nil:
+			im.rejected++
+			return err
+		case message == nil:
+			im.deleted++
+		default:
+			if err := im.publish(ctx, message); err != nil {
+				return err
+			}
+		}
+	}
+	im.line++
+	return nil
+}
+
+func (im *importer) publish(ctx context.Context, message []byte) error {
+	if !im.readHistory {
+		im.newest, im.beganMs, im.readHistory = im.newestInHistory(ctx), im.clusterTime(ctx), true
+	}
+	// A channel remembers the IDs of deleted messages, and answers with their serials. Such a message is published again under a key that
+	// follows from that serial, so a repeated import still finds it.
+	for key, attempts := "", 0; ; attempts++ {
+		serial, err := im.send(ctx, message, key)
+		switch {
+		case err != nil:
+			return err
+		case key == restoreKey+serial || attempts == maxRestores:
+			im.rejected++
+			return errors.New("the channel still remembers the ID of this deleted message; import it again after channels.retention")
+		case serial == "":
+			im.stored++
+		case (serial <= im.newest || serialTime(serial) < im.beganMs) && im.missing(ctx, message, serial):
+			key = restoreKey + serial
+			continue
+		case serial <= im.newest:
+			im.duplicates++
+		default:
+			im.stored, im.newest = im.stored+1, serial
+		}
+		return nil
+	}
+}
+
+const (
+	restoreKey = "restored/"
+	// maxRestores bounds how often one message can be deleted and imported within channels.retention.
+	maxRestores = 10
+)
+
+// clusterTime returns Unix milliseconds, or 0 if the request fails.
+func (im *importer) clusterTime(ctx context.Context) int64 {
+	var ms [1]int64
+	if body, err := im.base.REST(ctx, http.MethodGet, nil, "time"); err == nil {
+		json.Unmarshal(body, &ms)
+	}
+	return ms[0]
+}
+
+// serialTime returns the Unix milliseconds with which a serial begins.
+func serialTime(serial string) int64 {
+	digits, _, _ := strings.Cut(serial, "-")
+	ms, _ := strconv.ParseInt(digits, 10, 64)
+	return ms
+}
+
+// send publishes a message, and returns its serial if it has one.
+func (im *importer) send(ctx context.Context, message []byte, idempotencyKey string) (serial string, err error) {
+	query := url.Values{}
+	if idempotencyKey != "" {
+		query.Set("idempotencyKey", idempotencyKey)
+	}
+	_, body, err := im.base.RESTPage(ctx, http.MethodPost, message, query, "channels", im.channel, "messages")
+	if said, ok := errors.AsType[*apiclient.Refusal](err); ok && said.Status < http.StatusInternalServerError {
+		im.rejected++ // after any other error the outcome is unknown
+	}
+	if err != nil {
+		return "", err
+	}
+	var reply struct{ Serials []string }
+	if err := json.Unmarshal(body, &reply); err != nil {
+		return "", apiclient.UnexpectedResponse(im.base.Redacted(), "client", err)
+	}
+	if len(reply.Serials) == 0 {
+		return "", nil
+	}
+	return reply.Serials[0], nil
+}
+
+// missing reports whether the history lacks a message that the channel has acknowledged with a serial.
+func (im *importer) missing(ctx context.Context, message []byte, serial string) bool {
+	var sent struct {
+		ID     string
+		Extras struct{ Ephemeral bool }
+	}
+	if json.Unmarshal(message, &sent); sent.ID == "" || sent.Extras.Ephemeral {
+		return false // it cannot be a duplicate, or is never kept
+	}
+	_, err := im.base.REST(ctx, http.MethodGet, nil, "channels", im.channel, "messages", serial)
+	if said, ok := errors.AsType[*apiclient.Refusal](err); ok && said.Status == http.StatusNotFound {
+		return true
+	}
+	im.unverified = im.unverified || err != nil
+	return false
+}
+
+// newestInHistory returns "" if the channel is empty or the key may not read its history.
+func (im *importer) newestInHistory(ctx context.Context) string {
+	_, body, err := im.base.RESTPage(ctx, http.MethodGet, nil, url.Values{"limit": {"1"}}, "channels", im.channel, "messages")
+	var page []struct{ Serial string }
+	if err != nil || json.Unmarshal(body, &page) != nil || len(page) == 0 {
+		return ""
+	}
+	return page[0].Serial
+}
+
+func (im *importer) summary() string {
+	skipped := fmt.Sprintf("%d skipped", im.deleted+im.duplicates)
+	if im.deleted+im.duplicates > 0 {
+		skipped += fmt.Sprintf(" (%d deleted, %d already published)", im.deleted, im.duplicates)
+	}
+	return fmt.Sprintf("%s stored, %s, %d rejected", terminal.Count(im.stored, "message"), skipped, im.rejected)
+}
+
+var (
+	importedFields = []string{"id", "name", "data", "encoding", "clientId", "extras"}
+	// assignedFields are in the output of export and subscribe, and are set again by the server.
+	assignedFields = []string{"action", "serial", "timestamp", "version", "annotations", "connectionId", "channel"}
+)
+
+// importable returns the message to publish for a line, or nil if it was deleted. Field names are not case-sensitive.
+func importable(line []byte) ([]byte, error) {
+	var given map[string]json.RawMessage
+	if err := json.Unmarshal(line, &given); err != nil || given == nil {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			return nil, fmt.Errorf("invalid JSON at byte %d: %w", syntax.Offset, err)
+		}
+		return nil, errors.New(`expected one JSON object, such as {"name":"greeting","data":"hello"}`)
+	}
+	fields, known := map[string]json.RawMessage{}, slices.Concat(importedFields, assignedFields)
+	var unknown []string
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) })
+		switch {
+		case name == "event" && string(given[name]) == `"message"`: // as subscribe --json writes it
+		case i < 0:
+			unknown = append(unknown, fmt.Sprintf("%.40q", name))
+		case fields[known[i]] != nil:
+			return nil, fmt.Errorf("the field %q is given twice", known[i])
+		default:
+			fields[known[i]] = given[name]
+		}
+	}
+	if len(unknown) > 0 {
+		return nil, fmt.Errorf("unknown field %s; a message has the fields %s", strings.Join(unknown, ", "), strings.Join(importedFields, ", "))
+	}
+	var action wire.MessageAction
+	if text := fields["action"]; text != nil && json.Unmarshal(text, &action) != nil {
+		return nil, fmt.Errorf(`the field "action" is %.40s; it must be a number`, text)
+	}
+	if action == wire.MessageDelete {
+		return nil, nil
+	}
+	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return !slices.Contains(importedFields, name) })
+	if len(fields) == 0 {
+		return nil, fmt.Errorf("the message is empty; give at least one of the fields %s", strings.Join(importedFields, ", "))
+	}
+	return json.Marshal(fields)
+}

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/control/tenancy"
+)
+
+type appsPurgeCmd struct {
+	controlFlags
+	confirmFlags
+	removalFlags
+	App string `arg:"" help:"App ID."`
+}
+
+func (appsPurgeCmd) Help() string {
+	return `An app that disappears from the configuration keeps its data for 7 days. This command removes that data immediately. It also removes the data of an app that an earlier release deleted.
+
+Example:
+  innkeeper apps purge shop --wait`
+}
+
+// Run begins the removal of an app's data.
+func (c appsPurgeCmd) Run(env terminal.Env) error {
+	if err := c.confirm(env, impactf("This permanently removes the messages, events and all other data of the former app %s.", terminal.Printable(c.App))); err != nil {
+		return err
+	}
+	if _, err := c.steer(env, "POST", nil, "apps", c.App, "purge"); err != nil {
+		return err
+	}
+	if !c.Wait {
+		fmt.Fprintf(env.Stdout, "the data of app %s is being removed; innkeeper apps removals shows the progress\n", terminal.Printable(c.App))
+		return nil
+	}
+	return deleted(env, "the data of app "+terminal.Printable(c.App), c.awaitRemoval(env, c.App))
+}
+
+// removalFlags are the flags of the commands that begin a removal.
+type removalFlags struct {
+	Wait bool `help:"Wait until the app's data is removed, and show the progress."`
+}
+
+// removalPoll is the interval at which --wait asks for the progress.
+const removalPoll = 500 * time.Millisecond
+
+// awaitRemoval returns when an app's data is no longer being removed.
+func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	for reported := (tenancy.Progress{}); ; {
+		var list []tenancy.Reservation
+		body, err := f.steer(env, "GET", nil, "removals")
+		if err == nil {
+			err = json.Unmarshal(body, &list)
+		}
+		if err != nil {
+			return fmt.Errorf("the removal continues, but its progress cannot be read: %w", err)
+		}
+		i := slices.IndexFunc(list, func(r tenancy.Reservation) bool { return r.App == app && r.State == tenancy.Removing })
+		if i < 0 {
+			return nil
+		}
+		if list[i].Progress != reported {
+			reported = list[i].Progress
+			fmt.Fprintf(env.Stderr, "innkeeper: %s\n", terminal.Printable(reported.String()))
+		}
+		select {
+		case <-time.After(removalPoll):
+		case <-ctx.Done():
+			return fmt.Errorf("the removal of app %s continues; check it later with innkeeper apps removals", terminal.Printable(app))
+		}
+	}
+}
+
+type appsRemovalsCmd struct{ controlFlags }
+
+func (appsRemovalsCmd) Help() string {
+	return `The state is "retained" for an app that has disappeared from the configuration, and "removing" for one that was deleted or purged.
+
+Example:
+  innkeeper apps removals`
+}
+
+// Run lists the former apps that still have data.
+func (c appsRemovalsCmd) Run(env terminal.Env) error {
+	return c.show(env, []column{
+		{"APP", "app"}, {"ACCOUNT", "accountId"}, {"STATE", "state"}, {"KEPT UNTIL", "keptUntil"}, {"STEP", "progress.step"}, {"DETAIL", "progress.detail"},
+	}, "GET", nil, "removals")
+}

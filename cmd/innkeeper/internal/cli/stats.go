@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/meter"
+	"innkeeper/transport/redact"
+)
+
+type StatsCmd struct {
+	apiclient.AppFlags
+	Unit  string `default:"minute" enum:"minute,hour,day,month" placeholder:"UNIT" help:"Length of an interval: minute, hour, day or month. Default: ${default}."`
+	Start string `placeholder:"TIME" help:"First interval, in UTC as 2026-01-31:15:04 or a prefix of that, or in Unix milliseconds."`
+	End   string `placeholder:"TIME" help:"Last interval. Default: now."`
+	Limit int    `default:"20" placeholder:"N" help:"Show the latest N intervals. Default: ${default}."`
+	JSON  bool   `name:"json" help:"Show each interval as a line of JSON."`
+}
+
+func (StatsCmd) Help() string {
+	return `Shows the app of the key, which needs stats on all channels, or the app named by --app. The newest interval is shown first, and * marks one that is still in progress. Intervals without activity are omitted. Peaks are simultaneous counts across the cluster.
+
+Examples:
+  innkeeper stats --key demo.root:secret
+  innkeeper stats --key-file key.txt --url http://n2:8080 --unit month
+  innkeeper stats --app shop`
+}
+
+// Run shows the figures of an app.
+func (c StatsCmd) Run(env terminal.Env) error {
+	query := url.Values{"unit": {c.Unit}, "limit": {strconv.Itoa(c.Limit)}}
+	for name, value := range map[string]string{"start": c.Start, "end": c.End} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	body, key, err := c.fetch(env, query)
+	if err != nil {
+		return err
+	}
+	c.NoteDefaultApp(env)
+	var list []meter.Flat
+	if err := json.Unmarshal(body, &list); err != nil {
+		if c.App != "" {
+			return apiclient.UnexpectedResponse(redact.URL(c.Admin), "admin", err)
+		}
+		return apiclient.UnexpectedResponse(redact.URL(c.URL), "client", err)
+	}
+	if c.JSON {
+		enc := json.NewEncoder(env.Stdout)
+		for i := range list {
+			if err := enc.Encode(&list[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if len(list) == 0 {
+		fmt.Fprintf(env.Stderr, "innkeeper: nothing was open or done in %s in that time\n", c.ShownApp(key))
+		return nil
+	}
+	return showStats(env, list)
+}
+
+// fetch returns the statistics as JSON, and the key that it used, if any.
+func (c StatsCmd) fetch(env terminal.Env, query url.Values) (body []byte, key string, err error) {
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	if c.App != "" {
+		base, err := c.OpenAdmin(env)
+		if err != nil {
+			return nil, "", err
+		}
+		at := base.At("v1", "apps", apiclient.Segment(c.App), "stats")
+		at.RawQuery = query.Encode()
+		body, err = at.Call(ctx, http.MethodGet)
+		return body, "", err
+	}
+	base, err := c.Open(env)
+	if err != nil {
+		return nil, "", err
+	}
+	at := base.At("/stats")
+	query.Set("v", "6")
+	at.RawQuery = query.Encode()
+	body, err = at.Call(ctx, http.MethodGet)
+	return body, base.Key, c.OrMissing(err)
+}
+
+// statsColumns are what the table shows.
+var statsColumns = []struct{ head, entry string }{
+	{"CHANNELS PEAK", "channels.peak"}, {"MEAN", "channels.mean"}, {"MIN", "channels.min"}, {"OPENED", "channels.opened"}, {"REFUSED", "channels.refused"},
+	{"CONNECTIONS PEAK", "connections.all.peak"}, {"MEAN", "connections.all.mean"}, {"MIN", "connections.all.min"}, {"REFUSED", "connections.all.refused"},
+	{"MESSAGES IN", "messages.inbound.all.all.count"}, {"OUT", "messages.outbound.all.all.count"}, {"REFUSED", "messages.all.all.refused"},
+}
+
+func showStats(env terminal.Env, list []meter.Flat) error {
+	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprint(out, "INTERVAL (UTC)")
+	for _, c := range statsColumns {
+		fmt.Fprint(out, "\t", c.head)
+	}
+	fmt.Fprintln(out)
+	for i := range list {
+		mark := ""
+		if list[i].InProgress != "" {
+			mark = "*"
+		}
+		fmt.Fprint(out, list[i].IntervalID, mark)
+		for _, c := range statsColumns {
+			fmt.Fprint(out, "\t", strconv.FormatFloat(list[i].Entries[c.entry], 'f', places(c.entry), 64))
+		}
+		fmt.Fprintln(out)
+	}
+	return out.Flush()
+}
+
+// places is how many decimals of an entry are shown.
+func places(entry string) int {
+	if strings.HasSuffix(entry, ".mean") {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,232 @@
+package serve
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/node"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/limits/resources"
+)
+
+// maxDevNodes keeps client ports and admin ports apart and the log on every node affordable.
+const maxDevNodes = 15
+
+// DevCmd is innkeeper dev.
+type DevCmd struct {
+	Nodes         int          `placeholder:"N" help:"Number of nodes. Default: 1, or the number in the data directory."`
+	Listen        string       `default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Client address of the first node. Node i uses port + i for clients and port + 100 + i for the admin API. Default: ${default}."`
+	DataDir       string       `name:"data-dir" placeholder:"DIR" help:"Data directory. Default: a temporary directory that is removed on exit."`
+	Webhook       string       `placeholder:"URL" help:"Send the occupied and vacated events of all channels to this URL."`
+	WebhookFormat string       `name:"webhook-format" default:"" enum:",innkeeper,centrifugo,pusher" placeholder:"FORMAT" help:"Webhook format: innkeeper, centrifugo, or pusher for all Pusher webhooks. Default: centrifugo for gRPC URLs, otherwise innkeeper."`
+	Snippets      bool         `help:"Also print client code for Ably, Centrifugo, Pusher, Laravel and curl."`
+	Settings      kong.Plugins `embed:""`
+}
+
+// NewDevCmd returns the command with a hidden flag for each setting that it accepts.
+func NewDevCmd() DevCmd { return DevCmd{Settings: settingFlags(DevDefaults(), devSetting, true)} }
+
+func (DevCmd) Help() string {
+	return `The nodes use real sockets and data directories, but they share one process and stop together. The app is "demo", and its key demo.root:secret has full access. Because that key is public, do not use this command in production.
+
+The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id. Two defaults differ: log.level is warn, and auth.apps_api is true.
+
+Examples:
+  innkeeper dev
+  innkeeper dev --nodes 3 --webhook http://127.0.0.1:9000/events
+  innkeeper dev --nodes 3 --data-dir ./data --listen 127.0.0.1:9080 --state_events.vacated_delay 1s`
+}
+
+// devSetting tells which settings dev takes: those that hold for all nodes alike.
+func devSetting(path string) bool {
+	return !strings.HasPrefix(path, "node.") && path != "cluster.id"
+}
+
+// DevDefaults returns the default configuration of innkeeper dev.
+func DevDefaults() config.Config {
+	base := config.Default()
+	base.Log.Level = "warn" // the screen tells what matters
+	base.Auth.AppsAPI = true
+	return base
+}
+
+// Run runs the cluster until a signal or a failure.
+func (c DevCmd) Run(env terminal.Env, newNode NodeFactory) (err error) {
+	if c.Nodes < 0 || c.Nodes > maxDevNodes {
+		return terminal.UsageError(fmt.Errorf("--nodes: %d is out of range; it must be from 1 to %d", c.Nodes, maxDevNodes))
+	}
+	general, err := c.general(env.Environ)
+	if err != nil {
+		return err
+	}
+	dir, remove, err := c.dataDir()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	exit := env.Exit
+	env.Exit = func(code int) { remove(); exit(code) } // whatever of it is still being written
+
+	cluster, err := c.place(dir, general)
+	if err != nil {
+		return err
+	}
+	level := new(slog.LevelVar)
+	level.Set(terminal.LogLevel(general.Log))
+	log := slog.New(terminal.NewLogHandler(general.Log, env.Stderr, level))
+	warnOfSecrets(log, c.Settings)
+	guard, stopGuard, err := guardResources(log)
+	if err != nil {
+		return err
+	}
+	defer stopGuard()
+	nodes, err := cluster.build(env, newNode, level, guard)
+	if err != nil {
+		return err
+	}
+	s := newScreen(env, c, dir, nodes)
+	err = supervise(env, nodes, stopTimeout, events{
+		changed: s.changed,
+		// Nodes warn of others that go. Here all go at once, as the user wants.
+		stop: func() { level.Set(max(level.Level(), slog.LevelError)) },
+	})
+	if err == nil {
+		fmt.Fprintf(env.Stdout, "stopped after %v\n", time.Since(s.since).Round(time.Second))
+	}
+	return err
+}
+
+// general is the configuration that all nodes share.
+func (c DevCmd) general(environ []string) (config.Config, error) {
+	for _, s := range config.Settings() {
+		if name := s.Env; !devSetting(s.Path) && (terminal.Env{Environ: environ}).Variable(name) != "" {
+			return config.Config{}, fmt.Errorf("the variable %s is set, but dev chooses %s of each node itself; unset it, use --listen and --data-dir, or run nodes with \"innkeeper serve\"", name, s.Path)
+		}
+	}
+	base := DevDefaults()
+	app := config.App{ID: "demo", Lifecycle: true, Keys: []config.Key{{Key: apiclient.DevKey, Capability: map[string][]string{"[*]*": {"*"}}}}}
+	app.Pusher, app.Centrifugo = devPusher(), devCentrifugo()
+	if c.Webhook != "" && c.format() == dispatch.Pusher {
+		app.Pusher.Webhooks = []config.PusherWebhook{{URL: c.Webhook}}
+	} else if c.Webhook != "" {
+		app.Rules = []config.Rule{{ID: "webhook", Source: "channel.state", Target: config.Target{URL: c.Webhook, Format: c.WebhookFormat}}}
+	}
+	base.Apps = []config.App{app}
+	cfg, err := config.Override(base, environ, given(c.Settings))
+	if wrong, ok := errors.AsType[*config.Error](err); ok {
+		c.nameFlags(wrong)
+	}
+	return cfg, err
+}
+
+// nameFlags tells what is wrong with the rule by the flags that it was made from.
+func (c DevCmd) nameFlags(err *config.Error) {
+	for i := range err.Problems {
+		switch p := &err.Problems[i]; p.Key {
+		case "apps[0].rules[0].target.url", "apps[0].pusher.webhooks[0].url":
+			p.Key = "--webhook"
+		}
+	}
+}
+
+// format is the one that events go out in.
+func (c DevCmd) format() dispatch.Format {
+	return cmp.Or(dispatch.Format(c.WebhookFormat), dispatch.DefaultFormat(c.Webhook))
+}
+
+// dataDir makes the directory and says how to remove it, if that is to be done.
+func (c DevCmd) dataDir() (dir string, remove func() error, err error) {
+	if c.DataDir == "" {
+		dir, err = os.MkdirTemp("", "innkeeper-dev-")
+		return dir, func() error { return os.RemoveAll(dir) }, err
+	}
+	dir, err = config.ExpandHome(c.DataDir)
+	if err == nil {
+		err = os.MkdirAll(dir, 0o700)
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("--data-dir: %w", err)
+	}
+	return dir, func() error { return nil }, nil
+}
+
+// devCluster is the configuration of each node.
+type devCluster []config.Config
+
+// place gives each node its addresses and its directory.
+func (c DevCmd) place(dir string, general config.Config) (devCluster, error) {
+	// The port between nodes must not be one that clients were promised.
+	avoid := map[int]bool{}
+	if _, port, err := net.SplitHostPort(c.Listen); err == nil {
+		first, _ := strconv.Atoi(port)
+		for i := range adminOffset + maxDevNodes {
+			avoid[first+i] = true
+		}
+	}
+	where, err := loadPlace(dir, c.Nodes, avoid)
+	if err != nil {
+		return nil, err
+	}
+	serve, err := where.edges(c.Listen)
+	if err != nil {
+		return nil, err
+	}
+	var gossip []string
+	for _, n := range where.Nodes {
+		gossip = append(gossip, n.Gossip)
+	}
+	var cluster devCluster
+	for i, n := range where.Nodes {
+		cfg := general
+		cfg.Node = config.Node{
+			DataDir: filepath.Join(dir, fmt.Sprintf("node%d", i)), Listen: serve[i].client, AdminListen: serve[i].admin,
+			ClusterListen: n.Cluster, GossipListen: n.Gossip, Join: gossip, BootstrapExpect: where.Founders,
+		}
+		if len(where.Nodes) > 1 {
+			cfg.Node.Name = fmt.Sprintf("node%d", i) // the host's name would be that of all
+		}
+		switch {
+		case i >= where.Founders:
+			cfg.Node.BootstrapExpect = 0 // came later
+		case where.Founders == 1:
+			cfg.Node.Join = nil // the later ones join it
+		}
+		if err := cfg.Validate(); err != nil {
+			return nil, err
+		}
+		cluster = append(cluster, cfg)
+	}
+	// Only now: a start that is refused, such as for a port in use, must not decide how many nodes the directory holds.
+	return cluster, where.save(dir)
+}
+
+// build builds all nodes, or none.
+func (cluster devCluster) build(env terminal.Env, newNode NodeFactory, level *slog.LevelVar, guard *resources.Guard) ([]Node, error) {
+	lost := terminal.DetachOutput(env, cluster[0].Log)
+	var nodes []Node
+	for i, cfg := range cluster {
+		n, err := newNode(node.Options{Config: cfg, Logger: slog.New(terminal.NewLogHandler(cfg.Log, env.Stderr, level)).With("dev", i), LostLogLines: lost, Resources: guard})
+		if err != nil {
+			// The ones built before hold their ports until the process ends, which is next.
+			return nil, explain(err, cfg)
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes, nil
+}
+
+// uptime is the clock of the state lines: seconds since the start.
+func uptime(since time.Time) string { return fmt.Sprintf("%7.1fs", time.Since(since).Seconds()) }

@@ -1,0 +1,184 @@
+package serve
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"innkeeper/cmd/innkeeper/internal/configsource"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/node"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/centrifugo/configfile"
+)
+
+// Cmd is innkeeper serve.
+type Cmd struct {
+	Config string `short:"c" placeholder:"FILE" help:"Configuration file; also as $INNKEEPER_CONFIG."`
+	configsource.CentrifugoFlag
+	Settings kong.Plugins `embed:""`
+
+	strayVariables bool // decided at the start, so that a reload does not change it
+}
+
+// NewCmd returns the command with a flag for each setting.
+func NewCmd() Cmd {
+	return Cmd{Settings: settingFlags(config.Default(), func(string) bool { return true }, false)}
+}
+
+func (Cmd) Help() string {
+	return `Runs a node until SIGINT or SIGTERM. The node then hands over its partitions, disconnects its clients and exits (see node.drain_timeout and node.drain_spread). A second signal stops it immediately, without losing acknowledged data. SIGHUP reloads the configuration and logs what changed and what requires a restart.
+
+Flags override environment variables, which override the file. Apps can be set only in the file. docs/innkeeper.yaml describes every setting. Centrifugo's flags, such as --client.insecure, are accepted too, and act like its variables.
+
+Examples:
+  innkeeper serve --config n1.yaml
+  innkeeper serve --centrifugo-config config.json
+  innkeeper serve --config n1.yaml --node.listen 0.0.0.0:8080 --log.format json
+  INNKEEPER_NODE_JOIN=10.0.0.1:7910,10.0.0.2:7910 innkeeper serve --config n3.yaml`
+}
+
+// Run runs one node until a signal or a failure.
+func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
+	c.strayVariables = c.hasStrayVariables(env)
+	cfg, warnings, storage, err := c.load(env)
+	unused := c.unusedFile(env)
+	if err != nil && unused != "" {
+		return fmt.Errorf("%w\n%s in this directory is ignored; to use it, run: innkeeper serve --config %[2]s", err, unused)
+	} else if err != nil {
+		return err
+	}
+	lost := terminal.DetachOutput(env, cfg.Log)
+	level := new(slog.LevelVar)
+	level.Set(terminal.LogLevel(cfg.Log))
+	log := slog.New(terminal.NewLogHandler(cfg.Log, env.Stderr, level))
+	if unused != "" {
+		log.Warn("ignoring the configuration file in this directory; to use it, run: innkeeper serve --config "+unused, "file", unused)
+	}
+	warnOfSecrets(log, c.Settings)
+	warnOf(log, warnings)
+	if len(storage) > 0 {
+		log.Info("ignoring Centrifugo's engine and storage settings; Innkeeper needs no Redis", "settings", listed(storage))
+	}
+	guard, stopGuard, err := guardResources(log)
+	if err != nil {
+		return err
+	}
+	defer stopGuard()
+	cpu, stopWatch := watchCPU(log)
+	defer stopWatch()
+	n, err := newNode(node.Options{Config: cfg, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu,
+		AppFiles: func() []string { return config.AppFiles(cmp.Or(c.Config, env.Variable(config.FileEnv)), env.Environ) },
+	})
+	if err != nil {
+		return explain(err, cfg)
+	}
+	log.Info("starting", "data_dir", cfg.Node.DataDir, "clients", n.ClientAddr(), "admin", n.AdminAddr(),
+		"cluster", cfg.Node.ClusterListen, "gossip", cfg.Node.GossipListen)
+	systemd := newNotifier(env, log)
+	err = supervise(env, []Node{n}, stopLimit(cfg.Node), events{
+		changed: func(_ int, state error) {
+			systemd.state(state)
+			if state == nil {
+				log.Info("ready", "clients", clientURL(cfg, n))
+				return
+			}
+			log.Info("not ready yet", "reason", state) // every start begins so, and so does taking over partitions
+		},
+		unready: func(_ int, state error) { log.Warn("not ready", "reason", state) },
+		stop:    systemd.stopping,
+		hangup:  func() { systemd.reload(func() { c.reload(env, n, log, level) }) },
+		alive:   systemd.alive,
+	})
+	return explain(err, cfg)
+}
+
+// unusedFile returns the name of a configuration file in the working directory, if no file was specified.
+func (c Cmd) unusedFile(env terminal.Env) string {
+	for _, name := range []string{"innkeeper.yaml", "innkeeper.yml"} {
+		if info, err := os.Stat(name); err == nil && !info.IsDir() && cmp.Or(c.Config, env.Variable(config.FileEnv)) == "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// hasOnlyVariables reports whether CENTRIFUGO_ variables are set, and no file of either kind is specified.
+func (c Cmd) hasOnlyVariables(env terminal.Env) bool {
+	return cmp.Or(c.Config, env.Variable(config.FileEnv), c.CentrifugoConfig, env.Variable(config.CentrifugoFileEnv)) == "" && configfile.HasVariables(env.Environ)
+}
+
+// hasStrayVariables reports whether such variables would reconfigure a node that has run without them. Backends use the same names.
+func (c Cmd) hasStrayVariables(env terminal.Env) bool {
+	if !c.hasOnlyVariables(env) {
+		return false
+	}
+	cfg, _, _, err := config.StartOver(nil, "", env.Environ, given(c.Settings))
+	return err == nil && node.HasOtherApps(cfg.Node.DataDir, configsource.CentrifugoApp)
+}
+
+// load reads all sources. storage names the settings of a Centrifugo configuration that configure an external store.
+func (c Cmd) load(env terminal.Env) (cfg config.Config, warnings []config.Problem, storage []string, err error) {
+	path := cmp.Or(c.Config, env.Variable(config.FileEnv))
+	if c.hasOnlyVariables(env) && !c.strayVariables {
+		c.CentrifugoConfig = configsource.OnlyVariables
+	}
+	imported, ignored, err := c.Imported(env)
+	if err != nil {
+		return cfg, nil, nil, err
+	}
+	cfg, made, warnings, err := config.StartOver(imported.Config, path, env.Environ, given(c.Settings))
+	if err == nil {
+		configsource.PrintGenerated(env.Stdout, made, cfg)
+	}
+	if c.strayVariables {
+		warnings = append(warnings, config.Problem{Key: "CENTRIFUGO_*", Text: "these variables are ignored, because the cluster already has other apps; " +
+			"to replace the apps of its configuration with the app that they define, add --centrifugo-config " + configsource.OnlyVariables})
+	}
+	return cfg, slices.Concat(warnings, ignored, configsource.JoinWarning(imported, cfg)), imported.Storage, err
+}
+
+// warnOf logs what a configuration has that is accepted and probably a mistake.
+func warnOf(log *slog.Logger, warnings []config.Problem) {
+	for _, one := range warnings {
+		log.Warn("check this setting", "setting", one.Key, "reason", one.Text)
+	}
+}
+
+// reload reads the configuration again and has the node take over what it can.
+func (c Cmd) reload(env terminal.Env, n Node, log *slog.Logger, level *slog.LevelVar) {
+	cfg, warnings, _, err := c.load(env)
+	var changed, restart []string
+	if err == nil {
+		changed, restart, err = n.Reload(cfg)
+	}
+	if err != nil {
+		log.Error("the configuration was not reloaded; keeping the previous one", "err", err)
+		return
+	}
+	// What was asked for is reported whatever the levels before and after are.
+	next := terminal.LogLevel(cfg.Log)
+	level.Set(min(level.Level(), next, slog.LevelInfo))
+	warnOf(log, warnings)
+	log.Info("configuration reloaded", "changed", listed(changed))
+	if len(restart) > 0 {
+		log.Warn("some configuration changes need a restart and were not applied", "settings", listed(restart))
+	}
+	level.Set(next)
+}
+
+// listed names settings in a log line.
+func listed(paths []string) string { return cmp.Or(strings.Join(paths, ", "), "nothing") }
+
+// clientURL is where clients of a node connect.
+func clientURL(cfg config.Config, n Node) string {
+	if cfg.Node.TLS.Enabled() {
+		return "https://" + n.ClientAddr()
+	}
+	return "http://" + n.ClientAddr()
+}

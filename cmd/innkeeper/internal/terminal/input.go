@@ -1,0 +1,107 @@
+package terminal
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+)
+
+// A read from a terminal or pipe cannot be told to return. Commands read their standard input beside themselves, so that a signal ends
+// them; the process ends soon, and with it the read.
+
+// HintInput tells a person at the keyboard that the command waits for input.
+func (env Env) HintInput(text string) {
+	if IsTerminal(env.Stdin) && IsTerminal(env.Stderr) {
+		fmt.Fprintln(env.Stderr, strings.TrimSpace(text))
+	}
+}
+
+// Input reads a file; "-" is the standard input.
+func (env Env) Input(ctx context.Context, path string) ([]byte, error) {
+	if path != "-" {
+		return os.ReadFile(path)
+	}
+	if env.Stdin == nil {
+		return nil, errors.New("there is no standard input")
+	}
+	env.HintInput("reading from the terminal; end with Ctrl-D")
+	b, err := ReadAll(ctx, env.Stdin)
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("interrupted")
+	}
+	return b, err
+}
+
+// TrimBOM removes a leading byte order mark.
+func TrimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\ufeff")) }
+
+// SecretIn returns the key or token in a file's content.
+func SecretIn(text []byte) string { return string(bytes.TrimSpace(TrimBOM(text))) }
+
+// ReadAll reads until the end or until ctx ends.
+func ReadAll(ctx context.Context, r io.Reader) ([]byte, error) {
+	type result struct {
+		b   []byte
+		err error
+	}
+	done := make(chan result, 1)
+	go func() {
+		b, err := io.ReadAll(r)
+		done <- result{b, err}
+	}()
+	select {
+	case r := <-done:
+		return r.b, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// EachLine calls fn with each line of the standard input as it comes, until the end, an error or the end of ctx. A line has most bytes at
+// most. A byte order mark belongs to none.
+func (env Env) EachLine(ctx context.Context, most int, fn func(line []byte) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	lines, ended := make(chan []byte), make(chan error, 1)
+	go func() {
+		scan := bufio.NewScanner(env.Stdin)
+		scan.Buffer(nil, most)
+		for first := true; scan.Scan(); first = false {
+			line := bytes.Clone(scan.Bytes())
+			if first {
+				line = TrimBOM(line)
+			}
+			select {
+			case lines <- line:
+			case <-ctx.Done():
+				return
+			}
+		}
+		ended <- scan.Err()
+	}()
+	for {
+		select {
+		case line := <-lines:
+			if err := fn(line); err != nil {
+				return err
+			}
+		case err := <-ended:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// ReadFileOrStdin reads a file, or standard input for "-".
+func ReadFileOrStdin(env Env, path string) ([]byte, error) {
+	if path == "-" && env.Stdin != nil {
+		return io.ReadAll(env.Stdin)
+	}
+	return os.ReadFile(path)
+}

@@ -1,0 +1,153 @@
+package workcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/subprocess"
+	"innkeeper/cmd/internal/worker"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/work"
+)
+
+const finalRunEnv = config.EnvPrefix + "FINAL_RUN"
+
+const (
+	// signalDelay is how long the result of a process is held back. A supervisor signals the processes of a service one by one, so a
+	// process can exit before the worker has seen its own SIGTERM.
+	signalDelay = 250 * time.Millisecond
+	// signalWindow is the time after the worker's SIGTERM in which a process that exits is assumed to have received one too.
+	signalWindow = time.Second
+)
+
+// Further reasons for which a process stops.
+var (
+	errSignalled       = errors.New("the worker and its processes received SIGTERM")
+	errOccupiedAgain   = errors.New("the channel is occupied again")
+	errFinalRunTimeout = errors.New("the final run exceeded --final-run-timeout")
+)
+
+// environment is that of a process: the worker's own without its credentials, and the assignment.
+func (r *workRun) environment(job worker.Job) []string {
+	env := slices.DeleteFunc(slices.Clone(r.environ), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return slices.Contains([]string{config.KeyEnv, config.TokenEnv, config.ContextEnv, finalRunEnv}, strings.TrimSuffix(name, config.FileSuffix))
+	})
+	if r.cmd.CAFile != "" {
+		env = append(env, config.CAEnv+"="+r.cmd.CAFile)
+	}
+	if job.FinalRun {
+		env = append(env, finalRunEnv+"=1")
+	}
+	address := job.URL
+	if proxy := r.proxyURL.Load(); proxy != nil {
+		address = *proxy
+	}
+	return append(env, config.URLEnv+"="+address, config.EnvPrefix+"DIRECT_URL="+job.URL, apiclient.AssignmentTokenEnv+"="+job.Token,
+		config.EnvPrefix+"CHANNEL="+job.Channel, fmt.Sprint(apiclient.FencingTokenEnv, "=", job.FencingToken), fmt.Sprint(config.EnvPrefix, "SINCE_MS=", job.SinceMs))
+}
+
+// runJob runs the command for one assignment, and logs how it ended.
+func (r *workRun) runJob(ctx context.Context, job worker.Job) error {
+	name, e := terminal.Printable(job.Channel), jobEnd{finalRun: job.FinalRun}
+	if job.FinalRun {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, r.cmd.FinalRunTimeout, errFinalRunTimeout)
+		defer cancel()
+		r.output.log(name, "starting a final run with fencing token %d", job.FencingToken)
+	} else {
+		r.output.log(name, "starting with fencing token %d", job.FencingToken)
+	}
+	cmd := exec.Command(r.cmd.Command[0], r.cmd.Command[1:]...)
+	cmd.Env = r.environment(job)
+	broadcasts := r.supervisor.Broadcasts()
+	var exited time.Time
+	e.startErr = r.output.capture(name, func(stdout, stderr *os.File) (err error) {
+		cmd.Stdout, cmd.Stderr = stdout, stderr
+		e.result, err = r.supervisor.Run(ctx, cmd, func() time.Duration {
+			e.cause = context.Cause(ctx)
+			e.grace = r.cmd.stopTime(e.cause)
+			return e.grace
+		})
+		exited = time.Now()
+		return err
+	})
+	if e.cause == nil && e.startErr == nil {
+		select {
+		case <-time.After(signalDelay):
+		case <-ctx.Done():
+		}
+		if at := r.terminated.Load(); r.supervisor.Broadcasts() != broadcasts || at != nil && exited.Sub(*at) < signalWindow {
+			e.cause = errSignalled
+		} else if cause := context.Cause(ctx); cause == worker.ErrLeaseLost {
+			e.cause = cause // the watchdog has stopped the process while the worker was suspended
+		}
+	}
+	message, err := e.outcome()
+	r.output.log(name, "%s", message)
+	return err
+}
+
+// stopTime is the time between SIGTERM and SIGKILL. The watchdog also kills all processes when --lease-grace has passed after the lease.
+func (c Cmd) stopTime(cause error) time.Duration {
+	if cause == worker.ErrLeaseLost && c.LeaseGrace > 0 {
+		return c.Lease/work.RenewalsPerLease + c.LeaseGrace
+	}
+	return c.StopTimeout
+}
+
+// jobEnd is what is known about a process that has ended.
+type jobEnd struct {
+	finalRun bool
+	startErr error
+	result   subprocess.Result
+	cause    error // why it was stopped; nil if the worker did not stop it
+	grace    time.Duration
+}
+
+// outcome returns the log message, and the result for worker.Config.Do.
+func (e jobEnd) outcome() (message string, err error) {
+	if e.cause == nil {
+		if err = e.startErr; err == nil && !e.result.Success() {
+			err = errors.New(e.result.String())
+		}
+		switch {
+		case err != nil:
+			return fmt.Sprintf("failed with %v; it is restarted after a backoff", err), err
+		case e.finalRun:
+			return "finished its final run", nil
+		}
+		return "finished; it is not restarted until the channel is next occupied", nil
+	}
+	if e.finalRun && e.cause == worker.ErrVacated {
+		e.cause = errOccupiedAgain
+	}
+	message, remedy := fmt.Sprintf("stopped, because %v", e.cause), ""
+	switch {
+	case e.result.Killed:
+		err = fmt.Errorf("killed %v after SIGTERM (%v)", e.grace, e.result)
+		remedy = "; to give it more time, raise --stop-timeout"
+	case e.result.Success() && e.cause != errSignalled:
+		return message, nil
+	case e.cause == errFinalRunTimeout:
+		err = fmt.Errorf("the final run timed out (%v)", e.result)
+		remedy = "; it must save and exit when " + finalRunEnv + " is set"
+	case e.result.Success() || e.result.Terminated():
+		return message, worker.ErrInterrupted
+	default:
+		err = errors.New(e.result.String())
+	}
+	if e.cause == worker.ErrLeaseLost && (e.result.Killed || e.result.Signal == syscall.SIGKILL) {
+		remedy = "; to give it more time, raise --lease-grace"
+	}
+	return fmt.Sprintf("%s, and failed while stopping: %v%s", message, err, remedy), err
+}

@@ -1,0 +1,237 @@
+package workcmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/failover"
+	"innkeeper/cmd/internal/subprocess"
+	"innkeeper/cmd/internal/worker"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/work"
+)
+
+const (
+	// warnEvery limits the reports of failed requests.
+	warnEvery = 10 * time.Second
+	// maxLeaseGrace is generous, because a worker rejoins its group only after all its processes have ended.
+	maxLeaseGrace = 24 * time.Hour
+	// pingAfter is the silence after which an HTTP/2 connection is tested, and also the time for the answer.
+	pingAfter = 2 * time.Second
+)
+
+// Cmd is innkeeper work.
+type Cmd struct {
+	apiclient.ClientFlags
+	Group           string        `required:"" filled:"" placeholder:"ID" help:"The worker group to join."`
+	Prefix          *string       `placeholder:"TEXT" help:"The group serves the channels whose names start with this text. With this flag, the group is created if it does not exist."`
+	Capacity        int           `default:"100" placeholder:"N" help:"Maximum number of processes. Default: ${default}."`
+	Lease           time.Duration `default:"8s" placeholder:"DURATION" help:"How long the channels stay with this worker after its last request. Default: ${default}."`
+	LeaseGrace      time.Duration `default:"0s" placeholder:"DURATION" help:"How long processes may continue to save their work after the lease has expired. Their successors can run at the same time. Default: ${default}."`
+	StopTimeout     time.Duration `default:"5s" placeholder:"DURATION" help:"Time between SIGTERM and SIGKILL for a process. Default: ${default}."`
+	DrainTimeout    time.Duration `default:"20s" placeholder:"DURATION" help:"How long running processes may continue after this command receives SIGTERM. Default: ${default}."`
+	FinalRun        bool          `help:"Run the command once more, with INNKEEPER_FINAL_RUN=1, for a vacated channel whose last process did not exit with status 0."`
+	FinalRunTimeout time.Duration `default:"1m" placeholder:"DURATION" help:"How long a final run may take before it receives SIGTERM. Default: ${default}."`
+	Command         []string      `arg:"" passthrough:"partial" help:"The command and its arguments, after --. It runs without a shell."`
+}
+
+func (Cmd) Help() string {
+	return `Start several copies for failover and more capacity. Each occupied channel is assigned to one of them. The key needs the operation "work" on the prefix. --url accepts several addresses, separated by commas.
+
+Each process receives INNKEEPER_CHANNEL, INNKEEPER_FENCING_TOKEN, INNKEEPER_SINCE_MS, INNKEEPER_URL, INNKEEPER_DIRECT_URL, and INNKEEPER_TOKEN, a passive token for its channel. It receives SIGTERM when the channel is vacated, and can publish until it exits. If it fails, it is restarted with a backoff. If it exits with status 0, it is not started again until the channel is next occupied.
+
+On SIGTERM, the worker takes no new channels and waits for --drain-timeout. On SIGINT or a second signal, it stops its processes immediately.
+
+Examples:
+  innkeeper work --group feeds --prefix feed: --capacity 50 -- ./feed.sh
+  innkeeper work --group clock --prefix clock: -- sh -c 'while sleep 1; do innkeeper publish "$INNKEEPER_CHANNEL" tick; done'
+  innkeeper work --group documents --prefix doc: --final-run --lease-grace 5s -- node document.mjs`
+}
+
+func (c *Cmd) check() error {
+	if c.Command[0] == "--" {
+		c.Command = c.Command[1:]
+	}
+	switch {
+	case len(c.Command) == 0:
+		return errors.New("the command is missing; give it after --, as in: innkeeper work --group feeds --prefix feed: -- ./feed.sh")
+	case c.Capacity < 1 || c.Capacity > work.MaxCapacity:
+		return fmt.Errorf("--capacity is %d; it must be from 1 to %d", c.Capacity, work.MaxCapacity)
+	case c.Lease < work.MinLease || c.Lease > work.MaxLease:
+		return fmt.Errorf("--lease is %v; it must be from %v to %v", c.Lease, work.MinLease, work.MaxLease)
+	case c.StopTimeout < 0 || c.DrainTimeout < 0:
+		return errors.New("--stop-timeout and --drain-timeout must not be negative")
+	case c.LeaseGrace < 0 || c.LeaseGrace > maxLeaseGrace:
+		return fmt.Errorf("--lease-grace is %v; it must be from 0s to %v", c.LeaseGrace, maxLeaseGrace)
+	case c.FinalRunTimeout <= 0:
+		return fmt.Errorf("--final-run-timeout is %v; it must be positive", c.FinalRunTimeout)
+	}
+	if _, err := exec.LookPath(c.Command[0]); err != nil {
+		return fmt.Errorf("cannot run %q: %w\ngive an executable in $PATH or a path such as ./feed.sh; for a shell command, use: -- sh -c '...'", c.Command[0], errors.Unwrap(err))
+	}
+	return nil
+}
+
+// Run works until a signal.
+func (c Cmd) Run(env terminal.Env) error {
+	if err := c.check(); err != nil {
+		return terminal.UsageError(err)
+	}
+	cfg := worker.Config{Group: c.Group, ID: newWorkerID(), Prefix: c.Prefix, Capacity: c.Capacity, Lease: c.Lease, FinalRun: c.FinalRun}
+	for _, address := range slices.Backward(strings.Split(c.URL, ",")) {
+		c.URL = strings.TrimSpace(address)
+		base, err := c.Open(env)
+		if err != nil {
+			return err
+		}
+		cfg.HTTP, cfg.Key, cfg.URLs = base.HTTP, base.Key, slices.Insert(cfg.URLs, 0, base.String())
+	}
+	if !apiclient.IsKey(cfg.Key) {
+		return terminal.UsageError(errors.New("a worker needs an API key, not a token; pass one in $INNKEEPER_KEY, --key-file or --key"))
+	}
+	transport := cfg.HTTP.Transport.(*http.Transport)
+	transport.MaxIdleConnsPerHost = transport.MaxIdleConns // the processes share these connections
+	transport.DisableCompression = true
+	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingAfter} // hedged requests would share a dead connection
+	terminal.DetachOutput(env, config.Log{})
+	r := &workRun{cmd: c, environ: env.Environ, signals: env.Signals, id: cfg.ID, transport: transport, output: newWorkOutput(env)}
+	defer r.output.close()
+	var err error
+	if r.supervisor, err = subprocess.Start(); err != nil {
+		return err
+	}
+	defer r.supervisor.Close()
+	defer r.closeProxy()
+	r.learned(cfg.URLs)
+	ctx, stop := context.WithCancel(context.Background())
+	drain := make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() { r.awaitSignals(ctx, drain, stop) })
+	cfg.Do, cfg.Drain, cfg.Renewed, cfg.Failed, cfg.Learned = r.runJob, drain, r.renewed, r.failed, r.learned
+	cfg.Noticed = func(text string) { r.log("%s", text) }
+	err = worker.Run(ctx, cfg)
+	stop()
+	wg.Wait()
+	if said, ok := errors.AsType[*errcode.Error](err); ok {
+		if said.StatusCode == http.StatusNotFound && c.Prefix == nil {
+			said.Message += " with --prefix"
+		}
+		if strings.Contains(said.Message, `unknown field "final_run"`) {
+			said.Message = "this cluster does not support --final-run; upgrade all its nodes first, or omit the flag"
+		}
+		return apiclient.ExplainKey(said.StatusCode, errors.New(said.Message), cfg.Key)
+	}
+	return err
+}
+
+// newWorkerID returns an ID that tells operators where the worker runs, and that no other process has.
+func newWorkerID() string {
+	host, _ := os.Hostname()
+	host = strings.Trim(regexp.MustCompile(`[^A-Za-z0-9.-]+`).ReplaceAllString(host[:min(len(host), 64)], "-"), ".-")
+	return strings.TrimPrefix(host+"-"+strings.ToLower(rand.Text()[:8]), "-")
+}
+
+// workRun is a run of innkeeper work.
+type workRun struct {
+	cmd        Cmd
+	environ    []string
+	signals    <-chan os.Signal
+	id         string
+	transport  *http.Transport
+	output     *workOutput
+	supervisor *subprocess.Supervisor
+
+	proxyURL   atomic.Pointer[string]    // nil while the worker knows only one address
+	terminated atomic.Pointer[time.Time] // when the worker received SIGTERM
+
+	// These belong to the goroutine of worker.Run.
+	proxy     *failover.Proxy
+	connected bool
+	warned    time.Time
+}
+
+func (r *workRun) log(format string, args ...any) { r.output.log("", format, args...) }
+
+// learned starts the processes' proxy when there is a choice of nodes. A single address is a load balancer or the only node, so processes
+// use it directly. They also do if the worker has a client certificate, which the proxy would lend to every local user.
+func (r *workRun) learned(urls []string) {
+	if r.proxy != nil {
+		r.proxy.Add(urls)
+		return
+	}
+	if len(urls) < 2 || r.cmd.ClientCert != "" {
+		return
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		r.log("processes will depend on a single node, because their proxy cannot listen: %v", err)
+		return
+	}
+	r.proxy = failover.NewProxy(l, r.transport, urls)
+	r.proxyURL.Store(new("http://" + l.Addr().String()))
+}
+
+func (r *workRun) closeProxy() {
+	if r.proxy != nil {
+		r.proxy.Close()
+	}
+}
+
+func (r *workRun) awaitSignals(ctx context.Context, drain chan<- struct{}, stop func()) {
+	defer stop()
+	select {
+	case signal := <-r.signals:
+		if signal != syscall.SIGTERM {
+			return
+		}
+	case <-ctx.Done():
+		return
+	}
+	r.terminated.Store(new(time.Now()))
+	r.log("draining: running processes may continue for %v; send another signal to stop them now", r.cmd.DrainTimeout)
+	close(drain)
+	select {
+	case <-r.signals:
+	case <-time.After(r.cmd.DrainTimeout):
+	case <-ctx.Done():
+	}
+}
+
+func (r *workRun) renewed(until time.Time) {
+	r.supervisor.SetDeadline(until, r.cmd.LeaseGrace)
+	if !r.connected {
+		r.log("connected to worker group %s as %s", r.cmd.Group, r.id)
+	}
+	r.connected = true
+}
+
+func (r *workRun) failed(err error) {
+	said, refused := errors.AsType[*errcode.Error](err)
+	switch {
+	case errors.Is(err, worker.ErrLeaseLost):
+		r.log("%v; stopping all processes and joining again", err)
+	case time.Since(r.warned) < warnEvery:
+		return
+	case refused:
+		r.log("%s", said.Message)
+	default:
+		r.log("retrying after a failed request: %v", apiclient.WithRemedy(err))
+	}
+	r.connected, r.warned = false, time.Now()
+}
