@@ -162,7 +162,7 @@ func cellText(text string) string { return strings.ReplaceAll(text, "|", "\\|") 
 func TestReference(t *testing.T) {
 	t.Parallel()
 	const path = "../../docs/reference/cli.md"
-	want := reference(newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}).Model)
+	want := reference(newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}, "").Model)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -176,7 +176,7 @@ func TestReference(t *testing.T) {
 // TestEveryCommandHelps: each command says what it does and what its arguments are, and has an example that is a command line.
 func TestEveryCommandHelps(t *testing.T) {
 	t.Parallel()
-	for _, leaf := range newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}).Model.Leaves(true) {
+	for _, leaf := range newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}, "").Model.Leaves(true) {
 		if leaf.Help == "" {
 			t.Errorf("%s has no help", leaf.FullPath())
 		}
@@ -204,12 +204,39 @@ func TestExamplesParse(t *testing.T) {
 			line, _, _ = strings.Cut(line, " ||")
 			line, _, _ = strings.Cut(line, "  #")
 			words := strings.Fields(strings.ReplaceAll(line, "'", ""))[1:]
-			ctx, err := newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}).Parse(words)
+			ctx, err := newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}, words[0]).Parse(words)
 			if err != nil {
 				t.Errorf("%s: %v", line, err)
 			} else if got := ctx.Command(); !strings.HasPrefix(got, command) {
 				t.Errorf("%s is %s, not %s", line, got, command)
 			}
+		}
+	}
+}
+
+// TestParserOfOneCommand compares the help of each command in its own parser with that in the parser for all commands.
+func TestParserOfOneCommand(t *testing.T) {
+	t.Parallel()
+	help := func(parser *kong.Kong, command string) string {
+		var out strings.Builder
+		parser.Stdout = &out
+		ctx, err := kong.Trace(parser, []string{command})
+		if err == nil {
+			err = ctx.PrintUsage(false)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out.String()
+	}
+	all := newParser(terminal.Env{}, "")
+	for _, command := range all.Model.Children {
+		one := newParser(terminal.Env{}, command.Name)
+		if n := len(one.Model.Children); n != 1 {
+			t.Errorf("the parser for %s has %d commands", command.Name, n)
+		}
+		if got, want := help(one, command.Name), help(all, command.Name); got != want {
+			t.Errorf("the help of %s is\n%s\nwant\n%s", command.Name, got, want)
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -117,10 +119,30 @@ func hangups() <-chan os.Signal {
 // parserExit carries the code out of the parser, which ends the program itself when it has shown a help text.
 type parserExit int
 
-// newParser makes the command line. Help, completion and docs/reference/cli.md come from it.
-func newParser(env terminal.Env) *kong.Kong {
-	root := commands{Serve: serve.NewCmd(), Dev: serve.NewDevCmd()}
-	parser, err := kong.New(&root,
+// commandTable returns a struct like commands for the parser to fill. If only names a command, the other commands are left out, because
+// building the parser for all of them takes most of the CPU time of a short command.
+func commandTable(only string) any {
+	fields := reflect.VisibleFields(reflect.TypeFor[commands]())
+	isCommand := func(f reflect.StructField) bool { _, ok := f.Tag.Lookup("cmd"); return ok }
+	isSelected := func(f reflect.StructField) bool { return isCommand(f) && strings.ToLower(f.Name) == only }
+	if slices.ContainsFunc(fields, isSelected) {
+		fields = slices.DeleteFunc(fields, func(f reflect.StructField) bool { return isCommand(f) && !isSelected(f) })
+	}
+	table := reflect.New(reflect.StructOf(fields))
+	for _, field := range table.Elem().Fields() {
+		switch cmd := field.Addr().Interface().(type) {
+		case *serve.Cmd:
+			*cmd = serve.NewCmd()
+		case *serve.DevCmd:
+			*cmd = serve.NewDevCmd()
+		}
+	}
+	return table.Interface()
+}
+
+// newParser returns the parser for one command, or for all if only names none. Help, completion and docs/reference/cli.md come from it.
+func newParser(env terminal.Env, only string) *kong.Kong {
+	parser, err := kong.New(commandTable(only),
 		kong.Name("innkeeper"),
 		kong.Description(description),
 		kong.Writers(env.Stdout, env.Stderr),
@@ -147,13 +169,13 @@ func run(args []string, env terminal.Env) (code int) {
 			code = int(c)
 		}
 	}()
-	parser := newParser(env)
-	if len(args) > 0 && args[0] == completeCommand {
-		complete(env, parser.Model, args[1:])
-		return terminal.ExitOK
-	}
 	if len(args) == 0 {
 		args = []string{"--help"}
+	}
+	parser := newParser(env, args[0])
+	if args[0] == completeCommand {
+		complete(env, parser.Model, args[1:])
+		return terminal.ExitOK
 	}
 	args, env = serve.WithCentrifugoFlags(parser.Model, args, env)
 	ctx, err := parser.Parse(args)
