@@ -54,9 +54,9 @@ func Segment(text string) string {
 var (
 	// RequestTimeout bounds one request to a node that is not a stream.
 	RequestTimeout = 15 * time.Second
-	// BackupSilence is for how long nothing may arrive of a backup. Before one of messages begins, the owners of all partitions are asked.
+	// BackupSilence is the idle timeout of a backup. A backup of messages starts only after all partition owners have answered.
 	BackupSilence = 5 * time.Minute
-	// EventsSilence is the same for a stream of events, on which nodes write every 15 s.
+	// EventsSilence is the idle timeout of an event stream, on which nodes write every 15 s.
 	EventsSilence = 45 * time.Second
 )
 

@@ -16,7 +16,7 @@ type Env struct {
 	Stdout, Stderr io.Writer
 	Signals        <-chan os.Signal
 	Hangups        func() <-chan os.Signal // begins to catch SIGHUP, which ends commands that do not call it; nil for tests
-	Exit           func(code int)          // ends the process at once
+	Exit           func(code int)          // ends the process immediately
 }
 
 // Variable returns the value of an environment variable.
