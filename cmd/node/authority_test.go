@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"

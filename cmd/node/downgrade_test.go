@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cmd/node/compat"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/compat"
 	"innkeeper/raftstore"
 )
 

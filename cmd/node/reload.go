@@ -7,8 +7,8 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/liveconfig"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/cmd/node/internal/tlscerts"
-	"innkeeper/cmd/node/terms"
 )
 
 // Reload replaces what can change while the node runs by that of another configuration, which was validated: apps with their

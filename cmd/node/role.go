@@ -3,9 +3,9 @@ package node
 import (
 	"net/http"
 
-	"innkeeper/cmd/node/attributes"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/gatewaynode"
+	"innkeeper/cmd/node/internal/attributes"
+	"innkeeper/cmd/node/internal/gatewaynode"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 )

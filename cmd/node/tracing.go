@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/rotation"
+	"innkeeper/cmd/node/internal/rotation"
 	"innkeeper/transport/egress"
 	"innkeeper/transport/httpclient"
 	"innkeeper/transport/tracing"

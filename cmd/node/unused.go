@@ -7,7 +7,7 @@ import (
 
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster"
-	"innkeeper/cmd/node/attributes"
+	"innkeeper/cmd/node/internal/attributes"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"

@@ -502,7 +502,7 @@ var mutants = []bug{
 	},
 	{
 		name: "persist does not raise the feature level",
-		file: "cmd/node/compat/compat.go",
+		file: "cmd/node/internal/compat/compat.go",
 		old:  `if f.Level >= u.Requested && f.inUse(u) {`,
 		new:  `if false {`,
 		run:  "TestContainment/downgrade", want: "G10",

@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/cluster/tables"
-	"innkeeper/cmd/node/publicguard"
+	"innkeeper/cmd/node/internal/publicguard"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/control/tenancy"

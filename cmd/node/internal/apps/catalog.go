@@ -14,7 +14,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/applied"

@@ -10,7 +10,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/tenancy"
 )

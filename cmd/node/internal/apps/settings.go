@@ -3,7 +3,7 @@ package apps
 import (
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/tenancy"

@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"

@@ -11,7 +11,7 @@ import (
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/control/applied"

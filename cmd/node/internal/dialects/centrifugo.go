@@ -10,7 +10,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/component"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/centrifugo/api"
 	"innkeeper/transport/centrifugo/listeners"
 	"innkeeper/transport/centrifugo/revocation"

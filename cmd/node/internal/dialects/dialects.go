@@ -12,7 +12,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/health"
 	"innkeeper/cmd/node/internal/liveconfig"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/ably/comet"
 	"innkeeper/transport/ably/eventstream"
 	"innkeeper/transport/admin/overview"

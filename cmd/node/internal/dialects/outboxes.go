@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/outbox"
 )

@@ -5,8 +5,8 @@ import (
 
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/logadapter"
-	"innkeeper/cmd/node/publicguard"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/publicguard"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/peraddress"
 	"innkeeper/transport/pusher"

@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
-	"innkeeper/cmd/node/attributes"
+	"innkeeper/cmd/node/internal/attributes"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 )

@@ -10,7 +10,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
-	"innkeeper/cmd/node/attributes"
+	"innkeeper/cmd/node/internal/attributes"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/transport/admin/overview"

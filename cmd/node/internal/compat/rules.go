@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 )
 
 // usesLevel3Rules includes disabled rules, because an older node cannot read them either.

@@ -141,7 +141,7 @@ var tableConstant = regexp.MustCompile(`(?m)^(?:const |\t)(?:[tT]able\w*|\w+Tabl
 // tables lists the tables of the partition log that the product's source code declares.
 func tables(t *testing.T) (names []string) {
 	for _, dir := range []string{"archive", "channel", "cluster", "cmd/node", "raftstore", "transport"} {
-		err := filepath.WalkDir(filepath.Join("../../..", dir), func(path string, _ fs.DirEntry, err error) error {
+		err := filepath.WalkDir(filepath.Join("../../../..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control/applied"

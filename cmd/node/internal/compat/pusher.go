@@ -3,7 +3,7 @@ package compat
 import (
 	"slices"
 
-	"innkeeper/cmd/node/terms"
+	"innkeeper/cmd/node/internal/terms"
 )
 
 func usesLevel4Pusher(u Usage) bool {
