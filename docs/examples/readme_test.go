@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,6 +20,16 @@ func TestREADME(t *testing.T) {
 		t.Skip("builds the program once more")
 	}
 	t.Parallel()
+	needDefaultPorts(t)
+	// Building may take longer than patience. Afterwards, the README's build command has nothing left to do.
+	if out, err := exec.Command("go", "build", "-C", "../..", "-o", "bin/", "./cmd/innkeeper").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	followREADME(t, "../..", readmeCommands(t, "../.."))
+}
+
+func needDefaultPorts(t *testing.T) {
+	t.Helper()
 	for _, port := range []string{"8080", "8180"} {
 		l, err := net.Listen("tcp", "127.0.0.1:"+port)
 		if err != nil {
@@ -26,19 +37,34 @@ func TestREADME(t *testing.T) {
 		}
 		l.Close()
 	}
-	page, err := os.ReadFile("../../README.md")
+}
+
+// readmeCommands returns the commands for the node, the worker and the subscriber from the README in dir.
+func readmeCommands(t *testing.T, dir string) (commands [3]string) {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join(dir, "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Building may take longer than patience. Afterwards, the README's build command has nothing left to do.
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", "bin/", "./cmd/innkeeper").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	for i, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, len(commands)) {
+		commands[i] = string(block[1])
 	}
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, 3)
+	return commands
+}
+
+// shellIn returns a command without the variables that would select another cluster.
+func shellIn(dir, script string) *exec.Cmd {
+	cmd := exec.Command("sh", "-c", script)
+	cmd.Dir = dir
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, "INNKEEPER_") })
+	return cmd
+}
+
+// followREADME runs the commands in dir, and checks that a subscriber starts and stops the job. The node runs until the test ends.
+func followREADME(t *testing.T, dir string, commands [3]string) {
+	t.Helper()
 	terminal := func(block int) (e *example, interrupt func()) {
-		e, cmd := &example{t: t}, exec.Command("sh", "-c", string(blocks[block][1]))
-		cmd.Dir = "../.."
-		cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, "INNKEEPER_") })
+		e, cmd := &example{t: t}, shellIn(dir, commands[block])
 		e.start(cmd)
 		return e, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
 	}
