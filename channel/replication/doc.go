@@ -9,6 +9,7 @@
 //
 // The epoch of the ownership term is the fencing token. A change counts only if the partition table still names that epoch when the
 // change is applied. A new owner commits its own set before it serves, so a term that never served leaves no trace.
+// The owner writes the row by compare-and-swap, so either it sees a later term, or that term's owner sees the row.
 //
 // The set names replicas by node and boot id, so a restarted process is never mistaken for a member. Messages on disk outlive a boot;
 // package archive/stored verifies those.

@@ -69,7 +69,7 @@ paths:
     get:
       operationId: getCluster
       summary: Show the leader, members and partitions
-      description: 'Each member includes clock_offset_ms and, if its disk is unhealthy, disk: low, full, slow, stalled or no_space. Gateway nodes have role: gateway. If nodes set node.zone, zones says whether the cluster would survive the loss of each zone, and regions does the same for regions.'
+      description: 'Each member includes clock_offset_ms and, if its disk is unhealthy, disk: low, full, slow, stalled or no_space. Gateway nodes have role: gateway. If nodes set node.zone, zones says whether the cluster would survive the loss of each zone, and regions does the same for regions. Each entry of zones has zone, nodes, voters, survives_loss, keeps_quorum, partitions_at_risk and reason. A member whose link is relayed has via, the first relay.'
       parameters:
       - name: health
         in: query
