@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,6 +20,15 @@ func TestAppRemovalCommands(t *testing.T) {
 	s.serve(t).ready(s)
 	s.expectOutput(t, "is in the configuration", "apps", "purge", "demo")
 	s.expectOutput(t, "shop", "apps", "create", "shop")
+	s.expectOutput(t, "messages and presence history", "apps", "data", "shop")
+	s.expectOutput(t, `{"kind":"definition","key":"shop"`, "apps", "export", "shop", "-")
+	export := filepath.Join(t.TempDir(), "shop.jsonl")
+	s.expectOutput(t, "no app", "apps", "export", "shoq", export)
+	s.expectOutput(t, "the data of app shop", "apps", "export", "shop", export)
+	s.expectOutput(t, "already exists", "apps", "export", "shop", export)
+	if text, err := os.ReadFile(export); err != nil || !strings.Contains(string(text), `"key":"shop"`) {
+		t.Fatalf("the export is %q: %v", text, err)
+	}
 	s.expectOutput(t, "app shop is deleted", "apps", "delete", "shop", "--wait")
 	s.expectOutput(t, "[]", "apps", "removals", "--json")
 	s.expectOutput(t, "is being removed", "apps", "purge", "shop")

@@ -75,7 +75,7 @@ func (c BackupCmd) Run(env terminal.Env) error {
 			return fmt.Errorf("the backup on standard output is incomplete: %s", err.Error()) // not wrapped: a closed pipe is a failure here
 		}
 	} else {
-		if state, err = download(resp.Body, c.File); err != nil {
+		if state, err = download(resp.Body, "backup", c.File); err != nil {
 			return err
 		}
 		defer os.Remove(state)
@@ -90,7 +90,7 @@ func (c BackupCmd) Run(env terminal.Env) error {
 			return err
 		}
 		defer resp.Body.Close()
-		if messages, err = download(resp.Body, c.Messages); err != nil {
+		if messages, err = download(resp.Body, "backup", c.Messages); err != nil {
 			return err
 		}
 		defer os.Remove(messages)
@@ -133,8 +133,8 @@ func (c BackupCmd) clusterStoresMessages(ctx context.Context, env terminal.Env) 
 	return errors.Is(err, errFound)
 }
 
-// download writes a backup to a temporary file beside the place where it belongs. The caller removes it.
-func download(from io.Reader, path string) (file string, err error) {
+// download writes a backup or an export to a temporary file beside the place where it belongs. The caller removes it.
+func download(from io.Reader, what, path string) (file string, err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp") // readable by this user alone
 	if err != nil {
 		if e, ok := errors.AsType[*fs.PathError](err); ok { // of a name that nobody gave
@@ -145,7 +145,7 @@ func download(from io.Reader, path string) (file string, err error) {
 	_, err = io.Copy(f, from)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(f.Name())
-		return "", fmt.Errorf("the backup was interrupted: %w", err)
+		return "", fmt.Errorf("the %s was interrupted: %w", what, err)
 	}
 	return f.Name(), nil
 }

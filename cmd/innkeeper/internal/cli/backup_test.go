@@ -16,7 +16,7 @@ func TestBackupWithoutHardLinks(t *testing.T) {
 		dir := t.TempDir()
 		backup := filepath.Join(dir, "backup")
 		save := func(content string) error {
-			file, err := download(strings.NewReader(content), backup)
+			file, err := download(strings.NewReader(content), "backup", backup)
 			if err != nil {
 				t.Fatal(err)
 			}

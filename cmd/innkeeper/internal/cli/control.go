@@ -172,6 +172,8 @@ type AppsCmd struct {
 	Update appsUpdateCmd `cmd:"" help:"Rename, enable or disable an app, or move it to another account."`
 	Delete appsDeleteCmd `cmd:"" help:"Delete an app and all its data."`
 
+	Data     appsDataCmd     `cmd:"" help:"Show how much data of each kind an app stores."`
+	Export   appsExportCmd   `cmd:"" help:"Export an app's data as JSON Lines."`
 	Purge    appsPurgeCmd    `cmd:"" help:"Remove the data of an app that is no longer in the configuration."`
 	Removals appsRemovalsCmd `cmd:"" help:"List the former apps that still have data."`
 }

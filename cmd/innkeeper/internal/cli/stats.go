@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -115,17 +116,20 @@ func showStats(env terminal.Env, list []meter.Flat) error {
 		}
 		fmt.Fprint(out, list[i].IntervalID, mark)
 		for _, c := range statsColumns {
-			fmt.Fprint(out, "\t", strconv.FormatFloat(list[i].Entries[c.entry], 'f', places(c.entry), 64))
+			fmt.Fprint(out, "\t", formatEntry(c.entry, list[i].Entries[c.entry]))
 		}
 		fmt.Fprintln(out)
 	}
 	return out.Flush()
 }
 
-// places is how many decimals of an entry are shown.
-func places(entry string) int {
+// formatEntry shows a mean with one decimal, or with two significant digits if that could round it to 0.
+func formatEntry(entry string, value float64) string {
+	places := 0
 	if strings.HasSuffix(entry, ".mean") {
-		return 1
+		if places = 1; value > 0 && value < 0.1 {
+			places = 1 - int(math.Floor(math.Log10(value)))
+		}
 	}
-	return 0
+	return strconv.FormatFloat(value, 'f', places, 64)
 }
