@@ -29,6 +29,7 @@ const dialects = "transport/ably/... transport/centrifugo/... transport/pusher/.
 var layers = []layer{
 	{path: "channel/event", shared: true, reason: "every package may import it"},
 	{path: "cluster/backoff", shared: true, reason: "every package may import it"},
+	{path: "cluster/keyset", shared: true, reason: "every package may import it"},
 	{path: "cluster/protocol", shared: true, reason: "every package may import it"},
 	{path: "cluster/tick", shared: true, reason: "every package may import it"},
 	{path: "cluster/tokenbucket", shared: true, reason: "every package may import it"},

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/keyset"
 	"innkeeper/cluster/ring"
 )
 
@@ -19,7 +20,7 @@ type registry struct {
 	partitions uint64
 	bits       int // there are 1<<bits buckets
 	buckets    [][]listed
-	byApp      sortedKeys
+	byApp      keyset.Set
 	n          int
 }
 
@@ -83,7 +84,7 @@ func (r *registry) put(p frame.Position, a *activation) {
 		return
 	}
 	*b = slices.Insert(*b, i, listed{p.Hash, a})
-	r.byApp.add(r.indexKey(p.App, p.Hash))
+	r.byApp.Add(r.indexKey(p.App, p.Hash))
 	r.n++
 	if r.n > bucketLoad*len(r.buckets) {
 		r.resize(r.bits + 1)
@@ -99,7 +100,7 @@ func (r *registry) remove(a *activation) {
 		return
 	}
 	*b = slices.Delete(*b, i, i+1)
-	r.byApp.remove(r.indexKey(p.App, p.Hash))
+	r.byApp.Remove(r.indexKey(p.App, p.Hash))
 	r.n--
 	if r.bits > 0 && r.n < bucketLoad/8*len(r.buckets) {
 		r.resize(r.bits - 1)
@@ -147,7 +148,7 @@ func (r *registry) all(yield func(*activation) bool) {
 // ofAppAfter is like after for the activations of one app. Its cost does not depend on the channels of other apps.
 func (r *registry) ofAppAfter(app string, p frame.Position, yield func(*activation) bool) {
 	first := r.indexKey(app, p.Hash)
-	for key := range r.byApp.between(first, first|math.MaxUint32) {
+	for key := range r.byApp.Between(first, first|math.MaxUint32) {
 		for _, l := range r.buckets[uint32(key)>>(32-r.bits)] {
 			if uint32(r.fraction(l.hash)>>32) == uint32(key) && l.a.state.App() == app && l.compare(p) > 0 && !yield(l.a) {
 				return

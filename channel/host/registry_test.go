@@ -100,7 +100,7 @@ func TestRegistryFindsAndWalksInOrder(t *testing.T) {
 		for _, a := range model {
 			r.remove(a)
 		}
-		if r.n != 0 || len(r.buckets) != 1 || len(r.byApp.blocks) != 0 {
+		if r.n != 0 || len(r.buckets) != 1 || !r.byApp.Empty() {
 			t.Fatalf("emptied: %d entries in %d buckets", r.n, len(r.buckets))
 		}
 	}
