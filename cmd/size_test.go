@@ -75,7 +75,7 @@ func TestCountMethods(t *testing.T) {
 }
 
 // In composedTrees, the methods of embedded types count too, and packages have a limit on their lines outside tests.
-var composedTrees = []string{"channel"}
+var composedTrees = []string{"channel", "raftstore"}
 
 const (
 	maxComposedMethods = 60

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // A backup is a magic string, a frame that says what is in it, a snapshot, and the SHA-256 of all that. Frames are those
@@ -45,7 +46,7 @@ func (i *BackupInfo) append(dst []byte) []byte {
 func decodeBackupInfo(b []byte) (BackupInfo, error) {
 	d := wire.Reader{Rest: b}
 	i := BackupInfo{
-		ClusterID: d.String(stringBytesMax), LastSeq: d.Uvarint(), Index: d.Uvarint(), TimeMs: d.Varint(),
+		ClusterID: d.String(fsm.MaxStringBytes), LastSeq: d.Uvarint(), Index: d.Uvarint(), TimeMs: d.Varint(),
 		Partitions: int(d.Uvarint()), Occupied: int(d.Uvarint()),
 	}
 	return i, d.End()
@@ -56,39 +57,35 @@ func decodeBackupInfo(b []byte) (BackupInfo, error) {
 // before to include everything that was committed until then. ErrNoCluster on a node that belongs to no cluster yet.
 func (s *Store) Backup(w io.Writer) (BackupInfo, error) { return s.BackupWith(w, nil) }
 
-// RowValue returns the value that a row of a table is to have in a backup.
-type RowValue func(table string, row Row) ([]byte, error)
-
 // BackupWith is Backup for tables whose rows refer to data outside the log. value, unless nil, supplies that data one row at a time.
 func (s *Store) BackupWith(w io.Writer, value RowValue) (BackupInfo, error) {
-	s.fsm.mu.Lock()
-	state := s.fsm.state
-	if state.clusterID == "" {
-		s.fsm.mu.Unlock()
+	s.machine.mu.Lock()
+	info, snapshot := describe(s.machine.state, time.Now().UnixMilli()), s.machine.state.Snapshot()
+	s.machine.mu.Unlock()
+	if info.ClusterID == "" {
 		return BackupInfo{}, fmt.Errorf("backup: %w", ErrNoCluster)
 	}
-	info := BackupInfo{
-		ClusterID: state.clusterID, LastSeq: state.events.last, Index: state.index, TimeMs: time.Now().UnixMilli(),
-		Partitions: len(state.slots), Occupied: state.occupied,
-	}
-	frozen := state.snapshot()
-	frozen.rowValue = value
-	s.fsm.mu.Unlock()
-	return info, s.op("backup", writeBackup(w, info, frozen))
+	return info, s.op("backup", writeBackup(w, info, snapshot, value))
 }
 
-func writeBackup(w io.Writer, info BackupInfo, frozen *snapshot) error {
+// describe returns the header of a backup of s.
+func describe(s *fsm.State, timeMs int64) BackupInfo {
+	cluster, size := s.Cluster(), s.Stats()
+	return BackupInfo{
+		ClusterID: cluster.ID, LastSeq: size.LastEvent, Index: s.Index(), TimeMs: timeMs, Partitions: len(cluster.Table.Slots), Occupied: size.Occupied,
+	}
+}
+
+func writeBackup(w io.Writer, info BackupInfo, snapshot *fsm.Snapshot, value RowValue) error {
 	sum := sha256.New()
 	all := io.MultiWriter(w, sum)
 	if _, err := io.WriteString(all, backupMagic); err != nil {
 		return err
 	}
-	fw := frameWriter{w: all}
-	fw.frame(backupHead, nil, info.append(nil))
-	if fw.err != nil {
-		return fw.err
+	if err := fsm.WriteFrame(all, backupHead, info.append(nil)); err != nil {
+		return err
 	}
-	if err := frozen.write(all); err != nil {
+	if err := snapshot.Encode(all, value); err != nil {
 		return err
 	}
 	_, err := w.Write(sum.Sum(nil))
@@ -104,19 +101,20 @@ type BackupError struct {
 func (e *BackupError) Error() string {
 	return fmt.Sprintf("backup %s cannot be used: %v", e.File, e.Cause)
 }
+
 func (e *BackupError) Unwrap() error { return e.Cause }
 
 // CheckBackup reads a backup to its end and says what it holds. Errors of its contents are BackupErrors. It does not keep the values
 // of rows in memory.
 func CheckBackup(path string) (BackupInfo, error) {
-	info, _, err := readBackup(path, checkState)
+	info, _, err := readBackup(path, fsm.LoadWithoutValues)
 	return info, err
 }
 
-// stateReader is readState or checkState.
-type stateReader func(io.Reader) (*state, error)
+// stateReader is fsm.Load or fsm.LoadWithoutValues.
+type stateReader func(io.Reader) (*fsm.State, error)
 
-func readBackup(path string, read stateReader) (BackupInfo, *state, error) {
+func readBackup(path string, read stateReader) (BackupInfo, *fsm.State, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return BackupInfo{}, nil, fmt.Errorf("backup: %w", err)
@@ -129,7 +127,7 @@ func readBackup(path string, read stateReader) (BackupInfo, *state, error) {
 	return info, s, nil
 }
 
-func parseBackup(f io.ReadSeeker, read stateReader) (info BackupInfo, s *state, err error) {
+func parseBackup(f io.ReadSeeker, read stateReader) (info BackupInfo, s *fsm.State, err error) {
 	size, err := f.Seek(0, io.SeekEnd)
 	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
@@ -164,8 +162,8 @@ func parseBackup(f io.ReadSeeker, read stateReader) (info BackupInfo, s *state, 
 }
 
 // decodeBackup reads what is between the magic and the checksum.
-func decodeBackup(r *bufio.Reader, read stateReader) (info BackupInfo, s *state, err error) {
-	kind, head, err := readFrame(r)
+func decodeBackup(r *bufio.Reader, read stateReader) (info BackupInfo, s *fsm.State, err error) {
+	kind, head, err := fsm.ReadFrame(r)
 	if err == nil && kind != backupHead {
 		err = fmt.Errorf("it begins with a frame of kind %d", kind)
 	}
@@ -181,8 +179,15 @@ func decodeBackup(r *bufio.Reader, read stateReader) (info BackupInfo, s *state,
 	if _, err := r.ReadByte(); err != io.EOF {
 		return info, nil, errors.New("it has unexpected data after its end")
 	}
-	if s.clusterID != info.ClusterID || s.events.last != info.LastSeq || s.occupied != info.Occupied || len(s.slots) != info.Partitions {
+	if got := describe(s, 0); got.ClusterID != info.ClusterID || got.LastSeq != info.LastSeq || got.Occupied != info.Occupied || got.Partitions != info.Partitions {
 		return info, nil, errors.New("its header does not match its contents")
 	}
 	return info, s, nil
+}
+
+func unexpected(err error) error {
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
 }

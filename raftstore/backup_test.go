@@ -16,25 +16,24 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/fsm"
 )
 
-// lived is a state with some of everything.
-func livedState(t *testing.T) *state {
-	s := newState()
-	for _, c := range goldenCommands() {
-		if _, _, err := s.apply(c.b); err != nil {
-			t.Fatal(err)
-		}
+// livedState returns the state after the golden commands of package fsm.
+func livedState(t testing.TB) *fsm.State {
+	s := fsm.New()
+	for _, name := range []string{"noop", "init", "membership", "records", "cursor-ensure", "cursor-set", "cursor-drop", "trim"} {
+		_, _, err := s.Apply(readHex(t, filepath.Join("internal", "fsm", "testdata", "commands", name+".hex")))
+		must(t, err)
 	}
-	s.index = 70
+	s.SetIndex(70)
 	return s
 }
 
-func backupOf(t *testing.T, s *state) []byte {
+func backupOf(t testing.TB, s *fsm.State) []byte {
 	t.Helper()
-	info := BackupInfo{s.clusterID, s.events.last, s.index, 1_700_000_000_000, len(s.slots), s.occupied}
 	var b bytes.Buffer
-	if err := writeBackup(&b, info, s.snapshot()); err != nil {
+	if err := writeBackup(&b, describe(s, 1_700_000_000_000), s.Snapshot(), nil); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
@@ -42,8 +41,8 @@ func backupOf(t *testing.T, s *state) []byte {
 
 func TestGoldenBackup(t *testing.T) {
 	b := golden(t, "backup", backupOf(t, livedState(t)))
-	info, s, err := parseBackup(bytes.NewReader(b), readState)
-	if want := (BackupInfo{"0123456789abcdefghij", 5, 70, 1_700_000_000_000, 1, 1}); err != nil || info != want || s.events.last != 5 {
+	info, s, err := parseBackup(bytes.NewReader(b), fsm.Load)
+	if want := (BackupInfo{"0123456789abcdefghij", 5, 70, 1_700_000_000_000, 1, 1}); err != nil || info != want || s.Events().LastSeq() != 5 {
 		t.Errorf("got %+v, %v, want %+v", info, err, want)
 	}
 }
@@ -54,14 +53,14 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	for i := range whole {
 		damaged := bytes.Clone(whole)
 		damaged[i] ^= 0x41
-		if _, _, err := parseBackup(bytes.NewReader(damaged), readState); err == nil {
+		if _, _, err := parseBackup(bytes.NewReader(damaged), fsm.Load); err == nil {
 			t.Fatalf("byte %d damaged and not noticed", i)
 		}
-		if _, _, err := parseBackup(bytes.NewReader(whole[:i]), readState); err == nil {
+		if _, _, err := parseBackup(bytes.NewReader(whole[:i]), fsm.Load); err == nil {
 			t.Fatalf("cut to %d bytes and not noticed", i)
 		}
 	}
-	if _, _, err := parseBackup(bytes.NewReader(append(bytes.Clone(whole), 0)), readState); err == nil {
+	if _, _, err := parseBackup(bytes.NewReader(append(bytes.Clone(whole), 0)), fsm.Load); err == nil {
 		t.Error("one byte too many and not noticed")
 	}
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
@@ -138,11 +137,11 @@ func TestInterruptedRestore(t *testing.T) {
 		if _, err := Restore(file, dir, Additions{}); !errors.Is(err, ErrInUse) {
 			t.Errorf("another restore: %v", err)
 		}
-		_, late, err := readBackup(file, readState) // another restore that found the directory empty, as this one did
+		_, late, err := readBackup(file, fsm.Load) // another restore that found the directory empty, as this one did
 		if err != nil {
 			return err
 		}
-		if _, _, err := late.restoreAlone(dir, Additions{}); !errors.Is(err, ErrInUse) {
+		if _, _, err := restoreAlone(late, dir, Additions{}); !errors.Is(err, ErrInUse) {
 			t.Errorf("another restore that began at the same time: %v", err)
 		}
 		return errors.Join(files(tmp), os.CopyFS(filepath.Join(killed, restoring), os.DirFS(tmp)))

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"testing"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // TestBackupsStreamExternalRows checks that neither writing nor checking a backup holds the data that rows refer to, and that a restore
@@ -13,11 +15,11 @@ func TestBackupsStreamExternalRows(t *testing.T) {
 	const rows, size = 20, 100_000
 	s := livedState(t)
 	for i := range rows {
-		s.do(t, tableChange{Put: Put{Table: "blocks", Key: fmt.Sprint(i), Value: []byte("reference")}})
+		s.AddRows([]Put{{Table: "blocks", Key: fmt.Sprint(i), Value: []byte("reference")}})
 	}
 	var file bytes.Buffer
-	frozen, loaded := s.snapshot(), 0
-	frozen.rowValue = func(table string, row Row) ([]byte, error) {
+	loaded := 0
+	value := func(table string, row Row) ([]byte, error) {
 		if table != "blocks" {
 			return row.Value, nil
 		}
@@ -27,22 +29,22 @@ func TestBackupsStreamExternalRows(t *testing.T) {
 		loaded += size
 		return make([]byte, size), nil
 	}
-	if err := writeBackup(&file, BackupInfo{s.clusterID, s.events.last, s.index, 0, len(s.slots), s.occupied}, frozen); err != nil {
+	if err := writeBackup(&file, describe(s, 0), s.Snapshot(), value); err != nil {
 		t.Fatal(err)
 	}
-	held := func(read func(io.Reader) (*state, error)) (n int) {
+	held := func(read func(io.Reader) (*fsm.State, error)) (n int) {
 		_, got, err := parseBackup(bytes.NewReader(file.Bytes()), read)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, table := range got.tables.freeze() {
-			for _, row := range table.list() {
+		for _, table := range got.Tables().Names() {
+			for _, row := range got.Tables().View(table).Rows() {
 				n += len(row.Value)
 			}
 		}
 		return n
 	}
-	if checked, restored := held(checkState), held(readState); checked != 0 || restored < rows*size {
+	if checked, restored := held(fsm.LoadWithoutValues), held(fsm.Load); checked != 0 || restored < rows*size {
 		t.Errorf("a check holds %d bytes and a restore %d; want 0 and at least %d", checked, restored, rows*size)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -14,6 +13,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // openOne opens a one-node cluster on a data dir that owns all partitions.
@@ -121,72 +121,6 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkApply is the FSM alone: entries of full records.
-func BenchmarkApply(b *testing.B) {
-	s := newState()
-	s.init(clusterInit{"bench", 128})
-	const perEntry = 1024
-	var n uint64
-	b.ReportAllocs()
-	var entry []byte
-	for i := 0; b.Loop(); i++ {
-		if i%perEntry == 0 {
-			b.StopTimer()
-			byPart := map[uint32]*bodyWriter{}
-			for j := range perEntry {
-				name := fmt.Sprintf("room:%016d", (i+j)/2)
-				part := ring.Partition(ring.Hash("app", name), 128)
-				w := byPart[part]
-				if w == nil {
-					w = &bodyWriter{}
-					byPart[part] = w
-				}
-				w.add(&event.Transition{Kind: event.Kind(j%2) + event.Occupied, App: "app", Name: name, TimeMs: 1_700_000_000_000})
-			}
-			entry = cmdRecords.head(entry[:0])
-			for part, w := range byPart {
-				entry = appendRecord(entry, record{part, 0, s.taken[part] + 1, w.count, w.buf})
-			}
-			s.events.trim(s.events.last)
-			b.StartTimer()
-			if _, _, err := s.apply(entry); err != nil {
-				b.Fatal(err)
-			}
-			n++
-		}
-	}
-}
-
-// BenchmarkOccupiedMemory reports the memory of a channel in the occupied set, by its own count and by the heap.
-func BenchmarkOccupiedMemory(b *testing.B) {
-	const channels, partitions = 1_000_000, 128
-	for b.Loop() {
-		before := heap()
-		parts := make([]partition, partitions)
-		for i := range channels {
-			name := fmt.Appendf(nil, "room:%020d", i)
-			h := ring.Hash("app", string(name))
-			p := &parts[ring.Partition(h, partitions)]
-			p.insert(&entry{key: key{h, []byte("app"), name}, seq: uint64(i + 1), sinceMs: 1_700_000_000_000})
-		}
-		after := heap()
-		counted := 0
-		for i := range parts {
-			counted += parts[i].bytes()
-		}
-		b.ReportMetric(float64(after-before)/channels, "heap-bytes/channel")
-		b.ReportMetric(float64(counted)/channels, "counted-bytes/channel")
-		runtime.KeepAlive(parts)
-	}
-}
-
-func heap() uint64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
-}
-
 // BenchmarkBareCommit commits empty commands at a steady rate on three stores in this process, with real sockets and disks. It has no
 // clients, forwarding or webhooks, so it is the least that an event can cost. The CPU is that of all three, without their idle cost.
 func BenchmarkBareCommit(b *testing.B) {
@@ -222,7 +156,7 @@ func BenchmarkBareCommit(b *testing.B) {
 			for b.Loop() {
 				<-tick.C
 				began := time.Now()
-				_, err := leader.apply(b.Context(), cmdNoop.head(nil))
+				_, err := leader.apply(b.Context(), fsm.EncodeNoop())
 				must(b, err)
 				took = append(took, time.Since(began))
 			}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -433,7 +434,7 @@ func TestJoinAndPromote(t *testing.T) {
 		if err := leader.Membership().Promote(ctx, "n9", "n9:1"); err != nil {
 			t.Fatal(err)
 		}
-		want := []ServerInfo{{"n0", "n0:1", true}, {"n9", "n9:1", true}}
+		want := []ServerInfo{{ID: "n0", Addr: "n0:1", Voter: true}, {ID: "n9", Addr: "n9:1", Voter: true}}
 		if got := leader.Membership().Servers(); !slices.Equal(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
@@ -595,4 +596,21 @@ func TestTrimKeepsWhatCursorsNeed(t *testing.T) {
 			t.Fatalf("got %d, %v, want %d", seq, err, first-1)
 		}
 	})
+}
+
+// failer is what helpers need of *testing.T and *rapid.T.
+type failer interface {
+	Helper()
+	Fatal(args ...any)
+	Fatalf(format string, args ...any)
+}
+
+func TestRepartitionChecksTheNumber(t *testing.T) {
+	m := Membership{store: &Store{}}
+	for _, n := range []int{0, 1, 4, 12, 100, 8192} {
+		err := m.Repartition(context.Background(), Repartition{Slots: make([]Placement, n)})
+		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), fmt.Sprintf("%d partitions: the number must be a power of two from 8 to 4096", n)) {
+			t.Errorf("%d: got %v", n, err)
+		}
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 const (
@@ -37,13 +39,13 @@ type batch struct {
 }
 
 type answer struct {
-	verdicts []verdict
+	verdicts []fsm.RecordResult
 	err      error
 }
 
 // submit hands in records that were checked, and waits for the verdicts. An error other than NotLeaderError means that
 // the outcome is unknown.
-func (c *collector) submit(ctx context.Context, records []byte, count int) ([]verdict, error) {
+func (c *collector) submit(ctx context.Context, records []byte, count int) ([]fsm.RecordResult, error) {
 	b := &batch{records: records, count: count, answer: make(chan answer, 1)}
 	c.mu.Lock()
 	if c.closed {
@@ -86,14 +88,12 @@ func (c *collector) take() []*batch {
 
 // fly takes one entry through raft and answers its batches.
 func (c *collector) fly(batches []*batch) {
-	size, kind := 2, cmdRecords
+	size, withUsers := 2, false
 	for _, b := range batches {
 		size += len(b.records)
-		if kind == cmdRecords && hasMemberTransitions(b.records) {
-			kind = cmdMemberRecords
-		}
+		withUsers = withUsers || fsm.HasMemberTransitions(b.records)
 	}
-	cmd := kind.head(make([]byte, 0, size))
+	cmd := fsm.AppendRecordsHeader(make([]byte, 0, size), withUsers)
 	for _, b := range batches {
 		cmd = append(cmd, b.records...)
 	}
@@ -103,7 +103,7 @@ func (c *collector) fly(batches []*batch) {
 	c.flying--
 	c.pump()
 	c.mu.Unlock()
-	verdicts, ok := result.([]verdict)
+	verdicts, ok := result.([]fsm.RecordResult)
 	if err == nil && !ok {
 		err = fmt.Errorf("%w: %v", ErrUnknownOutcome, result)
 	}

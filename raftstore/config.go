@@ -32,7 +32,7 @@ type Config struct {
 	// Advertise has no effect, because nodes find each other by id. It remains so that existing programs compile.
 	Advertise string
 
-	// Mirror makes this the store of a gateway node, which UpdateMirror feeds. It never joins the Raft group.
+	// Mirror makes this the store of a gateway node, which Mirroring.Update feeds. It never joins the Raft group.
 	Mirror bool
 	// Unmirrored lists the tables that mirrors do not receive. They can write to them all the same.
 	Unmirrored []string

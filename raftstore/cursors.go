@@ -1,73 +1,76 @@
 package raftstore
 
 import (
-	"fmt"
-	"maps"
-	"slices"
+	"context"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
-// cursors remember, by sink, the seq up to which events were delivered.
-type cursors map[string]uint64
-
-// ensure makes the cursor of a new sink start before the first retained event, and leaves an existing one alone.
-func (c cursors) ensure(sink string, first uint64) uint64 {
-	seq, ok := c[sink]
-	if !ok {
-		seq = first - 1
-		c[sink] = seq
-	}
-	return seq
+// Cursor returns the cursor with a name.
+func (e *Events) Cursor(name string) (seq uint64, ok bool) {
+	m := e.store.machine
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.Events().Cursor(name)
 }
 
-// set moves a cursor forward. Moving it back is no error and does nothing: it is a late command of an old dispatcher.
-func (c cursors) set(sink string, seq, last uint64) error {
-	now, ok := c[sink]
-	if !ok {
-		return fmt.Errorf("%w: %q", ErrNoCursor, sink)
-	}
-	if seq > last {
-		return fmt.Errorf("%w: cursor %q to %d, newest event is %d", ErrInvalid, sink, seq, last)
-	}
-	c[sink] = max(now, seq)
-	return nil
+// Cursors returns all cursors by name.
+func (e *Events) Cursors() map[string]uint64 {
+	return locked(e.store, func(s *fsm.State) map[string]uint64 { return s.Events().Cursors() })
 }
 
-// rewind moves a cursor back, so that what follows seq is delivered again. One that has not got to seq stays: what follows
-// seq is still to be delivered.
-func (c cursors) rewind(sink string, seq, first uint64) error {
-	now, ok := c[sink]
-	if !ok {
-		return fmt.Errorf("%w: %q", ErrNoCursor, sink)
+// EnsureCursor returns a cursor. It creates a missing one before the first retained event. Leader only.
+func (e *Events) EnsureCursor(ctx context.Context, name string) (uint64, error) {
+	r, err := e.store.apply(ctx, fsm.EncodeEnsureCursor(name))
+	if err != nil {
+		return 0, e.store.op("ensure cursor", err)
 	}
-	if seq < now && seq+1 < first {
-		return fmt.Errorf("cursor %q back to %d: %w: first is %d", sink, seq, ErrCompacted, first)
-	}
-	c[sink] = min(now, seq)
-	return nil
+	seq, _ := r.(uint64)
+	return seq, nil
 }
 
-// slowest is the lowest cursor, or otherwise if there is none.
-func (c cursors) slowest(otherwise uint64) uint64 {
-	for _, seq := range c { // a minimum does not depend on the order
-		otherwise = min(otherwise, seq)
-	}
-	return otherwise
+// SetCursor records that a reader has delivered all events up to seq. A lower seq has no effect. It fails with ErrNoCursor if the
+// cursor does not exist. Leader only.
+func (e *Events) SetCursor(ctx context.Context, name string, seq uint64) error {
+	_, err := e.store.apply(ctx, fsm.EncodeSetCursor(name, seq))
+	return e.store.op("set cursor", err)
 }
 
-// names lists the sinks in order.
-func (c cursors) names() []string { return slices.Sorted(maps.Keys(c)) }
+// RewindCursor moves a cursor back to seq, so that the later events are delivered again. A cursor below seq does not move. It fails with
+// ErrCompacted if those events are no longer retained, and with ErrNoCursor if the cursor does not exist. Leader only.
+func (e *Events) RewindCursor(ctx context.Context, name string, seq uint64) error {
+	seq = locked(e.store, func(s *fsm.State) uint64 { return s.Events().RewindTarget(name, seq) })
+	_, err := e.store.apply(ctx, fsm.EncodeRewindCursor(name, seq))
+	return e.store.op("rewind cursor", err)
+}
 
-// hasCursorBelow reports whether a cursor is below seq. It checks the previous answer first, so a rule that stays behind does not
-// cause a scan of all cursors for each command.
-func (s *state) hasCursorBelow(seq uint64) bool {
-	if cursor, ok := s.cursors[s.laggard]; ok && cursor < seq {
-		return true
+// DropCursor deletes a cursor, so that events are no longer retained for it. Leader only.
+func (e *Events) DropCursor(ctx context.Context, name string) error {
+	_, err := e.store.apply(ctx, fsm.EncodeDropCursor(name))
+	return e.store.op("drop cursor", err)
+}
+
+// SweepBelow returns the seq below which the cursors of idle rules should be advanced. It is 0 once events are retained per app. Before,
+// such a cursor would block a trim and then get a false gap, and a leader of an older release would reread all events after it.
+func (e *Events) SweepBelow() uint64 {
+	s := e.store
+	s.machine.mu.Lock()
+	shared, active := s.machine.state.SharedEvents(), s.machine.state.Events().PerApp()
+	s.machine.mu.Unlock()
+	first, last := shared.Range()
+	switch {
+	case active:
+		return 0
+	case s.levels.InForce() >= Level5:
+		return first - 1
 	}
-	for name, cursor := range s.cursors {
-		if cursor < seq {
-			s.laggard = name
-			return true
-		}
+	lag := uint64(s.config.Retention / 2)
+	if s.levels.Understood(perAppRetention, Level5) != nil {
+		lag = min(lag, CursorReach)
 	}
-	return false
+	below := max(last-min(lag, last), first-1)
+	if age := s.config.RetentionAge; age > 0 {
+		below = max(below, shared.LastBefore(s.config.Clock.Earliest().Add(-age/2).UnixMilli()))
+	}
+	return below
 }

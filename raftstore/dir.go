@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
+	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
 
@@ -308,7 +309,7 @@ func (d *dir) identify(known string, m manifest) error {
 
 // correctStable repairs values of the stable store, which has no checksums, from the manifest.
 func correctStable(stable *bbolt.Bucket, m manifest) error {
-	if decodeInForce(stable.Get(keyLevel)).level > LevelNewest { // no version that ran here knew it; the log has the right one
+	if Level(fsm.DecodeLevelRow(stable.Get(keyLevel)).Level) > LevelNewest { // no version that ran here knew it; the log has the right one
 		if err := stable.Delete(keyLevel); err != nil {
 			return err
 		}

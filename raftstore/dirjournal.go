@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
 
@@ -52,7 +53,7 @@ func enableJournal(dir string) error {
 
 // allow lets the journal be used if the encoded level in force rules out a rollback.
 func (j *dirJournal) allow(level []byte) {
-	if decodeInForce(level).level >= Level4 {
+	if Level(fsm.DecodeLevelRow(level).Level) >= Level4 {
 		j.allowed.Store(true)
 	}
 }

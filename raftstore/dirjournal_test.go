@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
 
@@ -208,7 +209,7 @@ func playPowerCuts(t *testing.T, seed uint64, bug string) error {
 		p.cut()
 		switch step {
 		case migration:
-			must(t, s.Set(keyLevel, inForce{level: Level4}.append(nil)))
+			must(t, s.Set(keyLevel, fsm.LevelRow{Level: int(Level4)}.Encode()))
 		case crash:
 			s.kill()
 			fallthrough
@@ -262,12 +263,12 @@ func formatOf(t *testing.T, s session) (format byte) {
 func TestJournalWaitsForLevel4(t *testing.T) {
 	d := &dir{path: t.TempDir(), newID: "upgraded"}
 	s := startSession(t, d)
-	must(t, s.Set(keyLevel, inForce{level: Level3}.append(nil)))
+	must(t, s.Set(keyLevel, fsm.LevelRow{Level: int(Level3)}.Encode()))
 	must(t, s.StoreLog(&raft.Log{Index: 1}))
 	if format := formatOf(t, s); format != dirFormat || exists(filepath.Join(d.path, journalFile)) {
 		t.Fatalf("at level 3: format %d, or a journal", format)
 	}
-	must(t, s.Set(keyLevel, inForce{level: Level4}.append(nil)))
+	must(t, s.Set(keyLevel, fsm.LevelRow{Level: int(Level4)}.Encode()))
 	must(t, s.StoreLog(&raft.Log{Index: 2}))
 	syncs := s.fsyncs()
 	must(t, s.StoreLog(&raft.Log{Index: 3}))

@@ -378,8 +378,8 @@ func TestDamagedSnapshotsAreNamed(t *testing.T) {
 			must(t, err)
 			for _, index := range []uint64{70, 5000} {
 				s := livedState(t)
-				s.index = index
-				must(t, s.store(disk, 1))
+				s.SetIndex(index)
+				must(t, storeState(s, disk, 1))
 			}
 			sess := startSession(t, disk)
 			var logs []*raft.Log

@@ -6,12 +6,10 @@
 //
 // # Reading order
 //
-// types.go and errors.go say what goes in and out; store.go opens and stops a Store, propose.go, membership.go and
-// read.go are what it does. Inside, state.go is the heart: a pure function from log entries to state, made of
-// members.go, occupied.go, events.go, fold.go and cursors.go; fsm.go hands it to raft, snapshot.go writes and reads it,
-// command.go and record.go lay out entries. proposer.go is the owner's side of a proposal, collector.go the leader's,
-// forward.go what goes between them. disk.go is what a node's disk does: dir*.go a data dir, memdisk.go memory for
-// simulations; guard.go stands between raft and either.
+// The replicated state machine is package internal/fsm; start with its documentation. machine.go connects it to Raft, and store.go opens
+// and stops a [Store]. Callers use the Store's parts: [Channels], [Events], [Tables], [Membership], [Levels], [WorkerLog] and [Mirroring].
+// proposer.go is the owner's side of a proposal, collector.go the leader's, and forward.go the protocol between them. disk.go defines the
+// disk, which dir*.go implement on a data directory and memdisk.go in memory. guard.go handles the failures of either.
 //
 // # Proposals
 //
@@ -26,12 +24,6 @@
 // An epoch goes up with each change of owner and of its boot, since n starts at 1 with it: a node that starts again must
 // not propose under the epoch it had.
 //
-// # Channel members
-//
-// RegionActive and RegionInactive are transitions of one region on one channel (channelregions.go), and are stored like the next two.
-// MemberAdded and MemberRemoved are transitions of one user on one channel (channelmembers.go). They have a set of their own, and share
-// records, events, folds, snapshots and pages with the other transitions.
-//
 // # Connections
 //
 // Raft asks addresses for votes, not nodes. A connection says which node it is for (streamlayer.go), so that a new node at
@@ -39,14 +31,14 @@
 //
 // # Tables
 //
-// tables.go holds rows of bytes by table and key, tablestore.go is how any node reads and writes them. A write is carried
+// Any node can read and write rows of bytes by table and key (tables.go). A write is carried
 // to the leader, which stamps it with its clock; rows expire by that clock alone, so that all nodes agree. logclock.go
 // keeps a leader whose clock is wrong from dropping rows early. A write under a key that is not to be there yet is how
 // something can happen once only in the whole cluster.
 //
 // # Who owns the state, and which goroutines there are
 //
-// The state is written by raft's FSM goroutine alone, under fsm.mu. Readers hold fsm.mu only to freeze what they read:
+// The state is written by raft's FSM goroutine alone, under machine.mu. Readers hold machine.mu only to freeze what they read:
 // blocks of the occupied set and chunks of events are never changed once shared, so a snapshot of ten million channels,
 // or a page of an enumeration, costs the writer a few copies of 4 KB. Views are immutable behind an atomic pointer.
 //
@@ -69,8 +61,8 @@
 // # When things go wrong
 //
 // Full: queued proposals are bounded by what callers have under way; events are kept beyond Config.Retention for as
-// long as a cursor needs them, up to Config.RetentionMax, and beyond that in folded form: see fold.go. From level 5, each app has
-// its own backlog (backlog.go), and the largest is folded first (eviction.go). Making a fold takes
+// long as a cursor needs them, up to Config.RetentionMax, and beyond that in folded form: see package fsm. From level 5, each app has
+// its own backlog, and the largest is folded first. Making a fold takes
 // the FSM about 0.5 µs per event given up or folded, which happens to a sixteenth of RetentionMax at a time. Leader gone: proposals wait and are sent to the next one. Disk: a write or sync that
 // fails, or hangs while there is a leader, cuts the node off from the others at once, is reported through OnFatal as a FatalError
 // and stops the Store; nothing is retried, since nobody knows what a failed sync has left behind. The same goes for an
@@ -88,7 +80,7 @@
 //
 // Backup writes a snapshot with a head and a checksum, from any node, while the log goes on. Restore makes of it the data
 // dir of a cluster of one: another node, another cluster id, no members, partitions without owners. Only what identifies
-// events stays: eventIDs knows which cluster each of them came from.
+// events stays: the state records which cluster each of them came from.
 //
 // # Choices
 //
@@ -102,6 +94,6 @@
 // # Testing
 //
 // Stores on MemDisks and pipes run inside testing/synctest bubbles: see cluster_test.go for how to build, kill and
-// restart a cluster in a few lines. MemDisk.OnWrite makes disks slow or fail. state_test.go holds the rules of the
-// state against random logs, golden files hold every layout that was ever written.
+// restart a cluster in a few lines. MemDisk.OnWrite makes disks slow or fail. Package fsm tests the state
+// against random logs, and has a golden file for every layout.
 package raftstore

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // Errors of this room. They are wrapped with the operation that met them; use errors.Is.
@@ -17,13 +19,13 @@ var (
 	// later, or never.
 	ErrUnknownOutcome = errors.New("outcome unknown")
 	// ErrConflict says that members or table changed since the version the change was planned on. Nothing was done.
-	ErrConflict = errors.New("the cluster changed after this change was planned")
+	ErrConflict = fsm.ErrConflict
 	// ErrNotInitialised says that the log has no cluster id yet.
-	ErrNotInitialised = errors.New("the cluster is not initialised")
+	ErrNotInitialised = fsm.ErrNotInitialised
 	// ErrHasState refuses a bootstrap of a node that has a log already.
 	ErrHasState = errors.New("the node already has Raft state")
 	// ErrCompacted says that events which are needed for the answer are no longer retained.
-	ErrCompacted = errors.New("events are no longer retained")
+	ErrCompacted = fsm.ErrCompacted
 	// ErrNoCluster says that the node belongs to no cluster yet.
 	ErrNoCluster = errors.New("this node belongs to no cluster")
 	// ErrRestoring says that a restore into a directory is running, or was interrupted.
@@ -31,11 +33,11 @@ var (
 	// ErrNotEmpty says that a directory is in use.
 	ErrNotEmpty = errors.New("the directory is not empty")
 	// ErrAhead says that this node has not yet applied the seq that was asked for.
-	ErrAhead = errors.New("seq is ahead of this node")
+	ErrAhead = fsm.ErrAhead
 	// ErrNoCursor says that there is no cursor of that name.
-	ErrNoCursor = errors.New("no such cursor")
+	ErrNoCursor = fsm.ErrNoCursor
 	// ErrInvalid says that an argument can never be accepted.
-	ErrInvalid = errors.New("invalid")
+	ErrInvalid = fsm.ErrInvalid
 	// ErrClosed says that the store is closed or stopped by a failure.
 	ErrClosed = errors.New("partition log is closed")
 	// ErrInUse says that another process has the data dir open.

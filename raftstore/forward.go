@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // What Forwarder carries. A request is a byte that says what it asks, a version, and
@@ -54,10 +55,10 @@ func splitForward(b []byte) (kind byte, body []byte, err error) {
 	return b[0], b[2:], nil
 }
 
-func appendVerdicts(dst []byte, verdicts []verdict) []byte {
+func appendVerdicts(dst []byte, verdicts []fsm.RecordResult) []byte {
 	dst = binary.AppendUvarint(append(dst, statusAnswered), uint64(len(verdicts)))
 	for _, v := range verdicts {
-		dst = binary.AppendUvarint(append(dst, byte(v.outcome)), v.n)
+		dst = binary.AppendUvarint(append(dst, byte(v.Outcome)), v.Last)
 	}
 	return dst
 }
@@ -72,19 +73,19 @@ func appendRefusal(dst []byte, err error) []byte {
 		return append(append(dst, statusOlder), older.Reason...)
 	}
 	text := err.Error()
-	return append(append(dst, statusUnknown), text[:min(len(text), stringBytesMax)]...)
+	return append(append(dst, statusUnknown), text[:min(len(text), fsm.MaxStringBytes)]...)
 }
 
 // decodeAnswer returns the verdicts, or the refusal as an error: NotLeaderError or ErrUnknownOutcome.
-func decodeAnswer(b []byte) ([]verdict, error) {
+func decodeAnswer(b []byte) ([]fsm.RecordResult, error) {
 	d := wire.Reader{Rest: b}
 	switch status := d.Byte(); status {
 	case statusAnswered:
-		var verdicts []verdict
-		for range d.Count(recordBytesMax) {
-			v := verdict{outcome(d.Byte()), d.Uvarint()}
-			if d.Err == nil && (v.outcome < outcomeDone || v.outcome > outcomeGap) {
-				d.Fail(fmt.Errorf("unknown outcome %d", v.outcome))
+		var verdicts []fsm.RecordResult
+		for range d.Count(fsm.MaxRecordBytes) {
+			v := fsm.RecordResult{Outcome: fsm.Outcome(d.Byte()), Last: d.Uvarint()}
+			if d.Err == nil && (v.Outcome < fsm.OutcomeDone || v.Outcome > fsm.OutcomeGap) {
+				d.Fail(fmt.Errorf("unknown outcome %d", v.Outcome))
 			}
 			if d.Err != nil {
 				break
@@ -125,4 +126,27 @@ func decodeNewest(b []byte) (uint64, error) {
 		err = fmt.Errorf("%w: leader's answer is to another question", ErrUnknownOutcome)
 	}
 	return 0, err
+}
+
+// A forwarded table command is the command as it stands in the log; the leader stamps it anew. The answer is a status
+// byte, uvarint version of the table, and whether the row was there.
+func appendTableVerdict(dst []byte, v fsm.TableResult) []byte {
+	return wire.AppendBool(binary.AppendUvarint(append(dst, statusTable), v.Version), v.Exists)
+}
+
+// decodeTableVerdict returns the verdict, or the refusal as decodeAnswer does.
+func decodeTableVerdict(b []byte) (fsm.TableResult, error) {
+	if len(b) > 0 && b[0] == statusTable {
+		d := wire.Reader{Rest: b[1:]}
+		v := fsm.TableResult{Version: d.Uvarint(), Exists: d.Bool()}
+		if err := d.End(); err != nil {
+			return fsm.TableResult{}, fmt.Errorf("%w: leader's answer: %w", ErrUnknownOutcome, err)
+		}
+		return v, nil
+	}
+	_, err := decodeAnswer(b)
+	if err == nil {
+		err = fmt.Errorf("%w: leader's answer is to another question", ErrUnknownOutcome)
+	}
+	return fsm.TableResult{}, err
 }

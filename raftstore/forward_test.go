@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel/event"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // TestBootstrapSurvivesACrash kills the bootstrapped node before anything is committed.
@@ -43,7 +44,7 @@ func TestInitThroughTheLeader(t *testing.T) {
 			if id == leader {
 				continue
 			}
-			if err := s.Membership().tryFound(clusterInit{"another", 3}.append(nil)); err != nil {
+			if err := s.Membership().tryFound(fsm.EncodeInit("another", 3)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -63,7 +64,7 @@ func TestForwardIsCheckedAtTheDoor(t *testing.T) {
 		before := s.Stats().LastIndex
 		for _, payload := range [][]byte{
 			nil, {9, 1}, {forwardRecords, 2}, {forwardRecords, forwardVersion, 1, 2, 3}, {forwardInit, forwardVersion},
-			append([]byte{forwardRecords, forwardVersion}, appendRecord(nil, record{part: 1, epoch: 1, n: 1, count: 3, body: []byte("abc")})...),
+			{forwardRecords, forwardVersion, 1, 1, 1, 3, 3, 'a', 'b', 'c'}, // a record with a malformed body
 		} {
 			answer, err := s.HandleForward(context.Background(), payload)
 			if err == nil {
@@ -148,7 +149,7 @@ func TestProposalsAreRefusedAtTheDoor(t *testing.T) {
 			{testPartitions, epoch, ok, ErrEpochOver},
 			{0, epoch, event.Transition{Kind: event.Closed + 1, App: "app", Name: "c", TimeMs: 1}, ErrInvalid},
 			{0, epoch, event.Transition{Kind: event.Occupied, App: "", Name: "c", TimeMs: 1}, ErrInvalid},
-			{0, epoch, event.Transition{Kind: event.Occupied, App: "app", Name: string(make([]byte, nameBytesMax+1)), TimeMs: 1}, ErrInvalid},
+			{0, epoch, event.Transition{Kind: event.Occupied, App: "app", Name: string(make([]byte, 8<<10+1)), TimeMs: 1}, ErrInvalid},
 			{0, epoch, ok, nil},
 			{0, epoch, ok, nil}, // so already
 		} {

@@ -9,13 +9,14 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // Level says how much of the language of the partition log and of the links a node understands. It is what etcd calls the
 // cluster version.
 //
 // Each release that adds a command, a frame of a snapshot or a frame between nodes is one level above the release before, and
-// declares them with that level: commands in sinceLevel. Every node announces its level under its boot id. The level in force is
+// declares them with that level: commands in sinceLevel of package fsm. Every node announces its level under its boot id. The level in force is
 // the highest that was needed so far: it rises with the first use of something newer, as soon as all that read the log
 // understand it, and never falls. Until then each node can go back to the release before.
 type Level int
@@ -35,77 +36,16 @@ const (
 	LevelNewest Level = protocol.LevelNewest
 )
 
-// sinceLevel is the level that brought each command. A number that is missing here is no command. Released layouts never
-// change, so a command laid out anew, or one with a new kind of transition, takes a number of its own.
-var sinceLevel = [256]Level{
-	cmdNoop:         LevelReleased,
-	cmdInit:         LevelReleased,
-	cmdMembership:   LevelReleased,
-	cmdRecords:      LevelReleased,
-	cmdCursorEnsure: LevelReleased,
-	cmdCursorSet:    LevelReleased,
-	cmdCursorDrop:   LevelReleased,
-	cmdTrim:         LevelReleased,
-	cmdCursorRewind: LevelReleased,
-	cmdTablePut:     LevelReleased,
-	cmdTableDelete:  LevelReleased,
-	cmdFold:         LevelReleased,
-	cmdRepartition:  LevelReleased,
-	cmdNotice:       LevelReleased,
-	cmdTableSwap:    LevelReleased,
+// keyReader, followed by a node ID, is the key of the row in fsm.TableVersions in which that node announces its level.
+const keyReader = "node/"
 
-	cmdSpill: Level5,
-	cmdEvict: Level5,
-
-	cmdMemberRecords: Level3,
-	cmdWorkers:       Level4,
-	cmdEraseEvents:   Level5,
-	cmdWorkers5:      Level5,
-}
-
-// The table of versions has a row for each node, which that node writes, and one for the level in force. Released nodes keep it
-// like any other table.
-const (
-	tableVersions = "versions"
-	keyForce      = "cluster"
-	keyReader     = "node/" // and the node id
-)
-
-// inForce is the row of the level in force.
-type inForce struct {
-	level   Level
-	release string // of the node that raised it: one that surely understands it
-}
-
-func (f inForce) append(dst []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(f.level)), f.release...)
-}
-
-// decodeInForce reads a row, or what a disk keeps of it. Nothing means that it was never raised.
-func decodeInForce(b []byte) inForce {
-	level, n := binary.Uvarint(b)
-	if n <= 0 || level > 1<<16 {
-		return inForce{level: LevelReleased}
-	}
-	return inForce{max(Level(level), LevelReleased), string(b[n:])}
-}
-
-// inForce is the level as of the last entry applied.
-func (s *state) inForce() inForce {
-	if tb := s.tables.byName[tableVersions]; tb != nil {
-		r, _ := tb.find(keyForce)
-		return decodeInForce(r.value)
-	}
-	return inForce{level: LevelReleased}
-}
-
-// beyond is why a node that understands mine cannot take part; nil when it can.
-func (f inForce) beyond(mine Level) error {
-	if f.level <= mine {
+// checkSupported returns an error if the level in force is above the level that this node supports.
+func checkSupported(inForce fsm.LevelRow, supported Level) error {
+	if inForce.Level <= int(supported) {
 		return nil
 	}
 	return fmt.Errorf("the cluster uses feature level %d, but this version supports only level %d; upgrade this node to innkeeper %s or later",
-		f.level, mine, cmp.Or(f.release, "of the other nodes"))
+		inForce.Level, supported, cmp.Or(inForce.Release, "of the other nodes"))
 }
 
 // Reader is a node that reads the log, now or when it comes back, with what it announced.
@@ -124,7 +64,7 @@ func (r *Reader) append(dst []byte) []byte {
 // decodeReader reads the row of a node. One that a later version laid out otherwise counts as none.
 func decodeReader(node string, b []byte) (Reader, bool) {
 	d := wire.Reader{Rest: b}
-	r := Reader{Node: node, boot: d.String(stringBytesMax), Level: Level(d.Uvarint())}
+	r := Reader{Node: node, boot: d.String(fsm.MaxStringBytes), Level: Level(d.Uvarint())}
 	r.Release = string(d.Rest)
 	return r, d.Err == nil && r.Level >= LevelReleased
 }
@@ -176,4 +116,8 @@ func refuseOlder(what string, level Level, readers []Reader) error {
 	}
 	return &OlderError{fmt.Sprintf("%s, which does not support %s; upgrade it, or remove it from the cluster if it will not return",
 		strings.Join(older, ", "), what)}
+}
+
+func (v *View) levelRow() fsm.LevelRow {
+	return fsm.LevelRow{Level: int(v.Level), Release: v.LevelRelease}
 }

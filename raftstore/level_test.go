@@ -10,89 +10,30 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/channel/event"
+	"innkeeper/raftstore/internal/fsm"
 )
 
-// released is the language of the log as commit 579bc3d understands it. It never changes.
-var released = struct {
-	commands                         map[command]string
-	kinds, notices, frames, forwards []byte
-}{
-	commands: map[command]string{
-		1: "noop", 2: "init", 3: "membership", 4: "records", 5: "cursor-ensure", 6: "cursor-set", 7: "cursor-drop", 8: "trim", 9: "cursor-rewind",
-		10: "table-put", 11: "table-delete", 12: "fold", 13: "repartition", 16: "notice", 17: "table-swap",
-	},
-	kinds: []byte{1, 2, 3, 4}, notices: []byte{0, 5, 6},
-	frames: []byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 13}, forwards: []byte{1, 2, 3, 4},
-}
-
-// newer has what came later besides commands. Whoever adds to it makes sure that the code which writes it asks first: for frames of
-// snapshots state.inForce, for the others Store.Understood.
-var newer = struct{ kinds, notices, frames, forwards []byte }{
-	kinds:  []byte{byte(event.MemberAdded), byte(event.MemberRemoved), byte(event.RegionActive), byte(event.RegionInactive)},
-	frames: []byte{frameBacklogs, frameFloors, frameAppFold, frameWaiting, frameUsers, frameRegions, frameWorkers}, forwards: []byte{forwardReport, forwardIndex},
-}
-
-// TestReleasedLanguage tries every number: what a released node does not know has a level above it, and so is proposed only when
-// all nodes understand it.
-func TestReleasedLanguage(t *testing.T) {
-	const remedy = "a released node would stop; see sinceLevel in level.go"
-	var kinds, notices, frames, forwards []byte
+// Nodes of level 1 know the forwarded requests 1 to 4. The sender of any other request must check the receiver's level first.
+func TestReleasedForwards(t *testing.T) {
+	var known []byte
 	for n := range 256 {
-		b := byte(n)
-		for version := range 256 {
-			cmd, _, err := splitCommand([]byte{b, byte(version)})
-			name, old := released.commands[command(b)]
-			switch known := err == nil; {
-			case old && version == 1 && (!known || cmd.String() != name || sinceLevel[cmd] != LevelReleased):
-				t.Errorf("command %d must stay %s of level %d", n, name, LevelReleased)
-			case known && (!old || version != 1) && (sinceLevel[cmd] <= Level4 && cmd != cmdMemberRecords && cmd != cmdWorkers || sinceLevel[cmd] > LevelNewest): // levels 2 to 4 added no other command
-				t.Errorf("command %d version %d has level %d: %s", n, version, sinceLevel[cmd], remedy)
-			case known && old && version != 1:
-				t.Errorf("%v has a new version %d; it needs a number of its own: %s", cmd, version, remedy)
-			}
-		}
-		if isTransition(event.Kind(b)) {
-			kinds = append(kinds, b)
-		}
-		notice := (&Notice{Table: "t", Key: "k", Kind: event.Kind(b)}).append(nil)
-		if checkCommand(notice) == nil {
-			notices = append(notices, b)
-		}
-		l := loader{state: newState()}
-		if err := l.load(b, nil); b == frameEnd || err == nil || !strings.Contains(err.Error(), "unknown kind") {
-			frames = append(frames, b)
-		}
-		if _, _, err := splitForward([]byte{b, 1}); err == nil {
-			forwards = append(forwards, b)
-		}
-		put := (&tableChange{Put: Put{Table: "t", Key: "k"}}).append(nil)
-		put[7] = b // flags, behind head, table, key and time
-		if known := checkCommand(put) == nil; known != (b <= tableIfAbsent) {
-			t.Errorf("flags %#x of a put are known: %v; %s", b, known, remedy)
+		if _, _, err := splitForward([]byte{byte(n), 1}); err == nil {
+			known = append(known, byte(n))
 		}
 	}
-	for _, c := range []struct {
-		what          string
-		got, old, new []byte
-	}{
-		{"transitions", kinds, released.kinds, newer.kinds}, {"notices", notices, released.notices, newer.notices},
-		{"frames of snapshots", frames, released.frames, newer.frames}, {"forwarded requests", forwards, released.forwards, newer.forwards},
-	} {
-		if !slices.Equal(c.got, slices.Sorted(slices.Values(slices.Concat(c.old, c.new)))) {
-			t.Errorf("%s: this version knows %v, released nodes %v: %s", c.what, c.got, c.old, remedy)
-		}
+	if want := []byte{1, 2, 3, 4, forwardReport, forwardIndex}; !slices.Equal(known, want) {
+		t.Errorf("this version knows the forwarded requests %v, want %v", known, want)
 	}
 }
 
-// plant makes cmdPlanted a command of this version for one test.
+// plant makes the planted command a command of this version for one test.
 func plant(t *testing.T) {
-	sinceLevel[cmdPlanted] = LevelNewest
-	t.Cleanup(func() { sinceLevel[cmdPlanted] = 0 })
+	fsm.SetPlantedLevel(int(LevelNewest))
+	t.Cleanup(func() { fsm.SetPlantedLevel(0) })
 }
 
 func (s *Store) putPlanted(value string) error {
-	_, err := s.Tables().write(context.Background(), &tableChange{Put: Put{Table: "t", Key: "k", Value: []byte(value)}, as: cmdPlanted})
+	_, err := s.Tables().write(context.Background(), &fsm.TableChange{Put: Put{Table: "t", Key: "k", Value: []byte(value)}, Planted: true})
 	return err
 }
 
@@ -141,7 +82,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		defer func() { c.close() }()
 		c.join(boots)
 		until(t, "two nodes announce themselves", func() bool {
-			rows, _ := c.stores["n1"].Tables().Rows(tableVersions)
+			rows, _ := c.stores["n1"].Tables().Rows(fsm.TableVersions)
 			return len(rows) == 2
 		})
 		for _, id := range []string{"n0", "n1"} {

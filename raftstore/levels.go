@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // keyLevel of the stable store keeps the level in force, so that a node knows it before a leader tells it what is committed.
@@ -44,7 +46,7 @@ func (l *Levels) Wait(ctx context.Context, level Level) error {
 // Readers lists the nodes that read the log, with what they announced.
 func (l *Levels) Readers() []Reader {
 	announced := func(node string) (Reader, bool) {
-		row, there := l.store.tables.Row(tableVersions, keyReader+node)
+		row, there := l.store.tables.Row(fsm.TableVersions, keyReader+node)
 		if !there {
 			return Reader{}, false
 		}
@@ -65,11 +67,11 @@ func (l *Levels) Understood(what string, level Level) error {
 // admit lets a command pass that all nodes understand. With the first one of a level it raises the level in force, which only a
 // leader can.
 func (l *Levels) admit(ctx context.Context, b []byte) error {
-	cmd := command(b[0])
-	if sinceLevel[cmd] <= l.InForce() {
+	level := Level(fsm.CommandLevel(b))
+	if level <= l.InForce() {
 		return nil
 	}
-	return l.Require(ctx, "the command "+cmd.String(), sinceLevel[cmd])
+	return l.Require(ctx, "the command "+fsm.CommandName(b), level)
 }
 
 // Require raises the level in force to need, if all nodes understand it. Features call it, on any node, before they write rows or
@@ -83,14 +85,14 @@ func (l *Levels) Require(ctx context.Context, what string, need Level) error {
 			return ErrNoCluster
 		}
 		was := uint64(0)
-		if row, there := l.store.tables.Row(tableVersions, keyForce); there {
+		if row, there := l.store.tables.Row(fsm.TableVersions, fsm.KeyLevel); there {
 			was = row.Version
 		}
-		value := inForce{need, l.store.config.Release}.append(nil)
-		change := &tableChange{Put: Put{Table: tableVersions, Key: keyForce, Value: value}, was: &was}
+		value := fsm.LevelRow{Level: int(need), Release: l.store.config.Release}.Encode()
+		change := &fsm.TableChange{Put: Put{Table: fsm.TableVersions, Key: fsm.KeyLevel, Value: value}, Was: &was}
 		v, err := l.store.tables.write(ctx, change)
 		// Several nodes may try concurrently, and only one changes the row. If an answer was lost, this node may have been that one.
-		if v.version != 0 && !v.exists || change.uncertain && l.InForce() >= need {
+		if v.Version != 0 && !v.Exists || v.uncertain && l.InForce() >= need {
 			l.store.log.Info("feature level raised; nodes of older releases are refused from now on", "feature_level", int(need), "feature", what)
 		}
 		if err != nil {
@@ -101,11 +103,11 @@ func (l *Levels) Require(ctx context.Context, what string, need Level) error {
 }
 
 // checkRaise repeats the check of Require on the leader, whose list of members is authoritative. Other changes pass.
-func (l *Levels) checkRaise(c *tableChange) error {
-	if c.Table != tableVersions || c.Key != keyForce {
+func (l *Levels) checkRaise(c *fsm.TableChange) error {
+	if c.Table != fsm.TableVersions || c.Key != fsm.KeyLevel {
 		return nil
 	}
-	level := decodeInForce(c.Value).level
+	level := Level(fsm.DecodeLevelRow(c.Value).Level)
 	return l.Understood(fmt.Sprintf("feature level %d", level), level)
 }
 
@@ -117,7 +119,7 @@ func (l *Levels) applied() {
 		return
 	}
 	l.seen = view.Level
-	if err := (inForce{view.Level, view.LevelRelease}).beyond(l.store.config.Level); err != nil {
+	if err := checkSupported(view.levelRow(), l.store.config.Level); err != nil {
 		l.store.fail(&FatalError{FatalCommand, err})
 		return
 	}
@@ -137,7 +139,7 @@ func (l *Levels) run(saved Level) {
 		case <-again.C:
 		}
 		if v := l.store.View(); v.Level > saved {
-			l.store.disk.Set(keyLevel, inForce{v.Level, v.LevelRelease}.append(nil))
+			l.store.disk.Set(keyLevel, v.levelRow().Encode())
 			saved = v.Level
 		}
 		if err := l.announce(); err != nil {
@@ -155,10 +157,10 @@ func (l *Levels) announce() error {
 			continue
 		}
 		value := (&Reader{boot: m.Boot, Level: l.store.config.Level, Release: l.store.config.Release}).append(nil)
-		if row, there := l.store.tables.Row(tableVersions, keyReader+self); there && string(row.Value) == string(value) {
+		if row, there := l.store.tables.Row(fsm.TableVersions, keyReader+self); there && string(row.Value) == string(value) {
 			break
 		}
-		if _, err := l.store.tables.Put(l.store.ctx, Put{Table: tableVersions, Key: keyReader + self, Value: value}); err != nil {
+		if _, err := l.store.tables.Put(l.store.ctx, Put{Table: fsm.TableVersions, Key: keyReader + self, Value: value}); err != nil {
 			return err
 		}
 	}
@@ -169,10 +171,10 @@ func (l *Levels) announce() error {
 	for _, r := range l.Readers() {
 		readers[r.Node] = true
 	}
-	rows, _ := l.store.tables.Rows(tableVersions)
+	rows, _ := l.store.tables.Rows(fsm.TableVersions)
 	for _, row := range rows {
 		if node, ok := strings.CutPrefix(row.Key, keyReader); ok && !readers[node] {
-			if _, err := l.store.tables.Delete(l.store.ctx, tableVersions, row.Key); err != nil {
+			if _, err := l.store.tables.Delete(l.store.ctx, fsm.TableVersions, row.Key); err != nil {
 				return err
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // TestStamps has a leader whose clock is off from the log's.
@@ -122,8 +124,8 @@ func TestRowsLastThoughTheLogIsAhead(t *testing.T) {
 		defer c.close()
 		ctx := context.Background()
 		id, leader := c.leader()
-		fast := tableChange{Put: Put{Table: "t", Key: "any"}, NowMs: time.Now().Add(3 * time.Minute).UnixMilli()}
-		_, err := leader.apply(ctx, fast.append(nil))
+		fast := fsm.TableChange{Put: Put{Table: "t", Key: "any"}, NowMs: time.Now().Add(3 * time.Minute).UnixMilli()}
+		_, err := leader.apply(ctx, fsm.EncodeTableChange(fast))
 		must(t, err)
 
 		expire := time.Now().Add(time.Minute).UnixMilli()
@@ -168,11 +170,11 @@ func TestNoticesKeepRows(t *testing.T) {
 		ctx := context.Background()
 		_, s := c.leader()
 		right := time.Now().Add(-2 * time.Hour) // what time it really is
-		row := tableChange{Put: Put{Table: "t", Key: "revoked", ExpireMs: right.Add(time.Hour).UnixMilli()}, NowMs: right.UnixMilli()}
-		_, err := s.apply(ctx, row.append(nil))
+		row := fsm.TableChange{Put: Put{Table: "t", Key: "revoked", ExpireMs: right.Add(time.Hour).UnixMilli()}, NowMs: right.UnixMilli()}
+		_, err := s.apply(ctx, fsm.EncodeTableChange(row))
 		must(t, err)
 		must(t, s.Events().Notify(ctx, Notice{Table: "limits", Key: "any", Level: 1}))
-		if ahead := time.UnixMilli(s.fsm.tablesClock()).Sub(right); ahead > clockLeap {
+		if ahead := time.UnixMilli(s.tables.clockMs()).Sub(right); ahead > clockLeap {
 			t.Errorf("the log's clock is %v ahead: rows expire that much too early", ahead)
 		}
 	})

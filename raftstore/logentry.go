@@ -60,3 +60,5 @@ func decodeLogEntry(b []byte, index uint64, l *raft.Log) error {
 	}
 	return nil
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // keyManifest of the stable store holds the encoded manifest. A data directory keeps it in manifestFile instead.
@@ -29,7 +30,7 @@ func (m manifest) encode() []byte {
 func decodeManifest(b []byte) manifest {
 	body, _ := cutChecksum(b)
 	d := wire.Reader{Rest: body}
-	m := manifest{node: d.String(stringBytesMax), cluster: d.String(stringBytesMax), writer: Level(d.Uvarint()), redundant: d.Bool()}
+	m := manifest{node: d.String(fsm.MaxStringBytes), cluster: d.String(fsm.MaxStringBytes), writer: Level(d.Uvarint()), redundant: d.Bool()}
 	if d.Err != nil {
 		return manifest{}
 	}

@@ -6,6 +6,9 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // Membership changes the Raft configuration, the members of the cluster and the placement of partitions.
@@ -20,8 +23,8 @@ func (m *Membership) HasState() bool {
 // Bootstrap founds a cluster whose voters are servers, this node among them. One node of a new cluster does it; the
 // first leader then commits clusterID and an empty table of that many partitions. ErrHasState if there is a log.
 func (m *Membership) Bootstrap(clusterID string, partitions int, servers []Server) error {
-	init := clusterInit{clusterID, partitions}.append(nil)
-	if err := checkCommand(init); err != nil {
+	init := fsm.EncodeInit(clusterID, partitions)
+	if err := fsm.CheckCommand(init); err != nil {
 		return fmt.Errorf("bootstrap: %w: %w", ErrInvalid, err)
 	}
 	if m.HasState() {
@@ -52,7 +55,7 @@ func (m *Membership) Bootstrap(clusterID string, partitions int, servers []Serve
 // Leader is the node id of the leader as far as this node knows, or "".
 func (s *Store) Leader() string {
 	if s.mirror != nil {
-		return s.mirror.current.Load().leader
+		return s.mirror.current.Load().Leader
 	}
 	_, id := s.raft.LeaderWithID()
 	if string(id) == s.config.NodeID && s.gate.closed.Load() {
@@ -67,7 +70,7 @@ func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.gat
 // Term is raft's present term.
 func (s *Store) Term() uint64 {
 	if s.mirror != nil {
-		return s.mirror.current.Load().term
+		return s.mirror.current.Load().Term
 	}
 	return s.raft.CurrentTerm()
 }
@@ -85,7 +88,7 @@ func (s *Store) Verify(ctx context.Context) error {
 // Servers lists the raft servers as this node knows them, in the order of the log.
 func (m *Membership) Servers() []ServerInfo {
 	if m.store.mirror != nil {
-		return m.store.mirror.current.Load().servers
+		return m.store.mirror.current.Load().Servers
 	}
 	f := m.store.raft.GetConfiguration()
 	if f.Error() != nil {
@@ -191,7 +194,7 @@ func (s *Store) Snapshot(ctx context.Context) error {
 // Commit changes members and table at once. Leader only. ErrConflict when they changed since c.IfVersion;
 // ErrUnknownOutcome when it may be committed yet (look at View and plan again).
 func (m *Membership) Commit(ctx context.Context, c MembershipChange) error {
-	_, err := m.store.apply(ctx, c.append(nil))
+	_, err := m.store.apply(ctx, fsm.EncodeMembership(c))
 	return m.store.op("commit", err)
 }
 
@@ -200,4 +203,19 @@ func (s *Store) op(name string, err error) error {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", name, err)
+}
+
+// Repartition changes the number of partitions. Leader only. ErrConflict when members or table changed since c.IfVersion,
+// ErrInvalid for a number that ring.CheckPartitions refuses or that the cluster has already; ErrUnknownOutcome when it may
+// be committed yet (look at View).
+//
+// The channels that are occupied are found in the partitions of the new layout from then on; events, cursors and tables
+// are not touched. Every epoch of the new layout is above every epoch of the old one, so what was said under the old
+// one, proposals that are under way among them, is refused as late.
+func (m *Membership) Repartition(ctx context.Context, c Repartition) error {
+	if err := ring.CheckPartitions(len(c.Slots)); err != nil {
+		return m.store.op("repartition", fmt.Errorf("%w: %w", ErrInvalid, err))
+	}
+	_, err := m.store.apply(ctx, fsm.EncodeRepartition(c))
+	return m.store.op("repartition", err)
 }

@@ -2,113 +2,39 @@ package raftstore
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"reflect"
 	"testing"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/fsm"
 )
 
-// pageFor is what a source with these tables answers, after a trip over the wire.
-func pageFor(t *testing.T, source *tables, have *image, room int) *mirrorPage {
-	t.Helper()
-	request, err := decodeMirrorRequest(have.request(false).append(nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	page := &mirrorPage{}
-	for _, f := range source.freeze() {
-		if f.version > request.tables[f.name] && !page.more {
-			room = page.addTable(&f, request.tables[f.name], room)
-		}
-	}
-	if page, err = decodeMirrorPage(page.append(nil)); err != nil {
-		t.Fatal(err)
-	}
-	return page
-}
-
-// Rows are written, deleted and expire, also between the pages of one update.
-func TestMirrorEqualsItsSource(t *testing.T) {
-	for seed := range uint64(20) {
-		rng, source, now := rand.New(rand.NewPCG(seed, 0)), newTables(), int64(1)
-		mutate := func(n int) {
-			for range n {
-				now++
-				c := &tableChange{Put: Put{Table: fmt.Sprint("t", rng.IntN(3)), Key: fmt.Sprint(rng.IntN(30)), Value: fmt.Append(nil, now)}, NowMs: now}
-				if c.remove = rng.IntN(4) == 0; rng.IntN(4) == 0 {
-					c.ExpireMs = now + 1 + rng.Int64N(50)
-				}
-				source.change(c)
-			}
-		}
-		copied := newMirror().current.Load()
-		for range 40 {
-			mutate(rng.IntN(1 + rng.IntN(60)))
-			for more := true; more; {
-				page := pageFor(t, &source, copied, 40)
-				if copied, more = copied.with(page), page.more; more {
-					mutate(rng.IntN(3))
-				}
-			}
-			for _, want := range source.freeze() {
-				if want.version == 0 {
-					continue
-				}
-				if got := copied.tables[want.name].freeze(want.name); got.version != want.version || !reflect.DeepEqual(got.list(), want.list()) {
-					t.Fatalf("seed %d: the mirror has %v, want %v", seed, got.list(), want.list())
-				}
-			}
-		}
-	}
-}
-
-func samplePage() *mirrorPage {
-	return &mirrorPage{
-		index: 9, leadership: leadership{term: 2, leader: "a", servers: []ServerInfo{{"a", "a:1", true}}},
-		placement: &placement{
-			clusterID: "c", version: 4, members: []Member{{Node: "a", Boot: "b", State: Alive}}, slots: []ring.Slot{{Owner: "a", Epoch: 3}},
-			coldMs: 5, began: 3, before: []uint64{1, 2},
-		},
-		tables: []tableDelta{{name: "t", version: 7, pruned: true, kept: []uint64{1, 4}, written: []Row{{"k", []byte("v"), 1 << 60, 7}}}},
-	}
-}
-
 func TestMirrorIgnoresAnOlderSource(t *testing.T) {
-	s := openMirror(t)
-	update := func(p *mirrorPage) {
-		t.Helper()
-		if err := s.Mirroring().Update(t.Context(), false, func(context.Context, []byte) ([]byte, error) { return p.append(nil), nil }); err != nil {
-			t.Fatal(err)
-		}
+	source := fsm.New()
+	apply := func(cmd []byte) {
+		_, _, err := source.Apply(cmd)
+		must(t, err)
+		source.SetIndex(source.Index() + 1)
 	}
-	update(samplePage())
-	older := samplePage()
-	older.index, older.term, older.leader, older.placement.version, older.tables[0].written[0].Value = 8, 1, "z", 3, []byte("old")
-	update(older)
+	answer := func(value string, l fsm.Leadership) []byte {
+		apply(fsm.EncodeTableChange(fsm.TableChange{Put: Put{Table: "t", Key: "k", Value: []byte(value)}}))
+		return source.AnswerMirror(fsm.MirrorRequest{}, l, func(string) bool { return true }).Encode()
+	}
+	apply(fsm.EncodeInit("c", 2))
+	older := answer("old", fsm.Leadership{Term: 1, Leader: "z"})
+	apply(fsm.EncodeRepartition(Repartition{IfVersion: 1, Slots: []Placement{{Owner: "a"}}}))
+	newer := answer("v", fsm.Leadership{Term: 2, Leader: "a"})
+
+	s := openMirror(t)
+	for _, page := range [][]byte{newer, older} {
+		must(t, s.Mirroring().Update(t.Context(), false, func(context.Context, []byte) ([]byte, error) { return page, nil }))
+	}
 	row, _ := s.Tables().Row("t", "k")
-	want := ring.Table{Version: 4, Slots: samplePage().placement.slots, Began: 3, Before: []uint64{1, 2}}
-	if v := s.View(); v.Index != 9 || !reflect.DeepEqual(v.Table, want) || s.Leader() != "a" || s.Term() != 2 || string(row.Value) != "v" {
+	want := ring.Table{Version: 2, Slots: []ring.Slot{{Owner: "a", Epoch: 1}}, Began: 1, Before: []uint64{0, 0}}
+	if v := s.View(); v.Index != 4 || !reflect.DeepEqual(v.Table, want) || s.Leader() != "a" || s.Term() != 2 || string(row.Value) != "v" {
 		t.Errorf("view %+v, leader %s in term %d, row %q", v, s.Leader(), s.Term(), row.Value)
 	}
-}
-
-func FuzzMirrorPage(f *testing.F) {
-	f.Add(samplePage().append(nil))
-	f.Add(mirrorRequest{wait: true, leader: "a", tables: map[string]uint64{"t": 1}}.append(nil))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		decodeMirrorRequest(b)
-		page, err := decodeMirrorPage(b)
-		if err != nil {
-			return
-		}
-		newMirror().current.Load().with(page)
-		if again, err := decodeMirrorPage(page.append(nil)); err != nil || !reflect.DeepEqual(again, page) {
-			t.Fatalf("%+v became %+v: %v", page, again, err)
-		}
-	})
 }
 
 func openMirror(t *testing.T) *Store {

@@ -5,15 +5,8 @@ import (
 	"fmt"
 
 	"innkeeper/channel/event"
+	"innkeeper/raftstore/internal/fsm"
 )
-
-// Channels proposes the transitions of channels, and reads the sets that result: occupied channels, open channels, their members and
-// their active regions.
-type Channels struct {
-	store     *Store
-	proposer  proposer
-	collector collector
-}
 
 // Propose notes t for a channel of part, as the owner of epoch. It never waits. done is called exactly once, later,
 // from a goroutine of this store, and must not block: with nil when t is committed (or the channel was in that state
@@ -64,10 +57,10 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 		}
 		return appendVerdicts(nil, nil), nil
 	}
-	if len(body) > recordBytesMax {
+	if len(body) > fsm.MaxRecordBytes {
 		return nil, fmt.Errorf("forwarded records: %w: %d bytes", ErrInvalid, len(body))
 	}
-	count, err := checkRecords(body)
+	count, err := fsm.CheckRecords(body)
 	if err != nil {
 		return nil, fmt.Errorf("forwarded records: %w: %w", ErrInvalid, err)
 	}
@@ -79,7 +72,7 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 }
 
 // submit is the leader's side, for local and forwarded records.
-func (c *Channels) submit(ctx context.Context, records []byte, count int) ([]verdict, error) {
+func (c *Channels) submit(ctx context.Context, records []byte, count int) ([]fsm.RecordResult, error) {
 	if !c.store.IsLeader() {
 		return nil, &NotLeaderError{Leader: c.store.Leader()}
 	}
@@ -89,7 +82,7 @@ func (c *Channels) submit(ctx context.Context, records []byte, count int) ([]ver
 }
 
 // send takes a batch of this node to the leader.
-func (c *Channels) send(ctx context.Context, leader string, records []byte, count int) ([]verdict, error) {
+func (c *Channels) send(ctx context.Context, leader string, records []byte, count int) ([]fsm.RecordResult, error) {
 	if leader == c.store.config.NodeID {
 		return c.submit(ctx, records, count)
 	}
@@ -117,10 +110,5 @@ func (c *Channels) epoch(part uint32) (uint64, bool) {
 
 // taken is the number of the last record of the present epoch of part as applied here.
 func (c *Channels) taken(part uint32) uint64 {
-	c.store.fsm.mu.Lock()
-	defer c.store.fsm.mu.Unlock()
-	if taken := c.store.fsm.state.taken; int(part) < len(taken) {
-		return taken[part]
-	}
-	return 0
+	return locked(c.store, func(s *fsm.State) uint64 { return s.LastRecord(part) })
 }

@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/cluster/backoff"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 // One goroutine (run) makes and sends batches. Callbacks are called from it, or from whoever calls expire.
 type proposer struct {
 	// send takes a batch to the leader. NotLeaderError and every other error mean: try again.
-	send func(ctx context.Context, leader string, records []byte, count int) ([]verdict, error)
+	send func(ctx context.Context, leader string, records []byte, count int) ([]fsm.RecordResult, error)
 	// leader is the leader's node id, "" when unknown.
 	leader func() string
 	// current is the epoch of a partition as applied here, false when there is no such partition.
@@ -71,8 +72,10 @@ type item struct {
 
 // draft is a record in flight with whom to tell.
 type draft struct {
-	record
-	items []item
+	part     uint32
+	epoch, n uint64
+	body     fsm.RecordBody
+	items    []item
 }
 
 func (p *proposer) init() {
@@ -83,7 +86,7 @@ func (p *proposer) init() {
 // propose queues t.
 func (p *proposer) propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
 	p.stats.proposed.Add(1)
-	if err := checkTransition(part, &t); err != nil {
+	if err := fsm.CheckTransition(part, &t); err != nil {
 		p.refuse(done, err)
 		return
 	}
@@ -144,22 +147,6 @@ func (p *proposer) enqueue(part uint32, q *queue) {
 func (p *proposer) refuse(done func(error), err error) {
 	p.stats.refused.Add(1)
 	p.spawn(func() { done(err) })
-}
-
-func checkTransition(part uint32, t *event.Transition) error {
-	switch {
-	case !isTransition(t.Kind):
-		return fmt.Errorf("%w: kind of transition %d", ErrInvalid, t.Kind)
-	case len(t.App) == 0 || len(t.App) > appBytesMax:
-		return fmt.Errorf("%w: app of %d bytes", ErrInvalid, len(t.App))
-	case len(t.Name) > nameBytesMax:
-		return fmt.Errorf("%w: channel name of %d bytes", ErrInvalid, len(t.Name))
-	case t.Kind.HasUser() && (t.User == "" || memberKeyHead+len(t.Name)+len(t.User) > nameBytesMax):
-		return fmt.Errorf("%w: user of %d bytes on a channel name of %d bytes", ErrInvalid, len(t.User), len(t.Name))
-	case part >= partitionsMax:
-		return fmt.Errorf("%w: partition %d", ErrInvalid, part)
-	}
-	return nil
 }
 
 // finish tells the items their outcome.
@@ -233,17 +220,17 @@ func (p *proposer) take() []draft {
 		if len(q.items) == 0 {
 			continue // its epoch ended
 		}
-		var w bodyWriter
-		for w.count < len(q.items) && size+len(w.buf) < batchBytes {
-			w.add(&q.items[w.count].Transition)
+		var w fsm.RecordBody
+		for w.Count() < len(q.items) && size+w.Size() < batchBytes {
+			w.Add(&q.items[w.Count()].Transition)
 		}
-		size += len(w.buf)
+		size += w.Size()
 		q.n++
 		drafts = append(drafts, draft{
-			record: record{part: part, epoch: q.epoch, n: q.n, count: w.count, body: w.buf},
-			items:  q.items[:w.count:w.count],
+			part: part, epoch: q.epoch, n: q.n, body: w,
+			items: q.items[:w.Count():w.Count()],
 		})
-		q.items = q.items[w.count:]
+		q.items = q.items[w.Count():]
 		if len(q.items) > 0 {
 			p.enqueue(part, q)
 		} else {
@@ -293,7 +280,7 @@ func (p *proposer) dropOver(drafts []draft) []draft {
 	return kept
 }
 
-func (p *proposer) attempt(ctx context.Context, drafts []draft) ([]verdict, error) {
+func (p *proposer) attempt(ctx context.Context, drafts []draft) ([]fsm.RecordResult, error) {
 	leader := p.leader()
 	if leader == "" {
 		return nil, &NotLeaderError{}
@@ -305,7 +292,7 @@ func (p *proposer) attempt(ctx context.Context, drafts []draft) ([]verdict, erro
 	p.mu.Unlock()
 	var records []byte
 	for _, d := range drafts {
-		records = appendRecord(records, d.record)
+		records = d.body.AppendRecord(records, d.part, d.epoch, d.n)
 	}
 	verdicts, err := p.send(ctx, leader, records, len(drafts))
 	p.mu.Lock()
@@ -332,13 +319,13 @@ func (p *proposer) pause(ctx context.Context, d time.Duration) bool {
 
 // settle tells the outcome of each record. After a gap (an owner that went on under an epoch which it had used before)
 // the transitions are queued again, to be numbered from what the log has.
-func (p *proposer) settle(drafts []draft, verdicts []verdict) {
+func (p *proposer) settle(drafts []draft, verdicts []fsm.RecordResult) {
 	for i, d := range drafts {
-		switch v := verdicts[i]; v.outcome {
-		case outcomeDone:
+		switch v := verdicts[i]; v.Outcome {
+		case fsm.OutcomeDone:
 			p.finish(d.items, nil)
-		case outcomeGap:
-			if !p.resync(d, v.n) {
+		case fsm.OutcomeGap:
+			if !p.resync(d, v.Last) {
 				p.finish(d.items, ErrEpochOver)
 			}
 		default:

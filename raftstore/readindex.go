@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // readAgain is the wait before a leader that did not answer, or is not known, is asked again.
@@ -136,7 +138,7 @@ func (q *reads) ask(ctx context.Context) (uint64, error) {
 	}
 	if level := q.store.config.Linked(leader); level != 0 && level < Level3 {
 		// An older leader reports only its newest event. A write returns when it is applied here, and so is everything before it.
-		_, err := q.store.tables.Put(ctx, Put{Table: tableVersions, Key: keyReadBarrier})
+		_, err := q.store.tables.Put(ctx, Put{Table: fsm.TableVersions, Key: keyReadBarrier})
 		return q.store.View().Index, err
 	}
 	answer, err := q.store.config.Forward.Forward(ctx, leader, []byte{forwardIndex, forwardVersion})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/channel/event"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // TestReadIndexSeesWhatWasCommitted reads from every node what was committed a moment before.
@@ -128,7 +129,7 @@ func TestReadIndexCoversTableRows(t *testing.T) {
 					t.Errorf("%s lacks a committed row with a leader of level %d", id, leaderLevel)
 				}
 			}
-			if _, wrote := leader.Tables().Row(tableVersions, keyReadBarrier); wrote != (leaderLevel < Level3) {
+			if _, wrote := leader.Tables().Row(fsm.TableVersions, keyReadBarrier); wrote != (leaderLevel < Level3) {
 				t.Errorf("a barrier row was written: %v, with a leader of level %d", wrote, leaderLevel)
 			}
 		})

@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
 
@@ -59,7 +61,7 @@ func Recover(path string, o RecoverOptions) (Recovered, error) {
 // salvage is the state that can be read from the Raft files in a directory, even if they are damaged.
 type salvage struct {
 	manifest  manifest // node is always set; the other fields only if the directory has a manifest
-	state     *state
+	state     *fsm.State
 	last      logPosition  // of the last entry in state
 	term      uint64       // the current term
 	servers   []ServerInfo // nil if unknown
@@ -84,7 +86,7 @@ func openStopped(path string) (s *salvage, unlock func() error, err error) {
 }
 
 func readSalvage(path string) (*salvage, error) {
-	s := &salvage{state: newState(), manifest: readManifest(path)}
+	s := &salvage{state: fsm.New(), manifest: readManifest(path)}
 	if s.manifest.writer > LevelNewest {
 		return nil, fmt.Errorf("data dir %s was written by a newer version; use that version", path)
 	}
@@ -120,7 +122,7 @@ func readSalvage(path string) (*salvage, error) {
 	if m := s.manifest.node; m == "" || known != "" && known == stored && known != m { // left by an earlier node
 		s.manifest = manifest{node: cmp.Or(known, stored, newNodeID())}
 	}
-	return s, s.state.inForce().beyond(LevelNewest)
+	return s, checkSupported(s.state.Tables().Level(), LevelNewest)
 }
 
 // loadSnapshot relies on the checksums inside the state, so it also works if the snapshot's metadata is damaged.
@@ -130,7 +132,7 @@ func (s *salvage) loadSnapshot(snapshot snapshotFiles) bool {
 		return false
 	}
 	defer f.Close()
-	loaded, err := readState(f)
+	loaded, err := fsm.Load(f)
 	if err != nil {
 		return false
 	}
@@ -200,7 +202,7 @@ func (s *salvage) applyEntries(entries iter.Seq2[[]byte, []byte]) error {
 		}
 		switch entry.Type {
 		case raft.LogCommand:
-			if _, _, err := s.state.apply(entry.Data); err != nil {
+			if _, _, err := s.state.Apply(entry.Data); err != nil {
 				return fmt.Errorf("entry %d: %w", index, err)
 			}
 		case raft.LogConfiguration:
@@ -239,32 +241,32 @@ func (s *salvage) recoverInto(path string, o RecoverOptions) (Recovered, error) 
 	s = s.best(path)
 	state, node := s.state, s.manifest.node
 	r := Recovered{
-		NodeID: node, FormerClusterID: state.clusterID, Term: s.last.term, Index: s.last.index,
-		LastSeq: state.events.last, Occupied: state.occupied, Damage: s.damage,
+		NodeID: node, FormerClusterID: state.Cluster().ID, Term: s.last.term, Index: s.last.index,
+		LastSeq: state.Events().LastSeq(), Occupied: state.Stats().Occupied, Damage: s.damage,
 	}
-	if state.clusterID == "" {
+	if state.Cluster().ID == "" {
 		return r, fmt.Errorf("data dir %s has no readable cluster state (%w); use another node's directory, or restore a backup with innkeeper restore",
 			path, cmp.Or(s.damage, ErrNoCluster))
 	}
-	kept, err := keptMembers(state.members, node, o.Keep)
+	kept, err := keptMembers(state.Cluster().Members, node, o.Keep)
 	switch {
 	case err != nil || o.DryRun:
 		return r, err
 	case s.damage != nil && !o.AcceptLoss:
 		return r, fmt.Errorf("%w: data dir %s is readable up to entry %d (event seq %d): %w", ErrWouldLose, path, r.Index, r.LastSeq, s.damage)
 	}
-	state.reincarnate(node)
-	state.members, state.index = changeMembers(state.members, kept, nil), s.last.index
-	r.ClusterID = state.clusterID
+	r.ClusterID = newClusterID()
+	state.StartNewCluster(r.ClusterID, node, kept, time.Now().UnixMilli())
+	state.SetIndex(s.last.index)
 	m := manifest{node: node, cluster: r.ClusterID, writer: LevelNewest}
-	return r, replaceState(path, m, func(disk Disk) error { return state.store(disk, max(s.term, s.last.term, 1)) })
+	return r, replaceState(path, m, func(disk Disk) error { return storeState(state, disk, max(s.term, s.last.term, 1)) })
 }
 
 // keptMembers returns the members named in keep, marked as dead.
 func keptMembers(members []Member, self string, keep []string) (kept []Member, err error) {
 	for _, node := range keep {
-		i, found := findMember(members, node)
-		if !found {
+		i := slices.IndexFunc(members, func(m Member) bool { return m.Node == node })
+		if i < 0 {
 			var ids []string
 			for _, m := range members {
 				ids = append(ids, m.Node)

@@ -225,7 +225,7 @@ func Repair(path string, o RepairOptions) (Repaired, error) {
 		r, err := source.recoverInto(path, RecoverOptions{AcceptLoss: o.AcceptLoss})
 		return Repaired{NodeID: m.node, Recovered: &r}, err
 	} else {
-		m.cluster = cmp.Or(m.cluster, source.state.clusterID)
+		m.cluster = cmp.Or(m.cluster, source.state.Cluster().ID)
 	}
 	return Repaired{NodeID: m.node, Discarded: true}, discardState(path, m, cause)
 }

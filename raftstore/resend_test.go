@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // scriptedLeader sends Raft requests to one follower. Its methods count entries from base, where the follower's log ended at first.
@@ -73,10 +75,7 @@ func (l *scriptedLeader) send(prev, last, committed uint64) {
 func (l *scriptedLeader) install(last uint64) {
 	l.t.Helper()
 	var image bytes.Buffer
-	l.follower.fsm.mu.Lock()
-	snapshot := l.follower.fsm.state.snapshot()
-	l.follower.fsm.mu.Unlock()
-	must(l.t, snapshot.write(&image))
+	must(l.t, locked(l.follower, (*fsm.State).Snapshot).Encode(&image, nil))
 	req := &raft.InstallSnapshotRequest{
 		RPCHeader: scriptedHeader, SnapshotVersion: 1, Term: l.term, LastLogIndex: l.base + last, LastLogTerm: l.term, Size: int64(image.Len()),
 		Configuration: raft.EncodeConfiguration(l.follower.raft.GetConfiguration().Configuration()), ConfigurationIndex: 1,

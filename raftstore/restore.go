@@ -9,12 +9,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // restoring is where a data dir is made, inside of the dir that it becomes.
@@ -45,24 +44,24 @@ func ofFileSystem(e os.DirEntry) bool {
 // must be empty, but for lost+found of a new volume, or not there. Events keep their ids. The new cluster has an id of its own, so that what is left of the old
 // one can have nothing to do with it; the first start counts as one after a stop of the whole cluster.
 func Restore(backup, dir string, add Additions) (Restored, error) {
-	return restore(func() (BackupInfo, *state, error) { return readBackup(backup, readState) }, dir, add)
+	return restore(func() (BackupInfo, *fsm.State, error) { return readBackup(backup, fsm.Load) }, dir, add)
 }
 
 // RestoreStream is Restore for a backup that is not a file. It buffers the backup in memory. name identifies it in errors.
 func RestoreStream(name string, backup io.Reader, dir string, add Additions) (Restored, error) {
-	return restore(func() (info BackupInfo, s *state, err error) {
+	return restore(func() (info BackupInfo, s *fsm.State, err error) {
 		content, err := io.ReadAll(backup)
 		if err != nil {
 			return info, nil, fmt.Errorf("backup %s: %w", name, err)
 		}
-		if info, s, err = parseBackup(bytes.NewReader(content), readState); err != nil {
+		if info, s, err = parseBackup(bytes.NewReader(content), fsm.Load); err != nil {
 			return info, nil, &BackupError{name, err}
 		}
 		return info, s, nil
 	}, dir, add)
 }
 
-func restore(read func() (BackupInfo, *state, error), dir string, add Additions) (Restored, error) {
+func restore(read func() (BackupInfo, *fsm.State, error), dir string, add Additions) (Restored, error) {
 	if err := vacant(dir); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
@@ -71,7 +70,7 @@ func restore(read func() (BackupInfo, *state, error), dir string, add Additions)
 		return Restored{}, err
 	}
 	r := Restored{Backup: info}
-	if r.NodeID, r.ClusterID, err = s.restoreAlone(dir, add); err != nil {
+	if r.NodeID, r.ClusterID, err = restoreAlone(s, dir, add); err != nil {
 		return Restored{}, fmt.Errorf("restore into %s: %w", dir, err)
 	}
 	return r, nil
@@ -92,7 +91,7 @@ func vacant(dir string) error {
 }
 
 // restoreAlone is restoreInto under the lock of the data dir, so that of two restores into it one fails and changes nothing.
-func (s *state) restoreAlone(dir string, add Additions) (node, cluster string, err error) {
+func restoreAlone(s *fsm.State, dir string, add Additions) (node, cluster string, err error) {
 	if err := os.MkdirAll(dir, privateDir); err != nil {
 		return "", "", err
 	}
@@ -105,7 +104,7 @@ func (s *state) restoreAlone(dir string, add Additions) (node, cluster string, e
 		return "", "", err
 	}
 	if err = os.RemoveAll(filepath.Join(dir, restoring)); err == nil {
-		node, cluster, err = s.restoreInto(dir, add)
+		node, cluster, err = restoreInto(s, dir, add)
 	}
 	if err != nil && vacant(dir) == nil {
 		err = errors.Join(err, os.Remove(lock.Name()))
@@ -122,24 +121,27 @@ func interrupted(dir string) bool {
 
 // restoreInto makes the data dir in a directory inside of it and then moves everything to its place, the node's id last: until then, no
 // node starts on it (interrupted).
-func (s *state) restoreInto(dir string, add Additions) (node, cluster string, err error) {
+func restoreInto(s *fsm.State, dir string, add Additions) (node, cluster string, err error) {
 	tmp := filepath.Join(dir, restoring)
 	disk, err := OpenDir(tmp)
 	if err != nil {
 		return "", "", errors.Join(err, os.RemoveAll(tmp))
 	}
 	node = disk.NodeID()
-	s.reincarnate(node)
-	s.addRows(node, add.Rows)
+	s.StartNewCluster(newClusterID(), node, nil, time.Now().UnixMilli())
+	rows := func(table string) []Row { return s.Tables().View(table).Rows() }
+	if add.Rows != nil {
+		s.AddRows(add.Rows(node, rows))
+	}
 	term := uint64(1)
 	if add.Term != nil {
-		term = max(term, add.Term(s.rows))
+		term = max(term, add.Term(rows))
 	}
 	if add.Files != nil {
 		err = add.Files(tmp) // while the lock is held
 	}
 	if err == nil {
-		err = s.store(disk, term)
+		err = storeState(s, disk, term)
 	}
 	if err = errors.Join(err, disk.Close()); err != nil {
 		return "", "", errors.Join(err, os.RemoveAll(tmp))
@@ -150,7 +152,7 @@ func (s *state) restoreInto(dir string, add Additions) (node, cluster string, er
 	if err == nil {
 		err = syncDir(dir)
 	}
-	return node, s.clusterID, err
+	return node, s.Cluster().ID, err
 }
 
 // moveAll moves the files of a node, but for the lock.
@@ -173,55 +175,20 @@ func moveAll(from, to string) error {
 	return err
 }
 
-// reincarnate makes s the beginning of a new cluster, of which node is all there is.
-func (s *state) reincarnate(node string) {
-	s.former = append(slices.Clone(s.former), formerCluster{s.clusterID, s.events.last})
-	var id [16]byte
-	rand.Read(id[:])
-	s.clusterID = hex.EncodeToString(id[:])
-	// A member that is dead: so its first boot knows that it comes back from a stop of all.
-	s.members = []Member{{Node: node, Boot: "restored", State: Dead}}
-	s.slots = slices.Clone(s.slots)
-	for i, slot := range s.slots {
-		s.slots[i] = ring.Slot{Epoch: slot.Epoch}
-	}
-	s.version++
-	s.workers.Reincarnate(time.Now().UnixMilli())
-}
-
-func (s *state) addRows(node string, rows func(string, func(table string) []Row) []Put) {
-	if rows == nil {
-		return
-	}
-	for _, p := range rows(node, s.rows) {
-		s.tables.change(&tableChange{Put: p, NowMs: s.tables.nowMs})
-	}
-}
-
-// rows are those of a table, in the order of their keys.
-func (s *state) rows(table string) []Row {
-	t := s.tables.byName[table]
-	if t == nil {
-		return nil
-	}
-	f := t.freeze(table)
-	return f.list()
-}
-
-// store writes s as the snapshot that a log begins with, as of a term.
-func (s *state) store(disk Disk, term uint64) error {
+// storeState writes s as the snapshot that a log begins with, as of a term.
+func storeState(s *fsm.State, disk Disk, term uint64) error {
 	session, err := disk.start()
 	if err != nil {
 		return err
 	}
-	s.index = max(s.index, 1)
+	s.SetIndex(max(s.Index(), 1))
 	alone := raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: raft.ServerID(disk.NodeID()), Address: raft.ServerAddress(disk.NodeID()), // corrected by itself
 	}}}
 	_, nowhere := raft.NewInmemTransport("") // lays out addresses
-	sink, err := session.Create(1, s.index, term, alone, s.index, nowhere)
+	sink, err := session.Create(1, s.Index(), term, alone, s.Index(), nowhere)
 	if err == nil {
-		if err = s.snapshot().write(sink); err != nil {
+		if err = s.Snapshot().Encode(sink, nil); err != nil {
 			sink.Cancel()
 		} else {
 			err = sink.Close()
@@ -231,7 +198,13 @@ func (s *state) store(disk Disk, term uint64) error {
 		err = session.SetUint64(keyCurrentTerm, term)
 	}
 	if err == nil {
-		err = session.Set(keyCluster, []byte(s.clusterID))
+		err = session.Set(keyCluster, []byte(s.Cluster().ID))
 	}
 	return errors.Join(err, session.close())
+}
+
+func newClusterID() string {
+	var id [16]byte
+	rand.Read(id[:])
+	return hex.EncodeToString(id[:])
 }

@@ -12,9 +12,8 @@ func ReadTables(path string, names ...string) (node string, rows map[string][]Ro
 	}
 	rows = map[string][]Row{}
 	for _, name := range names {
-		if tb := source.state.tables.byName[name]; tb != nil {
-			frozen := tb.freeze(name)
-			rows[name] = frozen.list()
+		if table := source.state.Tables().View(name); table.Version() > 0 {
+			rows[name] = table.Rows()
 		}
 	}
 	return source.manifest.node, rows, unlock()

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // Keys of the stable store that are ours. Raft's own start with capital letters.
@@ -26,7 +28,7 @@ type Store struct {
 	// static after Open
 	config   Config
 	log      *slog.Logger
-	fsm      *fsm
+	machine  *machine
 	disk     *guardedDisk
 	stream   *stream
 	calls    *quietTransport
@@ -104,8 +106,8 @@ func Open(config Config) (*Store, error) {
 			s.log.Warn("snapshot of the partition log postponed: no file descriptors, memory or disk space; the node keeps a longer log meanwhile", "error", err)
 		},
 	}
-	s.fsm = newFSM(s.fail, s.onApplied)
-	s.fsm.level = config.Level
+	s.machine = newMachine(s.fail, s.onApplied)
+	s.machine.level = config.Level
 	s.stream = newStream(&config, s.membership.addrOf)
 	s.stream.levels.inForce = s.levels.InForce
 	if err := s.start(); err != nil {
@@ -133,11 +135,11 @@ func (s *Store) start() error {
 	if err != nil {
 		return err
 	}
-	known := decodeInForce(level)
-	if err := known.beyond(s.config.Level); err != nil {
+	known := fsm.DecodeLevelRow(level)
+	if err := checkSupported(known, s.config.Level); err != nil {
 		return fmt.Errorf("%s: %w", s.disk.file(), err)
 	}
-	s.levels.stored = known.level
+	s.levels.stored = Level(known.Level)
 	discarded, err := s.guardVotes()
 	if err != nil {
 		return err
@@ -157,7 +159,7 @@ func (s *Store) start() error {
 	s.loops.Go(func() { s.channels.proposer.run(s.ctx) })
 	s.loops.Go(func() { s.watch(string(id)) })
 	s.loops.Go(s.tryDisk)
-	s.loops.Go(func() { s.levels.run(known.level) })
+	s.loops.Go(func() { s.levels.run(s.levels.stored) })
 	if len(pending) > 0 {
 		s.loops.Go(func() { s.membership.found(pending) })
 	}
@@ -190,7 +192,7 @@ func (s *Store) startRaft() error {
 	}
 	if err == nil {
 		err = snapshotError(s.disk.file(), guard(s.disk.file(), func() error {
-			s.raft, err = raft.NewRaft(s.config.raft(logger), s.fsm, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, s.calls)
+			s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, s.calls)
 			return err
 		}))
 	}
@@ -221,7 +223,7 @@ func (s *Store) startRaft() error {
 // cutOff takes the node off the network, and the FSM off the log, for good.
 func (s *Store) cutOff() {
 	s.cut.Store(true)
-	s.fsm.halted.Store(true)
+	s.machine.halted.Store(true)
 	s.calls.stop()
 	s.stream.Close()
 }
@@ -400,7 +402,7 @@ func (s *Store) applyFuture(cmd []byte) (any, error) {
 
 // apply takes a control command through raft. An error that the FSM answers is returned as error.
 func (s *Store) apply(ctx context.Context, cmd []byte) (result any, err error) {
-	if err := checkCommand(cmd); err != nil {
+	if err := fsm.CheckCommand(cmd); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if err := s.levels.admit(ctx, cmd); err != nil {

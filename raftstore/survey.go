@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // surveysPerHeartbeat is how often, per Config.Heartbeat, a node whose state is not verified asks the other servers about theirs.
@@ -35,8 +36,8 @@ func decodePeerReport(b []byte) (peerReport, error) {
 		return peerReport{}, fmt.Errorf("report has status %d", status)
 	}
 	r := peerReport{term: d.Uvarint(), last: logPosition{d.Uvarint(), d.Uvarint()}, witnessed: d.Uvarint()}
-	for range d.Count(membersMax) {
-		r.dead = append(r.dead, d.String(stringBytesMax))
+	for range d.Count(fsm.MaxMembers) {
+		r.dead = append(r.dead, d.String(fsm.MaxStringBytes))
 	}
 	return r, d.Err
 }

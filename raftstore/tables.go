@@ -1,292 +1,235 @@
 package raftstore
 
 import (
-	"cmp"
-	dueheap "container/heap"
-	"encoding/binary"
+	"context"
+	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"math/rand/v2"
+	"time"
 
-	"github.com/cespare/xxhash/v2"
-
-	"innkeeper/cluster/wire"
+	"innkeeper/cluster/backoff"
+	"innkeeper/raftstore/internal/fsm"
 )
 
-// Bounds of what a table holds.
+// Tables reads and writes the rows of the replicated tables, from any node.
+type Tables struct {
+	store   *Store
+	clock   logClock
+	applied signal        // fired after each batch with table commands
+	changed chan struct{} // cap 1, for Changed
+}
+
+// ErrExists refuses a Put with IfAbsent.
+var ErrExists = errors.New("the row already exists")
+
+// A write that found no leader, or one too busy, is tried again after a pause, each time one twice as long.
 const (
-	tableNameMax  = 64
-	tableKeyMax   = 1 << 10
-	tableValueMax = 256 << 10 // one row goes into one entry of the log
-	tablesMax     = 64
+	tableRetry    = 20 * time.Millisecond
+	tableRetryMax = 320 * time.Millisecond
 )
 
-// tableShards is in how many pieces a table is copied when it is written to after a snapshot was taken.
-const tableShards = 64
-
-// tables are small sets of rows that every node holds: what must be agreed on and is not about partitions. A row may
-// expire; when, is judged by the clock of the commands, so that all nodes agree.
-type tables struct {
-	nowMs  int64 // the newest time a command was stamped with
-	byName map[string]*table
-	due    dueRows
-	frozen uint64 // shards of an older generation are shared with a snapshot
+// tablePause is the pause before a try (0: the first one after a failure), by chance up to a quarter shorter or longer: who
+// failed together does not come again together.
+func tablePause(try int) time.Duration {
+	d := backoff.After(try+1, tableRetry, tableRetryMax)
+	return d*3/4 + rand.N(d/2)
 }
 
-type table struct {
-	version uint64 // goes up with each change of a row
-	rows    int
-	shards  [tableShards]tableShard
-}
-
-type tableShard struct {
-	generation uint64
-	rows       map[string]row
-}
-
-type row struct {
-	value    []byte
-	expireMs int64 // 0: never
-	version  uint64
-}
-
-// dueRow says when a row may go. It may be out of date: the row was written again, or is gone.
-type dueRow struct {
-	ms         int64
-	table, key string
-}
-
-// dueRows is a heap by time.
-type dueRows []dueRow
-
-func (d dueRows) Len() int           { return len(d) }
-func (d dueRows) Less(i, j int) bool { return d[i].ms < d[j].ms }
-func (d dueRows) Swap(i, j int)      { d[i], d[j] = d[j], d[i] }
-func (d *dueRows) Push(x any)        { *d = append(*d, x.(dueRow)) }
-func (d *dueRows) Pop() any {
-	old := *d
-	x := old[len(old)-1]
-	old[len(old)-1] = dueRow{}
-	*d = old[:len(old)-1]
-	return x
-}
-
-// tableVerdict is what the FSM says to a table command: the version of the table now, and whether the row was there
-// already and is another.
-type tableVerdict struct {
-	version uint64
-	exists  bool
-}
-
-func newTables() tables { return tables{byName: map[string]*table{}} }
-
-func shardOf(key string) int { return int(xxhash.Sum64String(key) % tableShards) }
-
-// change applies one command.
-func (t *tables) change(c *tableChange) tableVerdict {
-	t.pass(c.NowMs)
-	tb := t.byName[c.Table]
-	if tb == nil {
-		if c.remove {
-			return tableVerdict{}
-		}
-		tb = &table{}
-		t.byName[c.Table] = tb
-	}
-	if c.was != nil {
-		old, there := tb.find(c.Key)
-		switch {
-		case !there && c.remove, there && !c.remove && slices.Equal(old.value, c.Value):
-			// Done before, or nothing to do. Store.Require must learn that its swap did not raise the level.
-			return tableVerdict{version: tb.version, exists: c.Table == tableVersions && c.Key == keyForce}
-		case there != (*c.was != 0), there && old.version != *c.was:
-			return tableVerdict{version: tb.version, exists: true}
-		}
-	}
-	if c.remove {
-		t.remove(tb, c.Key)
-		return tableVerdict{version: tb.version}
-	}
-	if old, there := tb.find(c.Key); there && c.IfAbsent {
-		// The same value is the same command again, whose first answer was lost.
-		return tableVerdict{version: tb.version, exists: !slices.Equal(old.value, c.Value)}
-	}
-	if c.ExpireMs != 0 && c.ExpireMs <= t.nowMs {
-		t.remove(tb, c.Key)
-		return tableVerdict{version: tb.version}
-	}
-	tb.version++
-	t.set(c.Table, tb, c.Key, row{value: slices.Clone(c.Value), expireMs: c.ExpireMs, version: tb.version})
-	return tableVerdict{version: tb.version}
-}
-
-func (tb *table) find(key string) (row, bool) {
-	r, ok := tb.shards[shardOf(key)].rows[key]
-	return r, ok
-}
-
-// writable is the rows of a key's shard, apart from what a snapshot holds.
-func (t *tables) writable(tb *table, key string) map[string]row {
-	s := &tb.shards[shardOf(key)]
+// Put writes a row, from any node, and returns when this node has applied it. It tries until it knows the outcome or ctx
+// or ApplyTimeout ends, then with ErrUnknownOutcome. A repeat under the hood is safe: with IfAbsent the same value counts
+// as the same write, without it the last write wins. A row whose time is over already is not kept.
+func (t *Tables) Put(ctx context.Context, p Put) (version uint64, err error) {
+	v, err := t.write(ctx, &fsm.TableChange{Put: p})
 	switch {
-	case s.rows == nil:
-		s.rows, s.generation = map[string]row{}, t.frozen
-	case s.generation < t.frozen:
-		s.rows, s.generation = maps.Clone(s.rows), t.frozen
+	case err != nil:
+		return 0, t.store.op("put into "+p.Table, err)
+	case v.Exists:
+		return 0, t.store.op("put into "+p.Table, ErrExists)
 	}
-	return s.rows
+	return v.Version, nil
 }
 
-func (t *tables) set(name string, tb *table, key string, r row) {
-	rows := t.writable(tb, key)
-	if _, there := rows[key]; !there {
-		tb.rows++
-	}
-	rows[key] = r
-	if r.expireMs != 0 {
-		dueheap.Push(&t.due, dueRow{r.expireMs, name, key})
-		t.tidy()
-	}
+// Delete removes a row, from any node, and returns as Put does. A row that is not there is no error.
+func (t *Tables) Delete(ctx context.Context, table, key string) (version uint64, err error) {
+	v, err := t.write(ctx, &fsm.TableChange{Put: Put{Table: table, Key: key}, Remove: true})
+	return v.Version, t.store.op("delete from "+table, err)
 }
 
-func (t *tables) remove(tb *table, key string) {
-	if _, there := tb.find(key); there {
-		delete(t.writable(tb, key), key)
-		tb.rows--
-		tb.version++
+// Swap writes a row, or removes it, if it is still the one that was written at a version of the table; 0: if there is none.
+// Else ErrExists. It returns as Put does. What is so already counts as done.
+func (t *Tables) Swap(ctx context.Context, p Put, was uint64, remove bool) (version uint64, err error) {
+	v, err := t.write(ctx, &fsm.TableChange{Put: p, Remove: remove, Was: &was})
+	switch {
+	case err != nil:
+		return 0, t.store.op("swap in "+p.Table, err)
+	case v.Exists:
+		return 0, t.store.op("swap in "+p.Table, ErrExists)
 	}
+	return v.Version, nil
 }
 
-// pass moves the clock on and drops what has expired. A clock that goes back changes nothing.
-func (t *tables) pass(nowMs int64) {
-	t.nowMs = max(t.nowMs, nowMs)
-	for len(t.due) > 0 && t.due[0].ms <= t.nowMs {
-		d := dueheap.Pop(&t.due).(dueRow)
-		tb := t.byName[d.table]
-		if r, there := tb.find(d.key); there && r.expireMs != 0 && r.expireMs <= t.nowMs {
-			t.remove(tb, d.key)
+// Row is a row as applied here, unless it has expired by this node's clock.
+func (t *Tables) Row(table, key string) (Row, bool) {
+	m := t.store.machine
+	m.mu.Lock()
+	row, ok := m.state.Tables().Row(table, key)
+	m.mu.Unlock()
+	if !ok || t.expired(row.ExpireMs) {
+		return Row{}, false
+	}
+	return row, true
+}
+
+// Rows are all rows of a table as applied here, in the order of their keys, and the table's version.
+func (t *Tables) Rows(table string) (rows []Row, version uint64) {
+	view := locked(t.store, func(s *fsm.State) fsm.TableView { return s.Tables().View(table) })
+	for _, r := range view.Rows() {
+		if !t.expired(r.ExpireMs) {
+			rows = append(rows, r)
+		}
+	}
+	return rows, view.Version()
+}
+
+func (t *Tables) expired(ms int64) bool {
+	return ms != 0 && ms <= t.store.config.Clock.Earliest().UnixMilli()
+}
+
+// Version goes up with each change of a row; 0 for a table that nobody wrote to.
+func (t *Tables) Version(table string) uint64 {
+	return locked(t.store, func(s *fsm.State) uint64 { return s.Tables().Version(table) })
+}
+
+// clockMs returns the newest time that an applied table command has carried.
+func (t *Tables) clockMs() int64 {
+	return locked(t.store, func(s *fsm.State) int64 { return s.Tables().ClockMs() })
+}
+
+// Changed is sent to (capacity 1, never waiting) when a row of any table may have changed. One reader.
+func (t *Tables) Changed() <-chan struct{} { return t.changed }
+
+// Wait returns when this node has applied a version of a table.
+func (t *Tables) Wait(ctx context.Context, table string, version uint64) error {
+	if t.store.mirror != nil && !t.store.config.mirrored(table) {
+		return nil // it will never arrive here
+	}
+	for {
+		changed := t.applied.wait()
+		if t.Version(table) >= version {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for version %d of table %s: %w", version, table, ctx.Err())
+		case <-t.store.ctx.Done():
+			return fmt.Errorf("wait for version %d of table %s: %w", version, table, ErrClosed)
 		}
 	}
 }
 
-// tidy drops entries of the heap that are out of date, when they are most of it.
-func (t *tables) tidy() {
-	live := 0
-	for _, tb := range t.byName {
-		live += tb.rows
-	}
-	if len(t.due) < 2*live+1024 {
-		return
-	}
-	t.due = slices.DeleteFunc(t.due, func(d dueRow) bool {
-		r, there := t.byName[d.table].find(d.key)
-		return !there || r.expireMs != d.ms
-	})
-	dueheap.Init(&t.due)
+type writeResult struct {
+	fsm.TableResult
+	uncertain bool // an attempt ended without an answer, and may have been applied
 }
 
-// frozenTable is a table at one moment.
-type frozenTable struct {
-	name    string
-	version uint64
-	shards  [tableShards]map[string]row
-}
-
-// freeze takes the tables as they are now, in O(tables). Later changes leave it alone.
-func (t *tables) freeze() []frozenTable {
-	t.frozen++
-	list := make([]frozenTable, 0, len(t.byName))
-	for name, tb := range t.byName {
-		list = append(list, tb.freeze(name))
+// write has the leader take a change, whoever that is by then.
+func (t *Tables) write(ctx context.Context, c *fsm.TableChange) (result writeResult, err error) {
+	b := fsm.EncodeTableChange(*c)
+	if err := fsm.CheckCommand(b); err != nil {
+		return result, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	slices.SortFunc(list, func(a, b frozenTable) int { return cmp.Compare(a.name, b.name) })
-	return list
-}
-
-func (tb *table) freeze(name string) frozenTable {
-	f := frozenTable{name: name, version: tb.version}
-	for i := range tb.shards {
-		f.shards[i] = tb.shards[i].rows
-	}
-	return f
-}
-
-// list is the rows in the order of their keys.
-func (f *frozenTable) list() []Row {
-	var rows []Row
-	for _, shard := range f.shards {
-		for key, r := range shard {
-			rows = append(rows, Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version})
+	if level := Level(fsm.CommandLevel(b)); level > LevelReleased { // the leader may be older
+		if err := t.store.levels.Understood("the command "+fsm.CommandName(b), level); err != nil {
+			return result, err
 		}
 	}
-	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.Key, b.Key) })
-	return rows
-}
-
-// In a snapshot there is one frame with the clock, unless no command ever moved it, and then each table has one or more:
-// name, uvarint version, rows; a row is its key, its value, varint time of expiry, uvarint version.
-func writeTables(fw *frameWriter, nowMs int64, list []frozenTable, value RowValue) {
-	if nowMs != 0 {
-		fw.frame(frameTables, nil, binary.AppendVarint(nil, nowMs))
-	}
-	for i := range list {
-		head := wire.AppendBytes(nil, list[i].name)
-		head = binary.AppendUvarint(head, list[i].version)
-		var buf []byte
-		written := false
-		for _, r := range list[i].list() {
-			if value != nil && fw.err == nil {
-				r.Value, fw.err = value(list[i].name, r)
+	ctx, cancel := context.WithTimeout(ctx, t.store.config.ApplyTimeout)
+	defer cancel()
+	for try := 0; ; try++ {
+		v, err := t.try(ctx, c)
+		if err == nil {
+			if result.TableResult = v; !c.NoWait {
+				err = t.Wait(ctx, c.Table, v.Version)
 			}
-			buf = wire.AppendBytes(buf, r.Key)
-			buf = wire.AppendBytes(buf, r.Value)
-			buf = binary.AppendVarint(buf, r.ExpireMs)
-			buf = binary.AppendUvarint(buf, r.Version)
-			if len(buf) > occupiedPerFrame {
-				fw.frame(frameTable, head, buf)
-				buf, written = buf[:0], true
-			}
+			return result, err
 		}
-		if len(buf) > 0 || !written {
-			fw.frame(frameTable, head, buf)
+		result.uncertain = result.uncertain || errors.Is(err, ErrUnknownOutcome)
+		if errors.Is(err, ErrClosed) && t.store.ctx.Err() != nil {
+			return result, ErrClosed
+		}
+		if _, older := errors.AsType[*OlderError](err); older {
+			return result, err
+		}
+		timer := time.NewTimer(tablePause(try))
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+			return result, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+		case <-t.store.ctx.Done():
+			timer.Stop()
+			return result, ErrClosed
 		}
 	}
 }
 
-// loadClock takes the first frame of a snapshot's tables.
-func (t *tables) loadClock(b []byte) error {
-	d := wire.Reader{Rest: b}
-	t.nowMs = d.Varint()
-	return d.End()
+func (t *Tables) try(ctx context.Context, c *fsm.TableChange) (fsm.TableResult, error) {
+	leader := t.store.Leader()
+	switch {
+	case leader == t.store.config.NodeID:
+		return t.apply(ctx, c)
+	case leader == "" || t.store.config.Forward == nil:
+		return fsm.TableResult{}, &NotLeaderError{Leader: leader}
+	}
+	c.NowMs = t.store.config.Clock.Earliest().UnixMilli() // see logClock.witness; the leader stamps the change anew
+	answer, err := t.store.config.Forward.Forward(ctx, leader, append([]byte{forwardTable, forwardVersion}, fsm.EncodeTableChange(*c)...))
+	if err != nil {
+		return fsm.TableResult{}, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+	}
+	return decodeTableVerdict(answer)
 }
 
-// load takes the frame of a table. With skipValues, it validates the rows and stores them empty.
-func (t *tables) load(b []byte, skipValues bool) error {
-	d := wire.Reader{Rest: b}
-	name, version := d.String(tableNameMax), d.Uvarint()
-	if d.Err != nil || name == "" {
-		return fmt.Errorf("table %q: %w", name, cmp.Or(d.Err, wire.ErrShort))
+// apply is the leader's side: it stamps the change, so that one clock counts. Where the log's clock is ahead, since an earlier
+// leader's was, the row gets that much more time: it would be dropped too early otherwise, or at once.
+func (t *Tables) apply(ctx context.Context, c *fsm.TableChange) (fsm.TableResult, error) {
+	if err := t.store.levels.checkRaise(c); err != nil {
+		return fsm.TableResult{}, err
 	}
-	tb := t.byName[name]
-	if tb == nil {
-		if len(t.byName) == tablesMax {
-			return fmt.Errorf("table %q: more than %d tables", name, tablesMax)
+	for again := true; ; again = false {
+		now := t.store.config.Clock.Now()
+		change := *c
+		var ahead int64
+		change.NowMs, ahead = t.stamp()
+		if c.ExpireMs > now.UnixMilli() {
+			change.ExpireMs += ahead
 		}
-		tb = &table{}
-		t.byName[name] = tb
+		r, err := t.store.apply(ctx, fsm.EncodeTableChange(change))
+		if err != nil {
+			return fsm.TableResult{}, err
+		}
+		v, ok := r.(fsm.TableResult)
+		if !ok {
+			return fsm.TableResult{}, fmt.Errorf("%w: %v", ErrUnknownOutcome, r)
+		}
+		// A new leader may learn only now how far the log's clock is.
+		if again && c.ExpireMs > t.store.config.Clock.Now().UnixMilli() && t.clock.passed(change.ExpireMs) {
+			continue
+		}
+		return v, nil
 	}
-	tb.version = version
-	for len(d.Rest) > 0 {
-		key := d.String(tableKeyMax)
-		r := row{value: d.Bytes(tableValueMax), expireMs: d.Varint(), version: d.Uvarint()}
-		if d.Err != nil {
-			return fmt.Errorf("table %q: %w", name, d.Err)
-		}
-		if skipValues {
-			r.value = nil
-		}
-		r.value = slices.Clone(r.value)
-		t.set(name, tb, key, r)
+}
+
+// forwarded answers another node's change.
+func (t *Tables) forwarded(ctx context.Context, body []byte) ([]byte, error) {
+	c, err := fsm.DecodeTableChange(body)
+	if err != nil {
+		return nil, fmt.Errorf("forwarded table command: %w: %w", ErrInvalid, err)
 	}
-	return d.Err
+	t.clock.witness(c.NowMs, time.Now())
+	v, err := t.apply(ctx, c)
+	if err != nil {
+		return appendRefusal(nil, err), nil
+	}
+	return appendTableVerdict(nil, v), nil
 }

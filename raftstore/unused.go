@@ -1,6 +1,10 @@
 package raftstore
 
-import "fmt"
+import (
+	"fmt"
+
+	"innkeeper/raftstore/internal/fsm"
+)
 
 // Unused describes the state of a single-node cluster that never had another member, a state event or a worker group.
 type Unused struct {
@@ -21,16 +25,15 @@ func ResetUnused(path string, approve func(Unused) bool) (done bool, err error) 
 		return false, nil
 	}
 	defer unlock()
-	state := s.state
+	state, cluster := s.state, s.state.Cluster()
 	alone := !s.shared && len(s.servers) == 1 && s.servers[0].ID == s.manifest.node
-	if !alone || s.damage != nil || s.discarded || state.clusterID == "" || len(state.former) > 0 || state.events.last > 0 || len(state.workers.Groups("")) > 0 {
+	if !alone || s.damage != nil || s.discarded || cluster.ID == "" || cluster.Restored || state.Events().LastSeq() > 0 || len(state.Workers().Groups("")) > 0 {
 		return false, nil
 	}
-	unused := Unused{ClusterID: state.clusterID, Rows: map[string][]Row{}}
-	for name, table := range state.tables.byName {
-		if name != tableVersions {
-			frozen := table.freeze(name)
-			unused.Rows[name] = frozen.list()
+	unused := Unused{ClusterID: cluster.ID, Rows: map[string][]Row{}}
+	for _, name := range state.Tables().Names() {
+		if name != fsm.TableVersions {
+			unused.Rows[name] = state.Tables().View(name).Rows()
 		}
 	}
 	if !approve(unused) {
@@ -44,7 +47,7 @@ func ResetUnused(path string, approve func(Unused) bool) (done bool, err error) 
 		return empty.close()
 	})
 	if err != nil {
-		return false, fmt.Errorf("data dir %s: reset the unused cluster %s: %w", path, state.clusterID, err)
+		return false, fmt.Errorf("data dir %s: reset the unused cluster %s: %w", path, cluster.ID, err)
 	}
 	return true, nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // signal wakes everybody who waits.
@@ -50,7 +52,7 @@ func (s *Store) onApplied(n notes) {
 		nudge(s.membersChanged)
 	}
 	if n.tables {
-		s.tables.clock.saw(s.fsm.tablesClock(), time.Now())
+		s.tables.clock.saw(s.tables.clockMs(), time.Now())
 		s.levels.applied()
 		s.tables.applied.fire()
 		nudge(s.tables.changed)
@@ -72,7 +74,7 @@ func (s *Store) onApplied(n notes) {
 // on the disk.
 func (s *Store) watch(known string) {
 	var aged <-chan time.Time
-	if every := s.config.RetentionAge / ageSlack; every > 0 {
+	if every := s.config.RetentionAge / fsm.AgeSlack; every > 0 {
 		t := time.NewTicker(min(max(every, time.Second), time.Minute))
 		defer t.Stop()
 		aged = t.C

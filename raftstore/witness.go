@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/fsm"
 )
 
 // keyWitness of the stable store holds the encoded witness.
@@ -33,7 +34,7 @@ func loadWitness(b []byte, log *slog.Logger, stats *counters) *witness {
 	w := &witness{log: log, stats: stats, indexes: map[string]uint64{}, reported: map[string]uint64{}}
 	body, ok := cutChecksum(b)
 	for d := (wire.Reader{Rest: body}); ok && len(d.Rest) > 0; {
-		node := d.String(stringBytesMax)
+		node := d.String(fsm.MaxStringBytes)
 		w.indexes[node] = d.Uvarint()
 	}
 	return w

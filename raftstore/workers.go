@@ -2,10 +2,8 @@ package raftstore
 
 import (
 	"context"
-	"iter"
 
-	"innkeeper/channel/event"
-	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/workers"
 )
 
@@ -13,13 +11,6 @@ import (
 type sessionSignals [251]signal
 
 func (s *sessionSignals) of(session uint64) *signal { return &s[session%uint64(len(s))] }
-
-// occupiedOf implements workers.Occupied.
-func (s *state) occupiedOf(app string) iter.Seq2[[]byte, int64] {
-	return func(yield func([]byte, int64) bool) {
-		s.setView(event.Occupied, app).after(key{}, func(e entry) bool { return yield(e.name, e.sinceMs) })
-	}
-}
 
 // WorkerLog is the part of a Store that holds worker groups. The store of a gateway node has none.
 type WorkerLog struct {
@@ -29,9 +20,9 @@ type WorkerLog struct {
 
 // Read calls f with the state as applied on this node. It blocks the state machine meanwhile, so f must be brief.
 func (l *WorkerLog) Read(f func(*workers.State)) {
-	l.store.fsm.mu.Lock()
-	defer l.store.fsm.mu.Unlock()
-	f(&l.store.fsm.state.workers)
+	l.store.machine.mu.Lock()
+	defer l.store.machine.mu.Unlock()
+	f(l.store.machine.state.Workers())
 }
 
 // Changed returns a channel that is closed when the session's assignments may have changed. Call Read afterwards.
@@ -40,23 +31,23 @@ func (l *WorkerLog) Changed(session uint64) <-chan struct{} { return l.assigned.
 // Apply commits a command with the current time, and returns when it is applied. Only the leader can.
 func (l *WorkerLog) Apply(ctx context.Context, c workers.Command) error {
 	c.TimeMs = l.store.config.Clock.Now().UnixMilli()
-	cmd, err := l.commandFor(&c)
+	level5, err := l.usesLevel5(&c)
 	if err == nil {
-		_, err = l.store.apply(ctx, c.Append(cmd.head(nil)))
+		_, err = l.store.apply(ctx, fsm.EncodeWorkers(c, level5))
 	}
 	return err
 }
 
-// commandFor raises the feature level only for a command that gains from it, so a cluster with healthy workers can still be rolled back.
-func (l *WorkerLog) commandFor(c *workers.Command) (command, error) {
-	if l.store.levels.InForce() < sinceLevel[cmdWorkers5] && !c.WantsLevel5() {
-		return cmdWorkers, nil
+// usesLevel5 raises the feature level only for a command that gains from it, so a cluster with healthy workers can still be rolled back.
+func (l *WorkerLog) usesLevel5(c *workers.Command) (bool, error) {
+	if l.store.levels.InForce() < Level5 && !c.WantsLevel5() {
+		return false, nil
 	}
-	err := l.store.levels.Understood("final runs", sinceLevel[cmdWorkers5])
+	err := l.store.levels.Understood("final runs", Level5)
 	if err != nil && !c.FinalRun {
-		return cmdWorkers, nil
+		return false, nil
 	}
-	return cmdWorkers5, err
+	return true, err
 }
 
 // Jobs describes a channel in each of its groups, as far as this node has applied the log.
@@ -73,7 +64,7 @@ func (l *WorkerLog) Health() (list []workers.Health) {
 
 // Supported returns an error that names the nodes that must be upgraded before worker groups can be used.
 func (l *WorkerLog) Supported() error {
-	return l.store.levels.Understood("worker groups", sinceLevel[cmdWorkers])
+	return l.store.levels.Understood("worker groups", Level4)
 }
 
 // Confirm returns nil if a quorum confirms that this node leads. Unlike Store.Verify, it takes no priority from the leases of nodes.
@@ -81,17 +72,9 @@ func (l *WorkerLog) Confirm(ctx context.Context) error {
 	return l.store.await(ctx, func() error { return l.store.raft.VerifyLeader().Error() })
 }
 
-// CheckFence returns the validity of a fencing token for the owner of a channel. It returns Unknown unless this node's state has the
-// owner's epoch. Successive owners therefore judge by successive parts of the log, and never accept a lower token after a higher one.
+// CheckFence returns the validity of a fencing token for the owner of a channel. See [fsm.State.CheckFence].
 func (l *WorkerLog) CheckFence(app, name string, epoch, token uint64) workers.Validity {
-	hash := ring.Hash(app, name)
-	l.store.fsm.mu.Lock()
-	defer l.store.fsm.mu.Unlock()
-	s := l.store.fsm.state
-	if len(s.slots) == 0 || s.slots[ring.Partition(hash, len(s.slots))].Epoch != epoch {
-		return workers.Unknown
-	}
-	return s.workers.Check(token)
+	return locked(l.store, func(s *fsm.State) workers.Validity { return s.CheckFence(app, name, epoch, token) })
 }
 
 // ReadIndex is Store.ReadIndex.

@@ -30,7 +30,8 @@
 //     returns Vacated. channel.stepper.propose turns that into an effect.
 //  6. host.activation.propose passes it to the log with the partition's epoch, through logadapter.ChannelLog.Propose and
 //     raftstore.Channels.Propose. The proposer retries until the entry is committed or the epoch is over.
-//  7. Every node applies the entry in raftstore's state.transition, which removes the channel from the occupied set and appends the event.
+//  7. Every node applies the entry in fsm.State.transition (raftstore/internal/fsm), which removes the channel from the occupied set and
+//     appends the event.
 //  8. On the owner, the commit returns to the mailbox as InCommitted, and channel.State.committed calls [Tracker.Committed]. The channel
 //     is vacant. If a subscriber has arrived since step 5, [Tracker.Next] now returns Occupied, and the attach waits for that commit.
 //  9. On the leader, in transport/dispatch/events, each rule's work.read finds the event, pump.next puts it into a batch, and work.request

@@ -34,7 +34,7 @@ func init() {
 		},
 		{
 			name: "a mirror keeps deleted rows",
-			file: "raftstore/mirrorimage.go",
+			file: "raftstore/internal/fsm/mirrorpage.go",
 			old:  `kept || !d.pruned {`,
 			new:  `kept || true {`,
 			run:  "TestGatewayMirrorWithStaleUpstream", want: "mirror",

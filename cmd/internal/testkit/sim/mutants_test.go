@@ -201,9 +201,9 @@ var mutants = []bug{
 	},
 	{
 		name: "what is occupied is not grouped anew with the ring",
-		file: "raftstore/repartition.go",
-		old:  `s.parts = regroup(s.parts, n)`,
-		new:  `s.parts, s.occupied = make([]partition, n), 0`,
+		file: "raftstore/internal/fsm/repartition.go",
+		old:  `set.parts = regroup(set.parts, n)`,
+		new:  `if set.parts = regroup(set.parts, n); set == &s.sets.occupied { set.parts, set.count = make([]partition, n), 0 }`,
 		run:  "TestRepartition", want: "G",
 	},
 	{
@@ -234,14 +234,14 @@ var mutants = []bug{
 	},
 	{
 		name: "an owner's change leaves the epoch as it is",
-		file: "raftstore/members.go",
+		file: "raftstore/internal/fsm/placement.go",
 		old:  `slot.Epoch++`,
 		new:  `if slot.Epoch < 1 { slot.Epoch++ }`, // it gets an owner, so that the cluster starts
 		run:  "TestAllKilled", want: "owner",       // every partition goes to a new boot, without waiting for a rebalancing
 	},
 	{
 		name: "what an owner says counts when it is none any more",
-		file: "raftstore/state.go",
+		file: "raftstore/internal/fsm/state.go",
 		old:  `if int(r.part) >= len(s.slots) || r.epoch != s.slots[r.part].Epoch {`,
 		new:  `if int(r.part) >= len(s.slots) {`,
 		run:  "TestLateWord", want: "G2|G3",
@@ -255,30 +255,30 @@ var mutants = []bug{
 	},
 	{
 		name: "a vacated names the one before",
-		file: "raftstore/state.go",
-		old:  `s.events.append(t, seq, sinceMs)`,
-		new:  `s.events.append(t, max(seq, 2)-1, sinceMs)`,
+		file: "raftstore/internal/fsm/state.go",
+		old:  `s.events.shared.append(t, seq, sinceMs)`,
+		new:  `s.events.shared.append(t, max(seq, 2)-1, sinceMs)`,
 		run:  "TestCalm", want: "G1",
 	},
 	{
 		name: "a full log drops the oldest events of all apps",
-		file: "raftstore/retention.go",
-		old:  `unfair := full && t.store.fsm.state.foldHurtsSmallerApp(upTo)`,
-		new:  `unfair := full && false`,
+		file: "raftstore/internal/fsm/trim.go",
+		old:  `t.full && l.foldHurtsSmallerApp(t.UpTo)`,
+		new:  `t.full && false`,
 		run:  "TestTenants/0", want: "G12",
 	},
 	{
 		name: "a snapshot of the log has no backlogs",
-		file: "raftstore/backlog.go",
+		file: "raftstore/internal/fsm/backlog.go",
 		old:  `b.byApp[app].waiting.write(fw, frameWaiting, name)`,
 		new:  ``,
 		run:  "TestTenants/0", want: "G4",
 	},
 	{
 		name: "a snapshot of the log has no cursors",
-		file: "raftstore/snapshot.go",
-		old:  `s.cursors[sink] = d.Uvarint()`,
-		new:  `_, _ = sink, d.Uvarint()`,
+		file: "raftstore/internal/fsm/snapshot.go",
+		old:  `s.events.cursors[name] = d.Uvarint()`,
+		new:  `_, _ = name, d.Uvarint()`,
 		run:  "TestForgetting", want: "G4",
 	},
 	{
@@ -290,7 +290,7 @@ var mutants = []bug{
 	},
 	{
 		name: "a page shows the set as it is now",
-		file: "raftstore/page.go",
+		file: "raftstore/internal/fsm/listing.go",
 		old:  `	p.undo(events, asOf)`,
 		new:  `	p.changed, _ = map[string]struct{}{}, events`,
 		run:  "TestMoveWhileVacating", want: "G5",
@@ -474,14 +474,14 @@ var mutants = []bug{
 	},
 	{
 		name: "a channel that becomes occupied is not assigned",
-		file: "raftstore/state.go",
+		file: "raftstore/internal/fsm/state.go",
 		old:  `s.workers.Occupy(t.app, t.name, t.timeMs)`,
 		new:  ``,
 		run:  "TestWorkerHandover", want: "G13", says: "has no holder",
 	},
 	{
 		name: "an assignment outlives its vacated event",
-		file: "raftstore/state.go",
+		file: "raftstore/internal/fsm/state.go",
 		old:  `s.workers.Vacate(t.app, t.name, t.timeMs)`,
 		new:  ``,
 		run:  "TestWorkerHandover", want: "G13", says: "have not ended",

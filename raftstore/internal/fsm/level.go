@@ -1,0 +1,79 @@
+package fsm
+
+import (
+	"encoding/binary"
+
+	"innkeeper/cluster/protocol"
+)
+
+// sinceLevel is the level that brought each command. A number that is missing here is no command. Released layouts never
+// change, so a command laid out anew, or one with a new kind of transition, takes a number of its own.
+var sinceLevel = [256]int{
+	cmdNoop:         protocol.Level1,
+	cmdInit:         protocol.Level1,
+	cmdMembership:   protocol.Level1,
+	cmdRecords:      protocol.Level1,
+	cmdCursorEnsure: protocol.Level1,
+	cmdCursorSet:    protocol.Level1,
+	cmdCursorDrop:   protocol.Level1,
+	cmdTrim:         protocol.Level1,
+	cmdCursorRewind: protocol.Level1,
+	cmdTablePut:     protocol.Level1,
+	cmdTableDelete:  protocol.Level1,
+	cmdFold:         protocol.Level1,
+	cmdRepartition:  protocol.Level1,
+	cmdNotice:       protocol.Level1,
+	cmdTableSwap:    protocol.Level1,
+
+	cmdSpill: protocol.Level5,
+	cmdEvict: protocol.Level5,
+
+	cmdMemberRecords: protocol.Level3,
+	cmdWorkers:       protocol.Level4,
+	cmdEraseEvents:   protocol.Level5,
+	cmdWorkers5:      protocol.Level5,
+}
+
+// The table of versions has a row for each node, and one for the feature level in force. Nodes of level 1 treat it like any other table.
+const (
+	TableVersions = "versions"
+	KeyLevel      = "cluster"
+)
+
+// LevelRow is the row that records the feature level in force.
+type LevelRow struct {
+	Level   int
+	Release string // of the node that raised the level, which therefore supports it
+}
+
+// Encode returns the value of the row.
+func (r LevelRow) Encode() []byte {
+	return append(binary.AppendUvarint(nil, uint64(r.Level)), r.Release...)
+}
+
+// DecodeLevelRow reverses Encode. An empty value means that the level has never been raised.
+func DecodeLevelRow(b []byte) LevelRow {
+	level, n := binary.Uvarint(b)
+	if n <= 0 || level > 1<<16 {
+		return LevelRow{Level: protocol.Level1}
+	}
+	return LevelRow{max(int(level), protocol.Level1), string(b[n:])}
+}
+
+// Level returns the feature level in force.
+func (t *Tables) Level() LevelRow {
+	row, _ := t.Row(TableVersions, KeyLevel)
+	return DecodeLevelRow(row.Value)
+}
+
+// CommandLevel returns the feature level that introduced an encoded command, or 0 if the command is unknown.
+func CommandLevel(cmd []byte) int {
+	if len(cmd) == 0 {
+		return 0
+	}
+	return sinceLevel[cmd[0]]
+}
+
+// SetPlantedLevel gives a feature level to the command that upgrade tests use, or removes the command if level is 0. It must not be
+// called while a State is in use.
+func SetPlantedLevel(level int) { sinceLevel[cmdPlanted] = level }

@@ -1,0 +1,148 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"innkeeper/cluster/wire"
+)
+
+// mirrorPageBytes is the amount of row data after which a page ends. It keeps a page far below the size limit of a response.
+const mirrorPageBytes = 1 << 20
+
+// mirrorPage is the difference between a source's state and a request.
+type mirrorPage struct {
+	index uint64
+	Leadership
+	placement *placement // nil if the mirror's is as new
+	tables    []tableDelta
+	more      bool // the page is full, and the mirror must ask again
+}
+
+// tableDelta brings a table up to a version. Each write gives its row a new version, so a version identifies a row.
+type tableDelta struct {
+	name    string
+	version uint64
+	written []Row
+	// If pruned is set, kept lists the versions of the older rows that still exist, in ascending order.
+	pruned bool
+	kept   []uint64
+}
+
+// addTable adds the changes of a table after a version, as far as they fit in room bytes. It returns the remaining room.
+func (p *mirrorPage) addTable(f *TableView, after uint64, room int) int {
+	delta := tableDelta{name: f.name, version: f.version}
+	for _, shard := range f.shards {
+		for key, r := range shard {
+			if r.version > after {
+				delta.written = append(delta.written, Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version})
+			} else {
+				delta.kept = append(delta.kept, r.version)
+			}
+		}
+	}
+	// If the written rows account for every change, nothing was deleted.
+	if delta.pruned = f.version-after != uint64(len(delta.written)); !delta.pruned {
+		delta.kept = nil
+	}
+	slices.Sort(delta.kept)
+	slices.SortFunc(delta.written, func(a, b Row) int { return cmp.Compare(a.Version, b.Version) })
+	for i, r := range delta.written {
+		if room -= len(r.Key) + len(r.Value); room <= 0 {
+			delta.written, delta.version, p.more = delta.written[:i+1], r.Version, true
+			break
+		}
+	}
+	p.tables = append(p.tables, delta)
+	return room
+}
+
+// apply returns the table after the delta. old may be nil.
+func (d *tableDelta) apply(old *table) *table {
+	next := &table{version: d.version}
+	set := func(key string, r row) {
+		shard := &next.shards[shardOf(key)]
+		if shard.rows == nil {
+			shard.rows = map[string]row{}
+		}
+		shard.rows[key] = r
+	}
+	if old != nil {
+		for _, shard := range old.shards {
+			for key, r := range shard.rows {
+				if _, kept := slices.BinarySearch(d.kept, r.version); kept || !d.pruned {
+					set(key, r)
+				}
+			}
+		}
+	}
+	for _, r := range d.written {
+		set(r.Key, row{value: r.Value, expireMs: r.ExpireMs, version: r.Version})
+	}
+	return next
+}
+
+func (p *mirrorPage) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(wire.AppendBool(dst, p.more), p.index)
+	dst = wire.AppendBytes(binary.AppendUvarint(dst, p.Term), p.Leader)
+	dst = binary.AppendUvarint(dst, uint64(len(p.Servers)))
+	for _, s := range p.Servers {
+		dst = wire.AppendBool(wire.AppendBytes(wire.AppendBytes(dst, s.ID), s.Addr), s.Voter)
+	}
+	if dst = wire.AppendBool(dst, p.placement != nil); p.placement != nil {
+		// The encoding is that of a snapshot of a state without events.
+		s := New()
+		s.placement, s.lastRecord = *p.placement, make([]uint64, len(p.placement.slots))
+		dst = wire.AppendBytes(wire.AppendBytes(dst, s.appendHead(nil)), s.appendLayout(nil))
+	}
+	for _, t := range p.tables {
+		dst = wire.AppendBool(binary.AppendUvarint(wire.AppendBytes(dst, t.name), t.version), t.pruned)
+		dst = binary.AppendUvarint(dst, uint64(len(t.kept)))
+		previous := uint64(0)
+		for _, version := range t.kept {
+			dst, previous = binary.AppendUvarint(dst, version-previous), version
+		}
+		dst = binary.AppendUvarint(dst, uint64(len(t.written)))
+		for _, r := range t.written {
+			dst = wire.AppendBytes(wire.AppendBytes(dst, r.Key), r.Value)
+			dst = binary.AppendUvarint(binary.AppendVarint(dst, r.ExpireMs), r.Version)
+		}
+	}
+	return dst
+}
+
+func decodeMirrorPage(b []byte) (*mirrorPage, error) {
+	d := wire.Reader{Rest: b}
+	p := &mirrorPage{more: d.Bool(), index: d.Uvarint(), Leadership: Leadership{Term: d.Uvarint(), Leader: d.String(MaxStringBytes)}}
+	for range d.Count(MaxMembers) {
+		p.Servers = append(p.Servers, ServerInfo{ID: d.String(MaxStringBytes), Addr: d.String(MaxStringBytes), Voter: d.Bool()})
+	}
+	if d.Bool() {
+		s, head, layout := New(), d.Bytes(len(b)), d.Bytes(len(b))
+		err := s.readHead(head)
+		if err == nil && len(layout) > 0 {
+			err = s.loadLayout(layout)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("placement: %w", err)
+		}
+		p.placement = &s.placement
+	}
+	for len(d.Rest) > 0 {
+		t := tableDelta{name: d.String(maxTableName), version: d.Uvarint(), pruned: d.Bool()}
+		previous := uint64(0)
+		for range d.Count(len(b)) {
+			previous += d.Uvarint()
+			t.kept = append(t.kept, previous)
+		}
+		for n := d.Count(len(b)); n > 0 && d.Err == nil; n-- {
+			t.written = append(t.written, Row{
+				Key: d.String(maxTableKey), Value: slices.Clone(d.Bytes(maxTableValue)), ExpireMs: d.Varint(), Version: d.Uvarint(),
+			})
+		}
+		p.tables = append(p.tables, t)
+	}
+	return p, d.End()
+}

@@ -1,0 +1,332 @@
+package fsm
+
+import (
+	"cmp"
+	heap "container/heap"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"innkeeper/cluster/wire"
+)
+
+// Bounds of what a table holds.
+const (
+	maxTableName  = 64
+	maxTableKey   = 1 << 10
+	maxTableValue = 256 << 10 // one row goes into one entry of the log
+	maxTables     = 64
+)
+
+// tableShards is the number of pieces in which a table is copied on write.
+const tableShards = 64
+
+// Tables are small replicated maps for everything that is not about partitions. Rows expire by the times in the commands, so all nodes
+// remove them at the same entry.
+type Tables struct {
+	nowMs      int64 // the newest time that a command has carried
+	byName     map[string]*table
+	expiries   expiryHeap
+	generation uint64 // shards of an older generation are shared with a view
+}
+
+type table struct {
+	version uint64 // increases with each change of a row
+	rows    int
+	shards  [tableShards]tableShard
+}
+
+type tableShard struct {
+	generation uint64
+	rows       map[string]row
+}
+
+type row struct {
+	value    []byte
+	expireMs int64 // 0: never
+	version  uint64
+}
+
+// expiry is the time at which a row expires. It is stale if the row has been rewritten or removed since.
+type expiry struct {
+	ms         int64
+	table, key string
+}
+
+// expiryHeap is a min-heap by time.
+type expiryHeap []expiry
+
+func (d expiryHeap) Len() int { return len(d) }
+
+func (d expiryHeap) Less(i, j int) bool { return d[i].ms < d[j].ms }
+
+func (d expiryHeap) Swap(i, j int) { d[i], d[j] = d[j], d[i] }
+
+func (d *expiryHeap) Push(x any) { *d = append(*d, x.(expiry)) }
+
+func (d *expiryHeap) Pop() any {
+	old := *d
+	x := old[len(old)-1]
+	old[len(old)-1] = expiry{}
+	*d = old[:len(old)-1]
+	return x
+}
+
+// TableResult is the result of a table command.
+type TableResult struct {
+	Version uint64 // of the table, after the command
+	Exists  bool   // the command was rejected because the row has another value or version
+}
+
+func newTables() Tables { return Tables{byName: map[string]*table{}} }
+
+func shardOf(key string) int { return int(xxhash.Sum64String(key) % tableShards) }
+
+// change applies one command.
+func (t *Tables) change(c *TableChange) TableResult {
+	t.expire(c.NowMs)
+	tb := t.byName[c.Table]
+	if tb == nil {
+		if c.Remove {
+			return TableResult{}
+		}
+		tb = &table{}
+		t.byName[c.Table] = tb
+	}
+	if c.Was != nil {
+		old, exists := tb.find(c.Key)
+		switch {
+		case !exists && c.Remove, exists && !c.Remove && slices.Equal(old.value, c.Value):
+			// The command is a retry, or changes nothing. Levels.Require in raftstore must learn that its swap did not raise the level.
+			return TableResult{Version: tb.version, Exists: c.Table == TableVersions && c.Key == KeyLevel}
+		case exists != (*c.Was != 0), exists && old.version != *c.Was:
+			return TableResult{Version: tb.version, Exists: true}
+		}
+	}
+	if c.Remove {
+		t.remove(tb, c.Key)
+		return TableResult{Version: tb.version}
+	}
+	if old, exists := tb.find(c.Key); exists && c.IfAbsent {
+		// The same value means a retry after a lost answer.
+		return TableResult{Version: tb.version, Exists: !slices.Equal(old.value, c.Value)}
+	}
+	if c.ExpireMs != 0 && c.ExpireMs <= t.nowMs {
+		t.remove(tb, c.Key)
+		return TableResult{Version: tb.version}
+	}
+	tb.version++
+	t.set(c.Table, tb, c.Key, row{value: slices.Clone(c.Value), expireMs: c.ExpireMs, version: tb.version})
+	return TableResult{Version: tb.version}
+}
+
+func (tb *table) find(key string) (row, bool) {
+	r, ok := tb.shards[shardOf(key)].rows[key]
+	return r, ok
+}
+
+// writable returns the rows of a key's shard, after copying them if a view shares them.
+func (t *Tables) writable(tb *table, key string) map[string]row {
+	s := &tb.shards[shardOf(key)]
+	switch {
+	case s.rows == nil:
+		s.rows, s.generation = map[string]row{}, t.generation
+	case s.generation < t.generation:
+		s.rows, s.generation = maps.Clone(s.rows), t.generation
+	}
+	return s.rows
+}
+
+func (t *Tables) set(name string, tb *table, key string, r row) {
+	rows := t.writable(tb, key)
+	if _, exists := rows[key]; !exists {
+		tb.rows++
+	}
+	rows[key] = r
+	if r.expireMs != 0 {
+		heap.Push(&t.expiries, expiry{r.expireMs, name, key})
+		t.compactExpiries()
+	}
+}
+
+func (t *Tables) remove(tb *table, key string) {
+	if _, exists := tb.find(key); exists {
+		delete(t.writable(tb, key), key)
+		tb.rows--
+		tb.version++
+	}
+}
+
+// expire advances the clock and removes expired rows. The clock never goes back.
+func (t *Tables) expire(nowMs int64) {
+	t.nowMs = max(t.nowMs, nowMs)
+	for len(t.expiries) > 0 && t.expiries[0].ms <= t.nowMs {
+		d := heap.Pop(&t.expiries).(expiry)
+		tb := t.byName[d.table]
+		if r, exists := tb.find(d.key); exists && r.expireMs != 0 && r.expireMs <= t.nowMs {
+			t.remove(tb, d.key)
+		}
+	}
+}
+
+// compactExpiries removes the stale entries of the heap once they are the majority.
+func (t *Tables) compactExpiries() {
+	live := 0
+	for _, tb := range t.byName {
+		live += tb.rows
+	}
+	if len(t.expiries) < 2*live+1024 {
+		return
+	}
+	t.expiries = slices.DeleteFunc(t.expiries, func(d expiry) bool {
+		r, exists := t.byName[d.table].find(d.key)
+		return !exists || r.expireMs != d.ms
+	})
+	heap.Init(&t.expiries)
+}
+
+// TableView is an immutable view of a table.
+type TableView struct {
+	name    string
+	version uint64
+	shards  [tableShards]map[string]row
+}
+
+// freeze returns views of all tables, sorted by name.
+func (t *Tables) freeze() []TableView {
+	t.generation++
+	list := make([]TableView, 0, len(t.byName))
+	for name, tb := range t.byName {
+		list = append(list, tb.freeze(name))
+	}
+	slices.SortFunc(list, func(a, b TableView) int { return cmp.Compare(a.name, b.name) })
+	return list
+}
+
+func (tb *table) freeze(name string) TableView {
+	f := TableView{name: name, version: tb.version}
+	for i := range tb.shards {
+		f.shards[i] = tb.shards[i].rows
+	}
+	return f
+}
+
+// Rows returns the rows, sorted by key.
+func (f TableView) Rows() []Row {
+	var rows []Row
+	for _, shard := range f.shards {
+		for key, r := range shard {
+			rows = append(rows, Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version})
+		}
+	}
+	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.Key, b.Key) })
+	return rows
+}
+
+// writeTables writes a frame with the clock, unless it is 0, and one or more frames for each table: name, uvarint version, rows.
+// A row is its key, value, varint time of expiry and uvarint version.
+func writeTables(fw *frameWriter, nowMs int64, list []TableView, value RowValue) {
+	if nowMs != 0 {
+		fw.frame(frameTables, nil, binary.AppendVarint(nil, nowMs))
+	}
+	for i := range list {
+		head := wire.AppendBytes(nil, list[i].name)
+		head = binary.AppendUvarint(head, list[i].version)
+		var buf []byte
+		written := false
+		for _, r := range list[i].Rows() {
+			if value != nil && fw.err == nil {
+				r.Value, fw.err = value(list[i].name, r)
+			}
+			buf = wire.AppendBytes(buf, r.Key)
+			buf = wire.AppendBytes(buf, r.Value)
+			buf = binary.AppendVarint(buf, r.ExpireMs)
+			buf = binary.AppendUvarint(buf, r.Version)
+			if len(buf) > frameBytesTarget {
+				fw.frame(frameTable, head, buf)
+				buf, written = buf[:0], true
+			}
+		}
+		if len(buf) > 0 || !written {
+			fw.frame(frameTable, head, buf)
+		}
+	}
+}
+
+// loadClock reads the frame with the clock.
+func (t *Tables) loadClock(b []byte) error {
+	d := wire.Reader{Rest: b}
+	t.nowMs = d.Varint()
+	return d.End()
+}
+
+// load reads a frame of a table. With skipValues, it validates the rows and stores them without values.
+func (t *Tables) load(b []byte, skipValues bool) error {
+	d := wire.Reader{Rest: b}
+	name, version := d.String(maxTableName), d.Uvarint()
+	if d.Err != nil || name == "" {
+		return fmt.Errorf("table %q: %w", name, cmp.Or(d.Err, wire.ErrShort))
+	}
+	tb := t.byName[name]
+	if tb == nil {
+		if len(t.byName) == maxTables {
+			return fmt.Errorf("table %q: more than %d tables", name, maxTables)
+		}
+		tb = &table{}
+		t.byName[name] = tb
+	}
+	tb.version = version
+	for len(d.Rest) > 0 {
+		key := d.String(maxTableKey)
+		r := row{value: d.Bytes(maxTableValue), expireMs: d.Varint(), version: d.Uvarint()}
+		if d.Err != nil {
+			return fmt.Errorf("table %q: %w", name, d.Err)
+		}
+		if skipValues {
+			r.value = nil
+		}
+		r.value = slices.Clone(r.value)
+		t.set(name, tb, key, r)
+	}
+	return d.Err
+}
+
+// Row returns a row, even if it has expired since the last table command.
+func (t *Tables) Row(table, key string) (Row, bool) {
+	if tb := t.byName[table]; tb != nil {
+		if r, ok := tb.find(key); ok {
+			return Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version}, true
+		}
+	}
+	return Row{}, false
+}
+
+// View returns a view of a table. It is empty if the table does not exist.
+func (t *Tables) View(table string) TableView {
+	tb := t.byName[table]
+	if tb == nil {
+		return TableView{name: table}
+	}
+	t.generation++
+	return tb.freeze(table)
+}
+
+// Version returns a number that increases with each change of a table. It is 0 for a table that has never been written.
+func (t *Tables) Version(table string) uint64 {
+	if tb := t.byName[table]; tb != nil {
+		return tb.version
+	}
+	return 0
+}
+
+// Names lists the tables in order.
+func (t *Tables) Names() []string { return slices.Sorted(maps.Keys(t.byName)) }
+
+// ClockMs returns the newest time that a table command has carried.
+func (t *Tables) ClockMs() int64 { return t.nowMs }
+
+// Version returns the version of the table.
+func (f TableView) Version() uint64 { return f.version }

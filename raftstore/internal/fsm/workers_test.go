@@ -1,0 +1,75 @@
+package fsm
+
+import (
+	"bytes"
+	"path/filepath"
+	"testing"
+
+	"innkeeper/channel/event"
+	"innkeeper/raftstore/workers"
+)
+
+// TestGoldenWorkers pins the layouts, and shows that an assignment shares the entry of its event and is part of snapshots.
+func TestGoldenWorkers(t *testing.T) {
+	s := New()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	transition := func(kind event.Kind, name string) {
+		mustApply(t, s, memberEntry(s, event.Transition{Kind: kind, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
+	}
+	transition(event.Occupied, "feed:früh")
+	for _, c := range []workers.Command{{Op: workers.OpCreate, Prefix: "feed:"}, {Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000}} {
+		c.App, c.Group, c.TimeMs = "app", "g", 1_700_000_001_000
+		mustApply(t, s, golden(t, filepath.Join("commands", "workers-"+string(c.Op)), c.Append(cmdWorkers.head(nil))))
+	}
+	for _, name := range []string{"feed:b", "feed:c", "other"} {
+		transition(event.Occupied, name)
+	}
+	transition(event.Vacated, "feed:b")
+	b := golden(t, "snapshot-workers", snapshotBytes(t, s))
+	r := reloaded(t, s)
+	if !bytes.Equal(snapshotBytes(t, r), b) {
+		t.Fatal("the snapshot does not read back")
+	}
+	d, _ := r.workers.Details("app", "g", "feed:früh", 0)
+	if d.Assigned != 1 || d.Waiting != 1 || d.Workers != 1 {
+		t.Fatalf("got %+v", d)
+	}
+
+	token, epoch := d.Channels[0].Token, r.slots[0].Epoch
+	if r.CheckFence("app", "feed:früh", epoch, token) != workers.Valid || r.CheckFence("app", "feed:früh", epoch+1, token) != workers.Unknown {
+		t.Error("violation of G13: a token must be valid for the owner of the current epoch, and for no other")
+	}
+	r.StartNewCluster("restored", "node", nil, 1_800_000_000_000)
+	if g, _ := r.workers.Group("app", "g"); g.Waiting != 2 || g.Workers != 0 || r.workers.Check(token+1000) != workers.Ended {
+		t.Errorf("a restored cluster has %+v, or does not refuse the tokens from after the backup", g)
+	}
+}
+
+// TestGoldenFinalRuns pins the layouts of feature level 5, and shows that the number of the command selects the rules.
+func TestGoldenFinalRuns(t *testing.T) {
+	s := New()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	encode := func(cmd command, c workers.Command) []byte {
+		c.App, c.Group, c.TimeMs = "app", "g", 1_700_000_001_000
+		return c.Append(cmd.head(nil))
+	}
+	mustApply(t, s, encode(cmdWorkers, workers.Command{Op: workers.OpCreate, Prefix: "feed:"}))
+	join := workers.Command{Op: workers.OpJoin, Worker: "w", Capacity: 9, LeaseMs: 8000, FinalRun: true}
+	mustApply(t, s, golden(t, filepath.Join("commands", "workers5-join"), encode(cmdWorkers5, join)))
+	update := workers.Command{Op: workers.OpUpdate, Worker: "w", Session: s.workers.Workers("app", "g")[0].Session, Capacity: 9}
+	for _, name := range []string{"feed:a", "feed:b", "feed:c"} {
+		mustApply(t, s, memberEntry(s, event.Transition{Kind: event.Occupied, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
+		update.Releases = append(update.Releases, workers.Release{Token: s.workers.Jobs("app", name)[0].Token, Outcome: workers.OutcomeFailed, Error: "exit status 3"})
+	}
+	mustApply(t, s, encode(cmdWorkers5, update))
+	mustApply(t, s, memberEntry(s, event.Transition{Kind: event.Vacated, App: "app", Name: "feed:b", TimeMs: 1_700_000_002_000}))
+	b := golden(t, "snapshot-workers5", snapshotBytes(t, s))
+	r := reloaded(t, s)
+	if !bytes.Equal(snapshotBytes(t, r), b) {
+		t.Fatal("the snapshot does not read back")
+	}
+	r.StartNewCluster("restored", "node", nil, 1_800_000_000_000)
+	if g, _ := r.workers.Group("app", "g"); g.FinalRuns != 1 || g.Waiting != 3 {
+		t.Errorf("a restored cluster has %+v", g)
+	}
+}
