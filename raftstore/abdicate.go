@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/raftstore/internal/raftnet"
 )
 
 var errAbdicated = errors.New("this node gave up leadership because of its disk")
@@ -23,7 +25,7 @@ func (s *Store) Abdicate(successors []string) {
 	var best ServerInfo
 	for _, server := range s.membership.Servers() {
 		for _, id := range successors {
-			if server.ID == id && server.Voter && (best.ID == "" || s.calls.confirmed(id) > s.calls.confirmed(best.ID)) {
+			if server.ID == id && server.Voter && (best.ID == "" || s.calls.Confirmed(id) > s.calls.Confirmed(best.ID)) {
 				best = server
 			}
 		}
@@ -48,16 +50,9 @@ func (s *Store) Reinstate() {
 	}
 }
 
-// confirmed is the last entry that a follower is known to have; 0 if its latest response was a failure.
-func (t *quietTransport) confirmed(id string) uint64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.told[raft.ServerID(id)].entry
-}
-
 // leadershipGate is a transport that, while closed, fails the requests which only leaders and candidates send.
 type leadershipGate struct {
-	caller
+	raftnet.Transport
 	closed  atomic.Bool
 	closing signal      // fired when a leader abdicates
 	leads   func() bool // Raft's state is Leader
@@ -66,7 +61,7 @@ type leadershipGate struct {
 // SetHeartbeatHandler rejects the successor's heartbeats until Raft's main loop has stepped down. Raft handles heartbeats on the
 // transport's goroutines, and would change the term under a loop that still appends entries as the leader.
 func (g *leadershipGate) SetHeartbeatHandler(handle func(raft.RPC)) {
-	g.caller.SetHeartbeatHandler(func(rpc raft.RPC) {
+	g.Transport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if g.closed.Load() && g.leads() {
 			rpc.Respond(&raft.AppendEntriesResponse{}, errAbdicated)
 			return
@@ -79,26 +74,26 @@ func (g *leadershipGate) AppendEntries(id raft.ServerID, target raft.ServerAddre
 	if g.closed.Load() {
 		return errAbdicated
 	}
-	return g.caller.AppendEntries(id, target, args, resp)
+	return g.Transport.AppendEntries(id, target, args, resp)
 }
 
 func (g *leadershipGate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if g.closed.Load() {
 		return errAbdicated
 	}
-	return g.caller.InstallSnapshot(id, target, args, resp, data)
+	return g.Transport.InstallSnapshot(id, target, args, resp, data)
 }
 
 func (g *leadershipGate) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if g.closed.Load() {
 		return errAbdicated
 	}
-	return g.caller.RequestVote(id, target, args, resp)
+	return g.Transport.RequestVote(id, target, args, resp)
 }
 
 func (g *leadershipGate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if g.closed.Load() {
 		return errAbdicated
 	}
-	return g.caller.RequestPreVote(id, target, args, resp)
+	return g.Transport.RequestPreVote(id, target, args, resp)
 }

@@ -77,11 +77,6 @@ func (g *guardedDisk) retryWhileFull(transaction func() error) error {
 	return err
 }
 
-// dispensable reports whether the other voters are a quorum.
-func (m *Membership) dispensable() bool {
-	return m.store.started.Load() && quorumWithout(m.Servers(), m.store.config.NodeID)
-}
-
 // lastIndex is 0 until Raft runs.
 func (s *Store) lastIndex() uint64 {
 	if !s.started.Load() {

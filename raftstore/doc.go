@@ -26,7 +26,7 @@
 //
 // # Connections
 //
-// Raft asks addresses for votes, not nodes. A connection says which node it is for (streamlayer.go), so that a new node at
+// Raft asks addresses for votes, not nodes. A connection says which node it is for (package internal/raftnet), so that a new node at
 // the address of a dead one does not vote in its place with an empty log.
 //
 // # Tables

@@ -37,7 +37,7 @@ func (s *slowSession) Create(version raft.SnapshotVersion, index, term uint64, c
 
 func (k *slowSink) Write(b []byte) (int, error) {
 	nudge(k.disk.began)
-	<-k.disk.store.stream.ctx.Done()
+	<-k.disk.store.stream.Done()
 	return k.SnapshotSink.Write(b)
 }
 

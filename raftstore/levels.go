@@ -123,7 +123,7 @@ func (l *Levels) applied() {
 		l.store.fail(&FatalError{FatalCommand, err})
 		return
 	}
-	l.store.stream.closeOlder(view.Level)
+	l.store.stream.CloseOlder(int(view.Level))
 	nudge(l.changed)
 }
 

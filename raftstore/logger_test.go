@@ -11,13 +11,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"innkeeper/raftstore/internal/raftnet"
 )
 
 // TestOrderlyStopIsNoWarning: what raft says when this node or another one stops is not worth a warning.
 func TestOrderlyStopIsNoWarning(t *testing.T) {
 	for level, errs := range map[string][]error{
 		"DEBUG": {fmt.Errorf("read: %w", net.ErrClosed), fmt.Errorf("dial: %w", context.Canceled)},
-		"INFO":  {io.EOF, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, &net.OpError{Op: "read", Err: syscall.ECONNRESET}, fmt.Errorf("dial node n2: %w", errNoServer)},
+		"INFO":  {io.EOF, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, &net.OpError{Op: "read", Err: syscall.ECONNRESET}, fmt.Errorf("dial node n2: %w", raftnet.ErrNoServer)},
 		"WARN":  {errors.New("i/o timeout"), nil},
 	} {
 		for _, err := range errs {

@@ -25,13 +25,13 @@ type machine struct {
 	state *fsm.State // guarded by mu
 }
 
-// notes say what a batch touched, so that those who wait for it can be told.
+// notes describe what a batch of entries has changed.
 type notes struct {
 	index     uint64   // of the last entry
 	placement bool     // members, table or cluster id
 	servers   bool     // the Raft configuration
 	tables    bool     // a row of a table
-	events    uint64   // came
+	events    uint64   // number of new events
 	apps      []string // that have new events
 	restored  bool     // the whole state was replaced
 	entries   uint64
@@ -48,8 +48,7 @@ func newMachine(onFatal func(*FatalError), onApplied func(notes)) *machine {
 // Apply applies one entry.
 func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies committed entries in order. What it returns per entry is what the command says: []fsm.RecordResult for
-// records, uint64 or an error for cursors, an error or nil for the others.
+// ApplyBatch applies committed entries in order, and returns their results. The Encode functions of package fsm document their types.
 func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	if m.halted.Load() {
@@ -97,7 +96,7 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	return results
 }
 
-// apply has the state apply a command that this node understands.
+// apply applies a command, unless its feature level is above that of this node.
 func (m *machine) apply(b []byte) (result any, placed bool, err error) {
 	if fsm.CommandLevel(b) > int(m.level) {
 		return nil, false, fmt.Errorf("unknown command %d", b[0])
@@ -128,7 +127,7 @@ func locked[T any](s *Store, read func(*fsm.State) T) T {
 	return read(s.machine.state)
 }
 
-// Snapshot hands raft the state as it is now, in O(partitions).
+// Snapshot implements raft.FSM.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.halted.Load() {
 		return nil, ErrClosed
@@ -138,7 +137,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	return raftSnapshot{m.state.Snapshot()}, nil
 }
 
-// Restore replaces the state by a snapshot's, or leaves it alone and fails.
+// Restore replaces the state with a snapshot. If it fails, the state is unchanged.
 func (m *machine) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	s, err := fsm.Load(r)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -50,39 +51,6 @@ func (m *Membership) Bootstrap(clusterID string, partitions int, servers []Serve
 	}
 	m.store.spawnLoop(func() { m.found(init) })
 	return nil
-}
-
-// Leader is the node id of the leader as far as this node knows, or "".
-func (s *Store) Leader() string {
-	if s.mirror != nil {
-		return s.mirror.current.Load().Leader
-	}
-	_, id := s.raft.LeaderWithID()
-	if string(id) == s.config.NodeID && s.gate.closed.Load() {
-		return ""
-	}
-	return string(id)
-}
-
-// IsLeader reports whether this node believes that it leads. Use Verify before relying on it.
-func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.gate.closed.Load() }
-
-// Term is raft's present term.
-func (s *Store) Term() uint64 {
-	if s.mirror != nil {
-		return s.mirror.current.Load().Term
-	}
-	return s.raft.CurrentTerm()
-}
-
-// LeaderChanged is sent to (capacity 1, never waiting) when leader or term may have changed. One reader.
-func (s *Store) LeaderChanged() <-chan struct{} { return s.leaderChanged }
-
-// Verify asks a majority of the servers whether this node leads still. Raft counts those without a vote as well: where there
-// are any, a leader without a majority of the voters is found out when its LeaderLease ends, at the latest.
-func (s *Store) Verify(ctx context.Context) error {
-	defer s.priority.begin()()
-	return s.op("verify leadership", s.await(ctx, func() error { return s.raft.VerifyLeader().Error() }))
 }
 
 // Servers lists the raft servers as this node knows them, in the order of the log.
@@ -171,38 +139,11 @@ func (m *Membership) TransferTo(ctx context.Context, id string) error {
 	return fmt.Errorf("transfer leadership: %w: node %s is not a voter", ErrInvalid, id)
 }
 
-// Snapshot stores all that this node has applied, so that it knows it after a start without a majority, too. One that takes
-// longer than ctx allows goes on until it is done or the store is closed, which does not wait for it.
-func (s *Store) Snapshot(ctx context.Context) error {
-	result := make(chan error, 1)
-	s.spawnLoop(func() {
-		err := s.raft.Snapshot().Error()
-		s.saveWitness() // so that the next start knows how far the snapshot has applied the log
-		result <- err
-	})
-	select {
-	case err := <-result:
-		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			return nil
-		}
-		return s.op("snapshot", s.raftError(err))
-	case <-ctx.Done():
-		return s.op("snapshot", ctx.Err())
-	}
-}
-
 // Commit changes members and table at once. Leader only. ErrConflict when they changed since c.IfVersion;
 // ErrUnknownOutcome when it may be committed yet (look at View and plan again).
 func (m *Membership) Commit(ctx context.Context, c MembershipChange) error {
 	_, err := m.store.apply(ctx, fsm.EncodeMembership(c))
 	return m.store.op("commit", err)
-}
-
-func (s *Store) op(name string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s: %w", name, err)
 }
 
 // Repartition changes the number of partitions. Leader only. ErrConflict when members or table changed since c.IfVersion,
@@ -218,4 +159,62 @@ func (m *Membership) Repartition(ctx context.Context, c Repartition) error {
 	}
 	_, err := m.store.apply(ctx, fsm.EncodeRepartition(c))
 	return m.store.op("repartition", err)
+}
+
+// otherVoters lists the voters except this node.
+func (m *Membership) otherVoters() (voters []string, known bool) {
+	if !m.store.started.Load() {
+		return nil, false
+	}
+	for _, server := range m.Servers() {
+		if server.Voter && server.ID != m.store.config.NodeID {
+			voters = append(voters, server.ID)
+		}
+	}
+	return voters, true
+}
+
+// dispensable reports whether the other voters are a quorum.
+func (m *Membership) dispensable() bool {
+	return m.store.started.Load() && quorumWithout(m.Servers(), m.store.config.NodeID)
+}
+
+// foundEvery is how often a bootstrapped node tries to get its init command committed.
+const foundEvery = 100 * time.Millisecond
+
+// found gets the init command of a bootstrap into the log: as the leader, or through it, since leadership may have moved
+// before the command was committed. The first command counts, so it may be sent again.
+func (m *Membership) found(init []byte) {
+	for m.store.View().ClusterID == "" {
+		if err := m.tryFound(init); err != nil {
+			m.store.log.Debug("cluster id not committed yet", "error", err)
+		}
+		t := time.NewTimer(foundEvery)
+		select {
+		case <-t.C:
+		case <-m.store.ctx.Done():
+			t.Stop()
+			return
+		}
+	}
+	m.store.disk.Set(keyPending, nil)
+}
+
+func (m *Membership) tryFound(init []byte) error {
+	ctx, cancel := context.WithTimeout(m.store.ctx, m.store.config.ApplyTimeout)
+	defer cancel()
+	switch leader := m.store.Leader(); {
+	case leader == m.store.config.NodeID:
+		_, err := m.store.apply(ctx, init)
+		return err
+	case leader == "" || m.store.config.Forward == nil:
+		return &NotLeaderError{Leader: leader}
+	default:
+		answer, err := m.store.config.Forward.Forward(ctx, leader, append([]byte{forwardInit, forwardVersion}, init...))
+		if err != nil {
+			return err
+		}
+		_, err = decodeAnswer(answer)
+		return err
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/raftstore/internal/fsm"
+	"innkeeper/raftstore/internal/raftnet"
 )
 
 // Keys of the stable store that are ours. Raft's own start with capital letters.
@@ -30,8 +31,8 @@ type Store struct {
 	log      *slog.Logger
 	machine  *machine
 	disk     *guardedDisk
-	stream   *stream
-	calls    *quietTransport
+	stream   *raftnet.Stream
+	calls    *raftnet.QuietTransport
 	gate     leadershipGate
 	priority verifyPriority
 	raft     *raft.Raft
@@ -84,7 +85,7 @@ func Open(config Config) (*Store, error) {
 		config: config, log: config.Logger,
 		leaderChanged: make(chan struct{}, 1), changed: make(chan struct{}, 1),
 		leaderMoved: make(chan struct{}, 1), placed: make(chan struct{}, 1), membersChanged: make(chan struct{}, 1),
-		stopped: make(chan struct{}), calls: newQuietTransport(config.CommitTimeout),
+		stopped: make(chan struct{}), calls: raftnet.NewQuietTransport(config.CommitTimeout),
 	}
 	s.initParts()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -98,7 +99,7 @@ func Open(config Config) (*Store, error) {
 	s.disk = &guardedDisk{
 		session: session, timeout: config.DiskTimeout, stats: &s.stats,
 		leading:  func() bool { return s.started.Load() && s.IsLeader() },
-		led:      func() bool { return s.started.Load() && s.calls.heardWithin(2*config.Heartbeat+config.RPCTimeout) },
+		led:      func() bool { return s.started.Load() && s.calls.HeardWithin(2*config.Heartbeat+config.RPCTimeout) },
 		observer: config.DiskObserver, abdicated: s.gate.closed.Load, dispensable: s.membership.dispensable, lastIndex: s.lastIndex, closing: s.ctx.Done(),
 		stop:     s.fail,
 		stopping: s.cut.Load,
@@ -108,8 +109,12 @@ func Open(config Config) (*Store, error) {
 	}
 	s.machine = newMachine(s.fail, s.onApplied)
 	s.machine.level = config.Level
-	s.stream = newStream(&config, s.membership.addrOf)
-	s.stream.levels.inForce = s.levels.InForce
+	s.stream = raftnet.NewStream(raftnet.Config{
+		NodeID: config.NodeID, Listener: config.Listener, Dial: config.DialNode, AddrOf: s.membership.addrOf, Timeout: config.RPCTimeout,
+		Level: int(config.Level), Logger: config.Logger,
+		InForce: func() int { return int(s.levels.InForce()) },
+		Linked:  func(node string) int { return int(config.Linked(node)) },
+	})
 	if err := s.start(); err != nil {
 		s.stream.Close()
 		s.cancel()
@@ -171,22 +176,22 @@ func (s *Store) startRaft() error {
 	logger := newRaftLogger(s.log)
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                s.stream,
-		ServerAddressProvider: byNodeID{},
+		ServerAddressProvider: raftnet.ByNodeID{},
 		MaxPool:               3,
 		MaxRPCsInFlight:       1, // no pipelining: it can deadlock, and gains nothing with entries of this size
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	s.gate.caller = newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, func() (raftProgress, bool) {
+	s.gate.Transport = newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, func() (raftProgress, bool) {
 		if !s.started.Load() {
 			return raftProgress{}, false
 		}
 		return raftProgress{s.raft.CurrentTerm(), s.raft.AppliedIndex(), s.raft.LastIndex()}, true
 	}})
 	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
-	s.calls.caller = &s.gate
+	s.calls.Transport = &s.gate
 	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
-	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.storing)
+	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.Storing)
 	if err == nil {
 		err = checkSnapshots(s.disk)
 	}
@@ -210,7 +215,7 @@ func (s *Store) startRaft() error {
 	s.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.RaftState, raft.LeaderObservation:
-			s.calls.release()
+			s.calls.Release()
 			nudge(s.leaderMoved)
 		}
 		return false
@@ -224,7 +229,7 @@ func (s *Store) startRaft() error {
 func (s *Store) cutOff() {
 	s.cut.Store(true)
 	s.machine.halted.Store(true)
-	s.calls.stop()
+	s.calls.Stop()
 	s.stream.Close()
 }
 
@@ -423,4 +428,31 @@ func (s *Store) apply(ctx context.Context, cmd []byte) (result any, err error) {
 		return nil, refused
 	}
 	return r, nil
+}
+
+// Snapshot stores all that this node has applied, so that it knows it after a start without a majority, too. One that takes
+// longer than ctx allows goes on until it is done or the store is closed, which does not wait for it.
+func (s *Store) Snapshot(ctx context.Context) error {
+	result := make(chan error, 1)
+	s.spawnLoop(func() {
+		err := s.raft.Snapshot().Error()
+		s.saveWitness() // so that the next start knows how far the snapshot has applied the log
+		result <- err
+	})
+	select {
+	case err := <-result:
+		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			return nil
+		}
+		return s.op("snapshot", s.raftError(err))
+	case <-ctx.Done():
+		return s.op("snapshot", ctx.Err())
+	}
+}
+
+func (s *Store) op(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", name, err)
 }

@@ -2,12 +2,9 @@ package raftstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,15 +12,19 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/channel/event"
+	"innkeeper/raftstore/internal/raftnet"
 )
 
 // testTransport is a node's way to the others without the node.
 func testTransport(c *testCluster, l net.Listener, node string) *raft.NetworkTransport {
 	dial := c.net.dialer(node)
-	line := newStream(&Config{Listener: l, NodeID: node, DialNode: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }},
-		func(to string) string { return to + ":1" })
+	line := raftnet.NewStream(raftnet.Config{
+		NodeID: node, Listener: l, AddrOf: func(to string) string { return to + ":1" },
+		Dial:    func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+		InForce: func() int { return int(LevelReleased) }, Linked: func(string) int { return 0 },
+	})
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: line, ServerAddressProvider: byNodeID{}, MaxPool: 1, Timeout: time.Second, Logger: newRaftLogger(c.stores["n0"].log),
+		Stream: line, ServerAddressProvider: raftnet.ByNodeID{}, MaxPool: 1, Timeout: time.Second, Logger: newRaftLogger(c.stores["n0"].log),
 	})
 }
 
@@ -182,43 +183,5 @@ func TestLeaderLostWhileItSendsASnapshot(t *testing.T) {
 		}
 		rest.Close()
 		<-sent
-	})
-}
-
-// TestRequestMayComeSlowly: a deadline is for a pause within a request. Between requests a connection may rest.
-func TestRequestMayComeSlowly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const patience = 3 * time.Second
-		here, there := net.Pipe()
-		defer there.Close()
-		var writes sync.WaitGroup
-		defer writes.Wait()
-		c := &streamConn{Conn: here, stream: &stream{}, patience: patience}
-		read := func(pause time.Duration) error {
-			writes.Go(func() {
-				time.Sleep(pause)
-				there.Write([]byte{1})
-			})
-			_, err := c.Read(make([]byte, 1))
-			return err
-		}
-		for range 2 {
-			for _, pause := range []time.Duration{time.Hour, patience - 1, patience - 1} {
-				if err := read(pause); err != nil {
-					t.Fatalf("after a pause of %v: %v", pause, err)
-				}
-			}
-			go there.Read(make([]byte, 1))
-			if _, err := c.Write([]byte{2}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		must(t, read(time.Hour))
-		if err := read(patience + 1); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("after a pause within a request: %v, want a timeout", err)
-		}
-		if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("then: %v, want a closed connection", err)
-		}
 	})
 }

@@ -64,19 +64,6 @@ func (s *Store) reportTo(node string) peerReport {
 	return r
 }
 
-// otherVoters lists the voters except this node.
-func (m *Membership) otherVoters() (voters []string, known bool) {
-	if !m.store.started.Load() {
-		return nil, false
-	}
-	for _, server := range m.Servers() {
-		if server.Voter && server.ID != m.store.config.NodeID {
-			voters = append(voters, server.ID)
-		}
-	}
-	return voters, true
-}
-
 // guardVotes sets up the vote guard and the witness from what the disk holds. discarded is the value of keyDiscarded.
 func (s *Store) guardVotes() (discarded string, err error) {
 	cause, err := s.disk.session.Get(keyDiscarded)

@@ -35,9 +35,9 @@ func tablePause(try int) time.Duration {
 	return d*3/4 + rand.N(d/2)
 }
 
-// Put writes a row, from any node, and returns when this node has applied it. It tries until it knows the outcome or ctx
-// or ApplyTimeout ends, then with ErrUnknownOutcome. A repeat under the hood is safe: with IfAbsent the same value counts
-// as the same write, without it the last write wins. A row whose time is over already is not kept.
+// Put writes a row, and returns when this node has applied it. It retries until the outcome is known, and fails with ErrUnknownOutcome
+// when ctx or Config.ApplyTimeout ends. Retries are safe: with IfAbsent, the same value counts as the same write; otherwise the last
+// write wins. A row that has already expired is not stored.
 func (t *Tables) Put(ctx context.Context, p Put) (version uint64, err error) {
 	v, err := t.write(ctx, &fsm.TableChange{Put: p})
 	switch {
@@ -49,14 +49,14 @@ func (t *Tables) Put(ctx context.Context, p Put) (version uint64, err error) {
 	return v.Version, nil
 }
 
-// Delete removes a row, from any node, and returns as Put does. A row that is not there is no error.
+// Delete removes a row if it exists. It waits and retries as Put does.
 func (t *Tables) Delete(ctx context.Context, table, key string) (version uint64, err error) {
 	v, err := t.write(ctx, &fsm.TableChange{Put: Put{Table: table, Key: key}, Remove: true})
 	return v.Version, t.store.op("delete from "+table, err)
 }
 
-// Swap writes a row, or removes it, if it is still the one that was written at a version of the table; 0: if there is none.
-// Else ErrExists. It returns as Put does. What is so already counts as done.
+// Swap writes or removes a row if its version is was, where 0 means that it does not exist. Otherwise it fails with ErrExists, unless the
+// row is already in the requested state. It waits and retries as Put does.
 func (t *Tables) Swap(ctx context.Context, p Put, was uint64, remove bool) (version uint64, err error) {
 	v, err := t.write(ctx, &fsm.TableChange{Put: p, Remove: remove, Was: &was})
 	switch {
@@ -68,7 +68,7 @@ func (t *Tables) Swap(ctx context.Context, p Put, was uint64, remove bool) (vers
 	return v.Version, nil
 }
 
-// Row is a row as applied here, unless it has expired by this node's clock.
+// Row returns a row as applied on this node, unless it has expired by this node's clock.
 func (t *Tables) Row(table, key string) (Row, bool) {
 	m := t.store.machine
 	m.mu.Lock()
@@ -80,7 +80,7 @@ func (t *Tables) Row(table, key string) (Row, bool) {
 	return row, true
 }
 
-// Rows are all rows of a table as applied here, in the order of their keys, and the table's version.
+// Rows returns the rows of a table as applied on this node, sorted by key, and the table's version.
 func (t *Tables) Rows(table string) (rows []Row, version uint64) {
 	view := locked(t.store, func(s *fsm.State) fsm.TableView { return s.Tables().View(table) })
 	for _, r := range view.Rows() {
@@ -95,7 +95,7 @@ func (t *Tables) expired(ms int64) bool {
 	return ms != 0 && ms <= t.store.config.Clock.Earliest().UnixMilli()
 }
 
-// Version goes up with each change of a row; 0 for a table that nobody wrote to.
+// Version returns a number that increases with each change of a table. It is 0 for a table that has never been written.
 func (t *Tables) Version(table string) uint64 {
 	return locked(t.store, func(s *fsm.State) uint64 { return s.Tables().Version(table) })
 }
@@ -105,7 +105,7 @@ func (t *Tables) clockMs() int64 {
 	return locked(t.store, func(s *fsm.State) int64 { return s.Tables().ClockMs() })
 }
 
-// Changed is sent to (capacity 1, never waiting) when a row of any table may have changed. One reader.
+// Changed receives a value when a row of any table may have changed. It has one reader.
 func (t *Tables) Changed() <-chan struct{} { return t.changed }
 
 // Wait returns when this node has applied a version of a table.
@@ -133,7 +133,7 @@ type writeResult struct {
 	uncertain bool // an attempt ended without an answer, and may have been applied
 }
 
-// write has the leader take a change, whoever that is by then.
+// write sends a change to the current leader, and retries until the outcome is known.
 func (t *Tables) write(ctx context.Context, c *fsm.TableChange) (result writeResult, err error) {
 	b := fsm.EncodeTableChange(*c)
 	if err := fsm.CheckCommand(b); err != nil {
@@ -190,8 +190,8 @@ func (t *Tables) try(ctx context.Context, c *fsm.TableChange) (fsm.TableResult, 
 	return decodeTableVerdict(answer)
 }
 
-// apply is the leader's side: it stamps the change, so that one clock counts. Where the log's clock is ahead, since an earlier
-// leader's was, the row gets that much more time: it would be dropped too early otherwise, or at once.
+// apply commits a change on the leader, with the leader's time. If an earlier leader has put the log's clock ahead, it extends the row's
+// lifetime by the difference, so that the row does not expire early.
 func (t *Tables) apply(ctx context.Context, c *fsm.TableChange) (fsm.TableResult, error) {
 	if err := t.store.levels.checkRaise(c); err != nil {
 		return fsm.TableResult{}, err

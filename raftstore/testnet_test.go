@@ -137,3 +137,9 @@ func (n *testNet) set(id string, s *Store) {
 		n.stores[id] = s
 	}
 }
+
+// address is a listener's name as a net.Addr.
+type address string
+
+func (a address) Network() string { return "tcp" }
+func (a address) String() string  { return string(a) }

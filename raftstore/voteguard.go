@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/raftstore/internal/raftnet"
 )
 
 // voteGuard applies a votePolicy to the elections of one Store. It is safe for concurrent use.
@@ -68,7 +70,7 @@ func (g *voteGuard) allowsVote(r *raft.RequestVoteRequest) (ok bool) {
 
 // guardedTransport applies a voteGuard and a resendFilter to Raft's network traffic, and tells a witness what other servers have stored.
 type guardedTransport struct {
-	caller
+	raftnet.Transport
 	votes   *voteGuard
 	witness *witness
 	resends resendFilter
@@ -80,8 +82,8 @@ type guardedTransport struct {
 }
 
 // newGuardedTransport starts a goroutine that runs until Close.
-func newGuardedTransport(network caller, votes *voteGuard, w *witness, f resendFilter) *guardedTransport {
-	t := &guardedTransport{caller: network, votes: votes, witness: w, resends: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
+func newGuardedTransport(network raftnet.Transport, votes *voteGuard, w *witness, f resendFilter) *guardedTransport {
+	t := &guardedTransport{Transport: network, votes: votes, witness: w, resends: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
 	t.running.Go(func() {
 		for {
 			select {
@@ -100,7 +102,7 @@ func (t *guardedTransport) Consumer() <-chan raft.RPC { return t.requests }
 func (t *guardedTransport) Close() error {
 	t.closing.Do(func() { close(t.closed) })
 	t.running.Wait()
-	return t.caller.Close()
+	return t.Transport.Close()
 }
 
 func (t *guardedTransport) receive(rpc raft.RPC) {
@@ -173,7 +175,7 @@ func (t *guardedTransport) deliver(rpc raft.RPC) {
 
 // RequestPreVote is sent even while this node may not be elected. It changes nothing, and shows both sides that they are in contact.
 func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.caller.RequestPreVote(id, target, r, resp); err != nil {
+	if err := t.Transport.RequestPreVote(id, target, r, resp); err != nil {
 		return err
 	}
 	t.votes.noteContact()
@@ -186,13 +188,13 @@ func (t *guardedTransport) RequestVote(id raft.ServerID, target raft.ServerAddre
 		*resp = raft.RequestVoteResponse{Term: r.Term}
 		return nil
 	}
-	return t.caller.RequestVote(id, target, r, resp)
+	return t.Transport.RequestVote(id, target, r, resp)
 }
 
 func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.votes.caughtUp(r.Term)           // only a leader sends entries
 	had := t.witness.index(string(id)) // read first: another request may raise it before this answer arrives
-	if err := t.caller.AppendEntries(id, target, r, resp); err != nil {
+	if err := t.Transport.AppendEntries(id, target, r, resp); err != nil {
 		return err
 	}
 	if resp.LastLog < had {

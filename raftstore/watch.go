@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -36,7 +35,7 @@ func (s *signal) fire() {
 
 // onApplied runs on raft's FSM goroutine after each batch: it only counts and wakes others.
 func (s *Store) onApplied(n notes) {
-	s.calls.committed(n.index)
+	s.calls.Committed(n.index)
 	s.witness.saw(s.config.NodeID, n.index)
 	s.advanced.fire()
 	for _, session := range n.sessions {
@@ -113,44 +112,4 @@ func (s *Store) remember(known, id string) string {
 		s.fail(&FatalError{FatalCluster, fmt.Errorf("%s %w: its cluster ID is %s, but the partition log has %s", s.disk.file(), ErrWrongCluster, known, id)})
 	}
 	return known
-}
-
-// foundEvery is how often a bootstrapped node tries to get its init command committed.
-const foundEvery = 100 * time.Millisecond
-
-// found gets the init command of a bootstrap into the log: as the leader, or through it, since leadership may have moved
-// before the command was committed. The first command counts, so it may be sent again.
-func (m *Membership) found(init []byte) {
-	for m.store.View().ClusterID == "" {
-		if err := m.tryFound(init); err != nil {
-			m.store.log.Debug("cluster id not committed yet", "error", err)
-		}
-		t := time.NewTimer(foundEvery)
-		select {
-		case <-t.C:
-		case <-m.store.ctx.Done():
-			t.Stop()
-			return
-		}
-	}
-	m.store.disk.Set(keyPending, nil)
-}
-
-func (m *Membership) tryFound(init []byte) error {
-	ctx, cancel := context.WithTimeout(m.store.ctx, m.store.config.ApplyTimeout)
-	defer cancel()
-	switch leader := m.store.Leader(); {
-	case leader == m.store.config.NodeID:
-		_, err := m.store.apply(ctx, init)
-		return err
-	case leader == "" || m.store.config.Forward == nil:
-		return &NotLeaderError{Leader: leader}
-	default:
-		answer, err := m.store.config.Forward.Forward(ctx, leader, append([]byte{forwardInit, forwardVersion}, init...))
-		if err != nil {
-			return err
-		}
-		_, err = decodeAnswer(answer)
-		return err
-	}
 }

@@ -6,8 +6,8 @@ import (
 	"innkeeper/cluster/protocol"
 )
 
-// sinceLevel is the level that brought each command. A number that is missing here is no command. Released layouts never
-// change, so a command laid out anew, or one with a new kind of transition, takes a number of its own.
+// sinceLevel has the feature level that introduced each command, and 0 for unknown numbers. Released layouts never change, so a new
+// layout or a new kind of transition needs a new number.
 var sinceLevel = [256]int{
 	cmdNoop:         protocol.Level1,
 	cmdInit:         protocol.Level1,
@@ -34,13 +34,13 @@ var sinceLevel = [256]int{
 	cmdWorkers5:      protocol.Level5,
 }
 
-// The table of versions has a row for each node, and one for the feature level in force. Nodes of level 1 treat it like any other table.
+// The table of versions has a row for each node, and one for the feature level in effect. Nodes of level 1 treat it like any other table.
 const (
 	TableVersions = "versions"
 	KeyLevel      = "cluster"
 )
 
-// LevelRow is the row that records the feature level in force.
+// LevelRow is the row that records the feature level in effect.
 type LevelRow struct {
 	Level   int
 	Release string // of the node that raised the level, which therefore supports it
@@ -60,7 +60,7 @@ func DecodeLevelRow(b []byte) LevelRow {
 	return LevelRow{max(int(level), protocol.Level1), string(b[n:])}
 }
 
-// Level returns the feature level in force.
+// Level returns the feature level in effect.
 func (t *Tables) Level() LevelRow {
 	row, _ := t.Row(TableVersions, KeyLevel)
 	return DecodeLevelRow(row.Value)

@@ -9,7 +9,7 @@ import (
 	"innkeeper/cluster/wire"
 )
 
-// Repartition replaces all partitions with one for each of Slots. It is a single entry, so two layouts are never in effect at once.
+// Repartition replaces all partitions with one for each of Slots. It is a single entry, so two layouts are never in effect simultaneously.
 type Repartition struct {
 	IfVersion uint64      // the Cluster.Table.Version on which it was planned
 	Slots     []Placement // by partition of the new layout

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cmp"
-	heap "container/heap"
+	"container/heap"
 	"encoding/binary"
 	"fmt"
 	"maps"

@@ -517,7 +517,7 @@ var mutants = []bug{
 	{
 		// Here a leader always has something to tell, and notices by that.
 		name: "an idle leader answers in the place of its followers",
-		file: "raftstore/quiet.go",
+		file: "raftstore/internal/raftnet/quiet.go",
 		old:  `		t.hold(id, tells)`,
 		new: `		t.mu.Lock()
 		known := t.told[id] == tells

@@ -1,24 +1,27 @@
-package raftstore
+package raftnet
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/cluster/protocol"
 )
 
-// stream is raft's way to other nodes, over the listener and dial function of Config. It knows every open connection,
-// so that a node can be cut from the network at once: raft's own transport leaves accepted ones to the other side.
+// Stream implements raft.StreamLayer. It tracks every connection, so that Close can disconnect a node immediately; Raft's own transport
+// leaves accepted connections open.
 //
-// Towards raft's transport it uses node ids as addresses (see byNodeID). Where a node is, it asks Config.DialNode on each
-// dial: the addresses in the log are corrected by a leader, and without these connections there is none.
-type stream struct {
+// It uses node IDs as addresses (see [ByNodeID]), and calls Config.Dial for each connection. Only a leader can correct the addresses in
+// the Raft configuration, and an election needs these connections.
+type Stream struct {
 	listener net.Listener
 	dial     func(ctx context.Context, node, addr string) (net.Conn, error)
 	self     string                   // node id
@@ -26,7 +29,7 @@ type stream struct {
 
 	levels streamLevels
 
-	patience time.Duration // how long a request may arrive without progress
+	timeout time.Duration // how long a request may arrive without progress
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -36,27 +39,45 @@ type stream struct {
 	closed bool                     // guarded by mu
 }
 
-func newStream(c *Config, addrOf func(node string) string) *stream {
-	s := &stream{
-		listener: c.Listener, dial: c.DialNode, self: c.NodeID, addrOf: addrOf,
-		patience: c.RPCTimeout, conns: map[*streamConn]struct{}{},
-		levels: streamLevels{mine: c.Level, inForce: func() Level { return LevelReleased }, linked: c.Linked, log: c.Logger},
+// Config holds the dependencies of a Stream.
+type Config struct {
+	NodeID   string
+	Listener net.Listener // Close closes it
+	// Dial connects to a node at its current address. addr is the address in the Raft configuration, which may be outdated.
+	Dial func(ctx context.Context, node, addr string) (net.Conn, error)
+	// AddrOf returns a node's address in the Raft configuration, or "" if it is not a server.
+	AddrOf func(node string) string
+	// Timeout limits a pause within an incoming request. 0 means no limit.
+	Timeout time.Duration
+
+	Level   int                   // the highest feature level that this node supports
+	InForce func() int            // the cluster's feature level
+	Linked  func(node string) int // the level that a running node has announced on its link, or 0
+	Logger  *slog.Logger
+}
+
+// NewStream returns a stream layer. The caller must close it.
+func NewStream(c Config) *Stream {
+	s := &Stream{
+		listener: c.Listener, dial: c.Dial, self: c.NodeID, addrOf: c.AddrOf,
+		timeout: c.Timeout, conns: map[*streamConn]struct{}{},
+		levels: streamLevels{mine: c.Level, inForce: c.InForce, linked: c.Linked, log: c.Logger},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
 
-// byNodeID has raft's transport use the node id as the address of a server, for three purposes:
-//   - it dials it: see stream.Dial;
-//   - it pools connections by it, so that a connection serves the node that it was made for, wherever that node moves;
-//   - it introduces this node by it in every request. Followers remember by this name for whom they voted in a term. If nodes
-//     that exchange their addresses were remembered by address, two of them could win the same term.
+// ByNodeID makes Raft's transport use a node's ID as its address. This has three effects:
+//   - [Stream.Dial] receives the ID.
+//   - Connections are pooled by ID, so a connection always serves the node that it was made for.
+//   - Requests name their sender by ID, and followers record their vote under that name. With addresses, two nodes that have exchanged
+//     them could win the same term.
 //
-// Released nodes introduce themselves by their address. They and newer ones only compare such names.
-type byNodeID struct{}
+// Nodes of level 1 name themselves by address. That is compatible, because the names are only compared.
+type ByNodeID struct{}
 
 // ServerAddr implements raft.ServerAddressProvider.
-func (byNodeID) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+func (ByNodeID) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return raft.ServerAddress(id), nil
 }
 
@@ -64,26 +85,28 @@ func (byNodeID) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 type address string
 
 func (a address) Network() string { return "tcp" }
-func (a address) String() string  { return string(a) }
 
-func (s *stream) Addr() net.Addr { return address(s.self) }
+func (a address) String() string { return string(a) }
 
-func (s *stream) Accept() (net.Conn, error) {
+func (s *Stream) Addr() net.Addr { return address(s.self) }
+
+func (s *Stream) Accept() (net.Conn, error) {
 	c, err := s.listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return s.track(&streamConn{Conn: c, unread: true, patience: s.patience})
+	return s.track(&streamConn{Conn: c, unread: true, timeout: s.timeout})
 }
 
-var errNoServer = errors.New("it is not in the Raft configuration")
+// ErrNoServer is the error of dialing a node that is not a Raft server.
+var ErrNoServer = errors.New("it is not in the Raft configuration")
 
-// Dial connects to a node; see byNodeID.
-func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+// Dial connects to a node; see ByNodeID.
+func (s *Stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	node := string(to)
 	addr := s.addrOf(node)
 	if addr == "" {
-		return nil, fmt.Errorf("dial node %s: %w", node, errNoServer)
+		return nil, fmt.Errorf("dial node %s: %w", node, ErrNoServer)
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
@@ -93,14 +116,14 @@ func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	}
 	greeting, level := s.levels.greeting(node)
 	sc, err := s.track(&streamConn{Conn: c, dialed: node, greeting: greeting, level: level})
-	if err == nil && level < s.levels.inForce() { // it rose meanwhile, and closeOlder may have come before
+	if err == nil && level < s.levels.inForce() { // it rose meanwhile, and CloseOlder may have come before
 		sc.Close()
 		return nil, fmt.Errorf("dial %s: the cluster's feature level was raised", to)
 	}
 	return sc, err
 }
 
-func (s *stream) track(sc *streamConn) (net.Conn, error) {
+func (s *Stream) track(sc *streamConn) (net.Conn, error) {
 	sc.stream = s
 	s.mu.Lock()
 	if s.closed {
@@ -113,8 +136,8 @@ func (s *stream) track(sc *streamConn) (net.Conn, error) {
 	return sc, nil
 }
 
-// Close cuts this node off: when it returns nothing is sent or received any more. It may be called again.
-func (s *stream) Close() error {
+// Close closes the listener and all connections. Nothing is sent or received after it returns. It is idempotent.
+func (s *Stream) Close() error {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -132,6 +155,9 @@ func (s *stream) Close() error {
 	return err
 }
 
+// Done returns a channel that Close closes.
+func (s *Stream) Done() <-chan struct{} { return s.ctx.Done() }
+
 // streamVersion begins what a connection begins with: this byte, uvarint length, id of the node that is meant. Raft itself
 // takes whoever answers for that node. A new node at the address of a dead one would answer in its place, and has forgotten
 // all that the other had agreed to: with its vote, one could lead who lacks what was committed.
@@ -139,13 +165,13 @@ const streamVersion = 1
 
 type streamConn struct {
 	net.Conn
-	stream   *stream
+	stream   *Stream
 	dialed   string // the node; "" if the connection was accepted
 	greeting []byte // dialed: goes before what is written first; nil when it has gone. Of the writer
 	unread   bool   // accepted: the greeting is still to be read. Of the reader
-	level    Level  // the other side understands at least that; 0 until the greeting is read. Guarded by stream.mu
+	level    int    // the other side understands at least that; 0 until the greeting is read. Guarded by stream.mu
 
-	patience  time.Duration // accepted: see stream.patience. 0: any
+	timeout   time.Duration // accepted: see Config.Timeout. 0: any
 	arriving  bool          // a request has begun and is not answered. Of who serves it
 	deadlined bool          // reading has a deadline. Likewise
 }
@@ -169,7 +195,7 @@ func (c *streamConn) Read(b []byte) (int, error) {
 		}
 		c.unread = false
 	}
-	if c.patience == 0 {
+	if c.timeout == 0 {
 		return c.Conn.Read(b)
 	}
 	return c.readRequest(b)
@@ -180,7 +206,7 @@ func (c *streamConn) Read(b []byte) (int, error) {
 // leader is gone.
 func (c *streamConn) readRequest(b []byte) (int, error) {
 	if c.arriving {
-		c.SetReadDeadline(time.Now().Add(c.patience))
+		c.SetReadDeadline(time.Now().Add(c.timeout))
 	} else if c.deadlined {
 		c.SetReadDeadline(time.Time{})
 	}
@@ -199,7 +225,7 @@ func (c *streamConn) greeted() error {
 	if _, err := io.ReadFull(c.Conn, head[:]); err != nil {
 		return err
 	}
-	levels := head[0] == streamVersionLevels && c.stream.levels.mine > LevelReleased
+	levels := head[0] == streamVersionLevels && c.stream.levels.mine > protocol.Level1
 	if head[0] != streamVersion && !levels || head[1] > 127 {
 		return fmt.Errorf("connection of another version: it begins with %x", head)
 	}
@@ -210,7 +236,7 @@ func (c *streamConn) greeted() error {
 	if string(node) != c.stream.self {
 		return fmt.Errorf("connection is for node %q, which is not here", node)
 	}
-	return c.judgeLevel(head[0])
+	return c.checkLevel(head[0])
 }
 
 func (c *streamConn) Close() error {

@@ -1,4 +1,4 @@
-package raftstore
+package raftnet
 
 import (
 	"fmt"
@@ -6,48 +6,49 @@ import (
 	"log/slog"
 	"sync"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 )
 
 // streamVersionLevels begins the greeting of a node that announces levels, to a node that surely understands it: behind the id
-// come, a byte each, the level that the dialer understands and the one in force. Where the level in force is above LevelReleased
+// come, a byte each, the level that the dialer understands and the one in force. Where the level in force is above protocol.Level1
 // every connection begins so. A released node refuses it, and so receives no entry that would stop it.
 const streamVersionLevels = 2
 
 // streamLevels keeps Raft of nodes apart that do not understand each other.
 type streamLevels struct {
-	mine    Level
-	inForce func() Level
-	linked  func(node string) Level
+	mine    int
+	inForce func() int
+	linked  func(node string) int
 	log     *slog.Logger
 	theirs  sync.Once // logs that another node is too old
 	ours    sync.Once // logs that this node is
 }
 
 // greeting begins a connection to a node that understands at least level.
-func (l *streamLevels) greeting(node string) (b []byte, level Level) {
+func (l *streamLevels) greeting(node string) (b []byte, level int) {
 	force := l.inForce()
-	if force == LevelReleased && (l.linked == nil || l.linked(node) <= LevelReleased) {
-		return wire.AppendBytes([]byte{streamVersion}, node), LevelReleased
+	if force == protocol.Level1 && (l.linked(node) <= protocol.Level1) {
+		return wire.AppendBytes([]byte{streamVersion}, node), protocol.Level1
 	}
 	return append(wire.AppendBytes([]byte{streamVersionLevels}, node), byte(l.mine), byte(force)), force
 }
 
-// judgeLevel reads the levels of a greeting and refuses a connection over which nodes would not understand each other.
-func (c *streamConn) judgeLevel(version byte) error {
+// checkLevel reads the levels of a greeting and refuses a connection over which nodes would not understand each other.
+func (c *streamConn) checkLevel(version byte) error {
 	l := &c.stream.levels
-	theirs, force := LevelReleased, LevelReleased
+	theirs, force := protocol.Level1, protocol.Level1
 	if version == streamVersionLevels {
 		var b [2]byte
 		if _, err := io.ReadFull(c.Conn, b[:]); err != nil {
 			return err
 		}
-		theirs, force = Level(b[0]), Level(b[1])
+		theirs, force = int(b[0]), int(b[1])
 	}
 	c.stream.mu.Lock()
 	c.level = theirs
 	c.stream.mu.Unlock()
-	// The level is read after it is noted: closeOlder misses no connection that passes here.
+	// The level is read after it is noted: CloseOlder misses no connection that passes here.
 	if now := l.inForce(); theirs < now {
 		l.theirs.Do(func() {
 			l.log.Warn("refused a Raft connection from a node whose version is below the cluster's feature level; upgrade that node",
@@ -64,13 +65,13 @@ func (c *streamConn) judgeLevel(version byte) error {
 	return nil
 }
 
-// closeOlder ends the connections with nodes that may not understand a level. A dialed connection stays if the link to its node
-// vouches for the level: between regions, replacing it would interrupt the leader for long enough to cost leases.
-func (s *stream) closeOlder(level Level) {
+// CloseOlder closes the connections to nodes that may not support a level. A dialed connection stays if the node has announced the level
+// on its link. Between regions, replacing it would interrupt the leader for long enough to lose leases.
+func (s *Stream) CloseOlder(level int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		vouched := c.dialed != "" && s.levels.linked != nil && s.levels.linked(c.dialed) >= level
+		vouched := c.dialed != "" && s.levels.linked(c.dialed) >= level
 		if c.level != 0 && c.level < level && !vouched {
 			c.Conn.Close()
 		}
