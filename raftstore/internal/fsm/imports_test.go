@@ -15,7 +15,8 @@ import (
 var allowedImports = []string{
 	"bufio", "bytes", "cmp", "container/heap", "encoding/binary", "errors", "fmt", "hash/crc32", "io", "iter", "maps", "math", "slices",
 	"sort", "strconv", "strings", "unsafe", "github.com/cespare/xxhash/v2",
-	"innkeeper/channel/event", "innkeeper/cluster/protocol", "innkeeper/cluster/ring", "innkeeper/cluster/wire", "innkeeper/raftstore/workers",
+	"innkeeper/channel/event", "innkeeper/cluster/keyset", "innkeeper/cluster/protocol", "innkeeper/cluster/ring",
+	"innkeeper/cluster/wire", "innkeeper/raftstore/workers",
 }
 
 // forbiddenImports returns the imports of a file that are not allowed. src is the text, or nil to read the file.

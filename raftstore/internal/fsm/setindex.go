@@ -1,73 +1,52 @@
 package fsm
 
 import (
-	"slices"
+	"math"
 
+	"innkeeper/cluster/keyset"
 	"innkeeper/cluster/ring"
 )
 
-// setIndex lists, for each app, the hashes under which it has entries in the occupied set or in the member set. A listing visits only
-// those. The index holds no names, so it costs about 16 bytes per channel. It is derived, and is rebuilt when a snapshot is loaded.
+// setIndex lists, for each app, the hashes of its entries in the occupied set or in the member set. A listing visits only those. The index
+// holds no names, so it costs about 9 bytes per entry. It is derived, and is rebuilt when a snapshot is loaded.
 type setIndex struct {
-	apps  map[string]*partition // entries have only a hash
+	apps  map[string]*keyset.Set
 	bytes int
 }
 
 func (x *setIndex) add(k key) {
-	p := x.of(k.app)
-	x.bytes -= p.bytes()
-	p.insert(&entry{key: key{hash: k.hash}})
-	x.bytes += p.bytes()
-}
-
-func (x *setIndex) of(app []byte) *partition {
-	p := x.apps[string(app)]
-	if p == nil {
+	hashes := x.apps[string(k.app)]
+	if hashes == nil {
 		if x.apps == nil {
-			x.apps = map[string]*partition{}
+			x.apps = map[string]*keyset.Set{}
 		}
-		p = &partition{}
-		x.apps[string(app)] = p
+		hashes = &keyset.Set{}
+		x.apps[string(k.app)] = hashes
 	}
-	return p
+	x.bytes -= hashes.Bytes()
+	hashes.Add(k.hash)
+	x.bytes += hashes.Bytes()
 }
 
-// remove is called after k has left set. It keeps the hash while the app has another entry with it.
-func (x *setIndex) remove(k key, set *partition) {
-	shared := false
-	PartitionView{list: set.list}.after(key{hash: k.hash, app: k.app}, func(e entry) bool {
-		shared = e.hash == k.hash && slices.Equal(e.app, k.app)
-		return false
-	})
-	if shared {
-		return
-	}
-	p := x.of(k.app)
-	x.bytes -= p.bytes()
-	if p.remove(key{hash: k.hash}); p.count == 0 {
+// remove undoes add.
+func (x *setIndex) remove(k key) {
+	hashes := x.apps[string(k.app)]
+	x.bytes -= hashes.Bytes()
+	if hashes.Remove(k.hash); hashes.Empty() {
 		delete(x.apps, string(k.app))
 	} else {
-		x.bytes += p.bytes()
+		x.bytes += hashes.Bytes()
 	}
 }
 
-// indexSet builds the index of a set. The set is ordered by hash, so every hash is appended.
+// indexSet builds the index of a set.
 func indexSet(set []partition) *setIndex {
 	x := &setIndex{}
-	last := map[*partition]uint64{}
-	var buf []byte
 	for i := range set {
 		PartitionView{list: set[i].list}.after(key{}, func(e entry) bool {
-			if p := x.of(e.app); p.count == 0 || e.hash > last[p] {
-				hash := entry{key: key{hash: e.hash}}
-				buf, last[p] = hash.append(buf[:0], hash.size()), e.hash
-				p.load(buf, nil) // cannot fail: the entry is well formed and has no predecessor to compare with
-			}
+			x.add(e.key)
 			return true
 		})
-	}
-	for _, p := range x.apps {
-		x.bytes += p.bytes()
 	}
 	return x
 }
@@ -76,7 +55,7 @@ func indexSet(set []partition) *setIndex {
 type setView struct {
 	app    string
 	parts  []PartitionView
-	hashes PartitionView // unused for AllApps
+	hashes keyset.View // unused for AllApps
 }
 
 // after yields the entries after a key in order, until yield returns false.
@@ -108,7 +87,8 @@ func (v setView) after(from key, yield func(entry) bool) {
 		})
 		return more
 	}
-	if visit(from.hash) {
-		v.hashes.after(key{hash: from.hash}, func(e entry) bool { return visit(e.hash) })
+	if !visit(from.hash) || from.hash == math.MaxUint64 {
+		return
 	}
+	v.hashes.Between(from.hash+1, math.MaxUint64)(visit)
 }

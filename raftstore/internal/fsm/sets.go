@@ -63,7 +63,7 @@ func (s *set) remove(part uint32, k key) (seq uint64, sinceMs int64, found bool)
 	if seq, sinceMs, found = s.parts[part].remove(k); found {
 		s.count--
 		if s.index != nil {
-			s.index.remove(k, &s.parts[part])
+			s.index.remove(k)
 		}
 	}
 	return seq, sinceMs, found
@@ -96,7 +96,7 @@ func (s *Sets) view(k event.Kind, app string) setView {
 	}
 	v := setView{app: app, parts: set.freeze()}
 	if hashes != nil {
-		v.hashes = hashes.freeze()
+		v.hashes = hashes.Snapshot()
 	}
 	return v
 }
