@@ -203,6 +203,9 @@ func TestLayersRejectPlantedImports(t *testing.T) {
 		{chain: "cmd/innkeeper cmd/internal/testkit/checker", inTests: true, allowed: true},
 		{chain: "cluster ext:github.com/hashicorp/raft"},
 		{chain: "transport/admin/new ext:github.com/prometheus/client_golang/prometheus"},
+		{chain: "raftstore/internal/fsm ext:github.com/hashicorp/raft"},
+		{chain: "raftstore/internal/fsm raftstore/workers ext:os"},
+		{chain: "raftstore/internal/fsm cluster/tick"},
 		{chain: "actor ext:golang.org/x/sys/unix"},
 	} {
 		g, chain := importGraph{}, strings.Fields(c.chain)
