@@ -285,28 +285,42 @@ func (h *Host) profile(settings channel.Settings) *channel.Profile {
 }
 
 // Reconfigure reloads the settings of all channels. It may be called from any goroutine.
-func (h *Host) Reconfigure() {
+func (h *Host) Reconfigure() { h.reconfigure((*registry).all) }
+
+// ReconfigureApps is like Reconfigure for the channels of some apps, and visits no others.
+func (h *Host) ReconfigureApps(apps []string) {
+	h.reconfigure(func(r *registry, yield func(*activation) bool) {
+		for _, app := range apps {
+			r.ofApp(app, yield)
+		}
+	})
+}
+
+// reconfigure reloads the settings of the channels that walk selects in each partition.
+func (h *Host) reconfigure(walk func(*registry, func(*activation) bool)) {
 	l := h.layout.Load()
 	for i := range l.parts {
-		l.parts[i].reconfigure()
+		p := &l.parts[i]
+		p.locked(func() {
+			walk(&p.channels, func(a *activation) bool {
+				h.reloadSettings(a)
+				return true
+			})
+		})
 	}
 }
 
-func (p *partition) reconfigure() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.channels.all(func(a *activation) bool {
-		a.mu.Lock()
-		app, name, was := a.state.App(), a.state.Name(), a.state.Profile()
-		a.mu.Unlock()
-		settings := p.host.cfg.Settings(app, name)
-		if settings == was.Settings {
-			return true
-		}
-		p.host.mu.Lock()
-		profile := p.host.profile(settings)
-		p.host.mu.Unlock()
-		a.Offer(channel.Input{Kind: channel.InSettings, Profile: profile}, actor.NoLimit)
-		return true
-	})
+// reloadSettings sends a channel its settings if they have changed. The lock of its partition is held.
+func (h *Host) reloadSettings(a *activation) {
+	a.mu.Lock()
+	app, name, was := a.state.App(), a.state.Name(), a.state.Profile()
+	a.mu.Unlock()
+	settings := h.cfg.Settings(app, name)
+	if settings == was.Settings {
+		return
+	}
+	h.mu.Lock()
+	profile := h.profile(settings)
+	h.mu.Unlock()
+	a.Offer(channel.Input{Kind: channel.InSettings, Profile: profile}, actor.NoLimit)
 }

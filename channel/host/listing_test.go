@@ -104,7 +104,8 @@ func TestListWaitsForNoDisk(t *testing.T) {
 // TestAppWalksVisitNoOtherApp surrounds an app with 100,000 entries that have no activation, so visiting one of them panics.
 func TestAppWalksVisitNoOtherApp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse(t, nil).serve(boot1)
+		settings := standSettings
+		h := newHouse(t, func(c *Config) { c.Settings = func(string, string) channel.Settings { return settings } }).serve(boot1)
 		for i := range 10 {
 			h.publish(boot1, fmt.Sprint("room-", i), uint64(i))
 		}
@@ -145,5 +146,11 @@ func TestAppWalksVisitNoOtherApp(t *testing.T) {
 		}
 		h.Forget(channel.Forgotten{App: "app"})
 		synctest.Wait()
+		settings.IdleClose = 0
+		h.ReconfigureApps([]string{"absent", "app"})
+		synctest.Wait()
+		if names, _ := list(); len(names) != 0 {
+			t.Errorf("%v are still open with an idle time of 0", names)
+		}
 	})
 }
