@@ -210,6 +210,12 @@ func (s *Sink) site() string {
 	return s.config.Site()
 }
 
+// HasBackgroundWork reports whether the target needs Run.
+func (s *Sink) HasBackgroundWork() bool {
+	_, ok := s.target.(target.Runner)
+	return ok
+}
+
 // Run does the target's background work, if it has any, until ctx ends. It passes the result of each step to report.
 func (s *Sink) Run(ctx context.Context, report func(error)) {
 	runner, ok := s.target.(target.Runner)

@@ -13,6 +13,11 @@ type begin struct {
 	moved bool   // somebody moved the cursor back and wants all that is behind it, after the gap if there is one
 
 	flying bool // requests of before may still be worked on
+
+	// These are set when a pass has ended because it was idle.
+	changed <-chan struct{} // closed when the app has new events
+	overlap overlap         // of that pass
+	awaited bool            // a command is about to arrive
 }
 
 // anew is the beginning of a rule.

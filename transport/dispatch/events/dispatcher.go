@@ -139,20 +139,16 @@ type Dispatcher struct {
 
 // term is one span of leadership.
 type term struct {
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   chan struct{} // closed when all goroutines have ended
+	ctx     context.Context
+	cancel  context.CancelFunc
+	done    chan struct{} // closed when all goroutines have ended
+	started chan struct{} // closed when begun is set
 
 	// Guarded by Dispatcher.mu.
-	begun   bool // the term before has ended
-	running map[*sender]running
-	all     sync.WaitGroup
-}
-
-// running is a sender in a term.
-type running struct {
-	cancel context.CancelFunc
-	done   chan struct{}
+	begun     bool // the term before has ended
+	running   map[*sender]*running
+	suspended map[string][]*sender // by app: those that have no goroutine; see idle.go
+	all       sync.WaitGroup
 }
 
 // New checks the rules and returns a dispatcher that does nothing until the node leads.
@@ -211,7 +207,7 @@ func (d *Dispatcher) Put(r dispatch.Rule) error {
 	before := d.end(d.rules[r.Cursor()])
 	d.add(s)
 	if d.term != nil && d.term.begun {
-		d.term.start(s, before)
+		d.start(d.term, s, before)
 	}
 	return nil
 }
@@ -245,7 +241,7 @@ func (d *Dispatcher) Remove(app, id string) {
 }
 
 // end unregisters and ends a sender, which may be nil. It says when that will have ended, nil if it does not run. d.mu is held.
-func (d *Dispatcher) end(s *sender) <-chan struct{} {
+func (d *Dispatcher) end(s *sender) chan struct{} {
 	if s == nil {
 		return nil
 	}
@@ -259,25 +255,20 @@ func (d *Dispatcher) end(s *sender) <-chan struct{} {
 		return nil
 	}
 	delete(d.term.running, s)
-	r.cancel()
+	if r.cancel != nil {
+		r.cancel()
+	} else {
+		d.term.unlist(s)
+	}
 	return r.done
 }
 
-// start lets a sender run until the term ends; before, if it is not nil, has to end first. Dispatcher.mu is held.
-func (t *term) start(s *sender, before <-chan struct{}) {
-	ctx, cancel := context.WithCancel(t.ctx)
-	r := running{cancel: cancel, done: make(chan struct{})}
+// start adds a sender to a term; before, if it is not nil, has to end first. d.mu is held.
+func (d *Dispatcher) start(t *term, s *sender, before chan struct{}) {
+	r := &running{next: s.anew(), done: before}
+	r.next.flying = true // of another node, or of the rule before it was changed
 	t.running[s] = r
-	t.all.Go(func() {
-		defer close(r.done)
-		defer cancel()
-		if before != nil {
-			<-before
-		}
-		if ctx.Err() == nil {
-			s.run(ctx)
-		}
-	})
+	d.launch(t, s, r)
 }
 
 // Lead says whether this node leads. It never blocks: a term ends in the background, soon, and the next one begins only
@@ -293,7 +284,7 @@ func (d *Dispatcher) Lead(leads bool) {
 		d.term = nil
 		return
 	}
-	t := &term{done: make(chan struct{}), running: map[*sender]running{}}
+	t := &term{done: make(chan struct{}), started: make(chan struct{}), running: map[*sender]*running{}, suspended: map[string][]*sender{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	before := d.ended
 	d.term, d.ended = t, t.done
@@ -340,19 +331,22 @@ func (d *Dispatcher) Close() {
 	<-ended
 }
 
-// run is one term: a goroutine per rule, one that clears away old cursors, and one that advances idle ones.
+// run is one term. It starts the rules, and the goroutines that resume idle rules, drop old cursors and advance idle ones.
 func (d *Dispatcher) run(t *term, before <-chan struct{}) {
 	defer close(t.done)
 	defer t.cancel()
 	<-before
+	_, last, _ := d.config.Log.Read(dispatch.AllApps, 0, 0)
 	d.mu.Lock()
 	if d.term == t {
 		t.begun = true
+		close(t.started)
 		for _, s := range d.rules {
-			t.start(s, nil)
+			d.start(t, s, nil)
 		}
+		t.all.Go(func() { d.watch(t, last) })
 		t.all.Go(func() { d.dropOld(t.ctx) })
-		t.all.Go(func() { d.sweep(t.ctx) })
+		t.all.Go(func() { d.sweep(t) })
 	}
 	d.mu.Unlock()
 	<-t.ctx.Done()

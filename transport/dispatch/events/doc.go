@@ -13,10 +13,11 @@
 //
 // A Dispatcher runs only while its node leads. [Dispatcher.Lead] starts and ends a term and never blocks, so it can be
 // called from the goroutine that watches leadership; a new term begins only after the last goroutine of the one before
-// has ended. [Dispatcher.Close] waits for all. Within a term there is, for each rule, one goroutine that owns the rule's
+// has ended. [Dispatcher.Close] waits for all. Within a term there is, for each active rule, one goroutine that owns the rule's
 // pump and reads its app's events, and as helpers of it at most one that commits the cursor and one per lane with a request
-// in flight. Two more goroutines per term drop the cursors of rules that are gone and advance idle ones (sweep.go). The helpers report to the owner through
-// a channel with room for all of them, so none of them can be stuck. A sink that hangs delays no other app. The rules of
+// in flight. The helpers report to the owner through a channel with room for all of them, so none of them can be stuck. An idle rule is
+// suspended and has no goroutine. Three goroutines per term resume such rules (idle.go), advance their cursors (sweep.go), and drop
+// the cursors of rules that are gone. A sink that hangs delays no other app. The rules of
 // one app share a bound on the bytes in flight, within which each can always send one request (memory.go).
 //
 // # What is promised

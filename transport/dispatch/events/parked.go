@@ -96,6 +96,7 @@ func (d *Dispatcher) command(ctx context.Context, app, id string, fn func(w *wor
 	if t == nil {
 		return ErrNotLeading
 	}
+	d.await(ctx, t, s)
 	done := make(chan error, 1)
 	select {
 	case s.commands <- func(w *work) { done <- fn(w, time.Now()) }:

@@ -21,6 +21,9 @@ func (w *work) readOnce(now time.Time, limit int) {
 	log, after := w.config.Log, w.pump.position()
 	changed := log.Changed(w.rule.App)
 	floor, last, events := log.Read(w.rule.App, after, limit)
+	if len(events) > 0 {
+		w.lastUsed = now
+	}
 	end, inGap := after, after < floor
 	switch {
 	case inGap:

@@ -52,6 +52,7 @@ func (d *Dispatcher) Replay(ctx context.Context, app, id string, from uint64) er
 	if from < first || from > most {
 		return &RangeError{From: from, First: first, Done: done}
 	}
+	d.await(ctx, t, s)
 	answer := make(chan error, 1)
 	select {
 	case s.replays <- replay{cursor: from - 1, done: answer}:

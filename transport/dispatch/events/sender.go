@@ -83,37 +83,44 @@ type work struct {
 	skip      uint64 // events up to here belong to a gap of which nothing is sent
 	dropped   uint64 // what the cursor was to be set to when it turned out to be gone; 0 while it is there
 
+	lastUsed time.Time // when the pass last read an event; a pass that has read none ends as soon as it is idle
+	idle     bool      // the pass has ended because it had nothing to do
+
 	complained bool      // a failure was reported, and its end was not
 	row        parkedRow // used by the one commit in flight
 	stale      bool      // the row is not what this pass read or wrote
 	exhausted  bool      // the log says that the parked set is full
 }
 
-// run sends the rule's events until ctx ends. All it started has ended when it returns.
-func (s *sender) run(ctx context.Context) {
+// run sends the rule's events until ctx ends or the rule is idle. In the second case, it returns where to continue. All it started has
+// ended when it returns.
+func (s *sender) run(ctx context.Context, from begin) (next begin, idle bool) {
 	defer s.tally.leave()
 	sink, err := dispatch.OpenSink(s.config.sink(), &s.rule, &s.attempts)
 	if err != nil { // it was opened before
 		s.config.Logger.Error("cannot open the target of a rule", "app", s.rule.App, "rule", s.rule.ID, "err", err)
-		return
+		return from, false
 	}
 	defer sink.Close()
-	var background sync.WaitGroup
-	defer background.Wait()
-	background.Go(func() { sink.Run(ctx, s.tally.background) })
-	after := s.anew()
-	after.flying = true // of another node, or of the rule before it was changed
-	for ctx.Err() == nil {
-		after = s.pass(ctx, sink, after)
+	if sink.HasBackgroundWork() {
+		var background sync.WaitGroup
+		defer background.Wait()
+		background.Go(func() { sink.Run(ctx, s.tally.background) })
 	}
+	for ctx.Err() == nil {
+		if from, idle = s.pass(ctx, sink, from); idle {
+			return from, true
+		}
+	}
+	return from, false
 }
 
-// pass sends what is behind the cursor in the log, until ctx ends or somebody moves the cursor back or drops it. For that
+// pass sends what is behind the cursor in the log, until ctx ends, the rule is idle, or somebody moves the cursor back or drops it. For that
 // everything in flight must have ended: it knows only the way forward. It returns where the next one begins.
-func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) begin {
+func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) (next begin, idle bool) {
 	cursor, fresh, missed, err := s.place(ctx, from)
 	if err != nil {
-		return from
+		return from, false
 	}
 	lookup := func(seqs []uint64) ([]dispatch.Event, bool) { return s.config.Log.Lookup(s.rule.App, seqs) }
 	working, stop := context.WithCancel(ctx)
@@ -121,12 +128,15 @@ func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) begi
 		sender: s, ctx: working, term: ctx, pump: newPump(limitsOf(&s.rule, s.config), cursor, lookup), sink: sink, advanceTo: missed.To,
 		reports: make(chan any, s.rule.Lanes+4), row: parkedRow{store: s.config.Parked, key: s.rule.Cursor()},
 	}
-	if from.flying && !fresh {
+	if from.awaited {
+		w.lastUsed = time.Now()
+	}
+	if w.pump.before = from.overlap; from.flying && !fresh {
 		w.pump.before = s.overlap(time.Now(), cursor)
 	}
 	if w.restoreParked(cursor, fresh) != nil {
 		stop()
-		return from
+		return from, false
 	}
 	if missed.To > 0 {
 		w.gap.open(&missed, s.rule.App, time.Now())
@@ -139,8 +149,10 @@ func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) begi
 	stop()
 	w.helpers.Wait()
 	s.memory.change(s.rule.App, w.charged, usage{})
-	next := s.anew()
+	next = s.anew()
 	switch {
+	case w.idle:
+		return begin{after: max(s.rule.After, w.pump.committed), changed: w.changed, overlap: w.pump.before}, true
 	case replay != nil:
 		next = begin{after: s.rule.After, moved: true}
 		if !w.gap.told(&missed) {
@@ -152,24 +164,31 @@ func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) begi
 	case w.dropped > next.after:
 		next = begin{after: w.dropped}
 	}
-	next.flying = flying
-	return next
+	next.flying, next.awaited = flying, from.awaited
+	return next, false
 }
 
-// loop does what there is to do, then waits for a report or for the time the pump asked for. It returns when ctx ends or
-// the cursor is gone, or with a request to replay.
+// loop does what there is to do, then waits for a report or for the time the pump asked for. It returns when ctx ends, the rule is
+// idle or the cursor is gone, or with a request to replay.
 func (w *work) loop() *replay {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		w.act(time.Now())
+		now := time.Now()
+		w.act(now)
 		w.tally.watch(w.pump, &w.gap)
 		w.warnIfExhausted()
 		if w.pump.lost {
 			return nil
 		}
-		wait := timer.C
-		if at := w.wake(); at.IsZero() {
+		wait, at := timer.C, w.wake()
+		if at.IsZero() {
+			at = w.suspendAt()
+			if w.idle = !at.IsZero() && !now.Before(at); w.idle {
+				return nil
+			}
+		}
+		if at.IsZero() {
 			wait = nil
 		} else {
 			timer.Reset(time.Until(at))

@@ -1,7 +1,6 @@
 package events
 
 import (
-	"context"
 	"time"
 
 	"innkeeper/cluster/tick"
@@ -16,8 +15,8 @@ const (
 )
 
 // sweep advances the cursors of idle rules whenever the log asks for it; see dispatch.EventLog.SweepBelow.
-func (d *Dispatcher) sweep(ctx context.Context) {
-	log, ticker := d.config.Log, tick.Every(sweepCheck)
+func (d *Dispatcher) sweep(t *term) {
+	ctx, log, ticker := t.ctx, d.config.Log, tick.Every(sweepCheck)
 	for swept := uint64(0); ; {
 		select {
 		case <-ctx.Done():
@@ -41,6 +40,7 @@ func (d *Dispatcher) sweep(ctx context.Context) {
 			case s.sweeps <- struct{}{}:
 			default:
 			}
+			d.resume(t, s, false)
 			if !policy.Sleep(ctx, sweepPace) {
 				return
 			}

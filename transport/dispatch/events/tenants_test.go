@@ -3,6 +3,8 @@ package events
 import (
 	"fmt"
 	"maps"
+	"runtime/pprof"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +116,73 @@ func TestRulesOfAnAppShareOneBacklog(t *testing.T) {
 		d.Close()
 		if len(d.memory.apps) != 0 {
 			t.Errorf("charges remain after the term: %v", d.memory.apps)
+		}
+	})
+}
+
+func TestIdleRulesHoldNoGoroutine(t *testing.T) {
+	goroutines := func(apps int) (atStart, active, afterwards int) {
+		synctest.Test(t, func(t *testing.T) {
+			log, sink := newFakeLog(), &fakeSink{}
+			start(t, log, sink, rulesOfApps(apps)...)
+			count := func(wait time.Duration) int {
+				rest(wait)
+				var stacks strings.Builder
+				pprof.Lookup("goroutine").WriteTo(&stacks, 2)
+				return strings.Count(stacks.String(), "(*sender).run(")
+			}
+			atStart = count(time.Second)
+			for round := range uint64(2) {
+				for i := range 10 {
+					log.occupyIn(fmt.Sprint("app", i), "room")
+				}
+				active = count(time.Second)
+				afterwards = count(2 * suspendAfter)
+				if got := sink.take(); len(got) != 10*int(round+1) || log.cursor("app9/state") != 10*(round+1) {
+					t.Fatalf("round %d: %d events were delivered and the cursor is %d", round, len(got), log.cursor("app9/state"))
+				}
+			}
+		})
+		return atStart, active, afterwards
+	}
+	for _, apps := range []int{10, 1000} {
+		if atStart, active, afterwards := goroutines(apps); atStart != 0 || active != 10 || afterwards != 0 {
+			t.Errorf("%d rules have %d goroutines at the start, %d with 10 active apps and %d afterwards", apps, atStart, active, afterwards)
+		}
+	}
+}
+
+// The event arrives at the instant at which the rule is suspended.
+func TestEventDuringSuspensionIsDeliveredOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, sink := newFakeLog(), &fakeSink{}
+		start(t, log, sink, rule())
+		for range 200 {
+			log.occupy("room")
+			time.Sleep(suspendAfter)
+		}
+		expectOnce(t, sink.take(), 200)
+	})
+}
+
+func TestSuspendedRuleServesCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, sink := newFakeLog(), &fakeSink{}
+		d := start(t, log, sink, rule())
+		log.occupy("room")
+		rest(2 * suspendAfter)
+		if _, err := d.Parked(t.Context(), "demo", "state"); err != nil {
+			t.Fatal(err)
+		}
+		rest(2 * suspendAfter)
+		if err := d.Replay(t.Context(), "demo", "state", 1); err != nil {
+			t.Fatal(err)
+		}
+		rest(2 * suspendAfter)
+		d.Remove("demo", "state")
+		log.occupy("room")
+		if rest(time.Second); len(log.Cursors()) != 0 || sink.count() != 2 {
+			t.Errorf("the cursors are %v and %d events were sent, want none and the first event twice", log.Cursors(), sink.count())
 		}
 	})
 }
