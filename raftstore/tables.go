@@ -91,6 +91,13 @@ func (t *Tables) Rows(table string) (rows []Row, version uint64) {
 	return rows, view.Version()
 }
 
+// ChangesAfter returns the rows that were written after a version of a table, the keys of those that were removed, and the current version.
+// ok is false if the changes are no longer known.
+func (t *Tables) ChangesAfter(table string, after uint64) (written []Row, removed []string, version uint64, ok bool) {
+	c := locked(t.store, func(s *fsm.State) fsm.TableChanges { return s.Tables().ChangesAfter(table, after) })
+	return c.Written, c.Removed, c.Version, c.Known
+}
+
 func (t *Tables) expired(ms int64) bool {
 	return ms != 0 && ms <= t.store.config.Clock.Earliest().UnixMilli()
 }

@@ -17,6 +17,8 @@ const spreadTimeout = 2 * time.Second
 // Tables is the part of the partition log that a Follower reads.
 type Tables interface {
 	Rows(table string) (rows []Row, version uint64)
+	// ChangesAfter returns false if the changes after the version are no longer known.
+	ChangesAfter(table string, version uint64) (Changes, bool)
 	TableVersion(table string) uint64
 	WaitTable(ctx context.Context, table string, version uint64) error
 	TablesChanged() <-chan struct{} // a nudge; one reader
@@ -31,8 +33,12 @@ type Peers interface {
 // Handler applies one table.
 type Handler struct {
 	Table string
-	After []string // tables that, when they change, have this one applied again; their handlers come first
+	// After lists tables whose handlers come first. Whenever one of them receives all its rows, so does this handler.
+	After []string
+	// Apply receives all rows after each change.
 	Apply func(rows []Row)
+	// Update replaces Apply for a large table whose rows do not expire. It receives only the changed rows, if they are known.
+	Update func(Changes)
 }
 
 // FollowerConfig is what a Follower is made of.
@@ -79,24 +85,37 @@ func (f *Follower) Run(ctx context.Context) {
 func (f *Follower) Update() {
 	f.applying.Lock()
 	defer f.applying.Unlock()
-	var applied []string
+	var complete []string
+	applied := false
 	for _, h := range f.Handlers {
 		f.mu.Lock()
 		seen, again := f.seen[h.Table], f.again[h.Table]
 		delete(f.again, h.Table)
 		f.mu.Unlock()
-		changed := again || f.Tables.TableVersion(h.Table) != seen
-		if !changed && !slices.ContainsFunc(h.After, func(table string) bool { return slices.Contains(applied, table) }) {
+		again = again || slices.ContainsFunc(h.After, func(table string) bool { return slices.Contains(complete, table) })
+		if !again && f.Tables.TableVersion(h.Table) == seen {
 			continue
 		}
-		rows, version := f.Tables.Rows(h.Table)
-		h.Apply(rows)
+		var changes Changes
+		known := false
+		if h.Update != nil && !again && seen > 0 {
+			changes, known = f.Tables.ChangesAfter(h.Table, seen)
+		}
+		if !known {
+			rows, version := f.Tables.Rows(h.Table)
+			changes, complete = Changes{Written: rows, Version: version, Complete: true}, append(complete, h.Table)
+		}
+		if h.Update != nil {
+			h.Update(changes)
+		} else {
+			h.Apply(changes.Written)
+		}
 		f.mu.Lock()
-		f.seen[h.Table] = version
+		f.seen[h.Table] = changes.Version
 		f.mu.Unlock()
-		applied = append(applied, h.Table)
+		applied = true
 	}
-	if len(applied) == 0 {
+	if !applied {
 		return
 	}
 	f.Changed()

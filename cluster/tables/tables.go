@@ -14,6 +14,15 @@ type Row struct {
 	Version uint64 // of the table when the row was written
 }
 
+// Changes describes how a table has changed since an earlier version.
+type Changes struct {
+	Written []Row
+	Removed []string // keys
+	Version uint64   // of the table after the changes
+	// Complete means that Written has all rows of the table, which replace those that the reader has.
+	Complete bool
+}
+
 // Put is a row to write.
 type Put struct {
 	Table, Key string

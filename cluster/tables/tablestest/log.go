@@ -24,6 +24,7 @@ type Log struct {
 type table struct {
 	version uint64
 	rows    map[string]tables.Row
+	keys    []string // that each version changed
 }
 
 // New makes an empty log.
@@ -53,6 +54,22 @@ func (l *Log) Rows(table string) (rows []tables.Row, version uint64) {
 		rows = append(rows, t.rows[key])
 	}
 	return rows, t.version
+}
+
+// ChangesAfter returns the changes of a table after a version.
+func (l *Log) ChangesAfter(table string, version uint64) (tables.Changes, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.table(table)
+	changes := tables.Changes{Version: t.version}
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(t.keys[version:]))) {
+		if row, exists := t.rows[key]; exists {
+			changes.Written = append(changes.Written, row)
+		} else {
+			changes.Removed = append(changes.Removed, key)
+		}
+	}
+	return changes, true
 }
 
 // TableVersion grows with each change of a table.
@@ -115,6 +132,7 @@ func (l *Log) write(table, key string, decide func(row tables.Row, exists bool) 
 		return 0, err
 	}
 	t.version++
+	t.keys = append(t.keys, key)
 	if value == nil {
 		delete(t.rows, key)
 	} else {

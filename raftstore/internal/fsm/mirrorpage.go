@@ -81,6 +81,12 @@ func (d *tableDelta) apply(old *table) *table {
 	for _, r := range d.written {
 		set(r.Key, row{value: r.Value, expireMs: r.ExpireMs, version: r.Version})
 	}
+	if old != nil && !d.pruned && d.version-old.version == uint64(len(d.written)) { // every change is among the written rows
+		next.recent = slices.Clone(old.recent)
+		for _, r := range d.written {
+			next.recent = next.recent.with(r.Key)
+		}
+	}
 	return next
 }
 

@@ -37,6 +37,7 @@ type table struct {
 	version uint64 // increases with each change of a row
 	rows    int
 	shards  [tableShards]tableShard
+	recent  recentKeys
 }
 
 type tableShard struct {
@@ -119,6 +120,7 @@ func (t *Tables) change(c *TableChange) TableResult {
 		return TableResult{Version: tb.version}
 	}
 	tb.version++
+	tb.recent = tb.recent.with(c.Key)
 	t.set(c.Table, tb, c.Key, row{value: slices.Clone(c.Value), expireMs: c.ExpireMs, version: tb.version})
 	return TableResult{Version: tb.version}
 }
@@ -157,6 +159,7 @@ func (t *Tables) remove(tb *table, key string) {
 		delete(t.writable(tb, key), key)
 		tb.rows--
 		tb.version++
+		tb.recent = tb.recent.with(key)
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"path"
 	"net/netip"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,6 +53,7 @@ type Entry struct {
 // Log is what a Trail needs of the partition log.
 type Log interface {
 	Rows(table string) ([]tables.Row, uint64)
+	ChangesAfter(table string, version uint64) (tables.Changes, bool)
 	Put(context.Context, tables.Put) (version uint64, err error)
 }
 
@@ -70,6 +71,7 @@ type Trail struct {
 	Config
 	mu   sync.Mutex
 	last uint64 // number of the last entry; guarded by mu
+	seen uint64 // version of Table up to which newest has read; likewise
 }
 
 // New returns a Trail.
@@ -156,11 +158,15 @@ func (t *Trail) next() uint64 {
 	return t.last
 }
 
-// newest is the number of this node's newest entry, 0 for none.
+// newest is the number of this node's newest entry among those that have arrived since the previous call, 0 for none. t.mu is held.
 func (t *Trail) newest() uint64 {
-	rows, _ := t.Log.Rows(Table)
+	changes, known := t.Log.ChangesAfter(Table, t.seen)
+	if !known {
+		changes.Written, changes.Version = t.Log.Rows(Table)
+	}
+	t.seen = changes.Version
 	var last tables.Row
-	for _, row := range rows {
+	for _, row := range changes.Written {
 		if strings.HasPrefix(row.Key, t.Node+"/") && row.Version > last.Version {
 			last = row
 		}

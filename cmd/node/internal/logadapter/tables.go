@@ -26,11 +26,21 @@ func (t Tables) Row(table, key string) (tables.Row, bool) {
 // Rows returns all rows of a table as this node has applied them, and the table's version.
 func (t Tables) Rows(table string) ([]tables.Row, uint64) {
 	rows, version := t.Store.Tables().Rows(table)
+	return tableRows(rows), version
+}
+
+// ChangesAfter implements tables.Tables.
+func (t Tables) ChangesAfter(table string, after uint64) (tables.Changes, bool) {
+	written, removed, version, ok := t.Store.Tables().ChangesAfter(table, after)
+	return tables.Changes{Written: tableRows(written), Removed: removed, Version: version}, ok
+}
+
+func tableRows(rows []raftstore.Row) []tables.Row {
 	list := make([]tables.Row, len(rows))
 	for i, r := range rows {
 		list[i] = tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}
 	}
-	return list, version
+	return list
 }
 
 // Put writes a row.
