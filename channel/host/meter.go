@@ -117,6 +117,11 @@ func (h *Host) OpenOfApp(app string) int64 {
 	return 0
 }
 
+// OpenApps yields the apps that have open channels on this node.
+func (h *Host) OpenApps(yield func(app string) bool) {
+	h.openNow.Range(func(app, now any) bool { return now.(*atomic.Int64).Load() == 0 || yield(app.(string)) })
+}
+
 // OpenNow returns the number of open channels on this node, over the apps that has selects.
 func (h *Host) OpenNow(has func(app string) bool) (n int64) {
 	h.openNow.Range(func(app, now any) bool {

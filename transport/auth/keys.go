@@ -5,8 +5,8 @@ import (
 	"crypto/subtle"
 	"fmt"
 	"iter"
-	"maps"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"innkeeper/cluster/clock"
@@ -95,9 +95,49 @@ type Keys struct {
 	throttle atomic.Pointer[Throttle]
 }
 
+// keySet can be read without a lock while the keys of one app are replaced.
 type keySet struct {
-	keys map[string]Key // by name
-	apps map[string]bool
+	keys sync.Map // name → *Key
+	apps sync.Map // app → []Key; never empty
+}
+
+func (s *keySet) find(name string) (Key, bool) {
+	if key, ok := s.keys.Load(name); ok {
+		return *key.(*Key), true
+	}
+	return Key{}, false
+}
+
+func (s *keySet) ofApp(app string) []Key {
+	keys, _ := s.apps.Load(app)
+	list, _ := keys.([]Key)
+	return list
+}
+
+// replace adds the new keys before it removes the old ones, so a key that stays is never missing.
+func (s *keySet) replace(app string, keys []Key) {
+	before, list, index := s.ofApp(app), make([]Key, 0, len(keys)), map[string]int{}
+	for _, key := range keys {
+		key.permissions = key.fingerprint()
+		if i, there := index[key.ID]; !there {
+			index[key.ID], list = len(list), append(list, key)
+		} else if list[i].Shut != Open || key.Shut == Open {
+			list[i] = key
+		}
+	}
+	for i := range list {
+		s.keys.Store(list[i].Name(), &list[i])
+	}
+	for i := range before {
+		if _, stays := index[before[i].ID]; !stays {
+			s.keys.Delete(before[i].Name())
+		}
+	}
+	if len(list) == 0 {
+		s.apps.Delete(app)
+	} else {
+		s.apps.Store(app, list)
+	}
 }
 
 // NewKeys makes a set of keys. Of two keys with one name the later wins, but never one that is shut over one that is open.
@@ -111,21 +151,28 @@ func NewKeys(keys []Key) *Keys {
 
 // Replace exchanges all keys. Identities handed out before stay as they are; see Refreshed.
 func (k *Keys) Replace(keys []Key) {
-	s := &keySet{keys: make(map[string]Key, len(keys)), apps: make(map[string]bool)}
-	for _, key := range keys {
-		s.apps[key.App] = true
-		if old, there := s.keys[key.Name()]; there && old.Shut == Open && key.Shut != Open {
-			continue
-		}
-		key.permissions = key.fingerprint()
-		s.keys[key.Name()] = key
+	s := &keySet{}
+	for app, own := range KeysByApp(keys) {
+		s.replace(app, own)
 	}
 	k.set.Store(s)
 }
 
+// ReplaceApp exchanges the keys of one app. It must not overlap with another call of itself or of Replace.
+func (k *Keys) ReplaceApp(app string, keys []Key) { k.set.Load().replace(app, keys) }
+
+// KeysByApp groups keys by their app, and keeps their order.
+func KeysByApp(keys []Key) map[string][]Key {
+	byApp := map[string][]Key{}
+	for _, key := range keys {
+		byApp[key.App] = append(byApp[key.App], key)
+	}
+	return byApp
+}
+
 // find finds a key by app and id, be it shut or not.
 func (k *Keys) find(app, id string) (Key, bool) {
-	key, ok := k.set.Load().keys[app+"."+id]
+	key, ok := k.set.Load().find(app + "." + id)
 	return key, ok && key.App == app
 }
 
@@ -137,13 +184,13 @@ func (k *Keys) Lookup(app, id string) (Key, bool) {
 
 // LookupName finds a key that is open by its name, appId.keyId.
 func (k *Keys) LookupName(name string) (Key, bool) {
-	key, ok := k.set.Load().keys[name]
+	key, ok := k.set.Load().find(name)
 	return key, ok && key.Shut == Open
 }
 
 // Refusal is why the key of that name opens nothing any more, nil when it does. One that is gone counts as revoked.
 func (k *Keys) Refusal(name string) *errcode.Error {
-	key, ok := k.set.Load().keys[name]
+	key, ok := k.set.Load().find(name)
 	if !ok {
 		key.Shut = KeyRevoked
 	}
@@ -153,8 +200,8 @@ func (k *Keys) Refusal(name string) *errcode.Error {
 // OfApp are the keys of an app that are open, in no order.
 func (k *Keys) OfApp(app string) []Key {
 	var list []Key
-	for _, key := range k.set.Load().keys {
-		if key.App == app && key.Shut == Open {
+	for _, key := range k.set.Load().ofApp(app) {
+		if key.Shut == Open {
 			list = append(list, key)
 		}
 	}
@@ -162,7 +209,7 @@ func (k *Keys) OfApp(app string) []Key {
 }
 
 // HasApp says whether any key belongs to the app, be it shut or not.
-func (k *Keys) HasApp(app string) bool { return k.set.Load().apps[app] }
+func (k *Keys) HasApp(app string) bool { return k.set.Load().ofApp(app) != nil }
 
 // secretEqual compares in a time that depends on neither secret.
 func secretEqual(a, b string) bool {
@@ -171,4 +218,8 @@ func secretEqual(a, b string) bool {
 }
 
 // Apps iterates over the apps that have keys.
-func (k *Keys) Apps() iter.Seq[string] { return maps.Keys(k.set.Load().apps) }
+func (k *Keys) Apps() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		k.set.Load().apps.Range(func(app, _ any) bool { return yield(app.(string)) })
+	}
+}

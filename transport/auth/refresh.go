@@ -52,6 +52,6 @@ func (k *Keys) Refreshed(id Identity) Identity {
 
 // HasKey reports whether a key of that name exists, even if it is revoked.
 func (k *Keys) HasKey(name string) bool {
-	_, ok := k.set.Load().keys[name]
+	_, ok := k.set.Load().find(name)
 	return ok
 }

@@ -82,7 +82,7 @@ type TokenDetails struct {
 // for a clock that is off, 40000 for an invalid capability, 40003 for other invalid values, 40012 for an impossible client id, 40160 when nothing of what is
 // asked for is allowed.
 func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Time) (*TokenDetails, *errcode.Error) {
-	key, known := k.set.Load().keys[keyName]
+	key, known := k.set.Load().find(keyName)
 	if !known && strings.Contains(keyName, ":") {
 		return nil, errcode.Errorf(errcode.NotFound, "the keyName %.200q is a whole key; %s", redact.KeyName(keyName), exposedKeyRemedy)
 	}

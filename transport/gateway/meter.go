@@ -53,6 +53,11 @@ func (g *Gateway) ConnectionsOfApp(app string) int64 {
 	return 0
 }
 
+// ConnectedApps yields the apps that have open connections.
+func (g *Gateway) ConnectedApps(yield func(app string) bool) {
+	g.meters.all(func(app string, m *appMeter) bool { return m.connections.Load() == 0 || yield(app) })
+}
+
 // ConnectionsOf returns the number of open connections of all apps that match.
 func (g *Gateway) ConnectionsOf(match func(app string) bool) (n int64) {
 	for app, m := range g.meters.all {

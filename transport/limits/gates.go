@@ -3,6 +3,7 @@ package limits
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,11 +15,14 @@ type Gates struct {
 	byApp   sync.Map // app → *Gate
 	refused sync.Map // Key → *atomic.Uint64, since the start
 
-	limited atomic.Bool // something is
+	limited  atomic.Bool // something is
+	demanded demandList
 
 	mu        sync.Mutex
-	config    Config
+	config    Config // without Sets
 	known     map[Scope]*scope
+	byName    [NumNames]map[Scope]*scope // those that have a limit
+	revisions [NumNames]uint64
 	exhausted map[Scope]Name // monthly limits that are used up
 }
 
@@ -29,6 +33,8 @@ type Config struct {
 	MessageSizes map[string]int
 	// Account is whose an app is.
 	Account func(app string) string
+	// Version is that of the table of limits. Nodes compare it to learn whether they all know a limit.
+	Version uint64
 }
 
 // scope is one app's or account's limits and what is left of its rates.
@@ -36,6 +42,7 @@ type scope struct {
 	id      Scope
 	limits  Set
 	buckets [NumNames]*meteredBucket // of those that are Rate
+	since   uint64                   // Config.Version at which this node learned these limits
 
 	account func(app string) string
 }
@@ -55,6 +62,7 @@ type Gate struct {
 	view  atomic.Pointer[view] // nil: nothing is limited
 
 	defaultSize atomic.Int64 // from Config.MessageSizes
+	account     Scope        // as of view; guarded by Gates.mu
 }
 
 type view struct {
@@ -91,33 +99,104 @@ func (g *Gates) Of(app string) *Gate {
 func (g *Gates) Set(c Config) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.config = c
-	before := g.known
-	g.known = map[Scope]*scope{}
-	for id, set := range c.Sets {
-		if set.Empty() {
+	sets := c.Sets
+	g.config, g.config.Sets = c, nil
+	for id := range g.known {
+		if _, stays := sets[id]; !stays {
+			g.put(id, Set{})
+		}
+	}
+	for id, set := range sets {
+		g.put(id, set)
+	}
+	g.lookAtAll()
+	for n := range g.revisions {
+		g.revisions[n]++ // accounts may have changed
+	}
+	g.limited.Store(len(g.known) > 0)
+}
+
+// Update replaces the limits of some scopes. An empty set removes them.
+func (g *Gates) Update(version uint64, sets map[Scope]Set) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.config.Version = version
+	accounts := false
+	for id, set := range sets {
+		g.put(id, set)
+		if app, ok := id.App(); !ok {
+			accounts = true
+		} else if one, ok := g.byApp.Load(app); ok {
+			g.look(one.(*Gate))
+		}
+	}
+	if accounts {
+		g.lookAtAll()
+	}
+	g.limited.Store(len(g.known) > 0)
+}
+
+// AccountChanged applies the limits of an app's current account. It reports whether other limits apply to the app now.
+func (g *Gates) AccountChanged(app string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	found, ok := g.byApp.Load(app)
+	if !ok {
+		return false
+	}
+	one, was, is := found.(*Gate), found.(*Gate).account, AccountScope(g.config.Account(app))
+	if was == is {
+		return false
+	}
+	g.look(one)
+	if g.known[was] == nil && g.known[is] == nil {
+		return false
+	}
+	for n := range g.revisions {
+		g.revisions[n]++
+	}
+	return true
+}
+
+// put replaces the limits of a scope, but does not update the gates. g.mu is held.
+func (g *Gates) put(id Scope, set Set) {
+	old := g.known[id]
+	if old == nil {
+		old = &scope{}
+	}
+	s := &scope{id: id, limits: set, since: old.since, account: g.config.Account}
+	for n := range NumNames {
+		if set[n] != old.limits[n] {
+			s.since = g.config.Version
+			g.revisions[n]++
+		}
+		if set[n] == (Limit{}) {
+			delete(g.byName[n], id)
 			continue
 		}
-		s := &scope{id: id, limits: set, account: c.Account}
-		old := before[id]
-		for n := range NumNames {
-			if !n.Rate() || set[n] == (Limit{}) {
-				continue
-			}
-			if old != nil && old.buckets[n] != nil {
-				s.buckets[n] = old.buckets[n]
-			} else {
-				s.buckets[n] = &meteredBucket{}
+		if g.byName[n] == nil {
+			g.byName[n] = map[Scope]*scope{}
+		}
+		g.byName[n][id] = s
+		if n.Rate() {
+			if s.buckets[n] = old.buckets[n]; s.buckets[n] == nil {
+				s.buckets[n] = &meteredBucket{key: Key{id, n}, list: &g.demanded}
 			}
 			s.buckets[n].limit(float64(set[n].Hard))
 		}
+	}
+	if set.Empty() {
+		delete(g.known, id)
+	} else {
 		g.known[id] = s
 	}
-	g.byApp.Range(func(_, one any) bool {
+}
+
+// lookAtAll brings all gates up to date; g.mu is held.
+func (g *Gates) lookAtAll() {
+	for _, one := range g.byApp.Range {
 		g.look(one.(*Gate))
-		return true
-	})
-	g.limited.Store(len(g.known) > 0)
+	}
 }
 
 // Exhaust sets the scopes that have used up a monthly limit. Their publishes are refused.
@@ -128,17 +207,15 @@ func (g *Gates) Exhaust(scopes map[Scope]Name) {
 		return
 	}
 	g.exhausted = scopes
-	g.byApp.Range(func(_, one any) bool {
-		g.look(one.(*Gate))
-		return true
-	})
+	g.lookAtAll()
 }
 
 // look brings a gate up to date; g.mu is held.
 func (g *Gates) look(one *Gate) {
 	one.defaultSize.Store(int64(g.config.MessageSizes[one.app]))
+	one.account = AccountScope(g.config.Account(one.app))
 	var v view
-	for _, id := range []Scope{AppScope(one.app), AccountScope(g.config.Account(one.app))} {
+	for _, id := range []Scope{AppScope(one.app), one.account} {
 		s := g.known[id]
 		if s == nil {
 			continue
@@ -168,15 +245,57 @@ func (g *Gates) look(one *Gate) {
 	}
 }
 
-// scopes are all that have limits.
-func (g *Gates) scopes() []*scope {
+// scopes returns the scopes that have one of some limits, in order.
+func (g *Gates) scopes(names ...Name) (list []*scope) {
+	g.mu.Lock()
+	for _, n := range names {
+		list = slices.AppendSeq(list, maps.Values(g.byName[n]))
+	}
+	g.mu.Unlock()
+	return sortedScopes(list)
+}
+
+// scope returns nil for a scope without limits.
+func (g *Gates) scope(id Scope) *scope {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	list := make([]*scope, 0, len(g.known))
-	for _, id := range sortedScopes(g.known) {
-		list = append(list, g.known[id])
+	return g.known[id]
+}
+
+// Count returns the number of scopes with limits.
+func (g *Gates) Count() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.known)
+}
+
+// InUse reports whether any scope has a limit.
+func (g *Gates) InUse(n Name) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.byName[n]) > 0
+}
+
+// Version returns the version of the table of limits that the gates apply.
+func (g *Gates) Version() uint64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.config.Version
+}
+
+// Since returns a version of the table of limits in which a scope had its current limits.
+func (g *Gates) Since(id Scope) uint64 {
+	if s := g.scope(id); s != nil {
+		return s.since
 	}
-	return list
+	return 0
+}
+
+// Revision changes whenever a limit may have changed for an app that has been passed to Of.
+func (g *Gates) Revision(n Name) uint64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.revisions[n]
 }
 
 // Any says whether anything is limited at all.
@@ -314,14 +433,36 @@ type Demand struct {
 
 // Demands are those since the last call.
 func (g *Gates) Demands() (list []Demand) {
-	for _, s := range g.scopes() {
+	for _, s := range g.scopes(ChannelRate, ConnectionRate, MessageRate, APIRequestRate) {
 		for n, b := range s.buckets {
 			if b != nil {
 				list = append(list, Demand{Key{s.id, Name(n)}, b.demand(), s.limits[n].Hard})
 			}
 		}
 	}
+	g.demanded.prune(func(b *meteredBucket) bool { return !g.current(b) })
 	return list
+}
+
+// RecentDemands is Demands without the rates that have been unused for several calls.
+func (g *Gates) RecentDemands() (list []Demand) {
+	g.demanded.prune(func(b *meteredBucket) bool {
+		if !g.current(b) {
+			return true
+		}
+		asked, idle := b.recentDemand()
+		if !idle {
+			list = append(list, Demand{b.key, asked, g.Hard(b.key.Scope, b.key.Name)})
+		}
+		return idle
+	})
+	return list
+}
+
+// current reports whether a bucket's limit still exists.
+func (g *Gates) current(b *meteredBucket) bool {
+	s := g.scope(b.key.Scope)
+	return s != nil && s.buckets[b.key.Name] == b
 }
 
 // Share is what a node may let through of a rate, per second, and what all nodes together are asked for.
@@ -343,16 +484,10 @@ func (g *Gates) Share(list []Share) {
 	}
 }
 
-func sortedScopes(m map[Scope]*scope) []Scope {
-	text := map[string]bool{}
-	for id := range m {
-		text[string(id)] = true
-	}
-	list := make([]Scope, 0, len(m))
-	for _, id := range sortedKeys(text) {
-		list = append(list, Scope(id))
-	}
-	return list
+// sortedScopes orders a list by ID, and removes duplicates.
+func sortedScopes(list []*scope) []*scope {
+	slices.SortFunc(list, func(a, b *scope) int { return cmp.Compare(a.id, b.id) })
+	return slices.CompactFunc(list, func(a, b *scope) bool { return a.id == b.id })
 }
 
 // Hard is the hard threshold of a scope; 0 is none.
@@ -384,9 +519,35 @@ type ScopeLimits struct {
 
 // Scopes are all that have limits, in order.
 func (g *Gates) Scopes() []ScopeLimits {
-	var list []ScopeLimits
-	for _, s := range g.scopes() {
-		list = append(list, ScopeLimits{s.id, s.limits, s.has})
+	var all []Name
+	for n := range NumNames {
+		all = append(all, n)
+	}
+	return g.ScopesWith(all...)
+}
+
+// ScopesWith returns the scopes that have one of some limits, in order.
+func (g *Gates) ScopesWith(names ...Name) []ScopeLimits {
+	scopes := g.scopes(names...)
+	list := make([]ScopeLimits, len(scopes))
+	for i, s := range scopes {
+		list[i] = ScopeLimits{s.id, s.limits, s.has}
 	}
 	return list
+}
+
+// Limits returns the limits of one scope, which may be empty.
+func (g *Gates) Limits(id Scope) ScopeLimits {
+	if s := g.scope(id); s != nil {
+		return ScopeLimits{s.id, s.limits, s.has}
+	}
+	return ScopeLimits{ID: id}
+}
+
+// Limit returns one limit of a scope. It is zero if there is none.
+func (g *Gates) Limit(k Key) Limit {
+	if s := g.scope(k.Scope); s != nil {
+		return s.limits[k.Name]
+	}
+	return Limit{}
 }

@@ -40,7 +40,11 @@ type Cluster struct {
 	Live []string        // boots that are members and not dead
 	Hard func(Key) int64 // the hard threshold; 0: none
 	Open func(Key) int64 // what all nodes together reported a moment ago; partitions that move count with their last
+	// Since returns a version of the table of limits that has a scope's current limits. It is needed only if boots send sparse reports.
+	Since func(Scope) uint64
 
+	// idle reports whether a boot without a hold for a limit knows that limit, and has omitted it because it is idle. It may be nil.
+	idle func(boot string, scope Scope) bool
 	// unlimited is nil while all limits come from the partition log, so that nodes disagree only for a moment. Otherwise each boot is
 	// served under its own threshold, and unlimited reports whether a boot without a hold for a limit does not have that limit.
 	unlimited func(boot string) bool
@@ -92,7 +96,7 @@ func (l *Ledger) grant(mine *record, h Hold, c Cluster) Grant {
 	var used, leave int64
 	for _, boot := range c.Live {
 		r := l.boots[boot][h.Key]
-		if r == nil && c.unlimited != nil && c.unlimited(boot) {
+		if r == nil && (c.unlimited != nil && c.unlimited(boot) || c.idle != nil && c.idle(boot, h.Scope)) {
 			continue
 		}
 		if r == nil {

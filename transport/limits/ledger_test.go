@@ -16,6 +16,7 @@ type town struct {
 	ledger *Ledger
 	nodes  []*townNode
 	now    time.Time
+	sparse bool // nodes omit the limit while they are idle
 }
 
 type townNode struct {
@@ -31,7 +32,7 @@ type townNode struct {
 var townKey = Key{AppScope("a"), Channels}
 
 func newTown(t *rapid.T, nodes int, hard int64) *town {
-	w := &town{t: t, hard: hard, ledger: NewLedger(), now: time.Unix(1_000_000, 0)}
+	w := &town{t: t, hard: hard, ledger: NewLedger(), now: time.Unix(1_000_000, 0), sparse: rapid.Bool().Draw(t, "sparse")}
 	for i := range nodes {
 		n := &townNode{name: fmt.Sprint("n", i), gates: NewGates()}
 		n.purse = NewPurse(n.gates, func(_ Name, _ Scope, has func(string) bool) int64 {
@@ -87,6 +88,7 @@ func (n *townNode) settle() {
 
 func (w *town) cluster() Cluster {
 	c := Cluster{Hard: func(Key) int64 { return w.hard }, Open: func(Key) int64 { return 0 }}
+	c.idle = func(boot string, _ Scope) bool { return w.sparse && w.ledger.boots[boot] != nil }
 	for _, n := range w.nodes {
 		c.Live = append(c.Live, n.name)
 	}
@@ -95,7 +97,16 @@ func (w *town) cluster() Cluster {
 
 // sync lets a node talk to the leader; the question or the answer may be lost.
 func (w *town) sync(n *townNode, loseQuestion, loseAnswer bool) {
-	holds, ok := n.purse.Begin()
+	begin := n.purse.Begin
+	if w.sparse {
+		if l := n.purse.leave[townKey]; l != nil && rapid.Bool().Draw(w.t, "a minute passes") {
+			l.idle = idleReports
+		}
+		begin = func() ([]Hold, bool) {
+			return n.purse.BeginSparse(func(yield func(string) bool) { _ = n.open > 0 && yield("a") })
+		}
+	}
+	holds, ok := begin()
 	if !ok {
 		w.t.Fatal("a Sync is on its way in a town where none is")
 	}

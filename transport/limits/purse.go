@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"iter"
 	"sync"
 	"time"
 )
@@ -42,7 +43,11 @@ type leave struct {
 	spare int64 // of it, worth keeping without use
 	said  int64 // used and kept, in the last Hold
 	hard  int64 // the threshold under which it was given
+	idle  int   // consecutive reports in which nothing was open or wanted
 }
+
+// idleReports is how often BeginSparse reports a limit under which nothing is open. That takes a minute at most.
+const idleReports = 120
 
 // under takes leave back that was given when the limit was higher.
 func (l *leave) under(hard int64) {
@@ -121,6 +126,7 @@ func (p *Purse) take(n Name, app string) (short Scope) {
 			if l.under(s.limits[n].Hard); p.open(n, s) >= l.most {
 				return s.id
 			}
+			l.idle = 0
 		}
 	}
 	p.pending[n][app]++
@@ -143,6 +149,40 @@ func (p *Purse) open(n Name, s *scope) (sum int64) {
 // Begin says what the leader has to know, and hands back what is not worth keeping. End follows, whatever comes of it;
 // false: the last one has not ended.
 func (p *Purse) Begin() (holds []Hold, ok bool) {
+	return p.begin(func() []*scope { return p.gates.scopes(Channels, Connections) })
+}
+
+// BeginSparse is Begin without the scopes that have been idle on this node, which give up their spare quota. active yields the apps that
+// have channels or connections here. The leader must understand Sync.Sparse.
+func (p *Purse) BeginSparse(active iter.Seq[string]) (holds []Hold, ok bool) {
+	return p.begin(func() (scopes []*scope) {
+		add := func(app string) {
+			if v := p.gates.Of(app).view.Load(); v != nil {
+				scopes = append(scopes, v.scopes...)
+			}
+		}
+		for app := range active {
+			add(app)
+		}
+		for _, pending := range p.pending {
+			for app := range pending {
+				add(app)
+			}
+		}
+		for _, w := range p.waiting {
+			add(w.app)
+		}
+		for key, l := range p.leave {
+			if s := p.gates.scope(key.Scope); s != nil && l.idle < idleReports {
+				scopes = append(scopes, s)
+			}
+		}
+		return sortedScopes(scopes)
+	})
+}
+
+// begin reports the scopes that a function selects with p.mu held, and drops the quota of all others.
+func (p *Purse) begin(scopes func() []*scope) (holds []Hold, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.asking {
@@ -150,7 +190,7 @@ func (p *Purse) Begin() (holds []Hold, ok bool) {
 	}
 	p.asking = true
 	limited := map[Key]bool{}
-	for _, s := range p.gates.scopes() {
+	for _, s := range scopes() {
 		for n := range NumNames {
 			if !n.AtOnce() || s.limits[n].Hard == 0 {
 				continue
@@ -171,6 +211,9 @@ func (p *Purse) Begin() (holds []Hold, ok bool) {
 				if w.name == n && s.has(w.app) {
 					h.Want++
 				}
+			}
+			if l.idle++; h.Used > 0 || h.Want > 0 {
+				l.idle = 0
 			}
 			holds = append(holds, h)
 		}

@@ -9,6 +9,10 @@ type Sync struct {
 	Refused map[Scope][NumNames]uint64 `json:"refused,omitempty"` // since the boot began
 	// Declares reports that the node's configuration file has limits or plans, which other nodes may lack for a long time.
 	Declares bool `json:"declares,omitempty"`
+	// Sparse reports that Holds omits the limits under which the node has no quota. Version is that of the table of limits that the
+	// node had applied before it collected Holds. Both require feature level 5.
+	Sparse  bool   `json:"sparse,omitempty"`
+	Version uint64 `json:"version,omitempty"`
 }
 
 // Answer is what the leader says to that.
@@ -33,8 +37,11 @@ type Leader struct {
 }
 
 type member struct {
-	since    time.Time // this leader has known it
-	declares bool      // see Sync
+	since time.Time // this leader has known it
+
+	// As in its last Sync.
+	declares, sparse bool
+	version          uint64
 }
 
 type demanded struct {
@@ -51,12 +58,15 @@ func NewLeader() *Leader {
 
 // Sync takes in what a live boot says, and answers it.
 func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
-	c.unlimited = l.noteMembers(now, boot, s.Declares, c.Live)
+	c.unlimited = l.noteMembers(now, boot, s, c.Live)
+	c.idle = func(boot string, scope Scope) bool {
+		return l.members[boot].sparse && l.members[boot].version >= c.Since(scope)
+	}
 	a := &Answer{Grants: l.ledger.Sync(boot, s.Holds, c)}
 	if len(s.Demands) > 0 {
 		d := demanded{at: now, rate: make(map[Key]float64, len(s.Demands))}
 		since := time.Second
-		if last, ok := l.demands[boot]; ok {
+		if last, ok := l.demands[boot]; ok && (!s.Sparse || now.Sub(last.at) < demandKept) {
 			since = max(now.Sub(last.at), 100*time.Millisecond)
 		}
 		for _, one := range s.Demands {
@@ -79,7 +89,7 @@ func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
 }
 
 // noteMembers records a report, and returns Cluster.unlimited.
-func (l *Leader) noteMembers(now time.Time, reporter string, declares bool, live []string) func(boot string) bool {
+func (l *Leader) noteMembers(now time.Time, reporter string, s *Sync, live []string) func(boot string) bool {
 	members, anyDeclares := make(map[string]member, len(live)), false
 	for _, boot := range live {
 		m, known := l.members[boot]
@@ -87,7 +97,7 @@ func (l *Leader) noteMembers(now time.Time, reporter string, declares bool, live
 			m.since = now
 		}
 		if boot == reporter {
-			m.declares = declares
+			m.declares, m.sparse, m.version = s.Declares, s.Sparse, s.Version
 		}
 		members[boot], anyDeclares = m, anyDeclares || m.declares
 	}

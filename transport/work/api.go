@@ -144,6 +144,7 @@ func (c *call) apply(command workers.Command) (err error) {
 	if err != nil || !preview.Changes {
 		return cmp.Or(c.confirm(c.ctx, c.term), err) // a deposed leader's state proves nothing
 	}
+	defer c.agenda.add(command.App) // also after an error, because the outcome may be unknown
 	if err := c.cfg.Log.Apply(c.ctx, command); err != nil {
 		return err
 	}

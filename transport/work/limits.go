@@ -7,19 +7,32 @@ import (
 	"innkeeper/transport/limits"
 )
 
-// Usage returns the usage of a limit on worker groups, by the apps that has names.
-func Usage(log Log, n limits.Name, has func(app string) bool) (sum int64) {
+// Usage returns the usage of a limit on worker groups, by app. It looks only at one app, unless that is "".
+func Usage(log Log, n limits.Name, app string) map[string]int64 {
 	var groups []workers.Group
-	log.Read(func(s *workers.State) { groups = s.Groups("") })
+	log.Read(func(s *workers.State) { groups = s.Groups(app) })
+	usage := map[string]int64{}
 	for _, g := range groups {
-		switch {
-		case !has(g.App):
-		case n == limits.WorkerGroups:
-			sum++
-		case n == limits.Workers:
-			sum += int64(g.Workers)
+		switch n {
+		case limits.WorkerGroups:
+			usage[g.App]++
+		case limits.Workers:
+			usage[g.App] += int64(g.Workers)
 		default:
-			sum += int64(g.Held)
+			usage[g.App] += int64(g.Held)
+		}
+	}
+	return usage
+}
+
+// usageOf returns the usage of a limit by an app or an account.
+func (s *Service) usageOf(scope limits.Scope, n limits.Name) (sum int64) {
+	if app, ok := scope.App(); ok {
+		return Usage(s.cfg.Log, n, app)[app]
+	}
+	for app, used := range Usage(s.cfg.Log, n, "") {
+		if s.cfg.Gates.Account(app) == scope {
+			sum += used
 		}
 	}
 	return sum
@@ -75,8 +88,7 @@ func (c *call) add(n limits.Name, command workers.Command, exists func(*workers.
 	c.cfg.Log.Read(func(s *workers.State) { repeated = exists(s) })
 	for _, q := range quotas {
 		scope := limits.Scope(q.Scope)
-		has := func(app string) bool { return scope == limits.AppScope(app) || scope == gates.Account(app) }
-		if !repeated && Usage(c.cfg.Log, n, has) >= q.Max {
+		if !repeated && c.usageOf(scope, n) >= q.Max {
 			gates.Refused(limits.Key{Scope: scope, Name: n})
 			return (&limits.Refusal{Name: n, Scope: scope, Hard: q.Max}).Info()
 		}

@@ -76,7 +76,8 @@ type Service struct {
 	cfg        Config
 	toLeader   *http.Transport
 	adding     chan struct{} // a semaphore, held from the check of a limit until the command is applied
-	tokensSeen atomic.Bool   // a client has presented the token of an assignment
+	agenda     agenda
+	tokensSeen atomic.Bool // a client has presented the token of an assignment
 
 	mu     sync.Mutex
 	term   uint64 // in which this node leads, and has applied all earlier entries
@@ -109,7 +110,9 @@ func (s *Service) Run(ctx context.Context) {
 	every(ctx, superviseEvery, func() {
 		if !s.cfg.Log.IsLeader() {
 			clear(missing)
+			s.agenda.reset()
 		} else if err := s.supervise(ctx, missing); err != nil && ctx.Err() == nil {
+			s.agenda.reset()
 			s.cfg.Logger.Debug("supervision of workers interrupted", "err", err)
 		}
 	})
@@ -182,22 +185,25 @@ func (s *Service) renew(ctx context.Context, term, session uint64) error {
 // supervise ends the sessions whose leases have expired, and the backoffs that are due. It also copies changed limits on assignments
 // to the groups. missing records since when each app of a group has not existed.
 func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	term, err := s.lead(ctx) // first, so that the scan of a new term sees the commands of earlier leaders
+	if err != nil {
+		return err
+	}
 	var groups []workers.Group
 	var members [][]workers.Worker
+	apps := s.agenda.selection(term, s.cfg.Gates.Revision(limits.Assignments))
 	s.cfg.Log.Read(func(state *workers.State) {
-		groups = state.Groups("")
+		for _, app := range apps {
+			groups = append(groups, state.Groups(app)...)
+		}
 		for _, g := range groups {
 			members = append(members, state.Workers(g.App, g.ID))
 		}
 	})
 	if len(groups) == 0 {
 		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, logTimeout)
-	defer cancel()
-	term, err := s.lead(ctx)
-	if err != nil {
-		return err
 	}
 	var commands []workers.Command
 	s.mu.Lock()
@@ -223,12 +229,16 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 		case now.Sub(since) > orphanAfter && g.Workers == 0:
 			commands = append(commands, workers.Command{Op: workers.OpDelete, App: g.App, Group: g.ID})
 		}
+		if _, orphaned := missing[g.App]; orphaned || needsSupervision(&g) {
+			s.agenda.add(g.App)
+		}
 	}
 	s.mu.Unlock()
 	for _, c := range commands {
 		if !s.leadsIn(term) {
 			return errNotLeader
 		}
+		s.agenda.add(c.App)
 		if err := s.cfg.Log.Apply(ctx, c); err != nil {
 			return err
 		}

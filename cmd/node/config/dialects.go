@@ -28,14 +28,21 @@ func Dialects() (names []string) {
 	return names
 }
 
+// sectionFields has the index of the field of App for each of its keys.
+var sectionFields = func() map[string][]int {
+	fields := map[string][]int{}
+	for f := range reflect.TypeFor[App]().Fields() {
+		fields[f.Tag.Get("koanf")] = f.Index
+	}
+	return fields
+}()
+
 // section returns the field of a dialect's section. It is invalid for an unknown name.
 func (a *App) section(name string) reflect.Value {
-	for f, v := range reflect.ValueOf(a).Elem().Fields() {
-		if f.Tag.Get("koanf") == name && slices.Contains(Dialects(), name) {
-			return v
-		}
+	if !slices.Contains(Dialects(), name) {
+		return reflect.Value{}
 	}
-	return reflect.Value{}
+	return reflect.ValueOf(a).Elem().FieldByIndex(sectionFields[name])
 }
 
 // HasDialect reports whether the app has the section of a dialect.

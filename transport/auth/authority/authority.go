@@ -65,6 +65,8 @@ type Config struct {
 	Gateway func() Gateway
 	// Changed is called with all apps of the log, before and after a change, when keys and namespaces are in force.
 	Changed func(before, now map[string]auth.App)
+	// Updated is called instead of Changed when only some rows were applied. The maps have only the apps of those rows.
+	Updated func(before, now map[string]auth.App)
 	Logger  *slog.Logger
 }
 
@@ -73,13 +75,14 @@ type Authority struct {
 	c          Config
 	configured atomic.Pointer[configured]
 	catalog    atomic.Pointer[catalog]
+	revision   atomic.Uint64
 }
 
 // configured is what the configuration says of apps.
 type configured struct {
-	keys     []auth.Key
-	accounts map[string]string // by app
-	adopts   bool              // apps that operators have made become part of those of the same id
+	keys     map[string][]auth.Key // by app
+	accounts map[string]string     // by app
+	adopts   bool                  // apps that operators have made become part of those of the same id
 }
 
 // New makes an Authority that has applied nothing of the log.
@@ -93,7 +96,8 @@ func New(c Config) *Authority {
 // Reload replaces Config.Static and Config.Accounts. With adopts, what operators have made under the id of an app of the configuration
 // stays in force beside it; else it is left out. It takes full effect when ApplyApps is called next.
 func (a *Authority) Reload(keys []auth.Key, accounts map[string]string, adopts bool) {
-	a.configured.Store(&configured{keys, accounts, adopts})
+	a.configured.Store(&configured{auth.KeysByApp(keys), accounts, adopts})
+	a.revision.Add(1)
 }
 
 // ClaimNonce implements rest.Authority.

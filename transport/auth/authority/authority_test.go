@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -67,10 +69,11 @@ func newWorld(t *testing.T) *world {
 			return nil
 		},
 		Gateway: func() authority.Gateway { return w },
-		Changed: func(_, _ map[string]auth.App) {}, Logger: slog.New(slog.DiscardHandler),
+		Changed: func(_, _ map[string]auth.App) {}, Updated: func(_, _ map[string]auth.App) {},
+		Logger: slog.New(slog.DiscardHandler),
 	})
 	follower = tables.NewFollower(tables.FollowerConfig{Tables: w.log, Changed: func() {}, Handlers: []tables.Handler{
-		{Table: authority.TableApps, Apply: w.ApplyApps}, {Table: authority.TableRevocations, Apply: w.ApplyRevocations},
+		{Table: authority.TableApps, Update: w.UpdateApps}, {Table: authority.TableRevocations, Apply: w.ApplyRevocations},
 	}})
 	return w
 }
@@ -234,4 +237,46 @@ func TestRepeatedRevocation(t *testing.T) {
 	if got := ends(); got != first.AppliesAtMs {
 		t.Errorf("after a row of an earlier version the token ends %d ms late", got-first.AppliesAtMs)
 	}
+}
+
+func TestUpdatesHaveTheEffectOfApplyingAllRows(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		updated, applied, log := newWorld(t), newWorld(t), tablestest.New()
+		adopts, ids := rapid.Bool().Draw(r, "adopts"), []string{"demo", "shop"}
+		for _, w := range []*world{updated, applied} {
+			w.Reload([]auth.Key{{App: "demo", ID: "a", Secret: "file"}}, map[string]string{"demo": "acme"}, adopts)
+			w.ApplyApps(nil)
+		}
+		describe := func(w *world) (text string) {
+			for _, id := range ids {
+				a, _ := w.keys.Lookup(id, "a")
+				_, namespace := w.Namespace(id, "chat")
+				text += fmt.Sprintln(a.Secret, w.keys.Refusal(id+".a"), w.keys.Refusal(id+".b"), len(w.keys.OfApp(id)), w.keys.HasApp(id), namespace, w.Accounts()(id))
+			}
+			return text + fmt.Sprint(w.Apps())
+		}
+		for step := range 10 {
+			flag := func(name string) bool { return rapid.Bool().Draw(r, name) }
+			app := auth.App{
+				ID: rapid.SampledFrom(ids).Draw(r, "app"), AccountID: fmt.Sprint(step), Managed: flag("managed"), Extends: flag("extends"), Disabled: flag("disabled"),
+				Keys: []auth.AppKey{{ID: rapid.SampledFrom([]string{"a", "b"}).Draw(r, "key"), Secret: fmt.Sprint(step), Capability: `{"*":["*"]}`}},
+			}
+			if flag("namespace") {
+				app.Namespaces = []auth.Namespace{{ID: "chat"}}
+			}
+			value, _ := json.Marshal(app)
+			if flag("remove") {
+				log.Delete(t.Context(), authority.TableApps, app.ID)
+			} else {
+				log.Put(t.Context(), tables.Put{Table: authority.TableApps, Key: app.ID, Value: value})
+			}
+			changes, _ := log.ChangesAfter(authority.TableApps, uint64(step))
+			rows, _ := log.Rows(authority.TableApps)
+			updated.UpdateApps(changes)
+			applied.ApplyApps(rows)
+			if got, want := describe(updated), describe(applied); got != want {
+				r.Fatalf("after the update:\n%s\nwant:\n%s", got, want)
+			}
+		}
+	})
 }

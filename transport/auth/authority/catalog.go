@@ -5,20 +5,38 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
 )
 
-// catalog is what the log has about apps: those made at run time, and additions to apps of the configuration. It is
-// immutable.
+// catalog is what the log has about apps: those made at run time, and additions to apps of the configuration. It can be read without a
+// lock while one app is replaced.
 type catalog struct {
-	apps       map[string]auth.App
-	namespaces map[place]Namespace
+	entries sync.Map // app ID → *entry
 }
 
-type place struct{ app, namespace string }
+// entry is one app of the catalog. It is immutable.
+type entry struct {
+	app        auth.App
+	namespaces map[string]Namespace // by ID; "" applies to the whole app
+}
+
+func (c *catalog) find(id string) *entry {
+	found, _ := c.entries.Load(id)
+	e, _ := found.(*entry)
+	return e
+}
+
+func (c *catalog) apps() map[string]auth.App {
+	apps := map[string]auth.App{}
+	for id, e := range c.entries.Range {
+		apps[id.(string)] = e.(*entry).app
+	}
+	return apps
+}
 
 // Namespace is what a namespace sets for its channels; nil is the general setting.
 type Namespace struct {
@@ -32,15 +50,29 @@ type Namespace struct {
 	PersistMessages, PersistBytes int
 }
 
-// Apps are the apps in the log, by id. The map is shared: never write to it.
-func (a *Authority) Apps() map[string]auth.App { return a.catalog.Load().apps }
+// Apps returns a copy of all apps in the log, by ID. Use App to look at one of them.
+func (a *Authority) Apps() map[string]auth.App { return a.catalog.Load().apps() }
+
+// App returns an app in the log. Its slices and maps are shared: never write to them.
+func (a *Authority) App(id string) (auth.App, bool) {
+	if e := a.catalog.Load().find(id); e != nil {
+		return e.app, true
+	}
+	return auth.App{}, false
+}
+
+// Revision changes whenever an app, its account or its keys may have changed.
+func (a *Authority) Revision() uint64 { return a.revision.Load() }
 
 // Namespace returns a namespace made at run time, or what applies to the whole app.
 func (a *Authority) Namespace(app, id string) (Namespace, bool) {
-	all := a.catalog.Load().namespaces
-	n, ok := all[place{app, id}]
+	e := a.catalog.Load().find(app)
+	if e == nil {
+		return Namespace{}, false
+	}
+	n, ok := e.namespaces[id]
 	if !ok {
-		n, ok = all[place{app, ""}]
+		n, ok = e.namespaces[""]
 	}
 	return n, ok
 }
@@ -48,75 +80,125 @@ func (a *Authority) Namespace(app, id string) (Namespace, bool) {
 // HasApp reports whether an app is in the configuration or in the log.
 func (a *Authority) HasApp(id string) bool {
 	_, configured := a.configured.Load().accounts[id]
-	_, stored := a.Apps()[id]
-	return configured || stored
+	return configured || a.catalog.Load().find(id) != nil
 }
 
 // IDs are the ids of all apps, in order.
 func (a *Authority) IDs() []string {
-	ids := slices.AppendSeq(slices.Collect(maps.Keys(a.configured.Load().accounts)), maps.Keys(a.Apps()))
+	ids := slices.Collect(maps.Keys(a.configured.Load().accounts))
+	for id := range a.catalog.Load().entries.Range {
+		ids = append(ids, id.(string))
+	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
-// Accounts returns the account of each app, as of the call.
-func (a *Authority) Accounts() func(app string) string {
-	byApp := maps.Clone(a.configured.Load().accounts)
-	if byApp == nil {
-		byApp = map[string]string{}
+// Accounts returns a function that looks up the current account of an app.
+func (a *Authority) Accounts() func(app string) string { return a.account }
+
+func (a *Authority) account(app string) string {
+	account, configured := a.configured.Load().accounts[app]
+	if account != "" {
+		return account
 	}
-	for id, app := range a.Apps() {
-		if byApp[id] == "" {
-			byApp[id] = app.Account()
-		}
+	if e := a.catalog.Load().find(app); e != nil {
+		account = e.app.Account()
+	} else if !configured && a.c.FormerAccount != nil {
+		account = a.c.FormerAccount(app) // which is billed for the app's last usage
 	}
-	return func(app string) string {
-		account, exists := byApp[app]
-		if !exists && a.c.FormerAccount != nil {
-			account = a.c.FormerAccount(app) // which is billed for the app's last usage
-		}
-		return cmp.Or(account, DefaultAccount)
-	}
+	return cmp.Or(account, DefaultAccount)
 }
 
-// ApplyApps applies the rows of TableApps. A row that cannot be read is logged and left out.
+// ApplyApps applies all rows of TableApps. A row that cannot be read is logged and left out.
 func (a *Authority) ApplyApps(rows []tables.Row) {
-	next := &catalog{apps: map[string]auth.App{}, namespaces: map[place]Namespace{}}
-	file := a.configured.Load()
-	keys, named := slices.Clone(file.keys), map[string]bool{}
-	for _, k := range keys {
-		named[k.Name()] = true
-	}
+	next, file := &catalog{}, a.configured.Load()
+	var keys []auth.Key
 	for _, r := range rows {
-		var app auth.App
-		if err := json.Unmarshal(r.Value, &app); err != nil {
-			a.c.Logger.Error("app ignored: its entry in the log cannot be read", "app", r.Key, "err", err)
-			continue
+		if e := a.readApp(r, file); e != nil {
+			next.entries.Store(r.Key, e)
+			keys = append(keys, a.keysInEffect(r.Key, e, file)...)
 		}
-		_, configured := file.accounts[app.ID]
-		if app.Managed && file.adopts {
-			app.Extends = configured // the row says whether the configuration had it at the last change
-		}
-		if app.Extends != configured {
-			a.c.Logger.Warn("ignoring an app's entries in the partition log: the app was not created at run time, or is also defined in the configuration", "app", app.ID)
-			if configured && app.Disabled {
-				next.apps[app.ID] = auth.App{ID: app.ID, Extends: true, Disabled: true}
-			}
-			continue
-		}
-		own := slices.DeleteFunc(a.keysOf(app), func(k auth.Key) bool { return file.adopts && named[k.Name()] }) // the configuration wins
-		keys = append(keys, own...)
-		next.apps[app.ID] = app
-		a.addNamespaces(next, &app)
 	}
-	for i, k := range keys[:len(file.keys)] {
-		if next.apps[k.App].Disabled {
-			keys[i] = auth.Key{App: k.App, ID: k.ID, Secret: k.Secret, Shut: auth.AppDisabled}
+	for id, own := range file.keys {
+		if next.find(id) == nil {
+			keys = append(keys, own...)
 		}
 	}
 	before := a.catalog.Swap(next)
 	a.c.Keys.Replace(keys)
-	a.c.Changed(before.apps, next.apps)
+	a.revision.Add(1)
+	a.c.Changed(before.apps(), next.apps())
+}
+
+// UpdateApps applies changes of TableApps. Unless they are complete, the cost does not depend on the number of other apps.
+func (a *Authority) UpdateApps(changes tables.Changes) {
+	if changes.Complete {
+		a.ApplyApps(changes.Written)
+		return
+	}
+	current, file := a.catalog.Load(), a.configured.Load()
+	before, now := map[string]auth.App{}, map[string]auth.App{}
+	replace := func(id string, e *entry) {
+		if old := current.find(id); old != nil {
+			before[id] = old.app
+		}
+		if e == nil {
+			current.entries.Delete(id)
+		} else {
+			current.entries.Store(id, e)
+			now[id] = e.app
+		}
+		a.c.Keys.ReplaceApp(id, a.keysInEffect(id, e, file))
+	}
+	for _, r := range changes.Written {
+		replace(r.Key, a.readApp(r, file))
+	}
+	for _, id := range changes.Removed {
+		replace(id, nil)
+	}
+	a.revision.Add(1)
+	a.c.Updated(before, now)
+}
+
+// readApp returns the part of a row that is in effect, or nil.
+func (a *Authority) readApp(r tables.Row, file *configured) *entry {
+	var app auth.App
+	if err := json.Unmarshal(r.Value, &app); err != nil {
+		a.c.Logger.Error("app ignored: its entry in the log cannot be read", "app", r.Key, "err", err)
+		return nil
+	}
+	_, configured := file.accounts[app.ID]
+	if app.Managed && file.adopts {
+		app.Extends = configured // the row says whether the configuration had it at the last change
+	}
+	if app.Extends != configured {
+		a.c.Logger.Warn("ignoring an app's entries in the partition log: the app was not created at run time, or is also defined in the configuration", "app", app.ID)
+		if configured && app.Disabled {
+			return &entry{app: auth.App{ID: app.ID, Extends: true, Disabled: true}}
+		}
+		return nil
+	}
+	return &entry{app: app, namespaces: a.namespacesOf(&app)}
+}
+
+// keysInEffect combines an app's keys in the configuration with those of its entry, which may be nil.
+func (a *Authority) keysInEffect(id string, e *entry, file *configured) []auth.Key {
+	inFile := file.keys[id]
+	if e == nil {
+		return inFile
+	}
+	keys := slices.Clone(inFile)
+	if e.app.Disabled {
+		for i, k := range keys {
+			keys[i] = auth.Key{App: k.App, ID: k.ID, Secret: k.Secret, Shut: auth.AppDisabled}
+		}
+	}
+	for _, own := range a.keysOf(e.app) {
+		if !file.adopts || !slices.ContainsFunc(inFile, func(k auth.Key) bool { return k.ID == own.ID }) { // the configuration wins
+			keys = append(keys, own)
+		}
+	}
+	return keys
 }
 
 // keysOf are the keys of an app. One whose capability cannot be read, such as that of a later version, allows nothing; the others work.
@@ -133,14 +215,15 @@ func (a *Authority) keysOf(app auth.App) (keys []auth.Key) {
 	return keys
 }
 
-func (a *Authority) addNamespaces(to *catalog, app *auth.App) {
+func (a *Authority) namespacesOf(app *auth.App) map[string]Namespace {
+	namespaces := map[string]Namespace{}
 	most, _ := app.PresenceMembers() // checked when the app was made
 	var vacatedDelay *time.Duration
 	if app.Deleting {
 		vacatedDelay = new(time.Duration)
 	}
 	if most != nil || vacatedDelay != nil {
-		to.namespaces[place{app.ID, ""}] = Namespace{PresenceMembers: most, VacatedDelay: vacatedDelay}
+		namespaces[""] = Namespace{PresenceMembers: most, VacatedDelay: vacatedDelay}
 	}
 	for _, n := range app.Namespaces {
 		ns, err := a.c.Namespace(n)
@@ -152,8 +235,9 @@ func (a *Authority) addNamespaces(to *catalog, app *auth.App) {
 			ns.PresenceMembers = most
 		}
 		ns.VacatedDelay = cmp.Or(vacatedDelay, ns.VacatedDelay)
-		to.namespaces[place{app.ID, n.ID}] = ns
+		namespaces[n.ID] = ns
 	}
+	return namespaces
 }
 
 // ApplyRevocations applies the rows of TableRevocations.

@@ -41,15 +41,15 @@ type shownApp struct {
 }
 
 func (s *Service) show(file *App, app *auth.App) shownApp {
-	return showIn(s.c.Apps.Accounts()(app.ID), file, app)
+	return showIn(s.c.Apps.Accounts()(app.ID), file != nil, app)
 }
 
-func showIn(account string, file *App, app *auth.App) shownApp {
+func showIn(account string, configured bool, app *auth.App) shownApp {
 	out := shownApp{
 		ID: app.ID, Name: cmp.Or(app.Name, app.ID), Account: account, Status: "enabled", Source: inLog,
 		Created: app.CreatedMs, Modified: app.ModifiedMs,
 	}
-	if file != nil {
+	if configured {
 		out.Source = inFile
 	}
 	if app.Disabled {
@@ -60,16 +60,17 @@ func showIn(account string, file *App, app *auth.App) shownApp {
 
 func (s *Service) apps() ([]shownApp, error) {
 	list, ids := []shownApp{}, s.c.Apps.IDs()
-	account := s.c.Apps.Accounts() // looks at all apps
+	account := s.c.Apps.Accounts()
 	for _, id := range ids {
-		file, app, _, err := s.look(id)
+		configured := s.c.IsConfigured(id)
+		app, _, err := s.lookInLog(id, configured)
 		if control.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, showIn(account(id), file, &app))
+		list = append(list, showIn(account(id), configured, &app))
 	}
 	return list, nil
 }

@@ -106,10 +106,12 @@ type Config struct {
 	Stats  interface {
 		Find(meter.Query) ([]meter.Entry, bool, error)
 	}
-	Schema     Schema
-	Blocks     Blocks
-	Tenancy    Tenancy
-	Configured []App
+	Schema  Schema
+	Blocks  Blocks
+	Tenancy Tenancy
+	// Configured returns an app of the configuration, or nil. IsConfigured is a cheaper test for that.
+	Configured   func(id string) *App
+	IsConfigured func(id string) bool
 	// DisablesConfigured fails while the cluster has a node that would serve a disabled app of the configuration.
 	DisablesConfigured func(context.Context) error
 	// DialectRules returns the rules that an app's dialect settings generate, without credentials. It may be nil.
@@ -199,29 +201,28 @@ func (s *Service) row(id string) (app auth.App, version uint64, err error) {
 }
 
 // file returns an app of the configuration, nil if it has none of that id.
-func (s *Service) file(id string) *App {
-	for i := range s.c.Configured {
-		if c := &s.c.Configured[i]; c.ID == id {
-			return c
-		}
-	}
-	return nil
-}
+func (s *Service) file(id string) *App { return s.c.Configured(id) }
 
 // look reads an app from the configuration and from the log. It is not found if neither has it, nor if what the log has ended with an app of
 // the configuration: that is not in force, and no change may bring it back. version is not 0 then.
 func (s *Service) look(id string) (file *App, app auth.App, version uint64, err error) {
 	file = s.file(id)
+	app, version, err = s.lookInLog(id, file != nil)
+	return file, app, version, err
+}
+
+// lookInLog is look without the app of the configuration.
+func (s *Service) lookInLog(id string, configured bool) (app auth.App, version uint64, err error) {
 	app, version, err = s.row(id)
 	switch {
-	case err != nil || file != nil:
+	case err != nil || configured:
 	case version == 0:
 		err = control.NotFound("app", id)
 	case app.Extends && !(app.Managed && s.c.Adopts):
 		err = &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
 			"app %q is not in the configuration, so the objects added to it through the API are inactive; if it was removed permanently, delete them with: innkeeper apps delete %s", id, id)}
 	}
-	return file, app, version, err
+	return app, version, err
 }
 
 // changeTries is how often a change is retried when others change the same row.

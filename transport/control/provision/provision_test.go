@@ -153,10 +153,16 @@ func newWorld(t *testing.T) *world {
 		Log: log, Apps: apps{log, asked}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{},
 		DisablesConfigured: func(context.Context) error { return nil },
 		Blocks:             provision.Blocks{List: auth.NewKeys(nil).Blocks, Supported: func(context.Context) error { return nil }},
-		Configured: []provision.App{{
-			ID: "demo", Keys: []provision.Key{{ID: "root"}},
-			Rules: []provision.Part{{ID: "file", Shown: map[string]any{"source": "channel.state"}}},
-		}},
+		IsConfigured:       func(id string) bool { return id == "demo" },
+		Configured: func(id string) *provision.App {
+			if id != "demo" {
+				return nil
+			}
+			return &provision.App{
+				ID: "demo", Keys: []provision.Key{{ID: "root"}},
+				Rules: []provision.Part{{ID: "file", Shown: map[string]any{"source": "channel.state"}}},
+			}
+		},
 		Spread: func(context.Context, string, uint64) error { return nil },
 		Node:   "a", Cluster: func() string { return "c" },
 	})

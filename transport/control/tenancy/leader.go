@@ -29,6 +29,7 @@ type leader struct {
 	*Service
 	endMs        sync.Map             // app ID to its Removal.EndMs, while the app is inactive
 	missingSince map[string]time.Time // by app ID in the state Retained
+	unserved     []string             // IDs with data but without an app, as of the last review. An app that is created at run time takes them over
 	filesVersion uint64
 	reviewed     time.Time
 }
@@ -77,11 +78,13 @@ func forEach(apps []string, do func(app string)) {
 // review updates the records of the apps that have entered or left the configuration.
 func (l *leader) review(ctx context.Context) error {
 	version := l.cfg.FilesVersion()
-	if version == l.filesVersion && time.Since(l.reviewed) < reviewInterval || !l.cfg.Supported() {
+	due := version != l.filesVersion || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, l.cfg.AtRunTime)
+	if !due || !l.cfg.Supported() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
+	l.reviewed = time.Time{} // until this review has succeeded
 	if err := l.cfg.Log.ReadIndex(ctx); err != nil {
 		return err
 	}
@@ -119,6 +122,7 @@ func (l *leader) plan() (map[string]Record, error) {
 		}
 	}
 	changes := map[string]Record{}
+	l.unserved = nil
 	for app, r := range records {
 		s := sighting{files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), now: l.cfg.Clock.Earliest()}
 		if since, seen := l.missingSince[app]; r.State != Retained {
@@ -128,8 +132,12 @@ func (l *leader) plan() (map[string]Record, error) {
 		} else {
 			l.missingSince[app] = time.Now()
 		}
-		if next := r.follow(app, s); next != r {
+		next := r.follow(app, s)
+		if next != r {
 			changes[app] = next
+		}
+		if account, inFile := files.Accounts[app]; next.State != Idle && next.State != Removing && (!inFile || r.Withholds(account)) {
+			l.unserved = append(l.unserved, app)
 		}
 	}
 	return changes, nil

@@ -14,8 +14,8 @@ package tenancy
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -89,50 +89,76 @@ func decode(row tables.Row) (Record, error) {
 	return r, nil
 }
 
-// Records is a node's copy of Table. The zero value is empty. It is safe for concurrent use, but calls of Apply must not overlap.
-type Records struct{ current atomic.Pointer[recordSet] }
-
-type recordSet struct {
-	all      map[string]Record
-	reserved map[string]Record
+// Records is a node's copy of Table. The zero value is empty. It is safe for concurrent use, but calls of Apply and Update must not overlap.
+type Records struct {
+	all      sync.Map                 // app ID → Record
+	reserved atomic.Pointer[[]string] // in order; immutable
 }
 
-func (rs *Records) load() *recordSet {
-	if set := rs.current.Load(); set != nil {
-		return set
-	}
-	return &recordSet{}
-}
-
-// Apply replaces the records, and reports whether the reservations have changed. It skips rows that cannot be decoded; every request that
-// would change such a row fails.
+// Apply replaces all records, and reports whether the reservations have changed.
 func (rs *Records) Apply(rows []tables.Row) (changed bool) {
-	before := rs.load()
-	next := &recordSet{all: make(map[string]Record, len(rows)), reserved: map[string]Record{}}
-	for _, row := range rows {
-		r := before.all[row.Key]
-		if r.version != row.Version {
-			r, _ = decode(row)
+	return len(rs.Update(tables.Changes{Written: rows, Complete: true})) > 0
+}
+
+// Update applies changes of Table, and returns the app IDs whose reservations have changed. It skips rows that cannot be decoded; every
+// request that would change such a row fails.
+func (rs *Records) Update(changes tables.Changes) (changed []string) {
+	removed := changes.Removed
+	if changes.Complete {
+		present := make(map[string]bool, len(changes.Written))
+		for _, row := range changes.Written {
+			present[row.Key] = true
 		}
-		if next.all[row.Key] = r; r.Reserved() {
-			next.reserved[row.Key] = r
+		for app := range rs.all.Range {
+			if !present[app.(string)] {
+				removed = append(removed, app.(string))
+			}
 		}
 	}
-	rs.current.Store(next)
-	return !maps.EqualFunc(before.reserved, next.reserved, func(a, b Record) bool { return a.State == b.State && a.Account == b.Account })
+	note := func(app string, was, is Record) {
+		if (was.Reserved() || is.Reserved()) && (was.State != is.State || was.Account != is.Account) {
+			changed = append(changed, app)
+		}
+	}
+	for _, row := range changes.Written {
+		if was := rs.Of(row.Key); was.version != row.Version {
+			is, _ := decode(row)
+			rs.all.Store(row.Key, is)
+			note(row.Key, was, is)
+		}
+	}
+	for _, app := range removed {
+		note(app, rs.Of(app), Record{})
+		rs.all.Delete(app)
+	}
+	if len(changed) > 0 {
+		reserved := slices.Concat(rs.Reserved(), changed)
+		slices.Sort(reserved)
+		rs.reserved.Store(new(slices.DeleteFunc(slices.Compact(reserved), func(app string) bool { return !rs.Of(app).Reserved() })))
+	}
+	return changed
 }
 
 // Of returns the record of an app ID. It never blocks.
-func (rs *Records) Of(app string) Record { return rs.load().all[app] }
+func (rs *Records) Of(app string) Record {
+	found, _ := rs.all.Load(app)
+	r, _ := found.(Record)
+	return r
+}
 
 // Reserved returns the reserved app IDs in order.
-func (rs *Records) Reserved() []string { return slices.Sorted(maps.Keys(rs.load().reserved)) }
+func (rs *Records) Reserved() []string {
+	if reserved := rs.reserved.Load(); reserved != nil {
+		return slices.Clone(*reserved)
+	}
+	return nil
+}
 
 // Configured returns the IDs in the state Configured, in any order.
 func (rs *Records) Configured() (apps []string) {
-	for app, r := range rs.load().all {
-		if r.State == Configured {
-			apps = append(apps, app)
+	for app, r := range rs.all.Range {
+		if r.(Record).State == Configured {
+			apps = append(apps, app.(string))
 		}
 	}
 	return apps

@@ -79,7 +79,7 @@ func newWorld(t *testing.T) *world {
 	w.log.Put(t.Context(), tables.Put{Table: "data", Key: "shop", Value: []byte("first")})
 	w.Service = New(Config{
 		Log: w.log, Records: records, Logger: slog.New(slog.DiscardHandler),
-		Stores: []Store{{"definition", func(context.Context, Removal) error { return nil }}, {"data", func(ctx context.Context, r Removal) (err error) {
+		Stores: []Store{{Name: "definition", Remove: func(context.Context, Removal) error { return nil }}, {Name: "data", Remove: func(ctx context.Context, r Removal) (err error) {
 			if w.locked(func() { w.removal, err = r, w.failure }); err != nil {
 				return err
 			}

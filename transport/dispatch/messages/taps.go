@@ -124,13 +124,17 @@ func (t *Taps) Set(rules []dispatch.Rule) error {
 	before := t.ruleWorkers
 	t.mu.Unlock()
 	var next, fresh []*ruleWorker
+	byCursor, kept := make(map[string]*ruleWorker, len(before)), map[*ruleWorker]bool{}
+	for _, k := range before {
+		byCursor[k.rule.Cursor()] = k
+	}
 	for _, r := range rules {
 		r = r.WithDefaults(dispatch.Defaults{Lanes: dispatch.DefaultLanes, Batch: dispatch.DefaultBatch})
 		if err := r.Validate(); err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(before, func(k *ruleWorker) bool { return k.rule.Same(&r) }); i >= 0 {
-			next = append(next, before[i])
+		if k := byCursor[r.Cursor()]; k != nil && k.rule.Same(&r) {
+			next, kept[k] = append(next, k), true
 			continue
 		}
 		r.WarnOfSecrets(t.cfg.Logger)
@@ -151,7 +155,7 @@ func (t *Taps) Set(rules []dispatch.Rule) error {
 		k.ctx, k.stop = context.WithCancel(t.ctx)
 		fresh = append(fresh, k)
 	}
-	gone := slices.DeleteFunc(slices.Clone(before), func(k *ruleWorker) bool { return slices.Contains(next, k) })
+	gone := slices.DeleteFunc(slices.Clone(before), func(k *ruleWorker) bool { return kept[k] })
 	t.mu.Lock()
 	// At no time may a rule that changes look as if it owed nothing: the others would bring the owner's position past what it
 	// does owe. So its queue serves on, while the requests of the old rule end and after.

@@ -27,6 +27,7 @@ type Lifecycle struct {
 	Configured map[string]bool // by app of the configuration: whether it asks for it
 	AppsAPI    bool            // anybody may make apps
 	Apps       func() map[string]auth.App
+	App        func(id string) (auth.App, bool) // one of Apps
 	Gateway    func() Gateway
 	Site       func() string // the name of this cluster towards clients and backends
 
@@ -62,8 +63,8 @@ func (l *Lifecycle) Of(app string) bool {
 	if on || l.AppsAPI && !configured {
 		return true
 	}
-	made, ok := l.Apps()[app]
-	return ok && hasLifecycle(&made)
+	made, ok := l.App(app)
+	return ok && HasLifecycle(&made)
 }
 
 // Feed is the rule that does it: like a webhook it has a cursor in the log, so that no event is lost, and the ids of events

@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -41,12 +42,26 @@ type Set struct {
 	c       Config
 	feeding atomic.Bool // the rule of Lifecycle is served
 
-	changing   sync.Mutex      // held by Apply and Reload
-	configured []dispatch.Rule // of the configuration, those that the dispatcher serves
+	changing   sync.Mutex // held by Apply and Reload
+	configured []ruleName // of the configuration, those that the dispatcher serves, without the rule of Lifecycle
+
+	configuredTaps []dispatch.Rule
+	storedTaps     map[string][]dispatch.Rule // by app in the log
+}
+
+type ruleName struct{ app, id string }
+
+func namesOf(rules []dispatch.Rule) (names []ruleName) {
+	for i := range rules {
+		if r := &rules[i]; r.Deliver == nil { // apps in the log may need the feed even if the configuration does not
+			names = append(names, ruleName{r.App, r.ID})
+		}
+	}
+	return names
 }
 
 // New makes a Set.
-func New(c Config) *Set { return &Set{c: c} }
+func New(c Config) *Set { return &Set{c: c, storedTaps: map[string][]dispatch.Rule{}} }
 
 // Begin has the taps serve the rules of the configuration, and returns those that the dispatcher begins with.
 func (s *Set) Begin() (events []dispatch.Rule, err error) {
@@ -56,41 +71,42 @@ func (s *Set) Begin() (events []dispatch.Rule, err error) {
 		s.feeding.Store(true)
 	}
 	taps, events := split(configured)
-	s.configured = events
+	s.configured, s.configuredTaps = namesOf(events), taps
 	return events, s.c.Taps.Set(taps)
 }
 
 // Reload serves the rules that the configuration has now. A rule that is gone loses its cursor, as after a restart.
-func (s *Set) Reload(apps map[string]auth.App) (err error) {
+func (s *Set) Reload(stored func() map[string]auth.App) (err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	configured := s.c.Configured()
 	if s.c.Lifecycle.configured() {
 		configured = append(configured, s.c.Lifecycle.Feed())
 	}
-	_, events := split(configured)
-	there := map[[2]string]bool{}
+	taps, events := split(configured)
+	there := map[ruleName]bool{}
 	for _, r := range events {
-		there[[2]string{r.App, r.ID}] = true
+		there[ruleName{r.App, r.ID}] = true
 		if r.Deliver != nil && s.feeding.Swap(true) {
 			continue
 		}
 		err = errors.Join(err, s.c.Dispatcher().Put(r))
 	}
-	for _, r := range s.configured {
-		if !there[[2]string{r.App, r.ID}] && r.Deliver == nil { // apps in the log may need the feed still
-			s.c.Dispatcher().Remove(r.App, r.ID)
+	for _, name := range s.configured {
+		if !there[name] {
+			s.c.Dispatcher().Remove(name.app, name.id)
 		}
 	}
-	s.configured = events
-	for id := range apps {
-		app := apps[id]
-		_, made := split(s.c.Made(&app)) // keys of the configuration may sign them
+	s.configured, s.configuredTaps = namesOf(events), taps
+	clear(s.storedTaps)
+	for id, app := range stored() {
+		taps, made := split(s.c.Made(&app)) // keys of the configuration may sign them
+		s.storeTaps(id, taps)
 		for _, r := range made {
 			err = errors.Join(err, s.c.Dispatcher().Put(r))
 		}
 	}
-	s.setTaps(apps)
+	s.setTaps()
 	return err
 }
 
@@ -106,8 +122,9 @@ func split(rules []dispatch.Rule) (taps, events []dispatch.Rule) {
 	return taps, events
 }
 
-// Apply serves what has changed between two states of the apps in the log.
-func (s *Set) Apply(before, now map[string]auth.App) {
+// Apply serves what has changed between two states of apps in the log. Both maps may omit the apps that have not changed. It reports
+// whether a rule has changed that needs channels to record or report something.
+func (s *Set) Apply(before, now map[string]auth.App) (affectsChannels bool) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	tapped := false
@@ -116,7 +133,10 @@ func (s *Set) Apply(before, now map[string]auth.App) {
 		if sameRules(&was, &is) {
 			continue
 		}
-		tapsNow, events := split(s.c.Made(&is))
+		rulesBefore, rulesNow := s.c.Made(&was), s.c.Made(&is)
+		affectsChannels = affectsChannels || slices.ContainsFunc(rulesBefore, needsChannels) || slices.ContainsFunc(rulesNow, needsChannels)
+		tapsNow, events := split(rulesNow)
+		s.storeTaps(id, tapsNow)
 		there := map[string]bool{} // with the dispatcher
 		for _, r := range events {
 			there[r.ID] = true
@@ -124,7 +144,7 @@ func (s *Set) Apply(before, now map[string]auth.App) {
 				s.c.Logger.Error("a rule cannot be served", "app", r.App, "rule", r.ID, "err", err)
 			}
 		}
-		tapsBefore, events := split(s.c.Made(&was))
+		tapsBefore, events := split(rulesBefore)
 		for _, r := range append(events, tapsBefore...) {
 			if !there[r.ID] {
 				s.c.Dispatcher().Remove(r.App, r.ID)
@@ -133,25 +153,37 @@ func (s *Set) Apply(before, now map[string]auth.App) {
 		tapped = tapped || len(tapsNow) > 0 || len(tapsBefore) > 0
 	}
 	if tapped {
-		s.setTaps(now)
+		s.setTaps()
 	}
 	if !s.feeding.Load() && anyLifecycle(now) {
 		if err := s.c.Dispatcher().Put(s.c.Lifecycle.Feed()); err != nil {
 			s.c.Logger.Error("lifecycle events cannot be announced", "err", err)
-			return
+			return affectsChannels
 		}
 		s.feeding.Store(true)
+	}
+	return affectsChannels
+}
+
+// needsChannels is false for the sources whose events the log records in any case.
+func needsChannels(r dispatch.Rule) bool {
+	return r.Source != dispatch.SourceChannelState && r.Source != dispatch.SourceLimits
+}
+
+func (s *Set) storeTaps(app string, taps []dispatch.Rule) {
+	if len(taps) == 0 {
+		delete(s.storedTaps, app)
+	} else {
+		s.storedTaps[app] = taps
 	}
 }
 
 // setTaps has the taps serve all rules that are theirs, of the configuration and of the log.
-func (s *Set) setTaps(apps map[string]auth.App) {
-	rules := s.c.Configured()
-	for id := range apps {
-		app := apps[id]
-		rules = append(rules, s.c.Made(&app)...)
+func (s *Set) setTaps() {
+	taps := slices.Clone(s.configuredTaps)
+	for _, own := range s.storedTaps {
+		taps = append(taps, own...)
 	}
-	taps, _ := split(rules)
 	if err := s.c.Taps.Set(taps); err != nil {
 		s.c.Logger.Error("some message, presence or occupancy rules could not be activated", "err", err)
 	}
@@ -189,15 +221,15 @@ func sameRules(a, b *auth.App) bool {
 
 func anyLifecycle(apps map[string]auth.App) bool {
 	for id := range apps {
-		if app := apps[id]; hasLifecycle(&app) {
+		if app := apps[id]; HasLifecycle(&app) {
 			return true
 		}
 	}
 	return false
 }
 
-// hasLifecycle reports whether an app has a rule about openings and closings that is on.
-func hasLifecycle(app *auth.App) bool {
+// HasLifecycle reports whether an app has a rule about openings and closings that is on.
+func HasLifecycle(app *auth.App) bool {
 	for i := range app.Rules {
 		if r := &app.Rules[i]; !r.Disabled && bytes.Contains(r.Config, []byte(`"`+dispatch.SourceChannelLifecycle+`"`)) {
 			return true

@@ -63,6 +63,10 @@ func start(configured ...dispatch.Rule) (*node, *rules.Set, *rules.Lifecycle) {
 	n := &node{}
 	l := &rules.Lifecycle{
 		Configured: map[string]bool{"demo": false}, Apps: func() map[string]auth.App { return n.apps },
+		App: func(id string) (auth.App, bool) {
+			app, ok := n.apps[id]
+			return app, ok
+		},
 		Gateway: func() rules.Gateway { return n }, Site: func() string { return "site" },
 	}
 	return n, rules.New(rules.Config{

@@ -65,6 +65,8 @@ type Config struct {
 	ClientMemory func() map[string]int64
 	// Apps iterates over the apps of the cluster.
 	Apps iter.Seq[string]
+	// AppsRevision changes whenever Apps or their accounts may have changed. If it is nil, they are read for every plan.
+	AppsRevision func() uint64
 	// Deliveries returns the memory that each app's rules hold on this node. It counts as retained. It may be nil.
 	Deliveries func() map[string]int64
 	// Send sends a report to another node's OnReport, and returns false if it should be sent again soon. It must not block.
@@ -147,7 +149,7 @@ func (m *Manager) checkShare(app string, essential bool) frame.Refusal {
 	}
 	added, total := v.accounting.Added(app)
 	grown := added - v.added[app]
-	if !essential && len(v.scopes) > 0 && m.cfg.Gates.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
+	if !essential && v.scopes != nil && m.cfg.Gates.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
 		return frame.RetainedLimit
 	}
 	if !v.admits(app, grown, total-v.addedTotal, essential) {
@@ -219,6 +221,9 @@ type planner struct {
 	handover          handover
 	atShare           []string // as logged
 	clientsWarned     time.Time
+
+	tenantOf     func(app string) string // as of appsRevision
+	appsRevision uint64
 }
 
 // recentMax is the highest value within reserveReturnsAfter.
@@ -275,7 +280,7 @@ func (p *planner) renew(now time.Time) {
 		}
 	}
 	v.plan = newPlan(nodes, p.peak.update(now, staying)-small, p.cfg.Replicas, p.beforeChange) // a handover does not use up the reserve
-	accountOf := tenants(p.cfg.Apps, p.cfg.Gates.AccountID)
+	accountOf := p.tenants()
 	if accountOf != nil && !math.IsInf(v.pool, 1) {
 		v.groupByAccount(accountOf)
 	}
@@ -314,6 +319,19 @@ func (p *planner) chargeDeliveries(v *view) {
 		v.deliveries += bytes
 	}
 	p.deliveries = v.deliveries
+}
+
+// tenants caches the function of the same name, which may look at all apps.
+func (p *planner) tenants() func(app string) string {
+	if p.cfg.AppsRevision != nil {
+		revision := p.cfg.AppsRevision()
+		if revision == p.appsRevision {
+			return p.tenantOf
+		}
+		p.appsRevision = revision
+	}
+	p.tenantOf = tenants(p.cfg.Apps, p.cfg.Gates.AccountID)
+	return p.tenantOf
 }
 
 // tenants returns what groups the apps that compete for memory: their account, or the app itself if all are in one account. It returns nil
@@ -362,23 +380,16 @@ func (p *planner) nodes(now time.Time) (nodes []node) {
 	return nodes
 }
 
+// limitedScopes returns the retained bytes of apps and accounts, or nil if none has a limit on them.
 func (p *planner) limitedScopes(retained map[string]int64) map[limits.Scope]int64 {
-	scopes := map[limits.Scope]int64{}
-	accounts := false
-	for _, s := range p.cfg.Gates.Scopes() {
-		if s.Limits[limits.RetainedBytes] == (limits.Limit{}) {
-			continue
-		}
-		if app, ok := s.ID.App(); ok {
-			scopes[s.ID] = retained[app]
-		} else {
-			scopes[s.ID], accounts = 0, true
-		}
+	gates := p.cfg.Gates
+	if !gates.InUse(limits.RetainedBytes) {
+		return nil
 	}
-	if accounts {
-		for app, bytes := range retained {
-			scopes[p.cfg.Gates.Account(app)] += bytes
-		}
+	scopes := map[limits.Scope]int64{}
+	for app, bytes := range retained {
+		scopes[limits.AppScope(app)] = bytes
+		scopes[gates.Account(app)] += bytes
 	}
 	return scopes
 }

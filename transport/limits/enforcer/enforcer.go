@@ -10,6 +10,7 @@ package enforcer
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -29,6 +30,10 @@ const (
 	limitsAgain   = 100 * time.Millisecond // while a request for quota waits
 	limitsTimeout = time.Second
 )
+
+// denseScopesMax is the number of scopes with limits up to which a node reports even the idle ones. That keeps spare quota on every
+// node, so the first client of an idle app does not wait for the leader.
+const denseScopesMax = 100
 
 // Log is what an Enforcer needs of the partition log.
 type Log interface {
@@ -60,12 +65,16 @@ type Config struct {
 	Channels, Connections func(has func(app string) bool) int64
 	// ChannelsOf and ConnectionsOf are how many of them this node has open of one app.
 	ChannelsOf, ConnectionsOf func(app string) int64
+	// ActiveApps yields the apps that have channels or connections on this node. It may repeat an app.
+	ActiveApps iter.Seq[string]
+	// SparseSupported reports whether all nodes understand limits.Sync.Sparse. If it is nil, they do not.
+	SparseSupported func() bool
 	// Open is what each app has open in the cluster; whole says that all nodes have reported.
 	Open func() (apps map[string]meter.Now, whole bool)
 	// Retained returns the bytes that each app retains in the cluster.
 	Retained func() map[string]int64
-	// Workers returns the usage of a limit on worker groups, by the apps that has names.
-	Workers func(n limits.Name, has func(app string) bool) int64
+	// Workers returns each app's usage of a limit on worker groups.
+	Workers func(n limits.Name) map[string]int64
 	// Month returns the counters of a series in the month that begins at startMs.
 	Month func(series string, startMs int64) meter.Counters
 	// RequireLevel makes the cluster refuse releases that know neither monthly limits nor plans. It fails while one is a member.
@@ -77,13 +86,15 @@ type Config struct {
 	Declared func() Declared
 	// Apps are the ids of all apps, in order.
 	Apps func() []string
-	// Accounts returns the account of each app, as of the call.
+	// Accounts returns a function that looks up the account of an app. Call AccountsChanged when its result changes.
 	Accounts func() func(app string) string
 	// NewApps are the limits of apps that are created at run time.
 	NewApps func() (limits.Entry, error)
-	// Changed is called when other limits apply.
+	// Changed is called when all limits were applied again.
 	Changed func()
-	Logger  *slog.Logger
+	// ChannelLimitsChanged is called instead when a change of some scopes may have changed the result of OfChannel.
+	ChannelLimitsChanged func()
+	Logger               *slog.Logger
 }
 
 // Enforcer applies limits on this node, and allocates quota for the cluster while the node leads. It implements
@@ -97,6 +108,7 @@ type Enforcer struct {
 
 	declared     atomic.Pointer[Declared] // as of the last Apply
 	missingPlans atomic.Pointer[map[limits.Scope]string]
+	plans        map[string]limits.Set // by name; used only by Update
 
 	refusedChannels sync.Map // app → *atomic.Uint64: channels that were not opened
 
@@ -119,7 +131,7 @@ func New(c Config) *Enforcer {
 		default:
 		}
 	})
-	e.setGates(nil)
+	e.setGates(nil, 0)
 	return e
 }
 

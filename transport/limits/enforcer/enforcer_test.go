@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -11,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
@@ -99,7 +102,7 @@ func start(count int, newApps string) *nodes {
 			NewApps: func() (set limits.Entry, err error) {
 				return set, json.Unmarshal([]byte(newApps), &set)
 			},
-			Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
+			Changed: func() {}, ChannelLimitsChanged: func() {}, Logger: slog.New(slog.DiscardHandler),
 		})
 		all.list = append(all.list, n)
 	}
@@ -307,4 +310,31 @@ func TestDeclaredLimitsTakePrecedence(t *testing.T) {
 			t.Errorf("the message size of %s is %d, want %d", app, got, want)
 		}
 	}
+}
+
+func TestUpdatesHaveTheEffectOfApplyingAllRows(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		all := start(2, `{}`)
+		updated, applied := all.list[0], all.list[1]
+		describe := func(n *node) string {
+			members, rate := n.OfChannel("shop")
+			return fmt.Sprint(n.States(), n.MissingPlans(), n.Limited("shop"), n.Gates.Any(), members, rate)
+		}
+		for step := range uint64(12) {
+			key := rapid.SampledFrom([]string{"app/shop", "app/other", "account/acme", "plan/free"}).Draw(r, "scope")
+			value := rapid.SampledFrom([]string{"", "{", `{"plan":"free"}`, `{"channels":{"hard":3}}`, `{"presenceMembers":{"hard":4},"plan":"free"}`}).Draw(r, "row")
+			if value == "" {
+				all.log.Delete(t.Context(), enforcer.Table, key)
+			} else {
+				all.log.Put(t.Context(), tables.Put{Table: enforcer.Table, Key: key, Value: []byte(value)})
+			}
+			changes, _ := all.log.ChangesAfter(enforcer.Table, step)
+			rows, _ := all.log.Rows(enforcer.Table)
+			updated.Update(changes)
+			applied.Apply(rows)
+			if got, want := describe(updated), describe(applied); got != want {
+				r.Fatalf("after the update: %s, want %s", got, want)
+			}
+		}
+	})
 }

@@ -13,13 +13,9 @@ import (
 
 // sync reports to the leader what is open here and applies its answer. whole adds what is only needed once a second.
 func (e *Enforcer) sync(ctx context.Context, whole bool) {
-	holds, ok := e.Purse.Begin()
+	s, ok := e.report(whole)
 	if !ok {
 		return
-	}
-	s := &limits.Sync{Holds: holds, Declares: e.declares()}
-	if whole {
-		s.Demands, s.Refused = e.Gates.Demands(), e.Gates.Refusals()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limitsTimeout)
 	defer cancel()
@@ -40,6 +36,22 @@ func (e *Enforcer) sync(ctx context.Context, whole bool) {
 		e.mu.Unlock()
 	}
 	e.Purse.End(time.Now(), a.Grants)
+}
+
+// report begins a request to the leader. It returns false if the previous one has not ended.
+func (e *Enforcer) report(whole bool) (s *limits.Sync, ok bool) {
+	s = &limits.Sync{Declares: e.declares(), Sparse: e.Gates.Count() > denseScopesMax && e.SparseSupported != nil && e.SparseSupported()}
+	demands := e.Gates.Demands
+	if s.Sparse {
+		s.Version, demands = e.Gates.Version(), e.Gates.RecentDemands
+		s.Holds, ok = e.Purse.BeginSparse(e.ActiveApps)
+	} else {
+		s.Holds, ok = e.Purse.Begin()
+	}
+	if ok && whole {
+		s.Demands, s.Refused = demands(), e.Gates.Refusals()
+	}
+	return s, ok
 }
 
 // ask asks the leader, which may be this node.
@@ -82,7 +94,7 @@ func (e *Enforcer) allocate(boot string, s *limits.Sync) (*limits.Answer, error)
 	}
 	c := limits.Cluster{
 		Hard: func(k limits.Key) int64 { return e.Gates.Hard(k.Scope, k.Name) },
-		Open: e.openChannels(),
+		Open: e.openChannels(), Since: e.Gates.Since,
 	}
 	known := false
 	for _, m := range e.Cluster.Members() {

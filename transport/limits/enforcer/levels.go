@@ -1,14 +1,17 @@
 package enforcer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"innkeeper/transport/limits"
-	"innkeeper/transport/meter"
 )
 
 // TableLevels holds the level of each limit: scope and name → a byte with the level, then levelRow as JSON.
@@ -52,6 +55,13 @@ func (n Notice) String() string {
 
 // levelKey is the row of a limit's level.
 func levelKey(k limits.Key) string { return string(k.Scope) + "/" + k.Name.String() }
+
+// parseLevelKey is the inverse of levelKey.
+func parseLevelKey(key string) (limits.Key, bool) {
+	i := strings.LastIndexByte(key, '/')
+	name, err := limits.ParseName(key[i+1:])
+	return limits.Key{Scope: limits.Scope(key[:max(i, 0)]), Name: name}, err == nil
+}
 
 // level is the level of a limit, as the leader saw it last, and since when; 0 is unknown.
 func (e *Enforcer) level(k limits.Key) (level limits.Level, sinceMs int64) {
@@ -101,41 +111,23 @@ func (e *Enforcer) States() (list []State) {
 	return list
 }
 
-// watch measures all limits, once a second. On the leader it commits each change of a level, which notifies the apps.
+// watch measures the limits that are in use, once a second. On the leader it commits each change of a level, which notifies the apps.
 func (e *Enforcer) watch(ctx context.Context, now time.Time) {
-	apps, _ := e.Open()
-	leads := e.Cluster.Leads()
+	values, leads := e.measure(), e.Cluster.Leads()
 	var changes []Change
 	e.mu.Lock()
-	if leads {
-		e.lead()
-	} else {
-		e.watches = nil
-	}
-	values := map[limits.Key]int64{}
-	refused := map[limits.Scope][limits.NumNames]uint64{}
-	if leads {
-		refused = e.leader.Refusals()
-	}
-	for _, s := range e.Gates.Scopes() {
-		for n := range limits.NumNames {
-			if s.Limits[n] == (limits.Limit{}) || n.Monthly() {
-				continue
-			}
-			k := limits.Key{Scope: s.ID, Name: n}
-			met := refused[s.ID][n]
-			value := e.value(k, apps, met, s.Has)
-			if !n.Single() { // of those the leader alone knows how often they refused
-				values[k] = value
-			}
-			if leads {
-				if change := e.look(now, k, s, value, met); change != nil {
-					changes = append(changes, *change)
-				}
-			}
+	for k, asked := range e.asked {
+		if value := int64(math.Round(asked)); value > 0 {
+			values[k] = value
 		}
 	}
 	e.values = values
+	if leads {
+		e.lead()
+		changes = e.review(now)
+	} else {
+		e.watches = nil
+	}
 	e.mu.Unlock()
 	for _, c := range changes {
 		err := e.Log.Announce(ctx, c)
@@ -152,41 +144,79 @@ func (e *Enforcer) watch(ctx context.Context, now time.Time) {
 	}
 }
 
-// value is what a limit is compared with; met is how often it refused. e.mu is held.
-func (e *Enforcer) value(k limits.Key, apps map[string]meter.Now, met uint64, has func(string) bool) (value int64) {
-	add := func(now meter.Now) {
-		if k.Name == limits.Channels {
-			value += now.Channels
-		} else {
-			value += now.Connections
+// measure returns the usage of each limit on what is open, retained or assigned. It omits zeros, so an idle app costs nothing.
+func (e *Enforcer) measure() map[limits.Key]int64 {
+	values := map[limits.Key]int64{}
+	add := func(n limits.Name, app string, value int64) {
+		if value == 0 {
+			return
 		}
-	}
-	app, one := k.Scope.App()
-	switch {
-	case k.Name.AtOnce() && one:
-		add(apps[app])
-	case k.Name.AtOnce():
-		for app, now := range apps {
-			if has(app) {
-				add(now)
+		for _, scope := range []limits.Scope{limits.AppScope(app), e.Gates.Account(app)} {
+			if k := (limits.Key{Scope: scope, Name: n}); e.Gates.Limit(k) != (limits.Limit{}) {
+				values[k] += value
 			}
 		}
-	case k.Name == limits.RetainedBytes && one:
-		value = e.Retained()[app]
-	case k.Name == limits.RetainedBytes:
-		for app, bytes := range e.Retained() {
-			if has(app) {
-				value += bytes
+	}
+	apps, _ := e.Open()
+	for app, now := range apps {
+		add(limits.Channels, app, now.Channels)
+		add(limits.Connections, app, now.Connections)
+	}
+	for n := range limits.NumNames {
+		var usage map[string]int64
+		switch {
+		case !e.Gates.InUse(n):
+		case n == limits.RetainedBytes:
+			usage = e.Retained()
+		case n.OfWorkers():
+			usage = e.Workers(n)
+		}
+		for app, value := range usage {
+			add(n, app, value)
+		}
+	}
+	return values
+}
+
+// review returns the changes of levels. Only a limit that is in use, has refused something or is not calm can change. e.mu is held.
+func (e *Enforcer) review(now time.Time) (changes []Change) {
+	if e.watches == nil {
+		e.restoreWatches()
+	}
+	maps.DeleteFunc(e.watches, func(k limits.Key, w *limits.Watch) bool { return w.Level == limits.Calm && e.values[k] == 0 })
+	keys, refused := slices.AppendSeq(slices.Collect(maps.Keys(e.values)), maps.Keys(e.watches)), e.leader.Refusals()
+	for scope, counts := range refused {
+		for n, count := range counts {
+			if count > 0 {
+				keys = append(keys, limits.Key{Scope: scope, Name: limits.Name(n)})
 			}
 		}
-	case k.Name.OfWorkers():
-		value = e.Workers(k.Name, has)
-	case k.Name.Rate():
-		value = int64(math.Round(e.asked[k]))
-	case k.Name.Single():
-		value = int64(met)
 	}
-	return value
+	slices.SortFunc(keys, func(a, b limits.Key) int { return cmp.Or(cmp.Compare(a.Scope, b.Scope), cmp.Compare(a.Name, b.Name)) })
+	for _, k := range slices.Compact(keys) {
+		s, value, met := e.Gates.Limits(k.Scope), e.values[k], refused[k.Scope][k.Name]
+		if s.Limits[k.Name] == (limits.Limit{}) || k.Name.Monthly() {
+			continue
+		}
+		if k.Name.Single() {
+			value = int64(met)
+		}
+		if change := e.look(now, k, s, value, met); change != nil {
+			changes = append(changes, *change)
+		}
+	}
+	return changes
+}
+
+// restoreWatches begins to watch the limits that are not calm according to the log. e.mu is held.
+func (e *Enforcer) restoreWatches() {
+	e.watches = map[limits.Key]*limits.Watch{}
+	rows, _ := e.Log.Rows(TableLevels)
+	for _, row := range rows {
+		if k, ok := parseLevelKey(row.Key); ok && !k.Name.Monthly() && len(row.Value) > 0 && limits.Level(row.Value[0]) != limits.Calm {
+			e.watches[k] = &limits.Watch{Level: limits.Level(row.Value[0])}
+		}
+	}
 }
 
 // look returns the change of a limit's level, nil if there is none; e.mu is held.
@@ -200,9 +230,6 @@ func (e *Enforcer) look(now time.Time, k limits.Key, s limits.ScopeLimits, value
 	if w == nil {
 		w = &limits.Watch{}
 		w.Level, _ = e.level(k)
-		if e.watches == nil {
-			e.watches = map[limits.Key]*limits.Watch{}
-		}
 		e.watches[k] = w
 	}
 	was, limit, seen := w.Level, s.Limits[k.Name], value

@@ -21,35 +21,32 @@ type monthly struct {
 	gates *limits.Gates
 
 	mu         sync.Mutex
-	scopes     []limits.ScopeLimits // those with a monthly limit
+	scopes     []limits.ScopeLimits // those with a monthly limit; nil when check has to collect them again
 	milestones map[limits.Key]limits.Milestone
 	monthMs    int64 // for which the gates were last set
 }
 
-// ApplyLevels applies the rows of TableLevels. It must also be called after Apply.
+// ApplyLevels applies the rows of TableLevels.
 func (e *Enforcer) ApplyLevels(rows []tables.Row) { e.monthly.apply(rows) }
 
 func (m *monthly) apply(rows []tables.Row) {
-	values := make(map[string][]byte, len(rows))
-	for _, row := range rows {
-		values[row.Key] = row.Value
-	}
-	var scopes []limits.ScopeLimits
 	milestones := map[limits.Key]limits.Milestone{}
-	for _, s := range m.gates.Scopes() {
-		if !s.Limits.HasMonthly() {
-			continue
-		}
-		scopes = append(scopes, s)
-		for _, n := range monthlyNames {
-			if k := (limits.Key{Scope: s.ID, Name: n}); len(values[levelKey(k)]) > 0 {
-				milestones[k] = decodeMilestone(values[levelKey(k)])
-			}
+	for _, row := range rows {
+		if k, ok := parseLevelKey(row.Key); ok && k.Name.Monthly() && len(row.Value) > 0 {
+			milestones[k] = decodeMilestone(row.Value)
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.scopes, m.milestones = scopes, milestones
+	m.milestones = milestones
+	m.setGates(m.month())
+}
+
+// limitsChanged must be called after a monthly limit has changed in the gates.
+func (m *monthly) limitsChanged() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.scopes = nil
 	m.setGates(m.month())
 }
 
@@ -65,11 +62,9 @@ func (m *monthly) month() int64 { return meter.Month.Start(m.c.Clock.Earliest().
 // setGates tells the gates which scopes have used up a quota. m.mu is held.
 func (m *monthly) setGates(monthMs int64) {
 	exhausted := map[limits.Scope]limits.Name{}
-	for _, s := range m.scopes {
-		for _, n := range monthlyNames {
-			if reached := m.milestones[limits.Key{Scope: s.ID, Name: n}]; reached.Level == limits.Over && reached.Holds(s.Limits[n], monthMs) {
-				exhausted[s.ID] = n
-			}
+	for k, reached := range m.milestones {
+		if reached.Level == limits.Over && reached.Holds(m.gates.Limit(k), monthMs) {
+			exhausted[k.Scope] = max(exhausted[k.Scope], k.Name)
 		}
 	}
 	m.monthMs = monthMs
@@ -111,6 +106,9 @@ func (m *monthly) check(ctx context.Context) error {
 	m.mu.Lock()
 	if monthMs != m.monthMs {
 		m.setGates(monthMs)
+	}
+	if m.scopes == nil {
+		m.scopes = m.gates.ScopesWith(monthlyNames[:]...)
 	}
 	scopes, milestones := m.scopes, m.milestones
 	m.mu.Unlock()

@@ -30,13 +30,76 @@ func (d *Declared) over(scope limits.Scope, stored limits.Entry) limits.Entry {
 	return limits.Entry{Plan: cmp.Or(declared.Plan, stored.Plan), Own: declared.Over(stored.Own)}
 }
 
-// Apply applies the rows of Table, and what the configuration declares.
-func (e *Enforcer) Apply(rows []tables.Row) {
-	e.setGates(rows)
+// Apply applies all rows of Table, and what the configuration declares. A node that sends sparse reports must use Update instead.
+func (e *Enforcer) Apply(rows []tables.Row) { e.Update(tables.Changes{Written: rows, Complete: true}) }
+
+// Update applies changes of Table. For a change of an app's row, the cost does not depend on the number of other apps.
+func (e *Enforcer) Update(changes tables.Changes) {
+	stored := map[limits.Scope]limits.Entry{}
+	if !changes.Complete {
+		for _, key := range changes.Removed {
+			stored[limits.Scope(key)] = limits.Entry{}
+		}
+		for _, r := range changes.Written {
+			stored[limits.Scope(r.Key)], _ = e.readEntry(r)
+		}
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(stored)), limits.Scope.IsPlan) {
+			e.updateGates(stored, changes.Version)
+			return
+		}
+		changes.Written, changes.Version = e.Log.Rows(Table) // any scope may have the plan
+	}
+	e.setGates(changes.Written, changes.Version)
+	e.monthly.limitsChanged()
 	e.Changed()
 }
 
-func (e *Enforcer) setGates(rows []tables.Row) {
+// AccountsChanged applies the limits of the accounts to which some apps belong now.
+func (e *Enforcer) AccountsChanged(apps []string) {
+	changed := false
+	for _, app := range apps {
+		changed = e.Gates.AccountChanged(app) || changed
+	}
+	if changed {
+		e.ChannelLimitsChanged()
+	}
+}
+
+// readEntry returns an empty entry for a row that cannot be read.
+func (e *Enforcer) readEntry(r tables.Row) (entry limits.Entry, ok bool) {
+	if err := json.Unmarshal(r.Value, &entry); err != nil {
+		e.Logger.Error("limits ignored: their entry in the log cannot be read", "scope", r.Key, "err", err)
+		return limits.Entry{}, false
+	}
+	return entry, true
+}
+
+// updateGates applies the stored entries of some apps and accounts.
+func (e *Enforcer) updateGates(stored map[limits.Scope]limits.Entry, version uint64) {
+	sets, missing := map[limits.Scope]limits.Set{}, map[limits.Scope]string{}
+	maps.Copy(missing, e.MissingPlans())
+	var channels, monthly bool
+	for scope, entry := range stored {
+		entry = e.declared.Load().over(scope, entry)
+		plan, exists := e.plans[entry.Plan]
+		if delete(missing, scope); entry.Plan != "" && !exists {
+			missing[scope] = entry.Plan
+		}
+		was, is := e.Gates.Limits(scope).Limits, entry.Over(plan)
+		sets[scope], monthly = is, monthly || was.HasMonthly() || is.HasMonthly()
+		channels = channels || was[limits.PresenceMembers] != is[limits.PresenceMembers] || was[limits.ChannelMessageRate] != is[limits.ChannelMessageRate]
+	}
+	e.missingPlans.Store(&missing)
+	e.Gates.Update(version, sets)
+	if monthly {
+		e.monthly.limitsChanged()
+	}
+	if channels {
+		e.ChannelLimitsChanged()
+	}
+}
+
+func (e *Enforcer) setGates(rows []tables.Row, version uint64) {
 	declared := &Declared{}
 	if e.Declared != nil {
 		*declared = e.Declared()
@@ -45,21 +108,21 @@ func (e *Enforcer) setGates(rows []tables.Row) {
 	entries := map[limits.Scope]limits.Entry{}
 	maps.Copy(entries, declared.Entries)
 	for _, r := range rows {
-		var entry limits.Entry
-		if err := json.Unmarshal(r.Value, &entry); err != nil {
-			e.Logger.Error("limits ignored: their entry in the log cannot be read", "scope", r.Key, "err", err)
-			continue
+		if entry, ok := e.readEntry(r); ok {
+			entries[limits.Scope(r.Key)] = declared.over(limits.Scope(r.Key), entry)
 		}
-		entries[limits.Scope(r.Key)] = declared.over(limits.Scope(r.Key), entry)
 	}
 	e.missingPlans.Store(new(missingAmong(entries)))
 	sets := map[limits.Scope]limits.Set{}
+	e.plans = map[string]limits.Set{}
 	for scope, entry := range entries {
-		if !scope.IsPlan() {
+		if scope.IsPlan() {
+			e.plans[scope.ID()] = entry.Own
+		} else {
 			sets[scope] = entry.Over(entries[limits.PlanScope(entry.Plan)].Own)
 		}
 	}
-	e.Gates.Set(limits.Config{Sets: sets, MessageSizes: declared.MessageSizes, Account: e.Accounts()})
+	e.Gates.Set(limits.Config{Sets: sets, MessageSizes: declared.MessageSizes, Account: e.Accounts(), Version: version})
 }
 
 func (e *Enforcer) declares() bool { return len(e.declared.Load().Entries) > 0 }

@@ -37,6 +37,8 @@ type Options struct {
 	Tune func(index int, options *node.Options)
 	// Manual leaves the nodes stopped, for a test that starts them itself.
 	Manual bool
+	// Serial keeps other tests from running at the same time, for a test that counts the allocations of the process.
+	Serial bool
 }
 
 // Cluster is some nodes and a backend.
@@ -54,10 +56,12 @@ type Cluster struct {
 	tasks   sync.WaitGroup
 }
 
-// Run starts a cluster, calls test, and waits for the tasks that it has started with Go. It marks the test as parallel. A failed test
+// Run starts a cluster, calls test, and waits for the tasks that it has started with Go. It marks the test as parallel unless Serial is set. A failed test
 // prints the nodes' warnings and errors.
 func Run(t *testing.T, options Options, test func(*Cluster)) {
-	t.Parallel()
+	if !options.Serial {
+		t.Parallel()
+	}
 	options.Nodes = max(options.Nodes, 1)
 	synctest.Test(t, func(t *testing.T) {
 		c := &Cluster{T: t, Network: memnet.New(1), Backend: http.NewServeMux(), options: options, began: time.Now()}

@@ -58,7 +58,7 @@ func New(env *component.Env, view *clusterview.View, apps *authority.Authority, 
 	}}
 	a.newEnforcer(env, apps)
 	a.newMeter(env, incarnations)
-	a.newBudget(env)
+	a.newBudget(env, apps.Revision)
 	return a
 }
 
@@ -66,8 +66,8 @@ func New(env *component.Env, view *clusterview.View, apps *authority.Authority, 
 func (a *Accounting) Bind(sources Sources) {
 	a.sources = sources
 	a.view.Follow(
-		tables.Handler{Table: enforcer.Table, After: []string{authority.TableApps}, Apply: a.Limits.Apply}, // accounts have limits, too
-		tables.Handler{Table: enforcer.TableLevels, After: []string{enforcer.Table}, Apply: a.Limits.ApplyLevels},
+		tables.Handler{Table: enforcer.Table, After: []string{authority.TableApps}, Update: a.Limits.Update}, // accounts have limits, too
+		tables.Handler{Table: enforcer.TableLevels, Apply: a.Limits.ApplyLevels},
 	)
 }
 
@@ -84,8 +84,10 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Retained:      func() map[string]int64 { return a.Budget.Retained() },
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
-		Workers: func(n limits.Name, has func(string) bool) int64 {
-			return work.Usage(view.Store.Workers(), n, has)
+		ActiveApps:    a.activeApps, ChannelLimitsChanged: func() { a.sources.Host.Reconfigure() },
+		SparseSupported: func() bool { return view.Log.Understood("sparse limit reports", raftstore.Level5) == nil },
+		Workers: func(n limits.Name) map[string]int64 {
+			return work.Usage(view.Store.Workers(), n, "")
 		},
 		NewApps: func() (limits.Entry, error) {
 			settings := &env.Live.Load().Limits
@@ -103,6 +105,16 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 	view.Cluster.HandleRequest(protocol.KindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return a.Limits.Answer(from.Boot, request)
 	})
+}
+
+// activeApps implements enforcer.Config.ActiveApps.
+func (a *Accounting) activeApps(yield func(app string) bool) {
+	for app := range a.sources.Host.OpenApps {
+		if !yield(app) {
+			return
+		}
+	}
+	a.sources.Gateway.ConnectedApps(yield)
 }
 
 func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnations) {

@@ -11,13 +11,14 @@ import (
 	"innkeeper/transport/limits/budget"
 )
 
-func (a *Accounting) newBudget(env *component.Env) {
+func (a *Accounting) newBudget(env *component.Env, appsRevision func() uint64) {
 	view := a.view
 	a.Budget = budget.New(budget.Config{
 		Boot: env.BootID, Replicas: *env.Config.Channels.Replicas, Guard: env.Resources, Gates: a.Limits.Gates, Logger: env.Logger,
 		Clients:      func() int64 { return a.sources.Gateway.ConnectionsOf(func(string) bool { return true }) },
 		ClientMemory: func() map[string]int64 { return a.sources.Gateway.ClientMemory() },
 		Apps:         func(yield func(string) bool) { a.sources.Gateway.Config().Auth.Apps()(yield) },
+		AppsRevision: appsRevision,
 		Deliveries:   func() map[string]int64 { return a.sources.Deliveries() },
 		Members: func() (members []budget.Member) {
 			for _, m := range view.Store.View().Members {

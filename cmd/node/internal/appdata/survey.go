@@ -40,7 +40,7 @@ func (s *surveyor) answer(_ context.Context, request []byte) ([]byte, error) {
 // report describes an app on this node. If the app is being removed, it also releases what only this node holds.
 func (s *surveyor) report(app string) report {
 	r := report{InFile: slices.ContainsFunc(s.env.Live.Apps(), func(a config.App) bool { return a.ID == app })}
-	_, defined := s.cfg.Catalog.Authority.Apps()[app]
+	_, defined := s.cfg.Catalog.Authority.App(app)
 	if r.InFile || defined || s.cfg.Catalog.Keys.HasApp(app) || s.cfg.Catalog.Incarnations.Of(app).State != tenancy.Removing {
 		r.Busy = "has not applied the deletion"
 		return r

@@ -44,7 +44,7 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 		Stores: stores(&remover{view.Log, store, cfg.Messages}, &reader{view.Log, store, cfg.Messages}),
 		Survey: s.survey, Served: s.served, Files: cfg.Catalog.Files,
 		FilesVersion: func() uint64 {
-			return store.Tables().Version(applied.Table) + store.Tables().Version(authority.TableApps) + store.Tables().Version(tenancy.Table)
+			return store.Tables().Version(applied.Table) + store.Tables().Version(tenancy.Table)
 		},
 		AtRunTime: func(id string) bool {
 			row, ok := store.Tables().Row(authority.TableApps, id)

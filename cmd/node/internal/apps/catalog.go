@@ -61,6 +61,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	c.Authority = authority.New(authority.Config{
 		Log: view.Log, Keys: c.Keys, Static: static, Accounts: terms.Accounts(configured), Spread: view.Tables.Spread, Logger: env.Logger,
 		Namespace: c.readNamespace, LimitNewApp: c.limitNewApp, UnlimitApp: c.unlimitApp, Gateway: c.gateway, Changed: c.storedAppsChanged,
+		Updated:      func(before, now map[string]auth.App) { c.reconciler.updateStoredApps(before, now) },
 		BeginRemoval: c.beginRemoval, FormerAccount: func(app string) string { return c.Incarnations.Of(app).Account },
 	})
 	c.Applied = applied.New(applied.Config{

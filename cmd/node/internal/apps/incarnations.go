@@ -87,11 +87,27 @@ func (c *Catalog) NodesWithOtherApps() []string {
 	return s.Replaced(c.env.NodeID, "", c.allCoreNodes())
 }
 
-// applyIncarnations withholds or releases the apps whose IDs have been reserved or freed.
-func (r *Reconciler) applyIncarnations(rows []tables.Row) {
-	if !r.cfg.Catalog.Incarnations.Apply(rows) {
+// updateIncarnations withholds or releases the apps whose IDs have been reserved or freed.
+func (r *Reconciler) updateIncarnations(changes tables.Changes) {
+	changed := r.cfg.Catalog.Incarnations.Update(changes)
+	if len(changed) == 0 {
 		return
 	}
-	r.applyClusterApps(nil)
+	if changes.Complete || r.cfg.Catalog.inFiles(changed) {
+		r.applyClusterApps(nil)
+	}
 	r.cfg.Host.Reconfigure() // the channels of a removed app close without a delay
+}
+
+// inFiles reports whether one of the IDs belongs to an app of the configuration, even to one that is withheld. It waits for a
+// configuration that is being resolved, because that may have read older records.
+func (c *Catalog) inFiles(ids []string) (found bool) {
+	c.env.Live.Update(func(*config.Config) *config.Config {
+		withheld := c.withheld.Load()
+		found = slices.ContainsFunc(ids, func(id string) bool {
+			return c.env.Live.AppIndex().Has(id) || withheld != nil && slices.Contains(*withheld, id)
+		})
+		return nil
+	})
+	return found
 }

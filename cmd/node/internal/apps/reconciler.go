@@ -82,9 +82,9 @@ func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 	r.applyDialects()
 	r.MemberEvents.Refresh()
 	cfg.View.Follow(
-		tables.Handler{Table: tenancy.Table, Apply: r.applyIncarnations},
+		tables.Handler{Table: tenancy.Table, Update: r.updateIncarnations},
 		tables.Handler{Table: applied.Table, Apply: r.applyClusterApps},
-		tables.Handler{Table: authority.TableApps, After: []string{applied.Table}, Apply: cfg.Catalog.Authority.ApplyApps},
+		tables.Handler{Table: authority.TableApps, After: []string{applied.Table}, Update: cfg.Catalog.Authority.UpdateApps},
 		tables.Handler{Table: authority.TableRevocations, Apply: cfg.Catalog.Authority.ApplyRevocations},
 		tables.Handler{Table: authority.TableBlocks, Apply: cfg.Catalog.Authority.ApplyBlocks},
 	)
@@ -149,7 +149,7 @@ func (r *Reconciler) applyClusterApps([]tables.Row) {
 	r.gate.Changed()
 }
 
-// applyStoredApps applies a change of the apps that were created or extended through an API.
+// applyStoredApps applies all apps that were created or extended through an API. See updateStoredApps for a change of some.
 func (r *Reconciler) applyStoredApps(before, now map[string]auth.App) {
 	if r.applyDialects() {
 		r.reloadRules()
@@ -185,7 +185,7 @@ func (r *Reconciler) reloadIssuers() {
 }
 
 func (r *Reconciler) reloadRules() {
-	if err := r.cfg.Rules.Set.Reload(r.cfg.Catalog.Authority.Apps()); err != nil {
+	if err := r.cfg.Rules.Set.Reload(r.cfg.Catalog.Authority.Apps); err != nil {
 		r.env.Logger.Error("some rules in the configuration could not be activated", "err", err) // a TLS file is missing
 	}
 	r.MemberEvents.Refresh()
@@ -199,18 +199,23 @@ func (r *Reconciler) applyDialects() (changed bool) {
 	if err != nil {
 		r.env.Logger.Error("dialect settings in the partition log cannot be read and are ignored", "err", err)
 	}
-	var apps []terms.DialectApp
-	for _, app := range all {
-		if app.HasDialects() || len(app.Outboxes) > 0 {
-			apps = append(apps, app)
-		}
-	}
+	apps := usingDialects(all)
 	if reflect.DeepEqual(apps, r.dialectApps) {
 		return false
 	}
 	r.dialectApps = apps
 	r.cfg.Dialects.Apply(apps)
 	return true
+}
+
+// usingDialects selects the apps that the dialects need to know.
+func usingDialects(all []terms.DialectApp) (apps []terms.DialectApp) {
+	for i := range all {
+		if app := &all[i]; app.HasDialects() || len(app.Outboxes) > 0 {
+			apps = append(apps, *app)
+		}
+	}
+	return apps
 }
 
 // Usage returns the features in use, which decide the feature level that the cluster needs.

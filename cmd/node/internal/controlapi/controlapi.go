@@ -55,9 +55,9 @@ func (a *API) Extend(ops map[string]control.Op) {
 
 func (a *API) newProvisioning() *provision.Service {
 	view, store := a.cfg.View, a.cfg.View.Store
-	schema := terms.Schema{Apps: a.env.Live.Apps(), Older: view.FirstReleaseNode, Level3: a.supportsLevel3}
+	schema := terms.Schema{Apps: a.env.Live.AppIndex(), Older: view.FirstReleaseNode, Level3: a.supportsLevel3}
 	return provision.New(provision.Config{
-		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured(),
+		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured, IsConfigured: schema.Apps.Has,
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
 		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, DialectRules: schema.DialectRules,
 		DisablesConfigured: func(ctx context.Context) error {

@@ -60,7 +60,7 @@ func New(env *component.Env, cfg Config) *Delivery {
 	view := cfg.View
 	d := &Delivery{env: env, cfg: cfg, source: &ruleSource{env: env, view: view, catalog: cfg.Catalog}}
 	d.Lifecycle = &rules.Lifecycle{
-		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps,
+		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps, App: cfg.Catalog.Authority.App,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
 	}
 	d.Taps = messages.New(messages.Config{

@@ -49,7 +49,7 @@ func (s *ruleSource) logUnread(unread error) {
 // stored returns the enabled rules of an app in the partition log. It logs and omits those that cannot be served. A disabled app keeps its
 // rules, because its targets must learn that its channels are vacated.
 func (s *ruleSource) stored(app *auth.App) (list []dispatch.Rule) {
-	whole := terms.Schema{Apps: s.env.Live.Apps()}.WithKeys(app)
+	whole := terms.Schema{Apps: s.env.Live.AppIndex()}.WithKeys(app)
 	for i := range app.Rules {
 		one := &app.Rules[i]
 		named := func(r config.Rule) bool { return r.ID == one.ID }
@@ -74,12 +74,12 @@ func (s *ruleSource) stored(app *auth.App) (list []dispatch.Rule) {
 // unserved reports whether a cursor belongs to a rule that stored omits because of an error.
 func (s *ruleSource) unserved(cursor string) bool {
 	id, rule, _ := strings.Cut(cursor, "/")
-	app := s.catalog.Authority.Apps()[id]
+	app, _ := s.catalog.Authority.App(id)
 	i := slices.IndexFunc(app.Rules, func(r auth.Rule) bool { return r.ID == rule && !r.Disabled })
 	if i < 0 {
 		return false
 	}
-	_, _, err := terms.Made(terms.Schema{Apps: s.env.Live.Apps()}.WithKeys(&app), &app.Rules[i], s.env.Live.TargetTLS)
+	_, _, err := terms.Made(terms.Schema{Apps: s.env.Live.AppIndex()}.WithKeys(&app), &app.Rules[i], s.env.Live.TargetTLS)
 	return err != nil
 }
 

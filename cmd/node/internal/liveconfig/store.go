@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth/issuers"
 )
 
@@ -19,6 +20,7 @@ type Store struct {
 
 	updating sync.Mutex
 	current  atomic.Pointer[config.Config]
+	index    atomic.Pointer[terms.AppIndex] // of current
 	fileApps atomic.Pointer[[]config.App]
 	lastApps atomic.Pointer[[]config.App]
 
@@ -29,10 +31,15 @@ type Store struct {
 // New returns a Store in which cfg is in effect. The keeper fetches the public keys of token issuers.
 func New(cfg *config.Config, keeper *issuers.Keeper, log *slog.Logger) *Store {
 	s := &Store{log: log, issuers: keeper}
-	s.current.Store(cfg)
+	s.set(cfg)
 	s.fileApps.Store(&cfg.Apps)
 	s.lastApps.Store(&cfg.Apps)
 	return s
+}
+
+func (s *Store) set(cfg *config.Config) {
+	s.index.Store(new(terms.Index(cfg.Apps)))
+	s.current.Store(cfg)
 }
 
 // Load returns the configuration in effect, which includes reloaded settings and the apps that were applied to the whole cluster.
@@ -41,6 +48,9 @@ func (s *Store) Load() *config.Config { return s.current.Load() }
 
 // Apps returns the apps of the configuration in effect.
 func (s *Store) Apps() []config.App { return s.Load().Apps }
+
+// AppIndex returns the same apps by ID.
+func (s *Store) AppIndex() terms.AppIndex { return *s.index.Load() }
 
 // FileApps returns the apps in this node's own file, which may not be in effect.
 func (s *Store) FileApps() []config.App { return *s.fileApps.Load() }
@@ -60,7 +70,7 @@ func (s *Store) Update(change func(current *config.Config) *config.Config) {
 	s.updating.Lock()
 	defer s.updating.Unlock()
 	if next := change(s.Load()); next != nil {
-		s.current.Store(next)
+		s.set(next)
 	}
 }
 

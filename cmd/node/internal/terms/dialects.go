@@ -24,12 +24,13 @@ type DialectApp struct {
 // DialectApps combines the apps of the configuration with those in the partition log. It omits the sections that it cannot decode, and
 // reports them in the error.
 func DialectApps(file []config.App, stored map[string]auth.App) (apps []DialectApp, err error) {
-	for _, app := range file {
-		apps = append(apps, DialectApp{App: app})
+	positions := make(map[string]int, len(file))
+	for i, app := range file {
+		apps, positions[app.ID] = append(apps, DialectApp{App: app}), i
 	}
 	for _, id := range slices.Sorted(maps.Keys(stored)) {
-		i := slices.IndexFunc(file, func(app config.App) bool { return app.ID == id })
-		if i < 0 {
+		i, inFile := positions[id]
+		if !inFile {
 			i, apps = len(apps), append(apps, DialectApp{App: config.App{ID: id}})
 		}
 		app := &apps[i]
@@ -65,8 +66,7 @@ func withStoredParts(app config.App, stored auth.App) config.App {
 
 // Conflict implements provision.Schema.
 func (s Schema) Conflict(app *auth.App) *control.Problem {
-	file := slices.DeleteFunc(slices.Clone(s.Apps), func(a config.App) bool { return a.ID != app.ID })
-	merged, _ := DialectApps(file, map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
+	merged, _ := DialectApps(s.Apps.Only(app.ID), map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
 	if conflict := merged[0].PublicConflict; conflict != "" {
 		return &control.Problem{Field: "pusher.public_channels", Message: conflict}
 	}

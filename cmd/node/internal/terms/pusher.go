@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"time"
 
 	"innkeeper/channel"
@@ -119,8 +118,7 @@ func webhookRules(app string, p *config.Pusher, index int, read func(config.TLS)
 
 // DialectRules describes the rules of an app's Pusher webhooks for the control API.
 func (s Schema) DialectRules(app *auth.App) (parts []provision.Part) {
-	file := slices.DeleteFunc(slices.Clone(s.Apps), func(a config.App) bool { return a.ID != app.ID })
-	merged, _ := DialectApps(file, map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
+	merged, _ := DialectApps(s.Apps.Only(app.ID), map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
 	p := merged[0].Pusher
 	if p == nil {
 		return nil

@@ -19,7 +19,7 @@ import (
 
 // Schema has parts of apps that are made at run time read and checked as the configuration file is.
 type Schema struct {
-	Apps  []config.App
+	Apps  AppIndex
 	Older func() string // a node of the first release, "" if there is none
 	// Level3 returns an error if some node does not support a feature of level 3. It may be nil.
 	Level3 func(feature string) error
@@ -81,12 +81,8 @@ func (s Schema) Rule(app *auth.App, given map[string]any) (provision.Part, []con
 // WithKeys is an app with all its keys, which rules may be signed with, and with the rules of the configuration.
 func (s Schema) WithKeys(app *auth.App) config.App {
 	out := config.App{ID: app.ID}
-	if app.Extends {
-		for i := range s.Apps {
-			if s.Apps[i].ID == app.ID {
-				out.Keys, out.Rules = slices.Clone(s.Apps[i].Keys), s.Apps[i].Rules
-			}
-		}
+	if file := s.Apps[app.ID]; app.Extends && file != nil {
+		out.Keys, out.Rules = slices.Clone(file.Keys), file.Rules
 	}
 	for _, k := range app.Keys {
 		out.Keys = append(out.Keys, config.Key{Key: app.ID + "." + k.ID + ":" + k.Secret})
@@ -94,25 +90,25 @@ func (s Schema) WithKeys(app *auth.App) config.App {
 	return out
 }
 
-// Configured are the apps of the configuration as the control API shows them.
-func (s Schema) Configured() []provision.App {
-	list := make([]provision.App, len(s.Apps))
-	for i := range s.Apps {
-		a := &s.Apps[i]
-		list[i].ID = a.ID
-		for _, k := range a.Keys {
-			_, id, _, _ := auth.ParseKey(k.Key) // was validated
-			list[i].Keys = append(list[i].Keys, provision.Key{ID: id, Capability: k.Capability, Revocable: k.RevocableTokens, Passive: k.Passive})
-		}
-		for _, n := range a.Namespaces {
-			list[i].Namespaces = append(list[i].Namespaces, partOf(n.ID, n))
-		}
-		for _, r := range a.Rules {
-			r.Target = withoutCredentials(r.Target)
-			list[i].Rules = append(list[i].Rules, partOf(r.ID, r))
-		}
+// Configured returns an app of the configuration as the control API shows it, or nil.
+func (s Schema) Configured(id string) *provision.App {
+	a := s.Apps[id]
+	if a == nil {
+		return nil
 	}
-	return list
+	shown := &provision.App{ID: id}
+	for _, k := range a.Keys {
+		_, id, _, _ := auth.ParseKey(k.Key) // was validated
+		shown.Keys = append(shown.Keys, provision.Key{ID: id, Capability: k.Capability, Revocable: k.RevocableTokens, Passive: k.Passive})
+	}
+	for _, n := range a.Namespaces {
+		shown.Namespaces = append(shown.Namespaces, partOf(n.ID, n))
+	}
+	for _, r := range a.Rules {
+		r.Target = withoutCredentials(r.Target)
+		shown.Rules = append(shown.Rules, partOf(r.ID, r))
+	}
+	return shown
 }
 
 // withoutCredentials is a target of the configuration as it is shown. Nobody changes it there, so nobody needs them.
