@@ -31,7 +31,7 @@ type tenantFigures struct {
 }
 
 // tenants measures one active app beside many others, on one node. Each of those has a webhook, a limit and a worker group, and 1% of
-// them have a client on a channel.
+// them have a client on a channel. Half of them are in the configuration file, and the others are created through the control API.
 func (b *bench) tenants(ctx context.Context) error {
 	sizes := []int{1, 1000, 10_000}
 	if b.Quick {
@@ -39,7 +39,7 @@ func (b *bench) tenants(ctx context.Context) error {
 	}
 	var alone, f tenantFigures
 	for i, others := range sizes {
-		run := &tenantRun{bench: b, others: others, timed: make(chan struct{}, 1)}
+		run := &tenantRun{bench: b, keys: make([]string, others), timed: make(chan struct{}, 1)}
 		var err error
 		if f, err = run.measure(ctx); err != nil {
 			return fmt.Errorf("%d other apps: %w", others, err)
@@ -50,7 +50,7 @@ func (b *bench) tenants(ctx context.Context) error {
 		what := fmt.Sprintf("beside %d apps: ", others)
 		b.note(what+"CPU, entries and bytes per event", fmt.Sprintf("%.0f µs; %.3f; %.0f B", f.eventCPU, f.eventEntries, f.eventBytes), "–")
 		b.note(what+"time to the webhook, p50", fmt.Sprintf("%.1f ms", f.webhookMs), "–")
-		b.note(what+"idle CPU; start-up; CPU to change one app", fmt.Sprintf("%.1f%% of a core; %.1f s; %.1f ms", f.idleCPU, f.startup, f.changeCPU), "–")
+		b.note(what+"idle CPU; start-up; CPU to change one app", fmt.Sprintf("%.1f%% of a core; %.1f s; %.2f ms", f.idleCPU, f.startup, f.changeCPU), "–")
 	}
 	most := sizes[len(sizes)-1]
 	what := fmt.Sprintf("beside %d apps, relative to one: ", most)
@@ -65,7 +65,7 @@ func (b *bench) tenants(ctx context.Context) error {
 // tenantRun is one node with its webhook receiver.
 type tenantRun struct {
 	bench   *bench
-	others  int
+	keys    []string // of the other apps
 	node    *process.Node
 	server  *broker
 	webhook string // the receiver's URL
@@ -93,7 +93,8 @@ func (r *tenantRun) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
 	}
 }
 
-func tenantKey(i int) string { return fmt.Sprintf("app%d.root:secret", i) }
+// inFile returns how many of the other apps are in the configuration file. They come first.
+func (r *tenantRun) inFile() int { return (len(r.keys) + 1) / 2 }
 
 func (r *tenantRun) config() string {
 	var text strings.Builder
@@ -104,8 +105,9 @@ func (r *tenantRun) config() string {
 			"rules: [{id: state, source: channel.state, target: {url: %q}}]}\n", id, key, r.webhook)
 	}
 	app(key)
-	for i := range r.others {
-		app(tenantKey(i))
+	for i := range r.inFile() {
+		r.keys[i] = fmt.Sprintf("app%d.root:secret", i)
+		app(r.keys[i])
 	}
 	return text.String()
 }
@@ -129,15 +131,15 @@ func (r *tenantRun) measure(ctx context.Context) (f tenantFigures, err error) {
 	if _, err := r.start(ctx); err != nil {
 		return f, err
 	}
-	if err := load.InParallel(ctx, r.others, r.createWorkerGroup); err != nil {
+	if err := load.InParallel(ctx, len(r.keys), r.provision); err != nil {
 		return f, err
 	}
 	r.node.Process().Stop()
 	if f.startup, err = r.start(ctx); err != nil {
 		return f, err
 	}
-	for i := range r.others / 100 {
-		client, err := load.Connect(ctx, load.Node{Addr: r.node.Client, Query: url.Values{"key": {tenantKey(i)}}}, 4<<10, nil)
+	for i := range len(r.keys) / 100 {
+		client, err := load.Connect(ctx, load.Node{Addr: r.node.Client, Query: url.Values{"key": {r.keys[100*i]}}}, 4<<10, nil)
 		if err != nil {
 			return f, err
 		}
@@ -186,9 +188,34 @@ func (r *tenantRun) call(ctx context.Context, method, address, body string) (str
 	return string(answer), err
 }
 
-func (r *tenantRun) createWorkerGroup(ctx context.Context, app int) error {
-	_, err := r.call(ctx, "PUT", r.node.Client+"/worker-groups/jobs?key="+tenantKey(app), `{"prefix":"job:"}`)
+// provision creates an app unless it is in the file, and then its worker group.
+func (r *tenantRun) provision(ctx context.Context, app int) (err error) {
+	if app >= r.inFile() {
+		if r.keys[app], err = r.createApp(ctx, fmt.Sprint("app", app)); err != nil {
+			return err
+		}
+	}
+	_, err = r.call(ctx, "PUT", r.node.Client+"/worker-groups/jobs?key="+url.QueryEscape(r.keys[app]), `{"prefix":"job:"}`)
 	return err
+}
+
+// createApp creates an app with a rule, a limit and a key, and returns the key.
+func (r *tenantRun) createApp(ctx context.Context, id string) (string, error) {
+	var answer string
+	for _, request := range [][3]string{
+		{"POST", "accounts/default/apps", `{"id":"` + id + `"}`},
+		{"POST", "apps/" + id + "/rules", fmt.Sprintf(`{"id":"state","source":"channel.state","target":{"url":%q}}`, r.webhook)},
+		{"PATCH", "apps/" + id + "/limits", `{"connections":{"hard":1000}}`},
+		{"POST", "apps/" + id + "/keys", `{"capability":{"*":["*"]}}`},
+	} {
+		var err error
+		if answer, err = r.call(ctx, request[0], r.node.Admin+"/v1/"+request[1], request[2]); err != nil {
+			return "", err
+		}
+	}
+	var created struct{ Key string }
+	err := json.Unmarshal([]byte(answer), &created)
+	return created.Key, err
 }
 
 // metrics returns the values of some series.
@@ -290,21 +317,23 @@ func (r *tenantRun) burst(ctx context.Context, f *tenantFigures) error {
 	return err
 }
 
-// change replaces the rule of an app that was created at run time.
-func (r *tenantRun) change(ctx context.Context, f *tenantFigures) (err error) {
-	const changes = 20
-	rule := func(i int) string {
-		return fmt.Sprintf(`"source":"channel.state","target":{"url":"%s/%d"}}`, r.webhook, i)
+// change alternately replaces the rule and the limit of an app that was created at run time.
+func (r *tenantRun) change(ctx context.Context, f *tenantFigures) error {
+	changes := 2000 // enough to include garbage collections
+	if r.bench.Quick {
+		changes = 200
 	}
-	if _, err := r.call(ctx, "POST", r.node.Admin+"/v1/accounts/default/apps", `{"id":"changed"}`); err != nil {
+	if _, err := r.createApp(ctx, "changed"); err != nil {
 		return err
 	}
-	if _, err := r.call(ctx, "POST", r.node.Admin+"/v1/apps/changed/rules", `{"id":"state",`+rule(0)); err != nil {
-		return err
-	}
+	app := r.node.Admin + "/v1/apps/changed"
 	used, err := r.server.during(changes, func() (err error) {
-		for i := 1; i <= changes && err == nil; i++ {
-			_, err = r.call(ctx, "PATCH", r.node.Admin+"/v1/apps/changed/rules/state", "{"+rule(i))
+		for i := 0; i < changes && err == nil; i++ {
+			if i%2 == 0 {
+				_, err = r.call(ctx, "PATCH", app+"/rules/state", fmt.Sprintf(`{"source":"channel.state","target":{"url":"%s/%d"}}`, r.webhook, i))
+			} else {
+				_, err = r.call(ctx, "PATCH", app+"/limits", fmt.Sprintf(`{"connections":{"hard":%d}}`, 1000+i))
+			}
 		}
 		return err
 	})
