@@ -229,7 +229,7 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 		case now.Sub(since) > orphanAfter && g.Workers == 0:
 			commands = append(commands, workers.Command{Op: workers.OpDelete, App: g.App, Group: g.ID})
 		}
-		if _, orphaned := missing[g.App]; orphaned || needsSupervision(&g) {
+		if needsSupervision(&g) {
 			s.agenda.add(g.App)
 		}
 	}

@@ -61,7 +61,7 @@ func (a *Authority) App(id string) (auth.App, bool) {
 	return auth.App{}, false
 }
 
-// Revision changes whenever an app, its account or its keys may have changed.
+// Revision changes whenever the set of apps with keys, or the account of an app, may have changed.
 func (a *Authority) Revision() uint64 { return a.revision.Load() }
 
 // Namespace returns a namespace made at run time, or what applies to the whole app.
@@ -139,6 +139,7 @@ func (a *Authority) UpdateApps(changes tables.Changes) {
 	current, file := a.catalog.Load(), a.configured.Load()
 	before, now := map[string]auth.App{}, map[string]auth.App{}
 	replace := func(id string, e *entry) {
+		hadKeys, account := a.c.Keys.HasApp(id), a.account(id)
 		if old := current.find(id); old != nil {
 			before[id] = old.app
 		}
@@ -149,6 +150,9 @@ func (a *Authority) UpdateApps(changes tables.Changes) {
 			now[id] = e.app
 		}
 		a.c.Keys.ReplaceApp(id, a.keysInEffect(id, e, file))
+		if hadKeys != a.c.Keys.HasApp(id) || account != a.account(id) {
+			a.revision.Add(1)
+		}
 	}
 	for _, r := range changes.Written {
 		replace(r.Key, a.readApp(r, file))
@@ -156,7 +160,6 @@ func (a *Authority) UpdateApps(changes tables.Changes) {
 	for _, id := range changes.Removed {
 		replace(id, nil)
 	}
-	a.revision.Add(1)
 	a.c.Updated(before, now)
 }
 
