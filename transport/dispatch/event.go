@@ -76,7 +76,8 @@ type EventLog interface {
 	Gap(from, to uint64) Event
 	// Cursor returns the cursor of that name.
 	Cursor(name string) (seq uint64, ok bool)
-	// EnsureCursor returns the cursor of that name, creating it before the oldest retained event if there is none.
+	// EnsureCursor returns the cursor of that name, creating it before the oldest retained event if there is none. When
+	// it succeeds, this node has applied everything that was committed before the call.
 	EnsureCursor(ctx context.Context, name string) (uint64, error)
 	// SetCursor commits that everything up to seq is done. A cursor never moves back: a lower seq changes nothing. The error
 	// is ErrNoCursor where there is no cursor of that name.

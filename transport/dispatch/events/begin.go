@@ -12,7 +12,8 @@ type begin struct {
 	gap   uint64 // and not before the sink was told of a gap from here to after; 0: of none
 	moved bool   // somebody moved the cursor back and wants all that is behind it, after the gap if there is one
 
-	flying bool // requests of before may still be worked on
+	flying  bool // requests of before may still be worked on
+	current bool // the local copy of the cursor is up to date, so the log need not confirm it
 
 	// These are set when a pass has ended because it was idle.
 	changed <-chan struct{} // closed when the app has new events
@@ -33,8 +34,11 @@ func (s *sender) place(ctx context.Context, from begin) (cursor uint64, fresh bo
 	if from.gap > 0 {
 		after--
 	}
-	_, there := log.Cursor(name)
+	cursor, there := log.Cursor(name)
 	err = insist(ctx, s.config, "ensure cursor", func(ctx context.Context) (err error) {
+		if there && from.current {
+			return nil
+		}
 		cursor, err = log.EnsureCursor(ctx, name)
 		if err == nil && !there && after > cursor {
 			if err = log.SetCursor(ctx, name, after); err == nil {

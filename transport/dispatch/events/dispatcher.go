@@ -207,7 +207,7 @@ func (d *Dispatcher) Put(r dispatch.Rule) error {
 	before := d.end(d.rules[r.Cursor()])
 	d.add(s)
 	if d.term != nil && d.term.begun {
-		d.start(d.term, s, before)
+		d.start(d.term, s, before, false)
 	}
 	return nil
 }
@@ -263,10 +263,11 @@ func (d *Dispatcher) end(s *sender) chan struct{} {
 	return r.done
 }
 
-// start adds a sender to a term; before, if it is not nil, has to end first. d.mu is held.
-func (d *Dispatcher) start(t *term, s *sender, before chan struct{}) {
+// start adds a sender to a term; before, if it is not nil, has to end first. For current, see begin. d.mu is held.
+func (d *Dispatcher) start(t *term, s *sender, before chan struct{}, current bool) {
 	r := &running{next: s.anew(), done: before}
 	r.next.flying = true // of another node, or of the rule before it was changed
+	r.next.current = current
 	t.running[s] = r
 	d.launch(t, s, r)
 }
@@ -336,13 +337,14 @@ func (d *Dispatcher) run(t *term, before <-chan struct{}) {
 	defer close(t.done)
 	defer t.cancel()
 	<-before
+	current := d.catchUp(t.ctx)
 	_, last, _ := d.config.Log.Read(dispatch.AllApps, 0, 0)
 	d.mu.Lock()
 	if d.term == t {
 		t.begun = true
 		close(t.started)
 		for _, s := range d.rules {
-			d.start(t, s, nil)
+			d.start(t, s, nil, current)
 		}
 		t.all.Go(func() { d.watch(t, last) })
 		t.all.Go(func() { d.dropOld(t.ctx) })
@@ -351,6 +353,20 @@ func (d *Dispatcher) run(t *term, before <-chan struct{}) {
 	d.mu.Unlock()
 	<-t.ctx.Done()
 	t.all.Wait()
+}
+
+// catchUp reports whether this node has applied all cursors of earlier leaders. The log confirms one cursor, which proves that for all
+// of them, and saves an entry for each rule.
+func (d *Dispatcher) catchUp(ctx context.Context) bool {
+	for _, s := range d.senders() {
+		if _, exists := d.config.Log.Cursor(s.rule.Cursor()); exists && ctx.Err() == nil {
+			return insist(ctx, &d.config, "ensure cursor", func(ctx context.Context) error {
+				_, err := d.config.Log.EnsureCursor(ctx, s.rule.Cursor())
+				return err
+			}) == nil
+		}
+	}
+	return false
 }
 
 // dropOld drops the cursors of rules that are not there any more: a cursor keeps the log from forgetting events.

@@ -152,7 +152,7 @@ func (s *sender) pass(ctx context.Context, sink *dispatch.Sink, from begin) (nex
 	next = s.anew()
 	switch {
 	case w.idle:
-		return begin{after: max(s.rule.After, w.pump.committed), changed: w.changed, overlap: w.pump.before}, true
+		return begin{after: max(s.rule.After, w.pump.committed), current: true, changed: w.changed, overlap: w.pump.before}, true
 	case replay != nil:
 		next = begin{after: s.rule.After, moved: true}
 		if !w.gap.told(&missed) {
