@@ -90,10 +90,10 @@ type Config struct {
 	Accounts func() func(app string) string
 	// NewApps are the limits of apps that are created at run time.
 	NewApps func() (limits.Entry, error)
-	// Changed is called when all limits were applied again.
+	// Changed is called when other limits may apply to the channels of any app.
 	Changed func()
-	// ChannelLimitsChanged is called instead when a change of some scopes may have changed the result of OfChannel.
-	ChannelLimitsChanged func()
+	// ChannelLimitsChanged is called instead with the apps for which OfChannel may have changed, if those are known.
+	ChannelLimitsChanged func(apps []string)
 	Logger               *slog.Logger
 }
 

@@ -102,7 +102,7 @@ func start(count int, newApps string) *nodes {
 			NewApps: func() (set limits.Entry, err error) {
 				return set, json.Unmarshal([]byte(newApps), &set)
 			},
-			Changed: func() {}, ChannelLimitsChanged: func() {}, Logger: slog.New(slog.DiscardHandler),
+			Changed: func() {}, ChannelLimitsChanged: func([]string) {}, Logger: slog.New(slog.DiscardHandler),
 		})
 		all.list = append(all.list, n)
 	}

@@ -56,12 +56,9 @@ func (e *Enforcer) Update(changes tables.Changes) {
 
 // AccountsChanged applies the limits of the accounts to which some apps belong now.
 func (e *Enforcer) AccountsChanged(apps []string) {
-	changed := false
-	for _, app := range apps {
-		changed = e.Gates.AccountChanged(app) || changed
-	}
-	if changed {
-		e.ChannelLimitsChanged()
+	changed := slices.DeleteFunc(slices.Clone(apps), func(app string) bool { return !e.Gates.AccountChanged(app) })
+	if len(changed) > 0 {
+		e.ChannelLimitsChanged(changed)
 	}
 }
 
@@ -78,7 +75,8 @@ func (e *Enforcer) readEntry(r tables.Row) (entry limits.Entry, ok bool) {
 func (e *Enforcer) updateGates(stored map[limits.Scope]limits.Entry, version uint64) {
 	sets, missing := map[limits.Scope]limits.Set{}, map[limits.Scope]string{}
 	maps.Copy(missing, e.MissingPlans())
-	var channels, monthly bool
+	var apps []string // with other limits for their channels
+	var accounts, monthly bool
 	for scope, entry := range stored {
 		entry = e.declared.Load().over(scope, entry)
 		plan, exists := e.plans[entry.Plan]
@@ -87,15 +85,24 @@ func (e *Enforcer) updateGates(stored map[limits.Scope]limits.Entry, version uin
 		}
 		was, is := e.Gates.Limits(scope).Limits, entry.Over(plan)
 		sets[scope], monthly = is, monthly || was.HasMonthly() || is.HasMonthly()
-		channels = channels || was[limits.PresenceMembers] != is[limits.PresenceMembers] || was[limits.ChannelMessageRate] != is[limits.ChannelMessageRate]
+		if was[limits.PresenceMembers] == is[limits.PresenceMembers] && was[limits.ChannelMessageRate] == is[limits.ChannelMessageRate] {
+			continue
+		}
+		if app, ok := scope.App(); ok {
+			apps = append(apps, app)
+		} else {
+			accounts = true
+		}
 	}
 	e.missingPlans.Store(&missing)
 	e.Gates.Update(version, sets)
 	if monthly {
 		e.monthly.limitsChanged()
 	}
-	if channels {
-		e.ChannelLimitsChanged()
+	if accounts {
+		e.Changed()
+	} else if len(apps) > 0 {
+		e.ChannelLimitsChanged(apps)
 	}
 }
 

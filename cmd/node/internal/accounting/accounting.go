@@ -84,7 +84,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Retained:      func() map[string]int64 { return a.Budget.Retained() },
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
-		ActiveApps:    a.activeApps, ChannelLimitsChanged: func() { a.sources.Host.Reconfigure() },
+		ActiveApps:    a.activeApps, ChannelLimitsChanged: func(apps []string) { a.sources.Host.ReconfigureApps(apps) },
 		SparseSupported: func() bool { return view.Log.Understood("sparse limit reports", raftstore.Level5) == nil },
 		Workers: func(n limits.Name) map[string]int64 {
 			return work.Usage(view.Store.Workers(), n, "")

@@ -96,7 +96,7 @@ func (r *Reconciler) updateIncarnations(changes tables.Changes) {
 	if changes.Complete || r.cfg.Catalog.inFiles(changed) {
 		r.applyClusterApps(nil)
 	}
-	r.cfg.Host.Reconfigure() // the channels of a removed app close without a delay
+	r.cfg.Host.ReconfigureApps(changed) // the channels of a removed app close without a delay
 }
 
 // inFiles reports whether one of the IDs belongs to an app of the configuration, even to one that is withheld. It waits for a

@@ -37,8 +37,10 @@ func (r *Reconciler) updateStoredApps(before, now map[string]auth.App) {
 		channels = true
 	}
 	r.cfg.Limits.AccountsChanged(ids)
-	if channels || namespaces || dialects {
+	if dialects {
 		r.cfg.Host.Reconfigure()
+	} else if channels || namespaces {
+		r.cfg.Host.ReconfigureApps(ids)
 	}
 	if namespaces {
 		r.TrimMessages()
