@@ -24,6 +24,7 @@ type Identity struct {
 	Token      *Token // nil for an API key
 	Passive    bool   // receives messages without occupying channels; see ClaimPassive
 
+	secret      uint32 // the fingerprint of the secret that proved the credentials; 0 if none did
 	permissions uint64 // the fingerprint of the key from which Capability and Passive were derived; 0 without a key
 }
 
@@ -165,7 +166,7 @@ func (k *Keys) authenticate(c Credentials) (Identity, *errcode.Error) {
 	if client == "" {
 		client = Wildcard
 	}
-	identity := Identity{App: key.App, KeyName: key.Name(), ClientID: client}
+	identity := Identity{App: key.App, KeyName: key.Name(), ClientID: client, secret: key.secret}
 	identity.permit(&key)
 	return identity, nil
 }
@@ -184,6 +185,9 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	}
 	id := Identity{App: key.App, KeyName: t.KeyName, ClientID: t.ClientID, Token: t}
 	id.permit(&key)
+	if !t.ofIssuer {
+		id.secret = key.secret
+	}
 	if err := k.checkAssignment(t); err != nil {
 		return Identity{}, err
 	}

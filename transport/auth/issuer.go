@@ -65,7 +65,7 @@ func (k *Keys) readIssued(parts []string, header, claims map[string]any, now tim
 	if err := key.refusal(); err != nil {
 		return nil, Key{}, err
 	}
-	t := &Token{KeyName: key.Name(), Whole: true}
+	t := &Token{KeyName: key.Name(), Whole: true, ofIssuer: true}
 	if why := t.readClaims(claims, now); why != "" {
 		return nil, Key{}, badJWT(why)
 	}

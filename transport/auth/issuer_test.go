@@ -166,3 +166,21 @@ type trusting struct{}
 func (trusting) Verify(string, string, string, []byte) error { return nil }
 
 func b64(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
+
+func TestTokensOfIssuersOutliveTheSecretOfTheirKey(t *testing.T) {
+	key := Key{App: "demo", ID: "root", Secret: "secret", Capability: AllowAll()}
+	k := NewKeys([]Key{key})
+	k.ReplaceIssuers([]Issuer{{Name: "https://login.example/", Audience: "chat", App: "demo", Key: "root", Keys: trusting{}}})
+	_, private, _ := ed25519.GenerateKey(rand.Reader)
+	id, err := k.Authenticate(Credentials{Token: issued(t, "EdDSA", private, nil)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	key.Secret = "changed"
+	if k.Replace([]Key{key}); k.Lapsed(&id) != nil {
+		t.Errorf("after a change of the secret: %v", k.Lapsed(&id))
+	}
+	if k.Replace(nil); k.Lapsed(&id) == nil {
+		t.Error("the token outlives its key")
+	}
+}

@@ -28,6 +28,7 @@ type Key struct {
 	Shut Shut
 
 	permissions uint64 // its fingerprint; set by Keys.Replace
+	secret      uint32 // the fingerprint of Secret; likewise
 }
 
 // Shut is why a key that is known opens nothing.
@@ -118,7 +119,7 @@ func (s *keySet) ofApp(app string) []Key {
 func (s *keySet) replace(app string, keys []Key) {
 	before, list, index := s.ofApp(app), make([]Key, 0, len(keys)), map[string]int{}
 	for _, key := range keys {
-		key.permissions = key.fingerprint()
+		key.permissions, key.secret = key.fingerprint(), secretFingerprint(key.Secret)
 		if i, there := index[key.ID]; !there {
 			index[key.ID], list = len(list), append(list, key)
 		} else if list[i].Shut != Open || key.Shut == Open {

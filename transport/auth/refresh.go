@@ -2,9 +2,37 @@ package auth
 
 import (
 	"encoding/binary"
+	"hash/maphash"
 
 	"github.com/cespare/xxhash/v2"
+
+	"innkeeper/transport/errcode"
 )
+
+var secretSeed = maphash.MakeSeed()
+
+// secretFingerprint identifies a secret within this process. It is never 0.
+func secretFingerprint(secret string) uint32 {
+	return max(uint32(maphash.String(secretSeed, secret)), 1)
+}
+
+// Lapsed returns why an identity's key no longer admits it, or nil. After a change of the key's secret, the holder of a token gets
+// 40141, so that its SDK requests a new token.
+func (k *Keys) Lapsed(id *Identity) *errcode.Error {
+	if id.KeyName == "" {
+		return nil
+	}
+	key, open := k.LookupName(id.KeyName)
+	switch {
+	case !open:
+		return k.Refusal(id.KeyName)
+	case id.secret == 0 || id.secret == key.secret:
+		return nil
+	case id.Token != nil:
+		return errcode.Errorf(errcode.TokenRevoked, "token revoked: the secret of its key has changed; request a new token")
+	}
+	return errcode.Errorf(errcode.KeyRevoked, "key revoked: its secret has changed; connect with the new one")
+}
 
 // fingerprint identifies what a key allows, so that an outdated identity is found without comparing capabilities. It is never 0.
 func (k *Key) fingerprint() uint64 {

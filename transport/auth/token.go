@@ -38,6 +38,7 @@ type Token struct {
 	channel    string      // of an assignment
 	fence      uint64      // likewise; see AssignmentToken
 	userClaims []userClaim // of a JWT
+	ofIssuer   bool        // an issuer has signed it, so it does not depend on the key's secret
 	inSeconds  bool        // IssuedMs is a whole second, and the token may be younger by up to one
 }
 

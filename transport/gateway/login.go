@@ -204,11 +204,9 @@ func (c *Conn) checkCredentials() {
 	if id == nil {
 		return
 	}
-	if id.KeyName != "" {
-		if err := g.cfg.Auth.Refusal(id.KeyName); err != nil {
-			c.fail(CloseRevoked, err)
-			return
-		}
+	if err := g.cfg.Auth.Lapsed(id); err != nil {
+		c.Close(Closure{Reason: CloseRevoked, Err: err, Reconnect: errcode.IsTokenError(err.Code)})
+		return
 	}
 	if err := g.users.blocked(c); err != nil {
 		c.fail(CloseOperator, err)

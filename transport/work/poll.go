@@ -187,6 +187,10 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 	if !ok {
 		return nil, errcode.New(errcode.KeyRevoked)
 	}
+	// A poll that has waited across a change of the secret must not get tokens that are signed with the new one.
+	if err := c.cfg.Keys.Lapsed(&c.id); err != nil {
+		return nil, err
+	}
 	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}}
 	now := c.cfg.Keys.Clock.Now()
 	for _, ch := range changes.Start {

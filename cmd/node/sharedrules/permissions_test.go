@@ -160,3 +160,46 @@ func TestWholeKeysAreRedacted(t *testing.T) {
 		v.await("the client ID", func(e console.Entry) bool { return e.User == name+":xxxxx" }) // await also looks for the secret
 	})
 }
+
+func TestAChangedSecretEndsWhatTheOldOneOpened(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Gateways: 1, Configure: withShop("first")}, func(c *nodetest.Cluster) {
+		a := shopOf(c)
+		apply := func(secret string) {
+			a.must(a.Admin("PUT", "/v1/configuration", `{"apps":[{"id":"shop","account":"first","keys":[{"key":"shop.root:`+secret+`"},{"key":"shop.other:secret"}]}]}`))
+		}
+		apply("secret")
+		other := a.On(1)
+		other.Key = "shop.other:secret"
+		unaffected := other.MustOpen("ably/websocket", nodetest.Ann)
+		notices := map[*nodetest.Session]string{}
+		for _, entry := range []string{"ably/websocket", "ably/sse"} {
+			notices[a.On(1).MustOpen(entry, nodetest.Ann, "room")] = "40141"
+			notices[a.On(1).MustOpen(entry, nodetest.User{WithKey: true}, "room")] = "40131"
+		}
+		events, err := a.Request("GET", a.URL("/events?"+a.AblyQuery(nodetest.Ann)), "", "Accept", "text/event-stream")
+		a.Must(err)
+		defer events.Close()
+		worker, polled := &apiWorker{App: a.App, id: "one"}, make(chan error, 1)
+		worker.poll("")
+		go func() {
+			_, err := worker.try(`,"wait":true`)
+			polled <- err
+		}()
+		time.Sleep(100 * time.Millisecond)
+
+		apply("changed")
+		began := time.Now()
+		other.MustOpen("ably/websocket", nodetest.Ann, "private:job") // its token would be signed with the new secret
+		a.Refused(<-polled, "40131")
+		for s, code := range notices {
+			text, err := s.Collect(time.Second)
+			a.Refused(err, "closed")
+			a.Expect(text, code)
+		}
+		defer time.AfterFunc(nodetest.Patience, func() { events.Close() }).Stop()
+		if io.Copy(io.Discard, events); time.Since(began) > 30*time.Second {
+			a.Fatalf("the event stream is still open")
+		}
+		a.Must(unaffected.Usable())
+	})
+}

@@ -80,6 +80,6 @@ func (a *Ably) AuthorizeReader(r *http.Request) (app string, lapsed func() bool,
 			return true
 		}
 		ends, _ := a.keys.Ends(&id)
-		return a.keys.Refusal(id.KeyName) != nil || !ends.IsZero() && !a.keys.Clock.Now().Before(ends)
+		return a.keys.Lapsed(&id) != nil || !ends.IsZero() && !a.keys.Clock.Now().Before(ends)
 	}, nil
 }
