@@ -121,7 +121,7 @@ func (m *Accounting) untrack(r *replica) {
 }
 
 // Added returns a running total of the growth of the channels that this host owns, for one app and for all apps. Only the difference between
-// two readings has a meaning. Histories that were taken over from another owner do not count, because the cluster held them before.
+// two readings has a meaning. Channels that move between owners do not count, because the cluster holds them before and after.
 func (m *Accounting) Added(app string) (bytes, total int64) {
 	if a, ok := m.accounts.Load(app); ok {
 		bytes = a.(*account).added.Load()

@@ -361,7 +361,7 @@ func (a *activation) retire() {
 	defer a.mu.Unlock()
 	a.retired = true
 	a.count(gauge{})
-	a.charge(0)
+	a.recharge(0) // the channel may only have moved
 	a.term.partition.host.raiseFloor(a.state.History().Bounds().Last)
 }
 

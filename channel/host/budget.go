@@ -7,8 +7,9 @@ import (
 
 // Budget decides what a host has memory for. Its methods must not block.
 type Budget interface {
-	// Admit decides whether an app may retain more. Presence is essential: refusing it would look as if users had left.
-	Admit(app string, essential bool) frame.Refusal
+	// Admit decides whether an app may retain more. bytes is the size of the messages, if there are any. Presence is essential: refusing
+	// it would look as if users had left.
+	Admit(app string, bytes int, essential bool) frame.Refusal
 	// Postponed reports whether a node has no memory for new replicas. Host.ResumeReplication must be called when that ends.
 	Postponed(node string) bool
 }
@@ -21,16 +22,16 @@ func (h *Host) room(app string, in *channel.Input) frame.Refusal {
 	switch in.Kind {
 	case channel.InPublish:
 		if !in.Publish.Ephemeral && !in.Publish.RemoveHistory {
-			return h.cfg.Budget.Admit(app, false)
+			return h.cfg.Budget.Admit(app, frame.Size(in.Publish.Messages), false)
 		}
 	case channel.InHistory:
 		if in.History.ByOffset != nil { // it may begin an epoch
-			return h.cfg.Budget.Admit(app, true)
+			return h.cfg.Budget.Admit(app, 0, true)
 		}
 	case channel.InPresence:
 		for i := range in.Presence.Members {
 			if in.Presence.Members[i].Action != frame.Leave {
-				return h.cfg.Budget.Admit(app, true)
+				return h.cfg.Budget.Admit(app, 0, true)
 			}
 		}
 	}

@@ -1,9 +1,12 @@
 package budget
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
+
+	"innkeeper/transport/limits/resources"
 )
 
 // Connections and subscriptions stay on the node that has accepted them, so each node divides their memory locally.
@@ -11,7 +14,9 @@ import (
 const (
 	// An app whose clients hold more than smallClientShare of the node's limit leaves clientReserve of it to smaller ones.
 	smallClientShare = 1.0 / 256
-	clientReserve    = 1.0 / 64
+	clientReserve    = resources.ClientReserve
+	// An account that holds no more than starterClientShare of smallClientShare may use all of that reserve.
+	starterClientShare = 1.0 / 32
 	// An app counts as full for refusedFor after one of its clients was refused. That is logged every warnEvery.
 	refusedFor = 10 * time.Second
 	warnEvery  = time.Minute
@@ -30,8 +35,11 @@ type clientMemory struct {
 // roomNeeded returns how much memory must be left for new clients, so that an app may add one. These are dynamic thresholds, as for
 // channels. That of an account is higher, so that its small apps find room after its largest one is refused.
 func roomNeeded(app, account, limit int64) int64 {
-	if float64(account) <= smallClientShare*float64(limit) {
+	switch part := float64(account) / (smallClientShare * float64(limit)); {
+	case part <= starterClientShare:
 		return 0 // only the Guard refuses it
+	case part <= 1: // like plan.starter, so that a few growing accounts cannot use up the reserve
+		return int64(math.Sqrt(part) * clientReserve * float64(limit))
 	}
 	needed := max(app/alpha, account/(2*alpha))
 	if float64(app) > smallClientShare*float64(limit) {
@@ -51,7 +59,8 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 	if !known {
 		siblings = v.clients.accounts[v.clients.accountOf(app)]
 	}
-	if m.cfg.Guard.ClientRoom() < roomNeeded(held, held+siblings, v.clients.limit) {
+	large := float64(held) > smallClientShare*float64(v.clients.limit)
+	if large && m.cfg.Guard.Overdrawn() || m.cfg.Guard.ClientRoom() < roomNeeded(held, held+siblings, v.clients.limit) {
 		m.countRefusal(app)
 		m.clientsRefused.Store(strings.Clone(app), time.Now())
 		return false

@@ -7,4 +7,5 @@
 //
 // [Manager] is the shell that exchanges reports and applies the plan. shed.go has the decisions that concern one node: when it drops
 // idle streams, and when a small node hands over its partitions. clients.go divides the memory for connections and subscriptions.
+// transition.go keeps the shares steady while the members change.
 package budget

@@ -29,9 +29,7 @@ const (
 	repeatEvery = 5 * time.Second
 	// reserveReturnsAfter is how long after a node has left the others begin to reserve memory for the next failure.
 	reserveReturnsAfter = 5 * time.Minute
-	// For moveTime after the members have changed, some channels are between two owners and in neither's report.
-	moveTime = 10 * time.Second
-	// For settleTime, some are also held twice, so new clients are not refused for the sake of the reserve.
+	// For settleTime after the members have changed, some channels are held twice, so new clients are not refused for the sake of the reserve.
 	settleTime = time.Minute
 	shedEvery  = 2 * time.Second
 	// A node with a memory limit that holds more than largeTransfer sends no backlog to a new member before that has reported its size, or
@@ -119,8 +117,8 @@ func (m *Manager) OnReport(boot string, encoded []byte) {
 }
 
 // Admit implements host.Budget.
-func (m *Manager) Admit(app string, essential bool) frame.Refusal {
-	if refusal := m.checkShare(app, essential); refusal != frame.Accepted {
+func (m *Manager) Admit(app string, bytes int, essential bool) frame.Refusal {
+	if refusal := m.checkShare(app, bytes, essential); refusal != frame.Accepted {
 		m.stale.Store(true)
 		m.countRefusal(app)
 		return refusal
@@ -140,9 +138,9 @@ func (m *Manager) countRefusal(app string) {
 }
 
 // Exhausted reports whether Admit would refuse an app even what is essential. It counts no refusal.
-func (m *Manager) Exhausted(app string) bool { return m.checkShare(app, true) != frame.Accepted }
+func (m *Manager) Exhausted(app string) bool { return m.checkShare(app, 0, true) != frame.Accepted }
 
-func (m *Manager) checkShare(app string, essential bool) frame.Refusal {
+func (m *Manager) checkShare(app string, bytes int, essential bool) frame.Refusal {
 	v := m.view.Load()
 	if v == nil || v.accounting == nil {
 		return frame.Accepted
@@ -152,7 +150,7 @@ func (m *Manager) checkShare(app string, essential bool) frame.Refusal {
 	if !essential && v.scopes != nil && m.cfg.Gates.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
 		return frame.RetainedLimit
 	}
-	if !v.admits(app, grown, total-v.addedTotal, essential) {
+	if !v.admits(app, int64(bytes), grown, total-v.addedTotal, essential) {
 		return frame.MemoryShare
 	}
 	return frame.Accepted
@@ -216,13 +214,16 @@ type planner struct {
 	since         map[string]time.Time // by boot: when each member was first seen
 
 	peak, peakMembers recentMax
-	beforeChange      map[string]int64 // plan.retained at heldAt, when the members changed
-	heldAt, changedAt time.Time
+	changedAt         time.Time // when the members last changed
+	baseline          baseline
+	arrival           arrival
+	departure         departure
 	handover          handover
 	atShare           []string // as logged
 	clientsWarned     time.Time
 
 	tenantOf     func(app string) string // as of appsRevision
+	appCount     int
 	appsRevision uint64
 }
 
@@ -258,13 +259,12 @@ func (p *planner) renew(now time.Time) {
 	if changed && previous != nil {
 		p.changedAt = now
 	}
-	if now.Sub(p.heldAt) > moveTime { // further changes do not extend the time, or expiry would go unnoticed
-		if p.beforeChange = nil; p.changedAt.Equal(now) {
-			p.beforeChange, p.heldAt = previous.retained, now
-		}
+	if slices.ContainsFunc(p.members, func(m Member) bool { return !m.Leaving && !slices.Contains(members, m) }) {
+		p.departure.record(now, &p.self)
 	}
 	p.members, p.planned = members, now
 	p.measure(v)
+	p.departure.steady(now, &p.self)
 
 	nodes, staying, small, serving := p.nodes(now), 0, 0, 0
 	for _, n := range nodes {
@@ -279,10 +279,18 @@ func (p *planner) renew(now time.Time) {
 			serving++
 		}
 	}
-	v.plan = newPlan(nodes, p.peak.update(now, staying)-small, p.cfg.Replicas, p.beforeChange) // a handover does not use up the reserve
+	switch joined := p.since[p.cfg.Boot]; {
+	case now.Sub(joined) <= moveTime:
+		p.baseline = p.arrival.baseline(now, joined, &p.self, nodes)
+	case changed && previous != nil && !p.baseline.valid(now): // further changes do not extend it, or expiry would go unnoticed
+		p.baseline = baseline{previous.retained, previous.added, now}
+	}
+	peak := p.peak.update(now, staying) - small // a handover does not use up the reserve
+	v.plan = newPlan(nodes, peak, p.cfg.Replicas, p.baseline.bounds(now, v.added))
 	accountOf := p.tenants()
 	if accountOf != nil && !math.IsInf(v.pool, 1) {
 		v.groupByAccount(accountOf)
+		v.reserveMinimums(p.appCount)
 	}
 	v.clients = p.measureClients(now, accountOf)
 	for _, n := range nodes {
@@ -293,7 +301,7 @@ func (p *planner) renew(now time.Time) {
 			v.sized = append(v.sized, n.name)
 		}
 	}
-	v.load = resources.Load{Failover: serving < p.peakMembers.update(now, serving) || now.Sub(p.changedAt) < settleTime}
+	v.load = resources.Load{Failover: serving < p.peakMembers.update(now, serving) || now.Sub(p.changedAt) < settleTime, Shared: v.clients.limit > 0}
 	v.scopes = p.limitedScopes(v.retained)
 	if p.host != nil {
 		v.handover = p.handover.update(now, &p.self, nodes, v.plan)
@@ -321,7 +329,7 @@ func (p *planner) chargeDeliveries(v *view) {
 	p.deliveries = v.deliveries
 }
 
-// tenants caches the function of the same name, which may look at all apps.
+// tenants caches the function of the same name, which may look at all apps, and counts the apps.
 func (p *planner) tenants() func(app string) string {
 	if p.cfg.AppsRevision != nil {
 		revision := p.cfg.AppsRevision()
@@ -330,7 +338,10 @@ func (p *planner) tenants() func(app string) string {
 		}
 		p.appsRevision = revision
 	}
-	p.tenantOf = tenants(p.cfg.Apps, p.cfg.Gates.AccountID)
+	p.tenantOf, p.appCount = tenants(p.cfg.Apps, p.cfg.Gates.AccountID), 0
+	for range p.cfg.Apps {
+		p.appCount++
+	}
 	return p.tenantOf
 }
 
@@ -365,6 +376,9 @@ func (p *planner) nodes(now time.Time) (nodes []node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	kept, since := make(map[string]*Report, len(p.members)), make(map[string]time.Time, len(p.members))
+	if p.since[p.cfg.Boot].IsZero() && p.host != nil {
+		p.since = nil // nobody reports to a node that is not a member yet
+	}
 	for _, member := range p.members {
 		r := p.reports[member.Boot]
 		if member.Boot == p.cfg.Boot {

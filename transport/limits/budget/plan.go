@@ -13,6 +13,10 @@ const (
 	smallShare = 1.0 / 8
 	// starterShare is the part of smallShare that only starters can use: apps or accounts that hold very little.
 	starterShare = 1.0 / 32
+	// minimumShare is the part of a node's limit that is divided equally among all apps, or among minimumApps if there are fewer. No app
+	// can use the minimum of another, so it holds for any number of large apps.
+	minimumShare = 1.0 / 32
+	minimumApps  = 128
 	// essentialShare is the part of the pool that an app may use beyond its share for presence and new channels.
 	essentialShare = 1.0 / 32
 	// clientBytes is reserved for each client that a failover would bring to a node.
@@ -41,10 +45,12 @@ type plan struct {
 	arrivals int64            // bytes for the clients that a failover would bring
 
 	pool      float64 // the capacity of the smallest active node; +Inf without a limit
+	limit     int64   // of that node
 	used      float64
 	free      float64
 	smallFree float64 // free, for small apps
 	starters  float64 // what the apps hold that are small enough for starterShare
+	minimum   float64 // what every app may hold, whatever the others do
 
 	accountOf func(app string) string // nil if every app is an account of its own
 	accounts  map[string]*account     // by ID
@@ -54,9 +60,8 @@ type plan struct {
 // account is what the apps of one account hold.
 type account struct{ size, starters float64 }
 
-// newPlan derives the plan from the reports. peak is the highest recent number of active nodes. atLeast has lower bounds for
-// plan.retained, and may be nil.
-func newPlan(nodes []node, peak, replicas int, atLeast map[string]int64) *plan {
+// newPlan derives the plan from the reports. peak is the highest recent number of active nodes.
+func newPlan(nodes []node, peak, replicas int, moving bounds) *plan {
 	p := &plan{retained: map[string]int64{}, pool: math.Inf(1)}
 	active, silent, clients := 0, 0, int64(0)
 	for _, n := range nodes {
@@ -77,9 +82,7 @@ func newPlan(nodes []node, peak, replicas int, atLeast map[string]int64) *plan {
 			p.retained[app] += p.retained[app] * int64(silent) / int64(len(nodes)-silent)
 		}
 	}
-	for app, bytes := range atLeast {
-		p.retained[app] = max(p.retained[app], bytes)
-	}
+	moving.apply(p.retained, max(active, 1))
 	survivors := max(min(active, peak-1), 1)
 	p.nodes, p.failover = float64(max(active, 1)), active < peak
 	p.factor = float64(min(replicas+1, survivors)) / float64(survivors)
@@ -95,7 +98,9 @@ func (p *plan) divide(nodes []node) {
 	large := 0.0
 	for _, n := range nodes {
 		if n.Report != nil && n.Limit > 0 && n.active() {
-			p.pool = min(p.pool, float64(max(n.Capacity-p.arrivals, n.Limit/32)))
+			if pool := float64(max(n.Capacity-p.arrivals, n.Limit/32)); pool < p.pool {
+				p.pool, p.limit = pool, n.Limit
+			}
 		}
 	}
 	for _, bytes := range p.retained {
@@ -142,6 +147,17 @@ func (p *plan) groupByAccount(accountOf func(app string) string) {
 	}
 }
 
+// reserveMinimums sets a minimum aside for each of the cluster's apps. It does not shrink with the pool, so that one app's clients cannot
+// take it away. It is then partly taken from the memory above the capacity.
+func (p *plan) reserveMinimums(apps int) {
+	unused := minimumShare * p.pool
+	p.minimum = minimumShare * float64(p.limit) / float64(max(apps, minimumApps))
+	for _, bytes := range p.retained {
+		unused -= min(float64(bytes)*p.factor, p.minimum)
+	}
+	p.smallFree -= max(unused, 0)
+}
+
 // sizes returns what an app holds, and what its account holds.
 func (p *plan) sizes(app string) (own float64, all account) {
 	own = float64(p.retained[app]) * p.factor
@@ -163,7 +179,8 @@ func (p *plan) sizes(app string) (own float64, all account) {
 //	2/64              any account, and a small account
 //	1/64              a starter of a large account that has few starters
 //	0                 an account that is a starter
-func (p *plan) allowances(app string) (shares, starters [3]allowance) {
+//	                  an app within its minimum, which is not part of smallFree
+func (p *plan) allowances(app string) (shares [3]allowance, starters [4]allowance) {
 	if math.IsInf(p.pool, 1) {
 		shares[0] = allowance{p.pool, p.pool}
 		return shares, starters
@@ -176,7 +193,9 @@ func (p *plan) allowances(app string) (shares, starters [3]allowance) {
 	shares[1], shares[2] = p.small(all.size, above(2)), p.small(own, above(5))
 	// The second term applies if the pool has shrunk under apps that are neither large nor starters.
 	left := max(p.smallFree, 2*band-p.starters)
-	starters = [3]allowance{p.starter(own, above(4)), p.starter(own, min(left-band, band-all.starters)), p.starter(all.size, left)}
+	starters = [4]allowance{
+		p.starter(own, above(4)), p.starter(own, min(left-band, band-all.starters)), p.starter(all.size, left), {p.minimum - own, math.Inf(1)},
+	}
 	return shares, starters
 }
 
@@ -208,12 +227,12 @@ func (p *plan) starter(size, free float64) allowance {
 // room returns how much an app may still add.
 func (p *plan) room(app string) float64 {
 	shares, starters := p.allowances(app)
-	return max(shares[0].own, shares[1].own, shares[2].own, starters[0].own, starters[1].own, starters[2].own)
+	return max(shares[0].own, shares[1].own, shares[2].own, starters[0].own, starters[1].own, starters[2].own, starters[3].own)
 }
 
-// admits reports whether an owner may retain more for an app. grown and grownTotal are what it has added since the plan was made, for
-// that app and for all apps. Each owner gets an equal part of the allowances.
-func (p *plan) admits(app string, grown, grownTotal int64, essential bool) bool {
+// admits reports whether an owner may retain size more bytes for an app. grown and grownTotal are what it has added since the plan was
+// made, for that app and for all apps. Each owner gets an equal part of the allowances.
+func (p *plan) admits(app string, size, grown, grownTotal int64, essential bool) bool {
 	extra, scale := 0.0, p.factor*p.nodes
 	if essential {
 		extra = essentialShare * p.pool
@@ -227,6 +246,8 @@ func (p *plan) admits(app string, grown, grownTotal int64, essential bool) bool 
 	}
 	// What larger apps have added under their own allowances must not count against a starter.
 	extra, grownTotal = 0, max(grownTotal-int64(max(p.smallFree-starterShare*p.pool, 0)/scale), grown)
+	// These allowances are so small that the message itself must fit. Otherwise one large message from each app would use them up.
+	grown += size
 	return slices.ContainsFunc(starters[:], within)
 }
 

@@ -20,6 +20,7 @@ const mb = 1 << 20
 // model is a cluster of equal nodes over which apps are spread evenly, with one replica.
 type model struct {
 	nodes, peak int
+	apps        int // that exist, if that is more than those that retain something
 	capacity    int64
 	retained    map[string]int64
 	message     int64                   // the default is 10 KB
@@ -32,9 +33,10 @@ func (m *model) plan() *plan {
 		part := m.retained[app] / int64(m.nodes)
 		r.Apps = append(r.Apps, Usage{app, part, part * int64(min(m.nodes-1, 1))})
 	}
-	p := newPlan(slices.Repeat([]node{{Report: r}}, m.nodes), m.peak, 1, nil)
+	p := newPlan(slices.Repeat([]node{{Report: r}}, m.nodes), m.peak, 1, bounds{})
 	if m.accountOf != nil {
 		p.groupByAccount(m.accountOf)
+		p.reserveMinimums(max(m.apps, len(m.retained)))
 	}
 	return p
 }
@@ -48,7 +50,7 @@ func (m *model) fill(limit int64, apps ...string) {
 		for admitted := true; admitted; {
 			admitted = false
 			for _, app := range apps {
-				if m.retained[app]-start[app] < limit && p.admits(app, grown[app], total, false) {
+				if m.retained[app]-start[app] < limit && p.admits(app, size, grown[app], total, false) {
 					grown[app], total, admitted, progress = grown[app]+size, total+size, true, true
 					m.retained[app] += size * int64(m.nodes)
 				}
@@ -87,15 +89,19 @@ func TestSmallAppsFindRoomBesideManyLargeOnes(t *testing.T) {
 		name         string
 		large, small string // formats of app names
 		larges       int
+		message      int64 // the size of the large apps' messages
 		want         int64 // bytes for each of 20 small apps
 	}{
-		{"four apps of one account", "big/%d", "customer%d/app", 4, 90_000},
-		{"200 apps of one account", "big/%d", "customer%d/app", 200, 30_000},
-		{"four accounts", "big%d/app", "customer%d/app", 4, 30_000},
-		{"50 accounts", "big%d/app", "customer%d/app", 50, 1000},
-		{"all in one account", "default/big%d", "default/small%d", 10, 30_000},
+		{"four apps of one account", "big/%d", "customer%d/app", 4, 1000, 90_000},
+		{"200 apps of one account", "big/%d", "customer%d/app", 200, 1000, 30_000},
+		{"four accounts", "big%d/app", "customer%d/app", 4, 1000, 30_000},
+		{"50 accounts", "big%d/app", "customer%d/app", 50, 1000, 10_000},
+		{"200 accounts", "big%d/app", "customer%d/app", 200, 1000, 10_000},
+		{"200 accounts with large messages", "big%d/app", "customer%d/app", 200, 50_000, 10_000},
+		{"500 accounts", "big%d/app", "customer%d/app", 500, 1000, 3000},
+		{"all in one account", "default/big%d", "default/small%d", 10, 1000, 30_000},
 	} {
-		m := &model{nodes: 1, peak: 1, capacity: 76 * mb, retained: map[string]int64{}, accountOf: byPrefix, message: 1000}
+		m := &model{nodes: 1, peak: 1, capacity: 76 * mb, retained: map[string]int64{}, accountOf: byPrefix, message: c.message}
 		for i := range c.larges {
 			m.fill(1<<40, fmt.Sprintf(c.large, i))
 		}
@@ -103,6 +109,7 @@ func TestSmallAppsFindRoomBesideManyLargeOnes(t *testing.T) {
 		for i := range 20 {
 			small = append(small, fmt.Sprintf(c.small, i))
 		}
+		m.apps, m.message = c.larges+len(small), 1000 // every app was created after the previous ones were full
 		m.fill(c.want, small...)
 		for _, app := range small {
 			if m.retained[app] < c.want {
@@ -138,11 +145,66 @@ func TestTheLargestClientsAreRefusedFirst(t *testing.T) {
 		roomNeeded(80*mb, 81*mb, limit), // the largest app
 		roomNeeded(mb, 81*mb, limit),    // another app of its account
 		roomNeeded(mb, mb, limit),       // another account
+		roomNeeded(100<<10, 100<<10, limit),
 		roomNeeded(8<<10, 8<<10, limit),
 	}
 	for i := 1; i < len(order); i++ {
 		if order[i] >= order[i-1] || order[0] > limit/20 {
 			t.Fatalf("the room at which each is refused is %v, want it to fall from at most 5%% of the limit", order)
+		}
+	}
+}
+
+func TestManyGrowingAccountsLeaveRoomForClients(t *testing.T) {
+	const limit, connection = 128 * mb, 4 << 10
+	room := int64(60 * mb)
+	for range 30 {
+		for held := int64(0); room >= max(roomNeeded(held, held, limit), connection); held += connection {
+			room -= connection
+		}
+	}
+	if room < 20*connection {
+		t.Errorf("%d bytes are left for small apps", room)
+	}
+}
+
+func TestMovingChannelsAreCountedOnce(t *testing.T) {
+	began := time.Now()
+	b := baseline{map[string]int64{"twice": 900, "missing": 900, "growing": 900}, map[string]int64{"growing": 5}, began}
+	for after, want := range map[time.Duration]map[string]int64{
+		moveTime:     {"twice": 900, "missing": 900, "growing": 960, "new": 20},
+		2 * moveTime: {"twice": 1200, "missing": 600, "growing": 1200, "new": 20},
+	} {
+		reported := map[string]int64{"twice": 1200, "missing": 600, "growing": 1200, "new": 20}
+		if b.bounds(began.Add(after), map[string]int64{"growing": 25, "new": 10}).apply(reported, 3); !maps.Equal(reported, want) {
+			t.Errorf("after %v, the apps retain %v, want %v", after, reported, want)
+		}
+	}
+}
+
+func TestANodeThatJoinsCountsMovingChannelsOnce(t *testing.T) {
+	var a arrival
+	joined := time.Now()
+	for i, step := range []struct{ own, other, want int64 }{{300, 900, 900}, {300, 600, 900}, {350, 600, 900}, {350, 700, 1000}, {350, 700, 1050}} {
+		self, other := &Report{Apps: []Usage{{"app", step.own, 0}}}, &Report{Apps: []Usage{{"app", step.other, 0}}}
+		now := joined.Add(time.Duration(i) * reportLag / 2)
+		if got := a.baseline(now, joined, self, []node{{Report: self}, {Report: other}}).retained["app"]; got != step.want {
+			t.Errorf("step %d: the app retains %d bytes, want %d", i, got, step.want)
+		}
+	}
+}
+
+func TestADepartureHidesOnlyASmallLossOfCapacity(t *testing.T) {
+	var d departure
+	began := time.Now()
+	d.record(began, &Report{Capacity: 70 * mb, Clients: 100})
+	for _, c := range []struct {
+		after                   time.Duration
+		measured, want, clients int64
+	}{{0, 68, 70, 100}, {0, 72, 72, 100}, {0, 50, 55, 100}, {2 * reserveReturnsAfter, 68, 68, 150}} {
+		r := Report{Limit: 100 * mb, Capacity: c.measured * mb, Clients: 150}
+		if d.steady(began.Add(c.after), &r); r.Capacity != c.want*mb || r.Clients != c.clients {
+			t.Errorf("%+v: the report is %+v", c, r)
 		}
 	}
 }
@@ -246,7 +308,7 @@ func TestOnlyASmallMinorityHandsOver(t *testing.T) {
 		}
 	}
 	small.Handover = true
-	if p := newPlan(nodes, 3, 1, nil); p.pool != 800*mb {
+	if p := newPlan(nodes, 3, 1, bounds{}); p.pool != 800*mb {
 		t.Errorf("the pool is %.0f bytes after the handover", p.pool)
 	}
 }
@@ -262,7 +324,7 @@ func FuzzMemoryReport(f *testing.F) {
 		if again, err := decodeReport(r.encode()); err != nil || !reflect.DeepEqual(again, r) {
 			t.Errorf("%+v became %+v, %v", r, again, err)
 		}
-		newPlan([]node{{Report: &r}, {}}, 2, 1, nil).appsAtShare()
+		newPlan([]node{{Report: &r}, {}}, 2, 1, bounds{}).appsAtShare()
 	})
 }
 

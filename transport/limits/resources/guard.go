@@ -120,6 +120,9 @@ func (g *Guard) ClientRoom() int64 {
 	return max(max(g.memory.most[Client].Load(), 0)-max(g.memory.spent.Load(), 0), 0)
 }
 
+// Overdrawn reports whether the memory that is left for new clients is only for small apps. It needs Load.Shared.
+func (g *Guard) Overdrawn() bool { return g != nil && g.memory.overdrawn.Load() }
+
 // Spend counts memory that was taken without Admit, until the next collection measures it.
 func (g *Guard) Spend(bytes int64) {
 	if g != nil {
@@ -202,7 +205,7 @@ func (g *Guard) Run(ctx context.Context) {
 			collected = now
 		}
 		g.sample(u)
-		if since := now.Sub(collected); g.memory.refuses() && since > max(pause, collectEvery) || g.memory.uncertain() && since > pause {
+		if since := now.Sub(collected); (g.memory.refuses() || g.Overdrawn()) && since > max(pause, collectEvery) || g.memory.uncertain() && since > pause {
 			// What was used may be free again, and nothing is allocated that would have the runtime find out.
 			runtime.GC()
 			collected = time.Now()

@@ -10,6 +10,7 @@ type Load struct {
 	Retained int64 // on owners and replicas
 	Reserved int64 // for a failover; new clients must leave it free
 	Failover bool  // the members have changed recently, so new clients probably come from another node
+	Shared   bool  // several apps use the node, and the caller refuses the large ones while Guard.Overdrawn
 }
 
 // Memory is a node's part of the memory of the process, in bytes. The zero value has no limit.
@@ -46,7 +47,7 @@ func (g *Guard) load() (sum Load, nodes int) {
 	g.mu.Unlock()
 	for _, load := range loads {
 		l := load()
-		sum = Load{sum.Retained + l.Retained, sum.Reserved + l.Reserved, sum.Failover || l.Failover}
+		sum = Load{sum.Retained + l.Retained, sum.Reserved + l.Reserved, sum.Failover || l.Failover, sum.Shared || l.Shared}
 	}
 	return sum, len(loads)
 }

@@ -26,6 +26,9 @@ const (
 	failoverExtra = 12
 )
 
+// ClientReserve is the part of the limit, below the threshold for new clients, that large apps must leave to small ones.
+const ClientReserve = 1.0 / 64
+
 // costs are what each kind takes beyond the bytes that are named when it is admitted. docs/deploy/sizing.md has them measured.
 var costs = [numKinds]int64{Client: 16 << 10, Channel: 1 << 10}
 
@@ -42,6 +45,9 @@ type budget struct {
 	spent atomic.Int64           // admitted since the last collection
 	most  [numKinds]atomic.Int64 // that spent may reach
 	short [numKinds]atomic.Bool  // refused since the last sample
+	// overdrawn is set while only small apps may add clients. They get the thresholds of a failover, because large apps can hold more than
+	// the usual threshold: they were admitted during a failover, or other memory has grown since.
+	overdrawn atomic.Bool
 
 	// Owned by the goroutine that samples.
 	last     usage
@@ -51,6 +57,7 @@ type budget struct {
 	estimate int64 // in use, as of the last sample
 
 	load      Load
+	lingering bool  // there is a failover, or the budget has been overdrawn since the last one
 	earlier   int64 // load.Retained at the sample before
 	collected int64 // load.Retained at the last collection
 	other     int64 // in use apart from load.Retained
@@ -85,12 +92,16 @@ func (b *budget) sample(u usage, limit int64) {
 	b.steady = min(b.other, b.steady+limit/500)
 	live := b.other + b.load.Retained
 	b.last, b.was, b.limit, b.estimate = u, spent, limit, live+max(spent, 0)
+	usual, _ := b.thresholds(Client, false)
+	overdrawn := limit > 0 && b.load.Shared && !b.load.Failover && float64(usual-b.estimate) < ClientReserve*float64(limit)
+	b.overdrawn.Store(overdrawn)
+	b.lingering = b.load.Failover || b.lingering && overdrawn
 	for k := range numKinds {
 		if limit == 0 || k == Socket {
 			b.most[k].Store(math.MaxInt64)
 			continue
 		}
-		shut, open := b.thresholds(k)
+		shut, open := b.thresholds(k, b.lingering || overdrawn && k != Message)
 		short := b.short[k].Swap(false)
 		if b.shut[k] {
 			b.shut[k] = b.estimate >= open
@@ -105,11 +116,12 @@ func (b *budget) sample(u usage, limit int64) {
 	}
 }
 
-// thresholds returns the memory in use at which a kind is refused, and below which it is admitted again.
-func (b *budget) thresholds(k Kind) (shut, open int64) {
+// thresholds returns the memory in use at which a kind is refused, and below which it is admitted again. raised selects those of a
+// failover.
+func (b *budget) thresholds(k Kind, raised bool) (shut, open int64) {
 	own, total := b.percent(shutAt[k])+b.load.Retained, b.percent(totalAt)
 	switch {
-	case b.load.Failover:
+	case raised:
 		own += b.percent(failoverExtra)
 	case k == Client:
 		// A burst of requests will be gone before the reserve is needed.

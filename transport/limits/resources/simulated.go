@@ -10,6 +10,11 @@ import (
 // Simulated returns a guard for a node in a simulation, which shares its process with others. The node uses base bytes plus what its
 // channels retain. run samples until ctx ends.
 func Simulated(limit, base int64) (g *Guard, run func(context.Context)) {
+	return SimulatedWith(limit, func() int64 { return base })
+}
+
+// SimulatedWith is Simulated for a node whose other memory changes, for example with its clients.
+func SimulatedWith(limit int64, other func() int64) (g *Guard, run func(context.Context)) {
 	g = &Guard{log: slog.New(slog.DiscardHandler)}
 	g.socketsMax.Store(math.MaxInt64)
 	g.memory.limit = limit
@@ -18,7 +23,7 @@ func Simulated(limit, base int64) (g *Guard, run func(context.Context)) {
 		load, _ := g.load()
 		collections++
 		g.memory.load = load // the collection is exact, and takes no time
-		g.sample(usage{live: base + load.Retained, collections: collections})
+		g.sample(usage{live: other() + load.Retained, collections: collections})
 		g.publish()
 	}
 	sample()

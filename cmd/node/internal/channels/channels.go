@@ -156,7 +156,7 @@ func (a admission) Limited(app string) bool {
 }
 
 func (a admission) Ask(app string, done func(frame.Refusal)) {
-	if refusal := a.budget.Admit(app, true); refusal != frame.Accepted {
+	if refusal := a.budget.Admit(app, 0, true); refusal != frame.Accepted {
 		done(refusal)
 		return
 	}
