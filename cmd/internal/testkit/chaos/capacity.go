@@ -60,7 +60,7 @@ func (r *memoryRun) fill(ctx context.Context, dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
-	if err := r.start(ctx, dir); err != nil {
+	if err := r.start(ctx, dir, greedyApp); err != nil {
 		return err
 	}
 	running.Go(func() { r.watchMemory(ctx) })

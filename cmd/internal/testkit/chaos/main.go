@@ -16,7 +16,7 @@
 //	                         nothing in it can be read
 //	chaos continuity         nodes are killed one after the other while messages flow and members come and go: all acknowledged
 //	                         is heard once, in order, and all agree on who is present
-//	chaos memory             a greedy app fills small nodes, which are then restarted and killed; checks G12
+//	chaos memory             one greedy app, and then many, fill small nodes, which are then restarted and killed; checks G12
 //	chaos soak               an hour of churn in all protocols; heap, goroutines, descriptors and disk use must level off
 //	chaos pods               what Kubernetes does to the pods of a StatefulSet: new addresses, rolling updates, scaling, lost machines
 //	chaos repartition        the number of partitions changes while channels come and go and messages flow: nothing is noticed but a pause

@@ -20,7 +20,10 @@ import (
 	"innkeeper/transport/ably/wire"
 )
 
-const greedyKey = "greedy.root:secret"
+const (
+	greedyKey = "greedy.root:secret"
+	greedyApp = `- {id: greedy, keys: [{key: "` + greedyKey + `"}]}` + "\n"
+)
 
 // memoryRun lets a greedy app fill small nodes, which are then restarted and killed. No node may exceed its size, and the app demo must
 // notice nothing but the loss of its own node.
@@ -48,6 +51,8 @@ func memoryMain(bin string, args []string) int {
 	small := flags.Bool("small-node", false, "give one node 96 MiB and the others 1 GiB; nothing may be refused then")
 	flags.IntVar(&r.clients, "clients", 60, "clients of the well-behaved app")
 	flags.IntVar(&r.rewinds, "rewinds", 500, "clients that rewind 250 KB at the same moment")
+	only := flags.String("only", "", "run one `part`: greedy (one large app, and failing nodes) or tenants (many large and small apps)")
+	large := flags.Int("large", 200, "apps that publish until they are refused, in the part tenants")
 	capacity := flags.Bool("capacity", false, "only compare how much a single app retains with this build and with the baseline")
 	baseline := flags.String("baseline", "", "the `program` that -capacity compares with; default: build "+baselineCommit)
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
@@ -60,6 +65,10 @@ func memoryMain(bin string, args []string) int {
 		fmt.Fprintln(os.Stderr, "chaos: -baseline needs -capacity, and -capacity cannot be combined with -small-node")
 		return 2
 	}
+	if *large < 1 || !slices.Contains([]string{"", "greedy", "tenants"}, *only) || *only != "" && (*small || *capacity) {
+		fmt.Fprintln(os.Stderr, "chaos: -large must be at least 1; -only must be greedy or tenants, and cannot be combined with -small-node or -capacity")
+		return 2
+	}
 	if r.sizes = []int64{*size << 20, *size << 20, *size << 20}; *small {
 		r.sizes = []int64{1 << 30, 1 << 30, 96 << 20}
 	}
@@ -67,7 +76,15 @@ func memoryMain(bin string, args []string) int {
 	if *capacity {
 		run = func(ctx context.Context, dir string) ([]string, error) { return r.compareCapacity(ctx, dir, *baseline) }
 	}
-	return judged("memory", "violations of G12", "violations of G12", *keep, run)
+	code := 0
+	if *only != "tenants" {
+		code = judged("memory", "violations of G12", "violations of G12", *keep, run)
+	}
+	if *only != "greedy" && !*small && !*capacity {
+		tenants := &tenantsRun{memoryRun: &memoryRun{bin: bin, sizes: r.sizes}, large: *large}
+		code = max(code, judged("memory-tenants", "violations of G12", "violations of G12", *keep, tenants.run))
+	}
+	return code
 }
 
 func (r *memoryRun) fail(format string, args ...any) {
@@ -76,7 +93,8 @@ func (r *memoryRun) fail(format string, args ...any) {
 	r.findings = append(r.findings, fmt.Sprintf(format, args...))
 }
 
-func (r *memoryRun) start(ctx context.Context, dir string) error {
+// start starts the nodes. apps are entries of the configuration beside the app demo.
+func (r *memoryRun) start(ctx context.Context, dir, apps string) error {
 	nodes, err := process.Local(dir, len(r.sizes), loopback)
 	if err != nil {
 		return err
@@ -87,7 +105,7 @@ func (r *memoryRun) start(ctx context.Context, dir string) error {
 	for i, n := range nodes {
 		n.In = []string{"env", fmt.Sprint("GOMEMLIMIT=", r.sizes[i]/10*9)}
 		if err := n.Edit(func(text string) string {
-			return strings.Replace(text, "apps:\n", "channels: {retention: 10m}\napps:\n- {id: greedy, keys: [{key: \""+greedyKey+"\"}]}\n", 1)
+			return strings.Replace(text, "apps:\n", "channels: {retention: 10m}\napps:\n"+apps, 1)
 		}); err != nil {
 			return err
 		}
@@ -104,7 +122,7 @@ func (r *memoryRun) run(ctx context.Context, dir string) ([]string, error) {
 		running.Wait()
 		r.kill()
 	}()
-	if err := r.start(ctx, dir); err != nil {
+	if err := r.start(ctx, dir, greedyApp); err != nil {
 		return nil, err
 	}
 	running.Go(func() { r.watchMemory(ctx) })
@@ -188,10 +206,10 @@ func (r *memoryRun) healthy(i int) *proc {
 	return r.healthy(i + 1)
 }
 
-func attachOn(ctx context.Context, p *proc, channel string) (*client.Conn, error) {
+func attachOn(ctx context.Context, p *proc, key, channel string) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	conn, _, err := client.Endpoint{Key: demoKey, Format: wire.JSON}.Connect(ctx, p.Client)
+	conn, _, err := client.Endpoint{Key: key, Format: wire.JSON}.Connect(ctx, p.Client)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +233,7 @@ func (r *memoryRun) note(ctx context.Context, what string, p *proc, err error) {
 func (r *memoryRun) stayAttached(ctx context.Context, i int) {
 	for ; ctx.Err() == nil; pass(ctx, 100*time.Millisecond) {
 		p := r.healthy(i)
-		conn, err := attachOn(ctx, p, fmt.Sprint("held:", i))
+		conn, err := attachOn(ctx, p, demoKey, fmt.Sprint("held:", i))
 		if r.note(ctx, "attach", p, err); err != nil {
 			continue
 		}
@@ -234,7 +252,7 @@ func (r *memoryRun) stayAttached(ctx context.Context, i int) {
 func (r *memoryRun) probe(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		p, channel := r.healthy(i), fmt.Sprint("probe:", i)
-		conn, err := attachOn(ctx, p, channel)
+		conn, err := attachOn(ctx, p, demoKey, channel)
 		if r.note(ctx, "a new client", p, err); err == nil {
 			conn.Close()
 		}

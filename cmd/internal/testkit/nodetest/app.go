@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"runtime"
 	"strings"
+	"testing"
 
 	"innkeeper/cmd/internal/testkit/memnet"
 )
@@ -51,6 +53,12 @@ func (c *Cluster) Go(name string, task func(*App)) {
 		defer cancel()
 		task(a)
 	})
+}
+
+// Outside returns an app for the nodes of another harness, such as the simulator. web must reach them at NodeIP, with the ports of this
+// package. The caller sets the credentials. A failure ends the calling goroutine.
+func Outside(ctx context.Context, t *testing.T, web *http.Client) *App {
+	return &App{Cluster: &Cluster{T: t, options: Options{Nodes: math.MaxInt}}, Context: ctx, HTTP: web, name: "client", abort: runtime.Goexit}
 }
 
 func (c *Cluster) newApp(ctx context.Context, name string, abort func()) *App {

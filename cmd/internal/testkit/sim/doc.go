@@ -9,7 +9,7 @@
 // anything; oracle.go derives when a channel surely had somebody. Sim is a cluster with its clients (sim.go); Client is
 // one connection that comes back wherever it is taken in and keeps its own account of what it was confirmed; Schedule is
 // what is done to them (schedule.go draws it, play.go does it); run.go is a run from start to verdict; scenario.go has
-// the runs that are no random schedule.
+// the runs that are no random schedule. access_test.go changes apps and keys under their clients, and check_access.go judges that.
 //
 // # How to run it
 //

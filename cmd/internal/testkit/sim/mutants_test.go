@@ -104,7 +104,7 @@ var mutants = []bug{
 	{
 		name: "owners retain messages without asking the memory budget",
 		file: "channel/host/budget.go",
-		old:  `return h.cfg.Budget.Admit(app, false)`,
+		old:  `return h.cfg.Budget.Admit(app, frame.Size(in.Publish.Messages), false)`,
 		new:  `return frame.Accepted`,
 		run:  "TestAFloodStaysWithinTheLimit", says: "and its limit is",
 	},
@@ -259,6 +259,34 @@ var mutants = []bug{
 		old:  `s.events.shared.append(t, seq, sinceMs)`,
 		new:  `s.events.shared.append(t, max(seq, 2)-1, sinceMs)`,
 		run:  "TestCalm", want: "G1",
+	},
+	{
+		name: "connections outlive the secret of their key",
+		file: "transport/auth/refresh.go",
+		old:  `id.secret == 0 || id.secret == key.secret`,
+		new:  `key.secret != 0`,
+		run:  "TestAccess", want: "G14", says: "after its secret was changed",
+	},
+	{
+		name: "connections keep what their key has lost",
+		file: "transport/gateway/login.go",
+		old:  `c.DoLater(c.refreshPermissions)`,
+		new:  ``,
+		run:  "TestAccess", want: "G14", says: "after its key was narrowed",
+	},
+	{
+		name: "a new app inherits the messages of a deleted one",
+		file: "cmd/node/internal/appdata/registry.go",
+		old:  `return rm.stored.Purge(ctx, r.App, r.EndMs)`,
+		new:  `return nil`,
+		run:  "TestAccess", want: "G14", says: "data of another incarnation",
+	},
+	{
+		name: "a new app inherits the state events of a deleted one",
+		file: "cmd/node/internal/appdata/registry.go",
+		old:  `return rm.store.EraseEvents(ctx, r.App, last)`,
+		new:  `_ = last; return nil`,
+		run:  "TestAccess", want: "G14", says: "GET /events?limit=10 returned data of another incarnation",
 	},
 	{
 		name: "a full log drops the oldest events of all apps",
