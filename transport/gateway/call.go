@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
+	"innkeeper/transport/standing"
 )
 
 // Channels makes requests to the owners of channels for callers other than connections. Its methods block until the answer arrives, and
@@ -177,6 +178,8 @@ type call struct {
 	shard *shard
 	id    uint64
 	reply chan reply // buffered, so that the shard never blocks
+	// cutOff is closed when the node is cut off. The request must not be sent when it returns, because its app may be another one by then.
+	cutOff <-chan struct{}
 }
 
 func startCall(h *hub, hash, id uint64, m frame.ToOwner) call {
@@ -184,9 +187,9 @@ func startCall(h *hub, hash, id uint64, m frame.ToOwner) call {
 }
 
 func startRequest(h *hub, r *request) call {
-	c := call{h.shardOf(r.hash), r.id, make(chan reply, 1)}
+	err := cmp.Or(checkTextLengths(r.message), h.cfg.awaitLease())
+	c := call{h.shardOf(r.hash), r.id, make(chan reply, 1), h.cfg.Watch.Done()}
 	r.onReply = func(r reply) { c.reply <- r }
-	err := checkTextLengths(r.message)
 	if err == nil && !c.shard.queue.push(command{payload: r}) {
 		err = errClosed
 	}
@@ -204,6 +207,9 @@ func (c call) wait(ctx context.Context) reply {
 	case <-ctx.Done():
 		c.cancel()
 		return reply{err: ctx.Err()}
+	case <-c.cutOff:
+		c.cancel()
+		return reply{err: standing.CutOff.Current()}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"innkeeper/transport/console"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
+	"innkeeper/transport/standing"
 	"innkeeper/transport/tracing"
 	"innkeeper/transport/ws"
 )
@@ -51,6 +52,9 @@ type Config struct {
 
 	// QueueDelay returns the longest queueing delay on the links to an owner and from there to its replicas. Optional.
 	QueueDelay func(ctx context.Context, node string) time.Duration
+	// Standing and Watch keep a node that has lost its lease from acting for callers other than connections. Optional.
+	Standing func() standing.Standing
+	Watch    *standing.Watch
 	// AdmitClient reports whether an app whose clients hold some bytes may add a connection, for which more is 0, or an attachment. Optional.
 	AdmitClient func(app string, held, more int64) bool
 	// MaxMembers returns the member limit of a channel, or 0. It must not block. If it is nil, only the limit in Gates applies.

@@ -70,6 +70,7 @@ func New(cfg Config) *Gateway {
 	g.hub = newHub(&g.cfg, &g.counters, &g.meters)
 	g.channels = Channels{hub: g.hub}
 	g.users.nodes = cfg.Nodes
+	g.users.cfg = &g.cfg
 	g.relay.init(g)
 	g.announcer = newAnnouncer(g)
 	for _, s := range g.hub.shards {

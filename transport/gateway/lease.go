@@ -1,10 +1,14 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"sync"
 	"time"
+
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/standing"
 )
 
 // Fence reports whether the node holds its lease. Without it the node must not serve clients: open connections are closed after
@@ -23,6 +27,21 @@ func (g *Gateway) Fence(held bool) {
 		g.leaseRestored = make(chan struct{})
 		g.evictUnless(g.leaseRestored)
 	}
+}
+
+// leasePoll is how often awaitLease looks at the lease.
+const leasePoll = 20 * time.Millisecond
+
+// awaitLease refuses a request if this node has lost its lease and does not regain it within standing.Patience. Such a node has judged
+// the request by keys that may have been revoked, or whose app may have been deleted, and other nodes would still carry it out.
+func (cfg *Config) awaitLease() *errcode.Error {
+	for waited := time.Duration(0); cfg.Standing != nil && cfg.Standing() == standing.CutOff; waited += leasePoll {
+		if err := cfg.Watch.Refusal(); err != nil || waited >= standing.Patience {
+			return cmp.Or(err, standing.CutOff.Current())
+		}
+		time.Sleep(leasePoll)
+	}
+	return nil
 }
 
 // evictUnless closes all connections in the background, unless the lease is restored within the grace period.

@@ -60,6 +60,16 @@ func (w *Watch) Refusal() *errcode.Error {
 	return errCutOff
 }
 
+// Done returns a channel that is closed when the node is cut off.
+func (w *Watch) Done() <-chan struct{} {
+	if w == nil {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.period.Done()
+}
+
 // Ended is the answer to a request whose context a Watch has ended, nil for any other context.
 func Ended(ctx context.Context) *errcode.Error {
 	if context.Cause(ctx) != error(errCutOff) {

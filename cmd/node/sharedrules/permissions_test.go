@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/raftstore"
 	"innkeeper/transport/console"
 )
 
@@ -201,5 +202,32 @@ func TestAChangedSecretEndsWhatTheOldOneOpened(t *testing.T) {
 			a.Fatalf("the event stream is still open")
 		}
 		a.Must(unaffected.Usable())
+	})
+}
+
+// A node whose disk hangs gives up its lease and learns of no changes, but still reaches the owners of channels.
+func TestANodeWithoutALeaseActsOnNoKey(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		app, leader := c.App().CreateWithAllDialects(), c.Leader().Index
+		stale := app.On((leader + 1) % 3)
+		app = app.On(leader)
+		app.Key = app.CreateKey(`{"*":["*"]}`)
+		reader := app.MustOpen("ably/websocket", nodetest.Ann, "private:a")
+		bob := app.MustOpen("centrifugo/websocket", nodetest.User{ID: "bob"})
+		disk := c.Nodes[(leader+1)%3].Disk
+		disk.OnWrite(func(raftstore.Write) (time.Duration, error) { return 20 * time.Second, nil })
+		defer disk.OnWrite(nil)
+		app.Change("POST", keyPath(stale)+"/revoke", "")
+		time.Sleep(6 * time.Second)
+		for _, entry := range []string{"ably/rest", "centrifugo/http_api", "centrifugo/grpc_api", "pusher/http_api"} {
+			if stale.MustOpen(entry, nodetest.Ann).Publish("private:a", "from the stale node") == nil {
+				t.Errorf("%s: a publish is accepted", entry)
+			}
+		}
+		stale.CentrifugoAPI("disconnect", `{"user":"bob"}`)
+		if text, err := reader.Collect(time.Second); err != nil || strings.Contains(text, "stale node") {
+			t.Errorf("a client of another node received %s, %v", text, err)
+		}
+		app.Must(bob.Usable())
 	})
 }

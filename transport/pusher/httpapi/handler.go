@@ -111,14 +111,14 @@ func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error
 }
 
 func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route route, q signature.Query) (*pusher.App, error) {
+	if err := h.Standing().Known(); err != nil { // the node may know only a secret that was replaced
+		return nil, err
+	}
 	app := h.Apps.ByKey(q["auth_key"])
 	switch {
 	case q["auth_key"] == "":
 		return nil, failure(http.StatusUnauthorized, "auth_key is missing; requests must be signed, as Pusher's server libraries do")
 	case app == nil:
-		if err := h.Standing().Known(); err != nil {
-			return nil, err
-		}
 		return nil, failure(http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", redact.KeyName(q["auth_key"]))
 	}
 	keys := h.Gateway.Config().Auth

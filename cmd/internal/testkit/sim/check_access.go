@@ -55,7 +55,7 @@ func CheckAccess(a *Access) []Violation {
 	}
 	for _, u := range a.Uses {
 		if u.Author != nil && (u.Author.App != u.Grant.App || u.Author.Incarnation != u.Grant.Incarnation) {
-			report(u, "returned data of another incarnation, written with %v", *u.Author)
+			report(u, "returned data of another incarnation, written with %v (time of the message, if any: %s)", *u.Author, clock(u.From))
 		}
 		for _, d := range a.Denials {
 			if late := u.From.Sub(d.From); d.Grant == u.Grant && late > RevocationBound && (d.Until.IsZero() || u.Until.Before(d.Until)) {

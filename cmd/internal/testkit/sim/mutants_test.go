@@ -289,6 +289,13 @@ var mutants = []bug{
 		run:  "TestAccess", want: "G14", says: "GET /events?limit=10 returned data of another incarnation",
 	},
 	{
+		name: "a node without a lease acts on outdated keys",
+		file: "transport/gateway/lease.go",
+		old:  `return cmp.Or(err, standing.CutOff.Current())`,
+		new:  `return nil`,
+		run:  "TestANodeWithoutALeaseActsOnNoKey", in: "./cmd/node/sharedrules", says: "from the stale node",
+	},
+	{
 		name: "a full log drops the oldest events of all apps",
 		file: "raftstore/internal/fsm/trim.go",
 		old:  `t.full && l.foldHurtsSmallerApp(t.UpTo)`,
