@@ -216,6 +216,31 @@ func (c call) wait(ctx context.Context) reply {
 // cancel keeps the request from being sent again: its caller may have retried on another node.
 func (c call) cancel() { c.shard.queue.post(func(s *shard) { s.requests.cancel(c.id) }) }
 
+// IsWriting reports whether a publish or presence change of an app is waiting for its owner, or whether ctx ended before that was known.
+func (g *Gateway) IsWriting(ctx context.Context, app string) bool {
+	answers := make(chan bool, len(g.hub.shards))
+	for _, s := range g.hub.shards {
+		s.queue.post(func(s *shard) {
+			found := false
+			for _, r := range s.requests.byID {
+				found = found || r.app() == app
+			}
+			answers <- found
+		})
+	}
+	for range g.hub.shards {
+		select {
+		case found := <-answers:
+			if found {
+				return true
+			}
+		case <-ctx.Done():
+			return true
+		}
+	}
+	return false
+}
+
 // checkTextLengths refuses client-supplied text that does not fit into a frame. The owner would reset the link on receiving it.
 func checkTextLengths(m frame.ToOwner) *errcode.Error {
 	check := func(what, text string) *errcode.Error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"strings"
 	"testing"
@@ -229,5 +230,41 @@ func TestANodeWithoutALeaseActsOnNoKey(t *testing.T) {
 			t.Errorf("a client of another node received %s, %v", text, err)
 		}
 		app.Must(bob.Usable())
+	})
+}
+
+// slowBodies sends the headers of each request at once, and its body after a delay.
+type slowBodies struct {
+	http.RoundTripper
+	delay time.Duration
+}
+
+func (s slowBodies) RoundTrip(r *http.Request) (*http.Response, error) {
+	slow := r.Clone(r.Context())
+	body, w := io.Pipe()
+	slow.Body = body
+	time.AfterFunc(s.delay, func() {
+		_, err := io.Copy(w, r.Body)
+		w.CloseWithError(err)
+	})
+	return s.RoundTripper.RoundTrip(slow)
+}
+
+func TestASlowRequestDoesNotReachTheNextApp(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		for _, entry := range []string{"ably/rest", "centrifugo/http_api", "pusher/http_api"} {
+			c.Go(entry, func(a *nodetest.App) {
+				former := *a.CreateWithAllDialects()
+				former.HTTP = &http.Client{Transport: slowBodies{a.HTTP.Transport, 20 * time.Second}}
+				backend, published := former.MustOpen(entry, nodetest.Ann), make(chan error, 1)
+				a.Must(backend.Publish("private:a", "in time"))
+				go func() { published <- backend.Publish("private:a", "late") }()
+				time.Sleep(time.Second)
+				a.Change("DELETE", "", "")
+				a.Secret += "-next"
+				a.CreateWithAllDialects()
+				a.Refused(<-published, "401")
+			})
+		}
 	})
 }

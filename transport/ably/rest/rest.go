@@ -135,6 +135,8 @@ type call struct {
 	v3      bool        // an SDK of a protocol version before wire.VersionObject
 	wrapped bool        // the reply goes into an envelope
 
+	sender auth.Identity // once it is known
+
 	app      string // whom the request is counted for, once it is known
 	forToken bool
 	over     bool // the app has asked for more than it may
@@ -383,6 +385,13 @@ func (c *call) body(limit int64) ([]byte, *errcode.Error) {
 	if int64(len(b)) > limit {
 		c.drain()
 		return nil, tooLarge
+	}
+	// A body can take a minute to arrive.
+	if err := c.cfg.Keys.Lapsed(&c.sender); err != nil {
+		return nil, err
+	}
+	if c.cfg.Keys.Outdated(&c.sender) {
+		return nil, errcode.Errorf(errcode.Busy, "the permissions of the key have changed during the request; send it again")
 	}
 	if media, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type")); isJSON(media) {
 		b = bytes.TrimPrefix(b, []byte("\ufeff")) // a byte order mark, with which some programs begin their JSON

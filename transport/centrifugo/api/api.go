@@ -67,10 +67,15 @@ type App struct {
 	Judge       func(auth.Attempt) *auth.Throttled // limits wrong API keys
 	Inflight    *inflight.Pool                     // for gRPC requests; HTTP requests are charged before they reach the API
 	Console     *console.Hub                       // may be nil
+	// Revoked reports whether the app has ended or its API keys have changed, as they can while a request arrives. It may be nil.
+	Revoked func() bool
 	// Throttle refuses a request that exceeds the app's request rate, and Count meters each request.
 	Throttle func() *errcode.Error
 	Count    func(failed, limited bool)
 }
+
+// revokedMeanwhile answers a request for which App.Revoked is true.
+const revokedMeanwhile = "the app was disabled or its API key was changed during the request"
 
 // scope is the app and the format of one request.
 type scope struct {

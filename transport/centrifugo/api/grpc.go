@@ -64,7 +64,13 @@ func NewGRPCServer(authenticate GRPCAuthenticator, options ...grpc.ServerOption)
 			}
 			ctx, end := app.Inflight.Begin(ctx)
 			defer end()
-			answer, err := serve(ctx, scope{App: app}, stream.RecvMsg)
+			answer, err := serve(ctx, scope{App: app}, func(request any) error {
+				err := stream.RecvMsg(request)
+				if err == nil && app.Revoked != nil && app.Revoked() {
+					return status.Error(grpccodes.Unauthenticated, revokedMeanwhile)
+				}
+				return err
+			})
 			if err != nil {
 				return err
 			}

@@ -75,6 +75,10 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 			a.refuse(w, r, refusal.Message, http.StatusServiceUnavailable)
 			return
 		}
+		if a.Revoked != nil && a.Revoked() {
+			a.refuse(w, r, revokedMeanwhile, http.StatusUnauthorized)
+			return
+		}
 		var out output
 		var overloaded atomic.Bool
 		if err == nil {

@@ -152,6 +152,10 @@ func (s *Server) start(a, old *app) error {
 		ID: a.ID, Settings: a.settings, Channels: gw.ChannelsFor(wire.Protocol), Console: gw.Config().Console, Admit: gw.Admission().Admit, Clients: clients,
 		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now, Judge: gw.Config().Auth.Judge, Inflight: gw.Config().Inflight,
 		Count: func(failed, limited bool) { s.cfg.CountRequest(a.ID, failed, limited) },
+		Revoked: func() bool {
+			now := (*s.apps.Load())[a.ID] // it has the same clients unless the app was disabled or deleted in between
+			return now == nil || now.clients != clients || now.settings.HTTPAPI.Key != a.settings.HTTPAPI.Key || now.settings.GRPCAPI.Key != a.settings.GRPCAPI.Key
+		},
 		Throttle: func() *errcode.Error {
 			if refusal := gw.Config().Gates.Of(a.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
 				return refusal.Info()

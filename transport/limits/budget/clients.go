@@ -59,8 +59,11 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 	if !known {
 		siblings = v.clients.accounts[v.clients.accountOf(app)]
 	}
-	large := float64(held) > smallClientShare*float64(v.clients.limit)
-	if large && m.cfg.Guard.Overdrawn() || m.cfg.Guard.ClientRoom() < roomNeeded(held, held+siblings, v.clients.limit) {
+	room := m.cfg.Guard.ClientRoom()
+	if float64(held) > smallClientShare*float64(v.clients.limit) {
+		room = m.cfg.Guard.LargeAppRoom()
+	}
+	if room < roomNeeded(held, held+siblings, v.clients.limit) {
 		m.countRefusal(app)
 		m.clientsRefused.Store(strings.Clone(app), time.Now())
 		return false

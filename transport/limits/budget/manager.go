@@ -301,7 +301,8 @@ func (p *planner) renew(now time.Time) {
 			v.sized = append(v.sized, n.name)
 		}
 	}
-	v.load = resources.Load{Failover: serving < p.peakMembers.update(now, serving) || now.Sub(p.changedAt) < settleTime, Shared: v.clients.limit > 0}
+	departed := serving < p.peakMembers.update(now, serving) || now.Sub(p.departure.at) < settleTime
+	v.load = resources.Load{Failover: departed || now.Sub(p.changedAt) < settleTime, Departed: departed, Shared: v.clients.limit > 0}
 	v.scopes = p.limitedScopes(v.retained)
 	if p.host != nil {
 		v.handover = p.handover.update(now, &p.self, nodes, v.plan)

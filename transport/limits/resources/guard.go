@@ -77,6 +77,7 @@ func New(log *slog.Logger) (*Guard, error) {
 	for k := range numKinds {
 		g.memory.most[k].Store(math.MaxInt64)
 	}
+	g.memory.largeMost.Store(math.MaxInt64)
 	g.lookAtDescriptors()
 	g.limitMemory(newReader().read())
 	g.publish()
@@ -120,8 +121,13 @@ func (g *Guard) ClientRoom() int64 {
 	return max(max(g.memory.most[Client].Load(), 0)-max(g.memory.spent.Load(), 0), 0)
 }
 
-// Overdrawn reports whether the memory that is left for new clients is only for small apps. It needs Load.Shared.
-func (g *Guard) Overdrawn() bool { return g != nil && g.memory.overdrawn.Load() }
+// LargeAppRoom is ClientRoom without the memory that is only for small apps. It needs Load.Shared.
+func (g *Guard) LargeAppRoom() int64 {
+	if g == nil {
+		return math.MaxInt64
+	}
+	return min(g.ClientRoom(), max(g.memory.largeMost.Load()-max(g.memory.spent.Load(), 0), 0))
+}
 
 // Spend counts memory that was taken without Admit, until the next collection measures it.
 func (g *Guard) Spend(bytes int64) {
@@ -205,7 +211,7 @@ func (g *Guard) Run(ctx context.Context) {
 			collected = now
 		}
 		g.sample(u)
-		if since := now.Sub(collected); (g.memory.refuses() || g.Overdrawn()) && since > max(pause, collectEvery) || g.memory.uncertain() && since > pause {
+		if since := now.Sub(collected); (g.memory.refuses() || g.memory.overdrawn) && since > max(pause, collectEvery) || g.memory.uncertain() && since > pause {
 			// What was used may be free again, and nothing is allocated that would have the runtime find out.
 			runtime.GC()
 			collected = time.Now()

@@ -10,7 +10,8 @@ type Load struct {
 	Retained int64 // on owners and replicas
 	Reserved int64 // for a failover; new clients must leave it free
 	Failover bool  // the members have changed recently, so new clients probably come from another node
-	Shared   bool  // several apps use the node, and the caller refuses the large ones while Guard.Overdrawn
+	Departed bool  // that change was a node that left
+	Shared   bool  // several apps use the node, and the caller limits the large ones by Guard.LargeAppRoom
 }
 
 // Memory is a node's part of the memory of the process, in bytes. The zero value has no limit.
@@ -47,7 +48,7 @@ func (g *Guard) load() (sum Load, nodes int) {
 	g.mu.Unlock()
 	for _, load := range loads {
 		l := load()
-		sum = Load{sum.Retained + l.Retained, sum.Reserved + l.Reserved, sum.Failover || l.Failover, sum.Shared || l.Shared}
+		sum = Load{sum.Retained + l.Retained, sum.Reserved + l.Reserved, sum.Failover || l.Failover, sum.Departed || l.Departed, sum.Shared || l.Shared}
 	}
 	return sum, len(loads)
 }

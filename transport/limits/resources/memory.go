@@ -24,6 +24,8 @@ const (
 	totalReopen = 3
 	// failoverExtra raises shutAt while the clients of a failed node return.
 	failoverExtra = 12
+	// These raise shutAt for the clients and channels of small apps. They stay below the threshold for messages.
+	smallAppExtra, smallAppFailoverExtra = 8, 18
 )
 
 // ClientReserve is the part of the limit, below the threshold for new clients, that large apps must leave to small ones.
@@ -45,9 +47,8 @@ type budget struct {
 	spent atomic.Int64           // admitted since the last collection
 	most  [numKinds]atomic.Int64 // that spent may reach
 	short [numKinds]atomic.Bool  // refused since the last sample
-	// overdrawn is set while only small apps may add clients. They get the thresholds of a failover, because large apps can hold more than
-	// the usual threshold: they were admitted during a failover, or other memory has grown since.
-	overdrawn atomic.Bool
+	// largeMost is most for the clients of large apps, and math.MaxInt64 unless the node is shared.
+	largeMost atomic.Int64
 
 	// Owned by the goroutine that samples.
 	last     usage
@@ -57,6 +58,7 @@ type budget struct {
 	estimate int64 // in use, as of the last sample
 
 	load      Load
+	overdrawn bool  // only small apps may add clients
 	lingering bool  // there is a failover, or the budget has been overdrawn since the last one
 	earlier   int64 // load.Retained at the sample before
 	collected int64 // load.Retained at the last collection
@@ -92,16 +94,23 @@ func (b *budget) sample(u usage, limit int64) {
 	b.steady = min(b.other, b.steady+limit/500)
 	live := b.other + b.load.Retained
 	b.last, b.was, b.limit, b.estimate = u, spent, limit, live+max(spent, 0)
-	usual, _ := b.thresholds(Client, false)
-	overdrawn := limit > 0 && b.load.Shared && !b.load.Failover && float64(usual-b.estimate) < ClientReserve*float64(limit)
-	b.overdrawn.Store(overdrawn)
-	b.lingering = b.load.Failover || b.lingering && overdrawn
+	largeMost := int64(math.MaxInt64)
+	if limit > 0 && b.load.Shared {
+		shut, _ := b.thresholds(Client, b.load.Departed)
+		largeMost = shut - live
+	}
+	b.largeMost.Store(largeMost)
+	b.overdrawn = float64(largeMost-max(spent, 0)) < ClientReserve*float64(limit)
+	b.lingering = b.load.Failover || b.lingering && b.overdrawn
 	for k := range numKinds {
 		if limit == 0 || k == Socket {
 			b.most[k].Store(math.MaxInt64)
 			continue
 		}
-		shut, open := b.thresholds(k, b.lingering || overdrawn && k != Message)
+		shut, open := b.thresholds(k, b.lingering)
+		if b.overdrawn && k != Message {
+			shut, open = b.smallAppThresholds(k)
+		}
 		short := b.short[k].Swap(false)
 		if b.shut[k] {
 			b.shut[k] = b.estimate >= open
@@ -123,17 +132,28 @@ func (b *budget) thresholds(k Kind, raised bool) (shut, open int64) {
 	switch {
 	case raised:
 		own += b.percent(failoverExtra)
-	case k == Client:
+	case k == Client && !b.load.Failover:
 		// A burst of requests will be gone before the reserve is needed.
 		total = min(total, b.percent(fullAt)-b.load.Reserved+b.other-b.steady)
 	}
 	return min(own, total), min(own-b.percent(reopen), total-b.percent(totalReopen))
 }
 
+// smallAppThresholds replaces thresholds while large apps are refused. These can hold more than the usual threshold, because other memory
+// has grown since they were admitted, or because that happened during a failover.
+func (b *budget) smallAppThresholds(k Kind) (shut, open int64) {
+	extra := int64(smallAppExtra)
+	if b.lingering {
+		extra = smallAppFailoverExtra
+	}
+	shut = min(b.percent(shutAt[k]+extra)+b.load.Retained, b.percent(totalAt))
+	return shut, shut - b.percent(totalReopen)
+}
+
 // uncertain reports whether the estimated costs of new clients have used half of their room, so that a collection should replace them
 // with the actual ones.
 func (b *budget) uncertain() bool {
-	return !b.shut[Client] && b.was > b.percent(1) && b.was > b.most[Client].Load()/2
+	return !b.shut[Client] && b.was > b.percent(1) && b.was > min(b.most[Client].Load(), b.largeMost.Load())/2
 }
 
 // inflightSize returns the size of the pool for requests in progress, which hold used bytes now. It shrinks as memory fills up.

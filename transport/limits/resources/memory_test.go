@@ -141,3 +141,32 @@ func TestClientsComeLast(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallAppsAreAdmittedAfterLargeOnesAreRefused(t *testing.T) {
+	const mb = 1 << 20
+	settled, started, failover := Load{Shared: true}, Load{Shared: true, Failover: true}, Load{Shared: true, Failover: true, Departed: true}
+	var b budget
+	for i, step := range []struct {
+		used                  int64
+		load                  Load
+		large, small, message bool
+	}{
+		{60, started, true, true, true},
+		{72, started, false, true, true},
+		{60, settled, true, true, true},
+		{75, settled, false, true, true},
+		{79, settled, false, false, true},
+		{74, settled, false, true, true},
+		{78, failover, true, true, true},
+		{84, failover, false, true, true},
+		{84, settled, false, true, true}, // the large apps still hold what they took during the failover
+		{60, settled, true, true, true},
+		{84, settled, false, false, false},
+	} {
+		b.setLoad(step.load)
+		b.sample(usage{live: step.used * mb, collections: uint64(i + 1)}, 100*mb)
+		if large, small, message := b.largeMost.Load() > 0, !b.shut[Client], !b.shut[Message]; large != step.large || small != step.small || message != step.message {
+			t.Errorf("step %d: large apps: %v, small apps: %v, messages: %v", i, large, small, message)
+		}
+	}
+}

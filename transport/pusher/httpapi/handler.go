@@ -107,6 +107,10 @@ func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error
 	if err := r.query.VerifyBody(r.body); err != nil {
 		return nil, failure(http.StatusUnauthorized, "%v", err)
 	}
+	// A body can take a minute to arrive.
+	if now := r.apps.ByKey(r.app.Key); now == nil || now.ID != r.app.ID || now.Secret != r.app.Secret || now.Disabled {
+		return nil, failure(http.StatusUnauthorized, "the app was disabled or its credentials were changed during the request")
+	}
 	return e.serve(r)
 }
 

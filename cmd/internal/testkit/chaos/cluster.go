@@ -42,6 +42,8 @@ type status struct {
 	Level      int         `json:"level"`       // feature level in force
 	Older      []string    `json:"older_nodes"` // that keep it from rising
 	Partitions []tableSlot `json:"partitions"`
+
+	AppsOutOfMemory []string `json:"apps_out_of_memory"`
 }
 
 type tableSlot struct {

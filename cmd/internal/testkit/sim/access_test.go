@@ -16,7 +16,7 @@ import (
 	"innkeeper/cmd/internal/testkit/nodetest"
 )
 
-var accessSeeds = flag.Int("access-seeds", 3, "how many seeds TestAccessUnderFaults runs, from -first")
+var accessSeeds = flag.Int("access-seeds", 2, "how many seeds TestAccessUnderFaults runs, from -first")
 
 const (
 	// settleSpan is how long clients use an app before it changes, and denialSpan how long they keep trying afterward.

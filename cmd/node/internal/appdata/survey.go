@@ -33,12 +33,14 @@ type report struct {
 	NowMs  int64  `json:"now_ms"`
 }
 
-func (s *surveyor) answer(_ context.Context, request []byte) ([]byte, error) {
-	return json.Marshal(s.report(string(request)))
+func (s *surveyor) answer(ctx context.Context, request []byte) ([]byte, error) {
+	return json.Marshal(s.report(ctx, string(request)))
 }
 
 // report describes an app on this node. If the app is being removed, it also releases what only this node holds.
-func (s *surveyor) report(app string) report {
+func (s *surveyor) report(ctx context.Context, app string) report {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	r := report{InFile: slices.ContainsFunc(s.env.Live.Apps(), func(a config.App) bool { return a.ID == app })}
 	_, defined := s.cfg.Catalog.Authority.App(app)
 	if r.InFile || defined || s.cfg.Catalog.Keys.HasApp(app) || s.cfg.Catalog.Incarnations.Of(app).State != tenancy.Removing {
@@ -48,6 +50,8 @@ func (s *surveyor) report(app string) report {
 	s.cfg.Forget(app)
 	if n := s.cfg.Gateway.ConnectionsOfApp(app); n > 0 {
 		r.Busy = fmt.Sprintf("has %d connections", n)
+	} else if s.cfg.Gateway.IsWriting(ctx, app) { // it could otherwise reach the next incarnation
+		r.Busy = "has publishes that are waiting for their channels"
 	} else if n, settled := s.cfg.Host.ChannelsInUse(app); n > 0 {
 		s.cfg.Gateway.Channels().Absent(app)
 		r.Busy = fmt.Sprintf("has %d channels that are open or have presence members", n)
@@ -60,7 +64,7 @@ func (s *surveyor) report(app string) report {
 
 func (s *surveyor) ask(ctx context.Context, node, app string) (r report, err error) {
 	if node == s.env.NodeID {
-		return s.report(app), nil
+		return s.report(ctx, app), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
