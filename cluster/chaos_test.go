@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"innkeeper/cluster/memnet"
 )
 
 var (
@@ -43,6 +45,17 @@ func chaos(t *testing.T, w *world, seed uint64) {
 			}
 		}
 	}
+	cuts := map[[2]string]bool{}
+	cutOneWay := func(from, to string, cut bool) {
+		cuts[[2]string{from, to}] = cut
+		w.net.Wire(ipOf(from), ipOf(to), memnet.Wiring{There: cut, Back: cuts[[2]string{to, from}]})
+	}
+	isolate := func(id string, cut bool) {
+		for _, other := range w.others(id) {
+			cutOneWay(id, other, cut)
+			cutOneWay(other, id, cut)
+		}
+	}
 	var story []string
 	defer func() {
 		if t.Failed() {
@@ -65,13 +78,12 @@ func chaos(t *testing.T, w *world, seed uint64) {
 			node.leave()
 			down[id] = true
 		case what == 3:
-			w.net.Isolate(node.host.IP, true)
+			isolate(id, true)
 		case what == 4:
-			w.net.Isolate(node.host.IP, false)
+			isolate(id, false)
 		case what == 5:
-			other := w.nodes[ids[rnd.IntN(n)]]
-			cut := [2]string{node.host.IP, other.host.IP}
-			w.net.Update(func() { w.net.Cuts[cut] = !w.net.Cuts[cut] }) // one way
+			other := ids[rnd.IntN(n)]
+			cutOneWay(id, other, !cuts[[2]string{id, other}])
 		case what == 6:
 			d := time.Duration(rnd.IntN(6000)) * time.Millisecond
 			if node.logs.IsLeader() {
@@ -85,7 +97,7 @@ func chaos(t *testing.T, w *world, seed uint64) {
 		time.Sleep(time.Duration(rnd.IntN(4000)) * time.Millisecond)
 		revive()
 	}
-	w.net.Update(func() { clear(w.net.Cuts) })
+	w.net.HealAll()
 	for _, id := range ids {
 		if down[id] {
 			delete(down, id)

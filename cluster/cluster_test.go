@@ -190,7 +190,7 @@ func TestCutNodeIsFencedBeforeOthersTakeOver(t *testing.T) {
 					}
 					r.mu.Unlock()
 				}
-				w.net.Isolate(v.host.IP, true)
+				w.net.Isolate(v.host.IP())
 				took := w.await(limit, "the others serve all", func() bool { return w.serving(rest...) })
 				t.Logf("took over after %v", took)
 				if v.rec.lease() || v.LeaseHeld() {
@@ -200,7 +200,7 @@ func TestCutNodeIsFencedBeforeOthersTakeOver(t *testing.T) {
 					t.Error("the cut node cannot know yet that it is dead")
 				}
 
-				w.net.Isolate(v.host.IP, false)
+				w.net.Rejoin(v.host.IP())
 				took = w.await(15*time.Second, "the returned node finds itself dead", v.rec.declaredDead)
 				t.Logf("found itself dead after %v", took)
 				v.Stop(false)
@@ -222,9 +222,9 @@ func TestShortCutCostsNothing(t *testing.T) {
 		w.cluster(3)
 		before := w.raft.committed()
 		victim := w.nodes[w.others(w.raft.leaderID())[0]]
-		w.net.Isolate(victim.host.IP, true)
+		w.net.Isolate(victim.host.IP())
 		time.Sleep(2500 * time.Millisecond)
-		w.net.Isolate(victim.host.IP, false)
+		w.net.Rejoin(victim.host.IP())
 		time.Sleep(20 * time.Second)
 		if !w.serving("n1", "n2", "n3") {
 			t.Fatal("not all serve\n" + w.dump())
@@ -245,7 +245,7 @@ func TestSilentLeaderCostsNoOther(t *testing.T) {
 		w.cluster(3)
 		victim := w.raft.leaderID()
 		rest := w.others(victim)
-		w.net.Isolate(w.nodes[victim].host.IP, true)
+		w.net.Isolate(w.nodes[victim].host.IP())
 		for range 2 * asksMax {
 			for _, id := range rest {
 				w.nodes[id].renew.leaderChanged.poke() // each time that raft changes its mind
@@ -280,7 +280,9 @@ func TestRejectedNodeGivesItsLeaseBack(t *testing.T) {
 			}
 			r.mu.Unlock()
 		}
-		w.net.Reject(v.host.IP)
+		for _, id := range rest {
+			w.reject(v, w.nodes[id])
+		}
 		took := w.await(time.Second, "the lease was released", func() bool { return !v.rec.lease() })
 		t.Logf("gave its lease back after %v", took)
 		took = w.await(time.Second, "the others serve all", func() bool { return w.serving(rest...) })
@@ -299,7 +301,7 @@ func TestNodeRejectedStepByStepGivesItsLeaseBack(t *testing.T) {
 		for _, id := range w.others(v.me.Node) {
 			if id != leader.me.Node {
 				rest = append(rest, id)
-				w.net.Reject(v.host.IP, w.nodes[id].host.IP)
+				w.reject(v, w.nodes[id])
 			}
 		}
 		time.Sleep(5 * time.Second)
@@ -311,7 +313,7 @@ func TestNodeRejectedStepByStepGivesItsLeaseBack(t *testing.T) {
 	t.Run("the leader is the last", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			v, leader, _ := rejected(t, w)
-			w.net.Reject(v.host.IP, leader.host.IP)
+			w.reject(v, leader)
 			w.await(2*time.Second, "the node is declared dead", func() bool { // by then it must have no lease: see world.judge
 				_, state := w.memberBoot(v.me.Node)
 				return state == Dead
@@ -538,10 +540,10 @@ func TestNewLeaderOnOldViewGrantsNothing(t *testing.T) {
 		w.raft.nodes[next].slower = 500 * time.Millisecond // time enough for a grant before the first commit
 		w.raft.mu.Unlock()
 		// The victim is declared dead; neither it nor the next leader hears of it.
-		w.net.Isolate(w.nodes[cut].host.IP, true)
+		w.net.Isolate(w.nodes[cut].host.IP())
 		w.await(7*time.Second, "death is committed", func() bool { _, s := w.memberBoot(cut); return s == Dead })
 		w.nodes[old].kill()
-		w.net.Isolate(w.nodes[cut].host.IP, false)
+		w.net.Rejoin(w.nodes[cut].host.IP())
 		granted := false
 		w.await(10*time.Second, "the dead one is told", func() bool {
 			granted = granted || w.nodes[cut].LeaseHeld()
@@ -628,13 +630,11 @@ func TestDeposedLeaderGrantsNothing(t *testing.T) {
 		old := w.raft.leaderID()
 		friend := w.others(old)[0]
 		w.nodes[old].logs.set(func(l *fakeLog) { l.stubborn = true })
-		w.net.Update(func() {
-			for _, a := range []string{old, friend} {
-				for _, b := range w.others(old)[1:] {
-					w.net.Cuts[[2]string{ipOf(a), ipOf(b)}], w.net.Cuts[[2]string{ipOf(b), ipOf(a)}] = true, true
-				}
+		for _, a := range []string{old, friend} {
+			for _, b := range w.others(old)[1:] {
+				w.cutPair(w.nodes[a], w.nodes[b], true)
 			}
-		})
+		}
 		w.await(8*time.Second, "the majority serves all", func() bool { return w.serving(w.others(old)[1:]...) })
 		if w.nodes[old].LeaseHeld() || w.nodes[friend].LeaseHeld() {
 			t.Error("the minority still acts")
@@ -676,11 +676,11 @@ func TestNoLeaseWhileDeathIsUnderWay(t *testing.T) {
 		w.cluster(3)
 		leader := w.nodes[w.raft.leaderID()]
 		v := w.nodes[w.others(leader.me.Node)[0]]
-		w.net.Isolate(v.host.IP, true)
+		w.net.Isolate(v.host.IP())
 		w.await(5*time.Second, "the lease runs out", func() bool { return !v.LeaseHeld() })
 		leader.logs.set(func(l *fakeLog) { l.slower = 2 * time.Second })
 		time.Sleep(leader.cfg.LeaseMargin + 2*coordinatorTick)
-		w.net.Isolate(v.host.IP, false)
+		w.net.Rejoin(v.host.IP())
 		w.await(5*time.Second, "it finds itself dead", v.rec.declaredDead) // and see world.judge
 	})
 }

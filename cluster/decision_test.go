@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/cluster/gossip"
-	"innkeeper/cluster/internal/testnet"
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/ring"
 )
 
@@ -547,7 +547,7 @@ func TestObserverOrder(t *testing.T) {
 }
 
 func TestConfigIsChecked(t *testing.T) {
-	host := testnet.New().Host("10.0.0.1")
+	host := memnet.New(1).Host("10.0.0.1")
 	good := func() Config {
 		ln, _ := host.Listen("10.0.0.1:1")
 		defer ln.Close()

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/internal/testnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/ring"
 )
 
@@ -17,7 +17,7 @@ import (
 // the voters to commit and to verify; one that is cut off thinks for a while that it still leads; followers see
 // changes late, a cut one not at all; an election takes a second; a fresh leader's view may lag.
 type fakeRaft struct {
-	net *testnet.Network
+	net *memnet.Network
 
 	mu      sync.Mutex
 	history []*View // what was committed, oldest first
@@ -39,7 +39,7 @@ const (
 	fakeUncertain = 300 * time.Millisecond
 )
 
-func newFakeRaft(n *testnet.Network) *fakeRaft {
+func newFakeRaft(n *memnet.Network) *fakeRaft {
 	f := &fakeRaft{net: n, nodes: map[string]*fakeLog{}, history: []*View{{}}, stop: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(f.done)

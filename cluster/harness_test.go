@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cluster/internal/testnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/ring"
 )
 
 // world is a network, a log and the nodes on them. It lives in a synctest bubble.
 type world struct {
 	t     *testing.T
-	net   *testnet.Network
+	net   *memnet.Network
 	raft  *fakeRaft
 	began time.Time
 	boots int
@@ -35,7 +35,7 @@ type world struct {
 type testNode struct {
 	*Cluster
 	w    *world
-	host *testnet.Host
+	host *memnet.Host
 	logs *fakeLog
 	rec  *recorder
 
@@ -46,7 +46,11 @@ type testNode struct {
 }
 
 func newWorld(t *testing.T) *world {
-	n := testnet.New()
+	n := memnet.New(1)
+	n.SetBreakAfter(24 * time.Hour) // the nodes must detect a cut themselves
+	// Dials to the seed nodes wait until they start, so that the order of the starts does not matter.
+	n.Pause(ipOf("n1"))
+	n.Pause(ipOf("n2"))
 	w := &world{t: t, net: n, raft: newFakeRaft(n), began: time.Now(), disks: map[string]*fakeDisk{}, nodes: map[string]*testNode{}, all: map[Peer]*testNode{}}
 	w.raft.watch = w.judge
 	return w
@@ -102,16 +106,17 @@ func (w *world) start(id string, expect int) *testNode { return w.startAs(id, id
 func (w *world) startAs(id, at string, expect int) *testNode {
 	w.t.Helper()
 	w.boots++
-	host := w.net.Host(ipOf(at))
+	host := w.net.Revive(ipOf(at))
 	if w.disks[id] == nil {
 		w.disks[id] = &fakeDisk{}
 	}
-	n := &testNode{w: w, host: host, logs: w.raft.open(id, host.IP, w.disks[id]), rec: newRecorder()}
+	n := &testNode{w: w, host: host, logs: w.raft.open(id, host.IP(), w.disks[id]), rec: newRecorder()}
 	n.logs.set(func(l *fakeLog) { l.lag = w.lag })
-	listen := func(port string) string { return host.IP + ":" + port }
+	listen := func(port string) string { return host.IP() + ":" + port }
 	cl, _ := host.Listen(listen("7901"))
 	gl, _ := host.Listen(listen("7911"))
 	gp, _ := host.ListenPacket(listen("7911"))
+	w.net.Resume(host.IP())
 	cfg := Config{
 		NodeID: id, BootID: fmt.Sprintf("b%d", w.boots), ClientAddr: listen("8080"), AdminAddr: listen("8090"),
 		ClusterListener: cl, GossipListener: gl, GossipPacket: gp, Net: host, Log: n.logs, Observer: n.rec,
@@ -175,7 +180,7 @@ func (w *world) sleepAll(d time.Duration) {
 func (n *testNode) kill() {
 	n.killed.Store(true)
 	n.logs.close()
-	n.host.Kill()
+	n.w.net.Kill(n.host.IP())
 	n.Stop(false)
 }
 
@@ -183,7 +188,17 @@ func (n *testNode) kill() {
 func (n *testNode) leave() {
 	n.Stop(true)
 	n.logs.close()
-	n.host.Kill()
+	n.w.net.Kill(n.host.IP())
+}
+
+// cutPair drops all packets between two nodes, or heals the cut.
+func (w *world) cutPair(a, b *testNode, cut bool) {
+	w.net.Wire(a.host.IP(), b.host.IP(), memnet.Wiring{There: cut, Back: cut})
+}
+
+// reject puts a firewall between two nodes that resets both ends of a connection when either sends.
+func (w *world) reject(a, b *testNode) {
+	w.net.Wire(a.host.IP(), b.host.IP(), memnet.Wiring{Reject: true, ResetBoth: true})
 }
 
 // await waits until ok, and fails after limit. It returns how long that took.

@@ -40,11 +40,11 @@ func TestOutageIsNoticedOnce(t *testing.T) {
 	}{
 		{"all are cut off from each other", func(w *world) {
 			for _, id := range all {
-				w.net.Isolate(w.nodes[id].host.IP, true)
+				w.net.Isolate(w.nodes[id].host.IP())
 			}
 			time.Sleep(lasts)
 			for _, id := range all {
-				w.net.Isolate(w.nodes[id].host.IP, false)
+				w.net.Rejoin(w.nodes[id].host.IP())
 			}
 		}, all},
 		{"two are killed", func(w *world) {

@@ -24,12 +24,6 @@ func relayWorld(t *testing.T, n int, f func(w *world, a, b *testNode)) {
 	})
 }
 
-func (w *world) cutPair(a, b *testNode, cut bool) {
-	w.net.Update(func() {
-		w.net.Cuts[[2]string{a.host.IP, b.host.IP}], w.net.Cuts[[2]string{b.host.IP, a.host.IP}] = cut, cut
-	})
-}
-
 func (n *testNode) viaTo(other *testNode) []string {
 	return n.links.Status(other.me.Node).Via
 }
@@ -105,7 +99,7 @@ func TestRaftConnectionsFollowThePath(t *testing.T) {
 // A node that most others reject must count them as refusing although it relays around them, because they may still report it dead.
 func TestRelayedRejectionStillCounts(t *testing.T) {
 	relayWorld(t, 3, func(w *world, a, b *testNode) {
-		w.net.Reject(a.host.IP, b.host.IP)
+		w.reject(a, b)
 		w.awaitPath(5*time.Second, a, b, 1)
 		time.Sleep(3 * time.Second)
 		if n := a.links.Refusing(convertPeers[link.Peer]([]Peer{b.me})); n != 1 || len(convertPeers[Peer](a.links.Gone(a.cfg.RefusedFor))) != 0 {

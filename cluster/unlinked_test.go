@@ -47,13 +47,7 @@ func TestUnlinkedFollowers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.cluster(3)
 		f := w.others(w.raft.leaderID())
-		cut := func(off bool) {
-			w.net.Update(func() {
-				for i := range f {
-					w.net.Cuts[[2]string{ipOf(f[i]), ipOf(f[1-i])}] = off
-				}
-			})
-		}
+		cut := func(off bool) { w.cutPair(w.nodes[f[0]], w.nodes[f[1]], off) }
 		says := func() string {
 			var all []string
 			for _, id := range f {

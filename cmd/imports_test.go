@@ -201,6 +201,8 @@ func TestLayersRejectPlantedImports(t *testing.T) {
 		{chain: "transport/pusher transport/pusher/wire", allowed: true},
 		{chain: "cmd/innkeeper cmd/internal/testkit/checker"},
 		{chain: "cmd/innkeeper cmd/internal/testkit/checker", inTests: true, allowed: true},
+		{chain: "cmd/node raftstore cluster/memnet"},
+		{chain: "raftstore cluster/memnet", inTests: true, allowed: true},
 		{chain: "cluster ext:github.com/hashicorp/raft"},
 		{chain: "transport/admin/new ext:github.com/prometheus/client_golang/prometheus"},
 		{chain: "raftstore/internal/fsm ext:github.com/hashicorp/raft"},

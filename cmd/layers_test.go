@@ -25,11 +25,15 @@ type layer struct {
 // dialects are the client protocols. A new dialect needs a pattern here, and a row.
 const dialects = "transport/ably/... transport/centrifugo/... transport/pusher/..."
 
+// testTooling is the code that only tests and their tools use.
+const testTooling = "cmd/internal/testkit/... cluster/memnet"
+
 // layers is ordered from the lowest layer to the highest. TestLayers enforces it.
 var layers = []layer{
 	{path: "channel/event", shared: true, reason: "every package may import it"},
 	{path: "cluster/backoff", shared: true, reason: "every package may import it"},
 	{path: "cluster/keyset", shared: true, reason: "every package may import it"},
+	{path: "cluster/memnet", shared: true, standardOnly: true, reason: "every package's tests may import it"},
 	{path: "cluster/protocol", shared: true, reason: "every package may import it"},
 	{path: "cluster/tick", shared: true, reason: "every package may import it"},
 	{path: "cluster/tokenbucket", shared: true, reason: "every package may import it"},
@@ -45,14 +49,13 @@ var layers = []layer{
 	{path: "cluster/rawsocket", reason: "it reads and writes bytes for both links and clients"},
 	{path: "cluster/secure", reason: "peers are authenticated before any of their messages is parsed"},
 	{path: "cluster/multicast", reason: "it orders opaque payloads over links that the cluster supplies"},
-	{path: "cluster/internal/testnet", reason: "it is an in-memory network for tests"},
 	{
-		path: "cluster/link", imports: "actor/turn cluster/internal/testnet cluster/rawsocket cluster/secure",
+		path: "cluster/link", imports: "actor/turn cluster/rawsocket cluster/secure",
 		reason: "it carries bytes between nodes, independently of membership",
 	},
 	{path: "cluster/gossip", imports: "cluster/link cluster/secure", reason: "it discovers nodes and addresses; the partition log decides membership"},
 	{
-		path: "cluster", imports: `actor actor/turn cluster/gossip cluster/internal/testnet cluster/link cluster/multicast cluster/rawsocket cluster/ring
+		path: "cluster", imports: `actor actor/turn cluster/gossip cluster/link cluster/multicast cluster/rawsocket cluster/ring
 			cluster/secure cluster/topology`,
 		reason: "it moves partitions and bytes, independently of channels",
 	},
@@ -191,9 +194,9 @@ var layers = []layer{
 		path: "cmd/node/config", inherits: true, never: "transport/gateway/...",
 		reason: "a configuration is loaded and validated without the code that serves clients",
 	},
-	{path: "cmd/node", inherits: true, never: "cmd/internal/testkit/...", reason: "the product must not link test tooling"},
-	{path: "cmd/innkeeper", inherits: true, never: "cmd/internal/testkit/...", reason: "the product must not link test tooling"},
-	{path: "cmd/consumer", inherits: true, never: "cmd/internal/testkit/...", reason: "the product must not link test tooling"},
+	{path: "cmd/node", inherits: true, never: testTooling, reason: "the product must not link test tooling"},
+	{path: "cmd/innkeeper", inherits: true, never: testTooling, reason: "the product must not link test tooling"},
+	{path: "cmd/consumer", inherits: true, never: testTooling, reason: "the product must not link test tooling"},
 }
 
 // testHelper generates certificates. Every test may import it.

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,8 @@ type testCluster struct {
 	net    *testNet
 	disks  map[string]*MemDisk
 	stores map[string]*Store
-	config func(*Config) // nil, or changes configurations
+	config func(*Config)     // nil, or changes configurations
+	moved  map[string]string // the addresses of nodes that no longer listen at "ID:1"
 	fatal  chan error
 }
 
@@ -51,7 +53,7 @@ func newTestCluster(t *testing.T, n int, config func(*Config)) *testCluster {
 func (c *testCluster) open(id string) *Store {
 	c.t.Helper()
 	config := Config{
-		Disk: c.disks[id], Listener: c.net.listen(id + ":1"), Dial: c.net.dialer(id),
+		Disk: c.disks[id], Listener: c.net.listen(cmp.Or(c.moved[id], id+":1")), Dial: c.net.dialer(id),
 		Forward: c.net, OnFatal: func(err error) { c.fatal <- err },
 	}
 	if c.config != nil {

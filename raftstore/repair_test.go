@@ -58,12 +58,14 @@ func (c *dirCluster) tryOpen(id string) error {
 	}
 	for range 2 {
 		var s *Store
-		s, err = Open(Config{Disk: disk, Listener: c.net.listen(id + ":1"), Dial: c.net.dialer(id), Forward: c.net, TrailingEntries: 3})
+		listener := c.net.listen(id + ":1")
+		s, err = Open(Config{Disk: disk, Listener: listener, Dial: c.net.dialer(id), Forward: c.net, TrailingEntries: 3})
 		if err == nil {
 			c.stores[id] = s
 			c.net.set(id, s)
 			return nil
 		}
+		listener.Close()
 		if err := DiscardDamaged(disk, err); err != nil {
 			return errors.Join(err, disk.Close())
 		}

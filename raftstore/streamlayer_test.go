@@ -48,10 +48,9 @@ func TestMovedNodesElect(t *testing.T) {
 					c.kill(id)
 					now[id] = moved(i)
 				}
+				c.moved = now
 				c.config = func(config *Config) {
 					dial := config.Dial
-					config.Listener.Close()
-					config.Listener = c.net.listen(now[config.Disk.NodeID()])
 					config.DialNode = func(ctx context.Context, node, _ string) (net.Conn, error) { return dial(ctx, now[node]) }
 				}
 				for id := range now {

@@ -14,26 +14,28 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/internal/testnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/secure"
 )
 
 // pair is links without the rest of a cluster.
 type pair struct {
 	t     *testing.T
-	net   *testnet.Network
+	net   *memnet.Network
 	began time.Time
 	ends  map[string]*end
 }
 
 type end struct {
 	*Manager
-	host *testnet.Host
+	host *memnet.Host
 	news signal
 }
 
 func newPair(t *testing.T) *pair {
-	return &pair{t: t, net: testnet.New(), began: time.Now(), ends: map[string]*end{}}
+	network := memnet.New(1)
+	network.SetBreakAfter(24 * time.Hour) // the links must detect a cut themselves
+	return &pair{t: t, net: network, began: time.Now(), ends: map[string]*end{}}
 }
 
 // ipOf returns the address of node n1, n2 and so on.
@@ -57,8 +59,8 @@ func newEnd(self Peer, clusterID string, network Net, ln net.Listener, began tim
 }
 
 func (p *pair) open(id, boot, clusterID string, tweak func(*Config)) *end {
-	host := p.net.Host(ipOf(id))
-	ln, _ := host.Listen(host.IP + ":7901")
+	host := p.net.Revive(ipOf(id))
+	ln, _ := host.Listen(host.IP() + ":7901")
 	e := newEnd(Peer{id, boot}, clusterID, host, ln, p.began, tweak)
 	e.host, p.ends[id] = host, e
 	e.Start()
@@ -444,7 +446,7 @@ func TestSecondBootWaitsForTheFirst(t *testing.T) {
 		if a.Session("n2") == 0 {
 			t.Error("the first boot's link suffered")
 		}
-		b.host.Kill()
+		p.net.Kill(b.host.IP())
 		b.close()
 		delete(p.ends, "n2")
 		s := a.Session("n2")
@@ -464,7 +466,7 @@ func TestSilentPeerLosesItsLink(t *testing.T) {
 		defer p.close()
 		a, b := p.open("n1", "b1", "c", nil), p.open("n2", "b1", "c", nil)
 		sa, sb := p.meet("n1", "n2")
-		p.net.Isolate("10.0.0.1", true)
+		p.net.Isolate("10.0.0.1")
 		time.Sleep(4 * time.Second)
 		if a.Session("n2") != sa || b.Session("n1") != sb {
 			t.Error("a pause of 4 s breaks the link")
@@ -476,7 +478,7 @@ func TestSilentPeerLosesItsLink(t *testing.T) {
 		if len(a.Gone(0)) > 0 {
 			t.Error("silence is no proof of death")
 		}
-		p.net.Isolate("10.0.0.1", false)
+		p.net.Rejoin("10.0.0.1")
 		a.awaitSession(t, "n2", sa)
 		b.awaitSession(t, "n1", sb)
 	})
@@ -488,7 +490,7 @@ func TestGoneNeedsRefusalBothWaysAndTime(t *testing.T) {
 		defer p.close()
 		a, b := p.open("n1", "b1", "c", nil), p.open("n2", "b1", "c", nil)
 		p.meet("n1", "n2")
-		b.host.Kill()
+		p.net.Kill(b.host.IP())
 		began := time.Now()
 		for len(a.Gone(300*time.Millisecond)) == 0 {
 			<-a.news

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/cluster/memnet"
 )
 
 // mesh runs f on n linked nodes, n1 to nN, that relay for each other.
@@ -30,7 +32,7 @@ func meshAt(t *testing.T, level, n int, f func(p *pair, a, b *end)) {
 
 // cut drops all packets between two nodes.
 func (p *pair) cut(a, b string) {
-	p.net.Update(func() { p.net.Cuts[[2]string{ipOf(a), ipOf(b)}], p.net.Cuts[[2]string{ipOf(b), ipOf(a)}] = true, true })
+	p.net.Wire(ipOf(a), ipOf(b), memnet.Wiring{There: true, Back: true})
 }
 
 func TestTunnelsLeadOnlyToLinkedNodes(t *testing.T) {

@@ -76,7 +76,7 @@ func TestReturnFromARelay(t *testing.T) {
 			if len(a.Status("n2").Via) == 0 || before[0] == 0 {
 				t.Fatalf("the link is not relayed: %+v", a.Status("n2"))
 			}
-			p.net.Update(func() { clear(p.net.Cuts) })
+			p.net.HealAll()
 			const messages = 300
 			for n := range uint64(messages) {
 				m := binary.BigEndian.AppendUint64(nil, n)

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/internal/testkit/checker"
-	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/raftstore"

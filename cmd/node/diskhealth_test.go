@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/memnet"
 	wsclient "innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/testkit/faultfs"
-	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )

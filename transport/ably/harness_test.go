@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -20,6 +19,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
@@ -237,46 +237,6 @@ func await1[T frame.ToOwner](t testing.TB, o *owner, match func(T) bool) (T, hea
 
 func anyOf[T any](T) bool { return true }
 
-// pipeListener accepts net.Pipe connections: sockets for bubbles of fake time.
-type pipeListener struct {
-	conns chan net.Conn
-	done  chan struct{}
-	once  sync.Once
-}
-
-func newPipeListener() *pipeListener {
-	return &pipeListener{conns: make(chan net.Conn), done: make(chan struct{})}
-}
-
-func (l *pipeListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.done) }); return nil }
-func (l *pipeListener) Addr() net.Addr { return pipeAddr{} }
-
-func (l *pipeListener) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	here, there := wstest.Pipe()
-	select {
-	case l.conns <- there:
-		return here, nil
-	case <-l.done:
-		return nil, net.ErrClosed
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-type pipeAddr struct{}
-
-func (pipeAddr) Network() string { return "pipe" }
-func (pipeAddr) String() string  { return "pipe" }
-
 // world is a gateway behind an HTTP server, with an owner that plays along.
 type world struct {
 	t     testing.TB
@@ -306,7 +266,7 @@ const (
 	flood         = 20
 )
 
-// newWorld uses pipes, or real sockets when tcp is set. Everything is routed to n1, epoch 1, session 1.
+// newWorld uses unbuffered in-memory connections, or real sockets when tcp is set. Everything is routed to n1, epoch 1, session 1.
 func newWorld(t testing.TB, tcp bool, tune func(*gateway.Config)) *world {
 	t.Helper()
 	o := newOwner()
@@ -325,8 +285,20 @@ func newWorld(t testing.TB, tcp bool, tune func(*gateway.Config)) *world {
 		}
 		ln, w.addr, w.dial = l, l.Addr().String(), (&net.Dialer{}).DialContext
 	} else {
-		l := newPipeListener()
-		ln, w.addr, w.dial = l, "pipe", l.dial
+		network := memnet.New(1)
+		network.SetUnbuffered()
+		l, err := network.Host("10.0.0.1").Listen(":80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ln, w.addr = l, l.Addr().String()
+		w.dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			c, err := network.Host("10.0.0.2").Dial(ctx, l.Addr().String())
+			if err != nil {
+				return nil, err
+			}
+			return wstest.BufferPongs(c), nil
+		}
 	}
 	w.srv = &http.Server{Handler: w.handler(), ConnState: func(c net.Conn, state http.ConnState) {
 		if accepted := w.accepted.Load(); accepted != nil && state == http.StateNew {
@@ -555,5 +527,3 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	}
 	t.Fatalf("never: %s", what)
 }
-
-var _ io.Closer = (*pipeListener)(nil)

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 )
 
 // fakeNode answers with its name, and records the requests that reach it.

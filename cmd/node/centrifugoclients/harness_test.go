@@ -18,7 +18,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/golang-jwt/jwt/v5"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"

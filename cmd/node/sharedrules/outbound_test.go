@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/internal/testkit/nodetest"
 )
 

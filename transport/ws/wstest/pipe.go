@@ -14,8 +14,11 @@ const pongHeader = 0x8a
 // while they read, so a ping that coincides with a close would otherwise hold up the server's last frames.
 func Pipe() (client, server net.Conn) {
 	client, server = net.Pipe()
-	return &clientConn{Conn: client}, server
+	return BufferPongs(client), server
 }
+
+// BufferPongs does the same for the client's end of any unbuffered connection.
+func BufferPongs(client net.Conn) net.Conn { return &clientConn{Conn: client} }
 
 type clientConn struct {
 	net.Conn

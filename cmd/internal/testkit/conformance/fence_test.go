@@ -3,7 +3,7 @@ package conformance
 import (
 	"time"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 )
 
 // fences cuts nodes off from each other, but not from their clients.

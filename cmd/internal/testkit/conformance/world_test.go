@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 )
 
 // App is one tenant, and an address from which its clients and its backend connect. Use it only on the goroutine that it was made for.

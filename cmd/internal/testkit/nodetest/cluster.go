@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 )

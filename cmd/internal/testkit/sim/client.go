@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/internal/client"
-	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/transport/ably/wire"
 )
 

@@ -1,6 +1,6 @@
 // Package sim runs whole clusters inside one test process, hurts them by a schedule drawn from a seed, and judges what
 // clients, webhook receivers and readers of the pull API saw. The nodes are the real ones (cmd/node); the network, the
-// disks and the time under them are not (cmd/internal/testkit/memnet, raftstore.MemDisk, testing/synctest). It says nothing about speed
+// disks and the time under them are not (cluster/memnet, raftstore.MemDisk, testing/synctest). It says nothing about speed
 // and nothing about operating systems: real processes are cmd/internal/testkit/chaos's business.
 //
 // # What to read first

@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/internal/testkit/checker"
 	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/cmd/internal/testkit/dialects"
-	"innkeeper/cmd/internal/testkit/memnet"
 	"innkeeper/cmd/internal/testkit/writers"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 )
 
 // What the wires between nodes are like where nothing hurts them.

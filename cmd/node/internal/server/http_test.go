@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cmd/internal/testkit/memnet"
+	"innkeeper/cluster/memnet"
 	"innkeeper/cmd/node/internal/component"
 )
 

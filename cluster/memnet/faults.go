@@ -1,7 +1,9 @@
 package memnet
 
 import (
+	"maps"
 	"net/netip"
+	"syscall"
 	"time"
 )
 
@@ -48,6 +50,8 @@ type Wiring struct {
 	// Reject refuses all, as a firewall does that answers with a reset: dials are refused, a connection is reset when it next
 	// sends, packets vanish.
 	Reject bool
+	// ResetBoth makes a rejecting firewall send the reset to the receiver too. Otherwise the receiver notices nothing until it sends.
+	ResetBoth bool
 }
 
 // Wire says what goes between a and b from now on; the zero Wiring is a whole wire, on which what was held arrives now. All
@@ -58,6 +62,7 @@ func (n *Network) Wire(a, b string, w Wiring) {
 		there, back := n.linkLocked(from, to), n.linkLocked(to, from)
 		there.cut, back.cut = w.There, w.Back
 		there.reject, back.reject = w.Reject, w.Reject
+		there.resetBoth, back.resetBoth = w.ResetBoth, w.ResetBoth
 	})
 }
 
@@ -83,6 +88,21 @@ func (n *Network) Isolate(ip string) { n.host(ip, func(h *Host) { h.state.isolat
 
 // Rejoin ends Isolate.
 func (n *Network) Rejoin(ip string) { n.host(ip, func(h *Host) { h.state.isolated = false }) }
+
+// ResetConnections breaks all connections of a host at both ends. The host keeps running and listening.
+func (n *Network) ResetConnections(ip string) {
+	h := n.Host(ip)
+	n.mu.Lock()
+	conns := maps.Clone(h.conns)
+	n.mu.Unlock()
+	for c := range conns {
+		c.mu.Lock()
+		for _, e := range c.ends {
+			e.failLocked(syscall.ECONNRESET)
+		}
+		c.mu.Unlock()
+	}
+}
 
 // Pause holds all that goes into or out of a host, as its peers see a process that was stopped by a signal: no
 // connection breaks by it, dials hang.

@@ -26,6 +26,7 @@ type Network struct {
 	breakAfter time.Duration
 	changed    chan struct{} // closed and replaced at every change of a fault: dials that hang look again
 	closed     bool
+	unbuffered bool
 
 	faults atomic.Uint64 // goes up with every change of a fault, under mu
 }
@@ -39,6 +40,7 @@ type link struct {
 	rng       *rand.Rand
 	cut       bool
 	reject    bool
+	resetBoth bool
 	refused   uint16 // a port to which dials are refused; 0: none
 	hasDelay  bool
 	delay     time.Duration
@@ -105,6 +107,24 @@ func (n *Network) SetBreakAfter(d time.Duration) {
 	n.faults.Add(1)
 }
 
+// SetUnbuffered makes new connections behave like net.Pipe: a write returns only when the peer has read all of it. A test can then
+// control exactly when a writer blocks.
+func (n *Network) SetUnbuffered() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.unbuffered = true
+}
+
+// Reaches reports whether both hosts are running and packets pass between them in both directions.
+func (n *Network) Reaches(a, b string) bool {
+	from, to := netip.MustParseAddr(a), netip.MustParseAddr(b)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	running := func(h *Host) bool { return h != nil && !h.dead }
+	p := n.pathLocked(from, to)
+	return running(n.hosts[from]) && running(n.hosts[to]) && !p.blocked() && !p.back && !p.reject
+}
+
 // Sent returns the number of bytes that one address has written to its connections with another.
 func (n *Network) Sent(from, to string) int64 {
 	n.mu.Lock()
@@ -114,11 +134,12 @@ func (n *Network) Sent(from, to string) int64 {
 
 // path is the state of a directed pair of hosts at one instant.
 type path struct {
-	paused bool // held without breaking
-	cut    bool // held, and breaks after a while
-	back   bool // the reverse is cut: bytes arrive, but their acknowledgement does not
-	reject bool // refused
-	breaks time.Duration
+	paused    bool // held without breaking
+	cut       bool // held, and breaks after a while
+	back      bool // the reverse is cut: bytes arrive, but their acknowledgement does not
+	reject    bool // refused
+	resetBoth bool // a refusal resets the receiver too
+	breaks    time.Duration
 }
 
 func (p path) blocked() bool { return p.paused || p.cut }
@@ -142,6 +163,7 @@ func (n *Network) pathLocked(from, to netip.Addr) path {
 	p.cut = isolated || there != nil && there.cut
 	p.back = isolated || back != nil && back.cut
 	p.reject = there != nil && there.reject
+	p.resetBoth = p.reject && there.resetBoth
 	return p
 }
 

@@ -340,3 +340,82 @@ func TestOutsideABubble(t *testing.T) {
 		t.Fatalf("got %d bytes, %v", len(got), err)
 	}
 }
+
+func TestUnbufferedWritesWaitForTheReader(t *testing.T) {
+	bubble(t, func(t *testing.T, n *Network) {
+		n.SetUnbuffered()
+		client, server := pair(t, n)
+		go io.ReadFull(server, make([]byte, 2))
+		client.SetWriteDeadline(time.Now().Add(time.Second))
+		if written, err := client.Write([]byte("abcd")); written != 2 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("wrote %d bytes with error %v, want the 2 that were read and a timeout", written, err)
+		}
+		client.SetWriteDeadline(time.Time{})
+		result := make(chan error, 1)
+		go func() {
+			_, err := client.Write([]byte("ef"))
+			result <- err
+		}()
+		synctest.Wait()
+		next := make([]byte, 1)
+		if _, err := server.Read(next); err != nil || string(next) != "e" {
+			t.Fatalf("read %q with error %v, want the start of the second write", next, err)
+		}
+		server.Close()
+		if err := <-result; !errors.Is(err, syscall.EPIPE) {
+			t.Errorf("the waiting write returned %v, want EPIPE", err)
+		}
+		if _, err := client.Read(next); err != io.EOF {
+			t.Errorf("read after the peer closed: %v, want EOF", err)
+		}
+	})
+}
+
+func TestResetConnectionsBreaksBothEndsAcrossACut(t *testing.T) {
+	bubble(t, func(t *testing.T, n *Network) {
+		client, server := pair(t, n)
+		n.Isolate(ipB)
+		n.ResetConnections(ipB)
+		for _, c := range []net.Conn{client, server} {
+			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+				t.Errorf("read at %v: %v, want a reset", c.LocalAddr(), err)
+			}
+		}
+		n.Rejoin(ipB)
+		if _, err := n.Host(ipA).Dial(t.Context(), server.LocalAddr().String()); err != nil {
+			t.Errorf("a new connection: %v", err)
+		}
+	})
+}
+
+func TestReachesNeedsBothHostsAndBothDirections(t *testing.T) {
+	for name, fault := range map[string]func(*Network){
+		"cut there": func(n *Network) { n.Wire(ipA, ipB, Wiring{There: true}) },
+		"cut back":  func(n *Network) { n.Wire(ipA, ipB, Wiring{Back: true}) },
+		"rejected":  func(n *Network) { n.Wire(ipA, ipB, Wiring{Reject: true}) },
+		"isolated":  func(n *Network) { n.Isolate(ipB) },
+		"killed":    func(n *Network) { n.Kill(ipB) },
+	} {
+		bubble(t, func(t *testing.T, n *Network) {
+			pair(t, n)
+			before := n.Reaches(ipA, ipB)
+			if fault(n); !before || n.Reaches(ipA, ipB) || n.Reaches(ipB, ipA) {
+				t.Errorf("%s: reachable before: %v; after: %v and %v", name, before, n.Reaches(ipA, ipB), n.Reaches(ipB, ipA))
+			}
+		})
+	}
+}
+
+func TestFirewallResetsTheReceiverOnlyWithResetBoth(t *testing.T) {
+	for both, want := range map[bool]error{true: syscall.ECONNRESET, false: os.ErrDeadlineExceeded} {
+		bubble(t, func(t *testing.T, n *Network) {
+			client, server := pair(t, n)
+			n.Wire(ipA, ipB, Wiring{Reject: true, ResetBoth: both})
+			client.Write([]byte("x"))
+			server.SetReadDeadline(time.Now().Add(time.Minute))
+			if _, err := server.Read(make([]byte, 1)); !errors.Is(err, want) {
+				t.Errorf("ResetBoth is %v: the receiver got %v, want %v", both, err, want)
+			}
+		})
+	}
+}

@@ -73,6 +73,9 @@ func (d *direction) pump() {
 			return
 		case p.reject:
 			d.refuse(s)
+			if p.resetBoth {
+				d.to.failLocked(syscall.ECONNRESET)
+			}
 			return
 		case s.due.After(now):
 			d.wake(s.due.Sub(now))

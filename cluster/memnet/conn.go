@@ -16,6 +16,8 @@ type conn struct {
 	mu   sync.Mutex
 	ends [2]*end
 	way  [2]direction // way[i] carries from ends[i] to the other
+
+	unbuffered bool
 }
 
 // end is one side of a connection, a net.Conn with CloseWrite.
@@ -28,6 +30,8 @@ type end struct {
 	// Guarded by c.mu.
 	recv      fifo[[]byte] // arrived and not read
 	recvBytes int
+	readBytes int64 // in total
+	writing   bool  // an unbuffered write waits for the peer
 	finished  bool  // the peer's last byte arrived
 	shutWrite bool  // CloseWrite was called
 	closed    bool  // Close was called, or the process is gone
@@ -40,7 +44,7 @@ type end struct {
 
 // newConn is called with the network's lock held.
 func newConn(from, to *Host, local, remote netip.AddrPort) *conn {
-	c := &conn{n: from.n}
+	c := &conn{n: from.n, unbuffered: from.n.unbuffered}
 	a, b := net.TCPAddrFromAddrPort(local), net.TCPAddrFromAddrPort(remote)
 	c.ends[0] = &end{c: c, side: 0, host: from, local: a, remote: b}
 	c.ends[1] = &end{c: c, side: 1, host: to, local: b, remote: a}
@@ -89,6 +93,7 @@ func (e *end) take(p []byte) int {
 		}
 	}
 	e.recvBytes -= n
+	e.readBytes += int64(n)
 	return n
 }
 
@@ -96,19 +101,13 @@ func (e *end) take(p []byte) int {
 func (e *end) Write(p []byte) (int, error) {
 	e.c.mu.Lock()
 	defer e.c.mu.Unlock()
+	if e.c.unbuffered {
+		return e.writeUnbuffered(p)
+	}
 	way := &e.c.way[e.side]
 	for sent := 0; ; {
-		switch {
-		case e.closed:
-			return sent, e.opError("write", e.closedErr())
-		case e.writeBy.passed():
-			return sent, e.opError("write", os.ErrDeadlineExceeded)
-		case e.err != nil:
-			return sent, e.opError("write", e.err)
-		case e.shutWrite:
-			return sent, e.opError("write", syscall.EPIPE)
-		case sent == len(p):
-			return sent, nil
+		if err := e.writeErr(); err != nil || sent == len(p) {
+			return sent, err
 		}
 		if room := way.room(); room > 0 {
 			k := way.way.segmentSize(min(room, len(p)-sent))
@@ -120,6 +119,51 @@ func (e *end) Write(p []byte) (int, error) {
 		}
 		e.writable.Wait()
 	}
+}
+
+// writeUnbuffered waits until the peer has read p. After an error, it takes back the bytes that wait there unread. The lock is held.
+func (e *end) writeUnbuffered(p []byte) (int, error) {
+	for e.writing && e.writeErr() == nil {
+		e.writable.Wait()
+	}
+	if err := e.writeErr(); err != nil || len(p) == 0 {
+		return 0, err
+	}
+	e.writing = true
+	defer func() {
+		e.writing = false
+		e.writable.Broadcast()
+	}()
+	way := &e.c.way[e.side]
+	start := way.to.readBytes
+	way.send(segment{data: append([]byte(nil), p...)})
+	for {
+		read := int(way.to.readBytes - start)
+		if read >= len(p) {
+			return len(p), nil
+		}
+		if err := e.writeErr(); err != nil {
+			way.to.recv.clear()
+			way.to.recvBytes = 0
+			return read, err
+		}
+		e.writable.Wait()
+	}
+}
+
+// writeErr returns the error with which a write fails now, or nil. The lock is held.
+func (e *end) writeErr() error {
+	switch {
+	case e.closed:
+		return e.opError("write", e.closedErr())
+	case e.writeBy.passed():
+		return e.opError("write", os.ErrDeadlineExceeded)
+	case e.err != nil:
+		return e.opError("write", e.err)
+	case e.shutWrite, e.c.unbuffered && e.c.ends[1-e.side].closed:
+		return e.opError("write", syscall.EPIPE)
+	}
+	return nil
 }
 
 // closedErr is what calls on a closed end say: a process that is gone hears why.
@@ -152,7 +196,10 @@ func (e *end) Close() error {
 		e.c.mu.Unlock()
 		return e.opError("close", net.ErrClosed)
 	}
-	e.hangUp(e.recvBytes > 0)
+	e.hangUp(e.recvBytes > 0 && !e.c.unbuffered)
+	if e.c.unbuffered {
+		e.c.ends[1-e.side].writable.Broadcast()
+	}
 	e.c.mu.Unlock()
 	e.c.settle()
 	return nil
