@@ -84,7 +84,7 @@ func ablyRealtime(comet bool) func(*App, User, ...string) (*Session, error) {
 }
 
 func ablyEvents(a *App, who User, channels ...string) (*Session, error) {
-	s, err := a.stream("GET", "/sse?v=1.2&channels="+url.QueryEscape(strings.Join(channels, ","))+"&"+a.AblyQuery(who), "")
+	s, err := a.Stream("GET", "/sse?v=1.2&channels="+url.QueryEscape(strings.Join(channels, ","))+"&"+a.AblyQuery(who), "")
 	if err != nil {
 		return nil, err
 	}

@@ -114,17 +114,21 @@ func (a *App) Refused(err error, parts ...string) {
 // URL returns the address of a path on the client listener.
 func (a *App) URL(path string) string { return "http://" + NodeIP(a.node) + ClientPort + path }
 
-// Request returns the body of a response, or an error with its status. header holds pairs of name and value.
-func (a *App) Request(method, url, body string, header ...string) (io.ReadCloser, error) {
+// Do sends a request with only the given header, which holds pairs of name and value. It returns the response whatever its status.
+func (a *App) Do(method, url, body string, header ...string) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(a.Context, method, url, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set("Content-Type", "application/json")
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
-	response, err := a.HTTP.Do(r)
+	return a.HTTP.Do(r)
+}
+
+// Request is Do for JSON. It returns the body of the response, or an error with its status.
+func (a *App) Request(method, url, body string, header ...string) (io.ReadCloser, error) {
+	response, err := a.Do(method, url, body, append([]string{"Content-Type", "application/json"}, header...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func centrifugoClient(transport string) func(*App, User, ...string) (*Session, e
 			connect = `{"id":1,"connect":` + connect + `}`
 		}
 		if path := "/" + a.ID + "/connection/" + transport; !strings.HasSuffix(transport, "websocket") {
-			s, err = a.stream("POST", path, connect)
+			s, err = a.Stream("POST", path, connect, "Content-Type", "application/json")
 		} else if s, err = a.Dial(path, who.Silent); err == nil {
 			err = s.Send(connect)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -22,9 +23,14 @@ type Session struct {
 	Last     string      // the latest message
 	// Close ends a WebSocket connection or a stream without a goodbye, as a closed browser tab does. It is nil for other entries.
 	Close func()
+	// CloseCode is the code in the WebSocket's close frame, or 0. It is set before the last message, which starts with EndPrefix.
+	CloseCode int
 
 	app *App
 }
+
+// EndPrefix starts the message that reports why a connection has ended.
+const EndPrefix = "end: "
 
 // ErrClosed is returned when a connection has ended.
 var ErrClosed = errors.New("closed")
@@ -102,7 +108,8 @@ func (a *App) receive(next func() ([]string, error)) *Session {
 		for err := error(nil); err == nil; {
 			var messages []string
 			if messages, err = next(); err != nil {
-				messages = []string{"end: " + err.Error()}
+				s.CloseCode = max(0, int(websocket.CloseStatus(err)))
+				messages = []string{EndPrefix + err.Error()}
 			}
 			for _, m := range messages {
 				select {
@@ -138,10 +145,17 @@ func (a *App) Dial(path string, silent bool) (*Session, error) {
 	return s, nil
 }
 
-func (a *App) stream(method, path, body string) (*Session, error) {
-	response, err := a.Request(method, a.URL(path), body)
+// Stream sends a request to the client listener, which must answer with status 200, and receives the lines of the response.
+func (a *App) Stream(method, path, body string, header ...string) (*Session, error) {
+	r, err := a.Do(method, a.URL(path), body, header...)
 	if err != nil {
 		return nil, err
+	}
+	response := r.Body
+	if r.StatusCode != http.StatusOK {
+		defer response.Close()
+		text, _ := io.ReadAll(response)
+		return nil, fmt.Errorf("status %d: %s", r.StatusCode, text)
 	}
 	lines := bufio.NewScanner(response)
 	s := a.receive(func() ([]string, error) {

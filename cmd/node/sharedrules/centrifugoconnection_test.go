@@ -1,4 +1,4 @@
-package centrifugoclients
+package sharedrules
 
 import (
 	"fmt"
@@ -10,10 +10,10 @@ import (
 	"github.com/coder/websocket"
 )
 
-const open = `{"channel":{"without_namespace":{"allow_subscribe_for_client":true,"allow_publish_for_subscriber":true}}}`
+const openChannels = `{"channel":{"without_namespace":{"allow_subscribe_for_client":true,"allow_publish_for_subscriber":true}}}`
 
-func TestConnectionTokens(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoConnectionTokens(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		for claims, code := range map[string]int{
 			fmt.Sprintf(`{"sub":"a","exp":%d}`, inSeconds(-5)):       109,
 			fmt.Sprintf(`{"sub":"a","nbf":%d}`, inSeconds(500)):      109,
@@ -25,7 +25,7 @@ func TestConnectionTokens(t *testing.T) {
 			`{"sub":"a","channels":["[meta]log"]}`:  107,
 			`{"sub":"a","caps":[{"match":"none"}]}`: 3500,
 		} {
-			w.Log(claims)
+			w.T.Log(claims)
 			w.dial("/connection/websocket").refused("connect", fmt.Sprintf(`{"token":%q}`, w.token("%s", claims)), code)
 		}
 		w.dial("/connection/websocket").refused("connect", fmt.Sprintf(`{"token":"%sAA"}`, w.token(`{"sub":"a"}`)), 3500)
@@ -33,7 +33,7 @@ func TestConnectionTokens(t *testing.T) {
 		w.dial("/connection/websocket").refused("subscribe", `{"channel":"news"}`, 3501)
 
 		connect := func(token, result string) {
-			w.Helper()
+			w.T.Helper()
 			w.dial("/connection/websocket").call("connect", fmt.Sprintf(`{"token":%q}`, token), result)
 		}
 		connect(w.token(`{"sub":"a","exp":%d.5}`, inSeconds(60)), `{"client":"ID","expires":true,"ttl":60,"ping":25,"pong":true}`)
@@ -42,20 +42,20 @@ func TestConnectionTokens(t *testing.T) {
 	})
 }
 
-func TestProtocolViolations(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoProtocolViolations(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		for message, code := range map[string]int{
 			`{}`: 3501, `{"id":2}`: 3501, `{"id":2,`: 3501, `{"subscribe":{"channel":"a"}}`: 3501, `{"id":2,"connect":{}}`: 3501,
 			`{"id":2,"subscribe":{}}`: 3501, `{"send":{"data":1}}`: 3508, strings.Repeat(" ", 65537): 1009,
 		} {
-			w.Logf("%.40s", message)
+			w.T.Logf("%.40s", message)
 			w.connect(`{"sub":"a"}`).send("%s", message).expectClose(code)
 		}
 	})
 }
 
-func TestPipelinedCommandsAreAllAnswered(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoPipelinedCommandsAreAllAnswered(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		c := w.dial("/connection/websocket").send(`{"id":1,"connect":{"token":%q}}
 {"id":2,"subscribe":{"channel":"a"}}
 {"id":3,"subscribe":{"channel":"a"}}
@@ -69,8 +69,8 @@ func TestPipelinedCommandsAreAllAnswered(t *testing.T) {
 	})
 }
 
-func TestPingsAndTimeouts(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoPingsAndTimeouts(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		w.dial("/connection/websocket").expectClose(3502)
 		answering, silent := w.connect(`{"sub":"a"}`), w.dialWith("/connection/websocket", false)
 		silent.send(`{"id":1,"connect":{"token":%q}}`, w.token(`{"sub":"a"}`)).next()
@@ -79,8 +79,8 @@ func TestPingsAndTimeouts(t *testing.T) {
 	})
 }
 
-func TestRefresh(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoRefresh(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		refresh := func(claims string, args ...any) string { return fmt.Sprintf(`{"token":%q}`, w.token(claims, args...)) }
 		c := w.connect(`{"sub":"a","exp":%d}`, inSeconds(5))
 		c.quiet(25 * time.Second) // within the grace period
@@ -95,28 +95,28 @@ func TestRefresh(t *testing.T) {
 	})
 }
 
-func TestOrigins(t *testing.T) {
-	run(t, `{"client":{"allowed_origins":["https://*.example.com"]},"sse":{"enabled":true}}`, func(w *world) {
-		for origin, allowed := range map[string]bool{"https://app.example.com": true, "https://example.com.evil": false, "http://" + nodeAddr: false} {
-			socket, response, _ := websocket.Dial(w.Context(), "ws://"+nodeAddr+"/connection/websocket",
-				&websocket.DialOptions{HTTPClient: w.web, HTTPHeader: http.Header{"Origin": {origin}}})
+func TestCentrifugoOrigins(t *testing.T) {
+	runCentrifugo(t, `{"client":{"allowed_origins":["https://*.example.com"]},"sse":{"enabled":true}}`, func(w centrifugoApp) {
+		for origin, allowed := range map[string]bool{"https://app.example.com": true, "https://example.com.evil": false, w.URL(""): false} {
+			socket, response, _ := websocket.Dial(w.Context, w.URL("/connection/websocket"),
+				&websocket.DialOptions{HTTPClient: w.HTTP, HTTPHeader: http.Header{"Origin": {origin}}})
 			if socket != nil {
 				socket.CloseNow()
 			}
 			if (socket != nil) != allowed || !allowed && response.StatusCode != http.StatusForbidden {
-				w.Errorf("WebSocket from %s: %s", origin, response.Status)
+				w.T.Errorf("WebSocket from %s: %s", origin, response.Status)
 			}
 			h := w.request(http.MethodOptions, "/emulation", "", "Origin", origin).Header
 			if (h.Get("Access-Control-Allow-Origin") != "") != allowed || (h.Get("Access-Control-Allow-Credentials") == "true") != allowed {
-				w.Errorf("preflight from %s: %v", origin, h)
+				w.T.Errorf("preflight from %s: %v", origin, h)
 			}
 		}
 	})
 }
 
-func TestConnectionLimits(t *testing.T) {
-	run(t, `{"client":{"user_connection_limit":1,"connection_limit":2,"channel_limit":1},
-		"channel":{"without_namespace":{"allow_subscribe_for_client":true}}}`, func(w *world) {
+func TestCentrifugoConnectionLimits(t *testing.T) {
+	runCentrifugo(t, `{"client":{"user_connection_limit":1,"connection_limit":2,"channel_limit":1},
+		"channel":{"without_namespace":{"allow_subscribe_for_client":true}}}`, func(w centrifugoApp) {
 		connect := func(claims string) string { return fmt.Sprintf(`{"token":%q}`, w.token("%s", claims)) }
 		settle := func() { time.Sleep(5 * time.Second) } // closed connections are released
 		first := w.connect(`{"sub":"a"}`)
@@ -126,19 +126,19 @@ func TestConnectionLimits(t *testing.T) {
 		w.dial("/connection/websocket").refused("connect", connect(`{"sub":"b","channels":["x","y"]}`), 3505)
 		settle()
 		w.connect(`{"sub":"b"}`)
-		if _, response, err := websocket.Dial(w.Context(), "ws://"+nodeAddr+"/connection/websocket", &websocket.DialOptions{HTTPClient: w.web}); err == nil ||
+		if _, response, err := websocket.Dial(w.Context, w.URL("/connection/websocket"), &websocket.DialOptions{HTTPClient: w.HTTP}); err == nil ||
 			response.StatusCode != http.StatusServiceUnavailable {
 			w.Fatalf("a third connection: %v", err)
 		}
-		first.socket.CloseNow()
+		first.session.Close()
 		settle()
 		w.connect(`{"sub":"a"}`)
 	})
 }
 
-func TestPersonalChannelWithSingleConnection(t *testing.T) {
-	run(t, `{"client":{"subscribe_to_user_personal_channel":{"enabled":true,"single_connection":true}},
-		"channel":{"without_namespace":{"presence":true}}}`, func(w *world) {
+func TestCentrifugoPersonalChannelWithSingleConnection(t *testing.T) {
+	runCentrifugo(t, `{"client":{"subscribe_to_user_personal_channel":{"enabled":true,"single_connection":true}},
+		"channel":{"without_namespace":{"presence":true}}}`, func(w centrifugoApp) {
 		first, other, second := w.connect(`{"sub":"a"}`), w.connect(`{"sub":"b"}`), w.connect(`{"sub":"a"}`)
 		first.expectClose(3504)
 		w.api("publish", `{"channel":"#a","data":1}`)
@@ -147,11 +147,11 @@ func TestPersonalChannelWithSingleConnection(t *testing.T) {
 	})
 }
 
-func TestServerAPIActsOnConnections(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoServerAPIActsOnConnections(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		a, b := w.connect(`{"sub":"u"}`), w.connect(`{"sub":"u"}`)
 		w.api("subscribe", `{"user":"u","channel":"x","data":{"k":1}}`)
-		for _, c := range []*client{a, b} {
+		for _, c := range []*centrifugoClient{a, b} {
 			c.expect(`{"push":{"channel":"x","subscribe":{"data":{"k":1}}}}`)
 		}
 		w.api("unsubscribe", `{"user":"u","channel":"x","client":%q}`, a.id)
@@ -165,8 +165,8 @@ func TestServerAPIActsOnConnections(t *testing.T) {
 	})
 }
 
-func TestRevocationReachesLiveConnections(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoRevocationReachesLiveConnections(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		c := w.connect(`{"sub":"a","jti":"connection"}`)
 		request := fmt.Sprintf(`{"channel":"$x","token":%q}`, w.token(`{"sub":"a","channel":"$x","jti":"subscription"}`))
 		c.call("subscribe", request, `{}`)
@@ -178,8 +178,8 @@ func TestRevocationReachesLiveConnections(t *testing.T) {
 	})
 }
 
-func TestRepeatedSubscribeCallRenewsTheSubscription(t *testing.T) {
-	run(t, open, func(w *world) {
+func TestCentrifugoRepeatedSubscribeCallRenewsTheSubscription(t *testing.T) {
+	runCentrifugo(t, openChannels, func(w centrifugoApp) {
 		c := w.connect(`{"sub":"u"}`)
 		w.api("subscribe", `{"user":"u","channel":"x","expire_at":%d}`, inSeconds(10))
 		c.expect(`{"push":{"channel":"x","subscribe":{}}}`)
@@ -189,11 +189,11 @@ func TestRepeatedSubscribeCallRenewsTheSubscription(t *testing.T) {
 	})
 }
 
-func TestConnectionRateLimit(t *testing.T) {
-	run(t, `{"client":{"connection_rate_limit":1}}`, func(w *world) {
+func TestCentrifugoConnectionRateLimit(t *testing.T) {
+	runCentrifugo(t, `{"client":{"connection_rate_limit":1}}`, func(w centrifugoApp) {
 		w.dial("/connection/websocket")
 		if r := w.request(http.MethodGet, "/connection/websocket", ""); r.StatusCode != http.StatusServiceUnavailable {
-			w.Errorf("a second handshake within a second: %s", r.Status)
+			w.T.Errorf("a second handshake within a second: %s", r.Status)
 		}
 		time.Sleep(time.Second) // fake time
 		w.connect(`{"sub":"a"}`)

@@ -1,7 +1,6 @@
-package centrifugoclients
+package sharedrules
 
 import (
-	"bufio"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -16,30 +15,11 @@ const allTransports = `{
 "uni_http_stream":{"enabled":true,"connect_code_to_http_response":{"enabled":true,"transforms":[{"code":109,"to":{"status_code":401,"body":"renew"}}]}},
 "channel":{"without_namespace":{"allow_subscribe_for_client":true}}}`
 
-// stream reads the messages of an HTTP response. Its end appears as {"close":0}.
-func (w *world) stream(method, path, body string) *client {
-	w.Helper()
-	response := w.request(method, path, body)
-	if response.StatusCode != http.StatusOK {
-		w.Fatalf("%s: %s", path, response.Status)
-	}
-	c := &client{world: w, messages: make(chan string, 1000)}
-	go func() {
-		for lines := bufio.NewScanner(response.Body); lines.Scan(); {
-			if line := strings.TrimPrefix(lines.Text(), "data: "); line != "" {
-				c.messages <- line
-			}
-		}
-		c.messages <- `{"close":0}`
-	}()
-	return c
-}
-
-func TestUnidirectionalTransports(t *testing.T) {
-	run(t, allTransports, func(w *world) {
+func TestCentrifugoUnidirectionalTransports(t *testing.T) {
+	runCentrifugo(t, allTransports, func(w centrifugoApp) {
 		request := fmt.Sprintf(`{"token":%q,"subs":{"asked":{},"$private":{}}}`, w.token(`{"sub":"a"}`))
 		query := "?cf_connect=" + url.QueryEscape(request)
-		clients := []*client{
+		clients := []*centrifugoClient{
 			w.stream(http.MethodGet, "/connection/uni_sse"+query, ""), w.stream(http.MethodPost, "/connection/uni_sse", request),
 			w.stream(http.MethodPost, "/connection/uni_http_stream", request),
 			w.dialWith("/connection/uni_websocket"+query, false), w.dialWith("/connection/uni_websocket", false).send("%s", request),
@@ -61,13 +41,13 @@ func TestUnidirectionalTransports(t *testing.T) {
 		expired := fmt.Sprintf(`{"token":%q}`, w.token(`{"sub":"a","exp":1}`))
 		w.stream(http.MethodPost, "/connection/uni_sse", expired).expect(`{"disconnect":{"code":3005,"reason":"connection expired"}}`).expectClose(0)
 		if r := w.request(http.MethodPost, "/connection/uni_http_stream", expired); r.StatusCode != http.StatusUnauthorized || w.body(r) != "renew" {
-			w.Errorf("an expired token: %s", r.Status)
+			w.T.Errorf("an expired token: %s", r.Status)
 		}
 	})
 }
 
-func TestEmulation(t *testing.T) {
-	run(t, allTransports, func(w *world) {
+func TestCentrifugoEmulation(t *testing.T) {
+	runCentrifugo(t, allTransports, func(w centrifugoApp) {
 		emulate := func(session, command string) int {
 			return w.request(http.MethodPost, "/emulation", fmt.Sprintf(`{"node":"n","session":%q,"data":%q}`, session, command)).StatusCode
 		}
@@ -80,7 +60,7 @@ func TestEmulation(t *testing.T) {
 			c.expect(`{"id":2,"subscribe":{}}`).expect(`{}`).expect(`{"push":{"disconnect":{"code":3012,"reason":"no pong"}}}`).expectClose(0)
 			time.Sleep(time.Second)
 			if status := emulate(session, `{}`); status != http.StatusNotFound {
-				w.Errorf("%s: status %d for an ended session", path, status)
+				w.T.Errorf("%s: status %d for an ended session", path, status)
 			}
 		}
 		for _, c := range []struct {
@@ -91,7 +71,7 @@ func TestEmulation(t *testing.T) {
 			{http.MethodPost, "/connection/uni_sse", `[`, 400}, {http.MethodPost, "/connection/http_stream", strings.Repeat(" ", 65537), 413},
 		} {
 			if got := w.request(c.method, c.path, c.body).StatusCode; got != c.status {
-				w.Errorf("%s %s: status %d, want %d", c.method, c.path, got, c.status)
+				w.T.Errorf("%s %s: status %d, want %d", c.method, c.path, got, c.status)
 			}
 		}
 	})

@@ -1,4 +1,4 @@
-package centrifugoclients
+package sharedrules
 
 import (
 	"fmt"
@@ -7,18 +7,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
 )
 
 const concurrent = `{
 "client":{"concurrency":16,"channel_limit":30},
 "channel":{
-	"proxy":{"subscribe":{"endpoint":"http://10.0.0.2:9000/proxy"},"publish":{"endpoint":"http://10.0.0.2:9000/proxy"}},
+	"proxy":{"subscribe":{"endpoint":"http://` + nodetest.BackendAddr + `/proxy"},"publish":{"endpoint":"http://` + nodetest.BackendAddr + `/proxy"}},
 	"without_namespace":{"subscribe_proxy_enabled":true,"publish_proxy_enabled":true}}}`
 
 // slowProxy allows everything after 250 ms, or immediately if the request contains "fast". It returns a channel with one item per request.
-func (w *world) slowProxy() chan struct{} {
+func (w centrifugoApp) slowProxy() chan struct{} {
 	asked := make(chan struct{}, 100)
-	w.backend.HandleFunc("/proxy", func(rw http.ResponseWriter, r *http.Request) {
+	w.Backend.HandleFunc("/proxy", func(rw http.ResponseWriter, r *http.Request) {
 		asked <- struct{}{}
 		if body, _ := io.ReadAll(r.Body); !strings.Contains(string(body), "fast") {
 			time.Sleep(250 * time.Millisecond)
@@ -36,15 +38,15 @@ func series(n int, format string) (lines []string) {
 	return lines
 }
 
-func TestProxiesAreAskedConcurrently(t *testing.T) {
-	run(t, concurrent, func(w *world) {
+func TestCentrifugoProxiesAreAskedConcurrently(t *testing.T) {
+	runCentrifugo(t, concurrent, func(w centrifugoApp) {
 		w.slowProxy()
 		c := w.connect(`{"sub":"a"}`)
 		inTwoRounds := func(commands, replies []string) {
 			began := time.Now()
 			c.send("%s", strings.Join(commands, "\n")).expect(replies...)
 			if took := time.Since(began); took < 500*time.Millisecond || took >= 750*time.Millisecond {
-				w.Errorf("30 commands took %v of fake time, want two rounds of 250 ms", took)
+				w.T.Errorf("30 commands took %v of fake time, want two rounds of 250 ms", took)
 			}
 		}
 		inTwoRounds(series(31, `{"id":%d,"subscribe":{"channel":"c%[1]d"}}`),
@@ -53,8 +55,8 @@ func TestProxiesAreAskedConcurrently(t *testing.T) {
 	})
 }
 
-func TestConcurrentCommandsKeepTheOrderOfTheirChannel(t *testing.T) {
-	run(t, concurrent, func(w *world) {
+func TestCentrifugoConcurrentCommandsKeepTheOrderOfTheirChannel(t *testing.T) {
+	runCentrifugo(t, concurrent, func(w centrifugoApp) {
 		asked := w.slowProxy()
 		c := w.connect(`{"sub":"a"}`)
 		c.send(`{"id":2,"subscribe":{"channel":"x"}}`).send(`{"id":3,"subscribe":{"channel":"x"}}`).send(`{"id":4,"unsubscribe":{"channel":"x"}}`)
@@ -79,24 +81,24 @@ func TestConcurrentCommandsKeepTheOrderOfTheirChannel(t *testing.T) {
 	})
 }
 
-func TestDisconnectDuringConcurrentSubscribesLeavesNoSubscriber(t *testing.T) {
-	run(t, concurrent, func(w *world) {
+func TestCentrifugoDisconnectDuringConcurrentSubscribesLeavesNoSubscriber(t *testing.T) {
+	runCentrifugo(t, concurrent, func(w centrifugoApp) {
 		asked := w.slowProxy()
 		c := w.connect(`{"sub":"a"}`).send("%s", strings.Join(series(10, `{"id":%d,"subscribe":{"channel":"c%[1]d"}}`), "\n"))
 		<-asked
-		c.socket.CloseNow()
+		c.session.Close()
 		time.Sleep(10 * time.Second) // of fake time
-		contains(w.T, w.api("channels", `{}`), `"channels":{}`)
+		w.Expect(w.api("channels", `{}`), `"channels":{}`)
 	})
 }
 
-func TestLongNamesAndRepeatedSlashesInTheServerAPI(t *testing.T) {
-	run(t, `{"client":{"insecure":true}}`, func(w *world) {
+func TestCentrifugoLongNamesAndRepeatedSlashesInTheServerAPI(t *testing.T) {
+	runCentrifugo(t, `{"client":{"insecure":true}}`, func(w centrifugoApp) {
 		long := strings.Repeat("x", 256)
 		c := w.connect(`{"sub":"a","channels":[%q]}`, long)
 		r := w.request(http.MethodPost, "//api/publish?api_key=api-key", fmt.Sprintf(`{"channel":%q,"data":1}`, long))
-		if contains(w.T, w.body(r), `{"result":{}}`); r.Request.URL.Path != "/api/publish" {
-			w.Errorf("the request was served at %s, want a redirect", r.Request.URL.Path)
+		if w.Expect(w.body(r), `{"result":{}}`); r.Request.URL.Path != "/api/publish" {
+			w.T.Errorf("the request was served at %s, want a redirect", r.Request.URL.Path)
 		}
 		c.expectText(`"pub":{"data":1}`)
 		c.refused("subscribe", fmt.Sprintf(`{"channel":%q}`, long+"y"), 107)

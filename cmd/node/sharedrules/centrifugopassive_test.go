@@ -1,4 +1,4 @@
-package centrifugoclients
+package sharedrules
 
 import (
 	"fmt"
@@ -6,14 +6,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
 )
 
-func TestPassiveConnection(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoPassiveConnection(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		expectOccupied := func(want bool) {
-			w.Helper()
+			w.T.Helper()
 			time.Sleep(2 * time.Minute) // longer than the vacate delay, and than a channel stays open
-			if got := w.body(w.request(http.MethodGet, "/occupied?key="+ablyKey, "")); strings.Contains(got, "log:x") != want {
+			if got := w.body(w.request(http.MethodGet, "/occupied?key="+nodetest.DemoKey, "")); strings.Contains(got, "log:x") != want {
 				w.Fatalf("occupied channels: %s", got)
 			}
 		}

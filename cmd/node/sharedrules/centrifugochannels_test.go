@@ -1,4 +1,4 @@
-package centrifugoclients
+package sharedrules
 
 import (
 	"encoding/base64"
@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/centrifugal/fdelta"
-	"github.com/centrifugal/protocol"
+	centrifugal "github.com/centrifugal/protocol"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
 )
 
-const namespaces = `{"client":{"recovery_max_publication_limit":3,"history_max_publication_limit":4},"channel":{"namespaces":[
+const centrifugoNamespaces = `{"client":{"recovery_max_publication_limit":3,"history_max_publication_limit":4},"channel":{"namespaces":[
 	{"name":"closed","presence":true,"history_size":5,"history_ttl":"60s"},
 	{"name":"plain","allow_subscribe_for_client":true,"allow_user_limited_channels":true},
 	{"name":"room","allow_subscribe_for_client":true,"allow_subscribe_for_anonymous":true,"allow_publish_for_subscriber":true,
@@ -23,13 +25,13 @@ const namespaces = `{"client":{"recovery_max_publication_limit":3,"history_max_p
 	{"name":"cache","allow_subscribe_for_client":true,"history_size":5,"history_ttl":"60s","force_recovery":true,"force_recovery_mode":"cache"}
 ]}}`
 
-func TestPermissions(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoPermissions(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		c := w.connect(`{"sub":"a"}`)
 		for channel, code := range map[string]int{
 			"top": 103, "closed:x": 103, "nowhere:x": 102, "$plain:x": 103, "plain:x#b,c": 103, "plain:é": 107, "plain:" + strings.Repeat("x", 250): 107,
 		} {
-			w.Log(channel)
+			w.T.Log(channel)
 			c.refused("subscribe", fmt.Sprintf(`{"channel":%q}`, channel), code)
 		}
 		c.call("subscribe", `{"channel":"plain:x#b,a"}`, `{}`).call("subscribe", `{"channel":"room:x#b"}`, `{}`)
@@ -44,8 +46,8 @@ func TestPermissions(t *testing.T) {
 	})
 }
 
-func TestCapabilities(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoCapabilities(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		c := w.connect(`{"sub":"a","caps":[{"channels":["closed:a*"],"match":"wildcard","allow":["sub","prs"]}]}`)
 		c.call("subscribe", `{"channel":"closed:ab"}`, `{}`).call("presence_stats", `{"channel":"closed:ab"}`, `{"num_clients":1,"num_users":1}`)
 		c.refused("history", `{"channel":"closed:ab"}`, 103)
@@ -58,8 +60,8 @@ func TestCapabilities(t *testing.T) {
 	})
 }
 
-func TestSubscriptionTokens(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoSubscriptionTokens(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		request := func(user, channel string, lifetime int64) string {
 			return fmt.Sprintf(`{"channel":"$closed:x","token":%q}`, w.token(`{"sub":%q,"channel":%q,"exp":%d}`, user, channel, inSeconds(lifetime)))
 		}
@@ -76,8 +78,8 @@ func TestSubscriptionTokens(t *testing.T) {
 	})
 }
 
-func TestPresence(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoPresence(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		const ann, anonymous = `{"info":{"user":"ann","client":"ID","conn_info":{"n":1}}}`, `{"info":{"user":"","client":"ID"}}`
 		a, b := w.connect(`{"sub":"ann","info":{"n":1}}`), w.connect(`{"sub":""}`)
 		a.call("subscribe", `{"channel":"room:x","join_leave":true}`, `{}`).expect(`{"push":{"channel":"room:x","join":` + ann + `}}`)
@@ -86,26 +88,26 @@ func TestPresence(t *testing.T) {
 		a.send(`{"id":2,"presence":{"channel":"room:x"}}`).expectText(`"`+a.id+`":{"user":"ann"`, `"`+b.id+`":{`)
 		b.quiet(time.Second)
 		left := time.Now()
-		b.socket.CloseNow()
+		b.session.Close()
 		a.expect(`{"push":{"channel":"room:x","leave":` + anonymous + `}}`)
 		if d := time.Since(left); d > 2*time.Second {
-			w.Errorf("the leave waited for a grace period of %v", d)
+			w.T.Errorf("the leave waited for a grace period of %v", d)
 		}
 		a.call("presence_stats", `{"channel":"room:x"}`, `{"num_clients":1,"num_users":1}`)
 	})
 }
 
-func TestPresenceHasNoMemberLimit(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoPresenceHasNoMemberLimit(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		for i := range 210 {
 			w.connect(`{"sub":"u%d","channels":["room:x"]}`, i%70)
 		}
-		contains(w.T, w.api("presence_stats", `{"channel":"room:x"}`), `"num_clients":210`, `"num_users":70`)
+		w.Expect(w.api("presence_stats", `{"channel":"room:x"}`), `"num_clients":210`, `"num_users":70`)
 	})
 }
 
-func (w *world) publishNumbers(channel string, from, to int) {
-	w.Helper()
+func (w centrifugoApp) publishNumbers(channel string, from, to int) {
+	w.T.Helper()
 	for i := from; i <= to; i++ {
 		w.api("publish", `{"channel":%q,"data":%d}`, channel, i)
 	}
@@ -120,8 +122,8 @@ func numbered(offsets ...int) string {
 	return `"publications":[` + strings.Join(list, ",") + `]`
 }
 
-func TestHistory(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoHistory(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		w.publishNumbers("log:x", 1, 7)
 		c := w.connect(`{"sub":"a","channels":["log:x"]}`)
 		for query, publications := range map[string]string{
@@ -139,8 +141,8 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-func TestRecovery(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoRecovery(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		const stream = `"recoverable":true,"positioned":true,"epoch":"E"`
 		first := w.connect(`{"sub":"a"}`).call("subscribe", `{"channel":"log:x"}`, `{`+stream+`}`)
 		w.publishNumbers("log:x", 1, 5)
@@ -166,8 +168,8 @@ func TestRecovery(t *testing.T) {
 	})
 }
 
-func TestTagsFilter(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoTagsFilter(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		publish := func(prices ...string) {
 			for _, price := range prices {
 				w.api("publish", `{"channel":"log:x","data":%s,"tags":{"price":%[1]q}}`, price)
@@ -181,30 +183,30 @@ func TestTagsFilter(t *testing.T) {
 	})
 }
 
-func TestDeltas(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoDeltas(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		payload := func(s string) string {
 			return `{"text":"` + strings.Repeat("ab ", 40) + s + strings.Repeat("cd ", 40) + `"}`
 		}
 		var previous []byte
-		check := func(p *protocol.Publication, want string, wantDelta bool) {
-			w.Helper()
+		check := func(p *centrifugal.Publication, want string, wantDelta bool) {
+			w.T.Helper()
 			var text string
-			w.must(json.Unmarshal(p.Data, &text))
+			w.Must(json.Unmarshal(p.Data, &text))
 			got := []byte(text)
 			if p.Delta {
 				var err error
 				got, err = fdelta.Apply(previous, got)
-				w.must(err)
+				w.Must(err)
 			}
 			if previous = got; string(got) != want || p.Delta != wantDelta {
 				w.Fatalf("got %s (delta: %v), want %s (delta: %v)", got, p.Delta, want, wantDelta)
 			}
 		}
 		c := w.connect(`{"sub":"a"}`)
-		next := func() *protocol.Reply {
-			reply, err := protocol.NewJSONReplyDecoder([]byte(c.next())).Decode()
-			w.must(err)
+		next := func() *centrifugal.Reply {
+			reply, err := centrifugal.NewJSONReplyDecoder([]byte(c.next())).Decode()
+			w.Must(err)
 			return reply
 		}
 		w.api("publish", `{"channel":"log:x","data":%s}`, payload("a"))
@@ -220,8 +222,8 @@ func TestDeltas(t *testing.T) {
 	})
 }
 
-func TestPayloadsAreOpaque(t *testing.T) {
-	run(t, namespaces, func(w *world) {
+func TestCentrifugoPayloadsAreOpaque(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
 		c := w.connect(`{"sub":"a","channels":["plain:x"]}`)
 		w.api("publish", "{\"channel\":\"plain:x\",\"data\":{\"b\": 1.50,\n\"a\":12345678901234567890}}")
 		c.expectText(`"data":{"b": 1.50,"a":12345678901234567890}`)
@@ -230,9 +232,9 @@ func TestPayloadsAreOpaque(t *testing.T) {
 	})
 }
 
-func TestChannelsAreSharedWithAbly(t *testing.T) {
-	run(t, namespaces, func(w *world) {
-		authorization := "Basic " + base64.StdEncoding.EncodeToString([]byte(ablyKey))
+func TestCentrifugoChannelsAreSharedWithAbly(t *testing.T) {
+	runCentrifugo(t, centrifugoNamespaces, func(w centrifugoApp) {
+		authorization := "Basic " + base64.StdEncoding.EncodeToString([]byte(nodetest.DemoKey))
 		rest := func(method, path, body string) string {
 			return w.body(w.request(method, path, body, "Authorization", authorization, "Content-Type", "application/json", "Accept", "application/json"))
 		}
@@ -247,13 +249,13 @@ func TestChannelsAreSharedWithAbly(t *testing.T) {
 			c.expect(`{"push":{"channel":"room:x","pub":` + publication + `}}`)
 		}
 		forged := `{"data":"x","extras":{"privileged":{"centrifugo":{"connInfo":"MQ=="}}}}`
-		contains(w.T, rest(http.MethodPost, "/channels/room:x/messages", forged), "40160")
-		contains(w.T, rest(http.MethodGet, "/channels/room:x/presence", ""), `"clientId":"ann"`, `{\"n\":1}`)
-		contains(w.T, rest(http.MethodGet, "/channels/room:x", ""), `"subscribers":1`, `"publishers":1`, `"presenceMembers":1`)
-		contains(w.T, rest(http.MethodGet, "/events?after=0", ""), `"room:x"`, `occupied`)
+		w.Expect(rest(http.MethodPost, "/channels/room:x/messages", forged), "40160")
+		w.Expect(rest(http.MethodGet, "/channels/room:x/presence", ""), `"clientId":"ann"`, `{\"n\":1}`)
+		w.Expect(rest(http.MethodGet, "/channels/room:x", ""), `"subscribers":1`, `"publishers":1`, `"presenceMembers":1`)
+		w.Expect(rest(http.MethodGet, "/events?after=0", ""), `"room:x"`, `occupied`)
 
 		w.connect(`{"sub":"a","channels":["log:x"]}`)
 		rest(http.MethodPost, "/channels/log:x/messages", `[{"data":"a"},{"data":"b"}]`)
-		contains(w.T, w.api("history", `{"channel":"log:x","limit":1,"reverse":true}`), `"data":"b"`, `"offset":2`)
+		w.Expect(w.api("history", `{"channel":"log:x","limit":1,"reverse":true}`), `"data":"b"`, `"offset":2`)
 	})
 }
