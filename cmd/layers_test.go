@@ -108,23 +108,23 @@ var layers = []layer{
 	},
 
 	{path: "transport/egress", reason: "every outgoing connection uses it, in any protocol"},
-	{path: "transport/httpclient", imports: "transport/egress", reason: "every HTTP client of the node can use it"},
+	{path: "transport/web/httpclient", imports: "transport/egress", reason: "every HTTP client of the node can use it"},
 	{path: "transport/certs", reason: "certificates are loaded, validated and replaced without a node"},
 	{
-		path: "transport/certs/issuance", imports: "cluster/clock cluster/tables transport/certs transport/httpclient",
+		path: "transport/certs/issuance", imports: "cluster/clock cluster/tables transport/certs transport/web/httpclient",
 		reason: "certificates are table rows; the node supplies the partition log",
 	},
-	{path: "transport/tracing", imports: "channel/frame", reason: "spans are recorded and exported independently of the traced code"},
+	{path: "transport/telemetry/tracing", imports: "channel/frame", reason: "spans are recorded and exported independently of the traced code"},
 	{
 		path: "transport", imports: `actor/turn channel channel/annotations channel/frame channel/history channel/host cluster/clock cluster/rawsocket
-			cluster/ring cluster/tables cluster/topology raftstore/workers transport/egress transport/httpclient transport/tracing`,
+			cluster/ring cluster/tables cluster/topology raftstore/workers transport/egress transport/web/httpclient transport/telemetry/tracing`,
 		reason: "it reaches owners through an interface, and never uses gossip or Raft",
 	},
 	{path: "transport/auth", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
 	{path: "transport/channelname", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
 	{path: "transport/errcode", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
 	{path: "transport/limits", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
-	{path: "transport/meter", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
+	{path: "transport/telemetry/meter", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
 	{
 		path: "transport/ws", inherits: true, never: dialects + " channel/... transport/gateway/...",
 		reason: "WebSocket framing is independent of channels and dialects",
@@ -141,10 +141,10 @@ var layers = []layer{
 
 	{path: "transport/centrifugo/listeners", imports: "transport transport/certs", reason: "it adds TLS to the server API; the node opens the sockets"},
 	{
-		path: "transport/tracing/hops", imports: "channel channel/frame channel/host transport transport/tracing",
+		path: "transport/telemetry/tracing/hops", imports: "channel channel/frame channel/host transport transport/telemetry/tracing",
 		reason: "it wraps packages that do not record spans themselves",
 	},
-	{path: "transport/peers", imports: "cluster/tables transport", reason: "it answers other gateways, which reach it through an interface"},
+	{path: "transport/gateway/peers", imports: "cluster/tables transport", reason: "it answers other gateways, which reach it through an interface"},
 	{path: "transport/dispatch/rules", imports: "channel/frame transport", reason: "it selects the rules that the dispatcher serves"},
 	{
 		path: "transport/auth/authority", imports: "channel/frame cluster/clock cluster/tables transport",
@@ -155,20 +155,20 @@ var layers = []layer{
 		reason: "the node supplies the partition log and the member list",
 	},
 	{
-		path: "transport/meter/recorder", imports: "channel channel/frame channel/host cluster/clock cluster/ring cluster/tables transport",
+		path: "transport/telemetry/meter/recorder", imports: "channel channel/frame channel/host cluster/clock cluster/ring cluster/tables transport",
 		reason: "it samples, reports and stores, so that package meter needs no clock or network",
 	},
 	{
-		path: "transport/meter/usage", imports: `channel channel/host cluster/clock cluster/ring cluster/tables transport transport/limits/enforcer
-			transport/meter/recorder`,
+		path: "transport/telemetry/meter/usage", imports: `channel channel/host cluster/clock cluster/ring cluster/tables transport transport/limits/enforcer
+			transport/telemetry/meter/recorder`,
 		reason: "reports read the meter; the simulated month also runs the recorder and the enforcer",
 	},
 	{
-		path: "transport/control/applied", imports: "cluster/clock cluster/tables",
+		path: "transport/admin/control/applied", imports: "cluster/clock cluster/tables",
 		reason: "it stores the apps of configuration files without interpreting them",
 	},
 	{
-		path: "transport/control/provision", imports: "cluster/clock cluster/tables transport transport/auth/authority transport/limits/enforcer transport/meter/usage",
+		path: "transport/admin/control/provision", imports: "cluster/clock cluster/tables transport transport/auth/authority transport/limits/enforcer transport/telemetry/meter/usage",
 		reason: "it stores operators' changes, and validates them through an interface",
 	},
 	{
@@ -185,9 +185,9 @@ var layers = []layer{
 			channel/frame channel/host channel/replication channel/replication/replicas cluster cluster/clock cluster/gossip
 			cluster/link cluster/multicast cluster/rawsocket cluster/ring cluster/secure cluster/tables cluster/topology docs
 			raftstore raftstore/workers transport transport/admin/audit transport/admin/overview transport/auth/authority
-			transport/centrifugo/listeners transport/certs transport/certs/issuance transport/control/applied
-			transport/control/provision transport/dispatch/rules transport/egress transport/httpclient transport/limits/enforcer
-			transport/meter/recorder transport/meter/usage transport/peers transport/tracing transport/tracing/hops`,
+			transport/centrifugo/listeners transport/certs transport/certs/issuance transport/admin/control/applied
+			transport/admin/control/provision transport/dispatch/rules transport/egress transport/web/httpclient transport/limits/enforcer
+			transport/telemetry/meter/recorder transport/telemetry/meter/usage transport/gateway/peers transport/telemetry/tracing transport/telemetry/tracing/hops`,
 		reason: "it assembles the programs from the other layers",
 	},
 	{
@@ -209,18 +209,18 @@ var thirdParty = []struct{ module, users, reason string }{
 	{"github.com/cockroachdb/pebble", "archive/... cmd/internal/testkit/faultfs/...", "only the archive stores messages"},
 	{"go.etcd.io/bbolt", "raftstore/...", "only raftstore reads its files"},
 	{"github.com/coder/websocket", "transport/... cmd/internal/client/... cmd/internal/testkit/nodetest/... cmd/internal/testkit/pusherclient/...", "one guarded writer writes to a node's sockets; the tools are clients"},
-	{"github.com/jmespath-community/go-jmespath", "transport/filter/...", "expressions come from clients, so their cost must be bounded"},
+	{"github.com/jmespath-community/go-jmespath", "transport/internal/filter/...", "expressions come from clients, so their cost must be bounded"},
 	{"github.com/vmihailenco/msgpack", "transport/... channel/... cluster/... raftstore/... archive/...", "only codecs need it"},
 	{"github.com/aws", "transport/dispatch/target/aws/...", "the dispatcher knows targets only through their interface"},
 	{"github.com/twmb", "transport/dispatch/target/kafka/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
 	{"github.com/nats-io", "transport/dispatch/target/nats/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
 	{"github.com/rabbitmq", "transport/dispatch/target/amqp/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
-	{"github.com/jackc", "transport/dispatch/target/postgres/... transport/outbox/... cmd/internal/testkit/backends/...", "other packages know targets and outboxes only through interfaces"},
+	{"github.com/jackc", "transport/dispatch/target/postgres/... transport/backend/outbox/... cmd/internal/testkit/backends/...", "other packages know targets and outboxes only through interfaces"},
 	{"github.com/mholt/acmez", "transport/certs/issuance/...", "one package limits the requests to a CA"},
 	{"github.com/coreos/go-oidc", "transport/admin/signon/...", "one package talks to identity providers"},
-	{"github.com/pires/go-proxyproto", "transport/forwarded/...", "one package decides which proxies are trusted"},
+	{"github.com/pires/go-proxyproto", "transport/web/forwarded/...", "one package decides which proxies are trusted"},
 	{"github.com/prometheus", "transport/admin cmd/node/...", "other packages keep plain counters"},
-	{"go.opentelemetry.io", "transport/tracing/...", "other packages record spans through a Tracer that costs nothing when it is nil"},
+	{"go.opentelemetry.io", "transport/telemetry/tracing/...", "other packages record spans through a Tracer that costs nothing when it is nil"},
 	{"github.com/knadh/koanf", "cmd/node/config/...", "settings have one source"},
 	{"github.com/alecthomas/kong", "cmd/innkeeper/... cmd/internal/testkit/bench/... cmd/internal/testkit/chaos/... cmd/internal/testkit/simulate/...", "command lines belong to programs"},
 }

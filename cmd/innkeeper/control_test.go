@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // TestControlCommands changes everything there is to change on a running node.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/control/applied"
+	"innkeeper/transport/admin/control/applied"
 )
 
 // withKey adds a key to the app of a configuration.

@@ -27,9 +27,9 @@ import (
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/cmd/node/internal/shutdown"
 	"innkeeper/cmd/node/internal/storage"
-	"innkeeper/transport/console"
-	"innkeeper/transport/control/tenancy"
-	"innkeeper/transport/work"
+	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/backend/work"
+	"innkeeper/transport/telemetry/console"
 )
 
 // failedTimeout bounds the shutdown of a boot that failed. The partition log alone may take most of it when its disk hangs.

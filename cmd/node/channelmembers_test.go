@@ -18,7 +18,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/pull"
+	"innkeeper/transport/backend/pull"
 )
 
 // enterAs connects a user and waits until its presence enter is confirmed.

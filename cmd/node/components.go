@@ -36,10 +36,10 @@ import (
 	"innkeeper/cmd/node/internal/workergroups"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/console"
-	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/backend/pull"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/pull"
+	"innkeeper/transport/telemetry/console"
 )
 
 // This file holds the steps of Node.start. A step may use only what earlier steps have built. Where an earlier component needs a later

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // question is a request that only a node in touch with its cluster can answer.

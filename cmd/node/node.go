@@ -26,7 +26,7 @@ import (
 	"innkeeper/transport/auth/issuers"
 	"innkeeper/transport/egress"
 	"innkeeper/transport/limits/resources"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // Options are what a node is built from.

@@ -5,9 +5,9 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control/applied"
-	"innkeeper/transport/control/tenancy"
 )
 
 // HasOtherApps reports whether the data directory of a stopped node belongs to a cluster that has apps, but did not get an app from this

@@ -22,10 +22,10 @@ import (
 	logevent "innkeeper/channel/event"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/raftstore"
+	"innkeeper/transport/backend/pull"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
-	"innkeeper/transport/pull"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // How long the receiver is away, and what happens meanwhile.

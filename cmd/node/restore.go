@@ -12,8 +12,8 @@ import (
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
-	"innkeeper/transport/control/applied"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // Restore makes the data directory of the first node of a new cluster from a backup and, unless messages is "", from a backup of messages.

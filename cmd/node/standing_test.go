@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // trio is three founders whose channels stay occupied.

@@ -8,8 +8,8 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/rotation"
 	"innkeeper/transport/egress"
-	"innkeeper/transport/httpclient"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/tracing"
+	"innkeeper/transport/web/httpclient"
 )
 
 // newTracer makes what sends traces to a collector; nil when tracing is off.

@@ -11,9 +11,9 @@ import (
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"
-	"innkeeper/transport/control/applied"
-	"innkeeper/transport/control/tenancy"
-	"innkeeper/transport/meter/recorder"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/telemetry/meter/recorder"
 )
 
 // leaveUnusedCluster lets a node that once ran alone join the cluster that its configuration now describes, provided that it holds no

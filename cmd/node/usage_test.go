@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/meter"
-	"innkeeper/transport/meter/usage"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // tryPublish publishes ten bytes and returns the body of a refusal, or "".

@@ -45,7 +45,7 @@ function typeCheck(root, files) {
  * @returns {Promise<string[]>} one line for each finding
  */
 export async function check(root, files) {
-  const dashboard = files.filter((file) => file.startsWith('transport/dashboard/static/'));
+  const dashboard = files.filter((file) => file.startsWith('transport/admin/dashboard/static/'));
   return [...await lint(root, files), ...typeCheck(root, dashboard)];
 }
 

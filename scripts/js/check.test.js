@@ -8,7 +8,7 @@ import { check } from './check.js';
 test('planted mistakes are found in new files only', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'innkeeper-js-'));
   t.after(() => rmSync(root, { recursive: true }));
-  const dashboard = 'transport/dashboard/static';
+  const dashboard = 'transport/admin/dashboard/static';
   mkdirSync(path.join(root, dashboard), { recursive: true });
   writeFileSync(path.join(root, dashboard, 'old.js'), 'export const size = 1; size.nothing(); const unused = 2;');
   writeFileSync(path.join(root, dashboard, 'new.js'), "import { size } from './old.js';\ndocument.title = size;");

@@ -2,7 +2,7 @@
 import js from '@eslint/js';
 import globals from 'globals';
 
-const dashboard = 'transport/dashboard/static/**';
+const dashboard = 'transport/admin/dashboard/static/**';
 
 export default [
   js.configs.recommended,

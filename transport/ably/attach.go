@@ -11,8 +11,8 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/filter"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/internal/filter"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/arrivals"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/web/arrivals"
 )
 
 // TestClientsStayForTheirGrace: while the lease is expected back nobody is sent away, and clients that come wait. When it is

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/opaque"
+	"innkeeper/transport/internal/opaque"
 	"innkeeper/transport/pusher/names"
 )
 

@@ -3,7 +3,7 @@ package admin
 import (
 	"encoding/json"
 
-	"innkeeper/transport/opaque"
+	"innkeeper/transport/internal/opaque"
 )
 
 // HoldersQuery asks for pages of who holds a channel.

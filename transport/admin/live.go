@@ -14,7 +14,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/topology"
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // What the live API allows itself.

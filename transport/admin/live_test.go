@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // tape is a log of events that grows.

@@ -3,7 +3,7 @@ package admin
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/opaque"
+	"innkeeper/transport/internal/opaque"
 )
 
 // ConnectionKey is what a client shows to go on with a connection: the connection's id and a proof that a node of this

@@ -10,7 +10,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Issuer signs JWTs with a private key of its own: an identity provider, or a backend of the app. Its tokens count as tokens of

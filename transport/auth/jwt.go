@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/transport/auth/jwks"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 const (

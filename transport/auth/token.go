@@ -13,7 +13,7 @@ import (
 
 	"innkeeper/cluster/wire"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/opaque"
+	"innkeeper/transport/internal/opaque"
 )
 
 // How long tokens live.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 const (

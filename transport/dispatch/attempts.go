@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/telemetry/console"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Destination describes a rule's target to the role viewer.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"innkeeper/transport/dispatch/target/webhook"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // credentialMin is the length from which a word in a header or in the URL's query is treated as a secret.

@@ -17,7 +17,7 @@ import (
 
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/pusher/webhook"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // The sources of events.

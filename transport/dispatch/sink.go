@@ -14,11 +14,11 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
-	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/grpc"
 	"innkeeper/transport/dispatch/target/webhook"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // DialFunc opens a connection to host:port.

@@ -6,7 +6,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/dispatch/target"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // attempts are the spans of one request to a target, one for each trace that something in it belongs to. The target is told of the first;

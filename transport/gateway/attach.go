@@ -9,7 +9,7 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/filter"
+	"innkeeper/transport/internal/filter"
 )
 
 // AttachRequest asks for an attachment to a channel, or changes an existing one.

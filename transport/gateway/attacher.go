@@ -7,7 +7,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // attacher runs the life cycle of a shard's attachments: it adds them to their channels, answers clients once the owner has confirmed

@@ -2,7 +2,7 @@ package gateway
 
 import (
 	"innkeeper/channel/frame"
-	"innkeeper/transport/filter"
+	"innkeeper/transport/internal/filter"
 )
 
 // eventCache holds what has been derived from the event that is being fanned out.

@@ -12,7 +12,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // Channels makes requests to the owners of channels for callers other than connections. Its methods block until the answer arrives, and

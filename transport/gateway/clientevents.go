@@ -10,7 +10,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // ClientEvent is the data of a metachannel event about a client's connection or HTTP request.

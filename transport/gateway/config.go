@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
-	"innkeeper/transport/arrivals"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/console"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
-	"innkeeper/transport/standing"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/telemetry/tracing"
+	"innkeeper/transport/web/arrivals"
+	"innkeeper/transport/web/standing"
 	"innkeeper/transport/ws"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/channelname"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/redact"
 )
 
 // This file reports to the debug console. Nothing here runs per delivery, and each function returns after one atomic load unless

@@ -3,7 +3,7 @@ package gateway
 import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // continuity ensures that a channel's listeners receive each delivery once and in order, or learn that they did not.

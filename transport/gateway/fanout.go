@@ -7,7 +7,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/filter"
+	"innkeeper/transport/internal/filter"
 	"innkeeper/transport/limits"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // Fence reports whether the node holds its lease. Without it the node must not serve clients: open connections are closed after

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // request is a frame to an owner that expects an answer.

@@ -5,7 +5,7 @@ import (
 
 	"innkeeper/channel/annotations"
 	"innkeeper/channel/frame"
-	"innkeeper/transport/filter"
+	"innkeeper/transport/internal/filter"
 )
 
 // variantKey identifies a delivery that is derived from another. Each is computed once per event, for all attachments that need it.

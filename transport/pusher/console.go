@@ -1,12 +1,12 @@
 package pusher
 
 import (
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/signature"
 	"innkeeper/transport/pusher/wire"
+	"innkeeper/transport/telemetry/console"
 )
 
 // Protocol describes Pusher's protocol to operators.

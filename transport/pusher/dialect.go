@@ -12,7 +12,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/wire"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // The protocol versions differ in nothing that a server has to implement. The Java client sends 5.

@@ -7,10 +7,10 @@ import (
 	"time"
 	"unique"
 
-	"innkeeper/transport/console"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"
+	"innkeeper/transport/telemetry/console"
 )
 
 // handler is the state of one connection.

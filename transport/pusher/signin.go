@@ -6,11 +6,11 @@ import (
 	"net/http"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/console"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/signature"
 	"innkeeper/transport/pusher/wire"
+	"innkeeper/transport/telemetry/console"
 )
 
 const maxWatchlist = 100

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/console"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/signature"
 	"innkeeper/transport/pusher/wire"
+	"innkeeper/transport/telemetry/console"
 )
 
 // requested is the Ref of every attach. Pusher's requests have no IDs, but the encoder has to tell answers from the reports that the

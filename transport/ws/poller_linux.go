@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"innkeeper/cluster/rawsocket"
-	"innkeeper/transport/arrivals"
+	"innkeeper/transport/web/arrivals"
 )
 
 // pollerBufferBytes is the most that the poller reads from one socket.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/rawsocket"
-	"innkeeper/transport/arrivals"
+	"innkeeper/transport/web/arrivals"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 
 	"innkeeper/cmd/internal/failover"
 	"innkeeper/raftstore/workers"
+	"innkeeper/transport/backend/work"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/work"
 )
 
 const (

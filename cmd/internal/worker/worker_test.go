@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/work"
+	"innkeeper/transport/backend/work"
 )
 
 // cluster gives each worker one assignment, behind a load balancer that chooses the node with the fewest open requests.

@@ -5,8 +5,8 @@ import (
 	"net/url"
 	"strings"
 
-	"innkeeper/transport/control"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/web/redact"
 )
 
 const minTokenLength = 16

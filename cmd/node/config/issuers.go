@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/transport/auth/jwks"
 	"innkeeper/transport/certs"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Keys reads KeysFile, nil if there is none.

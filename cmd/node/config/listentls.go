@@ -14,7 +14,7 @@ import (
 
 	"innkeeper/transport/certs"
 	"innkeeper/transport/certs/issuance"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Files are what the client listener uses for TLS.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 // Outbox is a PostgreSQL table whose rows are commands for an app.

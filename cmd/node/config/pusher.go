@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"innkeeper/transport/pusher/webhook"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Pusher enables Pusher's protocol for an app.

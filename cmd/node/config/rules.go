@@ -7,7 +7,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // sources are what a rule can listen to.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Summary writes the configuration in effect for people to read: a line a setting, those that are as by default marked,

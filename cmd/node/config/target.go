@@ -13,7 +13,7 @@ import (
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/kinds"
 	"innkeeper/transport/dispatch/target/webhook"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Bounds of what a target can be sent at once.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"innkeeper/transport/certs"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // fileKeyError is what is wrong with the file of one key.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // TracingEndpointVariable is the standard variable that names the collector of all programs of a host.

@@ -17,7 +17,7 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/secure"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/forwarded"
+	"innkeeper/transport/web/forwarded"
 )
 
 // Bounds of what can be set.

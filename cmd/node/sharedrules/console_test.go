@@ -12,7 +12,7 @@ import (
 
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/console"
+	"innkeeper/transport/telemetry/console"
 )
 
 // viewer is an open debug console.

@@ -10,7 +10,7 @@ import (
 
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/internal/appdata"
-	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/admin/control/tenancy"
 )
 
 // export returns the lines of the app's export by kind.

@@ -22,7 +22,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/appdata"
 	"innkeeper/raftstore"
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 // former is part of every name and text of an app that is deleted later.

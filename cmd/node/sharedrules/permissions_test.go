@@ -13,7 +13,7 @@ import (
 
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/raftstore"
-	"innkeeper/transport/console"
+	"innkeeper/transport/telemetry/console"
 )
 
 var annWithCapability = nodetest.User{ID: "ann", Claims: map[string]any{"x-ably-capability": `{"private:*":["*"]}`}}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/node/internal/appdata"
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 // The declarations of the places that can hold data.

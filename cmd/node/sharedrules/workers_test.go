@@ -11,7 +11,7 @@ import (
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
 	"innkeeper/raftstore"
-	"innkeeper/transport/work"
+	"innkeeper/transport/backend/work"
 )
 
 // apiWorker drives one worker of the group "g" by hand.

@@ -15,9 +15,9 @@ import (
 	"innkeeper/transport/ably"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/internal/cors"
 )
 
 const (

@@ -8,11 +8,11 @@ import (
 	"innkeeper/transport/ably"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
-	"innkeeper/transport/console"
-	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/internal/cors"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/standing"
 )
 
 // Config is what a Handler is made of.

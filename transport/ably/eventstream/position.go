@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"innkeeper/transport/opaque"
+	"innkeeper/transport/internal/opaque"
 )
 
 // stamp is the position of a channelSerial as a number: milliseconds × 1000 + count. 0 stands for none.

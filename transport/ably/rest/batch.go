@@ -8,7 +8,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/opaque"
+	"innkeeper/transport/internal/opaque"
 )
 
 // A cursor is opaque to clients: base64url of a version, the hash, the app, a zero byte, the name. It names a place in

@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // absent is a Backend whose owners cannot be reached, but for those of one channel.

@@ -11,8 +11,8 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/filter"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/internal/filter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // past is a page of a channel's history, as its links carry it.

@@ -14,8 +14,8 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/opaque"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/internal/opaque"
+	"innkeeper/transport/web/standing"
 )
 
 // The bounds of one question for members.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/internal/cors"
 )
 
 // replyFormat chooses the format of the reply: what Accept names with the greatest weight, the first of equals; if it

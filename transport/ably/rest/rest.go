@@ -17,14 +17,14 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
-	"innkeeper/transport/cors"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/internal/cors"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/meter"
-	"innkeeper/transport/redact"
-	"innkeeper/transport/standing"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/tracing"
+	"innkeeper/transport/web/redact"
+	"innkeeper/transport/web/standing"
 )
 
 // Backend is what REST needs of the node. Errors may be *errcode.Error, or have a method Refusal() frame.Refusal;

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"innkeeper/transport/auth"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // TestStanding: a node that has just started judges nobody, and one that is cut off tells nobody that a credential is no

@@ -12,7 +12,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // requestCounters are by kind (others, tokens) and end (succeeded, failed, refused because of a limit).

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"innkeeper/transport/auth"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // archive answers what it was asked with entries that it makes up: one per minute of the question.

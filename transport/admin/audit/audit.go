@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/control"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/web/redact"
 )
 
 // What is kept.

@@ -25,7 +25,7 @@ import (
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // timeout bounds how long a page waits for a node; a slower one is shown as silent.

@@ -20,7 +20,7 @@ import (
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // nodes are those of a cluster; the first leads and sends.

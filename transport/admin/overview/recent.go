@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 const (

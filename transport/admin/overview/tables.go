@@ -10,7 +10,7 @@ import (
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // Events implements admin.LiveConfig.Events.

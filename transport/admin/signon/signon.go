@@ -21,8 +21,8 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"innkeeper/transport/control"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/web/httpclient"
 )
 
 const (

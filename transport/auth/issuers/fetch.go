@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"innkeeper/transport/auth/jwks"
-	"innkeeper/transport/httpclient"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/httpclient"
+	"innkeeper/transport/web/redact"
 )
 
 const (

@@ -22,10 +22,10 @@ import (
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/streams"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/inflight"
+	"innkeeper/transport/telemetry/console"
 )
 
 const (

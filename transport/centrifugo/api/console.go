@@ -5,8 +5,8 @@ import (
 
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/wire"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/telemetry/console"
 )
 
 // reportCommand shows a failed command in the debug console. err may be nil.

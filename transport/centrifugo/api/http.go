@@ -15,7 +15,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/jsonscan"
+	"innkeeper/transport/internal/jsonscan"
 )
 
 // statuses are the HTTP statuses of errors in transport error mode. All others are 500.

@@ -5,7 +5,7 @@ import (
 
 	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/centrifugo/proxy"
-	"innkeeper/transport/jsonscan"
+	"innkeeper/transport/internal/jsonscan"
 )
 
 // The messages of the service centrifugal.centrifugo.api.CentrifugoApi. Fields without omitempty keep their zero values in JSON, as they

@@ -8,9 +8,9 @@ import (
 
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/wire"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/telemetry/console"
 )
 
 // The refusals that Centrifugo's codes do not tell apart.

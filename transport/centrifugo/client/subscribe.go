@@ -9,9 +9,9 @@ import (
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/permission"
 	"innkeeper/transport/centrifugo/token"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/telemetry/console"
 )
 
 func subscribe(x exchange, r *protocol.SubscribeRequest) error {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/centrifugo/settings"
-	"innkeeper/transport/outbox"
 )
 
 type consumer struct {

@@ -11,7 +11,7 @@ import (
 	"net/url"
 
 	"innkeeper/transport/centrifugo/settings"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/httpclient"
 )
 
 const (

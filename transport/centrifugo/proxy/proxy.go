@@ -19,7 +19,7 @@ import (
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/grant"
 	"innkeeper/transport/centrifugo/settings"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/api"
 	"innkeeper/transport/centrifugo/wire"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/resources"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/handshake"
 )
 
 // Handler serves the requests of Centrifugo apps on the client listener, and passes all others to next.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Problem is an invalid setting.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // DefaultProxy is the proxy name that refers to channel.proxy or rpc.proxy.

@@ -11,7 +11,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/issuers"
 	"innkeeper/transport/centrifugo/settings"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // maxEndpoints bounds the JWKS endpoints that are polled simultaneously. A templated endpoint has one for each tenant.

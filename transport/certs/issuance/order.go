@@ -19,7 +19,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/httpclient"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/httpclient"
 )
 
 // retryAfterMax caps the pause that a CA can ask for. The longest rate limit of Let's Encrypt lasts a week.

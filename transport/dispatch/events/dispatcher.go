@@ -15,11 +15,11 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
-	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/policy"
 	"innkeeper/transport/dispatch/target"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // What the zero value of a setting means.

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/control"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
 )

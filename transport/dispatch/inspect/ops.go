@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"innkeeper/transport/control"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/dispatch"
 )
 

@@ -17,11 +17,11 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
-	"innkeeper/transport/console"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/policy"
 	"innkeeper/transport/pusher/webhook"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // ChannelSource is the channels of a node as rules read them. Methods with a context end soon after it.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Class tells the dispatcher how to handle a failed Send.

@@ -21,7 +21,7 @@ import (
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // How a node talks to the leader about limits.

@@ -20,7 +20,7 @@ import (
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // log is a partition log in memory that keeps the notifications as well.

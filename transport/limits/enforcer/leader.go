@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"innkeeper/transport/limits"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // sync reports to the leader what is open here and applies its answer. whole adds what is only needed once a second.

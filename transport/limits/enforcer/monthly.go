@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // monthlyNames are the limits that monthly handles.

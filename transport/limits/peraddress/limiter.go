@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/control"
 	"innkeeper/transport/errcode"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/transport/control"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/errcode"
 )
 

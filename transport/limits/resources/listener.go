@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/arrivals"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/web/arrivals"
 )
 
 const (

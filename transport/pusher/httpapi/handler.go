@@ -12,14 +12,14 @@ import (
 	"sync"
 
 	"innkeeper/transport/auth"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/signature"
-	"innkeeper/transport/redact"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/redact"
+	"innkeeper/transport/web/standing"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/jsonscan"
+	"innkeeper/transport/internal/jsonscan"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"

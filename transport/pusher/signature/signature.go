@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Sign returns the signature of a text, in hexadecimal.

@@ -14,7 +14,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/certs"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // TrustFlags are the context and TLS flags of all commands that call a node.

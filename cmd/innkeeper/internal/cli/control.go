@@ -15,7 +15,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // controlFlags are what commands take that use the control API.

@@ -16,7 +16,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/console"
+	"innkeeper/transport/telemetry/console"
 )
 
 const (

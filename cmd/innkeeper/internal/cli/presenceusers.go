@@ -12,7 +12,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/pull"
+	"innkeeper/transport/backend/pull"
 )
 
 type presenceUsersCmd struct {

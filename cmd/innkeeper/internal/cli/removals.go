@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/admin/control/tenancy"
 )
 
 type appsPurgeCmd struct {

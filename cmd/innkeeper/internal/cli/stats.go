@@ -12,8 +12,8 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/meter"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/web/redact"
 )
 
 type StatsCmd struct {

@@ -11,7 +11,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage"
 )
 
 type UsageCmd struct {

@@ -14,7 +14,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/work"
+	"innkeeper/transport/backend/work"
 )
 
 type WorkersCmd struct {

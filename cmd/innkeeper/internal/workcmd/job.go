@@ -16,7 +16,7 @@ import (
 	"innkeeper/cmd/internal/subprocess"
 	"innkeeper/cmd/internal/worker"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/work"
+	"innkeeper/transport/backend/work"
 )
 
 const finalRunEnv = config.EnvPrefix + "FINAL_RUN"

@@ -23,8 +23,8 @@ import (
 	"innkeeper/cmd/internal/subprocess"
 	"innkeeper/cmd/internal/worker"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/backend/work"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/work"
 )
 
 const (

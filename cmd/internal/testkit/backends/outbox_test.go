@@ -24,7 +24,7 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 // createOutbox creates the table of docs/backend/outbox.md in a schema of its own.

@@ -19,7 +19,7 @@ import (
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 func awaitQuery(t *testing.T, db *Postgres, sql, want string) {

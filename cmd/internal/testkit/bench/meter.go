@@ -16,8 +16,8 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
-	"innkeeper/transport/meter"
-	"innkeeper/transport/meter/history"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/history"
 )
 
 // meter measures the leader's meter in this process and in simulated time, without Raft. Every app has its own account, and has

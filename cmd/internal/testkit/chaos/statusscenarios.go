@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/process"
-	"innkeeper/transport/work"
+	"innkeeper/transport/backend/work"
 )
 
 // The faults of the scenarios freeze, memory, gateways and workers, which campaigns do not have. The scenarios regions and pods only combine

@@ -18,7 +18,7 @@ import (
 	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/work"
+	"innkeeper/transport/backend/work"
 )
 
 const (

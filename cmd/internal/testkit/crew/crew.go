@@ -22,7 +22,7 @@ import (
 	"innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/worker"
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/work"
+	"innkeeper/transport/backend/work"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/backend/work"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/work"
 )
 
 // TestWorkersUnderFaults combines random faults of workers with failures of the leader.

@@ -16,7 +16,7 @@ import (
 	processes "innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // pinnedClient returns a connected client that uses only one node, and so stays in that node's region.

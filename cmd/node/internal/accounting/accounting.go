@@ -16,14 +16,14 @@ import (
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/backend/work"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/budget"
 	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/meter"
-	"innkeeper/transport/meter/history"
-	"innkeeper/transport/meter/recorder"
-	"innkeeper/transport/work"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/history"
+	"innkeeper/transport/telemetry/meter/recorder"
 )
 
 // Sources are what is measured and limited.

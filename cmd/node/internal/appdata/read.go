@@ -13,7 +13,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/admin/control/tenancy"
 )
 
 // emit receives the items of an app.

@@ -12,13 +12,13 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/publicguard"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/centrifugo/revocation"
-	"innkeeper/transport/control/tenancy"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/outbox"
 )
 
 // Entry is one kind of state that apps own.

@@ -7,7 +7,7 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/admin/control/tenancy"
 )
 
 // remover deletes the state of an app.

@@ -13,8 +13,8 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
-	"innkeeper/transport/control"
-	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/tenancy"
 )
 
 // askTimeout bounds the wait for one node.

@@ -13,10 +13,10 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control/applied"
-	"innkeeper/transport/control/tenancy"
 	"innkeeper/transport/gateway"
 )
 

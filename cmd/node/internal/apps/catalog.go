@@ -15,10 +15,10 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control/applied"
-	"innkeeper/transport/control/tenancy"
 )
 
 // CatalogConfig holds the dependencies of a Catalog.

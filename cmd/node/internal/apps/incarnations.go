@@ -11,8 +11,8 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control/tenancy"
 )
 
 // removalLate is the age at which the status reports a removal. A failover and the grace period after a restart are shorter.

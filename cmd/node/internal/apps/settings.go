@@ -5,8 +5,8 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control/tenancy"
 )
 
 // setChannelSettings combines the settings of namespaces, rules, limits and dialects.

@@ -11,7 +11,7 @@ import (
 	"innkeeper/cluster/stall"
 	"innkeeper/cluster/tick"
 	"innkeeper/cmd/node/internal/clusterview"
-	"innkeeper/transport/arrivals"
+	"innkeeper/transport/web/arrivals"
 )
 
 const (

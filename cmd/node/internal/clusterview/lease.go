@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // Lease is the state of this boot's lease, as the cluster last reported it. It is safe for concurrent use.

@@ -15,8 +15,8 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/control/applied"
 )
 
 // The audit covers everything that reaches an older node through the partition log without stopping it: settings of apps, fields of

@@ -17,8 +17,8 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/control/applied"
 )
 
 // Usage is the configuration that is in effect in a cluster.

@@ -13,7 +13,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/transport/limits/resources"
-	"innkeeper/transport/tracing"
+	"innkeeper/transport/telemetry/tracing"
 )
 
 // Env is the identity of one boot and the facilities of its process. It is complete before the first component is built, and never

@@ -12,11 +12,11 @@ import (
 	"innkeeper/cmd/node/internal/monitor"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
-	"innkeeper/transport/control"
-	"innkeeper/transport/control/provision"
-	"innkeeper/transport/control/tenancy"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/provision"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // Config holds the dependencies of an API.

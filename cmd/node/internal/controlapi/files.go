@@ -11,11 +11,11 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control"
-	"innkeeper/transport/control/applied"
-	"innkeeper/transport/control/tenancy"
 )
 
 // shownFile shows whether the configuration file of a node agrees with the apps in effect.

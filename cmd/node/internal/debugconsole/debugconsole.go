@@ -14,14 +14,14 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
-	"innkeeper/transport/console"
-	"innkeeper/transport/control"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"
+	"innkeeper/transport/telemetry/console"
 )
 
 // eventsPerRound bounds the events of the partition log that a viewer reads between two polls.

@@ -17,13 +17,13 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/console"
+	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/dispatch/inspect"
 	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/dispatch/rules"
-	"innkeeper/transport/hook"
+	"innkeeper/transport/telemetry/console"
 )
 
 // Config holds the dependencies of a Delivery.

@@ -12,12 +12,12 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control/applied"
+	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/messages"
-	"innkeeper/transport/hook"
 )
 
 // ruleSource translates the rules of the apps in effect.

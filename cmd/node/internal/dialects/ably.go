@@ -10,7 +10,7 @@ import (
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/handshake"
+	"innkeeper/transport/web/handshake"
 )
 
 // Ably serves the native protocol: WebSocket, event streams, Comet and REST.

@@ -6,11 +6,11 @@ import (
 
 	"innkeeper/transport/ably"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/console"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/resources"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/handshake"
 )
 
 // reporting shows the debug console what the limits of the node refuse, before a dialect has found the request's app.

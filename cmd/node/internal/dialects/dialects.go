@@ -16,10 +16,10 @@ import (
 	"innkeeper/transport/ably/comet"
 	"innkeeper/transport/ably/eventstream"
 	"innkeeper/transport/admin/overview"
+	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/peraddress"
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/web/handshake"
 )
 
 // Config holds the dependencies of the dialects.

@@ -6,7 +6,7 @@ import (
 
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 // newOutboxes returns the consumers of all apps' outboxes. Their rows are commands of Centrifugo's server API, whichever dialects an app has.

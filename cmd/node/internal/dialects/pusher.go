@@ -7,10 +7,10 @@ import (
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/publicguard"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/peraddress"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/httpapi"
+	"innkeeper/transport/web/handshake"
 )
 
 // Pusher serves the clients and backends of Pusher apps.

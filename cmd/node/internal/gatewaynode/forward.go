@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/handshake"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/handshake"
+	"innkeeper/transport/web/httpclient"
 )
 
 // Core is how a gateway node reaches core nodes.

@@ -9,7 +9,7 @@ import (
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/dispatch/events"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // Unmirrored lists the tables that gateway nodes do not receive: those that are large or change often, and that only core nodes read.

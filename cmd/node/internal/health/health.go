@@ -15,7 +15,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // ClientPath is where load balancers ask the client listener whether to send clients to this node. Ably's REST routes begin with the type

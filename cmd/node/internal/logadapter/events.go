@@ -7,10 +7,10 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/raftstore"
+	"innkeeper/transport/backend/pull"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
-	"innkeeper/transport/pull"
-	"innkeeper/transport/standing"
+	"innkeeper/transport/web/standing"
 )
 
 // EventLog is the partition log for the dispatcher.

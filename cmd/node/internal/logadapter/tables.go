@@ -9,7 +9,7 @@ import (
 	"innkeeper/channel/event"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
-	"innkeeper/transport/control"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 )

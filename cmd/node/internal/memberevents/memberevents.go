@@ -11,8 +11,8 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
+	"innkeeper/transport/backend/pull"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/pull"
 )
 
 // Level is the feature level that member events require.

@@ -11,8 +11,8 @@ import (
 
 	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/outbox"
 )
 
 const (

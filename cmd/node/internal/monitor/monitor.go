@@ -24,7 +24,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
-	"innkeeper/transport/outbox"
+	"innkeeper/transport/backend/outbox"
 )
 
 // Config holds the components that a Monitor reads.

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"innkeeper/raftstore"
-	"innkeeper/transport/meter"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // Backup returns a function that writes a backup of the partition log. With stale, it does not confirm the state with the leader.

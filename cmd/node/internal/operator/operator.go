@@ -15,7 +15,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch/events"
-	"innkeeper/transport/meter/recorder"
+	"innkeeper/transport/telemetry/meter/recorder"
 )
 
 // operationTimeout bounds how long an operator waits for the partition log.

@@ -13,7 +13,7 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/tracing/hops"
+	"innkeeper/transport/telemetry/tracing/hops"
 )
 
 // Owner receives the frames of gateways. It is the host, possibly wrapped for tracing.

@@ -12,12 +12,12 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/dashboard"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/admin/signon"
-	"innkeeper/transport/control"
-	"innkeeper/transport/dashboard"
 	"innkeeper/transport/egress"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/httpclient"
 )
 
 const (

@@ -19,15 +19,15 @@ import (
 	"innkeeper/cmd/node/internal/tlscerts"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/audit"
-	"innkeeper/transport/arrivals"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/listeners"
-	"innkeeper/transport/control"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/forwarded"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/handshake"
 	"innkeeper/transport/limits/peraddress"
+	"innkeeper/transport/web/arrivals"
+	"innkeeper/transport/web/forwarded"
+	"innkeeper/transport/web/handshake"
 )
 
 // Listeners are the sockets that a Server serves. Only Client is required.

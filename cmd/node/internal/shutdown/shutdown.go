@@ -10,7 +10,7 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/meter/recorder"
+	"innkeeper/transport/telemetry/meter/recorder"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/control"
 )
 
 // DialectApp is an app with the dialect sections that are in effect. A section in a file takes precedence over one that was set through

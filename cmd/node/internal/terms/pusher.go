@@ -9,13 +9,13 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control/provision"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/control/provision"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/webhook"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // PusherApps returns the apps that serve Pusher's protocol.

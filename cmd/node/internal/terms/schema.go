@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/provision"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/control"
-	"innkeeper/transport/control/provision"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/redact"
 )
 
 // Schema has parts of apps that are made at run time read and checked as the configuration file is.

@@ -12,10 +12,10 @@ import (
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/backend/work"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/handshake"
 	"innkeeper/transport/pusher/names"
-	"innkeeper/transport/work"
+	"innkeeper/transport/web/handshake"
 )
 
 // Config holds the dependencies of worker groups.

@@ -7,7 +7,7 @@ import (
 
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/jsonscan"
+	"innkeeper/transport/internal/jsonscan"
 )
 
 // maxFields bounds the objects that are decoded into maps. A message of the default size cannot have as many headers.

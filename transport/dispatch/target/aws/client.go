@@ -26,8 +26,8 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"innkeeper/transport/dispatch/target"
-	"innkeeper/transport/httpclient"
-	"innkeeper/transport/redact"
+	"innkeeper/transport/web/httpclient"
+	"innkeeper/transport/web/redact"
 )
 
 // maxResponseBytes is how much of a response is read. It covers the results of the largest batch.

@@ -16,7 +16,7 @@ import (
 
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/egress"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/httpclient"
 )
 
 // refreshMargin is how long before their expiry temporary credentials are renewed.

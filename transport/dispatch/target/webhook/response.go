@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch/target"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/httpclient"
 )
 
 // answerTime bounds the reading of a body that decides nothing. After that, its connection is closed.

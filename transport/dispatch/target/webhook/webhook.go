@@ -14,7 +14,7 @@ import (
 
 	"innkeeper/cluster/clock"
 	"innkeeper/transport/dispatch/target"
-	"innkeeper/transport/httpclient"
+	"innkeeper/transport/web/httpclient"
 )
 
 // headerIdempotency, if only present, lets the client repeat a request at once on a new connection when the receiver has just closed the

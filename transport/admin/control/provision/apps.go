@@ -1,0 +1,300 @@
+package provision
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/usage"
+)
+
+// me describes the caller, and the node that answers.
+func (s *Service) me(r *control.Request) (any, error) {
+	capabilities := []string{"write:app", "read:app", "write:key", "read:key", "write:namespace", "read:namespace", "write:rule", "read:rule", "write:limit", "read:limit"}
+	if r.Role < control.Admin {
+		capabilities = []string{"read:app", "read:namespace", "read:limit"}
+	}
+	return map[string]any{
+		"token":   map[string]any{"name": r.Token, "capabilities": capabilities},
+		"account": map[string]any{"id": authority.DefaultAccount, "name": authority.DefaultAccount},
+		"node":    s.c.Node, "cluster": s.c.Cluster(),
+	}, nil
+}
+
+// shownApp is an app as operators see it.
+type shownApp struct {
+	ID       string `json:"id"`
+	Name     string `json:"name"`
+	Account  string `json:"accountId"`
+	Status   string `json:"status"`
+	Source   string `json:"keptIn"`
+	Created  int64  `json:"created,omitempty"`
+	Modified int64  `json:"modified,omitempty"`
+}
+
+func (s *Service) show(file *App, app *auth.App) shownApp {
+	return showIn(s.c.Apps.Accounts()(app.ID), file != nil, app)
+}
+
+func showIn(account string, configured bool, app *auth.App) shownApp {
+	out := shownApp{
+		ID: app.ID, Name: cmp.Or(app.Name, app.ID), Account: account, Status: "enabled", Source: inLog,
+		Created: app.CreatedMs, Modified: app.ModifiedMs,
+	}
+	if configured {
+		out.Source = inFile
+	}
+	if app.Disabled {
+		out.Status = "disabled"
+	}
+	return out
+}
+
+func (s *Service) apps() ([]shownApp, error) {
+	list, ids := []shownApp{}, s.c.Apps.IDs()
+	account := s.c.Apps.Accounts()
+	for _, id := range ids {
+		configured := s.c.IsConfigured(id)
+		app, _, err := s.lookInLog(id, configured)
+		if control.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, showIn(account(id), configured, &app))
+	}
+	return list, nil
+}
+
+// UsageApps lists the apps for usage reports.
+func (s *Service) UsageApps() (list []usage.App, err error) {
+	apps, err := s.apps()
+	for _, app := range apps {
+		list = append(list, usage.App{ID: app.ID, Account: app.Account, Name: app.Name})
+	}
+	return list, err
+}
+
+func (s *Service) listApps(*control.Request) (any, error) { return s.apps() }
+
+func (s *Service) listAccountApps(r *control.Request) (any, error) {
+	all, err := s.apps()
+	return slices.DeleteFunc(all, func(a shownApp) bool { return a.Account != r.Path("account") }), err
+}
+
+func (s *Service) listAccounts(*control.Request) (any, error) {
+	apps, err := s.apps()
+	if err != nil {
+		return nil, err
+	}
+	type account struct {
+		ID   string   `json:"id"`
+		Apps []string `json:"apps"`
+	}
+	by := map[string][]string{authority.DefaultAccount: {}}
+	for _, a := range apps {
+		by[a.Account] = append(by[a.Account], a.ID)
+	}
+	list := []account{}
+	for _, id := range slices.Sorted(maps.Keys(by)) {
+		list = append(list, account{id, by[id]})
+	}
+	return list, nil
+}
+
+func (s *Service) createApp(r *control.Request) (any, error) {
+	in := struct {
+		ID, Name *string
+		Status   *string
+	}{}
+	if err := r.Decode(&in); err != nil {
+		return nil, err
+	}
+	account := r.Path("account")
+	if text := s.c.Schema.CheckID(account); text != "" {
+		return nil, control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", account, text)})
+	}
+	now := s.c.Clock.Now().UnixMilli()
+	app := auth.App{AccountID: account, Managed: true, CreatedMs: now, ModifiedMs: now, Keys: []auth.AppKey{}, Namespaces: []auth.Namespace{}}
+	app.ID = randomText(6)
+	if in.ID != nil {
+		if text := s.c.Schema.CheckID(*in.ID); text != "" {
+			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", *in.ID, text)})
+		}
+		app.ID = *in.ID
+	}
+	if err := setApp(&app, in.Name, in.Status); err != nil {
+		return nil, err
+	}
+	if s.file(app.ID) != nil {
+		return nil, control.Conflict("there is an app %q in the configuration; choose another id", app.ID)
+	}
+	if err := s.c.Tenancy.Admit(r.Context(), app.ID, account); err != nil {
+		return nil, err
+	}
+	version, err := s.swap(r.Context(), authority.TableApps, app.ID, &app, 0)
+	if errors.Is(err, tables.ErrExists) {
+		if _, _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
+			return nil, control.Conflict("%v", err)
+		}
+		return nil, control.Conflict("app %q already exists; update it, or choose another id", app.ID)
+	}
+	if err == nil {
+		err = s.confirmCreated(r.Context(), &app)
+	}
+	if err == nil {
+		err = s.c.Limits.LimitNewApp(r.Context(), app.ID)
+	}
+	if err == nil {
+		err = s.c.Spread(r.Context(), authority.TableApps, version)
+	}
+	return control.Created(s.show(nil, &app)), err
+}
+
+func setApp(app *auth.App, name, status *string) error {
+	if name != nil {
+		if *name == "" || len(*name) > 200 {
+			return control.Invalid(control.Problem{Field: "name", Message: fmt.Sprintf("%.40q has %d bytes; it must have 1 to 200", *name, len(*name))})
+		}
+		app.Name = *name
+	}
+	if status != nil {
+		if *status != "enabled" && *status != "disabled" {
+			return control.Invalid(control.Problem{Field: "status", Message: fmt.Sprintf("%.40q is not known; it must be enabled or disabled", *status)})
+		}
+		app.Disabled, app.Deleting = *status == "disabled", false
+	}
+	return nil
+}
+
+func (s *Service) getApp(r *control.Request) (any, error) {
+	file, app, _, err := s.look(r.Path("app"))
+	if err != nil {
+		return nil, err
+	}
+	return s.show(file, &app), nil
+}
+
+func (s *Service) updateApp(r *control.Request) (any, error) {
+	var in struct {
+		Name, Status *string
+		Account      *string `json:"accountId"`
+	}
+	if err := r.Decode(&in); err != nil {
+		return nil, err
+	}
+	app, err := s.change(r.Context(), r.Path("app"), func(file *App, app *auth.App) error {
+		if file != nil && (in.Name != nil || in.Account != nil || in.Status == nil) {
+			return readOnly("app", app.ID)
+		}
+		if file != nil && *in.Status == "disabled" {
+			if err := s.c.DisablesConfigured(r.Context()); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(s.moveApp(app, in.Account), setApp(app, in.Name, in.Status))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.show(s.file(app.ID), &app), nil
+}
+
+// moveApp changes the account of an app. The meter leaves past usage with the previous account.
+func (s *Service) moveApp(app *auth.App, account *string) error {
+	if account == nil {
+		return nil
+	}
+	if text := s.c.Schema.CheckID(*account); text != "" {
+		return control.Invalid(control.Problem{Field: "accountId", Message: fmt.Sprintf("%.80q is not a valid account id; %s", *account, text)})
+	}
+	if !app.Managed {
+		return control.Conflict("app %q was created through the sandbox API and cannot belong to an account; create an app with: innkeeper apps create", app.ID)
+	}
+	app.AccountID = *account
+	return nil
+}
+
+func readOnly(kind, id string) error {
+	return control.Conflict("%s %q comes from a configuration file and is read-only here; change the file, then run: innkeeper config apply FILE", kind, id)
+}
+
+func (s *Service) deleteApp(r *control.Request) (any, error) {
+	id := r.Path("app")
+	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
+		return nil, err
+	}
+	file, app, was, err := s.look(id)
+	if err == nil && file == nil && len(stateRules(&app)) > 0 && s.c.Occupied != nil {
+		if err := s.retire(r.Context(), id); err != nil {
+			return nil, err
+		}
+		if file, app, was, err = s.look(id); err == nil && !app.Deleting {
+			return nil, control.Conflict("the status of app %q was changed concurrently; review it and try again", id)
+		}
+	}
+	switch {
+	case was > 0 && control.IsNotFound(err): // what is left of an app of the configuration
+	case err != nil:
+		return nil, err
+	case file != nil:
+		return nil, readOnly("app", id)
+	default:
+		if err := s.beginRemoval(r.Context(), id, was); err != nil {
+			return nil, err
+		}
+	}
+	version, err := s.c.Log.Swap(r.Context(), tables.Put{Table: authority.TableApps, Key: id}, was, true)
+	if errors.Is(err, tables.ErrExists) {
+		return nil, control.Conflict("app %q was changed concurrently; review it and try again", id)
+	}
+	if err == nil {
+		err = s.c.Limits.UnlimitApp(r.Context(), id)
+	}
+	if err == nil {
+		err = s.c.Spread(r.Context(), authority.TableApps, version)
+	}
+	if err == nil {
+		err = blockOps{&s.c}.removeAll(r.Context(), id)
+	}
+	return control.NoContent, err
+}
+
+func (s *Service) appStats(r *control.Request) (any, error) {
+	if _, _, _, err := s.look(r.Path("app")); err != nil {
+		return nil, err
+	}
+	return s.stats(r, meter.AppSeries(r.Path("app")), r.Path("app"))
+}
+
+func (s *Service) accountStats(r *control.Request) (any, error) {
+	return s.stats(r, meter.AccountSeries(r.Path("account")), "")
+}
+
+func (s *Service) stats(r *control.Request, series, app string) (any, error) {
+	if region := strings.ToLower(strings.TrimSpace(r.Query().Get("region"))); region != "" {
+		series = meter.RegionSeries(region, series)
+	}
+	q := meter.Query{Series: series, Limit: 100, ToMs: s.c.Clock.Now().UnixMilli()}
+	if err := q.Read(r.Query()); err != nil {
+		return nil, control.Invalid(control.Problem{Field: err.Field, Message: err.Text})
+	}
+	entries, _, err := s.c.Stats.Find(q)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]meter.Flat, len(entries))
+	for i := range entries {
+		list[i] = entries[i].Flat(app)
+	}
+	return list, nil
+}

@@ -1,0 +1,33 @@
+package provision
+
+import (
+	"io"
+	"slices"
+
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/tenancy"
+)
+
+// measureApp also answers for a former app that still has data.
+func (s *Service) measureApp(r *control.Request) (any, error) {
+	id := r.Path("app")
+	if s.c.Schema.CheckID(id) != "" { // the stores select by prefix, which is exact only for valid IDs
+		return nil, control.NotFound("app", id)
+	}
+	sizes, err := s.c.Tenancy.Measure(r.Context(), id)
+	if err == nil && s.file(id) == nil && !slices.ContainsFunc(sizes, func(size tenancy.Size) bool { return size.Items > 0 }) {
+		err = control.NotFound("app", id)
+	}
+	return sizes, err
+}
+
+func (s *Service) exportApp(r *control.Request) (any, error) {
+	// This finds an unknown app or an unavailable store before the response has begun.
+	if _, err := s.measureApp(r); err != nil {
+		return nil, err
+	}
+	id := r.Path("app")
+	return control.Download{Name: id + ".jsonl", ContentType: "application/jsonl", Stream: func(w io.Writer) error {
+		return s.c.Tenancy.Export(r.Context(), id, w)
+	}}, nil
+}

@@ -1,0 +1,71 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/auth"
+)
+
+// Tenancy reserves the IDs of deleted apps until their data is removed. See tenancy.Service.
+type Tenancy interface {
+	Admit(ctx context.Context, app, account string) error
+	Begin(ctx context.Context, app string, confirm func() (account string, err error)) error
+	Reservations(context.Context) ([]tenancy.Reservation, error)
+	Measure(ctx context.Context, app string) ([]tenancy.Size, error)
+	Export(ctx context.Context, app string, w io.Writer) error
+}
+
+// beginRemoval commits the removal of an app's data, unless its row has changed since version was. While an older node is a member, the data
+// stays, and only the app is deleted.
+func (s *Service) beginRemoval(ctx context.Context, id string, was uint64) error {
+	err := s.c.Tenancy.Begin(ctx, id, func() (string, error) {
+		if _, version, _ := s.row(id); version != was {
+			return "", control.Conflict("app %q was changed concurrently; review it and try again", id)
+		}
+		return s.c.Apps.Accounts()(id), nil
+	})
+	if errors.Is(err, tenancy.ErrUnsupported) {
+		s.c.Logger.Warn("a deleted app keeps its data; after the upgrade, remove the data with: innkeeper apps purge APP", "app", id, "err", err)
+		return nil
+	}
+	return err
+}
+
+// confirmCreated fails if a removal began between the admission of an app and its creation. That removal deletes the new app too.
+func (s *Service) confirmCreated(ctx context.Context, app *auth.App) error {
+	if err := s.c.Tenancy.Admit(ctx, app.ID, app.AccountID); err != nil {
+		return err
+	}
+	if _, version, _ := s.row(app.ID); version == 0 {
+		return control.Conflict("app %q was deleted concurrently; try again", app.ID)
+	}
+	return nil
+}
+
+// purgeApp removes the data of an app that no longer exists.
+func (s *Service) purgeApp(r *control.Request) (any, error) {
+	id := r.Path("app")
+	if text := s.c.Schema.CheckID(id); text != "" {
+		return nil, control.Invalid(control.Problem{Field: "app", Message: fmt.Sprintf("%.80q is not a valid id; %s", id, text)})
+	}
+	err := s.c.Tenancy.Begin(r.Context(), id, func() (string, error) {
+		app, version, err := s.row(id)
+		if err == nil && version > 0 && (app.Managed || !app.Extends) {
+			err = control.Conflict("app %q exists; delete it, together with its data, with: innkeeper apps delete %[1]s", id)
+		}
+		return s.c.Apps.Accounts()(id), err
+	})
+	if errors.Is(err, tenancy.ErrUnsupported) {
+		return nil, control.Conflict("%v", err)
+	}
+	return control.NoContent, err
+}
+
+func (s *Service) listRemovals(r *control.Request) (any, error) {
+	return s.c.Tenancy.Reservations(r.Context())
+}

@@ -1,0 +1,173 @@
+package tenancy
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"time"
+
+	"innkeeper/cluster/clock"
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/admin/control"
+)
+
+const (
+	// admitTimeout bounds how long the creation of an app waits for the removal of its predecessor. It is below the timeout of the CLI.
+	admitTimeout = 10 * time.Second
+	admitPoll    = 100 * time.Millisecond
+)
+
+// ErrUnsupported is wrapped by the error of Config.Require while a node of an older release is a member.
+var ErrUnsupported = errors.New("app data cannot be removed yet")
+
+// Activity is what the members report about an app that is being removed.
+type Activity struct {
+	// Busy describes what is still in use, such as the channels on some node. It is empty if nothing is.
+	Busy string
+	// EarliestMs and LatestMs are the extremes of the members' clocks.
+	EarliestMs, LatestMs int64
+}
+
+// Config holds the dependencies of a Service.
+type Config struct {
+	Log     Log
+	Records *Records
+	// Stores is the registry. The first one must be the app's definition, whose removal disconnects the clients. The others are removed when
+	// Survey finds no more activity.
+	Stores []Store
+	Survey func(ctx context.Context, app string) (Activity, error)
+
+	// Files returns the apps of configuration files. FilesVersion changes whenever they may have.
+	Files        func() (Files, error)
+	FilesVersion func() uint64
+	// Served returns an error if any node may be serving an app from a configuration file.
+	Served func(ctx context.Context, app string) error
+	// AtRunTime reports whether the partition log has an app that was created through an API.
+	AtRunTime func(app string) bool
+
+	// Supported reports whether all members support Table. Require also makes the cluster refuse older nodes from then on.
+	Supported func() bool
+	Require   func(context.Context) error
+	Leads     func() bool
+	// Spread returns when all nodes have applied a version of a table.
+	Spread func(ctx context.Context, table string, version uint64) error
+	Clock  *clock.Clock // nil: the local clock
+	Logger *slog.Logger
+}
+
+// Service is safe for concurrent use.
+type Service struct{ cfg Config }
+
+// New returns a Service. No removal proceeds unless the leader calls Run.
+func New(cfg Config) *Service { return &Service{cfg} }
+
+// read returns a record from this node's copy of the partition log, which may be ahead of Config.Records.
+func (s *Service) read(app string) (Record, error) {
+	row, ok := s.cfg.Log.Row(Table, app)
+	if !ok {
+		return Record{}, nil
+	}
+	return decode(row)
+}
+
+// write replaces the row from which r was derived. It returns tables.ErrExists if that row has changed.
+func (s *Service) write(ctx context.Context, app string, r Record) (version uint64, err error) {
+	value, _ := json.Marshal(r) // plain data
+	return s.cfg.Log.Swap(ctx, tables.Put{Table: Table, Key: app, Value: value}, r.version, false)
+}
+
+// Begin commits the removal of an app and all its data, which the leader then carries out. It calls confirm after it has read the app's
+// record, and fails if that record changes before the commit. So it cannot remove a later incarnation than confirm has seen.
+func (s *Service) Begin(ctx context.Context, app string, confirm func() (account string, err error)) error {
+	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
+		return err
+	}
+	r, err := s.read(app)
+	if err != nil || r.State == Removing {
+		return err
+	}
+	account, err := confirm()
+	if err != nil {
+		return err
+	}
+	if err := s.cfg.Served(ctx, app); err != nil {
+		return err
+	}
+	if err := s.cfg.Require(ctx); err != nil {
+		return err
+	}
+	version, err := s.write(ctx, app, r.next(Removing, account, s.cfg.Clock.Now().UnixMilli()))
+	if errors.Is(err, tables.ErrExists) {
+		return control.Conflict("app %q was changed concurrently; review it and try again", app)
+	}
+	if err != nil {
+		return err
+	}
+	return s.cfg.Spread(ctx, Table, version)
+}
+
+// Admit returns nil if an account may create an app with an ID. It waits briefly for a removal that is in progress.
+func (s *Service) Admit(ctx context.Context, app, account string) error {
+	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(admitTimeout); ; {
+		r, err := s.read(app)
+		switch {
+		case err != nil || !r.Withholds(account):
+			return err
+		case r.State == Retained || time.Now().After(deadline):
+			return control.Conflict("%s", r.Refusal(app))
+		}
+		select {
+		case <-time.After(admitPoll):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Refusal explains why the record withholds an app, and what to do about it.
+func (r Record) Refusal(app string) string {
+	if r.State == Removing {
+		return "the data of the previous app " + app + " is still being removed (" + r.Progress.String() + "); wait until innkeeper apps removals no longer lists it"
+	}
+	return "the ID " + app + " still has the data of an app of account " + r.Account + ", which is kept until " + r.KeptUntil().Format(time.RFC3339) +
+		"; use that account, or remove the data with: innkeeper apps purge " + app
+}
+
+// Reservation is an app ID that has data but no app, as the control API shows it.
+type Reservation struct {
+	App         string    `json:"app"`
+	Account     string    `json:"accountId"`
+	Incarnation int       `json:"incarnation"`
+	State       State     `json:"state"`
+	Since       time.Time `json:"since"`
+	KeptUntil   time.Time `json:"keptUntil,omitzero"`
+	Progress    Progress  `json:"progress,omitzero"`
+}
+
+// Reservations lists the apps whose data is retained or is being removed, ordered by ID.
+func (s *Service) Reservations(ctx context.Context) ([]Reservation, error) {
+	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
+		return nil, err
+	}
+	list := []Reservation{}
+	rows, _ := s.cfg.Log.Rows(Table)
+	for _, row := range rows {
+		r, err := decode(row)
+		if err != nil {
+			return nil, err
+		}
+		if !r.Reserved() {
+			continue
+		}
+		one := Reservation{App: row.Key, Account: r.Account, Incarnation: r.Incarnation(), State: r.State, Since: time.UnixMilli(r.SinceMs).UTC(), Progress: r.Progress}
+		if r.State == Retained {
+			one.KeptUntil = r.KeptUntil()
+		}
+		list = append(list, one)
+	}
+	return list, nil
+}

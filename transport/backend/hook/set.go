@@ -1,0 +1,140 @@
+// Package hook asks a backend, over HTTP or Lambda, whether a publish may proceed. The backend accepts, rejects or replaces it.
+//
+// A hook is a rule with the source channel.before_publish. [Set] selects the hooks of a channel for the gateway's admission. A hook makes
+// the calls and applies its failure policy, and a protocol (native.go, ably.go) encodes the requests and decodes the verdicts.
+package hook
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"sync/atomic"
+
+	"innkeeper/cluster/clock"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/telemetry/console"
+)
+
+// Config is what a Set needs. All fields are optional.
+type Config struct {
+	Dial    dispatch.DialFunc
+	Site    func() string // the name of this cluster
+	Console *console.Hub
+	Clock   *clock.Clock
+	Logger  *slog.Logger
+}
+
+// Set holds the hooks of all apps. It is safe for concurrent use, except that calls of Replace must not overlap.
+type Set struct {
+	config Config
+	byApp  atomic.Pointer[map[string]chain] // never modified once stored
+}
+
+// NewSet returns an empty Set.
+func NewSet(c Config) *Set {
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.Dial == nil {
+		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
+	}
+	if c.Site == nil {
+		c.Site = func() string { return "" }
+	}
+	s := &Set{config: c}
+	s.byApp.Store(&map[string]chain{})
+	return s
+}
+
+// Replace activates the given rules, in order. Unchanged rules keep their connections and counters, and calls in progress finish.
+// A rule that cannot be opened is reported, and its failure policy then applies to every publish.
+func (s *Set) Replace(rules []dispatch.Rule) (err error) {
+	before, next := *s.byApp.Load(), map[string]chain{}
+	for _, r := range rules {
+		r = withDefaults(r)
+		h := before[r.App].find(r.ID)
+		if h == nil || !h.rule.Same(&r) {
+			var unopened error
+			h, unopened = open(&s.config, r)
+			err = errors.Join(err, unopened)
+		}
+		next[r.App] = append(next[r.App], h)
+	}
+	s.byApp.Store(&next)
+	for app, hooks := range before {
+		for _, h := range hooks {
+			if !slices.Contains(next[app], h) {
+				h.backend.Close()
+			}
+		}
+	}
+	return err
+}
+
+// Close releases the idle connections of all hooks. The hooks stay active, so that no publish passes unchecked during a shutdown.
+func (s *Set) Close() {
+	for _, hooks := range *s.byApp.Load() {
+		for _, h := range hooks {
+			h.backend.Close()
+		}
+	}
+}
+
+// For returns the hooks of a channel, or nil if it has none.
+func (s *Set) For(app, channel string) gateway.PublishHook {
+	var matching chain
+	for _, h := range (*s.byApp.Load())[app] {
+		if h.matches(channel) {
+			matching = append(matching, h)
+		}
+	}
+	if matching == nil {
+		return nil
+	}
+	return matching
+}
+
+// Status returns the counters of all hooks on this node.
+func (s *Set) Status() (list []dispatch.RuleStatus) {
+	for _, hooks := range *s.byApp.Load() {
+		for _, h := range hooks {
+			list = append(list, h.monitor.snapshot())
+		}
+	}
+	return list
+}
+
+// Probe returns nil if there is no such hook.
+func (s *Set) Probe(app, id string) *dispatch.Probe {
+	h := (*s.byApp.Load())[app].find(id)
+	if h == nil {
+		return nil
+	}
+	return &dispatch.Probe{Rule: &h.rule, Attempts: &h.monitor.attempts, Test: h.test}
+}
+
+// chain runs hooks in order. Each sees the replacements of those before it, and the first rejection ends the chain.
+type chain []*hook
+
+func (c chain) BeforePublish(ctx context.Context, id *auth.Identity, d gateway.Draft) *errcode.Error {
+	for _, h := range c {
+		if err := h.check(ctx, id, d.Publish); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c chain) find(id string) *hook {
+	if i := slices.IndexFunc(c, func(h *hook) bool { return h.rule.ID == id }); i >= 0 {
+		return c[i]
+	}
+	return nil
+}

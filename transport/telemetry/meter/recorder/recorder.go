@@ -1,0 +1,307 @@
+// Package recorder keeps the meter of a node. Each node reports to all others once a second what it has open, so that the
+// next leader knows it already; the leader samples the reports and commits rows of minutes, hours, days and months to the
+// partition log. Sampling and writing have a goroutine each: a slow disk delays commits, not samples.
+//
+//   - recorder.go: what a Recorder needs, reporting and sampling.
+//   - report.go: what this node has, from its channels, connections and requests.
+//   - write.go: committing, and taking over from the last leader.
+package recorder
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"innkeeper/channel/host"
+	"innkeeper/cluster/clock"
+	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/history"
+)
+
+// Log is what a Recorder needs of the partition log.
+type Log interface {
+	Rows(table string) (rows []tables.Row, version uint64)
+	TableVersion(table string) uint64
+	Put(context.Context, tables.Put) (version uint64, err error)
+	Delete(ctx context.Context, table, key string) (version uint64, err error)
+}
+
+// Cluster is what a Recorder needs to know about the members.
+type Cluster interface {
+	Self() tables.Member
+	Members() []tables.Member // without those that are dead
+	IsLeader() bool
+	Leads() bool // this node leads, and holds a lease
+	Term() uint64
+	Table() ring.Table
+	SendReport(node string, report []byte) // to another node's OnReport; it may be lost
+}
+
+// Host are the channels that this node owns.
+type Host interface {
+	Meter() host.Metered
+	Settled(began uint64)
+}
+
+// Gateway are the connections of this node.
+type Gateway interface {
+	Metered() map[string]gateway.AppStats
+	AnnounceKept(app, meta, event, id string, data any)
+}
+
+// Feature is a format that needs a feature level.
+type Feature interface {
+	InForce() bool
+	// Require raises the level, or returns an error that names the nodes that do not support it.
+	Require(context.Context) error
+}
+
+// Config is what a Recorder is made of.
+type Config struct {
+	Log     Log
+	Cluster Cluster
+	// Host and Gateway are called once Run was.
+	Host    func() Host
+	Gateway func() Gateway
+	// Requests are those of the REST API, by app.
+	Requests func() map[string]meter.RequestCounts
+	// RefusedChannels calls yield with each app of which channels were not opened, and how many.
+	RefusedChannels func(yield func(app string, n uint64))
+	// Account is the account of an app. CatchUp applies what the log has about apps.
+	Account func(app string) string
+	CatchUp func()
+	// Incarnations may be nil.
+	Incarnations meter.Incarnations
+	// Regions returns the region of each member that has one, by boot. It may be nil.
+	Regions func() map[string]string
+	// Spread returns when all nodes have a version of a table.
+	Spread func(ctx context.Context, table string, version uint64) error
+	// Understood is nil when all nodes know what is newer than the first release. Require has them know it from now on, on the leader;
+	// its error names the nodes that do not.
+	Understood func(what string) error
+	Require    func(ctx context.Context, what string) error
+
+	// Changes says whether the meter may write only the changes of its state. It may be nil.
+	Changes Feature
+
+	// History holds past usage that has left the log. It may be nil.
+	History *history.Keeper
+
+	Retention meter.Retention
+	Logger    *slog.Logger
+	Clock     *clock.Clock // nil: the local clock
+}
+
+// Recorder is safe for concurrent use. Run has to be called once.
+type Recorder struct {
+	*meter.Archive
+	c   Config
+	due chan struct{} // capacity 1: there may be something to write
+
+	mu      sync.Mutex
+	n       uint64 // of the last report
+	board   *meter.Board
+	meter   *meter.Meter // nil unless this node leads
+	term    uint64       // of meter
+	sinceMs int64        // when meter began
+	warned  time.Time    // that the state does not fit
+}
+
+// New makes a Recorder that has heard of nothing.
+func New(c Config) *Recorder {
+	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
+	r.Incarnations = c.Incarnations
+	if c.History != nil {
+		r.ReadFile = c.History.Files().Read
+	}
+	return r
+}
+
+// archiveLog is the partition log as an archive reads it.
+type archiveLog struct{ Log }
+
+// Rows implements meter.Log.
+func (l archiveLog) Rows(table string) ([]meter.Stored, uint64) {
+	rows, version := l.Log.Rows(table)
+	list := make([]meter.Stored, len(rows))
+	for i, r := range rows {
+		list[i] = meter.Stored{Key: r.Key, Value: r.Value}
+	}
+	return list, version
+}
+
+// Version implements meter.Log.
+func (l archiveLog) Version(table string) uint64 { return l.TableVersion(table) }
+
+const (
+	// hearing is how long the leader waits for the reports of a full second, so that what moved meanwhile is not counted in
+	// both places.
+	hearing = 200 * time.Millisecond
+	// hearingMax is how long a new leader waits at most for partitions that it has not heard of.
+	hearingMax = 10 * time.Second
+)
+
+// untilSecond is the time to the next full second, when all nodes report.
+func untilSecond(now time.Time) time.Duration {
+	return now.Truncate(time.Second).Add(time.Second).Sub(now)
+}
+
+// Run reports at each full second, samples a little later, and commits what is due, until ctx ends.
+func (r *Recorder) Run(ctx context.Context) {
+	var writing sync.WaitGroup
+	writing.Go(func() { r.write(ctx) })
+	if r.c.History != nil {
+		writing.Go(func() { r.c.History.Run(ctx) })
+	}
+	defer writing.Wait()
+	timer := time.NewTimer(untilSecond(r.c.Clock.Earliest()))
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+		bounded, at := r.c.Clock.Bounded(), r.c.Clock.Earliest()
+		r.report()
+		timer.Reset(hearing)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+		if bounded { // a leader neither takes over nor samples before that
+			r.sample(at.Truncate(time.Second).UnixMilli())
+		}
+		timer.Reset(untilSecond(r.c.Clock.Earliest()))
+	}
+}
+
+// report reports to all members, this node included.
+func (r *Recorder) report() {
+	report := r.measure()
+	payload, self := report.Append(nil), r.c.Cluster.Self()
+	for _, m := range r.c.Cluster.Members() {
+		if m.Node != self.Node {
+			r.c.Cluster.SendReport(m.Node, payload) // the next one makes up for one that is lost
+		}
+	}
+	r.mu.Lock()
+	r.board.Take(self.Boot, report)
+	r.mu.Unlock()
+	r.settle()
+}
+
+// OnReport takes the report of another node's boot. It does not block.
+func (r *Recorder) OnReport(from tables.Member, payload []byte) {
+	report, err := meter.DecodeReport(payload)
+	if err != nil {
+		r.c.Logger.Error("unreadable meter report of a node ignored", "peer", from.Node, "err", err)
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.board.Take(from.Boot, report)
+}
+
+// sample brings the board up to date, and samples it if this node leads.
+func (r *Recorder) sample(nowMs int64) {
+	var live []string
+	for _, m := range r.c.Cluster.Members() {
+		live = append(live, m.Boot)
+	}
+	var regions map[string]string
+	if r.c.Regions != nil {
+		regions = r.c.Regions()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.board.Live(live, nowMs)
+	r.board.Locate(regions)
+	if !r.c.Cluster.Leads() {
+		if !r.c.Cluster.IsLeader() {
+			r.meter = nil
+		}
+		return
+	}
+	// A new leader that started just now waits until it has heard of every partition, but not forever.
+	ready := r.board.Complete() || nowMs-r.sinceMs > hearingMax.Milliseconds()
+	if r.meter != nil && r.term == r.c.Cluster.Term() && ready {
+		r.meter.Sample(nowMs, r.board)
+	}
+	select {
+	case r.due <- struct{}{}:
+	default:
+	}
+}
+
+// Open is what each app has open in the cluster; whole says that all partitions were heard of.
+func (r *Recorder) Open() (apps map[string]meter.Now, whole bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.board.Apps(), r.board.Complete()
+}
+
+// Month returns the counters of a series in the current month, which began at startMs. On the leader they include the last second;
+// on other nodes they are up to five seconds old.
+func (r *Recorder) Month(series string, startMs int64) meter.Counters {
+	series = r.Incarnations.Current(series)
+	var e meter.Entry
+	r.mu.Lock()
+	leading := r.meter != nil && r.c.Cluster.Term() == r.term
+	if leading {
+		e = r.meter.Running(series, meter.Month)
+	}
+	r.mu.Unlock()
+	if !leading {
+		e = r.Archive.Running(series, meter.Month)
+	}
+	if e.StartMs < startMs {
+		return meter.Counters{}
+	}
+	return e.Row.Counters
+}
+
+// MissingFiles is the number of files with past usage that this node has yet to fetch.
+func (r *Recorder) MissingFiles() int64 { return r.c.History.Missing() }
+
+// AwaitCopies waits for the other members to fetch the files with past usage; see history.Keeper.AwaitCopies.
+func (r *Recorder) AwaitCopies(ctx context.Context) { r.c.History.AwaitCopies(ctx) }
+
+// Totals are the open channels of the cluster and what each boot holds and did; whole says that all partitions were heard of.
+func (r *Recorder) Totals() (channels int64, boots map[string]meter.Flow, whole bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, v := range r.board.Apps() {
+		channels += v.Channels
+	}
+	return channels, r.board.Flows(), r.board.Complete()
+}
+
+// Serving is how many partitions of a table were reported as served by their owner.
+func (r *Recorder) Serving(table ring.Table) (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for part, slot := range table.Slots {
+		if r.board.Serves(uint32(part), slot.Epoch) {
+			n++
+		}
+	}
+	return n
+}
+
+// settle notifies the host when each partition of a layout was served: the history of the layout before is complete then.
+func (r *Recorder) settle() {
+	table := r.c.Cluster.Table()
+	r.mu.Lock()
+	r.board.Layout(table.Began, len(table.Slots))
+	began, heard, partitions := r.board.Heard()
+	r.mu.Unlock()
+	if began == table.Began && partitions > 0 && heard >= partitions {
+		r.c.Host().Settled(began)
+	}
+}

@@ -1,0 +1,184 @@
+package recorder_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/channel/host"
+	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tables/tablestest"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/recorder"
+)
+
+// nodes are those of a cluster with one partition each.
+type nodes struct {
+	log    *tablestest.Log
+	mu     sync.Mutex
+	leader int
+	term   uint64
+	older  error // why not all nodes understand what is new
+	list   []*node
+}
+
+type node struct {
+	*recorder.Recorder
+	of        *nodes
+	index     int
+	settled   bool
+	announced []string // ids
+}
+
+func (n *node) lead() (is bool, term uint64) {
+	n.of.mu.Lock()
+	defer n.of.mu.Unlock()
+	return n.of.leader == n.index, n.of.term
+}
+
+func (n *node) Self() tables.Member {
+	name := string(rune('a' + n.index))
+	return tables.Member{Node: name, Boot: name + "-boot"}
+}
+
+func (n *node) Members() (list []tables.Member) {
+	for _, x := range n.of.list {
+		list = append(list, x.Self())
+	}
+	return list
+}
+
+func (n *node) IsLeader() bool { is, _ := n.lead(); return is }
+func (n *node) Leads() bool    { return n.IsLeader() }
+func (n *node) Term() uint64   { _, term := n.lead(); return term }
+
+func (n *node) Table() (t ring.Table) {
+	for _, x := range n.of.list {
+		t.Slots = append(t.Slots, ring.Slot{Owner: x.Self().Node, Epoch: 1})
+	}
+	return t
+}
+
+func (n *node) SendReport(to string, report []byte) {
+	n.of.list[to[0]-'a'].OnReport(n.Self(), report)
+}
+
+// Meter has two channels of the app shop open, and one connection.
+func (n *node) Meter() host.Metered {
+	return host.Metered{
+		Partitions: []host.OpenChannels{{Part: uint32(n.index), Epoch: 1, Apps: map[string]int64{"shop": 2}}},
+		Opened:     map[string]uint64{"shop": 2},
+	}
+}
+
+func (n *node) Settled(uint64) { n.settled = true }
+
+func (n *node) Metered() map[string]gateway.AppStats {
+	return map[string]gateway.AppStats{"shop": {Connections: 1}}
+}
+
+func (n *node) AnnounceKept(_, _, _, id string, _ any) { n.announced = append(n.announced, id) }
+
+func start(count int) *nodes {
+	all := &nodes{log: tablestest.New(), term: 1}
+	for i := range count {
+		n := &node{of: all, index: i}
+		n.Recorder = recorder.New(recorder.Config{
+			Log: all.log, Cluster: n,
+			Host: func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
+			Requests:        func() map[string]meter.RequestCounts { return map[string]meter.RequestCounts{"shop": {Others: 3}} },
+			RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {}, Account: func(string) string { return "acme" },
+			Spread:     func(context.Context, string, uint64) error { return nil },
+			Understood: func(string) error { return all.older },
+			Require:    func(context.Context, string) error { return all.older },
+			Retention:  meter.DefaultRetention, Logger: slog.New(slog.DiscardHandler),
+		})
+		all.list = append(all.list, n)
+	}
+	return all
+}
+
+// find is the newest minutes of an app, oldest first, as every node has them.
+func (all *nodes) find(t *testing.T, app string) []meter.Entry {
+	t.Helper()
+	list, _, err := all.list[0].Find(meter.Query{Series: meter.AppSeries(app), ToMs: time.Now().UnixMilli(), Forwards: true, Limit: 100})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+// What all nodes have open is counted once, through a change of the leader too.
+func TestMinutesOfTheCluster(t *testing.T) {
+	t.Run("upgraded", func(t *testing.T) { minutesOfTheCluster(t, nil, meter.TablePacks) })
+	t.Run("with an old node", func(t *testing.T) { minutesOfTheCluster(t, errors.New("node c is older"), meter.TableRows) })
+}
+
+func minutesOfTheCluster(t *testing.T, older error, table string) {
+	synctest.Test(t, func(t *testing.T) {
+		all := start(2)
+		all.older = older
+		ctx, end := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		for _, n := range all.list {
+			running.Go(func() { n.Run(ctx) })
+		}
+		time.Sleep(90 * time.Second)
+		all.mu.Lock()
+		all.leader, all.term = 1, 2
+		all.mu.Unlock()
+		time.Sleep(95 * time.Second)
+		for _, n := range all.list {
+			if apps, whole := n.Open(); !whole || apps["shop"] != (meter.Now{Channels: 4, Connections: 2}) {
+				t.Errorf("node %s has heard of %+v, complete: %v", n.Self().Node, apps, whole)
+			}
+			if n.Serving(n.Table()) != 2 {
+				t.Errorf("node %s has heard of %d partitions", n.Self().Node, n.Serving(n.Table()))
+			}
+		}
+		end()
+		running.Wait()
+		if rows, _ := all.log.Rows(table); len(rows) == 0 {
+			t.Errorf("no minutes are in table %s", table)
+		}
+		minutes := all.find(t, "shop")
+		if len(minutes) < 3 {
+			t.Fatalf("%d minutes, want 3", len(minutes))
+		}
+		var opened, requests uint64
+		for _, m := range minutes {
+			if m.Row.Channels.Peak != 4 || m.Row.Connections.Peak != 2 {
+				t.Errorf("peaks of a minute are %d channels and %d connections, want 4 and 2", m.Row.Channels.Peak, m.Row.Connections.Peak)
+			}
+			opened, requests = opened+m.Row.Counters[meter.ChannelsOpened], requests+m.Row.Counters[meter.APIRequests]
+		}
+		if opened != 4 || requests != 6 {
+			t.Errorf("%d channels were opened and %d requests made, want 4 and 6", opened, requests)
+		}
+		first, second := all.list[0], all.list[1]
+		if !first.settled || len(first.announced) != 1 || len(second.announced) != 2 || slices.Contains(second.announced, first.announced[0]) {
+			t.Errorf("settled: %v; announced by the leaders: %q and %q", first.settled, first.announced, second.announced)
+		}
+	})
+}
+
+func TestMadeUpMinutes(t *testing.T) {
+	all := start(1)
+	entries, err := meter.ParseFixtures([]byte(`[{"intervalId":"2024-02-03:15:05","inbound":{"realtime":{"messages":{"count":50,"data":5000}}}}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := all.list[0].AddStats(t.Context(), "shop", entries); err != nil {
+		t.Fatal(err)
+	}
+	if list := all.find(t, "shop"); len(list) != 1 || list[0].Row.Counters[meter.InboundRealtime] != 50 {
+		t.Errorf("found %+v", list)
+	}
+}
