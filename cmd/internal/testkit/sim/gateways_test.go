@@ -16,45 +16,6 @@ import (
 	"innkeeper/cluster"
 )
 
-func init() {
-	mutants = append(mutants, []bug{
-		{
-			name: "a gateway node's lease outlasts the leader's patience",
-			file: "cluster/renew.go",
-			old:  `if r.self.lease.grant(res.ticket, min(a.ttl, r.cfg.LeaseTTL)) {`,
-			new:  `if IsGateway(r.me.Node) && r.self.lease.grant(res.ticket, 3*a.ttl) || r.self.lease.grant(res.ticket, a.ttl) {`,
-			run:  "TestGatewayCutOff", want: "G9",
-		},
-		{
-			name: "a grant counts although the gateway node's mirror is behind",
-			file: "cluster/gatewaynode.go",
-			old:  `return g.cfg.Mirror.UpdateMirror(ctx, false, fetch)`,
-			new:  `_ = fetch; return nil`,
-			run:  "TestGatewayMirrorWithStaleUpstream", want: "mirror",
-		},
-		{
-			name: "a mirror keeps deleted rows",
-			file: "raftstore/internal/fsm/mirrorpage.go",
-			old:  `kept || !d.pruned {`,
-			new:  `kept || true {`,
-			run:  "TestGatewayMirrorWithStaleUpstream", want: "mirror",
-		},
-		{
-			name: "a new owner does not wait for gateway nodes",
-			file: "channel/host/partition.go",
-			old:  "p.barrier.SetLive(p.roster.live)",
-			new: `var core []channel.Gateway
-	for id, g := range p.roster.byID {
-		if id.Node[:3] != "gw-" && slices.Contains(p.roster.live, g) {
-			core = append(core, g)
-		}
-	}
-	p.barrier.SetLive(core)`,
-			run: "TestGatewayBehindCut", want: "G3",
-		},
-	}...)
-}
-
 // gatewayScenario runs f on a ready cluster of three core nodes and some gateway nodes. If f returns true, the history is judged too.
 func gatewayScenario(t *testing.T, o Options, f func(s *Sim) (judge bool)) {
 	t.Helper()

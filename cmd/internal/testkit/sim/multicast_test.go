@@ -10,16 +10,6 @@ import (
 	"time"
 )
 
-func init() {
-	mutants = append(mutants, bug{
-		name: "messages that a failed forwarder held are not resent",
-		file: "cluster/multicast/region.go",
-		old:  `for _, m := range d.unacked {`,
-		new:  `for _, m := range d.unacked[:0] {`,
-		run:  "TestForwarderFaults/gateway", want: "G7",
-	})
-}
-
 // edgeRegion has no core node if Options.Regions is 3 and Options.EdgeRegions is 1.
 const edgeRegion = "region-4"
 

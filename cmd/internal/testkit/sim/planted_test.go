@@ -1,27 +1,32 @@
 package sim
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
 	"innkeeper/cmd/internal/testkit/mutant"
 )
 
-// plantedBugs returns the module's root and the edits of each entry in mutants.
-func plantedBugs(t *testing.T) (root string, bugs []mutant.Bug) {
+// plantedBugs returns the module's root, the entries of its catalog, and their edits.
+func plantedBugs(t *testing.T) (root string, entries []mutant.Entry, bugs []mutant.Bug) {
 	root, err := filepath.Abs("../../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, b := range mutants {
-		bugs = append(bugs, append(mutant.Bug{{File: b.file, Old: b.old, New: b.new}}, b.also...))
+	if entries, err = mutant.ReadCatalog(os.DirFS(root)); err != nil || len(entries) == 0 {
+		t.Fatalf("found %d planted bugs: %v", len(entries), err)
 	}
-	return root, bugs
+	for _, e := range entries {
+		bugs = append(bugs, e.Bug())
+	}
+	return root, entries, bugs
 }
 
 // TestBugsCanBePlanted fails in the default tier if the source has changed where a bug is planted.
 func TestBugsCanBePlanted(t *testing.T) {
-	if _, err := mutant.Plant(plantedBugs(t)); err != nil {
+	root, _, bugs := plantedBugs(t)
+	if _, err := mutant.Plant(root, bugs); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,0 +1,20 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: a publish that is said again is another one
+  file: buffer.go
+  old: "\tif b == nil || id == \"\" {\n\t\treturn nil, 0\n\t}\n\tif b.index"
+  new: "\tif true {\n\t\treturn nil, 0\n\t}\n\tif b.index"
+  run: TestContinuity
+  want: G7
+- name: a new owner assigns the last offset again
+  file: stream_owner.go
+  old: "st != nil && st.tip.d != nil && st.tip.stamp.Less(lost) {\n\t\tst.suspect = true"
+  new: "st.trusted() && st.tip.d.Offset > 0 {\n\t\tst.tip.d = withRetained(st.tip.d, 0)\n\t\tst.tip.d.Mark.Top--"
+  run: TestOffsetsSurviveFailoversAndMoves
+  in: ./channel/host
+  want: 'stream_world_test\.go:\d+'
+- name: a connection takes no turns with an owner that knows nothing
+  file: turns.go
+  old: 'return last != nil && p.MsgSerial < *last'
+  new: 'return last == nil && p == nil'
+  run: TestOutOfTurn
+  want: G7

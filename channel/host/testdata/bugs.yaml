@@ -1,0 +1,56 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: 'power failure: only a timer remembers to vacate'
+  file: partition.go
+  old: 'p.host.cfg.Log.Occupied(p.id, gather(&o.occupied))'
+  new: '_ = o.occupied'
+  run: TestPowerFailsAtEveryStep/single.*/vacated.*
+  in: ./cmd/node
+  says: 'FAIL: TestPowerFailsAtEveryStep/single_node/vacated'
+- name: owners retain messages without asking the memory budget
+  file: budget.go
+  old: 'return h.cfg.Budget.Admit(app, frame.Size(in.Publish.Messages), false)'
+  new: return frame.Accepted
+  run: TestAFloodStaysWithinTheLimit
+  says: and its limit is
+- name: a new owner ignores the logged regions, so region.inactive is lost
+  file: partition.go
+  old: 'p.restoreLogged(now, log.regions, (*channel.State).RestoreRegions)'
+  new: ''
+  run: TestUsageByRegion
+  says: 'violation of region events: timed out'
+- name: the duty to vacate lives in a timer alone
+  file: partition.go
+  old: 'p.host.cfg.Log.Occupied(p.id, gather(&o.occupied))'
+  new: '_ = o.occupied'
+  run: TestKilledWithItsClients/owner|TestAllKilled
+  want: G2
+- name: what a dead node held stays counted
+  file: partition.go
+  old: 'p.dropHolder(g, p.marks+1, false)'
+  new: '_ = g'
+  run: TestKilledWithItsClients
+  want: G2
+- name: what was published under the layout before is forgotten
+  file: layout.go
+  old: 'next.former.Store(was)'
+  new: '_ = was'
+  run: TestRepartition
+  want: G7
+- name: a member of the set lacks messages
+  file: replicahistory.go
+  old: 'c := h.append(m, '
+  new: "few := *m\n\tif !m.Old && len(m.Deliveries[0].Serial)%2 != 0 {\n\t\tfew.Deliveries = nil\n\t}\n\tc := h.append(&few, "
+  run: TestContinuity
+  want: G7
+- name: a new owner ignores the logged members, so member_removed is lost
+  file: restore.go
+  old: 'restore(&a.state, c.users)'
+  new: '_ = a'
+  run: TestDialectFailovers
+  want: G11
+- name: a new owner does not wait for gateway nodes
+  file: partition.go
+  old: 'p.barrier.SetLive(p.roster.live)'
+  new: "var core []channel.Gateway\n\tfor id, g := range p.roster.byID {\n\t\tif id.Node[:3] != \"gw-\" && slices.Contains(p.roster.live, g) {\n\t\t\tcore = append(core, g)\n\t\t}\n\t}\n\tp.barrier.SetLive(core)"
+  run: TestGatewayBehindCut
+  want: G3

@@ -1,0 +1,44 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: 'power failure: an attach is confirmed before the commit'
+  file: gateways.go
+  old: '(t.phase == occupied || !t.inUse(c))'
+  new: 'true'
+  run: TestPowerFailsAtEveryStep/single.*
+  in: ./cmd/node
+  says: no majority has on disk
+- name: a region with a subscriber is deactivated
+  file: regions.go
+  old: 'if r.removing || slices.Contains(active, r.name) {'
+  new: 'if r.removing {'
+  run: TestRegionStaysActiveDuringTheDelay
+  in: ./channel
+- name: a region is activated before the channel has reopened
+  file: regions.go
+  old: 't.lifecycle != opening && t.lifecycle != open && len(active) > 0'
+  new: 'false'
+  run: TestRegionIsNotActivatedWhileTheChannelCloses
+  in: ./channel
+- name: a new owner waits for nobody
+  file: barrier.go
+  old: 'return len(b.live) > 0 && len(b.Missing()) == 0'
+  new: 'return len(b.live) > 0'
+  run: TestMoveBehindCut
+  want: G3
+- name: an attach is confirmed before the commit
+  file: gateways.go
+  old: '(t.phase == occupied || !t.inUse(c))'
+  new: 'true'
+  run: TestAttachBehindCut
+  want: G2
+- name: counts are added to what they were
+  file: registrations.go
+  old: 'g.sum[c] += n - r.counts[c]'
+  new: 'g.sum[c] += n'
+  run: TestCalm
+  want: G6
+- name: a new owner ignores connected users, so member_removed is false
+  file: members.go
+  old: "t.countConnection(env, set, m, propose)\n\t}\n\tfor _, name :="
+  new: "if t.users[m.ClientID] == nil {\n\t\t\tt.countConnection(env, set, m, propose)\n\t\t}\n\t}\n\tfor _, name :="
+  run: TestDialectFailovers
+  want: G11

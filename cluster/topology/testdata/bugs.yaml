@@ -1,0 +1,7 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: placement ignores zones
+  file: topology.go
+  old: 'return l.known(level) && other.known(level) && l.mayShare(other, level)'
+  new: return false
+  run: TestZoneLossKeepsLiveMessages
+  want: G7

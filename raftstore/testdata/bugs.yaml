@@ -1,0 +1,22 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: 'power failure: an unknown outcome counts as success'
+  file: proposer.go
+  old: 'p.stats.retries.Add(1)'
+  new: 'for _, d := range drafts { p.finish(d.items, nil) }; return'
+  run: TestPowerFailsAtEveryStep/.*leader.*
+  in: ./cmd/node
+  says: no majority has on disk
+- name: a write that failed is taken for done
+  # Raft may miss entries at once.
+  file: guard.go
+  old: "\t\tg.stop(&FatalError{FatalDisk, fmt.Errorf(\"%s: %w\", op, err)})\n\t}\n\treturn err"
+  new: "\t}\n\treturn nil"
+  run: TestBadDisks
+  want: run|panic
+- name: commands do not wait for an overdue leadership check
+  file: priority.go
+  old: 'v != nil && time.Since(v.began) >= verifyPatience'
+  new: 'v != nil && false'
+  run: TestVerifyOvertakesABusyLog
+  in: ./raftstore
+  says: the slowest check took

@@ -1,0 +1,68 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: every fencing token that was ever issued stays valid
+  file: read.go
+  old: 'if s.held[token] != nil {'
+  new: 'if true {'
+  run: TestWorkerHandover
+  want: G13
+  says: was accepted after one with token
+- name: the final publish of a job that stops is refused
+  file: read.go
+  old: 'if s.held[token] != nil {'
+  new: 'if t := s.held[token]; t != nil && !t.Phase.stopping() {'
+  run: TestWorkerFinalRun
+  want: G13
+  says: was refused before its assignment ended
+- name: the job of a lost worker counts as saved
+  file: final.go
+  old: 'saved := outcome == OutcomeFinished ||'
+  new: 'saved := outcome == OutcomeFinished || outcome == outcomeLost ||'
+  run: TestWorkerFinalRun
+  want: G13
+  says: no final run follows
+- name: a visit while the job stops gets no final run
+  file: final.go
+  old: 't.Missed = true'
+  new: ''
+  run: TestEveryEditIsSaved
+  in: ./raftstore/workers
+- name: a job reads only the last of several unsaved occupancies
+  file: read.go
+  old: 'one.SinceMs = t.UnsavedMs'
+  new: ''
+  run: TestEveryEditIsSaved
+  in: ./raftstore/workers
+- name: fencing tokens decrease
+  file: assign.go
+  old: 't.Token = s.next()'
+  new: 't.Token = 1<<52 - s.next()'
+  run: TestWorkerHandover
+  want: G13
+  says: the fencing token does not increase
+- name: a full worker gets another channel
+  file: assign.go
+  old: 'w.tasks.Len() >= w.Capacity'
+  new: 'w.tasks.Len() > w.Capacity'
+  run: TestWorkerHandover
+  want: G13
+  says: exceeds its capacity
+- name: the leader ends a worker's lease before the worker does
+  file: leases.go
+  old: '> w.LeaseMs;'
+  new: '> w.LeaseMs/5;'
+  run: TestWorkerHandover
+  want: G13
+  says: two holders
+- name: a new leader grants workers no grace period
+  # In a cluster, a renewal may arrive before the leader's first check.
+  file: leases.go
+  old: '&lease{renewed: now, listed: now}'
+  new: '&lease{listed: now}'
+  run: TestLeases
+  in: ./raftstore/workers
+- name: a restored cluster repeats fencing tokens
+  file: state.go
+  old: 's.advance(nowMs)'
+  new: ''
+  run: TestTokensIncreaseAcrossARestore
+  in: ./raftstore/workers

@@ -1,0 +1,14 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: 'power failure: the cursor passes unacknowledged events'
+  file: prefix.go
+  old: 'return p.marks[0].seq() - 1'
+  new: return p.read
+  run: TestPowerFailsAtEveryStep/single.*
+  in: ./cmd/node
+  says: was never received
+- name: what a receiver refused is passed over
+  file: pump.go
+  old: 'l.busy, l.tried = 0, l.busy'
+  new: 'p.sent(now, lane)'
+  run: TestAllKilled
+  want: G4

@@ -1,0 +1,54 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: 'overload: publishers never wait, so links are reset and replicas are dropped'
+  file: ownerwindow.go
+  old: 'return w.total < w.limit || w.inflight[app]*len(w.inflight) < w.limit'
+  new: return true
+  run: TestOverload/burst-then-kill
+  want: G12
+- name: 'overload: windows ignore the delay of the links'
+  file: hub.go
+  old: 'delay = h.cfg.QueueDelay(ctx, node)'
+  new: 'h.cfg.QueueDelay(ctx, node)'
+  run: TestOverload/burst-everywhere
+  want: G12
+  says: p99 latency
+- name: a repeated poll gets the output after a lost response
+  file: polllink.go
+  old: 'case len(l.output) == 0 || !l.unconfirmed.IsZero():'
+  new: 'case len(l.output) == 0:'
+  run: TestLostPollResponseEndsTheConnection
+  in: ./transport/gateway
+  says: echo later
+- name: a member that enters with its attachment has no size limit
+  file: entrants.go
+  old: 'size > maxSize {'
+  new: 'size > maxSize && false {'
+  run: TestEveryRuleOnEveryEntry/messageSize_of.*
+  in: ./cmd/node/sharedrules
+  says: the rule is not applied
+- name: connections keep what their key has lost
+  file: login.go
+  old: 'c.DoLater(c.refreshPermissions)'
+  new: ''
+  run: TestAccess
+  want: G14
+  says: after its key was narrowed
+- name: a node without a lease acts on outdated keys
+  file: lease.go
+  old: 'return cmp.Or(err, standing.CutOff.Current())'
+  new: return nil
+  run: TestANodeWithoutALeaseActsOnNoKey
+  in: ./cmd/node/sharedrules
+  says: from the stale node
+- name: a new owner is not told of members
+  file: channelregistry.go
+  old: 'registers = append(registers, registration)'
+  new: 'registration.Holds = nil; registers = append(registers, registration)'
+  run: TestPresence
+  want: presence
+- name: a recovery omits the first publication
+  file: recovery.go
+  old: "c.fetchAfter(r, r.Epoch, r.Offset)\n"
+  new: "c.fetchAfter(r, r.Epoch, min(r.Offset+1, top.offset))\n"
+  run: TestDialectFailovers
+  want: G7
