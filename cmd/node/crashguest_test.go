@@ -1,12 +1,12 @@
-package node
+package node_test
 
 import (
 	"context"
-	"net"
-	"net/http"
+	"sync"
 	"time"
 
 	sdk "innkeeper/cmd/internal/client"
+	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/transport/ably/wire"
 )
 
@@ -15,39 +15,39 @@ type guest struct {
 	*sdk.Client
 	sdk.Ignore
 	w     *world
-	close context.CancelFunc
+	close func()
 }
 
 // guestReturns is how long guests wait before they come back.
 const guestReturns = 200 * time.Millisecond
 
-func (w *world) newGuest(ip string, at *machine) *guest {
+func (w *world) newGuest(at *nodetest.Node) *guest {
 	ctx, stop := context.WithCancel(context.Background())
-	host := w.net.Host(ip)
-	g := &guest{w: w, close: stop}
+	var running sync.WaitGroup
+	g := &guest{w: w, close: func() {
+		stop()
+		running.Wait()
+	}}
 	g.Client = sdk.New(sdk.Options{
-		Endpoint: sdk.Endpoint{Key: rootKey, HTTP: &http.Client{Transport: &http.Transport{
-			DisableKeepAlives: true,
-			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) },
-		}}},
-		Next:  func() string { return at.ip + ":80" },
-		Retry: func(bool) time.Duration { return guestReturns },
-		On:    g,
+		Endpoint: sdk.Endpoint{Key: nodetest.DemoKey, HTTP: w.Demo().HTTP},
+		Next:     func() string { return nodetest.NodeIP(at.Index) + nodetest.ClientPort },
+		Retry:    func(bool) time.Duration { return guestReturns },
+		On:       g,
 	})
 	g.Connect()
-	w.wg.Go(func() { g.Run(ctx) })
+	running.Go(func() { g.Run(ctx) })
 	return g
 }
 
 // Attached implements client.Events.
 func (g *guest) Attached(ch *sdk.Channel, _ *wire.ProtocolMessage, _ bool) {
 	if g.w.about(ch.Name) && !g.w.durable() {
-		g.w.t.Errorf("%s is confirmed, and no majority has on disk that it is occupied", ch.Name)
+		g.w.T.Errorf("%s is confirmed, and no majority has on disk that it is occupied", ch.Name)
 	}
 }
 
 // Failed implements client.Events.
-func (g *guest) Failed(format string, args ...any) { g.w.t.Errorf(format, args...) }
+func (g *guest) Failed(format string, args ...any) { g.w.T.Errorf(format, args...) }
 
 func (g *guest) attach(name string) {
 	g.Lock()
@@ -63,7 +63,7 @@ func (g *guest) detach(name string) {
 
 // holds waits until an attach is confirmed.
 func (g *guest) holds(name string) {
-	g.w.t.Helper()
+	g.w.T.Helper()
 	g.w.until("confirmed attach to "+name, func() bool {
 		g.Lock()
 		defer g.Unlock()

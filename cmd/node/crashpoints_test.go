@@ -1,10 +1,9 @@
-package node
+package node_test
 
 import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"innkeeper/transport/dispatch"
@@ -43,26 +42,23 @@ func TestPowerFailsAtEveryStep(t *testing.T) {
 	for _, victim := range []part{partOwner, partLeader, partBoth, partSingle} {
 		for _, p := range points() {
 			t.Run(fmt.Sprintf("%s/%s", victim, p), func(t *testing.T) {
-				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { powerFails(t, victim, p) })
+				nodes := 3
+				if victim == partSingle {
+					nodes = 1
+				}
+				withWorld(t, nodes, func(w *world) { powerFails(w, victim, p) })
 			})
 		}
 	}
 }
 
-func powerFails(t *testing.T, as part, p point) {
-	machines := 3
-	if as == partSingle {
-		machines = 1
-	}
-	w := newWorld(t, machines)
-	defer w.close()
+func powerFails(w *world, as part, p point) {
 	c := w.casting(as == partBoth || as == partSingle)
 	victim := c.owner
 	if as == partLeader {
 		victim = c.leader
 	}
-	other, g := w.newGuest("10.1.0.1", c.gateway), w.newGuest("10.1.0.2", c.gateway)
+	other, g := w.newGuest(c.gateway), w.newGuest(c.gateway)
 	defer other.close()
 	defer g.close()
 
@@ -90,15 +86,15 @@ func powerFails(t *testing.T, as part, p point) {
 	select {
 	case <-w.struck:
 	case <-time.After(time.Minute):
-		t.Fatalf("%v was not reached", p)
+		w.T.Fatalf("%v was not reached", p)
 	}
 	time.Sleep(3 * time.Second)
 	if as != partSingle && p.kind == dispatch.Occupied {
 		g.holds(w.probe) // without the victim
 	}
-	<-victim.done
-	w.start(victim)
-	w.ready()
+	victim.Wait()
+	victim.Start()
+	w.AwaitReady()
 	if p.kind == dispatch.Occupied {
 		g.holds(w.probe)
 		time.Sleep(10 * time.Second)

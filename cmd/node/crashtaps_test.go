@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	channelevent "innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
@@ -54,15 +56,18 @@ const blink = time.Microsecond
 // what they stand around goes on only when they return: a machine that is dead by then does nothing more that counts.
 type taps struct {
 	w *world
-	m *machine
+	m *nodetest.Node
 }
 
-func (t taps) hooks() testHooks {
-	return testHooks{
-		owner:  func(r routing.Owner) routing.Owner { return tappedRegistrar{t, r} },
-		log:    func(l host.Log) host.Log { return tappedLog{l, t} },
-		events: func(l dispatch.EventLog) dispatch.EventLog { return tappedEvents{l, t} },
-	}
+// install adds the taps to a node that is about to start.
+func (t taps) install(o *node.Options) {
+	t.tapDisk()
+	o.Net = tappedNet{o.Net, t}
+	o.Wrap(
+		func(r routing.Owner) routing.Owner { return tappedRegistrar{t, r} },
+		func(l host.Log) host.Log { return tappedLog{l, t} },
+		func(l dispatch.EventLog) dispatch.EventLog { return tappedEvents{l, t} },
+	)
 }
 
 // tappedRegistrar sees the count of the channel change.
@@ -109,16 +114,16 @@ func (l tappedLog) Propose(part uint32, epoch uint64, tr channelevent.Transition
 
 // tapDisk sees the transition come to a disk. It is committed when a majority has it.
 func (t taps) tapDisk() {
-	t.m.disk.OnWrite(func(wr raftstore.Write) (time.Duration, error) {
+	t.m.Disk.OnWrite(func(wr raftstore.Write) (time.Duration, error) {
 		if t.w.named(wr.Data...) && t.w.leads(t.m) {
 			t.w.pass(point{step: committing})
 		}
 		return diskDelay, nil
 	})
-	t.m.disk.OnWritten(func(wr raftstore.Write) {
+	t.m.Disk.OnWritten(func(wr raftstore.Write) {
 		if t.w.named(wr.Data...) && t.w.copied() {
 			t.w.pass(point{step: committing, after: true})
-			if len(t.w.machines) == 1 {
+			if len(t.w.Nodes) == 1 {
 				t.w.pass(point{step: applying})
 			}
 		}
@@ -172,9 +177,9 @@ func (n tappedNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	switch {
-	case strings.HasPrefix(addr, backendIP):
+	case addr == nodetest.BackendAddr:
 		return &hookConn{Conn: c, t: n.t}, nil
-	case strings.HasSuffix(addr, crashClusterPort):
+	case strings.HasSuffix(addr, nodetest.ClusterPort):
 		return &raftConn{Conn: c, t: n.t}, nil
 	}
 	return c, nil

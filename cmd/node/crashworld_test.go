@@ -1,12 +1,11 @@
-package node
+package node_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -16,18 +15,16 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
-	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
-	"innkeeper/raftstore"
 	"innkeeper/transport/dispatch"
 )
 
 const (
-	backendIP        = "10.2.0.1"
-	crashClusterPort = ":7900"
 	crashVacateDelay = 2 * time.Second
 	diskDelay        = time.Millisecond // of each write
 
@@ -36,125 +33,59 @@ const (
 	early = "room:early" // came and went before
 )
 
-// machine is an address and a disk that outlive the processes on it.
-type machine struct {
-	index int
-	ip    string
-	disk  *raftstore.MemDisk
-	node  *Node // nil while it is down; guarded by world.mu
-	stop  context.CancelFunc
-	done  chan struct{}
-}
+// event is a state event as a webhook carries it.
+type event = checker.Event
 
 // world is a cluster in memory with a receiver, in which the power of one machine fails once.
 type world struct {
-	t        *testing.T
-	net      *memnet.Network
-	machines []*machine
-	backend  *backend
-	log      *logs
-	wg       sync.WaitGroup
-
-	began time.Time
+	*nodetest.Cluster
+	backend *backend
 
 	mu     sync.Mutex
 	probe  string // the channel that the power fails around
 	armed  bool
 	at     point
-	victim *machine
-	struck chan struct{} // closed when the power has failed
-	leader *machine      // when armed
-	copies int           // disks that have the transition
-	seq    uint64        // of the event that the armed phase led to; 0 before it was seen
+	victim *nodetest.Node
+	struck chan struct{}  // closed when the power has failed
+	leader *nodetest.Node // when armed
+	copies int            // disks that have the transition
+	seq    uint64         // of the event that the armed phase led to; 0 before it was seen
 }
 
-func newWorld(t *testing.T, machines int) *world {
-	w := &world{t: t, net: memnet.New(1), log: newLogs(), struck: make(chan struct{}), began: time.Now()}
-	w.net.DefaultDelay(300*time.Microsecond, 0)
-	w.backend = newBackend(w)
-	for i := range machines {
-		w.machines = append(w.machines, &machine{index: i, ip: fmt.Sprintf("10.0.0.%d", i+1), disk: raftstore.NewMemDisk()})
-	}
-	for _, m := range w.machines {
-		w.start(m)
-	}
-	return w
-}
-
-func (w *world) config(m *machine) config.Config {
-	c := config.Default()
-	c.Node.DataDir = ""
-	c.Node.Listen, c.Node.AdminListen = m.ip+":80", m.ip+":90"
-	c.Node.ClusterListen, c.Node.GossipListen = m.ip+crashClusterPort, m.ip+":7910"
-	c.Node.BootstrapExpect = len(w.machines)
-	for _, o := range w.machines {
-		c.Node.Join = append(c.Node.Join, o.ip+":7910")
-	}
-	c.Cluster.Partitions = 8
-	c.StateEvents.VacatedDelay, c.StateEvents.RestartGrace = crashVacateDelay, 5*time.Second
-	c.Apps = []config.App{{
-		ID:   "demo",
-		Keys: []config.Key{{Key: rootKey, Capability: map[string][]string{"[*]*": {"*"}}}},
-		Rules: []config.Rule{{
+// withWorld runs a test on nodes whose steps are tapped. All nodes must be running when the test ends.
+func withWorld(t *testing.T, nodes int, test func(*world)) {
+	w := &world{}
+	configure := func(c *config.Config) {
+		c.StateEvents.VacatedDelay, c.StateEvents.RestartGrace = crashVacateDelay, 5*time.Second
+		c.Apps[0].Rules = []config.Rule{{
 			ID: "state", Source: "channel.state",
-			Target: config.Target{URL: "http://" + backendIP + ":80/", Format: "innkeeper", Timeout: new(config.DefaultTargetTimeout)},
-		}},
-	}}
-	return c
-}
-
-// start runs a node on a machine's disk.
-func (w *world) start(m *machine) {
-	t := taps{w, m}
-	t.tapDisk()
-	n, err := New(Options{
-		Config: w.config(m), Net: tappedNet{w.net.Revive(m.ip), t}, Disk: m.disk, hooks: t.hooks(),
-		Boottime: func() time.Duration { return time.Since(w.began) + time.Hour },
-		Logger:   slog.New(slog.NewTextHandler(w.log, nil)).With("on", m.ip),
-	})
-	if err != nil {
-		w.t.Fatal(err)
+			Target: config.Target{URL: "http://" + nodetest.BackendAddr + "/", Format: "innkeeper", Timeout: new(config.DefaultTargetTimeout)},
+		}}
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	w.mu.Lock()
-	m.node, m.stop, m.done = n, stop, make(chan struct{})
-	done := m.done
-	w.mu.Unlock()
-	w.wg.Go(func() {
-		defer close(done)
-		if err := n.Run(ctx); err != nil && w.process(m) == n {
-			w.t.Errorf("%s ended by itself: %v", m.ip, err)
+	tune := func(index int, o *node.Options) {
+		o.Config.Node.DataDir, o.MessageFS, o.Config.Node.Centrifugo.GRPCListen = "", nil, "" // not needed here
+		taps{w, w.Nodes[index]}.install(o)
+	}
+	nodetest.Run(t, nodetest.Options{Nodes: nodes, Configure: configure, Tune: tune, Manual: true}, func(c *nodetest.Cluster) {
+		w.Cluster, w.backend, w.struck = c, &backend{w: w}, make(chan struct{})
+		c.Network.DefaultDelay(300*time.Microsecond, 0)
+		c.Backend.Handle("/", w.backend)
+		c.Start()
+		test(w)
+		for _, n := range c.Nodes {
+			w.expectRunning(n)
 		}
 	})
 }
 
-// process is what runs on a machine, nil when it is down.
-func (w *world) process(m *machine) *Node {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return m.node
-}
-
-// kill takes the power from a machine. When it returns nothing that the node does can be seen or found on disk any more;
-// the process is cleared away behind it, since whoever calls may be a goroutine of it.
-func (w *world) kill(m *machine) {
-	w.mu.Lock()
-	n, stop := m.node, m.stop
-	m.node = nil
-	w.mu.Unlock()
-	if n == nil {
-		return
+func (w *world) expectRunning(n *nodetest.Node) {
+	if !n.Running() {
+		w.T.Errorf("node %d ended by itself: %v", n.Index, n.Wait())
 	}
-	m.disk.Kill()
-	w.net.Kill(m.ip)
-	w.wg.Go(func() {
-		n.Kill()
-		stop()
-	})
 }
 
 // arm makes the power of victim fail at the next time that p is passed.
-func (w *world) arm(p point, victim, leader *machine) {
+func (w *world) arm(p point, victim, leader *nodetest.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.armed, w.at, w.victim, w.leader = true, p, victim, leader
@@ -173,7 +104,8 @@ func (w *world) pass(p point) {
 	victim := w.victim
 	w.mu.Unlock()
 	if strikes {
-		w.kill(victim)
+		w.expectRunning(victim)
+		victim.CutPower()
 		close(w.struck)
 	}
 }
@@ -189,7 +121,7 @@ func (w *world) later(d time.Duration, p point) {
 }
 
 // leads says whether a machine led when the world was armed.
-func (w *world) leads(m *machine) bool {
+func (w *world) leads(m *nodetest.Node) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.armed && w.leader == m
@@ -200,14 +132,14 @@ func (w *world) copied() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.copies++
-	return w.copies == len(w.machines)/2+1
+	return w.copies == len(w.Nodes)/2+1
 }
 
 // durable says whether a majority of disks has the transition.
 func (w *world) durable() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.copies > len(w.machines)/2
+	return w.copies > len(w.Nodes)/2
 }
 
 // seen notes that the leader's dispatcher reads an event of the channel.
@@ -232,26 +164,14 @@ func (w *world) covers(cursor uint64) bool {
 	return w.armed && w.seq != 0 && cursor >= w.seq
 }
 
-// until waits for what no event tells of.
+// until is Eventually for a condition without details.
 func (w *world) until(what string, ok func() bool) {
-	w.t.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			w.t.Fatalf("no %s within a minute", what)
+	w.T.Helper()
+	w.Eventually("there is a "+what, func() error {
+		if !ok() {
+			return errors.New("there is none")
 		}
-	}
-}
-
-// ready waits until all machines that run serve.
-func (w *world) ready() {
-	w.t.Helper()
-	w.until("cluster that serves", func() bool {
-		for _, m := range w.machines {
-			if n := w.process(m); n != nil && n.Ready() != nil {
-				return false
-			}
-		}
-		return true
+		return nil
 	})
 }
 
@@ -270,29 +190,27 @@ func (w *world) named(in ...[]byte) bool {
 }
 
 // cast is who plays which part.
-type cast struct{ leader, owner, gateway *machine }
+type cast struct{ leader, owner, gateway *nodetest.Node }
 
 // casting gives the parts to machines, and names the channel so that it is owned by the leader or by another. The gateway
 // is neither where there are enough machines.
 func (w *world) casting(together bool) (c cast) {
-	w.t.Helper()
-	var leading *Node
+	w.T.Helper()
 	w.until("cluster that serves and agrees on a leader", func() bool {
 		c = cast{}
-		for _, m := range w.machines {
-			n := w.process(m)
-			if n.Ready() != nil {
+		for _, m := range w.Nodes {
+			if m.Ready() != nil {
 				return false
 			}
-			l := w.byID(n.boot.Load().view.Store.Leader())
+			l := w.byID(m.Store().Leader())
 			if l == nil || c.leader != nil && c.leader != l {
 				return false
 			}
-			c.leader, leading = l, w.process(l)
+			c.leader = l
 		}
 		return true
 	})
-	slots := leading.boot.Load().view.Store.View().Table.Slots
+	slots := c.leader.Store().View().Table.Slots
 	for i := 0; c.owner == nil; i++ {
 		name := fmt.Sprint("room:probe-", i)
 		owner := w.byID(slots[ring.Partition(ring.Hash("demo", name), len(slots))].Owner)
@@ -304,7 +222,7 @@ func (w *world) casting(together bool) (c cast) {
 		}
 	}
 	c.gateway = c.leader
-	for _, m := range w.machines {
+	for _, m := range w.Nodes {
 		if m != c.leader && m != c.owner {
 			c.gateway = m
 		}
@@ -313,48 +231,21 @@ func (w *world) casting(together bool) (c cast) {
 }
 
 // byID is the machine of a node, nil when there is none.
-func (w *world) byID(node string) *machine {
-	for _, m := range w.machines {
-		if m.disk.NodeID() == node {
+func (w *world) byID(id string) *nodetest.Node {
+	for _, m := range w.Nodes {
+		if m.ID() == id {
 			return m
 		}
 	}
 	return nil
 }
 
-// close ends everything. What the libraries under a node left behind gets its time to end, since time in a bubble stands
-// still when a test returns.
-func (w *world) close() {
-	for _, m := range w.machines {
-		w.kill(m)
-	}
-	w.backend.server.Close()
-	w.net.Close()
-	w.wg.Wait()
-	time.Sleep(time.Minute)
-	if w.t.Failed() && testing.Verbose() {
-		w.t.Logf("%s", w.log)
-	}
-}
-
 // backend is the receiver. It keeps what it was told, over all its requests.
 type backend struct {
-	w      *world
-	server *http.Server
+	w *world
 
 	mu    sync.Mutex
 	heard []event
-}
-
-func newBackend(w *world) *backend {
-	l, err := w.net.Host(backendIP).Listen(":80")
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	b := &backend{w: w}
-	b.server = &http.Server{Handler: b}
-	w.wg.Go(func() { b.server.Serve(l) })
-	return b
 }
 
 func (b *backend) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
@@ -369,7 +260,7 @@ func (b *backend) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 
 // hears waits until the receiver has heard of something.
 func (b *backend) hears(kind, name string) {
-	b.w.t.Helper()
+	b.w.T.Helper()
 	b.w.until("webhook of "+name+" "+kind, func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -380,28 +271,24 @@ func (b *backend) hears(kind, name string) {
 // oracle compares all that there is to see with what the clients did: events are what each channel must have gone
 // through, in order, and who of them holds now follows from the last. Nothing else may have happened.
 func (w *world) oracle(want map[string][]string) {
-	w.t.Helper()
+	w.T.Helper()
 	var reference []event
 	var occupied map[string]event
-	for _, m := range w.machines {
-		n := w.process(m)
-		if n == nil {
-			continue
-		}
+	for _, n := range w.Nodes {
 		log := w.eventsOf(n)
 		if reference == nil {
 			reference, occupied = log, checker.Replay(log, uint64(len(log)))
 			w.judgeLog(log, want)
 		} else if !slices.Equal(reference, log) {
-			w.t.Errorf("%s says the log is %+v, another node says %+v", m.ip, log, reference)
+			w.T.Errorf("node %d says the log is %+v, another node says %+v", n.Index, log, reference)
 		}
 		held := map[string]uint64{}
-		store := n.boot.Load().view.Store
+		store := n.Store()
 		for p := range len(store.View().Table.Slots) {
 			store.Channels().Occupied(uint32(p), func(_, name string, seq uint64, _ int64) bool { held[name] = seq; return true })
 		}
 		if !maps.EqualFunc(held, occupied, func(seq uint64, e event) bool { return seq == e.Seq }) {
-			w.t.Errorf("%s says that occupied are %v, the events say %v", m.ip, held, occupied)
+			w.T.Errorf("node %d says that occupied are %v, the events say %v", n.Index, held, occupied)
 		}
 	}
 	// Each event at least once, in order per channel, and none that is not in the log; so the receiver's table is right.
@@ -412,16 +299,16 @@ func (w *world) oracle(want map[string][]string) {
 }
 
 func (w *world) report(found []checker.Violation) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, v := range found {
-		w.t.Error(v)
+		w.T.Error(v)
 	}
 }
 
-func (w *world) eventsOf(n *Node) (log []event) {
-	_, _, events, err := logadapter.EventLog{Store: n.boot.Load().view.Store}.Events(0, 1000)
+func (w *world) eventsOf(n *nodetest.Node) (log []event) {
+	_, _, events, err := logadapter.EventLog{Store: n.Store()}.Events(0, 1000)
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	for _, e := range events {
 		log = append(log, event{ID: e.ID, Seq: e.Seq, App: e.App, Channel: e.Channel, Type: e.Kind.String(), TimeMs: e.TimeMs, Ends: e.Ends})
@@ -431,17 +318,17 @@ func (w *world) eventsOf(n *Node) (log []event) {
 
 // judgeLog compares what each channel went through with what it must have.
 func (w *world) judgeLog(log []event, want map[string][]string) {
-	w.t.Helper()
+	w.T.Helper()
 	w.report(checker.Alternation(log))
 	got := map[string][]string{}
 	for i, e := range log {
 		if e.Seq != uint64(i+1) {
-			w.t.Errorf("event %d of the log has seq %d", i+1, e.Seq)
+			w.T.Errorf("event %d of the log has seq %d", i+1, e.Seq)
 		}
 		got[e.Channel] = append(got[e.Channel], e.Type)
 	}
 	if !maps.EqualFunc(got, want, slices.Equal) {
-		w.t.Errorf("the log tells %v, want %v", got, want)
+		w.T.Errorf("the log tells %v, want %v", got, want)
 	}
 }
 

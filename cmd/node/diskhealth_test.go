@@ -1,13 +1,12 @@
-package node
+package node_test
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,9 +18,8 @@ import (
 	"time"
 
 	"innkeeper/cluster"
-	"innkeeper/cluster/memnet"
-	wsclient "innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/testkit/faultfs"
+	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )
@@ -58,116 +56,66 @@ func (v *volume) write(syncs, grows bool) (delay time.Duration, err error) {
 
 // diskNode is a node with separate volumes for its Raft log and its messages, and one WebSocket client.
 type diskNode struct {
-	*Node
+	*nodetest.Node
 	log, messages volume
-	files         *faultfs.Disk
+	killed        bool        // by the test
 	disconnected  atomic.Bool // the client
 }
 
 // diskCluster runs in fake time. No node may exit before the test ends.
 type diskCluster struct {
-	t     *testing.T
+	*nodetest.App
 	nodes []*diskNode
-	http  *http.Client
-	log   *logs
 	acked int // publishes per channel
 }
 
-func withDiskCluster(t *testing.T, size int, test func(c *diskCluster), configure ...func(*config.Config)) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		network, began := memnet.New(1), time.Now()
-		defer time.Sleep(time.Minute) // fake time, in which gossip's last probe times out
-		defer network.Close()
-		network.DefaultDelay(300*time.Microsecond, 0)
-		c := &diskCluster{t: t, log: newLogs(), http: &http.Client{Transport: &http.Transport{
-			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-				return network.Host("10.1.0.1").Dial(ctx, addr)
-			},
-		}}}
-		defer c.http.CloseIdleConnections()
-		var running sync.WaitGroup
-		defer running.Wait()
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
-		for i := range size {
-			ip, n, disk := fmt.Sprintf("10.0.0.%d", i+1), &diskNode{}, raftstore.NewMemDisk()
-			disk.OnWrite(func(raftstore.Write) (time.Duration, error) { return n.log.write(true, true) })
+func withDiskCluster(t *testing.T, size int, test func(c *diskCluster), changes ...func(*config.Config)) {
+	configure := func(cfg *config.Config) {
+		cfg.Node.DataDir = "/data"
+		cfg.Apps[0].Namespaces = []config.Namespace{{ID: "chat", Persist: new(time.Hour)}}
+		for _, change := range changes {
+			change(cfg)
+		}
+	}
+	nodetest.Run(t, nodetest.Options{Nodes: size, Configure: configure, Manual: true}, func(nodes *nodetest.Cluster) {
+		c := &diskCluster{App: nodes.Demo()}
+		c.Network.DefaultDelay(300*time.Microsecond, 0)
+		for _, machine := range c.Nodes {
+			n := &diskNode{Node: machine}
+			n.Disk.OnWrite(func(raftstore.Write) (time.Duration, error) { return n.log.write(true, true) })
 			var err error
-			n.files, err = faultfs.New("/data", func(op faultfs.Op) (time.Duration, error) {
+			n.Files, err = faultfs.New(n.Config.Node.DataDir, func(op faultfs.Op) (time.Duration, error) {
 				return n.messages.write(op == faultfs.Sync, op == faultfs.Grow)
 			})
-			c.must(err)
-			cfg := diskClusterConfig(ip, size)
-			for _, change := range configure {
-				change(&cfg)
-			}
-			n.Node, err = New(Options{
-				Config: cfg, Net: network.Host(ip), Disk: disk, MessageFS: n.files.FS(), TrustAdmin: true,
-				Boottime: func() time.Duration { return time.Since(began) + time.Hour },
-				Logger:   slog.New(slog.NewTextHandler(c.log, nil)).With("on", ip),
-			})
-			c.must(err)
+			c.Must(err)
+			n.Start()
 			c.nodes = append(c.nodes, n)
-			running.Go(func() {
-				if err := n.Run(context.Background()); err != errKilled {
-					t.Errorf("%s exited: %v", ip, err)
-				}
-			})
-			defer n.Kill()
 		}
 		c.awaitBalanced()
 		for _, n := range c.nodes {
-			conn, _, err := wsclient.Endpoint{HTTP: c.http, Key: rootKey}.Connect(ctx, n.ClientAddr())
-			c.must(err)
-			c.must(conn.Attach(ctx, "chat:0"))
-			running.Go(func() {
-				defer conn.Close()
-				defer n.disconnected.Store(true)
-				for {
-					if _, err := conn.Receive(ctx); err != nil {
-						return
-					}
+			client := c.On(n.Index).MustOpen("ably/websocket", nodetest.User{WithKey: true}, "chat:0")
+			go func() {
+				for range client.Messages {
 				}
-			})
+				n.disconnected.Store(true)
+			}()
 		}
 		c.publishAll(c.nodes[0])
 		test(c)
-		if t.Failed() {
-			t.Log(c.log.String())
+		synctest.Wait()
+		for _, n := range c.nodes {
+			if !n.Running() && !n.killed {
+				c.T.Errorf("node %d exited: %v", n.Index, n.Wait())
+			}
 		}
 	})
 }
 
-func diskClusterConfig(ip string, size int) config.Config {
-	c := config.Default()
-	c.Node.DataDir = "/data"
-	c.Node.Listen, c.Node.AdminListen, c.Node.ClusterListen, c.Node.GossipListen = ip+":80", ip+":90", ip+":7900", ip+":7910"
-	c.Node.BootstrapExpect = size
-	for i := range size {
-		c.Node.Join = append(c.Node.Join, fmt.Sprintf("10.0.0.%d:7910", i+1))
-	}
-	c.Cluster.Partitions = 8
-	c.Apps = []config.App{{
-		ID:         "demo",
-		Keys:       []config.Key{{Key: rootKey, Capability: map[string][]string{"[*]*": {"*"}}}},
-		Namespaces: []config.Namespace{{ID: "chat", Persist: new(time.Hour)}},
-	}}
-	return c
-}
-
-func (c *diskCluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatalf("%v\n%s", err, c.log.String())
-	}
-}
-
 func (c *diskCluster) await(what string, limit time.Duration, done func() bool) {
-	c.t.Helper()
+	c.T.Helper()
 	for end := time.Now().Add(limit); !done(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
-			c.must(fmt.Errorf("waited %v for %s", limit, what))
+			c.Fatalf("waited %v for %s", limit, what)
 		}
 	}
 }
@@ -183,14 +131,13 @@ func (n *diskNode) member(other *diskNode) (m cluster.MemberStatus) {
 
 // awaitBalanced waits until all nodes are ready, own their share of the partitions and have replicated it.
 func (c *diskCluster) awaitBalanced() {
-	c.t.Helper()
+	c.T.Helper()
 	c.await("a healthy, balanced cluster", 30*time.Second, func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *diskNode) bool {
 			if m := c.nodes[0].member(n); n.Ready() != nil || m.Owned < 8/len(c.nodes) || m.Disk != "" {
 				return true
 			}
-			b := n.boot.Load()
-			return len(c.nodes) > 1 && b.plane.Host.Stats().Uncopied > 0 || b.storage.Messages.Fetching() > 0
+			return len(c.nodes) > 1 && n.UnreplicatedPartitions() > 0 || n.FetchingPartitions() > 0
 		})
 	})
 }
@@ -203,14 +150,8 @@ func (c *diskCluster) pick(leader bool) (victim *diskNode, others []*diskNode) {
 }
 
 func (c *diskCluster) call(method, url, body string) (status int, response string) {
-	req, err := http.NewRequest(method, url, strings.NewReader(body))
-	if err != nil {
-		return 0, err.Error()
-	}
-	name, secret, _ := strings.Cut(rootKey, ":")
-	req.SetBasicAuth(name, secret)
-	req.Header.Set("Content-Type", "application/json")
-	res, err := c.http.Do(req)
+	credentials := "Basic " + base64.StdEncoding.EncodeToString([]byte(c.Key))
+	res, err := c.Do(method, url, body, "Authorization", credentials, "Content-Type", "application/json")
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -236,7 +177,7 @@ func (c *diskCluster) publishAll(via *diskNode) time.Duration {
 					return
 				}
 				if time.Since(began) > time.Minute || strings.Contains(response, "overloaded") {
-					c.t.Errorf("channel %d: %d %s", channel, status, response)
+					c.T.Errorf("channel %d: %d %s", channel, status, response)
 					return
 				}
 				time.Sleep(100 * time.Millisecond)
@@ -249,52 +190,52 @@ func (c *diskCluster) publishAll(via *diskNode) time.Duration {
 }
 
 func (c *diskCluster) checkHistory(via *diskNode) {
-	c.t.Helper()
+	c.T.Helper()
 	for channel := range diskChannels {
 		status, response := c.call(http.MethodGet, fmt.Sprintf("http://%s/channels/chat:%d/messages", via.ClientAddr(), channel), "")
 		var messages []json.RawMessage
 		if err := json.Unmarshal([]byte(response), &messages); err != nil || len(messages) != c.acked {
-			c.t.Errorf("history of channel %d: %d %s; want %d messages", channel, status, response, c.acked)
+			c.T.Errorf("history of channel %d: %d %s; want %d messages", channel, status, response, c.acked)
 		}
 	}
 }
 
 func (c *diskCluster) checkConnected(nodes ...*diskNode) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, n := range nodes {
 		if n.disconnected.Load() {
-			c.t.Errorf("the client of %s was disconnected", n.ClientAddr())
+			c.T.Errorf("the client of %s was disconnected", n.ClientAddr())
 		}
 	}
 }
 
 // checkReported checks the readiness, the metrics and the log of a node that is out of service, and the status on a healthy node.
 func (c *diskCluster) checkReported(victim, healthy *diskNode, condition, reason string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.await("the condition "+condition+" in the status", handoverLimit, func() bool { return healthy.member(victim).Disk == condition })
 	if status, response := c.call(http.MethodGet, "http://"+victim.AdminAddr()+"/readyz", ""); status != http.StatusServiceUnavailable ||
 		!strings.Contains(response, reason) || strings.Contains(response, "cannot reach a quorum") {
-		c.t.Errorf("readiness: %d %s; want 503 because the disk %s", status, response, reason)
+		c.T.Errorf("readiness: %d %s; want 503 because the disk %s", status, response, reason)
 	}
 	_, metrics := c.call(http.MethodGet, "http://"+victim.AdminAddr()+"/metrics", "")
 	for _, want := range []string{`innkeeper_disk_condition{condition="` + condition + `"} 1`, "innkeeper_disk_out_of_service 1", "innkeeper_disk_handovers_total 1"} {
 		if !strings.Contains(metrics, want+"\n") {
-			c.t.Errorf("the metrics lack %s", want)
+			c.T.Errorf("the metrics lack %s", want)
 		}
 	}
-	if !strings.Contains(c.log.String(), "the disk of this node "+reason) {
-		c.t.Errorf("the log does not say that the disk %s", reason)
+	if !strings.Contains(c.Log(), "the disk of this node "+reason) {
+		c.T.Errorf("the log does not say that the disk %s", reason)
 	}
 	if m := healthy.member(victim); m.Owned > 0 || healthy.Status().Leader == victim.ID() {
-		c.t.Errorf("the node still leads or owns partitions: %+v", m)
+		c.T.Errorf("the node still leads or owns partitions: %+v", m)
 	}
 }
 
 func (c *diskCluster) checkNoHandover() {
-	c.t.Helper()
+	c.T.Helper()
 	for _, n := range c.nodes {
-		if count := n.boot.Load().storage.Disk.Stats().Handovers; count > 0 {
-			c.t.Errorf("%s handed over its work %d times", n.ClientAddr(), count)
+		if count := n.DiskHandovers(); count > 0 {
+			c.T.Errorf("%s handed over its work %d times", n.ClientAddr(), count)
 		}
 	}
 }
@@ -314,7 +255,7 @@ func forLeaderAndFollower(t *testing.T, name string, test func(c *diskCluster, v
 func (c *diskCluster) touchLog(via *diskNode) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
-	_ = via.boot.Load().view.Store.ReadIndex(ctx) // it may be stuck behind the fault
+	_ = via.Store().ReadIndex(ctx) // it may be stuck behind the fault
 }
 
 func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
@@ -346,27 +287,27 @@ func TestNodeWithAnUnresponsiveDiskHandsOverAndRejoins(t *testing.T) {
 			c.await("the node to leave", tc.limit, func() bool { return others[0].member(victim).State == "dead" })
 			c.publishAll(others[1])
 			if took := time.Since(began); took > tc.limit {
-				c.t.Errorf("all channels were served by the other nodes after %v, want at most %v", took, tc.limit)
+				c.T.Errorf("all channels were served by the other nodes after %v, want at most %v", took, tc.limit)
 			} else {
-				c.t.Logf("handed over after %v", took)
+				c.T.Logf("handed over after %v", took)
 			}
 			c.checkReported(victim, others[0], tc.condition, tc.reason)
 			if !victim.disconnected.Load() {
-				c.t.Error("the node kept its client")
+				c.T.Error("the node kept its client")
 			}
 
 			time.Sleep(time.Until(began.Add(lasts)))
 			if others[0].member(victim).Session != session {
-				c.t.Error("the link was reset, so the node could replace replicas on the basis of its stale view")
+				c.T.Error("the link was reset, so the node could replace replicas on the basis of its stale view")
 			}
 			if victim.Ready() == nil {
-				c.t.Error("the node is ready before its disk has recovered")
+				c.T.Error("the node is ready before its disk has recovered")
 			}
 			victim.log.fault.Store(nil)
 			victim.messages.fault.Store(nil)
 			time.Sleep(2 * time.Second)
 			if others[0].member(victim).State != "dead" {
-				c.t.Error("the node rejoined before the hold-down time had passed")
+				c.T.Error("the node rejoined before the hold-down time had passed")
 			}
 			c.awaitBalanced()
 			c.publishAll(victim)
@@ -380,25 +321,25 @@ func TestNodeWithAnAlmostFullDiskIsCordoned(t *testing.T) {
 	t.Parallel()
 	forLeaderAndFollower(t, "1% free", func(c *diskCluster, victim *diskNode, others []*diskNode) {
 		began := time.Now()
-		victim.files.SetFree(faultfs.Capacity / 100)
+		victim.Files.SetFree(faultfs.Capacity / 100)
 		c.await("the handover", handoverLimit, func() bool { return others[0].member(victim).Owned == 0 })
 		c.publishAll(victim)
 		if took := time.Since(began); took > handoverLimit {
-			c.t.Errorf("all channels accepted publishes after %v", took)
+			c.T.Errorf("all channels accepted publishes after %v", took)
 		}
 		time.Sleep(3 * time.Second) // all owners have heard of the full disk
 		if took := c.publishAll(others[0]); took >= 100*time.Millisecond {
-			c.t.Errorf("publishes were refused for %v after the handover", took)
+			c.T.Errorf("publishes were refused for %v after the handover", took)
 		}
 		c.checkReported(victim, others[0], "full", "is almost full")
 
-		victim.files.SetFree(faultfs.Capacity * 7 / 100)
+		victim.Files.SetFree(faultfs.Capacity * 7 / 100)
 		c.checkReported(victim, others[0], "low", "is low on space")
 
-		victim.files.SetFree(faultfs.Capacity)
+		victim.Files.SetFree(faultfs.Capacity)
 		c.awaitBalanced()
 		if took := c.publishAll(victim); took >= time.Second {
-			c.t.Errorf("publishes were refused for %v after the node returned", took)
+			c.T.Errorf("publishes were refused for %v after the node returned", took)
 		}
 		c.checkHistory(victim)
 		c.checkConnected(c.nodes...)
@@ -411,13 +352,13 @@ func TestNodeThatStartsOnAFullDiskGetsNoPartitions(t *testing.T) {
 		victim.log.fault.Store(&diskFault{hungUntil: time.Now().Add(handoverLimit)}) // the node rejoins under a new boot id
 		c.touchLog(others[0])
 		c.await("the node to leave", handoverLimit, func() bool { return others[0].member(victim).State == "dead" })
-		victim.files.SetFree(faultfs.Capacity / 100)
+		victim.Files.SetFree(faultfs.Capacity / 100)
 		c.publishAll(others[0])
 		placement := others[0].Status().Table
 		c.await("the node to rejoin", 30*time.Second, func() bool { return others[0].member(victim).State == "alive" })
 		time.Sleep(handoverLimit)
 		if now := others[0].Status().Table; !slices.Equal(now, placement) {
-			c.t.Errorf("the placement changed from %v to %v", placement, now)
+			c.T.Errorf("the placement changed from %v to %v", placement, now)
 		}
 		c.checkHistory(victim)
 	})
@@ -426,7 +367,7 @@ func TestNodeThatStartsOnAFullDiskGetsNoPartitions(t *testing.T) {
 func TestCordonedNodeHandsOverItsOnlyCopy(t *testing.T) {
 	withDiskCluster(t, 3, func(c *diskCluster) {
 		victim, others := c.pick(true)
-		victim.files.SetFree(faultfs.Capacity / 100)
+		victim.Files.SetFree(faultfs.Capacity / 100)
 		c.await("the handover", handoverLimit, func() bool { return others[0].member(victim).Owned == 0 })
 		c.publishAll(others[0])
 		c.checkHistory(others[0])
@@ -448,7 +389,7 @@ func TestSlowLeaderDoesNotCostOthersTheirLeases(t *testing.T) {
 				}
 				c.checkConnected(others...)
 				if m := others[0].member(victim); m.State != "dead" {
-					c.t.Errorf("the slow node is %s", m.State)
+					c.T.Errorf("the slow node is %s", m.State)
 				}
 				victim.log.fault.Store(nil)
 			})
@@ -511,9 +452,9 @@ func TestSuspendedNodeStillCountsTowardsTheQuorum(t *testing.T) {
 			leader, follower = follower, leader
 		}
 		c.await("new replicas", handoverLimit, func() bool {
-			b := leader.boot.Load()
-			return b.plane.Host.Stats().Uncopied+follower.boot.Load().plane.Host.Stats().Uncopied+b.storage.Messages.Fetching() == 0
+			return leader.UnreplicatedPartitions()+follower.UnreplicatedPartitions()+leader.FetchingPartitions() == 0
 		})
+		follower.killed = true
 		follower.Kill()
 		time.Sleep(20 * time.Second)
 		c.publishAll(leader)
@@ -530,22 +471,22 @@ func TestNobodyIsCordonedWhenMostDisksAreFull(t *testing.T) {
 			withDiskCluster(t, size, func(c *diskCluster) {
 				full := c.nodes[:size/2+1]
 				for _, n := range full {
-					n.files.SetFree(faultfs.Capacity / 100)
+					n.Files.SetFree(faultfs.Capacity / 100)
 					time.Sleep(900 * time.Millisecond) // they notice at different times
 				}
 				time.Sleep(handoverLimit)
 				c.checkNoHandover()
 				for _, n := range c.nodes {
-					c.must(n.Ready())
+					c.Must(n.Ready())
 				}
 				if status, response := c.publish(c.nodes[0], 0); status != http.StatusServiceUnavailable || !strings.Contains(response, "is full") {
-					c.t.Errorf("publish: %d %s; want a refusal that names the full disk", status, response)
+					c.T.Errorf("publish: %d %s; want a refusal that names the full disk", status, response)
 				}
 				for _, n := range full {
-					n.files.SetFree(faultfs.Capacity * 7 / 100)
+					n.Files.SetFree(faultfs.Capacity * 7 / 100)
 				}
 				if took := c.publishAll(c.nodes[0]); took > handoverLimit {
-					c.t.Errorf("publishes resumed %v after space was freed", took)
+					c.T.Errorf("publishes resumed %v after space was freed", took)
 				}
 				c.checkHistory(c.nodes[0])
 				c.checkConnected(c.nodes...)

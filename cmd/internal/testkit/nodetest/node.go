@@ -19,7 +19,7 @@ const DemoKey = "demo.root:secret"
 const (
 	ClientPort  = ":8000"
 	AdminPort   = ":8001"
-	clusterPort = ":8002"
+	ClusterPort = ":8002"
 	gossipPort  = ":8003"
 	grpcPort    = ":8004"
 )
@@ -47,7 +47,7 @@ type Node struct {
 func newNode(c *Cluster, index int) *Node {
 	cfg, ip, cores := config.Default(), NodeIP(index), c.options.Nodes
 	cfg.Node.DataDir = c.T.TempDir()
-	cfg.Node.Listen, cfg.Node.AdminListen, cfg.Node.ClusterListen, cfg.Node.GossipListen = ip+ClientPort, ip+AdminPort, ip+clusterPort, ip+gossipPort
+	cfg.Node.Listen, cfg.Node.AdminListen, cfg.Node.ClusterListen, cfg.Node.GossipListen = ip+ClientPort, ip+AdminPort, ip+ClusterPort, ip+gossipPort
 	cfg.Node.Centrifugo.GRPCListen = ip + grpcPort
 	cfg.Cluster.Partitions = 8
 	if cores+c.options.Gateways > 1 {
@@ -114,6 +114,24 @@ func (n *Node) Kill() {
 	n.Node.Kill()
 	n.stop()
 	<-n.done
+}
+
+// CutPower takes the node off the network and its partition log at once, and ends the process in the background. Any goroutine may call it,
+// including the node's own. Call Wait before the next Start.
+func (n *Node) CutPower() {
+	n.Disk.Kill()
+	n.cluster.Network.Kill(NodeIP(n.Index))
+	process, stop := n.Node, n.stop
+	n.cluster.tasks.Go(func() {
+		process.Kill()
+		stop()
+	})
+}
+
+// Wait waits until the process has exited, and returns its error.
+func (n *Node) Wait() error {
+	<-n.done
+	return n.err
 }
 
 // Stop ends the process gracefully, as SIGTERM does, and returns the error with which it exited.
