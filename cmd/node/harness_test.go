@@ -356,3 +356,24 @@ func jsonOf(t *testing.T, v any) []byte {
 	}
 	return b
 }
+
+// founders are nodes that found a cluster together, at addresses that they keep.
+func founders(t *testing.T, n int) []config.Config {
+	dirs := make([]string, n)
+	for i := range dirs {
+		dirs[i] = t.TempDir()
+	}
+	return at(dirs, freePlaces(t, n))
+}
+
+// start starts nodes together and waits until all serve.
+func start(t *testing.T, cfgs ...config.Config) []*running {
+	var nodes []*running
+	for _, cfg := range cfgs {
+		nodes = append(nodes, run(t, cfg))
+	}
+	for _, n := range nodes {
+		n.ready()
+	}
+	return nodes
+}

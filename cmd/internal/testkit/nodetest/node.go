@@ -95,6 +95,19 @@ func (n *Node) Start() {
 	}()
 }
 
+// AwaitReady waits until the node is ready. It polls often, so that a test can check what holds as soon as the node is ready.
+func (n *Node) AwaitReady() {
+	n.cluster.T.Helper()
+	for deadline := time.Now().Add(Patience); n.Ready() != nil; time.Sleep(5 * time.Millisecond) {
+		if !n.Running() {
+			n.cluster.T.Fatalf("node %d exited before it was ready: %v", n.Index, n.Wait())
+		}
+		if time.Now().After(deadline) {
+			n.cluster.T.Fatalf("node %d is not ready: %v", n.Index, n.Ready())
+		}
+	}
+}
+
 // Running reports whether the node was started and has not exited.
 func (n *Node) Running() bool {
 	select {
@@ -116,7 +129,7 @@ func (n *Node) Kill() {
 	<-n.done
 }
 
-// CutPower takes the node off the network and its partition log at once, and ends the process in the background. Any goroutine may call it,
+// CutPower takes the node off the network and its partition log immediately, and ends the process in the background. Any goroutine may call it,
 // including the node's own. Call Wait before the next Start.
 func (n *Node) CutPower() {
 	n.Disk.Kill()
