@@ -378,7 +378,7 @@ func (p *planner) nodes(now time.Time) (nodes []node) {
 	defer p.mu.Unlock()
 	kept, since := make(map[string]*Report, len(p.members)), make(map[string]time.Time, len(p.members))
 	if p.since[p.cfg.Boot].IsZero() && p.host != nil {
-		p.since = nil // nobody reports to a node that is not a member yet
+		p.since = nil // a node gets no reports before it is a member
 	}
 	for _, member := range p.members {
 		r := p.reports[member.Boot]

@@ -148,10 +148,10 @@ func (p *plan) groupByAccount(accountOf func(app string) string) {
 }
 
 // reserveMinimums sets a minimum aside for each of the cluster's apps. It does not shrink with the pool, so that one app's clients cannot
-// take it away. It is then partly taken from the memory above the capacity.
+// take it away. At least minimumShare of the pool is set aside, for apps that are created later.
 func (p *plan) reserveMinimums(apps int) {
-	unused := minimumShare * p.pool
 	p.minimum = minimumShare * float64(p.limit) / float64(max(apps, minimumApps))
+	unused := max(minimumShare*p.pool, p.minimum*float64(apps))
 	for _, bytes := range p.retained {
 		unused -= min(float64(bytes)*p.factor, p.minimum)
 	}
