@@ -38,7 +38,7 @@ func smallNodes(nodes int, limit int64, other func(node int) int64, names ...str
 	}
 }
 
-func numbered(format string, n int) (names []string) {
+func numberedNames(format string, n int) (names []string) {
 	for i := range n {
 		names = append(names, strings.ReplaceAll(format, "#", fmt.Sprint(i)))
 	}
@@ -81,14 +81,14 @@ func (a tenant) appsOutOfMemory() []string {
 
 func TestSmallAppsFindRoomBesideLargeOnes(t *testing.T) {
 	const limit = 32 << 20
-	small := numbered("customer#/small#", 20)
+	small := numberedNames("customer#/small#", 20)
 	for name, test := range map[string]struct {
 		nodes int
 		large []string
 	}{
-		"four apps of one account":  {3, numbered("big/large#", 4)},
-		"200 accounts":              {1, numbered("big#/large#", 200)},
-		"30 apps of the same owner": {1, numbered("customer0/large#", 30)},
+		"four apps of one account":  {3, numberedNames("big/large#", 4)},
+		"200 accounts":              {1, numberedNames("big#/large#", 200)},
+		"30 apps of the same owner": {1, numberedNames("customer0/large#", 30)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			options, start := smallNodes(test.nodes, limit, func(int) int64 { return 4 << 20 }, slices.Concat(test.large, small)...)
@@ -127,14 +127,14 @@ func TestAnAppThatOnlySubscribesLocksNobodyOut(t *testing.T) {
 func testSubscribingApp(t *testing.T, before, after time.Duration) {
 	const limit, perClient = 16 << 20, 100
 	var used atomic.Int64
-	small := numbered("customer#/small#", 20)
+	small := numberedNames("customer#/small#", 20)
 	options, start := smallNodes(1, limit, func(int) int64 { return 9<<20 + used.Load() }, append(small, "big/large")...)
 	nodetest.Run(t, options, func(c *nodetest.Cluster) {
 		start(c)
 		time.Sleep(before)
 		large := configured(c, "big/large")
 		subscribe := func() error {
-			_, err := large.Open("ably/websocket", nodetest.Ann, numbered("room#", perClient)...)
+			_, err := large.Open("ably/websocket", nodetest.Ann, numberedNames("room#", perClient)...)
 			return err
 		}
 		for ; subscribe() == nil; time.Sleep(200 * time.Millisecond) {
