@@ -19,7 +19,11 @@ type Memory struct {
 	Limit    int64
 	Capacity int64 // for Load.Retained
 	Full     bool  // the node should not take new replicas
+	Tight    bool  // the buffers of a transfer at full speed could make the node refuse everything
 }
+
+// transferRoom bounds what the transfer of replicas adds to the memory in use: its windows, the links' growing queues, and their garbage.
+const transferRoom = 16 << 20
 
 // Attach tells the guard about a node's load until detach is called. load must not block.
 func (g *Guard) Attach(load func() Load) (detach func()) {
@@ -69,5 +73,8 @@ func (g *Guard) sample(u usage) {
 	b.sample(u, b.limit)
 	g.inflight.Resize(b.inflightSize(g.inflight.Used()))
 	n := int64(max(nodes, 1))
-	g.share.Store(&Memory{Limit: b.limit / n, Capacity: max(b.percent(retainedAt)-b.other, 0) / n, Full: b.limit > 0 && b.estimate > b.percent(fullAt)})
+	g.share.Store(&Memory{
+		Limit: b.limit / n, Capacity: max(b.percent(retainedAt)-b.other, 0) / n,
+		Full: b.limit > 0 && b.estimate > b.percent(fullAt), Tight: b.limit > 0 && b.estimate > b.percent(totalAt)-transferRoom,
+	})
 }

@@ -97,7 +97,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 	view, c := cfg.View, env.Config
 	return host.New(host.Config{
 		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
-		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster),
+		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster, env.Resources),
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Observer: cfg.Taps, Settings: cfg.Settings.Of,

@@ -7,6 +7,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/limits/resources"
 )
 
 // newShedder returns what the host sends its frames for gateways through.
@@ -24,11 +25,11 @@ func newShedder(cfg Config) *backpressure.Shedder {
 // congestedDelay is twice the queueing delay at which flow control holds a link that publishers saturate.
 const congestedDelay = 50 * time.Millisecond
 
-// congested returns channel.HostConfig.Congested.
-func congested(c *cluster.Cluster) func(node string) bool {
+// congested returns host.Config.Congested. A node with little free memory also transfers slowly, so that its queues stay short.
+func congested(c *cluster.Cluster, guard *resources.Guard) func(node string) bool {
 	return func(node string) bool {
 		backlog := c.Congestion().Backlog(node)
-		return backlog.Busy || backlog.Delay >= congestedDelay
+		return backlog.Busy || backlog.Delay >= congestedDelay || guard.Memory().Tight
 	}
 }
 

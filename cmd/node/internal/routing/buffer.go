@@ -2,8 +2,8 @@ package routing
 
 import "sync"
 
-// pooledBytesMax is the capacity above which a buffer is left to the garbage collector.
-const pooledBytesMax = 64 << 10
+// pooledBytesMax is the capacity above which a buffer is left to the garbage collector. It is enough for the frames of a new replica.
+const pooledBytesMax = 512 << 10
 
 // buffer holds a frame while it is encoded. The link copies the frame, so the buffer can be reused after the send.
 type buffer struct{ bytes []byte }
