@@ -47,7 +47,7 @@ func (c *call) batch() *errcode.Error {
 			published = published || list[i].Error == nil
 		}
 	}
-	if cut := standing.Ended(c.r.Context()); cut != nil && !published {
+	if cut := c.cutOff(); cut != nil && !published {
 		return cut // as a whole, so that the client tries another node
 	}
 	switch {
@@ -60,6 +60,15 @@ func (c *call) batch() *errcode.Error {
 		c.failWith(err, func(f wire.Format) []byte { return wire.AppendFailedBatch(nil, f, err, results) })
 	}
 	return nil
+}
+
+// cutOff returns the error for a whole batch if this node has lost its cluster. The gateway can refuse the batch's parts before the
+// request's context ends.
+func (c *call) cutOff() *errcode.Error {
+	if err := standing.Ended(c.r.Context()); err != nil || c.cfg.Standing() != standing.CutOff {
+		return err
+	}
+	return standing.CutOff.Current()
 }
 
 func checkBatch(specs []wire.BatchSpec) *errcode.Error {

@@ -15,7 +15,6 @@ import (
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/internal/opaque"
-	"innkeeper/transport/web/standing"
 )
 
 // The bounds of one question for members.
@@ -158,7 +157,7 @@ func (c *call) presenceBatch() *errcode.Error {
 		results[i] = c.presenceOf(&id, given, &room)
 		failed = failed || results[i].Err != nil
 	}
-	if cut := standing.Ended(c.r.Context()); cut != nil && failed {
+	if cut := c.cutOff(); cut != nil && failed {
 		return cut // as a whole, so that the client tries another node
 	}
 	switch {
