@@ -69,9 +69,7 @@ func TestNobodyAnswers(t *testing.T) {
 		w.await(10*time.Second, "word of it", func() bool { return len(n.Unanswered()) == 2 })
 		w.start("n1", 1)
 		w.await(30*time.Second, "it joins", func() bool { return w.serving("n1", "n3") })
-		if got := n.Unanswered(); len(got) != 0 {
-			t.Errorf("still %v", got)
-		}
+		w.await(5*time.Second, "gossip has seen the other node", func() bool { return len(n.Unanswered()) == 0 })
 	})
 }
 
