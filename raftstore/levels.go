@@ -64,6 +64,20 @@ func (l *Levels) Understood(what string, level Level) error {
 	return refuseOlder(what, level, l.Readers())
 }
 
+// announcedEarlier reports whether each node that is not known to support a level did so when it last announced its own.
+func (l *Levels) announcedEarlier(level Level) bool {
+	for _, r := range l.Readers() {
+		if r.Level >= level {
+			continue
+		}
+		row, _ := l.store.tables.Row(fsm.TableVersions, keyReader+r.Node)
+		if last, ok := decodeReader(r.Node, row.Value); !ok || last.Level < level {
+			return false
+		}
+	}
+	return true
+}
+
 // admit lets a command pass that all nodes understand. With the first one of a level it raises the level in force, which only a
 // leader can.
 func (l *Levels) admit(ctx context.Context, b []byte) error {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestEachRaiseIsLoggedOnce(t *testing.T) {
@@ -42,6 +43,35 @@ func TestEachRaiseIsLoggedOnce(t *testing.T) {
 		log.mu.Unlock()
 		if strings.Count(text, "feature level raised") != 2 || !log.has("by="+follower+" feature_level=3 feature=first") || !log.has("feature_level=4 feature=second") {
 			t.Errorf("want one line for each raise, got:\n%s", text)
+		}
+	})
+}
+
+// A restarted node counts as an old one until it announces its level. That must not make small apps lose events.
+func TestAFoldWaitsForARestartedNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		boots := map[string]string{"n0": "a", "n1": "b", "n2": "c"}
+		c := newTestCluster(t, 3, func(c *Config) { c.Boot = boots[c.Disk.NodeID()] })
+		defer c.close()
+		joinAs := func(boot string) { c.join(map[string]string{"n0": "a", "n1": "b", "n2": boot}) }
+		s := c.stores["n0"]
+		trim := &trimmer{store: s}
+		supported := func() bool { return s.Levels().Understood("it", Level5) == nil }
+
+		joinAs("silent")
+		until(t, "n2 counts as old", func() bool { return s.View().ClusterID != "" && !supported() })
+		if time.Sleep(5 * time.Second); trim.awaitsAnnouncement() {
+			t.Error("a fold waits for a node that has never announced its level")
+		}
+		joinAs("c")
+		until(t, "all nodes announce their level", supported)
+		joinAs("restarted")
+		until(t, "n2 counts as old again", func() bool { return !supported() })
+		if !trim.awaitsAnnouncement() {
+			t.Error("a fold does not wait for the restarted node")
+		}
+		if time.Sleep(announceWait); trim.awaitsAnnouncement() {
+			t.Error("a fold waits forever")
 		}
 	})
 }

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"sync/atomic"
+	"time"
 
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -9,11 +10,16 @@ import (
 // perAppRetention names the feature in messages about the feature level.
 const perAppRetention = "event retention per app"
 
+// announceWait is how long the log may exceed its limits while restarted nodes have not announced their feature level.
+const announceWait = 30 * time.Second
+
 // trimmer enforces the retention limits while this node is the leader.
 type trimmer struct {
 	store   *Store
 	running atomic.Bool
 	aging   atomic.Bool // backlogs may have expired events
+	// postponed is when a fold began to wait for announcements, or zero. It is owned by run.
+	postponed time.Time
 }
 
 // plan decides how events should be removed now.
@@ -55,11 +61,27 @@ func (t *trimmer) foldOrSpill(fold fsm.Trim) fsm.Trim {
 		return fold
 	}
 	if err := t.store.levels.Understood(perAppRetention, Level5); err != nil {
+		if t.awaitsAnnouncement() {
+			return fsm.Trim{} // the next event tries again
+		}
 		t.store.stats.sharedFolds.Add(1)
 		t.store.log.Warn("the event log is full, so all apps lose their oldest undelivered events until every node is upgraded", "up_to_seq", fold.UpTo, "err", err)
 		return fold
 	}
 	return fold.AsSpill()
+}
+
+// awaitsAnnouncement reports whether the nodes that prevent a spill have only restarted, and probably still support it. They may have been
+// downgraded to a release that announces nothing, so the wait is bounded.
+func (t *trimmer) awaitsAnnouncement() bool {
+	if !t.store.levels.announcedEarlier(Level5) {
+		t.postponed = time.Time{}
+		return false
+	}
+	if t.postponed.IsZero() {
+		t.postponed = time.Now()
+	}
+	return time.Since(t.postponed) < announceWait
 }
 
 // consider starts run if this node is the leader and a limit is exceeded.
