@@ -64,14 +64,20 @@ func (l *Levels) Understood(what string, level Level) error {
 	return refuseOlder(what, level, l.Readers())
 }
 
-// announcedEarlier reports whether each node that is not known to support a level did so when it last announced its own.
-func (l *Levels) announcedEarlier(level Level) bool {
+// Pending reports whether each node that keeps Understood from accepting a level has only not announced itself since it started, and probably
+// supports it. The evidence is the node's link, or else the announcement of its previous boot.
+func (l *Levels) Pending(level Level) bool {
 	for _, r := range l.Readers() {
 		if r.Level >= level {
 			continue
 		}
 		row, _ := l.store.tables.Row(fsm.TableVersions, keyReader+r.Node)
-		if last, ok := decodeReader(r.Node, row.Value); !ok || last.Level < level {
+		last, announced := decodeReader(r.Node, row.Value)
+		probable := l.store.config.Linked(r.Node)
+		if probable == 0 && announced {
+			probable = last.Level
+		}
+		if announced && last.boot == r.boot || probable < level {
 			return false
 		}
 	}

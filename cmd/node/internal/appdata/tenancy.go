@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel/host"
@@ -22,6 +23,8 @@ import (
 
 // feature names removals in errors about older nodes.
 const feature = "removing the data of deleted apps"
+
+var errStarting = errors.New("a node has not announced its version since it started, so the data cannot be removed yet; start or remove any node that is down")
 
 // Config holds the components that hold the data of apps.
 type Config struct {
@@ -52,13 +55,30 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 			return ok && (json.Unmarshal(row.Value, &app) != nil || app.Managed || !app.Extends)
 		},
 		Supported: func() bool { return store.Levels().Understood(feature, raftstore.Level5) == nil },
-		Require: func(ctx context.Context) error {
-			err := store.Levels().Require(ctx, feature, raftstore.Level5)
-			if _, older := errors.AsType[*raftstore.OlderError](err); older {
-				return fmt.Errorf("%w: %w", tenancy.ErrUnsupported, err)
-			}
-			return err
-		},
-		Leads: view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
+		Require:   func(ctx context.Context) error { return requireRemovals(ctx, store.Levels()) },
+		Leads:     view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
 	})
+}
+
+const announceWait, announcePoll = 5 * time.Second, 50 * time.Millisecond
+
+// requireRemovals raises the feature level. A node that has just started does not count as an old one, because the app would then be
+// deleted without its data, which the next app with its ID would inherit.
+func requireRemovals(ctx context.Context, levels *raftstore.Levels) error {
+	for deadline := time.Now().Add(announceWait); ; {
+		err := levels.Require(ctx, feature, raftstore.Level5)
+		switch _, older := errors.AsType[*raftstore.OlderError](err); {
+		case !older:
+			return err
+		case !levels.Pending(raftstore.Level5):
+			return fmt.Errorf("%w: %w", tenancy.ErrUnsupported, err)
+		case time.Now().After(deadline):
+			return errStarting
+		}
+		select {
+		case <-time.After(announcePoll):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
