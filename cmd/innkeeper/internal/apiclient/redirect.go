@@ -17,7 +17,7 @@ const redirectsMax = 3
 
 // toLeader has a client of admin APIs follow redirects: what only the leader can do is answered with the leader's address. That is
 // another host, from which net/http keeps what authorizes a request; here it is of the same cluster and takes the same tokens. They
-// do not go along out of TLS: then the answer is what the node said, which names the address.
+// do not go along out of TLS: then the error is the node's response, which names the address.
 func toLeader(r *http.Request, via []*http.Request) error {
 	first := via[0]
 	token := first.Header.Get("Authorization")

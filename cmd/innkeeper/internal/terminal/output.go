@@ -17,10 +17,10 @@ const (
 	outputFlush = time.Second
 )
 
-// ErrReaderGone ends a command whose output nobody reads any more, as "| head" does. That is no failure.
+// ErrReaderGone ends a command whose output was closed by its reader, such as "| head". It is not a failure.
 var ErrReaderGone = errors.New("the output was closed")
 
-// Output is standard output or standard error. At first it writes directly, as commands that end by themselves need it. After
+// Output is standard output or standard error. At first it writes directly, as short-lived commands require. After
 // detach no write blocks or fails: a node serves on while the reader of its log is stuck or gone. What cannot be written
 // is dropped and counted, and a note in its place says how much is missing.
 type Output struct {

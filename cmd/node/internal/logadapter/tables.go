@@ -72,10 +72,10 @@ func (t Tables) WaitTable(ctx context.Context, table string, version uint64) err
 	return t.Store.Tables().Wait(ctx, table, version)
 }
 
-// Level returns the feature level in force.
+// Level returns the feature level in effect.
 func (t Tables) Level() raftstore.Level { return t.Levels().InForce() }
 
-// WaitLevel returns when a feature level is in force.
+// WaitLevel returns when a feature level is in effect.
 func (t Tables) WaitLevel(ctx context.Context, level raftstore.Level) error {
 	return t.Levels().Wait(ctx, level)
 }
