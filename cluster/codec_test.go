@@ -53,7 +53,7 @@ func TestWireComesBack(t *testing.T) {
 	if r, err := decodeRenewal(appendRenewal(nil, goldenRenewal)); err != nil || !reflect.DeepEqual(r, goldenRenewal) {
 		t.Errorf("renewal: %+v %v", r, err)
 	}
-	for _, a := range goldenAnswers {
+	for _, a := range append(goldenAnswers, answer{verdict: verdictGranted, ttl: time.Second, permissions: 1 << 40}) {
 		if got, err := decodeAnswer(appendAnswer(nil, a)); err != nil || got != a {
 			t.Errorf("answer: %+v %v, want %+v", got, err, a)
 		}

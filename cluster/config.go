@@ -73,6 +73,8 @@ type Config struct {
 	Boottime func() time.Duration
 	// MayJoin delays the first request for a lease while it returns false. Optional.
 	MayJoin func() bool
+	// Permissions keeps a core node from renewing its lease while it lacks changes to what clients may do. Optional.
+	Permissions Permissions
 	// Stalled says for how long of the last d this process got no CPU, and why. Nil: not known.
 	Stalled func(d time.Duration) (lost time.Duration, why string)
 	Logger  *slog.Logger // default: discard

@@ -95,12 +95,15 @@ func (n *coreNode) request(ctx context.Context, node string, kind byte, payload 
 	return n.links.Request(ctx, node, kind, payload)
 }
 
-func (n *coreNode) linksWith(string) bool                           { return true }
-func (n *coreNode) upstream() string                                { return "" }
-func (n *coreNode) joinObstacle() string                            { return n.bootstrap.obstacle() }
-func (n *coreNode) leaseAges() map[Peer]time.Duration               { return n.coordinator.liveness.ages() }
-func (n *coreNode) gossipAddr() string                              { return n.agent.Addr().String() }
-func (n *coreNode) mayRenew(*View) bool                             { return true }
-func (n *coreNode) confirmGrant(context.Context, requestFunc) error { return nil }
-func (n *coreNode) witnesses(view *View) []Peer                     { return view.core().live() }
-func (n *coreNode) followsRaft() bool                               { return true }
+func (n *coreNode) linksWith(string) bool             { return true }
+func (n *coreNode) upstream() string                  { return "" }
+func (n *coreNode) joinObstacle() string              { return n.bootstrap.obstacle() }
+func (n *coreNode) leaseAges() map[Peer]time.Duration { return n.coordinator.liveness.ages() }
+func (n *coreNode) gossipAddr() string                { return n.agent.Addr().String() }
+func (n *coreNode) mayRenew(*View) bool               { return true }
+func (n *coreNode) witnesses(view *View) []Peer       { return view.core().live() }
+func (n *coreNode) followsRaft() bool                 { return true }
+
+func (n *coreNode) confirmGrant(ctx context.Context, grant answer, _ requestFunc) error {
+	return n.awaitPermissions(ctx, grant.permissions)
+}

@@ -111,7 +111,7 @@ func (g *gatewayNode) poll(ctx context.Context, source string) error {
 
 // confirmGrant brings the mirror up to date with the leader that has just granted a lease, so that a gateway node never serves with
 // keys, revocations or owners that are older than its lease.
-func (g *gatewayNode) confirmGrant(ctx context.Context, request requestFunc) error {
+func (g *gatewayNode) confirmGrant(ctx context.Context, _ answer, request requestFunc) error {
 	fetch := func(ctx context.Context, body []byte) ([]byte, error) { return request(ctx, kindMirror, body) }
 	return g.cfg.Mirror.UpdateMirror(ctx, false, fetch)
 }

@@ -142,5 +142,5 @@ func (c *coordinator) grant(p Peer) answer {
 		return answer{verdict: verdictDead}
 	}
 	c.count.leasesGranted.Add(1)
-	return answer{verdict: verdictGranted, ttl: c.cfg.LeaseTTL, recovering: c.cold.underWay(view), coldMs: view.ColdMs}
+	return answer{verdict: verdictGranted, ttl: c.cfg.LeaseTTL, recovering: c.cold.underWay(view), coldMs: view.ColdMs, permissions: c.permissionsVersion()}
 }

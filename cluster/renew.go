@@ -219,7 +219,7 @@ func (r *renewer) exchange(ctx context.Context, renewal []byte, request requestF
 	}
 	a, err := decodeAnswer(b)
 	if err == nil && a.verdict == verdictGranted {
-		err = r.policy.confirmGrant(ctx, request)
+		err = r.policy.confirmGrant(ctx, a, request)
 	}
 	return a, err
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/binary"
+	"strconv"
 	"time"
 
 	"innkeeper/cluster/wire"
@@ -85,9 +86,14 @@ type answer struct {
 	// Granted: the cluster is coming back from a full stop, and the last one was coldMs.
 	recovering bool
 	coldMs     int64
+	// permissions is the leader's Permissions.Version. A grant carries it in decimal in the field of boot, which older nodes ignore there.
+	permissions uint64
 }
 
 func appendAnswer(dst []byte, a answer) []byte {
+	if a.permissions > 0 {
+		a.boot = strconv.FormatUint(a.permissions, 10)
+	}
 	dst = append(dst, byte(a.verdict))
 	for _, s := range []string{a.node, a.addr, a.boot} {
 		dst = wire.AppendBytes(dst, s)
@@ -103,6 +109,13 @@ func decodeAnswer(b []byte) (answer, error) {
 	a.ttl = time.Duration(r.UpTo(int(time.Hour/time.Millisecond))) * time.Millisecond
 	a.recovering = r.Bool()
 	a.coldMs = int64(r.Uvarint())
+	if a.verdict == verdictGranted && a.boot != "" {
+		var err error
+		if a.permissions, err = strconv.ParseUint(a.boot, 10, 64); err != nil {
+			r.Fail(errWire)
+		}
+		a.boot = ""
+	}
 	if r.Err == nil && (a.verdict < verdictGranted || a.verdict > verdictChallenge) {
 		r.Fail(errWire)
 	}

@@ -42,7 +42,7 @@ type leasePolicy interface {
 	// mayRenew reports whether a renewal that is based on a view may be sent.
 	mayRenew(view *View) bool
 	// confirmGrant must succeed before a grant counts. request reaches the leader that made it.
-	confirmGrant(ctx context.Context, request requestFunc) error
+	confirmGrant(ctx context.Context, grant answer, request requestFunc) error
 	// witnesses lists this boot and the members whose refused connections can have it declared dead.
 	witnesses(view *View) []Peer
 	// followsRaft reports whether Raft itself keeps Log.Leader up to date on this node.

@@ -101,7 +101,7 @@ func decodeAnswer(b []byte) ([]fsm.RecordResult, error) {
 	case statusUnknown:
 		return nil, fmt.Errorf("%w: the leader reported: %s", ErrUnknownOutcome, d.Rest)
 	case statusOlder:
-		return nil, &OlderError{string(d.Rest)}
+		return nil, &OlderError{Reason: string(d.Rest)}
 	default:
 		return nil, fmt.Errorf("%w: leader's answer has status %d", ErrUnknownOutcome, status)
 	}

@@ -99,7 +99,11 @@ func readersOf(members []Member, servers []ServerInfo, announced func(node strin
 }
 
 // OlderError refuses what some node would not understand. Nothing was done.
-type OlderError struct{ Reason string }
+type OlderError struct {
+	Reason string
+	// Pending means that those nodes have only not announced their level since they started, and probably support the feature.
+	Pending bool
+}
 
 func (e *OlderError) Error() string { return e.Reason }
 
@@ -114,7 +118,7 @@ func refuseOlder(what string, level Level, readers []Reader) error {
 	if len(older) == 0 {
 		return nil
 	}
-	return &OlderError{fmt.Sprintf("%s, which does not support %s; upgrade it, or remove it from the cluster if it will not return",
+	return &OlderError{Reason: fmt.Sprintf("%s, which does not support %s; upgrade it, or remove it from the cluster if it will not return",
 		strings.Join(older, ", "), what)}
 }
 

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -14,6 +15,9 @@ var keyLevel = []byte("innkeeper.level")
 
 // announceAgain is how long a node waits before it tries again to write its row.
 const announceAgain = time.Second
+
+// requireWait is how long Require waits for the announcements of nodes that have just started.
+const requireWait = 5 * time.Second
 
 // Levels tracks the feature levels of all nodes, and raises the level in force.
 type Levels struct {
@@ -28,19 +32,7 @@ func (l *Levels) InForce() Level { return max(l.stored, l.store.View().Level) }
 
 // Wait returns nil once the level in force is at least the given one.
 func (l *Levels) Wait(ctx context.Context, level Level) error {
-	for {
-		changed := l.store.tables.applied.wait()
-		if l.InForce() >= level {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-l.store.ctx.Done():
-			return ErrClosed
-		}
-	}
+	return l.store.tables.await(ctx, func() bool { return l.InForce() >= level })
 }
 
 // Readers lists the nodes that read the log, with what they announced.
@@ -61,27 +53,48 @@ func (l *Levels) Understood(what string, level Level) error {
 	if level <= l.InForce() {
 		return nil
 	}
-	return refuseOlder(what, level, l.Readers())
-}
-
-// Pending reports whether each node that keeps Understood from accepting a level has only not announced itself since it started, and probably
-// supports it. The evidence is the node's link, or else the announcement of its previous boot.
-func (l *Levels) Pending(level Level) bool {
-	for _, r := range l.Readers() {
+	readers := l.Readers()
+	var starting []string
+	for _, r := range readers {
 		if r.Level >= level {
 			continue
 		}
-		row, _ := l.store.tables.Row(fsm.TableVersions, keyReader+r.Node)
-		last, announced := decodeReader(r.Node, row.Value)
-		probable := l.store.config.Linked(r.Node)
-		if probable == 0 && announced {
-			probable = last.Level
+		if !l.probablySupports(r, level) {
+			return refuseOlder(what, level, readers)
 		}
-		if announced && last.boot == r.boot || probable < level {
-			return false
-		}
+		starting = append(starting, r.Node)
 	}
-	return true
+	if starting == nil {
+		return nil
+	}
+	return &OlderError{Pending: true, Reason: fmt.Sprintf("node %s has not announced its version since it started, so %s is not available yet; retry, and start or remove the node if it is down",
+		strings.Join(starting, ", "), what)}
+}
+
+// probablySupports judges a node that has not announced itself since it started. The evidence is the node's link, or else the announcement
+// of its previous boot.
+func (l *Levels) probablySupports(r Reader, level Level) bool {
+	row, _ := l.store.tables.Row(fsm.TableVersions, keyReader+r.Node)
+	last, announced := decodeReader(r.Node, row.Value)
+	probable := l.store.config.Linked(r.Node)
+	if probable == 0 && announced {
+		probable = last.Level
+	}
+	return probable >= level && !(announced && last.boot == r.boot)
+}
+
+// isPending reports whether an error of Understood will probably end without an operator's help.
+func isPending(err error) bool {
+	older, ok := errors.AsType[*OlderError](err)
+	return ok && older.Pending
+}
+
+// awaitUnderstood is Understood, but waits up to requireWait for nodes that have just started.
+func (l *Levels) awaitUnderstood(ctx context.Context, what string, level Level) error {
+	ctx, cancel := context.WithTimeout(ctx, requireWait)
+	defer cancel()
+	_ = l.store.tables.await(ctx, func() bool { return !isPending(l.Understood(what, level)) }) // after a timeout, Understood names the node
+	return l.Understood(what, level)
 }
 
 // admit lets a command pass that all nodes understand. With the first one of a level it raises the level in force, which only a
@@ -98,7 +111,7 @@ func (l *Levels) admit(ctx context.Context, b []byte) error {
 // files that an older node would mishandle.
 func (l *Levels) Require(ctx context.Context, what string, need Level) error {
 	for need > l.InForce() {
-		if err := l.Understood(what, need); err != nil {
+		if err := l.awaitUnderstood(ctx, what, need); err != nil {
 			return err
 		}
 		if l.store.View().ClusterID == "" { // the members are not known yet

@@ -47,8 +47,8 @@ func TestEachRaiseIsLoggedOnce(t *testing.T) {
 	})
 }
 
-// A restarted node counts as an old one until it announces its level. That must not make small apps lose events.
-func TestAFoldWaitsForARestartedNode(t *testing.T) {
+// A restarted node counts as an old one until it announces its level. That must not make small apps lose events, or requests fail.
+func TestNewFeaturesWaitForARestartedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		boots := map[string]string{"n0": "a", "n1": "b", "n2": "c"}
 		c := newTestCluster(t, 3, func(c *Config) { c.Boot = boots[c.Disk.NodeID()] })
@@ -72,6 +72,14 @@ func TestAFoldWaitsForARestartedNode(t *testing.T) {
 		}
 		if time.Sleep(announceWait); trim.awaitsAnnouncement() {
 			t.Error("a fold waits forever")
+		}
+
+		if err := s.Levels().Require(t.Context(), "it", Level5); !isPending(err) || !strings.Contains(err.Error(), "node n2 has not announced") {
+			t.Errorf("raising the level beside a silent node: %v", err)
+		}
+		time.AfterFunc(requireWait/2, func() { joinAs("c") })
+		if err := s.Levels().Require(t.Context(), "it", Level5); err != nil {
+			t.Errorf("raising the level does not wait for the announcement: %v", err)
 		}
 	})
 }

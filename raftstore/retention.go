@@ -74,7 +74,7 @@ func (t *trimmer) foldOrSpill(fold fsm.Trim) fsm.Trim {
 // awaitsAnnouncement reports whether the nodes that prevent a spill have only restarted, and probably still support it. They may have been
 // downgraded to a release that announces nothing, so the wait is bounded.
 func (t *trimmer) awaitsAnnouncement() bool {
-	if !t.store.levels.Pending(Level5) {
+	if !isPending(t.store.levels.Understood(perAppRetention, Level5)) {
 		t.postponed = time.Time{}
 		return false
 	}

@@ -120,19 +120,43 @@ func (t *Tables) Wait(ctx context.Context, table string, version uint64) error {
 	if t.store.mirror != nil && !t.store.config.mirrored(table) {
 		return nil // it will never arrive here
 	}
+	if err := t.await(ctx, func() bool { return t.Version(table) >= version }); err != nil {
+		return fmt.Errorf("wait for version %d of table %s: %w", version, table, err)
+	}
+	return nil
+}
+
+// await returns when a condition holds. It checks again whenever a table may have changed.
+func (t *Tables) await(ctx context.Context, holds func() bool) error {
 	for {
 		changed := t.applied.wait()
-		if t.Version(table) >= version {
+		if holds() {
 			return nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("wait for version %d of table %s: %w", version, table, ctx.Err())
+			return ctx.Err()
 		case <-t.store.ctx.Done():
-			return fmt.Errorf("wait for version %d of table %s: %w", version, table, ErrClosed)
+			return ErrClosed
 		}
 	}
+}
+
+// CombinedVersion returns the sum of the versions of some tables. All nodes apply the same changes in the same order, so a node whose sum
+// is at least that of another node has all of that node's changes to these tables.
+func (t *Tables) CombinedVersion(tables []string) uint64 {
+	return locked(t.store, func(s *fsm.State) (sum uint64) {
+		for _, table := range tables {
+			sum += s.Tables().Version(table)
+		}
+		return sum
+	})
+}
+
+// WaitCombined returns when CombinedVersion has reached a version.
+func (t *Tables) WaitCombined(ctx context.Context, tables []string, version uint64) error {
+	return t.await(ctx, func() bool { return t.CombinedVersion(tables) >= version })
 }
 
 type writeResult struct {

@@ -1,9 +1,11 @@
 package tables
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -157,6 +159,23 @@ func (f *Follower) Wait(ctx context.Context, table string, version uint64) error
 
 // Spread returns when all members have applied a version of a table, or did not answer in time.
 func (f *Follower) Spread(ctx context.Context, table string, version uint64) error {
+	return f.spread(ctx, table, version, func(node string, err error) {
+		f.Logger.Warn("a peer has not applied a change yet; it takes effect there when the peer has caught up", "peer", node, "table", table, "err", err)
+	})
+}
+
+// Confirm is like Spread, but fails if a member does not answer in time.
+func (f *Follower) Confirm(ctx context.Context, table string, version uint64) error {
+	var once sync.Once
+	var behind error
+	err := f.spread(ctx, table, version, func(node string, err error) {
+		once.Do(func() { behind = fmt.Errorf("node %s has not applied the change: %w", node, err) })
+	})
+	return cmp.Or(err, behind)
+}
+
+// spread calls behind concurrently for the members that do not answer in time.
+func (f *Follower) spread(ctx context.Context, table string, version uint64, behind func(node string, err error)) error {
 	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
 	defer cancel()
 	question := append(binary.AppendUvarint(nil, version), table...)
@@ -164,7 +183,7 @@ func (f *Follower) Spread(ctx context.Context, table string, version uint64) err
 	for _, node := range f.Peers.Others() {
 		all.Go(func() {
 			if err := f.Peers.Applied(ctx, node, question); err != nil {
-				f.Logger.Warn("a peer has not applied a change yet; it takes effect there when the peer has caught up", "peer", node, "table", table, "err", err)
+				behind(node, err)
 			}
 		})
 	}

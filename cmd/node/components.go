@@ -92,7 +92,7 @@ func (b *boot) openCluster(l *listeners) (err error) {
 			Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax, RetentionAge: c.StateEvents.RetentionAge,
 			RetentionMaxBytes: clusterview.EventRetentionBytes(env), OnFatal: env.Fail, Logger: env.Logger,
 		},
-		AdjustLog: n.opts.Log, ClockSkew: skew,
+		PermissionTables: appdata.PermissionTables, AdjustLog: n.opts.Log, ClockSkew: skew,
 	})
 	if err != nil {
 		return n.awaitsGossip(err)

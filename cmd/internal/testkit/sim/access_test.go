@@ -216,7 +216,7 @@ func (a *changingApp) deafen() {
 	a.deaf = nodes[rng.IntN(len(nodes))]
 	f := Fault{Kind: CutNode, Node: a.deaf.Index, For: denialSpan + 2*time.Second}
 	if !a.run.Options.Persist && !a.deaf.isGateway() && rng.IntN(2) == 0 {
-		f.Kind, f.Delay = SlowDisk, f.For
+		f.Kind, f.Delay = SlowDisk, denialSpan // a node exits when a write takes 10 s
 	}
 	a.run.faults.Go(func() { a.run.hurt(f) })
 }

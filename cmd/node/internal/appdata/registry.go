@@ -12,6 +12,7 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/publicguard"
+	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/outbox"
@@ -72,6 +73,11 @@ var Registry = []Entry{
 	table("blocked users", authority.TableBlocks, prefixed(" ")),
 	table("Centrifugo revocations", revocation.Table, prefixed(" ")),
 	table("Pusher's public channels", publicguard.Table, isApp),
+}
+
+// PermissionTables are the tables whose changes can take a permission away from clients.
+var PermissionTables = []string{
+	tenancy.Table, applied.Table, authority.TableApps, authority.TableRevocations, authority.TableBlocks, revocation.Table,
 }
 
 const (

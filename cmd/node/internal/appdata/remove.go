@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"innkeeper/archive/stored"
+	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin/control/tenancy"
@@ -12,16 +13,22 @@ import (
 
 // remover deletes the state of an app.
 type remover struct {
-	log    tenancy.Log
-	store  *raftstore.Store
-	stored *stored.Messages
+	log      tenancy.Log
+	store    *raftstore.Store
+	stored   *stored.Messages
+	follower *tables.Follower
 }
 
 func (rm *remover) messages(ctx context.Context, r tenancy.Removal) error {
 	if err := r.Fence(); err != nil {
 		return err
 	}
-	return rm.stored.Purge(ctx, r.App, r.EndMs)
+	version, err := rm.stored.Purge(ctx, r.App, r.EndMs)
+	if err != nil {
+		return err
+	}
+	// An owner that is behind would serve the messages to the next incarnation, whose clients reach it through other nodes.
+	return rm.follower.Confirm(ctx, stored.TableDeletions, version)
 }
 
 func (rm *remover) workerGroups(ctx context.Context, r tenancy.Removal) error {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel/host"
@@ -14,6 +13,7 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
@@ -23,8 +23,6 @@ import (
 
 // feature names removals in errors about older nodes.
 const feature = "removing the data of deleted apps"
-
-var errStarting = errors.New("a node has not announced its version since it started, so the data cannot be removed yet; start or remove any node that is down")
 
 // Config holds the components that hold the data of apps.
 type Config struct {
@@ -44,7 +42,7 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 	view.Serve(protocol.KindAppActivity, s.answer)
 	return tenancy.New(tenancy.Config{
 		Log: view.Log, Records: cfg.Catalog.Incarnations,
-		Stores: stores(&remover{view.Log, store, cfg.Messages}, &reader{view.Log, store, cfg.Messages}),
+		Stores: stores(&remover{view.Log, store, cfg.Messages, view.Tables}, &reader{view.Log, store, cfg.Messages}),
 		Survey: s.survey, Served: s.served, Files: cfg.Catalog.Files,
 		FilesVersion: func() uint64 {
 			return store.Tables().Version(applied.Table) + store.Tables().Version(tenancy.Table)
@@ -60,25 +58,14 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 	})
 }
 
-const announceWait, announcePoll = 5 * time.Second, 50 * time.Millisecond
-
 // requireRemovals raises the feature level. A node that has just started does not count as an old one, because the app would then be
 // deleted without its data, which the next app with its ID would inherit.
 func requireRemovals(ctx context.Context, levels *raftstore.Levels) error {
-	for deadline := time.Now().Add(announceWait); ; {
-		err := levels.Require(ctx, feature, raftstore.Level5)
-		switch _, older := errors.AsType[*raftstore.OlderError](err); {
-		case !older:
-			return err
-		case !levels.Pending(raftstore.Level5):
-			return fmt.Errorf("%w: %w", tenancy.ErrUnsupported, err)
-		case time.Now().After(deadline):
-			return errStarting
-		}
-		select {
-		case <-time.After(announcePoll):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	err := levels.Require(ctx, feature, raftstore.Level5)
+	if older, ok := errors.AsType[*raftstore.OlderError](err); ok && older.Pending {
+		return control.Conflict("%v", err)
+	} else if ok {
+		return fmt.Errorf("%w: %w", tenancy.ErrUnsupported, err)
 	}
+	return err
 }

@@ -24,6 +24,8 @@ import (
 type Config struct {
 	Cluster cluster.Config
 	Log     raftstore.Config
+	// PermissionTables are the tables behind cluster.Config.Permissions.
+	PermissionTables []string
 	// AdjustLog may change the complete configuration of the partition log. It may be nil.
 	AdjustLog func(*raftstore.Config)
 	// ClockSkew injects clock faults. It may be nil.
@@ -34,6 +36,7 @@ type Config struct {
 func Open(env *component.Env, cfg Config) (*View, error) {
 	v := &View{env: env, Membership: logadapter.NewMembership(env.BootID), Lease: newLease(), leaseChanged: component.NewSignal()}
 	cfg.Cluster.Log, cfg.Cluster.Mirror = v.Membership, v.Membership
+	cfg.Cluster.Permissions = permissions{v, cfg.PermissionTables}
 	var err error
 	if v.Cluster, err = cluster.New(cfg.Cluster); err != nil {
 		return nil, err
@@ -83,6 +86,18 @@ func (v *View) openLog(cfg Config) (err error) {
 	}
 	v.env.Logger.Warn("the data directory is new and cluster.id is set: waiting to join that cluster instead of bootstrapping one", "cluster", c.Cluster.ID, "join", c.Node.Join)
 	return nil
+}
+
+// permissions implements cluster.Permissions.
+type permissions struct {
+	view   *View
+	tables []string
+}
+
+func (p permissions) Version() uint64 { return p.view.Store.Tables().CombinedVersion(p.tables) }
+
+func (p permissions) Wait(ctx context.Context, version uint64) error {
+	return p.view.Store.Tables().WaitCombined(ctx, p.tables, version)
 }
 
 // forwarder implements raftstore.Forwarder.

@@ -1,8 +1,8 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
 - name: a new app inherits the messages of a deleted one
   file: remove.go
-  old: 'return rm.stored.Purge(ctx, r.App, r.EndMs)'
-  new: return nil
+  old: 'rm.stored.Purge(ctx, r.App, r.EndMs)'
+  new: 'uint64(0), error(nil)'
   run: TestAccess
   want: G14
   says: data of another incarnation
