@@ -16,6 +16,8 @@ type broker struct {
 	servers []*process.Process
 	connect func(ctx context.Context, node int, onMessage func(payload []byte)) (speaker, error)
 	nodes   int
+	addrs   []string // of each node, for requests in dialect
+	dialect httpDialect
 	stop    func()
 	cluster *cluster // nil unless the servers are Innkeeper nodes from startCluster
 }

@@ -72,10 +72,11 @@ func startCentrifugo(ctx context.Context, bin, redis, dir string, nodes int, his
 		if err != nil {
 			return nil, err
 		}
+		b.addrs = append(b.addrs, fmt.Sprintf("127.0.0.1:%d", ports[i]))
 	}
-	b.stop = stop
+	b.stop, b.dialect = stop, centrifugoHTTP{}
 	b.connect = func(ctx context.Context, node int, onMessage func([]byte)) (speaker, error) {
-		return connectCentrifugo(ctx, fmt.Sprintf("127.0.0.1:%d", ports[node]), onMessage)
+		return connectCentrifugo(ctx, b.addrs[node], onMessage)
 	}
 	return b, nil
 }
@@ -91,8 +92,9 @@ func centrifugoApp(history bool) map[string]any {
 		maps.Copy(namespace, map[string]any{"history_size": 1000, "history_ttl": "120s", "force_recovery": true})
 	}
 	return map[string]any{
-		"client":  map[string]any{"insecure": true, "allowed_origins": []string{"*"}},
-		"channel": map[string]any{"namespaces": []any{namespace}},
+		"client":   map[string]any{"insecure": true, "allowed_origins": []string{"*"}},
+		"http_api": map[string]any{"key": centrifugoAPIKey},
+		"channel":  map[string]any{"namespaces": []any{namespace}},
 	}
 }
 

@@ -23,6 +23,7 @@ type commands struct {
 	Floor   floorCmd `cmd:"" help:"Run the bare server that figures are compared with."`
 	Bare    bareCmd  `cmd:"" help:"Run a node of the bare cluster that figures are compared with."`
 
+	Empty      emptyCmd   `cmd:"" hidden:""`
 	StormCrowd stormCrowd `cmd:"" hidden:""`
 }
 

@@ -27,6 +27,7 @@ type peerCase struct {
 	needsHistory bool
 	tls          bool
 	heap         bool // it reads Innkeeper's metrics, so the other servers are left out
+	overHTTP     bool // a backend publishes; these cases have a table of their own
 	withBare     bool
 	sameConfig   bool // Innkeeper starts from Centrifugo's configuration file
 	maxRounds    int  // for figures that do not vary; 0 is no limit
@@ -34,6 +35,8 @@ type peerCase struct {
 
 func (c peerCase) includes(who contender) bool {
 	switch {
+	case c.overHTTP:
+		return who.kind != kindBare || c.withBare
 	case c.sameConfig:
 		return who.kind != kindAblyDialect && who.kind != kindBare
 	case c.heap:

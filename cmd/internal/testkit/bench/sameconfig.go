@@ -56,6 +56,7 @@ func startWithCentrifugoConfig(ctx context.Context, bin, dir string, history boo
 		return nil, err
 	}
 	b, n, file := &broker{nodes: 1}, process.NewNode(dir, 0, "127.0.0.1", [4]int(ports)), filepath.Join(dir, "config.json")
+	b.addrs, b.dialect = []string{n.Client}, centrifugoHTTP{}
 	b.stop = func() {
 		for _, p := range b.servers {
 			p.Stop()

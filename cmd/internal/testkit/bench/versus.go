@@ -22,15 +22,15 @@ type versus struct {
 	Other      string        `help:"Another innkeeper program, which gets columns of its own." type:"path"`
 	Bin        string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir        string        `help:"Where servers keep their data. Default: the system's temporary directory." type:"path"`
-	Only       []string      `help:"Run only the cases whose name contains one of these: connect, TLS, fan-out, '3 subscribers', 'messages/s', latency, retained, 'same config'."`
+	Only       []string      `help:"Run only the cases whose name contains one of these: connect, TLS, fan-out, '3 subscribers', 'messages/s', latency, retained, 'same config', 'HTTP publish', batch, broadcast."`
 	Nodes      []int         `default:"1,3" help:"Run only the cases with these numbers of nodes."`
 	History    []string      `default:"off,on" enum:"off,on" help:"Run with message history off, on, or both."`
-	Without    []string      `enum:"centrifugo,bun,bare,ably-dialect,centrifugo-dialect" help:"Leave out these columns: ${enum}."`
+	Without    []string      `enum:"centrifugo,bun,bare,ably-dialect,centrifugo-dialect,pusher-dialect" help:"Leave out these columns: ${enum}."`
 	Rounds     int           `default:"3" help:"How often each figure is measured. The table shows the median."`
 	Starts     int           `default:"1" help:"How often each case is repeated on new servers. With --other and four or more starts, the table also has the ratios between the programs."`
 	Clients    int           `default:"10000" help:"Connections in the cases with idle connections."`
 	Quick      bool          `help:"One round at a tenth of the size, to check that every case works."`
-	Timeout    time.Duration `default:"20m" help:"Give up after this long, times --starts."`
+	Timeout    time.Duration `default:"30m" help:"Give up after this long, times --starts."`
 }
 
 // peerBuffer is the read buffer of every client, in bytes.
@@ -40,21 +40,22 @@ const peerBuffer = 4 << 10
 const (
 	kindCentrifugo        = "centrifugo"
 	kindBun               = "bun"
-	kindBare              = "bare" // forwards each message over the same network hops as Innkeeper with history
+	kindBare              = "bare" // forwards each message over the same network hops as Innkeeper with history, or answers HTTP requests
 	kindAblyDialect       = "ably-dialect"
 	kindCentrifugoDialect = "centrifugo-dialect"
+	kindPusherDialect     = "pusher-dialect"
 )
 
 // contender is one column of the table.
 type contender struct{ name, kind, bin string }
 
 func (c contender) isInnkeeper() bool {
-	return c.kind == kindAblyDialect || c.kind == kindCentrifugoDialect
+	return c.kind == kindAblyDialect || c.kind == kindCentrifugoDialect || c.kind == kindPusherDialect
 }
 
 // contenders returns the columns that the flags select.
 func (v *versus) contenders() []contender {
-	return slices.DeleteFunc([]contender{
+	return v.available([]contender{
 		{"Ably dialect", kindAblyDialect, v.Bin},
 		{"Centrifugo dialect", kindCentrifugoDialect, v.Bin},
 		{"other, Ably dialect", kindAblyDialect, v.Other},
@@ -62,12 +63,24 @@ func (v *versus) contenders() []contender {
 		{"Centrifugo", kindCentrifugo, v.Centrifugo},
 		{"Bun", kindBun, v.Bun},
 		{"bare relay", kindBare, ""},
-	}, func(c contender) bool { return c.bin == "" && c.kind != kindBare || slices.Contains(v.Without, c.kind) })
+	})
+}
+
+func (v *versus) available(all []contender) []contender {
+	return slices.DeleteFunc(all, func(c contender) bool { return c.bin == "" && c.kind != kindBare || slices.Contains(v.Without, c.kind) })
+}
+
+// columns returns the contenders in the table of a case.
+func (v *versus) columns(c peerCase) []contender {
+	if c.overHTTP {
+		return v.httpContenders()
+	}
+	return v.contenders()
 }
 
 // selected returns the cases that the flags select, one for each history setting.
 func (v *versus) selected() (cases []peerCase) {
-	for _, c := range v.cases() {
+	for _, c := range append(v.cases(), v.httpCases()...) {
 		named := func(part string) bool { return strings.Contains(strings.ToLower(c.name), strings.ToLower(part)) }
 		if !slices.Contains(v.Nodes, c.nodes) || len(v.Only) > 0 && !slices.ContainsFunc(v.Only, named) {
 			continue
@@ -112,10 +125,14 @@ func (v *versus) Run() error {
 	defer cancel()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	table := peerTable{columns: v.contenders(), ratios: v.Other != "" && v.Starts >= startsForRatios}
-	fmt.Printf("Machine: %s.\n\n%s", machine(v.Dir), table.header())
+	table := peerTable{ratios: v.Other != "" && v.Starts >= startsForRatios}
+	fmt.Printf("Machine: %s.\n", machine(v.Dir))
 	var failures error
 	for _, c := range v.selected() {
+		if columns := v.columns(c); !slices.Equal(columns, table.columns) {
+			table.columns = columns
+			fmt.Print("\n", table.header())
+		}
 		results, err := v.repeat(ctx, c)
 		if err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", c.name, err))
@@ -139,7 +156,7 @@ func (v *versus) scaled(n int) int {
 
 // repeat measures a case once per start. Two processes of one program differ by several percent, which more rounds do not average out.
 func (v *versus) repeat(ctx context.Context, c peerCase) (results peerResults, err error) {
-	field := slices.DeleteFunc(v.contenders(), func(who contender) bool { return !c.includes(who) })
+	field := slices.DeleteFunc(v.columns(c), func(who contender) bool { return !c.includes(who) })
 	for range v.Starts {
 		medians, err := v.measure(ctx, c, field)
 		if err != nil {
@@ -208,29 +225,34 @@ func (v *versus) onNewServers(ctx context.Context, c peerCase, who contender) ([
 // start starts a contender's servers for a case.
 func (v *versus) start(ctx context.Context, c peerCase, who contender) (*broker, error) {
 	switch {
+	case who.kind == kindBare && c.overHTTP:
+		return startEmpty(ctx, v.Dir)
 	case who.kind == kindBare:
 		return startBare(ctx, v.Dir, c.nodes)
 	case who.kind == kindBun:
 		return startBun(ctx, who.bin, v.Dir)
 	case who.kind == kindCentrifugo:
 		return startCentrifugo(ctx, who.bin, v.Redis, v.Dir, c.nodes, c.history)
-	case c.sameConfig:
+	case c.sameConfig, c.overHTTP && c.nodes == 1 && who.kind == kindCentrifugoDialect:
 		return startWithCentrifugoConfig(ctx, who.bin, v.Dir, c.history)
 	}
 	t := tuning{vacatedDelay: 5 * time.Second, idleClose: time.Minute, tls: c.tls}
 	if c.history {
 		t.retention = 2 * time.Minute
 	}
-	connectTo := connectAbly
-	if who.kind == kindCentrifugoDialect {
+	connectTo, dialect := connectAbly, httpDialect(ablyHTTP{})
+	switch who.kind {
+	case kindPusherDialect:
+		t.pusher, dialect = true, pusherHTTP{}
+	case kindCentrifugoDialect:
 		t.centrifugo, _ = json.Marshal(centrifugoApp(c.history)) // maps of plain values always encode
-		connectTo = connectCentrifugo
+		connectTo, dialect = connectCentrifugo, centrifugoHTTP{}
 	}
 	nodes, err := startCluster(ctx, who.bin, v.Dir, c.nodes, t)
 	if err != nil {
 		return nil, err
 	}
-	b := &broker{nodes: c.nodes, stop: nodes.stop, cluster: nodes}
+	b := &broker{nodes: c.nodes, stop: nodes.stop, cluster: nodes, addrs: nodes.client, dialect: dialect}
 	for _, n := range nodes.nodes {
 		b.servers = append(b.servers, n.Process())
 	}
