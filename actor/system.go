@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/stack"
 	"innkeeper/actor/turn"
 )
 
@@ -35,7 +36,7 @@ type System[M any] struct {
 }
 
 // NewSystem makes a system with at most workers goroutines; 0 means as many as run in parallel (GOMAXPROCS). During a
-// turn, an actor that is the only one with messages runs in that turn.
+// turn, an actor that is the only one waiting runs in that turn, unless all workers are busy.
 func NewSystem[M any](workers int, turns *turn.Turns) *System[M] {
 	if workers <= 0 {
 		workers = runtime.GOMAXPROCS(0)
@@ -71,7 +72,7 @@ func (s *System[M]) schedule(a *Actor[M]) (*buffer[M], bool) {
 	if s.closed {
 		return nil, false
 	}
-	alone := s.head == nil && s.workers == 0
+	alone := s.head == nil && s.workers < s.workersMax
 	s.push(a)
 	switch {
 	case alone && !a.slow && s.turns.Soon():
@@ -87,7 +88,12 @@ func (s *System[M]) hire() {
 	s.left = false
 	s.workers++
 	s.running.Add(1)
-	go s.work(false)
+	go s.worker()
+}
+
+func (s *System[M]) worker() {
+	stack.Grow()
+	s.work(false)
 }
 
 // Run implements [turn.Part].
@@ -169,7 +175,7 @@ func (s *System[M]) take(spare, extra *buffer[M], inTurn, enough bool) (*Actor[M
 	if inTurn && (enough || a.slow) {
 		s.keep(spare)
 		s.running.Add(1)
-		go s.work(false)
+		go s.worker()
 		return nil, nil
 	}
 	s.head = a.next

@@ -30,6 +30,7 @@ const testTooling = "cmd/internal/testkit/... cluster/memnet"
 
 // layers is ordered from the lowest layer to the highest. TestLayers enforces it.
 var layers = []layer{
+	{path: "actor/stack", shared: true, standardOnly: true, reason: "every package may import it"},
 	{path: "channel/event", shared: true, reason: "every package may import it"},
 	{path: "cluster/backoff", shared: true, reason: "every package may import it"},
 	{path: "cluster/keyset", shared: true, reason: "every package may import it"},

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/actor/stack"
 	"innkeeper/cluster/rawsocket"
 	"innkeeper/transport/web/arrivals"
 )
@@ -251,7 +252,7 @@ func (s *Socket) park() bool {
 
 // resume restarts the read loop of a parked socket.
 func (s *Socket) resume() {
-	arrivals.GrowStack()
+	stack.Grow()
 	if s.wakeups = min(s.wakeups+1, busyWakeups); time.Now().UnixMilli()-s.idleSince >= busyWithin.Milliseconds() {
 		s.wakeups = 0
 	}

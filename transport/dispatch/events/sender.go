@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/stack"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/policy"
 )
@@ -228,7 +229,10 @@ func (w *work) act(now time.Time) {
 		}
 		bytes := flyingBytes(batch)
 		w.flying += bytes
-		w.helpers.Go(func() { w.reports <- sendDone{lane, len(batch), batch[len(batch)-1].Seq, bytes, w.request(batch)} })
+		w.helpers.Go(func() {
+			stack.Grow()
+			w.reports <- sendDone{lane, len(batch), batch[len(batch)-1].Seq, bytes, w.request(batch)}
+		})
 	}
 	if seq, ok := w.pump.commit(now); ok {
 		w.commit(seq)

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/stack"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/web/arrivals"
 )
 
 const (
@@ -137,7 +137,7 @@ type tcpConn struct {
 
 // LocalAddr is the first method that net/http calls on a connection's new goroutine, where growing the stack is cheapest.
 func (c *tcpConn) LocalAddr() net.Addr {
-	arrivals.GrowStack()
+	stack.Grow()
 	return c.TCPConn.LocalAddr()
 }
 
