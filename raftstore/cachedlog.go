@@ -6,10 +6,10 @@ import "github.com/hashicorp/raft"
 // gap, which the log has replaced: after an installed snapshot they may be such as were never committed.
 type cachedLog struct {
 	*raft.LogCache
-	storing func(last uint64) // is called before entries are
+	storing func(entries []*raft.Log) (stored func()) // is called before entries are, and its result afterward
 }
 
-func newCachedLog(entries int, log raft.LogStore, storing func(last uint64)) (cachedLog, error) {
+func newCachedLog(entries int, log raft.LogStore, storing func([]*raft.Log) func()) (cachedLog, error) {
 	c, err := raft.NewLogCache(entries, log)
 	return cachedLog{c, storing}, err
 }
@@ -18,7 +18,7 @@ func (c cachedLog) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{
 
 func (c cachedLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) > 0 {
-		c.storing(logs[len(logs)-1].Index)
+		defer c.storing(logs)()
 	}
 	first, err := c.FirstIndex()
 	if err != nil {

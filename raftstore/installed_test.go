@@ -31,7 +31,7 @@ func TestGapReplacesWhatIsCached(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := newCachedLog(64, session, func(uint64) {})
+	log, err := newCachedLog(64, session, func([]*raft.Log) func() { return func() {} })
 	if err != nil {
 		t.Fatal(err)
 	}

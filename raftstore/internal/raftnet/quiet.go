@@ -9,24 +9,36 @@ import (
 )
 
 // quietFor is how long a call is held back that would tell a follower nothing, in units of CommitTimeout.
-const quietFor = 8
+const quietFor = 16
 
-// QuietTransport reduces the requests of an idle leader.
+// QuietTransport reduces the requests of an idle leader, and sends new entries early (see early.go).
 //
 // Raft sends each follower an empty request every one to two commit timeouts, to announce new commits. Most of them repeat what the
-// follower has acknowledged. Such a request is delayed until there is news, or for a limited time. It is always sent eventually, and
-// never answered locally, because Raft counts each response as a confirmation of its leadership. Heartbeats are never delayed.
+// follower has acknowledged. Such a request is delayed until there is news, or for a limited time. It is always sent eventually, or
+// replaced by an early call, because Raft counts each response as a confirmation of its leadership. Heartbeats are never delayed.
 type QuietTransport struct {
 	Transport                           // set before raft starts
 	timeout   time.Duration             // static
 	heard     atomic.Pointer[time.Time] // when a leader's heartbeat arrived last; nil: never
 
-	mu      sync.Mutex
-	told    map[raft.ServerID]position // confirmed by the follower last; guarded by mu, as all below
-	entry   uint64                     // last one that was, or is about to be, stored here
-	commit  uint64                     // last entry known to be committed
-	news    chan struct{}              // closed when one of them changes; nil while nobody waits
-	stopped bool
+	calls sync.WaitGroup // early ones
+
+	mu        sync.Mutex
+	followers map[raft.ServerID]*follower // guarded by mu, as all below
+	entry     uint64                      // last one that was, or is about to be, stored here
+	storing   []*raft.Log                 // the commands that are being stored, or nil
+	commit    uint64                      // last entry known to be committed
+	news      chan struct{}               // closed when entry or commit changes; nil while nobody waits
+	stopped   bool
+}
+
+// follower is what the leader knows about another server.
+type follower struct {
+	address raft.ServerAddress
+	// next is an empty request that repeats what the follower has acknowledged. It is zero if the latest request has failed.
+	next    raft.AppendEntriesRequest
+	calling bool       // a request of Raft other than a heartbeat is in flight
+	early   *earlyCall // the latest one, until Raft has passed its entries
 }
 
 // Transport is what Raft needs from its network.
@@ -39,9 +51,13 @@ type Transport interface {
 // position is what a call tells a follower: up to where its log has to agree, and how much of it is committed.
 type position struct{ term, entry, commit uint64 }
 
+func positionOf(r *raft.AppendEntriesRequest) position {
+	return position{r.Term, r.PrevLogEntry, r.LeaderCommitIndex}
+}
+
 // NewQuietTransport returns a transport whose field Transport the caller must set before Raft starts.
 func NewQuietTransport(commitTimeout time.Duration) *QuietTransport {
-	return &QuietTransport{timeout: quietFor * commitTimeout, told: map[raft.ServerID]position{}}
+	return &QuietTransport{timeout: quietFor * commitTimeout, followers: map[raft.ServerID]*follower{}}
 }
 
 // SetHeartbeatHandler has raft answer heartbeats, and notes each before that: where the disk hangs, raft may not come to answer.
@@ -61,30 +77,59 @@ func (t *QuietTransport) HeardWithin(d time.Duration) bool {
 
 // AppendEntries calls a follower.
 func (t *QuietTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	tells := position{args.Term, args.PrevLogEntry, args.LeaderCommitIndex}
-	if tells.entry == 0 && len(args.Entries) == 0 { // a heartbeat
-		return t.Transport.AppendEntries(id, target, args, resp)
+	if len(args.Entries) == 0 {
+		if args.PrevLogEntry == 0 { // a heartbeat
+			return t.Transport.AppendEntries(id, target, args, resp)
+		}
+		t.hold(id, positionOf(args))
 	}
-	if n := len(args.Entries); n > 0 {
-		tells.entry = args.Entries[n-1].Index
+	acknowledged := *args
+	var err error
+	if early := t.begin(id, target, args); early != nil && early.await() {
+		*resp, err, acknowledged.LeaderCommitIndex = early.response, early.err, early.request.LeaderCommitIndex
 	} else {
-		t.hold(id, tells)
+		err = t.Transport.AppendEntries(id, target, args, resp)
 	}
-	err := t.Transport.AppendEntries(id, target, args, resp)
+	t.end(id, acknowledged, err == nil && resp.Success)
+	return err
+}
+
+// begin notes a request of Raft. It returns the early call that covers it, or nil.
+func (t *QuietTransport) begin(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest) *earlyCall {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err == nil && resp.Success {
-		t.told[id] = tells
-	} else {
-		delete(t.told, id)
+	f := t.followers[id]
+	if f == nil {
+		f = &follower{}
+		t.followers[id] = f
 	}
-	return err
+	if f.address, f.calling = target, true; f.early.covers(r) {
+		return f.early
+	}
+	return nil
+}
+
+// end notes the outcome of a request of Raft.
+func (t *QuietTransport) end(id raft.ServerID, r raft.AppendEntriesRequest, success bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f := t.followers[id]
+	if n := len(r.Entries); n > 0 {
+		r.PrevLogEntry, r.PrevLogTerm, r.Entries = r.Entries[n-1].Index, r.Entries[n-1].Term, nil
+	}
+	if !success {
+		r = raft.AppendEntriesRequest{}
+	}
+	if f.next, f.calling = r, false; !f.early.covers(&r) {
+		f.early = nil
+	}
+	t.sendEarly(id, f)
 }
 
 // hold waits while a follower knows all that there is to tell.
 func (t *QuietTransport) hold(id raft.ServerID, tells position) {
 	t.mu.Lock()
-	if t.stopped || t.told[id] != tells || t.entry > tells.entry || t.commit > tells.commit {
+	if f := t.followers[id]; t.stopped || f == nil || positionOf(&f.next) != tells || t.entry > tells.entry || t.commit > tells.commit {
 		t.mu.Unlock()
 		return
 	}
@@ -99,15 +144,6 @@ func (t *QuietTransport) hold(id raft.ServerID, tells position) {
 	case <-news:
 	case <-timer.C:
 	}
-}
-
-// Storing is called before an entry is stored. It releases the delayed requests, so that they have finished when the leader's disk has
-// the entry.
-func (t *QuietTransport) Storing(entry uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.entry = entry
-	t.wake()
 }
 
 // Committed is called when an entry is committed.
@@ -145,5 +181,8 @@ func (t *QuietTransport) wake() {
 func (t *QuietTransport) Confirmed(id string) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.told[raft.ServerID(id)].entry
+	if f := t.followers[raft.ServerID(id)]; f != nil {
+		return f.next.PrevLogEntry
+	}
+	return 0
 }

@@ -49,13 +49,14 @@ func TestCallsThatTellNothingWait(t *testing.T) {
 			}
 		}
 		in := func(d time.Duration, f func()) { time.AfterFunc(d, f) }
-		q.Storing(7)
+		storing := func(index uint64) { q.Storing([]*raft.Log{{Index: index, Term: 2, Type: raft.LogNoop}})() }
+		storing(7)
 		takes("an entry", call(6, 6, 7), 0)
 		q.Committed(7)
 		takes("its commit", call(7, 7), 0)
 		takes("nothing", call(7, 7), timeout)
 		takes("a heartbeat", &raft.AppendEntriesRequest{Term: 2}, 0)
-		in(time.Millisecond, func() { q.Storing(8) })
+		in(time.Millisecond, func() { storing(8) })
 		takes("nothing, and an entry comes", call(7, 7), time.Millisecond)
 		takes("nothing, and an entry came just before", call(7, 7), 0)
 		takes("that entry", call(7, 7, 8), 0)
