@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"innkeeper/cluster/tick"
 )
 
 const (
@@ -79,13 +81,14 @@ func newCoordinator(e *env, self *localMember, dir directory) *coordinator {
 }
 
 func (c *coordinator) run() {
-	tick := time.NewTicker(coordinatorTick)
-	defer tick.Stop()
+	ticker := tick.Every(coordinatorTick)
+	var ticks <-chan time.Time
 	for {
 		c.step()
-		ticks := tick.C
 		if c.term == 0 {
 			ticks = nil // a new leader is woken by the reconciler
+		} else if ticks == nil {
+			ticks = ticker.Next()
 		}
 		select {
 		case <-c.ctx.Done():
@@ -98,7 +101,7 @@ func (c *coordinator) run() {
 			fn()
 		case <-c.wake.coordinator:
 		case <-ticks:
-			c.raft.due = true
+			c.raft.due, ticks = true, nil
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/ring"
+	"innkeeper/cluster/tick"
 )
 
 // leasePoll is how often the lease is looked at while it is held: timers stand still while the machine sleeps, the
@@ -33,7 +34,7 @@ func notifyObserver(self *localMember) {
 		state.update(self.placementView(), up, held, self.dead.Load() && self.suspension.Load() == nil)
 		self.observedLease.Store(state.held)
 		if held {
-			timer.Reset(min(leasePoll, left))
+			timer.Reset(min(tick.Until(time.Now(), leasePoll), left))
 		} else {
 			timer.Stop()
 		}

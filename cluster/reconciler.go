@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/gossip"
+	"innkeeper/cluster/tick"
 )
 
 // reconciler follows the view and the directory. It keeps links to the nodes that they name, and wakes the other loops.
@@ -18,8 +19,8 @@ type reconciler struct {
 }
 
 func (r *reconciler) run() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	ticker := tick.Every(time.Second)
+	ticks := ticker.Next()
 	for {
 		view, nodes := r.cfg.Log.View(), r.role.Nodes()
 		r.self.apply(view)
@@ -42,7 +43,8 @@ func (r *reconciler) run() {
 		case <-r.cfg.Log.Changed():
 		case <-r.cfg.Log.LeaderChanged():
 			r.renew.leaderChanged.poke()
-		case <-tick.C:
+		case <-ticks:
+			ticks = ticker.Next()
 		}
 	}
 }

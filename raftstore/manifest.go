@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"innkeeper/cluster/tick"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -59,15 +60,14 @@ const repairStateInterval = time.Second
 
 // saveRepairState keeps the manifest and the witness on disk until the store stops.
 func (s *Store) saveRepairState() {
-	tick := time.NewTicker(repairStateInterval)
-	defer tick.Stop()
+	ticker := tick.Every(repairStateInterval)
 	for {
 		periodic := false
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-s.membersChanged:
-		case <-tick.C:
+		case <-ticker.Next():
 			periodic = true
 		}
 		cluster := s.View().ClusterID

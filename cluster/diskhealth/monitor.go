@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	sharedtick "innkeeper/cluster/tick"
 )
 
 const (
@@ -169,15 +171,16 @@ func (m *Monitor) Answer(ctx context.Context, from string, body []byte) ([]byte,
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.tasks.Wait()
 	m.tasks.Go(func() { m.prober.run(ctx, m.cfg.Probe) })
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
+	ticker := sharedtick.Every(tick)
+	ticks := ticker.Next()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case r := <-m.results:
 			m.finishRound(r)
-		case <-ticker.C:
+		case <-ticks:
+			ticks = ticker.Next()
 			m.step(ctx)
 		}
 	}

@@ -20,6 +20,7 @@ func Every(period time.Duration) *Ticker { return &Ticker{period: period} }
 
 // Next returns a channel that receives once, at the next multiple of the period. If a multiple has passed while the caller was busy, the
 // channel receives immediately, so a slow check delays the next one but does not skip it. As with time.Ticker, missed ticks are merged.
+// A loop with other cases must keep the channel until it has received from it.
 func (t *Ticker) Next() <-chan time.Time {
 	now := time.Now()
 	wait := Until(now, t.period)

@@ -20,6 +20,7 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 )
@@ -211,8 +212,8 @@ func (e *Enforcer) Run(ctx context.Context) {
 	var quotas sync.WaitGroup
 	quotas.Go(func() { e.monthly.run(ctx) })
 	defer quotas.Wait()
-	tick := time.NewTicker(limitsEvery)
-	defer tick.Stop()
+	ticker := tick.Every(limitsEvery)
+	ticks := ticker.Next()
 	again := time.NewTimer(time.Hour)
 	defer again.Stop()
 	var reported time.Time // when demands were reported
@@ -220,7 +221,8 @@ func (e *Enforcer) Run(ctx context.Context) {
 		select {
 		case <-e.short:
 		case <-again.C:
-		case <-tick.C:
+		case <-ticks:
+			ticks = ticker.Next()
 		case <-ctx.Done():
 			e.Purse.Close()
 			return

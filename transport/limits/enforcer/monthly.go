@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"sync"
-	"time"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 )
@@ -86,11 +86,10 @@ func (m *monthly) used(k limits.Key, monthMs int64) int64 {
 
 // run checks the limits until ctx ends. It has its own goroutine, so that many events at once do not delay the quota lease.
 func (m *monthly) run(ctx context.Context) {
-	tick := time.NewTicker(limitsEvery)
-	defer tick.Stop()
+	ticker := tick.Every(limitsEvery)
 	for {
 		select {
-		case <-tick.C:
+		case <-ticker.Next():
 		case <-ctx.Done():
 			return
 		}
