@@ -187,6 +187,14 @@ func (e *entry) ids() (id, conn string) {
 	return u.ids()
 }
 
+// position returns the entry's serial without its series.
+func (e *entry) position() string {
+	if e.isPacked() {
+		return e.stamp.Position()
+	}
+	return frame.SerialPosition(e.kept.Serial)
+}
+
 func (e *entry) hasID(id string) bool {
 	own, _ := e.ids()
 	return own == id

@@ -91,7 +91,7 @@ func (l *Log) NewDelivery(env *Env, p *frame.Publish) *frame.Delivery {
 // Assign gives a delivery the next serial, and returns its stamp. Append must follow.
 func (l *Log) Assign(env *Env, d *frame.Delivery) serial.Stamp {
 	if b := l.buf; b != nil && len(b.entries) > 0 && b.entries[len(b.entries)-1].stamp == l.last {
-		d.Prev = frame.SerialPosition(b.entries[len(b.entries)-1].delivery().Serial)
+		d.Prev = b.entries[len(b.entries)-1].position()
 	} else {
 		d.Prev = l.Point(env.UnixMs).Position()
 	}
