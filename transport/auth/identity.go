@@ -62,7 +62,7 @@ func FromRequest(r *http.Request, query url.Values) (Credentials, *errcode.Error
 			return Credentials{}, err
 		}
 	}
-	if h := r.Header.Get("X-Ably-ClientId"); h != "" {
+	if h := r.Header.Get("X-Ably-Clientid"); h != "" {
 		id, ok := decodeBase64(h)
 		if !ok {
 			return Credentials{}, errcode.Errorf(errcode.BadClientID, "header X-Ably-ClientId is not base64")
@@ -75,14 +75,14 @@ func FromRequest(r *http.Request, query url.Values) (Credentials, *errcode.Error
 func (c *Credentials) authorization(h string) *errcode.Error {
 	scheme, value, _ := strings.Cut(strings.TrimSpace(h), " ")
 	value = strings.TrimSpace(value)
-	switch strings.ToLower(scheme) {
-	case "basic":
+	switch {
+	case strings.EqualFold(scheme, "basic"):
 		key, ok := decodeBase64(value)
 		if !ok {
 			return errcode.Errorf(errcode.Unauthorized, "header Authorization: the Basic credential is not base64")
 		}
 		c.Key, c.Token = key, ""
-	case "bearer":
+	case strings.EqualFold(scheme, "bearer"):
 		// SDKs send base64 of the token, people send the token. A key is taken here as well, for clients that know
 		// only this scheme.
 		text := value
@@ -155,7 +155,7 @@ func (k *Keys) authenticate(c Credentials) (Identity, *errcode.Error) {
 		return Identity{}, errcode.Errorf(errcode.BadCredential, "%s", err).WithStatus(401)
 	}
 	key, known := k.find(app, id)
-	if !secretEqual(secret, key.Secret) || !known {
+	if !SecretEqual(secret, key.Secret) || !known {
 		// One text for an unknown app, an unknown key and a wrong secret: it tells a guesser nothing.
 		return Identity{}, errcode.Errorf(errcode.Unauthorized, "invalid credentials: unknown key or wrong secret")
 	}

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
 	"iter"
@@ -212,10 +211,13 @@ func (k *Keys) OfApp(app string) []Key {
 // HasApp says whether any key belongs to the app, be it shut or not.
 func (k *Keys) HasApp(app string) bool { return k.set.Load().ofApp(app) != nil }
 
-// secretEqual compares in a time that depends on neither secret.
-func secretEqual(a, b string) bool {
-	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
-	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
+// SecretEqual compares in a time that depends only on the length of what was given.
+func SecretEqual(given, secret string) bool {
+	sameLength := len(given) == len(secret)
+	if !sameLength {
+		secret = given
+	}
+	return subtle.ConstantTimeCompare([]byte(given), []byte(secret)) == 1 && sameLength
 }
 
 // Apps iterates over the apps that have keys.

@@ -130,7 +130,7 @@ func (r *TokenRequest) proven(key *Key, by *Identity, now time.Time) *errcode.Er
 		}
 		return nil
 	}
-	if !secretEqual(strings.TrimRight(r.MAC, "="), strings.TrimRight(r.mac(key.Secret), "=")) {
+	if !SecretEqual(strings.TrimRight(r.MAC, "="), strings.TrimRight(r.mac(key.Secret), "=")) {
 		return errcode.Errorf(errcode.Unauthorized, "the mac of the token request does not match the key")
 	}
 	if err := key.refusal(); err != nil {

@@ -67,6 +67,11 @@ func (a *Admission) Admit(id *auth.Identity, d Draft) *errcode.Error {
 	return a.runHooks(id, d, d.Hook, hook)
 }
 
+// HasHook reports whether Admit calls a hook of the channel, and may therefore block.
+func (a *Admission) HasHook(app, channel string) bool {
+	return a.Hooks != nil && a.Hooks(app, channel) != nil
+}
+
 func (a *Admission) runHooks(id *auth.Identity, d Draft, hooks ...PublishHook) *errcode.Error {
 	ctx := d.Context
 	if d.conn != nil {

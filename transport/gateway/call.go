@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"sync/atomic"
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
@@ -12,6 +13,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
+	"innkeeper/transport/telemetry/tracing"
 	"innkeeper/transport/web/standing"
 )
 
@@ -34,53 +36,88 @@ func (c *Channels) refusal(name string) *errcode.Error {
 // Publish publishes messages that have passed Admission.Admit, and returns their position. It sets p.ID if that is empty. After an error
 // other than a refusal, it is unknown whether the messages were published.
 func (c *Channels) Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error) {
-	wait, err := c.StartPublish(ctx, app, name, p)
+	sent, err := c.startPublish(ctx, app, name, &p, true)
 	if err != nil {
 		return frame.Published{}, err
 	}
-	return wait()
+	return sent.wait()
 }
 
 // StartPublish is Publish for pipelining. It returns once the publish has passed the app's limits and is on its way to the owner. Unless
 // it fails, wait must be called once. The owner may refuse one publish and accept the next, even on the same channel.
 func (c *Channels) StartPublish(ctx context.Context, app, name string, p frame.Publish) (wait func() (frame.Published, error), err error) {
-	p.App, p.Name, p.Req = app, name, c.hub.nextRequestID()
-	if p.ID == "" {
-		p.ID = NewMessageIDBase()
+	sent, err := c.startPublish(ctx, app, name, &p, false)
+	if err != nil {
+		return nil, err
 	}
-	meter, hash, size := &c.hub.meters.of(app).rest, ring.Hash(app, name), frame.Size(p.Messages)
+	return sent.wait, nil
+}
+
+// publishCall is a publish in flight.
+type publishCall struct {
+	call
+	ctx      context.Context
+	channels *Channels
+	publish  frame.Publish
+	meter    *appMeter
+	size     int
+	span     *tracing.Span
+}
+
+// startPublish sends a copy of p. For inline, see hub.enqueue.
+func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.Publish, inline bool) (*publishCall, error) {
+	meter, hash, size := c.hub.meters.of(app), ring.Hash(app, name), frame.Size(p.Messages)
 	var held credit
 	refusal := c.refusal(name)
 	if refusal == nil {
 		if r := c.hub.cfg.Gates.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
 			refusal = r.Info()
 		} else {
-			held, refusal = c.hub.flow.acquire(hash, app, size, callerPatience, ctx.Done)
+			held, refusal = c.hub.flow.acquire(hash, app, size, callerPatience, func() <-chan struct{} { return giveUp(ctx) })
 		}
 	}
 	if refusal != nil {
-		meter.countFailure(refusal, len(p.Messages))
+		meter.rest.countFailure(refusal, len(p.Messages))
 		return nil, refusal
 	}
-	span := c.hub.cfg.Tracer.Publish(&p)
+	sent := &publishCall{ctx: ctx, channels: c, publish: *p, meter: meter, size: size}
+	own := &sent.publish
+	own.App, own.Name, own.Req = app, name, c.hub.nextRequestID()
+	if own.ID == "" {
+		own.ID = NewMessageIDBase()
+	}
+	sent.span = c.hub.cfg.Tracer.Publish(own)
 	// The answer releases the credit, so that a caller's next publish never waits for the caller itself.
-	sent := startRequest(c.hub, &request{hash: hash, id: p.Req, message: &p, credit: held})
-	return func() (frame.Published, error) {
-		r := sent.wait(ctx)
-		span.End(r.err)
-		if r.err != nil {
-			meter.countFailure(errcode.From(r.err), len(p.Messages))
-			return frame.Published{}, r.err
-		}
-		answer := *r.message.(*frame.Published)
-		if answer.Dropped && ctx.Value(freeRepeats{}) != nil {
-			return answer, nil
-		}
-		c.hub.counters.messagesIn.Add(uint64(len(p.Messages)))
-		meter.add(len(p.Messages), size)
-		reportPublished(c, &p)
+	sent.request = request{hash: hash, id: own.Req, message: own, credit: held}
+	sent.start(c.hub, inline)
+	return sent, nil
+}
+
+// giveUp returns a channel that is closed when a publish must no longer wait for flow control.
+func giveUp(ctx context.Context) <-chan struct{} {
+	if ctx.Value(withoutPatience{}) == nil {
+		return ctx.Done()
+	}
+	now := make(chan struct{})
+	close(now)
+	return now
+}
+
+func (c *publishCall) wait() (frame.Published, error) {
+	r, messages := c.call.wait(c.ctx), len(c.publish.Messages)
+	c.span.End(r.err)
+	if r.err != nil {
+		c.meter.rest.countFailure(errcode.From(r.err), messages)
+		return frame.Published{}, r.err
+	}
+	answer := *r.message.(*frame.Published)
+	if answer.Dropped && c.ctx.Value(freeRepeats{}) != nil {
 		return answer, nil
-	}, nil
+	}
+	c.channels.hub.counters.messagesIn.Add(uint64(messages))
+	c.meter.rest.add(messages, c.size)
+	reportPublished(c.channels, &c.publish)
+	return answer, nil
 }
 
 type freeRepeats struct{}
@@ -94,8 +131,10 @@ func WithFreeRepeats(ctx context.Context) context.Context {
 // NewMessageIDBase returns a random value for frame.Publish.ID.
 func NewMessageIDBase() string {
 	var b [9]byte
+	var text [12]byte
 	rand.Read(b[:])
-	return base64.RawURLEncoding.EncodeToString(b[:])
+	base64.RawURLEncoding.Encode(text[:], b[:])
+	return string(text[:])
 }
 
 // Query returns a channel's state.
@@ -175,35 +214,55 @@ func answerSize(m frame.ToGateway) (n int) {
 
 // call is a request in flight whose caller waits for it.
 type call struct {
-	shard *shard
-	id    uint64
-	reply chan reply // buffered, so that the shard never blocks
+	request request
+	shard   *shard
 	// cutOff is closed when the node is cut off. The request must not be sent when it returns, because its app may be another one by then.
 	cutOff <-chan struct{}
+
+	reply    reply // valid once answered is set
+	answered atomic.Bool
+	wake     atomic.Pointer[chan struct{}] // nil unless the caller had to wait
 }
 
-func startCall(h *hub, hash, id uint64, m frame.ToOwner) call {
-	return startRequest(h, &request{hash: hash, id: id, message: m})
+func startCall(h *hub, hash, id uint64, m frame.ToOwner) *call {
+	c := &call{request: request{hash: hash, id: id, message: m}}
+	c.start(h, false)
+	return c
 }
 
-func startRequest(h *hub, r *request) call {
+func (c *call) start(h *hub, inline bool) {
+	r := &c.request
 	err := cmp.Or(checkTextLengths(r.message), h.cfg.awaitLease())
-	c := call{h.shardOf(r.hash), r.id, make(chan reply, 1), h.cfg.Watch.Done()}
-	r.onReply = func(r reply) { c.reply <- r }
-	if err == nil && !c.shard.queue.push(command{payload: r}) {
+	c.shard, c.cutOff, r.call = h.shardOf(r.hash), h.cfg.Watch.Done(), c
+	if err == nil && !h.enqueue(r, inline) {
 		err = errClosed
 	}
 	if err != nil {
 		r.credit.release()
-		c.reply <- reply{err: err}
+		c.answer(reply{err: err})
 	}
-	return c
 }
 
-func (c call) wait(ctx context.Context) reply {
+// answer is called at most once, and never blocks.
+func (c *call) answer(r reply) {
+	c.reply = r
+	c.answered.Store(true)
+	if wake := c.wake.Load(); wake != nil {
+		close(*wake)
+	}
+}
+
+func (c *call) wait(ctx context.Context) reply {
+	if c.answered.Load() {
+		return c.reply
+	}
+	wake := make(chan struct{})
+	if c.wake.Store(&wake); c.answered.Load() {
+		return c.reply
+	}
 	select {
-	case r := <-c.reply:
-		return r
+	case <-wake:
+		return c.reply
 	case <-ctx.Done():
 		c.cancel()
 		return reply{err: ctx.Err()}
@@ -214,7 +273,7 @@ func (c call) wait(ctx context.Context) reply {
 }
 
 // cancel keeps the request from being sent again: its caller may have retried on another node.
-func (c call) cancel() { c.shard.queue.post(func(s *shard) { s.requests.cancel(c.id) }) }
+func (c *call) cancel() { c.shard.queue.post(func(s *shard) { s.requests.cancel(c.request.id) }) }
 
 // IsWriting reports whether a publish or presence change of an app is waiting for its owner, or whether ctx ended before that was known.
 func (g *Gateway) IsWriting(ctx context.Context, app string) bool {

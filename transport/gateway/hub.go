@@ -149,22 +149,26 @@ func (h *hub) awaitWindow(r *request, bytes int) bool {
 	return err == nil
 }
 
-// publish hands a client's publish to its shard, after waiting for room in the owner's window. With inline, an idle shard processes it on
-// the calling goroutine (see package turn).
+// publish hands a client's publish to its shard, after waiting for room in the owner's window.
 func (h *hub) publish(r *request, inline bool) {
-	q, c := h.shardOf(r.hash).queue, command{payload: r}
-	if !h.awaitWindow(r, r.bytes) {
-		return
+	if h.awaitWindow(r, r.bytes) {
+		h.enqueue(r, inline)
 	}
+}
+
+// enqueue hands a request to its shard, and returns false if that has stopped. With inline, an idle shard processes it on the caller's
+// goroutine (see package turn), so the caller must hold no locks. That is for a publish that no other one follows immediately.
+func (h *hub) enqueue(r *request, inline bool) bool {
+	q, c := h.shardOf(r.hash).queue, command{payload: r}
 	if inline {
 		h.cfg.Turns.Begin()
 		queued := q.tryPush(c)
 		h.cfg.Turns.End()
 		if queued {
-			return
+			return true
 		}
 	}
-	q.push(c)
+	return q.push(c)
 }
 
 // connectionClosed removes the attachments of a closed connection.

@@ -66,7 +66,7 @@ type ringScan struct {
 }
 
 type scanQuery struct {
-	call
+	*call
 	from uint64
 }
 

@@ -22,7 +22,9 @@ type request struct {
 	deferred   bool // waits for an attach or for other reads; see sequencer and readLimiter
 	read       readSlot
 
-	// For a request of the gateway itself, or of a caller that waits.
+	call *call // for a request of a caller that waits
+
+	// For a request of the gateway itself.
 	onReply  func(reply) // runs on the shard
 	internal bool        // the shard made it, and retries it while the owner is busy
 

@@ -278,7 +278,11 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 		if r.part != nil {
 			out.lastHash = ring.Last(r.part.id, t.partitions.total())
 		}
-		r.onReply(out)
+		if r.call != nil {
+			r.call.answer(out)
+		} else {
+			r.onReply(out)
+		}
 		return
 	}
 	if o := r.presence; o != nil && o.settle(r, failure == nil) {

@@ -4,17 +4,19 @@ import (
 	"net/http"
 	"sync"
 
+	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/web/standing"
 )
 
 const (
 	// batchBodyBytes is the longest body of a batch publish.
 	batchBodyBytes = 2 << 20
-	// batchAtOnce is how many of a batch's publishes are under way at the same time.
+	// batchAtOnce is how many of a batch's publishes are admitted at a time.
 	batchAtOnce = 16
 )
 
@@ -93,39 +95,56 @@ func checkBatch(specs []wire.BatchSpec) *errcode.Error {
 	return nil
 }
 
-// publishBatch publishes everything that can be. Specs follow each other, so that two for one channel keep their order.
+// publishBatch publishes everything that can be. Two specs for one channel keep their order.
 func (c *call) publishBatch(id auth.Identity, specs []wire.BatchSpec) [][]wire.BatchResult {
 	results := make([][]wire.BatchResult, len(specs))
+	var sent []*wire.BatchResult
+	pipeline := gateway.NewPipeline(c.r.Context(), c.cfg.Backend, id.App, func(i int, answer frame.Published, err error) {
+		sent[i].ChannelSerial, sent[i].Error = answer.Serial, c.outcome(sent[i].Messages, err)
+	})
+	defer pipeline.Wait()
+	var publishes [batchAtOnce]frame.Publish
 	for i := range specs {
-		spec := &specs[i]
-		results[i] = make([]wire.BatchResult, len(spec.Channels))
-		slots := make(chan struct{}, batchAtOnce)
-		var all sync.WaitGroup
-		for n, given := range spec.Channels {
-			slots <- struct{}{}
-			all.Go(func() {
-				results[i][n] = c.publishOne(id, given, spec)
-				<-slots
-			})
+		results[i] = make([]wire.BatchResult, len(specs[i].Channels))
+		for first := 0; first < len(results[i]); first += batchAtOnce {
+			some := results[i][first:min(first+batchAtOnce, len(results[i]))]
+			c.admitSome(id, &specs[i], specs[i].Channels[first:], some, publishes[:])
+			for n := range some {
+				if some[n].Error == nil {
+					sent = append(sent, &some[n])
+					pipeline.Publish(len(sent)-1, &publishes[n])
+				}
+			}
 		}
-		all.Wait()
 	}
 	return results
 }
 
-func (c *call) publishOne(id auth.Identity, given string, spec *wire.BatchSpec) wire.BatchResult {
-	r := wire.BatchResult{Channel: given}
-	name, err := channelname.Parse(given)
-	if err == nil {
-		err = mayBePublishedOn(name)
-	}
-	if err == nil {
-		p, bad := c.readPublish(id, name, spec.Messages, spec.TooMany)
-		if err = bad; err == nil {
-			r.MessageID, r.Messages = p.ID, len(p.Messages)
-			r.ChannelSerial, err = c.put(id, name, p)
+// admitSome fills results and publishes for the first channels. The hooks of different channels run concurrently.
+func (c *call) admitSome(id auth.Identity, spec *wire.BatchSpec, channels []string, results []wire.BatchResult, publishes []frame.Publish) {
+	var hooks sync.WaitGroup
+	defer hooks.Wait()
+	for i := range results {
+		r := &results[i]
+		r.Channel = channels[i]
+		name, err := channelname.Parse(r.Channel)
+		if err == nil {
+			err = mayBePublishedOn(name)
+		}
+		switch {
+		case err != nil:
+			r.Error = err
+		case c.cfg.Admission.HasHook(id.App, name.Channel()):
+			hooks.Go(func() { c.admitOne(id, spec, name, r, &publishes[i]) })
+		default:
+			c.admitOne(id, spec, name, r, &publishes[i])
 		}
 	}
-	r.Error = err
-	return r
+}
+
+func (c *call) admitOne(id auth.Identity, spec *wire.BatchSpec, name channelname.Name, r *wire.BatchResult, p *frame.Publish) {
+	if *p, r.Error = c.readPublish(id, name, spec.Messages, spec.TooMany); r.Error == nil {
+		r.MessageID, r.Messages = p.ID, len(p.Messages)
+		r.Error = c.address(id, name, p)
+	}
 }

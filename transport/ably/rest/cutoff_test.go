@@ -26,6 +26,10 @@ func (b *absent) Publish(ctx context.Context, app, name string, p frame.Publish)
 	return frame.Published{}, ctx.Err()
 }
 
+func (b *absent) StartPublish(ctx context.Context, app, name string, p frame.Publish) (func() (frame.Published, error), error) {
+	return func() (frame.Published, error) { return b.Publish(ctx, app, name, p) }, nil
+}
+
 func (b *absent) Presence(ctx context.Context, _, _ string, _ frame.PresenceQuery) (frame.PresencePage, error) {
 	<-ctx.Done()
 	return frame.PresencePage{}, ctx.Err()

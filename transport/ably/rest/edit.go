@@ -185,16 +185,29 @@ func (c *call) change(serial string, name channelname.Name, unnamed wire.Message
 
 // put publishes what passed all checks.
 func (c *call) put(id auth.Identity, name channelname.Name, p frame.Publish) (serial string, err *errcode.Error) {
+	if err := c.address(id, name, &p); err != nil {
+		return "", err
+	}
+	published, failure := c.cfg.Backend.Publish(c.r.Context(), p.App, p.Name, p)
+	return published.Serial, c.outcome(len(p.Messages), failure)
+}
+
+// address completes a publish for the Backend.
+func (c *call) address(id auth.Identity, name channelname.Name, p *frame.Publish) *errcode.Error {
 	if c.query.Get("_forceNack") == "true" {
-		return "", errcode.New(errcode.ForcedNack)
+		return errcode.New(errcode.ForcedNack)
 	}
 	p.App, p.Name, p.Trace = id.App, name.Channel(), c.cfg.Tracer.Caller(c.r.Header)
-	published, failure := c.cfg.Backend.Publish(c.r.Context(), p.App, p.Name, p)
+	return nil
+}
+
+// outcome counts the messages of a publish, or returns its error.
+func (c *call) outcome(messages int, failure error) *errcode.Error {
 	if failure != nil {
-		return "", c.backendError("publish", failure)
+		return c.backendError("publish", failure)
 	}
-	c.published.Add(uint64(len(p.Messages)))
-	return published.Serial, nil
+	c.published.Add(uint64(messages))
+	return nil
 }
 
 // annotate serves POST /channels/{c}/messages/{serial}/annotations: the body is an array of annotations.

@@ -2,7 +2,6 @@ package rest
 
 import (
 	"encoding/json"
-	"mime"
 	"net/url"
 	"strings"
 	"unicode/utf8"
@@ -51,7 +50,7 @@ func checkText(m *wire.Message) *errcode.Error {
 
 // setShape decides by the content type whether the data of a message is text, JSON or binary.
 func setShape(m *wire.Message, contentType string) *errcode.Error {
-	media, _, _ := mime.ParseMediaType(contentType)
+	media, _ := mediaType(contentType)
 	switch {
 	case !isJSON(media) && !isText(media):
 		m.Shape = wire.ShapeBinary
@@ -85,7 +84,7 @@ const mediaForm = "application/x-www-form-urlencoded"
 
 // isForm says whether a body is a form, and not JSON that a tool such as curl has sent as one.
 func isForm(contentType string, body []byte) bool {
-	media, _, _ := mime.ParseMediaType(contentType)
+	media, _ := mediaType(contentType)
 	if media != mediaForm {
 		return false
 	}

@@ -41,7 +41,7 @@ func (c *call) publish(given string, name channelname.Name) *errcode.Error {
 	if err != nil {
 		return err
 	}
-	c.reply(http.StatusCreated, wire.AppendPublished(nil, c.format, given, base, serial, len(p.Messages)))
+	c.reply(http.StatusCreated, wire.AppendPublished(make([]byte, 0, 192), c.format, given, base, serial, len(p.Messages)))
 	return nil
 }
 

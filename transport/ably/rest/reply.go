@@ -14,9 +14,14 @@ import (
 // replyFormat chooses the format of the reply: what Accept names with the greatest weight, the first of equals; if it
 // names neither format, the format parameter; else JSON.
 func replyFormat(accept []string, param string) wire.Format {
+	if len(accept) == 1 {
+		if f, ok := mediaFormat(accept[0]); ok {
+			return f
+		}
+	}
 	best, found := 0.0, false
 	format := wire.JSON
-	for _, item := range strings.Split(strings.Join(accept, ","), ",") {
+	for item := range strings.FieldsFuncSeq(strings.Join(accept, ","), func(r rune) bool { return r == ',' }) {
 		media, params, err := mime.ParseMediaType(item)
 		if err != nil {
 			continue
@@ -37,6 +42,15 @@ func replyFormat(accept []string, param string) wire.Format {
 	return format
 }
 
+// mediaType returns the type of a Content-Type without its parameters. The usual values need no parsing.
+func mediaType(contentType string) (string, error) {
+	if _, ok := mediaFormat(contentType); ok {
+		return contentType, nil
+	}
+	media, _, err := mime.ParseMediaType(contentType)
+	return media, err
+}
+
 func mediaFormat(media string) (f wire.Format, ok bool) {
 	switch media {
 	case "application/json", "text/json":
@@ -53,7 +67,7 @@ func bodyFormat(contentType string, body []byte) (wire.Format, *errcode.Error) {
 	if contentType == "" {
 		return wire.JSON, nil
 	}
-	media, _, err := mime.ParseMediaType(contentType)
+	media, err := mediaType(contentType)
 	if f, ok := mediaFormat(media); ok && err == nil {
 		return f, nil
 	}
@@ -82,7 +96,7 @@ func (c *call) reply(status int, body []byte) {
 	head.Set("Content-Length", strconv.Itoa(len(body)))
 	head.Set("Cache-Control", "no-store")
 	if c.cfg.ServerID != "" {
-		head.Set("X-Ably-ServerId", c.cfg.ServerID)
+		head.Set("X-Ably-Serverid", c.cfg.ServerID) // in canonical form, which Set need not convert
 	}
 	c.w.WriteHeader(status)
 	if c.r.Method != http.MethodHead {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"mime"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -20,6 +19,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/internal/cors"
+	"innkeeper/transport/internal/httpbody"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/tracing"
@@ -33,6 +33,7 @@ import (
 type Backend interface {
 	// Publish puts messages on a channel, all or none, and gives the channelSerial they got.
 	Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error)
+	gateway.PublishStarter
 	// Query tells a channel's state without opening it.
 	Query(ctx context.Context, app, name string) (frame.QueryResult, error)
 	// History gives publishes that a channel keeps, without opening it.
@@ -169,7 +170,11 @@ func (h *Handler) refused(r *http.Request, app string, err *errcode.Error) {
 }
 
 func (h *Handler) newCall(w http.ResponseWriter, r *http.Request) (*call, *errcode.Error) {
-	query, bad := url.ParseQuery(r.URL.RawQuery)
+	var query url.Values
+	var bad error
+	if r.URL.RawQuery != "" {
+		query, bad = url.ParseQuery(r.URL.RawQuery)
+	}
 	c := &call{Handler: h, w: w, r: r, query: query}
 	c.format = replyFormat(r.Header.Values("Accept"), query.Get("format"))
 	if text := query.Get("envelope"); text != "" {
@@ -370,21 +375,18 @@ func (c *call) body(limit int64) ([]byte, *errcode.Error) {
 	if enc := c.r.Header.Get("Content-Encoding"); enc != "" && !strings.EqualFold(enc, "identity") {
 		return nil, errcode.Errorf(errcode.BadHeader, "a body with Content-Encoding %q is not supported", enc)
 	}
-	tooLarge := errcode.Errorf(errcode.TooLarge, "the request body exceeds the limit of %d bytes", limit).WithStatus(http.StatusRequestEntityTooLarge)
 	if c.r.ContentLength > limit {
-		c.drain()
-		return nil, tooLarge
+		return nil, c.refuseBody(limit)
 	}
-	b, err := io.ReadAll(io.LimitReader(c.r.Body, limit+1))
-	if refusal, ok := errors.AsType[*errcode.Error](err); ok {
-		return nil, refusal
-	}
+	b, err := httpbody.Read(nil, c.r, limit)
 	if err != nil {
+		if refusal, ok := errors.AsType[*errcode.Error](err); ok {
+			return nil, refusal
+		}
+		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+			return nil, c.refuseBody(limit)
+		}
 		return nil, errcode.Errorf(errcode.BadBody, "the request body cannot be read: %v", err)
-	}
-	if int64(len(b)) > limit {
-		c.drain()
-		return nil, tooLarge
 	}
 	// A body can take a minute to arrive.
 	if err := c.cfg.Keys.Lapsed(&c.sender); err != nil {
@@ -393,10 +395,15 @@ func (c *call) body(limit int64) ([]byte, *errcode.Error) {
 	if c.cfg.Keys.Outdated(&c.sender) {
 		return nil, errcode.Errorf(errcode.Busy, "the permissions of the key have changed during the request; send it again")
 	}
-	if media, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type")); isJSON(media) {
+	if media, _ := mediaType(c.r.Header.Get("Content-Type")); isJSON(media) {
 		b = bytes.TrimPrefix(b, []byte("\ufeff")) // a byte order mark, with which some programs begin their JSON
 	}
 	return b, nil
+}
+
+func (c *call) refuseBody(limit int64) *errcode.Error {
+	c.drain()
+	return errcode.Errorf(errcode.TooLarge, "the request body exceeds the limit of %d bytes", limit).WithStatus(http.StatusRequestEntityTooLarge)
 }
 
 // drainMax is how much of a refused body is read and thrown away, in bytes.

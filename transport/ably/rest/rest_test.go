@@ -57,6 +57,10 @@ func (b *fakeBackend) Publish(_ context.Context, app, name string, p frame.Publi
 	return frame.Published{Serial: "01726585978590-001@series"}, nil
 }
 
+func (b *fakeBackend) StartPublish(ctx context.Context, app, name string, p frame.Publish) (func() (frame.Published, error), error) {
+	return func() (frame.Published, error) { return b.Publish(ctx, app, name, p) }, nil
+}
+
 func (b *fakeBackend) Query(_ context.Context, app, name string) (frame.QueryResult, error) {
 	b.queried = append(b.queried, app+"/"+name)
 	return b.result, b.err

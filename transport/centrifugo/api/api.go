@@ -5,8 +5,6 @@ package api
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -33,7 +31,7 @@ const (
 	MaxRequestSize = 16 << 20
 	// MaxItems bounds the commands of a batch and the channels of a broadcast.
 	MaxItems = pbstruct.MaxItems
-	// concurrency is how many commands of a parallel batch, or channels of a broadcast, run simultaneously.
+	// concurrency is how many commands of a parallel batch, or hooks of a broadcast, run simultaneously.
 	concurrency = 128
 )
 
@@ -59,7 +57,7 @@ type App struct {
 	ID          string
 	Settings    *settings.Settings
 	Channels    Channels
-	Admit       func(*auth.Identity, gateway.Draft) *errcode.Error
+	Admission   *gateway.Admission
 	Clients     Clients
 	Revocations *revocation.List
 	Nodes       func(context.Context) []Node
@@ -123,6 +121,8 @@ var methods = []method{
 	{"invalidate_user_tokens", "InvalidateUserTokens", 24, 21, handle(invalidateUserTokens)},
 }
 
+var publishMethod = &methods[0]
+
 // findMethod returns the first method that matches, or nil.
 func findMethod(matches func(*method) bool) *method {
 	for i := range methods {
@@ -175,10 +175,7 @@ func respond[Result any](result *Result, err error) response {
 var errNotFound = &codes.Error{Code: codes.MethodNotFound.Code, Message: "not found"}
 
 // sameKey compares in constant time. An empty key matches nothing.
-func sameKey(key, given string) bool {
-	a, b := sha256.Sum256([]byte(key)), sha256.Sum256([]byte(given))
-	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && key != ""
-}
+func sameKey(key, given string) bool { return auth.SecretEqual(given, key) && key != "" }
 
 func info(ctx context.Context, s scope, _ *empty) (*infoResult, error) {
 	return &infoResult{s.Nodes(ctx)}, nil

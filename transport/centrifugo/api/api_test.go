@@ -103,7 +103,7 @@ func (c *cluster) Delete(context.Context, string, string) (uint64, error) {
 func newApp(httpAPI string) (*App, *cluster) {
 	c, admission := new(cluster), &gateway.Admission{Gates: limits.NewGates(), MaxMessageSize: 100}
 	return &App{
-		ID: "app", Channels: c, Clients: c, Admit: admission.Admit, Now: time.Now, Judge: auth.NewKeys(nil).Judge,
+		ID: "app", Channels: c, Clients: c, Admission: admission, Now: time.Now, Judge: auth.NewKeys(nil).Judge,
 		Settings: settings.MustParse(`{"http_api": {` + httpAPI + `},
 			"channel": {"namespaces": [{"name": "chat", "presence": true, "history_size": 1, "history_ttl": "1m"}]}}`),
 		Revocations: revocation.New(revocation.Config{Log: c, Spread: func(context.Context, string, uint64) error { return nil }, Now: time.Now}),

@@ -90,6 +90,12 @@ func (b *batch) decode(c command, repliesSize int64) call {
 // collect returns the results of f for 0 to n-1. With one worker, the calls run in order.
 func collect[T any](n, workers int, f func(int) T) []T {
 	results := make([]T, n)
+	if min(n, workers) == 1 {
+		for i := range results {
+			results[i] = f(i)
+		}
+		return results
+	}
 	var next atomic.Int64
 	var running sync.WaitGroup
 	for range min(n, workers) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/centrifugal/protocol"
@@ -22,7 +23,7 @@ import (
 const (
 	listPageSize   = 1000
 	maxPatternSize = 1024
-	// broadcastBytes bounds the data that one broadcast has in flight.
+	// broadcastBytes bounds the data that the hooks of one broadcast hold.
 	broadcastBytes = 8 << 20
 )
 
@@ -62,7 +63,12 @@ func publish(ctx context.Context, s scope, r *publishRequest) (*position, error)
 	if err != nil {
 		return nil, err
 	}
-	return publishData(ctx, s, r.Channel, data, &r.publishOptions)
+	p, err := s.admit(ctx, r.Channel, data, &r.publishOptions)
+	if err != nil {
+		return nil, err
+	}
+	published, err := s.Channels.Publish(ctx, s.ID, r.Channel, *p)
+	return &position{published.Offset, published.Epoch}, err
 }
 
 func broadcast(ctx context.Context, s scope, r *broadcastRequest) (*broadcastResult, error) {
@@ -70,27 +76,43 @@ func broadcast(ctx context.Context, s scope, r *broadcastRequest) (*broadcastRes
 	if err != nil || len(r.Channels) == 0 {
 		return nil, codes.BadRequest
 	}
-	return &broadcastResult{collect(len(r.Channels), broadcastWorkers(data), func(i int) response {
-		published, err := publishData(ctx, s, r.Channels[i], data, &r.publishOptions)
+	responses := make([]response, len(r.Channels))
+	s.publishEach(ctx, r.Channels, data, func(int) publishOptions { return r.publishOptions }, func(i int, answer frame.Published, err error) {
 		if err != nil {
+			s.noteOverload(err) // a broadcast reports no error of its own
 			s.reportCommand(&publishRequest{Channel: r.Channels[i]}, err)
 		}
-		return respond(published, err)
-	})}, nil
+		responses[i] = respond(&position{answer.Offset, answer.Epoch}, err)
+	})
+	return &broadcastResult{responses}, nil
 }
 
-func broadcastWorkers(data []byte) int {
-	return min(max(broadcastBytes/(len(data)+1), heavyConcurrency), concurrency)
-}
-
-func publishData(ctx context.Context, s scope, channel string, data []byte, r *publishOptions) (*position, error) {
-	p, err := s.admit(ctx, channel, data, r)
-	if err != nil {
-		return nil, err
+// publishEach publishes the same data on several channels, and calls done for each of them.
+func (s scope) publishEach(ctx context.Context, channels []string, data []byte, options func(i int) publishOptions, done func(int, frame.Published, error)) {
+	type admitted struct {
+		publish *frame.Publish
+		err     error
 	}
-	published, err := s.Channels.Publish(ctx, s.ID, channel, *p)
-	s.noteOverload(err) // a broadcast reports no error of its own
-	return &position{published.Offset, published.Epoch}, err
+	pipeline, first := gateway.NewPipeline(ctx, s.Channels, s.ID, done), 0
+	defer pipeline.Wait()
+	for some := range slices.Chunk(channels, min(max(broadcastBytes/(len(data)+1), heavyConcurrency), concurrency)) {
+		workers := 1
+		if slices.ContainsFunc(some, func(channel string) bool { return s.Admission.HasHook(s.ID, channel) }) {
+			workers = len(some)
+		}
+		for i, a := range collect(len(some), workers, func(i int) (a admitted) {
+			own := options(first + i)
+			a.publish, a.err = s.admit(ctx, some[i], data, &own)
+			return a
+		}) {
+			if a.err != nil {
+				done(first+i, frame.Published{}, a.err)
+			} else {
+				pipeline.Publish(first+i, a.publish)
+			}
+		}
+		first += len(some)
+	}
 }
 
 // admit validates a publication, and runs the hooks of its channel.
@@ -106,7 +128,7 @@ func (s scope) admit(ctx context.Context, channel string, data []byte, r *publis
 		Name: channel, ID: r.messageID, MsgSerial: frame.NoSerial, Messages: []frame.Message{publication.Message(data, r.Tags, nil, r.Delta || o.DeltaPublish)},
 		SkipHistory: r.SkipHistory, IdempotencyKey: frame.Bounded(r.IdempotencyKey), Version: r.Version, VersionEpoch: frame.Bounded(r.VersionEpoch),
 	}
-	if refusal := s.Admit(&auth.Identity{App: s.ID, Capability: backendCapability}, gateway.Draft{Publish: &p, Context: ctx}); refusal != nil {
+	if refusal := s.Admission.Admit(&auth.Identity{App: s.ID, Capability: backendCapability}, gateway.Draft{Publish: &p, Context: ctx}); refusal != nil {
 		return nil, refusal
 	}
 	return &p, nil

@@ -1,13 +1,10 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-
-	"github.com/centrifugal/protocol/cfjson"
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/centrifugo/codes"
@@ -95,11 +92,8 @@ func (c *Command) parse(key, method string, payload []byte) (attempt, error) {
 
 func (c *Command) parsePublish(key string, payload []byte) (attempt, error) {
 	var r publishRequest
-	if !r.decodeCommon(payload) {
-		r = publishRequest{}
-		if err := json.Unmarshal(payload, &r); err != nil {
-			return nil, fmt.Errorf("invalid payload: %w", err)
-		}
+	if err := unmarshal(payload, &r); err != nil {
+		return nil, fmt.Errorf("invalid payload: %w", err)
 	}
 	data, err := decodeBytes(r.Data, r.B64Data)
 	if err != nil {
@@ -113,43 +107,6 @@ func (c *Command) parsePublish(key string, payload []byte) (attempt, error) {
 		}
 		return isTemporary(err), onChannel(r.Channel, err)
 	}, nil
-}
-
-// decodeCommon is a fast path for json.Unmarshal, which would take a fifth of a row's CPU time. It returns false unless the payload is a
-// small, valid object with only the usual fields.
-func (r *publishRequest) decodeCommon(b []byte) bool {
-	const maxSize = 16 << 10 // too short to exceed the depth limit of encoding/json
-	if len(b) > maxSize {
-		return false
-	}
-	flags, i := cfjson.Prescan(b, 0), cfjson.SkipSpace(b, 0)
-	for separator := byte('{'); i < len(b) && b[i] == separator; separator = ',' {
-		key, start := cfjson.Key(b, cfjson.SkipSpace(b, i+1), flags)
-		if start < 0 {
-			return false
-		}
-		switch string(key) {
-		case "channel":
-			i = cfjson.String(b, start, flags, &r.Channel)
-		case "idempotency_key":
-			i = cfjson.String(b, start, flags, &r.IdempotencyKey)
-		case "tags":
-			i = cfjson.DecodeUnmarshaler(b, start, flags, &r.Tags)
-		case "data":
-			if i = cfjson.Skip(b, start, flags); i >= 0 {
-				r.Data = bytes.Clone(b[start:i]) // the channel retains it
-			}
-		default:
-			return false
-		}
-		if i < 0 {
-			return false
-		}
-		if i = cfjson.SkipSpace(b, i); i < len(b) && b[i] == '}' {
-			return cfjson.SkipSpace(b, i+1) == len(b)
-		}
-	}
-	return false
 }
 
 func commandOf[Request, Result any](payload []byte, f func(context.Context, scope, *Request) (*Result, error)) (attempt, error) {

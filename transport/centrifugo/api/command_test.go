@@ -80,6 +80,11 @@ func (r *rationed) Publish(_ context.Context, _, _ string, p frame.Publish) (fra
 	return frame.Published{}, nil
 }
 
+func (r *rationed) StartPublish(ctx context.Context, app, name string, p frame.Publish) (func() (frame.Published, error), error) {
+	published, err := r.Publish(ctx, app, name, p)
+	return func() (frame.Published, error) { return published, nil }, err
+}
+
 func TestBroadcastAboveTheBurstCompletesWithStableIDs(t *testing.T) {
 	const channels, burst = 2500, 100
 	payload, _ := json.Marshal(map[string]any{"data": 1, "channels": slices.Repeat([]string{"a"}, channels)})

@@ -15,6 +15,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/internal/httpbody"
 	"innkeeper/transport/internal/jsonscan"
 )
 
@@ -65,7 +66,7 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 			a.refuse(w, r, "the server API accepts only POST", http.StatusMethodNotAllowed)
 			return
 		}
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxRequestSize))
+		body, err := httpbody.Read(w, r, MaxRequestSize)
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 			a.refuse(w, r, fmt.Sprintf("the body is larger than %d bytes; send several requests", MaxRequestSize), http.StatusRequestEntityTooLarge)
 			return
@@ -97,15 +98,16 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 
 func (a *App) checkKey(r *http.Request) auth.Attempt {
 	o := &a.Settings.HTTPAPI
-	given := r.Header.Get("X-API-Key")
+	given := r.Header.Get("X-Api-Key") // in canonical form, which Get need not convert
 	if parts := strings.Fields(r.Header.Get("Authorization")); given == "" && len(parts) == 2 && strings.EqualFold(parts[0], "apikey") {
 		given = parts[1]
 	}
-	inQuery := r.URL.Query().Get("api_key")
-	return auth.Attempt{
-		Remote: r.RemoteAddr, Name: "centrifugo HTTP " + a.ID, Given: given + "\n" + inQuery,
-		Valid: o.Insecure || sameKey(o.Key, given) || inQuery != "" && sameKey(o.Key, inQuery),
+	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "centrifugo HTTP " + a.ID, Given: given, Valid: o.Insecure || sameKey(o.Key, given)}
+	if r.URL.RawQuery != "" {
+		inQuery := r.URL.Query().Get("api_key")
+		attempt.Given, attempt.Valid = given+"\n"+inQuery, attempt.Valid || sameKey(o.Key, inQuery)
 	}
+	return attempt
 }
 
 // output is a response whose body consists of JSON values.
@@ -115,13 +117,15 @@ type output struct {
 	prefix, separator, suffix string
 }
 
+// Header values that all responses share.
+var jsonType, noSniff = []string{"application/json"}, []string{"nosniff"}
+
 func (o output) write(w http.ResponseWriter) {
 	if slices.ContainsFunc(o.values, func(v []byte) bool { return v == nil }) {
 		http.Error(w, "the result contains a payload that is not JSON; read it through the gRPC API", http.StatusInternalServerError)
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header()["Content-Type"], w.Header()["X-Content-Type-Options"] = jsonType, noSniff
 	w.WriteHeader(cmp.Or(o.status, http.StatusOK))
 	io.WriteString(w, o.prefix)
 	for i, value := range o.values {
@@ -150,7 +154,7 @@ func fromJSON(params []byte) func(any) error {
 		if string(bytes.TrimSpace(params)) == "[]" {
 			return nil
 		}
-		return json.Unmarshal(params, request)
+		return unmarshal(params, request)
 	}
 }
 
@@ -163,7 +167,7 @@ func serveMethod(s scope, r *http.Request, m *method, body []byte) (output, erro
 	if answer.Error != nil && (s.Settings.HTTPAPI.ErrorMode == "transport" || r.Header.Get("X-Centrifugo-Error-Mode") == "transport") {
 		return output{status: cmp.Or(statuses[answer.Error.Code], http.StatusInternalServerError), values: [][]byte{toJSON(answer.Error)}}, nil
 	}
-	return output{values: [][]byte{toJSON(answer)}}, nil
+	return output{values: [][]byte{encodeAnswer("result", answer)}}, nil
 }
 
 // maxCommandFields bounds the keys of one command of a batch, which needs only one.
@@ -204,17 +208,19 @@ func serveBatch(s scope, r *http.Request, body []byte) (output, error) {
 		Commands commandList `json:"commands"`
 		Parallel bool        `json:"parallel"`
 	}
-	if err := json.Unmarshal(body, &request); err != nil {
-		return output{}, err
+	if request.Commands = publishesOf(body); request.Commands == nil {
+		if err := json.Unmarshal(body, &request); err != nil {
+			return output{}, err
+		}
 	}
 	if len(request.Commands) == 0 {
 		return output{prefix: "{}"}, nil
 	}
 	b := batch{commands: request.Commands, parallel: request.Parallel, decoder: fromJSON, encode: func(i int, answer response) []byte {
-		if answer.Error != nil {
+		if answer.Error != nil { // the method may be unknown
 			return toJSON(answer)
 		}
-		return toJSON(map[string]any{request.Commands[i].method.name: answer.Result})
+		return encodeAnswer(request.Commands[i].method.name, answer)
 	}}
 	if err := b.validate(); err != nil {
 		return output{}, err

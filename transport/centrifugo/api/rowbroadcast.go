@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"innkeeper/channel/frame"
 )
 
 // broadcastStride bounds the attempts that follow a temporary error.
@@ -51,12 +53,15 @@ func (b *rowBroadcast) attempt(ctx context.Context, a *App) (retry bool, err err
 			return false, b.refusal
 		}
 		attempted := b.Waiting
-		errs := collect(len(attempted), broadcastWorkers(b.data), func(i int) error {
-			options, channel := b.request.publishOptions, b.request.Channels[attempted[i]]
+		channels, errs := make([]string, len(attempted)), make([]error, len(attempted))
+		for i, index := range attempted {
+			channels[i] = b.request.Channels[index]
+		}
+		scope{App: a, forJSON: true}.publishEach(ctx, channels, b.data, func(i int) publishOptions {
+			options := b.request.publishOptions
 			options.messageID = b.key + "." + strconv.Itoa(attempted[i])
-			_, err := publishData(ctx, scope{App: a, forJSON: true}, channel, b.data, &options)
-			return onChannel(channel, err)
-		})
+			return options
+		}, func(i int, _ frame.Published, err error) { errs[i] = onChannel(channels[i], err) })
 		var temporary error
 		b.Waiting = nil
 		for i, err := range errs {

@@ -27,10 +27,10 @@ func (s *Server) PrepareCommand(appID, key, method string, payload []byte) *Comm
 
 // Start begins an attempt.
 func (c *Command) Start(ctx context.Context) (retry bool, err error) {
-	switch a := (*c.server.apps.Load())[c.app]; {
+	switch a := c.server.apps.Load().byID[c.app]; {
 	case a == nil:
 		gw := c.server.cfg.Gateway()
-		return c.Command.Start(ctx, &api.App{ID: c.app, Settings: withoutNamespaces, Channels: gw.Channels(), Admit: gw.Admission().Admit})
+		return c.Command.Start(ctx, &api.App{ID: c.app, Settings: withoutNamespaces, Channels: gw.Channels(), Admission: gw.Admission()})
 	case a.api == nil:
 		return true, errNotServed
 	default:

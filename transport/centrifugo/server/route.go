@@ -2,11 +2,9 @@ package server
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"path"
-	"slices"
 	"strings"
 
 	"innkeeper/transport/auth"
@@ -45,7 +43,11 @@ func hasAblyCredentials(r *http.Request) bool {
 
 // Connects reports whether a request on the client listener opens a Centrifugo connection.
 func (s *Server) Connects(r *http.Request) bool {
-	_, connects := s.route(r)
+	a, path := s.apps.Load().find(r.Host, r.URL.Path)
+	if a == nil || a.clients == nil {
+		return false
+	}
+	_, connects := a.clients.Route(path)
 	return connects
 }
 
@@ -70,7 +72,7 @@ func routeOrRedirect(r *http.Request, route func(host, path string) (http.Handle
 }
 
 func (s *Server) clientRoute(host, path string) (h http.HandlerFunc, connects bool) {
-	a, path := s.find(host, path)
+	a, path := s.apps.Load().find(host, path)
 	switch {
 	case a == nil:
 		return nil, false
@@ -100,7 +102,7 @@ func (s *Server) ServeInternal(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) internalRoute(host, path string) (h http.HandlerFunc, connects bool) {
-	if a, path := s.find(host, path); a != nil && a.clients == nil {
+	if a, path := s.apps.Load().find(host, path); a != nil && a.clients == nil {
 		h = s.refusal(a, path)
 	} else if a != nil {
 		h = s.backendRoute(a, path, true)
@@ -153,7 +155,7 @@ func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Erro
 		return nil, starting
 	}
 	var selected *api.App
-	for _, a := range *s.apps.Load() {
+	for _, a := range s.apps.Load().byID {
 		if a.api != nil && a.api.HasGRPCKey(key) {
 			selected = a.api
 			break
@@ -169,7 +171,7 @@ func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Erro
 	if selected != nil {
 		return selected, nil
 	}
-	if a, _ := s.find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
+	if a, _ := s.apps.Load().find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
 		return a.api, nil
 	}
 	s.reportGRPC(remote, errGRPCKey)
@@ -183,43 +185,4 @@ func (s *Server) reportGRPC(remote string, err *errcode.Error) {
 	if hub := s.cfg.Gateway().Config().Console; hub.Active() {
 		hub.Record("", console.Entry{Type: console.Request, Protocol: wire.Protocol.Name, Summary: "gRPC API", Remote: remote}.Refused(err))
 	}
-}
-
-// find returns the app with the most specific host and, among those, the longest path prefix. rest is the path without that prefix.
-func (s *Server) find(host, path string) (best *app, rest string) {
-	apps := *s.apps.Load()
-	if len(apps) == 0 {
-		return nil, ""
-	}
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.TrimSuffix(strings.ToLower(host), ".")
-	var bestRank []int
-	for _, a := range apps {
-		below, ok := strings.CutPrefix(path, a.settings.PathPrefix)
-		if !ok || below != "" && below[0] != '/' {
-			continue
-		}
-		rank := []int{hostRank(a.settings.Hosts, host), len(a.settings.PathPrefix)}
-		// Ties are refused when apps are configured, but concurrent changes can produce one. All nodes then choose the same app.
-		if order := slices.Compare(rank, bestRank); rank[0] >= 0 && (order > 0 || order == 0 && a.ID < best.ID) {
-			best, bestRank, rest = a, rank, below
-		}
-	}
-	return best, rest
-}
-
-// hostRank is negative if no pattern matches, 0 if there are no patterns, and otherwise higher for more specific patterns.
-func hostRank(patterns []string, host string) int {
-	if len(patterns) == 0 {
-		return 0
-	}
-	rank := -1
-	for _, pattern := range patterns {
-		if suffix, wildcard := strings.CutPrefix(pattern, "*"); pattern == host || wildcard && strings.HasSuffix(host, suffix) {
-			rank = max(rank, len(suffix))
-		}
-	}
-	return rank
 }

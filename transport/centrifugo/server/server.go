@@ -51,7 +51,7 @@ type Definition struct {
 // Server is safe for concurrent use.
 type Server struct {
 	cfg  Config
-	apps atomic.Pointer[map[string]*app]
+	apps atomic.Pointer[appIndex]
 
 	mu     sync.Mutex // serializes Apply and Close
 	closed bool
@@ -70,7 +70,7 @@ type app struct {
 // New returns a Server without apps.
 func New(c Config) *Server {
 	s := &Server{cfg: c}
-	s.apps.Store(&map[string]*app{})
+	s.apps.Store(newAppIndex(nil))
 	return s
 }
 
@@ -89,13 +89,13 @@ func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	for _, a := range *s.apps.Load() {
+	for _, a := range s.apps.Load().byID {
 		a.release(nil)
 	}
 }
 
 func (s *Server) apply(definitions []Definition) {
-	previous, next := *s.apps.Load(), map[string]*app{}
+	previous, next := s.apps.Load().byID, map[string]*app{}
 	for _, d := range definitions {
 		if old := previous[d.ID]; old != nil && reflect.DeepEqual(old.Definition, d) {
 			next[d.ID] = old
@@ -108,7 +108,7 @@ func (s *Server) apply(definitions []Definition) {
 			s.cfg.Logger.Error("Centrifugo app is not served on this node, because its settings cannot be used", "app", d.ID, "err", err)
 		}
 	}
-	s.apps.Store(&next)
+	s.apps.Store(newAppIndex(next))
 	for id, old := range previous {
 		if old != next[id] {
 			old.release(next[id])
@@ -149,11 +149,11 @@ func (s *Server) start(a, old *app) error {
 	}
 	a.proxies, a.clients = proxies, clients
 	a.api = &api.App{
-		ID: a.ID, Settings: a.settings, Channels: gw.ChannelsFor(wire.Protocol), Console: gw.Config().Console, Admit: gw.Admission().Admit, Clients: clients,
+		ID: a.ID, Settings: a.settings, Channels: gw.ChannelsFor(wire.Protocol), Console: gw.Config().Console, Admission: gw.Admission(), Clients: clients,
 		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now, Judge: gw.Config().Auth.Judge, Inflight: gw.Config().Inflight,
 		Count: func(failed, limited bool) { s.cfg.CountRequest(a.ID, failed, limited) },
 		Revoked: func() bool {
-			now := (*s.apps.Load())[a.ID] // it has the same clients unless the app was disabled or deleted in between
+			now := s.apps.Load().byID[a.ID] // it has the same clients unless the app was disabled or deleted in between
 			return now == nil || now.clients != clients || now.settings.HTTPAPI.Key != a.settings.HTTPAPI.Key || now.settings.GRPCAPI.Key != a.settings.GRPCAPI.Key
 		},
 		Throttle: func() *errcode.Error {
@@ -180,7 +180,7 @@ func (a *app) release(successor *app) {
 // ChannelSettings adds what an app's Centrifugo namespace implies to the settings of a channel. Values that a native namespace or a limit
 // has set take precedence.
 func (s *Server) ChannelSettings(appID, name string, c channel.Settings) channel.Settings {
-	a := (*s.apps.Load())[appID]
+	a := s.apps.Load().byID[appID]
 	if a == nil || c.Meta {
 		return c
 	}

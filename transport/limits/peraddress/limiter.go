@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -110,10 +111,13 @@ func (l *Limiter) judge(client Client, r *http.Request) (time.Duration, *errcode
 
 // keyWait judges the key that a request shows, if it does. Tokens are signed, so nobody guesses them.
 func (l *Limiter) keyWait(client Client, r *http.Request, now time.Time) time.Duration {
-	if r.URL.RawQuery == "" && r.Header.Get("Authorization") == "" {
+	var query url.Values
+	if raw := r.URL.RawQuery; strings.HasPrefix(raw, "key") || strings.Contains(raw, "&key") || strings.Contains(raw, "%") {
+		query = r.URL.Query()
+	} else if r.Header.Get("Authorization") == "" {
 		return 0
 	}
-	offer, err := auth.FromRequest(r, r.URL.Query())
+	offer, err := auth.FromRequest(r, query)
 	name, secret, ok := strings.Cut(offer.Key, ":")
 	if err != nil || offer.Token != "" || !ok {
 		return 0

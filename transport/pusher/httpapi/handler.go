@@ -14,6 +14,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/internal/httpbody"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/signature"
@@ -25,7 +26,7 @@ import (
 const (
 	// maxBodyBytes leaves room for the escaping in a batch of large events. The size limit of an event applies to its decoded data.
 	maxBodyBytes = 4 << 20
-	// maxParallel bounds the calls to channel owners that one request has in flight.
+	// maxParallel bounds the hooks and the queries that one request has in flight.
 	maxParallel = 16
 )
 
@@ -57,6 +58,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
+	if _, empty := answer.(struct{}); empty {
+		io.WriteString(w, "{}")
+		return
+	}
 	body, _ := json.Marshal(answer) // maps and structs of plain values
 	w.Write(body)                   // always 200 and an object: the PHP library throws on anything else
 }
@@ -145,7 +150,7 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route rou
 }
 
 func readBody(w http.ResponseWriter, r *http.Request, limit int) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(limit)))
+	body, err := httpbody.Read(w, r, int64(limit))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return nil, failure(http.StatusRequestEntityTooLarge, "the request body exceeds %d bytes; send fewer events per batch", limit)
 	}

@@ -166,7 +166,7 @@ func triggerBatch(r *request) (any, error) {
 	if err != nil {
 		return nil, invalid(err)
 	}
-	if err := publishAll(r, list); err != nil || !slices.ContainsFunc(list, func(p publication) bool { return p.wanted != 0 }) {
+	if err := publishAll(r, list); err != nil || !slices.ContainsFunc(list, wantsInfo) {
 		return struct{}{}, err
 	}
 	infos := make([]channelInfo, len(list))
@@ -184,41 +184,62 @@ func publishAll(r *request, list []publication) error {
 			return failure(http.StatusServiceUnavailable, "%v; try again", err)
 		}
 	}
-	id := r.app.Identity()
-	err := inParallel(len(list), func(i int) error {
-		if err := r.gateway.Admission().Admit(&id, gateway.Draft{Publish: &list[i].publish, Context: r.Context()}); err != nil {
-			return err
-		}
-		return nil
-	})
-	if err != nil {
+	if err := admitAll(r, list); err != nil {
 		return err
 	}
-	groups := groupByChannel(list)
-	return inParallel(len(groups), func(i int) error {
-		for _, p := range groups[i] {
-			_, err := r.gateway.ChannelsFor(pusher.Protocol).Publish(r.Context(), id.App, p.name.Channel, p.publish)
-			if err == nil {
-				p.info, err = queryChannel(r, p.name, p.wanted.applicableTo(p.name))
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+	if err := sendAll(r, list); err != nil || !slices.ContainsFunc(list, wantsInfo) {
+		return err
+	}
+	return inParallel(len(list), func(i int) (err error) {
+		p := &list[i]
+		p.info, err = queryChannel(r, p.name, p.wanted.applicableTo(p.name))
+		return err
 	})
 }
 
-func groupByChannel(list []publication) (groups [][]*publication) {
-	index := map[string]int{}
-	for i := range list {
-		p := &list[i]
-		group, known := index[p.name.Channel]
-		if !known {
-			group, index[p.name.Channel] = len(groups), len(groups)
-			groups = append(groups, nil)
+func wantsInfo(p publication) bool { return p.wanted != 0 }
+
+// admitAll runs the hooks of different events concurrently.
+func admitAll(r *request, list []publication) error {
+	id, admission := r.app.Identity(), r.gateway.Admission()
+	admit := func(i int) error {
+		if err := admission.Admit(&id, gateway.Draft{Publish: &list[i].publish, Context: r.Context()}); err != nil {
+			return err
 		}
-		groups[group] = append(groups[group], p)
+		return nil
 	}
-	return groups
+	if slices.ContainsFunc(list, func(p publication) bool { return admission.HasHook(id.App, p.name.Channel) }) {
+		return inParallel(len(list), admit)
+	}
+	for i := range list {
+		if err := admit(i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sendAll returns the error of the first event that fails. Later events on the channel of a failed one are not sent.
+func sendAll(r *request, list []publication) (err error) {
+	channels := r.gateway.ChannelsFor(pusher.Protocol)
+	if len(list) == 1 {
+		_, err = channels.Publish(r.Context(), r.app.ID, list[0].name.Channel, list[0].publish)
+		return err
+	}
+	first, failed := len(list), map[string]bool{}
+	pipeline := gateway.NewPipeline(r.Context(), channels, r.app.ID, func(i int, _ frame.Published, failure error) {
+		if failure == nil {
+			return
+		}
+		if failed[list[i].name.Channel] = true; i < first {
+			first, err = i, failure
+		}
+	})
+	for i := range list {
+		if pipeline.WaitFor(list[i].name.Channel); !failed[list[i].name.Channel] {
+			pipeline.Publish(i, &list[i].publish)
+		}
+	}
+	pipeline.Wait()
+	return err
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -31,6 +30,9 @@ func ParseQuery(raw string) Query {
 }
 
 func unescape(s string) string {
+	if strings.IndexByte(s, '%') < 0 && strings.IndexByte(s, '+') < 0 {
+		return s
+	}
 	if plain, err := url.QueryUnescape(s); err == nil {
 		return plain
 	}
@@ -39,13 +41,21 @@ func unescape(s string) string {
 
 // Text returns the text that the request's signature covers.
 func (q Query) Text(method, path string) string {
-	var pairs []string
-	for _, key := range slices.Sorted(maps.Keys(q)) {
+	keys, size := make([]string, 0, 8), len(method)+len(path)+2
+	for key, value := range q {
 		if key != "auth_signature" {
-			pairs = append(pairs, key+"="+q[key])
+			keys, size = append(keys, key), size+len(key)+len(value)+2
 		}
 	}
-	return method + "\n" + path + "\n" + strings.Join(pairs, "&")
+	slices.Sort(keys)
+	text := append(append(append(append(make([]byte, 0, size), method...), '\n'), path...), '\n')
+	for i, key := range keys {
+		if i > 0 {
+			text = append(text, '&')
+		}
+		text = append(append(append(text, key...), '='), q[key]...)
+	}
+	return string(text)
 }
 
 // Verify checks the signature and the timestamp. Libraries differ in the form of the path that they sign, so any of paths is accepted.

@@ -39,6 +39,9 @@ func parsePrefix(text string) (netip.Prefix, error) {
 
 // Include says whether an address, with or without a port, is one of them.
 func (t Trusted) Include(remote string) bool {
+	if len(t) == 0 {
+		return false
+	}
 	node, ok := parseNode(remote)
 	return ok && t.has(node.Addr())
 }

@@ -31,7 +31,7 @@ func Asked(r *http.Request) bool { return hasToken(r.Header, "Upgrade", "websock
 // 7.6.1); "" for complete handshakes and for other requests. A handshake without Upgrade is known by its key, which proxies pass on.
 func lost(r *http.Request) string {
 	switch asks := Asked(r); {
-	case !asks && r.Header.Get("Sec-WebSocket-Key") == "":
+	case !asks && r.Header.Get("Sec-Websocket-Key") == "":
 		return ""
 	case !asks:
 		return "without the header Upgrade: websocket"

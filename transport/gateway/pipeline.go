@@ -1,0 +1,76 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+
+	"innkeeper/channel/frame"
+)
+
+// pipelineDepth bounds the unanswered publishes of a Pipeline. Flow control bounds their bytes.
+const pipelineDepth = 128
+
+// PublishStarter is the part of Channels that a Pipeline uses.
+type PublishStarter interface {
+	StartPublish(ctx context.Context, app, name string, p frame.Publish) (wait func() (frame.Published, error), err error)
+}
+
+// Pipeline sends the publishes of one batch or broadcast without waiting for each answer. Shards and links then process them together, and
+// no goroutine is needed per publish. Publishes on the same channel keep their order. It is not safe for concurrent use.
+type Pipeline struct {
+	channels PublishStarter
+	app      string
+	done     func(index int, answer frame.Published, err error)
+
+	// After flow control has refused a publish, the next ones use impatient, so that the batch fails as soon as a single publish would.
+	patient, impatient context.Context
+	overloaded         bool
+	inFlight           []pipelined
+}
+
+type pipelined struct {
+	index int
+	name  string
+	wait  func() (frame.Published, error)
+}
+
+type withoutPatience struct{}
+
+// NewPipeline returns a Pipeline that calls done once for each publish, from within its own methods. The caller must end with Wait.
+func NewPipeline(ctx context.Context, channels PublishStarter, app string, done func(index int, answer frame.Published, err error)) *Pipeline {
+	return &Pipeline{channels: channels, app: app, done: done, patient: ctx, impatient: context.WithValue(ctx, withoutPatience{}, true)}
+}
+
+// Publish sends an admitted publish on the channel p.Name.
+func (l *Pipeline) Publish(index int, p *frame.Publish) {
+	if l.WaitFor(p.Name); len(l.inFlight) == pipelineDepth {
+		l.finish(pipelineDepth / 2)
+	}
+	ctx := l.patient
+	if l.overloaded {
+		ctx = l.impatient
+	}
+	wait, err := l.channels.StartPublish(ctx, l.app, p.Name, *p)
+	if l.overloaded = l.overloaded || err == error(errOverloaded); err != nil {
+		l.done(index, frame.Published{}, err)
+		return
+	}
+	l.inFlight = append(l.inFlight, pipelined{index, p.Name, wait})
+}
+
+// WaitFor returns when no publish on a channel is in flight. The owner could otherwise ask for the first one again, and accept the second.
+func (l *Pipeline) WaitFor(name string) {
+	l.finish(1 + slices.IndexFunc(l.inFlight, func(p pipelined) bool { return p.name == name }))
+}
+
+// Wait returns when all publishes are done.
+func (l *Pipeline) Wait() { l.finish(len(l.inFlight)) }
+
+// finish waits for the n oldest publishes.
+func (l *Pipeline) finish(n int) {
+	for _, p := range l.inFlight[:n] {
+		answer, err := p.wait()
+		l.done(p.index, answer, err)
+	}
+	l.inFlight = slices.Delete(l.inFlight, 0, n)
+}
