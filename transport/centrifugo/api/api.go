@@ -6,6 +6,8 @@ package api
 import (
 	"context"
 	"errors"
+	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -70,6 +72,9 @@ type App struct {
 	// Throttle refuses a request that exceeds the app's request rate, and Count meters each request.
 	Throttle func() *errcode.Error
 	Count    func(failed, limited bool)
+
+	routing sync.Once // sets routes for the first HTTP request
+	routes  map[string]http.HandlerFunc
 }
 
 // revokedMeanwhile answers a request for which App.Revoked is true.

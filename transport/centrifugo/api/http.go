@@ -37,15 +37,15 @@ func (a *App) Route(path string) http.HandlerFunc {
 	if !ok || a.Settings.HTTPAPI.Disabled {
 		return nil
 	}
-	switch m := findMethod(func(m *method) bool { return name == "/"+m.name }); {
-	case m != nil:
-		return a.handler(func(s scope, r *http.Request, body []byte) (output, error) { return serveMethod(s, r, m, body) })
-	case name == "/batch":
-		return a.handler(serveBatch)
-	case name == "", name == "/":
-		return a.handler(serveLegacy)
-	}
-	return nil
+	a.routing.Do(func() {
+		legacy := a.handler(serveLegacy)
+		a.routes = map[string]http.HandlerFunc{"": legacy, "/": legacy, "/batch": a.handler(serveBatch)}
+		for i := range methods {
+			m := &methods[i]
+			a.routes["/"+m.name] = a.handler(func(s scope, r *http.Request, body []byte) (output, error) { return serveMethod(s, r, m, body) })
+		}
+	})
+	return a.routes[name]
 }
 
 // handler authenticates a request and reads its body. serve returns the response, or what is wrong with the body.

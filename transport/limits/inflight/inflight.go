@@ -79,8 +79,21 @@ func (p *Pool) Begin(ctx context.Context) (_ context.Context, end func()) {
 	if p.Size() == 0 {
 		return ctx, func() {}
 	}
-	a := &Account{Pool: p}
-	return context.WithValue(ctx, key{}, a), a.End
+	c := &accountContext{Context: ctx, account: Account{Pool: p}}
+	return c, c.account.End
+}
+
+// accountContext is context.WithValue and its value in one allocation.
+type accountContext struct {
+	context.Context
+	account Account
+}
+
+func (c *accountContext) Value(k any) any {
+	if k == (key{}) {
+		return &c.account
+	}
+	return c.Context.Value(k)
 }
 
 // Charge adds bytes to the request of ctx. It does nothing for a context that does not come from Begin.

@@ -141,6 +141,9 @@ func (c *tcpConn) LocalAddr() net.Addr {
 	return c.TCPConn.LocalAddr()
 }
 
+// TCP returns the socket, for reading and writing. Only Close ends the admission.
+func (c *tcpConn) TCP() *net.TCPConn { return c.TCPConn }
+
 func (c *tcpConn) Close() error {
 	defer c.once.Do(c.closed)
 	return c.TCPConn.Close()

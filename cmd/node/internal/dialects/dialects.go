@@ -4,6 +4,7 @@ package dialects
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/internal/accounting"
@@ -19,6 +20,7 @@ import (
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/peraddress"
+	"innkeeper/transport/pusher/httpapi"
 	"innkeeper/transport/web/handshake"
 )
 
@@ -67,6 +69,17 @@ func (s *Set) ChannelSettings(native func(app, name string) channel.Settings) fu
 // Connects reports whether a request opens a client connection in some dialect.
 func (s *Set) Connects(r *http.Request) bool {
 	return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || s.Centrifugo.server.Connects(r) || comet.Connects(r.URL.Path)
+}
+
+// Publishes reports whether a POST request has the path of a publish in some dialect. Its response is not a stream.
+func (s *Set) Publishes(r *http.Request) bool {
+	switch path := r.URL.Path; path[strings.LastIndexByte(path, '/')+1:] {
+	case "events", "batch_events":
+		return httpapi.Serves(r)
+	case "messages", "publish", "broadcast", "batch":
+		return !s.Connects(r)
+	}
+	return false
 }
 
 // Handler routes requests to Pusher and Centrifugo, and passes all others to native. It applies the limits of client addresses.

@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/web/keepalive"
 )
 
 const (
@@ -21,8 +21,8 @@ const (
 	bodyTimeout = time.Minute
 )
 
-// serveHTTP serves a listener until ctx ends, and then closes its connections.
-func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger *slog.Logger) {
+// serveHTTP serves a listener until ctx ends, and then closes its connections. publishes selects the requests for package keepalive.
+func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, publishes func(*http.Request) bool, logger *slog.Logger) {
 	s := &http.Server{
 		Handler:           withBodyDeadline(h),
 		ReadHeaderTimeout: 10 * time.Second,
@@ -31,17 +31,15 @@ func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger *slog
 		ErrorLog:          log.New(debugWriter{logger}, "", 0),
 		ConnContext:       gateway.WithSocket,
 	}
-	var serving sync.WaitGroup
-	serving.Go(func() {
+	keepalive.Serve(ctx, s, l, keepalive.Config{Accepts: publishes, Handler: h, BodyTimeout: bodyTimeout}, func(err error) {
 		// The cluster closes the listener for requests from gateway nodes when it stops, which is before the server is closed.
-		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+		if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			logger.Error("HTTP server ended", "listen", l.Addr().String(), "err", err)
 		}
 	})
-	<-ctx.Done()
-	s.Close()
-	serving.Wait()
 }
+
+func noRequest(*http.Request) bool { return false }
 
 // debugWriter logs the errors of net/http, which are mostly mistakes of clients, at debug level.
 type debugWriter struct{ log *slog.Logger }

@@ -53,7 +53,7 @@ func TestBodiesHaveADeadline(t *testing.T) {
 					}
 				})
 				var group component.Group
-				group.Go(func(ctx context.Context) { serveHTTP(ctx, l, handler, slog.New(slog.DiscardHandler)) })
+				group.Go(func(ctx context.Context) { serveHTTP(ctx, l, handler, noRequest, slog.New(slog.DiscardHandler)) })
 				group.Start()
 				conn, err := host.Dial(t.Context(), "10.0.0.1:80")
 				if err != nil {

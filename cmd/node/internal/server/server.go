@@ -162,7 +162,12 @@ func (s *Server) ServeNative(w http.ResponseWriter, r *http.Request) {
 
 // Task returns a task that serves a listener with the limits and timeouts that all listeners have.
 func (s *Server) Task(l net.Listener, h http.Handler) func(context.Context) {
-	return func(ctx context.Context) { serveHTTP(ctx, l, h, s.env.Logger) }
+	return func(ctx context.Context) { serveHTTP(ctx, l, h, noRequest, s.env.Logger) }
+}
+
+// backendTask is Task for a listener on which backends publish.
+func (s *Server) backendTask(l net.Listener, h http.Handler) func(context.Context) {
+	return func(ctx context.Context) { serveHTTP(ctx, l, h, s.cfg.Dialects.Publishes, s.env.Logger) }
 }
 
 // Tasks returns the tasks that serve the listeners. Call it after Build.
@@ -170,7 +175,7 @@ func (s *Server) Tasks(l Listeners) (tasks []func(context.Context)) {
 	guard, tlsCerts := s.env.Resources, s.cfg.Certs
 	secureClients := func(l net.Listener) net.Listener { return tlsCerts.ClientListener(s.proxies.Listener(l)) }
 	admitted := guard.Sockets(arrivals.Listener{Listener: l.Client, Brake: s.cfg.Brake}, onlyIf(tlsCerts.ClientTLS(), secureClients))
-	tasks = append(tasks, s.Task(secureClients(admitted), handshake.PassOn(s.proxies.Handler(s.proxies.Headers(s.clients)), s.cfg.Gateway.Refuses)))
+	tasks = append(tasks, s.backendTask(secureClients(admitted), handshake.PassOn(s.proxies.Handler(s.proxies.Headers(s.clients)), s.cfg.Gateway.Refuses)))
 	if l.Admin != nil {
 		admitted := guard.Operators(l.Admin, onlyIf(tlsCerts.AdminTLS(), tlsCerts.AdminListener))
 		current := func(w http.ResponseWriter, r *http.Request) { (*s.admin.Load()).ServeHTTP(w, r) }
@@ -178,7 +183,7 @@ func (s *Server) Tasks(l Listeners) (tasks []func(context.Context)) {
 	}
 	centrifugo := s.cfg.Dialects.Centrifugo
 	if l := l.CentrifugoAPI; l.Socket != nil {
-		tasks = append(tasks, l.WatchCertificates, s.Task(l.HTTP(), http.HandlerFunc(centrifugo.ServeInternal)))
+		tasks = append(tasks, l.WatchCertificates, s.backendTask(l.HTTP(), http.HandlerFunc(centrifugo.ServeInternal)))
 	}
 	if l := l.CentrifugoGRPC; l.Socket != nil {
 		tasks = append(tasks, l.WatchCertificates, func(ctx context.Context) { centrifugo.ServeGRPC(ctx, l) })

@@ -1,0 +1,175 @@
+package keepalive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"innkeeper/cluster/rawsocket"
+)
+
+const (
+	// bufferBytes bounds a request that the loop serves, and maxBodyBytes leaves room for its header.
+	bufferBytes  = 8 << 10
+	maxBodyBytes = 6 << 10
+	// restTimeout is how long the loop waits for the rest of a request. After that, the timeouts of http.Server apply.
+	restTimeout = time.Second
+	// idleSlack is by how much the idle timeout may be late, so that its deadline is not moved for every request.
+	idleSlack = time.Second
+	// watchAfter is how long a handler runs before the loop watches whether its client is still connected.
+	watchAfter = 100 * time.Millisecond
+)
+
+func deadline(d time.Duration) time.Time { return time.Now().Add(d) }
+
+// conn is a connection that was taken over.
+type conn struct {
+	server *server
+	socket net.Conn
+	ctx    context.Context // of the requests
+	cancel context.CancelFunc
+
+	buffer    []byte
+	unread    []byte    // the part of buffer that has been received and not served
+	idleSince time.Time // when the idle deadline was set; zero if another one is set
+	parser    parser
+	response  response
+
+	watching *time.Timer   // calls watch
+	watched  chan struct{} // receives when watch has returned
+}
+
+func newConn(ctx context.Context, cancel context.CancelFunc, s *server, socket net.Conn, unread []byte) *conn {
+	if plain, ok := socket.(interface{ TCP() *net.TCPConn }); ok {
+		socket = rawsocket.New(plain.TCP())
+	}
+	c := &conn{server: s, socket: socket, ctx: ctx, cancel: cancel, buffer: make([]byte, max(bufferBytes, len(unread))), watched: make(chan struct{}, 1)}
+	c.unread = c.buffer[:copy(c.buffer, unread)]
+	c.response = response{socket: socket, header: http.Header{}}
+	c.watching = time.AfterFunc(time.Hour, c.watch)
+	c.watching.Stop()
+	return c
+}
+
+// serve serves a request and its successors. It reports whether http.Server must continue; otherwise the connection must be closed.
+func (c *conn) serve(first *http.Request, body []byte) (returned bool) {
+	for r := *first; ; {
+		r.RemoteAddr, r.TLS = first.RemoteAddr, first.TLS
+		reader := new(bodyReader)
+		reader.Reset(body)
+		r.Body = reader
+		if c.handle(r.WithContext(c.ctx)); !c.response.finish() || !c.awaitRequest() {
+			return false
+		}
+		if body = c.readRequest(&r); body == nil {
+			return c.socket.SetReadDeadline(time.Time{}) == nil
+		}
+	}
+}
+
+type bodyReader struct{ bytes.Reader }
+
+func (*bodyReader) Close() error { return nil }
+
+// handle runs the handler. Its context ends if the client disconnects meanwhile.
+func (c *conn) handle(r *http.Request) {
+	c.watching.Reset(watchAfter)
+	defer func() {
+		if !c.watching.Stop() {
+			c.setDeadline(time.Unix(1, 0))
+			<-c.watched
+		}
+	}()
+	c.server.Handler.ServeHTTP(&c.response, r)
+}
+
+// watch waits for the next bytes. It appends them to unread, behind the body that the handler may still read.
+func (c *conn) watch() {
+	defer func() { c.watched <- struct{}{} }()
+	if len(c.unread) > 0 || cap(c.unread) == 0 {
+		return
+	}
+	if err := c.receive(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		c.cancel()
+	}
+}
+
+func (c *conn) setDeadline(t time.Time) {
+	c.idleSince = time.Time{}
+	_ = c.socket.SetReadDeadline(t) // if it fails, so does the next read
+}
+
+// receive reads once into the rest of the buffer.
+func (c *conn) receive() error {
+	if len(c.unread) == cap(c.unread) {
+		return io.ErrShortBuffer
+	}
+	n, err := c.socket.Read(c.unread[len(c.unread):cap(c.unread)])
+	if c.unread = c.unread[:len(c.unread)+n]; n > 0 {
+		return nil // the next read repeats an error
+	}
+	return err
+}
+
+// awaitRequest waits for the first bytes of a request, and reports whether they have arrived.
+func (c *conn) awaitRequest() bool {
+	c.unread = c.buffer[:copy(c.buffer, c.unread)]
+	if now := time.Now(); now.Sub(c.idleSince) > idleSlack {
+		c.setDeadline(now.Add(c.server.http.IdleTimeout + idleSlack))
+		c.idleSince = now
+	}
+	// As in http.Server, the connection is idle until four bytes have arrived, and those may be line breaks after the previous body.
+	const first = 4
+	for len(c.unread) < first {
+		if c.receive() != nil {
+			return false
+		}
+	}
+	c.unread = c.unread[first-len(bytes.TrimLeft(c.unread[:first], lineEnd)):]
+	return true
+}
+
+// readRequest takes the next request from unread, and fills r. It returns nil, and takes nothing, unless the loop can serve the request.
+func (c *conn) readRequest(r *http.Request) (body []byte) {
+	const headerEnd = lineEnd + lineEnd
+	waited := false
+	receiveRest := func() bool {
+		if !waited {
+			waited = true
+			c.setDeadline(deadline(restTimeout))
+		}
+		return c.receive() == nil
+	}
+	if n := min(len(c.unread), len(requestLineStart)); string(c.unread[:n]) != requestLineStart[:n] {
+		return nil
+	}
+	end := bytes.Index(c.unread, []byte(headerEnd))
+	for end < 0 {
+		searched := max(0, len(c.unread)-len(headerEnd))
+		if !receiveRest() {
+			return nil
+		}
+		if end = bytes.Index(c.unread[searched:], []byte(headerEnd)); end >= 0 {
+			end += searched
+		}
+	}
+	end += len(headerEnd)
+	if !c.parser.parse(c.unread[:end], r) || !c.server.accepts(r) {
+		return nil
+	}
+	for len(c.unread) < end+int(r.ContentLength) {
+		if !receiveRest() {
+			return nil
+		}
+	}
+	if waited {
+		c.setDeadline(time.Time{}) // for watch
+	}
+	body, c.unread = c.unread[end:][:r.ContentLength], c.unread[end+int(r.ContentLength):]
+	return body
+}
