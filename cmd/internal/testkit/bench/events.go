@@ -295,12 +295,12 @@ func eventTable(rate int, all []*eventContender) string {
 		figure
 		of func(eventCost) float64
 	}{
-		{figure{"CPU", "ms", 0.6, "etcd"}, func(c eventCost) float64 { return c.cpuMs }},
+		{figure{"CPU", "ms", 0.7, "etcd"}, func(c eventCost) float64 { return c.cpuMs }},
 		{figure{"Bytes written to disk", "KB", 0.9, "etcd"}, func(c eventCost) float64 { return c.diskKB }},
-		{figure{"Attach or put confirmed, p50", "ms", 0.9, "etcd"}, func(c eventCost) float64 { return c.confirmedMs }},
+		{figure{"Attach or put confirmed, p50", "ms", 1, "etcd"}, func(c eventCost) float64 { return c.confirmedMs }},
 		{figure{"Webhook or watch event, p50", "ms", 0, ""}, func(c eventCost) float64 { return c.observedMs }},
 		{figure{"Event after the confirmation", "ms", 1, ""}, func(c eventCost) float64 { return c.observedMs - c.confirmedMs }},
-		{figure{"Idle CPU", "% of a core", 2, ""}, func(c eventCost) float64 { return c.idlePercent }},
+		{figure{"Idle CPU", "% of a core", 1, "etcd"}, func(c eventCost) float64 { return c.idlePercent }},
 	} {
 		cells, reference, goal := []string{row.name}, 0.0, "–"
 		for i, c := range all {

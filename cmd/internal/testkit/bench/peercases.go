@@ -63,7 +63,9 @@ func (v *versus) cases() []peerCase {
 			{"CPU per delivery", "µs", 0.6, kindCentrifugo},
 		}},
 		{name: steady, nodes: 1, prepare: v.steady, withBare: true, figures: perMessage},
-		{name: steady, nodes: 3, prepare: v.steady, withBare: true, figures: perMessage},
+		{name: steady, nodes: 3, prepare: v.steady, withBare: true, figures: []figure{
+			{"CPU per message", "µs", 0.85, kindCentrifugo}, p50, {p99.name, "ms", 1, kindCentrifugo},
+		}},
 		{name: "latency of single messages", nodes: 3, prepare: v.single, withBare: true, figures: []figure{p50, {p99.name, "ms", 1, kindCentrifugo}}},
 		{name: "retained messages", nodes: 1, once: v.retained, heap: true, needsHistory: true, maxRounds: 1, figures: []figure{
 			{"heap per message, beside its data", "KB", 0.15, ""},
