@@ -17,7 +17,11 @@
 // take long to its own goroutine.
 package turn
 
-import "sync/atomic"
+import (
+	"fmt"
+	"runtime/debug"
+	"sync/atomic"
+)
 
 // Part is a component with a queue and a goroutine of its own.
 type Part interface {
@@ -81,6 +85,7 @@ func (t *Turns) End() {
 	if t == nil {
 		return
 	}
+	defer exitOnPanic()
 	parts := t.all()
 	for range maxRounds {
 		some := false
@@ -95,6 +100,15 @@ func (t *Turns) End() {
 		return // the last turn to end wakes the components
 	}
 	t.wake()
+}
+
+// exitOnPanic ends the process as a panic on a component's own goroutine would. A caller that recovers, as net/http does, would leave the
+// component busy forever.
+func exitOnPanic() {
+	if cause := recover(); cause != nil {
+		go panic(fmt.Sprintf("%v\n\n%s", cause, debug.Stack()))
+		select {}
+	}
 }
 
 func (t *Turns) wake() {
