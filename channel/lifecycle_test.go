@@ -31,6 +31,19 @@ func TestLifecycleOfAnAttachment(t *testing.T) {
 		after(time.Second).tick("close").step(closeCommitted)
 }
 
+// The data of a deleted app is removed once none of its channels is in use. A proposal that is committed later would reach the next app.
+func TestChannelIsInUseUntilItsLastEventIsCommitted(t *testing.T) {
+	settings := standSettings
+	settings.VacateDelay, settings.IdleClose = 0, 0
+	st := newStand(t, settings).step(reg(gwA, 1, 1, 1, ""), "occupy").step(reg(gwA, 2, 0, 0, "")).after(time.Minute).tick()
+	if !st.s.InUse() {
+		t.Error("the channel is not in use while occupied is proposed")
+	}
+	if st.step(committed, "vacate").step(committed); st.s.InUse() {
+		t.Error("the channel is in use after vacated was committed")
+	}
+}
+
 func TestClosedComesBehindVacated(t *testing.T) {
 	settings := standSettings
 	settings.Lifecycle, settings.VacateDelay = true, 2*time.Minute

@@ -60,8 +60,10 @@ func (s *State) Restoring() bool { return s.occupancy.Restoring() }
 // Counts returns the attachments on all gateways, and the number of presence members.
 func (s *State) Counts() frame.Counts { return s.occupancy.Counts() }
 
-// HasPresence reports whether the channel has presence members, or connections that had some.
-func (s *State) HasPresence() bool { return !s.presence.Idle() }
+// InUse reports whether the channel is open, has presence, or may still add an event to the partition log.
+func (s *State) InUse() bool {
+	return s.Open() || !s.presence.Idle() || s.occupancy.InLog() || !s.extras.members().Idle() || s.extras.regions() != nil
+}
 
 // SetReportedCounts notes the latest counts that all occupancy rules have accepted. nil means that there are no such rules.
 // See Settings.ClosedWaits.

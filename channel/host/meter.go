@@ -133,8 +133,8 @@ func (h *Host) OpenNow(has func(app string) bool) (n int64) {
 	return n
 }
 
-// ChannelsInUse counts the channels of an app that are open, occupied or have presence members on this node. settled is false while this
-// node is taking over a partition, whose channels it may not know yet.
+// ChannelsInUse counts the channels of an app on this node for which State.InUse holds. settled is false while this node is taking
+// over a partition, whose channels it may not know yet.
 func (h *Host) ChannelsInUse(app string) (n int, settled bool) {
 	settled = true
 	l := h.layout.Load()
@@ -144,7 +144,7 @@ func (h *Host) ChannelsInUse(app string) (n int, settled bool) {
 		settled = settled && p.at != rebuilding
 		p.channels.ofApp(app, func(a *activation) bool {
 			a.mu.Lock()
-			if a.state.Open() || a.state.Status().Occupied || a.state.HasPresence() {
+			if a.state.InUse() {
 				n++
 			}
 			a.mu.Unlock()

@@ -75,6 +75,9 @@ func (t *Tracker) inUse(c *Config) bool {
 	return t.gateways != nil && !c.Meta && c.occupies(&t.gateways.sum)
 }
 
+// InLog reports whether the partition log lists the channel as open or occupied, or may do so once a proposal is committed.
+func (t *Tracker) InLog() bool { return t.phase != vacant || t.lifecycle != closed }
+
 // Idle reports whether the tracker can be discarded.
 func (t *Tracker) Idle() bool {
 	return !t.isOpen && t.phase == vacant && t.lifecycle == closed && t.gateways.len() == 0 && !t.restoring

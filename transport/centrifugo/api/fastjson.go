@@ -7,7 +7,7 @@ import (
 	"github.com/centrifugal/protocol/cfjson"
 )
 
-// This file has fast paths for the JSON of publishes, on which encoding/json would spend a fifth of their CPU time. Each handles only the
+// This file has fast paths for the JSON of publishes, on which encoding/json would spend 20% of their CPU time. Each handles only the
 // usual form, and leaves everything else to encoding/json.
 
 // fastMaxBytes is too short for a text to exceed the depth limit of encoding/json.

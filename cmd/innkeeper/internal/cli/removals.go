@@ -80,6 +80,7 @@ type appsRemovalsCmd struct{ controlFlags }
 
 func (appsRemovalsCmd) Help() string {
 	return `The state is "retained" for an app that has disappeared from the configuration, and "removing" for one that was deleted or purged.
+It is "deleted" if the removal is postponed, because a node did not support it.
 
 Example:
   innkeeper apps removals`

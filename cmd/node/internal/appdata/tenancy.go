@@ -54,12 +54,13 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 		},
 		Supported: func() bool { return store.Levels().Understood(feature, raftstore.Level5) == nil },
 		Require:   func(ctx context.Context) error { return requireRemovals(ctx, store.Levels()) },
+		Raised:    func() bool { return store.Levels().InForce() >= raftstore.Level5 },
 		Leads:     view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
 	})
 }
 
-// requireRemovals raises the feature level. A node that has just started does not count as an old one, because the app would then be
-// deleted without its data, which the next app with its ID would inherit.
+// requireRemovals raises the feature level. A node that has just started does not count as an old one, because that would postpone
+// the removal.
 func requireRemovals(ctx context.Context, levels *raftstore.Levels) error {
 	err := levels.Require(ctx, feature, raftstore.Level5)
 	if older, ok := errors.AsType[*raftstore.OlderError](err); ok && older.Pending {

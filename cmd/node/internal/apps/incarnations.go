@@ -21,7 +21,7 @@ const removalLate = 5 * time.Minute
 // BindTenancy completes the Catalog.
 func (c *Catalog) BindTenancy(s *tenancy.Service) { c.tenancy = s }
 
-// beginRemoval begins the removal of a sandbox app's data. With an older member, the data stays until it expires.
+// beginRemoval begins the removal of a sandbox app's data. With an older member, the removal is postponed.
 func (c *Catalog) beginRemoval(ctx context.Context, app string) error {
 	err := c.tenancy.Begin(ctx, app, func() (string, error) { return c.Authority.Accounts()(app), nil })
 	if errors.Is(err, tenancy.ErrUnsupported) {
@@ -54,7 +54,7 @@ func (c *Catalog) withoutWithheld(apps []config.App) []config.App {
 func (c *Catalog) Problems() (withheld, late []string) {
 	for _, app := range c.Incarnations.Reserved() {
 		switch r, list := c.Incarnations.Of(app), c.withheld.Load(); {
-		case r.State == tenancy.Retained && list != nil && slices.Contains(*list, app):
+		case r.State != tenancy.Removing && list != nil && slices.Contains(*list, app):
 			withheld = append(withheld, app)
 		case r.State == tenancy.Removing && c.cfg.View.Clock.Now().Sub(time.UnixMilli(r.SinceMs)) > removalLate:
 			late = append(late, app)

@@ -133,7 +133,7 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 // checkApps refuses apps that would find another account's data, or that name a plan which does not exist.
 func (a *API) checkApps(apps []config.App) error {
 	for _, app := range apps {
-		if r := a.cfg.Catalog.Incarnations.Of(app.ID); r.State == tenancy.Retained && a.cfg.Catalog.Withholds(app) {
+		if r := a.cfg.Catalog.Incarnations.Of(app.ID); r.State != tenancy.Removing && a.cfg.Catalog.Withholds(app) {
 			return control.Conflict("%s", r.Refusal(app.ID))
 		}
 	}

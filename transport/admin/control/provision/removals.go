@@ -20,8 +20,8 @@ type Tenancy interface {
 	Export(ctx context.Context, app string, w io.Writer) error
 }
 
-// beginRemoval commits the removal of an app's data, unless its row has changed since version was. While an older node is a member, the data
-// stays, and only the app is deleted.
+// beginRemoval commits the removal of an app's data, unless its row has changed since version was. While an older node is a member, the
+// removal is postponed, and the ID stays reserved.
 func (s *Service) beginRemoval(ctx context.Context, id string, was uint64) error {
 	err := s.c.Tenancy.Begin(ctx, id, func() (string, error) {
 		if _, version, _ := s.row(id); version != was {

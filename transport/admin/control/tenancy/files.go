@@ -16,10 +16,15 @@ type Files struct {
 // or a restore, an operator therefore has time to correct the configuration although RetentionPeriod has passed.
 const witnessPeriod = 24 * time.Hour
 
+// deletionPeriod is how long an app's row may outlast the state Deleted. After that, the deletion has failed, or a node of an older release
+// has created the app again.
+const deletionPeriod = time.Minute
+
 // sighting is what the leader knows about one app ID.
 type sighting struct {
 	files     Files
 	atRunTime bool          // an app with the ID was created through an API
+	raised    bool          // the feature level already allows removals
 	missing   time.Duration // for how long this leader has seen the state Retained
 	now       time.Time
 }
@@ -30,6 +35,8 @@ func (r Record) follow(app string, s sighting) Record {
 	switch {
 	case r.State == Removing:
 		return r
+	case r.State == Deleted:
+		return r.followDeleted(s)
 	case inFile && !r.Withholds(account):
 		return r.next(Configured, account, 0)
 	case r.State == Idle:
@@ -41,6 +48,17 @@ func (r Record) follow(app string, s sighting) Record {
 	case r.State == Configured:
 		return r.next(Retained, r.Account, s.now.UnixMilli())
 	case s.files.Agreed && s.missing >= witnessPeriod && !s.now.Before(r.KeptUntil()):
+		return r.next(Removing, r.Account, s.now.UnixMilli())
+	}
+	return r
+}
+
+// followDeleted begins a postponed removal, unless that would raise the feature level, which rules out a rollback.
+func (r Record) followDeleted(s sighting) Record {
+	switch {
+	case s.atRunTime && s.now.Sub(time.UnixMilli(r.SinceMs)) > deletionPeriod:
+		return r.next(Idle, r.Account, 0)
+	case !s.atRunTime && s.raised:
 		return r.next(Removing, r.Account, s.now.UnixMilli())
 	}
 	return r

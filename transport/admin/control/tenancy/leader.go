@@ -78,7 +78,9 @@ func forEach(apps []string, do func(app string)) {
 // review updates the records of the apps that have entered or left the configuration.
 func (l *leader) review(ctx context.Context) error {
 	version := l.cfg.FilesVersion()
-	due := version != l.filesVersion || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, l.cfg.AtRunTime)
+	due := version != l.filesVersion || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, func(app string) bool {
+		return l.cfg.AtRunTime(app) || l.cfg.Records.Of(app).State == Deleted && l.cfg.Raised()
+	})
 	if !due || !l.cfg.Supported() {
 		return nil
 	}
@@ -124,7 +126,7 @@ func (l *leader) plan() (map[string]Record, error) {
 	changes := map[string]Record{}
 	l.unserved = nil
 	for app, r := range records {
-		s := sighting{files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), now: l.cfg.Clock.Earliest()}
+		s := sighting{files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), raised: l.cfg.Raised(), now: l.cfg.Clock.Earliest()}
 		if since, seen := l.missingSince[app]; r.State != Retained {
 			delete(l.missingSince, app)
 		} else if seen {
@@ -157,7 +159,7 @@ func (l *leader) commit(ctx context.Context, app string, r Record) error {
 		l.cfg.Logger.Warn("an app is no longer in the configuration; add it again to get its data back, or remove the data with: innkeeper apps purge APP",
 			"app", app, "account", r.Account, "kept_until", r.KeptUntil())
 	case Removing:
-		l.cfg.Logger.Warn("removing the data of an app that has not returned to the configuration", "app", app, "account", r.Account)
+		l.cfg.Logger.Warn("removing the data of an app that was deleted earlier, or has not returned to the configuration", "app", app, "account", r.Account)
 	}
 	return nil
 }

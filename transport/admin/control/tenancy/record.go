@@ -36,6 +36,7 @@ const (
 	Idle       State = ""           // the ID is unused, or belongs to an app that was created at run time
 	Configured State = "configured" // the app is in the configuration
 	Retained   State = "retained"   // it has disappeared from the configuration, and its data is kept
+	Deleted    State = "deleted"    // it was deleted while a member did not support removals, so its data is still there
 	Removing   State = "removing"   // its data is being removed
 )
 
@@ -44,7 +45,7 @@ type Record struct {
 	State    State    `json:"state,omitempty"`
 	Removals int      `json:"removals,omitempty"` // that have completed
 	Account  string   `json:"account,omitempty"`  // of the app, or of the previous incarnation while the state is Idle
-	SinceMs  int64    `json:"since_ms,omitempty"` // when the state became Retained or Removing
+	SinceMs  int64    `json:"since_ms,omitempty"` // when the ID was reserved
 	Progress Progress `json:"progress,omitzero"`
 
 	version uint64 // of the row
@@ -69,11 +70,13 @@ func (p Progress) String() string {
 func (r Record) Incarnation() int { return r.Removals + 1 }
 
 // Reserved reports whether the ID has data but no app.
-func (r Record) Reserved() bool { return r.State == Retained || r.State == Removing }
+func (r Record) Reserved() bool {
+	return r.State == Retained || r.State == Deleted || r.State == Removing
+}
 
 // Withholds reports whether an app of an account must not be served under the ID, because it would find another app's data.
 func (r Record) Withholds(account string) bool {
-	return r.State == Removing || r.State == Retained && r.Account != account
+	return r.Reserved() && (r.State != Retained || r.Account != account)
 }
 
 // next returns the record in another state.

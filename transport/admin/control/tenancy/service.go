@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,9 +47,11 @@ type Config struct {
 	// AtRunTime reports whether the partition log has an app that was created through an API.
 	AtRunTime func(app string) bool
 
-	// Supported reports whether all members support Table. Require also makes the cluster refuse older nodes from then on.
+	// Supported reports whether all members support Table. Require also makes the cluster refuse older nodes from then on, and Raised
+	// reports whether it does.
 	Supported func() bool
 	Require   func(context.Context) error
+	Raised    func() bool
 	Leads     func() bool
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
@@ -79,6 +82,8 @@ func (s *Service) write(ctx context.Context, app string, r Record) (version uint
 
 // Begin commits the removal of an app and all its data, which the leader then carries out. It calls confirm after it has read the app's
 // record, and fails if that record changes before the commit. So it cannot remove a later incarnation than confirm has seen.
+//
+// While a member does not support removals, it returns ErrUnsupported. If the app exists, it has then reserved the ID for a later removal.
 func (s *Service) Begin(ctx context.Context, app string, confirm func() (account string, err error)) error {
 	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
 		return err
@@ -94,20 +99,23 @@ func (s *Service) Begin(ctx context.Context, app string, confirm func() (account
 	if err := s.cfg.Served(ctx, app); err != nil {
 		return err
 	}
-	if err := s.cfg.Require(ctx); err != nil {
-		return err
+	state, unsupported := Removing, s.cfg.Require(ctx)
+	if unsupported != nil && (!errors.Is(unsupported, ErrUnsupported) || !s.cfg.AtRunTime(app)) {
+		return unsupported
+	} else if unsupported != nil {
+		state = Deleted
 	}
-	version, err := s.write(ctx, app, r.next(Removing, account, s.cfg.Clock.Now().UnixMilli()))
+	version, err := s.write(ctx, app, r.next(state, account, s.cfg.Clock.Now().UnixMilli()))
 	if errors.Is(err, tables.ErrExists) {
 		return control.Conflict("app %q was changed concurrently; review it and try again", app)
 	}
 	if err != nil {
 		return err
 	}
-	return s.cfg.Spread(ctx, Table, version)
+	return cmp.Or(s.cfg.Spread(ctx, Table, version), unsupported)
 }
 
-// Admit returns nil if an account may create an app with an ID. It waits briefly for a removal that is in progress.
+// Admit returns nil if an account may create an app with an ID. It begins a postponed removal, and waits briefly for one that is in progress.
 func (s *Service) Admit(ctx context.Context, app, account string) error {
 	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
 		return err
@@ -117,8 +125,14 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 		switch {
 		case err != nil || !r.Withholds(account):
 			return err
-		case r.State == Retained || time.Now().After(deadline):
+		case r.State == Deleted && s.cfg.AtRunTime(app):
+			return control.Conflict("app %q exists", app)
+		case r.State == Retained || r.State == Deleted && !s.cfg.Supported() || time.Now().After(deadline):
 			return control.Conflict("%s", r.Refusal(app))
+		case r.State == Deleted:
+			if err := s.resume(ctx, app, r); err != nil {
+				return err
+			}
 		}
 		select {
 		case <-time.After(admitPoll):
@@ -128,10 +142,29 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 	}
 }
 
+// resume begins the removal of an app in the state Deleted. Another node may do so concurrently.
+func (s *Service) resume(ctx context.Context, app string, r Record) error {
+	err := s.cfg.Require(ctx)
+	if errors.Is(err, ErrUnsupported) {
+		return control.Conflict("%s", r.Refusal(app))
+	}
+	if err == nil {
+		_, err = s.write(ctx, app, r.next(Removing, r.Account, s.cfg.Clock.Now().UnixMilli()))
+	}
+	if errors.Is(err, tables.ErrExists) {
+		return nil
+	}
+	return err
+}
+
 // Refusal explains why the record withholds an app, and what to do about it.
 func (r Record) Refusal(app string) string {
 	if r.State == Removing {
 		return "the data of the previous app " + app + " is still being removed (" + r.Progress.String() + "); wait until innkeeper apps removals no longer lists it"
+	}
+	if r.State == Deleted {
+		return "the ID " + app + " still has the data of a deleted app, because a node did not support removing it; use another ID, " +
+			"or upgrade or remove the older nodes and run: innkeeper apps purge " + app
 	}
 	return "the ID " + app + " still has the data of an app of account " + r.Account + ", which is kept until " + r.KeptUntil().Format(time.RFC3339) +
 		"; use that account, or remove the data with: innkeeper apps purge " + app

@@ -19,6 +19,8 @@ func TestFollow(t *testing.T) {
 	configured := Record{State: Configured, Account: "a"}
 	retained := Record{State: Retained, Account: "a", SinceMs: now.Add(-RetentionPeriod).UnixMilli()}
 	recent := Record{State: Retained, Account: "a", SinceMs: now.Add(-RetentionPeriod + time.Second).UnixMilli()}
+	deleted := Record{State: Deleted, Account: "a", SinceMs: now.UnixMilli()}
+	stale := Record{State: Deleted, Account: "a", SinceMs: now.Add(-time.Hour).UnixMilli()}
 	gone := Files{Applied: true, Agreed: true}
 	of := func(account string) Files { return Files{Accounts: map[string]string{"shop": account}, Applied: true} }
 	for name, c := range map[string]struct {
@@ -27,19 +29,23 @@ func TestFollow(t *testing.T) {
 		want    State
 		account string
 	}{
-		"a new app":                       {Record{}, sighting{files: of("a")}, Configured, "a"},
-		"a move to another account":       {configured, sighting{files: of("b")}, Configured, "b"},
-		"missing from the leader's file":  {configured, sighting{}, Configured, "a"},
-		"missing from the applied file":   {configured, sighting{files: gone}, Retained, "a"},
-		"also created at run time":        {configured, sighting{files: gone, atRunTime: true}, Idle, "a"},
-		"back for the same account":       {retained, sighting{files: of("a"), missing: witnessPeriod}, Configured, "a"},
-		"back for another account":        {recent, sighting{files: of("b")}, Retained, "a"},
-		"back at run time":                {retained, sighting{files: gone, atRunTime: true, missing: witnessPeriod}, Idle, "a"},
-		"within the period":               {recent, sighting{files: gone, missing: witnessPeriod}, Retained, "a"},
-		"after the period":                {retained, sighting{files: gone, missing: witnessPeriod}, Removing, "a"},
-		"after a restore or a clock jump": {retained, sighting{files: gone, missing: time.Hour}, Retained, "a"},
-		"on the word of one node's file":  {retained, sighting{files: Files{Applied: true}, missing: witnessPeriod}, Retained, "a"},
-		"back during its removal":         {Record{State: Removing, Account: "a"}, sighting{files: of("a")}, Removing, "a"},
+		"a new app":                        {Record{}, sighting{files: of("a")}, Configured, "a"},
+		"a move to another account":        {configured, sighting{files: of("b")}, Configured, "b"},
+		"missing from the leader's file":   {configured, sighting{}, Configured, "a"},
+		"missing from the applied file":    {configured, sighting{files: gone}, Retained, "a"},
+		"also created at run time":         {configured, sighting{files: gone, atRunTime: true}, Idle, "a"},
+		"back for the same account":        {retained, sighting{files: of("a"), missing: witnessPeriod}, Configured, "a"},
+		"back for another account":         {recent, sighting{files: of("b")}, Retained, "a"},
+		"back at run time":                 {retained, sighting{files: gone, atRunTime: true, missing: witnessPeriod}, Idle, "a"},
+		"within the period":                {recent, sighting{files: gone, missing: witnessPeriod}, Retained, "a"},
+		"after the period":                 {retained, sighting{files: gone, missing: witnessPeriod}, Removing, "a"},
+		"after a restore or a clock jump":  {retained, sighting{files: gone, missing: time.Hour}, Retained, "a"},
+		"on the word of one node's file":   {retained, sighting{files: Files{Applied: true}, missing: witnessPeriod}, Retained, "a"},
+		"deleted during an upgrade":        {stale, sighting{files: of("a")}, Deleted, "a"},
+		"deleted, and the level is raised": {deleted, sighting{raised: true}, Removing, "a"},
+		"about to be deleted":              {deleted, sighting{raised: true, atRunTime: true}, Deleted, "a"},
+		"created again by an older node":   {stale, sighting{raised: true, atRunTime: true}, Idle, "a"},
+		"back during its removal":          {Record{State: Removing, Account: "a"}, sighting{files: of("a")}, Removing, "a"},
 	} {
 		c.seen.now = now
 		if got := c.record.follow("shop", c.seen); got.State != c.want || got.Account != c.account {
@@ -97,6 +103,7 @@ func newWorld(t *testing.T) *world {
 		AtRunTime:    func(string) bool { return false },
 		Supported:    func() bool { return true },
 		Require:      func(context.Context) error { return nil },
+		Raised:       func() bool { return true },
 		Spread:       func(context.Context, string, uint64) error { return nil },
 		Leads: func() bool {
 			rows, _ := w.log.Rows(Table)
