@@ -55,6 +55,8 @@ type activation struct {
 type scratch struct {
 	effects  []channel.Effect
 	caughtUp []oldParts // the backlog that the batch has sent
+	// completeAfter is copied from the history under a.mu, because the end of the term may detach the history while effects are performed.
+	completeAfter channel.Stamp
 }
 
 // oldParts counts the backlog frames that were sent to one replica.
@@ -84,7 +86,7 @@ func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 	lent := host.scratch.Get().(*scratch)
 	now.Gated = host.cfg.Admission != nil && host.cfg.Admission.Limited(a.state.App())
 	now.Age = time.Duration(now.UnixMs-a.term.since.UnixMs()) * time.Millisecond
-	effects, next, to, news, from, stuck := a.step(now, batch, woken, lent.effects)
+	effects, next, to, news, from, stuck := a.step(now, batch, woken, lent)
 	if t := a.term; a.sendCopies(effects, to, lent) {
 		a.perform(effects, to)
 		for i := range batch {
@@ -119,8 +121,8 @@ func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 // step applies a batch under a.mu. It also returns the routes that the effects refer to, the news for the Observer, the position at which a new
 // rule begins (or zero), and whether a publish waits for a lost replica. If a replica is catching up, it returns with term.sending held for
 // reading, which sendCopies releases.
-func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool, effects []channel.Effect) (_ []channel.Effect, _ actor.Next, to *routes, _ News, from channel.Stamp, stuck bool) {
-	t := a.term
+func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool, lent *scratch) (_ []channel.Effect, _ actor.Next, to *routes, _ News, from channel.Stamp, stuck bool) {
+	t, effects := a.term, lent.effects
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	to = t.routes.Load()
@@ -168,6 +170,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 	if a.disk == nil && a.term.partition.host.keepsOnDisk(&a.state.Profile().Settings) {
 		a.disk = &stored{}
 	}
+	lent.completeAfter = a.state.History().Bounds().CompleteAfter
 	stuck = to.blocked && a.state.History().Pending()
 	return effects, actor.Next{Wake: a.state.Wake(), Stop: a.state.Done()}, to, a.news(), from, stuck
 }
@@ -240,7 +243,7 @@ func (a *activation) sendTo(f *replication.Stream, place history.ReplicaSet, eff
 		if e := &effects[i]; e.Replicas&place != 0 {
 			d := e.Message.(*frame.Delivery)
 			if e.Backlog && b.Since == "" {
-				b.Since = offsetOf(a.state.History().Bounds().CompleteAfter)
+				b.Since = offsetOf(lent.completeAfter)
 			}
 			if b.Add(d, e.Backlog); e.Backlog && d.Serial != "" {
 				upTo = serial.Parse(d.Serial)
