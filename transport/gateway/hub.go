@@ -149,7 +149,7 @@ func (h *hub) awaitWindow(r *request, bytes int) bool {
 	return err == nil
 }
 
-// publish hands a client's publish to its shard, after waiting for room in the owner's window.
+// publish hands a client's publish to its shard, after waiting for capacity in the owner's window.
 func (h *hub) publish(r *request, inline bool) {
 	if h.awaitWindow(r, r.bytes) {
 		h.enqueue(r, inline)

@@ -28,7 +28,7 @@ type QuietTransport struct {
 	entry     uint64                      // last one that was, or is about to be, stored here
 	storing   []*raft.Log                 // the commands that are being stored, or nil
 	commit    uint64                      // last entry known to be committed
-	news      chan struct{}               // closed when entry or commit changes; nil while nobody waits
+	news      chan struct{}               // closed when entry or commit changes; nil while no goroutine waits
 	stopped   bool
 }
 

@@ -2,6 +2,8 @@ package process
 
 import (
 	"flag"
+	"os"
+	"runtime/debug"
 	"strconv"
 )
 
@@ -17,5 +19,13 @@ func TestsAtOnce(n int) {
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
 	if !given {
 		flag.Set(name, strconv.Itoa(n))
+	}
+}
+
+// CollectLessOften trades memory for up to a quarter of the CPU time of tests that run whole nodes. It does nothing if GOGC is set, or under
+// the race detector, whose shadow memory is several times the heap.
+func CollectLessOften() {
+	if !Raced && os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
 	}
 }
