@@ -20,7 +20,6 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
-	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 )
@@ -212,8 +211,9 @@ func (e *Enforcer) Run(ctx context.Context) {
 	var quotas sync.WaitGroup
 	quotas.Go(func() { e.monthly.run(ctx) })
 	defer quotas.Wait()
-	ticker := tick.Every(limitsEvery)
-	ticks := ticker.Next()
+	// Not a tick.Ticker: if all nodes reported at the instant at which the leader looks, it could miss one report and read another twice.
+	tick := time.NewTicker(limitsEvery)
+	defer tick.Stop()
 	again := time.NewTimer(time.Hour)
 	defer again.Stop()
 	var reported time.Time // when demands were reported
@@ -221,8 +221,7 @@ func (e *Enforcer) Run(ctx context.Context) {
 		select {
 		case <-e.short:
 		case <-again.C:
-		case <-ticks:
-			ticks = ticker.Next()
+		case <-tick.C:
 		case <-ctx.Done():
 			e.Purse.Close()
 			return
