@@ -213,7 +213,11 @@ func TestANodeWithoutALeaseActsOnNoKey(t *testing.T) {
 		stale := app.On((leader + 1) % 3)
 		app = app.On(leader)
 		app.Key = app.CreateKey(`{"*":["*"]}`)
-		reader := app.MustOpen("ably/websocket", nodetest.Ann, "private:a")
+		var channels []string // many, because the stale node cannot reach the third that it takes for its own
+		for i := range 16 {
+			channels = append(channels, fmt.Sprint("private:", i))
+		}
+		reader := app.MustOpen("ably/websocket", nodetest.Ann, channels...)
 		bob := app.MustOpen("centrifugo/websocket", nodetest.User{ID: "bob"})
 		disk := c.Nodes[(leader+1)%3].Disk
 		disk.OnWrite(func(raftstore.Write) (time.Duration, error) { return 20 * time.Second, nil })
@@ -221,8 +225,11 @@ func TestANodeWithoutALeaseActsOnNoKey(t *testing.T) {
 		app.Change("POST", keyPath(stale)+"/revoke", "")
 		time.Sleep(6 * time.Second)
 		for _, entry := range []string{"ably/rest", "centrifugo/http_api", "centrifugo/grpc_api", "pusher/http_api"} {
-			if stale.MustOpen(entry, nodetest.Ann).Publish("private:a", "from the stale node") == nil {
-				t.Errorf("%s: a publish is accepted", entry)
+			backend := stale.MustOpen(entry, nodetest.Ann)
+			for _, channel := range channels {
+				if backend.Publish(channel, "from the stale node") == nil {
+					t.Errorf("%s: a publish to %s is accepted", entry, channel)
+				}
 			}
 		}
 		stale.CentrifugoAPI("disconnect", `{"user":"bob"}`)
