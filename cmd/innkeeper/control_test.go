@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/telemetry/meter/usage"
 )
 
@@ -101,6 +102,15 @@ func TestControlCommands(t *testing.T) {
 	code, out, errs := command("apps", "list", "--json", "--admin", s.admin)
 	if code != terminal.ExitOK || !json.Valid([]byte(out)) {
 		t.Errorf("as JSON: code %d, %s%s", code, out, errs)
+	}
+}
+
+func TestCommandsCloseTheirConnections(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	s.serve(t).ready(s)
+	for range resources.OperatorsMax + 1 {
+		begin(t, nil, nil, "apps", "list", "--admin", s.admin).done()
 	}
 }
 

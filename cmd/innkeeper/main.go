@@ -169,6 +169,8 @@ func run(args []string, env terminal.Env) (code int) {
 			code = int(c)
 		}
 	}()
+	env.Cleanups = new(terminal.Cleanups)
+	defer env.Cleanups.Run()
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}

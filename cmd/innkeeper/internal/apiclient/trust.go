@@ -62,6 +62,7 @@ func (f TrustFlags) Open(env terminal.Env, flag, text string) (Client, error) {
 	if flag == "admin" {
 		transport.Proxy = proxyFunc(env, u.Host)
 	}
+	env.Cleanups.Add(transport.CloseIdleConnections)
 	return Client{URL: u, HTTP: &http.Client{Transport: transport, CheckRedirect: toLeader}, inJob: env.Variable(FencingTokenEnv) != ""}, nil
 }
 

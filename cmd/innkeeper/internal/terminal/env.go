@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 
 	"innkeeper/cmd/node/config"
 )
@@ -17,6 +18,33 @@ type Env struct {
 	Signals        <-chan os.Signal
 	Hangups        func() <-chan os.Signal // begins to catch SIGHUP, which ends commands that do not call it; nil for tests
 	Exit           func(code int)          // ends the process immediately
+	Cleanups       *Cleanups               // nil if nothing is cleaned up
+}
+
+// Cleanups are the functions to call when a command ends.
+type Cleanups struct {
+	mu    sync.Mutex
+	funcs []func()
+}
+
+// Add registers a function. It does nothing if c is nil.
+func (c *Cleanups) Add(f func()) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.funcs = append(c.funcs, f)
+}
+
+// Run calls the registered functions.
+func (c *Cleanups) Run() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, f := range c.funcs {
+		f()
+	}
+	c.funcs = nil
 }
 
 // Variable returns the value of an environment variable.
