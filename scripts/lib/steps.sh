@@ -1,7 +1,7 @@
 # Runs the steps of scripts/test, which sources this file. A step NAME is the function step_NAME, with underscores for hyphens.
 # A failed step does not stop the others. summary prints the duration of each step, and the commands that repeat each failure.
 
-results=$(mktemp -d) # NAME.log for each step, and the file "steps" with a line "NAME EXIT-CODE SECONDS" for each that has ended
+results=$(mktemp -d) # NAME.log for each step, and the file "steps" with a line "NAME EXIT-CODE SECONDS CPU-SECONDS" for each that has ended
 lanes=()             # the process groups of background steps
 planned=()           # all steps that were asked for
 touch "$results/steps"
@@ -16,12 +16,16 @@ run_step() {
 	set +e
 	(
 		set -e
+		trap 'times >"$results/$name.times"' EXIT
 		"step_${name//-/_}"
 	) 2>&1 </dev/null | tee "$results/$name.log"
 	code=${PIPESTATUS[0]}
 	set -e
-	echo "$name $code $((SECONDS - began))" >>"$results/steps"
+	echo "$name $code $((SECONDS - began)) $(cpu_seconds "$results/$name.times")" >>"$results/steps"
 }
+
+# cpu_seconds adds up a file that "times" wrote. A background step's duration says little, because it waits for the other steps.
+cpu_seconds() { awk -F'[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { printf "%d\n", sum }' "$1" 2>/dev/null || echo 0; }
 
 # steps runs steps one after the other.
 steps() {
@@ -68,23 +72,24 @@ excerpt() {
 
 # summary waits for the background steps, reports on all steps, and fails if any did.
 summary() {
-	local i name code seconds failed=()
+	local i name code seconds cpu all_cpu=0 failed=()
 	for i in ${lanes[@]+"${!lanes[@]}"}; do
 		wait "${lanes[i]}" || true
 		cat "$results/lane$i.out"
 	done
 	lanes=()
 	for name in "${planned[@]}"; do # a step whose lane was killed has no line
-		grep -q "^$name " "$results/steps" || { echo "$name 1 0" >>"$results/steps" && echo "the step did not end" >>"$results/$name.log"; }
+		grep -q "^$name " "$results/steps" || { echo "$name 1 0 0" >>"$results/steps" && echo "the step did not end" >>"$results/$name.log"; }
 	done
 	while read -r name code seconds; do
 		[ "$code" = 0 ] || { failed+=("$name") && printf '\n== %s failed with exit code %d:\n' "$name" "$code" && excerpt "$name"; }
 	done <"$results/steps"
 	printf '\n== summary\n'
-	while read -r name code seconds; do
-		printf '%-6s %-18s %5d s\n' "$([ "$code" = 0 ] && echo ok || echo FAILED)" "$name" "$seconds"
+	while read -r name code seconds cpu; do
+		printf '%-6s %-18s %5d s %5d s of CPU\n' "$([ "$code" = 0 ] && echo ok || echo FAILED)" "$name" "$seconds" "$cpu"
+		all_cpu=$((all_cpu + cpu))
 	done <"$results/steps"
-	printf '%-25s %5d s\n' "total" "$SECONDS"
+	printf '%-25s %5d s %5d s of CPU\n' "total" "$SECONDS" "$all_cpu"
 	for name in ${failed[@]+"${failed[@]}"}; do
 		printf '\nTo repeat the failure of %s:\n' "$name"
 		{ commands "$name" && echo "scripts/test $name"; } | sed 's/^/  /'
