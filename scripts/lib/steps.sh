@@ -9,6 +9,8 @@ trap 'for lane in ${lanes[@]+"${lanes[@]}"}; do kill -- "-$lane" 2>/dev/null || 
 
 is_step() { declare -F "step_${1//-/_}" >/dev/null; }
 
+has_ended() { grep -q "^$1 " "$results/steps"; }
+
 # Bash ignores "set -e" in everything that is called from a condition, so no caller of run_step may test its status.
 run_step() {
 	local name=$1 began=$SECONDS code
@@ -79,7 +81,7 @@ summary() {
 	done
 	lanes=()
 	for name in "${planned[@]}"; do # a step whose lane was killed has no line
-		grep -q "^$name " "$results/steps" || { echo "$name 1 0 0" >>"$results/steps" && echo "the step did not end" >>"$results/$name.log"; }
+		has_ended "$name" || { echo "$name 1 0 0" >>"$results/steps" && echo "the step did not end" >>"$results/$name.log"; }
 	done
 	while read -r name code seconds; do
 		[ "$code" = 0 ] || { failed+=("$name") && printf '\n== %s failed with exit code %d:\n' "$name" "$code" && excerpt "$name"; }
