@@ -21,7 +21,7 @@ const (
 
 	// smallRead is the size below which an answer is always sent.
 	smallRead = 16 << 10
-	// readShare is the load of answers that an app may add to a busy link.
+	// readShare is the load of answers up to which an app is served on a loaded link.
 	readShare = 128 << 10
 	// forgetBelow is the load at which an app or a channel is no longer tracked.
 	forgetBelow = 1 << 10
@@ -81,10 +81,10 @@ func (l *congestedLink) skips(b Backlog, part uint32, epoch uint64, d *frame.Del
 	return true
 }
 
-// defers reports whether to refuse a read on a busy link.
+// defers reports whether to refuse a large read.
 func (l *congestedLink) defers(b Backlog, r frame.Read) bool {
 	a := l.app(r.App)
-	if b.Full || a.read >= readShare {
+	if b.Full || b.Loaded && a.read >= readShare {
 		return true
 	}
 	a.read += r.Bytes

@@ -25,10 +25,11 @@ type Config struct {
 
 // Backlog is link.Backlog.
 type Backlog struct {
-	Delay time.Duration
-	Rate  float64
-	Busy  bool
-	Full  bool
+	Delay  time.Duration
+	Rate   float64
+	Loaded bool
+	Busy   bool
+	Full   bool
 }
 
 // Stats are counters since New.
@@ -102,9 +103,6 @@ func (s *Shedder) skips(to frame.GatewayID, part uint32, epoch uint64, d *frame.
 
 func (s *Shedder) defers(to frame.GatewayID, read frame.Read) bool {
 	b := s.cfg.Backlog(to.Node)
-	if !b.Busy && !b.Full {
-		return false
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.link(to).defers(b, read) {

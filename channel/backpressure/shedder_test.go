@@ -110,16 +110,18 @@ func TestShortBacklogsLoseNothing(t *testing.T) {
 }
 
 func TestLargeReadsOfHeavyAppsAreDeferred(t *testing.T) {
-	withRig(t, Backlog{Busy: true}, func(t *testing.T, r *rig) {
-		for i, read := range []struct {
-			app     string
-			size    int
-			refused bool
-		}{{"loud", 200_000, false}, {"loud", 200_000, true}, {"loud", 1000, false}, {"quiet", 200_000, false}} {
-			r.ToGateway(slow, 0, 1, &frame.HistoryResult{Req: uint64(i), Deliveries: []*frame.Delivery{delivery(read.app, "c", 1, read.size)}})
-			if r.refused[uint64(i)] != read.refused {
-				t.Errorf("read %d: %+v", i, read)
+	for backlog, busy := range map[Backlog]bool{{Loaded: true}: true, {}: false} {
+		withRig(t, backlog, func(t *testing.T, r *rig) {
+			for i, read := range []struct {
+				app     string
+				size    int
+				refused bool
+			}{{"loud", 200_000, false}, {"loud", 200_000, busy}, {"loud", 1000, false}, {"quiet", 200_000, false}} {
+				r.ToGateway(slow, 0, 1, &frame.HistoryResult{Req: uint64(i), Deliveries: []*frame.Delivery{delivery(read.app, "c", 1, read.size)}})
+				if r.refused[uint64(i)] != read.refused {
+					t.Errorf("read %d with the backlog %+v: %+v", i, backlog, read)
+				}
 			}
-		}
-	})
+		})
+	}
 }

@@ -183,3 +183,30 @@ func TestMeterIgnoresLatencyAndStalls(t *testing.T) {
 		t.Errorf("with a paused peer: %+v", b)
 	}
 }
+
+func TestPagesWaitSoonerThanOtherBulkData(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		base, queued time.Duration
+		bytes        int
+		loaded       bool
+	}{
+		{"one page", time.Millisecond, 0, 250_000, false},
+		{"two pages", time.Millisecond, 0, 500_000, true},
+		{"two pages on a long link", 80 * time.Millisecond, 0, 500_000, false},
+		{"few bytes behind those of other senders", time.Millisecond, 100 * time.Millisecond, 1000, true},
+	} {
+		var m meter
+		now := time.Unix(1e9, 0)
+		for _, rtt := range []time.Duration{c.base, c.base + c.queued} {
+			m.pinged(now)
+			now = now.Add(rtt)
+			m.ponged(now)
+		}
+		m.add(c.bytes)
+		m.pinged(now)
+		if b := m.backlog(now); b.Loaded != c.loaded || b.Busy {
+			t.Errorf("%s: %+v", c.name, b)
+		}
+	}
+}

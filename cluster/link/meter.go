@@ -18,16 +18,22 @@ const (
 	// Bulk data may be sent while the backlog is below bulkBytes plus what the link delivers in one round trip and bulkDelay.
 	bulkBytes = 512 << 10
 	bulkDelay = 50 * time.Millisecond
+
+	// Pages wait sooner, because several nodes may send them into one slow link. Their allowance starts at pageBytes instead of
+	// bulkBytes, and grows to that by pageRate times the round-trip time.
+	pageBytes = 256 << 10
+	pageRate  = 4 << 20 // bytes per second
 )
 
 // Backlog describes the frames that a peer has not read yet, whether they are in the send queue, the kernel or the network. The zero
 // value is an idle link.
 type Backlog struct {
 	// Delay is how long a new frame would wait. It is 0 for a stalled peer, because sending less would not help.
-	Delay time.Duration
-	Rate  float64 // bytes per second; 0 unless the link has been busy for a while
-	Busy  bool    // bulk data should wait
-	Full  bool    // the send queue is half full, so everything that can wait or be dropped should
+	Delay  time.Duration
+	Rate   float64 // bytes per second; 0 unless the link has been busy for a while
+	Loaded bool    // pages of history and presence should wait
+	Busy   bool    // all bulk data should wait
+	Full   bool    // the send queue is half full, so everything that can wait or be dropped should
 }
 
 // meter measures a connection's backlog with pings that travel between the frames. Peers of every version answer them in order.
@@ -101,6 +107,8 @@ func (m *meter) backlog(now time.Time) (b Backlog) {
 			b.Delay = min(max(0, time.Duration(bytes/b.Rate*float64(time.Second))-m.base), 4*m.queued)
 		}
 	}
-	b.Busy = bytes > bulkBytes+b.Rate*(m.base+bulkDelay).Seconds()
+	excess := bytes - b.Rate*(m.base+bulkDelay).Seconds()
+	b.Busy = excess > bulkBytes
+	b.Loaded = b.Busy || b.Delay >= bulkDelay || excess > pageBytes+pageRate*m.base.Seconds()
 	return b
 }
