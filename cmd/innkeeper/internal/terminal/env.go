@@ -21,7 +21,7 @@ type Env struct {
 	Cleanups       *Cleanups               // nil if nothing is cleaned up
 }
 
-// Cleanups are the functions to call when a command ends.
+// Cleanups are the functions to call when a command exits.
 type Cleanups struct {
 	mu    sync.Mutex
 	funcs []func()
