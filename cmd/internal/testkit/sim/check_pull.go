@@ -13,15 +13,18 @@ import (
 func CheckPull(h *History) []Violation {
 	l := list{promise: "G5"}
 	log, told := h.Log(), tellings(h)
+	last := uint64(0) // all apps share the numbers of the log
+	if len(log) > 0 {
+		last = log[len(log)-1].Seq
+	}
+	for seq := range h.OtherApps {
+		last = max(last, seq)
+	}
 	for _, s := range h.Snapshots {
 		if seq := told.before(s.Asked); s.AsOf < seq {
 			l.add("", "a snapshot of node %d is as of %d, and %d had been told before it was asked for", s.Node, s.AsOf, seq)
 		}
 		want := checker.Replay(checker.OfMembers(log, s.Members), s.AsOf)
-		last := uint64(0)
-		if len(log) > 0 {
-			last = log[len(log)-1].Seq
-		}
 		if s.AsOf > last {
 			l.add("", "a snapshot of node %d is as of %d, and the log ends at %d", s.Node, s.AsOf, last)
 			continue
