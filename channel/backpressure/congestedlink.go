@@ -21,8 +21,10 @@ const (
 
 	// smallRead is the size below which an answer is always sent.
 	smallRead = 16 << 10
-	// readShare is the load of answers up to which an app is served on a loaded link.
+	// readShare is an app's minimum share of a loaded link: its answers are sent while their load is below this.
 	readShare = 128 << 10
+	// readLoadMax bounds the load of earlier answers, so that an app that has read much on an idle link soon gets its share again.
+	readLoadMax = 4 * readShare
 	// forgetBelow is the load at which an app or a channel is no longer tracked.
 	forgetBelow = 1 << 10
 )
@@ -87,7 +89,7 @@ func (l *congestedLink) defers(b Backlog, r frame.Read) bool {
 	if b.Full || b.Loaded && a.read >= readShare {
 		return true
 	}
-	a.read += r.Bytes
+	a.read = min(a.read, readLoadMax) + r.Bytes
 	return false
 }
 

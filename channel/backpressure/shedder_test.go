@@ -125,3 +125,18 @@ func TestLargeReadsOfHeavyAppsAreDeferred(t *testing.T) {
 		})
 	}
 }
+
+func TestReadsOnAnIdleLinkDoNotCostTheMinimumShare(t *testing.T) {
+	l, page := &congestedLink{apps: map[string]*appLoad{}}, frame.Read{App: "shop", Bytes: 250_000}
+	for range 1000 {
+		if l.defers(Backlog{}, page) {
+			t.Fatal("a page is refused on an idle link")
+		}
+	}
+	for range time.Second / period {
+		l.endPeriod()
+	}
+	if l.defers(Backlog{Loaded: true}, page) {
+		t.Error("a second later, the app has no share of the loaded link")
+	}
+}

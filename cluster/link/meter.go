@@ -19,8 +19,8 @@ const (
 	bulkBytes = 512 << 10
 	bulkDelay = 50 * time.Millisecond
 
-	// Pages wait sooner, because several nodes may send them into one slow link. Their allowance starts at pageBytes instead of
-	// bulkBytes, and grows to that by pageRate times the round-trip time.
+	// Pages wait sooner, because several nodes may send them into one slow link. For them, pageBytes plus pageRate times the
+	// round-trip time replaces bulkBytes, if it is smaller.
 	pageBytes = 256 << 10
 	pageRate  = 4 << 20 // bytes per second
 )
