@@ -20,7 +20,7 @@ func edit(action frame.Action, serial, text string) frame.Message {
 // TestDiskGetsWhatItLacks: the memory of another node, from which a partition was taken over, may have a publish that this disk has not.
 func TestDiskGetsWhatItLacks(t *testing.T) {
 	st := newStand(t, lasting)
-	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: history.DiskStream, Waits: true}}}
+	st.now.Replicas = &history.Replicas{To: []history.Route{{Stream: history.DiskStream, Waits: true}}}
 	var all []*frame.Delivery
 	for n := range uint16(6) {
 		all = append(all, &frame.Delivery{Serial: serial.At(st.now.UnixMs-1000, n).Format("x"), TimeMs: st.now.UnixMs - 1000})

@@ -18,6 +18,8 @@ type Plan struct {
 	// of it is copied with the bounds that it has there, and nothing is removed, since such a channel may get new bounds.
 	Entry func(archive.Channel, archive.Serial, []byte) (archive.Entry, error)
 	Keep  func(archive.Channel) (archive.Keep, bool)
+	// Admit, if set, is called before anything is copied, with an estimate of how much the archive will grow. An error ends the fetch.
+	Admit func(bytes int64) error
 	Pause func(ctx context.Context, bytes int) error // bounds the bandwidth
 	Done  func(channels, bytes int64)                // progress
 	// Merge makes Fetch a set union: it removes nothing, ignores Whole, and does not look beyond the source's last publish in a channel.
@@ -37,6 +39,15 @@ func Fetch(ctx context.Context, into *archive.Store, from Source, p Plan) error 
 	differ, err := differing(ctx, into, from, p.First, p.Last)
 	if err != nil {
 		return err
+	}
+	if p.Admit != nil {
+		var growth int64
+		for _, c := range differ {
+			growth += c.growth
+		}
+		if err := p.Admit(growth); err != nil {
+			return err
+		}
 	}
 	for _, c := range differ {
 		if p.Merge && c.theirs.Count == 0 {
@@ -66,6 +77,7 @@ type difference struct {
 	archive.Channel
 	theirs archive.Usage // of the other one
 	same   bool          // as for what is kept
+	growth int64         // how many more bytes the other one has
 }
 
 // differing lists the channels of which two archives do not have the same, those that only one of them has included.
@@ -80,12 +92,12 @@ func differing(ctx context.Context, into *archive.Store, from Source, first, las
 			list = append(list, difference{Channel: mine})
 		}
 		if !more || mine != c {
-			list = append(list, difference{Channel: c, theirs: u})
+			list = append(list, difference{Channel: c, theirs: u, growth: u.Bytes})
 			return ctx.Err() == nil
 		}
 		same := has.Count == u.Count && has.Bytes == u.Bytes && has.Digest == u.Digest
 		if !same || has.Sent.Less(u.Sent) || has.Trimmed.Less(u.Trimmed) {
-			list = append(list, difference{c, u, same})
+			list = append(list, difference{c, u, same, max(u.Bytes-has.Bytes, 0)})
 		}
 		mine, has, more = next()
 		return ctx.Err() == nil

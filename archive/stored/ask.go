@@ -25,6 +25,7 @@ const (
 	askSalvaged            // askArchive, also answered by a damaged store (level 3)
 	askErased              // which deletions are not yet erased from your files? (level 3)
 	askPart                // which messages of a partition do you have, and who has the rest? Then a question; the answer is a part (level 3)
+	askWatched             // for which publishes do you expect a retry? Then the first and the last hash (level 5)
 )
 
 // errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text, which released versions send too.
@@ -55,6 +56,7 @@ type peerServer struct {
 	catalog *catalog
 	guard   *damageGuard
 	eraser  *eraser
+	dedup   *deduplicator
 }
 
 // Answer answers another node from this disk alone.
@@ -69,6 +71,8 @@ func (ps *peerServer) Answer(ctx context.Context, asker string, request []byte) 
 		return remote.Serve(s, request[1:])
 	case request[0] == askErased && len(request) == 1:
 		return ps.eraser.erasureStatus().encode(), nil
+	case request[0] == askWatched && len(request) == watchedRequestBytes:
+		return ps.dedup.describeWatched(request)
 	case request[0] == askFenced && s != nil && len(request) > 8:
 		return ps.serveFenced(s, binary.BigEndian.Uint64(request[1:]), request[9:])
 	case request[0] != askSince && request[0] != askVerified && request[0] != askPart || len(request) != questionBytes:

@@ -47,7 +47,7 @@ func (cat *catalog) locate(s *source) (node string, err error) {
 		return "", &channel.UnlocatedError{Nodes: s.Nodes, Known: s.known}
 	case s.copied:
 		return "", nil
-	case slices.ContainsFunc(s.live, func(node string) bool { return !cat.Cluster.IsLive(node) }):
+	case cat.anyDown(s.live):
 		return "", &channel.UnlocatedError{Nodes: s.live, Known: s.moved}
 	case s.standIns != nil:
 		return "", nil
@@ -59,6 +59,33 @@ func (cat *catalog) locate(s *source) (node string, err error) {
 func (cat *catalog) hasFailed(s *source) bool {
 	_, err := cat.locate(s)
 	return err != nil
+}
+
+// unlocated lists the sources from p.lacks[first] on that reads need, and that have no live node with all their messages.
+func (cat *catalog) unlocated(at place, p *part, first int) (list []*source) {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	if cat.parts[at] != p {
+		return nil
+	}
+	needed := true // the previous group of sources does not have everything
+	for i, s := range p.lacks {
+		if i == 0 || s.until != p.lacks[i-1].until {
+			if !needed {
+				break
+			}
+			needed = false
+		}
+		needed = needed || s.isKnown() && (s.older != withNobody || s.none)
+		if i >= first && (!s.isKnown() || s.older == withAnother || cat.anyDown(s.live)) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func (cat *catalog) anyDown(nodes []string) bool {
+	return slices.ContainsFunc(nodes, func(node string) bool { return !cat.Cluster.IsLive(node) })
 }
 
 // Since implements channel.Archive.

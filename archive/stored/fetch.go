@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,7 @@ type fetcher struct {
 
 	slots   chan struct{} // one for each partition that is being transferred
 	fetched atomic.Int64  // bytes
+	paused  atomic.Int32  // transfers that wait for disk space; only the first is logged
 }
 
 // fetch brings this disk in line with those of the nodes that have what p lacks.
@@ -53,7 +55,9 @@ func (fe *fetcher) fetch(s *archive.Store, at place, p *part, v *verification) {
 			}
 			complete = true
 		}
-		if !fe.fetchAll(s, at, p, from) {
+		stop := fe.keepLocated(s, at, p, i+1)
+		running := fe.fetchAll(s, at, p, from)
+		if stop(); !running {
 			return
 		}
 		complete = complete && from.older == withNobody && !from.none
@@ -67,6 +71,39 @@ func (fe *fetcher) fetch(s *archive.Store, at place, p *part, v *verification) {
 	next := &part{since: p.readable()}
 	fe.catalog.parts[at] = next
 	fe.check(s.SetMark(at.mark(), next.encode(), nil))
+}
+
+// keepLocated finds the nodes for the sources from p.lacks[first] on, until stop is called. Their messages can then be read while the
+// transfer from an earlier source runs or waits.
+func (fe *fetcher) keepLocated(s *archive.Store, at place, p *part, first int) (stop func()) {
+	if first == len(p.lacks) {
+		return func() {}
+	}
+	stopped := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			select {
+			case <-stopped:
+				return
+			case <-time.After(fetchAgain):
+			}
+			for _, from := range fe.catalog.unlocated(at, p, first) {
+				found, err := fe.find(from, false)
+				if err == nil && found {
+					fe.catalog.note(s, at, p)
+					if from.older == withAnother {
+						err = errFetching
+					}
+				}
+				fe.catalog.setError(from, err)
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		running.Wait()
+	}
 }
 
 // fetchAll tries until everything is here that a source has, or the part is another one. It is false when the node ends.
@@ -147,6 +184,9 @@ func (fe *fetcher) Settle(ctx context.Context, report func(partitions int, why e
 // given up.
 func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 	q, left := question{place{s.Layout, s.Part}, s.until}, false
+	if s.sought.IsZero() {
+		s.sought = time.Now()
+	}
 	var removed []string
 	best, bestNode := answer{}, ""
 	try := func(node string) {
@@ -224,6 +264,12 @@ func (fe *fetcher) findStandIns(s *source) bool {
 		return fe.catalog.parts[at]
 	}}
 	nodes, since, local := c.ofSource(s)
+	if since == (archive.Serial{}) && time.Since(s.sought) >= closureWait {
+		all := closure{partOf: c.partOf, isMember: fe.Cluster.IsMember, proven: map[visit]archive.Serial{}}
+		if nodes = all.nodesOf(s); nodes != nil {
+			since = all.sinceOf(s)
+		}
+	}
 	if since == (archive.Serial{}) {
 		return false
 	}
@@ -241,57 +287,42 @@ func (fe *fetcher) findStandIns(s *source) bool {
 }
 
 func (fe *fetcher) fetchFrom(s *archive.Store, at place, p *part, from *source) error {
-	if err := fe.takeSlot(from); err != nil {
-		return err
-	}
-	defer func() { <-fe.slots }()
-	if !fe.catalog.isCurrent(at, p) {
-		return nil
-	}
-	if err := fe.awaitRoom(s, at, p, from); err != nil {
-		return err
-	}
-	plan := fe.plan(s, at, p, from)
-	fetch := func(a remote.Archive) error {
-		return remote.Fetch(fe.life, s, remote.Archive{Ask: func(request []byte) ([]byte, error) {
-			if fe.catalog.hasFailed(from) {
-				return nil, errNodeFailed
-			}
-			return a.Ask(request)
-		}}, plan)
-	}
-	if from.verified {
-		plan.Whole = from.since
-		return fetch(fe.client.fencedArchiveOf(from.node, from.session))
-	}
-	if from.standIns == nil {
-		return fetch(fe.client.archiveOf(from.node))
-	}
-	plan.Merge, plan.Entry = true, fe.dedup.newImporter(s).entry
-	for _, node := range from.standIns {
-		if err := fetch(fe.client.archiveOf(node)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// takeSlot waits for the turn of a transfer, unless its source fails meanwhile.
-func (fe *fetcher) takeSlot(from *source) error {
-	for !fe.catalog.hasFailed(from) {
-		select {
-		case fe.slots <- struct{}{}:
+	t := transfer{fe: fe, store: s, at: at, part: p, from: from}
+	return t.run(func(plan remote.Plan) error {
+		if !fe.catalog.isCurrent(at, p) {
 			return nil
-		case <-time.After(livePoll):
-		case <-fe.life.Done():
-			return fe.life.Err()
 		}
-	}
-	return errNodeFailed
+		fetch := func(node string, a remote.Archive) error {
+			err := remote.Fetch(fe.life, s, remote.Archive{Ask: func(request []byte) ([]byte, error) {
+				if fe.catalog.hasFailed(from) {
+					return nil, errNodeFailed
+				}
+				return a.Ask(request)
+			}}, plan)
+			if err != nil {
+				return err
+			}
+			return fe.adoptWatched(s, node, from.Holders)
+		}
+		if from.verified {
+			plan.Whole = from.since
+			return fetch(from.node, fe.client.fencedArchiveOf(from.node, from.session))
+		}
+		if from.standIns == nil {
+			return fetch(from.node, fe.client.archiveOf(from.node))
+		}
+		plan.Merge, plan.Entry = true, fe.dedup.newImporter(s).entry
+		for _, node := range from.standIns {
+			if err := fetch(node, fe.client.archiveOf(node)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // plan describes a transfer from a source. The only thing that it removes from this disk is the earlier copy of a retried publish.
-func (fe *fetcher) plan(s *archive.Store, at place, p *part, from *source) remote.Plan {
+func (fe *fetcher) plan(s *archive.Store, from *source) remote.Plan {
 	return remote.Plan{
 		First: from.First, Last: from.Last, Until: from.until, Whole: archive.Serial{Ms: math.MaxInt64},
 		Entry: fe.eraser.withoutDeleted(),
@@ -302,40 +333,5 @@ func (fe *fetcher) plan(s *archive.Store, at place, p *part, from *source) remot
 			keep := fe.Persist(c.App, c.Name)
 			return keepOf(c.Name, keep), keep != (channel.Persist{})
 		},
-		Pause: func(_ context.Context, bytes int) error {
-			fe.fetched.Add(int64(bytes))
-			if !fe.pause(time.Duration(bytes) * fetchesMax * time.Second / fetchRate) {
-				return fe.life.Err()
-			}
-			return fe.awaitRoom(s, at, p, from)
-		},
 	}
-}
-
-// awaitRoom has a fetch pause while the disk has little room, so that new messages get the rest. The error says that the fetch is over.
-func (fe *fetcher) awaitRoom(s *archive.Store, at place, p *part, from *source) error {
-	least := uint64(roomFetched)
-	for {
-		free, total, err := fe.free(s)
-		if err != nil || free >= share(total, least) {
-			break
-		}
-		short := fmt.Errorf("%d of %d bytes are free on the disk of %s: free disk space or shorten persist", free, total, fe.Dir)
-		if least == roomFetched {
-			least = roomWarned // so that it does not stop again at once
-			fe.catalog.setError(from, short)
-			fe.Logger.Warn("low disk space: fetching stored messages from other nodes is paused until 14% of the disk or 14 GB is free", "partition", at.part, "err", short)
-		}
-		// Reads go to the source during the pause, so its failure must be noticed sooner than the next check of the disk.
-		for waited := time.Duration(0); waited < roomEvery; waited += livePoll {
-			if !fe.pause(livePoll) || !fe.catalog.isCurrent(at, p) || from.isKnown() && fe.catalog.hasFailed(from) {
-				return short
-			}
-		}
-	}
-	if least == roomWarned {
-		fe.catalog.setError(from, nil)
-		fe.Logger.Info("disk space recovered: fetching stored messages again", "partition", at.part)
-	}
-	return nil
 }

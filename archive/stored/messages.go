@@ -133,8 +133,8 @@ func newMessages(c Config) *Messages {
 	m.peerClient = &peerClient{env: en}
 	m.damageGuard = &damageGuard{env: en, repair: repairState{wake: make(chan struct{}, 1)}}
 	m.eraser = &eraser{env: en, erasure: erasure{wake: make(chan struct{}, 1)}}
-	m.peerServer = &peerServer{env: en, catalog: m.catalog, guard: m.damageGuard, eraser: m.eraser}
 	m.deduplicator = &deduplicator{env: en, eraser: m.eraser}
+	m.peerServer = &peerServer{env: en, catalog: m.catalog, guard: m.damageGuard, eraser: m.eraser, dedup: m.deduplicator}
 	m.fetcher = &fetcher{env: en, catalog: m.catalog, client: m.peerClient, dedup: m.deduplicator, eraser: m.eraser, slots: make(chan struct{}, fetchesMax)}
 	m.verifier = &verifier{env: en, catalog: m.catalog, client: m.peerClient, fetcher: m.fetcher, dedup: m.deduplicator}
 	m.reader = &reader{env: en, eraser: m.eraser, catalog: m.catalog, client: m.peerClient, dedup: m.deduplicator, guard: m.damageGuard}

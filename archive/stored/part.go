@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"innkeeper/archive"
 	"innkeeper/channel"
@@ -43,6 +44,7 @@ type source struct {
 	known    chan struct{} // closed when node, standIns or none is set
 	moved    chan struct{} // closed and replaced whenever one of them is set
 	err      error         // why it cannot be fetched from at the moment
+	sought   time.Time     // when this process first looked for a node
 }
 
 // answer is what a node has of a partition, up to when it was asked for.

@@ -123,13 +123,16 @@ func (w *watchList) add(c archive.Channel, id history.PublishID, at archive.Seri
 	if w.channels[c] == nil {
 		w.channels[c] = map[history.PublishID]archive.Serial{}
 	}
+	if _, known := w.channels[c][id]; !known {
+		w.size++
+	}
 	w.channels[c][id] = at
-	w.size++
 	w.expires = time.Now().Add(window)
 	w.active.Store(true)
 }
 
-// replaceRetried appends to a write the removal of each watched publish that one of the entries repeats.
+// replaceRetried appends to a write the removal of each watched publish that one of the entries repeats. The publish stays
+// in the list, for the nodes that are fetching from this one.
 func (dd *deduplicator) replaceRetried(c archive.Channel, entries []archive.Entry) []archive.Entry {
 	w := &dd.watched
 	if !w.active.Load() {
@@ -149,7 +152,6 @@ func (dd *deduplicator) replaceRetried(c archive.Channel, entries []archive.Entr
 		id, _ := history.PublishIDOf(e.Data)
 		if first, ok := watched[id]; ok && dd.isRetry(id, first, e.At) {
 			entries = append(entries, archive.Entry{At: first})
-			delete(watched, id)
 		}
 	}
 	return entries

@@ -199,36 +199,27 @@ func (vf *verifier) mergeFrom(s *archive.Store, at place, node string, from remo
 	if vf.client.outages.clear(node); empty {
 		return nil
 	}
-	select {
-	case vf.fetcher.slots <- struct{}{}:
-		defer func() { <-vf.fetcher.slots }()
-	case <-vf.life.Done():
-		return vf.life.Err()
-	}
 	began := archive.Serial{Ms: vf.Clock.Now().UnixMilli()}
-	transfer := &part{since: began, lacks: []*source{newSource(hashes, began)}}
 	vf.catalog.mu.RLock()
-	p := vf.catalog.parts[at]
+	t := transfer{fe: vf.fetcher, store: s, at: at, part: vf.catalog.parts[at], from: newSource(hashes, began)}
 	vf.catalog.mu.RUnlock()
 
-	plan, recovered := vf.fetcher.plan(s, at, p, transfer.lacks[0]), 0
-	plan.Merge, plan.Until, plan.Entry = true, archive.Serial{}, vf.dedup.newImporter(s).entry
-	throttle := plan.Pause
-	plan.Pause = func(ctx context.Context, bytes int) error {
-		if bytes == 0 {
-			return nil // a nearly full disk can still be verified if it lacks nothing
+	recovered := 0
+	err = t.run(func(plan remote.Plan) error {
+		plan.Merge, plan.Until, plan.Entry = true, archive.Serial{}, vf.dedup.newImporter(s).entry
+		plan.Disputed = func(c archive.Channel, keep archive.Keep, d remote.Dispute) error {
+			recovered += len(d.Copied)
+			err := vf.dedup.removeRetried(s, c, keep, d)
+			if vf.Recovered != nil && len(d.Copied) > 0 {
+				vf.Recovered(c.App, c.Name, stampOf(d.Copied[len(d.Copied)-1]))
+			}
+			return err
 		}
-		return throttle(ctx, bytes)
-	}
-	plan.Disputed = func(c archive.Channel, keep archive.Keep, d remote.Dispute) error {
-		recovered += len(d.Copied)
-		err := vf.dedup.removeRetried(s, c, keep, d)
-		if vf.Recovered != nil && len(d.Copied) > 0 {
-			vf.Recovered(c.App, c.Name, stampOf(d.Copied[len(d.Copied)-1]))
+		if err := remote.Fetch(vf.life, s, from, plan); err != nil {
+			return err
 		}
-		return err
-	}
-	err = remote.Fetch(vf.life, s, from, plan)
+		return vf.fetcher.adoptWatched(s, node, hashes)
+	})
 	if recovered > 0 {
 		vf.recovered.Add(int64(recovered))
 		vf.Logger.Info("recovered stored messages that were missing from this node's disk", "partition", at.part, "from", node, "publishes", recovered)

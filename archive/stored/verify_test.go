@@ -252,6 +252,31 @@ func TestRetryAfterPowerFailureIsStoredOnce(t *testing.T) {
 	}
 }
 
+// Node a merges a publish that only b had. Afterwards b and c fetch from a, so the publish is disputed on neither of them.
+func TestRetryIsStoredOnceOnNodesThatFetchAfterTheMerge(t *testing.T) {
+	for _, early := range []bool{true, false} {
+		t.Run(fmt.Sprint("retry before the fetch: ", early), func(t *testing.T) {
+			w := replicated(t)
+			w.publishWithID("w", 1, "a", "b")
+			w.publishWithID("x", 2, "b")
+			w.runs["a"].Distrust()
+			w.verifiedWith("[1 2]", "a")
+			if early {
+				w.publishWithID("x", 21, "b", "c") // it has not reached a yet
+			}
+			w.joins("b", 20, "a")
+			w.joins("c", 20, "a")
+			if !early {
+				w.verifiedWith("[1 2]", "b", "c")
+				w.publishWithID("x", 21, "b", "c")
+			}
+			w.publishWithID("x", 21, "a")
+			w.verifiedWith("[1 21]", "a", "b", "c")
+			w.stop("a", "b", "c")
+		})
+	}
+}
+
 // Node a is cut off with a publish that no other node has. It receives the retry with the backlog when it joins again, so neither a fetch
 // nor a merge has anything to copy.
 func TestRetryFromTheBacklogIsStoredOnce(t *testing.T) {

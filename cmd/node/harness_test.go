@@ -19,6 +19,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 )
@@ -60,7 +61,7 @@ type running struct {
 func run(t *testing.T, cfg config.Config) *running {
 	t.Helper()
 	log := newLogs()
-	n, err := New(Options{Config: cfg, Logger: log.logger()})
+	n, err := New(Options{Config: cfg, Logger: log.logger(), MessageFS: faultfs.Spacious()})
 	if err != nil {
 		t.Fatal(err)
 	}

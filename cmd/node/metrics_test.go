@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/certs/certstest"
 	"innkeeper/transport/limits/resources"
@@ -67,7 +68,7 @@ func TestMetricsArePublished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node, err := New(Options{Config: cfg, Logger: log.logger(), Resources: guard})
+	node, err := New(Options{Config: cfg, Logger: log.logger(), Resources: guard, MessageFS: faultfs.Spacious()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Capacity is the size that a Disk reports.
+// Capacity is the size that a new Disk reports.
 const Capacity = 1 << 30
 
 // Op is a kind of write.
@@ -31,8 +31,8 @@ type Hook func(Op) (delay time.Duration, err error)
 
 // Disk outlives the processes that use it. All methods are safe for concurrent use.
 type Disk struct {
-	hook Hook
-	free atomic.Uint64
+	hook       Hook
+	free, size atomic.Uint64
 
 	mu      sync.Mutex
 	mounted *mount
@@ -46,6 +46,7 @@ func New(dir string, hook Hook) (*Disk, error) {
 	}
 	d := &Disk{hook: hook}
 	d.free.Store(Capacity)
+	d.size.Store(Capacity)
 	d.attach(clone(mem, true))
 	return d, nil
 }
@@ -80,6 +81,9 @@ func (d *Disk) FS() vfs.FS { return d.current() }
 
 // SetFree sets the free space that the disk reports. Writes fail only if the hook fails them.
 func (d *Disk) SetFree(bytes uint64) { d.free.Store(bytes) }
+
+// SetSize sets the size that the disk reports. Call SetFree first if the disk becomes smaller than its free space.
+func (d *Disk) SetSize(bytes uint64) { d.size.Store(bytes) }
 
 // Crash disconnects the current process from the disk. A power loss also discards everything that was not synced.
 func (d *Disk) Crash(powerLoss bool) { d.attach(d.current().clone(!powerLoss)) }

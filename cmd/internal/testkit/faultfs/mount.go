@@ -95,8 +95,8 @@ func (m *mount) Remove(name string) error {
 }
 
 func (m *mount) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	free := m.disk.free.Load()
-	return vfs.DiskUsage{AvailBytes: free, TotalBytes: Capacity, UsedBytes: Capacity - free}, nil
+	free, size := m.disk.free.Load(), m.disk.size.Load()
+	return vfs.DiskUsage{AvailBytes: free, TotalBytes: size, UsedBytes: size - free}, nil
 }
 
 // file is an open file of a mount.
