@@ -264,7 +264,7 @@ func TestSaidAgainWithoutACopy(t *testing.T) {
 
 // copies has the owner keep one copy that publishes wait for, and one that is catching up; 0: none.
 func (st *stand) copies(waits, catchingUp uint64) {
-	st.now.Replicas = &history.Replicas{Waits: waits != 0}
+	st.now.Replicas = &history.Replicas{}
 	if waits != 0 {
 		st.now.Replicas.To = append(st.now.Replicas.To, history.Route{Stream: waits, Waits: true})
 	}
@@ -275,7 +275,7 @@ func (st *stand) copies(waits, catchingUp uint64) {
 
 // waits is the copy that publishes wait for.
 func (st *stand) waits() uint64 {
-	if c := st.now.Replicas; c != nil && c.Waits {
+	if c := st.now.Replicas; c != nil && len(c.To) > 0 && c.To[0].Waits {
 		return c.To[0].Stream
 	}
 	return 0
@@ -395,7 +395,7 @@ func TestPublishWaitsForOneCopyAfterTheOther(t *testing.T) {
 func TestPublishWaitsForAllCopies(t *testing.T) {
 	st := newStand(t, keeping)
 	st.step(reg(gwA, 1, 1, 1, ""), "occupy").step(committed)
-	three := &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true}}}
+	three := &history.Replicas{To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true}}}
 	st.now.Replicas = three
 	st.s.History().JoinAll(three)
 	for _, id := range []string{"0", "1", "2"} {
@@ -405,9 +405,9 @@ func TestPublishWaitsForAllCopies(t *testing.T) {
 	st.wants(Input{Kind: InReplicated, Stream: 1, UpTo: at(2)}, "").
 		wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(1)}, "").
 		wants(Input{Kind: InReplicated, Stream: 3, UpTo: at(0)}, "deliver A, published B")
-	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
+	st.now.Replicas = &history.Replicas{To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}, {Stream: 3, Waits: true, Gone: true}}}
 	st.wants(Input{Kind: InReplicated, Stream: 2, UpTo: at(2)}, "")
-	st.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
+	st.now.Replicas = &history.Replicas{To: []history.Route{{Stream: 1, Waits: true}, {Stream: 2, Waits: true}}}
 	st.wants(Input{Kind: InReplicated}, "deliver A, published B, deliver A, published B")
 }
 

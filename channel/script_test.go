@@ -273,7 +273,7 @@ func (in *interpreter) replicate(a arguments) {
 		for !in.state.History().Joined(in.requests) {
 			in.step(Input{Kind: InBacklog, Stream: in.requests, UpTo: in.sent})
 		}
-		in.now.Replicas = &history.Replicas{Waits: true, To: []history.Route{{Stream: in.requests, Waits: true}}}
+		in.now.Replicas = &history.Replicas{To: []history.Route{{Stream: in.requests, Waits: true}}}
 	case a.has("confirm") && in.replica != nil:
 		in.step(Input{Kind: InReplicated, Stream: in.now.Replicas.To[0].Stream, UpTo: in.sent})
 	case a.has("remove"):

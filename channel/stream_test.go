@@ -199,7 +199,7 @@ func TestEpochLastsWhileInUse(t *testing.T) {
 func TestUnreplicatedOffsetsAreInvisibleAndCanBeTruncated(t *testing.T) {
 	st := newStreamStand(t, Stream{Size: 1, TTL: time.Hour})
 	first := st.put(frame.Publish{}, "a")
-	st.now.Replicas = &history.Replicas{To: []history.Route{{Stream: 1, Waits: true}}, Waits: true}
+	st.now.Replicas = &history.Replicas{To: []history.Route{{Stream: 1, Waits: true}}}
 	for _, p := range []frame.Publish{{IdempotencyKey: "k", Version: 5}, {IdempotencyKey: "k"}, {Version: 4}} {
 		if got := st.put(p, "b"); got != nil {
 			t.Fatalf("%+v is answered before the replica has confirmed: %+v", p, got)

@@ -32,6 +32,7 @@ const (
 // congestedLink decides what to shed on one link. A load is a number of bytes that is halved every period.
 type congestedLink struct {
 	apps    map[string]*appLoad
+	senders int // apps with deliveries
 	holding int // periods
 }
 
@@ -61,12 +62,15 @@ func (l *congestedLink) app(name string) *appLoad {
 	return a
 }
 
-// skips reports whether to skip a delivery. The link is divided equally among the apps, and an app's share among its channels. Only a
+// skips reports whether to skip a delivery. The link is divided equally among the apps with deliveries, and an app's share among its channels. Only a
 // channel that exceeds its share, of an app that does too, is skipped.
 func (l *congestedLink) skips(b Backlog, part uint32, epoch uint64, d *frame.Delivery) bool {
 	a := l.app(d.App)
 	c := a.channels[d.Name]
 	if c == nil {
+		if len(a.channels) == 0 {
+			l.senders++
+		}
 		c = &channelLoad{}
 		a.channels[d.Name] = c
 	}
@@ -74,7 +78,7 @@ func (l *congestedLink) skips(b Backlog, part uint32, epoch uint64, d *frame.Del
 	a.offered += size
 	c.offered += size
 	late := b.Delay >= startDelay || l.holding > 0 && b.Delay >= holdDelay
-	share := int(b.Rate*period.Seconds()) / len(l.apps)
+	share := int(b.Rate*period.Seconds()) / l.senders
 	if !b.Full && (!late || a.offered <= share || c.offered <= share/len(a.channels)) {
 		return false
 	}
@@ -95,7 +99,7 @@ func (l *congestedLink) defers(b Backlog, r frame.Read) bool {
 
 // endPeriod halves the loads and returns the notices that are due.
 func (l *congestedLink) endPeriod() (due []notice) {
-	l.holding = max(0, l.holding-1)
+	l.holding, l.senders = max(0, l.holding-1), 0
 	for app, a := range l.apps {
 		for name, c := range a.channels {
 			if c.skipped.Serial != "" {
@@ -107,6 +111,8 @@ func (l *congestedLink) endPeriod() (due []notice) {
 		}
 		if a.offered, a.read = a.offered/2, a.read/2; a.offered+a.read < forgetBelow {
 			delete(l.apps, app)
+		} else if len(a.channels) > 0 {
+			l.senders++
 		}
 	}
 	return due

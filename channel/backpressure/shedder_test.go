@@ -126,6 +126,22 @@ func TestLargeReadsOfHeavyAppsAreDeferred(t *testing.T) {
 	}
 }
 
+func TestReadersDoNotReduceTheShareOfDeliveries(t *testing.T) {
+	l, late := &congestedLink{apps: map[string]*appLoad{}}, Backlog{Delay: time.Second, Rate: 1e6}
+	for range 3 {
+		for i := range 10 {
+			l.defers(Backlog{}, frame.Read{App: fmt.Sprint("reader", i), Bytes: smallRead})
+		}
+		if l.skips(late, 0, 1, delivery("shop", "c", 1, 100_000)) {
+			t.Fatal("a delivery within the link's rate was skipped")
+		}
+		l.endPeriod()
+	}
+	if !l.skips(late, 0, 1, delivery("shop", "c", 1, 200_000)) {
+		t.Error("a delivery beyond the link's rate was not skipped")
+	}
+}
+
 func TestReadsOnAnIdleLinkDoNotCostTheMinimumShare(t *testing.T) {
 	l, page := &congestedLink{apps: map[string]*appLoad{}}, frame.Read{App: "shop", Bytes: 250_000}
 	for range 1000 {

@@ -134,7 +134,7 @@ func (l *Log) Append(env *Env, d *frame.Delivery, ephemeral bool, from Publisher
 		b.entries[last].extra = &extra{live: live}
 	}
 	result := Appended{Retained: d, Replicas: l.syncedSet(env)}
-	waits := env.Replicas != nil && env.Replicas.Waits
+	waits := l.waits(env.Replicas)
 	if !waits {
 		b.replicated = l.last
 	}

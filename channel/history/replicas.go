@@ -10,14 +10,14 @@ import (
 
 // Replicas lists where an owner sends a partition's publishes. It is immutable, and nil is empty.
 type Replicas struct {
-	To    []Route
-	Waits bool // any of them has Waits
+	To []Route
 }
 
 // Route is one replica.
 type Route struct {
 	Stream uint64
 	Waits  bool // publishes stay pending until it has them
+	Paces  bool // the same, but only in channels that have sent it their backlog
 	Gone   bool // its session is over
 }
 
@@ -75,7 +75,7 @@ type Write struct {
 }
 
 // Confirm notes that the replica with a stream has all publishes up to a stamp. With stream 0, only the set of replicas has changed.
-// Publishes become deliverable when all replicas with Waits have them.
+// Publishes become deliverable when all replicas that they wait for have them.
 func (l *Log) Confirm(replicas *Replicas, stream uint64, upTo serial.Stamp) {
 	b := l.buf
 	if b == nil {
@@ -88,7 +88,7 @@ func (l *Log) Confirm(replicas *Replicas, stream uint64, upTo serial.Stamp) {
 	slowest := l.last
 	for i := range replicas.len() {
 		route := &replicas.To[i]
-		if !route.Waits {
+		if !l.waitsFor(route) {
 			continue
 		}
 		reached := b.replicated
@@ -107,6 +107,20 @@ func (l *Log) Confirm(replicas *Replicas, stream uint64, upTo serial.Stamp) {
 	if b.replicated = serial.Max(b.replicated, slowest); !several {
 		b.acks = nil
 	}
+}
+
+func (l *Log) waitsFor(route *Route) bool {
+	return route.Waits || route.Paces && l.Joined(route.Stream)
+}
+
+// waits reports whether a new publish has to wait for any replica.
+func (l *Log) waits(replicas *Replicas) bool {
+	for i := range replicas.len() {
+		if l.waitsFor(&replicas.To[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // syncedSet returns the replicas that have everything retained, and therefore receive new publishes.

@@ -131,6 +131,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 		t.sending.RLock()
 		a.mu.Lock()
 		if to = t.routes.Load(); to.catchingUp {
+			to = to.paced()
 			break
 		}
 		t.sending.RUnlock()

@@ -48,7 +48,8 @@ type Config struct {
 	Gateways Gateways
 	// Expedite is called when a subscriber waits for a Vacate, which the Log may be delaying. It must not block. Optional.
 	Expedite func()
-	// Congested reports whether frames for a node are queueing up, which slows the transfer of histories to it. Optional.
+	// Congested reports whether frames for a node are queueing up. The transfer of histories to that node then slows down, and
+	// publishes wait for its new replicas. Optional.
 	Congested func(node string) bool
 	// Multicaster sends deliveries in place of Gateways. Optional.
 	Multicaster Multicaster

@@ -48,6 +48,8 @@ type sea struct {
 	replicas int                // beside the owner's
 	lasting  bool               // messages are on disk, and power fails everywhere at once
 	offsets  *offsetChecker     // nil unless the channel has a stream
+
+	congested func(node string) bool // Config.Congested
 }
 
 // ship is one node: a host and a gateway that listens to one channel and publishes to it.
@@ -192,7 +194,7 @@ func (w *sea) boot(s *ship) *ship {
 	s.host = New(Config{
 		Archive: archive,
 		Log:     w.log, Gateways: s, Hosts: s, Records: w.log, Replicas: w.replicas, Self: s.id, Lease: &s.lease, Partitions: len(w.table.Slots), Series: s.id.Boot, Workers: 2,
-		Logger:   w.logger(s),
+		Logger: w.logger(s), Congested: w.congested,
 		Settings: func(string, string) channel.Settings { return settings },
 	})
 	w.mu.Lock()

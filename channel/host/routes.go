@@ -22,10 +22,30 @@ func newRoutes(list []replication.Route, catchingUp bool) *routes {
 	for _, route := range list {
 		r.streams = append(r.streams, route.Stream)
 		r.To = append(r.To, history.Route{Stream: route.ID, Waits: route.Waits, Gone: route.Stream == nil})
-		r.Waits, r.refuses = r.Waits || route.Waits, r.refuses || route.Refuses
+		r.refuses = r.refuses || route.Refuses
 		r.blocked = r.blocked || route.Waits && route.Stream == nil
 	}
-	r.stored = &history.Replicas{Waits: true, To: append(slices.Clone(r.To), history.Route{Stream: history.DiskStream, Waits: true})}
+	r.stored = andDisk(r.To)
+	return r
+}
+
+func andDisk(to []history.Route) *history.Replicas {
+	return &history.Replicas{To: append(slices.Clone(to), history.Route{Stream: history.DiskStream, Waits: true})}
+}
+
+// paced returns the routes with Paces set for replicas that catch up over a congested link. Gateways limit only unanswered publishes, so
+// nothing else bounds the queue of such a link, in which the frames of all apps wait.
+func (r *routes) paced() *routes {
+	for i, s := range r.streams {
+		if s == nil || r.To[i].Waits || !s.Congested() {
+			continue
+		}
+		next := *r
+		next.Replicas = &history.Replicas{To: slices.Clone(r.To)}
+		next.To[i].Paces = true
+		next.stored = andDisk(next.To)
+		r = &next
+	}
 	return r
 }
 

@@ -9,7 +9,7 @@ const transfersMax = 4
 type limiter struct {
 	mu      sync.Mutex
 	used    int
-	waiting []Host
+	waiting map[Host]struct{}
 }
 
 func (l *limiter) inUse() int {
@@ -22,20 +22,25 @@ func (l *limiter) inUse() int {
 type permit struct{ from *limiter }
 
 // acquire reports whether the permit is held. If it is not, the partition is woken when one becomes free.
-// Only one transfer at a time begins on a congested link.
+// A transfer on a congested link runs only while there is no other, so it may lose its permit.
 func (p *permit) acquire(e *env, congested bool) bool {
-	if p.from != nil {
-		return true
-	}
-	limit := transfersMax
+	l, limit := &e.limiter, transfersMax
 	if congested {
 		limit = 1
 	}
-	l := &e.limiter
+	if p.from != nil {
+		if l.inUse() <= limit {
+			return true
+		}
+		p.release()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.used >= limit {
-		l.waiting = append(l.waiting, e.host)
+		if l.waiting == nil {
+			l.waiting = map[Host]struct{}{}
+		}
+		l.waiting[e.host] = struct{}{}
 		return false
 	}
 	l.used++
@@ -54,7 +59,7 @@ func (p *permit) release() {
 	waiting := l.waiting
 	l.waiting = nil
 	l.mu.Unlock()
-	for _, h := range waiting {
+	for h := range waiting {
 		h.Wake()
 	}
 }

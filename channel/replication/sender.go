@@ -168,6 +168,7 @@ func (s *Sender) updateRoutes(added *Stream) {
 	for _, old := range previous {
 		if old.Stream != nil && s.stream(old.ID) == nil {
 			old.Stream.permit.release()
+			unblocked = unblocked || !old.Waits // publishes may have waited for it while its link was congested
 		}
 		unblocked = unblocked || old.Waits && !slices.ContainsFunc(routes, func(r Route) bool { return r.ID == old.ID && r.Waits })
 	}

@@ -64,17 +64,18 @@ func (s *Stream) backlogConfirmed() {
 	s.env.host.Wake()
 }
 
-// yields reports whether the backlog must leave the link to other frames. One that a takeover waits for never does.
-func (s *Stream) yields() bool {
+// Congested reports whether the stream must leave the link to other frames. One that a takeover waits for never does. It may be called
+// without the partition's lock.
+func (s *Stream) Congested() bool {
 	return s.newReplica && s.env.Congested != nil && s.env.Congested(s.Node)
 }
 
 // pump sends as much of the backlog as the window allows. It returns false if sending failed.
 func (s *Stream) pump() bool {
-	if s.finished || !s.permit.acquire(s.env, s.yields()) {
+	if s.finished || !s.permit.acquire(s.env, s.Congested()) {
 		return true
 	}
-	for len(s.backlog) > 0 && !s.requested && s.window.open(s.yields()) {
+	for len(s.backlog) > 0 && !s.requested && s.window.open(s.Congested()) {
 		item := s.backlog[0]
 		s.backlog = s.backlog[1:]
 		if item.live != nil {

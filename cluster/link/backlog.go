@@ -36,7 +36,7 @@ func (c Congestion) Backlogs() map[string]Backlog {
 }
 
 func (p *peerLink) backlog() Backlog {
-	if !p.unacked.Load() {
+	if !p.behind.Load() {
 		return Backlog{}
 	}
 	p.mu.Lock()
@@ -96,7 +96,7 @@ func (r *requests) sendPaced(ctx context.Context, node string, session uint64, t
 func (p *peerLink) queuePing(out *outbound) {
 	out.queue = appendFrameHeader(out.queue, framePing, 0, 0)
 	out.meter.pinged(time.Now())
-	p.unacked.Store(true)
+	p.behind.Store(true)
 }
 
 // ponged records the answers to a number of pings.
@@ -107,7 +107,7 @@ func (p *peerLink) ponged(out *outbound, pongs int) {
 	for range pongs {
 		pinged = out.meter.ponged(now)
 	}
-	p.unacked.Store(len(out.meter.marks) > 0)
+	p.behind.Store(len(out.meter.marks) > 0 || out.meter.paused(now))
 	control := p.control
 	p.mu.Unlock()
 	p.drained.poke()

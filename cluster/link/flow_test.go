@@ -142,6 +142,39 @@ func TestBacklogIsMeasured(t *testing.T) {
 	})
 }
 
+// If each sender refilled a shared link as soon as its page had arrived, the receiver's queue would stay long.
+func TestPagesPauseAfterWaitingForOtherSenders(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name  string
+		pages []time.Duration // round-trip times
+		pause time.Duration
+	}{
+		{"a short delay", []time.Duration{2 * ms, 45 * ms}, 0},
+		{"alone on a slow link", []time.Duration{125 * ms, 125 * ms}, 0},
+		{"behind other senders", []time.Duration{50 * ms, 150 * ms}, 200 * ms},
+		{"after a stall", []time.Duration{50 * ms, time.Minute}, pauseMax - ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &peerLink{links: &Manager{queueBytes: 1 << 20}, out: &outbound{}}
+			for i, rtt := range append([]time.Duration{ms}, c.pages...) {
+				p.out.meter.add(min(i, 1) * 250_000) // the first ping measures the idle link
+				p.queuePing(p.out)
+				time.Sleep(rtt)
+				p.ponged(p.out, 1)
+			}
+			time.Sleep(max(c.pause, ms))
+			if got := p.backlog(); got != (Backlog{Loaded: c.pause > 0}) {
+				t.Errorf("%s: after %v: %+v", c.name, c.pause, got)
+			}
+			time.Sleep(50 * ms)
+			if got := p.backlog(); got != (Backlog{}) {
+				t.Errorf("%s: after the pause: %+v", c.name, got)
+			}
+		})
+	}
+}
+
 func TestLargeResponsesArePaced(t *testing.T) {
 	narrowPair(t, levelControl, func(t *testing.T, a, b *end, _ *narrowNet) {
 		var readers sync.WaitGroup
@@ -191,9 +224,10 @@ func TestPagesWaitSoonerThanOtherBulkData(t *testing.T) {
 		bytes        int
 		loaded       bool
 	}{
-		{"one page", time.Millisecond, 0, 250_000, false},
-		{"two pages", time.Millisecond, 0, 500_000, true},
-		{"two pages on a long link", 80 * time.Millisecond, 0, 500_000, false},
+		{"a small page", time.Millisecond, 0, 100_000, false},
+		{"a full page", time.Millisecond, 0, 250_000, true},
+		{"a full page on a long link", 80 * time.Millisecond, 0, 250_000, false},
+		{"two pages on a longer link", 100 * time.Millisecond, 0, 500_000, false},
 		{"few bytes behind those of other senders", time.Millisecond, 100 * time.Millisecond, 1000, true},
 	} {
 		var m meter

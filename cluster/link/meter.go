@@ -21,8 +21,13 @@ const (
 
 	// Pages wait sooner, because several nodes may send them into one slow link. For them, pageBytes plus pageRate times the
 	// round-trip time replaces bulkBytes, if it is smaller.
-	pageBytes = 256 << 10
+	pageBytes = 128 << 10
 	pageRate  = 4 << 20 // bytes per second
+
+	// Even one page from each sender is a long queue for a slow receiver. If a ping is answered late, pages therefore pause for
+	// pauseFactor times the extra time that it took, up to pauseMax. See pauseIfLate.
+	pauseFactor = 3
+	pauseMax    = 500 * time.Millisecond
 )
 
 // Backlog describes the frames that a peer has not read yet, whether they are in the send queue, the kernel or the network. The zero
@@ -46,6 +51,9 @@ type meter struct {
 	queued time.Duration // how much longer than base the latest answered ping took
 	heard  time.Time
 
+	peakRate    float64   // the most bytes per second that have arrived within the round trip of a ping
+	pausedUntil time.Time // see pauseFactor
+
 	span  mark       // start of the current rate measurement; zero while the connection is not continuously busy
 	rates [2]float64 // of the last two measurements
 }
@@ -54,7 +62,8 @@ type meter struct {
 type mark struct {
 	at     time.Time
 	offset int64
-	alone  bool // no earlier ping was unanswered
+	ahead  int64 // unacknowledged bytes before the ping
+	alone  bool  // no earlier ping was unanswered
 }
 
 // add counts queued bytes, and reports whether a ping should follow them.
@@ -65,7 +74,7 @@ func (m *meter) add(bytes int) bool {
 }
 
 func (m *meter) pinged(now time.Time) {
-	m.last = mark{now, m.sent, len(m.marks) == 0}
+	m.last = mark{now, m.sent, m.sent - m.acked, len(m.marks) == 0}
 	m.marks = append(m.marks, m.last)
 }
 
@@ -83,6 +92,7 @@ func (m *meter) ponged(now time.Time) time.Time {
 		m.base += min((rtt-m.base)/4, baseStep)
 	}
 	m.queued = now.Sub(ping.at) - m.base
+	m.pauseIfLate(ping, now)
 	switch elapsed := now.Sub(m.span.at); {
 	case len(m.marks) == 0:
 		m.span, m.rates = mark{}, [2]float64{}
@@ -95,6 +105,24 @@ func (m *meter) ponged(now time.Time) time.Time {
 	m.heard = now
 	return ping.at
 }
+
+// pauseIfLate pauses pages if a ping has waited longer than bulkDelay, and longer than this connection's own frames explain. A sender that
+// has a slow link to itself therefore keeps using it.
+func (m *meter) pauseIfLate(ping mark, now time.Time) {
+	rtt, allowed := now.Sub(ping.at), m.base+bulkDelay
+	if ping.alone && rtt > 0 { // otherwise, some of the bytes ahead had already arrived when the ping was queued
+		m.peakRate = max(m.peakRate, float64(ping.ahead)/rtt.Seconds())
+	}
+	if m.peakRate > 0 {
+		allowed = max(allowed, time.Duration(float64(ping.ahead)/m.peakRate*float64(time.Second)))
+	}
+	if until := now.Add(min(pauseFactor*(rtt-allowed), pauseMax)); until.After(m.pausedUntil) {
+		m.pausedUntil = until
+	}
+}
+
+// paused reports whether pages must wait although all frames may have been read.
+func (m *meter) paused(now time.Time) bool { return now.Before(m.pausedUntil) }
 
 func (m *meter) backlog(now time.Time) (b Backlog) {
 	bytes := float64(m.sent - m.acked)
@@ -109,6 +137,6 @@ func (m *meter) backlog(now time.Time) (b Backlog) {
 	}
 	excess := bytes - b.Rate*(m.base+bulkDelay).Seconds()
 	b.Busy = excess > bulkBytes
-	b.Loaded = b.Busy || b.Delay >= bulkDelay || excess > pageBytes+pageRate*m.base.Seconds()
+	b.Loaded = b.Busy || b.Delay >= bulkDelay || m.paused(now) || excess > pageBytes+pageRate*m.base.Seconds()
 	return b
 }

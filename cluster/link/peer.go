@@ -73,7 +73,7 @@ type peerLink struct {
 	control    *controlConn // nil unless it is established
 	controlled uint64       // the latest session in which a control connection was needed
 
-	unacked atomic.Bool   // a ping on out is unanswered, so there may be a backlog
+	behind  atomic.Bool   // a ping on out is unanswered or pages pause, so there may be a backlog
 	bulk    chan struct{} // static, cap 1: held by the one bulk frame that is next; see sendPaced
 	drained signal        // static: the backlog has shrunk
 

@@ -78,6 +78,21 @@ func TestAppsShareAWindowFairly(t *testing.T) {
 	}
 }
 
+func TestWindowShrinksFurtherOnlyWhileLinksAreFarBehind(t *testing.T) {
+	w := newOwnerWindow("owner")
+	for _, c := range []struct {
+		delay time.Duration
+		limit int
+	}{{2 * targetDelay, windowMin}, {5 * targetDelay, windowLate}, {2 * targetDelay, windowLate}, {0, windowInitial}} {
+		for range 20 {
+			w.adjust(c.delay)
+		}
+		if w.limit != c.limit {
+			t.Errorf("with a delay of %v, the window has %d bytes, want %d", c.delay, w.limit, c.limit)
+		}
+	}
+}
+
 func TestFullWindowRejectsOnlyTheAppThatFillsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f flowControl

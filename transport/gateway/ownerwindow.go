@@ -12,6 +12,8 @@ const (
 	windowMin     = 64 << 10
 	windowInitial = 256 << 10
 	windowMax     = 16 << 20
+	// windowLate replaces windowMin while links are far behind, because the windows of all pairs of nodes may share one slow link.
+	windowLate = 16 << 10
 	// windowStalled bounds the growth while the owner answers nothing, because all of it will arrive at the next owner at once.
 	windowStalled = 2 << 20
 
@@ -130,11 +132,12 @@ func (w *ownerWindow) adjust(delay time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	limited := w.limited || len(w.waiting) > 0
+	least := windowMin
 	switch {
 	case delay > 4*targetDelay:
-		w.limit /= 2
+		w.limit, least = w.limit/2, windowLate
 	case delay > targetDelay:
-		w.limit -= w.limit / 5
+		w.limit, least = w.limit-w.limit/5, min(w.limit, windowMin)
 	case !limited && w.limit <= windowInitial:
 		w.limit, w.regulated = windowInitial, false
 	case !limited: // an unused window says nothing about what the links can carry
@@ -145,7 +148,7 @@ func (w *ownerWindow) adjust(delay time.Duration) bool {
 	default:
 		w.limit += w.limit / 16
 	}
-	w.limit, w.limited, w.answered = min(max(w.limit, windowMin), windowMax), false, false
+	w.limit, w.limited, w.answered = min(max(w.limit, least), windowMax), false, false
 	w.admitWaiting()
 	return w.regulated
 }

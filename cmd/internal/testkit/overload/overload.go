@@ -54,7 +54,8 @@ const (
 // run is the state of Run.
 type run struct {
 	Config
-	prefix string // of the channels, so that runs on one cluster are independent
+	prefix   string // of the channels, so that runs on one cluster are independent
+	neighbor string // the first quiet channel
 
 	mu     sync.Mutex // acquired after a client's lock
 	report Report
@@ -63,6 +64,7 @@ type run struct {
 // Run applies a load to a healthy cluster and returns what both apps observed.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	r := &run{Config: cfg, prefix: fmt.Sprint(time.Now().UnixNano(), "-")}
+	r.neighbor = r.findNeighbor()
 	r.report.Duration = cfg.Load.For
 	var clients sync.WaitGroup
 	defer clients.Wait()

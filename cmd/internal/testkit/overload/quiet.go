@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/ring"
 	"innkeeper/cmd/internal/client"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
@@ -18,7 +19,24 @@ const (
 	quietEvery    = 25 * time.Millisecond
 )
 
-func (r *run) quietChannel(message int) string { return fmt.Sprint(r.prefix, message%quietChannels) }
+func (r *run) quietChannel(message int) string {
+	if message%quietChannels == 0 {
+		return r.neighbor
+	}
+	return fmt.Sprint(r.prefix, message%quietChannels)
+}
+
+// findNeighbor returns a channel of QuietApp in the partition of the first loud channel, so that the two apps share an owner and its links.
+// Channels with arbitrary names would all be on other nodes in about 1% of the runs on three nodes.
+func (r *run) findNeighbor() string {
+	const partitions = 1 << 12 // each smaller power of two consists of whole partitions of these
+	want := ring.Partition(ring.Hash(LoudApp, r.loudChannel(0)), partitions)
+	for i := 0; ; i++ {
+		if name := fmt.Sprint(r.prefix, "neighbor-", i); ring.Partition(ring.Hash(QuietApp, name), partitions) == want {
+			return name
+		}
+	}
+}
 
 // quietClient is the client of QuietApp on one node. It subscribes to all channels.
 type quietClient struct {

@@ -25,7 +25,7 @@ func newShedder(cfg Config) *backpressure.Shedder {
 // congestedDelay is twice the queueing delay at which flow control holds a link that publishers saturate.
 const congestedDelay = 50 * time.Millisecond
 
-// congested returns host.Config.Congested. A node with little free memory also transfers slowly, so that its queues stay short.
+// congested returns host.Config.Congested. A node with little free memory treats all links as congested, so that its queues stay short.
 func congested(c *cluster.Cluster, guard *resources.Guard) func(node string) bool {
 	return func(node string) bool {
 		backlog := c.Congestion().Backlog(node)
