@@ -24,6 +24,9 @@ type Answer struct {
 // demandKept is for how long what a boot asked for counts, in which it should have said it again.
 const demandKept = 3 * time.Second
 
+// missedKept is how long a missed rate is kept for the next call of Missed. A slow commit can delay that call by several seconds.
+const missedKept = 10 * time.Second
+
 // silentAfter is when a member that has never reported counts as having no limits. A node that has some reports twice per second.
 const silentAfter = 2 * time.Second
 
@@ -34,6 +37,7 @@ type Leader struct {
 	refused map[string]map[Scope][NumNames]uint64 // by boot: as last heard
 	fresh   map[Scope][NumNames]uint64            // refused since Refusals was called
 	members map[string]member                     // by boot
+	missed  demanded                              // see Missed; at is when the first rate was added
 }
 
 type member struct {
@@ -47,6 +51,7 @@ type member struct {
 type demanded struct {
 	at   time.Time
 	rate map[Key]float64
+	seen bool // Missed has been called since
 }
 
 // NewLeader makes one that knows nothing yet.
@@ -72,6 +77,7 @@ func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
 		for _, one := range s.Demands {
 			d.rate[one.Key] = float64(one.Asked) / since.Seconds()
 		}
+		l.keepUnseen(now, l.demands[boot])
 		l.demands[boot] = d
 		for _, one := range s.Demands {
 			share := l.share(now, boot, one.Key, float64(c.hard(one.Key, one.Hard)), c.Live)
@@ -86,6 +92,42 @@ func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
 		}
 	}
 	return a
+}
+
+// keepUnseen remembers the rates of a report that is about to be replaced, unless Missed has been called since it arrived.
+func (l *Leader) keepUnseen(now time.Time, d demanded) {
+	if d.seen {
+		return
+	}
+	l.expireMissed(now)
+	for key, rate := range d.rate {
+		if rate == 0 {
+			continue
+		}
+		if l.missed.rate == nil {
+			l.missed = demanded{at: now, rate: map[Key]float64{}}
+		}
+		l.missed.rate[key] = max(l.missed.rate[key], l.Rate(now, key))
+	}
+}
+
+// expireMissed drops rates that are too old to report. A leader does not call Missed while it knows no limits.
+func (l *Leader) expireMissed(now time.Time) {
+	if now.Sub(l.missed.at) > missedKept {
+		l.missed = demanded{}
+	}
+}
+
+// Missed returns the highest rates that came and went since the last call. Reports and calls both recur every second, so two reports of
+// a boot can fall between two calls.
+func (l *Leader) Missed(now time.Time) (rates map[Key]float64) {
+	l.expireMissed(now)
+	for boot, d := range l.demands {
+		d.seen = true
+		l.demands[boot] = d
+	}
+	rates, l.missed = l.missed.rate, demanded{}
+	return rates
 }
 
 // noteMembers records a report, and returns Cluster.unlimited.

@@ -20,3 +20,27 @@ func TestNodesWithDifferentFilesAdmitClients(t *testing.T) {
 		t.Errorf("the node gets %+v and %+v", g, a.Shares[0])
 	}
 }
+
+func TestBurstBetweenTwoReviewsIsNotLost(t *testing.T) {
+	l, now, key := NewLeader(), time.Now(), Key{AppScope("shop"), MessageRate}
+	report := func(asked uint64) {
+		now = now.Add(time.Second)
+		l.Sync(now, "a", &Sync{Demands: []Demand{{key, asked, 1000}}}, Cluster{Live: []string{"a"}, Hard: func(Key) int64 { return 1000 }})
+	}
+	report(500)
+	report(0)
+	if got := l.Missed(now)[key]; got != 500 {
+		t.Errorf("missed a rate of %v, want 500", got)
+	}
+	report(700)
+	l.Missed(now)
+	report(0)
+	if got := l.Missed(now); len(got) != 0 {
+		t.Errorf("rates that a review has seen count again: %v", got)
+	}
+	report(900)
+	report(0)
+	if got := l.Missed(now.Add(time.Hour)); len(got) != 0 {
+		t.Errorf("a burst counts after an hour: %v", got)
+	}
+}

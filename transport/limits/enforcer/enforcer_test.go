@@ -50,6 +50,7 @@ type node struct {
 	self   tables.Member
 	open   atomic.Int64 // channels of the app shop
 	spread []string     // tables
+	stall  atomic.Int64 // how long the next measurement takes
 }
 
 func (n *node) Self() tables.Member { return n.self }
@@ -91,6 +92,7 @@ func start(count int, newApps string) *nodes {
 			},
 			ConnectionsOf: func(string) int64 { return 0 },
 			Open: func() (map[string]meter.Now, bool) {
+				time.Sleep(time.Duration(n.stall.Swap(0)))
 				sum := int64(0)
 				for _, x := range all.list {
 					sum += x.open.Load()
@@ -238,6 +240,31 @@ func TestLimitsOfAppsLookAtOneAppEach(t *testing.T) {
 		running.Wait()
 		if every > 0 {
 			t.Errorf("all apps were looked at %d times", every)
+		}
+	})
+}
+
+func TestBurstWhileTheLeaderIsBusyIsAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := start(2, `{}`)
+		all.set(t, limits.AppScope("shop"), `{"messageRate":{"hard":100}}`)
+		ctx, end := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		for _, n := range all.list {
+			running.Go(func() { n.Run(ctx) })
+			time.Sleep(150 * time.Millisecond)
+		}
+		time.Sleep(5 * time.Second)
+		all.list[0].stall.Store(int64(4 * time.Second))
+		time.Sleep(time.Second)
+		if err := all.list[1].Gates.Of("shop").Spend(limits.MessageRate, 95); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(10 * time.Second)
+		end()
+		running.Wait()
+		if got := all.log.changes; len(got) == 0 || got[0].Level != limits.Near {
+			t.Errorf("the app is notified of %+v, want approaching", got)
 		}
 	})
 }

@@ -124,6 +124,11 @@ func (e *Enforcer) watch(ctx context.Context, now time.Time) {
 	e.values = values
 	if leads {
 		e.lead()
+		for k, rate := range e.leader.Missed(now) {
+			if value := int64(math.Round(rate)); value > values[k] {
+				values[k] = value
+			}
+		}
 		changes = e.review(now)
 	} else {
 		e.watches = nil
