@@ -43,9 +43,13 @@ func TestFollowersAreInAnotherDomain(t *testing.T) {
 		topo.Survive = rapid.SampledFrom([]Level{Zone, Region}).Draw(t, "survive")
 		table := topo.placed(emptyTable(32), nodes)
 		blind := Topology{}.placed(emptyTable(32), nodes)
+		together := func(a, b string) bool { // not Topology.Together, on which placement relies
+			x, y := topo.Locations[a], topo.Locations[b]
+			return x != Location{} && (x == y || topo.Survive == Region && x.Region == y.Region)
+		}
 		for part, slot := range table.Slots {
-			possible := slices.ContainsFunc(nodes, func(n string) bool { return n != slot.Owner && !topo.Together(slot.Owner, n) })
-			if slot.Follower == "" || slot.Follower == slot.Owner || possible && topo.Together(slot.Owner, slot.Follower) {
+			possible := slices.ContainsFunc(nodes, func(n string) bool { return n != slot.Owner && !together(slot.Owner, n) })
+			if slot.Follower == "" || slot.Follower == slot.Owner || possible && together(slot.Owner, slot.Follower) {
 				t.Fatalf("partition %d: %+v", part, slot)
 			}
 			if slot.Owner != blind.Slots[part].Owner {
@@ -61,6 +65,15 @@ func TestFollowersAreInAnotherDomain(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNoZoneHasBothCopiesOfAPartition(t *testing.T) {
+	topo, nodes := layout("a b c a b c")
+	for part, slot := range topo.placed(emptyTable(256), nodes).Slots {
+		if zone := topo.Locations[slot.Owner].Zone; slot.Follower == "" || topo.Locations[slot.Follower].Zone == zone {
+			t.Fatalf("partition %d is lost with zone %s: %+v", part, zone, slot)
+		}
+	}
 }
 
 func TestEveryPrefixOfReplicasCoversTheMostZones(t *testing.T) {

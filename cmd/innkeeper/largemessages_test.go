@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 	"google.golang.org/grpc"
@@ -206,10 +207,10 @@ func (n *largeNode) openComet() string {
 	return "/comet/" + key[1]
 }
 
-// poll returns the first output of a comet connection that has want, or the response that ends it.
+// poll returns the first output of a comet connection that has want, or the response that ends it. A heartbeat can arrive at any time.
 func (n *largeNode) poll(session, want string) string {
-	for {
-		if got := n.request("GET "+session+"/recv", ""); strings.Contains(got, want) || !strings.HasPrefix(got, "200 ") || strings.Contains(got, `"action":0`) {
+	for deadline := time.Now().Add(patience); ; {
+		if got := n.request("GET "+session+"/recv", ""); strings.Contains(got, want) || !strings.HasPrefix(got, "200 ") || time.Now().After(deadline) {
 			return got
 		}
 	}

@@ -4,12 +4,20 @@
 results=$(mktemp -d) # NAME.log for each step, and the file "steps" with a line "NAME EXIT-CODE SECONDS CPU-SECONDS" for each that has ended
 lanes=()             # the process groups of background steps
 planned=()           # all steps that were asked for
-touch "$results/steps"
+touch "$results/steps" "$results/low-disk"
 trap 'for lane in ${lanes[@]+"${lanes[@]}"}; do kill -- "-$lane" 2>/dev/null || true; done; rm -rf "$results"' EXIT
 
 is_step() { declare -F "step_${1//-/_}" >/dev/null; }
 
 has_ended() { grep -q "^$1 " "$results/steps"; }
+
+# low_disk prints a message if nodes in the temporary directory would report low disk space: below a seventh of the disk, or of 100 GB.
+low_disk() {
+	df -Pk "${TMPDIR:-/tmp}" | awk -v dir="${TMPDIR:-/tmp}" 'NR == 2 {
+		size = $2 * 1024 / 1e9; free = $4 * 1024 / 1e9; needed = (size < 100 ? size : 100) / 7
+		if (free < needed) printf "Only %.1f GB is free in %s, and tests with real nodes need %.1f GB. Free space, for example with \"go clean -cache\", or set TMPDIR.\n", free, dir, needed
+	}' || true
+}
 
 # Bash ignores "set -e" in everything that is called from a condition, so no caller of run_step may test its status.
 run_step() {
@@ -23,6 +31,7 @@ run_step() {
 	) 2>&1 </dev/null | tee "$results/$name.log"
 	code=${PIPESTATUS[0]}
 	set -e
+	[ "$code" = 0 ] || low_disk >>"$results/low-disk"
 	echo "$name $code $((SECONDS - began)) $(cpu_seconds "$results/$name.times")" >>"$results/steps"
 }
 
@@ -96,6 +105,7 @@ summary() {
 		printf '\nTo repeat the failure of %s:\n' "$name"
 		{ commands "$name" && echo "scripts/test $name"; } | sed 's/^/  /'
 	done
+	[ ! -s "$results/low-disk" ] || { echo && tail -n 1 "$results/low-disk"; }
 	echo "steps: $((${#planned[@]} - ${#failed[@]})) passed, ${#failed[@]} failed"
 	[ ${#failed[@]} = 0 ]
 }

@@ -298,7 +298,8 @@ test('what the node says of a copy of the cookie is shown', async () => {
 
 test('signing out leaves no API key in any tab, for whoever signs in next', async () => {
   const inside = (tab, does) => tab.evaluate(does).catch(() => {}); // it may be on its way to the page to sign in already
-  const stored = (tab) => tab.evaluate(() => sessionStorage.length);
+  // Unlike evaluate, waitForFunction survives a navigation. A string is truthy even for 0, so it returns the first reading.
+  const stored = async (tab) => Number(await (await tab.waitForFunction(() => String(sessionStorage.length))).jsonValue());
   const [shown, reloaded, late] = await Promise.all([1, 2, 3].map(() => browser.context.newPage()));
   for (const tab of [shown, reloaded, late]) {
     await tab.goto(`${node.admin(0)}/dashboard/#/channel?app=demo&channel=room`);

@@ -3,5 +3,5 @@
   file: topology.go
   old: 'return l.known(level) && other.known(level) && l.mayShare(other, level)'
   new: return false
-  run: TestZoneLossKeepsLiveMessages
-  want: G7
+  in: ./cluster/topology
+  run: TestNoZoneHasBothCopiesOfAPartition

@@ -21,8 +21,8 @@
 //	go test -tags integration ./cmd/internal/testkit/sim    all scenarios and the planted bugs
 //
 // A violation prints the schedule, the timeline of the channels concerned, the nodes' logs around it, and a command that repeats the
-// case. The seed fixes the schedule, the network's delays and what clients intend, but not how goroutines interleave. Each run of a seed
-// is therefore a new experiment, and a rare failure may need many.
+// case. The seed fixes the schedule, the network's delays, what clients intend, and the IDs of core nodes whose log is in memory. It does
+// not fix elections or how goroutines interleave. Each run of a seed is therefore a new experiment, and a rare failure may need many.
 //
 // # What is trusted
 //

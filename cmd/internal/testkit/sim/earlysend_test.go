@@ -5,6 +5,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,9 +15,9 @@ import (
 	"innkeeper/raftstore"
 )
 
-// awaitFollowerAhead slows the disks of all nodes but one follower. It returns that follower shortly after it has stored a channel's
-// transition that the leader is still writing, or nil if that does not happen.
-func (s *Sim) awaitFollowerAhead(leader *Node) *Node {
+// awaitFollowerAhead slows the disks of all nodes but one follower. It then occupies a new channel, and returns that follower shortly
+// after it has stored the transition while the leader is still writing it, or nil if that does not happen.
+func (s *Sim) awaitFollowerAhead(leader *Node, client *Client, channel string) *Node {
 	const slowSync = 200 * time.Millisecond
 	type write struct {
 		command []byte
@@ -27,7 +28,7 @@ func (s *Sim) awaitFollowerAhead(leader *Node) *Node {
 	for _, n := range s.Core() {
 		if disk := n.disk.Load(); n != follower {
 			disk.OnWrite(func(w raftstore.Write) (time.Duration, error) {
-				if n == leader && len(w.Data) > 0 && bytes.Contains(w.Data[0], []byte("room:")) {
+				if n == leader && slices.ContainsFunc(w.Data, func(command []byte) bool { return bytes.Contains(command, []byte(channel)) }) {
 					writing.Store(&write{w.Data[0], time.Now()})
 				}
 				return slowSync, nil
@@ -42,9 +43,17 @@ func (s *Sim) awaitFollowerAhead(leader *Node) *Node {
 		}
 	})
 	defer disk.OnWritten(nil)
+	client.Attach(channel, 0)
 	select {
 	case <-ahead:
-		time.Sleep(slowSync / 4) // for clients to see the entry, if the follower were to apply it
+		time.Sleep(slowSync / 4) // the follower must not apply the entry in this time
+		ctx, cancel := context.WithTimeout(s.ctx, slowSync/8)
+		defer cancel()
+		events, err := s.Reader.Events(ctx, follower.Index, 0)
+		if err != nil {
+			s.fail("node %d does not list its events: %v", follower.Index, err)
+		}
+		s.rec.record(func(h *History) { h.Logs = append(h.Logs, events) })
 		return follower
 	case <-time.After(2 * time.Second):
 		return nil
@@ -68,11 +77,14 @@ func TestLeaderCrashesBetweenSendAndSync(t *testing.T) {
 		for _, c := range s.Clients() {
 			clients.Go(func() { s.script(churn, c, s.random(uint64(c.ID)+5000)) })
 		}
+		occupant, attempts := s.AddClient(), 0
+		occupant.Connect(0)
 		for round := range rounds {
 			var leader, ahead *Node
 			if !s.Ready() || !await(time.Minute, time.Second, func() bool {
 				if leader = s.Leader(); leader != nil {
-					ahead = s.awaitFollowerAhead(leader)
+					attempts++
+					ahead = s.awaitFollowerAhead(leader, occupant, fmt.Sprintf("room:ahead-%03d", attempts))
 				}
 				return ahead != nil
 			}) {

@@ -150,6 +150,7 @@ func TestGatewaysKeepTheirClientsWhenTheLeaderGoesSilent(t *testing.T) {
 }
 
 // Changes reach every gateway node, also while the core node that feeds its mirror is cut off from the other core nodes.
+// A gateway node chooses that node by its own random ID, so each core node is cut off once.
 func TestGatewayMirrorWithStaleUpstream(t *testing.T) {
 	gatewayScenario(t, Options{Gateways: 8}, func(s *Sim) bool {
 		leader := s.Leader()
@@ -168,7 +169,15 @@ func TestGatewayMirrorWithStaleUpstream(t *testing.T) {
 			}
 		}
 		large := strings.Repeat("x", 2000)
-		for round := 1; round <= 2; round++ {
+		for round := 1; round <= 3; round++ {
+			stale := s.Core()[round-1]
+			if leader == stale {
+				s.transfer()
+				if !await(readyWait, 100*time.Millisecond, func() bool { leader = s.Leader(); return leader != nil && leader != stale && s.Even() }) {
+					s.fail("node %d does not hand over the leadership", stale.Index)
+					break
+				}
+			}
 			var made struct{ ID, Key string }
 			json.Unmarshal([]byte(change("POST", "/keys", fmt.Sprintf(`{"id":"k%d","capability":{"*":["*"]}}`, round))), &made)
 			expect("a new key", made.Key, "x", http.StatusCreated)
@@ -177,11 +186,11 @@ func TestGatewayMirrorWithStaleUpstream(t *testing.T) {
 			change("DELETE", "/limits", "")
 			expect("a deleted limit", Key, large, http.StatusCreated)
 
-			stale, other := s.Core()[(leader.Index+round)%3], s.Core()[(leader.Index+3-round)%3]
+			other := s.Core()[3-leader.Index-stale.Index]
 			s.cut(stale, leader, false)
 			s.cut(stale, other, false)
 			change("DELETE", "/keys/"+made.ID, "")
-			expect("a deleted key", made.Key, "x", http.StatusUnauthorized)
+			expect(fmt.Sprint("a key deleted without node ", stale.Index), made.Key, "x", http.StatusUnauthorized)
 			s.heal(stale, leader, false)
 			s.heal(stale, other, false)
 			time.Sleep(10 * time.Second)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -37,6 +38,7 @@ type Node struct {
 	IP    string
 	sim   *Sim
 	disk  atomic.Pointer[raftstore.MemDisk]
+	ids   *rand.Rand             // draws the ID of each new disk
 	id    atomic.Pointer[string] // of the last process; nil before the first
 	ill   atomic.Bool            // its disk fails: processes may end by themselves
 	away  atomic.Bool            // it left, and nobody is to start it meanwhile
@@ -61,15 +63,21 @@ type process struct {
 
 func nodeIP(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
 
+// nodeIDStream is the first of the seed's random streams for node IDs. Each node has one.
+const nodeIDStream = 1 << 40
+
 func newNode(s *Sim, i int) *Node {
 	n := &Node{Index: i, IP: nodeIP(i), sim: s, turn: make(chan struct{}, 1), outages: make(map[OutageKind]int)}
+	n.ids = s.random(nodeIDStream + uint64(i))
 	n.format()
 	return n
 }
 
-// format gives the node an empty disk, and with it a new id.
+// format gives the node an empty disk, and with it a new ID. IDs decide the placement of channels, so they depend only on the seed.
 func (n *Node) format() {
-	n.disk.Store(raftstore.NewMemDisk())
+	disk := raftstore.NewMemDisk()
+	disk.SetNodeID(fmt.Sprintf("%016x", n.ids.Uint64()))
+	n.disk.Store(disk)
 	if n.sim.Options.Persist {
 		if err := n.installDisk(filepath.Join(n.sim.dir, fmt.Sprint("node", n.Index))); err != nil {
 			panic(err) // creating a directory in memory cannot fail

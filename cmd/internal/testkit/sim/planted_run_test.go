@@ -4,6 +4,7 @@ package sim
 
 import (
 	"cmp"
+	"flag"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,6 +12,8 @@ import (
 
 	"innkeeper/cmd/internal/testkit/mutant"
 )
+
+var plantedRuns = flag.Int("planted-runs", 1, "how often TestPlantedBugs runs the test of each bug; every run must find it")
 
 // TestPlantedBugs shows that the checkers find every bug in the files testdata/bugs.yaml.
 func TestPlantedBugs(t *testing.T) {
@@ -25,20 +28,27 @@ func TestPlantedBugs(t *testing.T) {
 	for i, b := range entries {
 		t.Run(b.Name, func(t *testing.T) {
 			t.Parallel()
-			began := time.Now()
-			out, passed, err := build.Test(t.Context(), i, cmp.Or(b.In, "./cmd/internal/testkit/sim"), b.Pattern())
-			if err != nil {
-				t.Fatal(err)
+			for range *plantedRuns {
+				expectFound(t, build, i, b)
 			}
-			if passed {
-				t.Fatalf("%s passes with this bug", b.Run)
-			}
-			want := cmp.Or(b.Want, `\w+_test\.go:\d+`)
-			found := regexp.MustCompile(`(?m)^ *(` + want + `)\d?: .*`).FindString(out)
-			if found == "" || !strings.Contains(out, b.Says) {
-				t.Fatalf("no violation of %s that says %q in:\n%s", want, b.Says, out)
-			}
-			t.Logf("found in %.1f s: %s", time.Since(began).Seconds(), strings.TrimSpace(found))
 		})
 	}
+}
+
+// expectFound runs the test of a bug once, and checks that it fails for the expected reason.
+func expectFound(t *testing.T, build *mutant.Build, index int, b mutant.Entry) {
+	began := time.Now()
+	out, passed, err := build.Test(t.Context(), index, cmp.Or(b.In, "./cmd/internal/testkit/sim"), b.Pattern())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if passed {
+		t.Fatalf("%s passes with this bug", b.Run)
+	}
+	want := cmp.Or(b.Want, `\w+_test\.go:\d+`)
+	found := regexp.MustCompile(`(?m)^ *(` + want + `)\d?: .*`).FindString(out)
+	if found == "" || !strings.Contains(out, b.Says) {
+		t.Fatalf("no violation of %s that says %q in:\n%s", want, b.Says, out)
+	}
+	t.Logf("found in %.1f s: %s", time.Since(began).Seconds(), strings.TrimSpace(found))
 }
